@@ -51,6 +51,8 @@ var holdsData = map[string]bool{"restore": true, "check": true, "recover": true,
 
 func main() { os.Exit(run(os.Args[1:])) }
 
+// run executes the subcommand that args name, and returns the exit code. Without a subcommand, args configure a node,
+// which run serves.
 func run(args []string) int {
 	if len(args) == 0 {
 		return serve(nil, false)
@@ -120,6 +122,8 @@ func topicNames() []string {
 }
 
 // serve runs a node until it stops for good, and returns the exit code.
+// If refill is true, serve first sets the damaged data files aside, so that the node gets its data from the other
+// nodes. Each further iteration restarts the node, without another refill.
 func serve(args []string, refill bool) int {
 	for ; ; refill = false {
 		cfg, err := config.Load(args, os.Environ())

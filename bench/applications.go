@@ -52,6 +52,7 @@ func measureApplications(ctx context.Context, b *bench) (err error) {
 
 			for _, row := range rows {
 				matches++
+				// Only ratios enter the geometric mean. Without Redis, a row has an absolute time instead.
 				if row.Unit == "x" {
 					logSum, count = logSum+math.Log(row.Value), count+1
 				}
@@ -93,6 +94,7 @@ func (b *bench) measureDataSet(ctx context.Context, d deployment, set int, chose
 			continue
 		}
 
+		// The servers start with the first chosen workload, so that an unused data set is never loaded.
 		if all == nil {
 			var err error
 			if all, err = b.startLoaded(ctx, d, copies[0]); err != nil {
@@ -119,6 +121,8 @@ func (b *bench) measureDataSet(ctx context.Context, d deployment, set int, chose
 			continue
 		}
 
+		// The row's value is a median, which the figure of all rounds together replaces: Foxtail's microseconds per
+		// operation or, with Redis, the ratio of the CPU times.
 		row := out.cpuRow(name, d.rowGoal, sides...)
 		ourRate, ourCPU := out.overall(all[0])
 		row.Value = ourCPU / 1000

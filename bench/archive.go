@@ -53,6 +53,7 @@ func measureArchive(ctx context.Context, b *bench) (err error) {
 	if err != nil {
 		return err
 	}
+
 	err = b.snapshotUnderLoad(ctx, "foxtail backup", goal, node, backup, func(ctx context.Context) error {
 		out, err := exec.CommandContext(ctx, b.fleet.Foxtail, "backup", "--from", node.Addr, backup).CombinedOutput()
 		if err != nil {
@@ -63,6 +64,8 @@ func measureArchive(ctx context.Context, b *bench) (err error) {
 	if err = errors.Join(err, b.fleet.Stop(), os.RemoveAll(backup)); err != nil {
 		return err
 	}
+
+	// With the archive directive, the node starts the copy itself, so the callback has nothing to do.
 	if node, err = b.fleet.StartFoxtail(ctx, "--dir", data, "--archive", archive); err != nil {
 		return err
 	}
@@ -98,16 +101,20 @@ func (b *bench) snapshotUnderLoad(ctx context.Context, name string, goal report.
 	}()
 	defer func() { stop(nil); <-loaded; <-begun }()
 
+	// The first wait ends when the snapshot's file appears, and the second when the file is complete.
 	asked, meter := time.Now(), server.Watch([]*server.Process{node.Process})
 	if _, err := waitForSnapshot(ctx, dir, true); err != nil {
 		return err
 	}
+
 	began, before := time.Now(), writes.Load()
 	size, err := waitForSnapshot(ctx, dir, false)
 	if err != nil {
 		return err
 	}
 	making, took, during := began.Sub(asked), time.Since(began), writes.Load()
+
+	// The writes continue without a copy, to provide the rate for comparison.
 	select {
 	case <-ctx.Done():
 		return context.Cause(ctx)
@@ -115,6 +122,7 @@ func (b *bench) snapshotUnderLoad(ctx context.Context, name string, goal report.
 	}
 	rateDuring := float64(during-before) / took.Seconds()
 	rateAfter := float64(writes.Load()-during) / (time.Since(began) - took).Seconds()
+
 	noise, err := meter.Stop()
 	times := fmt.Sprintf("%d MB in %.1f s, after %.1f s for making it", size/1e6, took.Seconds(), making.Seconds())
 	b.row(report.Row{Name: name + ": a snapshot of a busy leader", Goal: goal, Noise: noise.String(),

@@ -79,6 +79,7 @@ func (b *bench) weigh(ctx context.Context, chart *report.Chart, name, row string
 }
 
 // resident calls fill for each server, waits for settleTime, and returns each server's resident memory in bytes.
+// A contender without an address is not installed, and its result is 0.
 func resident(ctx context.Context, fill func(addr string) error, all []contender) ([]float64, error) {
 	for _, who := range all {
 		if who.addr != "" {

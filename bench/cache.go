@@ -30,6 +30,8 @@ func measureCache(ctx context.Context, b *bench) error {
 	return nil
 }
 
+// cache reports the hit rate and the peak memory under one eviction policy, with four times as much data as fits into
+// maxmemory. It fails if a held lock or a change stream is evicted.
 func (b *bench) cache(ctx context.Context, policy string) error {
 	const valueSize, mb = 2000, 1 << 20
 	memory := b.size(100, 1000) * mb

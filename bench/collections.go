@@ -63,6 +63,7 @@ func measureCollections(ctx context.Context, b *bench) error {
 			}
 		}
 
+		// The order in perKey is Foxtail, Redis, Valkey. Only Redis is a baseline for the ratio.
 		var theirs []float64
 		if others[0] != "" {
 			theirs, logSum, count = perKey[1:2], logSum+math.Log(perKey[0]/perKey[1]), count+1

@@ -111,6 +111,7 @@ func (r readings) of(who contender, metric string) []float64 { return r.values[w
 
 // alternate calls read for each server in turn (A B A B) for b.rounds rounds, and collects the metrics. The argument
 // cell is the workload's name in the recorded samples.
+// A contender without an address is not installed, and is skipped.
 func (b *bench) alternate(ctx context.Context, cell string, all []contender, read func(who contender) ([]metric, error)) (readings, error) {
 	out := readings{values: map[string][]float64{}}
 	var processes []*server.Process
@@ -215,9 +216,11 @@ func (b *bench) race(ctx context.Context, c cell, all ...contender) (readings, e
 		}
 		requests[who.name] = c.Requests
 		if c.Requests == 0 {
+			// The first metric is the probe's throughput, so this many requests take about b.reading.
 			requests[who.name] = max(c.Clients*c.Pipeline, int(r[0].value*b.reading.Seconds()))
 		}
 	}
+
 	return b.alternate(ctx, c.name, all, func(who contender) ([]metric, error) {
 		run := c
 		run.Requests = requests[who.name]
@@ -308,7 +311,7 @@ func (b *bench) compare(ctx context.Context, c cell, chart *report.Chart, baseli
 		b.row(out.closedRow(e.row+c.name, e.goal, e.contender, baseline))
 		faster := ratio(out.of(e.contender, throughput), out.of(baseline, throughput))
 		switch {
-		case len(faster) == 0:
+		case len(faster) == 0: // Without a baseline, there is no ratio to draw.
 		case len(entries) > 1:
 			chart.Bar(e.name, c.name, report.At(0, faster))
 		default:

@@ -46,6 +46,7 @@ func documentKey(i int) string { return "doc:" + strconv.Itoa(i) }
 // the JSON text, and with the memory of the same text stored by SET.
 func (b *bench) weighDocuments(ctx context.Context, name string, text func(i int) string) error {
 	var weights [2]float64
+	// The empty word is the place of the key.
 	for kind, words := range [][]string{{"JSON.SET", "", "$"}, {"SET", ""}} {
 		node, err := b.fleet.StartFoxtail(ctx, "--appendonly", "no")
 		if err != nil {

@@ -183,6 +183,7 @@ func (w *writer) recovered(ctx context.Context, killed time.Time) (gap time.Dura
 		acks := w.acks
 		w.mu.Unlock()
 
+		// The scan runs from the newest acknowledgement back to the kill, where the first interval begins.
 		last, gapEnd := killed, killed
 		gap = 0
 		for i := len(acks) - 1; i >= 0 && acks[i].After(killed); i-- {

@@ -67,6 +67,7 @@ func (b *bench) startFloor(ctx context.Context) (floor contender, err error) {
 	}
 	leader, first, second := server.Local(ports[0]), server.Local(ports[1]), server.Local(ports[2])
 	floor = contender{name: "floor", addr: leader}
+	// A process listens on its first argument. The leader starts last, because it dials its followers at once.
 	for _, args := range [][]string{{first}, {second}, {leader, first, second}} {
 		if dir, err = b.fleet.Dir(); err != nil {
 			return floor, err

@@ -45,6 +45,7 @@ func measureIdle(ctx context.Context, b *bench) error {
 		return err
 	}
 
+	// Redis is measured first and gets no row. Its figure appears as text beside each of Foxtail's rows.
 	text := ""
 	for _, who := range []contender{baseline, at("one node", last), at("the leader of three nodes", three[0]), at("a follower", three[1])} {
 		if who.addr == "" {

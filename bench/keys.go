@@ -67,6 +67,7 @@ func measureKeys(ctx context.Context, b *bench) error {
 				return err
 			}
 
+			// Foxtail's nodes have the even indexes, so these are the nodes with the fewest and the most keys.
 			least, most := all[0], all[len(all)-2]
 			name := fmt.Sprintf("%s at %s keys, compared with %s", c.name, report.Count(float64(keys[most.name])), report.Count(float64(keys[least.name])))
 			b.row(out.closedRow(name, atLeast(0.75, 0.9), most, least))

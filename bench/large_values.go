@@ -41,6 +41,8 @@ func largeCell(b *bench, where, test string, v largeValue, bytes int) cell {
 	return c
 }
 
+// largeInMemory compares the CPU time of SET and GET of large values with Redis', on new in-memory servers for each
+// size. The goal of a size applies to SET, and GET must match Redis.
 func largeInMemory(ctx context.Context, b *bench) error {
 	for _, v := range []largeValue{{"100 kB", 100_000, 0.9}, {"1 MB", 1_000_000, 0.8}, {"3 MB", 3_000_000, 0.7}} {
 		ours, baseline, err := b.pair(ctx, "--appendonly", "no")
@@ -60,6 +62,7 @@ func largeInMemory(ctx context.Context, b *bench) error {
 	return nil
 }
 
+// largeReplicated compares the CPU time of large SETs on three in-memory nodes and on Redis with two replicas.
 func largeReplicated(ctx context.Context, b *bench) error {
 	three, err := b.fleet.StartThree(ctx, "--appendonly", "no")
 	if err != nil {
@@ -102,6 +105,7 @@ func compareCPU(ctx context.Context, b *bench, c cell, goal float64, ours, basel
 		if err != nil {
 			return nil, err
 		}
+		// The second metric is the server's CPU time per request, in nanoseconds.
 		return append(metrics, metric{perCPU, "1/s", 1e9 / metrics[1].value}), nil
 	})
 	if err != nil {
@@ -115,10 +119,14 @@ func compareCPU(ctx context.Context, b *bench, c cell, goal float64, ours, basel
 	return nil
 }
 
+// largeDurable compares durable SETs of large values with Redis', by throughput and by the bytes written to disk. The
+// key space is so large that almost every key is new.
 func largeDurable(ctx context.Context, b *bench) error {
 	for _, v := range []largeValue{{"100 kB", 100_000, 0.9}, {"1 MB", 1_000_000, 1}} {
 		c := largeCell(b, "new keys on disk", "set", v, b.size(4e8, 1e9))
 		c.Keys = 1 << 30
+
+		// Each reading starts its own server. The placeholder address only keeps alternate from skipping the side.
 		sides := []contender{{name: foxtail, addr: "new"}, {}}
 		if b.redis {
 			sides[1] = contender{name: redis, addr: "new"}

@@ -13,6 +13,7 @@ import (
 func micros(d time.Duration) float64 { return float64(d.Nanoseconds()) / 1000 }
 func millis(d time.Duration) float64 { return float64(d.Nanoseconds()) / 1e6 }
 
+// measureOne compares the latency of a single client with Redis', first in memory and then on disk.
 func measureOne(ctx context.Context, b *bench) error {
 	ours, baseline, err := b.pair(ctx, "--appendonly", "no")
 	if err == nil {

@@ -56,6 +56,8 @@ func measureLifecycle(ctx context.Context, b *bench) error {
 	return err
 }
 
+// runLifecycle takes a cluster with size bytes of data through each operational step, and checks its data and peak
+// memory. The argument mode is the prefix of the rows' names.
 func runLifecycle(ctx context.Context, b *bench, mode string, size int, durable bool) (err error) {
 	maxmemory := int64(size) * 100 / lifecycleFullPercent
 	l := &lifecycle{b: b, mode: mode, durable: durable, data: newDataset(size), stopWriters: func() {},
@@ -201,6 +203,7 @@ func (l *lifecycle) catchUp(ctx context.Context) ([]*member, error) {
 	if err != nil {
 		return nil, err
 	}
+	// The call of write has moved the leader to index 0, so the other two members are followers.
 	follower := l.running[2]
 	before, err := follower.snapshots()
 	if err != nil {

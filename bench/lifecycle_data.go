@@ -60,6 +60,7 @@ func collectionParts(bytes int) []*part {
 	const size = 200
 	key := func(prefix string, i int) string { return prefix + strconv.Itoa(i/collectionSize) }
 	at := func(i int) string { return strconv.Itoa(i % collectionSize) }
+	// Each part has the size of an item, the items' versions, and the commands that write and read item i.
 	return []*part{
 		{size, make([]int, bytes/size),
 			func(i int, v string) []string { return []string{"RPUSH", key("list:", i), v} },
@@ -118,6 +119,7 @@ func (d *dataset) load(ctx context.Context, node *server.Server) error {
 			return err
 		}
 		have, missing := len(d.filler.versions), (d.bytes-int(used))/d.filler.size
+		// Every writer overwrites items of its own, so the filler needs at least one item per writer.
 		if missing < 100 && have < datasetWriters {
 			return fmt.Errorf("the node counts %d bytes before the data set of %d bytes is complete", used, d.bytes)
 		}
@@ -125,6 +127,7 @@ func (d *dataset) load(ctx context.Context, node *server.Server) error {
 			return nil
 		}
 
+		// An item takes more memory than its value, so adding all missing items at once would overshoot.
 		d.filler.versions = append(d.filler.versions, make([]int, missing/2)...)
 		if err := send(d.filler, have); err != nil {
 			return err
@@ -216,6 +219,7 @@ func (d *dataset) verify(ctx context.Context, addr string) error {
 		if err != nil {
 			return err
 		}
+		// A writer that has completed no round has no counter key.
 		if v.Str != strconv.FormatInt(want, 10) && (want > 0 || !v.Null) {
 			return fmt.Errorf("%w: %s is %q instead of %d", errDataLost, counterKey(writer), v.Str, want)
 		}
@@ -223,6 +227,7 @@ func (d *dataset) verify(ctx context.Context, addr string) error {
 	return nil
 }
 
+// verifyItems checks the items of p in the range [from, to) with one pipeline.
 func (d *dataset) verifyItems(conn net.Conn, replies *bufio.Reader, p *part, from, to int) error {
 	var requests []byte
 	for i := from; i < to; i++ {
@@ -231,11 +236,14 @@ func (d *dataset) verifyItems(conn net.Conn, replies *bufio.Reader, p *part, fro
 	if _, err := conn.Write(requests); err != nil {
 		return err
 	}
+
 	for i := from; i < to; i++ {
 		v, err := client.ReadReply(replies, 0)
 		if err != nil {
 			return err
 		}
+
+		// A correct reply ends with the value, at any depth of nesting, or is the integer 1 of SISMEMBER.
 		for len(v.Elems) > 0 {
 			v = v.Elems[len(v.Elems)-1]
 		}

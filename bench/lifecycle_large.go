@@ -105,7 +105,7 @@ func (r *largeRun) measure(ctx context.Context, b *bench, size int64, fill func(
 // observe runs a step, and reports the longest wait of a request during the step and its aftermath.
 func (r *largeRun) observe(ctx context.Context, step largeStep) error {
 	if step.prepare != nil {
-		// The pause lets the probes end that a digest has blocked.
+		// A digest blocks the latency probes. The pause lets those probes finish, and take discards their waits.
 		if err := errors.Join(step.prepare(ctx), pause(ctx, time.Second)); err != nil {
 			return err
 		}

@@ -24,6 +24,7 @@ type waits struct {
 func (w *waits) watch(m *member) {
 	ended := m.Done()
 	go func() {
+		// served is the time of the last successful probe, and is zero until the first PONG.
 		var served time.Time
 		for {
 			select {

@@ -33,6 +33,8 @@ type migration struct {
 	load  *migrationLoad
 }
 
+// migrate moves the data and the writing clients from Redis to a cluster and back, and verifies both moves. If faults
+// is true, the leader is killed and Redis restarts while the cluster replicates from Redis.
 func migrate(ctx context.Context, b *bench, faults bool) error {
 	keys := b.size(100_000, 5_000_000)
 	redis, err := b.fleet.StartRedis(ctx, "--repl-diskless-sync-delay", "0", "--repl-backlog-size", "512mb",
@@ -132,6 +134,8 @@ func (m *migration) followRedis(ctx context.Context) error {
 	return err
 }
 
+// killLeader reports how long the loss of the leader interrupts the replication from Redis, and then restarts the
+// killed node.
 func (m *migration) killLeader(ctx context.Context) error {
 	leader, err := leaderOf(ctx, m.nodes)
 	if err == nil {
@@ -140,12 +144,14 @@ func (m *migration) killLeader(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	began := time.Now()
 	others := slices.DeleteFunc(slices.Clone(m.nodes), func(n *server.Server) bool { return n == leader })
 	if err := m.arrives(ctx, others[0]); err != nil {
 		return err
 	}
 	m.took("the same after kill -9 of the leader: the next write of redis-server arrives", began)
+
 	if err := leader.Process.Start(); err != nil {
 		return err
 	}
@@ -212,14 +218,17 @@ func (m *migration) compare(ctx context.Context) error {
 	if err := m.level(ctx); err != nil {
 		return err
 	}
+
 	sizes := [2]string{}
 	for i, s := range []*server.Server{m.redis, m.nodes[1]} {
 		info, err := s.Ask(ctx, "INFO", "keyspace")
 		if err != nil {
 			return err
 		}
+		// Only the key count is compared, which is the first field of "db0:keys=N,expires=...".
 		sizes[i], _, _ = strings.Cut(info[strings.Index(info, "db0:"):], ",")
 	}
+
 	out, err := exec.CommandContext(ctx, m.fleet.Foxtail,
 		"import", "redis://"+m.redis.Addr, "--verify", "--to", m.nodes[1].Addr).CombinedOutput()
 	if err != nil || sizes[0] != sizes[1] {

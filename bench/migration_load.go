@@ -106,6 +106,7 @@ func (l *migrationLoad) longest(ctx context.Context) (longest time.Duration, err
 	return longest, nil
 }
 
+// run sends paced writes until ctx ends, and retries each write at the next server until one acknowledges it.
 func (w *migrationWriter) run(ctx context.Context) {
 	pace := time.NewTicker(migrationPace)
 	defer pace.Stop()
@@ -117,6 +118,7 @@ func (w *migrationWriter) run(ctx context.Context) {
 		key, value := fmt.Sprintf("own:%d:%d", w.id, rnd.IntN(migrationKeys)), strconv.Itoa(seq)
 		request := client.AppendCommand(nil, "SET", key, value)
 		if seq%2 == 0 {
+			// Every second write goes to a shared key. The empty key tells write not to record an expected value.
 			key, request = "", sharedWrite(rnd, value)
 		}
 

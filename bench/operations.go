@@ -72,6 +72,7 @@ func (s side) sample(d time.Duration) ([]metric, error) {
 	if err != nil {
 		return nil, err
 	}
+	// The callback counts the work since its previous call, so this call discards the work before the sample.
 	if _, err := s.background(); err != nil {
 		return nil, err
 	}

@@ -42,6 +42,7 @@ func measureHandshakes(ctx context.Context, b *bench) error {
 		b.compareHandshakes(ctx, "RSA 2048", withRSA))
 }
 
+// compareHandshakes compares Foxtail with the reference server when every GET uses a new TLS connection.
 func (b *bench) compareHandshakes(ctx context.Context, name string, cert certificate) error {
 	// The servers prefer different key exchanges, whose costs differ more than the servers do.
 	cert.client.CurvePreferences = []tls.CurveID{tls.X25519}

@@ -55,6 +55,7 @@ func measureReplicated(ctx context.Context, b *bench) (failures error) {
 		for _, who := range append(roles(all[0], leader), all[1:]...) {
 			sides = append(sides, side{contender: who, operation: l.operation(keys, false)})
 			if who.name == redis && l.test == "set" {
+				// Redis is measured a second time, with writes that wait until a majority has synced them.
 				who.name = "redis with WAITAOF"
 				sides = append(sides, side{contender: who, operation: l.operation(keys, true)})
 			}

@@ -36,6 +36,7 @@ func measureReplyThread(ctx context.Context, b *bench) error {
 		b.compareReplyThread(ctx, "with TLS", true))
 }
 
+// compareReplyThread reports the event loop's CPU time per SET with the reply thread, relative to the time without it.
 func (b *bench) compareReplyThread(ctx context.Context, name string, usesTLS bool, directives ...string) error {
 	nodes := map[string]profiledNode{}
 	for _, mode := range []string{"yes", "no"} {
@@ -60,6 +61,8 @@ func (b *bench) compareReplyThread(ctx context.Context, name string, usesTLS boo
 	return nil
 }
 
+// startProfiled starts an in-memory node with a pprof endpoint, loads its keys, and connects the clients. The caller
+// closes n.pool.
 func (b *bench) startProfiled(ctx context.Context, name string, usesTLS bool, directives []string) (
 	n profiledNode, err error) {
 	cert, err := b.newCertificate()

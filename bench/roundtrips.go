@@ -68,6 +68,7 @@ func measureRoundTrips(ctx context.Context, b *bench) error {
 		bench: b, nodes: nodes, term: nodes[0].Term(ctx), cell: min(3*b.reading, time.Second),
 		nearby: map[string]float64{},
 	}
+	// The pass without delay comes first, because it fills r.nearby with the baselines that measureChain subtracts.
 	for _, r.between = range []time.Duration{0, time.Millisecond, farRoundTrip} {
 		links.roundTrip.Store(int64(r.between))
 		if r.link, err = links.measureRoundTrip(ctx, r.cell/2); err != nil {
@@ -79,6 +80,7 @@ func measureRoundTrips(ctx context.Context, b *bench) error {
 		r.add(ctx, report.Row{Name: "round trip of the link", Value: r.link, Unit: "ms"})
 
 		for _, c := range chains {
+			// Node 0 is the leader, and node 1 is a follower.
 			if err := errors.Join(r.measureChain(ctx, c, 0), r.measureChain(ctx, c, 1)); err != nil {
 				return err
 			}
@@ -125,6 +127,8 @@ func (r *roundTrips) measureChain(ctx context.Context, c chain, node int) error 
 		return err
 	}
 
+	// The row shows latency, whereas the round trips are estimated from counted. A low quantile leaves out the requests
+	// that a busy machine has delayed.
 	latency, statistic, counted := report.Median(times), "median", report.Quantile(times, quickShare)
 	if c.hasReaders {
 		latency, statistic = 0, "mean"

@@ -59,6 +59,7 @@ func (l *longLinks) proxy(ctx context.Context, target int) (port int, err error)
 }
 
 // carry copies one direction of a connection, and closes the destination when the source ends.
+// It delays all data by half of the simulated round-trip time.
 func (l *longLinks) carry(from, to net.Conn) {
 	type packet struct {
 		due  time.Time
@@ -71,10 +72,13 @@ func (l *longLinks) carry(from, to net.Conn) {
 		for p := range line {
 			precise.SleepUntil(p.due)
 			if _, err := to.Write(p.data); err != nil {
+				// Closing the source ends the reading loop. This loop keeps draining line, so that the reader cannot
+				// block.
 				from.Close()
 			}
 		}
 	})
+
 	for buf := make([]byte, 64<<10); ; {
 		n, err := from.Read(buf)
 		if err != nil {

@@ -43,6 +43,7 @@ func (b *bench) articles(ctx context.Context, n int, prefix string, directives .
 // and the delay that long queries cause for other clients.
 func measureSearch(ctx context.Context, b *bench) error {
 	var all []contender
+	// Each pair is a name and the key prefix of the node's index. The empty prefix means no index.
 	for _, who := range [][2]string{{"with an index", "doc:"}, {"with one of other keys", "other:"}, {"without", ""}} {
 		node, err := b.articles(ctx, b.keys, who[1], "--appendonly", "no")
 		if err != nil {
@@ -132,6 +133,7 @@ func measureSearchStart(ctx context.Context, b *bench) error {
 		reply, err := client.Ask(ctx, node.Addr, nil, first)
 		seconds[i] = time.Since(began).Seconds()
 
+		// FT.SEARCH returns the count as the first element of an array, and DBSIZE returns only the count.
 		if len(reply.Elems) > 0 {
 			reply = reply.Elems[0]
 		}

@@ -29,6 +29,7 @@ func measureShards(ctx context.Context, b *bench) error {
 	if err := b.fill(ctx, here, at(foxtail, one)); err != nil {
 		return err
 	}
+	// Database 1 moves to shard 2. Half of the clients use that database at the address in the field second.
 	if err := nodes[0].MoveDatabase(ctx, 1, 2); err != nil {
 		return err
 	}
@@ -97,6 +98,7 @@ func (b *bench) moveUnderLoad(ctx context.Context, nodes []*server.Server) error
 	moving, still := at("during the move", nodes...), at("without", nodes...)
 	shard, took := 2, time.Duration(0)
 	out, err := b.alternate(ctx, "a move", []contender{moving, still}, func(who contender) ([]metric, error) {
+		// A sample with a move ends with the move. The sample without a move follows, and lasts equally long.
 		during, end := context.WithTimeout(ctx, took)
 		failed := error(nil)
 		if who.name == moving.name {

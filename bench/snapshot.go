@@ -26,6 +26,8 @@ func measureSnapshot(ctx context.Context, b *bench) error {
 	return err
 }
 
+// snapshot reports the p99.9 of GET at half load during overwrites, with and without snapshots, relative to GET alone.
+// The argument mode labels the rows, and file names the chart.
 func (b *bench) snapshot(ctx context.Context, mode, file string, keys int, directives ...string) error {
 	node, err := b.fleet.StartFoxtail(ctx, directives...)
 	if err == nil {

@@ -43,6 +43,8 @@ func (b *bench) byPipeline(ctx context.Context, test string, chart *report.Chart
 	return nil
 }
 
+// measureMemory compares the throughput of an in-memory node, with and without io_uring, with Redis'. Each goal belongs
+// to one pipeline depth, and must be met in both wall-clock time and CPU time.
 func measureMemory(ctx context.Context, b *bench) error {
 	ours, baseline, err := b.pair(ctx, "--appendonly", "no")
 	if err != nil {
@@ -96,6 +98,8 @@ func (b *bench) inMemory(ctx context.Context, chart *report.Chart, baseline cont
 	return nil
 }
 
+// measureValkey compares the throughput of an in-memory node, with and without io_uring, with Valkey's. Each goal
+// belongs to one pipeline depth, and may be met in either wall-clock time or CPU time.
 func measureValkey(ctx context.Context, b *bench) error {
 	if _, ok := server.Installed("valkey-server"); !ok || b.alone {
 		b.say("    without valkey-server")
@@ -123,6 +127,8 @@ func measureValkey(ctx context.Context, b *bench) error {
 	return b.newKeys(ctx, baseline, ours, either(1.2), either(1.2))
 }
 
+// measureFsync compares durable SETs on one node and on three with Redis', with one goal per pipeline depth. It also
+// counts the elections under that load, of which there should be none.
 func measureFsync(ctx context.Context, b *bench) error {
 	one, three, baseline, err := b.durable(ctx)
 	if err != nil {
@@ -148,6 +154,7 @@ func measureFsync(ctx context.Context, b *bench) error {
 	return nil
 }
 
+// measureThree compares SET on three in-memory nodes with one Redis, with one goal per pipeline depth.
 func measureThree(ctx context.Context, b *bench) error {
 	three, err := b.fleet.StartThree(ctx, "--appendonly", "no")
 	if err != nil {
@@ -166,6 +173,7 @@ func measureThree(ctx context.Context, b *bench) error {
 	return b.byPipeline(ctx, "set", &chart, baseline, entries{leader, "", []report.Goal{atLeast(0.7, 0.9), atLeast(0.6, 0.8), atLeast(0.6, 0.8)}})
 }
 
+// measureReads compares GET at the leader and at a follower with Redis', with one goal per pipeline depth.
 func measureReads(ctx context.Context, b *bench) error {
 	three, err := b.fleet.StartThree(ctx)
 	if err != nil {
@@ -198,6 +206,8 @@ var commands = []struct {
 	{"zadd", 1}, {"zpopmin", 0.3}, {"mset", 0.2},
 }
 
+// measureCommands compares redis-benchmark's tests other than GET and SET with Redis. The number of requests is derived
+// from Foxtail's SET throughput, and scaled by each test's share.
 func measureCommands(ctx context.Context, b *bench) error {
 	ours, baseline, err := b.pair(ctx, "--appendonly", "no")
 	if err != nil {

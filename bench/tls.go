@@ -108,6 +108,8 @@ func (b *bench) newCertificate() (certificate, error) {
 	return b.certificateFor(key)
 }
 
+// certificateFor writes a self-signed certificate for 127.0.0.1 and its key into one PEM file. The result includes a
+// client configuration that trusts the certificate.
 func (b *bench) certificateFor(key crypto.Signer) (certificate, error) {
 	dir, err := b.fleet.Dir()
 	if err != nil {
@@ -120,6 +122,7 @@ func (b *bench) certificateFor(key crypto.Signer) (certificate, error) {
 	if err = errors.Join(err, errKey); err != nil {
 		return certificate{}, err
 	}
+
 	c := certificate{file: filepath.Join(dir, "server.pem")}
 	c.client = &tls.Config{RootCAs: x509.NewCertPool(), ServerName: "127.0.0.1"}
 	text := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})

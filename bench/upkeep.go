@@ -70,7 +70,8 @@ type removal struct {
 	run     func(context.Context, contender) (load.Result, error)
 }
 
-// compareRemoval lets the servers take turns in a situation, and reports the medians of their samples.
+// compareRemoval measures GET latency on each server in turn while keys are evicted or expire, and reports the medians
+// of the samples.
 func (u upkeep) compareRemoval(ctx context.Context, all []contender, situation removal) {
 	row := report.Row{Name: fmt.Sprintf("%s: p99.9 of GET at %s keys under %s", all[0].name,
 		report.Count(float64(u.total)), situation.name), Unit: "ms", Goal: atMost(10, 0)}

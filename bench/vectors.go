@@ -108,6 +108,7 @@ func (b *bench) besideVectors(ctx context.Context, addr string, m *vectorMaker, 
 		}
 		search := []string{"VSIM", "vectors", "FP32", m.blob()}
 		if i%8 == 0 {
+			// TRUTH requests an exact search.
 			search = append(search, "TRUTH")
 		}
 		adds, searches = append(adds, add), append(searches, client.AppendCommand(nil, search...))
@@ -126,6 +127,7 @@ func (b *bench) besideVectors(ctx context.Context, addr string, m *vectorMaker, 
 	}
 	r, err := b.during(ctx, attack{"VADD", add}, addr, b.keys)
 
+	// Both clients run until their connections are closed, so net.ErrClosed is their normal end.
 	searcher.Close()
 	for i := 0; i < cap(ended) && err == nil; i++ {
 		if end := <-ended; !errors.Is(end, net.ErrClosed) {

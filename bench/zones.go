@@ -59,6 +59,7 @@ func measureZones(ctx context.Context, b *bench) (err error) {
 	defer func() { err = errors.Join(err, fleet.Close()) }()
 	fleet.Foxtail = b.fleet.Foxtail
 
+	// Each simulated link occupies a processor while it delays a message.
 	processors := runtime.GOMAXPROCS(0)
 	runtime.GOMAXPROCS(processors + zoneLinks)
 	defer runtime.GOMAXPROCS(processors)
@@ -128,6 +129,7 @@ func (z zones) sendAll(ctx context.Context, commands []arrivals) (metrics []metr
 			senders.Go(func() { results[i][j], errs[i][j] = sender.Run(ctx) })
 		}
 	}
+	// The echo measures the round trip of the proxies alone. An echoed request is also a valid RESP reply.
 	echoes, err := load.Open{Addr: z.echo, Clients: 1, Rate: zoneEchoes, Command: load.Get(zoneKeys),
 		For: zoneWarmUp + z.reading, Skip: zoneWarmUp, IsRandom: true}.Run(ctx)
 	senders.Wait()

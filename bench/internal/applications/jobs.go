@@ -89,6 +89,7 @@ func jobs(n int) part {
 				queue := c.ID % queues
 				worker := block(c, "XREADGROUP GROUP workers w? COUNT 1 BLOCK 60000 STREAMS stream:? >", c.ID, queue)
 				c.Do("XADD stream:? MAXLEN ~ 100000 * type email data ?", queue, text(c, 200))
+				// The flattened reply starts with the stream's name, followed by the entry's ID.
 				worker.Do("XACK stream:? workers ?", queue, worker.Wait().At(1))
 			}},
 			{"Lua queue", "`BRPOPLPUSH`, and scripts that add, lock and finish a job", connectWorker, scriptedJob()},

@@ -164,6 +164,7 @@ func (r *Reply) parse(p []byte) (n int, err error) {
 		case kind == '*':
 			values += size
 		case size > len(p)-n-2:
+			// The bulk string or its final CRLF has not arrived yet.
 			return 0, nil
 		default:
 			*r, n = append(*r, p[n:n+size]), n+size+2

@@ -106,6 +106,7 @@ func (p *Pool) Fill(ctx context.Context, n int, send func(c *Client, i int)) err
 // Each runs f once for every client, concurrently. It returns at the first failure, such as an error reply.
 func (p *Pool) Each(ctx context.Context, f func(*Client)) error {
 	running := len(p.clients)
+	// resume runs a client until the client waits again. A client that has returned from f has a nil c.resume.
 	resume := func(c *Client) {
 		if c.resume == nil {
 			return
@@ -143,6 +144,7 @@ func (p *Pool) Each(ctx context.Context, f func(*Client)) error {
 			}
 		}
 
+		// These clients wait for a connection attempt, which has now ended.
 		for _, c := range p.dialed {
 			resume(c)
 		}

@@ -93,6 +93,7 @@ func (r *runner) compare(ctx context.Context, w workload, result *Result) error 
 	theirs := &session{workload: w, server: r.theirs}
 	defer theirs.close()
 	if w.plain != "" {
+		// The baseline of this workload is a plain request to Foxtail itself, instead of the reference server.
 		theirs.send, theirs.server, result.Plain = w.plain, r.ours, true
 	}
 	if theirs.server != nil {
@@ -158,6 +159,9 @@ func (r *runner) calibrate(sessions []*session) (int, error) {
 	if sessions[0].bytes > heavyBytes {
 		depth = 1
 	}
+
+	// Each step scales count towards r.Reading, at most tenfold, and rounds it to a multiple of the connections. After
+	// two steps, half of r.Reading is close enough.
 	count := connections
 	for step, slowest := 0, time.Duration(0); step < 2 || step < 8 && slowest < r.Reading/2; step++ {
 		slowest = time.Microsecond

@@ -11,6 +11,7 @@ import (
 // skipReply reads one RESP2 reply without keeping it, and returns its approximate length. An error at any depth is
 // returned as a client.ReplyError. A reply is empty if it is nil, has no bytes or elements, is an integer below one,
 // or is an array that starts with nil or a negative integer, as the replies for missing fields do.
+// The argument nested is true for an array's elements, where a zero or an empty value still counts as data.
 func skipReply(r *bufio.Reader, nested bool) (length int, empty bool, err error) {
 	line, err := r.ReadSlice('\n')
 	if err != nil {

@@ -64,6 +64,8 @@ func workloads() (all []workload) {
 		for _, r := range f.rows {
 			command, _, _ := strings.Cut(r.send, " ")
 			name := cmp.Or(r.name, command)
+			// In a template, k%k is the operation's main key. The second key, o%k, is created only for rows that use
+			// it.
 			if r.before == refill {
 				r.before = "DEL k%k; " + f.fill
 			}

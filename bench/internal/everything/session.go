@@ -179,10 +179,13 @@ func (s *session) measured(n int) error {
 
 // exchange sends the commands of t for n operations, distributed round-robin over the connections, and checks the
 // replies. Each connection sends its next pipeline as soon as the replies to the previous pipeline are read.
+// If zero is true, empty replies are accepted.
 func (s *session) exchange(t template, n, depth int, zero bool) error {
 	if len(t.commands) == 0 {
 		return nil
 	}
+
+	// Each iteration reads the replies to the previous one, so an extra iteration at the end only reads.
 	pending := make([]int, len(s.senders))
 	step := len(s.senders) * depth
 	for first := 0; first < n+step; first += step {

@@ -73,6 +73,7 @@ func (t *template) add(words []string, text, value string, random *rand.Rand) {
 		case word[0] == '\'':
 			word = word[1 : len(word)-1]
 		case word[0] == '<':
+			// The word <N> stands for N random letters.
 			letters := make([]byte, number(word[1:len(word)-1]))
 			for i := range letters {
 				letters[i] = 'a' + byte(random.IntN(26))
@@ -83,6 +84,7 @@ func (t *template) add(words []string, text, value string, random *rand.Rand) {
 		case word == "%v":
 			word = value
 		case strings.Contains(word, "%"):
+			// The word differs for each operation, so it ends the current piece and is encoded later, by append.
 			last.word = word
 			t.pieces = append(t.pieces, piece{})
 			last = &t.pieces[len(t.pieces)-1]
@@ -100,6 +102,8 @@ func repeat(tokens []string, random *rand.Rand) (out []string) {
 			out = append(out, tokens[at])
 			continue
 		}
+
+		// This loop advances at to the group's matching parenthesis, after which the outer loop continues.
 		start := at + 1
 		for depth := 1; depth > 0; {
 			at++
@@ -109,6 +113,7 @@ func repeat(tokens []string, random *rand.Rand) (out []string) {
 				depth++
 			}
 		}
+
 		for i, n := 0, number(count); i < n; i++ {
 			for _, token := range repeat(tokens[start:at], random) {
 				out = append(out, indexed(token, i, n, random))
@@ -126,9 +131,12 @@ func indexed(word string, i, n int, random *rand.Rand) string {
 		return word
 	}
 	head, tail := word[:at], word[at+1:]
+	// The placeholders %x, %y and %f are a random longitude, latitude and vector component, each in [from, from+1).
 	if from, ok := map[byte]float64{'x': 13, 'y': 52, 'f': -0.5}[tail[0]]; ok {
 		return head + strconv.FormatFloat(from+random.Float64(), 'f', 5, 64) + tail[1:]
 	}
+
+	// The placeholder %i is the index itself, %o is offset by half of the count, and %p is permuted.
 	switch tail[0] {
 	case 'i':
 	case 'o':
@@ -167,6 +175,7 @@ func (t template) append(b []byte, op operation) []byte {
 				continue
 			}
 			i++
+			// The numbers are in the order of their placeholders: %k, %e, %j and %n.
 			numbers := [...]int{op.key, op.element, op.inPass, op.serial}
 			word = strconv.AppendInt(word, int64(numbers[strings.IndexByte("kejn", p.word[i])]), 10)
 		}

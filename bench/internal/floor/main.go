@@ -84,6 +84,8 @@ func lead(listener int, disk *journal, addresses []string) {
 			case n == 0:
 				check(unix.Close(fd))
 			case fd == followers[0] || fd == followers[1]:
+				// An acknowledgement is the follower's total of synced bytes, in 8 bytes, so only the last one matters.
+				// The faster follower and the leader form a majority.
 				acknowledged = max(acknowledged, binary.LittleEndian.Uint64(in[n-8:]))
 			default:
 				batch = append(batch, in[:n]...)

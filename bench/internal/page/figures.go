@@ -75,6 +75,8 @@ func (f figure) Over(divisor figure) figure { return f / divisor }
 // group holds the samples of one benchmark, in the order in which they were taken.
 type group []report.Sample
 
+// readSamples returns the samples of a CSV file by measurement. The first line is a header, and the columns are
+// measurement, cell, server, round, metric, unit and value.
 func readSamples(path string) (map[string]group, error) {
 	file, err := os.Open(path)
 	if err != nil {
@@ -87,6 +89,7 @@ func readSamples(path string) (map[string]group, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
+
 	groups := map[string]group{}
 	for _, line := range lines[min(1, len(lines)):] {
 		value, err := strconv.ParseFloat(line[6], 64)

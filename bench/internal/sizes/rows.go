@@ -20,6 +20,8 @@ type Row struct {
 
 // Rows returns every combination of data type and size whose memory is measured.
 func Rows() (rows []Row) {
+	// add appends a row for each element count in sizes. The argument bytes is the approximate size of an element, and
+	// Row describes the placeholders.
 	add := func(name, command, element string, perRequest, bytes int, sizes ...int) {
 		for _, n := range sizes {
 			rows = append(rows, Row{name, n, command, element, min(n, perRequest), bytes})
@@ -56,12 +58,14 @@ func (r Row) requests(firstKey int) func(buf []byte, i int) []byte {
 		for _, word := range words {
 			switch {
 			case word == "KEY":
+				// The offset gives every number 12 digits, and thus every key 16 bytes.
 				text = strconv.AppendInt(append(text[:0], "key:"...), 1e11+int64(key), 10)
 			case word == "COUNT":
 				text = strconv.AppendInt(text[:0], int64(r.perRequest), 10)
 			case word == "NUMBER":
 				text = strconv.AppendUint(text[:0], uint64(scatter(uint32(serial))), 10)
 			case word[0] == '<':
+				// The word <n> stands for a unique text of n bytes.
 				n := 0
 				for _, digit := range word[1 : len(word)-1] {
 					n = 10*n + int(digit-'0')
