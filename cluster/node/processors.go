@@ -32,6 +32,7 @@ func hasCPUQuota(root fs.FS) bool {
 	}
 
 	for line := range strings.Lines(string(groups)) {
+		// A line has the form "ID:controllers:/path". The loop visits each directory from the root down to that path.
 		_, group, _ := strings.Cut(strings.TrimSpace(line), ":/")
 		dir := ""
 		for name := range strings.SplitSeq("/"+group, "/") {

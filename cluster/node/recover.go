@@ -76,6 +76,7 @@ func Recover(args []string) int {
 		}
 		return words == 1
 	})
+	// A negative code means that the command should run.
 	if code >= 0 {
 		return code
 	}
@@ -217,10 +218,12 @@ func recoverUnattended(dir string, secure *tls.Config, out io.Writer) error {
 		return err
 	}
 	defer prepared.watch.stop()
+
 	n, r, err := cluster.OpenSurvivor(prepared.config)
 	if err != nil {
 		return err
 	}
+
 	fmt.Fprint(out, describe(r, prepared.state.engine, time.Now()))
 	if len(r.Newer) > 0 {
 		return errors.Join(errors.New("nothing was changed, because a member has a newer log"), n.Close())

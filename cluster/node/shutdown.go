@@ -74,12 +74,16 @@ func (db *Node) mayLeave() bool {
 }
 
 // mayStop reports whether the shutdown is done, or has taken too long.
+// It also begins a requested shutdown as soon as the node may leave.
 func (db *Node) mayStop() bool {
+	// Without a deadline, no shutdown was requested.
 	if db.stopBy == 0 {
 		return false
 	}
+
 	switch {
 	case db.leaving:
+		// The shutdown has already begun.
 	case !db.mayLeave():
 		if db.sayAt != 0 && db.now().Mono > db.sayAt {
 			db.sayAt = 0

@@ -112,6 +112,8 @@ func (m *machine) applyNow(e *cluster.Entry) error {
 		}
 	}
 
+	// No client here waits for the results: another process has proposed the entry (foreign), or its clients are gone
+	// (orphan).
 	sink := m.core.foreign
 	if m.core.node != nil && e.Origin == m.core.node.Incarnation() {
 		sink = m.core.orphan
@@ -205,6 +207,7 @@ func (m *machine) reload() error {
 	if m.isBehind() {
 		return errors.New("a script or a command is running: try again after it")
 	}
+
 	written, err := m.bytes()
 	if err != nil {
 		return err
@@ -213,6 +216,8 @@ func (m *machine) reload() error {
 	if err != nil {
 		return err
 	}
+
+	// The loaded state must serialize to the same bytes. Otherwise the previous engine is put back.
 	before := m.engine
 	commit()
 	again, err := m.bytes()

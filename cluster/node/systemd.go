@@ -25,6 +25,7 @@ type supervisor struct {
 // statusPause is the longest interval between checks for a state change to report to systemd.
 const statusPause = time.Second
 
+// startSupervisor registers the task that reports the node's state to systemd, and sends the watchdog's keep-alives.
 func (db *Node) startSupervisor() {
 	s := &supervisor{state: db.systemdState, log: db.log}
 	wanted := db.cfg.Str("supervised")
@@ -33,6 +34,7 @@ func (db *Node) startSupervisor() {
 	if wanted == "systemd" && !s.on {
 		db.log.Warn("supervised is systemd, but NOTIFY_SOCKET is not set: the unit needs Type=notify")
 	}
+
 	every, err := daemon.SdWatchdogEnabled(false)
 	if err != nil {
 		db.log.Warn("cannot send keep-alive notifications to the systemd watchdog", "error", err)
@@ -50,6 +52,7 @@ func (s *supervisor) turn(now time.Duration) turn.Wake {
 	if !s.on {
 		return turn.Idle()
 	}
+
 	message := s.state()
 	switch {
 	case message != s.said:
@@ -59,6 +62,7 @@ func (s *supervisor) turn(now time.Duration) turn.Wake {
 	default:
 		return turn.At(now + s.every)
 	}
+
 	_, err := daemon.SdNotify(false, message)
 	if err != nil && !s.failed {
 		s.log.Warn("cannot notify systemd of the node's state; retrying", "error", err)

@@ -152,6 +152,8 @@ type expiryWarning struct {
 	expired            bool
 }
 
+// check logs each certificate that has expired or expires soon, and repeats a message at most once per expiryReminder.
+// e.logged is rebuilt on each call, so that replaced certificates are forgotten.
 func (e *expiryLog) check(list []resp.Certificate, now time.Time) {
 	logged := map[expiryWarning]time.Time{}
 	for _, c := range list {

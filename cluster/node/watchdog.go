@@ -117,6 +117,7 @@ func (w *watchdog) begin(e *cluster.Entry) {
 	if w == nil {
 		return
 	}
+
 	w.mu.Lock()
 	w.index, w.data = e.Index, e.Data
 	w.running = true
@@ -124,10 +125,13 @@ func (w *watchdog) begin(e *cluster.Entry) {
 		w.asleep = false
 		w.wake <- struct{}{}
 	}
+	// The marker file tells the next process which entry was running. It is written in advance for the entries that may
+	// crash the process at once: the one in which the previous process died, and the last ones of the replayed log.
 	if e.Index == w.suspect || e.Index <= w.logEnd && e.Index+markedEntries > w.logEnd {
 		w.marker.set(e.Index)
 	}
 	w.mu.Unlock()
+
 	if e.Index == w.suspect {
 		w.log.Warn("the previous process ended while it was applying a log entry, which is now applied again",
 			"index", e.Index, "commands", commandsIn(e.Data),
@@ -236,6 +240,7 @@ func (w *watchdog) run() {
 func (w *watchdog) inspect(seen *sighting, now time.Time) (idle bool) {
 	before := *seen
 	age := now.Sub(seen.since)
+	// The first report comes at the threshold. The pauses between later reports double, up to reportPauseMax.
 	due := max(time.Duration(w.threshold.Load()), seen.reported+min(seen.reported, reportPauseMax))
 	var attrs []any
 

@@ -107,6 +107,8 @@ func (a *Archive) Run(ctx context.Context) {
 		case <-time.After(pause):
 		}
 	}
+
+	// A snapshot copy or a pruning may still run in the background.
 	if a.copying != nil {
 		<-a.copying
 	}
@@ -165,6 +167,7 @@ func (a *Archive) step(ctx context.Context) error {
 		return nil
 	}
 
+	// wholeMs is the time up to which the archive is complete. It is 0 if this node has just become the leader.
 	a.wholeMs.CompareAndSwap(0, began)
 	if err := a.endSnapshot(); err != nil {
 		return err
@@ -187,6 +190,7 @@ func (a *Archive) step(ctx context.Context) error {
 	}
 	a.next = next
 
+	// The archived log cannot be restored before its first snapshot is stored, so it is not marked as complete yet.
 	if a.lacksBase {
 		return nil
 	}
@@ -243,8 +247,10 @@ func (a *Archive) begin(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	a.parts = nil
 	for _, h := range list {
+		// A span is a snapshot with the log files that follow it without a gap.
 		spans := h.spans()
 		if len(spans) == 0 {
 			continue
@@ -275,6 +281,7 @@ func (a *Archive) begin(ctx context.Context) error {
 		a.log.Info("archiving", "archive", a.to, "after", from.end.Index)
 		return nil
 	}
+
 	if err := a.beginHistory(ctx, list); err != nil {
 		return err
 	}
@@ -304,6 +311,7 @@ func (a *Archive) beginHistory(ctx context.Context, stored []*history) error {
 			a.next = next
 			a.copyInBackground(ctx, f)
 		}
+		// Success returns here too. Only a node without a usable snapshot continues below.
 		if !lacksBase(err) {
 			return err
 		}
@@ -368,6 +376,7 @@ func (a *Archive) copyInBackground(ctx context.Context, f file) {
 }
 
 // endSnapshot takes the results of the snapshot that is written and copied in the background, if there are any.
+// It does not block. If it sets a.next to nil, the end of the stored log is looked up again.
 func (a *Archive) endSnapshot() error {
 	if a.opening != nil {
 		select {

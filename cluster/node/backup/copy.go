@@ -117,6 +117,7 @@ func (c *copier) run(ctx context.Context) (*history, error) {
 		return nil, err
 	}
 
+	// The stored backups are tried from the newest one. If the node's log continues none of them, a new backup begins.
 	done := false
 	of := ""
 	for _, h := range slices.Backward(list) {
@@ -169,6 +170,7 @@ func (c *copier) resume(ctx context.Context, h *history, goal uint64) (done bool
 			return false, err
 		}
 	}
+
 	b := newLogFile(h.cluster, last.end, last.endMs)
 	if b, err = c.copyLog(ctx, b, goal); err != nil {
 		if isCompacted(err) {
@@ -176,6 +178,7 @@ func (c *copier) resume(ctx context.Context, h *history, goal uint64) (done bool
 		}
 		return false, err
 	}
+
 	newest := h.snapshots[len(h.snapshots)-1]
 	if c.isCatchingUp || !c.isSnapshotDue(&newest, c.bytes+h.loggedSince(newest)) {
 		return true, nil
@@ -290,6 +293,7 @@ func (c *copier) writeLog(ctx context.Context, b *logFile) (next *logFile, err e
 		b.fromMs = b.toMs
 	}
 
+	// A snapshot that is copied after its log must stay open on the node during this write.
 	var kept *keptSnapshot
 	if c.waiting != nil {
 		kept = keepOpen(ctx, c.node, *c.waiting)
@@ -405,6 +409,8 @@ func (p *pace) pause(ctx context.Context, node Node, now time.Time, bytes int) (
 		p.due = now
 		return 0, nil
 	}
+
+	// p.due is when the bytes so far would have arrived at busyRate. Limiting its lag limits the burst after a stall.
 	if oldest := now.Add(-catchUp); p.due.Before(oldest) {
 		p.due = oldest
 	}

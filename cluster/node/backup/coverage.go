@@ -23,6 +23,7 @@ func find(h *history, at pointInTime) (s span, err error) {
 	if len(h.snapshots) == 0 {
 		return s, errNoBackup
 	}
+
 	var base *file
 	for i, f := range h.snapshots {
 		if at.includes(f.last.Index, f.toMs) {
@@ -32,10 +33,13 @@ func find(h *history, at pointInTime) (s span, err error) {
 	if base == nil {
 		return s, fmt.Errorf("%w after %s: it covers %s", errTooEarly, at, h.periods())
 	}
+
 	s = h.spanFrom(*base)
+	// An unset field of at is 0, and so passes its comparison.
 	if at.index <= s.end.Index && at.unixMs <= h.coveredMs(s) {
 		return s, nil
 	}
+
 	for _, f := range h.snapshots { // the first after the gap
 		if compareEnds(f.last, s.end) > 0 {
 			return s, fmt.Errorf("%w %d to %d, which %s needs: it covers %s",

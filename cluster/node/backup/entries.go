@@ -41,8 +41,10 @@ func AppendEntries(b []byte, ents []*pb.Entry) ([]byte, error) {
 		size += entryHeader + proto.Size(e)
 	}
 	b = slices.Grow(b, size)
+
 	for _, e := range ents {
 		at := len(b)
+		// The header is filled in below: length 4 | CRC-32C of the encoded entry 4.
 		b = append(b, make([]byte, entryHeader)...)
 		var err error
 		if b, err = (proto.MarshalOptions{}).MarshalAppend(b, e); err != nil {
@@ -69,6 +71,7 @@ func (r *entryReader) damage(reason string) error {
 
 // next returns the next entry, or io.EOF.
 func (r *entryReader) next() (*pb.Entry, error) {
+	// The header's layout, with sizes in bytes, is: length 4 | CRC-32C of the encoded entry 4.
 	var h [entryHeader]byte
 	if n, err := io.ReadFull(r.from, h[:]); err == io.EOF {
 		return nil, io.EOF
@@ -120,6 +123,7 @@ func readLog(ctx context.Context, from Store, f *file, each func(*pb.Entry) erro
 
 	bufferBytes := int(min(f.Size, 256<<10)) // An archive can have very many small files.
 	r := entryReader{from: bufio.NewReaderSize(progress.Reader(ctx, in), bufferBytes), name: f.Name, at: f.before}
+	// The header's layout, with sizes in bytes, is: magic 8 | version 4.
 	h := make([]byte, logHeader)
 	_, err = io.ReadFull(r.from, h)
 	if short := err == io.EOF || errors.Is(err, io.ErrUnexpectedEOF); err != nil && !short {
@@ -131,6 +135,7 @@ func readLog(ctx context.Context, from Store, f *file, each func(*pb.Entry) erro
 		return &wal.VersionError{File: f.Name, Got: v, Want: logVersion}
 	}
 	r.off = logHeader
+
 	for {
 		e, err := r.next()
 		switch {

@@ -36,6 +36,8 @@ type index struct {
 
 func (x *index) String() string { return fmt.Sprintf("%q in database %d", x.Name, x.db) }
 
+// readSynonyms stores the index's reply to FT.SYNDUMP in x.synonyms. It does nothing if the feature level of e has no
+// synonyms.
 func (x *index) readSynonyms(e *engine.Engine) error {
 	const synonymsLevel = 6
 	if e.Level() < synonymsLevel {

@@ -47,6 +47,7 @@ func Log(args []string) int {
 		}
 		return words == 1
 	})
+	// A negative code means that the command should run.
 	if code >= 0 {
 		return code
 	}
@@ -156,6 +157,7 @@ func (p *printer) print(ctx context.Context, source string) error {
 
 			// The snapshot may have the first parts of large batches.
 			begin := func(r *cluster.Replay) error { return s.loadSnapshot(ctx, from, r.LoadUnfinished) }
+			// Reading starts a little before --since, so that a batch of several entries is seen from its start.
 			if s.skipUntil(p.sinceMs - largeMs) {
 				begin = nil
 			}
@@ -248,14 +250,17 @@ func (p *printer) concerns(c *engine.Change) bool {
 		return len(c.Args) > 0
 	}
 	if c.Links {
-		return false // the set has the same elements as before
+		return false // an update of a vector set's graph changes none of the set's elements
 	}
+
+	// The client's command may follow the prefix "ONCE session number", or the three words of a relay between shards.
 	args, _ := engine.SplitOnce(c.Args)
 	cmd := engine.Lookup(args[0])
 	if cmd != nil && cmd.Has(engine.Relays) && len(args) > 3 {
 		args, _ = engine.Relayed(args)
 		cmd = engine.Lookup(args[0])
 	}
+
 	switch strings.ToUpper(string(args[0])) {
 	case "FLUSHALL", "FLUSHDB", "SWAPDB":
 		return true

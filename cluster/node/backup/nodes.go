@@ -64,7 +64,8 @@ func (f *finder) find(ctx context.Context) (list []*remote, moved bool, err erro
 	if err != nil {
 		return nil, len(f.chosen) > 1, err
 	}
-	if f.pick == nil { // the present state says nothing about a point in the past
+	// f.pick is set only for a point-in-time restore, for which the present state of the data does not matter.
+	if f.pick == nil {
 		err = missingData(nodes)
 	}
 
@@ -193,6 +194,8 @@ func (f *finder) choose(ctx context.Context, shard int64, members []health.Node,
 		f.near.address = cmp.Or(members[i].Address, f.near.Addr)
 		return f.near
 	}
+
+	// The node that is already connected can forward requests to another shard. The CPU request tests that route.
 	through := &remote{Node: f.near.Node, shard: shard, address: members[0].Address}
 	if _, err := through.CPU(ctx); err == nil {
 		return through

@@ -27,6 +27,7 @@ func ownerFor(dir, name string) (o owner, ok bool, err error) {
 		return o, false, err
 	}
 	info, err := os.Stat(o.top)
+	// The loop climbs to the nearest existing parent, and leaves in o.top the topmost directory that must be created.
 	for above := o.top; errors.Is(err, fs.ErrNotExist); {
 		o.top = above
 		above = filepath.Dir(above)
@@ -35,10 +36,12 @@ func ownerFor(dir, name string) (o owner, ok bool, err error) {
 	if err != nil {
 		return o, false, err
 	}
+
 	if st, isUnix := info.Sys().(*syscall.Stat_t); isUnix && st.Uid != 0 {
 		o.uid, o.gid = int(st.Uid), int(st.Gid)
 		return o, true, nil
 	}
+
 	u, err := user.Lookup(name)
 	if err != nil { // there is none, or not even a list of users, as in a container
 		return o, false, nil

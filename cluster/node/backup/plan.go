@@ -113,6 +113,8 @@ func (p *plan) build(ctx context.Context, data *state, r *cluster.Replay) (said 
 	return said, nil
 }
 
+// buildFromStore rebuilds the requested state in data from a backup. It replays the first selected shard, and merges
+// the databases of the other shards into the result. It returns a description of that state.
 func (p *plan) buildFromStore(ctx context.Context, data *state, r *cluster.Replay) (said string, err error) {
 	p.row("source", "%s", p.from)
 	for _, h := range p.shards {

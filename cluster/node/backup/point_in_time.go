@@ -154,17 +154,21 @@ func parseZone(text string, now time.Time) (zone *time.Location, ok bool) {
 	case "Z", "UTC", "GMT":
 		return time.UTC, true
 	}
+
 	for _, layout := range []string{"-07:00", "-0700", "-07"} {
 		if t, err := time.Parse(layout, text); err == nil {
 			_, offset := t.Zone()
 			return time.FixedZone("", offset), true
 		}
 	}
+
+	// A whole year is searched, so that the abbreviations of both summer time and winter time are found.
 	for months := range 12 {
 		if name, offset := now.AddDate(0, -months, 0).Zone(); strings.EqualFold(name, text) {
 			return time.FixedZone(name, offset), true
 		}
 	}
+
 	zone, err := time.LoadLocation(text)
 	return zone, err == nil && strings.Contains(text, "/")
 }

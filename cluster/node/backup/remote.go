@@ -150,6 +150,7 @@ func (r *remote) Ask(ctx context.Context, command ...string) (v client.Value, er
 		}
 
 		r.close() // a late reply must not be taken for that of the next command
+		// Only a node that has replied before is tried again, because otherwise the address or the login may be wrong.
 		mayRetry := ctx.Err() == nil && r.known && !errors.Is(err, os.ErrDeadlineExceeded)
 		if !mayRetry || time.Since(began) > patience {
 			return v, err
@@ -167,6 +168,7 @@ type replyError string
 
 func (e *replyError) Error() string { return string(*e) }
 
+// try sends a command once, and connects first if necessary. An error reply is returned as a *replyError.
 func (r *remote) try(ctx context.Context, command []string) (v client.Value, err error) {
 	if r.conn == nil {
 		if r.conn, r.in, err = r.Dial(ctx); err != nil {
@@ -174,6 +176,7 @@ func (r *remote) try(ctx context.Context, command []string) (v client.Value, err
 			return v, err
 		}
 	}
+
 	defer r.closeWhenDone(ctx)()
 	_, err = r.conn.Write(client.AppendCommand(nil, command...))
 	if err == nil && command[0] == "RAFT" && command[len(command)-1] == "SNAPSHOT" {
@@ -182,6 +185,7 @@ func (r *remote) try(ctx context.Context, command []string) (v client.Value, err
 	if err == nil {
 		v, err = client.ReadReply(r.in, replyMax)
 	}
+
 	r.known = r.known || err == nil
 	if err == nil && v.IsError() {
 		e := replyError(v.Str)

@@ -48,6 +48,8 @@ func (f *keyFilter) complete(reach *access.Flags, dir, from, to string) error {
 	return nil
 }
 
+// takeDatabase limits the filter to the database that the address names, if any. It fails if the filter already has
+// another database.
 func (f *keyFilter) takeDatabase(reach *access.Flags, address string) error {
 	if address == "" {
 		return nil

@@ -168,6 +168,7 @@ func (k *keyPlan) selectsDocuments(x *index) (some, all bool) {
 			some = some || matches
 			all = all && matches
 		}
+		// The scan stops after a match and a mismatch, because neither result can change any more.
 		return !some || all
 	})
 	return some, all

@@ -60,12 +60,14 @@ func prune(ctx context.Context, from Store, own string, since time.Time) (remove
 
 // unneeded returns the files that are not needed to restore any point in time from sinceMs onward.
 func (h *history) unneeded(sinceMs int64) (list []file) {
+	// base is the oldest snapshot that must stay: the newest one up to sinceMs, or else the first one.
 	base := 0
 	for i, f := range h.snapshots {
 		if f.toMs <= sinceMs {
 			base = i
 		}
 	}
+
 	if len(h.snapshots) > 0 {
 		list = h.snapshots[:base:base]
 	}

@@ -145,6 +145,7 @@ func (s *layeredStore) pick(ctx context.Context, list []candidate, at pointInTim
 		b, err := openBase(ctx, c.node)
 		switch {
 		case err == nil && at.includes(b.last.Index, b.toMs):
+			// The node's own files suffice, so the backup's files of this shard are ignored.
 			s.hidden[b.cluster] = true
 			return i, nil
 		case err == nil:

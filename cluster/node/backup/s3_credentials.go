@@ -66,6 +66,7 @@ func (l *s3Credentials) RetrieveWithCredContext(*credentials.CredContext) (crede
 
 // refresh looks the credentials up if they are missing, refused or due for renewal. The lookup ends with ctx.
 func (l *s3Credentials) refresh(ctx context.Context) error {
+	// The lock is a channel, so that the wait for the lock can end with ctx.
 	select {
 	case l.lock <- struct{}{}:
 		defer func() { <-l.lock }()
@@ -74,6 +75,7 @@ func (l *s3Credentials) refresh(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
+
 	if !l.isStale.Load() && (l.renewAt.IsZero() || time.Now().Before(l.renewAt)) {
 		return nil
 	}
@@ -97,19 +99,23 @@ func (l *s3Credentials) lookUp(request context.Context) (v credentials.Value, re
 	if search.awsSettings, err = readAWS(); err == nil {
 		v, err = search.find()
 	}
+
 	switch now, old := time.Now(), *l.current.Load(); {
 	case err == nil:
 		l.tried.Store(nil)
 		v.SignerType = credentials.SignatureV4
 		if !v.Expiration.IsZero() {
+			// The credentials are renewed after four fifths of their remaining lifetime.
 			renewAt = now.Add(max(v.Expiration.Sub(now)/5*4, s3LoginPause))
 		}
 		return v, renewAt, nil
 	case request.Err() != nil: // a canceled lookup does not show that there are no credentials
 		return v, renewAt, request.Err()
 	case now.Before(old.Expiration):
+		// The lookup has failed, but the old credentials are still valid.
 		return old, now.Add(s3LoginPause), nil
 	case search.hasEnded:
+		// No source has credentials, so requests are sent anonymously.
 		l.tried.Store(new(search.tell(err)))
 		return credentials.Value{SignerType: credentials.SignatureAnonymous}, renewAt, nil
 	}
@@ -188,6 +194,7 @@ func (s *loginSearch) ofProfile(name string, sourceOf []string) (credentials.Val
 		}
 		v, err = s.ofRole(p, append(sourceOf, name))
 	case err != errNoLogin:
+		// The profile has keys of its own, or its keys are invalid. Either result is final.
 	case p["web_identity_token_file"] != "":
 		v, err = s.ofWebIdentity(inHome(p["web_identity_token_file"]), p)
 	case p["sso_role_name"] != "":

@@ -44,6 +44,7 @@ func (s *s3Store) retry(ctx context.Context, request func(*minio.Core) error) er
 			failedAt = time.Now()
 		}
 		limit := s.patience
+		// A server that has never replied gets less time, because its address may be wrong.
 		if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" && !s.known.Load() {
 			limit = min(limit, s3DialAtFirst)
 		}
@@ -68,6 +69,7 @@ func (s *s3Store) try(ctx context.Context, request func(*minio.Core) error) erro
 		}
 		return request(s.client.Load())
 	}
+
 	err := send()
 	reply, _ := errors.AsType[minio.ErrorResponse](err)
 	if reply.StatusCode == http.StatusMovedPermanently || slices.Contains(regionCodes, reply.Code) {
@@ -76,6 +78,9 @@ func (s *s3Store) try(ctx context.Context, request func(*minio.Core) error) erro
 		}
 		return send()
 	}
+
+	// AccessDenied may only mean that an object is locked. Such an error causes a new lookup of the credentials only if
+	// the last lookup has found none.
 	if isLoginRefused(err) && (!isRetained(err) || s.login.tried.Load() != nil) {
 		s.login.isStale.Store(true)
 		if strings.Contains(reply.Code, "Token") {

@@ -110,6 +110,7 @@ func (a *awsSettings) add(path, text string, isCredentials bool) error {
 			value = value[1:n]
 		}
 
+		// An indented "endpoint_url = URL" below the line "s3 =" is stored as "s3.endpoint_url".
 		if parent != "" && indent > parentIndent {
 			name = parent + "." + name
 		} else {
@@ -153,6 +154,7 @@ func (a *awsSettings) endpoint(service string) (*url.URL, error) {
 		return nil, a.lacks("section [" + services + "]")
 	}
 
+	// Each pair is the name of a setting, for the error message, and its value. The first value that is set wins.
 	for _, place := range [][2]string{
 		{variable, os.Getenv(variable)},
 		{"AWS_ENDPOINT_URL", os.Getenv("AWS_ENDPOINT_URL")},

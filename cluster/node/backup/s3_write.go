@@ -93,6 +93,7 @@ func (s *s3Store) writeWhole(ctx context.Context, key string, from *sized) error
 	})
 }
 
+// writeParts stores a file with a multipart upload, and aborts the upload after a failure.
 func (s *s3Store) writeParts(ctx context.Context, key string, from *sized) error {
 	var id string
 	err := s.retry(ctx, func(c *minio.Core) (err error) {
@@ -102,6 +103,7 @@ func (s *s3Store) writeParts(ctx context.Context, key string, from *sized) error
 	if err != nil {
 		return err
 	}
+
 	parts, err := s.sendParts(ctx, key, id, from)
 	if err == nil {
 		err = s.retry(ctx, func(c *minio.Core) error {
@@ -109,6 +111,7 @@ func (s *s3Store) writeParts(ctx context.Context, key string, from *sized) error
 			return err
 		})
 	}
+
 	if err != nil {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), s3AbortTime) // also when the process is to end
 		defer cancel()
@@ -155,6 +158,7 @@ func (s *s3Store) sendParts(ctx context.Context, key, id string, from *sized) ([
 			fail(err)
 			break
 		}
+		// The file has ended exactly at the end of a part. An empty file still needs its one part.
 		if len(data) == 0 && number > 1 {
 			break
 		}

@@ -89,6 +89,7 @@ type hints struct {
 
 // model returns the sequential model against which porcupine checks the given calls on k.
 func (k Key) model(calls []*Call) porcupine.Model {
+	// The hints are facts about the whole history, with which the search rejects hopeless orders early.
 	h := &hints{key: k, client: map[int]int{}, order: map[*Call]int{}, missing: map[string]bool{}}
 	var lastRead *Call
 	replies := map[int]int{}
@@ -116,6 +117,7 @@ func (k Key) model(calls []*Call) porcupine.Model {
 		}
 	}
 
+	// The elements that remain in h.missing can have been popped only by a call whose outcome is unknown.
 	for _, c := range calls {
 		accountsForElements := c.Kind == Pop || c.Kind == BlockingPop || c == lastRead
 		if !c.Unknown && accountsForElements {
@@ -143,6 +145,7 @@ func (k Key) model(calls []*Call) porcupine.Model {
 // step applies call c to the model state s, and reports whether the call's recorded reply is possible in that state.
 func (h *hints) step(s *state, c *Call) bool {
 	at := h.client[c.Client]
+	// A client's pipelined calls must take effect in the order of their replies.
 	if order := h.order[c]; order > 0 {
 		s.replied[at]++
 		if int(s.replied[at]) != order {
@@ -209,6 +212,7 @@ func (h *hints) step(s *state, c *Call) bool {
 // take applies a Pop, BlockingPop or BlockingMove call to the model of a queue, and reports whether its recorded reply
 // is possible.
 func (h *hints) take(s *state, c *Call) bool {
+	// The model of a queue is a string in which a space follows each element.
 	first, rest, ok := strings.Cut(s.value, " ")
 	switch {
 	case !ok:

@@ -91,6 +91,7 @@ func (h *History) timeline(queries []*query, lost time.Duration) timeline {
 		firstEnd := slices.Repeat([]time.Duration{never}, len(list)+1)
 		for i := len(list) - 1; i >= 0; i-- {
 			w := &list[i]
+			// A write that began before the permitted data loss may be missing, so it counts as unfinished.
 			if w.begin >= 0 && w.begin < lost {
 				w.end = never
 			}
@@ -135,6 +136,7 @@ func (t timeline) during(key string, q *query) (found []period) {
 func (t timeline) unexplained(q *query, cut bool) []string {
 	groups := make([][]string, 1+hashTags)
 	groups[0] = []string{q.index}
+	// Only the firm keys are checked. They are replaced or deleted as a whole, so their possible values are known.
 	for i := range firmKeys {
 		switch key, tag := q.kind.firm(i); {
 		case q.noIndex || q.offset > 0:
@@ -152,6 +154,8 @@ func (t timeline) unexplained(q *query, cut bool) []string {
 	return nil
 }
 
+// haveMoment reports whether there is one instant during q at which every key may have had a value that fits the reply.
+// It is enough to try the start of q and the start of each fitting period.
 func (t timeline) haveMoment(keys []string, q *query) bool {
 	moments := []time.Duration{q.begin}
 	fitting := make([][]period, len(keys))
@@ -163,6 +167,8 @@ func (t timeline) haveMoment(keys []string, q *query) bool {
 			}
 		}
 	}
+
+	// The double negation says that each key has a period that contains the instant.
 	return slices.ContainsFunc(moments, func(at time.Duration) bool {
 		return !slices.ContainsFunc(fitting, func(periods []period) bool {
 			return !slices.ContainsFunc(periods, func(p period) bool { return p.from <= at && at <= p.to })

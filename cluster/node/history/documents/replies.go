@@ -95,6 +95,7 @@ func (q *query) read(v client.Value, written []*write) (fault string) {
 	case byRows, byCursor:
 		q.readRows(rest)
 	default:
+		// After the total, FT.SEARCH replies with pairs of a key and its content.
 		for ; len(rest) > 0; rest = rest[2:] {
 			content := rest[1]
 			if q.kind == jsons {
@@ -151,6 +152,7 @@ func (q *query) compare(read []client.Value) (fault string) {
 	}
 	var all []hit
 	for i, key := range q.kind.keys() {
+		// A GROUPBY query filters out the loose keys, which follow the firm keys in the list.
 		if d := q.kind.parse(read[i]); q.matches(d) && (i < firmKeys || q.form != byGroups) {
 			all = append(all, hit{key, d})
 		}

@@ -188,6 +188,8 @@ func (k kind) set(key string, d document) []string {
 	return []string{"JSON.SET", key, "$", string(text)}
 }
 
+// changeLoose returns the commands of a random change to a loose key. Unlike a firm key, a loose key may be renamed,
+// change field by field, or expire.
 func (h *History) changeLoose(r *rand.Rand, k kind) [][]string {
 	key := k.loose(r.IntN(looseKeys))
 	ms := strconv.Itoa(1 + r.IntN(300))
@@ -232,9 +234,11 @@ type hit struct {
 	document
 }
 
+// commands returns the query's FT.SEARCH or FT.AGGREGATE command, followed by a read of every key if q.scans is set.
 func (q *query) commands() [][]string {
 	text := fmt.Sprintf("@n:[%d %d]", q.least, q.most)
 	if q.byRadius {
+		// A document's vector is n away from $zero. L2 distances are squared, so the radius is squared too.
 		text = fmt.Sprintf("@n:[%d inf] @v:[VECTOR_RANGE %d $zero]", q.least, q.most*q.most)
 	}
 	if q.color != "" {

@@ -84,6 +84,7 @@ func (op Op) Command() []string {
 // deduplication prefix: "ONCE", a session and a sequence number. The reply to the last command is the transaction's
 // result.
 func (t *Transaction) Commands(form Form, once []string) (commands [][]string) {
+	// The leading operations are reads under WATCH, which are sent before the transaction.
 	ops := t.Ops[t.Watched:]
 	switch form {
 	case Single:
@@ -116,6 +117,7 @@ func (t *Transaction) Replied(form Form, once []string, v client.Value) error {
 	if form == Single {
 		replies = []client.Value{v}
 	} else if form == Block && len(once) > 0 && len(replies) > 0 {
+		// The first element of the reply to EXEC belongs to ONCE.
 		replies = replies[1:]
 	}
 	if len(replies) != len(ops) {

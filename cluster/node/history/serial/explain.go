@@ -62,6 +62,7 @@ func (h *history) why(a, b int) *reason {
 // not imply that order.
 func (h *history) compareOps(x, y Op) *reason {
 	key := x.Key
+	// An operation with an empty Append is a read. An element's position, at, is negative if it is unknown.
 	switch {
 	case x.Append != "" && y.Append != "":
 		p, q := h.appends[x.Append].at, h.appends[y.Append].at

@@ -37,6 +37,7 @@ func (h *history) order() error {
 	h.linkReads(g)
 	h.linkTimes(g)
 	h.linkLines(g)
+
 	var smallest []int
 	for _, component := range g.components() {
 		if c := h.smallest(g, component); smallest == nil || len(c) < len(smallest) {
@@ -83,6 +84,7 @@ func (h *history) linkReads(g *graph) {
 		if len(k.later) == 0 {
 			continue
 		}
+		// The appends in k.later have unknown positions after the longest read. One auxiliary node precedes them all.
 		after[k] = g.add()
 		if k.read > 0 {
 			g.link(k.order[k.read-1].by, after[k])
@@ -205,8 +207,10 @@ func (h *history) smallest(g *graph, component []int) (cycle []int) {
 	for _, n := range component {
 		inside[n] = true
 	}
+
 	starts := 0
 	for _, n := range component {
+		// The nodes from g.transactions on are auxiliary nodes, not transactions.
 		if n >= g.transactions {
 			continue
 		}
@@ -215,6 +219,7 @@ func (h *history) smallest(g *graph, component []int) (cycle []int) {
 				return []int{n, m}
 			}
 		}
+
 		starts++
 		if starts > startsMax {
 			continue
@@ -229,6 +234,7 @@ func (h *history) smallest(g *graph, component []int) (cycle []int) {
 // cycle returns a shortest path from the transaction start back to itself, using only the nodes in the set inside.
 // Auxiliary nodes are omitted from the result.
 func (g *graph) cycle(start int, inside map[int]bool) (cycle []int) {
+	// This is a breadth-first search. The queue never runs empty, because inside is a strongly connected component.
 	from := map[int]int{}
 	for queue := []int{start}; ; queue = queue[1:] {
 		n := queue[0]
@@ -242,6 +248,8 @@ func (g *graph) cycle(start int, inside map[int]bool) (cycle []int) {
 			if m != start {
 				continue
 			}
+
+			// The search is back at start, and the predecessors in from give the path in reverse.
 			for at := n; ; at = from[at] {
 				if at < g.transactions {
 					cycle = append(cycle, at)

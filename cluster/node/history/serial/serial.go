@@ -129,6 +129,7 @@ func (h *history) collect() error {
 			if a := h.appends[op.Append]; a != nil {
 				return fmt.Errorf("this history can't be checked: %s is appended twice, by\n%s\n%s", op.Append, h.describe(a.by), h.describe(i))
 			}
+			// The position -1 means unknown. The loop below fills in the positions that a read has shown.
 			h.appends[op.Append] = &appended{op.Append, op.Key, i, -1}
 		}
 	}
@@ -169,6 +170,7 @@ func (h *history) arrange() error {
 
 			a := h.appends[op.Append]
 			k := h.keys[op.Key]
+			// op.Len is 0 if the reply to RPUSH is unknown, and a.at is negative if no read has shown the element.
 			switch at := op.Len - 1; {
 			case op.Len > len(h.appends):
 				return fmt.Errorf("%s has %d elements, more than were ever appended:\n%s", k.name, op.Len, h.describe(i))
@@ -221,6 +223,7 @@ func (h *history) compare() error {
 // compareOwn checks two operations of one transaction on the same key, given in program order. It returns a
 // description of their inconsistency, or "" if there is none.
 func (h *history) compareOwn(first, second Op) (fault string) {
+	// An element without a known position counts as the last one.
 	place := func(op Op) int {
 		if a := h.appends[op.Append]; a != nil && a.at >= 0 {
 			return a.at

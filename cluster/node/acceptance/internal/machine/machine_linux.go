@@ -39,6 +39,7 @@ type Machine struct {
 // Boot starts a machine and waits until its journal accepts messages. Boot skips the test if the host cannot run one.
 func Boot(t *testing.T, o Options) *Machine {
 	dir, group := t.TempDir(), newCgroup(t)
+	// first returns the command for the machine's first process, which runs in new namespaces.
 	first := func(prepare string, args ...string) *exec.Cmd {
 		cmd := exec.Command("sh", append([]string{"-c", bootScript, "boot.sh", dir}, args...)...)
 		cmd.Env = slices.Concat(os.Environ(), o.Env, []string{"PREPARE=" + prepare})
@@ -111,6 +112,7 @@ func newCgroup(t *testing.T) *os.File {
 
 	groups, err := os.ReadFile("/proc/self/cgroup")
 	must(t, err)
+	// The line "0::/path" names the process's cgroup in version 2 of cgroups.
 	_, own, _ := strings.Cut(string(groups), "0::")
 	dir, err := os.MkdirTemp(filepath.Join(all, strings.TrimSpace(own)), "foxtail-test-")
 	if err != nil {
