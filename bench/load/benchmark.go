@@ -48,6 +48,7 @@ func (l Closed) RedisBenchmark(ctx context.Context) (r Result, err error) {
 }
 
 // parseBenchmark reads the throughput of the last test.
+// The CSV output has a header that starts with "test", and then one line per test, such as "SET","81234.50".
 func parseBenchmark(out []byte) (perSecond float64, err error) {
 	last := ""
 	for lines := bufio.NewScanner(bytes.NewReader(out)); lines.Scan(); {
@@ -59,6 +60,7 @@ func parseBenchmark(out []byte) (perSecond float64, err error) {
 			last = line
 		}
 	}
+
 	fields, err := csv.NewReader(strings.NewReader(last)).Read()
 	if err != nil || len(fields) < 2 {
 		return 0, fmt.Errorf("redis-benchmark printed no result: %.200q", out)

@@ -46,6 +46,7 @@ func (l Cache) Run(ctx context.Context) (hits float64, err error) {
 				return err
 			}
 
+			// A null reply is a miss. The SETs for all misses form a second pipeline.
 			buf = buf[:0]
 			missing := 0
 			for _, key := range keys {

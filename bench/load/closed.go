@@ -44,8 +44,10 @@ func (l Closed) Run(ctx context.Context) (sum Result, err error) {
 	if err != nil {
 		return sum, err
 	}
+
 	loops := make([]*loop, min(l.Clients, max(1, l.Threads)))
 	errs := make([]error, len(loops))
+	// All event loops share two counters: the pipelines that remain to be sent, and the request numbers for ONCE.
 	rounds, numbers := l.rounds(), new(atomic.Int64)
 	var wg sync.WaitGroup
 	began := time.Now()
@@ -58,6 +60,7 @@ func (l Closed) Run(ctx context.Context) (sum Result, err error) {
 		wg.Go(func() { errs[i] = loops[i].run(ctx, conns[first:end]) })
 	}
 	wg.Wait()
+
 	for _, loop := range loops {
 		sum.Add(loop.Result)
 	}

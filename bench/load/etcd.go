@@ -39,6 +39,8 @@ func (l Closed) etcdMessage(rnd *rand.Rand) []byte {
 	return m
 }
 
+// call makes a unary gRPC call with an encoded message, and discards the response. It fails unless the status is 0
+// (OK).
 func call(ctx context.Context, client *http.Client, url string, message []byte) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, url, bytes.NewReader(message))
 	if err != nil {
@@ -54,6 +56,8 @@ func call(ctx context.Context, client *http.Client, url string, message []byte) 
 	if _, err := io.Copy(io.Discard, res.Body); err != nil {
 		return err
 	}
+
+	// A gRPC response without a body may have its status in the headers instead of the trailers.
 	status, text := res.Trailer.Get("Grpc-Status"), res.Trailer.Get("Grpc-Message")
 	if status == "" {
 		status, text = res.Header.Get("Grpc-Status"), res.Header.Get("Grpc-Message")

@@ -43,9 +43,11 @@ func (e Exchange) Do(request []byte) error {
 	if _, err := e.Write(request); err != nil {
 		return err
 	}
+	// A RESP request is an array, and anything else is HTTP.
 	if request[0] == '*' {
 		return Reader{e.in}.Skip()
 	}
+
 	size := 0
 	for first := true; ; first = false {
 		line, err := e.in.ReadSlice('\n')
@@ -59,6 +61,7 @@ func (e Exchange) Do(request []byte) error {
 				return err
 			}
 		case len(line) == len("\r\n"):
+			// An empty line ends the headers.
 			_, err = io.CopyN(io.Discard, e.in, int64(size))
 			return err
 		}

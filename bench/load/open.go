@@ -48,6 +48,7 @@ func (l Open) Run(ctx context.Context) (Result, error) {
 	defer closeAll(conns)
 	defer context.AfterFunc(ctx, func() { closeAll(conns) })()
 
+	// The sender keeps a processor during its short sleeps, which would otherwise delay the reading of replies.
 	addProcessors(1)
 	defer addProcessors(-1)
 
@@ -95,6 +96,8 @@ func (l Open) send(lines []*line, began time.Time) (sent int, err error) {
 		return 0, err
 	}
 	defer precise.SetTimerSlack(0)
+
+	// step is the mean interval between requests in nanoseconds, and steps is the schedule's time in such intervals.
 	rnd, step := newRand(), float64(time.Second)/l.Rate
 	var buf []byte
 	for steps := 0.0; ; steps += l.gap(rnd) {

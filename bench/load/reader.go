@@ -62,6 +62,7 @@ func (s *scan) next(p []byte) (n int, whole bool, err error) {
 			}
 		}
 
+		// s.skip counts the bytes left in a bulk string, and s.more counts the array elements after the current value.
 		here := min(s.skip, len(p)-n)
 		n, s.skip = n+here, s.skip-here
 		switch {

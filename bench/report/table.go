@@ -21,6 +21,7 @@ func (r Row) Verdict() string {
 	case r.Err != nil:
 		return Failed
 	case r.Goal.None:
+		// None demands a value of zero, and does not mean that the row has no goal.
 		if r.Value == 0 {
 			return Met
 		}

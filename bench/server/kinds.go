@@ -179,6 +179,7 @@ func (s *Server) Joined(ctx context.Context, voters int) error {
 // StartEtcd starts a cluster of three etcd members and waits until each listens.
 func (f *Fleet) StartEtcd(ctx context.Context) ([]*Server, error) {
 	const members = 3
+	// Member i serves clients on ports[2*i], and its peers on the next entry of ports.
 	ports, err := f.Ports(2 * members)
 	if err != nil {
 		return nil, err

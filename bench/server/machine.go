@@ -63,6 +63,7 @@ func (m *Meter) Stop() (Noise, error) {
 	return Noise{Steal: steal.Seconds() / all, Others: max(0, (busy-ours).Seconds()/all)}, err
 }
 
+// read returns the machine's cumulative busy and steal times, and the CPU time of the benchmark and its servers.
 func (m *Meter) read() (t times, err error) {
 	text, err := os.ReadFile("/proc/stat")
 	if err != nil {

@@ -70,6 +70,7 @@ func compare(d *data, all []*contender, rounds int) error {
 	for range rounds {
 		for r := range recalls {
 			for i, who := range all {
+				// An effort of 0 means that the contender never reached this recall.
 				if who.efforts[r] == 0 {
 					continue
 				}

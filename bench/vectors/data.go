@@ -81,6 +81,8 @@ func (d *data) write(isShared bool) error {
 
 	w := bufio.NewWriterSize(f, 1<<20)
 	for i := 0; i < d.count+queries && err == nil; i++ {
+		// A vector is noise plus a point near a cluster's centre. Multiplying two random numbers favours the first
+		// clusters, which makes their sizes differ.
 		normal(v, 0.1*math.Sqrt(float64(len(basis))/float64(d.dim)))
 		for j, z := range groups[int(float64(len(groups))*r.Float64()*r.Float64())] {
 			add(v, z+float32(0.6*r.NormFloat64()), basis[j])

@@ -31,6 +31,7 @@ func byNearness(d *data, first, n int) []int {
 func measureFilters(ctx context.Context, s *server.Server, d *data) error {
 	order, asked := byNearness(d, 0, d.count), byNearness(d, d.count, queries)[:50]
 	err := load.Each(ctx, s.Addr, d.count, func(buf []byte, rank int) []byte {
+		// Each attribute ranges from 0 to 999, so the filter "< n" matches n thousandths of the vectors.
 		near := rank * 1000 / d.count
 		attributes := fmt.Sprintf(`{"any":%d,"near":%d,"far":%d}`, order[rank]%1000, near, 999-near)
 		return client.AppendCommand(buf, "VSETATTR", key, strconv.Itoa(order[rank]), attributes)
@@ -39,6 +40,7 @@ func measureFilters(ctx context.Context, s *server.Server, d *data) error {
 		return err
 	}
 
+	// least starts above any possible recall.
 	least, worst, longest := 2.0, "", time.Duration(0)
 	for _, which := range []string{"any", "near", "far"} {
 		for _, thousandths := range []int{500, 100, 10, 1} {

@@ -49,6 +49,8 @@ func startHnswlib(ctx context.Context, d *data) (who *contender, stop func() err
 	return who, stop, nil
 }
 
+// fill sets d.truth to the exact nearest neighbours, builds the index, and returns the cost of building it. The results
+// are cached in files, so a later run loads the saved index instead.
 func (l *library) fill(d *data) (c cost, err error) {
 	d.truth, err = kept(d.path+".truth.json", func() ([]int, error) {
 		found, _, err := l.ask("truth", "")
@@ -57,6 +59,7 @@ func (l *library) fill(d *data) (c cost, err error) {
 	if err != nil {
 		return c, err
 	}
+
 	isBuilt := false
 	c, err = kept(d.path+".hnswlib.json", func() (cost, error) {
 		_, took, errBuild := l.ask("build", "")
@@ -91,5 +94,6 @@ func (l *library) ask(verb, argument string) (numbers []int, took time.Duration,
 			return nil, 0, err
 		}
 	}
+	// The reply starts with the CPU time in nanoseconds.
 	return numbers[1:], time.Duration(numbers[0]), nil
 }

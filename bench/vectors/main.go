@@ -58,6 +58,8 @@ func main() {
 	}
 }
 
+// run measures the named data sets. A name has the form COUNTxDIMENSIONS, and the suffix s gives all vectors a shared
+// component.
 func run(ctx context.Context, opt options, names []string) (err error) {
 	if len(names) == 0 {
 		names = []string{"100000x128", "100000x768", "100000x128s", "100000x768s"}
@@ -118,6 +120,7 @@ func measure(ctx context.Context, opt options, fleet *server.Fleet, name string)
 	return compareWithFoxtail(ctx, opt, fleet, d, all)
 }
 
+// compareWithFoxtail adds Foxtail to the contenders, prints their search speeds, and measures filtered searches.
 func compareWithFoxtail(ctx context.Context, opt options, fleet *server.Fleet, d *data, all []*contender) error {
 	ours, node, err := startFoxtail(ctx, fleet, d, "Q8")
 	if err != nil {
@@ -129,7 +132,9 @@ func compareWithFoxtail(ctx context.Context, opt options, fleet *server.Fleet, d
 			return err
 		}
 	}
-	if ours.efforts[len(recalls)-1] == 0 { // bytes alone don't tell these vectors apart well enough
+
+	// If 8-bit quantization never reaches the highest target recall, unquantized vectors are measured too.
+	if ours.efforts[len(recalls)-1] == 0 {
 		floats, _, err := startFoxtail(ctx, fleet, d, "NOQUANT")
 		if err == nil {
 			err = floats.findEfforts(d)
@@ -139,6 +144,7 @@ func compareWithFoxtail(ctx context.Context, opt options, fleet *server.Fleet, d
 			return err
 		}
 	}
+
 	if err := compare(d, all, opt.rounds); err != nil {
 		return err
 	}

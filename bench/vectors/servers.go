@@ -20,6 +20,8 @@ const (
 	patience = 2 * time.Hour
 )
 
+// startRedis starts Redis with the data set. The first run builds the graph and saves an RDB file. A later run loads
+// that file, and reports the cached cost of the build.
 func startRedis(ctx context.Context, fleet *server.Fleet, binary string, d *data) (*contender, error) {
 	ports, errPorts := fleet.Ports(1)
 	dir, errDir := fleet.Dir()

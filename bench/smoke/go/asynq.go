@@ -57,6 +57,7 @@ func asynqJobs(t task) error {
 	if err := until(t.ctx, func() (bool, error) { return jobs.missing() == "", nil }); err != nil {
 		return fmt.Errorf("%w: %s is not done", err, jobs.missing())
 	}
+	// The handler fails the first two runs of the flaky job.
 	return equal("runs of the flaky job", jobs.count("flaky"), 3)
 }
 
@@ -72,6 +73,7 @@ func (j *doneJobs) add(t task, client *asynq.Client, name string, opts ...asynq.
 	for {
 		_, err := client.EnqueueContext(t.ctx, asynq.NewTask(name, nil), append(opts, asynq.TaskID(name))...)
 		if errors.Is(err, asynq.ErrTaskIDConflict) {
+			// An earlier attempt has enqueued the job.
 			err = nil
 		}
 		if err == nil {

@@ -56,6 +56,8 @@ func jsonHelpers(t task, c *redis.Client) error {
 	)
 }
 
+// searchHelpers tests go-redis' helpers for search commands. An expected result is the number of matches, followed by
+// each document's key and title. item:2 fails to be indexed, because its price is not a number.
 func searchHelpers(t task, c *redis.Client) error {
 	finds := func(query string, o redis.FTSearchOptions, want string) error {
 		found, err := c.FTSearchWithArgs(t.ctx, "items", query, &o).Result()

@@ -68,17 +68,21 @@ type silent struct{}
 
 func (silent) Printf(context.Context, string, ...any) {}
 
+// once takes the lock as client id, gets a fencing token, writes with that token, and releases the lock. It counts
+// violations in l. The token must exceed every token that was issued before the call.
 func (l *lockers) once(c *redis.Client, id int) {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	l.mu.Lock()
 	before := l.told
 	l.mu.Unlock()
+
 	lock, asked, err := obtain(ctx, c)
 	if err != nil {
 		time.Sleep(10 * time.Millisecond) // while there is no master
 		return
 	}
+
 	l.has(id, asked)
 	token, err := c.Incr(ctx, "{job}:fence").Result()
 	if err == nil {
@@ -91,6 +95,7 @@ func (l *lockers) once(c *redis.Client, id int) {
 		}
 		l.write(token)
 	}
+
 	l.gives(id)
 	lock.Release(ctx) // an error means that its time is over
 }

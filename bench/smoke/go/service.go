@@ -24,6 +24,7 @@ func service(addr string, nodes []string) error {
 	}
 }
 
+// forward proxies a client's connection to the first node that answers PING, until both directions have ended.
 func forward(client net.Conn, nodes []string) {
 	defer client.Close()
 	for _, addr := range nodes {
@@ -70,6 +71,8 @@ func pass(to, from net.Conn) {
 	for {
 		n, err := in.Read(buf)
 		if n > 0 {
+			// TCP_CORK holds the bytes back. If the input has ended, the socket stays corked until CloseWrite adds the
+			// FIN.
 			cork(out, 1)
 			_, err = out.Write(buf[:n])
 			if err == nil && !hasEnded(in) {

@@ -58,6 +58,8 @@ func nearest(t task, c *redis.Client, index, query string, vector []byte) (strin
 	return got, err
 }
 
+// fieldHelpers tests vector searches with each kind of index. An expected result is the number of matches, followed by
+// each key and its squared distance from the query.
 func fieldHelpers(t task, c *redis.Client) (err error) {
 	for i := range 5 {
 		err = errors.Join(err, c.HSet(t.ctx, "v:"+strconv.Itoa(i), "v", blob(float32(i), 0), "n", i).Err())
