@@ -18,6 +18,8 @@ func (g *group) apply() (bytes int, err error) {
 			ents = nil // while they waited, a snapshot that contains them was installed
 		}
 
+		// The entries stay queued while the state machine accepts no more, or has released its state to load a
+		// snapshot.
 		_, isBacklogFull := g.n.cfg.Behind(g.id)
 		if isBacklogFull || g.loader.unloaded {
 			return bytes, nil
@@ -77,7 +79,8 @@ func (g *group) applyEntries(ents []*pb.Entry) error {
 		bytes += int64(len(e.GetData())) + entryOverhead
 		if e.GetTerm() > g.appliedTerm {
 			g.appliedTerm = e.GetTerm()
-			g.proposals.requeue(e.GetTerm()) // I5
+			// A proposal of an earlier term can no longer be applied, so sending it again is safe (I5).
+			g.proposals.requeue(e.GetTerm())
 		}
 
 		switch {
@@ -118,6 +121,7 @@ func (g *group) addToRun(e *pb.Entry) error {
 		return err
 	}
 	g.proposals.noteCommitted(h)
+	// A snapshot just before this entry needs these values, and cannot look them up in the log.
 	before := predecessor{conf: g.conf, unixMs: g.lastMs}
 
 	isCommonCase := h.fragment == (fragment{}) && len(g.unfinished) == 0 && e.GetTerm() == g.gaps.dataTerm
@@ -145,6 +149,7 @@ func (g *group) addToRun(e *pb.Entry) error {
 	} else if h.fragment.total != 0 {
 		end := h.fragment.offset + uint64(len(data))
 		if data, own = g.joinFragment(h, data, own); data == nil {
+			// The last fragment has not completed its batch, as when a Replay starts after the first fragment.
 			if end == h.fragment.total && g.onCut != nil {
 				g.onCut(e.GetIndex(), h.unixMs, h.fragment.total)
 			}

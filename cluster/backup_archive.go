@@ -78,6 +78,9 @@ func (t *ArchiveTracker) Update(nowMs int64, failing bool) {
 		}
 	}
 	t.progress = best
+
+	// From here on, best is the value to store. A healthy archive stores the zero value, so that its progress causes no
+	// further disk writes.
 	if !failing && t.Lag(nowMs) < archiveLagSaved && best != t.id.Archive {
 		best = ArchiveProgress{}
 	}

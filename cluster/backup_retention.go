@@ -56,6 +56,7 @@ func (r *logRetention) limitCompaction(to uint64) uint64 {
 		return to
 	}
 
+	// The entries up to least do not fit into the budget, so they are kept for no reader.
 	least := r.lastBeyond(r.budget())
 	if r.keepsForArchive() {
 		to = min(to, max(r.archived, least))
@@ -124,6 +125,9 @@ func (r *logRetention) tick() {
 	if !g.isLeader() { // The archive's time comes from the leader's clock, which may be ahead.
 		safeMs += archiveClockSkew.Milliseconds()
 	}
+
+	// The archive reports a time instead of an index. Once that time has passed the sample's time, the sampled index
+	// counts as archived, and the next sample is taken.
 	if p := g.n.ArchiveTracker().progress; p.Complete && p.UnixMs > safeMs {
 		r.archived = r.sampleIndex
 		r.sampleIndex, r.sampleMs = g.applied, now.UnixMs

@@ -22,6 +22,8 @@ type fastBootstrap struct {
 	readiness *readiness
 }
 
+// turn runs the steps that form a cluster at the interval of Config.Hurry, without waiting for a tick, so that test
+// clusters start quickly.
 func (h *fastBootstrap) turn() {
 	now := h.proc.now.Mono
 	if h.cfg.Hurry == nil || now < h.nextAt {

@@ -162,6 +162,7 @@ func (e *election) heard(m *pb.Message) {
 			e.resetTimeout()
 		}
 	case pb.MsgHeartbeatResp:
+		// If the follower may have lost entries of this term, a new term resets raft's match index for it (L2).
 		if g.isLeader() {
 			g.newTermFor(g.n.peers.byNumber[m.GetFrom()])
 		}

@@ -51,6 +51,8 @@ func appendEntry(b []byte, h entryHeader, data []byte) []byte {
 	b = binary.LittleEndian.AppendUint64(b, h.seq)
 	b = binary.LittleEndian.AppendUint64(b, uint64(h.unixMs))
 	b = binary.LittleEndian.AppendUint64(b, h.seed)
+
+	// The version byte also encodes the kind of entry: a whole batch, a fragment of a batch, or a change of the time.
 	switch {
 	case h.fragment == fragment{}:
 	case h.fragment.total != 0:
@@ -66,6 +68,7 @@ func appendEntry(b []byte, h entryHeader, data []byte) []byte {
 // unreadable entry would make the replicas diverge.
 func decodeEntry(b []byte) (h entryHeader, data []byte, err error) {
 	if len(b) >= entryHeaderMin && b[0] == entryVersion { // the common case
+		// The header's layout, in bytes: version 1 | incarnation 8 | seq 8 | unixMs 8 | seed 8.
 		le := binary.LittleEndian
 		h.incarnation, h.seq = le.Uint64(b[1:]), le.Uint64(b[9:])
 		h.unixMs, h.seed = int64(le.Uint64(b[17:])), le.Uint64(b[25:])

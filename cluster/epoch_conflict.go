@@ -115,6 +115,8 @@ func (es *epochs) suspend(otherDeclined bool) {
 				return
 			}
 
+			// If the old members have continued and have a write that the recovered log lacks, this node keeps its
+			// files and waits for an operator (E3).
 			hasContinued := g.lead != raft.None || lastMs >= recovered.unixMs
 			if hasWrite && (hasContinued || otherDeclined) {
 				es.decline(g.id)

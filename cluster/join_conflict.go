@@ -77,6 +77,7 @@ func (c *joinCheck) holdsBack() bool {
 }
 
 // judge evaluates a complete round of discovery.
+// It records the addresses in Config.Join that lead to a conflicting cluster, which keep a sole member from serving.
 func (c *joinCheck) judge(seen []probeResult) {
 	if !c.isActive {
 		return
@@ -104,6 +105,7 @@ func (c *joinCheck) judge(seen []probeResult) {
 	switch {
 	case len(conflicts) == 0:
 	case c.readiness.serves:
+		// The restarted node waits for the end of the conflict before it serves again.
 		c.restart()
 	case isNews:
 		c.cfg.Log.Error(c.problem() + ". This node keeps its data, and does not serve. " + c.remedy())
@@ -130,6 +132,7 @@ func (c *joinCheck) restart() {
 func (c *joinCheck) isInConflict(at probeResult, own []string) bool {
 	switch {
 	case at.err != nil:
+		// A node that does not reply stays in conflict, because it may still serve.
 		return slices.Contains(c.id.LastJoin.Conflicts, at.addr)
 	case at.info.State != hasData:
 		return false
@@ -137,10 +140,14 @@ func (c *joinCheck) isInConflict(at probeResult, own []string) bool {
 		c.added = exceptAddresses(c.added, at.addr)
 		return false
 	}
+
+	// The address leads to another cluster. That is a conflict if this node is a founder that the other node lists too,
+	// or if the address was added since the previous start. The owner of a stale address must not stop this node.
 	isMutual := c.id.Number == firstNumber && len(exceptAddresses(at.join, own...)) < len(at.join)
 	if isMutual || slices.Contains(c.added, at.addr) {
 		return true
 	}
+
 	if !slices.Contains(c.stale, at.addr) {
 		c.stale = append(c.stale, at.addr)
 		c.cfg.Log.Warn("an address in join leads to another cluster, and is ignored", "address", at.addr)

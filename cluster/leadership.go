@@ -165,6 +165,8 @@ func (ls *leadership) mayBegin(g *group, c *contest, to uint64, reason handicaps
 	return reason.isUrgent() || ls.proc.ticks >= c.pausedUntil
 }
 
+// begin starts a leadership transfer to the given voter, and records its deadline for followHandover. reason is the
+// leader's handicap, or 0 if the voter merely has a higher priority.
 func (ls *leadership) begin(g *group, c *contest, to uint64, reason handicaps) {
 	now := ls.proc.ticks
 	c.handover = handover{to, g.term, now + ls.handoverTicks(), reason, now}
@@ -201,6 +203,7 @@ func (ls *leadership) followHandover(g *group, c *contest) {
 	}
 
 	if to := g.rn.BasicStatus().LeadTransferee; g.term == h.term && (to == h.to || to == raft.None) {
+		// Canceling would help no client while entries are still queued on slow links, so the deadline is extended.
 		if end := ls.proc.ticks + ls.handoverTicks(); end > h.until && ls.isDraining(g, h) {
 			c.handover.until = end
 			c.pausedUntil = end + ls.timeouts(stableTimeouts)

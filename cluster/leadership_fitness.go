@@ -103,6 +103,7 @@ func (ls *leadership) ownHandicaps(g *group, c *contest) handicaps {
 	hasFasterDisk := func(v uint64) bool {
 		p := ls.peers.byNumber[v]
 		if ls.misses(g, ls.id.Number, v) {
+			// Only other voters reach v. Its disk is presumed to work, because v may complete a successor's quorum.
 			return true
 		}
 		hasWorkingDisk := p != nil && p.up() && p.disk.flags&diskStalled == 0

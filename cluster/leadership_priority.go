@@ -192,6 +192,9 @@ func (ls *leadership) watchCandidates(g *group, c *contest) {
 		if c.candidates[v] == nil {
 			c.candidates[v] = &candidate{since: now}
 		}
+
+		// Handicaps compare as numbers, and higher is worse. measure returns for how many ticks the voter has lacked a
+		// sampled commit index. Deleting a candidate restarts its waiting time.
 		log := &c.candidates[v].log
 		pr := g.rn.Status().Progress[v]
 		own := ls.ownHandicaps(g, c)

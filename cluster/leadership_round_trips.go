@@ -163,6 +163,8 @@ func (ls *leadership) quorumDelay(g *group, number uint64) delayRange {
 		shortest = append(shortest, max(there.shortest, back.shortest))
 		longest = append(longest, max(there.longest, back.longest))
 	}
+
+	// The lists include the voter itself with no delay, so the middle element is the slowest of the nearest majority.
 	slices.Sort(shortest)
 	slices.Sort(longest)
 	return delayRange{shortest: shortest[len(voters)/2], longest: longest[len(voters)/2]}

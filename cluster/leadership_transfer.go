@@ -45,10 +45,12 @@ func (n *Node) Transfer(group uint32, nodeID string, done func(error)) {
 		fail(ErrNoLeader)
 		return
 	case to == g.lead:
+		// The wanted node leads already, so done gets nil.
 		n.leadership.noteChoice(g)
 		fail(nil)
 		return
 	case to == 0 && !g.isLeader():
+		// Any successor will do, so this follower asks for the leadership itself.
 		to = n.Number
 	}
 
@@ -77,6 +79,7 @@ func (t *transfer) tick() {
 		return
 	}
 
+	// If t.to is 0, the operator has asked for any leader other than this node.
 	isWantedLeader := g.lead == t.to || t.to == 0 && g.lead != g.n.Number
 	there := g.lead != raft.None && isWantedLeader
 	if !there && g.n.proc.ticks < t.until {

@@ -63,6 +63,7 @@ func (n *Node) Level() int {
 			}
 		}
 		if empty {
+			// The result is not cached in n.level, because it omits a group whose level is still unknown.
 			return max(level, firstLevel)
 		}
 		n.level = max(n.level, level)

@@ -75,6 +75,8 @@ func (n *Node) onPinged(l *Link) {
 	n.broadcasts.resumeBroadcasts(p)
 }
 
+// onClosed handles the end of a connection. wasUp says whether the handshake had completed, in which case messages may
+// have been lost. The peer becomes unreachable only if l was the current outgoing connection to it.
 func (n *Node) onClosed(l *Link, wasUp bool) {
 	n.transport.removeUnauthenticated(l)
 	n.peers.removeInbound(l)
@@ -134,6 +136,7 @@ func (n *Node) onMessage(p *peer, t frameType, payload []byte) error {
 	if g == nil {
 		return nil // this node does not have the group yet; raft will send it again
 	}
+	// Replicas of different recovery epochs must not exchange messages (E1).
 	if t.isOfGroup() && !n.epochs.isSame(p, g.id) {
 		return nil
 	}
@@ -154,6 +157,7 @@ func (n *Node) onMessage(p *peer, t frameType, payload []byte) error {
 		}
 
 		n.outbox.clientsWait(p)
+		// The proposal outlives this call, so it must take over the receive buffer or copy its data.
 		buffer := n.transport.offer.take(len(f.Rest))
 		if buffer == nil {
 			f.Rest = slices.Clone(f.Rest)

@@ -82,6 +82,8 @@ func frameSum(f []byte) uint32 {
 
 // splitFrame takes the first frame off b. n is 0 if more bytes are needed.
 func splitFrame(b []byte, lengthMax int) (t frameType, payload []byte, n int, err error) {
+	// The frame's layout, in bytes: length 4 | crc32c 4 | type 1 | version 1 | payload. The length counts the bytes
+	// after the checksum.
 	if len(b) < framePrefix {
 		return 0, nil, 0, nil
 	}
@@ -92,6 +94,7 @@ func splitFrame(b []byte, lengthMax int) (t frameType, payload []byte, n int, er
 	if n = framePrefix + length; len(b) < n {
 		return 0, nil, 0, nil
 	}
+
 	f := b[:n]
 	if frameSum(f) != binary.LittleEndian.Uint32(f[4:]) {
 		return 0, nil, 0, fmt.Errorf("%w: wrong checksum", errFrame)

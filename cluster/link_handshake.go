@@ -79,6 +79,8 @@ const (
 )
 
 // shake processes one received frame of the connection handshake.
+// The frames are fHello, fChallenge, fAuth and fWelcome, sent alternately by the dialling and the accepting node. Each
+// state is named after the frame that it awaits.
 func (l *Link) shake(t frameType, payload []byte) error {
 	switch {
 	case l.state == linkHello && t == fHello && len(payload) == nonceBytes:
@@ -99,6 +101,8 @@ func (l *Link) shake(t frameType, payload []byte) error {
 	return fmt.Errorf("%w: type %d in the handshake", errFrame, t)
 }
 
+// authenticate answers the accepting node's challenge with an fAuth frame. The MAC proves that this node knows the
+// cluster's secret, and the signature proves which member this node is.
 func (l *Link) authenticate(nonce []byte) error {
 	l.nonces = append(l.nonces, nonce...)
 	l.state = linkWelcome
@@ -106,6 +110,7 @@ func (l *Link) authenticate(nonce []byte) error {
 		l.probe()
 		return nil
 	}
+
 	id := l.t.id
 	a := announcement{
 		Addr: l.t.cfg.Announce, ClusterID: id.ClusterID, Ends: l.t.groups.ends(), Lost: id.Lost,
@@ -115,6 +120,7 @@ func (l *Link) authenticate(nonce []byte) error {
 	if err != nil {
 		return err
 	}
+
 	var ids []byte
 	for _, v := range []uint64{l.t.id.Number, l.peer.number, l.t.proc.incarnation} {
 		ids = binary.LittleEndian.AppendUint64(ids, v)
@@ -125,11 +131,14 @@ func (l *Link) authenticate(nonce []byte) error {
 }
 
 // verify checks the dialling node's fAuth frame. Only a node that knows the cluster's secret gets a verdict in reply.
+// The verdict either accepts the connection or gives the reason for refusing it.
 func (l *Link) verify(payload []byte) error {
+	// Version 0.1 authenticates without a signature. Such a peer is noted, and its connection is closed.
 	if p := l.unsigned(payload); p != nil {
 		return l.t.noteOlder(p)
 	}
 
+	// The frame's layout, in bytes: from 8 | to 8 | incarnation 8 | mac 32 | signature 64 | announcement (JSON).
 	f := binread.Reader{Rest: payload}
 	ids := f.Take(3 * 8)
 	mac := f.Take(macBytes)
@@ -154,6 +163,7 @@ func (l *Link) verify(payload []byte) error {
 		v = unprovenNode
 	}
 
+	// The first membership certificate also carries the recovery epochs, in a field that older versions ignore.
 	shown := make([]shownAdmission, len(l.t.id.Admissions))
 	for i, a := range l.t.id.Admissions {
 		shown[i].admission = a
@@ -197,6 +207,8 @@ var errStranger = fmt.Errorf("%w: the other side is not a member of this cluster
 
 // welcomed checks the accepting node's fWelcome frame, and acts on its verdict.
 func (l *Link) welcomed(payload []byte) error {
+	// The frame's layout, in bytes: verdict 1 | mac 32 | signature 64 | admissions (JSON). The JSON is decoded twice,
+	// because its first element also carries the recovery epochs.
 	f := binread.Reader{Rest: payload}
 	v := f.Take(1)
 	mac := f.Take(macBytes)
@@ -231,6 +243,7 @@ func (l *Link) welcomed(payload []byte) error {
 			l.t.cfg.Announce.Client())
 	}
 
+	// A node that joined the old side of the cluster after a recovery can learn of the recovery only from this refusal.
 	l.t.epochs.note(first[0].Epochs)
 	return errUnproven
 }

@@ -38,6 +38,7 @@ const pieceHeaderSize = 1 + 4
 // that slice is not copied but returned as lent, and the caller must send it directly after b.
 func (m *bigMessage) appendPiece(b []byte) (_, lent []byte) {
 	at := len(b)
+	// A piece starts with the message's type and a 4-byte count of the bytes still to come, which is filled in below.
 	b = append(beginFrame(b, fPiece), byte(m.t), 0, 0, 0, 0)
 	for room := pieceBytes; room > 0 && len(m.spans) > 0 && lent == nil; {
 		k := min(room, len(m.spans[0]))
@@ -52,8 +53,10 @@ func (m *bigMessage) appendPiece(b []byte) (_, lent []byte) {
 			m.spans = m.spans[1:]
 		}
 	}
+
 	f := b[at:]
 	binary.LittleEndian.PutUint32(f[frameHeaderSize+1:], uint32(m.left))
+	// The frame starts with its length and its checksum, of 4 bytes each. Both cover the lent bytes too.
 	binary.LittleEndian.PutUint32(f, uint32(len(f)+len(lent)-framePrefix))
 	binary.LittleEndian.PutUint32(f[4:], sumUncached(frameSum(f), lent))
 	return b, lent
@@ -100,6 +103,8 @@ func (p *reassembly) add(payload []byte, lacking int) error {
 	f := binread.Reader{Rest: payload}
 	of := frameType(f.Byte())
 	left := int(f.Uint32())
+	// Every piece of a message must imply the same total size. The total includes spare bytes at the front, which let a
+	// forwarded proposal become a log entry without a copy.
 	total := max(len(p.buf), piecesRoom) + len(f.Rest) + lacking + left
 	isOfOtherMessage := len(p.buf) > 0 && (of != p.of || total != p.total)
 	if f.Failed || isOfOtherMessage || total > piecesRoom+messageBytesMax {

@@ -123,6 +123,8 @@ func (gs *gaps) propose() (done bool) {
 }
 
 // mayLack reports whether the log may lack entries that were committed.
+// That is the case if at least one voter may have lost entries, and such voters form a majority together with the
+// voters whose state is unknown.
 func (gs *gaps) mayLack() bool {
 	g := gs.g
 	for _, voters := range [][]uint64{g.conf.GetVoters(), g.conf.GetVotersOutgoing()} {

@@ -115,6 +115,7 @@ func (g *group) receivedReach(p *peer, f binread.Reader) error {
 // this node may already have voted.
 func (g *group) detectRollback(peer uint64, r highWaterMark) {
 	if g.began.end.Less(r.end) {
+		// The group has outgrown this disk if the disk lists this node as the only voter, and does not know the peer.
 		g.outgrown = g.isSoleVoter() && !slices.Contains(g.members(), peer)
 		if lost := (wal.End{Term: r.end.Term, Index: math.MaxUint64}); g.end().Less(lost) && g.n.Lost[g.id].Less(lost) {
 			g.n.cfg.Log.Warn("the data directory is older than this node's previous run; the node will not vote "+
@@ -130,7 +131,8 @@ func (g *group) detectRollback(peer uint64, r highWaterMark) {
 	mustStepDown := g.outgrown && g.isLeader()
 	if hasLostTerm && mayVoteAgain || mustStepDown {
 		defer g.guard("forget a vote")
-		// Step cannot fail, because the message is valid.
+		// A message to itself with a higher term makes this node a follower in that term. Step cannot fail, because
+		// the message is valid.
 		_ = g.rn.Step(&pb.Message{Type: pb.MsgHeartbeatResp.Enum(), From: &g.n.Number, To: &g.n.Number,
 			Term: new(max(r.term, g.term) + 1)})
 		g.refresh()

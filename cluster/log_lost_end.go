@@ -76,6 +76,7 @@ func (ls *lossDetector) recordLostEnd() error {
 		"not vote until it has caught up. Start all other members, and check the disk", "file", lost.File)
 	ls.id.LostVoters = note.Voters
 	for _, id := range ls.groups.held() {
+		// All lost entries have terms below lost.Term, so index 0 of that term is an upper bound for them.
 		ls.note(id, wal.End{Term: lost.Term})
 	}
 

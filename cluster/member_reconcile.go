@@ -42,6 +42,7 @@ func (rc *reconciler) reconcile() {
 		// Raft leaves a joint configuration when it has applied an entry. But it can't while leadership is
 		// being transferred, and if that fails, there may be no other entry for long.
 		if g.n.proc.ticks >= g.confTick+confWaitTicks {
+			// An empty change leaves the joint configuration.
 			rc.change()
 		}
 		return
@@ -141,6 +142,7 @@ func (rc *reconciler) changeVoters(want []uint64) {
 		changes = append(changes, single(pb.ConfChangeAddNode, v))
 	}
 	for _, v := range drop {
+		// Adding a voter as a learner demotes it.
 		changes = append(changes, single(pb.ConfChangeAddLearnerNode, v))
 	}
 	rc.change(changes...)

@@ -171,6 +171,8 @@ var ErrStillVotes = fmt.Errorf("%w: the quorum may still need the node", ErrUnce
 // After ErrUncertain the node must keep running, and the call can be repeated.
 func (n *Node) RemoveMember(nodeID string, done func(error)) { n.roster.remove(nodeID, done) }
 
+// remove ends a node's membership, and calls done once the node has left or the removal has failed. At feature levels
+// that delete the member's record at once, the member is demoted first.
 func (ro *roster) remove(nodeID string, done func(error)) {
 	hasLeft := func() bool {
 		number := ro.meta.formerNumber(nodeID)
@@ -186,6 +188,7 @@ func (ro *roster) remove(nodeID string, done func(error)) {
 			return
 		}
 		ro.changeMember(metaOp{Kind: "remove", NodeID: nodeID}, func(err error) {
+			// The error does not matter if the node is a former member already, as after a repeated request.
 			if err != nil && ro.meta.formerNumber(nodeID) == 0 {
 				done(err)
 				return
