@@ -110,6 +110,7 @@ func appendRDBInt(dst []byte, n int32) []byte {
 	return binary.LittleEndian.AppendUint32(append(dst, rdbSpecial|rdbInt32), uint32(n))
 }
 
+// appendRDBList appends a list in Redis' quicklist format: the number of nodes, then each node's kind and contents.
 func appendRDBList(dst []byte, rec keyspace.Record, out rdbOutput) []byte {
 	const plain, packed = 1, 2 // the kinds of nodes: a single element, or a listpack
 	dst = append(dst, rdbListQuick2)
@@ -118,12 +119,14 @@ func appendRDBList(dst []byte, rec keyspace.Record, out rdbOutput) []byte {
 	if l, _ := rec.Object().(*List); l != nil {
 		blocks = l.blocks()
 	} else {
+		// A small list is a single listpack inside the record, and is treated as one block.
 		blocks = []*listBlock{{buf: rec.Value(), head: packHead, n: packLen(rec.Value())}}
 		if out.splitBlock(blocks[0]) == nil {
 			return out.pack(append(appendRDBLen(dst, 1), packed), rec.Value()[packHead:], blocks[0].n)
 		}
 	}
 
+	// The number of nodes comes first. splitBlock returns nil for a block that is written unchanged, as one node.
 	count := 0
 	for _, b := range blocks {
 		count += max(1, len(out.splitBlock(b)))
@@ -150,6 +153,7 @@ func appendRDBList(dst []byte, rec keyspace.Record, out rdbOutput) []byte {
 	return dst
 }
 
+// appendRDBSet appends the RDB type and the members of a set. A set with expiring members has a format of its own.
 func appendRDBSet(dst []byte, rec keyspace.Record, out rdbOutput) []byte {
 	s := ReadSet(rec, true)
 	if s.timed != nil && s.timed.NextDeadlineMs() != 0 {
@@ -158,6 +162,7 @@ func appendRDBSet(dst []byte, rec keyspace.Record, out rdbOutput) []byte {
 	if s.kind == setInts {
 		return out.raw(append(dst, rdbSetIntset), s.blob)
 	}
+
 	dst = appendRDBLen(append(dst, rdbSet), s.Len())
 	var digits []byte
 	s.Each(func(m Element) bool {
@@ -192,15 +197,19 @@ func appendRDBDeadline(dst []byte, unixMs, first int64) []byte {
 	return appendRDBLen(dst, int(unixMs-first+1))
 }
 
+// appendRDBHash appends the RDB type and the fields of a hash. A hash with expiring fields has a format of its own.
 func appendRDBHash(dst []byte, rec keyspace.Record, out rdbOutput) []byte {
 	h := ReadHash(rec, true)
 	if h.timed != nil && h.timed.NextDeadlineMs() != 0 {
 		return appendRDBTimedHash(dst, &h, out)
 	}
+
 	table := h.readTable(new(fieldTable))
 	if table == nil {
+		// The hash is stored as a listpack.
 		return out.pack(append(dst, rdbHashListpack), h.pack[packHead:], packLen(h.pack))
 	}
+
 	dst = appendRDBLen(append(dst, rdbHash), h.Len())
 	table.each(func(field, value []byte) bool {
 		dst = out.string(out.string(dst, field), value)

@@ -11,6 +11,8 @@ func (s *Set) EachIn(others []Set, in bool, did func(steps int), f func(Element)
 	}
 
 	work := stepBatch{did: did}
+	// The fast paths read the storage directly. They need sets that are alike: in the same encoding, without expired
+	// members and, for hash tables, with segments and the same seed.
 	alike := !s.hidesSome() && (s.kind != setTable || !s.table.isFlat())
 	more := true
 	for i := 0; i < len(others) && alike; i++ {
@@ -86,10 +88,12 @@ members:
 // filterTable computes the intersection or difference for EachIn when all sets are hash tables with the same seed. It
 // reuses the stored hashes instead of hashing members again.
 func filterTable(t *fieldTable, others []Set, in bool, work *stepBatch, f func(Element) bool) bool {
+	// Neighbouring directory slots may share a segment. The step skips these slots, so each segment is visited once.
 	for at := 0; at < len(t.dir); at += 1 << (t.depth - t.dir[at].depth) {
 		s := t.dir[at]
 	members:
 		for _, x := range s.index {
+			// An index item is hash<<32 | offset of the entry.
 			member, _ := s.entry(uint32(x))
 			hash := uint32(x >> 32)
 			steps := 1 + len(member)/stepBytes

@@ -73,6 +73,7 @@ func (s *Stream) readUpTo(id StreamID) int64 {
 	case s.Last.Before(id):
 		return ReadUnknown
 	case s.MaxRemoved.IsZero() || s.MaxRemoved.Before(s.First):
+		// The remaining entries have no gaps, so all removed entries precede the first one.
 		if id.Before(s.First) {
 			return s.Added - int64(s.Length)
 		} else if id == s.First {

@@ -49,6 +49,7 @@ type StreamEntry struct {
 // newStreamNode makes an empty node for an entry with these fields.
 func newStreamNode(o *cowToken, id StreamID, pairs [][]byte, immutable Immutable) *streamNode {
 	n := &streamNode{token: o, ID: id, last: id, nfields: len(pairs) / 2}
+	// size only estimates the capacity for the first entry. A value that is kept by reference is not copied there.
 	size := 64
 	for i, p := range pairs {
 		size += 4
@@ -56,6 +57,8 @@ func newStreamNode(o *cowToken, id StreamID, pairs [][]byte, immutable Immutable
 			size += len(p)
 		}
 	}
+
+	// The header is the number of fields, their names, and a 0.
 	n.buf = appendIntElement(make([]byte, 0, size), int64(n.nfields))
 	for i := 0; i < len(pairs); i += 2 {
 		n.buf = appendElement(n.buf, pairs[i])
@@ -105,10 +108,13 @@ func (n *streamNode) takes(bytes int, limits *Limits) bool {
 
 // append adds an entry. REQUIRES: n is from Stream.mutable or new.
 func (n *streamNode) append(id StreamID, pairs [][]byte, immutable Immutable) {
+	// An entry ends with the number of its other elements: flags, ms, seq, the field count and the pairs. An entry with
+	// the node's fields omits the count and the field names.
 	flags, elements := int64(0), int64(len(pairs)+4)
 	if n.sameFields(pairs) {
 		flags, elements = flagSameFields, int64(len(pairs)/2+3)
 	}
+
 	b := appendIntElement(n.buf, flags)
 	b = appendIntElement(b, int64(id.Ms-n.ID.Ms))
 	b = appendIntElement(b, int64(id.Seq-n.ID.Seq))
@@ -185,11 +191,14 @@ func (e StreamEntry) Fields() int {
 // Each calls f for all fields in order.
 func (e StreamEntry) Each(f func(field, value Element)) {
 	buf := e.node.buf
+	// If e.same is set, the field names come from the node's header, at fieldAt. Otherwise they alternate with the
+	// values. In both places a field count comes first, and is skipped.
 	fieldAt, at := elementSkip(buf, 0), e.body
 	count := e.Fields()
 	if !e.same {
 		at = elementSkip(buf, at)
 	}
+
 	for range count {
 		var field, value Element
 		if e.same {

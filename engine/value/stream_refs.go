@@ -49,6 +49,7 @@ func (s *Stream) trimReferenced(t *StreamTrim) int64 {
 			return false
 		}
 
+		// NoRefs spares an entry to which a consumer group still refers.
 		if t.Refs != NoRefs || !s.IsReferenced(e.ID) {
 			ids = append(ids, e.ID)
 		}
@@ -85,6 +86,7 @@ func (s *Stream) TrimmedByNodes(t *StreamTrim, visit func()) (ids []StreamID) {
 		}
 
 		visit()
+		// NoRefs spares an entry to which a consumer group still refers.
 		if t.Refs != NoRefs || !s.IsReferenced(e.ID) {
 			ids = append(ids, e.ID)
 		}

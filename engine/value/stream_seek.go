@@ -72,6 +72,7 @@ func (n *streamNode) seek(id StreamID) int {
 	if !n.ID.Before(id) || id.Before(n.last) && fromHead/2 <= fromEnd { // a step backwards takes longer
 		return n.seekFrom(n.head+n.skipped, id)
 	}
+
 	found := len(n.buf)
 	for pos := found; pos > n.head+n.skipped; {
 		pos = n.before(pos)
@@ -112,6 +113,7 @@ func (s *Stream) Finder() StreamFinder { return StreamFinder{s: s} }
 // Find returns the entry with the given ID, whether it exists, and the metered cost of the lookup, which equals
 // Stream.StepsToFind.
 func (f *StreamFinder) Find(id StreamID) (e StreamEntry, found bool, steps int) {
+	// If id lies at or after the previous result in the same node, the search resumes there.
 	n := f.last.node
 	if n != nil && !id.Before(f.last.ID) && !n.last.Before(id) {
 		pos := f.last.next
@@ -120,6 +122,7 @@ func (f *StreamFinder) Find(id StreamID) (e StreamEntry, found bool, steps int) 
 		}
 		e, found = n.entryIf(n.seekFrom(pos, id), id)
 	}
+
 	if !found {
 		if n = f.s.nodeOf(id); n != nil {
 			e, found = n.entryIf(n.seek(id), id)

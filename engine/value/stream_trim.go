@@ -56,7 +56,9 @@ func (s *Stream) Trim(t *StreamTrim) (removed int64) {
 // trimNode removes entries of the first node n until t is satisfied.
 func (s *Stream) trimNode(n *streamNode, t *StreamTrim) (removed int64) {
 	pos := n.head
-	if !t.ByID { // a removed entry may end a trim by ID, and skipped differs between replicas
+	// A trim by ID must not skip the known prefix of deleted entries. One of them may end the trim, and the length of
+	// that prefix differs between replicas.
+	if !t.ByID {
 		pos += n.skipped
 	}
 

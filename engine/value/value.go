@@ -115,6 +115,7 @@ func EncodingOf(rec keyspace.Record) string {
 			return "quicklist"
 		}
 	case nil:
+		// The collection is stored in the record's bytes, without an object.
 		if isInlined(rec.Encoding()) {
 			return "hashtable"
 		}

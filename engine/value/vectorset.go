@@ -178,6 +178,7 @@ func (s *VectorSet) Random(r Rand) []byte { return s.nameAt(int(r.Uint64N(uint64
 func (s *VectorSet) RandomSome(r Rand, n int, f func(name []byte)) {
 	left := s.Len()
 	if n > left/8 { // a walk through all costs less than so many searches
+		// This is selection sampling: each element is taken with the probability (still wanted) / (still left).
 		for slot := range s.From(0) {
 			if r.Uint64N(uint64(left)) < uint64(n) {
 				f(s.Name(slot))
@@ -187,6 +188,7 @@ func (s *VectorSet) RandomSome(r Rand, n int, f func(name []byte)) {
 		}
 		return
 	}
+
 	for drawn := make(map[int]bool, n); len(drawn) < n; {
 		if rank := int(r.Uint64N(uint64(left))); !drawn[rank] {
 			drawn[rank] = true

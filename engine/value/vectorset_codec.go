@@ -59,6 +59,8 @@ func (s *VectorSet) ContentsPieces(dst []byte, flush func([]byte) []byte) []byte
 	return dst
 }
 
+// decodeVectorSet reads a vector set from a snapshot. The index and the projection are followed by the slot, name and
+// attributes of each element, in the order of the names. Each vector must get exactly one name.
 func decodeVectorSet(d *decoder) (keyspace.Object, error) {
 	d.version()
 	s := &VectorSet{id: d.Uvarint(), added: d.Uvarint(), names: nameindex.New()}
@@ -107,11 +109,14 @@ func (d *decoder) next(n int) (b []byte, ok bool) {
 	return b, !d.Failed
 }
 
+// decodeProjection reads the input dimension, which is 0 if there is no projection, and a counted matrix of 4-byte
+// floats. An empty matrix selects the default projection. out is the output dimension.
 func decodeProjection(d *decoder, out int) (*vectors.Projection, error) {
 	in := int(min(d.Uvarint(), math.MaxInt32))
 	if in == 0 {
 		return nil, nil
 	}
+
 	var matrix []float32
 	if n := d.Count(4); n > 0 {
 		matrix = make([]float32, n)

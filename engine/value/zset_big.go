@@ -105,9 +105,13 @@ func (z *bigZset) deleteRange(rank, n int) {
 		*z = *newBigZset(z.seed)
 		return
 	}
+
 	left := z.len() - n
+	// Rebuilding the index hashes every remaining member. That is chosen if at least a third of the members go, and the
+	// members are short on average.
 	reloads := n >= 16 && left <= 2*n && z.bytes <= 128*z.len() // a new index is cheaper than so many removals
 	for n > 0 {
+		// Each round removes consecutive members of one leaf. The later members move up, so rank stays the same.
 		run := z.order.removable(rank, n)
 		for i := 0; i < len(run) && !reloads; i++ {
 			z.index.Delete(z.find(run[i].Bytes()).at)

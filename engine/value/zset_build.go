@@ -18,7 +18,9 @@ const stepBytes = 256
 func uncounted(int) {}
 
 // SortMembers sorts members as a sorted set does: by score, then by name.
+// The callback did receives the steps of work done, in batches.
 func SortMembers(members []Scored, did func(steps int)) {
+	// The radix sort is skipped if the scores already ascend.
 	ordered := 1
 	for ; ordered < len(members) && members[ordered-1].Score <= members[ordered].Score; ordered++ {
 		if ordered%1024 == 0 {
@@ -63,6 +65,7 @@ func (w *Workspace) BuildZset(members []Scored, oneByOne bool, did func(steps in
 		did(len(members))
 		return s
 	}
+
 	if oneByOne {
 		dropZeroSigns(members[:fit])
 	}
@@ -77,11 +80,15 @@ func (w *Workspace) BigZsetOf(members []Scored, did func(steps int)) (s Zset, ok
 	if fit == len(members) {
 		return s, false
 	}
+
 	dropZeroSigns(members[:fit])
 	z := &bigZset{seed: &w.Config.Seed}
 	if !z.loadIndex(members, did) {
 		return s, false
 	}
+
+	// The first fit members would have started in a listpack, which is converted to a tree as a whole. The others are
+	// inserted one by one, so that the tree gets the same shape.
 	SortMembers(members[:fit], did)
 	z.order = loadScoreTree(members[:fit], did)
 	for _, m := range members[fit:] {
@@ -122,6 +129,7 @@ func loadBigZset(seed *[4]uint64, members []Scored, did func(int)) *bigZset {
 
 // loadIndex rebuilds the member-to-score index from the given members. It returns false if a member occurs twice.
 func (z *bigZset) loadIndex(members []Scored, did func(int)) bool {
+	// The keys come back sorted by hash. Bits is the hash, and At is the position in members.
 	keys := radix.Keys(len(members), func(i int) uint64 {
 		name := members[i].Member
 		if len(name) >= stepBytes {
@@ -149,6 +157,7 @@ func (z *bigZset) loadIndex(members []Scored, did func(int)) bool {
 	z.index = scoreindex.Load(len(keys), func(i int) scoreindex.Entry {
 		m := &members[keys[i].At]
 		z.bytes += len(m.Member) + scoreBytes
+		// The work is reported once per 64 members, and at the end.
 		if i%64 == 63 || i == len(keys)-1 {
 			did(i%64 + 1 + (z.bytes-counted)/stepBytes)
 			counted = z.bytes
@@ -161,6 +170,7 @@ func (z *bigZset) loadIndex(members []Scored, did func(int)) bool {
 // loadScoreTree builds the tree that inserting items in their order would build.
 func loadScoreTree(items []Scored, did func(int)) scoreTree {
 	t := scoreTree{token: new(cowToken)}
+	// Ascending insertions split a leaf near its end, which leaves leafFill items in it.
 	const leafFill = scoreLeafMax + 1 - scoreLeafEdge
 	nodes := make([]*scoreNode, 0, len(items)/leafFill+1)
 	for len(nodes) == 0 || len(items) > 0 {
@@ -237,6 +247,7 @@ func (u *ZsetUnion) Add(m Scored, did func(steps int)) (member *Scored, isNew bo
 	return &u.Members[len(u.Members)-1], true
 }
 
+// grow doubles the hash table, which uses linear probing. A slot has the hash in its upper 32 bits, and is 0 if free.
 func (u *ZsetUnion) grow(did func(int)) {
 	slots := make([]uint64, 2*len(u.slots))
 	mask := uint64(len(slots) - 1)

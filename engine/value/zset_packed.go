@@ -113,6 +113,9 @@ func placePair(p []byte, hint int, member []byte, score float64) int {
 		}
 		return string(m.Str) < string(member)
 	}
+
+	// hint is right if the new member sorts between the pair that precedes hint (two elements back) and the pair at
+	// hint. Otherwise only one side of hint is searched.
 	if hint > packHead && !before(elementBefore(p, elementBefore(p, hint))) {
 		p, hint = p[:hint], packHead
 	} else if hint == len(p) || !before(hint) {
@@ -126,10 +129,12 @@ func placePair(p []byte, hint int, member []byte, score float64) int {
 func putPair(p []byte, old int, member []byte, score float64) []byte {
 	hint := len(p)
 	if old >= 0 {
+		// A gap of size 0 cuts out the old pair. Its position is tried first for the new pair.
 		p, hint = room.OpenGap(p, old, skipPairs(p, old, 1)-old, 0), old
 	} else {
 		packSetLen(p, packLen(p)+2)
 	}
+
 	at := placePair(p, hint, member, score)
 	if at == len(p) {
 		return appendPair(p, member, score)
