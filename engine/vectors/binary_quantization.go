@@ -40,6 +40,7 @@ func (s *Store) levelsCost() int { return s.count * 8 * s.signs.words }
 // each wanted vector with a probability above 0.99 for any data. If the sign bits discriminate poorly, it compares
 // more vectors, possibly all. The result does not depend on which slots the vectors occupy.
 func (s *Store) Signs(q *Query, w Wanted, found []Found) (_ []Found, isDone bool) {
+	// Preselection needs stored sign bits, and a query other than the zero vector, whose scale is 0.
 	if s.signs.words == 0 || w.Count <= 0 || q.head.scale == 0 {
 		return s.Scan(q, w, found)
 	}
@@ -50,6 +51,7 @@ func (s *Store) Signs(q *Query, w Wanted, found []Found) (_ []Found, isDone bool
 	for _, word := range m.open {
 		vectors += bits.OnesCount64(word)
 	}
+	// SignsCost is capped at ScanCost, so equal costs mean that preselection saves nothing.
 	if s.SignsCost(vectors) == s.ScanCost(vectors) || w.Count > vectors/8 && !w.HasRadius {
 		return s.Scan(q, w, found)
 	}
@@ -59,9 +61,11 @@ func (s *Store) Signs(q *Query, w Wanted, found []Found) (_ []Found, isDone bool
 		m.cosines = highestCosines(m.cosines, signs)
 	}
 
+	// A vector's level is the Hamming distance between its sign bits and the query's.
 	n := s.newNearest(q, w, found)
 	level, isDone := n.findLevels(2*min(w.Count, vectors) + 16)
-	// Each round compares whole levels, so the order of slots has no say, and what it finds spares later rounds work.
+	// Each round compares whole levels, so the result does not depend on the order of slots. Near vectors lower
+	// lastLevel, which saves work in later rounds.
 	for step := max(signs/64, 4); isDone; step *= 2 {
 		level = min(level, n.lastLevel())
 		if isDone = n.compareUpTo(level); isDone && level >= n.lastLevel() {
@@ -97,6 +101,7 @@ func (n *nearest) findLevels(least int) (level int, isDone bool) {
 				upToLevel++
 			}
 		}
+		// upToLevel counts the candidates at or below level. The level drops for as long as enough of them remain.
 		for ; upToLevel-int(m.counts[level]) >= least; level-- {
 			upToLevel -= int(m.counts[level])
 		}
@@ -122,7 +127,9 @@ func (n *nearest) lastLevel() int {
 		if metric == Cosine {
 			return 1-cosine > n.limit
 		}
-		length := t.longest // that which is nearest at this cosine
+
+		// Assume the norm, within the stored range, that gives the smallest distance at this cosine.
+		length := t.longest
 		if metric == L2 {
 			length = min(max(float64(own*cosine), t.shortest), t.longest)
 		} else if cosine < 0 {
@@ -155,6 +162,7 @@ func (n *nearest) compareUpTo(level int) bool {
 			}
 
 			open[i] &^= word
+			// Drop each slot that is too far even at the highest cosine for its level. rest & -rest is the slot's bit.
 			for rest := word; rest != 0 && metric != Cosine; rest &= rest - 1 {
 				slot := 64*(first+i) + bits.TrailingZeros64(rest)
 				if metric.of(m.cosines[m.levels[slot]], own, s.signs.length(uint32(slot))) > limit {

@@ -29,6 +29,9 @@ func (w *worker) compact() {
 	if x.doomed.count == 0 {
 		x.compaction = compaction{}
 	}
+
+	// A round marks the removed vectors as doomed, redirects the links to them, clears their own links, and frees their
+	// slots. Each stage is one pass over the slots, and may take many calls.
 	switch x.compaction.stage {
 	case dooming:
 		if w.pass(func(slot uint32) uint64 { return x.removedWord(slot) &^ x.doomed.word(slot) }, w.doom) {
@@ -123,6 +126,7 @@ func (w *worker) bypassDoomed(level int, slot uint32) {
 		return
 	}
 
+	// The visited list collects the candidates without duplicates. Its first item is slot itself, which is left out.
 	w.begin(0)
 	w.skip(slot)
 	w.visit(links)

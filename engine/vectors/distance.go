@@ -37,6 +37,8 @@ func (s *Store) SlotDistances(from uint32, slots []uint32, out []float32) {
 	s.distances(s.stepsAt(body), headOf(body), slots, out)
 }
 
+// distances stores in out the distance from a quantized vector to the vector of each slot. steps are the quantized
+// components, and head has their scaling factors.
 func (s *Store) distances(steps []int8, head *vectorHead, slots []uint32, out []float32) {
 	var bodies [compareBatch]unsafe.Pointer
 	var products [compareBatch]int32
@@ -46,6 +48,7 @@ func (s *Store) distances(steps []int8, head *vectorHead, slots []uint32, out []
 		s.multiply(steps, bodies[:n], products[:n])
 		if s.options.Metric == Cosine && s.options.Form != Bits {
 			for i, body := range bodies[:n] {
+				// The conversions prevent a fused multiply-add, which would round differently on some CPUs.
 				out[i] = 1 - float32(float32(products[i])*float32(head.scale*headOf(body).scale))
 			}
 		} else {
@@ -150,6 +153,7 @@ func (s *Store) Refine(q *Query, found []Found, count int, work Meter) (nearest 
 		}
 	}
 
+	// A sort cannot be interrupted, so an abort by the meter takes effect afterwards.
 	compared, continues := 0, true
 	slices.SortFunc(found, func(a, b Found) int {
 		compared++
@@ -191,6 +195,8 @@ func (s *Store) refineFloats(q *Query, found []Found) {
 	}
 }
 
+// refineSteps recomputes the distances of one batch from the quantized components (steps). If q.fineScale is not 0, the
+// query also has quantization residuals (rests), which make the dot product more precise.
 func (s *Store) refineSteps(q *Query, found []Found) {
 	var bodies [compareBatch]unsafe.Pointer
 	var products, rests [compareBatch]int32
@@ -201,6 +207,7 @@ func (s *Store) refineSteps(q *Query, found []Found) {
 	if q.fineScale != 0 {
 		kernel.Dots(q.rests[:s.bodyBytes], bodies[:len(found)], rests[:])
 	}
+
 	for i, f := range found {
 		head := headOf(bodies[i])
 		cosine := s.cosine(products[i], &q.head, head)

@@ -57,6 +57,7 @@ func (e *edits) encode() []byte {
 	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, editsTable))
 }
 
+// decodeEdits parses the result of edits.encode: a version byte, the fields, and a 4-byte CRC of all preceding bytes.
 func decodeEdits(b []byte) (*edits, error) {
 	end := len(b) - 4
 	if end < 1 || binary.LittleEndian.Uint32(b[end:]) != crc32.Checksum(b[:end], editsTable) {
@@ -65,6 +66,7 @@ func decodeEdits(b []byte) (*edits, error) {
 	if b[0] != editsVersion {
 		return nil, fmt.Errorf("edits have the unknown version %d", b[0])
 	}
+
 	r := readerOf(b[1:end])
 	e := &edits{after: r.uint64(), isReset: r.flag(), compaction: r.compaction()}
 	e.starts, e.linked, e.doomed, e.freed = r.slots(), r.slots(), r.slots(), r.slots()
@@ -123,9 +125,11 @@ func (x *Index) finish(e *edits, encoded []byte) {
 	if x.doomed.count == 0 {
 		x.compaction = compaction{}
 	}
+	// A small index without links or removed vectors needs no graph, and takes no more edits.
 	if x.linked.count == 0 && x.used.count == x.Len() && x.Len() < x.options.LinkFrom {
 		x.isLinking = false
 	}
+
 	// The stamp hashes the content of the edits. With a plain counter, a batch could be accepted on top of a different
 	// batch from a former leader.
 	sum := binary.LittleEndian.Uint32(encoded[len(encoded)-4:])
@@ -133,6 +137,7 @@ func (x *Index) finish(e *edits, encoded []byte) {
 	x.edits++
 }
 
+// checkSlots checks that each slot that e names is in a state that allows the change. Index describes the states.
 func (x *Index) checkSlots(e *edits) error {
 	if e.isReset && len(e.starts)+len(e.linked)+len(e.doomed)+len(e.freed)+len(e.changes) > 0 {
 		return errors.New("edits drop all links and do more")
@@ -155,6 +160,7 @@ func (x *Index) checkSlots(e *edits) error {
 	}
 
 	for _, slot := range e.freed {
+		// A removed vector can be freed if it was never linked, or if compaction has doomed it.
 		if x.live.has(slot) || !x.used.has(slot) || x.linked.has(slot) != x.doomed.has(slot) {
 			return fmt.Errorf("edits free slot %d, which is not ready for that", slot)
 		}

@@ -86,7 +86,9 @@ func (l *linker) survey(slot uint32, low, high int) {
 	if found := l.descend(slot, size, low, high); l.x.doomed.count == 0 || found >= size/4 {
 		return
 	}
-	// Nearly all that is near is doomed. New links must fit the graph that is left when those are gone.
+
+	// Nearly all near vectors are about to be freed (doomed). Search again without them, because the new links must
+	// suit the graph that remains.
 	l.avoidsDoomed = true
 	l.descend(slot, size, low, high)
 	l.avoidsDoomed = false
@@ -113,6 +115,7 @@ func (l *linker) descend(slot uint32, size, low, high int) (found int) {
 		}
 		l.note(slot, level, l.beam)
 		found = len(l.near[level])
+		// The beam is sorted, so it still has every item that does not sort after its last one.
 		isInBeam := func(it beamItem) bool { return it&^followed <= l.beam[len(l.beam)-1] }
 		l.note(slot, level, slices.DeleteFunc(l.rivals, isInBeam))
 	}
@@ -144,13 +147,18 @@ func (l *linker) joinTwin(slot uint32) bool {
 	if len(l.near[0]) == 0 {
 		return false
 	}
+
 	head := l.near[0][0]
+	// Quantization and the metric can give a vector a nonzero distance from itself. Two vectors count as identical if
+	// they are no farther from each other than each is from itself.
 	for _, one := range [...]uint32{slot, head.slot()} {
 		if head.distance() > l.distancesFrom(one, []uint32{one})[0] {
 			return false
 		}
 	}
+
 	l.setList(0, slot, 0, slot)
+	// twinLayer holds a singly linked list, in which slot is inserted directly after head.
 	if next, exists := l.x.nextTwinIn(head.slot(), l.x.mayLeadTo); exists {
 		l.setList(twinLayer, slot, 0, next)
 	}
@@ -181,6 +189,9 @@ func (l *linker) connect(level int, slot uint32) {
 		}
 	}
 	l.replaceList(level, slot, links)
+
+	// Searches find slot only through an incoming link. If no chosen neighbour keeps one, the first candidate with room
+	// gets the link.
 	isReached := false
 	for _, from := range chosen {
 		isReached = l.addLink(level, from, slot) || isReached
@@ -266,6 +277,9 @@ func (l *linker) choose(level int, chosen []uint32, candidates []beamItem, most 
 	for i, it := range candidates {
 		left[i], toOwn[i] = it.slot(), share*it.distance()
 	}
+
+	// left holds the remaining candidates, and toOwn their scaled distances to the vector. Each round takes the first
+	// candidate, and filters both slices in place.
 	for ; len(left) > 0 && most > 0; most-- {
 		chosen = append(chosen, left[0])
 		n := 0

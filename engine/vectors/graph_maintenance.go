@@ -65,6 +65,7 @@ func (x *Index) Work(l Limits) []byte {
 	if !x.NeedsWork() {
 		return nil
 	}
+
 	w := spareWorkers.Get().(*worker)
 	w.x = x
 	w.query = &w.own
@@ -73,11 +74,13 @@ func (x *Index) Work(l Limits) []byte {
 	w.vectors = min(cmp.Or(max(l.Vectors, 0), defaultVectors), 1<<20)
 	w.passed = 0
 	w.changes = 0
+
 	if !w.edits.isReset {
 		w.run()
 	}
 	encoded := w.edits.encode()
 	x.finish(&w.edits, encoded)
+
 	w.x = nil
 	spareWorkers.Put(w)
 	return encoded
@@ -119,6 +122,7 @@ func (w *worker) freeAll(word func(slot uint32) uint64) {
 	}
 }
 
+// linkWaiting links up to w.vectors live vectors that are not in the graph yet.
 func (w *worker) linkWaiting() {
 	x := w.x
 	var slots []uint32
@@ -130,7 +134,9 @@ func (w *worker) linkWaiting() {
 			slots = append(slots, slot)
 		}
 	}
+
 	for _, slot := range slots {
+		// The argument counts halves, so linking may use the whole budget.
 		if w.hasUsed(2) {
 			return
 		}

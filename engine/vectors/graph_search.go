@@ -132,10 +132,12 @@ func (w *graphSearch) compare() (changed int) {
 		limit = w.beam[w.size-1]
 	}
 	for i, distance := range w.distances {
+		// This filters without a branch: isBelow returns 1 or 0, so a rejected item is overwritten by the next.
 		it := newItem(distance, slots[i])
 		items[n] = it
 		n += isBelow(it, limit)
 	}
+
 	least := beamItem(math.MaxUint64)
 	for _, it := range items[:n] {
 		if !w.avoidsDoomed || !w.x.doomed.has(it.slot()) {
@@ -195,10 +197,12 @@ func (w *graphSearch) insert(it beamItem) {
 // visited.
 func (w *graphSearch) walk(level, width int) {
 	lists := &w.x.layers[level]
+	// The bit followed marks an item whose neighbours were visited. Each level has its own links, so the bit is reset.
 	for i := range w.beam {
 		w.beam[i] &^= followed
 	}
 
+	// at is the first beam position that may still have to be followed. It moves back if compare inserts a nearer item.
 	for at := 0; !w.isEnded; at = min(at, w.compare()) {
 		var ahead [stride + 2]unsafe.Pointer // lists to follow now, and two that are likely to come next
 		n, beam := 0, w.beam[:min(width, len(w.beam))]

@@ -73,6 +73,7 @@ func ReadIndex(from *binread.Reader) (*Index, error) {
 	return x, err
 }
 
+// index decodes and validates the output of Index.Encode.
 func (r *indexReader) index() (x *Index, err error) {
 	if version := r.byte(); version != indexVersion && !r.Failed {
 		return nil, fmt.Errorf("the index of vectors has the unknown version %d", version)
@@ -97,7 +98,7 @@ func (r *indexReader) index() (x *Index, err error) {
 	x.compaction = r.compaction()
 	x.starts = r.slots()
 
-	var reached uint32 // all links lead below
+	var reached uint32 // an exclusive upper bound on the targets of all links
 	for first := uint32(0); first < slots && !r.Failed; first += 64 {
 		reached = max(reached, x.decodeSlots(r, first))
 	}
@@ -155,6 +156,8 @@ func (x *Index) decodeSlots(r *indexReader, first uint32) (reached uint32) {
 // Check returns an error if x is in a state that Add, Remove and the edits of Work never lead to. It reads all lists.
 func (x *Index) Check() error { return errors.Join(x.checkSets(), x.checkLinks()) }
 
+// checkSets checks that the slot sets agree with each other and with the counters. Live and linked slots must be used,
+// and doomed slots must be removed ones.
 func (x *Index) checkSets() error {
 	for first := uint32(0); first < x.slots; first += 64 {
 		if (x.live.word(first)|x.linked.word(first))&^x.used.word(first) != 0 ||

@@ -66,6 +66,7 @@ func (x *Index) Search(q *Query, s Search, found []Found) (_ []Found, isDone boo
 		return found[:start], false
 	}
 
+	// The slots in s.Known are always candidates, even if the approximate search has missed them.
 	for _, slot := range s.Known {
 		isKnown := func(f Found) bool { return f.Slot == slot }
 		if x.matches(slot, s.Within) && !slices.ContainsFunc(found[start:], isKnown) {
@@ -122,12 +123,14 @@ func (x *Index) walkPays(size, scanCost int) bool {
 func (r *searcher) find(found []Found) []Found {
 	x, s := r.x, &r.search
 	if s.Exact || !r.walkFarEnough() {
+		// The store also holds removed vectors until they are freed. If there are any, the scan must exclude them.
 		if x.used.count == x.Len() {
 			return r.scan(s.Within, x.Len(), found)
 		}
 		return r.scan(r.subsetOf(x.live.word), x.Len(), found)
 	}
 
+	// Vectors that still wait for their links cannot be found through the graph.
 	waiting := x.Waiting()
 	if waiting > fewWaiting {
 		found = r.scan(r.subsetOf(func(slot uint32) uint64 { return x.live.word(slot) &^ x.linked.word(slot) }),
@@ -161,12 +164,14 @@ func (r *searcher) walkFarEnough() bool {
 		wanted, matches = max(wanted, filterEffort, 2*s.Count), min(matches, s.Within.Count())
 		scanCost = x.store.ScanCost(matches)
 	}
+
 	enough := max(s.Count, wanted/2)
 	for size := x.beamFor(wanted, matches); x.walkPays(size, scanCost); size *= 4 {
 		for level := r.start(size); level > 0; level-- {
 			r.walk(level, upperWidth(size))
 		}
 		r.walk(0, size)
+		// A beam that is not full holds every reachable vector, so a larger beam would find no more.
 		isExhausted := len(r.beam) < size
 		r.keepMatches(wanted)
 		if len(r.beam) >= enough || r.isEnded {
@@ -190,6 +195,7 @@ func (r *searcher) keepMatches(wanted int) {
 	kept := r.items[:0]
 	steps := 0
 	for _, it := range r.beam {
+		// Follow the chain of identical vectors (twins) until it ends, or until skip reports a slot as already seen.
 		for slot, isNew := it.slot(), true; isNew && len(kept) < wanted; {
 			if x.matches(slot, r.search.Within) && x.linked.has(slot) {
 				kept = append(kept, newItem(it.distance(), slot))

@@ -47,6 +47,7 @@ func (s *Store) Prepare(q *Query, v []float32) error {
 	}
 
 	length := math.Sqrt(kernel.Dot(v, v))
+	// The norm is rounded to the precision of a float32, but keeps the exponent range of a float64.
 	fraction, exponent := math.Frexp(length)
 	q.head = vectorHead{length: math.Ldexp(float64(float32(fraction)), exponent)}
 	q.fineScale = 0

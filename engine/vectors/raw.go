@@ -42,7 +42,9 @@ func (s *Store) Raw(buffer []byte, slot uint32) Raw {
 		}
 		return r
 	}
+
 	r.Data, r.Range = append(buffer, unsafe.Slice((*byte)(body), s.RawBytes())...), head.peak
+	// Range is relative to Length, so it must be rescaled if the norm did not fit into a float32.
 	if r.Length > 0 && float64(r.Length) != head.length {
 		r.Range = float32(float64(head.peak) * head.length / float64(r.Length))
 	}

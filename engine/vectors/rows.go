@@ -181,6 +181,7 @@ func (r *rows) extend(end, callers uint32, has isLive) {
 	if end <= r.end {
 		return
 	}
+
 	next := uint32(0)
 	if r.end > 0 {
 		last, _ := r.locate(r.end - 1)
@@ -190,6 +191,7 @@ func (r *rows) extend(end, callers uint32, has isLive) {
 			r.pack(last, has)
 		}
 	}
+
 	r.end = end
 	for last, _ := r.locate(end - 1); next <= last; next++ {
 		if next%rowPageBlocks == 0 {

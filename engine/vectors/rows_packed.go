@@ -78,9 +78,11 @@ func (r *rows) pack(block uint32, has isLive) {
 		return
 	}
 
+	// Adding 1 tags the pointer as that of a packed block (see isPacked).
 	p := unsafe.Add(newBlock(r.packedHeadBytes()+int(fill.live)*r.size), 1)
 	n := uint32(0)
 	for place := uint32(0); place < r.perBlock && n < uint32(fill.live); place++ {
+		// One header word covers 32 rows. It has a bit for each stored row, and the number of stored rows before them.
 		w := packedWordAt(p, place)
 		row := block*r.perBlock + place
 		if place%32 == 0 {

@@ -105,14 +105,18 @@ func (n *nearest) flush() bool {
 	own := n.query.head
 	slots := n.slots[:n.pending]
 	n.pending = 0
-	const small = 256 // larger vectors come sooner from memory if they are asked for, even in a run
+
+	// Small vectors in consecutive slots need no explicit prefetch. Larger vectors profit from one even then.
+	const small = 256
 	if s.records.size <= small && len(slots) == compareBatch && slots[compareBatch-1]-slots[0] == compareBatch-1 {
 		s.fetchRun(slots[0], bodies[:])
 	} else {
 		s.fetch(slots, bodies[:])
 	}
 	s.multiply(n.query.steps[:s.bodyBytes], bodies[:len(slots)], products[:])
+
 	for i := 0; ; i++ {
+		// Jump over the vectors that are certainly too far.
 		i += n.skip(bodies[i:len(slots)], products[i:])
 		if i == len(slots) {
 			break
@@ -128,6 +132,7 @@ func (n *nearest) flush() bool {
 // of a scan. It assumes larger errors than consider does, so it saves time without changing the result.
 func (n *nearest) skip(bodies []unsafe.Pointer, products []int32) int {
 	if n.store.options.Form == Bits {
+		// For bit vectors a product is the number of differing bits, so the limit is converted to that unit.
 		most := float64((n.limit + cosineNoise) * float64(n.store.options.Dim) / 2)
 		for i, differing := range products[:len(bodies)] {
 			if float64(differing) <= most {
@@ -147,6 +152,8 @@ func (n *nearest) skip(bodies []unsafe.Pointer, products []int32) int {
 
 	for i, body := range bodies {
 		head := headOf(body)
+		// highest is the estimated cosine plus the greatest quantization error. The conversions prevent a fused
+		// multiply-add, which would round differently on some CPUs.
 		highest := float32((float32(float32(products[i])*scale)+reach)*head.scale) + ownReach
 		if metric == Cosine {
 			if highest >= least {
@@ -186,12 +193,14 @@ func (n *nearest) consider(slot uint32, cosine, sines, length float64) {
 	if n.store.options.Form != Bits {
 		f.Error = float64(perCosine*cosineError(cosine, sines)) + metric.noise(own+length)
 	}
+
 	if f.Distance-f.Error > n.limit {
 		return
 	}
 	n.lower(f.Distance + f.Error)
 	if n.found = append(n.found, f); len(n.found) >= n.pruneAt {
 		n.prune()
+		// Prune again when the number of results has doubled.
 		n.pruneAt = max(n.pruneAt, 2*len(n.found)-n.start)
 	}
 }
@@ -214,6 +223,7 @@ func (n *nearest) lower(high float64) {
 	heap := n.query.highs
 	switch {
 	case n.count >= n.store.count:
+		// All vectors are wanted, so no bound could exclude one.
 		return
 	case len(heap) < n.count:
 		heap = append(heap, high)

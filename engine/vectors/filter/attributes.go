@@ -82,6 +82,7 @@ func skipValue(json string, at int) int {
 	return -1
 }
 
+// skipBrackets returns the offset after the bracket that closes json[at], or -1. Brackets inside strings do not count.
 func skipBrackets(json string, at int, closing byte) int {
 	opening := json[at]
 	for depth := 0; at < len(json); at++ {
@@ -113,6 +114,8 @@ func readValue(json string, at int) (v value, end int) {
 	return value{kind: kindList, text: json[at:end]}, end
 }
 
+// readScalar parses a JSON string, number or literal at the given offset. end is the offset after the value, or -1 if
+// there is no valid scalar.
 func readScalar(json string, at int) (v value, end int) {
 	switch c := byteAt(json, at); {
 	case c == '"':
@@ -155,6 +158,8 @@ func readInteger(json string, at int) (n int64, end int) {
 // listEnd returns the end of a list of scalars and lists, or -1. It does not recur, so any depth is safe.
 func listEnd(json string, at int) int {
 	for depth := 0; ; at = skipSpaces(json, at+1) {
+		// Each round consumes either the opening bracket of a nonempty list, or one value with the closing brackets and
+		// the comma after it.
 		if byteAt(json, at) == '[' {
 			depth++
 			next := skipSpaces(json, at+1)
@@ -165,6 +170,7 @@ func listEnd(json string, at int) int {
 		} else if _, at = readScalar(json, at); at < 0 {
 			return -1
 		}
+
 		for at = skipSpaces(json, at); byteAt(json, at) == ']'; at = skipSpaces(json, at+1) {
 			depth--
 			if depth == 0 {

@@ -130,6 +130,7 @@ func (w *writer) addFields(json string) (complete bool) {
 			return len(seen) < textFieldsMax
 		}
 
+		// Only the first field of a name counts, and a name that no expression can spell needs no column.
 		repeated := slices.Contains(seen, name)
 		seen = append(seen, name)
 		if repeated || name == "" || skip(name, 0, isNameByte) < len(name) {
@@ -153,6 +154,8 @@ func (w *writer) addFields(json string) (complete bool) {
 	return complete
 }
 
+// addField records the slot's value in the column for name, which it creates if necessary. The members of a list are
+// recorded too, for the operator "in".
 func (w *writer) addField(name string, v value) {
 	b, hash := w.block, hashOf(name)
 	f := b.field(name, hash)
@@ -161,12 +164,14 @@ func (w *writer) addField(name string, v value) {
 		f = &b.fields[len(b.fields)-1]
 		w.totals.columnBytes += columnBytes + int64(len(name))
 	}
+
 	f.slots |= w.bit
 	c := w.own(f)
 	w.addValue(&c.values, v)
 	if v.kind != kindList {
 		return
 	}
+
 	if c.members == nil {
 		c.members = new(values)
 		w.totals.columnBytes += membersBytes
@@ -174,6 +179,8 @@ func (w *writer) addField(name string, v value) {
 	eachMember(v.text, func(member value) bool { w.addValue(c.members, member); return true })
 }
 
+// addValue records that the writer's slot has the value v. Each distinct number or string is stored once, with a bit
+// mask of the slots that have it.
 func (w *writer) addValue(to *values, v value) {
 	switch v.kind {
 	case kindNull:
@@ -227,6 +234,7 @@ func (v *values) clone() values {
 	return values{slices.Clone(v.numbers), slices.Clone(v.strings), v.nulls, v.lists}
 }
 
+// remove deletes the JSON text and the column values of the writer's slot, and drops the columns that become empty.
 func (w *writer) remove() {
 	b := w.block
 	size := int64(len(b.text(w.place)))
@@ -238,6 +246,7 @@ func (w *writer) remove() {
 
 	i := b.rank(w.place)
 	if len(b.texts) <= cap(b.texts)/4+1 {
+		// Concat allocates a new slice, which releases the mostly unused capacity.
 		b.texts = slices.Concat(b.texts[:i], b.texts[i+1:])
 	} else {
 		b.texts = slices.Delete(b.texts, i, i+1)
@@ -269,6 +278,7 @@ func (w *writer) remove() {
 	}
 }
 
+// removeValues clears the writer's slot from the mask of every value, and drops the values that no slot has any more.
 func (w *writer) removeValues(from *values) {
 	from.nulls &^= w.bit
 	from.lists &^= w.bit

@@ -83,14 +83,18 @@ func (c *Columns) Set(slot uint32, json string) {
 // ownBlock returns the address of the pointer to slot's block, after creating or copying the block so that c may
 // modify it.
 func (c *Columns) ownBlock(slot uint32) **block {
+	// This is copy-on-write at three levels: the list of pages, the page and the block. A part with another owner may
+	// be shared with a clone.
 	if c.owner == nil {
 		c.owner, c.pages = new(owner), slices.Clone(c.pages)
 	}
+
 	c.pages = reaching(c.pages, int(slot/pageSlots))
 	p := &c.pages[slot/pageSlots]
 	if p.owner != c.owner {
 		p.owner, p.blocks = c.owner, slices.Clone(p.blocks)
 	}
+
 	p.blocks = reaching(p.blocks, int(slot/blockSlots%pageBlocks))
 	at := &p.blocks[slot/blockSlots%pageBlocks]
 	if *at == nil {

@@ -47,6 +47,7 @@ type evaluator struct {
 	place  int
 }
 
+// eval returns the value of n for the slot e.place. The result is meaningless once spend has ended the evaluation.
 func (e *evaluator) eval(n *node) value {
 	switch n.op {
 	case opConstant:
@@ -71,6 +72,7 @@ func (e *evaluator) eval(n *node) value {
 	case opEqual, opUnequal:
 		return boolValue(a.equals(b) == (n.op == opEqual))
 	case opIn:
+		// Only a list literal of the expression has a parsed list.
 		if n.right.list != nil {
 			return boolValue(n.right.list.has(a))
 		}
@@ -117,6 +119,8 @@ func (e *evaluator) calculate(o op, x, y float64) float64 {
 		}
 		return exactmath.Pow(x, y)
 	}
+
+	// The remaining operator is opModulo. As with math.Mod, the result has the sign of x.
 	if isWhole(x) && isWhole(y) && y != 0 {
 		return math.Copysign(float64(int64(x)%int64(y)), x)
 	}

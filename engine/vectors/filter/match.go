@@ -22,6 +22,8 @@ func (c *Columns) Match(e *Expr, work func(ns int) bool) *vectors.Bitmap {
 	for i, name := range e.names {
 		m.found[i].hash = hashOf(name)
 	}
+
+	// Each block of 64 slots gives one word of the bitmap.
 	var words []uint64
 	if last := len(c.pages) - 1; last >= 0 {
 		words = make([]uint64, last*pageBlocks+len(c.pages[last].blocks))
@@ -33,6 +35,7 @@ func (c *Columns) Match(e *Expr, work func(ns int) bool) *vectors.Bitmap {
 			}
 		}
 	}
+
 	m.flush()
 	if m.ended {
 		return nil
@@ -118,7 +121,9 @@ type foundField struct {
 	isSpread bool // the column has been expanded into evaluator.fields
 }
 
+// match returns the bit mask of the block's slots that match the expression.
 func (m *matcher) match(b *block) (matches uint64) {
+	// m.complete is narrowed to the slots that have all of the expression's fields in columns.
 	m.block, m.complete = b, b.slots
 	for i, name := range m.expr.names {
 		m.spend(len(b.fields))
@@ -130,7 +135,10 @@ func (m *matcher) match(b *block) (matches uint64) {
 		m.complete &= f.slots
 		m.found[i].column, m.found[i].isSpread = f.column, false
 	}
+
 	matches = m.truth(m.expr.root, m.complete)
+
+	// A partial slot has fields that were omitted from the columns, so its JSON text must decide.
 	for rest := b.partial &^ m.complete; rest != 0; rest &= rest - 1 {
 		if m.place = bits.TrailingZeros64(rest); m.matchesText(b.text(m.place)) {
 			matches |= 1 << m.place
@@ -255,6 +263,7 @@ func (m *matcher) spread(n *node) {
 	}
 	fill(c.nulls, value{kind: kindNull})
 
+	// A column does not keep whole lists, so these are read from the JSON text.
 	for lists := c.lists & m.complete; lists != 0; lists &= lists - 1 {
 		if i := bits.TrailingZeros64(lists); m.spend(jsonByteCost * len(m.block.text(i))) {
 			to[i], _ = fieldOf(m.block.text(i), n.name)
@@ -296,6 +305,7 @@ func (m *matcher) within(v *values, r numberRange) uint64 {
 	m.visit(v)
 	slots, hasZero := v.numbersWithin(r), r.has(0)
 	if hasZero {
+		// Null and lists count as 0.
 		slots |= v.nulls | v.lists
 	}
 
@@ -322,9 +332,11 @@ func (m *matcher) equal(v *values, w value) (slots uint64) {
 		// Without nulls, as a list may have both null and 0.
 		return m.within(&values{numbers: v.numbers, strings: v.strings, lists: v.lists}, rangeOf(opEqual, w.num))
 	}
+	// The string w is compared as a number with numbers and lists, and as text with strings.
 	if len(v.numbers) > 0 || v.lists != 0 {
 		slots = m.within(&values{numbers: v.numbers, lists: v.lists}, rangeOf(opEqual, m.numberOf(w)))
 	}
+
 	m.visit(v)
 	hash := hashOf(w.text)
 	for i := range v.strings {

@@ -58,13 +58,16 @@ func Parse(text []byte) (*Expr, error) {
 	if len(text) > bytesMax {
 		return nil, ErrTooLarge
 	}
+
 	var s scanner
 	s.text, _, _ = strings.Cut(string(text), "\x00")
 	tokens, err := s.all()
 	if err != nil {
 		return nil, err
 	}
+
 	e := new(Expr)
+	// Number the distinct field names: n.field becomes an index into e.names.
 	for i := range tokens {
 		if n := &tokens[i]; n.op == opField {
 			if n.field = slices.Index(e.names, n.name); n.field < 0 {
@@ -75,12 +78,14 @@ func Parse(text []byte) (*Expr, error) {
 			}
 		}
 	}
+
 	if e.root = tree(tokens); e.root == nil {
 		return nil, syntaxError(s.text, 0)
 	}
 	return e, nil
 }
 
+// precedence returns how tightly an operator binds. A higher number binds more tightly.
 func (o op) precedence() int {
 	switch o {
 	case opOpen:
@@ -98,6 +103,7 @@ func (o op) precedence() int {
 	case opNot:
 		return 7
 	}
+	// The comparisons and "in" remain.
 	return 3
 }
 
@@ -119,6 +125,7 @@ func tree(tokens []node) *node {
 		case opOpen, opNot:
 			s.operators = append(s.operators, n)
 		case opClose:
+			// opOr is the weakest operator, so this applies all operators back to the opening parenthesis.
 			s.reduce(opOr.precedence())
 			if len(s.operators) == 0 {
 				return nil

@@ -49,6 +49,7 @@ type scanner struct {
 
 func (s *scanner) peek(ahead int) byte { return byteAt(s.text, s.at+ahead) }
 
+// all splits the expression into tokens, which are nodes without children yet.
 func (s *scanner) all() ([]node, error) {
 	nodes := make([]node, 0, 8)
 	for wantsOperand := true; ; {
@@ -67,6 +68,8 @@ func (s *scanner) all() ([]node, error) {
 	}
 }
 
+// next reads one token: a number, a quoted string, a [list], a .field, null or an operator. wantsOperand says that a
+// minus sign begins a negative number here, and is no subtraction.
 func (s *scanner) next(wantsOperand bool) (n node, ok bool) {
 	switch c := s.peek(0); {
 	case isDigit(c), wantsOperand && s.isAtNegativeNumber():
@@ -122,8 +125,11 @@ func (s *scanner) string() (v value, ok bool) {
 	return stringValue(s.text[from+1 : end]), true
 }
 
+// list reads a literal such as [1, "a", 'b'], which may have a trailing comma. It returns false for invalid syntax, or
+// if the expression has too many list members.
 func (s *scanner) list() (*list, bool) {
 	var members []value
+	// The loop's increments skip the opening bracket, and then each comma.
 	for s.at++; s.members <= membersMax; s.at++ {
 		var v value
 		var ok bool

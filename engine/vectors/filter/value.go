@@ -86,9 +86,10 @@ func parseNumber(s string) (f float64, ok bool) {
 			return 0, false
 		}
 	case strings.Contains(digits, "_"):
+		// Go can accept underscores between digits, but C does not.
 		return 0, false
 	case len(digits) > 2 && digits[1]|0x20 == 'x' && !strings.ContainsAny(digits, "pP"):
-		s += "p0" // Go insists on an exponent
+		s += "p0" // Unlike C, Go requires an exponent in a hexadecimal number.
 	}
 
 	f, err := strconv.ParseFloat(s, 64)

@@ -82,17 +82,20 @@ func Bytes(vectors, m int) int { return vectors * (48 + 8*min(2*min(m, mMax), ve
 func Build(s Source) *Graph {
 	b := builder{Source: s, Graph: Graph{slots: mixed(s.Slots)}, seenBy: make([]uint32, len(s.Slots))}
 	m := min(s.M, mMax)
+	// Each layer holds a prefix of the nodes of the layer below. The lowest layer allows twice as many links.
 	for size, degree := len(s.Slots), 2*m; size > 1 || b.layers == nil; size, degree = size>>layerBits, m {
 		l := layer{edges: make([][]edge, size), degree: min(degree, size)}
 		room := make([]edge, size*l.degree)
 		for i := range l.edges {
 			l.edges[i] = room[i*l.degree:][:0:l.degree]
 			if i%1024 == 1023 {
-				b.count(64) // it takes about as long
+				b.count(64) // Setting up these lists takes about as long as 64 comparisons.
 			}
 		}
 		b.layers = append(b.layers, l)
 	}
+
+	// A node needs no search if its links were copied from the source and it is only in the lowest layer.
 	isKnown := b.takeOver()
 	for node := 1; node < len(b.slots) && !b.ended; node++ {
 		if !isKnown[node] || b.Level(node) > 0 {
@@ -168,13 +171,16 @@ func (b *builder) takeOver() (isKnown []bool) {
 	if b.Source.Links == nil {
 		return isKnown
 	}
+
 	nodeOf := make([]uint32, b.Store.Slots())
 	for node, slot := range b.slots {
 		nodeOf[slot] = uint32(node)
 	}
+
 	for node, slot := range b.slots {
 		b.nodes = b.Source.Links(slot, b.nodes[:0])
 		if isKnown[node] = len(b.nodes) >= knownMin; !isKnown[node] || b.ended {
+			// Nothing was compared, but the caller still gets the chance to abort.
 			b.count(0)
 			continue
 		}
@@ -207,6 +213,7 @@ func (b *builder) insert(node uint32) {
 // approach runs a beam search for node's nearest neighbours in layer l, starting from the current beam. size is the
 // beam size.
 func (b *builder) approach(l *layer, node uint32, size int) {
+	// A node counts as seen if seenBy has the number of this search, so a new number clears all marks.
 	b.search++
 	b.seenBy[node] = b.search
 	for i := range b.beam {
@@ -240,6 +247,7 @@ func (b *builder) approach(l *layer, node uint32, size int) {
 				b.beam[at] = b.beam[at-1]
 			}
 			b.beam[at] = candidate{edge: edge{b.nodes[i], distance}}
+			// If the new candidate lies before the cursor, the outer loop goes back to follow it.
 			next = min(next, at)
 		}
 	}
@@ -289,6 +297,7 @@ func (l *layer) makeRoom(node uint32, wish edge) bool {
 	if len(edges) < l.degree {
 		return true
 	}
+
 	enough, longest := l.degree/4, -1
 	for i, e := range edges {
 		if (longest < 0 || e.distance > edges[longest].distance) && len(l.edges[e.to]) > enough {
@@ -298,6 +307,7 @@ func (l *layer) makeRoom(node uint32, wish edge) bool {
 	if longest < 0 || edges[longest].distance <= wish.distance && len(l.edges[wish.to]) >= enough {
 		return false
 	}
+
 	other := edges[longest].to
 	l.edges[node] = slices.Delete(edges, longest, longest+1)
 	l.edges[other] = slices.DeleteFunc(l.edges[other], func(e edge) bool { return e.to == node })
@@ -316,6 +326,8 @@ func (b *builder) joinParts() {
 		if first > 0 {
 			l.join(first, edge{to: first - 1})
 		}
+
+		// A depth-first search marks the rest of the component as seen.
 		b.seenBy[first] = b.search
 		for open := append(b.nodes[:0], first); len(open) > 0; {
 			node := open[len(open)-1]
@@ -325,7 +337,7 @@ func (b *builder) joinParts() {
 					b.seenBy[e.to], open = b.search, append(open, e.to)
 				}
 			}
-			b.count(len(l.edges[node])) // it takes about as long
+			b.count(len(l.edges[node])) // Following an edge takes about as long as a comparison.
 		}
 	}
 }

@@ -66,6 +66,7 @@ func RotatedSigns(steps []int8, scratch []float32, out []uint64) {
 	for stage := range bits.Len(uint(n-1)) + 14 {
 		for i := 0; i < n/2; i += flipWindow {
 			pairs := min(flipWindow, n/2-i)
+			// Each stage and each window uses another part of the table of pseudorandom sign flips.
 			offset := (stage*23 + i/flipWindow*5) * Width % flipWindow
 			mix(from[i:][:pairs], from[n/2+i:][:pairs], flips[offset:][:pairs], to[2*i:][:2*pairs])
 		}
