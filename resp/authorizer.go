@@ -57,6 +57,7 @@ func (a *authorizer) adopt() {
 	}
 	a.of = e
 	a.changed = e.UsersChanged()
+
 	for _, c := range a.clients.order {
 		if c.life.Is(flow.Closed) || c.actsForNode() {
 			continue
@@ -66,6 +67,7 @@ func (a *authorizer) adopt() {
 			c.expel()
 			continue
 		}
+		// Requests that are already waiting may have lost their permission.
 		c.interrupt(flow.Rights)
 	}
 }
@@ -173,6 +175,9 @@ func (a *authorizer) authorize(c *Conn, cmd *command, args [][]byte) decision {
 		return decision{}
 	}
 
+	// This node's users may be out of date, and a linearizable read proves that they are not. Three kinds of requests
+	// need not wait for a stalled read: those that this client may make without proof (isReached), those that another
+	// shard checks (isDelegated), and those of a client that has not logged in (stranger).
 	isReached := rule.unconfirmed == reachAnybody ||
 		rule.unconfirmed == reachThisMachine && isLoopback(c.sock)
 	isDelegated := c.standing == unconfirmed && a.isJudgedElsewhere(c, cmd, args)
@@ -244,6 +249,7 @@ func (c *Conn) clearanceOf(cmd *command, args [][]byte) clearance {
 	case c.multi != nil && cmd.row.Flags&notQueued == 0:
 		rule.skipsRead = true // The command is only queued now, and is authorized again at EXEC.
 	case c.multi != nil && cmd.row.Flags&runsQueued != 0:
+		// EXEC gets the strictest rule of its queued commands.
 		rule.skipsRead = !slices.ContainsFunc(c.multi.steps, func(st queuedCommand) bool {
 			return !st.cmd.clearance.skipsRead || c.permit.Check(engine.AnyDB, st.cmd.row, st.args).Err != ""
 		})

@@ -29,12 +29,15 @@ func (a *upload) beginBlob() {
 	if size < wire.BlobMin {
 		return
 	}
+
+	// The socket may already hold the whole argument in a blob, which saves a copy.
 	if source, ok := c.sock.(blobSource); ok && arrived == 0 {
 		if b, ok := source.TakeBlob(size); ok {
 			c.in.UseBlob(b)
 			return
 		}
 	}
+
 	if !wire.DeservesBlob(size, arrived) || int64(size) > c.srv.clients.reserveMax() {
 		return
 	}
@@ -72,6 +75,7 @@ func encodeInBlob(c *Conn, cmd *command, db int, args [][]byte, size int) *Batch
 	if !ok || cmd.row.Flags&engine.CatVectorSet != 0 { // Vectors are re-encoded, so they need a copy.
 		return nil
 	}
+
 	argsAt := 0
 	b := c.srv.writes.batchAround(blob, size, func(b *Batch) {
 		b.enc.Admit(c.permit)
@@ -83,6 +87,7 @@ func encodeInBlob(c *Conn, cmd *command, db int, args [][]byte, size int) *Batch
 			b.enc.Sync()
 		}
 	})
+
 	if b != nil {
 		c.in.ReleaseBlobs()
 		b.own(c, cmd, argsAt)

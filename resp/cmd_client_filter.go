@@ -40,6 +40,7 @@ func (f *clientFilter) parse(s *Server, args [][]byte, badID engine.Error) (e en
 	f.tests = map[string]clientTest{}
 	for len(args) >= 2 {
 		option := strings.ToLower(string(clip(args[0])))
+		// taken counts the option's values. Only ID and NOT-ID can have several.
 		taken := 1
 		name, negated := strings.CutPrefix(option, "not-")
 

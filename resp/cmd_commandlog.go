@@ -18,6 +18,7 @@ var _ = sessionCommand("commandlog|get", 4, anytime|engine.Admin, cmdCommandlogG
 var _ = sessionCommand("slowlog|help", 2, anytime, cmdHelp)
 var _ = sessionCommand("slowlog|get", -2, anytime|engine.Admin, cmdCommandlogGet).onAllNodes(answerCommandlogGet)
 
+// cmdCommandlogGet implements COMMANDLOG GET and SLOWLOG GET. It merges the entries of all nodes, newest first.
 func cmdCommandlogGet(c *Conn, args [][]byte, r engine.Reply) {
 	log, count, e := parseCommandlogGet(args)
 	if e != "" {
@@ -33,6 +34,7 @@ func cmdCommandlogGet(c *Conn, args [][]byte, r engine.Reply) {
 				}
 			}
 		}
+
 		slices.SortStableFunc(all, func(a, b stats.LoggedCall) int { return cmp.Compare(b.UnixSec, a.UnixSec) })
 		all = all[:min(len(all), count)]
 		r.Array(len(all))
@@ -62,10 +64,12 @@ func parseCommandlogGet(args [][]byte) (log, count int, e engine.Error) {
 	case len(args) > 3 && engine.EqualFold(args[0], "slowlog"):
 		return 0, 0, errSubcommandOrArity("SLOWLOG", args[1])
 	}
+
 	n, ok := value.ParseInt(args[2])
 	if !ok || n < -1 {
 		return 0, 0, "ERR count should be greater than or equal to -1"
 	}
+	// The syntax is COMMANDLOG GET count type, and a count of -1 asks for all entries.
 	if n == -1 {
 		n = math.MaxInt
 	}

@@ -38,6 +38,7 @@ func cmdDebug(c *Conn, args [][]byte, r engine.Reply) {
 	case sub == "reload":
 		debugReload(c, args, r)
 	case sub == "set-active-expire" && len(args) == 3, sub == "quicklist-packed-threshold" && len(args) == 3, sub == "jmap":
+		// These subcommands of Redis are accepted, and have no effect.
 		r.OK()
 	case sub == "protocol" && len(args) == 3:
 		debugProtocol(c, strings.ToLower(string(clip(args[2]))), r)

@@ -65,13 +65,16 @@ func (l *monitors) onScriptCall(db int, args [][]byte) {
 // showAll formats a command as a MONITOR line, with secret arguments redacted, and sends the line to every monitor
 // other than the connection except.
 func (l *monitors) showAll(except *Conn, from string, db int, args [][]byte, isSecret func(i int) bool) {
+	// A line looks like this: +1700000000.123000 [0 127.0.0.1:50000] "GET" "key"
 	b := append(l.line[:0], '+')
 	b = strconv.AppendInt(b, l.now.UnixMs/1000, 10)
 	b = append(b, '.')
+	// Adding a million and dropping the leading 1 pads the microseconds to six digits.
 	micros := strconv.AppendInt(nil, 1_000_000+l.now.UnixMs%1000*1000, 10)
 	b = append(append(b, micros[1:]...), " ["...)
 	b = strconv.AppendInt(b, int64(db), 10)
 	b = append(append(append(b, ' '), from...), ']')
+
 	for i, a := range args {
 		b = append(b, ' ')
 		if isSecret(i) {
@@ -80,11 +83,13 @@ func (l *monitors) showAll(except *Conn, from string, db int, args [][]byte, isS
 		b = wire.AppendQuoted(b, a)
 	}
 	b = append(b, '\r', '\n')
+
 	for _, m := range l.conns {
 		if m != except {
 			m.Push(b)
 		}
 	}
+
 	if cap(b) <= castBufferKept {
 		l.line = b[:0]
 	}

@@ -15,6 +15,7 @@ var _ = sessionCommand("raft|backup", -3, admin|engine.NoMulti, cmdRaftBackup)
 // cmdRaftBackup implements RAFT BACKUP, with which package backup downloads a snapshot and the log in chunks.
 func cmdRaftBackup(c *Conn, args [][]byte, r engine.Reply) {
 	what := strings.ToLower(string(clip(args[2])))
+	// SHARD number wraps another subcommand, which must not be SHARD again.
 	if len(args) > 4 && what == "shard" && !engine.EqualFold(args[4], "shard") {
 		backupOfShard(c, args, r)
 		return
@@ -59,6 +60,7 @@ func cmdRaftBackup(c *Conn, args [][]byte, r engine.Reply) {
 	op := c.operator(r)
 	switch {
 	case op == nil:
+		// c.operator has replied with an error.
 	case what == "read":
 		op.ReadSnapshot(term, index, offset, c.awaitText())
 	default:
@@ -114,6 +116,8 @@ func noteBackup(op Operator, ago []byte, r engine.Reply) {
 	}
 }
 
+// openSnapshot opens a snapshot for download, and replies with its description. wantsBase selects the oldest snapshot
+// from which the log continues.
 func openSnapshot(c *Conn, op Operator, wantsBase bool) {
 	finish := c.await()
 	open := op.OpenSnapshot

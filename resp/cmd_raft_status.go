@@ -201,6 +201,7 @@ func mergeStatus(g *GroupStatus, m *MemberStatus, parts [][]string) []string {
 		}
 	}
 
+	// A member is "up" if it has reported, "silent" if it has not but some node sees it as active, and else "down".
 	role := memberRole(g, m)
 	state := "up"
 	switch {
