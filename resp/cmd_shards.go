@@ -24,6 +24,7 @@ func cmdFoxtailShards(c *Conn, _ [][]byte, r engine.Reply) {
 	})
 }
 
+// replyShard writes one shard's entry of FOXTAIL SHARDS. The views of all shards supply the progress of its moves.
 func (l *topology) replyShard(v *shardView, all []shardView, r engine.Reply) {
 	r.Map(9)
 	r.BulkString("shard")
@@ -128,6 +129,7 @@ func (g moveGroup) progress(from *shardView, all []shardView) string {
 	if i := slices.IndexFunc(from.Waiting, func(w WaitingMove) bool { return w.Move == g.Move }); i >= 0 {
 		return ": " + from.Waiting[i].Why
 	}
+
 	isOfGroup := func(db int) bool { return g.DB <= db && db <= g.last }
 	to := slices.IndexFunc(all, func(v shardView) bool {
 		return v.Number == g.To && isOfGroup(v.arriving.db) && v.arriving.keys > 0
@@ -141,6 +143,7 @@ func (g moveGroup) progress(from *shardView, all []shardView) string {
 	if to < 0 || keys == 0 {
 		return ""
 	}
+
 	there := all[to].arriving.keys
 	ms := all[to].arriving.ageMs
 	text := fmt.Sprintf(": %d of %d keys copied", there, keys)
@@ -156,9 +159,11 @@ var _ = sessionCommand("foxtail|move", -6, admin|engine.NoMulti, cmdFoxtailMove)
 // shard. With DRYRUN, it only replies with the plan.
 func cmdFoxtailMove(c *Conn, args [][]byte, r engine.Reply) {
 	s := c.srv
+	// The syntax is FOXTAIL MOVE {DB number | SLOTS first-last} TO shard [DRYRUN].
 	to, ok := value.ParseInt(args[5])
 	dryRun := len(args) == 7 && engine.EqualFold(args[6], "dryrun")
 	var numbers []int
+	// The empty cases keep this syntax error.
 	e := errShardsSyntax
 	switch {
 	case len(args) > 6 && !dryRun:
@@ -347,6 +352,8 @@ type arrivingRecord struct {
 
 func (a *arrivingRecord) values() []any { return []any{&a.db, &a.keys, &a.bytes, &a.expires, &a.ageMs} }
 
+// answerShards returns this node's answer for FOXTAIL SHARDS: a record about the node, followed by records about its
+// databases, an arriving database, and the cross-slot commands that it has seen.
 func answerShards(s *Server, _ [][]byte) []string {
 	_, leads := s.replica.Leader()
 	texts := []string{encodeRecord(&nodeRecord{
@@ -421,7 +428,9 @@ func (v *shardView) addNode(l *topology, node nodeRecord, records []string) {
 		case l.shardOf(db.DB) == v.Number:
 			v.dbs = append(v.dbs, engine.DBStats(db))
 		default:
-			decodeRecord(text, &v.arriving) // it has the same form
+			// A database that belongs to another shard is taken as arriving here. Both kinds of record have the same
+			// form.
+			decodeRecord(text, &v.arriving)
 		}
 	}
 }

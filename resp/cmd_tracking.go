@@ -119,6 +119,7 @@ func cmdClientCaching(c *Conn, args [][]byte, r engine.Reply) {
 	case !yes && !no:
 		r.Err(engine.ErrSyntax)
 	default:
+		// The flag makes an exception from the mode's default, so it stands for YES with OPTIN and for NO with OPTOUT.
 		m.Caching = true
 		r.OK()
 	}

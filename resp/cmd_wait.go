@@ -142,6 +142,7 @@ func waitForAcks(c *Conn, w *acksWanted, timeoutMs []byte, r engine.Reply) {
 
 	mayBlock := c.queue.Empty() // Otherwise the command is in a transaction or a running pipeline.
 	if mayBlock {
+		// Discard the cached status, so that statusOfEntry reads a fresh one.
 		s.acks.statusAt = statusMoment{}
 	}
 	st := s.acks.statusOfEntry()
@@ -157,6 +158,7 @@ func waitForAcks(c *Conn, w *acksWanted, timeoutMs []byte, r engine.Reply) {
 	}
 
 	c.block(flow.Acks, &blockedCall{acks: w}, timeout)
+	// Poll the other nodes for their log positions at once, and restart the backoff.
 	s.acks.ask = s.now.Mono
 	s.acks.pause = askPauseFirst
 }
@@ -284,6 +286,7 @@ func (a *acks) turn(now time.Duration) turn.Wake {
 	asks := false
 	wake := turn.Never
 	for _, call := range slices.Clone(a.waiting) {
+		// until is 0 for a call without a timeout, and acks is nil for a call other than WAIT or WAITAOF.
 		switch {
 		case call.until != 0 && now >= call.until, call.acks != nil && a.suffice(call.acks, &st):
 			call.finish("")

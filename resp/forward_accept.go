@@ -38,15 +38,20 @@ func (s *Server) AcceptFar(sock Socket, greeting []byte) *Conn {
 		sock.Close()
 		return nil
 	}
+
 	c := s.newConn(forwardSocket{sock, g.Addr, g.TakesPages}, Forwarded)
 	switch c.name = g.Name; {
 	case g.User == "":
+		// The sending node acts for itself, with all permissions.
 		c.standing = confirmed
 	case g.Presented != nil:
+		// The sending node could not confirm the login, so the session stays unconfirmed until this node has done so.
 		s.authorizer.logIn(c, credentials{user: g.User, hash: *g.Presented}, false)
 	case g.Unverified && g.User == "default":
+		// This is how version 0.5 marks a client that gave no password.
 		s.authorizer.begin(c)
 	default:
+		// The sending node vouches for the login. Born tells the user from a deleted user of the same name.
 		id := s.authorizer.permitOf(g.User).Identity
 		if g.Born != nil {
 			id.Born = *g.Born

@@ -228,6 +228,7 @@ func (call *forwardedCall) finish(c *Conn, silent bool, message []byte) {
 		message = call.result(message)
 	}
 	c.out.scriptFailed = call.mayBeScriptError(c.srv.engine(), message)
+	// sofar holds the merged replies of the earlier shards. An error, which starts with '-', replaces them.
 	if call.sofar != nil && message[0] != '-' {
 		call.addReply(message)
 		message = call.sofar

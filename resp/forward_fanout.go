@@ -75,14 +75,18 @@ func joinArrays(_ [][]byte, a, b []byte) []byte {
 // joinRanges merges two replies of RANGE in the order of their keys.
 func joinRanges(args [][]byte, a, b []byte) (joined []byte) {
 	o, _ := engine.ReadRangeOptions(args) // a shard has found no fault
+	// Drop the array headers. The rest of each reply is bulk strings: keys, each followed by its value if o.Values.
 	_, a, _ = bytes.Cut(a, []byte("\r\n"))
 	_, b, _ = bytes.Cut(b, []byte("\r\n"))
+
 	n := 0
 	for ; n < o.Count && len(a)+len(b) > 0; n++ {
 		from := &a
 		if len(a) == 0 || len(b) > 0 && (bytes.Compare(bulkIn(b), bulkIn(a)) < 0) != o.Reverse {
 			from = &b
 		}
+
+		// A bulk string is its header, its contents and two bytes for CRLF. A null is only a header.
 		size := len(bulkHead(*from)) + len(bulkIn(*from)) + 2
 		if o.Values {
 			value := (*from)[size:]
@@ -93,6 +97,7 @@ func joinRanges(args [][]byte, a, b []byte) (joined []byte) {
 		}
 		joined, *from = append(joined, (*from)[:size]...), (*from)[size:]
 	}
+
 	if o.Values {
 		n *= 2
 	}

@@ -52,19 +52,24 @@ type forwardSession struct {
 	followAt time.Duration // when followLeader next checks the node of the session
 }
 
+// connect resets the session and opens it at a node of the shard, in the client's name. It reports whether it
+// succeeded.
 func (f *forwardSession) connect() bool {
 	c := f.conn
 	g := Greeting{Addr: c.sock.RemoteAddr(), User: c.userName, Name: c.name, Proto: c.out.Proto(), Born: &c.permit.Born}
 	if c.standing != confirmed {
+		// This node has not confirmed the login, so the other node must check the password's hash.
 		g.Presented = &c.credentials.hash
 	}
 	greeting, err := json.Marshal(fullGreeting{g, c.mode != Forwarded})
 	if err != nil {
 		panic("resp: a greeting can't be encoded: " + err.Error()) // Strings and numbers always encode.
 	}
+
 	*f = forwardSession{conn: c, shard: f.shard}
 	f.sock = c.srv.replica.OpenSession(f.shard, greeting, f)
 	if c.track != nil {
+		// owes counts the replies to internal commands, which the client must not see.
 		f.out = client.AppendCommand(f.out, trackingCommand(c.track.Mode)...)
 		f.owes++
 	}
@@ -79,6 +84,7 @@ func (f *forwardSession) send(call *forwardedCall) bool {
 	}
 
 	call.at = f
+	// skip counts the replies to internal commands that precede the call's own reply.
 	call.skip = f.owes
 	f.owes = 0
 	if f.db != call.db {
@@ -101,6 +107,7 @@ func (f *forwardSession) send(call *forwardedCall) bool {
 			f.out = client.AppendCommand(f.out, st.args...)
 		}
 		call.skip += 1 + len(call.steps)
+		// The transaction may contain SELECT, so the remote session's database is now unknown.
 		f.db = -1
 	}
 
@@ -126,6 +133,7 @@ func (f *forwardSession) Writable() {
 			return
 		}
 	}
+
 	if f.out, f.written = f.out[:0], 0; cap(f.out) > inputSizeKept {
 		f.out = nil
 	}
@@ -139,6 +147,7 @@ func (f *forwardSession) Writable() {
 func (f *forwardSession) Readable() {
 	c := f.conn
 	c.drain()
+	// Without a pending call, a message is either a push ('>') or the reply to an internal command.
 	for len(f.calls) == 0 {
 		message, ok := f.next()
 		if !ok {
@@ -170,6 +179,9 @@ func (f *forwardSession) next() (message []byte, ok bool) {
 			f.taken += n
 			return f.in[f.taken-n : f.taken], true
 		}
+
+		// The message is incomplete. Move it to the start of the buffer, and then stream it if it is large, or read
+		// more.
 		if f.in, f.taken = f.in[:copy(f.in, f.in[f.taken:])], 0; len(f.in) == 0 && cap(f.in) > inputSizeKept {
 			f.in = nil
 		}
@@ -177,6 +189,7 @@ func (f *forwardSession) next() (message []byte, ok bool) {
 			f.reply = wire.Scanner{}
 			break
 		}
+
 		f.in = slices.Grow(f.in, forwardReadMin)
 		n, err := f.sock.Read(f.in[len(f.in):cap(f.in)])
 		f.in = f.in[:len(f.in)+n]
@@ -202,6 +215,7 @@ func (f *forwardSession) replyTo(call *forwardedCall) (message []byte, ok bool) 
 	if message, ok = f.next(); !ok {
 		return nil, false
 	}
+
 	switch {
 	case f.calls[0] != call:
 		panic("resp: another shard replies to a request that is not the connection's next")
@@ -285,6 +299,7 @@ func (f *forwardSession) continueRelay() (done bool) {
 		}
 		out.Raw(piece)
 	}
+
 	f.in, f.relay = f.relay.Rest(), nil
 	f.sock.WantRead(true)
 	c.out.EndStream()
@@ -335,6 +350,7 @@ func (f *forwardSession) lost() {
 	for _, call := range calls {
 		switch {
 		case !call.reads:
+			// reads is set for every call that is safe to repeat, including a write inside ONCE.
 			c.queue.failForwarded(call, errUncertain)
 		case call.watches:
 			c.loseWatch(c.queue.find(func(op *operation) bool { return op.forwarded == call }), call.isOnce())

@@ -73,6 +73,7 @@ func (c *Conn) classOf(cmd *command, args [][]byte) flow.Conditions {
 		class |= flow.Loading
 	}
 	if cmd.row.Has(engine.Relays) && c.mode == Forwarded {
+		// A command that is relayed from shard to shard can be refused for lack of memory only at its first step.
 		inner, isFirst := engine.Relayed(args)
 		if relayed, problem := c.table.resolve(inner, nil); problem == "" && isFirst {
 			class |= relayed.class & flow.MemoryFull

@@ -60,6 +60,8 @@ func (x *interrupts) noteEOF(c *Conn) {
 	c.interrupt(flow.EOF)
 }
 
+// turn delivers lasting events, such as the end of the input, again to the connections that have had them. It also
+// enforces the deadlines of lingering and half-closed connections.
 func (x *interrupts) turn(now time.Duration) turn.Wake {
 	wake := turn.Never
 	for _, c := range x.ending {
@@ -137,8 +139,10 @@ func (c *Conn) interrupt(e flow.Event) (result woken) {
 		switch ending := r.Wait().On(e); {
 		case ending == flow.Keep:
 		case ending == flow.Recall:
+			// Writes whose batch has not been proposed yet are refused together, after the loop.
 			recalls = true
 		case r.Is(flow.Logged):
+			// A request in a batch stays queued, because its entry may still be applied. The connection closes instead.
 			if !c.queue.isDropped && e != flow.Close {
 				c.queue.isDropped = true
 				c.life.Advance(flow.Closing)
@@ -198,6 +202,7 @@ func unblockMode(e flow.Event) engine.UnblockMode {
 func (call *blockedCall) interrupt(ending flow.Ending, e flow.Event) woken {
 	c := call.conn
 	calls := &call.conn.srv.blocked
+	// A call with ID 0, such as WAIT, is blocked outside the engine and can be finished directly.
 	switch {
 	case ending == flow.Drop:
 		call.forget()
@@ -215,6 +220,7 @@ func (call *blockedCall) interrupt(ending flow.Ending, e flow.Event) woken {
 	case ending == flow.GiveUp:
 		calls.abandon(call.id)
 	case !call.isExpiring:
+		// End the call through the log, once, as its timeout would. isStopped marks a call that has no timeout.
 		call.isStopped = c.srv.engine().BlockedUntil(call.id) == 0
 		call.isExpiring = true
 		calls.drop(call.id)
@@ -231,6 +237,7 @@ func (call *forwardedCall) interrupt(ending flow.Ending, e flow.Event) (isWoken 
 		if call.at != nil {
 			call.at.lost()
 		}
+		// With its deadline reached, the call fails instead of being resent.
 		call.until = c.srv.now.Mono
 		if call.isDropped { // The requests behind a dropped call never run.
 			c.life.Advance(flow.Closing)

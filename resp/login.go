@@ -172,10 +172,12 @@ func (a *authorizer) confirmAll() {
 	a.forgetSettled()
 	ids := make([]uint64, 0, len(a.unconfirmed))
 	for id, c := range a.unconfirmed {
+		// Tickets number the linearizable reads in order, so this read has either succeeded or failed.
 		if c.sinceLogin.ticket <= max(a.reads.readyTicket, a.reads.failedTicket) {
 			ids = append(ids, id)
 		}
 	}
+
 	slices.Sort(ids)
 	for _, id := range ids {
 		switch c := a.unconfirmed[id]; a.prove(&c.sinceLogin, true) {

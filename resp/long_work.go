@@ -72,6 +72,7 @@ func (l *longWork) current() []Work {
 	}
 
 	for _, c := range l.replicas.conns {
+		// A stream with f.only set belongs to a move between shards, and not to a Redis replica.
 		if f := c.replicaStream; f.state == replicaSyncs && f.only == nil {
 			what := "sending a full synchronization to " + c.sock.RemoteAddr()
 			all = append(all, Work{What: what, Unit: "bytes", Done: f.fileBytes})
@@ -83,6 +84,7 @@ func (l *longWork) current() []Work {
 // sample updates steps, and logs the end of each step that has appeared in the log.
 func (l *longWork) sample() {
 	now := l.now.Mono
+	// ended starts with all previous steps, and loses each step that is still running.
 	ended := l.steps
 	l.steps = nil
 	for _, w := range l.current() {

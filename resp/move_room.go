@@ -17,6 +17,7 @@ func (l *topology) checkRoom(list []shardView, moves []balance.Move) (warnings [
 		return nil, ""
 	}
 
+	// A running move that a new move covers is left out, so that its data does not count twice.
 	running := slices.DeleteFunc(slices.Clone(l.moves()), func(old balance.Move) bool {
 		return slices.ContainsFunc(moves, func(m balance.Move) bool { return includesDB(m.DB, old.DB) })
 	})

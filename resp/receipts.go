@@ -101,17 +101,22 @@ func (l *receipts) ownNumber() uint64 {
 
 // onPop is called by the engine of every node, immediately before the reply of a pop is written.
 func (l *receipts) onPop(pop engine.Pop) {
+	// Only the node that has proposed the pop tracks whether the reply reaches the client.
 	if pop.Origin != l.blocked.origin {
 		return
 	}
+
 	c := l.execution.caller
 	if pop.WasBlocked {
 		c = l.execution.served
 	}
+
 	switch {
 	case c == nil || c.life.Is(flow.Closed):
+		// The reply is reported as not sent, so that the engine puts the elements back.
 		l.report(popName{id: pop.ID}, false)
 	case c.mode == Forwarded:
+		// The mark tells the client's own node to track the delivery.
 		c.out.Raw(appendPopMark(nil, popName{pop.ID, l.ownNumber()}))
 	default:
 		l.follow(c, popName{id: pop.ID})
@@ -179,9 +184,11 @@ func (l *receipts) turn(now time.Duration) turn.Wake {
 	wake := turn.Idle()
 	for i := range l.replies {
 		if r := &l.replies[i]; r.end == 0 && !l.locate(r) {
+			// The end of this reply is not known yet. Look again in the next iteration, without waking the loop for it.
 			wake = turn.Each(turn.Never)
 		}
 	}
+
 	if l.reportAt != 0 && now >= l.reportAt {
 		l.collect()
 		if !l.ready.isEmpty() && l.writes.mayRetry() {
@@ -189,6 +196,7 @@ func (l *receipts) turn(now time.Duration) turn.Wake {
 		}
 		l.reschedule()
 	}
+
 	if l.reportAt == 0 {
 		return turn.Idle()
 	}
@@ -214,6 +222,8 @@ func (l *receipts) locate(r *popReply) bool {
 func (l *receipts) collect() {
 	pending := l.replies[:0]
 	for _, r := range l.replies {
+		// r.end is the output position at which the reply ends, or 0 while unknown. A reply that is still undecided at
+		// r.until needs no report, because the engine then returns the elements anyway.
 		isWritten := r.end != 0 && r.conn.bytesOut >= r.end && isFlushed(r.conn.sock)
 		switch {
 		case isWritten && r.pollAcknowledgement(l.now.Mono):
@@ -247,6 +257,7 @@ func (r *popReply) pollAcknowledgement(now time.Duration) bool {
 	}
 	r.askedAt = now
 
+	// The reply has arrived if only bytes that were sent after it are unacknowledged.
 	laterBytes := c.bytesOut - r.end
 	if c.recency.hasFront { // An HTTP response may be shorter than the replies that bytesOut counts.
 		laterBytes = 0

@@ -23,6 +23,7 @@ func newRenameTable(pairs []string, isCommand func(name string) bool) (*renameTa
 	if len(pairs) == 0 {
 		return nil, nil
 	}
+
 	r := &renameTable{}
 	for i := 0; i+1 < len(pairs); i += 2 {
 		old := pairs[i]
@@ -31,6 +32,8 @@ func newRenameTable(pairs []string, isCommand func(name string) bool) (*renameTa
 		if known := r.names.Find([]byte(old)); !isCommand(old) || known != nil {
 			return nil, fmt.Errorf("rename-command: there is no command '%s'", old)
 		}
+
+		// An entry without a real name makes the old name unknown to clients.
 		r.names.Add(name, &renamedCommand{removed: now == `""`})
 		if now == `""` {
 			continue

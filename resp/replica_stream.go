@@ -190,6 +190,7 @@ func (f *replicaStream) configure(args [][]byte, r engine.Reply) {
 			r.BulkString(fmt.Sprintf("raft_shard:%d\r\nraft_shards:%d\r\n", l.ownShard(), len(l.allShards())))
 			return
 		case is("ip-address"), is("getack"):
+			// These options are accepted and ignored.
 		default:
 			r.Err(engine.Error("ERR Unrecognized REPLCONF option: " + cutText(args[i])))
 			return
@@ -209,6 +210,7 @@ func (f *replicaStream) followDatabase(what string, n int64) (ok bool) {
 	case what == "database" && (n < int64(s.lim.databases) || isPart):
 		f.only = &engine.FeedOf{DB: int(n)}
 	case f.only == nil:
+		// The other options are valid only after "database".
 		return false
 	case what == "selected":
 		f.only.Selected = int(n)
@@ -252,12 +254,14 @@ func (f *replicaStream) begin(id string, offset int64) {
 		c.out.Err(errNotFed)
 		return
 	}
+
 	f.state = replicaWaits
 	f.id, f.offset = id, offset
 	f.since, f.heard = s.now.Mono, s.now.Mono
 	f.version.storesFile = f.rdbOnly
 	f.version.isFoxtail = f.version.isFoxtail || f.only != nil
 	s.replicaStreams.loaded.recall(c.host(), f.port, &f.version)
+	// Replication starts only when this linearizable read has shown that the node has all acknowledged writes.
 	f.ticket, f.isCurrent = s.replica.Read()
 	c.replyOff = true
 	c.noEvict = true
@@ -285,10 +289,10 @@ func (l *replicaStreams) turn(now time.Duration) turn.Wake {
 	}
 
 	l.conns = slices.DeleteFunc(l.conns, func(c *Conn) bool { return c.life.Is(flow.Closed) })
-	needed := int64(-1)
-	follows := false
-	lasting := false
-	more := false
+	needed := int64(-1) // the oldest offset that the backlog must keep for a replica, or -1
+	follows := false    // some connection wants the command stream
+	lasting := false    // one of those is a real replica, and not a move between shards
+	more := false       // some connection has more to send at once
 	next := now + feedRetry
 	for _, c := range l.conns {
 		f := c.replicaStream
@@ -329,6 +333,7 @@ func (l *replicaStreams) turn(now time.Duration) turn.Wake {
 	e.FeedLog().Keep(l.cfg.Int("repl-backlog-size"), needed)
 
 	ping, ttl := l.cfg.Int("repl-ping-replica-period")*1000, l.cfg.Int("repl-backlog-ttl")*1000
+	// silent is the time since any node last asked for the stream, measured by this node's clock.
 	if asked := (feedRequest{id, askedMs}); asked != l.asked {
 		l.asked, l.askedAt = asked, now
 	}
@@ -395,12 +400,14 @@ func (f *replicaStream) start(id string) {
 		}
 		return
 	case !f.isCurrent && f.ticket > s.reads.failedTicket:
+		// The linearizable read is still in progress.
 		return
 	case !f.isCurrent:
 		f.refuse(errMayBeStale)
 	case s.source.isSynchronizing():
 		f.refuse(engine.ErrCopying)
 	case id == "" && !f.rdbOnly || s.gate.Has(flow.Applying):
+		// The stream has not been started yet, or an entry is only partly applied.
 		return
 	// A stream that was started for a move lacks the graph links of vector sets, so wait for the full stream.
 	case s.engine().FeedIsBrief() && f.only == nil && !f.rdbOnly:
@@ -521,6 +528,8 @@ func (f *replicaStream) feedDatabase(log *engine.FeedLog) (more bool) {
 			return true // the next turn closes the connection
 		}
 
+		// The bytes in [from, to) belong to the database, and f.told is the offset that the receiver knows. A gap is
+		// announced before the next data, or when it has grown large.
 		if from != f.told && (from < to || from-f.told > feedSkipMax) {
 			c.out.Raw(client.AppendCommand(nil, "REPLCONF", "SKIP", strconv.FormatInt(from, 10), strconv.Itoa(db)))
 			f.told = from
@@ -704,6 +713,7 @@ func (f *replicaStream) sendCopy(state *engine.Snapshot, target value.RDBTarget)
 		write = func(w io.Writer) (int64, error) { return state.WriteRDBWithoutKeys(w, !f.noFunctions) }
 	}
 
+	// The snapshot is encoded in one pass if the replica accepts an EOF mark, and otherwise in two.
 	progress, release := c.srv.keepView(state, 1+b2i(!byMark), func() {
 		c.srv.log.Warn("giving up a full synchronization that is too slow, to stay within the memory limit",
 			"client", c.describe())
@@ -753,6 +763,7 @@ func (f *replicaStream) takePiece(w *fullSync) {
 				f.nextAt = c.srv.now.Mono + c.srv.PauseAfter(c.srv.now.Mono-began)
 			}
 		default:
+			// The file is complete. After an EOF mark, the stream starts only with the replica's first acknowledgement.
 			f.state = replicaOnline
 			f.file = nil
 			if f.byMark {

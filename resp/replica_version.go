@@ -40,16 +40,19 @@ func (r *replicaVersion) bounds(e *engine.Engine) (least, most uint16) {
 	settings, _ := e.Settings()
 	switch declared := engine.DeclaredRedis(settings); {
 	case r.storesFile:
+		// The file's reader is unknown, so only a version that the settings declare narrows the range.
 		return engine.Redis70, cmp.Or(declared, engine.Redis812)
 	case r.isFoxtail:
 		return engine.Redis812, engine.Redis812
 	case r.isValkey && r.valkeyRelease >= 900:
+		// The release is encoded as 100*major + minor, so this is Valkey 9.0 or later.
 		return engine.Redis74, engine.Redis74
 	case r.isValkey:
 		return engine.Redis72, engine.Redis72
 	case declared != 0:
 		return declared, declared
 	case r.hasChannel:
+		// The capability rdb-channel-repl is new in Redis 8.0. r.loaded comes from the last file that the replica got.
 		return max(engine.Redis74, r.loaded), engine.Redis812
 	}
 	return max(engine.Redis70, r.loaded), engine.Redis74

@@ -132,6 +132,7 @@ func (n *sentinel) followMaster(named *MemberStatus, now time.Duration) {
 		return
 	}
 
+	// A new candidate restarts the delay. owesSwitch stays set, so even a return to the old master is announced.
 	if address := (endpoint{named.Host, named.Port}); address != n.candidate {
 		n.owesSwitch = n.owesSwitch || address != n.master
 		n.candidate = address

@@ -62,6 +62,7 @@ func cmdShutdown(c *Conn, args [][]byte, r engine.Reply) {
 	case s.IsBusy() && !given["nosave"]:
 		r.Err(s.busy.err())
 	default:
+		// The client waits without a timeout, until the connection closes or the shutdown is canceled.
 		c.block(flow.Stop, &blockedCall{}, 0)
 		s.save.SkipAtEnd(given["nosave"])
 		save := given["save"] || s.save.HasPoints() && !given["nosave"] && s.save.CheckRoom() == nil
@@ -194,6 +195,7 @@ func (c *Conn) leaves(replied bool) bool {
 	case c.receivesPushes():
 		return true
 	case c.isWatching() || c.multi != nil || c.in.Buffered() > 0:
+		// The client is in the middle of a transaction or a request.
 		return false
 	case c.watchesAtStop.mayUnwatch(c.last):
 		return idle >= leaveIdle

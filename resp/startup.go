@@ -182,6 +182,7 @@ func (p *nodeStart) turn(now time.Duration) turn.Wake {
 		p.proposePassword()
 	}
 
+	// A survey asks the other members for their configuration. isBusy is set while a survey or a proposal is in flight.
 	isSurveyDue := !p.isBusy && !p.isDelayingStart && p.continueSurvey(now)
 	switch {
 	case p.isBusy:
@@ -192,6 +193,7 @@ func (p *nodeStart) turn(now time.Duration) turn.Wake {
 	case isSurveyDue:
 		return turn.At(max(p.survey.askAt, now+startPoll))
 	case p.plannedAt < engine.ConfigureLevel:
+		// The configuration is proposed again when the cluster reaches that feature level.
 		return turn.At(now + levelPoll)
 	}
 	return turn.Idle()
@@ -235,12 +237,14 @@ func (p *nodeStart) propose(lines map[string]string, done func()) {
 		done()
 		return
 	}
+
 	p.logLines(lines)
 	if p.engine().Level() < engine.ConfigureLevel {
 		p.writes.batch.enc.SetSettings(lines)
 	} else {
 		p.writes.batch.enc.Configure(p.engine(), lines)
 	}
+
 	p.whenApplied(func() {
 		if settings, _ := p.engine().Settings(); settings[engine.StartupSetting] == lines[engine.StartupSetting] {
 			done()
@@ -248,6 +252,7 @@ func (p *nodeStart) propose(lines map[string]string, done func()) {
 	})
 }
 
+// logLines logs the names, but not the values, of the directives and users that the startup is about to change.
 func (p *nodeStart) logLines(lines map[string]string) {
 	var directives, users []string
 	for _, name := range slices.Sorted(maps.Keys(lines)) {
@@ -336,6 +341,7 @@ func (p *nodeStart) needsSurvey() bool {
 }
 
 // continueSurvey acts on the result of a survey, or starts a survey. It reports whether a later turn has more to do.
+// A survey asks the other members for their configuration, and is repeated with exponential backoff.
 func (p *nodeStart) continueSurvey(now time.Duration) bool {
 	s := &p.survey
 	if !p.needsSurvey() {
@@ -397,6 +403,7 @@ func (p *nodeStart) askMembers() {
 	}}
 	q.send(s.queries, p.peers.others.Nodes(), [][]byte{[]byte("RAFT"), []byte("STATUS")}, surveyWait)
 	if !q.await(s.queries) {
+		// There is no other node to wait for.
 		end(nil)
 	}
 }
@@ -470,6 +477,7 @@ func (p *nodeStart) statusFields() []string {
 // If the configuration is invalid now, the last one counts: the next start reports the error.
 func (p *nodeStart) currentDifferences() [][3]string {
 	if p.plannedAt == 0 {
+		// The startup has not proposed this node's configuration yet.
 		return nil
 	}
 	list := p.differences(p.lastRead)

@@ -37,6 +37,7 @@ func (p *nodeStart) proposePassword() {
 	if p.engine().Level() < passwordLevel {
 		return
 	}
+
 	n := p.node()
 	proposal, ok := p.proposal(n)
 	done := func() {
@@ -47,10 +48,13 @@ func (p *nodeStart) proposePassword() {
 		p.logUnusedPassword()
 		p.keepRecord()
 	}
+
 	if !ok {
+		// No proposal is needed, so this step of the startup is complete.
 		done()
 		return
 	}
+
 	p.log.Info("a change of users is requested", "origin", "requirepass at startup", "users", "default")
 	p.writes.batch.enc.ProposePassword(proposal)
 	p.whenApplied(done)

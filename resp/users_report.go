@@ -54,6 +54,9 @@ func (c *userChanges) log(log *slog.Logger, state *engine.Engine) {
 		return
 	}
 	c.remember(state)
+
+	// Each existing user is removed from before, which leaves the deleted users. The default user always exists
+	// implicitly, so its first appearance counts as a change.
 	var created, changed []string
 	for _, user := range state.Users() {
 		switch old := before[user.Name]; {
@@ -64,6 +67,7 @@ func (c *userChanges) log(log *slog.Logger, state *engine.Engine) {
 		}
 		delete(before, user.Name)
 	}
+
 	var attrs []any
 	for i, names := range [][]string{created, changed, slices.Sorted(maps.Keys(before))} {
 		if len(names) > 0 {
@@ -140,6 +144,7 @@ func (f *userFiles) differing(cfg *config.Config, users []*engine.ACLUser,
 			return "aclfile", listUsers(differing)
 		}
 	}
+
 	user := users[slices.IndexFunc(users, func(u *engine.ACLUser) bool { return u.Name == "default" })]
 	differs := func() bool {
 		return f.password.IsGiven && !f.password.IsAcceptedBy(user) && !startup.HasDefaultUser(f.lines)

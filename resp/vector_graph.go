@@ -96,11 +96,14 @@ func (l *graphBuilder) end() {
 	l.hasFailed = false
 }
 
+// step computes the job's next batch of graph edits in the background, and then proposes the batch.
 func (l *graphBuilder) step() {
+	// A job regularly gives way if other vector sets are waiting for links.
 	if l.steps > 0 && l.steps%linkShare == 0 && l.engine().Links.HasRivals(l.job) {
 		l.isOver = true
 		return
 	}
+
 	job := l.job
 	var edits []byte
 	l.isWorking = true

@@ -93,20 +93,25 @@ func (b *viewBudget) enforce() (isSettled bool) {
 
 // viewsExceedBudget reports whether the views take too much memory now, if the oldest one was taken at began.
 func viewsExceedBudget(began, now viewMemory) bool {
+	// A view is a frozen state, which keeps overwritten data alive. The engine knows some of these bytes for certain,
+	// and has only an upper bound (Possible) for the rest.
 	retained := now.engine.Retained(nil)
 	growth := 0
 	if now.engine != began.engine { // A snapshot has replaced the state, so the view shares nothing with it.
 		retained.Certain += began.data
 	}
+	// heap is 0 if it is not measured. The unexplained part is the heap beyond the data and the replies.
 	if now.heap > 0 {
 		growth = now.unexplained() - began.unexplained()
 	}
+
 	room := max(now.free-now.replies, viewRoomMin)
 	isHeapFull := now.isHeapFull
 	if !now.isLimited {
 		room = max(viewRoomUnlimited, began.data/2) + max(began.data-now.data, 0)
 		isHeapFull = growth > room+now.data
 	}
+
 	// The engine cannot tell how much of a large collection was copied, so the growth of the heap decides that.
 	if retained.Certain+min(retained.Possible, max(growth-retained.Certain, 0)) > room {
 		return true

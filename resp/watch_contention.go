@@ -124,18 +124,22 @@ func (n *contention) noteCommits(by contender, watches []engine.Watch) {
 	}
 }
 
+// noteCommit ends the claim of a contender whose transaction has committed. A claim gives a node whose transactions
+// keep failing priority on a watched key. key is the hash of that key.
 func (n *contention) noteCommit(key uint64, by contender) {
 	claims := n.keys[key]
 	i := slices.IndexFunc(claims, func(c claim) bool { return c.contender == by })
 	if i < 0 {
 		return
 	}
+
 	wasFirst := n.claimant(claims) == &claims[i]
 	if claims = slices.Delete(claims, i, i+1); len(claims) == 0 {
 		delete(n.keys, key)
 		return
 	}
 	n.keys[key] = claims
+
 	for j := range claims {
 		// The other claimants had to wait, so their time begins now.
 		if c := &claims[j]; wasFirst && n.now.Mono-c.failedAt < 3*c.patience {
@@ -144,6 +148,8 @@ func (n *contention) noteCommit(key uint64, by contender) {
 	}
 }
 
+// noteFailure records that a contender's transaction has failed on the watched key with the given hash. Repeated
+// failures give the contender a claim, whose patience is how long other nodes delay WATCH for its next attempt.
 func (n *contention) noteFailure(key uint64, by contender) {
 	now := n.now.Mono
 	isOld := func(c claim) bool { return now-c.failedAt > claimForgetTime }
@@ -152,6 +158,7 @@ func (n *contention) noteFailure(key uint64, by contender) {
 		clear(n.keys) // keys that stay contended are back after two failures
 	}
 	claims = slices.DeleteFunc(claims, isOld)
+
 	first := claim{contender: by, failures: 1, failedAt: now}
 	trip := n.roundTrip()
 	patienceMax := min(claimRoundTrips*trip+claimSlack, claimTimeMax)
@@ -196,6 +203,7 @@ func (n *contention) delays(c *Conn, args [][]byte) bool {
 	if len(n.keys) == 0 || c.multi != nil {
 		return false
 	}
+
 	var other *claim
 	own := contenderOf(n.blocked.origin, c)
 	for _, key := range args[1:min(len(args), 1+claimKeysMax)] {
@@ -206,6 +214,7 @@ func (n *contention) delays(c *Conn, args [][]byte) bool {
 	if other == nil {
 		return false
 	}
+
 	if c.watches.delayedUntil == 0 { // enough for two claimants, each with a failed attempt
 		c.watches.delayedUntil = n.now.Mono + min(4*other.patience, 2*claimTimeMax)
 	}
