@@ -56,6 +56,8 @@ func (q *query) String() string {
 	return fmt.Sprintf("the query for vectors %q from %v to %v replies %v", q.command, q.begin, q.end, q.hits)
 }
 
+// addHit validates one element of a VSIM reply, and records the write that stored the element. Each VADD puts its own
+// index in h.written into the element's attributes.
 func (q *query) addHit(h *History, name, scoreText, attrs string) error {
 	var n int
 	if _, err := fmt.Sscanf(attrs, `{"write":%d}`, &n); err != nil || n < 0 || n >= len(h.written) {
@@ -118,9 +120,13 @@ func (h *History) Check(lost time.Duration) error {
 			writes[w.place] = append(writes[w.place], w)
 		}
 	}
+
 	for i := range len(Keys) * elements {
 		at := place{i / elements, i % elements}
+		// An artificial removal before time 0 stands for the element's initial absence.
 		coming := periods(append([]*write{{place: at, begin: -1, end: -1}}, writes[at]...), lost)
+		// A period moves from coming to open when its write begins, and leaves open once its value is certainly
+		// overwritten. Each query must agree with one open period.
 		var open []period
 		for _, q := range queries {
 			for ; len(coming) > 0 && coming[0].begin <= q.end; coming = coming[1:] {
@@ -140,17 +146,22 @@ func (h *History) Check(lost time.Duration) error {
 // overwritten once another write, which began after the first had finished, has itself finished.
 func periods(writes []*write, lost time.Duration) (all []period) {
 	endOf := func(w *write) time.Duration {
+		// A write that the data loss may have undone counts as unfinished. The element's initial state, which has a
+		// negative time, is exempt.
 		if w.begin >= 0 && w.begin < lost {
 			return never
 		}
 		return w.end
 	}
+
 	// firstEnd[i] is the earliest end in writes[i:]
 	firstEnd := slices.Repeat([]time.Duration{never}, len(writes)+1)
 	for i, w := range slices.Backward(writes) {
 		firstEnd[i] = min(endOf(w), firstEnd[i+1])
 	}
+
 	for _, w := range writes {
+		// The comparison never reports equality, so the search finds the first write that began after w ended.
 		later, _ := slices.BinarySearchFunc(writes, endOf(w), func(x *write, end time.Duration) int {
 			if x.begin > end {
 				return 1

@@ -97,6 +97,7 @@ func (h *History) Next(r *rand.Rand, now time.Duration) *Request {
 	at := place{set, r.IntN(elements)}
 	switch n := r.IntN(100); {
 	case n < 6:
+		// Five of six copies keep the set's search graph, and the sixth drops the graph.
 		return &Request{Command: []string{"EVAL", copies[n/5], "2", key, key + "copy"}, history: h}
 	case n < 18:
 		return h.writes(&write{place: at, begin: now}, "VREM", key, at.name())
@@ -165,6 +166,8 @@ func (r *Request) Done(v respclient.Value, now time.Duration) error {
 		return nil
 	}
 	q.end = now
+
+	// Each hit has three parts: the element's name, its score and its attributes.
 	if len(v.Elems)%3 != 0 || len(v.Elems) > 3*q.count {
 		return fmt.Errorf("%v: the reply has %d parts", q, len(v.Elems))
 	}

@@ -62,6 +62,8 @@ func Run(c Cluster, opt Options) (Result, error) {
 func (a *auditor) observe() (seen observation, err error) {
 	seen.outcomes = try(a)
 	begin := a.Now()
+	// rounds counts the consecutive contradictions while the results of GET and SET stay the same. If those results
+	// keep changing, the loop ends without an error, and seen.isStable is false.
 	since, rounds := begin, 0
 	for rounds > 0 || a.Now()-begin < 3*a.opt.Patience {
 		before := seen.outcomes
@@ -140,6 +142,7 @@ func (a *auditor) chooseAdvice(seen observation) advice {
 	return everyNode
 }
 
+// carryOut applies each remedy of the advice to each of its nodes, and records the repairs that changed something.
 func (a *auditor) carryOut(step advice) (changed bool, err error) {
 	nodes := a.Nodes()
 	var done []string

@@ -29,6 +29,7 @@ func interview(c Cluster, nodes []Node) ([]statement, error) {
 	for i := range all {
 		s := &all[i]
 		s.ping = &Request{Node: i, Commands: [][]string{{"PING"}}}
+		// A request without commands asks for /readyz.
 		s.readyz = &Request{Node: i}
 		s.status = &Request{Node: i, Commands: [][]string{{"RAFT", "STATUS", "PROBE"}}}
 		requests = append(requests, s.ping, s.readyz, s.status)
@@ -85,6 +86,7 @@ func checkReadiness(o outcomes, node int, s statement) error {
 	})
 	switch {
 	case o.isInconclusive(own), o.nodes[node].Lossy && (s.ping.Err != nil || s.readyz.Err != nil):
+		// The auditor's own connection may have caused the failure, so the node cannot be judged.
 	case isReady != s.readyz.succeeded():
 		return errors.New("PING and /readyz disagree")
 	case !isReady && own.isServed():

@@ -60,6 +60,7 @@ func Command(args []string) int {
 		"restore: if SOURCE lacks the requested data, use the latest state before that point")
 	flags.BoolVar(&r.DryRun, "dry-run", false, "restore: print the plan, and change nothing")
 	words, code := access.Arguments(flags, usage, args, func(words int) bool { return words == 1 || words == 2 })
+	// The code is negative unless the user has asked for help or made a usage error.
 	if code >= 0 {
 		return code
 	}

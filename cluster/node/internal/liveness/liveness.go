@@ -66,6 +66,7 @@ func (w *Watch) Check(now time.Duration) error {
 		case c.waits && now-c.sentAt > w.Worst:
 			w.Disturb(now, "%s has had no reply for %v", c.name, now-c.sentAt)
 		case now-w.since < w.Window:
+			// The remaining checks need the replies of a whole window since the last disturbance.
 		case c.replies == 0:
 			w.Disturb(now, "%s got no reply in %v", c.name, w.Window)
 		case c.Mean() > w.Mean:

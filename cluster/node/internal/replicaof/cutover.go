@@ -115,6 +115,7 @@ func (l *sourceLink) isFinishing() bool {
 	return l.finishing
 }
 
+// The goal is the offset up to which the link must receive the stream before REPLICAOF NO ONE completes.
 // findGoal asks the source for the current offset of the stream id. If the source does not reply, the goal stays
 // unknown, and the next acknowledgement asks again.
 func (l *sourceLink) findGoal(c SourceConn, id string) {
@@ -132,8 +133,11 @@ func (l *sourceLink) findGoal(c SourceConn, id string) {
 
 	switch isDetached := errors.Is(err, source.ErrDetached); {
 	case err == nil, isDetached:
+		// A detached source is a replica that has lost its primary. The link still receives that replica's writes, and
+		// only then fails the cutover.
 		l.goal.isDetached.Store(isDetached)
 		l.goal.offset.Store(offset)
+		// The patience is the read timeout. A timeout of 0 ends the wait for further commands.
 		if l.received.Load() >= offset {
 			c.SetPatience(0)
 		} else {

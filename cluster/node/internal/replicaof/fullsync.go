@@ -62,6 +62,7 @@ func (l *sourceLink) copy(c SourceConn, reported map[string]string) (db int, err
 	}
 	defer syscall.Munmap(data)
 
+	// A temporary file buffers the commands that the source sends while the RDB file is checked and loaded.
 	spoolBytes, err := l.spoolLimit(data)
 	if err != nil {
 		return 0, err
@@ -71,7 +72,7 @@ func (l *sourceLink) copy(c SourceConn, reported map[string]string) (db int, err
 		return 0, err
 	}
 	c.Spool(rest, spoolBytes)
-	l.applied.Store(0) // the stream may begin
+	l.applied.Store(0) // The source starts its command stream once the link acknowledges an offset.
 
 	keys := 0
 	unread, err := l.eachRecord("checking", data, value.RDBNoValues, 0, func(r *value.RDBRecord) error {
@@ -89,10 +90,13 @@ func (l *sourceLink) copy(c SourceConn, reported map[string]string) (db int, err
 	if unread != "" {
 		l.f.log.Warn("in the full synchronization, " + unread + ", after REPLICAOF NO ONE")
 	}
+	// A primary that restarts without persistence comes back empty, and must not erase the replicated data.
 	if keys == 0 && l.hasKeys && l.from.ID != "" {
 		return 0, l.fail(errEmpty)
 	}
 
+	// The first callback encodes the log entry that begins the copy, and the second confirms that the entry took
+	// effect. If the replicated position has changed since this link was created, another node is replicating.
 	err = l.step(
 		func(b *engine.BatchWriter, began uint64) {
 			if f := l.f.Machine.State().Followed(); f.ID != l.from.ID || f.Offset != l.from.Offset ||
@@ -136,7 +140,8 @@ const commandBytesMax = 1020 << 20
 // a large value is split into several commands, each counts as a record. db is the database that is selected at the
 // start of the command stream.
 func (l *sourceLink) load(data []byte, db int) (records int64, err error) {
-	if err := l.add(0, 0, db, false, nil); err != nil { // a copy without records has a database, too
+	// An entry without commands records the selected database even if the file has no records.
+	if err := l.add(0, 0, db, false, nil); err != nil {
 		return 0, err
 	}
 
@@ -144,6 +149,7 @@ func (l *sourceLink) load(data []byte, db int) (records int64, err error) {
 	if l.inPieces {
 		longFrom = engine.PiecesFrom
 	}
+	// During a copy, the replicated offset counts records instead of bytes.
 	add := func(encode func(b *engine.BatchWriter), isUrgent bool) error {
 		records++
 		err := l.add(records-1, records, db, false, encode)
@@ -153,7 +159,7 @@ func (l *sourceLink) load(data []byte, db int) (records int64, err error) {
 		return err
 	}
 
-	// The file has a checksum, and so has the log.
+	// The values need no checksums of their own, because the RDB file and the Raft log both have checksums.
 	_, err = l.eachRecord("loading", data, value.RDBUnsummed, longFrom, func(r *value.RDBRecord) error {
 		if r.Long != nil {
 			return engine.EachCommandFor(r, records, func(args [][]byte) error {

@@ -80,6 +80,8 @@ type sourceLink struct {
 // sourceBytesMax is the number of received but unapplied bytes above which a replication connection stops reading.
 const sourceBytesMax = 16 << 20
 
+// newSourceLink returns an unconnected link that continues from the given replication state. The source is another
+// shard if from.Move is set, and otherwise a Redis primary.
 func newSourceLink(f *Replicator, from engine.Following) *sourceLink {
 	l := &sourceLink{f: f, from: from, began: from.Began, stretchMax: stretchMax}
 	l.inPieces = f.Node.Level() >= engine.PiecesLevel
@@ -95,10 +97,13 @@ func newSourceLink(f *Replicator, from engine.Following) *sourceLink {
 		l.addr = net.JoinHostPort(from.Host, strconv.Itoa(from.Port))
 		l.source = f.sources.At(l.addr)
 	}
+
 	l.ctx, l.cancel = context.WithCancelCause(context.Background())
 	l.changed = sync.NewCond(&l.mu)
 	l.state.Store("connecting")
 	l.noteSettings()
+
+	// A negative offset means that the offset is not known yet.
 	l.applied.Store(-1)
 	l.goal.offset.Store(-1)
 	l.grewMs.Store(f.Clock.UnixMs())
@@ -177,6 +182,8 @@ func (l *sourceLink) serve() error {
 	return l.explainHangup(err)
 }
 
+// follow connects to the source, performs a full synchronization if necessary, and receives the command stream. It
+// returns after a failure, the arrival of a moving database, or the cutover that REPLICAOF NO ONE requests.
 func (l *sourceLink) follow() error {
 	switch {
 	case l.cutover.fault != nil:
@@ -205,10 +212,12 @@ func (l *sourceLink) follow() error {
 	defer c.Close()
 
 	id, _, isFull := c.Stream()
+	// from.Ending covers a cutover that began before this link was created, and isFinishing covers a later one.
 	isEnding := l.from.Ending || l.isFinishing()
 	if isFull && isEnding {
 		return l.fail(errCannotResume)
 	}
+
 	s := stream{link: l, conn: c}
 	if isFull {
 		l.state.Store("sync")
@@ -224,12 +233,15 @@ func (l *sourceLink) follow() error {
 			err = l.continueAs(id)
 		}
 	}
+
 	if err == nil {
 		err = s.receive()
 	}
 	if err != nil || s.arrived {
 		return err
 	}
+
+	// The stream has ended without an error or a move, so only the cutover remains.
 	if err := l.checkSettings(l.askSettings(lastSettingsTimeMax)); err != nil {
 		return err
 	}
@@ -324,6 +336,7 @@ func (l *sourceLink) add(from, to int64, db int, wantsAck bool, encode func(b *e
 		return context.Cause(l.ctx)
 	}
 
+	// A stretch is one log entry, which consecutive sections of the stream can share.
 	var s *stretch
 	if n := len(l.waiting); n > 0 && l.mayExtend(l.waiting[n-1]) {
 		s = l.waiting[n-1]
@@ -394,6 +407,7 @@ func (l *sourceLink) acknowledgeNow() {
 // replication offset, which covers only data that a majority of the nodes stores.
 // After REPLICAOF NO ONE, it also asks the source where the stream id ends.
 func (l *sourceLink) acknowledge(c SourceConn, id string) {
+	// isFinishing is the last seen value of l.finishing, so that REPLICAOF NO ONE ends the wait below only once.
 	isFinishing := false
 	for {
 		l.mu.Lock()

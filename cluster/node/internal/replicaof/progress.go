@@ -20,6 +20,7 @@ func (f *Replicator) Progress() []resp.Work {
 	switch {
 	case isCatchingUp:
 		step = "receiving the latest writes to"
+		// The bytes beyond the RDB file's size belong to the command stream, whose total is unknown.
 		done, total = max(received-total, 0), 0
 	case step == "": // A primary usually does not announce the size of its file.
 		step = "receiving"

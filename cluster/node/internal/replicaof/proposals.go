@@ -47,6 +47,8 @@ func (l *sourceLink) propose() {
 	l.proposeAgain()
 	for l.canPropose() {
 		s := l.take()
+		// A control step, such as the start of a copy, is encoded only now. An entry with commands is already encoded,
+		// and lacks only its replication offsets.
 		if s.encode != nil {
 			s.Reset()
 			s.encode(&s.BatchWriter, l.began)
@@ -113,6 +115,8 @@ func (s *stretch) Applied(index uint64) {
 	l.inFlight--
 	l.largeInFlight = false
 
+	// Began identifies the replication attempt. An entry with commands has worked if the replicated offset has reached
+	// the entry's end. A control step, which has s.encode and s.worked, brings its own test.
 	isCurrent := f.Began == l.began && f.Fault == ""
 	wasAppliedBefore := s.again && f.Offset > s.after
 	worked := isCurrent && (f.Offset == s.after || wasAppliedBefore)

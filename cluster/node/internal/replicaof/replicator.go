@@ -116,6 +116,7 @@ func (f *Replicator) Turn(now time.Duration) turn.Wake {
 // It returns the time at which to call it again.
 func (f *Replicator) work(now time.Duration) (wake time.Duration) {
 	wake = turn.Never
+	// The handover of a moving database has waited for more nodes of this shard, and those nodes are up now.
 	if f.link != nil && f.link.waitsUp.Load() && f.link.enoughUp.Load() {
 		f.link.waitsUp.Store(false)
 		f.link.close(errOvertaken) // the next connection resumes at the replicated offset
@@ -128,6 +129,7 @@ func (f *Replicator) work(now time.Duration) (wake time.Duration) {
 	state := f.Machine.State().Followed()
 	stage, received := watchedAttemptOf(f.link)
 	f.stall.observe(now, state, stage, received)
+	// Began identifies the replication attempt, and is 0 without a source. f.began is the last value handled here.
 	if state.Began == 0 && f.began == 0 || f.Machine.IsBehind() {
 		return wake
 	}
@@ -269,6 +271,7 @@ func (f *Replicator) connect(state engine.Following) {
 // ended handles the end of the replication connection l. It runs on the event loop after the connection's goroutine
 // has returned err.
 func (f *Replicator) ended(l *sourceLink, err error) {
+	// The end of a link that was already dropped or replaced needs no handling.
 	if f.link != l {
 		return
 	}

@@ -166,6 +166,7 @@ func (s *shardConn) SetDeadline(t time.Time) error {
 		s.timer.Stop()
 	}
 	if !t.IsZero() {
+		// A sync.Cond has no timeout, so a timer wakes the blocked calls at the deadline.
 		s.timer = time.AfterFunc(time.Until(t), func() {
 			s.mu.Lock()
 			defer s.mu.Unlock()

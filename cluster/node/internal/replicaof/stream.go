@@ -37,6 +37,7 @@ func (s *stream) receive() error {
 	l := s.link
 	for {
 		_, from, _ := s.conn.Stream()
+		// The goal is the source's last offset before the cutover. An open MULTI must still get its EXEC.
 		if l.goal.isReachedAt(from) && !s.inside {
 			return nil
 		}
@@ -111,6 +112,7 @@ func (c *catchUp) shouldWait(lag, unixMs int64) bool {
 // the replication lag is small or no longer falls.
 func (s *stream) prepareArrival() error {
 	l := s.link
+	// Nothing is due if no database moves, the handover is already requested, or a MULTI is open.
 	if l.from.Move == 0 || l.mayLeave.Load() || s.inside {
 		return nil
 	}
@@ -203,6 +205,7 @@ func (s *stream) take(from, to int64, args [][]byte) error {
 	var encode func(b *engine.BatchWriter)
 	switch packed, has := engine.ReadBelongings(args, l.from.Move); {
 	case has:
+		// The command carries metadata of the moving database, such as lock tokens.
 		encode = func(b *engine.BatchWriter) { b.Unpack(l.from.Move, l.from.Into, packed) }
 	case is("ping"):
 	case is("replconf"):
@@ -218,6 +221,8 @@ func (s *stream) take(from, to int64, args [][]byte) error {
 		}
 		s.db = db
 	case is("multi"):
+		// The transaction is held back until EXEC. s.queued collects its writes, and s.then collects the operations
+		// that follow the writes, such as PUBLISH.
 		s.inside = true
 		s.begins = from
 		s.queued = nil
@@ -240,8 +245,11 @@ func (s *stream) take(from, to int64, args [][]byte) error {
 		return l.fail(errors.New("the database was swapped with another one, so it is copied again"))
 	case s.isForOthers(args):
 	case (engine.IsIndexCommand(name) || s.isTooNew(name)) && !s.translate(&args):
+		// A search command without an equivalent is skipped. After a successful translation, the later cases see the
+		// replaced args.
 	case is("publish") && len(args) == 3, is("spublish") && len(args) == 3:
 		message := engine.CloneArgs(args)
+		// The longer name is SPUBLISH, which addresses a shard channel.
 		encode = func(b *engine.BatchWriter) { b.PublishFromSource(len(name) > len("publish"), message[1], message[2]) }
 	case engine.Lookup(args[0]) == nil:
 		return l.fail(fmt.Errorf("the primary uses %s, which Foxtail does not support",

@@ -47,6 +47,7 @@ func DependOn(dir string, listArgs ...string) error {
 			return fmt.Errorf("%v: %w", cmd, err)
 		}
 		for _, path := range pkg.paths() {
+			// The go command records each file that a test examines as an input of the cached result.
 			if _, err := os.Stat(path); err != nil {
 				return err
 			}
