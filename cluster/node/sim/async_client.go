@@ -45,11 +45,14 @@ func (t *asyncClient) then(d time.Duration, f func()) {
 // connect connects to a random node, and then calls next, even if the attempt has failed.
 func (t *asyncClient) connect(next func()) { t.connectTo(t.w.load.somewhere(t.rand), next) }
 
+// connectTo tries to connect to p, and then calls next, also after a failure. t.sock is set only on success.
 func (t *asyncClient) connectTo(p *proc, next func()) {
 	if !p.used || p.node == nil {
 		t.then(10*time.Millisecond, next)
 		return
 	}
+	// This callback is the timeout. Each later call of then cancels the callback and changes t.made, which marks this
+	// attempt as outdated.
 	t.then(2*dialTimeout, next)
 	made := t.made
 	accept := p.acceptClient
@@ -126,6 +129,7 @@ func (t *asyncClient) Readable() {
 			} else if fault != nil {
 				t.w.failf("node %d sends what is no reply: %v: %q", t.p.i, fault, t.in)
 			}
+			// The bytes that remain in either reader belong to later replies.
 			t.in = t.in[len(t.in)-b.Len()-r.Buffered():]
 			t.of.received(v)
 		}

@@ -42,6 +42,7 @@ func (q *auditRequest) start() {
 	case p.node == nil:
 		q.finish(respclient.Value{}, syscall.ECONNREFUSED)
 	case q.Commands == nil:
+		// A request without commands stands for /readyz.
 		p.post(func() {
 			var reply respclient.Value
 			if err := p.core.Readiness(); err != nil {

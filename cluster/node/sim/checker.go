@@ -91,6 +91,7 @@ func (b *stateChecker) applied(p *proc, e *cluster.Entry) {
 	}
 	b.w.trace.mix(e.Index<<32 ^ uint64(sum)<<8 ^ uint64(p.i))
 
+	// e.Own is set only at the node that proposed the entry.
 	if e.Own != nil {
 		if t := e.Own.Proposer.(*batch); t.id != got.proposal || t.p != p {
 			b.w.failf("node %d group %d: entry %d of proposal %d is given to the owner of %d", p.i, b.group, e.Index, got.proposal, t.id)
@@ -100,6 +101,8 @@ func (b *stateChecker) applied(p *proc, e *cluster.Entry) {
 	if b.isOff {
 		return
 	}
+	// In a run that may lose committed entries, a node can still apply entries that the cluster has abandoned. Such an
+	// entry is acknowledged to its client, but need not survive.
 	if b.w.forgets() && b.isStray(p, e, got) {
 		if e.Own != nil {
 			b.proposals[got.proposal-1].outcome = acknowledged
@@ -148,6 +151,7 @@ func (b *stateChecker) first(p *proc, e *cluster.Entry, got entry) {
 	if ahead := time.Duration(e.UnixMs-epochMs)*time.Millisecond - b.w.now; ahead > yearMax {
 		b.w.failf("group %d: entry %d is %v ahead: it has the time of a wrong clock", b.group, e.Index, ahead)
 	}
+
 	b.entries[e.Index] = got
 	b.noteVerdict(e.Data)
 	b.last, b.lastMs, b.lastTerm = e.Index, e.UnixMs, e.Term
@@ -155,7 +159,9 @@ func (b *stateChecker) first(p *proc, e *cluster.Entry, got entry) {
 	if got.proposal == 0 {
 		return
 	}
+
 	r := &b.proposals[got.proposal-1]
+	// A disaster may bring back dropped proposals with IDs up to b.replaced.doubted.
 	switch {
 	case r.index != 0:
 		b.w.failf("group %d: proposal %d is applied twice, by entries %d and %d", b.group, got.proposal, r.index, e.Index)

@@ -284,6 +284,7 @@ func (c *consumer) take(v respclient.Value) (ok bool) {
 	code, _, _ := strings.Cut(v.Str, " ")
 	switch name := c.asked[0]; {
 	case code == "TRIMMED" && name == "XREAD":
+		// The stream has dropped unread entries, so the consumer starts a new copy.
 		c.trimmed++
 		c.after, c.copied = "", ""
 	case v.IsError() && !(name == "GET" && code == "WRONGTYPE"):
@@ -292,6 +293,7 @@ func (c *consumer) take(v respclient.Value) (ok bool) {
 		}
 		return false
 	case name == "FOXTAIL" && c.after == "":
+		// FOXTAIL CHANGES returns the stream's last ID. The consumer asks once before its scan, and once afterwards.
 		c.after = v.Str
 		c.cursor = "0"
 		c.keys = map[string]string{}
@@ -317,6 +319,7 @@ func (c *consumer) take(v respclient.Value) (ok bool) {
 		}
 		c.names = c.names[1:]
 	default:
+		// The reply to XREAD has the form [[key, [[ID, fields], ...]]].
 		if !v.Null {
 			for _, entry := range v.Elems[0].Elems[1].Elems {
 				c.follow(entry.Elems[0].Str, entry.Elems[1].Elems)

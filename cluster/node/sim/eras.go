@@ -117,6 +117,8 @@ func (x *transactions) add(t *sentTransaction) {
 	case t.isLast && t.Outcome == serial.Done:
 		t.era.last = append(t.era.last, t.Transaction)
 	case t.Writes():
+		// Entries were lost while the transaction was in flight. Its writes may have taken effect before or after the
+		// loss, so the transaction is recorded with an unknown outcome and without its observations.
 		unsure := *t.Transaction
 		unsure.Ops = slices.Clone(t.Ops[t.Watched:])
 		unsure.Watched = 0

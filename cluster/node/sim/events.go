@@ -47,6 +47,8 @@ func (q *eventQueue) pop() event {
 	q.heap[0] = q.heap[last]
 	q.heap[last] = event{}
 	q.heap = q.heap[:last]
+
+	// Sift the new root down until the binary heap is in order again.
 	for i := 0; ; {
 		least := i
 		for _, k := range [2]int{2*i + 1, 2*i + 2} {

@@ -125,6 +125,8 @@ func restartEach(f *faults, r *rand.Rand) bool {
 	return true
 }
 
+// restartNext gracefully restarts the first node in left, and continues with the rest once that node serves again. An
+// empty list ends the rolling restart.
 func (f *faults) restartNext(left []*proc) {
 	if len(left) == 0 || f.stopped || left[0].node == nil {
 		f.changing--

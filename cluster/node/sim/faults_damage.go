@@ -47,6 +47,7 @@ func (f *faults) whenMayLose(p *proc, do func()) (isApplicable bool) {
 
 	f.endAll()
 	end := f.w.now + calmMost
+	// No new fault begins before the time f.alone.
 	f.alone = end
 	f.whenTrue(func() bool { return f.w.now >= end || f.mayLose(p) }, func() {
 		if !f.stopped && f.w.now < end {
@@ -89,6 +90,7 @@ func (f *faults) killHolders(r *rand.Rand, p *proc) {
 		return
 	}
 
+	// The largest possible minority falls behind, so that each new write needs all the other voters.
 	behind := slices.DeleteFunc(f.others(l, p), func(o *proc) bool { return !slices.Contains(voters, o.stats.Number) })
 	behind = behind[:(len(voters)-1)/2]
 	for _, o := range behind {

@@ -218,6 +218,8 @@ func (w *world) isAtRest() bool {
 	})
 }
 
+// copyAll implements oldCopies. It copies each disk at a random time, then cuts the power of all machines, and restarts
+// most or all of them from their copies.
 func (f *faults) copyAll(r *rand.Rand) {
 	copies := map[*proc]*copied{}
 	window := between(r, 0, 4*time.Second)
@@ -227,6 +229,7 @@ func (f *faults) copyAll(r *rand.Rand) {
 
 	f.later(window+between(r, 0, time.Second), func() {
 		all := f.others()
+		// The disaster starts over if a node has joined since one of the copies was taken.
 		if !joinsBetweenCopies && slices.ContainsFunc(all,
 			func(p *proc) bool { return copies[p] != nil && copies[p].number != f.w.newest() }) {
 			f.whenTrue(func() bool { return oldCopies(f, r) }, func() {})
@@ -305,6 +308,8 @@ func (f *faults) planDisaster() {
 	f.later(between(r, f.w.opt.Faulty/5, f.w.opt.Faulty/2), func() { f.strike(r) })
 }
 
+// strike draws one of the run's possible disasters by weight. If that disaster is not applicable now, strike draws
+// again later.
 func (f *faults) strike(r *rand.Rand) {
 	at := r.IntN(f.w.disasters())
 	for _, k := range disasters {

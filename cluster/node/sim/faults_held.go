@@ -189,6 +189,7 @@ func (w *world) auditAbandoned(r *rand.Rand) {
 	returned.start("join")
 	w.audit(returned)
 
+	// An old member that still has its old disk after the audit must rejoin as a new node.
 	for _, p := range f.others(survivor) {
 		if p.fs == disks[p] {
 			p.wipe()

@@ -23,6 +23,7 @@ func cutLeaderInScript(f *faults, r *rand.Rand) bool {
 	}
 
 	f.stallBoth(lagging, l, patience)
+	// isReady reports whether p runs a script, and has compacted entries that the lagging follower still needs.
 	isReady := func(p *proc) bool {
 		if p.core == nil || p.node == nil || lagging.node == nil {
 			return false

@@ -25,6 +25,7 @@ func recoverSurvivor(f *faults, r *rand.Rand) bool {
 
 	f.changing++
 	f.striking = true
+	// The second factor lets the survivor stay up to date in half of the cases.
 	behind := between(r, 0, time.Second) * time.Duration(r.IntN(2))
 	for _, o := range f.others(p) {
 		if behind > 0 {
@@ -77,6 +78,7 @@ func (p *proc) recoverWith(open func(cluster.Config) (*cluster.Node, cluster.Sur
 		return &stopped{machine: p.machines[group]}
 	}
 
+	// Until keeps(false), the checkers treat this node's log as authoritative.
 	p.keeps(true)
 	n, left, err := open(cfg)
 	if err == nil {
@@ -169,6 +171,7 @@ func (p *proc) recoverInMemory(then func()) {
 		return
 	}
 	p.post(func() {
+		// Until keeps(false), the checkers treat this node's log as authoritative.
 		p.keeps(true)
 		p.node.RecoverInMemory(func(left cluster.SurvivorState, err error) {
 			p.w.trace.add(p.i, "recover", "last %d, %d uncertain: %v", left.Last, left.Uncertain, err)

@@ -147,6 +147,8 @@ func (l *load) wanted() (procs []*proc) {
 	return procs
 }
 
+// next sends a direct client's next request. The client changes its node after a random number of requests, or once
+// that node has acknowledged the write that a progress check waits for.
 func (l *load) next(c *client) {
 	if l.stopped {
 		return
@@ -233,17 +235,21 @@ func (l *load) composeFor(s *session, i int) *op {
 	case k == 0 && mayLimitMemory && s.rand.IntN(2) == 0:
 		return l.limitMemory(s)
 	case k == 0 && !l.w.updates && s.wantsNewOnceID():
+		// The request is ONCE NEW.
 		return &op{load: l, begins: true}
 	case k == 0:
+		// A request without a key is an ECHO, which checks the order of the replies.
 		return l.named(&op{})
 	case k < 3 && !s.watching:
 		s.watching = true
 		return &op{load: l, key: l.key(b, history.Register, s.rand.IntN(3)), Call: history.Call{Kind: history.Watch}}
 	case s.watching:
+		// The letters select a counter or a string for appends (see history.Type).
 		return l.some(s.rand, b, "ca")
 	case i > 0 && mayReadBack && s.rand.IntN(2) == 0:
 		return l.readOf(l.wrote)
 	}
+	// Each letter is a history.Type, and its repetitions are that type's weight.
 	return l.some(s.rand, b, "rrrrrrcccaaappeqqqq")
 }
 

@@ -114,6 +114,7 @@ func (l *lockers) look(m *machine) {
 	}
 
 	seen := l.seen[i]
+	// lost is true if the group has lost committed entries since the last check.
 	lost := len(m.checker.replaced.all) != l.replaced[i]
 	if lost { // skip the older states of nodes that are still replaying the surviving entries
 		seen = m.checker.replaced.last().to
@@ -253,6 +254,7 @@ func (c *locker) then(d time.Duration, f func()) {
 
 func (c *locker) again(most time.Duration) { c.then(between(c.rand, time.Millisecond, most), c.next) }
 
+// next takes the client's next step: connecting, acquiring a lock, or using the lock whose token the client holds.
 func (c *locker) next() {
 	w := c.l.w
 	if w.now < w.hung { // LOCK forces an fsync in every mode, which would disturb hangAndCut
@@ -271,6 +273,8 @@ func (c *locker) next() {
 			return
 		}
 
+		// This callback is the timeout. Scheduling another callback changes c.made, which marks this attempt as
+		// outdated.
 		c.then(2*dialTimeout, c.next)
 		made := c.made
 		w.net.connect(w.outside, p, p.acceptClient, func(sock *socket, err error) socketHandler {
@@ -382,6 +386,7 @@ func (c *locker) replied(text string) {
 	asked := c.asked
 	c.asked = ""
 	code, _, _ := strings.Cut(text, " ")
+	// A definite reply to a release or an extension proves that the request cannot take effect later.
 	if asked != "LOCK" && code != "-UNCERTAIN" {
 		c.on.undecided[c.token]--
 	}

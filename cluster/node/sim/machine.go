@@ -112,6 +112,8 @@ func (m *machine) Apply(run []cluster.Entry) error {
 		}
 		checkEdits()
 
+		// m.behind is the wrapped state machine of node.Core, if the group has RESP clients. IsBehind is unrelated: it
+		// reports that the engine has not yet applied all entries that it was given.
 		if m.behind != nil && m.p.w.source != nil && !m.p.core.IsBehind() {
 			m.p.w.source.compare(m.p)
 		}
@@ -130,6 +132,8 @@ func (m *machine) Apply(run []cluster.Entry) error {
 	return nil
 }
 
+// apply passes an entry to the state machine of node.Core (m.behind), or else directly to the engine. data is the
+// entry's data without the simulator's proposal ID.
 func (m *machine) apply(e cluster.Entry, data []byte) error {
 	var own *batch
 	if e.Own != nil {

@@ -179,6 +179,7 @@ func (n *network) dial(from *proc, addr string, done func(cluster.Socket, error)
 					done(nil, err)
 					return nil
 				}
+				// A nil *cluster.Link must not be returned as a non-nil interface.
 				if link := done(s, nil); link != nil {
 					return link
 				}
@@ -205,6 +206,8 @@ func (d *dialing) knock() {
 		return
 	}
 
+	// While the reply travels back, d.ended blocks both a second SYN and the timeout. The flag is cleared on arrival,
+	// because finish ignores an attempt that has ended.
 	d.ended = true
 	if d.to.node == nil {
 		n.w.after(n.delay(d.to, d.from), func() {
@@ -230,6 +233,8 @@ func (n *network) isStalled(a, b *proc) bool {
 	return n.path(a, b).stalls > 0 || n.path(b, a).stalls > 0
 }
 
+// finish reports the result of the connection attempt to the dialing process, at most once. If that process has died
+// meanwhile, finish aborts the connection.
 func (d *dialing) finish(s *socket, err error) {
 	if d.ended {
 		return
@@ -443,6 +448,7 @@ func (s *socket) tell() {
 	if !s.closed && s.readyToRead() {
 		s.user.Readable()
 	}
+	// A node's sockets are level-triggered, so unread data causes another event.
 	if !s.closed && s.p != s.net.w.outside && s.readyToRead() {
 		s.news()
 	}
@@ -483,6 +489,7 @@ func (s *socket) Read(p []byte) (int, error) {
 	if k == 0 && s.eof {
 		return 0, io.EOF
 	}
+	// The read has made room for a sender that waits to write.
 	if k > 0 && s.other.full {
 		s.net.w.after(s.net.delay(s.p, s.other.p), s.other.news)
 	}

@@ -173,6 +173,7 @@ func (o *op) reply(v respclient.Value, at time.Duration) bool {
 	parts := len(cmds) + 2
 	if multi && o.once != nil {
 		parts++
+		// Remove the OK of ONCE from the array that EXEC returns, so that only the commands' results remain.
 		out = strings.Replace(out, fmt.Sprintf("*%d %s", len(cmds)+1, history.OK), fmt.Sprintf("*%d", len(cmds)), 1)
 	}
 	o.replies++
@@ -184,6 +185,7 @@ func (o *op) reply(v respclient.Value, at time.Duration) bool {
 	}
 
 	sure = o.session.abortsAfterWatch(o, v, multi) || sure
+	// The reply to ONCE NEW is the ID for the session's later ONCE requests.
 	if o.begins && !v.IsError() {
 		o.session.once.id, o.session.once.number = out, 0
 		o.Arg = out
@@ -232,6 +234,7 @@ func (o *op) needsRetry(code, out string, isRefused bool) bool {
 	return isRefused && isRetry
 }
 
+// answered ends the request with the reply out, and records the facts on which later requests and checks depend.
 func (o *op) answered(out string, at time.Duration) {
 	w := o.load.w
 	if o.state == done || o.state == void {

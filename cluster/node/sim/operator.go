@@ -77,6 +77,8 @@ func (w *world) admit(p *proc) {
 	})
 }
 
+// adopt gives a joining node the ticket with which a member has admitted it. Only an injected disk fault may make this
+// step fail.
 func (p *proc) adopt(t cluster.JoinTicket) {
 	if !p.node.Joining() {
 		return
@@ -216,6 +218,7 @@ func (w *world) groupSettled(l *proc, id uint32, ids []string) bool {
 	}
 	slices.Sort(members)
 
+	// A group aims for an odd number of voters, and for at most five.
 	if want = min(want, 5); want%2 == 0 {
 		want--
 	}

@@ -73,6 +73,7 @@ func (s *probes) stop() {
 	}
 }
 
+// next sends the probe's next request. Reads and writes alternate, and every fourth write over RESP is a long script.
 func (c *probe) next() {
 	if c.set.isStopped {
 		return

@@ -170,11 +170,15 @@ func (c *subscriber) received(v respclient.Value) {
 		c.dropped()
 		return
 	}
+
 	if v.Elems[0].Str == "subscribe" {
 		c.got = map[*published]bool{}
 		c.from = len(c.x.messages)
 		return
 	}
+
+	// A message has the form [type, channel, text]. m.before is the previous message from the same connection, which
+	// must have arrived if it was published after the subscription began.
 	switch m := c.x.byText[v.Elems[2].Str]; {
 	case m == nil || c.got[m]:
 		c.w.failf("a subscriber at node %d gets %q more often than it was published", c.p.i, v.Elems[2].Str)

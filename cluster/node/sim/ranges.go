@@ -74,6 +74,7 @@ func (c *ranger) ask() {
 // compare checks the RANGE reply against the keys that existed before and after the request. The two sets differ if a
 // key expired meanwhile.
 func (c *ranger) compare(before, after map[string]string) {
+	// The arguments are RANGE from to VALUES COUNT limit [REV], and the reply alternates keys and values.
 	reverse := c.args[1] == "+"
 	count := 0
 	last := ""
@@ -98,6 +99,7 @@ func (c *ranger) compare(before, after map[string]string) {
 
 	limit, _ := strconv.Atoi(c.args[5])
 	for key := range after {
+		// A full reply may omit only the keys beyond its last key.
 		belongsInReply := count < limit || (key > last) == reverse
 		if !seen[key] && belongsInReply {
 			c.w.failf("node %d replies to %q without %q", c.p.i, c.args, key)

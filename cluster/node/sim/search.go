@@ -127,6 +127,7 @@ func (c *searcher) ask(r *documents.Request) {
 // received implements replyHandler.
 func (c *searcher) received(v respclient.Value) {
 	r := c.asked
+	// c.before counts the OK and QUEUED replies that precede the result of a transaction.
 	c.before--
 	if c.before >= 0 {
 		// After a refused MULTI, the commands run individually. They affect only loose keys (see package documents).

@@ -131,6 +131,7 @@ func (s *session) connect() {
 		return
 	}
 
+	// A later connection or pipeline changes s.made, and so marks this attempt as outdated.
 	s.made++
 	made := s.made
 	s.l.w.net.connect(s.l.w.outside, p, p.acceptClient, func(sock *socket, err error) socketHandler {
@@ -147,7 +148,9 @@ func (s *session) connect() {
 
 		s.p, s.sock = p, sock
 		s.turns = 1 + s.rand.IntN(40)
-		if s.id%2 == 1 && s.fixed == nil { // In an outage, a library gets closes where other clients get errors.
+		// Half of the sessions identify as a client library. During an outage, a node closes such connections instead
+		// of replying with errors.
+		if s.id%2 == 1 && s.fixed == nil {
 			s.out = respclient.AppendCommand(s.out, "CLIENT", "REPLY", "SKIP")
 			s.out = respclient.AppendCommand(s.out, "CLIENT", "SETINFO", "LIB-NAME", "sim")
 		}
@@ -172,6 +175,7 @@ func (s *session) talk() {
 		return
 	}
 
+	// The pipeline gets further requests with a probability of 1/more, which rises while clients crowd one node.
 	more, within := 4, 400*time.Millisecond
 	if s.l.w.now < s.l.crowd {
 		more, within = 1, 150*time.Millisecond
@@ -323,6 +327,7 @@ func (s *session) parseReplies() {
 		if err != nil {
 			s.l.w.failf("node %d sends client %d what is no reply: %v: %q", s.p.i, s.id, err, short(string(s.in)))
 		}
+		// The bytes that remain in either reader belong to later replies.
 		s.in = s.in[len(s.in)-b.Len()-r.Buffered():]
 		if len(s.queue) == 0 {
 			s.l.w.failf("node %d sends client %d a reply to nothing: %s", s.p.i, s.id, history.ReplyText(v))

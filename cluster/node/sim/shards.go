@@ -134,6 +134,7 @@ func (w *world) change(via *proc, cuts bool, part int) {
 	if isCut {
 		db = part
 	}
+	// Subtracting the current shard from the sum of both shard numbers yields the other shard.
 	to := uint32(sessionsGroup + otherShard - via.node.Places().ShardOf(db))
 	via.node.Places().WantMove(db, to, func(m cluster.Move, err error) {
 		w.trace.add(via.i, "move", "%d of database %d to shard %d: %v", m.Number, db, to, err)
@@ -164,6 +165,7 @@ func (w *world) endMoves() {
 			if wanted, divided := p.node.Places().Cut(); wanted != divided || p.core.State().Undivided() > 0 {
 				return false
 			}
+			// Left yields the databases that have moved away, but whose keys are not deleted yet.
 			for range p.core.State().Left {
 				return false
 			}

@@ -22,6 +22,8 @@ func Shrink(opt Options, failed Result, runs int) (Options, Result) {
 
 	for part := max(len(left)/2, 1); len(left) > 0; part = max(part/2, 1) {
 		fewer := false
+		// If the run passes without left[from:to], those faults stay and from advances. Otherwise they are removed, and
+		// the next group takes their position.
 		for from := 0; from < len(left); {
 			to := min(from+part, len(left))
 			try := opt

@@ -266,6 +266,7 @@ func (w *world) follow() {
 	s.stalled = 0
 	s.quiet = true
 	w.until("all have caught up", settleLimit, w.settled)
+	// In the weaker fsync modes, a power failure may have undone the first REPLICAOF.
 	if w.mode.loses() {
 		w.order("REPLICAOF", "source", "6379")
 	}
@@ -314,6 +315,8 @@ type order struct {
 	done    bool
 }
 
+// ask sends the command to a random member, and retries after a failure or a timeout. Each attempt disables the timers
+// of the earlier attempts.
 func (o *order) ask() {
 	o.attempt++
 	attempt := o.attempt
@@ -452,6 +455,7 @@ func (c *sourceConn) Spool(file *os.File, _ int64) { file.Close() }
 
 // Next implements node.SourceConn.
 func (c *sourceConn) Next() ([][]byte, error) {
+	// Setting the same timeout again restarts the deadline c.until.
 	c.SetPatience(c.patience)
 	for {
 		switch {

@@ -224,6 +224,7 @@ func (w *world) mayCause(kind string) bool {
 // wellLimit is how soon after the last fault the status says that nothing is wrong.
 const wellLimit = 10 * time.Second
 
+// end fails the run unless every member's status becomes free of troubles within wellLimit.
 func (c *claims) end() {
 	said := health.Report{}
 	isWell := func() bool {

@@ -191,6 +191,7 @@ func (c *transactor) next() {
 	case c.watched != nil:
 		c.update()
 	case len(c.lost) > 0:
+		// These transactions use ONCE and have an unknown outcome, so they are safe to send again.
 		lost := c.lost
 		c.lost = nil
 		for _, t := range lost {
@@ -304,7 +305,9 @@ func (c *transactor) received(v respclient.Value) {
 		}
 		return
 	}
+
 	c.queue = c.queue[1:]
+	// A request without a transaction is WATCH or ONCE NEW.
 	if t.Transaction == nil {
 		c.prepared(t.commands[0][0], text, v.IsError())
 	} else {
@@ -342,6 +345,7 @@ func (c *transactor) replied(t *sentTransaction, text string, v respclient.Value
 
 	refused := isRefusal(text)
 	isUncertain := strings.HasPrefix(text, "-UNCERTAIN")
+	// The refusal of a retry does not rule out that an earlier attempt takes effect.
 	staysInDoubt := refused && t.doubted
 	switch {
 	case t.once != nil && (isUncertain || staysInDoubt):

@@ -107,12 +107,14 @@ func plant(root string) (map[string]string, error) {
 
 // plant adds a modified copy of the target function's body, which runs when the named mistake is active. All changes
 // that one mistake makes to a function go into the same copy.
+// bodies holds the mistake's copies by path and signature, and changed holds the new text of each file by path.
 func (c change) plant(dir, mistake string, bodies, changed map[string]string) error {
 	receiver, name, isMethod := strings.Cut(c.function, ".")
 	receiver = `\(\w+ \*?` + receiver + `(?:\[\w+\])?\) `
 	if !isMethod {
 		receiver, name = "", c.function
 	}
+	// The two groups capture the signature's line and the body, which ends at the first unindented brace.
 	function := regexp.MustCompile(`(?s)(\nfunc ` + receiver + name + `\([^\n]*\{\n)(.*?\n)\}\n`)
 	text := regexp.MustCompile(strings.Join(strings.Fields(regexp.QuoteMeta(c.text)), `\s+`))
 

@@ -63,6 +63,7 @@ type Account struct {
 func (a *Account) Check() error {
 	for _, r := range a.Requests {
 		first, last := a.current(r.Sent, r.Replied)
+		// The version r.After is known to have preceded the request, which rules out the older versions.
 		if a.Versions[r.After].Acknowledged != Never {
 			first = max(first, r.After)
 		}

@@ -184,6 +184,7 @@ func (x *Administrator) Check() (judged int) {
 		if a.isDoubted {
 			continue
 		}
+		// A push whose element is in the list was allowed, even if its client got no reply.
 		for _, p := range a.pushes {
 			if !slices.Contains(strings.Fields(x.cluster.List(p.Prefix+"list")), p.element) {
 				continue
