@@ -94,6 +94,7 @@ func run(ctx context.Context, opt Options, parent int) error {
 	}
 	look := time.NewTicker(parentPause)
 	defer look.Stop()
+	// When the parent exits, another process adopts this process, so the parent's ID changes.
 	for ctx.Err() == nil && os.Getppid() == parent && len(s.running()) > 0 {
 		select {
 		case <-ctx.Done():

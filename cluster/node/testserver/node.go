@@ -129,6 +129,7 @@ func (n *Node) start(ctx context.Context) error {
 			n.life.Store(e)
 			if err = e.AwaitOpen(ctx); errors.Is(err, node.ErrEnded) {
 				err = errors.Join(err, e.Wait())
+				// The exit error is returned here, so Server.Close must not report it again.
 				n.buried = e
 			}
 		}

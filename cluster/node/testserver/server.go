@@ -80,6 +80,7 @@ func Start(opt Options) (*Server, error) {
 // start starts the given nodes. If enough nodes are then running for the cluster to serve, it waits until all running
 // nodes are ready.
 func (s *Server) start(nodes ...*Node) error {
+	// While hurrySince is set, the nodes use short intervals between the steps of forming the cluster.
 	s.hurrySince.Store(new(time.Now()))
 	defer s.hurrySince.Store(nil)
 	ctx, cancel := context.WithTimeout(context.Background(), waitMax)
@@ -183,6 +184,8 @@ func (s *Server) ahead() time.Duration { return time.Duration(s.forwarded.Load()
 // out the blocked calls. Without a quorum, these effects are delayed until the quorum returns.
 func (s *Server) FastForward(d time.Duration) error { return s.fastForward(context.Background(), d) }
 
+// fastForward advances the clock of all nodes by d, rounded up to whole milliseconds, and waits for the running nodes
+// to reach the new time.
 func (s *Server) fastForward(ctx context.Context, d time.Duration) error {
 	for {
 		before := s.ahead()
@@ -194,6 +197,7 @@ func (s *Server) fastForward(ctx context.Context, d time.Duration) error {
 			break
 		}
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, waitMax)
 	defer cancel()
 	now := s.Now()

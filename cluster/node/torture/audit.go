@@ -44,17 +44,20 @@ func (r *run) allNodes() []*process.Node { return slices.Concat(r.nodes, r.other
 
 // audit checks the status, PING and /readyz while the step's faults hold, and follows the advice of the status (T6).
 func (s *step) audit(operator int) (err error) {
+	// The proxy of a stopped node must refuse connections, so that peers see the node as they would without a proxy.
 	for i, n := range s.allNodes() {
 		if !n.Running() {
 			s.links.Refuse(i)
 			defer func() { err = errors.Join(err, s.links.Accept(i)) }()
 		}
 	}
+
 	result, err := audit.Run(auditedCluster{s},
 		audit.Options{Operator: operator, Patience: auditPatience, ServiceLimit: process.WaitMax})
 	if len(result.Steps) > 0 {
 		s.note("advice: %s", strings.Join(result.Steps, ", then "))
 	}
+
 	s.audits.all++
 	s.audits.steps += len(result.Steps)
 	if result.Compared {

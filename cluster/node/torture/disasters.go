@@ -87,6 +87,7 @@ func oldCopies(s *step, _ int) error {
 		time.Sleep(s.ms(0, 1000)) // each copy is taken at a different time
 	}
 
+	// A minority keeps its current directories. The first factor makes at least half of the disasters spare no node.
 	intact := s.rng.IntN(2) * s.rng.IntN(len(order)/2+1)
 	s.note("of all but %d nodes", intact)
 	return s.runDisaster(func() error {

@@ -35,7 +35,10 @@ func (s *step) fill(i int) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
+
 	err = s.set(i, []string{"CONFIG", "SET", "dir-quota"}, fmt.Sprint(used+int64(s.rng.IntN(64<<10))), noQuota)
+	// set has just registered the repair that lifts the quota. The audit runs that repair if the status advises freeing
+	// disk space.
 	s.remedies[remedyAt{audit.FreeDisk, i}] = s.repairs[len(s.repairs)-1]
 	return err
 }
@@ -139,6 +142,7 @@ func oldCopy(s *step, i int) error {
 	return n.Launch()
 }
 
+// remove takes node i out of the cluster, and lets it join again as a new node.
 func remove(s *step, i int) error {
 	other := s.nodes[(i+1)%len(s.nodes)]
 	members, err := other.Members()

@@ -31,6 +31,7 @@ func (s *step) stayCut() {
 	}
 }
 
+// reset breaks random TCP connections, among the nodes and between nodes and clients, in several rounds.
 func reset(s *step, _ int) error {
 	times := 1 + s.rng.IntN(6)
 	s.note("%d times", times)
@@ -66,6 +67,7 @@ func blink(s *step, i int) error {
 func (s *step) degrade(c network.Condition) error {
 	s.repair(s.heal)
 	s.degradesClients = true
+	// Half of the draws are beyond the last node, and select all links.
 	i := s.rng.IntN(2 * len(s.nodes))
 	switch {
 	case i >= len(s.nodes):

@@ -324,6 +324,7 @@ func (s *step) do(ctx context.Context, hit []fault) error {
 	if err != nil {
 		return err
 	}
+	// Discard the longest pause in writes so far, so that the next measurement covers only these faults.
 	s.load.TakeGap()
 
 	var node int
@@ -343,6 +344,7 @@ func (s *step) do(ctx context.Context, hit []fault) error {
 		}
 	}
 
+	// The last fault is the main one. A fault before it is gentle, which means that it stops no node.
 	f := hit[len(hit)-1]
 	end := time.Now().Add(s.ms(0, 2500))
 	if len(hit) == 1 && f.sparesQuorum() {

@@ -37,6 +37,8 @@ type collector []client.Value
 func (collector) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.
+// The elements of c are the replies to questions: INFO, CONFIG GET, LATENCY LATEST, and finally the EXEC with the slow
+// log.
 func (c collector) Collect(out chan<- prometheus.Metric) {
 	e := emitter{out}
 	info := parseInfo(c[0].Str)
@@ -52,6 +54,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	e.emit("redis_up", "1 if the node is ready for clients, as for /readyz.", gauge, truth(info["serving_ready"] == "1"))
 	e.instance(info)
 
+	// These counters start at zero, because Prometheus sees no increase in the first value of a series.
 	for _, code := range commonErrors {
 		info["errorstat_"+code] = cmp.Or(info["errorstat_"+code], "count=0")
 	}
@@ -188,6 +191,8 @@ func (e emitter) config(reply client.Value) map[string]string {
 		{field: "maxmemory", name: "redis_config_maxmemory", help: "Value of the directive maxmemory."},
 		{field: "io-threads", name: "redis_config_io_threads", help: "Value of io-threads, which has no effect."},
 	})
+
+	// The setting has four words for each class of clients: the class, the hard limit, the soft limit and the seconds.
 	limits := strings.Fields(config["client-output-buffer-limit"])
 	for ; len(limits) >= 4; limits = limits[4:] {
 		for i, limit := range []string{"hard", "soft"} {

@@ -37,6 +37,7 @@ func (l *Load) step(c *client, value string) {
 	}
 }
 
+// useKey makes a random call on a random key. A conditional write is preceded by the read or WATCH that it depends on.
 func (l *Load) useKey(c *client, value string) {
 	k, first := l.take(c, history.Type(types[c.rng.IntN(len(types))]))
 	defer l.give(k)
@@ -104,6 +105,7 @@ func (l *Load) call(c *client, k *key, in history.Call) (*history.Call, outcome)
 	if o != refused {
 		k.add(&in)
 	}
+	// The kinds before history.Read are the writes.
 	l.count(in.Kind < history.Read, o)
 	return &in, o
 }

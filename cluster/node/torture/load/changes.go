@@ -46,6 +46,7 @@ func (l *Load) nextChanges(c *client, blockMs string) outcome {
 		return o
 	}
 
+	// The reply has the form [[key, [[ID, fields], ...]]], and an entry's last field is the counter's new value.
 	for _, entry := range v.Elems[0].Elems[1].Elems {
 		var fields []string
 		for _, field := range entry.Elems[1].Elems {

@@ -47,6 +47,7 @@ func (l *Load) produce(id int) {
 			command = []string{"ZADD", jobSet}
 		}
 		for n := first; n < first+jobsPerPush; n++ {
+			// For ZADD, the job's number is both the score and the member.
 			if isSorted {
 				command = append(command, strconv.Itoa(n))
 			}
@@ -114,6 +115,8 @@ func (l *Load) workOnJobs(id int) {
 	}
 }
 
+// receiveJob records the job in a reply to BRPOP or BZPOPMIN, whose second element is the job's number. It reports
+// unknown jobs and forbidden repeats (L12).
 func (l *Load) receiveJob(reply respclient.Value) {
 	l.jobs.mu.Lock()
 	defer l.jobs.mu.Unlock()
@@ -146,6 +149,7 @@ func (l *Load) verifyJobs(c *client) error {
 		if lost, err = l.missingJobs(c); err != nil {
 			return err
 		}
+		// Each pop whose reply a worker has stopped waiting for can explain one missing job.
 		if !l.opt.AtLeastOnce || len(lost) <= l.jobs.abandoned {
 			break
 		}

@@ -51,8 +51,11 @@ var callsMax = map[history.Type]int{
 // take picks an active key of the given type for one call, and reports whether the call is the key's first. The caller
 // must release the key with give.
 func (l *Load) take(c *client, of history.Type) (k *key, first bool) {
+	// The first slot gets half of the calls, the second a quarter, and so on.
 	t := l.slots[of][min(bits.TrailingZeros64(c.rng.Uint64()), slotsPerType-1)]
 	t.mu.Lock()
+	// A key with too many calls or unknown outcomes is replaced. old stays set only in that case, so that the slot's
+	// own reference to the key is released below.
 	old := t.key
 	if old != nil && old.begun < callsMax[of] && old.unknown < unknownMax {
 		old = nil
@@ -130,6 +133,9 @@ func (l *Load) checkKeys() {
 			last, o = l.call(c, k, history.Call{Kind: history.Read})
 		}
 		l.check(k)
+
+		// A key whose value can no longer change is settled, and keeps only a fingerprint for later reads. A key with
+		// an uncertain value stays open, and keeps its history for Verify. An expiring key is not read again.
 		switch {
 		case k.Type == history.Expiring:
 		case o == done && k.unknown == 0:
@@ -194,6 +200,7 @@ func (l *Load) forget(c *client) {
 	l.settled = slices.Clone(l.settled[settledStep:])
 	l.mu.Unlock()
 	for _, k := range old {
+		// The suffixes name the two strings of a history.Pair.
 		if _, o := c.do("DEL", k.Name, k.Name+"a", k.Name+"b"); o != done {
 			return // the remaining keys stay in the database, and are not read again
 		}

@@ -221,6 +221,8 @@ func (l *Load) Moved() { l.moved.Store(true) }
 func (l *Load) Stop() {
 	close(l.stop)
 	l.clients.Wait()
+
+	// Releasing each slot's own reference queues the active keys for their linearizability checks.
 	for _, slots := range l.slots {
 		for _, t := range slots {
 			if t.key != nil {
@@ -230,6 +232,7 @@ func (l *Load) Stop() {
 	}
 	close(l.left)
 	<-l.checked
+
 	l.checkQueries()
 	l.vectors.check(l)
 	if l.set != nil {

@@ -40,6 +40,7 @@ type transaction struct {
 func (l *Load) transact(id int) {
 	c := l.newClient(id)
 	defer c.close()
+	// The pauses are uniformly random, so their upper bound is twice the wanted mean.
 	every := 2 * int64(time.Second) * transactors * perSetOfRate / int64(l.opt.Rate)
 	for n := 0; !l.stopped(); n++ {
 		name := fmt.Sprintf("%d.%d", id, n)
@@ -238,6 +239,8 @@ func (l *Load) endSet(c *client, s *set) {
 		lists, o = l.readSet(c, s)
 	}
 	l.checkSet(s)
+
+	// An open set has a transaction of unknown outcome, so its lists may still change.
 	if o == done && !s.open {
 		for i, key := range s.keys {
 			l.settle(settledKey{history.Key{Type: history.Queue, Name: key}, fingerprint(history.ReplyText(lists.Elems[i]))})

@@ -55,7 +55,10 @@ func (n *Switch) reset(w way, p []byte) {
 	if breaks == 0 || t == nil {
 		return
 	}
+
+	// A TCP header has the two ports at offsets 0 and 2, the flags at 13, and the checksum at 16.
 	f := flow{w, binary.BigEndian.Uint16(t), binary.BigEndian.Uint16(t[2:])}
+	// Each call of Break resets a connection only once.
 	if n.broken[f] == breaks {
 		return
 	}
@@ -63,10 +66,12 @@ func (n *Switch) reset(w way, p []byte) {
 	if t[13]&flagSYN != 0 {
 		return // the connection began after the break
 	}
+
 	// The segment keeps its length, and its data is cleared: a reset may carry text for humans.
 	t[13] = flagRST | t[13]&flagACK
 	clear(t[tcpMin:])
 	t[16], t[17] = 0, 0
+	// The checksum also covers a pseudo-header of the protocol, the length and both IP addresses.
 	sum := uint32(protoTCP) + uint32(len(t)) + add(p[ipSource:ipTarget+4])
 	binary.BigEndian.PutUint16(t[16:], fold(sum+add(t)))
 }

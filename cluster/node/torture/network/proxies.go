@@ -153,6 +153,8 @@ func (n *Proxies) accept(node int, l net.Listener) {
 	}
 }
 
+// serve connects an accepted connection to the node behind the proxy, and forwards both directions until they end. The
+// dialler's node number is -1 until its handshake identifies it.
 func (n *Proxies) serve(node int, dialler net.Conn) {
 	n.mu.Lock()
 	port := n.ports[node]
@@ -180,6 +182,7 @@ func (n *Proxies) serve(node int, dialler net.Conn) {
 func (n *Proxies) pump(c *conn, from int) {
 	defer c.close()
 	b := make([]byte, pieceBytes)
+	// End 1 is the proxy's own node. End 0 is the dialler, which must be identified from its first bytes.
 	known := from == 1
 	for {
 		k, err := c.ends[from].Read(b)
@@ -251,6 +254,8 @@ func (n *Proxies) identify(c *conn, b []byte) (done bool) {
 
 	c.head = append(c.head, b...)
 	from, err := -1, error(nil)
+	// A frame has a length (4 bytes), a checksum (4), a type (1), a version (1) and a payload. The payload of an
+	// authType frame ends with the dialler's address as JSON.
 	for f := c.head; len(f) >= frameHeader && from < 0 && err == nil; {
 		size := framePrefix + int(binary.LittleEndian.Uint32(f))
 		if size > len(f) {

@@ -136,6 +136,7 @@ func (n *Switch) forward(w way, p []byte) {
 		p[n.rng.IntN(len(p))] ^= 1 << n.rng.IntN(8)
 	}
 	if c.Rate > 0 {
+		// A rate-limited link is busy until n.free[w], and drops packets when its queue is too long.
 		wait := max(0, time.Until(n.free[w]))
 		if wait > queueTime {
 			return

@@ -57,6 +57,8 @@ func NewSwitch(nodes int, seed uint64) (*Switch, error) {
 	return n, err
 }
 
+// setUp creates a network namespace with a TUN device for each node, and starts a Switch between those devices. Node i
+// has the host number i+1, and the clients have the number after the last node.
 func setUp(nodes int, seed uint64) (n *Switch, err error) {
 	var sys system
 	var devices []io.ReadWriteCloser

@@ -5,6 +5,7 @@ import "errors"
 // WaitMoves waits until the node at addr reports no move between shards. Many moves may take long in total, so it
 // fails only if the list of moves stays unchanged for WaitMax.
 func WaitMoves(addr string) error {
+	// Each round waits for the list to differ from last. The initial text differs from every real list.
 	for last := "none is known"; last != ""; {
 		err := Until("the moves continue", func() error {
 			v, err := Ask(addr, "FOXTAIL", "SHARDS")
