@@ -18,6 +18,7 @@ func (l *Log) Append(updates []Update) error {
 	if l.failed != nil {
 		return l.failed
 	}
+
 	size, urgent, err := l.measure(updates)
 	if err == nil {
 		err = l.regainSpace()
@@ -25,6 +26,8 @@ func (l *Log) Append(updates []Update) error {
 	if err != nil || size == 0 {
 		return err
 	}
+
+	// An in-memory log has no file system.
 	if l.fs != nil {
 		if err := l.writeUpdates(updates, size, urgent); err != nil {
 			return err
@@ -135,6 +138,7 @@ func (l *Log) putUpdate(u *Update) {
 		l.put(&header{kind: kindRemove, group: u.Group}, nil)
 	}
 	if m := u.Snapshot; m != nil {
+		// A sub of 1 marks a snapshot that replaces the group's log.
 		h := header{kind: kindSnapshot, sub: 1, group: u.Group, term: m.GetTerm(), index: m.GetIndex()}
 		l.put(&h, encodeConf(nil, m.GetConfState()))
 	}
@@ -144,6 +148,7 @@ func (l *Log) putUpdate(u *Update) {
 			h.kind = kindMoved
 		}
 		off := l.put(&h, e.GetData())
+		// The location is kept for remember, which runs once the write has succeeded. Records are aligned to 8 bytes.
 		l.places = append(l.places, loc{seq: uint32(l.w.seg.seq), off8: uint32(off / 8), size: uint32(len(e.GetData()))})
 	}
 	if hs := u.HardState; hs != nil {
@@ -154,6 +159,7 @@ func (l *Log) putUpdate(u *Update) {
 }
 
 // remember applies one update to its group in memory.
+// places holds the disk locations of the batch's remaining entries, and the result holds those that u has not used.
 func (l *Log) remember(u *Update, places []loc) []loc {
 	if g := l.groups[u.Group]; u.Remove && g != nil {
 		l.removeGroup(g)
@@ -164,6 +170,7 @@ func (l *Log) remember(u *Update, places []loc) []loc {
 
 	g := l.groupOf(u.Group)
 	if m := u.Snapshot; m != nil {
+		// A snapshot in an update replaces all of the group's entries.
 		l.installed(g, metaOf(m), true)
 	}
 
@@ -207,6 +214,7 @@ func (l *Log) shrinkTails() {
 		if most == nil {
 			return
 		}
+		// After the group has lost half of its cache, the largest group is chosen again.
 		stop := max(most.tail.bytes/2, 1)
 		for most.tail.len() > 1 && most.tail.bytes >= stop && l.tailBytes > want {
 			l.tailBytes -= most.tail.pop()

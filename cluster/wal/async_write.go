@@ -95,6 +95,7 @@ func (l *Log) StartCut(group uint32, m *raftpb.SnapshotMetadata, index uint64) *
 	snapshot, conf := g.snapshotRecord(group, m), encodeConf(nil, m.GetConfState())
 	compaction, compacts := g.compactRecord(index, m.GetIndex())
 	w.records = func() error {
+		// The write is urgent, so it may use the reserved space of a full disk.
 		return l.write(recordSize(int64(len(conf)))+recordSize(0), true, func() {
 			l.put(&snapshot, conf)
 			if compacts {
@@ -103,11 +104,13 @@ func (l *Log) StartCut(group uint32, m *raftpb.SnapshotMetadata, index uint64) *
 		})
 	}
 	w.remember = func() {
+		// The node's own snapshot does not replace the group's entries.
 		l.installed(g, metaOf(m), false)
 		if compacts {
 			l.compact(g, index, compaction.term)
 		}
 	}
+	// An in-memory log leaves nothing for Run to do.
 	w.hasRun = w.hasRun || l.fs == nil
 	return w
 }
@@ -121,6 +124,7 @@ func (l *Log) StartMeta(group uint32, data []byte, also func()) *Write {
 			return fmt.Errorf("%w: metadata of %d bytes", ErrTooBig, len(data))
 		}
 		h := header{kind: kindMeta, group: group}
+		// The write is urgent, so it may use the reserved space of a full disk.
 		err := l.write(recordSize(int64(len(data))), true, func() { l.put(&h, data) })
 		if err == nil {
 			err = l.sync()
@@ -163,13 +167,17 @@ func (w *Write) Run() {
 	if w.hasRun {
 		return
 	}
+
 	l := w.l
 	w.hasRun = true
+	// w.records is set for every Write other than an append.
 	if w.records != nil {
 		w.err = w.records()
 	} else if w.err = l.regainSpace(); w.err == nil && w.size > 0 {
 		w.err = l.writeUpdates(w.updates, w.size, w.urgent)
 	}
+
+	// A full disk rejects only this Write's records. The earlier records must still become durable.
 	if w.sync && (w.err == nil || errors.Is(w.err, ErrNoSpace)) {
 		if err := l.sync(); err != nil {
 			w.err = err
@@ -197,6 +205,7 @@ func (w *Write) Finish() error {
 	}
 	w.updates, w.segs = nil, nil
 
+	// Old segments may be deleted only when the records that make them unnecessary are durable (W4).
 	hasSyncedDisk := w.err == nil && w.sync && l.fs != nil
 	if hasSyncedDisk && l.reclaim && !l.unsynced() {
 		w.err = l.release()

@@ -103,6 +103,7 @@ func decodeCheckpoint(b []byte) ([]*group, error) {
 			return nil, errors.New("a group's state contradicts itself")
 		}
 
+		// g.have is the first index with a known disk location, and a checkpoint stores no locations.
 		g.have = g.last + 1
 		list = append(list, g)
 	}

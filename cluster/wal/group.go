@@ -94,6 +94,9 @@ func (l *Log) move(g *group, index, term uint64, at loc) {
 		l.reclaim = true
 		return
 	}
+
+	// The entry's old segment is gone. g.locs cannot have gaps, so g.fill collects consecutive entries until they reach
+	// the first known location.
 	f := &g.fill
 	if len(f.locs) == 0 || f.first+uint64(len(f.locs)) != index {
 		*f = fill{first: index}
@@ -113,6 +116,8 @@ func (l *Log) join(g *group) {
 		skip := g.base + 1 - f.first
 		f.first, f.locs, f.terms = g.base+1, f.locs[skip:], f.terms[skip:]
 	}
+
+	// Terms are run-length encoded. If a term continues into the known entries, its two runs become one.
 	var runs []termRun
 	for i, at := range f.locs {
 		if n := len(runs); n == 0 || runs[n-1].term != f.terms[i] {
@@ -134,6 +139,7 @@ func (l *Log) truncate(g *group, index uint64) {
 	if index > g.last {
 		return
 	}
+	// g.locs begins at the index g.have. During a replay, earlier entries may have no known location to release.
 	from := max(index, g.have)
 	for i := from; i <= g.last; i++ {
 		g.bytes -= recordSize(l.sizeOf(g, i))
@@ -160,6 +166,7 @@ func (l *Log) compact(g *group, index, term uint64) {
 		return
 	}
 
+	// g.locs begins at the index g.have. During a replay, earlier entries may have no known location to release.
 	if upto := min(index, g.last); upto >= g.have {
 		n := int(upto - g.have + 1)
 		for i := g.have; i <= upto; i++ {
@@ -170,6 +177,7 @@ func (l *Log) compact(g *group, index, term uint64) {
 				l.drop(at)
 			}
 			g.locs = slices.Delete(g.locs, 0, n)
+			// A copy frees the memory of a large array that is now mostly unused.
 			if cap(g.locs) > 1024 && cap(g.locs) > 4*len(g.locs) {
 				g.locs = slices.Clone(g.locs)
 			}

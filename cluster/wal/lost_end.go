@@ -37,12 +37,14 @@ func (rp *replay) checkEnd() error {
 	hasOnlySnapshots := rp.rec.Records == 0 && len(rp.snapshots) > 0
 	switch {
 	case l.opt.CanRejoin:
+		// The options accept the loss of the whole log.
 	case hasOnlySnapshots:
 		return rp.missingLog(rp.snapshots[len(rp.snapshots)-1])
 	case hasLostSegments:
 		return rp.missingLog(syncedName)
 	}
 
+	// stated tells how far the log was durable. Without such a record for this very log, there is no end to compare.
 	if stated == nil || hasLostSegments || stated.log != l.id {
 		return nil
 	}

@@ -28,6 +28,8 @@ func NewQuota(fs FS, dir string, bytes int64) (*Quota, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// Opening a file through q adds the file's size to the usage.
 	for _, name := range names {
 		f, err := q.OpenRead(filepath.Join(dir, name))
 		if err != nil {

@@ -89,6 +89,7 @@ func align(n int64) int64 { return (n + 7) &^ 7 }
 func recordSize(payload int64) int64 { return align(recordHeader + payload) }
 
 // encode writes h (without crc, which it computes and returns) into b.
+// The comment on recordHeader shows the layout.
 func (h *header) encode(b []byte, salt uint64, off int64) uint32 {
 	_ = b[recordHeader-1]
 	le := binary.LittleEndian
@@ -99,6 +100,7 @@ func (h *header) encode(b []byte, salt uint64, off int64) uint32 {
 	b[17] = recordVersion
 	le.PutUint16(b[18:], h.sub)
 	if h.sparse {
+		// The flag is the highest bit of the little-endian field sub, and so lies in that field's second byte.
 		b[19] |= sparseBit >> 8
 	}
 	le.PutUint32(b[20:], h.group)
@@ -123,6 +125,7 @@ func headerCRC(b []byte, salt uint64, off int64) uint32 {
 
 // decodeHeader decodes a record header. It returns false unless the bytes are a valid header that was written at this
 // offset, in a segment with this salt.
+// The comment on recordHeader shows the layout.
 func decodeHeader(b []byte, salt uint64, off int64) (h header, ok bool) {
 	if len(b) < recordHeader {
 		return h, false

@@ -37,6 +37,7 @@ func (l *Log) updatesToMove() (updates []Update, err error) {
 	if l.fs == nil || len(l.segs) < 3 || l.segs[0].live == 0 {
 		return nil, nil
 	}
+
 	var sum int64
 	for _, id := range l.ids {
 		if g := l.groups[id]; g.livesIn(l.segs[0].seq) {
@@ -44,9 +45,11 @@ func (l *Log) updatesToMove() (updates []Update, err error) {
 			updates = append(updates, Update{Group: id, moved: true})
 		}
 	}
+	// On a full disk, the move may use only a small part of the remaining preallocated space.
 	if sum > l.opt.SegmentBytes/4 || l.isLow && sum > l.opt.GraceBytes/16 {
 		return nil, nil
 	}
+
 	for i := range updates {
 		if updates[i].Entries, err = l.allEntries(l.groups[updates[i].Group]); err != nil {
 			return nil, err

@@ -115,6 +115,8 @@ func (s *segment) readSegmentHeader() (logID uint64, err error) {
 		return 0, s.damage(0, "no segment header")
 	}
 
+	// The magic is followed by the version (offset 8), the checksum (12), the log's ID (16), the sequence number (24)
+	// and the salt (32).
 	le := binary.LittleEndian
 	version := le.Uint32(b[8:])
 	crc := le.Uint32(b[12:])
@@ -163,6 +165,8 @@ func (l *Log) newSegment(seq uint64, room int64) (*segment, error) {
 	return s, nil
 }
 
+// prepareSegment writes the header and preallocates room bytes in the file named unfinished. The file gets its final
+// name only after a sync, so that a crash leaves no segment without a header.
 func (l *Log) prepareSegment(s *segment, unfinished string, room int64) error {
 	b, crc := encodeSegmentHeader(l.id, s.seq, s.salt)
 	s.crc, s.size = crc, segmentHeader

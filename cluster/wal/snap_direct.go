@@ -21,6 +21,8 @@ type alignedWriter struct {
 	piece  []byte // aligned buffer for the current chunk
 }
 
+// Write passes the stream's first chunk through, so that a small snapshot needs no buffer. Later bytes are collected
+// into whole chunks for direct I/O.
 func (w *alignedWriter) Write(p []byte) (n int, err error) {
 	if w.passed < directPiece {
 		n, err = w.to.Write(p[:min(len(p), directPiece-w.passed)])
@@ -28,6 +30,7 @@ func (w *alignedWriter) Write(p []byte) (n int, err error) {
 	}
 	for n < len(p) && err == nil {
 		if w.piece == nil {
+			// Direct I/O needs an aligned address, so the chunk is cut out of a larger allocation.
 			b := make([]byte, directPiece+directAlign)
 			at := (directAlign - misalignment(b)) % directAlign
 			w.piece = b[at : at : at+directPiece]

@@ -80,6 +80,8 @@ func (l *Log) makeRoom(size int64, urgent bool) (restore int64, err error) {
 		s = l.active()
 	}
 
+	// The file must grow to least, and should grow to want, which adds spare space for the time when the disk is full.
+	// l.isLow means that the disk is full, and that entries are using up this spare space.
 	end := s.used + size + l.overhead() + sealBytes
 	least, want := end, end
 	// Entries must leave the reserve free, so that the node can still record votes and terms on a full disk (W7).

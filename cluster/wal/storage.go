@@ -94,6 +94,7 @@ func (s *Storage) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 		return nil, nil
 	}
 
+	// The tail is the in-memory cache of the newest entries. One call reads either from the disk or from that cache.
 	t := &g.tail
 	if t.len() == 0 || lo < t.first {
 		if t.len() > 0 {
@@ -138,6 +139,7 @@ const readBytes = 256 << 10
 
 // read returns entries [lo, hi) from the segments.
 func (l *Log) read(g *group, lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
+	// While a Write is open, another goroutine may set l.failed, so the field must not be read.
 	if !l.pending.isOpen && errors.Is(l.failed, ErrClosed) {
 		return nil, ErrClosed
 	}
@@ -149,6 +151,7 @@ func (l *Log) read(g *group, lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 	var chunkOff int64
 	for i := lo; i < hi; i++ {
 		at := g.locs[i-g.have]
+		// The 24 bytes estimate the encoded type, term and index, which count toward Raft's size limit.
 		size += uint64(at.size) + 24
 		if size > maxSize && len(list) > 0 {
 			break

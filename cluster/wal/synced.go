@@ -66,6 +66,7 @@ func (s *syncedState) encode(b []byte) []byte {
 
 	le := binary.LittleEndian
 	b = le.AppendUint32(b[:0], syncedVersion)
+	// This placeholder becomes the checksum of all the bytes after it.
 	b = le.AppendUint32(b, 0)
 	b = le.AppendUint64(b, s.log)
 	b = le.AppendUint64(b, s.end.seq)
@@ -80,6 +81,7 @@ func (s *syncedState) encode(b []byte) []byte {
 
 // decodeSynced returns nil if b is invalid. The rest of an earlier, longer note may follow the valid bytes.
 func decodeSynced(b []byte) *syncedState {
+	// The header begins with the version and the checksum (offset 4), and ends with the note's length (offset 44).
 	le := binary.LittleEndian
 	if len(b) < syncedHeader || le.Uint32(b) != syncedVersion {
 		return nil
