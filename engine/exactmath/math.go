@@ -186,6 +186,8 @@ func Atan2(y, x float64) float64 {
 		}
 		return y
 	}
+
+	// m-n is about log2|y/x|. At an extreme ratio, the angle rounds to that of an axis, or to y/x itself.
 	a, m := math.Frexp(math.Abs(y))
 	b, n := math.Frexp(x)
 	switch {

@@ -123,6 +123,7 @@ func arc(x float64) (i int, d pair) {
 	// multiply m by the next 192 bits.
 	b := math.Float64bits(x)
 	m := b&(1<<52-1) | 1<<52
+	// k is the exponent field minus 1075, which is the bias of 1023 plus the 52 bits of the fraction.
 	from := int(b>>52&0x7FF) - 1075 + 64
 	word, shift := from/64, uint(from%64)
 	digits := func(i int) uint64 { return inverseCircle[word+i]<<shift | inverseCircle[word+i+1]>>(64-shift) }
@@ -137,6 +138,7 @@ func arc(x float64) (i int, d pair) {
 	i = int((w2 + 1<<55) >> 56)
 	w2 -= uint64(i) << 56
 	sign := 1.0
+	// If the step was rounded up, the remainder is negative in two's complement, and is replaced by its magnitude.
 	if w2>>63 == 1 {
 		w0, carry = bits.Sub64(0, w0, 0)
 		w1, carry = bits.Sub64(0, w1, carry)

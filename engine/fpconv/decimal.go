@@ -26,6 +26,7 @@ func ParseShort(b []byte) (f float64, ok bool) {
 	for i, c := range b {
 		switch {
 		case c-'0' <= 9:
+			// The subtraction wraps around for bytes below '0', so only digits get here.
 			n = n*10 + int64(c-'0')
 		case c == '.' && point == 0 && i > 0:
 			point = i
@@ -86,6 +87,7 @@ func appendShort(b []byte, f float64) (_ []byte, ok bool) {
 	if rest != 0 {
 		b = append(b, '.')
 	}
+	// Each round emits the highest of six digits and shifts the rest up, which omits trailing zeros.
 	for ; rest != 0; rest = rest % 1e5 * 10 {
 		b = append(b, byte('0'+rest/1e5))
 	}
@@ -94,13 +96,17 @@ func appendShort(b []byte, f float64) (_ []byte, ok bool) {
 
 // AppendFixed appends f with 1 to 18 digits after the point, as strconv.AppendFloat does with the format 'f'.
 func AppendFixed(b []byte, f float64, decimals int) []byte {
+	// A float64 has 11 bits of exponent, with a bias of 1023, above 52 bits of fraction with an implicit leading 1.
 	raw := math.Float64bits(f)
 	shift := 1075 - int(raw>>52&0x7FF) // |f| = mantissa / 2^shift
 	if shift < 1 || shift > 63 {
 		return strconv.AppendFloat(b, f, 'f', decimals, 64)
 	}
+
 	mantissa := raw&(1<<52-1) | 1<<52
 	whole := mantissa >> shift
+	// The bits after the point form a 64-bit fixed-point number. The product's high word holds the decimal digits, and
+	// its low word is the remainder, in which 1<<63 is one half. Ties round to even.
 	fraction, rest := bits.Mul64(mantissa<<(64-shift), powers[decimals])
 	if rest > 1<<63 || rest == 1<<63 && fraction&1 == 1 {
 		fraction++
@@ -108,6 +114,7 @@ func AppendFixed(b []byte, f float64, decimals int) []byte {
 			whole, fraction = whole+1, 0
 		}
 	}
+
 	if f < 0 {
 		b = append(b, '-')
 	}

@@ -51,12 +51,15 @@ func (c *census) evaluates() bool { return !c.isFirst || !c.isOverLimit }
 
 // add counts a row of the scan that fills w. ref is the row's reference.
 func (c *census) add(w *window, ref, row *Row) {
+	// The band (c.low, c.high] is the range of the sort order in which the limit is expected. Rows before the band are
+	// only counted, rows in the band are also sampled, and later rows are ignored.
 	counts := &c.inside
 	if c.low != nil && w.compare(ref, c.low) <= 0 {
 		counts = &c.before
 	} else if c.high != nil && w.compare(ref, c.high) > 0 {
 		return
 	}
+
 	ref.outcome = rowUnknown
 	if c.evaluates() {
 		ref.outcome = w.run.tryLastStage(row)
@@ -103,6 +106,7 @@ func (c *census) thin(m *meter, thinning int) {
 // and next is an empty census with an adjusted band, which another scan must fill. Otherwise next is nil.
 func (c *census) leading(order *sorter, n int) (t tally, next *census) {
 	next = &census{low: c.low, high: c.high, limit: n, room: c.room}
+	// The band is the sampled range (low, high] of the sort order. wanted is the number of rows needed from the band.
 	t, wanted := c.before, n-c.before.rows()
 	switch rows := c.inside.rows(); {
 	case wanted < 0: // The previous sample was misleading, so the band has missed the limit.

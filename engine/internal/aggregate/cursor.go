@@ -97,6 +97,9 @@ func (c *Cursor) countDropped(page Page) error {
 	if err != nil || c.end <= order.offset {
 		return err
 	}
+
+	// The result's rows are the first c.end rows without the first order.offset rows, so their counts are the
+	// difference of two tallies. The difference is usable only if none of those rows has an unknown outcome.
 	var skipped tally
 	reached, isKnown, err := page.countLeading(w, c.end)
 	if err == nil && isKnown {
@@ -106,6 +109,7 @@ func (c *Cursor) countDropped(page Page) error {
 		c.dropped = reached[rowDropped] - skipped[rowDropped]
 		return err
 	}
+
 	// Reading the rows in order always yields the count, or else the error of the first row that fails (invariant A1).
 	all, err := page.readAll(func(Output) {})
 	c.dropped = all.dropped
@@ -138,6 +142,8 @@ func (page Page) readAll(visit func(row Output)) (all Cursor, err error) {
 	return all, err
 }
 
+// readReferences emits a page by loading the documents of the buffered references, which hold only keys and sort
+// values. It scans again whenever the buffer is empty. A row that Emit refuses stays for the next page.
 func (c *Cursor) readReferences(page Page) error {
 	run := page.Pipeline.Start(page.Source)
 	offset := page.Pipeline.stages[0].sorting.offset
@@ -189,6 +195,8 @@ func (page Page) scanWindow(after *Row, count int, counts *census) (*window, err
 // c.previous. The same scan fills counts, unless counts is nil.
 func (c *Cursor) findReferences(page Page, counts *census) (*window, error) {
 	order := page.Pipeline.stages[0].sorting
+	// The window covers the rows that the offset still skips, and at least one page. It grows with the number of rows
+	// already read, so that a long export needs few scans.
 	wanted := max(order.offset-c.at, 0) + max(page.Count, windowGrowth*(c.at-order.offset))
 	c.references = nil
 	w, err := page.scanWindow(c.previous, max(min(wanted, order.offset+order.count-c.at), 1), counts)
@@ -212,6 +220,8 @@ func (c *Cursor) findReferences(page Page, counts *census) (*window, error) {
 	return w, run.err
 }
 
+// readFinished emits a page from the buffer of fully computed rows, and runs the pipeline again whenever that buffer is
+// empty. A row that Emit refuses stays for the next page.
 func (c *Cursor) readFinished(page Page) error {
 	for page.Count > 0 && !c.IsExhausted() {
 		if len(c.finished) == 0 {
@@ -246,6 +256,9 @@ func (c *Cursor) findFinished(page Page) error {
 		return errRowsGone
 	}
 	c.isStarted, c.total, c.end = true, int(result.Total), len(result.Rows)
+
+	// The buffer grows with the number of rows already read, so that a long export needs few runs. The first row is
+	// kept regardless of page.Room, so that the cursor always advances.
 	rows, n := result.Rows[c.at:], 0
 	for ; n < min(len(rows), max(page.Count, windowGrowth*c.at)) && (n == 0 || c.bytes < page.Room); n++ {
 		c.bytes += rows[n].size()

@@ -41,6 +41,7 @@ func (g *grouper) addFrom(i int, row *Row) {
 	for ; i < len(g.slots); i++ {
 		v := row.Values[g.slots[i]]
 		if items := v.Items(); len(items) > 0 {
+			// extendKey first cuts the key back to length, which removes the values of the previous item.
 			for j, length := 0, len(g.key); j < len(items) && g.extendKey(length, items[j]); j++ {
 				g.addFrom(i+1, row)
 			}
@@ -98,6 +99,7 @@ func (g *grouper) rows() []*Row {
 			return nil
 		}
 		values := make([]expression.Value, g.next.width)
+		// A group's key is the concatenated encoding of its GROUPBY values.
 		key := &reader{Rest: []byte(each.key)}
 		for j := range g.slots {
 			values[j] = expression.Read(key)
@@ -108,6 +110,7 @@ func (g *grouper) rows() []*Row {
 		rows = append(rows, &Row{Values: values})
 		g.groups[i] = nil
 	}
+
 	byValues := &sorter{sorting: new(sorting), meter: g.meter}
 	for i := range g.slots {
 		byValues.keys = append(byValues.keys, sortKey{slot: i})

@@ -51,6 +51,8 @@ const (
 // allMatchesDialect is the first dialect that shows all matches of a JSON path.
 const allMatchesDialect = 3
 
+// newField decides whether a column is loaded from the index, the key's name, a hash or a JSON document. isSortValue is
+// true for a SORTABLE field that no LOAD names. If no source applies, the column has no value.
 func newField(in Input, path string, isSortValue bool) *field {
 	d := in.Definition
 	f := &field{attribute: d.Field(path), isSortValue: isSortValue}
@@ -125,6 +127,7 @@ func (l *loader) load(fields []*field, when need, row *Row, stored search.Stored
 			*v, err = l.read(f, row)
 		}
 
+		// Take(0) adds no bytes, and checks whether the row has exceeded its limits.
 		if !l.Take(0) || err != nil {
 			return cmp.Or(err, expression.ErrTooLarge)
 		}
@@ -162,6 +165,7 @@ func (l *loader) read(f *field, row *Row) (v expression.Value, err error) {
 		}
 		l.spend(unitsPerStep + min(l.budget.Spent, 4096))
 	case l.input.Definition.JSON:
+		// The last two cases implement LOAD *, which yields a list of alternating names and values.
 		text := l.print(l.input.Dialect >= allMatchesDialect, l.json)
 		v = expression.ListOf([]expression.Value{expression.StringOf([]byte("$")), expression.StringOf(text)})
 	default:
@@ -242,6 +246,7 @@ func (l *loader) print(asArray bool, values ...jsondoc.Value) []byte {
 		from := len(p.Text)
 		p.Value(values[i])
 		if p.Err != nil {
+			// Exceeding the row's size limit makes every later Take fail, which reports the failure to the caller.
 			l.taken = rowBytesMax + 1
 		}
 		l.Take(len(p.Text) - from)

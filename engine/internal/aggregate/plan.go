@@ -119,6 +119,7 @@ func (s *Steps) Compile(in Input) (*Pipeline, error) {
 	c.beginStage(&scope{byName: map[string]int{}})
 	for i, name := range in.Given {
 		if in.HidesScore && i == len(in.Given)-1 {
+			// The score gets a slot in the row, but no name by which a step could refer to it.
 			c.stage.scope.width++
 		} else {
 			c.stage.scope.put(name, nil)
@@ -150,6 +151,7 @@ func (s *Steps) Compile(in Input) (*Pipeline, error) {
 	}
 	c.chooseOutput()
 
+	// Early fields are loaded for every match. The origins after storedText need the document instead of the index.
 	c.opensDocuments = slices.ContainsFunc(c.fields, func(f *field) bool {
 		return f.need == early && f.origin > storedText
 	})
@@ -181,6 +183,7 @@ func (c *compiler) chooseOutput() {
 		return
 	}
 	d := c.input.Definition
+	// Marking the omitted fields as already shown keeps them out. A computed column, which has no field, is exempt.
 	c.shown = map[string]bool{d.LanguageField: true, d.ScoreField: true, d.PayloadField: true}
 	delete(c.shown, "")
 	for _, col := range c.stage.scope.columns {
@@ -190,6 +193,7 @@ func (c *compiler) chooseOutput() {
 			c.use(col.field)
 		}
 	}
+	// c.all is the column of LOAD *, which does not survive a GROUPBY.
 	if c.isGrouped {
 		c.all = nil
 	}
@@ -216,6 +220,7 @@ func (c *compiler) resolve(name string, mayLoad bool) (slot int, ok bool) {
 		case c.isGrouped:
 			return 0, false
 		case c.all != nil && !d.JSON:
+			// After LOAD *, every field of a hash is available, even outside the schema.
 			c.addField(name, name, false)
 		case f == nil || !f.Sortable && !mayLoad:
 			return 0, false
@@ -234,6 +239,7 @@ func (c *compiler) addField(name, path string, isSortValue bool) {
 	c.fields = append(c.fields, f)
 }
 
+// compile adds the columns of LOAD *, or of a list of the form "path [AS name] ...".
 func (l *loadStep) compile(c *compiler) error {
 	s := c.stage.scope
 	if c.isGrouped {
@@ -258,6 +264,7 @@ func (l *loadStep) compile(c *compiler) error {
 			}
 		}
 
+		// An existing column stays, unless it holds only the index's sort value of an implicitly loaded field.
 		if i, ok := s.byName[name]; !ok || s.columns[i].field != nil && s.columns[i].field.isSortValue {
 			c.addField(name, path, false)
 		}
@@ -265,6 +272,8 @@ func (l *loadStep) compile(c *compiler) error {
 	return nil
 }
 
+// compile adds the expression of an APPLY or a FILTER to the current stage. A FILTER stores no result, so its slot is
+// negative.
 func (a *applyStep) compile(c *compiler) error {
 	node, err := expression.Parse(a.text, expression.InQuery)
 	if err != nil {
@@ -291,6 +300,7 @@ const allRows = 1 << 29
 
 func rowCount(n int64) int { return int(min(n, allRows)) }
 
+// compile ends the current stage with a SORTBY, a LIMIT, or both. A SORTBY without a count keeps sortedRows rows.
 func (a *arrangeStep) compile(c *compiler) error {
 	s := &sorting{offset: rowCount(a.offset), count: allRows}
 	if a.hasCount {
@@ -309,6 +319,8 @@ func (a *arrangeStep) compile(c *compiler) error {
 	return nil
 }
 
+// compile ends the current stage with a GROUPBY. The next stage sees only the grouped properties and the results of the
+// reducers.
 func (g *groupStep) compile(c *compiler) error {
 	next := &scope{byName: map[string]int{}}
 	plan := &grouping{next: next}

@@ -97,6 +97,8 @@ type leastHashes struct{ hashes []uint64 }
 
 const hashesMax = 1024
 
+// add keeps the hash of the row's value if it is among the hashesMax smallest, from which COUNT_DISTINCTISH estimates
+// its count. Missing and null values are ignored.
 func (l *leastHashes) add(m *meter, r *reducer, row *Row) {
 	v := row.Values[r.slot]
 	if v.Kind <= expression.Null {
@@ -142,6 +144,7 @@ type firstValue struct {
 	bound bound
 }
 
+// add keeps the row if it precedes the best row so far. A kept row has two values: the result and the BY property.
 func (f *firstValue) add(m *meter, r *reducer, row *Row) {
 	null := expression.Value{Kind: expression.Null}
 	values := [2]expression.Value{null, null}
@@ -150,14 +153,17 @@ func (f *firstValue) add(m *meter, r *reducer, row *Row) {
 			values[i] = row.Values[slot]
 		}
 	}
+
 	offered := Row{Key: row.Key, Rank: row.Rank, Values: values[:]}
 	size := offered.size()
 	if !m.hold(f.bound.offer(size, 1)) {
 		return
 	}
+
 	if f.first != nil {
 		by, best := &values[1], &f.first.Values[1]
 		order := m.compareValues(by, best)
+		// Null compares as the smallest value, but a row without the BY property must come last in both directions.
 		if by.Kind == expression.Null || best.Kind == expression.Null || r.descending {
 			order = -order
 		}
@@ -165,6 +171,7 @@ func (f *firstValue) add(m *meter, r *reducer, row *Row) {
 			return
 		}
 	}
+
 	m.spend(size / unitBytes)
 	f.first = &Row{Key: row.Key, Rank: row.Rank, Values: []expression.Value{values[0].Clone(), values[1].Clone()}}
 }
@@ -190,6 +197,8 @@ type pick struct {
 	value expression.Value
 }
 
+// add keeps the row's value if the row's hash is among the r.sampleSize smallest. Hashes replace random draws, so that
+// every node picks the same sample.
 func (s *sample) add(m *meter, r *reducer, row *Row) {
 	p := pick{value: row.Values[r.slot]}
 	if p.value.Kind == expression.Missing || !m.hold(s.bound.offer(8+p.value.Size(), r.sampleSize)) {

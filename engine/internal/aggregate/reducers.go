@@ -46,6 +46,11 @@ var accumulators = map[string]func() accumulator{
 
 const sampleSizeMax = 1000
 
+// newReducer compiles a REDUCE clause. COUNT takes no arguments, most reducers take one property, and three take more:
+//
+//	FIRST_VALUE property [BY property [ASC | DESC]]
+//	QUANTILE property quantile [resolution]
+//	RANDOM_SAMPLE property size
 func (c *compiler) newReducer(clause reduceClause) (r *reducer, err error) {
 	r = &reducer{name: strings.ToUpper(clause.name), by: -1}
 	args := clause.args

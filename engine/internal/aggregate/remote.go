@@ -73,6 +73,8 @@ func (p *Pipeline) readOptional(in *reader) *Row {
 	return p.readReference(in)
 }
 
+// answerWindow scans this shard for another shard's mergeWindow. The question holds a row count, a memory limit, the
+// row after which to begin, and optionally a census.
 func (page Page) answerWindow(run *Run, in *reader) ([]byte, error) {
 	w := newWindow(run, nil, readInt(in), min(readInt(in), page.Room))
 	w.after = run.p.readOptional(in)
@@ -83,6 +85,7 @@ func (page Page) answerWindow(run *Run, in *reader) ([]byte, error) {
 	if in.Failed {
 		return nil, errRemote
 	}
+
 	if err := page.Scan(run); err != nil {
 		return nil, err
 	}
@@ -91,6 +94,8 @@ func (page Page) answerWindow(run *Run, in *reader) ([]byte, error) {
 	if w.census != nil {
 		answer = w.census.appendAnswer(answer)
 	}
+
+	// A byte 1 precedes each reference, and a byte 0 ends the list. The final flag says whether rows were left out.
 	for limit := len(answer) + windowAnswerBytes; len(rows) > 0 && len(answer) < limit; rows = rows[1:] {
 		answer = appendReference(append(answer, 1), rows[0])
 	}
@@ -116,6 +121,7 @@ func (r *Run) mergeWindow(w *window, remote Remote, shard uint8) error {
 		w.census.merge(r, in)
 	}
 
+	// A byte 1 precedes each reference, and a byte 0 ends the list.
 	var ref *Row
 	for in.Byte() != 0 && r.spend(unitsPerStep) {
 		ref = r.p.readReference(in)
@@ -132,6 +138,8 @@ func (r *Run) mergeWindow(w *window, remote Remote, shard uint8) error {
 	return r.err
 }
 
+// answerRows loads the rows for another shard's references, until the answer is full. Each reference yields a byte 1
+// and its row, or a byte 0 if a filter drops the row.
 func (r *Run) answerRows(in *reader) (answer []byte, err error) {
 	for in.Left() > 0 && len(answer) < rowsAnswerBytes {
 		ref := r.p.readReference(in)
@@ -175,6 +183,7 @@ type resolver struct {
 func (s *resolver) next(refs []*Row, wanted int) (out Output, passes bool, err error) {
 	shard := refs[0].shard
 	s.resolved++
+	// The number 0 stands for the local shard, and the remote shards are numbered from 1.
 	if shard == 0 {
 		return s.run.resolve(refs[0])
 	}

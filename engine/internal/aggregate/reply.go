@@ -32,6 +32,7 @@ func (f Form) Elements(proto int) int {
 func (f Form) Write(w Writer, row Output) {
 	isMap := w.Proto() != 2
 	if isMap {
+		// The RESP3 map has an entry for each element of the RESP2 form, and one more for "values".
 		w.Map(f.Elements(2) + 1)
 	}
 	if f.WithScores {
