@@ -38,6 +38,8 @@ func (p postponedBatch) withdrawal() *Batch {
 // operation until eviction has freed memory. It tags an operation that may need much memory or, to preserve the order,
 // that follows a tagged one. It reports whether it added the tag.
 func (b *Batch) markSender(q *queue, id uint64, row *engine.Command) bool {
+	// While a series of tagged writes is in flight, markedSince is the log index at which the series began. The nil
+	// command makes MayPostpone add the tag unconditionally.
 	if q.markedSince != 0 && q.Has(flow.Entry) {
 		since := q.markedSince
 		// If the previous write is in the same batch, the engine itself knows whether that write was postponed.
@@ -47,6 +49,7 @@ func (b *Batch) markSender(q *queue, id uint64, row *engine.Command) bool {
 		b.srv.memory.marks.Count()
 		return b.enc.MayPostpone(id, since, b.srv.lim.eviction, nil)
 	}
+
 	q.markedSince = 0
 	if b.srv.memory.mayLackRoom && b.enc.MayPostpone(id, 0, b.srv.lim.eviction, row) {
 		q.markedSince = b.srv.engine().Applied() + 1
@@ -86,6 +89,8 @@ func (w *writes) postpone(sink engine.Sink, i, usedMax int, ahead func(*engine.E
 
 	o := b.ops[i]
 	q := &o.conn.queue
+	// postponedAt caches the position of the connection's retry batch. If the position is stale, this operation is the
+	// first that the entry postpones for the connection.
 	if q.postponedAt >= len(b.postponed) || b.postponed[q.postponedAt].ops[0].conn != o.conn {
 		q.postponedAt = len(b.postponed)
 		if b.current == i+1 { // A skipped operation has not begun.
@@ -129,6 +134,7 @@ func (w *writes) takePostponed(b *Batch) {
 			if isFirst && r.Is(flow.Logged) {
 				isFirst = false
 				q.Bar(r) // New writes must not overtake this one.
+				// UsedMax is 0 for a write that lacks no memory, and was postponed only to preserve the order.
 				if p.wait.UsedMax != 0 {
 					q.Move(r, flow.Eviction)
 				}
@@ -152,6 +158,7 @@ func (w *writes) retryPostponed(now time.Duration) turn.Wake {
 	w.postponed = slices.DeleteFunc(w.postponed, func(p postponedBatch) bool {
 		c := p.ops[0].conn
 		if c.life.Is(flow.Closed) {
+			// The leader would keep memory free for this write unless the request for that memory is withdrawn.
 			if p.wait.UsedMax != 0 {
 				due = append(due, p.withdrawal())
 			}

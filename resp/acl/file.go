@@ -84,6 +84,7 @@ func allowUnknownDenials(known engine.ACLKnown, note func(rule string)) engine.A
 // cannot contain part of a password.
 func explain(fault engine.Error, line string) string {
 	reason := strings.TrimPrefix(string(fault), "ERR ")
+	// An error about one rule has the form "... 'RULE': REASON".
 	if before, after, found := strings.Cut(reason, "': "); found {
 		reason = after
 		_, rule, _ := strings.Cut(before, "'")

@@ -34,6 +34,7 @@ func (l *Log) Add(d Denial, nowMs int64, most int) {
 
 	d.Object = d.Object[:min(len(d.Object), objectMax)]
 	d.Count, d.CreatedMs, d.UpdatedMs = 1, nowMs, nowMs
+	// A repeated denial is merged with its recent entry, which keeps its ID and moves to the front.
 	i := slices.IndexFunc(l.entries, func(e Denial) bool {
 		isSame := e.Reason == d.Reason && e.Context == d.Context && e.Object == d.Object && e.User == d.User
 		isRecent := nowMs-e.CreatedMs < mergeMs

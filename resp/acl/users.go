@@ -119,6 +119,7 @@ func (u *Users) SetuserRules(name string, args [][]byte, allChannels bool, known
 	for _, a := range args {
 		switch {
 		case len(a) > 0 && (a[0] == '>' || a[0] == '<'):
+			// The rules >PASSWORD and <PASSWORD, which add and remove a password, become #HASH and !HASH.
 			mark := map[byte]string{'>': "#", '<': "!"}[a[0]]
 			asked, rules = append(asked, string(a)), append(rules, mark+engine.HashPassword(a[1:]))
 		case allChannels && len(a) > 0 && a[0] == '(':

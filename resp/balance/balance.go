@@ -45,12 +45,14 @@ type state struct {
 	start  []int // a copy of the field at from the start of the current call of improve
 }
 
+// newState returns the current assignment, with the heaviest database first. It omits databases on unknown shards.
 func newState(shards []Shard, dbs []Database) *state {
 	s := &state{shards: slices.Clone(shards), dbs: slices.Clone(dbs)}
 	slices.SortFunc(s.shards, func(a, b Shard) int { return cmp.Compare(a.Number, b.Number) })
 	s.dbs = slices.DeleteFunc(s.dbs, func(d Database) bool { return s.position(d.Shard) < 0 })
 	// Among databases of equal load, the highest number moves first, because most clients use database 0.
 	slices.SortFunc(s.dbs, func(a, b Database) int { return cmp.Or(cmp.Compare(b.Load, a.Load), cmp.Compare(b.DB, a.DB)) })
+
 	s.loads = make([]int64, len(s.shards))
 	total, stay := int64(0), int64(0)
 	for _, d := range s.dbs {
@@ -58,6 +60,8 @@ func newState(shards []Shard, dbs []Database) *state {
 		s.loads[s.at[len(s.at)-1]] += d.Load
 		total += d.Load
 	}
+
+	// The mean is the target load, so the shards that are being emptied do not count.
 	for _, shard := range s.shards {
 		if !shard.Leaves {
 			stay++
@@ -112,6 +116,7 @@ func (s *state) improve() {
 	if s.uneven() == 0 {
 		return
 	}
+
 	s.start = slices.Clone(s.at)
 	for s.step() {
 	}
@@ -120,6 +125,8 @@ func (s *state) improve() {
 	if s.uneven() == 0 {
 		most = changes(s.start, found) - 1
 	}
+
+	// Iterative deepening finds the solution with the fewest moves. If the search fails, the greedy result stays.
 	s.set(s.start)
 	budget := searchMax
 	for n := 1; n <= most && budget > 0; n++ {
@@ -249,6 +256,7 @@ func (s *state) step() bool {
 		}
 	}
 	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(s.loads[b], s.loads[a]) })
+
 	for _, from := range order {
 		for _, to := range slices.Backward(order) {
 			if s.loads[from] <= s.loads[to] || s.excess(s.loads[from])+s.excess(s.loads[to]) == 0 {
@@ -272,6 +280,7 @@ func (s *state) step() bool {
 func (s *state) bestSwap(from, to int) (db, back int) {
 	db, back = -1, -1
 	now := s.excess(s.loads[from]) + s.excess(s.loads[to])
+	// least is the gain that a candidate must reach. Each accepted candidate raises least, so the best one remains.
 	least := max(s.mean/gainPart, 1)
 	try := func(a, b int, load int64) {
 		if gain := now - s.excess(s.loads[from]-load) - s.excess(s.loads[to]+load); gain >= least {
@@ -315,12 +324,14 @@ func (s *state) arrange() {
 			leave[alike{d.Load, d.Shard}] = append(leave[alike{d.Load, d.Shard}], i) // by number, the last first
 		}
 	}
+
 	for _, list := range leave {
 		var to []int
 		for _, i := range list {
 			to = append(to, s.at[i])
 		}
 		slices.Sort(to)
+		// The list is in descending order of database numbers, so the targets are assigned from the highest down.
 		for n, i := range list {
 			s.at[i] = to[len(to)-1-n]
 		}

@@ -52,6 +52,7 @@ func Open(ctx context.Context, addr string, secure *tls.Config, commands ...[]st
 		}
 	}
 
+	// If stop returns false, ctx has ended, and the callback closes the connection.
 	if !stop() && err == nil {
 		err = ctx.Err()
 	}

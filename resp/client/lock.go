@@ -41,10 +41,13 @@ func (c *Client) Lock(ctx context.Context, key string, ttl time.Duration) (*Lock
 		return nil, err
 	}
 
+	// The wait at the server ends shortly before the deadline, so that the last reply arrives in time and a timeout
+	// leaves no lock behind.
 	deadline, hasDeadline := ctx.Deadline()
 	waitEnd := deadline.Add(-min(time.Until(deadline)/4, replyMarginMax))
 	mayHold := false
 	for err == nil || isOutage(ctx, err) {
+		// Each attempt blocks only briefly, because a paused node is noticed only when a reply is overdue.
 		slice := sliceMax
 		if hasDeadline {
 			slice = min(slice, time.Until(waitEnd))
@@ -110,6 +113,7 @@ func (l *Lock) Release(ctx context.Context) error {
 		l.uncertain = err
 	}
 
+	// WRONGTYPE means that another value has replaced the lock, so that error counts as a lock that is not held.
 	switch {
 	case err != nil && !hasCode(err, "WRONGTYPE"):
 		return err

@@ -25,6 +25,7 @@ func (s *session) next(ctx context.Context, c *Client, end time.Time) (id string
 		return id, number, nil
 	}
 
+	// Only one caller at a time may start a session. The callers that have waited then find that session.
 	if err := c.pool.await(ctx, end, s.starting, "ONCE NEW"); err != nil {
 		return "", 0, err
 	}
@@ -83,8 +84,10 @@ func (c *Client) runOnce(ctx context.Context, cl *call) (Value, error) {
 		}
 		switch code {
 		case "NOSESSION":
+			// The server does not know the session, and has not applied the write. The retry starts a new session.
 			c.session.ended(id)
 		case "NOONCE":
+			// ONCE refuses to wrap this command, for example because the command has no keys.
 			cl.words = words
 			return c.runPlain(ctx, cl)
 		default:

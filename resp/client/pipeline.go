@@ -44,10 +44,12 @@ func (c *Client) Pipeline(ctx context.Context, commands ...[]any) ([]Result, err
 			failed = cmp.Or(failed, err)
 		}
 	}
+
 	for rest := steps; len(rest) > 0 && failed == nil; {
 		n := c.batchLength(rest)
 		failed, rest = c.runBatch(ctx, rest[:n]), rest[n:]
 	}
+
 	results := make([]Result, len(steps))
 	var first error
 	for i, s := range steps {
@@ -78,11 +80,13 @@ func (c *Client) batchLength(steps []*step) int {
 	for i, s := range steps {
 		const overheadBytes = 16 // of a word in the protocol
 		if c.opt.Once {
+			// This is an estimate for the prefix ONCE SESSION NUMBER.
 			bytes += 6 * overheadBytes
 		}
 		for _, word := range s.words {
 			bytes += len(word) + overheadBytes
 		}
+		// A blocking command (wait.left > 0) is alone in its batch.
 		if i > 0 && (bytes > batchBytesMax || s.wait.left > 0) {
 			return i
 		}
@@ -113,6 +117,7 @@ func (c *Client) runBatch(ctx context.Context, steps []*step) error {
 		s.isRead, s.usesOnce = s.isKnownRead(), c.usesOnce(s.call)
 	}
 
+	// open holds the commands that the next attempt sends.
 	open := slices.Clone(steps)
 	quiet := c.quiet
 	rejections := 0
@@ -167,6 +172,7 @@ func (c *Client) attemptSteps(ctx context.Context, batch *call, steps []*step, q
 		n, sent, err = c.attemptAll(ctx, batch, request, quiet, replies)
 		replies = replies[:n]
 	}
+
 	for i, s := range steps {
 		if i < len(replies) {
 			c.noteReply(s, replies[i])
@@ -240,6 +246,7 @@ func (s *step) markUncertain() {
 // write twice, nor run a command after a later write of the pipeline.
 func (c *Client) mayRetry(ctx context.Context, steps []*step) bool {
 	mayRetry := true
+	// isAfterOpen becomes true after the first command that lacks a final reply.
 	isAfterOpen := false
 	isRead := map[string]bool{}
 	for _, s := range steps {

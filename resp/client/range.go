@@ -25,6 +25,7 @@ const (
 // a key that exists throughout appears exactly once, but a concurrent write may or may not be seen. The loop's body may
 // use the client.
 func (c *Client) Range(ctx context.Context, start, end string) iter.Seq2[KeyValue, error] {
+	// As in ZRANGEBYLEX, "[" includes a bound, "(" excludes a bound, and "+" is above all keys.
 	upper := "+"
 	if end != "" {
 		upper = "(" + end
@@ -54,6 +55,7 @@ func (c *Client) Range(ctx context.Context, start, end string) iter.Seq2[KeyValu
 			}
 
 			lower = "(" + last.Key
+			// The next page aims at pageBytes, judging by the sizes in this page, and grows at most fourfold.
 			fitting := count * pageBytes / max(bytes, 1)
 			count = max(min(fitting, 4*count, pageKeysMax), 1)
 		}

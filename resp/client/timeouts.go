@@ -85,6 +85,8 @@ func (p *timeouts) nextLook() time.Time {
 // look decides whether to keep waiting after the socket's deadline has passed without a transfer. It returns an error
 // if the attempt must end.
 func (p *timeouts) look() error {
+	// Silence is expected (excused) while the command blocks or the request may be in transit. A ping on another
+	// connection then detects a dead node, but is useful only if its failure can shorten the wait.
 	matters := p.quiet > 0 || p.buffered > 0 && !p.end.IsZero()
 	if matters && time.Now().Before(p.excusedUntil()) && !p.isAlive() {
 		p.buffered = 0
@@ -96,6 +98,7 @@ func (p *timeouts) look() error {
 		return err
 	}
 
+	// A call that keeps waiting for an overdue reply frees its slot in the pool, once.
 	isOverdue := time.Since(p.excusedUntil()) >= p.period
 	if isOverdue && p.stepAside != nil && !p.isAside {
 		p.isAside = true

@@ -114,6 +114,7 @@ func (c *Config) Announce() Address {
 // unicast IPv4 address, or else 127.0.0.1.
 func ownHost(bind []string) string {
 	for _, host := range bind {
+		// A leading "-" marks an optional address in bind.
 		ip := net.ParseIP(strings.TrimPrefix(host, "-"))
 		if ip != nil && !ip.IsUnspecified() {
 			return ip.String()

@@ -62,6 +62,7 @@ func (l *loader) chooseDir() {
 		l.warn("dir is ignored, because "+reason, "ignored", wanted.describe("dir"), "used", standard.describe("dir"))
 	}
 
+	// Contents are ranked: noData < startFiles (such as an RDB file) < raftLog.
 	inStandard := l.contentOf(standard.value)
 	inWanted := l.contentOf(wanted.value)
 	wouldLeaveData := inStandard != noData && inStandard >= inWanted && !isSameFile(standard.value, wanted.value)

@@ -94,10 +94,13 @@ func Nearest(word string, names []string) (best string) {
 
 // distance returns the Levenshtein distance between two strings.
 func distance(a, b string) int {
+	// This is the Wagner-Fischer algorithm with a single row. After i rounds, row[j] is the distance between a[:i] and
+	// b[:j]. The three candidates for a cell are a match or substitution, an insertion and a deletion.
 	row := make([]int, len(b)+1)
 	for j := range row {
 		row[j] = j
 	}
+
 	for i := range len(a) {
 		diagonal := row[0]
 		row[0]++

@@ -33,11 +33,14 @@ func (l *loader) choosePersistence() {
 	if l.Str("save") == "" {
 		return
 	}
+
 	l.inform("an RDB file is written at save points and at shutdown; save \"\" disables the file",
 		"save", l.Str("save"), "file", l.RDBFile())
 	if l.Bool("appendonly") {
 		return
 	}
+
+	// With save points the user expects persistence, so the log on disk is enabled despite appendonly no.
 	l.values["appendonly"] = "yes"
 	l.logStandsIn = true
 	if l.from["appendfsync"] <= fromFile { // Redis ignores appendfsync with appendonly no

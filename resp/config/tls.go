@@ -69,6 +69,7 @@ func (c *Config) TLS() (*TLS, error) {
 			}
 		}
 	}
+	// The sizes and modification times are recorded before the files are read, so that no later change is missed.
 	stamp := stampOf(files)
 
 	cert, err := keyPair(c.Str("tls-cert-file"), c.Str("tls-key-file"))

@@ -238,12 +238,15 @@ func (c *cluster) stop() error {
 			errs = append(errs, err)
 		}
 	}
+
 	kill := time.AfterFunc(5*time.Second, func() {
 		for _, n := range c.nodes {
 			_ = n.cmd.Process.Kill() // it may have ended
 		}
 	})
 	defer kill.Stop()
+
+	// The goroutine of each node ends only after it has sent to c.ended, so the channel must be drained.
 	go func() {
 		c.stopping.Wait()
 		close(c.ended)

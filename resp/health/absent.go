@@ -195,6 +195,7 @@ func (v *view) bringBack(nodes []*Node) []Step {
 	return steps
 }
 
+// nodeDown finds members that are down while the shard still has a quorum. noMajority reports a lost quorum.
 func nodeDown(v *view) []finding {
 	down := v.where(func(n *Node) bool {
 		return n.State == Down && !v.differs(n) && !n.isNeverReached() && !n.isFormer()

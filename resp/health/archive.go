@@ -26,6 +26,7 @@ func archiveMissing(v *view) (found []finding) {
 			continue
 		}
 
+		// has is a node of this shard with an archive, or nil, and own is the destination of that archive.
 		own, has := shard.said("archive")
 		f := finding{
 			Kind: "archive-missing", Nodes: ids(lacking),
@@ -33,6 +34,7 @@ func archiveMissing(v *view) (found []finding) {
 			Detail:   "Only the leader archives, so archiving stops when a node without the archive is elected.",
 		}
 
+		// A leader without the archive is the urgent case, and moves to the front of the list.
 		for i, n := range lacking {
 			if n.Role == "leader" {
 				f.Headline = "The archive is not configured on the leader " + n.Name

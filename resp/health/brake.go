@@ -38,10 +38,12 @@ func outpaced(v *view) []finding {
 			return r == ','
 		})...)
 	}
+
 	nodes := v.where(func(n *Node) bool { return slices.Contains(listed, n.ID) })
 	if len(nodes) == 0 {
 		return nil
 	}
+
 	first := nodes[0]
 	steps := []Step{step(CheckNetwork, "Check the bandwidth, disk and CPU of "+first.Name+", or write less", "", first)}
 	if len(v.where(func(n *Node) bool { return n.Int("maxmemory") > 0 && n.Fields["aof_enabled"] == "0" })) > 0 {

@@ -12,11 +12,13 @@ var certificateKinds = []struct{ field, name string }{
 func certificateDue(v *view) (found []finding) {
 	for _, expired := range []bool{true, false} {
 		for _, kind := range certificateKinds {
+			// file and left name status fields: the file that is due, and its remaining seconds, where 0 means expired.
 			file, left := "tls_"+kind.field+"_cert_due", "tls_"+kind.field+"_cert_expires_in_seconds"
 			nodes := v.where(func(n *Node) bool { return n.Fields[file] != "" && (n.Int(left) == 0) == expired })
 			if len(nodes) == 0 {
 				continue
 			}
+
 			f := finding{
 				Kind: "certificate-expired", Nodes: ids(nodes),
 				Headline: "The " + kind.name + " of " + names(nodes) + " has expired",

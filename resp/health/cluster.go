@@ -81,6 +81,8 @@ func levelWaits(v *view) []finding {
 	if by == nil {
 		return nil
 	}
+
+	// The field lists node numbers, separated by spaces. The added spaces make only whole numbers match.
 	waits := " " + by.Fields["level_waits_for"] + " "
 	nodes := v.where(func(n *Node) bool { return strings.Contains(waits, " "+n.Fields["number"]+" ") })
 	who := "a node that was removed"

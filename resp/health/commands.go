@@ -190,6 +190,8 @@ func (rd Reader) CLI(nodes []Node, address, command string) string {
 	return rd.adapt(cli(address, command), nodes)
 }
 
+// adapt rewrites a suggested redis-cli or foxtail command with the operator's program path, login and TLS flags. Other
+// commands are returned unchanged.
 func (rd Reader) adapt(command string, nodes []Node) string {
 	var flags []string
 	if rd.User != "" && rd.User != "default" {

@@ -24,6 +24,7 @@ func (n *Node) differingDirectives() (list [][3]string) {
 // directivesDiffer finds nodes whose configuration contradicts the cluster, with one finding for each value. The steps
 // leave the choice to the operator, who alone knows whether the file has an edit or is outdated.
 func directivesDiffer(v *view) (found []finding) {
+	// Each element holds the name of a directive, a node's value and the cluster's value.
 	var all [][3]string
 	for _, n := range v.where(func(n *Node) bool { return n.Fields["directives_differ"] != "" }) {
 		for _, d := range n.differingDirectives() {
@@ -32,6 +33,7 @@ func directivesDiffer(v *view) (found []finding) {
 			}
 		}
 	}
+
 	for _, d := range all {
 		nodes := v.where(func(n *Node) bool { return slices.Contains(n.differingDirectives(), d) })
 		name, given, inForce := d[0], launch.Quote(d[1]), launch.Quote(d[2])

@@ -84,7 +84,9 @@ func groupsOf(nodes []Node) (groups []*group) {
 			if !ok || err != nil || n.Fields["recovery_declined"] != "" { // such a node describes the old history
 				continue
 			}
+
 			g := parseGroup(number, text)
+			// Only the leader's own report includes the replication progress.
 			g.isKnown = g.leader != 0 && g.leader == n.Int("number")
 			at := slices.IndexFunc(groups, func(other *group) bool { return other.number == number })
 			switch {
@@ -95,6 +97,7 @@ func groupsOf(nodes []Node) (groups []*group) {
 			}
 		}
 	}
+
 	slices.SortFunc(groups, func(a, b *group) int { return a.number - b.number })
 	for _, g := range groups {
 		g.judgeVoters(nodes)
@@ -117,6 +120,7 @@ func (g *group) isNewer(other *group) bool {
 	return g.leaderless < other.leaderless
 }
 
+// parseGroup parses the status field of a Raft group, such as "term=3,leader=1,commit=120,voters=1:120:0+2:118:0".
 func parseGroup(number int, text string) *group {
 	g := &group{number: number}
 	for pair := range strings.SplitSeq(text, ",") {
@@ -140,6 +144,8 @@ func parseGroup(number int, text string) *group {
 	return g
 }
 
+// parseVoters parses a list such as "1:120:0+2:12:40:silent". Each voter has a node number. A leader adds the match
+// index, the lag in seconds, "silent" if the voter does not reply, and "other" if its log had a different history.
 func parseVoters(text string) (voters []voter) {
 	for member := range strings.SplitSeq(text, "+") {
 		parts := strings.Split(member, ":")
@@ -175,6 +181,7 @@ func (g *group) judgeVoters(nodes []Node) {
 			case nodes[at].ownFault(g.number) != noFault:
 				v.fault = nodes[at].ownFault(g.number)
 			case v.fault != noFault || !g.isKnown || v.number == g.leader:
+				// The lag is judged only for a follower without another fault, and only from the leader's report.
 			case v.behind >= behindMost:
 				v.fault = isBehind
 			case v.match == 0 && g.commit > 0:

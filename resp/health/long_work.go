@@ -30,6 +30,8 @@ type work struct {
 	done, total, seconds int64 // total is 0 if it is unknown
 }
 
+// parseWork parses a progress field such as "done=20,total=80,unit=entries,seconds=1,what=replaying the log". The last
+// value is free text.
 func parseWork(text string) (w work) {
 	text, w.what, _ = strings.Cut(text, ",what=")
 	for pair := range strings.SplitSeq(text, ",") {

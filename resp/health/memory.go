@@ -54,6 +54,7 @@ func (v *view) limitOfMemory() (steps []Step) {
 		}
 		used = max(used, v.nodes[i].Int("memory_counted"))
 	}
+
 	present := min(max(limit, used, 1), sizeMax)
 	wanted := (present*3/2 + megabyte - 1) / megabyte * megabyte
 	small, fitting := v.tooSmallFor(wanted)
@@ -83,6 +84,8 @@ func limitTooHigh(v *view) []finding {
 	if len(small) == 0 {
 		return nil
 	}
+
+	// The result of names the source of the bound: the container or the machine.
 	bytes, of := small[0].memory()
 	return []finding{{
 		Kind: "maxmemory-too-high", Headline: "The limit maxmemory does not fit the memory of " + names(small),
@@ -127,6 +130,7 @@ func memoryNearlyFull(v *view) []finding {
 	}}
 }
 
+// machineFull finds nodes whose resident memory is close to the memory of their container or machine.
 func machineFull(v *view) (found []finding) {
 	for i := range v.nodes {
 		n := &v.nodes[i]

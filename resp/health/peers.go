@@ -68,6 +68,8 @@ func (v *view) isCutFromLeader(n *Node) bool {
 		return false
 	}
 
+	// isSilent is the leader's view of a voter that does not reply in Raft. The state Silent means that the node gave
+	// no status in time, so only the leader's list of peer connections is available.
 	isUnheard := slices.Contains(v.faulty(isSilent), n)
 	if n.State == Silent { // other nodes have a connection, or the state would be Down
 		return lacks(leader, n)
@@ -78,11 +80,14 @@ func (v *view) isCutFromLeader(n *Node) bool {
 	return n.observes(NoLeader) && leader.Fields["trouble"] != ""
 }
 
+// cutFromLeader finds running nodes that cannot communicate with the leader of their shard.
 func cutFromLeader(v *view) []finding {
 	nodes := v.where(v.isCutFromLeader)
 	if len(nodes) == 0 {
 		return nil
 	}
+
+	// The suggested command lists the peer connections of the node from, so that node must be one that replies.
 	leader, from := v.leader(), nodes[0]
 	if from.State != Up {
 		from = leader
@@ -188,12 +193,14 @@ func silent(v *view) []finding {
 		isUnavailable := n.announced() != "" && n.announced() != Behind
 		return (isUnavailable || slices.Contains(voters, n)) && !v.isCutFromLeader(n)
 	})
+	// If a node lacks a quorum, or the whole shard has not replied, every node without a status is a suspect.
 	if stuck, _ := v.observing(NoQuorum); len(stuck) > 0 || v.isUnheard() {
 		nodes = v.where(func(n *Node) bool { return slices.Contains(nodes, n) || n.State == Silent })
 	}
 	if len(nodes) == 0 {
 		return nil
 	}
+
 	f := finding{
 		Kind: "silent", Headline: names(nodes) + verb(nodes, " does", " do") + " not reply", Nodes: ids(nodes),
 		Detail: "The peer connection is open, but nothing arrives: the process hangs, or the network drops packets.",
@@ -279,6 +286,7 @@ func wrongClocks(v *view) (found []finding) {
 		n := &v.nodes[i]
 		ahead := int64(0)
 		for _, by := range v.where(func(n *Node) bool { return n.State == Up }) {
+			// The field has the form NUMBER:MS+NUMBER:MS, with a node number and the offset of that node's clock.
 			for pair := range strings.SplitSeq(by.Fields["clocks_wrong_ms"], "+") {
 				if number, ms, ok := strings.Cut(pair, ":"); ok && number == n.Fields["number"] {
 					ahead, _ = strconv.ParseInt(ms, 10, 64)
@@ -288,6 +296,7 @@ func wrongClocks(v *view) (found []finding) {
 		if ahead == 0 {
 			continue
 		}
+
 		found = append(found, finding{
 			Kind: "clock", Headline: fmt.Sprintf("The clock of %s is %s", n.Name, off(ahead)), Nodes: []string{n.ID},
 			Detail: "Most nodes agree on a different time. " + n.Name + " does not become leader until its clock is " +

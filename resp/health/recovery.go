@@ -58,8 +58,11 @@ func dataLost(v *view) []finding {
 	if len(reporters) == 0 {
 		return nil
 	}
+
 	// Nodes can differ for a moment, or until an upgrade is complete. The step acknowledges the losses of this node.
 	by, worst, detail := reporters[0], len(lossKinds)-1, ""
+	// Each loss has the form KIND:SHARD:UNIX_MS. lossKinds begins with the most severe kind, and ends with a nameless
+	// kind that matches the kinds of later versions.
 	for loss := range strings.FieldsSeq(by.Fields["losses"]) {
 		name, rest, _ := strings.Cut(loss, ":")
 		shard, ms, _ := strings.Cut(rest, ":")
@@ -73,6 +76,7 @@ func dataLost(v *view) []finding {
 			fmt.Sprintf(lossKinds[kind].detail, what) + ". "
 		worst = min(worst, kind)
 	}
+
 	return []finding{{
 		Kind: "data-lost", Headline: lossKinds[worst].headline, Detail: strings.TrimSpace(detail),
 		Steps: []Step{step(acknowledgeLoss, "Restore what is missing from a backup or from its source, and then "+

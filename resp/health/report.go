@@ -98,6 +98,7 @@ func Judge(nodes []Node) Report {
 	}
 	r.Detail = strings.TrimSpace(r.Detail + " " + lastBackup(&all))
 
+	// IsPassing means that the state is transient, so that a later report will be more conclusive.
 	isStarting := slices.ContainsFunc(s.outages, func(o Outage) bool { return o.Reads == Loading })
 	isInconclusive := r.Level != Failure && (r.IsPassing || len(s.silent) > 0)
 	r.IsPassing = isStarting || len(s.unsure) > 0 || isInconclusive
@@ -116,11 +117,14 @@ func (r *Report) countVotes(views []view, all *view) (unknown string) {
 		}
 		r.Needed, r.Votes = len(all.nodes), strings.Join(votes, "; ")
 	}
+
+	// A lasting reason takes precedence over a transient (passing) one.
 	for _, v := range append(slices.Clone(views), *all) {
 		if text, isPassing := v.unknown(); text != "" && (unknown == "" || !isPassing) {
 			unknown, r.IsPassing = text, isPassing
 		}
 	}
+
 	r.Faults = all.faults()
 	r.MayFail = all.spare()
 	if unknown != "" {

@@ -128,6 +128,7 @@ func diskStalled(v *view) []finding {
 // roomMin is the free disk space that a node needs besides the space for a snapshot: enough for two log segments.
 const roomMin = 128 << 20
 
+// diskNearlyFull finds nodes whose disk is not full yet, but may lack the space for the next snapshot.
 func diskNearlyFull(v *view) (found []finding) {
 	isNearlyFull := func(n *Node) bool {
 		reportsDisk := n.Fields["aof_enabled"] == "1" && n.Fields["raft_disk_free_bytes"] != ""
@@ -214,6 +215,7 @@ func (n *Node) primary() string {
 	return net.JoinHostPort(n.Fields["master_host"], n.Fields["master_port"])
 }
 
+// sourceLost finds a cluster whose replication from another server (REPLICAOF) has failed.
 func sourceLost(v *view) []finding {
 	nodes := v.where((*Node).hasLostSource)
 	if len(nodes) == 0 {

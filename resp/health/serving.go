@@ -71,6 +71,7 @@ func observe(nodes []Node, views []view) serving {
 		case !n.reportsServing() && (len(outages) == 0 || outages[0].Reads == ""):
 			s.older = append(s.older, n)
 		case len(outages) > 0:
+			// The node is already listed in s.outages.
 		case isUnsure:
 			s.unsure = append(s.unsure, n)
 		default:
@@ -150,6 +151,7 @@ func (v *view) isUnheard() bool {
 // observed returns whether and why reads and writes for one shard fail at this node. Both causes are empty if nothing
 // is known to fail.
 func (n *Node) observed(v *view) Outage {
+	// A duration of -1 means unknown.
 	o := Outage{Nodes: []string{n.ID}, Shard: v.shard, Seconds: -1}
 	isOwn := v.shard == "" || v.shard == n.Fields["shard"]
 	switch {
@@ -159,6 +161,7 @@ func (n *Node) observed(v *view) Outage {
 		o.Reads, o.Writes = causeOf(n.Fields["serving_reads"]), causeOf(n.Fields["serving_writes"])
 		o.Seconds = n.servingSeconds()
 	default:
+		// The field for another shard has the form "reads=CAUSE,writes=CAUSE".
 		for pair := range strings.SplitSeq(n.Fields["serving_shard_"+v.shard], ",") {
 			switch name, value, _ := strings.Cut(pair, "="); name {
 			case "reads":
@@ -191,6 +194,7 @@ func (n *Node) cannotForward(o Outage) bool {
 // observedByOlder fills in the failures that versions before 0.5 report in other fields. Those versions report no
 // successes, so the absence of a failure means nothing.
 func (n *Node) observedByOlder(o *Outage, v *view, isOwn bool) {
+	// field names the status field with the duration of the failure. Without that field, the duration is -1 (unknown).
 	fails := func(reads, writes Cause, field string) {
 		o.Reads, o.Writes, o.Seconds = reads, writes, cmp.Or(least([]*Node{n}, field), -1)
 	}

@@ -18,6 +18,7 @@ func (r *Report) verdict(s *serving, found []finding) {
 			problems = append(problems, f)
 		}
 	}
+
 	switch {
 	case s.isFailure():
 		r.Level, r.Headline = Failure, s.whatFails()
@@ -43,8 +44,10 @@ func (r *Report) verdict(s *serving, found []finding) {
 		if slices.Contains(notices, f.Kind) {
 			level = Well
 		} else if f.rank(primary) < len(remedies) {
+			// The finding explains an outage, so the finding is as severe as the whole report.
 			level = r.Level
 		}
+		// An unknown duration is 0 in a finding, and -1 in the report.
 		if f.Seconds == 0 {
 			f.Seconds = -1
 		}

@@ -64,6 +64,7 @@ func sameZone(v *view) []finding {
 // metadataInOneZone finds a metadata group that would lose its quorum with one zone, although the shards have voters
 // in other zones that could take the surplus votes. The cluster moves those votes by itself (cluster/meta_votes.go).
 func metadataInOneZone(v *view) []finding {
+	// Group 0 is the metadata group, so more than two groups mean several shards.
 	hasShards := len(v.groups) > 2 && v.groups[0].number == 0
 	if !hasShards {
 		return nil
@@ -83,6 +84,8 @@ func metadataInOneZone(v *view) []finding {
 		return nil
 	}
 
+	// Simulate the moves: a vote may pass to a node of the same shard in a zone with room. There is a finding only if
+	// such moves can remove the whole surplus.
 	candidates := v.where(func(n *Node) bool { return n.Voter && n.zone() != "" && g.voter(n).number == 0 })
 	for _, voter := range crowded {
 		i := slices.IndexFunc(candidates, func(n *Node) bool {

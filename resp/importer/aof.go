@@ -154,6 +154,7 @@ func parseCommand(data []byte) (args [][]byte, size int, err error) {
 		lineEnd = lineEnd[1:]
 	}
 
+	// number consumes a header line, "*COUNT" or "$LENGTH", and sets err if the line is invalid or incomplete.
 	number := func(kind byte) (n int) {
 		line, _, whole := bytes.Cut(data[at:], []byte("\n"))
 		switch {

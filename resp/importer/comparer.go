@@ -32,6 +32,7 @@ func (c *comparer) same(source, cluster []byte) bool {
 		return sameVectorSets(x, y)
 	}
 
+	// The source's value is restored as the key "k" of a private engine, which encodes the value anew.
 	if !c.restore(source) {
 		return false
 	}
@@ -39,6 +40,7 @@ func (c *comparer) same(source, cluster []byte) bool {
 		return true
 	}
 
+	// Streams from before Redis 7.0 lack counters such as entries-added, which then cannot be compared.
 	counts := !isOldStream(source) && !isOldStream(cluster)
 	want := c.canonical(counts)
 	return bytes.Equal(want, c.read(cluster, counts))
@@ -119,6 +121,7 @@ func (c *comparer) sortedWithExpiry(elems []client.Value, size int, command, key
 		times := c.view(request...).Elems
 
 		for i := range len(page) / size {
+			// A negative time means no expiry. An entry that expires by dueMs may be gone on one side, and is ignored.
 			if untilMs := times[i].Int; untilMs < 0 || untilMs > c.dueMs {
 				entry := client.Value{Int: untilMs, Elems: page[i*size : (i+1)*size]}
 				encoded = appendReply(encoded[:0], &entry)

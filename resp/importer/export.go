@@ -68,6 +68,7 @@ type askFunc = func(command ...string) (client.Value, error)
 func checkShard(ask askFunc, wanted uint) error {
 	info, err := ask("INFO", "raft")
 	if err == nil && info.IsError() {
+		// The user may lack the permission for INFO. Foxtail replies to this command with the same fields.
 		info, err = ask("REPLCONF", "get-shard", "*")
 	}
 	if err != nil {
@@ -97,6 +98,7 @@ func checkShard(ask askFunc, wanted uint) error {
 // export downloads an RDB file over the replication protocol into a file or a pipe.
 func export(ctx context.Context, to link.Options, path string) error {
 	began := time.Now()
+	// The empty replication ID requests a full synchronization.
 	from, err := link.Dial(ctx, to, "", 0)
 	var timeout net.Error
 	if errors.Is(err, net.ErrClosed) || errors.As(err, &timeout) && timeout.Timeout() {
@@ -141,6 +143,7 @@ func receiveFile(from *link.Link, path string, began time.Time) error {
 		return err
 	}
 	defer os.Remove(f.Name()) // has no effect after a successful rename
+
 	err = receive(from, stepsync.NewWriter(f))
 	if err == nil {
 		err = f.Sync()
@@ -148,6 +151,7 @@ func receiveFile(from *link.Link, path string, began time.Time) error {
 	if err = errors.Join(err, f.Close()); err != nil {
 		return err
 	}
+
 	keys, err := countKeys(f.Name())
 	if err == nil {
 		err = os.Rename(f.Name(), path)

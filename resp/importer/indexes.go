@@ -159,12 +159,16 @@ func (s *sender) addSynonyms(x *index) error {
 	if x.synonyms.IsError() && !strings.Contains(x.synonyms.Str, "unknown command") {
 		s.note(fmt.Sprintf("the synonyms of %s, if there are any, were skipped: %s", x, x.synonyms.Str))
 	}
+
 	var updates [][]string
+	// The reply to FT.SYNDUMP alternates between a term and the list of its synonym groups.
 	for rest := x.synonyms.Elems; len(rest) >= 2; rest = rest[2:] {
-		for _, group := range wordsOf(rest[1].Elems) { // With the option, no term can be mistaken for that option.
+		for _, group := range wordsOf(rest[1].Elems) {
+			// SKIPINITIALSCAN is always given, so that a term with that spelling is not mistaken for the option.
 			updates = append(updates, []string{"FT.SYNUPDATE", x.name, group, "SKIPINITIALSCAN", rest[0].Str})
 		}
 	}
+
 	const pipelineMax = 1000
 	for some := range slices.Chunk(updates, pipelineMax) {
 		replies, err := s.asked.ask(some...)
@@ -232,6 +236,7 @@ func fieldArgs(words []string) []string {
 			next = words[i+1]
 		}
 
+		// The first two cases are flags. All other options have a value, which the increment after the switch skips.
 		switch {
 		case name == "SORTABLE" || name == "UNF" || name == "NOINDEX": // Redis takes these only after all others
 			last = append(last, name)
@@ -253,6 +258,7 @@ func fieldArgs(words []string) []string {
 	}
 
 	if kind == "VECTOR" {
+		// The algorithm and its counted options must directly follow the four words "I AS A VECTOR".
 		args = slices.Insert(args, 4, appendCounted(nil, algorithm, vector)...)
 	}
 	return append(args, last...)

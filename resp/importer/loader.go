@@ -51,6 +51,7 @@ func LoadWithProgress(path string, skipUnknown bool, log func(string),
 	return l.state, nil
 }
 
+// load reads the files into a new private engine, and returns the loader that holds the engine.
 func (s source) load(r report) (*loader, error) {
 	l := &loader{report: r, Sink: engine.NoClients, state: engine.New(engine.DefaultOptions())}
 	l.state.BeginLoading()
@@ -60,6 +61,8 @@ func (s source) load(r report) (*loader, error) {
 	if len(l.queued) > 0 {
 		l.log("the last transaction is incomplete, as after a crash, and was skipped")
 	}
+
+	// Load promises an applied index of at least 2, so empty entries follow the last batch if necessary.
 	for l.state.Applied() < 2 || l.batch.Len() > 0 {
 		if err := l.apply(); err != nil {
 			return nil, err
@@ -85,6 +88,7 @@ func (l *loader) loadRDB(f sourceFile) (rest []byte, err error) {
 		if r.Function != nil {
 			return false, l.record(r)
 		}
+		// A key is "missing" if Foxtail lacks its type or its database.
 		missing, err := l.missing(r)
 		if !missing {
 			l.keys++

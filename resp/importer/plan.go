@@ -79,6 +79,7 @@ func (p *plan) record(r *value.RDBRecord) error {
 	if r.Function != nil {
 		return p.library(r.Function)
 	}
+	// A key is "missing" if Foxtail lacks its type or its database. err is nil if such keys may be skipped.
 	if missing, err := p.missing(r); missing {
 		return err
 	}
@@ -86,6 +87,7 @@ func (p *plan) record(r *value.RDBRecord) error {
 		p.expired++
 		return nil
 	}
+
 	if err := p.selectDB(r.DB); err != nil {
 		return err
 	}
@@ -99,6 +101,8 @@ func (p *plan) record(r *value.RDBRecord) error {
 	return p.flush()
 }
 
+// selectDB makes db the current database of the plan and of the connection. It first checks the batched keys, which
+// belong to the previous database.
 func (p *plan) selectDB(db int) error {
 	if p.selected != nil && p.selected == p.databases[db] {
 		return nil
@@ -106,6 +110,7 @@ func (p *plan) selectDB(db int) error {
 	if err := p.flush(); err != nil {
 		return err
 	}
+
 	replies, err := p.node.ask([]string{"SELECT", strconv.Itoa(db)}, []string{"DBSIZE"})
 	// A user who may use only database 0 needs no permission for SELECT.
 	if err == nil && (db != 0 || p.selected != nil) {
@@ -114,6 +119,7 @@ func (p *plan) selectDB(db int) error {
 	if err != nil {
 		return err
 	}
+
 	if p.databases[db] == nil {
 		p.databases[db] = &databasePlan{isEmpty: replies[1].Kind == client.Integer && replies[1].Int == 0}
 	}

@@ -32,6 +32,7 @@ func (c *report) String() string {
 		{"left out", c.leftOut}, {"libraries of functions", c.libraries - c.known}, {"commands", c.commands},
 		{"indexes", c.indexes - c.keptIndexes}, {"indexes that already exist, and were kept", c.keptIndexes},
 	} {
+		// The first count, that of the keys, is shown even if it is 0.
 		if part.n > 0 || text == nil {
 			text = append(text, fmt.Sprintf("%s: %d", part.what, part.n))
 		}

@@ -48,6 +48,8 @@ const (
 	unsentTimeMax = 100 * time.Millisecond
 )
 
+// newSender opens two connections to the node, one for pipelined commands and one (asked) for synchronous commands. It
+// starts the goroutine that reads the pipelined replies.
 func newSender(ctx context.Context, node *access.Node, o *options) (*sender, error) {
 	conn, in, err := node.Dial(ctx)
 	if err != nil {
@@ -58,6 +60,7 @@ func newSender(ctx context.Context, node *access.Node, o *options) (*sender, err
 		conn.Close()
 		return nil, err
 	}
+
 	info, err := os.Stderr.Stat()
 	s := &sender{
 		o: o, report: report{skipUnknown: o.skipUnknown, log: say}, conn: conn,
@@ -101,6 +104,7 @@ func (s *sender) record(r *value.RDBRecord) error {
 		return s.add("a library", append(append([]string{"FUNCTION", "LOAD"}, replace...), string(r.Function))...)
 	}
 
+	// A key is "missing" if Foxtail lacks its type or its database. err is nil if such keys may be skipped.
 	if missing, err := s.missing(r); missing {
 		return err
 	}

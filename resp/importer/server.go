@@ -189,6 +189,7 @@ func (s *server) connect(ctx context.Context, node *access.Node) error {
 		return fmt.Errorf("%s is still loading its data: repeat the command later", node.Addr)
 	}
 
+	// PEXPIRETIME was only a probe. If the server refuses that command, the import reads relative times with PTTL.
 	m.oldTTL = replies[1].IsError()
 	for line := range strings.Lines(replies[0].Str) { // db0:keys=5,expires=0,...
 		var db, keys int
@@ -442,6 +443,8 @@ func (m *master) names(db int, keys []client.Value, to reader) (others []client.
 	return others, err
 }
 
+// values reads the payloads and expiry times of keys in one pipeline, and passes them to the reader. Both commands for
+// expiry times reply -2 for a missing key, and -1 for a key that does not expire.
 func (s *server) values(m *master, db int, keys []client.Value, to reader) error {
 	ttl := "PEXPIRETIME"
 	if m.oldTTL {
@@ -455,10 +458,13 @@ func (s *server) values(m *master, db int, keys []client.Value, to reader) error
 	if err != nil {
 		return err
 	}
+
+	// The server's time is needed only to make the results of PTTL absolute.
 	nowMs, err := unixMs(replies[0])
 	if err != nil && m.oldTTL {
 		return err
 	}
+
 	replies = replies[1:]
 	for i, k := range keys {
 		dump, until := replies[2*i], replies[2*i+1]
@@ -484,6 +490,7 @@ func (s *server) values(m *master, db int, keys []client.Value, to reader) error
 			}
 			continue
 		}
+
 		r := &value.RDBRecord{DB: db, Key: []byte(k.Str), Value: []byte(dump.Str), UntilMs: max(until.Int, 0)}
 		if m.oldTTL && until.Int >= 0 { // A PTTL of 0 is the last millisecond, and not "no expiry".
 			r.UntilMs += nowMs

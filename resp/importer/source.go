@@ -233,6 +233,8 @@ func (s source) read(to reader) error {
 		} else if value.IsRDBFile(rest) {
 			rest, err = readRDB(f, to)
 		}
+
+		// AOF commands may follow the RDB data. But "redis-cli --rdb -" leaves the end marker of its transfer there.
 		endsWithMark := value.IsRDBFile(f.data) && transferMark.Match(rest)
 		if err == nil && !endsWithMark {
 			mayBeTorn := i == len(s)-1 && !f.isPiped
@@ -261,12 +263,15 @@ func readRDB(f sourceFile, to reader) (rest []byte, err error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// A plan needs only the keys, and a sender streams large values in pieces.
 	switch final(to).(type) {
 	case *plan:
 		file.Values = value.RDBNoValues
 	case *sender:
 		file.LongFrom = engine.PiecesFrom
 	}
+
 	err = file.Each(func(r *value.RDBRecord) error {
 		to.progress(len(f.data)-len(file.Rest()), len(f.data))
 		return to.record(r)

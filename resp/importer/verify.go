@@ -44,6 +44,7 @@ func newVerifier(ctx context.Context, node *access.Node, r report) (*verifier, e
 func (v *verifier) command([][]byte) error { return errNoCommands }
 func (v *verifier) progress(int, int)      {}
 
+// record implements reader. It compares a library at once, and collects the keys of one database for flush.
 func (v *verifier) record(r *value.RDBRecord) error {
 	if r.Function != nil {
 		return v.library(r.Function)
@@ -92,6 +93,7 @@ func (v *verifier) library(code []byte) error {
 
 // index compares the definition and aliases of a search index in the source with those in the cluster.
 func (v *verifier) index(x *index) error {
+	// Without commands, askIn only selects the database.
 	if _, err := v.askIn(x.db); err != nil {
 		return err
 	}
