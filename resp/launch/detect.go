@@ -36,6 +36,7 @@ func Detect(dir string) Launch {
 	return p.detect(dir)
 }
 
+// detect describes how the process was started: in a container, by systemd or by hand. dir is the data directory.
 func (p *process) detect(dir string) (l Launch) {
 	if p.ownsContainer() {
 		return p.container()
@@ -64,6 +65,7 @@ func (p *process) detect(dir string) (l Launch) {
 	l.Args = withoutSecrets(args)
 	l.Env = p.directives()
 
+	// The working directory is recorded only if the data directory or another file may be relative to it.
 	i := slices.Index(args, "--dir") + 1
 	hasOwnDir := i > 0 && i < len(args) && filepath.IsAbs(args[i])
 	if !hasOwnDir || slices.ContainsFunc(slices.Concat(args, l.Env), p.isRelativeFile) {
@@ -214,6 +216,7 @@ func variable(directive string) string {
 // withoutSecrets returns arguments as words for a shell, with variables in the place of secrets.
 func withoutSecrets(args []string) (words []string) {
 	for len(args) > 0 {
+		// Each iteration consumes n words: a flag, whose name is m[1], and its values.
 		m := flagName.FindStringSubmatch(args[0])
 		n := 1
 		expectsSecret := m != nil && m[2] == "" && isSecret(m[1])

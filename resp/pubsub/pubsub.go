@@ -138,6 +138,7 @@ func (c *Client) Subscribe(k Kind, name []byte) {
 	if _, ok := c.indexes[k][string(name)]; ok {
 		return
 	}
+
 	if !c.Active() {
 		h.clients++
 	}
@@ -145,9 +146,11 @@ func (c *Client) Subscribe(k Kind, name []byte) {
 	if t == nil {
 		t = h.add(k, string(name))
 	}
+	// A client that is cut off gets no more messages, so its patterns need no matching.
 	if k == Pattern && !c.cut {
 		h.patterns.add(t)
 	}
+
 	if c.indexes[k] == nil {
 		c.indexes[k] = map[string]int{}
 	}
@@ -169,11 +172,14 @@ func (c *Client) Unsubscribe(k Kind, name string) {
 	}
 }
 
+// drop removes one subscription, and also the topic if no subscriber remains.
 func (s *subscriptions) drop(k Kind, name string) {
 	i, ok := s.indexes[k][name]
 	if !ok {
 		return
 	}
+
+	// The last subscriber of the topic moves into the gap, so its recorded position must change too.
 	t := s.hub.topics[k][name]
 	last := len(t.clients) - 1
 	moved := t.clients[last]
@@ -182,6 +188,7 @@ func (s *subscriptions) drop(k Kind, name string) {
 		moved.indexes[k][name] = i
 	}
 	t.clients = t.clients[:last]
+
 	delete(s.indexes[k], name)
 	s.bytes -= len(name) + subscriptionBytes
 	s.hub.note(change{k, name})
@@ -249,14 +256,18 @@ func (h *Hub) matching(k Kind, channel []byte, f func(t *topic)) {
 	if k != Channel || len(h.patterns.byPrefix) == 0 {
 		return
 	}
+
 	found, complete := h.patterns.match(h.found[:0], channel, &h.budget)
 	if !complete {
+		// The budget for matching has run out. shed tries again, and cuts off the subscribers of expensive patterns.
 		clear(found)
 		found = h.shed(found[:0], channel)
 	}
+	// The budget applies to one turn of the event loop. A nonzero budget has been used, and needs a reset.
 	if h.budget != (budget{}) {
 		h.wake()
 	}
+
 	for _, t := range found {
 		f(t)
 	}
@@ -302,16 +313,19 @@ var headers = [kinds]string{
 
 // push encodes a message and pushes it to all subscribers of a topic.
 func (h *Hub) push(t *topic, channel, message []byte) {
+	// If all subscribers are cut off and await their disconnection, the topic need not be matched again.
 	if !slices.ContainsFunc(t.clients, func(c *subscriptions) bool { return !c.cut }) {
 		h.patterns.remove(t)
 		return
 	}
+
 	b := append(h.scratch[:0], headers[t.kind]...)
 	if t.kind == Pattern {
 		b = redcon.AppendBulkString(b, t.name)
 	}
 	b = redcon.AppendBulk(b, channel)
 	b = redcon.AppendBulk(b, message)
+
 	for _, c := range t.clients {
 		if c.cut {
 			continue

@@ -46,6 +46,8 @@ func (h *Hub) News(node uint64, all bool, send func(news []byte)) {
 	changed := h.changed
 	h.changed = nil
 
+	// A message has the node's number, a flag byte, and then the kind, count and name of each topic. The flag 1 makes
+	// the receiver forget the node's earlier counts, so only the first message of a full list has that flag.
 	b := binary.LittleEndian.AppendUint64(nil, node)
 	head := len(b)
 	b = append(b, 0)
@@ -111,6 +113,7 @@ func NewsOf(news []byte) (node uint64, all bool) {
 
 // Learn applies a subscription update that another node encoded with Hub.News.
 func (o *Others) Learn(news []byte) error {
+	// The header has 9 bytes: 8 for the node's number, and a flag that marks the start of a full list.
 	if len(news) < 9 {
 		return errors.New("news of subscriptions: too short")
 	}
@@ -180,6 +183,7 @@ func (o *Others) matching(c *counts, k Kind, channel []byte, f func(t *topic)) (
 		f(t)
 	}
 	clear(o.found)
+	// The budget applies to one turn of the event loop. A nonzero budget has been used, and needs a reset.
 	if o.budget != (budget{}) && o.OnWork != nil {
 		o.OnWork()
 	}

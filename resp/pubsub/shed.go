@@ -48,6 +48,7 @@ func (h *Hub) shed(found []*topic, channel []byte) []*topic {
 			continue // its only subscriber was cut off
 		}
 
+		// matchWithin subtracts its steps from share, which becomes negative if the match was abandoned.
 		share := left / 2
 		left -= share
 		if matchWithin(readOnly(r.name), channel, &share) {

@@ -84,6 +84,7 @@ func (c *epollConn) gather() {
 func (g *gatherer) read(p *epoll, ready []unix.EpollEvent) {
 	for i := range ready {
 		c := p.connOf(&ready[i])
+		// A connection is left out if its last read was large (isBulk), or if earlier input is still buffered.
 		if c != nil && ready[i].Events&c.mask&unix.EPOLLIN != 0 && c.gathers.reads &&
 			!c.gathers.isBulk && !c.hasInput() {
 			g.reads = append(g.reads, c)
@@ -165,6 +166,7 @@ func (g *gatherer) reportUnread(r *Reactor) {
 func (c *epollConn) writeLater(p []byte) (int, error) {
 	g := &c.p.gather
 	h := &c.gathers
+	// Earlier output of this connection leaves first. If a part remains unsent, the socket is full.
 	c.sendAll()
 	switch {
 	case h.unsentErr != nil:
@@ -262,10 +264,12 @@ func (c *epollConn) sendRest() {
 // the socket.
 func (c *epollConn) closeLater() error {
 	leaving := &c.p.gather.leaving
+	// A parted connection has already been removed from the epoll set, so the error is expected.
 	if err := c.p.control(unix.EPOLL_CTL_DEL, c.fd, 0); err != nil && !c.parted {
 		return err
 	}
 	c.p.forget(c.fd)
+
 	rest := c.gathers.unsent
 	file := os.NewFile(uintptr(c.fd), "socket")
 	leaving.Add(1)

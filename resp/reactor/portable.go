@@ -109,6 +109,7 @@ func (e *portable) collect() {
 			continue
 		}
 
+		// One Wait can call collect twice. c.event is the index of the connection's event, if there already is one.
 		if at := c.event; at >= len(e.r.events) || e.r.events[at].Conn != c.Conn {
 			e.r.add(ev)
 		}
@@ -150,6 +151,8 @@ func (e *portable) listen(owner *Listener, ln net.Listener) (listener, error) {
 	return l, nil
 }
 
+// run is the goroutine that accepts connections. It accepts the next one only after the event loop has taken the
+// previous one.
 func (l *portableListener) run() {
 	pause := time.NewTimer(time.Hour)
 	defer pause.Stop()
@@ -165,6 +168,7 @@ func (l *portableListener) run() {
 				continue
 			}
 		}
+
 		l.e.mu.Lock()
 		l.e.mu.accepted = append(l.e.mu.accepted, acceptedConn{l, nc})
 		l.e.mu.Unlock()
@@ -231,6 +235,7 @@ func (e *portable) adopt(nc net.Conn) *Conn {
 // serve registers nc with the reactor and starts its reader goroutine. REQUIRES: e.mu held.
 func (e *portable) serve(nc net.Conn, unix string) *portableConn {
 	c := &portableConn{e: e, nc: nc, unix: unix, wantRead: true}
+	// c.next is set for a TLS connection that the poller takes over after the handshake. Both stages share one Conn.
 	if e.r.poll != nil {
 		c.next = e.r.poll.prepareTLS(nc)
 	}
@@ -239,6 +244,7 @@ func (e *portable) serve(nc net.Conn, unix string) *portableConn {
 	} else {
 		c.Conn = new(Conn)
 	}
+
 	c.r = e.r
 	c.s = c
 	c.consumed = sync.NewCond(&e.mu)
@@ -299,6 +305,8 @@ func (c *portableConn) wakeWriter() {
 	c.written.Signal()
 }
 
+// reader is the goroutine that reads from the socket. It has only one buffer, so it waits until the event loop has
+// consumed each chunk.
 func (c *portableConn) reader() {
 	buf := make([]byte, edgeChunkSize)
 	for {
@@ -308,6 +316,7 @@ func (c *portableConn) reader() {
 		c.e.list(c)
 		c.e.mu.Unlock()
 		c.e.r.wake()
+
 		c.e.mu.Lock()
 		for len(c.chunk) > 0 && !c.ended {
 			c.consumed.Wait()
@@ -449,6 +458,7 @@ func (c *portableConn) close() error {
 	c.consumed.Signal()
 	c.written.Signal()
 	c.e.mu.Unlock()
+
 	var err error
 	if writing {
 		// The writer closes it when the output is out, or after a while.

@@ -339,6 +339,7 @@ func (r *Reactor) sleep(timeout time.Duration, wasBusy bool) error {
 	if timeout == 0 || len(r.events) > 0 {
 		return nil
 	}
+
 	r.asleep.Store(true)
 	if !r.idle() { // what was posted before asleep was set did not wake the loop
 		timeout = 0
@@ -350,6 +351,7 @@ func (r *Reactor) sleep(timeout time.Duration, wasBusy bool) error {
 	} else if timeout != 0 {
 		r.portable.sleep(timeout)
 	}
+
 	r.asleep.Store(false)
 	r.portable.collect()
 	r.runPosts()

@@ -97,6 +97,8 @@ func newRing() (*ring, error) {
 	}
 
 	var err error
+	// One mapping holds both rings. The mapping must cover the submission ring's array of 4-byte indexes (order) and
+	// the completion entries (results). The submission entries (calls) have a mapping of their own.
 	size := max(int(p.calls.order)+4*ringSize, int(p.results.entries)+int(unsafe.Sizeof(*g.results)))
 	if g.memory, err = unix.Mmap(g.fd, 0, size, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED|unix.MAP_POPULATE); err == nil {
 		g.calls, err = unix.Mmap(g.fd, ringCallsAt, int(unsafe.Sizeof(*g.queue)), unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED|unix.MAP_POPULATE)
@@ -112,6 +114,7 @@ func newRing() (*ring, error) {
 	g.queue = (*[ringSize]ringCall)(unsafe.Pointer(&g.calls[0]))
 	g.results = (*[2 * ringSize]ringResult)(unsafe.Pointer(&g.memory[p.results.entries]))
 
+	// Entries are submitted in the order of their slots, so the array of indexes is the identity.
 	for i := range uint32(ringSize) {
 		*at(p.calls.order + 4*i) = i
 	}
@@ -151,6 +154,7 @@ func (g *ring) run() []int32 {
 		taken = 0
 	}
 
+	// The entries that the kernel has not taken are withdrawn, or the next run would submit them.
 	if taken < added {
 		atomic.StoreUint32(g.tail, before+uint32(taken))
 	}

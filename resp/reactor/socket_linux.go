@@ -64,6 +64,7 @@ func (p *epoll) adopt(r *Reactor, nc net.Conn) (*Conn, bool, error) {
 	return &c.Conn, true, nil
 }
 
+// dispatch turns the epoll events in mask into an Event. c.mask holds the events that the connection waits for.
 func (c *epollConn) dispatch(r *Reactor, mask uint32) {
 	if mask&unix.EPOLLOUT != 0 && len(c.gathers.unsent) > 0 {
 		c.sendRest()
@@ -72,6 +73,7 @@ func (c *epollConn) dispatch(r *Reactor, mask uint32) {
 			return // The next Wait reports the socket as writable.
 		}
 	}
+
 	ev := Event{
 		Conn:     &c.Conn,
 		Readable: mask&unix.EPOLLIN != 0 && c.mask&unix.EPOLLIN != 0,
@@ -95,6 +97,7 @@ func (c *epollConn) read(p []byte) (int, error) {
 	}
 
 	h := &c.gathers
+	// A batched read may have buffered input, or an error that is returned after that input.
 	if c.hasInput() {
 		n, err := copy(p, h.input), h.inputErr
 		h.input = h.input[n:]
@@ -106,6 +109,7 @@ func (c *epollConn) read(p []byte) (int, error) {
 		return 0, err
 	}
 
+	// receive returns a byte count or a negative errno.
 	switch n := c.receive(p); {
 	case n == 0:
 		c.gathers.isLast = true

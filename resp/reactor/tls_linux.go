@@ -61,6 +61,8 @@ func (c *tlsConn) conn() *Conn { return &c.Conn }
 
 func (c *tlsConn) peek() []byte { return nil } // what Wait has got is encrypted
 
+// takeOver moves a connection from its goroutine to epoll after the TLS handshake, together with the interest and the
+// output that the owner has set meanwhile.
 func (c *tlsConn) takeOver(from *portableConn) (err error) {
 	t := c.secure.NetConn().(*transport)
 	if c.fd, err = dup(t.Conn.(syscall.Conn)); err != nil {
@@ -77,6 +79,7 @@ func (c *tlsConn) takeOver(from *portableConn) (err error) {
 	t.loop = (*records)(c)
 
 	c.holds = true // the handshake may have read ahead
+	// The first argument of want selects reading (true) or writing (false).
 	c.want(true, from.wantRead)
 	c.want(false, from.wantWrite)
 	if from.gathers {
@@ -92,6 +95,7 @@ func (c *tlsConn) takeOver(from *portableConn) (err error) {
 	return nil
 }
 
+// read decrypts input into p without blocking. The work per turn of the event loop is limited by tlsReadMax.
 func (c *tlsConn) read(p []byte) (n int, err error) {
 	if len(p) == 0 {
 		return 0, nil
@@ -102,6 +106,7 @@ func (c *tlsConn) read(p []byte) (n int, err error) {
 		c.allowed = tlsReadMax
 	}
 
+	// holds means that TLS may have data or an error even if the socket is not readable. errNotNow rules that out.
 	c.holds = true
 	c.isDrained = false
 	for c.holds && c.readErr == nil && n < len(p) && c.allowed > 0 {

@@ -56,7 +56,9 @@ func (b *body) take(in []byte) (rest []byte, f fault) {
 			in = in[1:]
 			continue
 		}
+
 		n := min(b.left, int64(len(in)))
+		// The body of a refused request is consumed, but not stored.
 		if b.refusal == "" {
 			b.keep(in[:n])
 		}

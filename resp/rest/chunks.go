@@ -37,6 +37,8 @@ func (b *body) frame(c byte) fault {
 		return errLongHead
 	}
 
+	// Each chunk is "SIZE[;extension] CRLF data CRLF". The size 0 is followed by "name:value CRLF" for each trailer,
+	// and a last CRLF. The states below atSizeLF are those inside the size line.
 	switch {
 	case b.state < atSizeLF:
 		return b.frameSize(c)
@@ -67,9 +69,11 @@ func (b *body) frame(c byte) fault {
 
 // frameSize parses one byte of a chunk's size line. Only CR LF ends the line, and does so even inside quotes (H3).
 func (b *body) frameSize(c byte) fault {
+	// The line is "HEX[blanks;extension]". b.left accumulates the size, and extensions count toward the body's limit.
 	room := b.max - b.size - b.line.extended
 	switch digit := int64(hex(c)); {
 	case b.state <= inSize && digit >= 0:
+		// The check precedes the shift, so that the size cannot overflow.
 		if b.left > room>>4 {
 			return errTooLarge
 		}
@@ -93,6 +97,8 @@ func (b *body) frameSize(c byte) fault {
 	return ""
 }
 
+// frameTrailerName parses one byte of a trailer's name, or the CR of the empty line that ends the body. Trailers are
+// ignored, so a precondition in a trailer is refused.
 func (b *body) frameTrailerName(c byte) fault {
 	switch l := &b.line; {
 	case isToken[c]:

@@ -24,6 +24,7 @@ type tags struct {
 // unless weak is true.
 func parseTags(field []byte, weak bool) (t tags) {
 	t.present = field != nil
+	// The header is either * or a list such as "a", W/"b".
 	items := 0
 	for rest := field; ; items++ {
 		if rest = bytes.TrimLeft(rest, ", \t"); len(rest) == 0 {
@@ -46,6 +47,7 @@ func parseTags(field []byte, weak bool) (t tags) {
 		if isWeak && !weak {
 			continue
 		}
+		// A tag that is not a digest is valid, but can match no value.
 		if len(tag) == digestSize && len(bytes.Trim(tag, hexDigits)) == 0 {
 			t.digests = append(t.digests, tag)
 		}

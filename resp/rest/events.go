@@ -9,6 +9,8 @@ type events struct {
 	afterCR bool // the previous byte was CR, so a following LF starts no new line
 }
 
+// value begins a RESP value in a stream of server-sent events. Each reply becomes a "data:" line, with commas between
+// its elements. The first reply decides the HTTP status, which is 0 until then.
 func (e *events) value(v *value) {
 	if e.out.status == 0 {
 		if v.kind == '-' {
@@ -18,6 +20,7 @@ func (e *events) value(v *value) {
 		e.out.begin(200, "text/event-stream")
 		e.out.head = append(e.out.head, "X-Accel-Buffering: no\r\n"...) // or nginx would buffer the events
 	}
+
 	b := e.out.body
 	if v.depth == 0 {
 		b = append(b, "data: "...)
@@ -29,6 +32,8 @@ func (e *events) value(v *value) {
 	}
 	e.out.body = b
 	e.afterCR = false
+
+	// No text follows an integer, an error or a null, so these values end here.
 	if v.kind == ':' || v.kind == '-' || v.isNull() {
 		e.textEnd()
 	}

@@ -104,6 +104,7 @@ func (f *Front) Readable() {
 	case err != nil && (!f.eof || f.phase == phaseEnd):
 		f.Closed()
 	case f.phase == phaseEnd:
+		// The connection only waits for the client to close, so the input is dropped.
 	case f.phase == phaseRun && int64(len(f.in)) > max(f.site.host.Limits().Request, aheadMax):
 		f.Closed() // A blocked client has sent more than client-query-buffer-limit.
 	case f.phase == phaseRun && f.x.kind == kindEvents:
@@ -178,8 +179,10 @@ func (f *Front) advance(fresh []byte) {
 		f.feed()
 	case f.isHeld:
 	case f.phase == phaseHead && f.scanned < len(f.in):
+		// The buffer has input that was not searched yet, such as a pipelined request.
 		f.wake()
 	case !f.eof || f.phase > phaseBody:
+		// More input can arrive, or none is needed. The remaining cases handle an EOF before or inside a request.
 	case f.phase == phaseHead && f.in == nil:
 		f.Closed()
 	default:

@@ -51,6 +51,7 @@ func (f *Front) Write(p []byte) (n int, err error) {
 	case f.unsent != nil:
 		return 0, nil
 	case f.withholdsByte:
+		// The previous call has consumed p[0], but has reported that byte as unwritten (see below).
 		f.withholdsByte = false
 		n = 1
 		if f.phase == phaseResponded {

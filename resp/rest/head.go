@@ -92,8 +92,10 @@ func headEnd(b []byte, from int) (size int, f fault) {
 	if len(b) > 0 && !isToken[b[0]] {
 		return 0, errNoHTTP
 	}
+
 	for at := from; ; {
 		i := bytes.IndexByte(b[at:min(len(b), headMax)], '\n')
+		// If an LF was found, at is now just past it. An LF at b[at-3] then means the empty line that ends the headers.
 		at += i + 1
 		switch {
 		case i < 0 && len(b) >= headMax:
@@ -106,6 +108,7 @@ func headEnd(b []byte, from int) (size int, f fault) {
 		case b[at-2] != '\r':
 			return 0, malformed("a line ends without CR")
 		case b[0] == '*':
+			// The client has sent a RESP array.
 			return 0, errNoHTTP
 		case b[at-3] == '\n':
 			return at, ""
@@ -147,10 +150,12 @@ func (h *head) parse(b []byte) fault {
 
 		switch f := fieldNamed(line[:n]); {
 		case f == fieldCount:
+			// fieldCount stands for an unknown header, which is ignored.
 		case f == fieldConnection:
 			h.closes = h.closes || lists(value, "close")
 			keeps = keeps || lists(value, "keep-alive")
 		case h.has(f) && f < fieldConnection:
+			// Only the headers from fieldConnection on may be repeated.
 			return malformed(fieldNames[f] + " appears twice")
 		case h.has(f) && (f == fieldIfMatch || f == fieldIfNoneMatch):
 			h.fields[f] = append(append(h.fields[f], ','), value...)
@@ -159,6 +164,7 @@ func (h *head) parse(b []byte) fault {
 		}
 	}
 
+	// HTTP/1.0 (h.old) closes the connection by default, and needs no Host header.
 	h.closes = h.closes || h.old && !keeps
 	if !h.old && !h.has(fieldHost) {
 		return malformed("the Host header is missing")

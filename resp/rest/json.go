@@ -106,6 +106,7 @@ scan:
 		default:
 			continue
 		}
+		// Only a closing quote or bracket gets here. At the top level, that byte is the last byte of the value.
 		if depth <= 0 {
 			n++
 			break
@@ -126,6 +127,8 @@ func stringSize(b []byte) int {
 			continue
 		}
 		at += i + 1
+
+		// The quote at b[at-1] is escaped if an odd number of backslashes precedes it.
 		slashes := 0
 		for b[at-2-slashes] == '\\' {
 			slashes++
@@ -174,6 +177,7 @@ func unquote(b []byte, from int) (_ []byte, ok bool) {
 		case isPlain[c]:
 			out = append(out, c)
 		case c >= utf8.RuneSelf:
+			// For a byte outside ASCII, a size of 1 means invalid UTF-8.
 			if _, size = utf8.DecodeRune(b); size == 1 {
 				return nil, false
 			}

@@ -27,6 +27,7 @@ const (
 	hexDigits  = "0123456789abcdef"
 )
 
+// planKey translates a request for /kv/KEY into one command. An empty key requests the list of keys.
 func (r *planner) planKey(p *plan, h *head, key, body []byte) fault {
 	p.raw = false
 	if len(key) == 0 {
@@ -145,12 +146,14 @@ func (k *keyReplies) value(v *value) {
 		// For existing clients, a PUT that creates a key also gets 204, where RFC 9110 asks for 201.
 		k.out.begin(204, "")
 		if k.kind == kindPut {
+			// The ETag is the 64-bit digest in hexadecimal, with the most significant digit first.
 			for i := range k.tag {
 				k.tag[i] = hexDigits[k.digest>>(60-4*i)&15]
 			}
 			k.addTag()
 		}
 	case v.depth == 0, v.index == 0:
+		// The array's header needs no action, and the digest arrives as text, which fills k.tag.
 	case v.index == 1:
 		k.ttl = v.n
 	case k.match.present && !k.match.matches(k.tag[:]):

@@ -53,12 +53,14 @@ func (r *planner) planList(p *plan, h *head) fault {
 		}
 	}
 
+	// A list exists but has no ETag, so only the precondition * can match.
 	c := h.conditions()
 	p.noneMatch.any = c.noneMatch.any
 	if c.match.present && !c.match.any {
 		return errNoTag
 	}
 
+	// As in ZRANGEBYLEX, "[" includes a bound, "(" excludes a bound, and "+" is above all keys.
 	from, to := append([]byte("["), prefix...), []byte("+")
 	if after != nil && bytes.Compare(after[1:], prefix) >= 0 {
 		from = after
@@ -92,6 +94,7 @@ type listReplies struct {
 	after []byte // the JSON value of "after": the last key or its cursor; nil on the last page
 }
 
+// value begins the JSON page for the array in the reply to RANGE, or begins one key of that page.
 func (l *listReplies) value(v *value) {
 	switch l.index = v.index; {
 	case v.kind == '-':
@@ -109,6 +112,9 @@ func (l *listReplies) value(v *value) {
 			l.out.body = append(l.out.body, ',')
 		}
 		l.add(append(l.out.body, '"'))
+
+		// A key that is not UTF-8 also appears under "binary", as "INDEX":"BASE64". The key's bytes are not known yet,
+		// so that member is tentative. l.member and l.digits are the offsets of the member and of its base64 text.
 		l.exact = encoder{base64: true}
 		l.encoder.replaced = false
 		l.member = len(l.binary)

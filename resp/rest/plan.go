@@ -116,6 +116,7 @@ func (r *planner) plan(p *plan, h *head, body []byte) (f fault) {
 		return f
 	}
 
+	// r.words now holds the prefix ONCE SESSION NUMBER if the request has an Idempotency-Key, and is empty otherwise.
 	json := jsonReader{b: body, limits: r.limits}
 	switch string(bytes.TrimSuffix(h.path, []byte("/"))) {
 	case "":
@@ -200,10 +201,12 @@ func isOfTransaction(name []byte) bool {
 		engine.EqualFold(name, "watch")
 }
 
+// planTransaction wraps a JSON array of commands in MULTI and EXEC. r.words holds the ONCE command, if there is one.
 func (r *planner) planTransaction(p *plan, json *jsonReader) fault {
 	if p.raw {
 		return "ERR the results of a transaction are available only as JSON"
 	}
+
 	p.kind = kindTransaction
 	p.once = len(r.words) > 0
 	p.commands.command([]byte("MULTI"))
@@ -215,10 +218,14 @@ func (r *planner) planTransaction(p *plan, json *jsonReader) fault {
 		return f
 	}
 	p.commands.command([]byte("EXEC"))
+
+	// MULTI, EXEC and ONCE have replies of their own.
 	p.replies += 2
 	if p.once {
 		p.replies++
 	}
+
+	// The bytes after MULTI are withheld until MULTI has succeeded, or the commands could run one by one.
 	p.gate = p.commands.len() - first
 	return ""
 }
@@ -229,6 +236,7 @@ func (r *planner) planPath(p *plan, h *head, body []byte) fault {
 	if h.isEvents() {
 		p.kind = kindEvents
 		p.raw = false
+		// Any words so far are the ONCE prefix from an Idempotency-Key.
 		if len(r.words) > 0 {
 			return errOnce
 		}

@@ -50,6 +50,7 @@ func (r *replyReader) read(p []byte, to sink) (n int, ended bool) {
 		var whole bool
 		switch {
 		case r.left > 0:
+			// r.left counts the rest of a bulk string including its CRLF, and these 2 bytes are not part of the text.
 			size = int(min(r.left, int64(len(p)-n)))
 			to.text(p[n : n+int(max(0, min(r.left-2, int64(size))))])
 			r.left -= int64(size)
@@ -76,6 +77,8 @@ func (r *replyReader) beginValue(p []byte, to sink) (n int, whole bool) {
 	if ends {
 		n++
 	}
+	// r.line collects a line that arrives in pieces. From lineMax on, the value begins without the end of its line, and
+	// restOfLine reads the remainder.
 	if len(r.line) > 0 || !ends {
 		if r.line = append(r.line, line...); !ends && len(r.line) < lineMax {
 			return n, false

@@ -147,6 +147,7 @@ func (r *response) flush(dst []byte, complete, isStream bool, s *Site) []byte {
 
 	switch {
 	case r.bare:
+		// The response has no body, as for a HEAD request.
 	case !r.chunked:
 		dst = append(dst, r.body...)
 	case len(r.body) > 0:
@@ -160,6 +161,8 @@ func (r *response) flush(dst []byte, complete, isStream bool, s *Site) []byte {
 	return dst
 }
 
+// appendHead appends the status line and the headers, and chooses the framing of the body. complete says that r.body is
+// the whole body.
 func (r *response) appendHead(dst []byte, complete bool, s *Site) []byte {
 	dst = append(append(dst, r.head...), s.dateField()...)
 	s.responses++

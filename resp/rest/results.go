@@ -94,6 +94,8 @@ type results struct {
 	refusal fault // the first error that prevented the transaction from running
 }
 
+// value writes the beginning of a RESP value as JSON. A value at the depth r.top, which is 1 inside the reply to EXEC
+// and otherwise 0, begins an object {"result": ...} or {"error": ...}.
 func (r *results) value(v *value) {
 	isHandled := v.depth == 0 && r.frames(v)
 	belongsToOnce := r.once && v.depth == 1 && v.index == 0
@@ -143,6 +145,7 @@ func (r *results) frames(v *value) bool {
 		r.refuse(fault(v.line))
 		return true
 	case r.count > 0:
+		// An earlier result has started the response.
 	case r.kind == kindPipeline:
 		r.out.begin(200, typeJSON)
 		r.out.body = append(r.out.body, '[')
@@ -163,8 +166,11 @@ func (r *results) ofTransaction(v *value) {
 		r.commands = commands{}
 		r.replies = 1
 	}
+
+	// r.gate withholds the commands after MULTI until this function has seen the first reply.
 	switch r.gate = 0; {
 	case r.replies > 1:
+		// Only the last reply, normally that of EXEC, starts the response.
 	case v.kind == '*' && !v.isNull():
 		r.out.begin(200, typeJSON)
 		r.out.body = append(r.out.body, '[')

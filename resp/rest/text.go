@@ -75,6 +75,7 @@ func (e *encoder) escape(dst, p []byte, isLast bool) (_ []byte, n int) {
 			var r rune
 			r, size = utf8.DecodeRune(p[n:])
 			dst = utf8.AppendRune(dst, r)
+			// A size of 1 means an invalid byte, which has become U+FFFD.
 			e.replaced = e.replaced || size == 1
 		}
 		n += size

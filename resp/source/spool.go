@@ -37,6 +37,8 @@ const (
 	spoolStep = 8 << 20
 )
 
+// receive copies the stream into the file until an error occurs. When the file is full, receive waits until Read has
+// drained the file.
 func (s *spool) receive(from io.Reader) {
 	buf := make([]byte, 256<<10)
 	for {
@@ -72,6 +74,7 @@ func (s *spool) receive(from io.Reader) {
 func (s *spool) Read(p []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	// While there is nothing to read, a file that has grown large gives its disk space back.
 	for s.read == s.written && s.err == nil {
 		if s.size <= spoolKept {
 			s.wait(s.changed)
@@ -82,6 +85,7 @@ func (s *spool) Read(p []byte) (int, error) {
 	if s.read == s.written {
 		return 0, s.err
 	}
+
 	n, err := s.file.ReadAt(p[:min(int64(len(p)), s.written-s.read)], s.read)
 	s.read += int64(n)
 	if err == nil && s.read == s.written { // drained: reuse the file from its start

@@ -77,6 +77,8 @@ type spikeSummary struct {
 	period                     float64
 }
 
+// summary returns statistics of the recorded spikes, including their mean absolute deviation and the mean number of
+// seconds per spike (period). REQUIRES: s.Last is not empty.
 func (s *Spikes) summary(nowSec int64) (sum spikeSummary) {
 	n := int64(len(s.Last))
 	total := int64(0)
@@ -86,6 +88,7 @@ func (s *Spikes) summary(nowSec int64) (sum spikeSummary) {
 		total += x.Ms
 	}
 	sum.mean = total / n
+
 	off := int64(0)
 	for _, x := range s.Last {
 		off += max(x.Ms-sum.mean, sum.mean-x.Ms)
@@ -104,6 +107,8 @@ func (s *Spikes) Graph(event string, nowSec int64) string {
 
 	for row := rows - 1; row >= 0; row-- {
 		for _, x := range s.Last {
+			// Each row shows one of three heights, by the characters in steps. level scales the spike to all these
+			// heights.
 			level := int((x.Ms - sum.low) * (rows*int64(len(steps)) - 1) / max(sum.high-sum.low, 1))
 			switch {
 			case level/len(steps) == row:

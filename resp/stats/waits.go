@@ -154,12 +154,15 @@ func WaitPercentile(counts *[WaitSteps]float64, p float64) time.Duration {
 	for _, n := range counts {
 		total += n
 	}
+
 	want := total * p / 100
 	for i, n := range counts {
 		if n == 0 || n < want {
 			want -= n
 			continue
 		}
+
+		// The last bucket has no upper bound, so its lower bound is the result.
 		if i == len(waitBounds) {
 			return waitBounds[i-1]
 		}

@@ -63,6 +63,7 @@ func (t terminal) report(r *health.Report) string {
 		for _, s := range trouble.Steps {
 			fmt.Fprintf(&b, "  %s\n", s.Text)
 			if s.Command != "" {
+				// The ANSI style 1 is bold.
 				fmt.Fprintf(&b, "      %s\n", t.style("1", s.Command))
 			}
 		}
@@ -185,6 +186,7 @@ func (t terminal) nodes(nodes []health.Node) string {
 			} else {
 				text = space + text
 			}
+			// Row 0 is the heading. A node that is not up has its second column in red (ANSI style 31).
 			if j > 0 && i == 1 && nodes[j-1].State != health.Up {
 				text = t.style("31", text)
 			}
@@ -196,6 +198,7 @@ func (t terminal) nodes(nodes []health.Node) string {
 	for j := range lines {
 		line := strings.TrimRight(lines[j].String(), " ")
 		if j == 0 {
+			// The ANSI style 2 is faint.
 			line = t.style("2", line)
 		}
 		b.WriteString(line + "\n")

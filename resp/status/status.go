@@ -128,6 +128,7 @@ const probeTime = 15 * time.Second
 // nodes try a read and a write.
 func (a asker) show(ctx context.Context, out terminal) int {
 	report, nodes := a.judge(ctx, "RAFT", "STATUS")
+	// IsPassing means that the state is transient, as during an election.
 	for end := time.Now().Add(patience); report.IsPassing && ctx.Err() == nil && time.Now().Before(end); {
 		select {
 		case <-ctx.Done():
@@ -135,6 +136,7 @@ func (a asker) show(ctx context.Context, out terminal) int {
 			report, nodes = a.judge(ctx, "RAFT", "STATUS")
 		}
 	}
+
 	if nodes != nil && ctx.Err() == nil {
 		probing, cancel := context.WithTimeout(ctx, probeTime)
 		defer cancel()
@@ -142,6 +144,7 @@ func (a asker) show(ctx context.Context, out terminal) int {
 			report, nodes = a.judge(ctx, "RAFT", "STATUS")
 		}
 	}
+
 	if _, err := io.WriteString(out, out.screen(&report, nodes)); err != nil {
 		return exitFailure
 	}
@@ -160,6 +163,7 @@ func (a asker) watch(ctx context.Context, out terminal, pause time.Duration) (co
 		code = int(report.Level)
 		text := out.screen(&report, nodes)
 		if out.styled {
+			// The ANSI codes move the cursor home (H), and erase the rest of each line (K) and of the screen (J).
 			text = "\x1b[H" + strings.ReplaceAll(text, "\n", "\x1b[K\n") + "\x1b[J"
 		}
 		if _, err := io.WriteString(out, text); err != nil {
@@ -186,6 +190,8 @@ func (a asker) judge(ctx context.Context, command ...string) (report health.Repo
 		report.IsPassing = strings.HasPrefix(err.Error(), a.node.Addr+": LOADING ") || hangup.Is(err)
 		return report, nil
 	}
+
+	// An inconclusive report can depend on which node was asked, so the nodes are judged again with that node marked.
 	if report = health.Judge(nodes); len(report.Outages)+len(report.Unknown) > 0 && report.Level != health.Failure {
 		a.markAsked(ctx, nodes)
 		report = health.Judge(nodes)

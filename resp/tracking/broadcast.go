@@ -107,6 +107,7 @@ func (t *Table) Broadcast() {
 		all := p.keys(nil)
 		for _, c := range p.clients {
 			if p.overflowed {
+				// Too many keys have changed to be recorded. A nil list invalidates all keys.
 				t.tell(c, nil)
 				continue
 			}

@@ -138,10 +138,13 @@ type splitFrame struct {
 func (s *blobs) cut(from splitFrame, frame []byte, count int) splitFrame {
 	total, i := length(frame, 0)
 	args := slices.Grow(from.args, total-len(from.args))
+	// open lists the arguments that have their own buffers (Blobs). The frame has the header and the final CRLF of such
+	// an argument, but not its bytes, so the argument's length in the frame is 0.
 	open := s.open
 	for len(open) > 0 && open[0].arg < len(args) {
 		open = open[1:]
 	}
+
 	for i = max(i, from.next); len(args) < count; {
 		n, start := length(frame, i)
 		if len(open) > 0 && open[0].arg == len(args) {
@@ -207,12 +210,15 @@ func (in *Input) Keep(args [][]byte) [][]byte {
 	if len(done) == 0 {
 		return engine.CloneArgs(args)
 	}
+
+	// The arguments in Blobs are replaced by nil for the copying. Their changed length then shows which to put back.
 	others := slices.Clone(args)
 	for i, a := range args {
 		if len(done) > 0 && done[0].Is(a) {
 			others[i], done = nil, done[1:]
 		}
 	}
+
 	kept := engine.CloneArgs(others)
 	for i, a := range args {
 		if len(a) != len(kept[i]) {

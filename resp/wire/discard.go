@@ -38,6 +38,8 @@ func (in *Input) Discard() {
 // skip consumes the buffered bytes of a command that is being discarded, and still validates its headers. At the end
 // of the command it returns the command's name and ErrDiscarded.
 func (in *Input) skip(authenticated bool) ([][]byte, error) {
+	// in.left counts the remaining arguments. in.bulk counts the remaining bytes of the current argument, without the 2
+	// bytes of CRLF, and is -1 before the argument's header.
 	for in.left > 0 && (in.bulk >= 0 || in.bulkHeader(authenticated)) {
 		n := min(in.bulk, len(in.buf)-in.pos)
 		in.pos, in.bulk = in.pos+n, in.bulk-n
@@ -48,10 +50,12 @@ func (in *Input) skip(authenticated bool) ([][]byte, error) {
 		in.bulk = -1
 		in.left--
 	}
+
 	in.head = in.pos
 	if in.left > 0 {
 		return nil, in.err
 	}
+
 	name := *in.discarded
 	in.discarded = nil
 	in.consume(in.pos)

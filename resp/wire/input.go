@@ -82,10 +82,13 @@ func (in *Input) Lacking() int {
 // not use another Input of the same Scratch in between. Space invalidates the arguments that Next has returned for any
 // Input of that Scratch.
 func (in *Input) Space() []byte {
+	// A large argument is read directly into its own buffer.
 	if in.blobs.lacking > 0 {
 		return in.blobs.space()
 	}
 
+	// A small unparsed remainder moves to the buffer that all connections share. Otherwise the read goes into a private
+	// buffer, to which Park moves the remainder.
 	rest := in.framed()
 	if rest+in.Lacking() <= len(in.shared.read) && rest <= parkedSizeMax {
 		in.moveToShared()

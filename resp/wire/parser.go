@@ -41,6 +41,7 @@ var (
 // Commands without arguments (*0, *-1, empty lines) are skipped. At the end of a command that
 // was discarded, Next returns only its name, and ErrDiscarded.
 func (in *Input) Next(authenticated bool) ([][]byte, error) {
+	// The fast path takes a complete command with a one-digit count, whose header "*N\r\n" has 4 bytes.
 	if n := shortCount(in.buf, in.pos); n > 0 && in.takesShort() {
 		if args, end := splitShort(in.slots(), in.buf, in.pos+4, n); end > 0 {
 			in.consume(end)
@@ -106,6 +107,7 @@ func (in *Input) multibulk(authenticated bool) (args [][]byte, complete bool) {
 	args = in.slots()
 	buf := in.buf
 	for in.left > 0 {
+		// in.bulk is the size of the current argument without the 2 bytes of CRLF, or -1 before the argument's header.
 		if in.bulk < 0 && !in.bulkHeader(authenticated) {
 			in.shared.args = args[:0]
 			return nil, false
@@ -220,13 +222,16 @@ func (in *Input) headerSlow(want byte, tooLong error) (n int64, ok bool) {
 	if !found || end+2 > len(in.buf) {
 		return 0, false
 	}
+
 	if c := in.buf[in.pos]; c != want {
+		// The error reply quotes the byte, and must remain a single line.
 		if c == '\r' || c == '\n' {
 			c = ' '
 		}
 		in.err = protocolError("expected '$', got '" + string([]byte{c}) + "'")
 		return 0, false
 	}
+
 	n, ok = parseInt(in.buf[in.pos+1 : end])
 	if !ok {
 		in.err = errNumber

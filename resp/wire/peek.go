@@ -5,6 +5,7 @@ package wire
 func (in *Input) PeekKeys(keys [][]byte) [][]byte {
 	buf := in.buf
 	at := in.pos
+	// If the parser is inside a command, in.pos is not at the start of one.
 	if in.left != 0 {
 		return keys
 	}

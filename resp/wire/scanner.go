@@ -19,6 +19,7 @@ func (s *Scanner) End(b []byte) int {
 	if !s.begun {
 		*s = Scanner{begun: true, left: 1}
 	}
+	// s.left counts the values that have not begun, and s.body is the size of a pending string with its CRLF.
 	for s.left > 0 || s.body > 0 {
 		if s.body > 0 {
 			if len(b)-s.at < s.body {
@@ -47,6 +48,9 @@ func (s *Scanner) head(line []byte) {
 	case '$', '=', '!', '*', '~', '>', '%', '|':
 		size, _ = strconv.Atoi(string(bytes.TrimRight(line[1:], "\r\n")))
 	}
+
+	// The size counts the bytes of a string ($ = !) without its CRLF, elements (* ~ >) or pairs (% |). A negative size
+	// means null.
 	switch line[0] {
 	case '$', '=', '!':
 		if size >= 0 {

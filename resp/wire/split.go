@@ -25,6 +25,7 @@ func SplitArgs(line []byte, args [][]byte) (words [][]byte, ok bool) {
 
 // splitWord decodes the word at i. A word never gets longer by decoding, so it
 // is written over itself.
+// The decoded word is line[start:end], and parsing continues at next.
 func splitWord(line []byte, i int) (start, end, next int, ok bool) {
 	start, end = i, i
 	for i < len(line) {
@@ -44,6 +45,7 @@ func splitWord(line []byte, i int) (start, end, next int, ok bool) {
 }
 
 // splitQuoted decodes up to the closing quote, which ends the word.
+// It reads from line[i], writes to line[end], and returns both positions.
 func splitQuoted(line []byte, end, i int, quote byte) (newEnd, next int, ok bool) {
 	for i < len(line) {
 		c := line[i]

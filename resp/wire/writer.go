@@ -75,6 +75,7 @@ func (w *Writer) BufferSize() int { return cap(w.buf) + w.rest }
 // Sent removes the first n bytes of Pending after they were written to the socket. When no output remains, the Writer
 // returns its buffer to the pool.
 func (w *Writer) Sent(n int) {
+	// A ref is a large piece of output outside buf, which is sent when the output reaches its offset in buf.
 	if len(w.refs) > 0 && w.refs[0].at == w.sent {
 		w.sentRef(n)
 	} else {
@@ -202,9 +203,13 @@ func (w *Writer) Mark() int { return w.Len() }
 // Rollback takes back what was appended since Mark: CLIENT REPLY OFF and SKIP
 // run a command and drop its reply.
 func (w *Writer) Rollback(mark int) {
+	// After an overflow, replies have been dropped, and the connection must be closed anyway.
 	if w.over {
 		return
 	}
+
+	// The output is buf with large pieces (refs) inserted at their offsets. Each iteration cuts the bytes of buf after
+	// the last ref, and then that ref.
 	for n := w.Len() - mark; n > 0; {
 		tail := len(w.buf) - w.sent
 		if k := len(w.refs) - 1; k >= 0 {
@@ -213,6 +218,7 @@ func (w *Writer) Rollback(mark int) {
 		cut := min(n, tail)
 		w.buf = w.buf[:len(w.buf)-cut]
 		n -= cut
+
 		if n > 0 {
 			k := len(w.refs) - 1
 			ref := &w.refs[k]
@@ -399,6 +405,8 @@ func (w *Writer) Verbatim(format string, p []byte) {
 		w.Bulk(p)
 		return
 	}
+
+	// The length includes a 4-byte prefix: the format, cut or padded to 3 bytes, and a colon.
 	b := w.header('=', len(p)+4)
 	for i := range 3 {
 		c := byte(' ')

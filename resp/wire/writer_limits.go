@@ -165,9 +165,12 @@ func (w *Writer) seal() {
 	for first > 0 && w.refs[first-1].at > 0 {
 		first--
 	}
+
 	inside := append([]bulkRef(nil), w.refs[first:]...)
 	from := w.sent
 	w.refs = w.refs[:first]
+	// The buffer is split around its references, and each part becomes a reference that the Writer owns (true). All
+	// offsets become 0, which places the pieces before the content of the new buffer.
 	for _, ref := range inside {
 		if ref.at > from {
 			w.refs = append(w.refs, bulkRef{0, w.buf[from:ref.at], true})
@@ -178,6 +181,7 @@ func (w *Writer) seal() {
 	if from < len(w.buf) {
 		w.refs = append(w.refs, bulkRef{0, w.buf[from:], true})
 	}
+
 	n := len(w.buf) - w.sent
 	w.rest += n
 	w.owned += n

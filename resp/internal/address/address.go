@@ -50,6 +50,7 @@ func IsURL(text string) bool { return schemePattern.MatchString(text) }
 // Parse parses an address. Unlike url.Parse, it accepts any character in a password, because generated passwords often
 // contain a slash, and users paste them without percent-encoding.
 func Parse(text string) (a Address, err error) {
+	// The syntax is [SCHEME://][USER[:PASSWORD]@]HOST[:PORT][/DATABASE][?QUERY][#FRAGMENT].
 	if match := schemePattern.FindStringSubmatch(text); match != nil {
 		isKnown := false
 		if a.TLS, isKnown = usesTLS[strings.ToLower(match[1])]; !isKnown {
@@ -57,11 +58,13 @@ func Parse(text string) (a Address, err error) {
 		}
 		text = text[len(match[0]):]
 	}
+
 	if at := strings.LastIndexByte(text, '@'); at >= 0 {
 		a.User, a.Password, a.HasPassword = strings.Cut(text[:at], ":")
 		a.User, a.Password = unescape(a.User), unescape(a.Password)
 		text = text[at+1:]
 	}
+
 	text, _, _ = strings.Cut(text, "#")
 	text, query, _ := strings.Cut(text, "?")
 	text, path, _ := strings.Cut(text, "/")

@@ -46,6 +46,7 @@ func Parse[Word string | []byte](name string, words []Word) Timeout {
 		return Timeout{}
 	}
 
+	// The timeout follows the option BLOCK, or has a fixed position, which counts from the end if it is negative.
 	i := at.index
 	if at.option {
 		i = afterBlock(words, i)

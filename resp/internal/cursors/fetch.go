@@ -160,6 +160,7 @@ func (s *Store) startNext(ofPinned bool) {
 	}
 }
 
+// start runs a fetch as a coroutine, which is suspended whenever the fetch waits for another shard.
 func (s *Store) start(f *fetch) {
 	c := f.cursor
 	run := f.cursor.run
@@ -168,6 +169,8 @@ func (s *Store) start(f *fetch) {
 	if c.position == nil { // The fetch loads the first page of a cursor over several shards.
 		f.page.restMax = min(f.page.room, s.StoredMax)
 	}
+
+	// The first call of f.resume replaces f.resume with the function that resumes the coroutine.
 	f.resume = func() (uint64, bool) {
 		// Create the coroutine here, in the background. If the event loop is locked to its OS thread, a coroutine
 		// created there could be resumed only on that thread.
@@ -190,6 +193,7 @@ func (s *Store) step(f *fetch) {
 			s.askPinned(f, view)
 			return
 		}
+
 		s.fetches = slices.DeleteFunc(s.fetches, func(other *fetch) bool { return other == f })
 		f.cursor.fetch = nil
 		if f.job.Stopped() {
@@ -197,6 +201,7 @@ func (s *Store) step(f *fetch) {
 		}
 		now, _ := s.Now()
 		f.finish(f.page, now)
+		// Fetches that answer another shard's question have their own limit, so the next fetch is of the same kind.
 		s.startNext(f.question != nil)
 	})
 }
@@ -206,6 +211,7 @@ func (s *Store) finishRead(c *cursor, r *Request, p *Page, now time.Duration, wa
 	var fault engine.Error
 	switch {
 	case c.run == nil || c.endReason != "":
+		// The cursor has lost its frozen view, or was aborted, while the page was loading.
 		fault = r.NotFound(c.endReason)
 	case !p.isComplete:
 		fault = cmp.Or(p.fault, r.NotFound(""))

@@ -38,6 +38,8 @@ func IsQuestion(words [][]byte) bool { return string(words[0]) == "ft.cursor" }
 // Answer runs another node's Question, and calls send once, now or later. The answer is nil if Answer cannot read the
 // question. keepAlive is Waiter.KeepAlive.
 func (s *Store) Answer(words [][]byte, send func(answer []string), keepAlive func()) {
+	// words[1] tells the two forms apart. A request for a view continues with a verb, an ID and a payload. A Question
+	// continues with the user, the rights, the connection, the RESP version and the arguments of FT.CURSOR.
 	if len(words) == 5 && string(words[1]) == viewVersion {
 		s.answerPinned(words[2:], send, keepAlive)
 		return
@@ -52,6 +54,7 @@ func (s *Store) Answer(words [][]byte, send func(answer []string), keepAlive fun
 	if string(words[5]) == "3" {
 		from.Proto = 3
 	}
+	// Parse ignores the command's name, so the last word of the header stands in for the name.
 	r, fault := Parse(words[questionHead-1:], from)
 	if fault != "" {
 		send(nil)
@@ -66,6 +69,7 @@ func (s *Store) Answer(words [][]byte, send func(answer []string), keepAlive fun
 			send(s.answerOf(&w))
 		}}
 	})
+	// If Run has written nothing, a page is being loaded, and Finish sends the answer later.
 	if w.Len() > 0 {
 		send(s.answerOf(&w))
 	}

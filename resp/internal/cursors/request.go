@@ -40,6 +40,10 @@ func unwrap(args [][]byte) [][]byte {
 // reaches WITHCURSOR only by parsing every pipeline step, so the session scans for the options instead.
 func optionsOf(args [][]byte) options {
 	o := options{Index: string(args[1]), Count: defaultCount, IdleMax: idleMax}
+
+	// The syntax is FT.AGGREGATE index query ... WITHCURSOR [COUNT n] [MAXIDLE ms]. At the start of an iteration,
+	// follows says that args[i] comes directly after WITHCURSOR or one of its options. In the switch, follows also
+	// requires a positive number after args[i].
 	follows := false
 	for i := 3; i+1 < len(args); i++ {
 		n := 0
@@ -99,6 +103,7 @@ type Request struct {
 
 // Parse reads the arguments of FT.CURSOR. REQUIRES: there are at least four.
 func Parse(args [][]byte, from Client) (r Request, fault engine.Error) {
+	// The syntax is FT.CURSOR READ|DEL|GC index id, and READ may add COUNT n.
 	r = Request{Client: from, index: string(args[2])}
 	switch {
 	case engine.EqualFold(args[1], "gc"):

@@ -42,9 +42,12 @@ type rows struct {
 // no cursor, or if another node has opened the cursor already.
 func readRows(reply []byte) (r rows, total int, ok bool) {
 	r.width = 1
+	// The reply is the pair [results, cursor ID], where the ID is 0 until a node has opened the cursor.
 	if !bytes.HasSuffix(reply, []byte("\r\n:0\r\n")) {
 		return r, 0, false
 	}
+
+	// In RESP2, the results are an array of the total followed by the rows.
 	if rest, is := bytes.CutPrefix(reply, []byte("*2\r\n*")); is {
 		r.left, rest = number(rest)
 		total, r.encoded = number(bytes.TrimPrefix(rest, []byte(":")))
@@ -55,6 +58,8 @@ func readRows(reply []byte) (r rows, total int, ok bool) {
 		}
 		return r, total, r.left >= 0
 	}
+
+	// In RESP3, the results are a map.
 	if !bytes.HasPrefix(reply, []byte("*2\r\n%")) {
 		return r, 0, false
 	}

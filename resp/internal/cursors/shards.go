@@ -127,6 +127,7 @@ func (s *Store) answerPinned(words [][]byte, send func(answer []string), keepAli
 	c := s.byID[id]
 	verb := string(words[0])
 
+	// Every case that does not return, including the empty cases that refuse the request, sends a nil response.
 	switch {
 	case err == nil && verb == verbPortion:
 		send(s.portion(id, words[2], now))
@@ -141,6 +142,7 @@ func (s *Store) answerPinned(words [][]byte, send func(answer []string), keepAli
 	case verb == verbAsk:
 		s.load(&fetch{cursor: c, question: words[2], keepAlive: keepAlive, finish: func(p *Page, now time.Duration) {
 			s.restartIdleTime(c, now)
+			// A response begins with "-" for an error, or with "+" for a result. c.run is nil if the view was dropped.
 			switch {
 			case c.run == nil:
 				send(nil)

@@ -116,6 +116,8 @@ func (s *Store) open(c *cursor, total int, now time.Duration, w Writer) {
 		page.reply(w, total, 0)
 		return
 	}
+
+	// A cursor without a frozen view (c.run) holds all its rows in memory.
 	if c.run == nil {
 		c.fixedBytes = cursorBytes + len(c.Index)
 		c.heldBytes = len(c.rows.encoded)
@@ -125,6 +127,7 @@ func (s *Store) open(c *cursor, total int, now time.Duration, w Writer) {
 		w.Err(fault)
 		return
 	}
+
 	c.rows = rest
 	c.rows.encoded = bytes.Clone(rest.encoded)
 	s.markUnread(c)
@@ -261,6 +264,7 @@ func (s *Store) sweep(now time.Duration) (removed int) {
 	}
 	slices.Sort(expired) // Removal sends messages, whose order must be reproducible in a simulation.
 	for _, id := range expired {
+		// A cursor is listed under several IDs, so an earlier iteration may have removed the cursor.
 		if c := s.byID[id]; c != nil {
 			s.remove(c)
 			removed++

@@ -66,14 +66,17 @@ func (h *Recorder) TakeSample() (next time.Duration) {
 		return h.nextSampleAt
 	}
 	h.nextSampleAt = now + time.Duration(periodMs-unixMs%periodMs)*time.Millisecond
+
 	last := h.counters
 	var sample stats.Sample
 	h.counters, sample = h.Measure()
 	if now-h.startedAt < time.Second { // the first call only sets the base of the counters
 		return h.nextSampleAt
 	}
+
 	requests := increase(last.Requests, h.counters.Requests)
 	sample.Slot = uint32(unixMs / periodMs)
+	// The requests of the node's own web pages do not count as load.
 	sample.Requests = requests - min(increase(last.Pages, h.counters.Pages), requests)
 	sample.Writes = increase(last.Writes, h.counters.Writes)
 	sample.Errors = increase(last.Errors, h.counters.Errors)

@@ -81,12 +81,16 @@ func (m *merged) add(part []string) {
 	}
 }
 
+// addSample adds one node's sample, in the format of Recorder.Encode, to the totals of its period (slot). It ignores a
+// truncated sample.
 func (m *merged) addSample(text string) {
 	var waits stats.WaitCounts
 	if len(text) < len(waits) {
 		return
 	}
+
 	r := binread.Reader{Rest: []byte(text[copy(waits[:], text):])}
+	// The numbers are the slot, requests, writes, errors, evicted keys, clients and memory.
 	var n [7]uint64
 	for i := range n {
 		n[i] = r.Uvarint()
@@ -94,11 +98,13 @@ func (m *merged) addSample(text string) {
 	if r.Failed {
 		return
 	}
+
 	slot := m.slots[uint32(n[0])]
 	if slot == nil {
 		slot = &slotSum{}
 		m.slots[uint32(n[0])] = slot
 	}
+	// Replicas hold and evict the same keys, so evicted and memory are maxima instead of sums.
 	slot.requests += n[1]
 	slot.writes += n[2]
 	slot.errors += n[3]

@@ -41,6 +41,7 @@ func Dial(ctx context.Context, dialer *net.Dialer, network, addr string) (net.Co
 	return dialThrough(ctx, shared, dialer.DialContext, network, addr)
 }
 
+// dialThrough connects to addr. If ctx allows a Fallback, the host is resolved through the cache of known addresses.
 func dialThrough(ctx context.Context, names *cache, dial dialFunc, network, addr string) (net.Conn, error) {
 	fallback, _ := ctx.Value(fallbackKey{}).(Fallback)
 	host, port, isNamed := split(addr)
@@ -52,6 +53,7 @@ func dialThrough(ctx context.Context, names *cache, dial dialFunc, network, addr
 	if err != nil {
 		return nil, asDialError(err)
 	}
+	// If a name server has denied the name, only WithoutAddress permits dialing the last known addresses.
 	if known.notFound != nil && fallback != WithoutAddress {
 		return nil, asDialError(known.notFound)
 	}
@@ -104,6 +106,7 @@ func dialAny(ctx context.Context, dial dialFunc, ips []string, port string) (net
 		headStart = min(headStart, time.Until(deadline)/time.Duration(len(ips)))
 	}
 
+	// Attempts overlap: the next one starts when an attempt fails, or when the latest one has had its head start.
 	for started, failed := 0, 0; failed < len(ips); {
 		var next <-chan time.Time
 		if started < len(ips) {

@@ -149,15 +149,18 @@ func (t *Tracker) Note(log int, cmd *engine.Command, amount int64, args [][]byte
 		m, isWanted = &s.time, s.tracksTime
 	}
 	m.all += amount
+
 	var keys [][]byte
 	if args != nil {
 		keys, _ = cmd.KeysOf(args, t.keys[:0]) // if a count of keys is invalid, the keys before that count still apply
 		defer clear(t.keys[:])
 	}
+
 	if s.slots != nil && (len(keys) == 0 || !s.slots[engine.SlotOf(keys[0])]) {
 		return
 	}
 	m.selected += amount
+
 	if s.sampleRatio > 1 && t.Rand.Int64N(s.sampleRatio) > 0 {
 		return
 	}

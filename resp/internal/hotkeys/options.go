@@ -27,6 +27,7 @@ const (
 
 // parse reads the arguments of HOTKEYS START.
 func (o *options) parse(args [][]byte, hasSlots bool) (e engine.Error) {
+	// The syntax is METRICS n metric... [COUNT k] [DURATION seconds] [SAMPLE ratio] [SLOTS n slot...].
 	o.count = 10
 	o.sampleRatio = 1
 	if args, e = o.parseMetrics(args); e != "" {
@@ -71,6 +72,8 @@ func parseUpTo(arg []byte, most int64, what string) (int64, engine.Error) {
 	return n, ""
 }
 
+// parseMetrics reads "METRICS n" and n names, and returns the remaining arguments. It ignores names other than CPU and
+// NET, but requires one of these two.
 func (o *options) parseMetrics(args [][]byte) (rest [][]byte, e engine.Error) {
 	if len(args) < 2 || !engine.EqualFold(args[0], "metrics") {
 		return nil, "ERR METRICS parameter is required"

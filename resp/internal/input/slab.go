@@ -20,12 +20,15 @@ func (s *Slab) Keep(in interface{ Keep([][]byte) [][]byte }, args [][]byte) [][]
 	if size > slabBytesMax/4 || len(args) > slabSlotsMax/4 {
 		return in.Keep(args)
 	}
+
+	// A full buffer is replaced and not reused, because earlier results still point into that buffer.
 	if size > cap(s.bytes)-len(s.bytes) || s.bytes == nil {
 		s.bytes = make([]byte, 0, min(2*(cap(s.bytes)+size), slabBytesMax))
 	}
 	if len(args) > cap(s.slots)-len(s.slots) {
 		s.slots = make([][]byte, 0, min(2*(cap(s.slots)+len(args)), slabSlotsMax))
 	}
+
 	bytes, slots := s.bytes, s.slots
 	for _, a := range args {
 		bytes = append(bytes, a...)

@@ -107,6 +107,7 @@ func (l *Uploads) Turn(c Conditions) (next time.Duration) {
 	l.list = slices.DeleteFunc(l.list, func(u *Upload) bool { return u.client == nil })
 	l.lastTurn = now
 
+	// others is the memory of the connections without an upload.
 	l.others = c.ClientBytes
 	for _, u := range l.list {
 		if u.Memory > 0 || u.window > 0 {
@@ -129,6 +130,7 @@ func (l *Uploads) Turn(c Conditions) (next time.Duration) {
 		case l.Admits(u, c):
 			u.client.Resume()
 		case now < u.ticket.since+ticketSettle:
+			// Concurrent tickets of other nodes may still arrive, so the admission is checked again soon.
 			next = now + ticketSettle
 		}
 	}

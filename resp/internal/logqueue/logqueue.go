@@ -48,15 +48,20 @@ func New(write func(level slog.Level, line []byte) error, report func(dropped in
 func (q *Queue) Add(level slog.Level, text []byte) {
 	q.mu.Lock()
 	q.lines = append(q.lines, line{level, bytes.Clone(text)})
+	// A full queue drops its oldest lines, but never the new line.
 	for q.size += len(text) + lineOverhead; q.size > bytesMax && len(q.lines) > 1; q.dropped++ {
 		q.pop()
 	}
+
+	// drained is set while the writing goroutine runs. The caller does not wait behind such a backlog.
 	if q.drained != nil {
 		q.mu.Unlock()
 		return
 	}
 	q.drained = make(chan struct{})
 	go q.drain()
+
+	// Waiting for the write lets the line survive a crash. All callers share one allowance of waiting time per second.
 	began := time.Now()
 	if began.Sub(q.second) >= time.Second {
 		q.second = began

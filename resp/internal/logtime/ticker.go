@@ -94,10 +94,12 @@ func (t *Ticker) AdmitsUnknownKeys() bool {
 	return isEager
 }
 
+// propose proposes a tick (an empty log entry) unless one is in flight. The waiting reads resume when the tick ends.
 func (t *Ticker) propose() {
 	if t.proposed != t.ended {
 		return
 	}
+
 	t.proposed++
 	_, proposedMs := t.Node.Now()
 	before := t.Node.StateMs()
@@ -105,8 +107,10 @@ func (t *Ticker) propose() {
 		now, _ := t.Node.Now()
 		t.ended++
 		if !failed {
+			// The leader has stamped the tick after proposedMs, which gives an upper bound on the offset of its clock.
 			t.offsetMs = min(t.offsetMs, t.Node.StateMs()-proposedMs)
 		}
+
 		if failed || t.Node.StateMs() == before {
 			t.retryAt = now + retryPause
 		} else if t.eagerIfBefore == turn.Never {
@@ -141,12 +145,15 @@ func (t *Ticker) Turn(now time.Duration, hasCaches bool) time.Duration {
 	if len(t.waiting) == 0 && !hasCaches && now >= t.eagerUntil {
 		return turn.Never
 	}
+
 	_, unixMs := t.Node.Now()
 	nowMs := t.LeaderMs(unixMs)
+	// firstMs is the next deadline of a key, and lastMs is the time until which the leader may delay expiring keys.
 	switch firstMs, lastMs := t.Node.Held(); {
 	case firstMs > lastMs: // Another entry has come first, or the disks have stalled.
 		t.wake()
 	case t.proposed != t.ended:
+		// A tick is already in flight.
 	case now < t.retryAt:
 		return t.retryAt
 	case nowMs < firstMs:

@@ -88,6 +88,7 @@ func (s *Sender) Turn(now time.Duration) turn.Wake {
 	bytes := s.collect(topics, now)
 	for _, p := range s.peers {
 		bytes += s.drain(p, now)
+		// If a peer's queue has outgrown the full list of subscriptions, sending that list again is cheaper.
 		s.mustList = s.mustList || p.queuedBytes > s.listBytes+queuedBytesMax
 	}
 
@@ -139,6 +140,7 @@ func (s *Sender) collect(topics int, now time.Duration) (bytes int) {
 		bytes += len(news)
 		s.send(slices.Concat(s.Headers.News, news), now)
 	})
+	// A full list can take several calls. Turn compares the size of the list with the queues of the peers.
 	if s.listLeft > 0 {
 		s.listLeft -= input.ListStep
 		s.listBytes += bytes

@@ -63,6 +63,7 @@ func Decode(text string, fields []any) bool {
 			*rest = texts[i:]
 			break
 		}
+		// An older version ends its record before an AddedInt, which then keeps its value.
 		if added, ok := v.(AddedInt); ok {
 			v = added.Value
 			if i == len(texts) {

@@ -56,6 +56,7 @@ func (f *frame) append(b []byte) []byte {
 	return b
 }
 
+// decode reads the header of a frame into f, and returns the validated records that follow the header.
 func (f *frame) decode(b []byte) (records []byte, err error) {
 	in := binread.Reader{Rest: b}
 	for _, field := range f.fields() {
@@ -65,6 +66,7 @@ func (f *frame) decode(b []byte) (records []byte, err error) {
 	if in.Failed {
 		return nil, errTruncated
 	}
+	// Only kindOrigin and kindCopy carry records. The higher kinds are resend requests, or are unknown.
 	if f.kind > kindCopy {
 		return nil, nil
 	}

@@ -66,6 +66,8 @@ func (r *Relay) receive(f *frame, records []byte) {
 
 	before := s.head
 	last := mark{f.last, now - duration(f.lastAge)}
+	// The frame covers the positions (from, to], and this node has the stream up to head. A gap in between is skipped
+	// if no subscriber needs its messages, or if the frame is already the answer to a resend request (resumes).
 	if f.from > s.head && f.last > s.head {
 		switch since, subscribed := r.subscribed(); {
 		case f.resumes == 0 && subscribed && last.at >= since:

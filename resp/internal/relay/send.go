@@ -59,7 +59,9 @@ func (s *Source) Flush() {
 	if b.position == 0 {
 		return
 	}
+
 	from := s.head
+	// The backlog exists for resending, so a node without peers keeps none.
 	limit := originBytesMax
 	if r.Alone {
 		limit = 0
@@ -67,6 +69,7 @@ func (s *Source) Flush() {
 	b.at = r.host.Now()
 	b.replayed = s.Replaying
 	s.keep(b, limit)
+
 	s.open = (batch{})
 	if cap(b.records) <= bufferKept {
 		s.open.records = b.records[:0]
@@ -159,6 +162,7 @@ func (r *Relay) answer(request *frame) {
 		return // the origin has a longer backlog
 	}
 
+	// Only the first frame of the answer has resumes set, which says that earlier positions will not be sent.
 	f.resumes = 1
 	f.lost = uint64(lost)
 	f.to = from

@@ -178,6 +178,7 @@ func (v version) edits(f File, k kind, state *engine.Engine) map[string]string {
 		}
 	}
 
+	// This loop finds removed lines. A removed user gets an empty line, and a removed directive gets its default.
 	for name, old := range v.Hashes {
 		_, isKept := f.Lines[name]
 		value, isLogged := logged(state, name)

@@ -77,6 +77,8 @@ func editable(f File, level int) kind {
 func (s Start) Plan(r *Record, state *engine.Engine) map[string]string {
 	lines := r.lines.edits(s.File, editable(s.File, state.Level()), state)
 	notes := notesOf(state)
+	// The notes are open until all members have been heard. Without founders, an open cluster is an upgraded one, in
+	// which this node's file supplies the directives that the log lacks.
 	mayFill := notes.IsOpen && notes.Founders == 0
 
 	// A restored cluster has none of the members that had the agreed File.
@@ -122,6 +124,7 @@ func (s Start) Agree(survey Survey, state *engine.Engine) map[string]string {
 	case notes.IsOpen:
 		lines := notes.chooseLimit(survey, state)
 		if isFinal {
+			// All members have been heard, so the notes are closed: IsOpen, Founders and Chosen are cleared.
 			notes = Notes{Agreed: notes.Agreed}
 		} else if lines == nil {
 			return nil
@@ -130,6 +133,7 @@ func (s Start) Agree(survey Survey, state *engine.Engine) map[string]string {
 	case !isFinal || !survey.allHave(s.File) || !notes.Agreed.differs(s.File, s.File.kinds()):
 		return nil
 	}
+
 	// On other nodes the Records show all edits. Their Files may agree only because a differing member has left.
 	if s.IsInMemory {
 		if lines := notes.Agreed.edits(s.File, s.File.kinds(), state); len(lines) > 0 {

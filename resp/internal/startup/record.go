@@ -40,6 +40,7 @@ const (
 // Parse reads the result of Record.String. An empty text gives the Record of a node that was never started. Lines on
 // which the text is silent count as equal to those of f, so that they are no edits.
 func Parse(text string, f File) Record {
+	// The first line describes the password. Each further line has the form "NAME [VALUE]".
 	lines := strings.Split(text, "\n")
 	r := Record{password: lines[0], lines: version{}.with(f, f.kinds(), 0)}
 

@@ -70,6 +70,8 @@ func NewSurvey(replies [][]string, shardOf map[string]uint32) (s Survey) {
 
 		bytes := number(fields["maxmemory"])
 		m := Member{shard: shard, digest: fields[digestField], limit: limit{bytes, fields["maxmemory_policy"]}}
+		// limitField holds the configured limit as "BYTES POLICY". Without that field, a limit that matches one derived
+		// from a container's memory counts as not configured.
 		if given, policy, ok := strings.Cut(fields[limitField], " "); ok {
 			m.limit = limit{number(given), policy}
 		} else if derived[bytes] {

@@ -56,11 +56,15 @@ func (r *Relay) scan(p []byte) int {
 		r.body -= n
 		return n
 	}
+
 	line, _, isWhole := bytes.Cut(p, lineEnd[1:])
 	r.line = append(r.line, line[:min(len(line), headerMax-len(r.line))]...)
 	if !isWhole {
 		return len(p)
 	}
+
+	// r.values counts the values that the reply still lacks. The line begins one value, and may announce the bytes of a
+	// string ($ = !), elements (* ~ >) or pairs (% |). A negative length means null.
 	r.values--
 	switch r.line[0] {
 	case '$', '=', '!':

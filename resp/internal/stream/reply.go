@@ -63,18 +63,22 @@ func New(read Read) *Reply { return &Reply{read: read} }
 // again even if the read is canceled, because the coroutine would otherwise never end.
 func (r *Reply) Step() State {
 	if r.resume == nil {
+		// The first run tries to buffer the whole reply. If the reply is too large, its output is dropped, and the read
+		// runs again as a coroutine that yields one piece at a time.
 		r.read.Buffer.BeginLimited(r.read.BufferMax)
 		state := r.run(Buffered)
 		r.measured = max(r.size, r.read.Buffer.Len())
 		if dropped := r.read.Buffer.EndLimited(); state != Buffered || !dropped {
 			return state
 		}
+
 		r.resume, _ = iter.Pull(func(suspend func(State) bool) {
 			r.suspend = suspend
 			r.piece = make([]byte, 0, PieceBytes)
 			suspend(r.run(Streamed))
 		})
 	}
+
 	state, _ := r.resume()
 	if state != Suspended {
 		r.resume() // The coroutine returns.
@@ -128,8 +132,10 @@ func (r *Reply) emit(p []byte) {
 			r.Pause()
 			continue
 		}
+
 		n := min(len(p), PieceBytes-r.size%PieceBytes)
 		r.size += n
+		// suspend is set only in the second run, which streams the reply. The first run buffers the reply.
 		if r.suspend != nil {
 			r.piece = append(r.piece, p[:n]...)
 		} else {
