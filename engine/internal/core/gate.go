@@ -57,6 +57,7 @@ func (g *Gate) Permit(id Identity) *Permit {
 	switch {
 	case u == nil && id.User == "default":
 	case u == nil || u.born != id.Born:
+		// The user was deleted. A user with another value of born is a new user with the same name.
 		p.Limits, p.Deleted = newACLUser(id.User), true
 		return p
 	case !u.Everything():
@@ -197,6 +198,7 @@ func (g *Gate) usersChanged(sink Sink) (steps int) {
 
 	for i, call := range calls {
 		if g.onRefusal != nil {
+			// The argument false says that the refused call is not part of a transaction.
 			g.onRefusal(refusals[i], call.ID, false)
 		}
 		g.blocked.remove(call)
@@ -342,6 +344,8 @@ func (g *Gate) readNote(batch *batchReader, from int) {
 	case noteAdmitted:
 		a := &g.admitted
 		a.revision, a.born = r.uint(), r.uint()
+		// Keep the encoded note with its terminator, so that repeatsNote can recognize the note without decoding it.
+		// The rest of the record is the user's name, which is empty for the node's own operations.
 		a.note = append(append(a.note[:0], r.data...), opAs, 0)
 		a.user = a.note[r.pos:len(r.data)]
 		a.holds = len(a.user) > 0
@@ -349,6 +353,7 @@ func (g *Gate) readNote(batch *batchReader, from int) {
 	case noteRequest:
 		categories := Flags(r.uint())
 		name := r.bytes()
+		// g.renewed is nil unless the users have changed since the node checked the request.
 		if p := g.renewed; p != nil && p.Limits != nil && g.refused.Err == "" {
 			// The command has the category @fast or @slow by this flag.
 			if categories&CatFast != 0 {

@@ -86,6 +86,7 @@ const largeArgMin = 64 << 10
 // empties the batch, and returns nil. REQUIRES: the batch is empty, and after success it is neither extended nor reset,
 // and nothing else uses buf.
 func (b *BatchWriter) Around(buf []byte, from, to, room int, encode func()) []byte {
+	// The encoder skips the argument b.omitted, records the argument's offset in b.gap, and sets b.omitted to nil.
 	b.omitted, b.gap = buf[from:to], 0
 	encode()
 	before, after := b.data[:b.gap], b.data[b.gap:]
@@ -93,9 +94,11 @@ func (b *BatchWriter) Around(buf []byte, from, to, room int, encode func()) []by
 		*b = BatchWriter{}
 		return nil
 	}
+
 	if len(after) == 0 { // nothing else needs the rest of buf, so the value may grow into it
 		b.originals = &largeArgs{added: []Original{{len(before), buf[from:to:len(buf)]}}}
 	}
+
 	from -= len(before)
 	copy(buf[from:], before)
 	to += copy(buf[to:], after)

@@ -121,6 +121,7 @@ func (p *postponer) begin(r *batchReader, kind byte) (runs bool) {
 // hands the operation to the node for a retry.
 func (p *postponer) end(r *batchReader, sink Sink, op int) {
 	e, s := p.e, p.e.entry.sender
+	// Only a session's first postponed operation in this entry requests eviction.
 	if p.isPostponed && !p.waiting[s.session] {
 		p.waiting[s.session] = true
 		e.entry.lastPostponed = e.entry.index
@@ -134,6 +135,7 @@ func (p *postponer) end(r *batchReader, sink Sink, op int) {
 	} else if !p.isPostponed && r.err == nil {
 		e.eviction.demands.Ran(r.data[p.start:r.pos])
 	}
+
 	if p.isPostponed && r.err == nil && e.Gate.onPostponed != nil {
 		p.report(r, s, sink, op)
 	}
@@ -258,6 +260,7 @@ func (h *scriptHost) mayWait(hasWritten bool) bool {
 
 // skipsWrite begins or continues a trial run after the current command was refused, and reports whether it has replied
 // to the command. written is the first key that the command writes.
+// A trial run measures how much memory the whole script needs, and is always rolled back.
 func (h *scriptHost) skipsWrite(written []byte) bool {
 	e := h.caller.e
 	p := &h.caller.e.memory.postponer
@@ -269,15 +272,19 @@ func (h *scriptHost) skipsWrite(written []byte) bool {
 	if p.need.Exceeds(e.entry.limit.Bytes, p.taken()) || !h.hadWritten && !p.plan(0) {
 		return false
 	}
+
 	if h.saved == nil { // The skipped write has had no effect, so only earlier writes precede this savepoint.
 		h.saved = e.save()
 		h.wroteBefore = h.hadWritten
 	}
+
 	m := h.caller.machine()
 	if h.trialEnd == 0 {
 		h.trialEnd = m.vm.Steps() + trialStepsMax
 		m.reply.Reply = Discard
 	}
+
+	// The script continues as if the skipped write had succeeded, and gets the integer 1 as a substitute reply.
 	e.memory.refused = false
 	h.call.Int(1)
 	return true
@@ -317,6 +324,8 @@ func (h *scriptHost) undoForMemory(taken int) {
 	if h.trialEnd == 0 && !h.hasFailed { // The script's own reply was already sent.
 		return
 	}
+
+	// The argument true says that writes of the script have taken effect.
 	if h.mayWait(true) {
 		p.need.EndScript(taken-p.taken(), !h.hasFailed && !h.hasMeasuredTooLong())
 		p.noteKeys(c.db, c.cmd, c.Args)
@@ -324,6 +333,7 @@ func (h *scriptHost) undoForMemory(taken int) {
 			return
 		}
 	}
+
 	if h.wroteBefore {
 		c.e.scripting.fail(c.Reply, errScriptNoRoom+firstWritesStay)
 	} else {

@@ -86,6 +86,7 @@ func (p *Permit) checkAt(level, db int, cmd *Command, args [][]byte) Refusal {
 		}
 		return Refusal{}
 	case cmd.Has(Wraps) && len(args) > 3:
+		// The request is ONCE session number command.... The wrapper and the inner command are checked separately.
 		args, inner = args[:3], args[3:]
 	}
 	if denial, object := p.Limits.checkAt(level, db, cmd, args); denial != Allowed {

@@ -143,6 +143,8 @@ func KeepPopped(c *Call, element value.Element, score float64) {
 	}
 }
 
+// keep adds a popped element to the open copy, from which the element can be pushed back if the client never gets the
+// reply. A large pop is split into several copies with consecutive part numbers.
 func (p *poppedCopies) keep(db int, element []byte, score float64) {
 	o := &p.open
 	// Each copy repeats the key, so a copy with a long key takes more elements, until they outweigh the key.
@@ -199,6 +201,8 @@ func (r *batchReader) popIDs(ids []uint64) []uint64 {
 	return ids
 }
 
+// applyReceipts applies an opReceipts, which has two lists of pops. The replies of the first list were sent, so their
+// copies are dropped. The clients of the second list had left, so their elements are pushed back, newest pop first.
 func (p *poppedCopies) applyReceipts(r *batchReader, sink Sink, op int) {
 	ids := r.popIDs(p.ids)
 	sent := len(ids)
@@ -206,6 +210,7 @@ func (p *poppedCopies) applyReceipts(r *batchReader, sink Sink, op int) {
 	if r.err != nil {
 		return
 	}
+
 	sink.Reply(op).OK()
 	for db := range p.ofDB {
 		if p.ofDB[db].Len() == 0 {
@@ -397,12 +402,15 @@ const (
 	blockPoppedCopies = 24
 )
 
+// write adds the copies of popped elements to a snapshot, unless no pop was ever copied. A header block is followed by
+// blocks of copies, each of which ends when it reaches blockBytesAim.
 func (s *poppedState) write(b *blockWriter) {
 	if s.last == 0 {
 		return
 	}
 	dst := binary.AppendUvarint([]byte{poppedVersion}, s.last)
 	b.block(blockPopped, binary.AppendUvarint(dst, uint64(s.count)), nil)
+
 	dst = dst[:0]
 	for db := range s.ofDB {
 		for c := range s.ofDB[db].All {
@@ -445,6 +453,8 @@ func (p *poppedCopies) restore(b *blockReader) {
 	}
 }
 
+// restoreCopy reads and validates one copy from a snapshot. Within a database, the copies must ascend by pop and part,
+// and their due times must not decrease.
 func (p *poppedCopies) restoreCopy(d *payload) {
 	db, pop, part, dueMs, source := d.uint(), d.uint(), d.uint(), d.uint(), d.uint()
 	c := blocking.Copy{Pop: pop, Part: uint32(part), DueMs: int64(dueMs), Source: blocking.Source(source)}

@@ -114,6 +114,8 @@ func (p *prefetched) decode(r *batchReader, most int) {
 		r.pos++
 	}
 
+	// Prefetching overlaps the cache misses of several commands, so it is skipped for a single command at the end of
+	// the batch. It is also skipped if an earlier group has covered these commands.
 	if len(p.commands) > 0 && r.pos > r.prefetchedTo && (len(p.commands) > 1 || r.more()) {
 		p.loadAhead(r, r.pos, p.commands[0].db)
 	}
@@ -200,6 +202,7 @@ func (p *prefetched) noteOperation(r *batchReader, db int) bool {
 	commands := 1
 	fits := kind == opCommand || kind == opExec
 	if kind == opExec {
+		// A transaction begins with its database and its watches. Each watch has a database, a key and a log index.
 		r.db()
 		for n := r.count(); n > 0 && fits; n-- {
 			fits = r.db() == db && p.note(r.bytes(), nil, nil)
@@ -207,6 +210,7 @@ func (p *prefetched) noteOperation(r *batchReader, db int) bool {
 		}
 		commands = r.count()
 	}
+
 	for fits = fits && commands <= PrefetchMax; commands > 0 && fits; commands-- {
 		var first [4][]byte
 		in, n := r.db(), r.count()

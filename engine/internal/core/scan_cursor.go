@@ -101,6 +101,7 @@ func scanSpace(space *keyspace.Space, isView bool, cursor, grain uint64, count i
 	if hasVisited {
 		end = grainEnd(uint64(space.Hash(last)), grain)
 	}
+	// Visit the remaining keys up to the next multiple of grain. isCut becomes true at the first key beyond that point.
 	for !isCut && next != 0 && next < end {
 		next = space.Scan(next, 1, visit)
 	}
@@ -111,6 +112,8 @@ func scanSpace(space *keyspace.Space, isView bool, cursor, grain uint64, count i
 	return next &^ (grain - 1)
 }
 
+// scanView implements scanSpace for a view. It walks all keys, and calls f for those with a hash in [cursor, next). The
+// range is wide enough for count keys on average, and for a whole scan in about viewCallsMax calls at most.
 func scanView(space *keyspace.Space, cursor, grain uint64, count int, f func(Record) bool) uint64 {
 	width := max(uint64(max(count, 1))*scanPositions/uint64(max(space.Len(), 1)), scanPositions/viewCallsMax)
 	next := (cursor + width) &^ (grain - 1)

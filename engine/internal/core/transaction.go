@@ -19,6 +19,7 @@ func (e *Engine) applyExec(r *batchReader, sink Sink, op int) {
 	if start >= r.prefetchedTo {
 		e.prefetched.loadAhead(r, start, db)
 	}
+	// execAll need not prefetch the keys again if the prefetched group covers the whole transaction.
 	e.multi.isLoaded = start < r.prefetchedTo
 
 	watches := e.multi.watches[:0]
@@ -36,6 +37,7 @@ func (e *Engine) applyExec(r *batchReader, sink Sink, op int) {
 	}
 
 	if r.err == nil {
+		// Permissions are checked again only if the users have changed since the node accepted the transaction.
 		if reply := sink.Reply(op); e.Gate.renewed == nil || !e.Gate.refusesExec(queued, reply) {
 			if s, ok := sink.(WatchSink); ok && len(watches) > 0 {
 				reportWatches(s, &e.data, e.entry.origin, watches)
@@ -96,6 +98,7 @@ func (e *Engine) execAll(queued []Queued, reply Reply) (ran bool) {
 
 	reply.Array(len(queued))
 	counter, counts := reply.(interface{ CommandDone() }) // a Reply may want to know where each reply ends
+	// loaded counts the commands whose keys have been prefetched into the CPU cache.
 	loaded := 0
 	if e.multi.isLoaded {
 		loaded = len(queued)

@@ -27,6 +27,7 @@ func (p *VectorPacker) Pack(cmd *Command, args [][]byte) [][]byte {
 		return args
 	}
 
+	// The syntax is: VADD key [REDUCE dim] VALUES n component{n} element [options].
 	at := 2
 	if EqualFold(args[at], "reduce") {
 		at += 2

@@ -36,13 +36,18 @@ func (s *Sealed) Set(pack, deadlines []byte, accounted int) {
 		b = unsafe.Slice(&s.head[0], s.numbers()&numberMax)
 	}
 	size, end := SealedSize(pack, deadlines), sealedHead+len(pack)
+	// Reuse the old buffer, unless it is too small or would waste more than about a quarter of the size.
 	if size > cap(b) || cap(b) > size+size/4+64 {
 		b = room.Copy(nil, size)
 	}
 	b = b[:size]
+
+	// The six bytes of the head hold four numbers of numberBits each. From the lowest bits, these are the capacity, the
+	// length, the end of pack, and the accounted memory.
 	n := uint64(min(cap(b), numberMax)|size<<numberBits) | uint64(end|accounted<<numberBits)<<(2*numberBits)
 	binary.LittleEndian.PutUint32(b, uint32(n))
 	binary.LittleEndian.PutUint16(b[4:], uint16(n>>32))
+
 	copy(b[sealedHead:], pack)
 	copy(b[end:], deadlines)
 	s.head = (*[sealedHead]byte)(b)

@@ -134,6 +134,8 @@ func (n *node) take(other *node, from, to int) {
 		}
 		return
 	}
+
+	// In a leaf, each item holds the offset of its name in text. The names are copied, so the items get new offsets.
 	size := 0
 	for i := from; i < to; i++ {
 		size += len(other.entry(i))

@@ -76,6 +76,8 @@ func (o *Order) Insert(unixMs int64, name []byte) {
 	}
 }
 
+// insertInto adds a field to the subtree n, which must be mutable. Item i of an inner node repeats the first deadline
+// of child i. The caller splits n if n becomes full.
 func (o *Order) insertInto(n *node, unixMs int64, name []byte) {
 	n.count++
 	i := len(n.items)
@@ -104,6 +106,8 @@ func (o *Order) Delete(unixMs int64, name []byte) {
 	}
 }
 
+// deleteFrom removes a field from the subtree n, which must be mutable and contain the field. Item i of an inner node
+// repeats the first deadline of child i.
 func (o *Order) deleteFrom(n *node, unixMs int64, name []byte) {
 	n.count--
 	i := 0

@@ -100,6 +100,9 @@ func (c *Chooser) Choose(s Step) (victims []Victim) {
 		s.Excess = int(float64(s.Excess)*float64(s.Total)/float64(s.Total+s.Indexes)) + 1
 	}
 
+	// keysFor estimates how many keys of average size free the given bytes, with a margin of 10 %. owed is the bytes
+	// that this step must free to keep up with the writers, and usual is the normal number of victims of a step. chosen
+	// is the victims' size in bytes, and size is the number of keys to sample.
 	keysFor := func(bytes int) int { return int(float64(keys) * min(1.1*float64(bytes)/float64(s.Total), 1)) }
 	owed := c.pace.begin(s.Excess)
 	usual := max(min(StepKeys, stepSample/s.OneOf), 1)
@@ -236,7 +239,8 @@ func eachCandidate(space *keyspace.Space, p Policy, seed uint64, n int, f func(k
 		eachExpiringCandidate(space, p.By, seed, n, f)
 		return
 	}
-	// Hashes are random, and their order is that of memory.
+	// Hashes are random, so the keys that follow a random 32-bit hash are a random sample. They are also adjacent in
+	// the index, which makes them cheap to read.
 	for cursor, more := seed>>32, true; more && n > 0; {
 		cursor = space.ScanRefs(cursor, min(n, sampleMin), func(r keyspace.Ref) {
 			if onlyExpiring && space.Expires() < space.Len() {

@@ -45,11 +45,15 @@ func (s *Search) lastKeyCanGo(data Keys, space *keyspace.Space, p Policy) bool {
 	return (expires || !p.Volatile) && !data.Spares(s.db, rec)
 }
 
+// search looks for a key that the policy may evict, remembers that key, and reports whether one exists. After a
+// failure, the next s.pause calls return false at once, which limits the average cost to about SearchKeys keys per
+// call.
 func (s *Search) search(data Keys, p Policy, random *rand.Rand) bool {
 	if s.pause > 0 && s.policy == p {
 		s.pause--
 		return false
 	}
+
 	*s = Search{policy: p}
 	looked := 0
 	for db := 0; db < data.Databases() && s.key == nil; db++ {
@@ -62,6 +66,7 @@ func (s *Search) search(data Keys, p Policy, random *rand.Rand) bool {
 			return s.key == nil
 		})
 	}
+
 	if s.key == nil {
 		s.pause = looked / SearchKeys
 	}

@@ -111,6 +111,7 @@ func (d *date) append(dst []byte, layout string) []byte {
 		if long, ok := shorthands[letter]; ok {
 			dst = d.append(dst, long)
 		} else if n, width, ok := d.number(letter); ok {
+			// The flag '-' omits the padding, '_' pads with spaces and '0' with zeros. %e, %k and %l default to spaces.
 			switch {
 			case flag == '-':
 				dst = fmt.Appendf(dst, "%d", n)
@@ -120,6 +121,7 @@ func (d *date) append(dst []byte, layout string) []byte {
 				dst = fmt.Appendf(dst, "%0*d", width, n)
 			}
 		} else if word := d.word(letter); word == "" {
+			// An unknown conversion is copied unchanged.
 			dst = append(dst, layout[:len(layout)-len(rest)]...)
 		} else if flag == '^' {
 			dst = append(dst, strings.ToUpper(word)...)
@@ -131,6 +133,7 @@ func (d *date) append(dst []byte, layout string) []byte {
 	return dst
 }
 
+// word returns the text of a non-numeric strftime conversion, or "" if letter names no such conversion.
 func (d *date) word(letter byte) string {
 	switch letter {
 	case 'a':
@@ -193,6 +196,7 @@ func (d *date) number(letter byte) (n int64, width int, ok bool) {
 	case 'G', 'g', 'V': // a week of ISO 8601 belongs to the year of its Thursday
 		thursday := dateOf(d.unix + (3-sinceMonday)*secondsPerDay)
 		if letter != 'V' {
+			// %G and %g are the %Y and %y of that Thursday.
 			return thursday.number(letter - 'G' + 'Y')
 		}
 		n = thursday.yearday/7 + 1
@@ -231,6 +235,7 @@ func parseTime(ev *Evaluator, args []Value) Value {
 
 const whiteSpace = " \t\n\v\f\r"
 
+// read consumes r.text according to a strptime layout, and reports whether the text matches.
 func (r *timeReader) read(layout string) bool {
 	for ok := true; layout != ""; {
 		first := layout[:1]
@@ -252,6 +257,7 @@ func (r *timeReader) read(layout string) bool {
 }
 
 // readConversion consumes the text of one strptime conversion, and reports whether that text is valid.
+// The arguments of r.digits are the maximum number of digits, and the least and the greatest valid value.
 func (r *timeReader) readConversion(letter byte) (ok bool) {
 	var n int64
 	switch letter {

@@ -126,6 +126,8 @@ func (name missingError) Error() string {
 		Shown(string(name))
 }
 
+// call evaluates a function call. Two functions do not evaluate all operands first: case evaluates only the selected
+// branch, and exists in a query must not fail on a missing property.
 func (ev *Evaluator) call(e *Node) Value {
 	switch {
 	case e.op == "case":
@@ -136,6 +138,7 @@ func (ev *Evaluator) call(e *Node) Value {
 	case e.op == "exists" && ev.Use == InQuery && e.operands[0].op == "@":
 		return truth(ev.Env.Property(e.operands[0].slot).Kind != Missing)
 	}
+
 	from := len(ev.stack)
 	for _, operand := range e.operands {
 		v := ev.operand(operand)
@@ -195,6 +198,7 @@ func (ev *Evaluator) compare(op string, a, b *Value) Value {
 	case op == "==" || op == "!=":
 		return truth((ok && order == 0) == (op == "=="))
 	case !ok:
+		// The error names the operand that is not a number.
 		if a.Kind == Number {
 			a = b
 		}
@@ -216,6 +220,7 @@ func (ev *Evaluator) order(a, b *Value) (order int, ok bool) {
 	case a.Kind == String && b.Kind == String:
 		return bytes.Compare(a.Text, b.Text), true
 	case ev.Use == InIndex:
+		// In the FILTER of an index, all other pairs are compared as numbers.
 	case a.Kind == Null || b.Kind == Null:
 		return cmp.Compare(a.Kind, b.Kind), true
 	case a.Kind == List && b.Kind == List: // Lists are compared by their first items.

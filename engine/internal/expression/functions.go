@@ -136,6 +136,7 @@ func countMatches(ev *Evaluator, args []Value) Value {
 	return NumberOf(float64(count))
 }
 
+// changeCase implements upper() and lower(), which change only ASCII letters.
 func changeCase(ev *Evaluator, name string, args []Value) Value {
 	switch kind := args[0].Kind; {
 	case kind == String:
@@ -144,11 +145,14 @@ func changeCase(ev *Evaluator, name string, args []Value) Value {
 	default:
 		return Value{Kind: Null}
 	}
+
 	text, first := bytes.Clone(args[0].Text), byte('A')
 	if name == "upper" {
 		first = 'a'
 	}
 	for i, b := range text {
+		// A byte below first wraps around, so one comparison tests the range. The two cases differ only in the bit
+		// 0x20.
 		if b-first < 26 {
 			text[i] = b ^ 0x20
 		}
@@ -188,6 +192,7 @@ func (ev *Evaluator) offsetIn(text []byte, n float64) int64 {
 // returns the list of non-empty pieces.
 func split(ev *Evaluator, args []Value) Value {
 	var isSeparator, isTrimmed [256]bool
+	// sets is indexed like args, and starts with the defaults of the two optional arguments.
 	sets := [][]byte{nil, []byte(","), []byte(" ")}
 	for i := range args {
 		sets[i] = args[i].Text
@@ -292,6 +297,9 @@ func geoDistance(_ *Evaluator, _ string, args []Value) Value {
 	if len(degrees) != 4 {
 		return NumberOf(math.NaN())
 	}
+
+	// This is the haversine formula, rounded to centimeters. The float64 conversions prevent fused multiply-add
+	// instructions, so that all processors get the same result.
 	from, to := float64(degrees[1]*radian), float64(degrees[3]*radian)
 	u := exactmath.Sin((to - from) / 2)
 	v := exactmath.Sin((float64(degrees[2]*radian) - float64(degrees[0]*radian)) / 2)

@@ -115,15 +115,19 @@ func (p *parser) parse(level int) *Node {
 		p.count()
 		op, rightLevel := operators[level][i], level+1
 		if op == "^" {
+			// Exponentiation is right-associative.
 			rightLevel = level
 		}
 		left = &Node{op: op, operands: []*Node{left, p.parse(rightLevel)}}
 		if level == comparisons {
+			// Comparisons cannot be chained.
 			return left
 		}
 	}
 }
 
+// parseOperand parses a negation with "!", an expression in parentheses, a quoted string, an @property, a number, a
+// function call or NULL.
 func (p *parser) parseOperand() *Node {
 	p.count()
 	switch {
@@ -199,6 +203,7 @@ func (p *parser) takeWhile(belongs func(byte) bool) string {
 	return string(token)
 }
 
+// parseCall parses the arguments after "name(", and checks that the function exists and takes that many arguments.
 func (p *parser) parseCall(name string) *Node {
 	e := &Node{op: strings.ToLower(name)}
 	for p.err == nil && !p.take(")") {
@@ -207,6 +212,7 @@ func (p *parser) parseCall(name string) *Node {
 		}
 		e.operands = append(e.operands, p.parse(0))
 	}
+
 	f, count := functions[e.op], len(e.operands)
 	switch e.function = f; {
 	case f == nil || p.use == InIndex && !slices.Contains(indexFunctions, e.op):

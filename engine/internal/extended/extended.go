@@ -41,6 +41,7 @@ func Parse(f *big.Float, b []byte) bool {
 		low, carry = bits.Add64(tenfold, uint64(c-'0'), 0)
 		high = high*10 + over + carry
 		if decimals >= 0 {
+			// Each decimal divides by 10. The factor 5 goes into the divisor, and the factor 2 into the exponent.
 			decimals, divisor = decimals+1, divisor*5
 		}
 	}
@@ -58,6 +59,8 @@ func Parse(f *big.Float, b []byte) bool {
 
 // quotient returns high:low / divisor as mantissa * 2^exp. REQUIRES: 0 < high:low < 2^127.
 func quotient(high, low, divisor uint64) (mantissa uint64, exp int) {
+	// Normalize both numbers so that their top bits are set. With high < divisor, the quotient then has exactly 64
+	// bits.
 	if high == 0 {
 		high, low, exp = low, 0, -64
 	}
@@ -66,7 +69,9 @@ func quotient(high, low, divisor uint64) (mantissa uint64, exp int) {
 	if high >= divisor { // the lowest bit is 0, so nothing is lost
 		high, low, exp = high>>1, high<<63|low>>1, exp+1
 	}
+
 	mantissa, rest := bits.Div64(high, low, divisor)
+	// Round to nearest, and a tie to even. If the mantissa overflows, the result is the next power of two.
 	if rest > divisor-rest || rest == divisor-rest && mantissa&1 == 1 {
 		mantissa++
 		if mantissa == 0 {
