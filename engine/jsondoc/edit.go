@@ -109,7 +109,7 @@ func (e *Editor) Seek(m Match) (Value, bool) {
 		e.budget.Spend(2 * (v.StepsToEnter() + len(s.name)/bytesPerStep))
 		e.parents = append(e.parents, v)
 		if v.t != nil && i == len(e.steps)-1 && len(e.found.Matches) == 1 {
-			v = m.Value // nothing has changed yet
+			v = m.Value // With a single match, no earlier edit has changed the value, so skip the lookup in the tree.
 		} else if v = v.child(s); !v.exists() {
 			return v, false
 		}
@@ -212,11 +212,13 @@ func (e *Editor) AppendString(tail Value) (int, error) {
 	if err := e.admit(Shape{size: n + 8}, 0, v.Size()); err != nil {
 		return 0, err
 	}
+
 	if v.b[0] == tagEscaped || tail.b[0] == tagEscaped {
 		tag = tagEscaped
 	}
 	b := appendHead(e.alloc(containerSize(n)), tag, n)
 	if tag == tagString && n < 256-tagShortString {
+		// The length of a short string is part of its tag byte, which replaces the general head.
 		b = append(b[:0], byte(tagShortString+n))
 	}
 	e.store(len(e.steps), Value{b: append(append(b, v.Str()...), tail.Str()...)})
@@ -288,6 +290,7 @@ func (e *Editor) with(c Value, s step, how change, v Value) Value {
 	}
 
 	if c.t == nil {
+		// The container is packed into bytes. It becomes a tree below only if the result would exceed packedMax.
 		b := c.content()
 		start, _, end := locate(b, s)
 		if how == insert {
@@ -295,7 +298,9 @@ func (e *Editor) with(c Value, s step, how change, v Value) Value {
 		}
 
 		if how == remove {
-			last := len(b) // as in Redis, the last member takes the place; a tree keeps its order
+			// As in Redis, an object's last member takes the place of the removed member, although a tree keeps its
+			// order. The loop finds the offset of that member. In an array, s.name is nil and b[last:] stays empty.
+			last := len(b)
 			for at := end; s.name != nil && at < len(b); at += valueSize(b[at:]) {
 				last, at = at, at+nameSize(b[at:])
 			}
@@ -322,6 +327,7 @@ func (e *Editor) with(c Value, s step, how change, v Value) Value {
 
 // without returns array c with the elements [from, to) removed.
 func (e *Editor) without(c Value, from, to int) Value {
+	// The array is a float array (t != 0), a packed array (c.t == nil), or a tree.
 	switch t, _ := c.floats(); {
 	case from >= to:
 		return c

@@ -164,6 +164,7 @@ func compare(a, b Value, budget *Budget) (order int, ok bool) {
 		budget.Spend(min(len(a.b), len(b.b)) / bytesPerStep)
 		return bytes.Compare(a.Str(), b.Str()), true
 	}
+	// Only null and the booleans remain, whose tag byte is their whole value.
 	return cmp.Compare(a.b[0], b.b[0]), true
 }
 
@@ -190,6 +191,7 @@ func equal(a, b Value, isStrict bool, budget *Budget) bool {
 
 	i := 0
 	for name, child := range a.children {
+		// An object's member is looked up by its name. An array's element has a nil name, and is looked up by i.
 		other, _ := take(b, step{name, i}, budget)
 		if !other.exists() || !equal(child, other, isStrict, budget) {
 			return false

@@ -15,7 +15,7 @@ func (r *pathReader) nest() bool {
 	return r.err == nil
 }
 
-// filter reads tests with && and ||.
+// filter parses tests that are joined by && and ||, where && binds more tightly.
 func (r *pathReader) filter() expr {
 	var alternatives anyOf
 	for more := true; more; more = r.take("||") {
@@ -76,9 +76,12 @@ func (r *pathReader) factor() expr {
 	if r.take("+") {
 		sign = 1
 	} else if r.peek() == '-' && r.at+1 < len(r.text) && !isDigit(r.text[r.at+1]) {
+		// A minus directly before a digit is not taken here, because it belongs to the number literal.
 		sign, r.at = -1, r.at+1
 	}
+
 	e := r.term()
+	// The suffix "~" is short for keys(). In a chain such as e.f().g(), each result is the next call's first argument.
 	if r.take("~") {
 		e = &call{functions["keys"], []expr{e}}
 	} else {
@@ -87,6 +90,7 @@ func (r *pathReader) factor() expr {
 			e = r.call(e)
 		}
 	}
+
 	if sign != 0 {
 		return &call{operators['*'], []expr{e, &literal{intResult(sign)[0]}}}
 	}
@@ -123,6 +127,8 @@ func (r *pathReader) call(args ...expr) expr {
 	return &call{functions[string(name)], args}
 }
 
+// term parses a function call, a filter in parentheses, a path from the current value (@) or from the root ($), or a
+// literal.
 func (r *pathReader) term() expr {
 	switch {
 	case callAt(r.text, r.skipSpace()) > 0:

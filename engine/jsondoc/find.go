@@ -66,6 +66,8 @@ func (f *Finder) Find(p *Path, doc Value, b *Budget) error { return f.find(p, do
 // Locate evaluates p on doc and stores the results in f.Matches, with the locations that an Editor needs.
 func (f *Finder) Locate(p *Path, doc Value, b *Budget) error { return f.find(p, doc, b, true) }
 
+// find evaluates p on doc, and fills f.Matches. If locates is true, it also records where each match is in the
+// document, which is impossible for a path that computes its values.
 func (f *Finder) find(p *Path, doc Value, b *Budget, locates bool) error {
 	f.Reset()
 	f.root = doc
@@ -73,6 +75,7 @@ func (f *Finder) find(p *Path, doc Value, b *Budget, locates bool) error {
 	f.locates = locates
 	switch {
 	case p.computed == nil:
+		// Place 0 is the root.
 		f.places = append(f.places, place{})
 		f.walk(p.segments, doc)
 	case locates:
@@ -170,9 +173,12 @@ func (f *Finder) each(v Value, filter expr, rest []segment) bool {
 		}
 		i++
 	}
+	// Spending nothing only checks whether a filter has failed or has exhausted the budget.
 	return f.spend(0)
 }
 
+// slice evaluates the remaining segments on the elements of array v that [start:end:stride] selects, and reports
+// whether the search may continue. A negative bound counts from the end.
 func (f *Finder) slice(v Value, s *segment, rest []segment) bool {
 	n := v.Len()
 	within := func(i int) int {
@@ -206,6 +212,8 @@ func (f *Finder) enter(s step, child Value, rest []segment) bool {
 	return ok
 }
 
+// match records v as a result of the path, or as an operand while a filter is evaluated. It reports whether the search
+// may continue.
 func (f *Finder) match(v Value) bool {
 	if len(f.Matches)+len(f.values) >= MatchesMax || len(f.places) >= 2*MatchesMax {
 		f.err = ErrMatches
@@ -215,7 +223,10 @@ func (f *Finder) match(v Value) bool {
 		f.values = append(pieces.Reserve(f.values, 1, f.budget.yield), v)
 		return f.spend(1)
 	}
-	first := len(f.trail) // that has no place yet
+
+	// f.trail is the path from the root to v. Add those of its steps to f.places that no earlier match has added. In
+	// the trail, the field parent holds the step's own index in f.places, or 0 if the step is not there yet.
+	first := len(f.trail)
 	for first > 0 && f.trail[first-1].parent == 0 {
 		first--
 	}
@@ -223,12 +234,14 @@ func (f *Finder) match(v Value) bool {
 	if first > 0 {
 		at = f.trail[first-1].parent
 	}
+
 	f.places = pieces.Reserve(f.places, len(f.trail)-first, f.budget.yield)
 	for i := first; i < len(f.trail); i++ {
 		f.places = append(f.places, place{f.trail[i].step, at, int32(i + 1)})
 		at = int32(len(f.places) - 1)
 		f.trail[i].parent = at
 	}
+
 	f.Matches = append(pieces.Reserve(f.Matches, 1, f.budget.yield), Match{v, at})
 	return f.spend(4)
 }
@@ -255,7 +268,7 @@ func (f *Finder) KeepOutermost(p *Path) {
 	}
 	// The map grows in small steps. With a size hint, Go would initialize all of it without a chance to yield.
 	first := map[key]int32{}
-	same := make([]int32, len(f.places)) // the first place with the same way
+	same := make([]int32, len(f.places)) // same[i] is the first place with the same path from the root as place i.
 	for i := 1; i < len(f.places); i++ {
 		at := f.places[i]
 		k := key{same[at.parent], int32(at.index), string(at.name)}
@@ -273,6 +286,7 @@ func (f *Finder) KeepOutermost(p *Path) {
 		return repeats
 	})
 
+	// A parent precedes its children in f.places, so one pass finds all places that are inside a match.
 	for i := 1; i < len(f.places); i++ {
 		parent := f.places[i].parent
 		isInside[i] = isInside[parent] || isMatch[same[parent]]

@@ -228,6 +228,9 @@ func (p *Parser) floatArray(elements []byte) Value {
 	if p.Floats != 0 {
 		return p.rounded(elements)
 	}
+
+	// Take the narrowest type that holds every element exactly. The floats and their two header bytes must be smaller
+	// than the packed elements.
 	for t := FP16; t <= FP32 && count >= packedFrom && count*t.width() < min(len(elements)-2, floatsMax+1); t++ {
 		var floats []byte
 		isExact := eachElement(elements, func(_ []byte, v Value) bool {
@@ -247,6 +250,7 @@ func (p *Parser) floatArray(elements []byte) Value {
 // number is out of range.
 func (p *Parser) rounded(elements []byte) Value {
 	t := p.Floats
+	// An array that exceeds floatsMax cannot be a float array. unpack then moves the rounded numbers to the tree long.
 	long := builder{limit: runMax()}
 	floats := []byte(nil)
 	unpack := func() {
@@ -280,6 +284,7 @@ func (p *Parser) rounded(elements []byte) Value {
 }
 
 // storedFloatArray reads what appendStoredFloats has written.
+// After a marker byte, the text has the float type and then the floats, all in hexadecimal.
 func (p *Parser) storedFloatArray() bool {
 	text := p.text[p.at+1:]
 	if end := bytes.IndexAny(text, ",]}"); end >= 0 {

@@ -29,6 +29,8 @@ type operand struct {
 	isList bool
 }
 
+// push evaluates the call, and pushes the results onto f.values. An unknown function or a wrong number of arguments
+// gives no result. An arity of 0 allows any positive number of arguments.
 func (e *call) push(f *Finder, current Value) {
 	fitsArity := len(e.args) > 0 && (e.arity == 0 || e.arity == len(e.args))
 	if e.apply == nil || !fitsArity || !f.spend(8*len(e.args)) {

@@ -71,20 +71,26 @@ var codes = func() (t [256]uint16) {
 }()
 
 // packName appends the packed form of a name.
+// The first byte selects the form: the index of a common name, 5-bit codes (from nameCoded), plain bytes (from
+// namePlain), or plain bytes after a varint length (nameLong). In the two middle forms, the first byte also holds the
+// length.
 func packName(dst, s []byte) []byte {
 	if len(s) > 0 {
 		for at := nameHash(s); commonSlots[at] != 0; at = (at + 1) % len(commonSlots) {
+			// A slot holds the name's index plus one, because 0 marks an empty slot.
 			if i := commonSlots[at] - 1; commonNames[i] == string(s) {
 				return append(dst, i)
 			}
 		}
 	}
+
 	start := len(dst)
 	dst, ok := appendCodes(append(dst, 0), s)
 	if n := len(dst) - start - 1; ok && n < len(s) && n <= namePlain-nameCoded {
 		dst[start] = byte(nameCoded + n - 1)
 		return dst
 	}
+
 	if len(s) < nameLong-namePlain {
 		return append(append(dst[:start], byte(namePlain+len(s))), s...)
 	}
@@ -103,6 +109,7 @@ func appendCodes(dst, s []byte) (_ []byte, ok bool) {
 		if code == 0 {
 			return dst, false
 		} else if code >= 32 {
+			// The character takes two codes, of which the first selects another alphabet.
 			width = 10
 		}
 		pending = pending<<width | code
@@ -151,6 +158,9 @@ func unpackName(dst, name []byte) []byte {
 	case name[0] >= namePlain:
 		return append(dst, plainName(name)...)
 	}
+
+	// Decode the 5-bit codes. A code from codeUpper on selects the alphabet, row, for the next code only. Otherwise the
+	// code 0 is padding.
 	var pending, bits, row uint
 	for _, b := range name[1:] {
 		pending = pending<<8 | uint(b)

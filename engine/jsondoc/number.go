@@ -169,6 +169,8 @@ func (op Operation) onFloats(x, y float64) float64 {
 	return exactmath.Pow(x, y)
 }
 
+// onInts returns x+y, x*y or x to the power of y. fits is false if the result overflows, or if the exponent is negative
+// or exceeds 32 bits.
 func (op Operation) onInts(x, y int64) (n int64, fits bool) {
 	switch op {
 	case Add:

@@ -60,9 +60,12 @@ func (p *Path) Touches(read *Path, patch *Value) bool {
 			return false
 		}
 	}
+
 	if patch == nil {
 		return true
 	}
+
+	// A merge leaves the members that the patch does not name unchanged, so follow the rest of read through the patch.
 	v := *patch
 	for _, s := range read.Below(len(p.segments)).segments {
 		if v.Kind() != Object || s.name() == nil {

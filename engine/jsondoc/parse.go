@@ -72,21 +72,25 @@ func (p *Parser) parseAt(text []byte, depth int) (Value, error) {
 	if !utf8.Valid(text) {
 		return Value{}, ErrNotUTF8
 	}
+
 	start := len(p.buf)
 	p.text = text
 	p.at = 0
 	p.checked = 0
 	p.err = nil
 	p.members = p.members[:0]
+
 	var v Value
 	if p.value(depth) {
 		v = p.valueAt(start)
+		// skipSpace reports whether any text remains.
 		if p.skipSpace() {
 			p.failAtNext("trailing characters")
 		} else if v.Size() > SizeMax {
 			p.err = ErrTooLarge
 		}
 	}
+
 	p.text, p.trees = nil, nil
 	if p.err != nil {
 		return Value{}, p.err
@@ -133,6 +137,7 @@ func (p *Parser) valueAt(at int) Value {
 	return Value{b: b[:valueSize(b)]}
 }
 
+// value parses one JSON value, and appends its packed form to p.buf. After an error, it returns false with p.err set.
 func (p *Parser) value(depth int) bool {
 	if !p.skipSpace() {
 		return p.fail("EOF while parsing a value")
@@ -196,6 +201,7 @@ func (p *Parser) number() bool {
 	first := p.at
 	n, ok := p.digits()
 	if ok && p.text[first] == '0' && p.at > first+1 {
+		// JSON forbids leading zeros. The error's position is just after the second digit.
 		p.at = first + 2
 		return p.fail("invalid number")
 	}
@@ -262,6 +268,7 @@ func ordinaryPrefix(s []byte) (n int) {
 }
 
 // str parses a string literal and returns its unescaped bytes, which are valid until the next call.
+// needsEscape reports whether the string has a character that must be escaped when the string is printed.
 func (p *Parser) str() (s []byte, needsEscape, ok bool) {
 	p.at++
 	p.scratch = p.scratch[:0]
@@ -311,10 +318,12 @@ func (p *Parser) escape() (rune, bool) {
 	if !p.take('u') {
 		return 0, p.failAtNext("invalid escape")
 	}
+
 	r, ok := p.hex()
 	if !ok || !utf16.IsSurrogate(r) {
 		return r, ok
 	}
+	// A surrogate below 0xdc00 is the first half of a UTF-16 pair, and the escape of the second half must follow.
 	if r < 0xdc00 {
 		if !p.take('\\') || !p.take('u') {
 			return 0, p.failAtNext("unexpected end of hex escape")
@@ -337,6 +346,8 @@ func (p *Parser) hex() (rune, bool) {
 	return rune(n), err == nil || p.fail("invalid escape")
 }
 
+// container parses an array or an object, which ends with the byte closer. eof is the error text for a truncated input.
+// A small container stays packed in p.buf, and a large container becomes a tree.
 func (p *Parser) container(depth int, tag, closer byte, eof string) bool {
 	p.at++
 	if depth >= DepthMax {
@@ -344,6 +355,7 @@ func (p *Parser) container(depth int, tag, closer byte, eof string) bool {
 	}
 
 	start, members, trees := len(p.buf), len(p.members), len(p.trees)
+	// The head is the tag and a placeholder for the length, so the content begins at start+2.
 	p.buf = append(p.buf, tag, 0)
 	for first := true; ; first = false {
 		if !p.skipSpace() {
@@ -479,7 +491,7 @@ func (p *Parser) mayRepeat(members []member) bool {
 	if len(members) > 128 {
 		return true
 	}
-	var seen [16]uint64 // by hash
+	var seen [16]uint64 // seen has one bit per hash. Names are compared only if their bit is already set.
 	for i, m := range members {
 		name := p.buf[m.name:m.value]
 		h := nameHash(name)

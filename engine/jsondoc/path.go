@@ -227,6 +227,7 @@ func (r *pathReader) segments(list []segment) []segment {
 			s.isRecursive = true
 			r.afterDot(&s)
 		case r.peek() == '.' && callAt(r.text, r.at+1) > 0:
+			// A function call such as .length() ends the segments, and is left to the caller.
 			return list
 		case r.take("."):
 			r.afterDot(&s)
@@ -246,6 +247,7 @@ func (r *pathReader) isAtAttachedWord() bool {
 	return r.at < len(r.text) && r.text[r.at-1] != ' ' && isWordByte(r.text[r.at])
 }
 
+// afterDot parses the selector after "." or "..", which is a bracket, "*" or a member's name.
 func (r *pathReader) afterDot(s *segment) {
 	switch {
 	case r.take("["):
@@ -275,7 +277,8 @@ func (r *pathReader) named(name []byte) step {
 
 func isQuote(ch byte) bool { return ch == '"' || ch == '\'' }
 
-// bracket reads what follows [.
+// bracket parses the rest of a selector after "[". The forms are [*], [?filter], ['a','b'], [1,2] and
+// [start:end:stride].
 func (r *pathReader) bracket(s *segment) {
 	switch {
 	case r.take("*"):

@@ -72,6 +72,8 @@ func (r *pausingRunes) ReadRune() (ch rune, size int, err error) {
 	return r.text.ReadRune()
 }
 
+// compile compiles a regular expression, and charges the budget before each expensive stage. It returns the zero
+// pattern if the expression is invalid or too costly. Setting f.err makes the next f.spend fail.
 func (f *Finder) compile(expression string) pattern {
 	steps := foldSteps(expression)
 	if f.budget.Strict && steps > foldStepsMax && ignoresCase.MatchString(expression) {
@@ -80,10 +82,12 @@ func (f *Finder) compile(expression string) pattern {
 	if !f.spend(256 + 64*len(expression) + steps) {
 		return pattern{}
 	}
+
 	parsed, err := syntax.Parse(expression, syntax.Perl)
 	if err != nil {
 		return pattern{}
 	}
+
 	size := sizeOfPattern(parsed)
 	if size > patternSizeMax {
 		f.err = ErrPattern

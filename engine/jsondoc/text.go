@@ -146,6 +146,7 @@ func (p *Printer) value(v Value) {
 			p.Text = appendStoredFloats(p.Text, v)
 			return
 		}
+		// kind-Array is 0 for an array and 1 for an object.
 		p.Open("[{"[kind-Array])
 		v.children(p.child)
 		p.Close("]}"[kind-Array])
@@ -170,6 +171,7 @@ func (p *Printer) child(name []byte, v Value) bool {
 
 func appendQuoted(dst, s []byte) []byte { return append(appendEscaped(append(dst, '"'), s), '"') }
 
+// appendEscaped appends s with the escapes of a JSON string, without enclosing quotes.
 func appendEscaped(dst, s []byte) []byte {
 	const hex = "0123456789abcdef"
 	for {
@@ -180,8 +182,11 @@ func appendEscaped(dst, s []byte) []byte {
 		}
 		switch ch := s[n]; {
 		case ch >= ' ':
+			// The byte is a quote or a backslash.
 			dst = append(dst, '\\', ch)
 		case ch >= '\b' && ch <= '\r' && ch != '\v':
+			// The bytes \b, \t, \n, \v, \f and \r are consecutive. The space stands for \v, which has no short escape
+			// in JSON.
 			dst = append(dst, '\\', "btn fr"[ch-'\b'])
 		default:
 			dst = append(dst, '\\', 'u', '0', '0', hex[ch>>4], hex[ch&15])

@@ -58,17 +58,21 @@ func (t *tree) membersInPasses(yield func([]byte, Value) bool) {
 	var counts [4096]int // of members, by range
 	width := t.serial/len(counts) + 1
 	t.root.eachSlot(func(s slot) { counts[s.serial/width]++ })
+
 	slots := make([]slot, 0, max(slotsAtOnce, t.root.count/16))
 	for from, to := 0, 0; from < len(counts); from = to {
+		// A pass takes as many ranges as fit into slots, but at least one range that has members.
 		for n := 0; to < len(counts) && (n == 0 || n+counts[to] <= cap(slots)); to++ {
 			n += counts[to]
 		}
+
 		slots = slots[:0]
 		t.root.eachSlot(func(s slot) {
 			if s.serial >= from*width && s.serial < to*width {
 				slots = append(slots, s)
 			}
 		})
+
 		slices.SortFunc(slots, func(a, b slot) int { return a.serial - b.serial })
 		for _, s := range slots {
 			if e, _ := s.leaf.entryAt(s.at, true); !yield(e.name, e.value) {

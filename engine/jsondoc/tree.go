@@ -78,12 +78,15 @@ func (n *node) entryAt(at int, isMember bool) (e entry, end int) {
 // to that child.
 func (n *node) route(s step) (int, step) {
 	if s.name == nil {
+		// A step without a name is an index into an array.
 		i := 0
 		for ; i < len(n.kids)-1 && s.index >= n.kids[i].count; i++ {
 			s.index -= n.kids[i].count
 		}
 		return i, s
 	}
+
+	// In an object, each child's run begins with a lower bound of its names. Find the last bound not above s.name.
 	low, high := 0, len(n.kids)-1
 	for low < high {
 		mid := (low + high + 1) / 2
@@ -184,7 +187,10 @@ func (n *node) eachSlot(f func(slot)) {
 func (t *tree) members(yield func([]byte, Value) bool) {
 	slots := make([]slot, 0, t.root.count)
 	t.root.eachSlot(func(s slot) { slots = append(slots, s) })
-	var order []int32 // the numbers of slots, plus one
+
+	// The tree is sorted by name, and serial numbers give the insertion order. If these numbers are dense enough,
+	// they index order directly, which avoids a sort. order holds indexes into slots plus one, and 0 for a gap.
+	var order []int32
 	if t.serial <= 8*len(slots) {
 		order = make([]int32, t.serial)
 		for i, s := range slots {
@@ -196,6 +202,7 @@ func (t *tree) members(yield func([]byte, Value) bool) {
 			order = append(order, int32(i+1))
 		}
 	}
+
 	for _, i := range order {
 		if i == 0 {
 			continue

@@ -58,10 +58,14 @@ func (n *node) split() *node {
 	return right
 }
 
+// editBelow applies an edit in the subtree of the inner node n, which the tree must own. It then drops, splits or joins
+// the edited child if that child has become empty, too large or too small.
 func (t *tree) editBelow(n *node, s step, how change, v Value) {
 	i, s := n.route(s)
 	kid := t.owner.own(n.kids[i])
 	n.kids[i] = kid
+
+	// The child's totals are subtracted here, and added again after the edit.
 	n.count, n.size = n.count-kid.count, n.size-kid.size
 	if kid.kids != nil {
 		t.editBelow(kid, s, how, v)
@@ -72,6 +76,7 @@ func (t *tree) editBelow(n *node, s step, how change, v Value) {
 		return
 	}
 	n.count, n.size = n.count+kid.count, n.size+kid.size
+
 	switch {
 	case kid.count == 0:
 		n.kids = slices.Delete(n.kids, i, i+1)
@@ -88,6 +93,7 @@ func (t *tree) editLeaf(leaf *node, s step, how change, v Value) []*node {
 	e, old, end := entry{s.name, t.serial, v}, entry{}, at
 	if found = found && how != insert; found {
 		old, end = leaf.entryAt(at, s.name != nil)
+		// A replaced member keeps its position in the insertion order.
 		e.serial = old.serial
 	} else {
 		t.serial++
@@ -123,6 +129,7 @@ func (t *tree) editLeaf(leaf *node, s step, how change, v Value) []*node {
 func (t *tree) editLarge(leaf *node, e entry, how change, found bool, at int) []*node {
 	switch {
 	case how == remove:
+		// editBelow drops the empty leaf.
 		leaf.count, leaf.size = 0, 0
 		return nil
 	case found && e.isLarge():
@@ -135,6 +142,7 @@ func (t *tree) editLarge(leaf *node, e entry, how change, found bool, at int) []
 	if found {
 		return b.leaves
 	}
+	// at is 0 if the new entry goes before the old leaf, and 1 if it goes after. The old leaf takes the other position.
 	return slices.Insert(b.leaves, 1-at, leaf)
 }
 
@@ -191,8 +199,10 @@ func (n *node) cut(from, to int) {
 		n.run, n.count, n.size = slices.Concat(n.run[:start], n.run[end:]), n.count-(to-from), n.size-(end-start)
 		return
 	}
+
 	left := n.kids[:0]
 	for _, kid := range n.kids {
+		// from and to are relative to the current child. A child that lies wholly inside the range is dropped.
 		first, last := max(from, 0), min(to, kid.count)
 		from, to = from-kid.count, to-kid.count
 		if last-first == kid.count {

@@ -46,12 +46,16 @@ func (t *buckets) findAmong(key []byte, first, n int) int {
 	if n == 1 {
 		return first
 	}
+	// All lower bounds share t.prefix, so a key without that prefix sorts before or after all of them.
 	if p := len(t.prefix); len(key) < p || string(key[:p]) != string(t.prefix) {
 		if bytes.Compare(key, t.prefix) < 0 {
 			return first
 		}
 		return first + n - 1
 	}
+
+	// This binary search compares only the eight bytes after the prefix. notAbove returns a mask, which avoids a
+	// branch.
 	word, words, i := wordOf(key, len(t.prefix)), t.words, first
 	for n > 1 {
 		half := n / 2
@@ -61,6 +65,8 @@ func (t *buckets) findAmong(key []byte, first, n int) int {
 	if words[i] != word {
 		return i
 	}
+
+	// The eight bytes are equal, so the whole bounds must decide.
 	return first + sort.Search(i-first, func(j int) bool { return bytes.Compare(t.all[first+j+1].low, key) > 0 })
 }
 
@@ -82,6 +88,8 @@ func (t *buckets) insert(i int, lows [cutParts - 1][]byte) {
 	t.all = slices.Insert(t.all, i+1, added[:]...)
 	t.words = slices.Insert(t.words, i+1, words[:]...)
 
+	// t.words holds the eight bytes after the bounds' common prefix, so a new prefix changes all words. The first
+	// bucket has no lower bound.
 	low := t.all[1].low
 	if prefix := low[:commonPrefix(low, t.all[len(t.all)-1].low)]; !bytes.Equal(prefix, t.prefix) {
 		t.prefix = prefix
@@ -128,6 +136,10 @@ func (b *bucket) appendKeys(dst []handle) []handle {
 	if int(b.n) == len(b.handles) {
 		return append(dst, b.handles...)
 	}
+
+	// A handle is appended when its key is added, and again when the key is removed. The live handles are therefore
+	// those that occur an odd number of times. A table with multiplicative hashing and linear probing tracks the
+	// parity.
 	const size = 4 * bucketMax
 	var (
 		table  [size]handle // by a hash of the handle

@@ -167,6 +167,7 @@ func (s *Space) Mutate(key []byte, version uint64) (Object, bool) {
 	if h == 0 || r.word()&flagObject == 0 {
 		return nil, false
 	}
+
 	if !s.sidePinned(h, r.x) {
 		r = s.restate(hash, h, r, key, r.Encoding(), version, r.deadline())
 	} else {
@@ -179,6 +180,8 @@ func (s *Space) Mutate(key []byte, version uint64) (Object, bool) {
 		s.sides.objects += x.bytes
 		r = s.store(hash, &l, h, r)
 	}
+
+	// The caller will change the object, so its size must be measured again later.
 	s.markDirty(r.x)
 	s.noteUnfinished(r.Key(), r.x.obj)
 	return r.x.obj, true
@@ -218,6 +221,7 @@ func (s *Space) Rename(from, to []byte, version uint64) bool {
 			x.data = r.x.data
 		}
 		x.obj, x.bytes, x.elementMs, x.shared = r.x.obj, r.x.bytes, r.x.elementMs, r.x.shared
+		// The spare capacity of a large value passes to the new entry, so the old entry must not append in place.
 		x.heap, x.lacksRoom, r.x.lacksRoom = r.x.heap, r.x.lacksRoom, true
 		s.sides.bytes += cap(x.data)
 		s.sides.objects += x.bytes

@@ -49,6 +49,7 @@ const (
 // pageBytes returns the size in bytes for a page whose slots have the given size. want is the approximate number of
 // slots. It picks the largest candidate whose waste is close to the minimum.
 func pageBytes(size, want int) int {
+	// A page has at most 256 slots, because a handle has eight bits for the slot.
 	target := max(min(want, 256)*size, size)
 	if limit := max(32<<10, 4*size); target > limit {
 		target = limit
@@ -60,6 +61,7 @@ func pageBytes(size, want int) int {
 		if n%spanUnit != 0 {
 			waste += sharedSpanCost
 		}
+		// The candidates ascend, so the tolerance of 0.3 % favors larger pages.
 		if waste <= bestWaste+0.003 {
 			best, bestWaste = n, min(waste, bestWaste)
 		}

@@ -88,6 +88,9 @@ func (s *Space) appendTies(ties []deadlineItem, d *deadlines, rank int) []deadli
 func (s *Space) ascend(d *deadlines, rank int, f func(deadlineItem) bool) {
 	var room [2]deadlineItem
 	for rank < d.n {
+		// Items with equal deadline and hash are tied, and must be ordered by key. Each round visits either the items
+		// before the next tie, or one group of ties. A leaf's last item is held back, because it may tie with the next
+		// leaf.
 		items, untied := d.current().from(rank), 0
 		for untied+1 < len(items) && !items[untied].isTiedWith(items[untied+1]) {
 			untied++
@@ -246,6 +249,7 @@ func (s *Space) PopDue(nowMs int64, max int, version uint64, f func(Record)) int
 		if d.ms > nowMs {
 			break
 		}
+		// loaded counts the keys that have been prefetched into the CPU cache.
 		if n == loaded {
 			loaded += s.loadDue(nowMs, min(max-n, PrefetchMax))
 		}

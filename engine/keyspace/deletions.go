@@ -110,6 +110,7 @@ func (d *deletions) load(b []byte) error {
 		return ErrDeletions
 	}
 
+	// Each non-empty slot is stored as its distance from the previous such slot, followed by its version.
 	at := -1
 	for range count {
 		gap, v := read(), read()

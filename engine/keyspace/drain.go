@@ -14,13 +14,14 @@ func (s *Space) Drain(f func(Record)) {
 		return
 	}
 
-	// Afterwards, every used slot has a live record, so the index and the trees are not needed.
+	// Free the dead records that were kept for snapshots. Every used slot then holds a live record, so the index and
+	// the trees can be dropped.
 	for h, ok := s.limbo.pop(); ok; h, ok = s.limbo.pop() {
 		s.free(h)
 	}
 	*s = Space{seed: s.seed, arena: s.arena, sides: s.sides}
 
-	// In the order of the keys, a page could stay in use until the end.
+	// Go page by page, so that each page is released at once. In key order, a page could stay in use until the end.
 	for id := range s.arena.pages {
 		s.drainPage(uint32(id), f)
 	}

@@ -24,11 +24,14 @@ func (s *Space) sortKeys(handles []handle) []unsortedKey {
 	for _, h := range handles {
 		common = common[:commonPrefix(common, s.record(h).Key())]
 	}
+
+	// Cache the 16 bytes after the common prefix as two integers, so that most comparisons read no record.
 	keys := slices.Grow(s.unsorted.sorted[:0], len(handles))
 	for _, h := range handles {
 		key := s.record(h).Key()
 		keys = append(keys, unsortedKey{wordOf(key, len(common)), wordOf(key, len(common)+8), h})
 	}
+
 	slices.SortFunc(keys, func(a, b unsortedKey) int {
 		if a.h0 != b.h0 {
 			return cmp.Compare(a.h0, b.h0)
@@ -88,6 +91,7 @@ func (s *Space) insertSorted(keys []unsortedKey) {
 func (s *Space) insertDescending(keys []unsortedKey) {
 	var leaves [PrefetchMax]leaf
 	var l leaf
+	// The sum only keeps the compiler from removing the loads.
 	sum := byte(0)
 	for i := len(keys) - 1; i >= 0; i-- {
 		if key := s.record(keys[i].h).Key(); l == nil || bytes.Compare(key, l.sep()) < 0 {
@@ -99,6 +103,7 @@ func (s *Space) insertDescending(keys []unsortedKey) {
 		leaves[i] = l
 	}
 	runtime.KeepAlive(sum)
+
 	found := s.order.changes
 	for i := len(keys) - 1; i >= 0; i-- {
 		key, l := s.record(keys[i].h).Key(), leaves[i]

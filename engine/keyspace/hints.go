@@ -32,6 +32,7 @@ func (s *Space) locate(key []byte) (uint32, handle, Record) {
 		}
 		if t.all[t.next].key == addressOf(key) {
 			x := &t.all[t.next]
+			// The index may have changed since the prefetch, so the hint is verified. A slot holds hash<<32 | handle.
 			if slots := s.index.segment(x.hash).slots; int(x.at) < len(slots) {
 				if e := slots[x.at]; e != 0 && uint32(e>>32) == x.hash {
 					if r := s.record(handle(e)); string(r.Key()) == string(key) {
@@ -41,6 +42,7 @@ func (s *Space) locate(key []byte) (uint32, handle, Record) {
 			}
 		}
 	}
+
 	hash := s.hashOf(key)
 	h, r := s.lookup(hash, key)
 	return hash, h, r

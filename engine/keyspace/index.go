@@ -66,6 +66,7 @@ func (g *segment) lower(hash uint32) int {
 
 // buildSegment returns a new segment with the non-empty slots of the given slice, which must be in hash order. room is
 // the number of keys for which the segment is sized.
+// A slot holds hash<<32 | handle, or 0 if it is empty.
 func buildSegment(from []uint64, room int, depth uint8) *segment {
 	l := segmentLen(room)
 	g := &segment{size: segmentHomes(l), depth: depth}
@@ -100,11 +101,14 @@ func (x *index) insert(hash uint32, h handle) {
 	}
 }
 
+// insert adds the slot value e, which is hash<<32 | handle, in hash order, and shifts the following entries up to the
+// next empty slot. It returns false if that would fill the last slot, which must stay empty to end every probe.
 func (g *segment) insert(e uint64) bool {
 	i := g.home(uint32(e >> 32))
 	for i < len(g.slots) && g.slots[i] != 0 && g.slots[i]>>32 <= e>>32 {
 		i++
 	}
+
 	j := i
 	for j < len(g.slots) && g.slots[j] != 0 {
 		j++
@@ -112,6 +116,7 @@ func (g *segment) insert(e uint64) bool {
 	if j >= len(g.slots)-1 {
 		return false
 	}
+
 	copy(g.slots[i+1:j+1], g.slots[i:j])
 	g.slots[i] = e
 	g.n++
@@ -242,6 +247,7 @@ func (x *index) load(chunks [][]uint64, n int) {
 		x.bits++
 	}
 
+	// A value's top x.bits bits select its segment. After the prefix sums, segment i has the range ends[i]:ends[i+1].
 	ends := make([]int, 1<<x.bits+1)
 	for _, c := range chunks {
 		for _, e := range c {

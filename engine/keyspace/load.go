@@ -50,6 +50,8 @@ func (s *Space) Load(next func() (Item, bool)) error {
 	return nil
 }
 
+// add stores one loaded key, and collects its entries for the ordered tree, the deadlines and the hash index, which are
+// built in bulk. The key is new, so putSide gets no old record.
 func (b *loader) add(it *Item) {
 	s := b.s
 	l := layout{typ: it.Type, enc: it.Encoding, version: it.Version & versionMax, deadline: clampDeadline(it.DeadlineMs), key: it.Key}

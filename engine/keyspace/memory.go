@@ -22,6 +22,8 @@ func (m Memory) Total() int {
 func (s *Space) Memory() Memory {
 	s.recountDirty()
 	const treeItem, pageCost, pageMetaCost = 40, 32, 80
+	// The sizes of the trees are estimates: the factor 3/2 allows for unused room in their nodes. A deadline's item
+	// takes 16 bytes, and the pointer to a side entry takes 8.
 	m := Memory{
 		Arena:     s.arena.bytes + len(s.arena.pages)*(pageCost+pageMetaCost),
 		Free:      s.arena.bytes - s.arena.used,

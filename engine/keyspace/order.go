@@ -217,12 +217,14 @@ func (s *Space) orderInsert(l leaf, key []byte, h handle) {
 		s.putLeaf(l)
 		return
 	}
+
 	i := s.seek(l, key)
 	full := l.n() == l.cap()
 	if full && l.n() >= leafMax(l.sepLen()) {
 		s.split(l, i, key, h)
 		return
 	}
+	// A pinned leaf is visible to a snapshot, and must not change in place.
 	if full || s.leafPinned(l) {
 		l = s.copyLeaf(l, l.n()+1)
 		s.putLeaf(l)
@@ -256,6 +258,8 @@ func (s *Space) split(l leaf, i int, key []byte, h handle) {
 		return
 	}
 
+	// r becomes the right half and a the left half. The separator of r is a prefix of its first key that sorts above
+	// the last key of a.
 	cut := n / 2
 	first := s.keyAt(l, cut)
 	r := s.newLeaf(sepOf(first, commonPrefix(first, s.keyAt(l, cut-1))), n-cut+1)
@@ -349,6 +353,7 @@ func (s *Space) orderRemove(r Record, h handle) {
 	}
 
 	l.remove(i)
+	// Trying a merge needs a lookup of the next leaf, so a small leaf tries only at every eighth size.
 	if n < leafKeys/8 && n%8 == 0 {
 		s.merge(l)
 	}

@@ -17,7 +17,9 @@ func (s *Space) orderMove(key []byte, from, to handle) {
 		s.addUnsorted(key, to)
 		return
 	}
+
 	m := &s.order.moves
+	// If the record's previous move is still queued, the tree has an even older handle, so only the target changes.
 	for i, h := range m.to[:m.n] {
 		if h == from {
 			m.to[i] = to
@@ -71,6 +73,7 @@ func (s *Space) applyMoves() {
 			l = s.writableLeaf(keys[i]) // An earlier move may have copied the leaf already.
 		}
 		x := &searches[i]
+		// A head is the four bytes of a key after the leaf's common prefix. A handle takes four bytes too.
 		x.heads, x.handles = l.heads()[:4*l.n()], l.handles()[:4*l.n()]
 		x.head = headOf(keys[i], l.prefix())
 	}
@@ -80,6 +83,8 @@ func (s *Space) applyMoves() {
 		for i := range searches {
 			x := &searches[i]
 			next := min(x.at+step, len(x.heads)/4-1)
+			// This is one step of a binary search. The mask advances x.at only if the head at next is below the wanted
+			// head.
 			x.at += (next - x.at) &^ notAbove(uint64(x.head), uint64(x.heads.at(next)))
 		}
 	}

@@ -88,6 +88,7 @@ func (a *Prefetcher) Load(keys [][]byte) {
 		}
 	}
 
+	// flags tells whether any record has a side entry. sizes, the OR of the last offsets, bounds the longest record.
 	flags, sizes := byte(0), 0
 	for _, b := range records {
 		if last := len(b) - 1; last > 0 { // a record of 66 bytes may be in three cache lines

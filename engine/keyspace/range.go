@@ -24,6 +24,7 @@ func (s *Space) Range(from, to []byte, reverse bool, f func(Record) bool) {
 
 	for more { // one bucket at a time, so that only the buckets that are reached get sorted
 		i := u.firstOf(from, to, reverse)
+		// [start, end) becomes the part of the range inside bucket i, and [from, to) shrinks to the rest.
 		start, end, isLast := from, to, true
 		hasLowerBucket, hasHigherBucket := i > 0, i+1 < len(u.all)
 		if reverse && hasLowerBucket && bytes.Compare(u.all[i].low, from) > 0 {
@@ -83,6 +84,7 @@ func (s *Space) walk(from, to []byte, reverse bool, f func(Record) bool) {
 	})
 }
 
+// descend implements walk in descending order.
 func (s *Space) descend(from, to []byte, f func(Record) bool) {
 	var last leaf
 	if to != nil {

@@ -104,11 +104,15 @@ func (p Savepoint) Release() {
 	}
 	s, j := p.space, &p.space.journal
 	if p.depth == 0 {
+		// This is the outermost savepoint, so no rollback can need the replaced records any more.
 		for ; len(j.layers) > 0; j.pop() {
 			s.discardReplaced(j.top())
 		}
 		return
 	}
+
+	// An outer savepoint must still be able to undo these changes. Small layers are merged into the layer below. A
+	// large layer stays, and the serial number 0 marks it as released.
 	for i := p.depth; i < len(j.layers); i++ {
 		j.layers[i].serial = 0
 	}
@@ -203,6 +207,8 @@ func (s *Space) mergeLayer(l, below *layer) {
 }
 
 // undo reverts the changes of the last layer.
+// It reinstates the records that were replaced or deleted, removes the keys that were created, and calls restored for
+// each of these keys.
 func (s *Space) undo(l *layer, restored func(key []byte)) {
 	for _, h := range l.replaced {
 		old := s.record(h)
@@ -216,12 +222,14 @@ func (s *Space) undo(l *layer, restored func(key []byte)) {
 		s.noteUnfinished(old.Key(), old.Object())
 		restored(old.Key())
 	}
+
 	for h := range l.created.each {
 		r := s.record(h)
 		s.unlink(s.hashOf(r.Key()), h, r)
 		restored(r.Key())
 		s.discard(h, r)
 	}
+
 	for _, d := range slices.Backward(l.deletions) {
 		*s.deleted.slot(d.slot) = d.version
 	}

@@ -45,7 +45,8 @@ func (s *Space) ScanRefs(cursor uint64, count int, f func(Ref)) uint64 {
 	x := &s.index
 	hash, seen, visited := uint32(cursor), 0, 0
 	count = max(count, 1)
-	last := uint64(1) << 32 // hash of the last key seen
+	// A slot holds hash<<32 | handle. last is the hash of the last key seen, and starts as a value that no hash has.
+	last := uint64(1) << 32
 	for {
 		g := x.segment(hash)
 		for i := g.lower(hash); i < len(g.slots); i++ {
@@ -84,6 +85,9 @@ func (s *Space) RandomKey(r uint64) (Record, bool) {
 	if x.n == 0 {
 		return Record{}, false
 	}
+
+	// This is rejection sampling. Each try scrambles r, whose high half picks a segment and whose low half picks a
+	// slot. The slot is drawn from the length of the biggest segment, so that all slots are equally likely.
 	for range 128 {
 		r = mix(r^0x9e3779b97f4a7c15, 0xd1b54a32d192ed03) + 0x2545f4914f6cdd1d
 		d := int(r >> 32 & uint64(len(x.dir)-1))
@@ -95,6 +99,7 @@ func (s *Space) RandomKey(r uint64) (Record, bool) {
 			return s.record(handle(g.slots[at])), true
 		}
 	}
+
 	// The table is nearly empty. Take the first key at or after a random position, wrapping around at the end.
 	rec, found := Record{}, false
 	s.Scan(r>>32, 1, func(at Record) { rec, found = at, true })

@@ -142,12 +142,15 @@ func (s *Space) cut(i int, keys []handle) bool {
 	if slices.IsSortedFunc(samples[:], bytes.Compare) {
 		return false
 	}
+
 	slices.SortFunc(samples[:], bytes.Compare)
 	var lows [cutParts - 1][]byte
 	for j := range lows {
+		// The new bounds are evenly spaced quantiles of the samples, shortened to separators.
 		at := (j+1)*(cutSamples+1)/cutParts - 1
 		lows[j] = bytes.Clone(sepOf(samples[at], commonPrefix(samples[at-1], samples[at])))
 	}
+
 	u.insert(i, lows)
 	for j := range lows {
 		u.setHandles(&u.all[i+1+j], make([]handle, 0, u.full/2))

@@ -13,6 +13,8 @@ var builtinNumbers func() map[builtinPath]uint8
 
 func init() { builtinNumbers = sync.OnceValue(numberBuiltins) } // a declaration would be an initialization cycle
 
+// numberBuiltins assigns an index in the cache VM.builtins to each global and each field of a library, as far as the
+// cache has room.
 func numberBuiltins() map[builtinPath]uint8 {
 	numbers := map[builtinPath]uint8{}
 	add := func(p builtinPath) {

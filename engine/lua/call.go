@@ -225,6 +225,7 @@ func (vm *VM) callLua(fn *Function, args []Value) []Value {
 
 		p.run(f)
 		vm.depth = depth
+		// After a tail call, f.tail is the function to run next, and f.ret holds its arguments instead of results.
 		fn, args, f.ret = f.tail, f.ret, nil
 		if fn == nil {
 			vm.frame = caller
@@ -244,7 +245,10 @@ func (f *frame) bind(args []Value) {
 	if !p.vararg {
 		return
 	}
+
 	f.va = args[min(len(args), len(p.params)):]
+	// Lua 5.1 gives such a function the implicit local "arg", a table of the extra arguments with their count in "n".
+	// The table is built only if the function uses "arg" but not "...".
 	if p.argTable != nil && (!p.argUsed || p.dotsUsed) {
 		f.declare(p.argTable, nil)
 	} else if p.argTable != nil {

@@ -30,12 +30,16 @@ func (l *exprList) values(f *frame) []Value {
 	if l.rest == nil {
 		return out
 	}
+
+	// The last expression is a call or "...", and may have any number of values.
 	more := l.rest(f)
 	if len(l.single) > 0 {
 		vm.step(len(more) >> 3)
 	} else if l.lead == 0 {
 		return more
 	}
+
+	// Reserve one range for all values. It normally begins where out does, so that only more has to be copied.
 	vm.top = top
 	all := vm.push(len(out) + len(more))
 	copy(all[len(out):], more)
@@ -139,7 +143,8 @@ func (s *callSite) call(f *frame) []Value {
 		return vm.call(callee, args)
 	case fn.goFn != nil:
 		vm.step(goCallSteps(len(args)))
-		if vm.calls >= callsMax { // callGo, which Go does not inline
+		// These lines repeat callGo, because the Go compiler does not inline that function.
+		if vm.calls >= callsMax {
 			vm.throw("stack overflow")
 		}
 		vm.calls++
@@ -153,6 +158,8 @@ func (s *callSite) call(f *frame) []Value {
 	return vm.callLua(fn, args)
 }
 
+// function compiles a function literal. Each evaluation creates a closure, whose upvalues are captured locals or
+// upvalues of the enclosing function.
 func (c *compiler) function(e *eFunc) evalFn {
 	p := e.p
 	compileProto(p, c.keys)

@@ -51,6 +51,8 @@ func yieldsRightOperand(op token, left Value) bool {
 	return op == tOr
 }
 
+// shortName returns the bare name of a variable or field for error messages. It returns "?" for a key that is not a
+// constant string, and "" for other expressions.
 func shortName(e expr) string {
 	switch e := e.(type) {
 	case *eLocal:
@@ -130,8 +132,10 @@ func (c *compiler) binary(e *eBin) evalFn {
 	case e.op != tAnd && e.op != tOr:
 		return c.boolean(e)
 	}
+
 	l := c.operand(e.l)
 	r := c.operand(e.r)
+	// "or" returns its left operand if that operand is true, and "and" does so if the operand is false.
 	decides := e.op == tOr
 	return func(f *frame) Value {
 		if v := l.value(f); truthy(v) == decides {

@@ -53,6 +53,8 @@ func (vm *VM) forNumber(v Value, what string) float64 {
 	return n
 }
 
+// numFor compiles the numeric loop "for v = from, limit, step". If v is always a number (v.numeric), v lives unboxed in
+// a register.
 func (c *compiler) numFor(s *sNumFor) execFn {
 	cost := c.price(weigh(s.from).and(weigh(s.limit)).and(weigh(s.step)))
 	line := s.line
@@ -108,6 +110,8 @@ type iteration struct {
 
 var generatorSite = &callSite{short: "(for generator)"}
 
+// genFor compiles the generic loop "for vars in exprs". The expressions give an iterator function, its state and the
+// initial key. The built-in iterators of pairs and ipairs have fast paths.
 func (c *compiler) genFor(s *sGenFor) execFn {
 	cost := c.price(weighList(s.exprs))
 	list := c.list(s.exprs)
@@ -116,10 +120,12 @@ func (c *compiler) genFor(s *sGenFor) execFn {
 		vm := f.vm
 		vm.step(cost)
 		f.line = loop.line
+
 		top := vm.top
 		values := list.values(f)
 		next, state, key := arg(values, 1), arg(values, 2), arg(values, 3)
 		vm.top = top
+
 		if t, ok := state.(*Table); ok && next == vm.script.next {
 			return loop.pairs(f, t, key)
 		} else if ok && next == vm.script.ipairs && key == 0.0 {
@@ -159,6 +165,7 @@ func (l *iteration) pairs(f *frame, t *Table, key Value) control {
 	for c := (cursor{t: t, key: key, hash: hashOf(key)}); ; {
 		vm.step(1)
 		f.line, f.site = l.line, generatorSite
+		// Account for a call with two arguments. enterGo increments vm.calls, which is undone below.
 		vm.enterGo(2)
 		if !c.advance() {
 			vm.throw(errInvalidKey)
@@ -181,6 +188,7 @@ func (l *iteration) ipairs(f *frame, t *Table) control {
 	for i := 1; ; i++ {
 		vm.step(1)
 		f.line, f.site = l.line, generatorSite
+		// Account for a call with two arguments. enterGo increments vm.calls, which is undone below.
 		vm.enterGo(2)
 		v := t.getInt(i)
 		vm.calls--

@@ -41,6 +41,8 @@ func (t term) asOperand() operand {
 	return operand{eval: t.asValue()}
 }
 
+// term compiles an expression that is likely to be a number. The term's kind tells arithmetic how to get the value,
+// where possible without boxing the number in a Value.
 func (c *compiler) term(e expr) term {
 	switch e := e.(type) {
 	case *eConst:
@@ -133,6 +135,8 @@ func (c *compiler) negation(e *eUn) term {
 
 // arithmetic compiles an operator on two numeric terms.
 func arithmetic(op token, l, r term) numberFn {
+	// Registers and constants are read directly, which saves calls of closures. The modulo does not change a register's
+	// index, but lets the Go compiler omit the bounds check.
 	i, j, constant, left, right := l.index, r.index, r.constant, l.asNumber(), r.asNumber()
 	switch {
 	case op == '^':

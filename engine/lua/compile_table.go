@@ -71,6 +71,8 @@ func (c *compiler) element(e *eIndex, line int) *element {
 	return x
 }
 
+// getElement compiles the read obj[key], with special closures for a constant string key and for a key that is always a
+// number. Each closure reads the table directly if no metamethod can apply.
 func (c *compiler) getElement(e *eIndex) evalFn {
 	x := c.element(e, e.line)
 	switch {
@@ -115,6 +117,7 @@ func (c *compiler) getElement(e *eIndex) evalFn {
 
 // setElement compiles the assignment obj[key] = value, which charges cost steps.
 func (c *compiler) setElement(e *eIndex, value operand, cost, line int) execFn {
+	// Each closure sets f.line twice, because evaluating the operands may change the line that an error would report.
 	x := c.element(e, line)
 	switch {
 	case x.field != nil:
@@ -192,6 +195,7 @@ type tableField struct {
 	value operand
 }
 
+// table compiles a table constructor. If the last item is a positional call or "...", all its values are added.
 func (c *compiler) table(e *eTable) evalFn {
 	fields := make([]tableField, 0, len(e.values))
 	var rest multiFn
@@ -222,6 +226,8 @@ func (c *compiler) table(e *eTable) evalFn {
 			case fd.key != nil:
 				f.vm.rawSet(t, fd.key(f), fd.value.value(f))
 			case mixed && f.vm.script.level >= feature.TableConstructors:
+				// Like Lua, store positional items late and in batches. The order decides which value wins if an
+				// explicit key names the same index.
 				if len(late) == itemsPerFlush {
 					n, late = t.addItems(n, late), late[:0]
 				}

@@ -33,6 +33,7 @@ const coroutineStackLength = 48
 // killed is the panic value that unwinds a coroutine that is still suspended when its script ends.
 type killed struct{}
 
+// newCoroutine returns a suspended coroutine that will run fn, and charges the script for its memory and setup.
 func (vm *VM) newCoroutine(fn *Function) *Coroutine {
 	vm.alloc(4096)
 	vm.step(400)
@@ -40,7 +41,10 @@ func (vm *VM) newCoroutine(fn *Function) *Coroutine {
 	co := &Coroutine{id: vm.ids, fn: fn, status: "suspended"}
 	co.th = newThread(vm, co)
 	co.th.stack = make([]Value, coroutineStackLength)
+
 	co.next, co.stop = iter.Pull(iter.Seq[[]Value](func(yield func([]Value) bool) {
+		// A panic is saved for resume to handle. The panic killed is no error: it only unwinds a coroutine that is
+		// still suspended when the script ends.
 		defer func() {
 			if r := recover(); r != nil {
 				if _, isKill := r.(killed); !isKill {
@@ -69,11 +73,13 @@ func (vm *VM) resume(co *Coroutine, args []Value) (ret []Value, ok bool) {
 	}
 
 	if before.co != nil {
+		// "normal" is Lua's status for a coroutine that has resumed another coroutine.
 		before.co.status = "normal"
 	}
 	vm.step(50)
 	co.status, co.in = "running", args
 	co.th.goCalls = before.goCalls + 1
+	// A yield from a deeper Go call than co.base is an error.
 	co.base = co.th.goCalls
 	vm.thread = co.th
 
@@ -97,6 +103,7 @@ func (vm *VM) resume(co *Coroutine, args []Value) (ret []Value, ok bool) {
 		}
 	}
 
+	// A coroutine that has returned has set its status to "dead". Otherwise it has yielded.
 	if co.status == "running" {
 		co.status = "suspended"
 	}

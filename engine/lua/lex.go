@@ -174,6 +174,8 @@ func (x *lexer) scan() token {
 			x.comment()
 			continue
 		case '[':
+			// level counts the equals signs of a long bracket such as "[==[". It is -1 for a plain "[", and -2 for a
+			// malformed long bracket.
 			if level := x.longOpen(); level >= 0 {
 				x.str = x.long(level, "string")
 				return tString
@@ -326,6 +328,7 @@ func (x *lexer) quoted(quote byte) {
 			x.str = b.String()
 			return
 		case '\n', '\r':
+			// The error message quotes x.partial.
 			x.partial = string(quote) + b.String()
 			x.fail("unfinished string", tString)
 		case '\\':
@@ -339,9 +342,11 @@ func (x *lexer) quoted(quote byte) {
 
 var escapes = map[byte]byte{'a': '\a', 'b': '\b', 'f': '\f', 'n': '\n', 'r': '\r', 't': '\t', 'v': '\v'}
 
+// escape decodes the escape sequence whose backslash is at x.pos into b. quote is needed only for an error message.
 func (x *lexer) escape(b *strings.Builder, quote byte) {
 	x.pos++
 	if x.pos >= len(x.src) {
+		// The caller reports the unfinished string.
 		return
 	}
 
@@ -380,6 +385,8 @@ func (x *lexer) number() {
 			x.pos++
 		}
 	}
+
+	// All following letters and digits belong to the token. This covers hexadecimal numbers, and makes "3x" an error.
 	for isAlpha(x.at(0)) || isDigit(x.at(0)) {
 		x.pos++
 	}

@@ -74,6 +74,9 @@ func (u *Table) Note(hash, tick uint32, here bool) {
 	if old == 0 { // a new key
 		return
 	}
+
+	// As in Redis's LFU, the counter is logarithmic: it grows with the probability 1/(above*logFactor+1). The random
+	// number is the high bits of a linear congruential generator.
 	u.state = u.state*6364136223846793005 + 1442695040888963407
 	above := uint64(max(int(u.counts[at])-countFirst, 0))
 	if u.counts[at] < 255 && (u.state>>33)%(above*u.logFactor+1) == 0 {

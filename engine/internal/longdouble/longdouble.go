@@ -79,6 +79,7 @@ func numberShape(digits []byte) (base int, ok bool) {
 func numberSize(digits []byte, base int) (zero, sane bool) {
 	letters := "eE"
 	if base == 0 {
+		// Base 0 stands for a hexadecimal number, which begins with "0x" and has its exponent after a "p".
 		letters, digits = "pP", digits[2:]
 	}
 	mantissa, exponent := digits, []byte(nil)
@@ -91,7 +92,9 @@ func numberSize(digits []byte, base int) (zero, sane bool) {
 			return false, false
 		}
 	}
+
 	if rest := bytes.Trim(mantissa, "0"); len(rest) == 0 || len(rest) == 1 && rest[0] == '.' {
+		// The mantissa has only zeros and at most one point. It is a valid zero only if it has at least one digit.
 		return len(mantissa) > len(rest), false
 	}
 	exponent = bytes.TrimLeft(exponent, "0")

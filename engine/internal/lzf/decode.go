@@ -12,6 +12,7 @@ func Decode(out []byte, op, outStop int, in []byte, inStop int) (inEnd, outEnd i
 			n := ctrl + 1
 			switch {
 			case ip+LiteralsMax <= len(in) && op+LiteralsMax <= len(out):
+				// Both buffers have room, so copy a fixed size for speed. The bytes beyond n do not count as output.
 				copy16(out, op, in, ip)
 				copy16(out, op+16, in, ip+16)
 			case ip+n <= len(in) && op+n <= len(out):

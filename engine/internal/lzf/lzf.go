@@ -59,11 +59,13 @@ func (z *Compressor) Compress(in []byte) []byte {
 			op, lit = putLiteral(out, op, lit, in[ip])
 		}
 		if ref == 0 {
+			// The rest of the input has no match.
 			break
 		}
 
 		off := ip - ref - 1
 		undo := 1 - min(lit, 1) // the byte kept for a run of literals that did not begin
+		// A back reference takes up to three bytes, and the next control byte takes one.
 		if op-undo+3+1 >= end {
 			return nil
 		}
@@ -81,6 +83,7 @@ func (z *Compressor) Compress(in []byte) []byte {
 			break
 		}
 
+		// Enter the last two positions of the match into the hash table, each by the three bytes that begin there.
 		four := fourAt(in, ip-2)
 		*z.slot(four >> 8) = base + uint32(ip-2)
 		*z.slot(four & 0xFFFFFF) = base + uint32(ip-1)

@@ -69,6 +69,9 @@ func (t *slotNames) set(owner *cowToken, slot uint32, name []byte) {
 			b.long = nil
 		}
 	}
+
+	// Short names are concatenated in b.text, so the ends of this name and all later names shift. If the name shrinks,
+	// grown wraps around, and the addition subtracts.
 	from, to := b.span(i)
 	b.text = room.Fitted(slices.Replace(b.text, from, to, name...))
 	for grown := uint16(len(name) - (to - from)); i < NamesPerBlock; i++ {
@@ -79,7 +82,8 @@ func (t *slotNames) set(owner *cowToken, slot uint32, name []byte) {
 	}
 }
 
-// ownBlock returns the block of a slot, to be changed.
+// ownBlock returns the block of a slot for writing. It first creates the block and its page if they are missing, or
+// copies them if they have another owner (copy-on-write).
 func (t *slotNames) ownBlock(owner *cowToken, slot uint32) *nameBlock {
 	page := place(&t.pages, slot/namesPerPage)
 	if *page == nil {

@@ -175,6 +175,7 @@ func (l *Log) Put(s Session, number uint64, value []byte, order int64, version u
 		if l.replaced == nil {
 			l.replaced = map[position]bool{}
 		}
+		// Records are immutable, so the old record stays in place until Pop skips it.
 		l.replaced[p] = true
 		l.uncount(old)
 	}
@@ -187,6 +188,7 @@ func (l *Log) Put(s Session, number uint64, value []byte, order int64, version u
 	*marks |= markOf(hash)
 
 	p, r := l.extend(valueAt + len(value))
+	// The record begins with the position of the previous record in its hash chain. See Record for the layout.
 	binary.LittleEndian.PutUint64(r, uint64(*head))
 	binary.LittleEndian.PutUint64(r[8:], uint64(order))
 	binary.LittleEndian.PutUint64(r[16:], version)
@@ -241,12 +243,16 @@ func (l *Log) Pop() Record {
 		if int(p%chunkMax)+len(r) < len(l.chunks[0]) {
 			l.front += position(len(r))
 		} else {
+			// The record was the last of its chunk, so the front moves to offset 0 of the next chunk.
 			l.chunks[0] = nil
 			l.chunks, l.front = l.chunks[1:], (p>>offsetBits+1)<<offsetBits
 		}
+
 		for len(l.tables) > 1 && l.tables[0].last < l.front {
 			l.tables = slices.Delete(l.tables, 0, 1)
 		}
+
+		// A record that Put has replaced no longer counts, and is skipped.
 		if len(l.replaced) == 0 || !l.replaced[p] {
 			l.uncount(r)
 			return r

@@ -42,6 +42,7 @@ func (g Groups) Prefixes(text []byte, yield func(name string, value any) bool) {
 			if !ascend(floor.value.(Map).root, "", yield) || common == 0 {
 				return
 			}
+			// This key is done. Drop its last byte, so that the next round finds only shorter keys.
 			common--
 		}
 		text = text[:common]

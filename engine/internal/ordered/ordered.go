@@ -140,6 +140,9 @@ func ascend(n *node, from string, yield func(string, any) bool) bool {
 // one map was made from the other, the time depends on the changes and not on the size.
 func Diff(a, b Map, f func(key string, inA, inB any)) { diff(a.root, b.root, f) }
 
+// diff calls f, in key order, for each key whose value differs between the treaps a and b, with nil for a missing
+// value. Shared subtrees are skipped. If the roots have different keys, the key with the higher priority is missing
+// from the other treap, because it would be the root there too.
 func diff(a, b *node, f func(string, any, any)) {
 	switch {
 	case a == b:

@@ -45,6 +45,8 @@ func Keys(n int, key func(i int) uint64, did func(int)) []Key {
 		did(n)
 		return keys
 	}
+
+	// The second half of the allocation is scratch space for distribute.
 	both := make([]Key, 2*n)
 	for i := range n {
 		both[i] = (Key{key(i), i})
@@ -125,6 +127,8 @@ func Arrange[T any](items []T, keys []Key, did func(int)) {
 		if keys[i].At == i {
 			continue
 		}
+
+		// Rotate the cycle of the permutation that begins at i. Setting At to its own index marks a position as done.
 		first, to := items[i], i
 		for from := keys[to].At; from != i; from = keys[to].At {
 			items[to], keys[to].At = items[from], to

@@ -28,17 +28,21 @@ func (o *TextOrder) Sort(keys, spare []Key) { o.sort(keys, spare, 0) }
 
 // sort orders keys by Key.Bits, and breaks ties by the items' texts, starting at the byte offset.
 func (o *TextOrder) sort(keys, spare []Key, offset int) {
+	// Inverted bits make the ascending sort produce a descending order.
 	for i := 0; i < len(keys) && o.Descending; i++ {
 		keys[i].Bits = ^keys[i].Bits
 		if i%chunk == chunk-1 {
 			o.CountSteps(chunk)
 		}
 	}
+
 	if len(keys) > insertionMax {
 		distribute(keys, spare, o.CountSteps)
 	} else {
 		insert(keys)
 	}
+
+	// Find each group keys[first:i] with equal bits. The extra round with i == len(keys) ends the last group.
 	first := 0
 	for i := 1; i <= len(keys); i++ {
 		if i%chunk == 0 {

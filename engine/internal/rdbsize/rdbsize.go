@@ -38,6 +38,8 @@ const (
 // types other than Bloom filters and JSON text, and for the compact encodings of small values.
 func Of(value []byte, listFill int, work func(steps int)) (bytes int, isKnown bool) {
 	r := reader{Reader: binread.Reader{Rest: value}, work: work}
+	// The terms of each sum consume the fields in the order of the RDB format. r.text returns the length of a string.
+	// r.skip(8) passes a score or a time, and returns 0. A score or a deadline counts its name twice (scoredBytes).
 	switch kind := r.Byte(); kind {
 	case typeString:
 		bytes = r.text()
@@ -148,6 +150,8 @@ func (r *reader) timedField() int {
 	return fieldBytes + scoredBytes + 3*r.text()
 }
 
+// stream reads the RDB value of a stream, and returns the memory needed to decode the value. Later RDB types have more
+// fields. The skip methods return 0, and appear in the sums only to consume the fields in order.
 func (r *reader) stream(kind byte) (bytes int) {
 	streamNumbers, groupNumbers, consumerTimes := 3, 2, uint64(8)
 	if kind >= typeStream2 {
@@ -156,8 +160,12 @@ func (r *reader) stream(kind byte) (bytes int) {
 	if kind >= typeStream3 {
 		consumerTimes = 16
 	}
+
 	id := func() int { return r.skip(16) }
 	bytes = r.sum(func() int { return nodeBytes + r.text() + r.text() }) + r.skipNumbers(streamNumbers)
+
+	// Each consumer group has its pending entries (ID, delivery time, delivery count), and then its consumers (name,
+	// times, pending IDs).
 	bytes += r.sum(func() int {
 		group := groupBytes + r.text() + r.skipNumbers(groupNumbers)
 		group += r.sum(func() int { return pendingBytes + id() + r.skip(8) + r.skipNumbers(1) })
@@ -167,6 +175,8 @@ func (r *reader) stream(kind byte) (bytes int) {
 		}
 		return group
 	})
+
+	// The producers of XADD IDMP follow, each with the IDs that it has sent.
 	if kind >= typeStream4 {
 		bytes += r.skipNumbers(2) + r.sum(func() int {
 			return sentIDBytes + r.text() + r.sum(func() int { return sentIDBytes + r.text() + r.skipNumbers(2) })

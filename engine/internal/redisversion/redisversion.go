@@ -65,6 +65,7 @@ func (n *Needs) Note(name string, args [][]byte) {
 	version := uint16(0)
 	switch {
 	case len(name) <= len("SET"):
+		// All names below are longer, so SET and DEL skip the comparisons.
 	case is("HPEXPIREAT"), is("HPERSIST"):
 		version = Redis74
 	case is("XCFGSET"), is("XIDMPRECORD"), is("XADD") && has(1, "IDMP"), is("XTRIM") && has(1, "ACKED"),

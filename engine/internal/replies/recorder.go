@@ -138,6 +138,8 @@ func Play(kept []byte, r Reply) { PlayPart(kept, len(kept), r) }
 // elements until the given number of recorded bytes is consumed.
 func PlayPart(kept []byte, bytes int, r Reply) (rest []byte) {
 	for left := max(0, len(kept)-bytes); len(kept) > left; {
+		// An element is a kind byte and a zigzag varint, whose lowest bit is the sign. For the kinds from keptStatus
+		// on, the varint is the length of the bytes that follow.
 		kind, n, size := kept[0], int64(kept[1]>>1), 1
 		if kept[1]&0x81 != 0 { // the varint is long or negative
 			n, size = binary.Varint(kept[1:])
@@ -177,6 +179,7 @@ func PlayPart(kept []byte, bytes int, r Reply) (rest []byte) {
 		case keptBulk:
 			r.Bulk(b)
 		case keptVerbatim:
+			// The first three bytes are the format, such as "txt".
 			r.Verbatim(string(b[:3]), b[3:])
 		case keptBigNumber:
 			BigNumber(r, string(b))

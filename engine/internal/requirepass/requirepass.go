@@ -107,6 +107,7 @@ func (h *History) Record(before, after []string, revision uint64, source string)
 		return
 	}
 	h.Source = source
+
 	involved := map[string]bool{} // true: the user has the password now
 	for _, hash := range before {
 		involved[hash] = false
@@ -114,6 +115,9 @@ func (h *History) Record(before, after []string, revision uint64, source string)
 	for _, hash := range after {
 		involved[hash] = true
 	}
+
+	// h.former lists past passwords, oldest first. Current passwords leave the list, and the passwords that were just
+	// removed go to its end.
 	list := slices.DeleteFunc(slices.Clone(h.former), func(f former) bool { _, is := involved[f.hash]; return is })
 	for _, hash := range before {
 		if !involved[hash] {

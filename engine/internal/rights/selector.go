@@ -135,6 +135,8 @@ func Set(s *Selector, rule string, table Table) (problem string) {
 	return ErrSyntax
 }
 
+// addKey applies a rule of the form ~pattern, %R~pattern, %W~pattern or %RW~pattern. The permissions of rules with the
+// same pattern add up.
 func (s *Selector) addKey(rule string) (problem string) {
 	k := Key{Read: true, Write: true, Pattern: rule[1:]}
 	if rule[0] == '%' {
@@ -144,6 +146,7 @@ func (s *Selector) addKey(rule string) (problem string) {
 		}
 		k = Key{Read: strings.Contains(how, "R"), Write: strings.Contains(how, "W"), Pattern: pattern}
 	}
+
 	if s.AllKeys {
 		return errKeys
 	}

@@ -33,11 +33,14 @@ func Load(n int, at func(i int) Entry) Index {
 	var buf [4 * loadMax]Entry
 	run, i := buf[:0], 0 // run has the entries that were read and are in no bucket yet
 	for from := uint64(0); from < 1<<32; {
+		// Each round fills one bucket, whose hashes share their first depth bits. from advances to the bucket's end.
 		place, depth := x.place(uint32(from))
 		from += 1 << (32 - depth)
 		for ; i < n && (len(run) == 0 || uint64(run[len(run)-1].hash) < from); i++ {
 			run = append(run, at(i))
 		}
+
+		// The last entry read may lie beyond this bucket, and then stays in run for a later bucket.
 		inside := len(run)
 		if inside > 0 && uint64(run[inside-1].hash) >= from {
 			inside--
@@ -162,6 +165,8 @@ func (x *Index) Scan(cursor uint64, count int, f func(member string, score float
 			last = e.hash
 			count--
 		}
+		// The hashes of a bucket share their first depth bits. Incrementing that prefix gives the start of the next
+		// bucket.
 		cursor = (cursor>>(32-depth) + 1) << (32 - depth)
 	}
 	return 0

@@ -18,6 +18,7 @@ func (x *Index) Probe(hash uint32) Probe {
 // Prefetch loads the buckets, entries and members of the lookups into the CPU cache. It takes each step for all
 // lookups before the next step, so that the cache misses overlap.
 func Prefetch(probes []Probe) {
+	// The sum only keeps the compiler from removing the loads.
 	sum := 0
 	for _, p := range probes {
 		sum += len(p.bucket.entries)

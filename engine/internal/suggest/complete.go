@@ -130,6 +130,8 @@ func (c *completion) rank(s Suggestion, factor float64) {
 	untyped := math.Abs(float64(utf8.RuneCountInString(s.Text) - len(c.Prefix)))
 	s.Score = float32(float64(s.Score) * factor)
 	s.Score = float32(float64(s.Score) / math.Sqrt(1+untyped))
+
+	// c.best is a heap with the worst of the kept suggestions at its root.
 	switch {
 	case len(c.best) < c.Max:
 		heap.Push(&c.best, s)
