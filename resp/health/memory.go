@@ -85,7 +85,7 @@ func limitTooHigh(v *view) []finding {
 		return nil
 	}
 
-	// The result of names the source of the bound: the container or the machine.
+	// The second result says whether the container or the machine sets the bound.
 	bytes, of := small[0].memory()
 	return []finding{{
 		Kind: "maxmemory-too-high", Headline: "The limit maxmemory does not fit the memory of " + names(small),
