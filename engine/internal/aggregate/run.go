@@ -104,6 +104,8 @@ func (r *Run) AddHit(hit *search.Hit, stored search.Stored) error {
 	row.isPartial = true
 	r.taken = 0
 	r.stored = stored
+
+	// A row begins with the hit's vector distances, followed by the score if the request has one.
 	for i, d := range hit.Distances {
 		if d.IsSet {
 			row.Values[i] = expression.NumberOf(d.Number)
@@ -115,8 +117,11 @@ func (r *Run) AddHit(hit *search.Hit, stored search.Stored) error {
 	if _, ok := request.Nearest(); ok {
 		row.Rank = hit.Distances[0].Number
 	}
+
 	r.spend(len(r.p.fields))
+	// Only the early fields are needed for every hit. completeRows loads the others for the rows that are kept.
 	if err := r.loader.load(r.p.fields, early, row, stored); err != nil {
+		// The scan continues, because the reported error must not depend on the scan order. Finish returns the error.
 		r.noteFailure(row, err)
 		return r.err
 	}
@@ -180,6 +185,7 @@ func (r *Run) evaluate(s *stage, row *Row) (passes bool, err error) {
 		case !r.Take(v.Size()):
 			return false, expression.ErrTooLarge
 		case e.slot >= 0:
+			// Only an APPLY has a slot for its result. Any other expression is a FILTER.
 			row.Values[e.slot] = v
 		case !v.IsTrue():
 			return false, nil
@@ -195,12 +201,15 @@ func (r *Run) completeRows(isLast bool) error {
 	if !isSorter || r.failure != nil || r.err != nil {
 		return r.err
 	}
+
 	s.trim()
+	// The completed rows are counted against the memory limit from zero, and the earlier count is then restored.
 	rows, held := s.kept, r.held
 	r.held = 0
 	if isLast {
 		rows = s.rows()
 	}
+
 	for i := 0; i < len(rows) && r.spend(len(r.p.fields)); i++ {
 		if rows[i].isPartial {
 			if err := r.loadOwned(rows[i], late); err != nil {
@@ -269,6 +278,7 @@ func (r *Run) Finish() (*Result, error) {
 	var rows []*Row
 	total, collector := r.passed, r.collector
 	for i, s := range r.p.stages[1:] {
+		// Each stage reads the rows that the collector (the sorter or grouper) of the previous stage has gathered.
 		before := r.p.stages[i]
 		rows = collector.rows()
 		if before.grouping != nil || before.sorting.setsTotal {
@@ -294,6 +304,7 @@ func (r *Run) Finish() (*Result, error) {
 			case collector != nil:
 				collector.add(rows[j])
 			default:
+				// A stage without a collector leaves its output in rows. Dropped and collected rows become nil.
 				r.hold(rows[j].size())
 				continue
 			}
@@ -340,6 +351,7 @@ func (r *Run) outputOf(row *Row) Output {
 	values := row.Values
 	out := Output{Pairs: make([]Pair, 0, len(r.p.output))}
 	if r.p.input.Form.WithScores && !r.p.isGrouped {
+		// The score is the last of the leading columns.
 		out.Score = values[len(r.p.input.Given)-1].Number
 	}
 	for _, c := range r.p.output {
@@ -347,6 +359,8 @@ func (r *Run) outputOf(row *Row) Output {
 			out.Pairs = append(out.Pairs, Pair{c.name, values[c.slot]})
 		}
 	}
+
+	// The column of LOAD * holds alternating names and values. Names that the output already has are skipped.
 	if r.p.all != nil {
 		for all := values[r.p.all.slot].Items(); len(all) >= 2 && r.spend(unitsPerStep); all = all[2:] {
 			if !r.p.shown[string(all[0].Text)] {

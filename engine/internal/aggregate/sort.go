@@ -105,10 +105,12 @@ func (s *sorter) sharedLead(rows []*Row) (length int, ok bool) {
 	if len(rows) == 0 {
 		return 0, false
 	}
+
 	first := s.lead(rows[0])
 	prefix := first.Text[:min(len(first.Text), 256)]
 	for _, row := range rows {
 		v := s.lead(row)
+		// A number that differs from itself is NaN.
 		if v.Kind != first.Kind || v.Number != v.Number || !s.spend(4) {
 			return 0, false
 		}

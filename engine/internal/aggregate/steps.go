@@ -195,6 +195,7 @@ func (s *Steps) parseApply(w *words, isFilter bool) error {
 	return nil
 }
 
+// parseGroup parses the arguments of GROUPBY: count @property... [REDUCE function count arg... [AS alias]]...
 func (s *Steps) parseGroup(w *words) error {
 	names, err := w.list()
 	if err != nil {
@@ -202,6 +203,7 @@ func (s *Steps) parseGroup(w *words) error {
 	}
 
 	group := new(groupStep)
+	// Clearing s.arranged makes a later SORTBY or LIMIT begin a new step, which applies to the groups.
 	s.list, s.arranged = append(s.list, group), nil
 	for _, name := range names {
 		if !strings.HasPrefix(name, "@") {
@@ -254,6 +256,7 @@ func (s *Steps) arrangement() *arrangeStep {
 	return s.arranged
 }
 
+// parseSort parses the arguments of SORTBY: count (@property [ASC | DESC])... [MAX n].
 func (s *Steps) parseSort(w *words) error {
 	a := s.arrangement()
 	if a.names != nil {
@@ -282,9 +285,11 @@ func (s *Steps) parseSort(w *words) error {
 		a.count, err = w.count()
 		a.hasCount = a.count > 0
 	}
+	// badArguments returns nil if err is nil.
 	return badArguments("MAX", err)
 }
 
+// parseLimit parses "offset count" into the step that LIMIT shares with SORTBY. LIMIT 0 0 asks only for the total.
 func (s *Steps) parseLimit(w *words) error {
 	if len(w.rest) < 2 {
 		return errors.New("LIMIT requires two arguments")
@@ -299,6 +304,7 @@ func (s *Steps) parseLimit(w *words) error {
 	case offset > search.MaxResults:
 		return fmt.Errorf("OFFSET exceeds maximum of %d", search.MaxResults)
 	}
+
 	a := s.arrangement()
 	a.offset, a.count, a.hasCount = offset, count, true
 	s.onlyCounts = s.onlyCounts || count == 0

@@ -61,6 +61,9 @@ func (s *exactSum) addScaled(m *meter, mantissa uint64, exponent int, sign int64
 	if mantissa == 0 {
 		return
 	}
+
+	// The sum is a fixed-point number in base 2^digitBits, of which s.digits stores the digits from position s.first
+	// on. The shifted mantissa spans three digits from position at, so the stored range must include those digits.
 	at, shift := (exponent-zeroExponent)/digitBits, (exponent-zeroExponent)%digitBits
 	if s.digits == nil {
 		s.first = at
@@ -71,6 +74,8 @@ func (s *exactSum) addScaled(m *meter, mantissa uint64, exponent int, sign int64
 		copy(wider[s.first-from:], s.digits)
 		s.digits, s.first = wider, from
 	}
+
+	// No carry is propagated here, because each int64 has spare bits above its digit.
 	d, upper := s.digits[at-s.first:], mantissa>>(digitBits-shift)
 	d[0] += sign * int64(mantissa<<shift&mask)
 	d[1] += sign * int64(upper&mask)

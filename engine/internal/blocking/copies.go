@@ -54,6 +54,7 @@ func (c *Copy) Key() []byte {
 // Each calls f for each element, in the order in which they were popped. It returns false if the data is malformed.
 func (c *Copy) Each(f func(element []byte, score float64)) bool {
 	in := binread.Reader{Rest: c.Data}
+	// The data begins with the key, which is skipped. The key and each element have their length in front.
 	in.Take(in.Uvarint())
 	for len(in.Rest) > 0 && !in.Failed {
 		element, score := in.Take(in.Uvarint()), 0.0

@@ -84,19 +84,23 @@ func (x *Index) Add(call *Call) {
 		x.byDeadline, x.byAgain = newCallTree(lessDeadline), newCallTree(lessAgain)
 		x.waiters = new([waiterSlots]int)
 	}
+
 	for key := range x.Pause.Over(call.Keys) {
 		x.byKey.Set(callOnKey{call.DB, key, call.Turn(), call})
+		// The bit UntilAbsent marks a LOCK, which waits for the deletion of the key.
 		if call.Turn() >= UntilAbsent {
 			x.lockers.Set(callOnKey{db: call.DB, key: key, turn: call.Turn()})
 		}
 		*x.waitersOn(key)++
 	}
+
 	x.count++
 	x.bytes += call.size()
 	x.byID.Set(call)
 	if call.DeadlineMs != 0 {
 		x.byDeadline.Set(call)
 	}
+	// AgainMs is the time at which the call must be checked again even if no key changes.
 	if call.AgainMs != 0 {
 		x.byAgain.Set(call)
 	}
@@ -106,11 +110,13 @@ func (x *Index) Add(call *Call) {
 func (x *Index) Remove(call *Call) {
 	for key := range x.Pause.Over(call.Keys) {
 		x.byKey.Delete(callOnKey{call.DB, key, call.Turn(), call})
+		// The bit UntilAbsent marks a LOCK, which waits for the deletion of the key.
 		if call.Turn() >= UntilAbsent {
 			x.lockers.Delete(callOnKey{db: call.DB, key: key, turn: call.Turn()})
 		}
 		*x.waitersOn(key)--
 	}
+
 	x.count--
 	x.bytes -= call.size()
 	x.byID.Delete(call)
@@ -204,6 +210,8 @@ func (x *Index) CountKeys(matches func(*Call) bool) (keys, matching int) {
 	if x.count == 0 {
 		return 0, 0
 	}
+
+	// The calls on one key are adjacent in the tree. counted is true once the current key is included in matching.
 	var last callOnKey
 	counted := false
 	x.byKey.Scan(func(k callOnKey) bool {

@@ -52,9 +52,12 @@ func (a *bitArray) page(n int) []byte {
 
 // ownPage returns page n for writing by the filter with the token o. A shared or unallocated page is copied first.
 func (a *bitArray) ownPage(n int, o *owner) []byte {
+	// Clones share memory at three levels, and each level is copied on its first write: the list of groups, a group of
+	// pages, and a page.
 	if a.owner != o {
 		a.owner, a.groups = o, slices.Clone(a.groups)
 	}
+
 	at, i := n/pagesPerGroup, n%pagesPerGroup
 	g := a.groups[at]
 	if g == nil || g.owner != o {
@@ -64,6 +67,8 @@ func (a *bitArray) ownPage(n int, o *owner) []byte {
 		}
 		g, a.groups[at] = own, own
 	}
+
+	// g.owned is a bitmap of the pages that the group's owner may already modify in place.
 	if bit := uint64(1) << (i % 64); g.owned[i/64]&bit == 0 {
 		g.pages[i] = bytes.Clone(a.page(n))
 		g.owned[i/64] |= bit

@@ -42,12 +42,15 @@ func FromHeader(header []byte) *Filter {
 	return nil
 }
 
+// readHeader decodes the output of AppendHeader: the numbers of items and layers, the flags, the expansion, and the
+// parameters of each layer. It returns nil for an invalid header.
 func readHeader(r *binread.Reader) *Filter {
 	count, layers := r.Uint64(), r.Uint32()
 	f := WithoutLayers(uint64(r.Uint32()), uint64(r.Uint32()))
 	if f == nil || layers == 0 {
 		return nil
 	}
+
 	for range layers {
 		l := Layer{
 			Bytes: r.Uint64(), Bits: r.Uint64(), Count: r.Uint64(),
@@ -58,6 +61,7 @@ func readHeader(r *binread.Reader) *Filter {
 			return nil
 		}
 	}
+
 	if f.count != count {
 		return nil
 	}
@@ -96,6 +100,7 @@ func Decode(r *binread.Reader) *Filter {
 				return nil
 			}
 			if kind == pageStored {
+				// Encode writes a page of zeros as pageZero, so a stored page must have a set bit.
 				if page := a.ownPage(n, f.owner); !r.ReadInto(page) || isZero(page) {
 					return nil
 				}

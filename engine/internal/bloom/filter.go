@@ -125,6 +125,7 @@ func (f *Filter) Add(item []byte) (isNew bool, err error) {
 	if f.contains(h) {
 		return false, nil
 	}
+
 	if f.Room() == 0 {
 		if !f.IsScaling() {
 			return false, ErrFull
@@ -133,10 +134,12 @@ func (f *Filter) Add(item []byte) (isNew bool, err error) {
 		if f.expansion > 0 && capacity > countMax/f.expansion {
 			return false, ErrTooLarge
 		}
+		// Each new layer has half the error rate of the previous layer, so that the sum of all rates stays bounded.
 		if err := f.grow(capacity*f.expansion, f.last().ErrorRate/2); err != nil {
 			return false, err
 		}
 	}
+
 	l := f.last()
 	for i := range l.Hashes {
 		l.array.set(l.position(h, i), f.owner)

@@ -45,17 +45,22 @@ func planLayer(capacity uint64, errorRate float64, flags uint64) (Layer, error) 
 	if capacity == 0 || !(errorRate > 0 && errorRate < 1) {
 		return Layer{}, ErrParameters
 	}
+
+	// An optimal Bloom filter with the error rate p needs -ln(p) / ln(2)^2 bits per item.
 	l := Layer{Capacity: capacity, ErrorRate: errorRate, BitsPerItem: -exactmath.Log(errorRate) / ln2Squared}
 	needed := float64(float64(capacity) * l.BitsPerItem)
 	if needed > 8*BytesMax {
 		return Layer{}, ErrTooLarge
 	}
+
 	bits := max(uint64(needed), 1)
 	if flags&flagExactSize == 0 {
 		l.Log2Bits = uint64(max(math.Ilogb(needed)+1, 0))
 		bits = 1 << l.Log2Bits
 		l.Capacity += exactmath.Uint64(math.Floor(float64(bits)-needed) / l.BitsPerItem)
 	}
+
+	// The size is rounded up to whole 64-bit words.
 	l.Bytes = (bits + 63) / 64 * 8
 	l.Bits, l.Hashes = 8*l.Bytes, uint64(hashesFor(l.BitsPerItem))
 	return l, nil

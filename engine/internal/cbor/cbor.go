@@ -78,6 +78,7 @@ func (r *Converter) head() (major byte, n uint64, size int) {
 
 // item reads one CBOR item at the given nesting depth, and appends the item's JSON text to r.text.
 func (r *Converter) item(depth int) {
+	// n is a value, a length or a tag, depending on the major type. size is the number of extra bytes that encoded n.
 	major, n, size := r.head()
 	switch {
 	case depth > jsondoc.DepthMax:
@@ -85,6 +86,7 @@ func (r *Converter) item(depth int) {
 	case major == cborUnsigned:
 		r.text = strconv.AppendUint(r.text, n, 10)
 	case major == cborNegative && n <= math.MaxInt64:
+		// CBOR stores a negative integer x as -1-x.
 		r.text = strconv.AppendInt(r.text, -1-int64(n), 10)
 	case major == cborText:
 		r.string(r.In.Take(n))
@@ -97,10 +99,12 @@ func (r *Converter) item(depth int) {
 			r.item(depth + 1)
 		})
 	case major == cborTag:
+		// The only supported tags are those of typed arrays, where the tag gives the type of the elements.
 		r.numbers(cborElements[n])
 	case major == cborSimple && size >= 2:
 		r.float(floatOf(cborElement{size, 'f'}, n))
 	case major == cborSimple && n >= 20 && n <= 22:
+		// CBOR assigns the simple values 20, 21 and 22 to false, true and null.
 		r.text = append(r.text, [...]string{"false", "true", "null"}[n-20]...)
 	default:
 		r.In.Fail()
@@ -135,7 +139,8 @@ func (r *Converter) string(s []byte) {
 	r.text = append(r.text, '"')
 }
 
-// numbers reads the bytes of an array that follow its tag.
+// numbers reads the byte string of a typed array, which holds little-endian numbers of type e, and appends the numbers
+// as a JSON array. e is zero for an unknown tag.
 func (r *Converter) numbers(e cborElement) {
 	major, n, _ := r.head()
 	p := r.In.Take(n)
@@ -143,6 +148,7 @@ func (r *Converter) numbers(e cborElement) {
 		r.In.Fail()
 		return
 	}
+
 	r.list("[]", uint64(len(p)/e.bytes), func() {
 		var bits uint64
 		for i, b := range p[:e.bytes] {
@@ -152,6 +158,7 @@ func (r *Converter) numbers(e cborElement) {
 		case 'u':
 			r.text = strconv.AppendUint(r.text, bits, 10)
 		case 's':
+			// The two shifts extend the sign of a signed element to 64 bits.
 			unused := 64 - 8*e.bytes
 			r.text = strconv.AppendInt(r.text, int64(bits<<unused)>>unused, 10)
 		default:
@@ -200,7 +207,9 @@ func (r *Converter) short(e cborElement, bits uint64) float64 {
 	}
 
 	near := f
-	for digits := 5; digits >= 0; digits-- { // half way to a neighbour, the one whose last bit is 0 is taken
+	// The last candidate that rounds back to the element is the shortest. A candidate exactly halfway between two
+	// 16-bit floats rounds to the even float.
+	for digits := 5; digits >= 0; digits-- {
 		x := rounded(size, digits, 64)
 		low, high := (size+below)/2, (size+above)/2
 		isNearest := low < x && x < high
@@ -224,6 +233,7 @@ func rounded(f float64, digits, bitSize int) float64 {
 	return f
 }
 
+// floatOf decodes the bits of a floating-point element of type e.
 func floatOf(e cborElement, bits uint64) float64 {
 	switch {
 	case e.bytes == 8:
@@ -231,14 +241,19 @@ func floatOf(e cborElement, bits uint64) float64 {
 	case e.bytes == 4:
 		return float64(math.Float32frombits(uint32(bits)))
 	case e.kind == 'b':
+		// A bfloat16 is the upper half of a float32.
 		return float64(math.Float32frombits(uint32(bits) << 16))
 	}
+
+	// An IEEE 754 half-precision float has a sign bit, 5 exponent bits with a bias of 15, and 10 fraction bits. The
+	// fraction is read as an integer, so the exponent is lowered by 15+10. The exponent 0 marks a subnormal number,
+	// which lacks the implicit leading bit (1024).
 	var f float64
 	switch exponent, fraction := int(bits>>10&31), float64(bits&1023); exponent {
 	case 0:
 		f = math.Ldexp(fraction, -24)
 	case 31:
-		f = math.Inf(1) // or no number, which is null as well
+		f = math.Inf(1) // NaN has this exponent too, but both values become null in JSON.
 	default:
 		f = math.Ldexp(fraction+1024, exponent-25)
 	}

@@ -72,6 +72,8 @@ func All() []*Doc { return docs().list }
 // Find returns the documentation of the command with a name such as "set" or "config|get", or nil if there is none.
 func Find(name string) *Doc { return docs().byName[name] }
 
+// readDocs parses commands.txt. After an introduction, each "## group" heading is followed by entries that blank lines
+// separate. A line indented by eight spaces continues the previous line.
 func readDocs(text string) *docSet {
 	s := &docSet{byName: map[string]*Doc{}, terms: map[string]string{}}
 	_, text, _ = strings.Cut(text, "\n## ")
@@ -85,6 +87,8 @@ func readDocs(text string) *docSet {
 			s.readEntry(group, entry)
 		}
 	}
+
+	// The arguments are parsed last, because the terms that give their types are at the end of the file.
 	for _, d := range s.list {
 		d.readArgs(s.terms)
 	}
@@ -131,6 +135,7 @@ func (s *docSet) readEntry(group, entry string) {
 			term, text, _ := strings.Cut(rest, " -- ")
 			d.Notes = append(d.Notes, Note{noteHeadings[first], term, text})
 		case '0' <= first[0] && first[0] <= '9':
+			// A line that begins with a version number describes a change in that version.
 			d.readChange(first, rest)
 		default:
 			d.Summary = line

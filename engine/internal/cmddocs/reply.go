@@ -88,6 +88,7 @@ func (r *argReplier) keySpec(argType string) any {
 			r.next++
 		}
 		r.next++
+		// If there are more key arguments than specs, the remaining arguments share the last spec.
 		return min(r.next, len(r.isPattern)) - 1
 	case "pattern":
 		for i := range r.isPattern {

@@ -49,6 +49,9 @@ func (r *syntaxReader) sequence() []Arg {
 			starts = append(starts, start)
 			continue
 		}
+
+		// The previous n words repeat. If they form several arguments, as in "field value [field value ...]", the
+		// arguments are first joined into one block.
 		first, _ := slices.BinarySearch(starts, start-n)
 		if len(args)-first > 1 {
 			args = append(args[:first], r.group("block", start-n, slices.Clone(args[first:])))
@@ -83,6 +86,7 @@ func (r *syntaxReader) repeated() int {
 	return n
 }
 
+// argument parses one argument: [optional], <one | of>, {a block}, a lower-case value, or a keyword.
 func (r *syntaxReader) argument() Arg {
 	start, word := r.at, r.words[r.at]
 	r.at++

@@ -19,6 +19,8 @@ var _ = core.RegisterQuery("ft.aggregate", -3, errBelowLevel, cmdAggregate)
 // compiledBytesPerStep is the number of bytes of expressions and paths whose parsing counts as one step of work.
 const compiledBytesPerStep = 4
 
+// cmdAggregate runs one shard's part of FT.AGGREGATE. The shards are visited in turn, and v.Found carries the partial
+// result from each shard to the next. The result is true if the command needs another visit.
 func cmdAggregate(c *core.Call, v *core.Visit) (continues bool) {
 	var o options
 	if v.Failed(o.parse(c)) {
@@ -191,12 +193,15 @@ func (p *progress) appendHead(dst []byte) []byte {
 	return dst
 }
 
+// read decodes the partial result of the previous shards (see appendHead). found is empty on the first visit.
 func (p *progress) read(found []byte) (err error) {
 	if len(found) == 0 {
 		return nil
 	}
+
 	in := binread.Reader{Rest: found}
 	p.counts, err = words.ParseCounts(in.Bytes())
+	// The lowest bit is isCounted, and the other bits are the number of views.
 	packed := in.Uvarint()
 	p.isCounted = packed&1 != 0
 	for n := packed >> 1; n > 0 && !in.Failed; n-- {

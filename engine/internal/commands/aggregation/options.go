@@ -22,6 +22,8 @@ type options struct {
 	form       aggregate.Form
 }
 
+// parse parses the query and the options of FT.AGGREGATE. Each option is offered to the parsers of pipeline steps, row
+// formats and other options in turn, until a parser consumes arguments.
 func (o *options) parse(c *core.Call) error {
 	args := c.Args[2:]
 	o.query = append(o.query, args[0])
@@ -77,6 +79,7 @@ func (o *options) parseOption(args [][]byte, at int) (used int, err error) {
 	case "SLOP", "LANGUAGE", "EXPANDER", "PAYLOAD", "TIMEOUT", "DIALECT", "FORMAT":
 		used = min(2, len(rest))
 	case "PARAMS", "INKEYS", "INFIELDS":
+		// These options have the form "NAME count arg...". If the count is invalid, all remaining arguments are copied.
 		used = len(rest)
 		if len(rest) > 1 {
 			if count, err := aggregate.ParseCount(rest[1], 0); err == nil {

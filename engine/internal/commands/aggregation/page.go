@@ -64,16 +64,19 @@ func (a *aggregation) usesPages(c *core.Call, v *core.Visit) bool {
 func (a *aggregation) visitPage(page pageReply, c *core.Call, v *core.Visit) error {
 	if v.IsLast {
 		if len(a.state.views) > 0 && !page.Join(a.state.views) {
+			// The session will run the command again, on a goroutine that can wait for the other shards.
 			return nil
 		}
 		return a.fill(page, c)
 	}
+
 	view, question := page.Pin()
 	if question == nil {
 		a.state.views = append(a.state.views, view)
 		v.Found = a.state.appendHead(nil)
 		return nil
 	}
+
 	source := a.source()
 	_, _, _, source.Room = page.BeginPage()
 	answer, err := source.Answer(question)
@@ -86,6 +89,7 @@ func (a *aggregation) visitPage(page pageReply, c *core.Call, v *core.Visit) err
 
 // fill writes the next rows of a cursor to a page.
 func (a *aggregation) fill(page pageReply, c *core.Call) error {
+	// position is the cursor that the previous page has saved, or nil for the first page.
 	rows, position, count, room := page.BeginPage()
 	cursor, ok := position.(*aggregate.Cursor)
 	if !ok {
@@ -107,6 +111,7 @@ func (a *aggregation) fill(page pageReply, c *core.Call) error {
 	}
 
 	isComplete := cursor.IsExhausted()
+	// The page may also take all remaining rows, in which case no position needs to be saved.
 	if !isComplete && page.BeginRest(cursor.Left()) {
 		// An error, such as a timeout, is left to the page that needs the failing row.
 		if isComplete = cursor.ReadRest(source); !isComplete {
