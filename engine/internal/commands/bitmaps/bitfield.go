@@ -50,6 +50,8 @@ var _ = core.Register("bitfield_ro", -2, core.ReadOnly|core.Fast|core.CatBitmap,
 
 func cmdBitfieldRo(c *core.Call) { bitfield(c, true) }
 
+// bitfield runs BITFIELD or BITFIELD_RO. Operations and overflow modes are stored as their initials: 'g'et, 's'et or
+// 'i'ncrby, and 'w'rap, 's'at or 'f'ail.
 func bitfield(c *core.Call, readOnly bool) {
 	fields, grow, ok := parseBitfield(c, readOnly, make([]bitField, 0, fewBitFields))
 	if !ok {
@@ -62,6 +64,7 @@ func bitfield(c *core.Call, readOnly bool) {
 		return
 	}
 
+	// grow is the length in bytes that the writes need. Extending the string is a change even if no bit is set.
 	changed := grow > len(val)
 	if changed {
 		val = growString(c, key, grow)
@@ -244,6 +247,8 @@ func (f *bitField) applyUnsigned(base uint64, add int64) (int64, bool) {
 	return int64((base + uint64(add)) & greatest), false
 }
 
+// applySigned returns base+add for a signed field, and whether the sum fits the field. A sum that does not fit
+// saturates with OVERFLOW SAT ('s'), and otherwise wraps around.
 func (f *bitField) applySigned(base, add int64) (int64, bool) {
 	greatest := int64(math.MaxInt64) >> uint(64-f.width)
 	least := -greatest - 1

@@ -87,6 +87,7 @@ func cmdSetbit(c *core.Call) {
 	}
 
 	b := growString(c, key, int(i>>3)+1)
+	// Bit 0 of a bitmap is the most significant bit of the first byte.
 	mask := byte(1) << (7 - uint(i&7))
 	b[i>>3] &^= mask
 	if on == 1 {
@@ -201,9 +202,12 @@ var _ = core.Register("bitcount", -2, core.ReadOnly|core.CatBitmap, cmdBitcount,
 	core.KeyAt(1, core.KeyRO|core.KeyAccess)).WalksKeys(1)
 
 func cmdBitcount(c *core.Call) {
+	// The range is parsed twice: here to report errors even for a missing key, and below with the string's length. The
+	// argument true selects the rules of BITCOUNT over those of BITPOS.
 	if !isBitRange(c, 2, true) {
 		return
 	}
+
 	val, found, ok := c.GetString(c.Args[1])
 	if !ok {
 		return
@@ -212,6 +216,7 @@ func cmdBitcount(c *core.Call) {
 		c.Int(0)
 		return
 	}
+
 	r, ok := argBitRange(c, 2, len(val), true)
 	if !ok || c.TooSlow(int((r.to-r.from)/8/core.BytesPerStep)) {
 		return
@@ -262,6 +267,7 @@ func cmdBitpos(c *core.Call) {
 		c.Err("ERR The bit argument must be 1 or 0.")
 		return
 	}
+	// An invalid range is reported even for a missing key. The range is parsed again once the length is known.
 	if !isBitRange(c, 3, false) {
 		return
 	}
@@ -360,6 +366,7 @@ func (op *bitop) combine(c *core.Call, m *bitopMemory, size int, sources [][]byt
 			m.result = result
 		}
 	}
+
 	for from := 0; from < size; from += pieceBytes {
 		piece := result[from:min(from+pieceBytes, size)]
 		op.combinePiece(piece, m.seen[:], len(sources), func(i int) []byte {
@@ -368,6 +375,7 @@ func (op *bitop) combine(c *core.Call, m *bitopMemory, size int, sources [][]byt
 			if len(s) >= len(piece) {
 				return s
 			}
+			// Two buffers alternate, because combinePiece uses two consecutive sources at the same time.
 			padded := m.padded[i%2][:len(piece)]
 			clear(padded[copy(padded, s):])
 			return padded
@@ -397,6 +405,7 @@ func (op *bitop) combinePiece(result, seen []byte, n int, source func(i int) []b
 	case next == n:
 		copy(result, first)
 	case op.name == "one":
+		// result holds the bits that are set in exactly one source so far, and seen those set in any source.
 		second := source(next)
 		bytekernel.Combine(bytekernel.Xor, result, first, second)
 		bytekernel.Combine(bytekernel.Or, seen[:len(result)], first, second)
@@ -427,6 +436,7 @@ func cmdBitop(c *core.Call) {
 		c.Err("ERR BITOP NOT must be called with a single source key.")
 		return
 	}
+	// An operator with a last step, such as DIFF, compares the first source with the combination of the others.
 	if op.last != nil && len(c.Args) < 5 {
 		c.Err(core.Error("ERR BITOP " + strings.ToUpper(op.name) + " must be called with at least two source keys."))
 		return

@@ -69,6 +69,8 @@ func cmdBitrangeintarray(c *core.Call) {
 	})
 }
 
+// parseBitQuery parses BITRANGEINTARRAY key start end [BYTE | BIT] [LIMIT count] [ZEROS]. If ok is false, parseBitQuery
+// has replied with an error.
 func parseBitQuery(c *core.Call) (q bitQuery, ok bool) {
 	if q.start, ok = c.ArgInt(2); !ok {
 		return q, false
@@ -83,6 +85,7 @@ func parseBitQuery(c *core.Call) (q bitQuery, ok bool) {
 		case c.ArgIs(i, "bit"), c.ArgIs(i, "byte"):
 			q.inBits = c.ArgIs(i, "bit")
 		case c.ArgIs(i, "zeros"):
+			// Each byte is XORed with flip, so that the search for set bits finds the clear bits.
 			q.flip = 0xff
 		case c.ArgIs(i, "limit") && i+1 < len(c.Args):
 			i++
@@ -131,11 +134,15 @@ func (q *bitQuery) eachByte(c *core.Call, val []byte, from, to int64, f func(at 
 		if i%core.BytesPerStep == 0 {
 			c.CountSteps(4)
 		}
+
 		matches := val[i] ^ q.flip
 		if matches == 0 {
+			// Skip further bytes without a match, but stop at the next multiple of BytesPerStep, where work is counted.
 			i += int64(bytekernel.Span(val[i+1:min(last+1, (i/core.BytesPerStep+1)*core.BytesPerStep)], q.flip))
 			continue
 		}
+
+		// The first and last byte may have bits outside the range.
 		if i == from>>3 {
 			matches &= 0xff >> (from & 7)
 		}

@@ -64,6 +64,7 @@ func insert(c *core.Call, f *bloom.Filter, in insertion) {
 		f = empty
 	}
 
+	// If layers may be allocated, the items go to a clone, so that a work or memory limit leaves the key unchanged.
 	if empty != nil || f.IsScaling() && f.Room() < uint64(len(in.items)) {
 		var draft *bloom.Filter
 		if draft, outcomes = addToClone(c, f, empty != nil, in.items, buf[:0]); draft == nil {

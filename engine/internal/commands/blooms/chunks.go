@@ -19,6 +19,8 @@ const errBadChunk core.Error = "ERR received bad data"
 
 var _ = readCommand("bf.scandump", 3, 0, cmdScanDump)
 
+// cmdScanDump handles BF.SCANDUMP. The iterator 0 asks for the header. Any later iterator is headerIterator plus a byte
+// offset in the concatenated layers. A reply with the iterator 0 ends the dump.
 func cmdScanDump(c *core.Call) {
 	f := findExisting(c)
 	if f == nil {
@@ -86,6 +88,8 @@ func loadHeader(c *core.Call, header []byte) {
 	}
 }
 
+// loadBits writes a chunk of BF.LOADCHUNK into f, and replies. The iterator is headerIterator plus the offset of the
+// chunk's end in the concatenated layers.
 func loadBits(c *core.Call, f *bloom.Filter, iterator int64, chunk []byte) {
 	if iterator <= 0 || iterator < int64(len(chunk)) {
 		c.Err(errBadChunk)

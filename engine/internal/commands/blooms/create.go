@@ -132,6 +132,7 @@ func parseInsert(c *core.Call) (in insertion, fault core.Error) {
 	for args := c.Args[2:]; len(args) > 0; args = args[1:] {
 		c.CountSteps(1)
 		word, ok := args[0], false
+		// The options are ITEMS (i), NOCREATE (n?c), NONSCALING (n), CAPACITY (c), ERROR (er) and EXPANSION (e).
 		switch {
 		case hasLetter(word, 0, 'i') && len(args) > 1:
 			in.items = args[1:]

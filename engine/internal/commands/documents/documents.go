@@ -114,11 +114,14 @@ func pathReadsValues(args [][]byte, key int) bool {
 	return key+1 < len(args) && jsondoc.ReadsValues(args[key+1])
 }
 
+// beginJSON resets the reusable state of JSON commands for c, and grants a work budget in proportion to the size of the
+// arguments.
 func beginJSON(c *core.Call) *jsonCall {
 	j := core.FamilyBuffer[jsonCall](c, core.BufferJSON)
 	if j.pause == nil {
 		j.pause, j.yield = j.onProgress, j.onYield
 	}
+
 	j.Call = c
 	j.size = 0
 	j.argBytes = 0
@@ -128,10 +131,13 @@ func beginJSON(c *core.Call) *jsonCall {
 	j.refused = false
 	j.grown = 0
 	j.draftsOnly = false
+
+	// A strict budget refuses regular expressions that are slow to compile. Older log entries did not have that limit.
 	isStrict := !c.IsApplying() || c.Level() >= feature.JSONPatternLimit
 	j.budget = jsondoc.Budget{Pause: j.pause, Yield: j.yield, Strict: isStrict}
 	j.parser.Pause = j.pause
 	j.printer = jsondoc.Printer{Text: j.printer.Text, Budget: &j.budget}
+
 	for _, arg := range c.Args {
 		j.argBytes += len(arg)
 	}
@@ -218,14 +224,18 @@ func (j *jsonCall) draftGrowth() int {
 	return 0
 }
 
+// end replies with err, if any, reports the command's work, and resets j for reuse by the next JSON command.
 func (j *jsonCall) end(err error) {
 	switch {
 	case j.refused:
+		// The command has already replied with an OOM error.
 	case j.ReadBudget() > 0 && errors.Is(err, jsondoc.ErrSteps):
+		// The read is too long for the event loop, and will run again in the background.
 		j.DeferRead()
 	case err != nil:
 		j.Err(core.Error(err.Error()))
 	}
+
 	j.SetSpent(min(j.budget.Spent, j.budget.Limit) + j.argBytes/64)
 	j.parser.Reset()
 	j.found.Reset()
@@ -236,6 +246,7 @@ func (j *jsonCall) end(err error) {
 	j.doc = jsondoc.Value{}
 	j.draft = jsondoc.Doc{}
 	j.inPlace = false
+	// Buffers are kept only up to these capacities, so that one large command does not hold memory forever.
 	j.values, j.results, j.order = emptied(j.values, 1<<10), emptied(j.results, 1<<10), emptied(j.order, 1<<10)
 	j.printer = jsondoc.Printer{Text: emptied(j.printer.Text, 64<<10)}
 }

@@ -75,6 +75,7 @@ var _ = jsonCommand("json.toggle", 3, core.Write, cmdJSONToggle,
 
 func cmdJSONToggle(j *jsonCall) error {
 	last, err := j.changeEach(j.Args[2], jsondoc.Bool, func(v jsondoc.Value, r *jsonResult) error {
+		// The result is the new value: 1 for true, and 0 for false.
 		r.set(1)
 		if v.Bool() {
 			r.set(0)
@@ -103,6 +104,8 @@ func jsonNumberCommand(name string, op jsondoc.Operation) *core.Command {
 	return jsonCommand(name, 4, core.Write, do, core.KeyAt(1, core.KeyRW|core.KeyAccess|core.KeyUpdate)).Verbatim()
 }
 
+// cmdJSONNumber applies op to each number that the path matches. The reply is an array of the results in RESP3. In
+// RESP2, the reply is the JSON text of that array or, for a legacy path, of the last result.
 func cmdJSONNumber(j *jsonCall, op jsondoc.Operation) error {
 	operand, unusable := j.parse(j.Args[3]) // An invalid operand is reported only if the path matches a number.
 	if unusable == nil && !operand.IsNumber() {
@@ -119,6 +122,7 @@ func cmdJSONNumber(j *jsonCall, op jsondoc.Operation) error {
 		if err != nil {
 			return err
 		}
+		// The result stays encoded in r.number, and r records the length of the encoding.
 		r.set(v.Size())
 		return j.editor.Replace(v, j.budget.ShapeOf(v))
 	})
@@ -259,6 +263,7 @@ func cmdJSONArrTrim(j *jsonCall) error {
 	return j.changeLengths(j.Args[2], jsondoc.Array, errJSONNoArray, func(v jsondoc.Value) (int, error) {
 		n := v.Len()
 		first, last := nearestIndex(start, n), nearestIndex(stop, n)
+		// Cut(from, to, keep) removes the elements [from, to), and then truncates the array to keep elements.
 		if n == 0 || start >= int64(n) || first > last {
 			return 0, j.editor.Cut(0, n, 0)
 		}
@@ -274,6 +279,7 @@ var _ = jsonCommand("json.arrpop", -2, core.Write, cmdJSONArrPop,
 func cmdJSONArrPop(j *jsonCall) error {
 	at, format := 2, jsonAsText
 	if len(j.Args) > 3 && j.ArgIs(2, "format") {
+		// An unknown name also maps to jsonAsText, the zero value, so the name itself must be checked.
 		if at, format = 4, jsonFormats[string(j.Args[3])]; format == jsonAsText && string(j.Args[3]) != "STRINGS" {
 			return errJSONFormat
 		}

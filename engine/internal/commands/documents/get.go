@@ -34,13 +34,16 @@ func cmdJSONGet(j *jsonCall) error {
 	if found, err := j.open(j.Args[1]); !found {
 		return j.nullUnless(err)
 	}
+
 	if len(paths) == 0 {
 		paths = append(paths, core.JsonDefaultPath)
 	}
+	// The legacy reply, with only the first match of each path, is used only if all paths are legacy paths.
 	isLegacy := !slices.ContainsFunc(paths, func(path []byte) bool { return !jsondoc.IsLegacy(path) })
 	if format != jsonAsText && j.Proto() == 3 {
 		return j.getExpanded(paths, format)
 	}
+
 	if j.doc.Size() >= replies.StreamedMin && j.formatBytes() <= streamedFormatMax {
 		if s, isStreamed := j.Reply.(replies.Streamer); isStreamed {
 			return j.streamGet(s, slices.Clone(paths), isLegacy)
@@ -92,6 +95,7 @@ func (j *jsonCall) getOptions(paths [][]byte) (_ [][]byte, format jsonFormat, er
 			return nil, 0, jsondoc.Error("ERR FORMAT argument is not supported on RESP2")
 		}
 
+		// The remaining options take a value. option is nil for FORMAT, where an unknown name maps to jsonAsText.
 		i++
 		if i == len(j.Args) {
 			return nil, 0, j.errArity()
@@ -151,6 +155,8 @@ func (j *jsonCall) printPaths(paths [][]byte, onlyFirst bool) error {
 
 // getExpanded replies to JSON.GET with FORMAT EXPAND or EXPAND1. The reply has one array of matches per path.
 func (j *jsonCall) getExpanded(paths [][]byte, format jsonFormat) error {
+	// All matches are printed before the reply begins, because an error replaces the whole reply. j.order records the
+	// number of matches of each path.
 	for _, path := range paths {
 		if err := j.evaluate(path); err != nil {
 			return err
@@ -199,6 +205,7 @@ func (j *jsonCall) print(v jsondoc.Value, r *jsonResult) error {
 // replyPrinted replies with the JSON text that r refers to, converted to the given format, or with null if r is not
 // set.
 func (j *jsonCall) replyPrinted(r *jsonResult, format jsonFormat) {
+	// The reply has begun, so no further work or memory may be charged.
 	j.settled = true
 	j.CountSteps(core.StepsFor(r.to - r.from))
 	if !r.isSet {

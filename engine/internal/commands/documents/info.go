@@ -50,6 +50,7 @@ func (j *jsonCall) tell(path []byte, how *jsonRead, prepare func(v jsondoc.Value
 	}
 
 	matches := j.found.Matches
+	// A legacy path uses only its first match. how.odd is the error for a match of the wrong type.
 	if isLegacy = j.path.IsLegacy(); isLegacy {
 		if len(matches) == 0 {
 			return j.nullUnless(how.noPath)
@@ -141,6 +142,7 @@ var jsonArrIndex = jsonRead{
 	isJSON(jsondoc.Array), errJSONNoPath, errJSONNoPath, errJSONNoPath, errJSONExpected + "array",
 }
 
+// cmdJSONArrIndex handles JSON.ARRINDEX key path value [start [stop]]. A stop of 0 means the end of the array.
 func cmdJSONArrIndex(j *jsonCall) (err error) {
 	var bounds [2]int64 // start and stop
 	for i := 4; i < len(j.Args) && err == nil; i++ {
@@ -155,7 +157,9 @@ func cmdJSONArrIndex(j *jsonCall) (err error) {
 	if err != nil {
 		return err
 	}
+
 	return j.tell(j.Args[2], &jsonArrIndex, func(v jsondoc.Value, r *jsonResult) {
+		// r.n first receives the length of the array, and is then replaced by the index of the value.
 		j.count(v, r)
 		stop := int64(r.n)
 		if bounds[1] != 0 {

@@ -32,8 +32,11 @@ func cmdJSONMerge(j *jsonCall) error { return j.set(jsonWrite{merges: true}) }
 // floatTypes are the arguments of FPHA, in the order of jsondoc.FloatType.
 var floatTypes = []string{"fp16", "bf16", "fp32", "fp64"}
 
+// setOptions parses [NX | XX] [FORMAT JSON | STRING] [FPHA type], where FPHA selects the precision of float arrays. A
+// merge accepts only FORMAT.
 func (j *jsonCall) setOptions(w *jsonWrite) error {
 	for i := 4; i < len(j.Args); i++ {
+		// w is zero unless the command is a merge or already has a condition.
 		takesCondition := *w == jsonWrite{}
 		switch isFormat := j.ArgIs(i, "format"); {
 		case takesCondition && j.ArgIs(i, "nx"):
@@ -63,6 +66,7 @@ func (j *jsonCall) setOptions(w *jsonWrite) error {
 	return nil
 }
 
+// set runs JSON.SET or, if w.merges is true, JSON.MERGE.
 func (j *jsonCall) set(w jsonWrite) error {
 	if err := j.setOptions(&w); err != nil {
 		return err
@@ -125,9 +129,11 @@ func (j *jsonCall) places(path []byte, w jsonWrite) (adds bool, err error) {
 	case !j.path.IsStatic():
 		return false, jsondoc.Error("Err wrong static path")
 	case exists:
+		// NX forbids overwriting the existing value, so there is no target.
 		j.found.Matches = j.found.Matches[:0]
 		return false, nil
 	}
+
 	parent, endsWithName := j.path.Parent()
 	if !endsWithName {
 		return false, jsondoc.Error("ERR array index out of range")
@@ -178,6 +184,9 @@ func cmdJSONMset(j *jsonCall) error {
 	if len(j.Args)%3 != 1 {
 		return j.errArity()
 	}
+
+	// Every triple of key, path and value is validated before the first write. parseAll collects the values in
+	// j.values.
 	for i := 1; i < len(j.Args); i += 3 {
 		j.CountSteps(1)
 		found, err := j.open(j.Args[i])
@@ -240,6 +249,8 @@ func (j *jsonCall) msetAll() error {
 		return jsondoc.ErrSteps
 	}
 
+	// A key that was written several times is stored once, but gets an event for each write. store and notify use
+	// j.key.
 	for _, j.key = range changed {
 		if v, isNew := drafts[string(j.key)]; isNew {
 			delete(drafts, string(j.key))
@@ -287,6 +298,7 @@ func cmdJSONDel(j *jsonCall) error {
 	}
 	j.found.KeepOutermost(&j.path)
 
+	// The key itself is deleted if the path is the root, or if the removals leave the document empty.
 	isGone := j.path.IsRoot()
 	if !isGone {
 		j.beginEdit()
@@ -301,6 +313,7 @@ func cmdJSONDel(j *jsonCall) error {
 		isGone = changed && left.IsEmpty()
 	}
 	if j.refused {
+		// The OOM error has already been sent, so this error only ends the command.
 		return jsondoc.ErrSteps
 	}
 

@@ -110,12 +110,14 @@ func (s *PassSorter) compare(bits uint64, e *value.Element, at int, b *bound) in
 		if e.IsInt {
 			text = e.Append(s.digits[:0])
 		}
+		// bytes.Compare treats nil as an empty string, but nil must sort first.
 		switch order = bytes.Compare(text, b.text); {
 		case text == nil && b.text != nil:
 			order = -1
 		case text != nil && b.text == nil:
 			order = 1
 		case order == 0:
+			// Equal items keep their input order, even in a descending sort.
 			return at - b.at
 		}
 	}
@@ -138,6 +140,7 @@ func (s *PassSorter) Each(start, end int, emit func(*Ranked)) {
 		return e.Str
 	}}
 
+	// Pass i collects the items between bounds i-1 and i. rank is the number of items in all earlier ranges.
 	for i, rank := 0, 0; i <= len(s.bounds) && max(rank, start) < end; i, rank = i+1, rank+len(items) {
 		items, keys = items[:0], keys[:0]
 		at := 0

@@ -59,6 +59,8 @@ func stepsPerPick(c *core.Call, o RandOptions) int {
 
 // ReplyRandom replies with random entries of a hash or sorted set: one entry or
 // nil, or an array. With values, RESP3 gets an array of pairs.
+// pick draws one entry, and pickSome draws distinct entries. Both pass the name (a) and the value or score (b) to their
+// callback. val replies with b.
 func ReplyRandom(c *core.Call, o RandOptions, size int, pick func(value.Rand, func(a, b value.Element)),
 	pickSome func(value.Rand, int, func(a, b value.Element)), val func(value.Element)) {
 	one := func(a, b value.Element) {

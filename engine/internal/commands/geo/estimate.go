@@ -75,6 +75,7 @@ func (a *geoArea) estimate(p geoPoint, cosCenter float64) (metres float64, insid
 	if a.box {
 		across := estimateDistance(p, geoPoint{a.center.lon, p.lat}, float64(cos*cos))
 		if limit := float64(a.width / 2); isNear(across, limit) {
+			// The estimate is too close to the edge to decide, so the exact distance is needed.
 			return a.distance(p)
 		} else if across > limit {
 			return 0, false
@@ -122,9 +123,12 @@ func (a *geoArea) window() geoWindow {
 		}
 		low, high = geoPoint{a.center.lon - lon, a.center.lat - lat}, geoPoint{a.center.lon + lon, a.center.lat + lat}
 	}
+
 	const cell = 1e-5 // degrees; more than a cell of the finest grid
 	first := cellOf(geoPoint{max(low.lon-cell, -geoLonMax), max(low.lat-cell, -geoLatMax)}, geoLatMax, geoSteps)
 	last := cellOf(geoPoint{min(high.lon+cell, geoLonMax), min(high.lat+cell, geoLatMax)}, geoLatMax, geoSteps)
+	// As in a score, the column takes the odd bits and the row the even bits, so scores need no decoding for a
+	// comparison.
 	return geoWindow{spread(first.column) << 1, spread(last.column) << 1, spread(first.row), spread(last.row)}
 }
 

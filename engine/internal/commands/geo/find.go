@@ -47,6 +47,8 @@ func (g *geoSearch) find(c *core.Call, s *value.Zset) (hits []geoHit, ok bool) {
 	more := true
 	for _, cell := range g.area.cells() {
 		from, to := cell.scores()
+		// A cell outside the bounding window may be skipped only if the work is not metered (byTime). Metered work
+		// counts every member of the cells.
 		if more && (!f.byTime || f.window.overlaps(uint64(from), uint64(to)-1)) {
 			more = f.search(from, to)
 		}
@@ -73,12 +75,14 @@ func (g *geoSearch) find(c *core.Call, s *value.Zset) (hits []geoHit, ok bool) {
 // continue.
 func (f *geoFinder) search(from, to float64) (more bool) {
 	for rank := f.view.CountBelow(from); ; {
+		// A run is a slice of consecutive members in score order.
 		run := f.view.From(rank)
 		if len(run) == 0 {
 			return true
 		}
 		rank += len(run)
 
+		// Unless the work is metered, a whole run outside the bounding window is skipped for one step.
 		if f.byTime && run[len(run)-1].Score < to && f.misses(run) {
 			if !f.did(1) {
 				return false

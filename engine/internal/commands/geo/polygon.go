@@ -66,8 +66,10 @@ func (a *geoArea) polygonCells() []geoCell {
 			reach = metres
 		}
 	}
+
 	// The center may be outside of the box, and nearer to a pole than the grid reaches.
 	start := geoPoint{min(max(a.center.lon, low.lon), high.lon), min(max(a.center.lat, low.lat), high.lat)}
+	// Coarsen the grid until both corners of the box are at most one cell away from the starting cell.
 	for steps := a.steps(reach); ; steps-- {
 		c, first, last := cellOf(start, geoLatMax, steps), cellOf(low, geoLatMax, steps), cellOf(high, geoLatMax, steps)
 		if steps == 1 || max(c.column-first.column, c.row-first.row, last.column-c.column, last.row-c.row) <= 1 {

@@ -160,7 +160,9 @@ func affordsPolygon(c *core.Call, g *geoSearch, s *value.Zset) bool {
 		return false
 	}
 	g.area.center = g.area.polygon.center(func() { c.CountSteps(placeSteps) })
+
 	below := func(score float64) int { return s.CountBelow(score, false) }
+	// Points on the very edge of the grid have scores above those of all cells, and every search examines them.
 	places := s.Len() - below(1<<(2*geoSteps))
 	for _, cell := range g.area.cells() {
 		from, to := cell.scores()
@@ -210,6 +212,7 @@ func argRadius(c *core.Call, g *geoSearch, i int) bool {
 	return true
 }
 
+// argBox parses "width height unit" at argument i into g. If it returns false, it has replied with an error.
 func argBox(c *core.Call, g *geoSearch, i int) bool {
 	const negative = "ERR height or width cannot be negative"
 	width, okW := value.ParseFloat(c.Args[i])
@@ -238,6 +241,7 @@ func argBox(c *core.Call, g *geoSearch, i int) bool {
 // geoFind reads the options from argument i on, searches and replies.
 func geoFind(c *core.Call, g *geoSearch, s *value.Zset, found bool, i int) {
 	for i < len(c.Args) {
+		// n is the number of arguments consumed: 0 for an unknown option, and negative after an error reply.
 		n := geoFlag(c, g, i)
 		if n == 0 {
 			if n = geoOption(c, g, s, found, i); n < 0 {
@@ -257,6 +261,7 @@ func geoFind(c *core.Call, g *geoSearch, s *value.Zset, found bool, i int) {
 
 	if !found {
 		if g.stored {
+			// Storing an empty result deletes the destination.
 			zsets.Store(c, g.store, nil, "", false)
 		} else {
 			c.Array(0)
@@ -321,6 +326,7 @@ func geoOption(c *core.Call, g *geoSearch, s *value.Zset, found bool, i int) int
 		n = 2
 		g.store, g.stored, g.storeDist = c.Args[i+1], true, c.ArgIs(i, "storedist")
 	case g.radius:
+		// GEORADIUS and its variants accept none of the options below, which belong to GEOSEARCH.
 	case c.ArgIs(i, "frommember") && left >= 1 && chooses(c, &g.from, "frommember"):
 		n = 2
 		ok = !found || argMember(c, g, s, i+1)
@@ -396,6 +402,8 @@ func geoStore(c *core.Call, g *geoSearch, hits []geoHit) {
 	zsets.Store(c, g.store, members, event, false)
 }
 
+// geoReply replies with the names of the hits. With WITHDIST, WITHHASH or WITHCOORD, each hit is an array of the name
+// and those details.
 func geoReply(c *core.Call, g *geoSearch, hits []geoHit) {
 	more := 0
 	for _, with := range [3]bool{g.dist, g.hash, g.coord} {
