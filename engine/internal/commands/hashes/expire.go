@@ -84,11 +84,14 @@ func isFieldOption(arg []byte) bool {
 		slices.ContainsFunc([]string{"nx", "xx", "gt", "lt", "fnx", "fxx", "keepttl", "persist"}, is)
 }
 
+// hexpire runs HEXPIRE and its variants: key time [NX | XX | GT | LT] FIELDS numfields field...
 func hexpire(c *core.Call, unit core.ExpireUnit) {
 	unixMs, ok := elements.ArgFieldDeadline(c, 2, unit)
 	if !ok {
 		return
 	}
+
+	// A condition may also follow the fields, which take one argument each. Such a condition is moved to argument 3.
 	putFieldsLast(c, 3, 1)
 	o := elements.ArgCondition(c, 3)
 	at := 3
@@ -125,6 +128,7 @@ func changeFields(c *core.Call, fields [][]byte, do elements.FieldChange) {
 	var first int64 // the decision on the first field, which is usually the only one
 	decided := false
 	changes := elements.AnyOf(c, fields, func(field []byte) bool {
+		// Decide returns the field's reply code, which is positive if the field is to be changed or deleted.
 		n := do.Decide(deadlineOfField(&h, field))
 		if !decided {
 			first, decided = n, true
@@ -230,6 +234,8 @@ func cmdHgetdel(c *core.Call) {
 var _ = core.Register("hgetex", -5, core.Write|core.Fast|core.CatHash, cmdHgetex,
 	core.KeyAt(1, core.KeyRW|core.KeyAccess|core.KeyUpdate)).SinceLevel(feature.FieldExpiry)
 
+// cmdHgetex handles HGETEX key [EX | PX | EXAT | PXAT time | PERSIST] FIELDS numfields field... An option that follows
+// the fields is first moved to argument 2.
 func cmdHgetex(c *core.Call) {
 	do := elements.FieldChange{Values: true, Decide: func(int64) int64 { return elements.FieldKept }}
 	putFieldsLast(c, 2, 1)
@@ -280,6 +286,7 @@ func cmdHsetex(c *core.Call) {
 	}
 
 	h := value.ReadHash(rec, found)
+	// FNX requires that none of the fields exists, and FXX that all of them exist.
 	for i := 0; i < len(pairs) && (o.fnx || o.fxx); i += 2 {
 		c.CountSteps(core.StepsFor(len(pairs[i])))
 		if _, has := h.Get(pairs[i]); has != o.fxx {
@@ -334,6 +341,8 @@ func setFieldUntil(c *core.Call, h *value.Hash, field, val []byte, unixMs int64)
 	h.SetUntil(field, val, unixMs)
 }
 
+// parseHsetex returns the options of HSETEX, and the alternating fields and values. If ok is false, parseHsetex has
+// replied with an error.
 func parseHsetex(c *core.Call) (o hsetexOptions, pairs [][]byte, ok bool) {
 	putFieldsLast(c, 2, 2)
 	for i := 2; i < len(c.Args); i++ {
@@ -355,6 +364,8 @@ func parseHsetex(c *core.Call) (o hsetexOptions, pairs [][]byte, ok bool) {
 			}
 			o.fnx, o.fxx = c.ArgIs(i, "fnx"), c.ArgIs(i, "fxx")
 		default:
+			// n is the number of arguments consumed, or 0 after an error reply. The loop itself advances by one
+			// argument.
 			n := elements.ArgNewDeadline(c, i, &o.NewDeadline)
 			i += n - 1
 			if n == 0 {

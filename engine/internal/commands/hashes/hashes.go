@@ -55,17 +55,20 @@ func hset(c *core.Call) (added int64, ok bool) {
 	if !ok {
 		return 0, false
 	}
+
 	h := c.EditHash(key, rec, found)
 	expectsTable := !found && h.IsTooMany(len(c.Args)/2-1)
 	if expectsTable {
 		h.StartAsTable()
 	}
-	// Repeated fields have left the hash small enough for the compact encoding, so the hash is rebuilt.
+
 	added = setFields(c, &h)
 	if expectsTable && !h.IsTooMany(h.Len()) {
+		// Repeated fields have left the hash small enough for the compact encoding, so the hash is rebuilt.
 		h = c.EditHash(key, rec, false)
 		setFields(c, &h)
 	}
+
 	c.Save(key, h.Stored())
 	c.Notify(core.NotifyHash, "hset", key)
 	return added, true

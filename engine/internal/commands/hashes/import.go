@@ -15,6 +15,8 @@ var _ = core.Register("himport|help", 2, core.Loading|core.Stale|core.CatHash, c
 var _ = core.Register("himport|set", -5, core.Write|core.DenyOOM|core.CatHash, cmdHimportSet,
 	core.KeyAt(2, core.KeyOW|core.KeyUpdate)).With(core.UsesFieldsets).SinceLevel(feature.Himport)
 
+// cmdHimportSet handles HIMPORT SET, which replaces a hash. Argument 3 is the encoded list of field names (see package
+// fieldset), and the remaining arguments are the values.
 func cmdHimportSet(c *core.Call) {
 	key, values := c.Args[2], c.Args[4:]
 	_, found, ok := c.Find(key, value.TypeHash)
@@ -36,6 +38,7 @@ func cmdHimportSet(c *core.Call) {
 		c.Err("ERR value count does not match fieldset field count")
 		return
 	case found:
+		// The new hash keeps the old key's protection from eviction (BLESS), which is read before the deletion.
 		defer c.BlessAgain(key, c.IsBlessed(key))
 		c.Delete(key)
 	}

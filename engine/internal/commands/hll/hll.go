@@ -62,6 +62,7 @@ func cmdPfadd(c *core.Call) {
 		return
 	}
 
+	// b is the stored value until an element may change a register. Only then is b replaced by a modifiable copy.
 	changed, isCopy := !found, false
 	if !found {
 		b, isCopy = editHll(c, nil, false), true

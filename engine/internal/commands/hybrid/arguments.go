@@ -75,6 +75,8 @@ func (a *arguments) clause(clause string, names ...string) (options, error) {
 	return a.pairs(count, clause, names)
 }
 
+// pairs consumes count arguments as pairs of an option and its value. Each option must be in names, and may occur once.
+// clause names the enclosing clause in errors.
 func (a *arguments) pairs(count int, clause string, names []string) (options, error) {
 	o := options{}
 	for i := 0; i < count; i += 2 {

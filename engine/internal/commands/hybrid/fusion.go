@@ -84,11 +84,13 @@ func (f *fusion) fuse(text, nearest ranking, metric string, work func(steps int)
 			return nil, err
 		}
 	}
+
 	for rank, hit := range nearest {
 		place, isInBoth := places[string(hit.Key)]
 		if !isInBoth {
 			place, all = len(all), append(all, candidate{key: hit.Key, part: hit.Part})
 		}
+		// The Score of a vector hit is its negated distance.
 		score := f.similarity(metric, -hit.Score)
 		all[place].vector = expression.NumberOf(score)
 		all[place].fused += f.term(rank, f.beta, score)

@@ -34,10 +34,12 @@ const (
 
 var errProgress = errors.New("The state of the hybrid query from another shard is damaged or of an unknown version")
 
+// read decodes the result of encode from the previous shard. found is empty on the first visit.
 func (p *progress) read(found []byte, work func(steps int) error) (err error) {
 	if len(found) == 0 {
 		return nil
 	}
+
 	in := &binread.Reader{Rest: found}
 	if in.Byte() != progressVersion {
 		return errProgress
@@ -45,15 +47,18 @@ func (p *progress) read(found []byte, work func(steps int) error) (err error) {
 	p.isCounted = in.Byte() != 0
 	p.rows = map[string][]byte{}
 	p.counts, err = words.ParseCounts(in.Bytes())
+
 	for _, r := range []*ranking{&p.text, &p.nearest} {
 		for n := in.Count(1); n > 0 && !in.Failed && err == nil; n-- {
 			hit := search.Hit{Part: elsewhere, Key: in.Bytes(), Score: math.Float64frombits(in.Uint64())}
+			// The row is empty if the text ranking has already supplied the row of this key.
 			if row := in.Bytes(); len(row) > 0 {
 				p.rows[string(hit.Key)] = row
 			}
 			*r, err = append(*r, hit), work(1)
 		}
 	}
+
 	if err == nil && (in.Failed || in.Left() > 0) {
 		return errProgress
 	}
@@ -75,6 +80,7 @@ func (p *progress) encode(run *aggregate.Run, work func(steps int) error) ([]byt
 			var encoded []byte
 			switch {
 			case isWritten[string(hit.Key)]:
+				// A document in both rankings carries its row only in the first ranking.
 			case hit.Part == elsewhere:
 				encoded = p.rows[string(hit.Key)]
 			default:

@@ -76,14 +76,17 @@ func parse(a arguments) (*request, error) {
 	return r, err
 }
 
+// parseSearch parses "[2] SEARCH query [SCORER name] [YIELD_SCORE_AS name]", and consumes the following keyword VSIM.
+// The optional 2 is the number of subqueries.
 func (r *request) parseSearch(a *arguments) (err error) {
 	a.take("2")
-	if !a.take("SEARCH") { // 2 is the number of subqueries
+	if !a.take("SEARCH") {
 		return errors.New("SEARCH keyword is required, and FT.HYBRID supports only two subqueries")
 	}
 	if len(*a) == 0 {
 		return errors.New("No query string provided for SEARCH")
 	}
+
 	for r.text = a.next(); err == nil && !a.take("VSIM"); {
 		switch {
 		case len(*a) == 0:
@@ -111,6 +114,7 @@ func parseName(a *arguments, to *string) error {
 	return err
 }
 
+// parseVsim parses the arguments of VSIM: @field vector [KNN ... | RANGE ...] [FILTER ...] [YIELD_SCORE_AS name].
 func (r *request) parseVsim(a *arguments) (err error) {
 	switch {
 	case len(*a) == 0:
@@ -120,6 +124,7 @@ func (r *request) parseVsim(a *arguments) (err error) {
 	case len(*a) == 1:
 		return errors.New("Missing vector argument")
 	}
+
 	r.field, r.vector = a.next()[1:], a.next()
 	if a.take("KNN") {
 		err = r.parseKNN(a)
@@ -172,12 +177,14 @@ func (r *request) parseFilter(a *arguments) (err error) {
 	case count%2 == 0:
 		return errors.New("FILTER takes a filter-expression, and then pairs of an option and its value")
 	}
+
 	r.filter = a.next()
 	o, err := a.pairs(count-1, "FILTER", []string{"POLICY", "BATCH_SIZE"})
 	policy := arguments{o["POLICY"]}.keyword()
 	if r.isExact = policy == "ADHOC"; o.has("POLICY") && !r.isExact && policy != "BATCHES" {
 		return errors.New("POLICY: Invalid value for argument")
 	}
+	// BATCH_SIZE is validated and then ignored.
 	return cmp.Or(err, o.positive("BATCH_SIZE", new(int)))
 }
 
@@ -221,12 +228,14 @@ func (r *request) parseOption(a *arguments) (err error) {
 // noteNames records in r.named whether a LOAD or APPLY step asks for __key or __score explicitly. It also checks that
 // each name in LOAD begins with @ or $, which FT.AGGREGATE does not require.
 func (r *request) noteNames(keyword string, step arguments) error {
+	// The steps have the forms "APPLY expression AS name" and "LOAD count name [AS alias]...".
 	if keyword == "APPLY" && len(step) == 4 {
 		r.named[shown(step[3])] = true
 	}
 	if keyword != "LOAD" {
 		return nil
 	}
+
 	for step = step[min(2, len(step)):]; len(step) > 0; {
 		name := step.next()
 		switch {
@@ -242,6 +251,8 @@ func (r *request) noteNames(keyword string, step arguments) error {
 	return nil
 }
 
+// parseCombine parses the arguments of COMBINE, which selects a weighted sum of the scores (LINEAR) or reciprocal rank
+// fusion (RRF). YIELD_SCORE_AS may be among the method's options or follow them.
 func (r *request) parseCombine(a *arguments) (err error) {
 	var o options
 	if r.isLinear = a.take("LINEAR"); r.isLinear {
@@ -251,6 +262,7 @@ func (r *request) parseCombine(a *arguments) (err error) {
 	} else {
 		err = errors.New("COMBINE: Invalid value for argument: the methods are RRF and LINEAR")
 	}
+
 	switch r.fusedName = string(o["YIELD_SCORE_AS"]); {
 	case err != nil:
 	case o.has("ALPHA") && !o.has("BETA"):

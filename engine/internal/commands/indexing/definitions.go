@@ -75,6 +75,8 @@ func cmdAlter(c *core.Call) {
 	if x == nil {
 		return
 	}
+
+	// The conditional form, which Redis sends to replicas, succeeds if the field has already been added.
 	if isConditional(c) && x.HasFirstAdded(c.Args[2:]) {
 		c.OK()
 	} else if altered, err := x.Alter(c.Args[2:], core.IsJSONPath); err != nil {

@@ -84,7 +84,9 @@ func cmdAdd(c *core.Call) {
 		c.Err(fault)
 		return
 	}
+
 	old, ok := c.ReadHash(c.Args[2])
+	// ReadHash, meetsCondition and declareProperties have already replied if they return false.
 	switch exists := old.Len() > 0; {
 	case !ok:
 	case !exists && a.noCreate:
@@ -98,6 +100,8 @@ func cmdAdd(c *core.Call) {
 	}
 }
 
+// parse parses FT.ADD index key score [option...] FIELDS field value... The fields of a whose names end in At receive
+// indexes in c.Args, or stay 0 if unused.
 func (a *addition) parse(c *core.Call, d *search.Definition) core.Error {
 	score, ok := value.ParseFloat(c.Args[3])
 	if !ok {
@@ -193,17 +197,21 @@ func (a *addition) declareProperties(c *core.Call, d *search.Definition) bool {
 	return false
 }
 
+// write stores the document of FT.ADD as a hash, with any score, language and payload as additional fields. Without
+// PARTIAL, the old document is deleted first.
 func (a *addition) write(c *core.Call, d *search.Definition) {
 	key, pairs := c.Args[2], slices.Clip(a.pairs)
 	for _, p := range a.properties(d) {
 		pairs = append(pairs, []byte(p.field), c.Args[p.at])
 	}
+
 	if !a.isPartial {
 		deleteDocument(c)
 	}
 	if len(pairs) == 0 {
 		return
 	}
+
 	rec, found, _ := c.FindHash(key) // cmdAdd has checked the type
 	h := c.EditHash(key, rec, found)
 	for pair := range slices.Chunk(pairs, 2) {

@@ -28,6 +28,7 @@ var _ = core.Register("rpushx", -3, core.Write|core.DenyOOM|core.Fast|core.CatLi
 
 func cmdRpushx(c *core.Call) { push(c, false, true) }
 
+// push runs LPUSH if front is true, and otherwise RPUSH. mustExist selects LPUSHX or RPUSHX.
 func push(c *core.Call, front, mustExist bool) {
 	key, values := c.Args[1], c.Args[2:]
 	rec, found, ok := c.Find(key, value.TypeList)
@@ -49,6 +50,8 @@ func push(c *core.Call, front, mustExist bool) {
 			l.Push(v, front)
 		}
 
+		// FillBack appends the following short values at once, as far as they fit into the last block. The loop skips
+		// them.
 		more := 0
 		if !front && i+1 < len(values) {
 			more = l.FillBack(values[i+1:])
@@ -127,6 +130,8 @@ func popMany(c *core.Call, key []byte, rec core.Record, front bool, count int64)
 	left := int(min(count, int64(l.Len())))
 	c.Array(left)
 	c.Notify(core.NotifyList, popEvent(front), key)
+
+	// The elements are removed in batches, so that Apply can yield between the batches.
 	for {
 		some := min(left, core.ChangeMax)
 		for range some {
@@ -422,6 +427,7 @@ func positions(c *core.Call, l *value.List, o value.FindOptions) (hits []int, ok
 		limit = int(o.Limit)
 	}
 
+	// The callback runs for each match and after each block. compared is the number of elements compared so far.
 	l.Search(c.Args[2], o.Backward, limit, func(compared int, isEqual bool) bool {
 		switch {
 		case !isEqual:
@@ -437,6 +443,7 @@ func positions(c *core.Call, l *value.List, o value.FindOptions) (hits []int, ok
 		if !more {
 			compared-- // The comparison that ends the search is not charged.
 		}
+		// Work is charged per group of elementsPerStep comparisons, and paid counts the groups already charged.
 		groups := compared/elementsPerStep - paid
 		paid += groups
 		return work.AddRepeatedly(steps, groups) && more

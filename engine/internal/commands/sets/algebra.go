@@ -96,6 +96,7 @@ func setOperation(c *core.Call, op elements.SetOperation, keys [][]byte) {
 	all, n := c.Workspace().Elements(), 0
 	eachInResult(op, c, sets, func(m value.Element) bool {
 		n++
+		// Once a member has been left out, n stays ahead of len(all), and no further member is collected.
 		if n == len(all)+1 && (n%checkPeriod != 0 || !elements.ExceedsRoom(c, n*memberBytes)) {
 			all = value.Collect(all, &m)
 		}
@@ -124,6 +125,7 @@ func setStore(c *core.Call, op elements.SetOperation, event string) {
 	if !ok {
 		return
 	}
+
 	result := c.Workspace().Set(core.Record{}, false, nil)
 	const memberOverhead = 16
 	size := elements.NewResultSize(c)
@@ -131,11 +133,13 @@ func setStore(c *core.Call, op elements.SetOperation, event string) {
 		if !size.Add(m.Len() + memberOverhead) {
 			return false
 		}
+		// A result that needs eviction is only measured, so that its total size is known before any key is evicted.
 		if !size.OnlyMeasures {
 			result.AddNew(m)
 		}
 		return true
 	})
+
 	if !size.Fits() {
 		return
 	}

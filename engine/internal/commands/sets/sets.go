@@ -133,9 +133,12 @@ func addMoved(c *core.Call, key, member []byte, unixMs int64) {
 	rec, found := c.Lookup(key)
 	s := value.ReadSet(rec, found)
 	before := deadlineOfMember(&s, member)
+	// For a member without an expiry time, before is the negative code FieldLasting, which corresponds to a unixMs of
+	// 0.
 	if before != elements.FieldAbsent && max(before, 0) == unixMs {
 		return
 	}
+
 	s = c.EditSet(key, rec, found)
 	s.Add(member)
 	s.SetDeadline(member, unixMs)
@@ -255,6 +258,7 @@ func cmdSpop(c *core.Call) {
 		return
 	}
 
+	// Replicas would pick other random members, so they receive SREM. gone collects the arguments of that command.
 	gone := [][]byte{key}
 	for left := int(count); left > 0; {
 		some := left
@@ -301,6 +305,8 @@ func cmdSrandmember(c *core.Call) {
 	}
 	pick := func(r value.Rand, f func(a, b value.Element)) { f(s.Random(r), value.Element{}) }
 	pickSome := func(r value.Rand, n int, f func(a, b value.Element)) {
+		// For a large share of a large set, sampleSet picks the same members as RandomSome, but counts the work of
+		// iterating.
 		if s.Len() > core.ShortRead && n*4 >= s.Len() {
 			sampleSet(&s, r, n, f)
 			return

@@ -22,8 +22,10 @@ func sortInPasses(c *core.Call, o *sortOptions, rec core.Record) {
 				weight, found = byPattern(c, &by, c.Workspace().Text(&e), &names)
 			}
 
+			// Items are ordered by Number and then by Text. Value carries the element for the reply.
 			switch item.Text, item.Value = e, e; {
 			case o.unsorted:
+				// Numbering the elements preserves the order of the collection.
 				item.Number++
 			case o.alpha && !found:
 				item.Text = value.Element{}

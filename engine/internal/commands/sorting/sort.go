@@ -81,6 +81,7 @@ var _ = core.Register("sort_ro", -2, core.ReadOnly|core.CatSet|core.CatSortedSet
 
 func cmdSortRo(c *core.Call) { sort(c, false) }
 
+// sort runs SORT if mayStore is true, and otherwise SORT_RO.
 func sort(c *core.Call, mayStore bool) {
 	o, ok := parseSort(c, mayStore)
 	if !ok {
@@ -168,6 +169,9 @@ func (o *sortOptions) affords(c *core.Call, rec core.Record, mayStore bool) bool
 	walk := elements.StepsToWalk(c, c.Args[1])
 	names := patternBytes / core.BytesPerStep
 	price := core.StepsTimes(walk, 4+len(o.gets)) + core.StepsTimes(n, names)
+
+	// Several GET patterns multiply the reply, which has its own limit. Only the elements within LIMIT count for that
+	// limit.
 	if o.count >= 0 && o.count < int64(n) {
 		walk = int(o.count) * (walk / n)
 	}
@@ -177,7 +181,9 @@ func (o *sortOptions) affords(c *core.Call, rec core.Record, mayStore bool) bool
 	if !core.Affords(c, price) {
 		return false
 	}
+
 	sorting := n*itemBytes + rec.Size()
+	// If memory is short, the write waits until eviction has made room for the sort and for its result.
 	if o.store != nil && core.NeedOf(c).Lacks(sorting) {
 		core.NeedOf(c).Postpone(max(sorting, o.resultBytesMax(n, rec.Size())))
 		return false
@@ -225,6 +231,7 @@ func parseSort(c *core.Call, mayStore bool) (o sortOptions, ok bool) {
 		case c.ArgIs(i, "by") && left >= 1:
 			i++
 			o.by = c.Args[i]
+			// A pattern without '*', as in BY nosort, turns sorting off.
 			o.unsorted = bytes.IndexByte(o.by, '*') < 0
 		case c.ArgIs(i, "get") && left >= 1:
 			i++

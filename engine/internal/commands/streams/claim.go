@@ -125,6 +125,8 @@ var xnackModes = map[string]func(n int64) int64{
 	"fatal":  func(int64) int64 { return math.MaxInt64 },
 }
 
+// parseXnack parses XNACK key group <SILENT | FAIL | FATAL> IDS numids id... [RETRYCOUNT count] [FORCE]. The mode or
+// RETRYCOUNT selects o.deliveries, which maps an entry's old delivery count to the new count.
 func parseXnack(c *core.Call) (o xnackOptions, ok bool) {
 	if o.deliveries = xnackModes[strings.ToLower(string(core.Truncate(c.Args[3], 8)))]; o.deliveries == nil {
 		c.Err("ERR mode must be SILENT, FAIL, or FATAL")
@@ -178,6 +180,8 @@ func parseXnack(c *core.Call) (o xnackOptions, ok bool) {
 var _ = core.Register("xnack", -7, core.Write|core.Fast|core.CatStream, cmdXnack,
 	core.KeyAt(1, core.KeyRW|core.KeyUpdate)).SinceLevel(feature.Xnack).Multiplies(nil)
 
+// cmdXnack handles XNACK, which releases pending entries from their consumers, so that any consumer can claim them at
+// once. With FORCE, stream entries that were not pending are released too.
 func cmdXnack(c *core.Call) {
 	s, _, ok := pendingGroup(c)
 	if !ok {

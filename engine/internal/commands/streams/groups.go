@@ -43,9 +43,11 @@ func parseXgroup(c *core.Call, create bool) (o xgroupOptions, ok bool) {
 }
 
 // argGroupID reads argument 4 as an ID; "$" is the last ID of s.
+// If loose is true, "-" and "+" are accepted as the least and the greatest ID.
 func argGroupID(c *core.Call, s *value.Stream, loose bool) (value.StreamID, bool) {
 	b := c.Args[4]
 	switch {
+	// Truncate cuts the argument at its first zero byte, as Redis does.
 	case string(core.Truncate(b, len(b))) == "$":
 		if s == nil {
 			return value.StreamID{}, true
@@ -104,6 +106,7 @@ func cmdXgroupCreate(c *core.Call) {
 
 	c.OK()
 	c.Notify(core.NotifyStream, "xgroup-create", key)
+	// Replicas also need the new stream's limits for idempotent IDs (s.Sent), which follow as XCFGSET.
 	if isNew && s.Sent != nil {
 		c.ReplicateVerbatim()
 		sendsWindow(c, key, s)
@@ -130,6 +133,7 @@ func findGroup(c *core.Call) (s *value.Stream, g *value.StreamGroup, ok bool) {
 		return nil, nil, false
 	}
 	if g = s.Group(c.Args[3]); g == nil {
+		// Truncate cuts each name at its first zero byte, as Redis does.
 		key, name := core.Truncate(c.Args[2], len(c.Args[2])), core.Truncate(c.Args[3], len(c.Args[3]))
 		c.Err(core.Error(core.OneLine("NOGROUP No such consumer group '" + string(name) + "' for key name '" +
 			string(key) +
@@ -151,6 +155,7 @@ func cmdXgroupSetid(c *core.Call) {
 	if !ok {
 		return
 	}
+	// The syntax is XGROUP SETID key group id [ENTRIESREAD n].
 	if len(c.Args) != 5 && len(c.Args) != 7 {
 		c.ReplySubcommandSyntax()
 		return
@@ -159,6 +164,7 @@ func cmdXgroupSetid(c *core.Call) {
 	if !ok {
 		return
 	}
+
 	s = c.EditStream(c.Args[2])
 	g := s.MutableGroup(s.Group(c.Args[3]))
 	g.Last, g.Read = last, entriesRead(c, s, o.read)

@@ -82,6 +82,8 @@ func makeStream(c *core.Call, key []byte) *value.Stream {
 var _ = core.Register("xidmprecord", 5, core.Write|core.DenyOOM|core.Fast|core.CatStream, cmdXidmprecord,
 	core.KeyAt(1, core.KeyRW|core.KeyUpdate)).SinceLevel(feature.IdempotenceOfPrimary)
 
+// cmdXidmprecord handles XIDMPRECORD, which links a producer's idempotent ID to an entry, so that a later XADD with
+// that ID counts as a duplicate.
 func cmdXidmprecord(c *core.Call) {
 	key, producer, sentID := c.Args[1], c.Args[2], c.Args[3]
 	id, ok := argStreamID(c, 4, 0)
@@ -141,6 +143,8 @@ func hashPairs(pairs [][]byte) []byte {
 var _ = core.Register("xcfgset", -2, core.Write|core.Fast|core.CatStream, cmdXcfgset,
 	core.KeyAt(1, core.KeyRW|core.KeyUpdate)).SinceLevel(feature.IdempotentXadd)
 
+// cmdXcfgset handles XCFGSET, which sets how long and how many idempotent IDs a stream remembers. A change of either
+// limit discards the remembered IDs.
 func cmdXcfgset(c *core.Call) {
 	key := c.Args[1]
 	s, ok := c.ReadStream(key)
@@ -152,6 +156,7 @@ func cmdXcfgset(c *core.Call) {
 		return
 	}
 
+	// A limit stays 0 if its option is absent.
 	seconds, perMax := int64(0), int64(0)
 	for i := 2; i < len(c.Args); i += 2 {
 		more := i+1 < len(c.Args)

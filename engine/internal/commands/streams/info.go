@@ -61,6 +61,8 @@ func cmdXinfoStream(c *core.Call) {
 		return
 	}
 
+	// Seven common fields are followed by three more, or by two with FULL. infoSent adds six fields about idempotent
+	// IDs.
 	fields := 10
 	if full {
 		fields = 9
@@ -208,6 +210,7 @@ func infoPending(c *core.Call, g *value.StreamGroup, limit int) {
 		c.ReplyStreamID(p.ID)
 		c.BulkString(p.Consumer)
 		c.CountSteps(core.StepsFor(len(p.Consumer)))
+		// The delivery time of an entry that XNACK has released is negative, and is shown as 0.
 		c.Int(max(p.DeliveredMs, 0))
 		c.Int(p.Deliveries)
 		return true
@@ -285,6 +288,7 @@ func cmdXinfoConsumers(c *core.Call) {
 	g.Consumers.Scan(func(x value.StreamConsumerItem) bool {
 		u := x.Consumer
 		c.CountSteps(2 * core.StepsFor(len(u.Name)))
+		// A consumer that has never received an entry has a negative ActiveMs, and is shown with -1.
 		inactive := int64(-1)
 		if u.ActiveMs >= 0 {
 			inactive = max(c.ShownMs()-u.ActiveMs, 0)

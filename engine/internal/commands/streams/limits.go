@@ -65,6 +65,7 @@ func limitSources(c *core.Call, o *xreadOptions, list []xreadSource) (within []x
 		}
 
 		ready++
+		// In RESP2, each stream begins with the header of a pair, the key, and the header of the array of entries.
 		room.bytes -= headBytes(2) + bulkBytes(len(src.key)) + headBytes(1)
 		n := int64(0)
 		eachEntryBytes(c, o, src, room, func(bytes int64) bool {
@@ -89,6 +90,7 @@ func eachEntryBytes(c *core.Call, o *xreadOptions, src *xreadSource, room xreadR
 	more := int64(0)
 	if o.grouped {
 		g := s.Group(o.group)
+		// With any ID but ">" (fromNew), XREADGROUP returns the consumer's own pending entries.
 		if after != fromNew {
 			u := g.Consumer(o.consumer)
 			if from, ok := after.Next(); ok && u != nil {

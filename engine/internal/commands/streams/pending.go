@@ -35,6 +35,8 @@ type xpendingOptions struct {
 	consumer []byte
 }
 
+// parseXpending parses XPENDING key group [IDLE min-idle-time] start end count [consumer]. If ok is false,
+// parseXpending has replied with an error.
 func parseXpending(c *core.Call) (o xpendingOptions, ok bool) {
 	at := 3
 	if c.ArgIs(3, "idle") {
@@ -62,6 +64,8 @@ func parseXpending(c *core.Call) (o xpendingOptions, ok bool) {
 var _ = core.Register("xpending", -3, core.ReadOnly|core.CatStream, cmdXpending,
 	core.KeyAt(1, core.KeyRO|core.KeyAccess))
 
+// cmdXpending handles XPENDING key group [[IDLE min-idle-time] start end count [consumer]]. Without a range, the reply
+// is a summary.
 func cmdXpending(c *core.Call) {
 	n := len(c.Args)
 	if n != 3 && (n < 6 || n > 9) {
@@ -87,6 +91,8 @@ func cmdXpending(c *core.Call) {
 	}
 }
 
+// pendingSummary replies with the number of pending entries, their lowest and highest ID, and the count of each
+// consumer that has pending entries.
 func pendingSummary(c *core.Call, g *value.StreamGroup) {
 	c.Array(4)
 	c.Int(int64(g.Pending.Len()))
@@ -123,6 +129,8 @@ func pendingSummary(c *core.Call, g *value.StreamGroup) {
 	})
 }
 
+// pendingRange replies with the ID, consumer, idle time and delivery count of each pending entry that o selects. An
+// entry that XNACK has released has the idle time -1.
 func pendingRange(c *core.Call, o *xpendingOptions, g *value.StreamGroup) {
 	var u *value.StreamConsumer
 	if o.consumer != nil {
@@ -189,6 +197,8 @@ func argNamed(c *core.Call, i int, what string) (int64, bool) {
 	return n, ok
 }
 
+// parseXclaim parses the options of XCLAIM, which begin at the given argument. o.retries is negative without
+// RETRYCOUNT. If ok is false, parseXclaim has replied with an error.
 func parseXclaim(c *core.Call, at int) (o xclaimOptions, ok bool) {
 	o.retries = -1
 	deliveredMs := int64(-1)
@@ -237,6 +247,7 @@ var _ = core.Register("xclaim", -6, core.Write|core.Fast|core.CatStream, cmdXcla
 
 func isForce(arg []byte) bool { return core.EqualFold(arg, "force") }
 
+// cmdXclaim handles XCLAIM key group consumer min-idle-time id... [option...].
 func cmdXclaim(c *core.Call) {
 	key := c.Args[1]
 	s, _, ok := pendingGroup(c)
@@ -270,6 +281,7 @@ func cmdXclaim(c *core.Call) {
 
 	s = c.EditStream(key)
 	g := s.MutableGroup(s.Group(c.Args[2]))
+	// The option LASTID can only move the group's last delivered ID forward.
 	advances := g.Last.Before(o.last)
 	if advances {
 		g.Last = o.last

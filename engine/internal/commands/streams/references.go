@@ -123,6 +123,7 @@ func removeEntries(c *core.Call, i int, remove func(s *value.Stream, id value.St
 		s = c.EditStream(key)
 	}
 
+	// length becomes the stream's length before the first removal, which shows afterwards whether an entry was deleted.
 	length := 0
 	c.Array(len(ids))
 	for _, id := range ids {

@@ -66,6 +66,7 @@ options:
 				return 0, false
 			}
 		case xadd:
+			// The first argument that is not an option is the entry ID.
 			if o.id, o.autoSeq, ok = value.ParseAutoStreamID(c.Args[i], 0); !ok {
 				c.Err(errStreamID)
 				return 0, false
@@ -115,6 +116,7 @@ func cmdXadd(c *core.Call) {
 	if !ok {
 		return
 	}
+	// The ID at c.Args[at] must be followed by one or more pairs of a field and a value.
 	if at+2 >= len(c.Args) || (len(c.Args)-at)%2 == 0 {
 		c.Err(c.Command().ArityError())
 		return
@@ -133,6 +135,7 @@ func cmdXadd(c *core.Call) {
 		c.Null()
 		return
 	}
+	// A duplicate under IDMP or IDMPAUTO adds nothing. wasSent has replied with the ID of the original entry.
 	if wasSent(c, &o, s, pairs) {
 		return
 	}
@@ -183,6 +186,8 @@ func xaddID(c *core.Call, o *xaddOptions, s *value.Stream) (value.StreamID, core
 	if last == value.StreamIDMax {
 		return last, errStreamIDExhausted
 	}
+
+	// The ID argument is "*" (not given), "ms-*" (autoSeq), or a complete ID.
 	id := o.id
 	switch {
 	case !o.given && uint64(c.NowMs()) > last.Ms:
@@ -267,12 +272,14 @@ var _ = core.Register("xrevrange", -4, core.ReadOnly|core.CatStream, cmdXrevrang
 
 func cmdXrevrange(c *core.Call) { xrange(c, 3, 2, true) }
 
+// xrange runs XRANGE or XREVRANGE. low and high are the argument indexes of the lower and the upper bound.
 func xrange(c *core.Call, low, high int, reverse bool) {
 	from, to, ok := argStreamRange(c, low, high)
 	if !ok {
 		return
 	}
 
+	// A count of -1 means no limit. A negative COUNT argument is treated as 0.
 	count := int64(-1)
 	for i := 4; i < len(c.Args); i += 2 {
 		if !c.ArgIs(i, "count") || i+1 == len(c.Args) {

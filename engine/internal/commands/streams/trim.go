@@ -21,6 +21,9 @@ func trimStream(c *core.Call, s *value.Stream, t *value.StreamTrim) (removed int
 	if t.Refs != value.KeepRefs {
 		return trimReferenced(c, s, t)
 	}
+
+	// A long trim runs in pieces, so that Apply can yield between them. t.Limit temporarily holds the size of a piece,
+	// and limit keeps the caller's limit, where 0 means unlimited.
 	const pieceMax = 4 * core.ChangeMax
 	limit := t.Limit
 	defer func() { t.Limit = limit }()
@@ -32,6 +35,7 @@ func trimStream(c *core.Call, s *value.Stream, t *value.StreamTrim) (removed int
 		removed += n
 		c.CountSteps(core.ChangeMax)
 	}
+
 	t.Limit = max(limit-removed, 0)
 	return removed + s.Trim(t)
 }
@@ -163,6 +167,8 @@ const (
 	trimLimitMax     = 1_000_000
 )
 
+// checkTrim validates LIMIT against the other trimming options, and gives an approximate trim its default limit. If
+// checkTrim returns false, it has replied with an error.
 func checkTrim(c *core.Call, o *xaddOptions) bool {
 	t := &o.trim
 	switch {

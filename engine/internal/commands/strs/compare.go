@@ -184,12 +184,15 @@ func cmdDelex(c *core.Call) {
 	}
 }
 
+// deleteIf deletes the string at argument 1 if the condition x holds, and replies with 1 or 0. If a condition on a list
+// of digests (IFDIN or IFDNOTIN) fails, the reply is null.
 func deleteIf(c *core.Call, x expected) {
 	key := c.Args[1]
 	val, found, ok := c.GetString(key)
 	if !ok || !core.Affords(c, len(val)/core.BytesPerStep) {
 		return
 	}
+
 	if holds := x.holds(c, val, found); !holds && x.isList() {
 		c.Null()
 		return
@@ -197,9 +200,11 @@ func deleteIf(c *core.Call, x expected) {
 		c.Int(0)
 		return
 	}
+
 	c.Delete(key)
 	c.Notify(core.NotifyGeneric, "del", key)
 	if x.word == "ifeq" {
+		// Deleting a key by its fencing token releases a lock, and the release must be on disk before the reply.
 		c.SyncIfLock(key, x.arg)
 	}
 	c.Int(1)
@@ -226,6 +231,7 @@ func cmdMsetex(c *core.Call) {
 	if !ok {
 		return
 	}
+	// The parser is shared with SET, but MSETEX accepts neither GET nor a comparison such as IFEQ.
 	if o.get || o.when.word != "" {
 		c.Err(core.ErrSyntax)
 		return

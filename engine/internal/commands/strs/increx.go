@@ -61,6 +61,8 @@ func cmdIncrex(c *core.Call) {
 	}
 }
 
+// increxInteger runs INCREX on an integer, and replies with the new value and the applied increment. A sum out of
+// bounds leaves the key unchanged or, with SATURATE, is clamped to the bound.
 func increxInteger(c *core.Call, o *increxOptions, old int64) {
 	sum := old + o.by.n
 	wraps := (sum < old) != (o.by.n < 0)
@@ -96,10 +98,13 @@ func increxInteger(c *core.Call, o *increxOptions, old int64) {
 	c.Int(added)
 }
 
+// increxFloat runs INCREX BYFLOAT, and replies with the new value and the applied increment. A sum out of bounds leaves
+// the key unchanged or, with SATURATE, is clamped to the bound.
 func increxFloat(c *core.Call, o *increxOptions, old *longdouble.Float) {
 	sum, added := new(longdouble.Float), new(longdouble.Float)
 	sum.F.Copy(&old.F)
 	finite := sum.Add(o.by.x)
+	// bound is the bound that the sum violates, or nil.
 	bound := o.passed(sum)
 	switch {
 	case (bound != nil || !finite) && !o.saturate:
@@ -110,6 +115,7 @@ func increxFloat(c *core.Call, o *increxOptions, old *longdouble.Float) {
 	case bound != nil:
 		sum, finite = bound, !bound.F.IsInf() && (finite || c.Level() >= feature.IncrexLikeRedis)
 	}
+
 	if finite {
 		added.F.Sub(&sum.F, &old.F)
 	}
@@ -117,6 +123,7 @@ func increxFloat(c *core.Call, o *increxOptions, old *longdouble.Float) {
 		errFromLevel5(c, "ERR applied increment would be Infinity", "ERR increment would produce NaN or Infinity")
 		return
 	}
+
 	storeIncrex(c, sum.AppendTo(c.Scratch()), o)
 	c.Array(2)
 	replyLongDouble(c, sum)
@@ -169,6 +176,8 @@ func (o *increxOptions) passed(sum *longdouble.Float) *longdouble.Float {
 	return nil
 }
 
+// storeIncrex stores the result of INCREX, and sends the keyspace events. With ENX, the expiry option applies only to a
+// key that has no expiry time.
 func storeIncrex(c *core.Call, sum []byte, o *increxOptions) {
 	key, ttl := c.Args[1], core.KeepTTL
 	if o.persist {
@@ -241,6 +250,7 @@ func parseIncrex(c *core.Call) (o increxOptions, ok bool) {
 			c.Err(core.ErrSyntax)
 			return o, false
 		}
+		// Skip the option's value. The options without a value have continued above.
 		i++
 	}
 

@@ -69,6 +69,7 @@ func cmdLcs(c *core.Call) {
 
 	a, b := text[0], text[1]
 	cells := (uint64(len(a)) + 1) * (uint64(len(b)) + 1)
+	// The limit is that of Redis, whose table has a 4-byte length in each cell.
 	if cells*4 > uint64(c.StringBytesMax()) {
 		c.Err("ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len")
 		return
@@ -77,6 +78,7 @@ func cmdLcs(c *core.Call) {
 		return
 	}
 
+	// LEN needs no backtracking table.
 	m := lcsFill(c, a, b, !o.length)
 	switch {
 	case o.idx:

@@ -136,6 +136,7 @@ func ttlOf(c *core.Call, o setOptions) (ttl int64, ok bool) {
 // GET, else OK, or nil if a condition did not permit the write.
 func set(c *core.Call, key, val []byte, ttl int64, o setOptions) {
 	found, holds := false, true
+	// Only GET and a comparison such as IFEQ (o.when) need the old value, which must then be a string.
 	if o.get || o.when.word != "" {
 		rec, exists, ok := c.Find(key, value.TypeString)
 		if !ok {
@@ -181,6 +182,7 @@ func set(c *core.Call, key, val []byte, ttl int64, o setOptions) {
 	}
 
 	if o.when.word == "ifeq" {
+		// SET IFEQ with a fencing token extends a lock, and the extension must be on disk before the reply.
 		c.SyncIfLock(key, o.when.arg)
 	}
 	if !o.get {

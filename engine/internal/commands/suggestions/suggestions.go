@@ -156,6 +156,7 @@ func cmdGet(c *core.Call) {
 		return
 	}
 
+	// TRIM drops the matches that score far below the best match, which comes first.
 	if r.trims && len(matches) > 0 && matches[0].Score > 0 {
 		least := float64(matches[0].Score) / trimRatio
 		matches = matches[:sort.Search(len(matches), func(i int) bool { return float64(matches[i].Score) < least })]

@@ -167,6 +167,7 @@ func cmdVrandmember(v *vectorCall) core.Error {
 			v.Array(0)
 			return ""
 		}
+		// The lowest int64 is excluded, because its negation overflows.
 		n = max(n, -math.MaxInt64)
 		o = elements.RandOptions{Counted: true, Repeats: n < 0, Count: max(n, -n)}
 	}
@@ -262,6 +263,8 @@ func cmdVrange(v *vectorCall) core.Error {
 		return v.without(fault, emptyArray)
 	}
 
+	// rank counts an element equal to the bound only if the bound has the given bracket. So an exclusive start skips
+	// that element, and an inclusive end keeps it.
 	first := start.rank(s, '(')
 	n := max(0, end.rank(s, '[')-first)
 	if count >= 0 {

@@ -187,6 +187,7 @@ func cmdVsim(v *vectorCall) core.Error {
 	}
 
 	found, ok := v.search.run(v.Call, s, &o)
+	// EPSILON drops the hits whose score is below 1 - epsilon. Those hits are at the end of the sorted list.
 	for len(found) > 0 && unlikeness(found[len(found)-1]) > o.epsilon {
 		found = found[:len(found)-1]
 	}
@@ -230,6 +231,7 @@ func (v *vectorCall) readQuery(s *value.VectorSet) (rest [][]byte, fault core.Er
 	return rest, ""
 }
 
+// parseSim parses the options of VSIM. TRUTH asks for an exact search, and NOTHREAD is accepted but has no effect.
 func parseSim(args [][]byte) (o vectorSim, fault core.Error) {
 	o = vectorSim{count: vectorCountDefault, effort: vectorSearchEffortDefault, epsilon: 1}
 	for i := 0; i < len(args); i++ {
@@ -274,6 +276,7 @@ func (o *vectorSim) set(word, arg []byte) core.Error {
 		}
 		o.epsilon = float32(min(epsilon, 1))
 	case core.EqualFold(word, "filter-ef"):
+		// The value is validated and then ignored.
 		if _, ok = core.ParseIntIn(arg, 1, math.MaxInt); !ok {
 			return "ERR invalid FILTER-EF"
 		}

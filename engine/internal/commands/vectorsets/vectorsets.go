@@ -165,6 +165,8 @@ type vectorAdd struct {
 	reduce, m, effort int // reduce is 0 without REDUCE
 }
 
+// parseAdd parses VADD key [REDUCE dim] <FP32 blob | VALUES n x...> element [option...], and leaves the vector in
+// v.vector. CAS is accepted but has no effect.
 func (v *vectorCall) parseAdd() (o vectorAdd, fault core.Error) {
 	o = vectorAdd{form: vectors.Bytes, m: vectorMDefault, effort: vectorAddEffortDefault}
 	args, ok := v.Args[2:], true
@@ -282,6 +284,7 @@ func cmdVadd(v *vectorCall) core.Error {
 	}
 
 	steps := len(v.vector)/componentsPerStep + len(o.attributes)/core.ElementBytes
+	// Replacing an element's vector moves the element's attributes to another slot.
 	moved := keptAttributeBytes(s, o.name) / core.ElementBytes
 	v.Charge(moved)
 	if !v.Fits(columnGrowth(o.attributes)) {
@@ -344,6 +347,7 @@ func addsManyFields(c *core.Call) bool {
 var _ = vectorCommand("vrem", 3, core.Write|core.Cheap, cmdVrem, core.KeyRW|core.KeyDelete).Verbatim()
 
 func cmdVrem(v *vectorCall) core.Error {
+	// s is nil if the key or the element is missing.
 	s, _, fault := v.element()
 	if fault != "" {
 		return fault
@@ -356,6 +360,7 @@ func cmdVrem(v *vectorCall) core.Error {
 		}
 		v.Notify(core.NotifyModule, "vrem", key)
 		if isLast {
+			// Saving an empty value deletes the key.
 			v.Save(key, value.Stored{})
 		}
 	}
@@ -368,6 +373,7 @@ var _ = vectorCommand("vsetattr", 4, core.Write|core.DenyOOM|core.Fast, cmdVseta
 	Multiplies(func(c *core.Call) bool { return columnGrowth(c.Args[3]) > 0 })
 
 func cmdVsetattr(v *vectorCall) core.Error {
+	// s is nil if the key or the element is missing.
 	s, slot, fault := v.element()
 	if fault != "" {
 		return fault

@@ -36,6 +36,7 @@ func (s *zsource) len() int {
 // each calls f for each member with its weighted score, until f returns false.
 func (s *zsource) each(f func(value.Scored) bool) {
 	if s.isSet {
+		// The members of a plain set have the score 1.
 		var text [20]byte
 		s.set.Each(func(m value.Element) bool {
 			if m.IsInt {
@@ -48,6 +49,7 @@ func (s *zsource) each(f func(value.Scored) bool) {
 		})
 		return
 	}
+
 	for view, rank, n := s.zset.View(), 0, s.zset.Len(); rank < n; {
 		run := view.From(rank)
 		for _, m := range run {
@@ -165,6 +167,8 @@ func readSource(c *core.Call, s *zsource, key []byte) bool {
 	return true
 }
 
+// parseZopOptions parses WEIGHTS, AGGREGATE and WITHSCORES from argument i on. ZDIFF (diff) accepts neither WEIGHTS nor
+// AGGREGATE, and the STORE variants do not accept WITHSCORES. If it returns false, it has replied with an error.
 func parseZopOptions(c *core.Call, o *zopOptions, i int, diff, store bool) bool {
 	count := false
 	for i < len(c.Args) {
@@ -184,6 +188,7 @@ func parseZopOptions(c *core.Call, o *zopOptions, i int, diff, store bool) bool 
 				i++
 			}
 		case !diff && left >= 2 && c.ArgIs(i, "aggregate"):
+			// AGGREGATE COUNT is a sum in which every score counts as 1.
 			count = c.ArgIs(i+1, "count") && c.Level() >= feature.AggregateCount
 			switch {
 			case count || c.ArgIs(i+1, "sum"):
@@ -270,6 +275,8 @@ var _ = core.Register("zdiffstore", -4, core.Write|core.DenyOOM|core.CatSortedSe
 
 func cmdZdiffstore(c *core.Call) { zopStore(c, zdiff, true, "zdiffstore") }
 
+// zop runs ZUNION, ZINTER or ZDIFF. A result that is too large for the free memory is sent in several passes. A union
+// of many inputs is excepted, because every pass looks up each member in all other inputs.
 func zop(c *core.Call, op zsetOp, diff bool) {
 	o, ok := parseZop(c, 1, diff, false)
 	if !ok || !op.affords(c, o.sources) {
@@ -280,6 +287,7 @@ func zop(c *core.Call, op zsetOp, diff bool) {
 		op.replyInPasses(c, &o, countMax)
 		return
 	}
+
 	members := op.members(c, &o)
 	value.SortMembers(members, c.CountSteps)
 	nested := o.beginReply(c, len(members))
@@ -470,6 +478,7 @@ func cmdZintercard(c *core.Call) {
 	}
 
 	o.bySize(c)
+	// From here on, n counts the common members. n never equals a limit of 0 after an increment, so 0 means no limit.
 	n = 0
 	o.sources[0].each(func(m value.Scored) bool {
 		c.CountSteps(core.StepsFor(len(m.Member)))

@@ -63,8 +63,10 @@ func eachInUnion(c *core.Call, o *zopOptions, f func(value.Scored) bool) {
 				switch score, has := o.sources[j].find(m.Bytes()); {
 				case !has:
 				case j < i:
+					// The member was already visited with the earlier input.
 					return true
 				case math.IsNaN(score):
+					// A weighted score such as 0 * inf counts as 0.
 					m.Score = o.aggregate.of(m.Score, 0)
 				default:
 					m.Score = o.aggregate.of(m.Score, score)

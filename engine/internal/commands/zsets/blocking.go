@@ -17,6 +17,7 @@ var _ = core.Register("bzpopmax", -3, core.Write|core.Blocking|core.Fast|core.Ca
 
 func cmdBzpopmax(c *core.Call) { bzpop(c, true) }
 
+// bzpop runs BZPOPMAX if fromMax is true, and otherwise BZPOPMIN. The reply is a flat array of key, member and score.
 func bzpop(c *core.Call, fromMax bool) {
 	last := len(c.Args) - 1
 	deadline, ok := c.ArgTimeout(last)
@@ -25,6 +26,7 @@ func bzpop(c *core.Call, fromMax bool) {
 	}
 	switch key, rec, found, ok := elements.FindFirst(c, c.WaitKeys(c.Args[1:last]), value.TypeZset); {
 	case found:
+		// Between BeginPop and EndPop, the member may be copied, so that it can return to the key if the reply is lost.
 		core.BeginPop(c, key, blocking.SortedSet)
 		c.Array(3)
 		c.Bulk(key)

@@ -109,6 +109,7 @@ var _ = core.Register("zmovemember", -6, core.Write|core.DenyOOM|core.CatSortedS
 	core.KeyAt(1, core.KeyRW|core.KeyAccess|core.KeyDelete), core.KeyAt(2, core.KeyRW|core.KeyUpdate)).
 	SinceLevel(feature.Zmove)
 
+// cmdZmovemember handles ZMOVEMEMBER source destination [NX | XX] MEMBERS nummembers member...
 func cmdZmovemember(c *core.Call) {
 	nx := c.ArgIs(3, "nx")
 	xx := c.ArgIs(3, "xx")
@@ -174,6 +175,8 @@ func moveMembers(c *core.Call, members []movedMember, event string) {
 	added := false
 	c.Array(len(members))
 	c.Notify(core.NotifyZset, event, from)
+
+	// The members move in batches, so that Apply can yield between the batches.
 	for len(members) > 0 {
 		some := members[:min(len(members), core.ChangeMax)]
 		members = members[len(some):]

@@ -83,6 +83,8 @@ func (z *zrange) ranks(c *core.Call, s *value.Zset) (from, n int) {
 		}
 		return from, n
 	case byScore:
+		// The second argument also counts equal scores. Those lie before an exclusive (open) minimum, and within an
+		// inclusive maximum.
 		from = s.CountBelow(z.min, z.minOpen)
 		n = s.CountBelow(z.max, !z.maxOpen) - from
 	default:
@@ -327,6 +329,7 @@ func zremrange(c *core.Call, by rangeBy, event string) {
 	if !parseBounds(c, &z, 2, 3) {
 		return
 	}
+
 	key := c.Args[1]
 	rec, found, ok := c.Find(key, value.TypeZset)
 	if !ok {
@@ -337,6 +340,8 @@ func zremrange(c *core.Call, by rangeBy, event string) {
 	if n > 0 {
 		c.Notify(core.NotifyZset, event, key)
 	}
+
+	// The members are removed in batches, so that Apply can yield. Each removal shifts the next batch to the same rank.
 	for left := n; left > 0; {
 		some, steps := elements.ChangeSize(rec, left)
 		left -= some
