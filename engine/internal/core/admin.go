@@ -36,6 +36,8 @@ func (r *batchReader) words() (list []string) {
 	return list
 }
 
+// applyAdmin applies an operation of BatchWriter.admin, such as a change of users or settings. head holds the kind of
+// change and a name, base describes the state on which the change is based, and words holds the arguments.
 func (e *Engine) applyAdmin(r *batchReader, sink Sink, op int) {
 	head, base, words := r.words(), r.words(), r.words()
 	if len(head) != 2 {
@@ -46,6 +48,7 @@ func (e *Engine) applyAdmin(r *batchReader, sink Sink, op int) {
 	}
 
 	reply := sink.Reply(op)
+	// Only the first shard may change users and settings. The other shards receive copies through adminShared.
 	if head[0] != adminFeed && head[0] != adminShared && !e.shared.mayChange(reply) {
 		return
 	}

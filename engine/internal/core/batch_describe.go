@@ -27,6 +27,7 @@ func Changes(data []byte) (list []Change, err error) {
 	r.begin(data)
 	for r.more() {
 		user, kind := "", r.kind()
+		// These codes are attributes of the next operation. Only the user (opAs) is kept.
 		for kind == opAs || kind == opFull || kind == opSoon || kind == opLimit || kind == opSender {
 			if kind == opAs {
 				user = string(r.bytes())
@@ -57,6 +58,7 @@ func Changes(data []byte) (list []Change, err error) {
 // changes decodes the payload of one operation of the given kind, and returns the commands that describe the
 // operation.
 func (r *batchReader) changes(kind byte) (list []Change) {
+	// Operations without an equivalent command are decoded only to advance the reader past their payload.
 	switch kind {
 	case opCommand:
 		db, args := r.command(nil)
@@ -111,6 +113,8 @@ func (r *batchReader) changes(kind byte) (list []Change) {
 	return list
 }
 
+// adminChange decodes an operation of BatchWriter.admin as the equivalent ACL or CONFIG commands. head holds the kind
+// of change and a name.
 func (r *batchReader) adminChange() []Change {
 	head, _, words := r.words(), r.words(), r.words()
 	if len(head) != 2 {

@@ -43,6 +43,7 @@ func (b *Bounds) Forecast(data []byte) (mayWait, hasUnprovenScript bool) {
 			f.readCommands(1)
 		case opExec:
 			r.db()
+			// Skip the watches, each of which has a database, a key and a log index.
 			for watches := r.count(); watches > 0 && r.err == nil; watches-- {
 				r.db()
 				r.bytes()
@@ -50,6 +51,7 @@ func (b *Bounds) Forecast(data []byte) (mayWait, hasUnprovenScript bool) {
 			}
 			f.readCommands(r.count())
 		case opUnblock, opAbsent, opReceipts, opDecide, opEvict, opSweep:
+			// These operations never wait, and are decoded only to skip their payload.
 			r.changes(kind)
 		default: // the operation may run commands of a primary, or bring search indexes
 			return true, false
@@ -85,6 +87,7 @@ func (f *forecast) readCommands(count int) {
 // because Forecast cannot yield to other work.
 const forecastArgsMax = 1 << 16
 
+// readCommand consumes a command of argc arguments, and records in f whether the command may have to wait.
 func (f *forecast) readCommand(argc int) {
 	r := &f.reader
 	name := r.bytes()
@@ -93,6 +96,8 @@ func (f *forecast) readCommand(argc int) {
 		r.bytes()
 		name, argc = r.bytes(), argc-3
 	}
+
+	// While no search index exists, the commands in unpriced charge no work, except with the options listed there.
 	var pricedOptions []string
 	if options := unpriced.Find(name); options == nil || f.hasIndexes {
 		f.note(Lookup(name))

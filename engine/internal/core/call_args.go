@@ -46,6 +46,7 @@ func (c *Call) ArgTimeout(i int) (deadlineMs int64, ok bool) {
 	}
 
 	x.F.Mul(&x.F, new(big.Float).SetPrec(longdouble.Bits).SetInt64(1000))
+	// Int64 truncates a fraction, and is inexact for an integer only if the integer overflows.
 	ms, exact := x.F.Int64()
 	if !x.F.IsInt() && x.F.Sign() > 0 {
 		ms++

@@ -35,9 +35,11 @@ func Affords(c *Call, price int) bool {
 	m := &c.e.meter
 	switch {
 	case c.budget > 0:
+		// Only a read on the event loop has a budget. Setting c.long makes the read run again in the background.
 		c.long = price > c.budget
 		return !c.long
 	case price < PriceMin || c.serving != nil:
+		// Small amounts of work are not charged, and a blocked call that is being woken cannot be aborted.
 		return true
 	case !c.metered && c.applying && m.on:
 		if c.cmd.Flags&Write != 0 {

@@ -81,10 +81,12 @@ func RegisterQuery(name string, arity int, refusal Error, do func(c *Call, v *Vi
 		v.found, v.again = own.Found, own.Again
 		return continues
 	}
+
 	return ftCommand(name, arity, ReadOnly|Slow, func(c *Call) {
 		if c.Level() < feature.SearchPipelines {
 			c.Err(refusal)
 		} else if def := c.findIndex(c.Args[1], errNoSuchIndex); def != nil {
+			// This handler visits only the local shard, once for each round that the query asks for.
 			for v := (visit{def: def, numbers: c.e.data.numbers(c.db), isLast: true}); visitor(c, &v) && v.again; {
 			}
 		}
@@ -179,10 +181,12 @@ func (s *searchRun) walk(part, opened int, prefix []byte, visit func(keys [][]by
 	if opened < max(space.Len()/16, ShortRead/64) {
 		return false
 	}
+
 	var records [PrefetchMax]Record
 	keys := make([][]byte, 0, len(records))
 	flush := func() bool {
 		batch := keys
+		// The records are kept in s.walked, so that opening a visited document needs no second lookup.
 		s.walked = records[:len(keys)]
 		keys = keys[:0]
 		return visit(batch)

@@ -80,11 +80,13 @@ func cmdBlessScan(c *Call) {
 	blessed := c.e.data.blessedIn(c.db)
 	// A frozen view does not know the number of blessed keys, so a view must be scanned even if the count is 0.
 	hasNoneHere := blessed == 0 && !c.e.data.isView
+	// The scan must go on if other shards hold slots of database 0, because those shards may have protected keys.
 	if hasNoneHere && (c.db != 0 || !c.e.data.lacksPart()) {
 		replyEndOfScan(c)
 		return
 	}
 
+	// Examine enough keys to expect COUNT protected keys among them, but at most scanWork keys.
 	keysPerBlessed := int64(c.e.data.lenOf(c.db)/max(blessed, 1) + 1)
 	c.replyScan(c.collect(nil, cursor, int(min(min(count, scanWork)*keysPerBlessed, scanWork)), new(Tally),
 		func(_ []byte, rec Record) bool { return rec.Blessed() }))

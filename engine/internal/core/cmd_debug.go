@@ -34,12 +34,16 @@ func cmdDebugObject(c *Call) {
 		c.Err("ERR no such key")
 		return
 	}
+
 	size := 0
 	count := func(p []byte) []byte {
 		size += len(p)
 		return p[:0]
 	}
 	count(encodeState(nil, rec, count))
+
+	// The idle time counts from the key's last write, whose log index is the version. The version also stands in for
+	// the address, and lru imitates the 24-bit clock of Redis, in seconds.
 	idle := max(c.shownMs-c.e.entry.indexTimes.timeOf(rec.Version(), c.e.entry.clockMs), 0) / 1000
 	c.Status(fmt.Sprintf("Value at:%#x refcount:1 encoding:%s serializedlength:%d lru:%d lru_seconds_idle:%d",
 		rec.Version(), value.EncodingOf(rec), size,
@@ -52,6 +56,7 @@ func cmdDebugObject(c *Call) {
 func encodeState(dst []byte, rec Record, flush func([]byte) []byte) []byte {
 	dst = append(dst, byte(value.TypeOf(rec)))
 	if rec.Blessed() {
+		// The top bit of the type byte marks a key that is protected from eviction.
 		dst[len(dst)-1] |= 0x80
 	}
 	dst = binary.AppendUvarint(dst, uint64(DeadlineOf(rec)))
@@ -102,6 +107,8 @@ func cmdDebugDigest(c *Call) {
 		}
 		snap := space.Snapshot()
 		snap.Each(func(rec Record) bool {
+			// Each key is hashed with its database number and value. XOR makes the sum independent of the order of the
+			// keys.
 			d.buf = d.write(binary.AppendUvarint(binary.AppendUvarint(d.buf[:0], uint64(i)), uint64(len(rec.Key()))))
 			d.write(rec.Key())
 			xor(&sum, d.finish(rec))

@@ -134,6 +134,8 @@ func (l *contentLoader) chooseFields() {
 		case r.Field != nil:
 			f.path = l.def.paths[r.Field.PathIndex]
 		case len(r.Path) > 0 && r.Path[0] == '$':
+			// Only a limited total length of paths is kept in parsed form. addField parses the other paths for each
+			// hit.
 			parsed += len(r.Path)
 			if parsed > parsedPathsMax {
 				f.isUnparsed = true
@@ -164,6 +166,7 @@ func (l *contentLoader) isHidden(name []byte) bool {
 	return string(name) == d.LanguageField || string(name) == d.ScoreField || string(name) == d.PayloadField
 }
 
+// loadHit fills l.hit with the parts of a hit that the request asks for. An error is left in l.err.
 func (l *contentLoader) loadHit(hit *search.Hit) {
 	request := l.request
 	l.hit = loadedHit{key: hit.Key, score: hit.Score}
@@ -252,6 +255,7 @@ func (l *contentLoader) addSorted(v search.SortValue) {
 // addHash adds all fields of a hash document to the current hit, starting with the SORTBY field.
 func (l *contentLoader) addHash(sort search.SortValue) {
 	var first []byte
+	// Without RETURN, l.fields holds only the SORTBY field, if there is one.
 	if len(l.fields) > 0 {
 		first = l.fields[0].name
 		if text, found := l.doc.field(first); found {
@@ -260,6 +264,7 @@ func (l *contentLoader) addHash(sort search.SortValue) {
 			l.addSorted(sort)
 		}
 	}
+
 	l.doc.hash.Each(func(field, v value.Element) bool {
 		l.text = field.Append(l.text[:0])
 		if first != nil && string(l.text) == string(first) || l.isHidden(l.text) {
@@ -380,10 +385,13 @@ func (l *contentLoader) keep(text []byte) []byte {
 	if l.err != nil {
 		return nil
 	}
+
+	// Copies are cut from a shared block, whose unused rest is l.room. The blocks grow with the size of the result.
 	if len(text) >= len(l.room) {
 		l.room = make([]byte, max(len(text), min(4*l.bytes+512, scratchBytesMax)))
 	}
 	kept := l.room[:len(text):len(text)]
+	// A long text is copied in pieces, so that its work is counted during the copy.
 	for at := 0; at < len(text); at += scratchBytesMax {
 		copy(kept[at:], text[at:min(at+scratchBytesMax, len(text))])
 		if at > 0 {

@@ -136,8 +136,10 @@ func (c *Command) KeyFlags(spec int, args [][]byte) KeyFlags {
 func (k *KeySpec) isPattern() bool { return k.Unknown && !k.Sorted }
 
 // find returns the positions of the spec's keys; last < first if there are none.
+// ok is false if the arguments are too few or have an invalid key count.
 func (k *KeySpec) find(args [][]byte) (first, last, step int, ok bool) {
 	const none = -1
+	// Sorted marks the destination key of SORT ... STORE.
 	if k.Sorted {
 		if at := findSortOptions(args).store; at > 0 {
 			return at, at, 1, true
@@ -157,6 +159,7 @@ func (k *KeySpec) find(args [][]byte) (first, last, step int, ok bool) {
 	step = max(k.Step, 1)
 	switch {
 	case k.KeyNum:
+		// An argument gives the number of keys, as in EVAL.
 		at := first + k.KeyNumIndex
 		if at >= len(args) {
 			return 0, none, 1, false
@@ -170,8 +173,10 @@ func (k *KeySpec) find(args [][]byte) (first, last, step int, ok bool) {
 	case k.Last >= 0:
 		last = first + k.Last
 	case k.Limit <= 1:
+		// A negative Last counts from the end of the arguments.
 		last = len(args) + k.Last
 	default:
+		// Only 1/Limit of the remaining arguments are keys, as in XREAD, where the IDs follow the keys.
 		last = first + (len(args)-first)/k.Limit + k.Last
 	}
 	return first, last, step, last < len(args)

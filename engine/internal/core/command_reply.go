@@ -123,6 +123,8 @@ func (c *Command) KeyRange() (first, last, step int) {
 			return k.Index, k.lastAbsolute(), k.Step
 		}
 	}
+
+	// Several specs form one range only if each has the step 1 and begins directly after the previous spec.
 	const none = int(^uint(0) >> 1)
 	first = none
 	for i := range c.Keys {
@@ -174,6 +176,7 @@ func (c *Command) ReplyInfo(r Reply) {
 	r.Set(len(c.Keys))
 	for i := range c.Keys {
 		note := ""
+		// The notes belong to the last key specs.
 		if n := i - (len(c.Keys) - len(doc.KeyNotes)); n >= 0 {
 			note = doc.KeyNotes[n]
 		}

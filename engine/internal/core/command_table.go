@@ -46,12 +46,15 @@ func Arrange(rows []*Command) ([]*Command, error) {
 			top = append(top, c)
 			continue
 		}
+
+		// After the sort, a parent directly precedes its subcommands. A created parent requires at least a subcommand
+		// (arity -2).
 		last := len(top) - 1
 		if last < 0 || top[last].Name != name {
 			top = append(top, &Command{Name: name, Arity: -2})
 			last++
 		} else if top[last].Sub == nil {
-			own := *top[last] // the row is not to be changed
+			own := *top[last] // The parent is copied, so that the caller's Command stays unchanged.
 			top[last] = &own
 		}
 		top[last].Sub = append(top[last].Sub, c)

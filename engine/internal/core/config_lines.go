@@ -49,15 +49,19 @@ func (e *Engine) lineRevisions() []string {
 	return []string{strconv.FormatUint(e.settings.changed, 10), strconv.FormatUint(e.users.changed, 10)}
 }
 
+// applyConfigure applies lines of a configuration to the settings and users. Names and values alternate in words. The
+// operation has no effect if the settings or users have changed since the given revisions.
 func (e *Engine) applyConfigure(r *batchReader, revisions, words []string, reply Reply) {
 	if e.entry.level < ConfigureLevel || len(words)%2 != 0 {
 		r.fail("lines of a configuration")
 		return
 	}
+
 	if !slices.Equal(revisions, e.lineRevisions()) {
 		reply.OK()
 		return
 	}
+
 	var settings []string
 	userLines := map[string]string{}
 	for line := range slices.Chunk(words, 2) {
@@ -67,6 +71,7 @@ func (e *Engine) applyConfigure(r *batchReader, revisions, words []string, reply
 			settings = append(settings, line...)
 		}
 	}
+
 	e.settings.apply(settings)
 	if len(userLines) == 0 {
 		reply.OK()
@@ -159,6 +164,7 @@ func (e *Engine) recordLines(settings map[string]string, before users, isCommand
 
 	for _, user := range e.users.list {
 		if before.named(user.Name) == nil {
+			// The former value of a new user is the empty line, which stands for a missing user.
 			e.lines.former.add(UserLine+user.Name, "")
 		}
 	}

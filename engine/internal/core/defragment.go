@@ -35,10 +35,13 @@ func (d *defragmenter) begin() bool {
 	return !wasRunning
 }
 
+// advance continues the running pass by relocating about budget bytes, and reports whether the pass has more to do.
 func (d *defragmenter) advance(data *dataset, budget int) (more bool) {
 	if !d.running {
 		return false
 	}
+
+	// A large value can exceed the budget. That excess (debt) is deducted from the following calls.
 	budget -= d.debt
 	d.debt = 0
 	for ; d.db < data.used; d.db++ {
@@ -50,6 +53,7 @@ func (d *defragmenter) advance(data *dataset, budget int) (more bool) {
 		}
 		d.at = 0
 	}
+
 	d.running = false
 	d.db, d.at = 0, 0
 	d.pass.Next()
