@@ -15,6 +15,7 @@ func findAux(vm *VM, args []Value, find bool) []Value {
 	if find {
 		vm.scanned(len(p))
 	}
+	// A plain substring search suffices if the fourth argument asks for one, or the pattern has no special characters.
 	if find && (truthy(arg(args, 4)) || !strings.ContainsAny(p, patternSpecial)) {
 		vm.step((len(s) - init) >> 4)
 		i := strings.Index(s[init:], p)
@@ -31,6 +32,7 @@ func findAux(vm *VM, args []Value, find bool) []Value {
 		at = 1
 	}
 
+	// Try each start offset i. The field m.level counts the captures of an attempt, and e is the end of the match.
 	for i := init; ; i++ {
 		m.level = 0
 		if !anchor {
@@ -38,6 +40,7 @@ func findAux(vm *VM, args []Value, find bool) []Value {
 		}
 		if e := m.match(i, at); e >= 0 {
 			if find {
+				// The results are the 1-based bounds and the explicit captures, without the text of the whole match.
 				return vm.prepend(vm.num(float64(i+1)), vm.prepend(vm.num(float64(e)), m.captures(i, e, false)))
 			}
 			return m.captures(i, e, true)
@@ -48,6 +51,7 @@ func findAux(vm *VM, args []Value, find bool) []Value {
 	}
 }
 
+// stringGmatch implements string.gmatch. Each call of the returned iterator resumes after the previous match.
 func stringGmatch(vm *VM, args []Value) []Value {
 	s, p := vm.checkString(args, 1), vm.checkString(args, 2)
 	at := 0
@@ -58,6 +62,7 @@ func stringGmatch(vm *VM, args []Value) []Value {
 			if e := m.match(i, 0); e >= 0 {
 				at = e
 				if e == i {
+					// The next call would otherwise find the same empty match again.
 					at++
 				}
 				return m.captures(i, e, true)
@@ -68,6 +73,7 @@ func stringGmatch(vm *VM, args []Value) []Value {
 	}))
 }
 
+// stringGsub implements string.gsub(s, pattern, repl [, n]). It returns the new string and the number of matches.
 func stringGsub(vm *VM, args []Value) []Value {
 	s, p := vm.checkString(args, 1), vm.checkString(args, 2)
 	repl := arg(args, 3)
@@ -169,6 +175,7 @@ func (m *matcher) expand(b *strings.Builder, s, e int, text string) {
 		i++
 		switch {
 		case i >= len(text):
+			// After a trailing "%", Lua 5.1 copies the zero byte that terminates the C string.
 			b.WriteByte(0)
 		case !isDigit(text[i]):
 			b.WriteByte(text[i])

@@ -64,10 +64,13 @@ func (vm *VM) callback(p *Program, name string) *Function {
 	var functions []FunctionInfo
 	switch {
 	case im == nil || im.before != vm.meters():
+		// An image is the cached result of the library's top-level code, and is valid only for the same initial budget.
 		functions = vm.buildImage(p)
 	case im.callbacks == nil:
+		// The library is known not to be cacheable.
 		functions = vm.load(p)
 	default:
+		// Replay the cost and the log lines of loading, so that a cache hit has the same effects as a miss.
 		m := &im.after
 		vm.steps, vm.later, vm.bytes, vm.unpaused, vm.ids = m.steps, m.later, m.bytes, m.unpaused, m.ids
 		for _, line := range im.logged {
@@ -75,6 +78,7 @@ func (vm *VM) callback(p *Program, name string) *Function {
 		}
 		return im.callbacks[name]
 	}
+
 	for i := range functions {
 		if functions[i].Name == name {
 			return functions[i].callback
@@ -91,10 +95,13 @@ func (vm *VM) buildImage(p *Program) []FunctionInfo {
 	memory := vm.scratch
 	cache.building, vm.scratch = im, scratch{} // the image outlives the run
 	defer func() { cache.building, vm.scratch = nil, memory }()
+
 	functions := vm.load(p)
 	im.after = vm.meters()
 	im.bytes += vm.allocatedBytes() + len(functions)*entryOverhead
+
 	if vm.long || im.bytes > imageBytesMax || !vm.share(functions) {
+		// An image without callbacks records that the library cannot be cached.
 		im.logged, im.bytes = nil, 0
 	} else {
 		im.callbacks = make(map[string]*Function, len(functions))
@@ -102,6 +109,7 @@ func (vm *VM) buildImage(p *Program) []FunctionInfo {
 			im.callbacks[fn.Name] = fn.callback
 		}
 	}
+
 	if cache.images == nil || cache.bytes+im.bytes > imagesBytesMax {
 		cache.images, cache.bytes = map[*Program]*image{}, 0
 	}
@@ -142,6 +150,7 @@ func (vm *VM) share(functions []FunctionInfo) bool {
 				}
 			}
 		case *Function:
+			// A Go function with an ID above baseIDs was created during the run, so its closure may hold state.
 			if v.goFn != nil && v.id > vm.baseIDs {
 				return false
 			}

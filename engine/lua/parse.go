@@ -167,6 +167,8 @@ func (fs *funcState) find(name string) *localVar {
 	return nil
 }
 
+// upvalue returns the index of name among the variables that fs captures from enclosing functions, and adds the
+// variable on first use. It returns -1 if no enclosing function declares name.
 func (p *parser) upvalue(fs *funcState, name string) int {
 	for i := range fs.p.upvals {
 		if fs.p.upvals[i].name == name {
@@ -176,12 +178,14 @@ func (p *parser) upvalue(fs *funcState, name string) int {
 	if fs.parent == nil {
 		return -1
 	}
+
 	d := upvalDesc{name: name}
 	if d.local = fs.parent.find(name); d.local != nil {
 		d.local.captured = true
 	} else if d.index = p.upvalue(fs.parent, name); d.index < 0 {
 		return -1
 	}
+
 	fs.p.upvals = append(fs.p.upvals, d)
 	p.limit(len(fs.p.upvals), upvaluesMax, "upvalues")
 	return len(fs.p.upvals) - 1
@@ -214,6 +218,7 @@ func (p *parser) block() block {
 	return b
 }
 
+// statement parses one statement. last is true for return and break, which must end their block.
 func (p *parser) statement() (s stat, last bool) {
 	line := p.line
 	switch p.tok {
@@ -240,6 +245,7 @@ func (p *parser) statement() (s stat, last bool) {
 	case tLocal:
 		p.next()
 		if p.accept(tFunction) {
+			// The name is in scope before the body is parsed, so that the function can call itself.
 			v := p.newLocal(p.name())
 			p.activate(v)
 			return &sLocalFunc{v, p.function(false, p.line)}, false
@@ -299,6 +305,7 @@ func (p *parser) repeatStat(line int) stat {
 	return &sRepeat{body, cond}
 }
 
+// forStat parses "for name = from, limit [, step] do ... end" or "for names in expressions do ... end".
 func (p *parser) forStat(line int) stat {
 	p.next()
 	first := p.newLocal(p.name())
@@ -376,6 +383,7 @@ func (p *parser) localStat(line int) stat {
 	return s
 }
 
+// exprStat parses a statement that begins with an expression: a call, or an assignment such as "a, b.c = 1, 2".
 func (p *parser) exprStat(line int) stat {
 	e := p.suffixed()
 	switch e.(type) {
@@ -384,6 +392,7 @@ func (p *parser) exprStat(line int) stat {
 			return &sCall{e, line}
 		}
 	}
+
 	targets := []expr{p.assignable(e)}
 	for p.accept(',') {
 		targets = append(targets, p.assignable(p.suffixed()))
@@ -429,6 +438,7 @@ func (p *parser) primary() expr {
 	return nil
 }
 
+// suffixed parses a primary expression followed by any number of ".name", "[key]", ":name(args)" and "(args)".
 func (p *parser) suffixed() expr {
 	e := p.primary()
 	for n := 0; ; n++ {
@@ -460,9 +470,11 @@ func (p *parser) suffixed() expr {
 	}
 }
 
+// args parses the arguments of a call, which has the form f(a, b), f{...} or f"text".
 func (p *parser) args() []expr {
 	switch p.tok {
 	case '(':
+		// p.last is the line of the previous token. A "(" on a new line could also begin a new statement.
 		line := p.line
 		if line != p.last {
 			p.failHere("ambiguous syntax (function call x new statement)")
@@ -485,6 +497,7 @@ func (p *parser) args() []expr {
 	return nil
 }
 
+// table parses a constructor such as "{name = 1, [key] = 2, 3}". A positional value gets a nil key.
 func (p *parser) table() expr {
 	t := &eTable{line: p.line}
 	open := p.line
@@ -518,6 +531,7 @@ func (p *parser) table() expr {
 	return t
 }
 
+// function parses "(parameters) body end". If method is true, the function has the implicit first parameter self.
 func (p *parser) function(method bool, line int) *eFunc {
 	p.open(line)
 	fn := p.fs.p
@@ -546,6 +560,7 @@ func (p *parser) function(method bool, line int) *eFunc {
 
 	p.activate(fn.params...)
 	if fn.vararg {
+		// Lua 5.1 also offers the extra arguments as a table in the implicit local "arg".
 		fn.argTable = p.newLocal("arg")
 		p.activate(fn.argTable)
 	}

@@ -24,6 +24,9 @@ type inference struct{ assignments []assignment }
 func assignRegisters(body block) {
 	var in inference
 	in.block(body, 0)
+
+	// A local counts as numeric until an assignment disproves that. Each such local can disprove others, so the passes
+	// repeat until nothing changes.
 	for range inferencePasses {
 		changed := false
 		for _, a := range in.assignments {
@@ -35,6 +38,8 @@ func assignRegisters(body block) {
 			return
 		}
 	}
+
+	// The passes did not converge, so no local gets a register.
 	for _, a := range in.assignments {
 		a.v.numeric = false
 	}
@@ -68,6 +73,8 @@ func (in *inference) declare(v *localVar, value expr, used int) int {
 	return used + 1
 }
 
+// block assigns registers to the locals of b that begin as numbers, and collects their assignments. used is the number
+// of registers that enclosing blocks occupy.
 func (in *inference) block(b block, used int) {
 	for _, s := range b {
 		switch s := s.(type) {
@@ -86,6 +93,7 @@ func (in *inference) block(b block, used int) {
 		case *sGenFor:
 			in.block(s.body, used)
 		case *sNumFor:
+			// The loop variable always begins as a number, so any numeric constant can stand for its initial value.
 			in.block(s.body, in.declare(s.v, &eConst{0.0}, used))
 		case *sIf:
 			for _, branch := range s.blocks {

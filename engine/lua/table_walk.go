@@ -4,6 +4,7 @@ package lua
 func (t *Table) length() int {
 	j := len(t.array)
 	if j > 0 && t.array[j-1] == nil {
+		// The array part ends with nil, so a binary search finds a border inside the array part.
 		i := 0
 		for j-i > 1 {
 			m := (i + j) / 2
@@ -26,6 +27,7 @@ func (t *Table) length() int {
 		i = j
 		j *= 2
 		if j > 1<<31-3 {
+			// Lua falls back to a linear search when j approaches the limit of a C int.
 			for i = 1; t.getInt(i) != nil; i++ {
 				t.vm.step(1)
 			}
@@ -53,6 +55,7 @@ type cursor struct {
 
 // advance moves to the next element. It returns false if the key is not in the table.
 func (c *cursor) advance() bool {
+	// from is the position after the current key. Positions count the array slots first, and then the hash nodes.
 	t, from := c.t, 0
 	if c.key != nil {
 		if from = arrayIndex(c.key); from <= 0 || from > len(t.array) {
@@ -65,6 +68,7 @@ func (c *cursor) advance() bool {
 		}
 	}
 
+	// Skipped empty positions are charged to the script's budget.
 	i := from
 	for ; i < len(t.array); i++ {
 		if t.array[i] != nil {
