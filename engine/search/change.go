@@ -37,11 +37,13 @@ func (x *Index) update(n uint32, doc Document, changes []Change) bool {
 		if change != Unchanged {
 			changed++
 			if d.uses[path].isGlobal {
+				// The path affects the FILTER, the language or the score, and thus the whole document.
 				return false
 			}
 		}
 	}
 	if changed == 0 || !x.docs.has(n) {
+		// A document that failed to be indexed has no values to update, so any change needs a Put.
 		return changed == 0
 	}
 
@@ -49,6 +51,7 @@ func (x *Index) update(n uint32, doc Document, changes []Change) bool {
 	defer u.release()
 	for _, i := range d.texts {
 		change := changes[d.Fields[i].PathIndex]
+		// Appending text needs the word counts, which a NOFREQS index lacks.
 		needsReplacing := change == Replaced || change != Unchanged && d.NoFreqs
 		u.replacesTexts = u.replacesTexts || needsReplacing
 	}
@@ -128,6 +131,7 @@ func (u *indexUpdate) readAdded(f *Field, v *fieldValues) bool {
 	return true
 }
 
+// apply writes the values that read has extracted into the index, for document number n.
 func (u *indexUpdate) apply(n uint32) {
 	x, d := u.x, u.x.def
 	for i := range d.Fields {
@@ -139,6 +143,8 @@ func (u *indexUpdate) apply(n uint32) {
 			x.extendField(i, n, v)
 		}
 	}
+
+	// All text fields share one record, so replacing one text field replaces all of them.
 	if u.replacesTexts {
 		u.texts = u.appendTexts(u.texts[:0], d)
 		x.words.Put(n, d.schema, u.languageOf(d, u.doc), u.texts)

@@ -125,8 +125,10 @@ func (d *Definition) Alter(args [][]byte, isPath func(string) bool) (*Definition
 		return nil, errors.New(
 			"Cannot add more fields. Declare index with wide fields to allow adding unlimited fields")
 	}
+
 	all := d.Args()
 	if isOption {
+		// The marker keeps the first new field's name from being read as an option of the last old field.
 		all = append(all, []byte(fieldsFollow))
 	}
 	return ParseCreate(append(all, added...), nil)
@@ -231,6 +233,7 @@ func (d *Definition) parseOptions(c *cursor) (err error) {
 		case "TEMPORARY":
 			temporary, err = c.integer(math.MinInt64)
 		default:
+			// The first argument that is not an option ends the list, and is left for the caller.
 			c.at--
 			if temporary != -1 {
 				return errors.New("TEMPORARY is not supported: an index stays until FT.DROPINDEX removes it")
@@ -242,6 +245,7 @@ func (d *Definition) parseOptions(c *cursor) (err error) {
 	return err
 }
 
+// setOptions validates and stores the FT.CREATE options. given maps each option's name to its argument.
 func (d *Definition) setOptions(given map[string]string) error {
 	if d.MaxTextFields && d.NoFields {
 		return errors.New("MAXTEXTFIELDS cannot be used with NOFIELDS")
@@ -322,6 +326,7 @@ func (d *Definition) finish() {
 		d.uses[at].fields = append(d.uses[at].fields, i)
 	}
 
+	// position registers a path on which the whole document depends, so that a change there reindexes every field.
 	position := func(path string) int {
 		at := add(path)
 		d.uses[at].isGlobal = true

@@ -100,6 +100,7 @@ func place(few []uint16, low uint16) int {
 // with adds a document that the set does not have.
 func (s *docSet) with(now epoch, doc uint32) *docSet {
 	s, i := s.writable(now, doc)
+	// A chunk stores the low 16 bits of its documents: in the sorted list few, or in the bitmap many once few is full.
 	c, low := &s.chunks[i], uint16(doc)
 	if len(c.few) == maxFew {
 		many := new(block)

@@ -131,6 +131,7 @@ func (r *extraction) read(d *Definition, doc Document) error {
 			return err
 		}
 	}
+
 	r.language, r.score = r.languageOf(d, doc), d.Score
 	if v, ok := r.first(doc, d.scorePath); ok && v.Kind == Number {
 		r.score = v.Number
@@ -197,6 +198,7 @@ func (r *extraction) keep(text []byte, asIs bool) []byte {
 	return r.bytes[start:]
 }
 
+// readField replaces the contents of into with the values of field f in doc. A missing field is not an error.
 func (r *extraction) readField(d *Definition, f *Field, doc Document, into *fieldValues) error {
 	into.reset()
 	r.values = doc.Values(f.PathIndex, r.values[:0])
@@ -205,6 +207,7 @@ func (r *extraction) readField(d *Definition, f *Field, doc Document, into *fiel
 		return nil
 	}
 	if values[0].Kind == Unreadable {
+		// The text of an unreadable value is its error message.
 		return errors.New(string(values[0].Text))
 	}
 	if d.JSON {
@@ -216,6 +219,8 @@ func (r *extraction) readField(d *Definition, f *Field, doc Document, into *fiel
 	return r.readValues(f, values, into)
 }
 
+// readValues adds the non-null values to into, and counts their size toward maxReading. Tags end up sorted and free of
+// duplicates.
 func (r *extraction) readValues(f *Field, values []Value, into *fieldValues) error {
 	before := r.taken
 	for i := range values {
@@ -228,6 +233,7 @@ func (r *extraction) readValues(f *Field, values []Value, into *fieldValues) err
 		}
 	}
 	into.taken = r.taken - before
+
 	if f.Type == TagField && len(into.strings) > 1 {
 		slices.SortFunc(into.strings, func(a, b []byte) int {
 			r.work.Spend(1 + min(len(a), len(b))/pace.StepBytes)
@@ -240,6 +246,7 @@ func (r *extraction) readValues(f *Field, values []Value, into *fieldValues) err
 
 var boolTexts = [2][]byte{[]byte("false"), []byte("true")}
 
+// readValue converts v to the form in which field f is indexed, and appends the result to into.
 func (r *extraction) readValue(f *Field, v *Value, into *fieldValues) error {
 	text := v.Text
 	switch f.Type {
@@ -271,6 +278,7 @@ func (r *extraction) readValue(f *Field, v *Value, into *fieldValues) error {
 		}
 		into.numbers = append(into.numbers, cell)
 	case VectorField:
+		// Each component becomes a float64 of 8 bytes, whether it comes from a JSON array or a binary string.
 		r.taken += 8 * len(v.Elems)
 		if v.Kind == String {
 			r.taken += 8 * len(text) / int(elementBytes[f.Vector.Type])
@@ -285,6 +293,7 @@ func (r *extraction) readValue(f *Field, v *Value, into *fieldValues) error {
 		return err
 	}
 
+	// The first value of a field is its sort key.
 	if !into.hasSort && f.Sortable {
 		into.sortText, into.hasSort = r.keep(text, f.Unnormalized), true
 	}

@@ -56,10 +56,12 @@ type Field struct {
 var fieldOptions = strings.Fields(`NOSTEM WEIGHT PHONETIC WITHSUFFIXTRIE INDEXEMPTY INDEXMISSING SEPARATOR CASESENSITIVE
 	FLAT SPHERICAL SORTABLE UNF NOINDEX`)
 
+// PLACE
 // parseFields adds the fields that the rest of the arguments describe.
 func (d *Definition) parseFields(c *cursor, isPath func(string) bool) error {
 	for c.left() > 0 {
 		if c.left() > 1 && len(d.Fields) > 0 {
+			// Alter inserts this marker before a field whose name looks like an option.
 			c.take(fieldsFollow)
 		}
 		if len(d.Fields) == maxFields {
@@ -160,6 +162,7 @@ func (f *Field) parse(c *cursor, isJSON bool) (err error) {
 	return err
 }
 
+// parseText parses the options of a TEXT field, up to the first argument that is not such an option.
 func (f *Field) parseText(c *cursor) (err error) {
 	f.Weight = 1
 	for err == nil {

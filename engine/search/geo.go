@@ -38,9 +38,11 @@ func parsePlace(text []byte) (float64, error) {
 	if !ok1 || !ok2 {
 		return 0, errors.New("Invalid geo string")
 	}
+
 	if math.Abs(longitude) > maxLongitude || math.Abs(latitude) > maxLatitude {
 		return 0, fmt.Errorf("Invalid geo coordinates: %f, %f", longitude, latitude)
 	}
+	// Cells are numbered row by row, with one row for each step of latitude.
 	return float64(gridLine(latitude, maxLatitude)*gridSize + gridLine(longitude, maxLongitude)), nil
 }
 
@@ -72,12 +74,15 @@ func isInCircle(c query.Circle, cell float64) bool {
 func testOfCircle(c query.Circle, steps *int) numberTest {
 	const margin = 1e-4 // degrees: far more than a cell and all rounding
 	angle := min(c.Meters()/earthRadius, math.Pi)
+	// height and width are half the sides of the bounding box, in degrees. Near a pole, the box spans all longitudes.
 	height := float64(angle/radian) + margin
 	width := 180.0
 	if math.Abs(c.Latitude)+height < 89 {
 		sine := exactmath.Sin(angle) / exactmath.Cos(float64(c.Latitude*radian))
 		width = float64(exactmath.Asin(min(sine, 1))/radian) + margin
 	}
+
+	// Cells are numbered row by row, so a band of latitudes is one range of numbers.
 	return numberTest{
 		low:  float64(gridLine(c.Latitude-height, maxLatitude) * gridSize),
 		high: float64(gridLine(c.Latitude+height, maxLatitude)*gridSize + gridSize - 1),

@@ -115,6 +115,7 @@ func (d *Definition) Growth(path int, c *Content) (n int64) {
 		case f.Type == TextField:
 			n += c.census.Memory(!f.NoStem)
 		case f.Type == TagField:
+			// Each byte that could be the separator may begin another tag. c.cuts counts the non-alphanumeric bytes.
 			tags := values
 			if isAlphanumeric(f.Separator) {
 				tags += size

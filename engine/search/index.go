@@ -217,6 +217,7 @@ func (x *Index) Compact() {
 func (x *Index) move(from, to uint32) {
 	x.work.Spend(4 + 2*len(x.fields))
 	if !x.docs.has(from) {
+		// A key that failed to be indexed has only its error message.
 		x.failures.move(x.now, from, to)
 		return
 	}
@@ -255,6 +256,7 @@ func (x *Index) clear(n uint32) {
 	}
 }
 
+// set replaces the values of doc in the index of field f, including its sort key and its INDEXMISSING entry.
 func (fx *fieldIndex) set(now epoch, doc uint32, f *Field, v *fieldValues) {
 	switch {
 	case fx.tags != nil:
@@ -287,13 +289,17 @@ func (fx *fieldIndex) freeze() {
 // goroutines may read it. Put and Remove must not be called on it.
 func (x *Index) Freeze() *Index {
 	if x.now == 0 {
+		// Epoch 0 marks an index that is already frozen.
 		return x
 	}
+
 	frozen := *x
 	frozen.now, frozen.work = 0, (pace.Meter{})
 	if x.isBare {
+		// An index without keys has only shared, read-only structures.
 		return &frozen
 	}
+
 	frozen.fields = slices.Clone(x.fields)
 	for i := range frozen.fields {
 		frozen.fields[i].freeze()
@@ -301,6 +307,7 @@ func (x *Index) Freeze() *Index {
 	if x.words != nil {
 		frozen.words = x.words.Freeze()
 	}
+
 	// Starting a new epoch makes later writes copy the pieces that they share with the frozen copy (invariant I4).
 	x.now++
 	return &frozen

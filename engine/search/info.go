@@ -15,6 +15,7 @@ func (d *Definition) Info(resp3 bool) Map {
 	return Map{"index_name", d.Name, "index_options", options, "index_definition", d.rules(), "attributes", attributes}
 }
 
+// rules returns the index definition that FT.INFO shows, as alternating names and values.
 func (d *Definition) rules() Map {
 	prefixes := make([]any, len(d.Prefixes))
 	for i, prefix := range d.Prefixes {

@@ -104,6 +104,8 @@ func (t *keyTable) endFilling(now epoch, work *pace.Meter) {
 			links[i].hash = hashOf(t.key(first + i))
 		}
 		for i := range count {
+			// Each key is prepended to its bucket's chain. A link holds a document number plus 1, so that 0 ends a
+			// chain.
 			head := &heads[t.bucket(links[i].hash)]
 			links[i].next, *head = *head, first+i+1
 		}

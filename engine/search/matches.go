@@ -44,6 +44,7 @@ type matcher struct {
 	err   error
 }
 
+// matches reports whether the matcher's document satisfies query node n. It records errors in m.err.
 func (m *matcher) matches(n *query.Node) bool {
 	if m.words.Answers(n) {
 		docs, err := m.words.Match(n)

@@ -75,6 +75,7 @@ func (x *Index) Memory() Stats {
 	return s
 }
 
+// countMemory replaces the byte counts in s with estimates of the memory of the index's structures.
 func (x *Index) countMemory(s *Stats) {
 	keys := int64(x.keys.buckets)
 	if keys == 0 {

@@ -126,6 +126,7 @@ func (c *numberColumn) writable(now epoch, n uint32) *numberPage {
 
 // set replaces the numbers of a document. With none, it removes the document.
 func (c *numberColumn) set(now epoch, doc uint32, numbers []float64) {
+	// A document's first number is stored on its own. c.more holds any further numbers, as 8 bytes each.
 	old, had := c.first(doc)
 	oldMore, _ := c.more.get(doc)
 	if !had && len(numbers) == 0 {
@@ -144,6 +145,7 @@ func (c *numberColumn) set(now epoch, doc uint32, numbers []float64) {
 		c.more.add(now, doc, packNumbers(numbers[1:]))
 	}
 
+	// A small column keeps its first numbers in c.few, which becomes page 0 once the column outgrows that form.
 	if c.pages.len() == 0 && doc < maxFewNumbers {
 		c.setFew(now, doc, numbers)
 		return
@@ -177,6 +179,8 @@ func (c *numberColumn) setFew(now epoch, doc uint32, numbers []float64) {
 	}
 }
 
+// setPaged stores the first of numbers in doc's page and updates the page's bounds. With no numbers, it removes doc.
+// had says whether doc had a number before.
 func (c *numberColumn) setPaged(now epoch, doc uint32, numbers []float64, had bool) {
 	p := c.writable(now, doc/pageSize)
 	if had {
@@ -190,6 +194,7 @@ func (c *numberColumn) setPaged(now epoch, doc uint32, numbers []float64, had bo
 		if len(numbers) == 0 {
 			c.pages.drop(now, doc/pageSize)
 			if doc/pageSize < c.spareAt/2 {
+				// The preallocated pages were sized for a much larger column.
 				c.spare = nil
 			}
 			return
@@ -209,6 +214,7 @@ func (c *numberColumn) setPaged(now epoch, doc uint32, numbers []float64, had bo
 		p.widen(n)
 	}
 	if p.removals >= 32 {
+		// Removals leave the bounds too wide, so the bounds are recomputed from time to time.
 		c.measure(p, doc-doc%pageSize)
 	}
 }
@@ -238,6 +244,7 @@ func (c *numberColumn) extend(now epoch, doc uint32, numbers []float64) {
 	c.more.extend(now, doc, packNumbers(numbers))
 	c.count += int64(len(numbers))
 	if c.few.items == nil {
+		// Only the paged form has bounds and masks to maintain.
 		p := c.writable(now, doc/pageSize)
 		p.hasMore.add(doc)
 		for _, n := range numbers {

@@ -187,6 +187,7 @@ func (a *array[T]) get(n uint32) (item T) {
 	return item
 }
 
+// set stores item at index n. A page counts its non-zero items, and is freed when none is left.
 func (a *array[T]) set(now epoch, n uint32, item T) {
 	var zero T
 	old := a.get(n)

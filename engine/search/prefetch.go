@@ -23,6 +23,7 @@ func (x *Index) Prefetch(keys [][]byte) {
 		at[i] = t.heads.get(t.bucket(hashes[i]))
 	}
 
+	// Follow all hash chains in lockstep. at[i] is a document number plus 1, or 0 once the search for key i has ended.
 	docs := make([]uint32, 0, prefetchMax)
 	for range 3 { // few chains are longer
 		var links [prefetchMax]link

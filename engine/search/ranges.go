@@ -51,6 +51,7 @@ func (c *numberColumn) narrow(number int, b *block, t *numberTest, m *meter) {
 
 	low, width := ordinalOf(t.low), ordinalOf(t.high)-ordinalOf(t.low)
 	var pages [blockPages]*numberPage
+	// listOnes writes groups of four, so the buffer needs four spare places.
 	var room [blockPages*maxPicked + 4]uint16
 	picked := 0
 	for i := range pages {
@@ -71,6 +72,7 @@ func (c *numberColumn) narrow(number int, b *block, t *numberTest, m *meter) {
 
 		switch count := countOnes(mask[:]); {
 		case t.fits == nil && p.least >= t.low && p.greatest <= t.high:
+			// All values of the page are in the range.
 		case t.fits != nil || c.more.bytes > 0 && !p.hasMore.isEmpty():
 			c.narrowSlowly(p, page, mask, t, m)
 			if m.err != nil {
@@ -106,6 +108,7 @@ func (c *numberColumn) keep(number int, docs []uint16, t *numberTest) []uint16 {
 	if !(t.low <= t.high) {
 		return nil
 	}
+
 	var pages [blockPages]*numberPage
 	for i := range pages {
 		pages[i] = cmp.Or(c.page(uint32(number*blockPages+i)), &noNumbers)
@@ -114,6 +117,8 @@ func (c *numberColumn) keep(number int, docs []uint16, t *numberTest) []uint16 {
 	for i, doc := range docs { // alone in its loop, so that the processor fetches many at once
 		numbers[i] = pages[doc/pageSize].first[doc%pageSize]
 	}
+
+	// The loop has no branch. The subtraction wraps around for a value below low, so one comparison tests both bounds.
 	low := ordinalOf(t.low)
 	width := ordinalOf(t.high) - ordinalOf(t.low)
 	kept := 0

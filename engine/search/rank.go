@@ -77,6 +77,7 @@ func (k *ranking) areScattered(total int64) bool {
 // best returns the top k.size hits in reply order. total is the number of matching documents.
 func (k *ranking) best(total int64) []Hit {
 	if k.byScore || k.r.SortBy != nil && !k.r.SortBy.isSorted() {
+		// Pages have no bounds for scores or for values that the index does not store, so no page can be skipped.
 		for part, s := range k.searchers {
 			for page := range s.found.pages {
 				k.visit(part, page)
@@ -95,6 +96,8 @@ func (k *ranking) best(total int64) []Hit {
 		return k.sorted()
 	}
 
+	// Pages are visited in order of their promise, which is the best hit that a page could contain. A head is a 64-bit
+	// abbreviation of a sort key, and k.hits[0] is the worst hit kept.
 	queue := freeQueues.Get().(*pageQueue)
 	defer freeQueues.Put(queue)
 	k.fill(queue)
@@ -399,6 +402,7 @@ func (k *ranking) sorted() []Hit {
 		k.makeHeap()
 	}
 	hits := make([]Hit, len(k.hits))
+	// The heap's root is the worst remaining hit, so the result fills from its end.
 	for n := len(hits) - 1; n >= 0 && k.spend(2*bits.Len(uint(n))); n-- {
 		if k.r.WithScores && !k.byScore {
 			k.hits[0].Score = k.score(&k.hits[0])

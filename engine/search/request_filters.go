@@ -44,6 +44,7 @@ func (p *requestParser) parseBound(which string, sign int) (bound float64, isExc
 	return bound, isExcluded, nil
 }
 
+// parseGeoFilter parses the arguments of "GEOFILTER field longitude latitude radius unit".
 func (p *requestParser) parseGeoFilter() (err error) {
 	if p.c.left() < 5 {
 		return errors.New("GEOFILTER requires 5 arguments")
@@ -51,6 +52,7 @@ func (p *requestParser) parseGeoFilter() (err error) {
 	name, n := p.c.next(), plainNode(query.Geo)
 	for i, number := range []*float64{&n.Circle.Longitude, &n.Circle.Latitude, &n.Circle.Radius} {
 		if p.c.take("") {
+			// An empty number counts as 0. checkOptions rejects it from dialect 2 on, once the dialect is known.
 			p.hasEmptyFilter = true
 		} else if *number, err = p.c.number(); err != nil {
 			return badArguments([]string{"<lon>", "<lat>", "<radius>"}[i], err)

@@ -24,7 +24,10 @@ type markedField struct {
 	style      words.Style
 }
 
-// parseStyle reads a HIGHLIGHT or a SUMMARIZE.
+// parseStyle parses the arguments of one of these options:
+//
+//	HIGHLIGHT [FIELDS count field ...] [TAGS open close]
+//	SUMMARIZE [FIELDS count field ...] [FRAGS n] [LEN n] [SEPARATOR text]
 func (p *requestParser) parseStyle(option string) (err error) {
 	c, style := &p.c, words.DefaultStyle
 	style.Highlights, style.Summarizes = option == "HIGHLIGHT", option == "SUMMARIZE"

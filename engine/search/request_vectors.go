@@ -50,6 +50,7 @@ func (p *requestParser) noteVectors(n *query.Node, y distanceAlias) error {
 	for _, child := range n.Children {
 		below := y
 		if n.Kind == query.Or || n.Kind == query.Optional {
+			// A hit need not match this branch, and gets the branch's distances only if it does.
 			below.conditions = append(y.conditions, child)
 		}
 		if err := p.noteVectors(child, below); err != nil {

@@ -149,6 +149,8 @@ func newSearchers(r *Request, parts []*Index, m *meter) ([]*searcher, error) {
 	return prepareSearchers(r, parts, m, r.NeedsCounts() || r.hasWords())
 }
 
+// prepareSearchers returns one searcher for each index part. If needsWords is true, it also prepares the full-text
+// query, which all parts share.
 func prepareSearchers(r *Request, parts []*Index, m *meter, needsWords bool) ([]*searcher, error) {
 	searchers := make([]*searcher, len(parts))
 	for i, x := range parts {
@@ -221,6 +223,7 @@ func (r *Request) scoresDecide() bool {
 	}
 	// In the standard scorings, ranges and circles add nothing to a score.
 	isZero := r.scoring == words.BM25STD || r.scoring == words.BM25STDTanh || r.scoring == words.BM25STDNorm
+	// areEqual stays true if all hits must match the same conditions, and therefore get the same score.
 	areEqual := len(d.texts) == 0 && d.scorePath < 0
 	r.Query.Walk(func(n *query.Node) bool {
 		switch {
@@ -240,12 +243,15 @@ func (r *Request) scoresDecide() bool {
 // Compare returns a negative number if a comes before b in the reply. Hits with different keys are never equal.
 func (r *Request) Compare(a, b Hit) int { return r.compare(&a, &b) }
 
+// compare returns a negative number if a precedes b in the reply. Hits are ordered by SORTBY or by descending score,
+// and then by ascending key.
 func (r *Request) compare(a, b *Hit) int {
 	order := 0
 	switch {
 	case r.SortBy == nil:
 		order = cmp.Compare(b.Score, a.Score)
 	case a.Sort.IsSet != b.Sort.IsSet:
+		// A hit without a sort value comes last in both directions.
 		return int(bit(b.Sort.IsSet)) - int(bit(a.Sort.IsSet))
 	case r.SortBy.Type == NumericField:
 		order = cmp.Compare(a.Sort.Number, b.Sort.Number)
@@ -270,6 +276,7 @@ func (r *Request) Merge(results ...Result) Result {
 	}
 	size := int64(r.Offset + r.Count)
 	if r.asksNearest() {
+		// KNN first selects the nearest hits of all shards. Only those hits are then put in reply order.
 		slices.SortFunc(all.Hits, func(a, b Hit) int {
 			return cmp.Or(cmp.Compare(a.Distances[0].Number, b.Distances[0].Number), bytes.Compare(a.Key, b.Key))
 		})

@@ -106,6 +106,8 @@ type scanner struct {
 	stored storedDocument
 }
 
+// scanPart reports the matches of one index part. If at least a quarter of the documents match, it tries to walk the
+// keyspace, which is faster than looking up each document. walk returns false to decline.
 func (k *scanner) scanPart(s *searcher, walk Walk) {
 	k.hit.Part, k.stored.x = s.part, s.x
 	if found, d := s.found.count(), s.x.def; walk != nil && 4*found >= s.x.docs.len() && k.err == nil {

@@ -98,6 +98,7 @@ func (s selection) or(other selection) {
 // and intersects s with other if flip is 0. If flip has all bits set, it subtracts other from s instead.
 func (s selection) and(other selection, flip uint64) {
 	for i, b := range s {
+		// A nil block is empty. Intersecting with an empty block leaves nothing, and subtracting one changes nothing.
 		if b == nil || other[i] == nil {
 			if flip == 0 {
 				s.drop(i)
@@ -151,6 +152,7 @@ func (s selection) pages(yield func(uint32, *pageMask) bool) {
 // selection.
 func (s selection) bitmap(count int) *roaring.Bitmap {
 	if count > len(s)*blockWords/4 {
+		// A dense selection is copied as whole words instead of document by document.
 		all := make([]uint64, len(s)*blockWords)
 		for i, b := range s {
 			if b != nil {
@@ -159,6 +161,7 @@ func (s selection) bitmap(count int) *roaring.Bitmap {
 		}
 		return roaring.FromDense(all, false)
 	}
+
 	docs := roaring.New()
 	var room [pageSize]uint32
 	for page, mask := range s.pages {

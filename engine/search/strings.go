@@ -119,17 +119,21 @@ func (c *stringColumn) move(now epoch, from, to uint32) {
 	}
 }
 
+// remove deletes the string of doc, if there is one, and compacts a page that wastes too much memory.
 func (c *stringColumn) remove(now epoch, doc uint32) {
 	old, ok := c.get(doc)
 	if !ok {
 		return
 	}
+
 	c.bytes, c.count = c.bytes-int64(len(old)), c.count-1
 	if c.pages.read(doc/pageSize).count == 1 {
 		c.pages.drop(now, doc/pageSize)
 		return
 	}
+
 	p := c.pages.write(now, doc/pageSize)
+	// A span is position*256 + code. With the code isLarge, the position indexes p.large instead of p.data.
 	span := p.spans.get(doc)
 	p.spans.set(now, doc, 0)
 	p.count--
@@ -138,6 +142,7 @@ func (c *stringColumn) remove(now epoch, doc uint32) {
 	} else {
 		p.garbage += int32(len(old))
 	}
+
 	if uint8(doc) == p.leastAt || uint8(doc) == p.greatestAt {
 		p.measure()
 	}
@@ -207,8 +212,10 @@ func (p *stringPage) compact(now epoch, extra int) {
 		data = append(data, p.data...)
 	} else {
 		if p.spans.made != now {
+			// A frozen copy may share the spans of an earlier epoch, so the spans are copied first.
 			p.spans.resize(now, len(p.spans.items))
 		}
+		// A span is offset*256 + code. Only the offset changes, and large strings are not in p.data.
 		for i, span := range p.spans.items {
 			if span != 0 && span%256 != isLarge {
 				s, _ := p.get(uint32(i))

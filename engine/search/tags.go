@@ -82,6 +82,7 @@ func (x *tagIndex) get(doc uint32, into []uint32) []uint32 {
 
 // set replaces the tags of a document. values must be sorted and free of duplicates. Unchanged tags are not touched.
 func (x *tagIndex) set(now epoch, doc uint32, values [][]byte) {
+	// x.ofDoc holds 0 for no tag, the number of a single tag, or a marker from hasUnordered up for a list in x.several.
 	if old := x.ofDoc.get(doc); len(values) == 1 && old < hasUnordered { // the usual case needs no lists
 		if old != 0 {
 			if x.tag(old).value == string(values[0]) {
@@ -141,6 +142,7 @@ func (x *tagIndex) extend(now epoch, doc uint32, values [][]byte) {
 		if n, ok := x.numberOf(value); ok && (x.tag(n).only == doc+1 || x.tag(n).docs.has(doc)) {
 			continue
 		}
+
 		var room [8]byte
 		n := x.join(now, value, doc)
 		old := x.ofDoc.get(doc)
@@ -150,6 +152,7 @@ func (x *tagIndex) extend(now epoch, doc uint32, values [][]byte) {
 			continue
 		}
 		if old < hasUnordered {
+			// old is the number of the document's only tag, not a marker for a list, so that tag begins the new list.
 			tail = binary.LittleEndian.AppendUint32(tail, old)
 		}
 		x.several.extend(now, doc, binary.LittleEndian.AppendUint32(tail, n))
@@ -178,6 +181,7 @@ func (x *tagIndex) join(now epoch, value []byte, doc uint32) uint32 {
 	x.work.Spend(2)
 	n, ok := x.numberOf(value)
 	if !ok {
+		// Tag numbers start at 1. A tag's single document is stored inline, as its number plus 1.
 		t := tag{value: string(value), only: doc + 1}
 		n = x.tags.Free() + 1
 		x.numbers.Set(t.value, n)
@@ -185,12 +189,14 @@ func (x *tagIndex) join(now epoch, value []byte, doc uint32) uint32 {
 		x.valueBytes += int64(len(value))
 		return n
 	}
+
 	t := x.tag(n)
 	before := t.docs
 	if t.docs == nil {
 		t.docs, t.only = t.docs.with(now, t.only-1), 0
 		x.shared++
 	}
+	// The tag must be written back only if the set was created or copied instead of changed in place.
 	if t.docs = t.docs.with(now, doc); t.docs != before {
 		*x.tags.Edit(now, n-1) = t
 	}
@@ -217,12 +223,15 @@ func (x *tagIndex) numberOf(value []byte) (n uint32, ok bool) {
 	return n, ok
 }
 
+// leave removes tag number n from a document that has the tag. A tag with a single document has no set, and stores the
+// document number plus 1 in its field only. A tag without documents is deleted.
 func (x *tagIndex) leave(now epoch, n, doc uint32) {
 	x.records--
 	if x.records < guessesFrom/2 {
 		x.guesses = nil
 	}
 	x.work.Spend(2)
+
 	t := x.tag(n)
 	if t.docs == nil {
 		x.numbers.Delete(t.value)
@@ -230,6 +239,7 @@ func (x *tagIndex) leave(now epoch, n, doc uint32) {
 		x.valueBytes -= int64(len(t.value))
 		return
 	}
+
 	before := t.docs
 	if t.docs = t.docs.without(now, doc); t.docs.count == 1 {
 		t.docs, t.only = nil, t.docs.least()+1

@@ -29,6 +29,7 @@ func (s *searcher) findAny(nodes []*query.Node, found, within selection) {
 		}
 	}
 
+	// The ranges are grouped by field, so that many ranges of one field need only one scan.
 	pace.SortFunc(ranges, func(a, b *query.Node) int {
 		return cmp.Or(a.Field.Number-b.Field.Number, cmp.Compare(a.Range.Min, b.Range.Min))
 	}, s.spend)
@@ -61,10 +62,13 @@ func (s *searcher) findInRanges(nodes []*query.Node, found, within selection) {
 	if !s.spend(len(nodes)) || len(ranges) == 0 {
 		return
 	}
+
+	// One range that spans all the ranges selects the candidates.
 	hull := *nodes[0]
 	hull.Range = query.Range{Min: ranges[0].Min, Max: ranges[len(ranges)-1].Max}
 	candidates := s.find(&hull, within)
 	defer candidates.release()
+
 	column := &s.x.fields[hull.Field.Number].numbers
 	isInAny := func(v float64) bool {
 		i, _ := slices.BinarySearchFunc(ranges, v, func(r query.Range, v float64) int { return cmp.Compare(r.Max, v) })
@@ -94,6 +98,7 @@ func closedRanges(nodes []*query.Node) (ranges []query.Range) {
 		}
 		switch last := len(ranges) - 1; {
 		case !n.Range.Contains(low):
+			// The range is empty.
 		case last >= 0 && low <= ranges[last].Max:
 			ranges[last] = query.Range{Min: min(low, ranges[last].Min), Max: max(high, ranges[last].Max)}
 		default:

@@ -35,6 +35,7 @@ var compressions = []string{"LVQ8", "LVQ4", "LVQ4x4", "LVQ4x8", "LeanVec4x8", "L
 // Bytes returns the length of one vector in a hash.
 func (v *Vector) Bytes() int64 { return v.Dim * elementBytes[v.Type] }
 
+// parseVector parses "algorithm count name value ..." after the field type VECTOR. count includes names and values.
 func parseVector(c *cursor) (*Vector, error) {
 	v := &Vector{}
 	var err error
@@ -72,6 +73,8 @@ func parseVector(c *cursor) (*Vector, error) {
 	return v, v.finish()
 }
 
+// parseParameter parses one name and value of a VECTOR field. A case that begins with v.Algorithm applies to every
+// algorithm.
 func (v *Vector) parseParameter(c *cursor) (err error) {
 	name, written := c.keyword(), c.next()
 	switch v.Algorithm + " " + name {

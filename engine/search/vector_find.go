@@ -86,6 +86,7 @@ func prepareVectors(r *Request, searchers []*searcher, env Env) error {
 		f := &r.Definition.Fields[n.Field.Number]
 		i := slices.IndexFunc(searchers, func(s *searcher) bool { return s.vectorsOf(f).docs.len() > 0 })
 		if i < 0 {
+			// As in Redis, a clause is not validated while its field has no vectors. The clause then matches nothing.
 			continue
 		}
 		if err := r.checkClause(n); err != nil {
@@ -128,6 +129,7 @@ func (s *searcher) foresee(steps int) bool {
 func (s *searcher) findVectors(n *query.Node, found, within selection) {
 	p := s.measurer.probes[n]
 	if p == nil {
+		// prepareVectors makes no probe for a field without vectors.
 		return
 	}
 
@@ -151,6 +153,7 @@ func (s *searcher) findVectors(n *query.Node, found, within selection) {
 	}
 	radius := n.Nearest.Radius
 	for _, c := range s.candidates(p, among, math.MaxInt, radius, p.isExact) {
+		// The exact distance is needed only if its upper bound exceeds the radius.
 		if c.high <= radius || s.measure(p, c.doc) <= radius {
 			found.add(c.doc)
 		}
@@ -210,15 +213,18 @@ func narrowByDistances(r *Request, searchers []*searcher) {
 	if r.asksNearest() {
 		keepNearest(searchers, r.Query, found, r.nearestNeeded(), false)
 	}
+
 	for _, s := range searchers {
 		for _, y := range r.yields {
 			s.yielding = append(s.yielding, s.findYielding(y))
 		}
 	}
+
 	if r.asksNearest() || !r.sortsByDistance() || r.Descending {
 		return
 	}
-	// Of a range that decides the order, only the nearest are shown. Documents without the distance come last.
+	// The reply is sorted by the distance of a VECTOR_RANGE clause, so only the exactly nearest Offset+Count documents
+	// can appear. Documents without that distance sort last, and can be dropped if there are enough others.
 	for i, s := range searchers {
 		found[i] = s.yielding[r.SortBy.position]
 	}

@@ -65,18 +65,21 @@ func (x *vectorIndex) compact(now epoch) {
 // moveBelow moves each vector of doc whose slot number is at least end to the lowest free slot. It preserves the order
 // of the document's vectors.
 func (x *vectorIndex) moveBelow(now epoch, doc, end uint32) {
+	// A document's slots form a linked list. Each link is a slot number plus 1, and 0 ends the list.
 	for previous, at := uint32(0), x.firsts.get(doc); at != 0; previous, at = at, x.owners.get(at-1).next {
 		from := at - 1
 		x.work.Spend(1)
 		if from < end {
 			continue
 		}
+
 		x.work.Spend(4 + x.dim/32)
 		to := x.slots.take()
 		x.store.Move(from, to)
 		x.owners.set(now, to, x.owners.get(from))
 		x.owners.set(now, from, owner{})
 		x.slots.release(from)
+
 		at = to + 1
 		if previous == 0 {
 			x.firsts.set(now, doc, at)
@@ -98,6 +101,7 @@ func (x *vectorIndex) add(now epoch, doc uint32, numbers []float64) bool {
 		}
 		x.work.Spend(2 + x.dim/32)
 		slot := x.slots.take()
+		// The slot is prepended to the document's linked list, whose links are slot numbers plus 1.
 		x.owners.set(now, slot, owner{doc, x.firsts.get(doc)})
 		x.firsts.set(now, doc, slot+1)
 		if x.store.Set(slot, x.scratch) != nil {
@@ -137,6 +141,7 @@ func (x *vectorIndex) slotsOf(docs selection) *vectors.Bitmap {
 			if int(i) >= len(firsts) {
 				break
 			}
+			// Links are slot numbers plus 1. If no document has several vectors, the next link need not be read.
 			for at := firsts[i]; at != 0; at = x.owners.get(at - 1).next {
 				slots.Set(at - 1)
 				if !hasSeveral {

@@ -46,6 +46,8 @@ func keepNearest(searchers []*searcher, clause *query.Node, among []selection, k
 		return false
 	}
 
+	// Each candidate's distance lies between low and high. limit is the k-th smallest upper bound so far, so a
+	// candidate whose lower bound exceeds limit cannot be among the k nearest.
 	var all []candidate
 	limit, kept := math.Inf(1), 0
 	for i, s := range searchers {
@@ -146,6 +148,7 @@ func (s *searcher) candidates(p *probe, among selection, k int, radius float64, 
 	if count == 0 || s.err != nil {
 		return nil
 	}
+
 	if p.floats != nil && x.store.Len() > 0 {
 		wanted := vectors.Wanted{Radius: radius + p.slack(radius), HasRadius: true}
 		wanted.Work = func(compared int) bool { return s.spend(1 + compared/comparedPerStep) }
@@ -154,6 +157,9 @@ func (s *searcher) candidates(p *probe, among selection, k int, radius float64, 
 		}
 		all = s.compare(p, wanted, k, isExact)
 	}
+
+	// The store gives no bounds for vectors that it cannot represent, so their documents are always candidates. If the
+	// query vector is such a vector, all documents are candidates.
 	unbounded := x.outsized.all()
 	if p.floats == nil {
 		unbounded = among.all
@@ -179,6 +185,7 @@ func (s *searcher) compare(p *probe, wanted vectors.Wanted, k int, isExact bool)
 
 	wanted.Count = math.MaxInt
 	if k < docs {
+		// The second factor is the average number of vectors per document, rounded up.
 		wanted.Count = (k + 2) * ((x.store.Len() + docs - 1) / docs)
 	}
 

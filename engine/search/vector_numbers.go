@@ -20,6 +20,7 @@ func (v *Vector) appendVector(dst []float64, value *Value) (_ []float64, err err
 	case value.Kind != String && count != v.Dim:
 		return dst, fmt.Errorf("Invalid vector length. Expected %d, got %d", v.Dim, count)
 	}
+
 	from := len(dst)
 	dst = slices.Grow(dst, int(v.Dim))[:from+int(v.Dim)]
 	numbers := dst[from:]
@@ -28,8 +29,10 @@ func (v *Vector) appendVector(dst []float64, value *Value) (_ []float64, err err
 	} else if err := v.convert(numbers, value.Elems); err != nil {
 		return dst, err
 	}
+
 	sum := sumOfSquares(numbers)
 	if !isFinite(sum) {
+		// The sum can also overflow for finite components, which is not an error.
 		if i := slices.IndexFunc(numbers, func(n float64) bool { return !isFinite(n) }); i >= 0 {
 			return dst, fmt.Errorf("Invalid vector element at index %d: it is no finite %s", i, v.Type)
 		}
@@ -42,6 +45,7 @@ func (v *Vector) appendVector(dst []float64, value *Value) (_ []float64, err err
 
 func isFinite(n float64) bool { return math.Abs(n) <= math.MaxFloat64 }
 
+// decode fills numbers from the little-endian elements of blob. A BFLOAT16 is the upper half of a float32.
 func (v *Vector) decode(numbers []float64, blob []byte) {
 	switch v.Type {
 	case "FLOAT32":
@@ -83,6 +87,8 @@ func fromFloat16(bits uint16) float64 {
 func (v *Vector) convert(numbers []float64, elems []Value) error {
 	for i := range elems {
 		n, fits := elems[i].Number, elems[i].Kind == Number
+		// The arguments of rounded are the significand bits, the exponent of the least value, and the overflow
+		// threshold.
 		switch v.Type {
 		case "FLOAT32":
 			n = toFloat32(n)
@@ -145,6 +151,8 @@ func sumOfSquares(numbers []float64) float64 {
 // Redis, the results are not rounded to FLOAT16 or BFLOAT16 again.
 func (v *Vector) normalize(numbers []float64, sum float64) {
 	if sum < 0x1p-200 || sum > 0x1p200 {
+		// The squares may have underflowed or overflowed. Scaling by a power of two brings the largest component near
+		// 1.
 		_, exponent := math.Frexp(max(slices.Max(numbers), -slices.Min(numbers)))
 		for i, n := range numbers {
 			numbers[i] = math.Ldexp(n, -exponent)
@@ -153,6 +161,7 @@ func (v *Vector) normalize(numbers []float64, sum float64) {
 			return
 		}
 	}
+
 	length := math.Sqrt(sum)
 	if v.Type != "FLOAT64" {
 		length = toFloat32(length) // as in Redis, which shows in the last digits
@@ -183,6 +192,7 @@ func toFloats(floats []float32, numbers []float64) (isPlain bool) {
 // narrowDistance returns the distance between a and b with float32 precision, for all element types except FLOAT64.
 // Below 16 dimensions it sums in the same way as Redis.
 func (v *Vector) narrowDistance(a, b []float32) float64 {
+	// Converting each product explicitly prevents fused multiply-add, which rounds differently.
 	var sum float32
 	switch isL2 := v.Metric == "L2"; {
 	case len(a) >= 16 && isL2:
@@ -216,6 +226,7 @@ func (v *Vector) wideDistance(a, b []float64) (distance float64) {
 	}
 	switch {
 	case distance != distance:
+		// Only NaN is not equal to itself.
 		return math.Inf(1)
 	case v.Type != "FLOAT64":
 		return toFloat32(distance)

@@ -57,6 +57,7 @@ func NewBare(n int, reopen func(*engine.Engine) (*engine.Engine, error)) *Bare {
 func (b *Bare) Engines() []*engine.Engine { return b.engines }
 
 // Do implements Backend by running the command on all engines. It returns an error if their replies differ.
+// name identifies the connection. The boolean result is true if the command blocks.
 func (b *Bare) Do(name string, args [][]byte) (Value, bool, error) {
 	c := b.conns[name]
 	if c == nil {
@@ -201,6 +202,8 @@ func (b *Bare) Apply(fill func(*engine.BatchWriter)) error {
 	return err
 }
 
+// apply applies b.batch as the next log entry on all engines. It returns their common reply and whether the command
+// blocks. c is nil for an entry that no client sent.
 func (b *Bare) apply(c *bareConn) (Value, bool, error) {
 	b.index++
 	entry := engine.Entry{Index: b.index, Term: b.term, UnixMs: b.nowMs, Seed: b.index * 0x9e3779b97f4a7c15, Data: b.batch.Bytes()}

@@ -70,6 +70,8 @@ func readValue(r *bufio.Reader, depth int) (Value, error) {
 	return v, fmt.Errorf("reply: unknown type %q", line)
 }
 
+// readText reads the n bytes and the CRLF of a bulk or verbatim string. A bulk length of -1 is RESP2's null. A verbatim
+// string loses its format prefix, such as "txt:".
 func readText(r *bufio.Reader, v Value, n int) (Value, error) {
 	if n == -1 && v.Kind == Bulk {
 		return Value{Kind: Null}, nil
@@ -77,6 +79,7 @@ func readText(r *bufio.Reader, v Value, n int) (Value, error) {
 	if n < 0 || n > replyBytesMax {
 		return v, fmt.Errorf("reply: length %d", n)
 	}
+
 	v.Str = make([]byte, n+2)
 	if _, err := io.ReadFull(r, v.Str); err != nil {
 		return v, err
@@ -85,6 +88,7 @@ func readText(r *bufio.Reader, v Value, n int) (Value, error) {
 		return v, fmt.Errorf("reply: %d bytes are followed by %q", n, v.Str[n:])
 	}
 	v.Str = v.Str[:n]
+
 	if v.Kind == Verbatim {
 		if n < 4 || v.Str[3] != ':' {
 			return v, fmt.Errorf("reply: verbatim text without a format: %q", v.Str)
@@ -94,6 +98,7 @@ func readText(r *bufio.Reader, v Value, n int) (Value, error) {
 	return v, nil
 }
 
+// readElems reads the n elements of an aggregate, or the n pairs of a map. An array length of -1 is RESP2's null.
 func readElems(r *bufio.Reader, v Value, n, depth int) (Value, error) {
 	if n == -1 && v.Kind == Array {
 		return Value{Kind: Null}, nil

@@ -50,18 +50,20 @@ func sortedGroups(text string, n int) []string {
 	indent := -1
 	for line := range strings.Lines(text) {
 		line = strings.TrimSuffix(line, "\n")
-		// The position of the mark behind the number is the same for all
-		// elements of a level: numbers are right-aligned.
+		// m[4] is the column of the mark after the number, such as the ")" in "1) ". Numbers are right-aligned, so all
+		// elements of one level have the mark in the same column.
 		if m := elementLine.FindStringSubmatchIndex(line); m != nil && (indent < 0 || m[4] == indent) {
 			indent = m[4]
 			elems = append(elems, line[m[4]:])
 			continue
 		}
 		if len(elems) == 0 {
+			// The text is not an array.
 			return []string{text}
 		}
 		elems[len(elems)-1] += "\n" + line
 	}
+
 	var groups []string
 	for chunk := range slices.Chunk(elems, n) {
 		groups = append(groups, strings.Join(chunk, "\n"))

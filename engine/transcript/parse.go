@@ -98,6 +98,8 @@ func Parse(name string, text []byte) (*File, error) {
 		marks = Marks{}
 		i++
 
+		// The following lines are the expected reply. A backslash escapes a line that would look like part of the
+		// script. The line range is kept for Rewrite.
 		step.wantFrom = i
 		var want strings.Builder
 		for ; i < len(f.lines) && !startsScriptLine(f.lines[i]); i++ {
@@ -120,11 +122,14 @@ func startsScriptLine(line string) bool {
 	return line == "" || line[0] == '#' || line[0] == '@' || promptLine.MatchString(line)
 }
 
+// parsePrompt parses "conn> command", which sends a command, or "conn<", which awaits the connection's next message.
+// The connection name may be empty.
 func parsePrompt(line string) (Step, error) {
 	m := promptLine.FindStringSubmatch(line)
 	if m == nil {
 		return Step{}, fmt.Errorf("neither a command nor a directive, and no command before it: %q", line)
 	}
+
 	step := Step{Op: OpCommand, Text: line, Conn: m[1]}
 	if m[2] == "<" {
 		step.Op = OpNext
@@ -133,6 +138,7 @@ func parsePrompt(line string) (Step, error) {
 		}
 		return step, nil
 	}
+
 	args, err := SplitArgs(m[3])
 	if err != nil {
 		return step, err
@@ -185,6 +191,7 @@ func (f *File) directive(line string, marks *Marks) (*Step, error) {
 		step.Op = OpSnapshot
 	case "resp", "resp2", "resp3":
 		step.Op = OpProto
+		// A plain @resp yields 0, which selects the backend's default.
 		step.Proto, _ = strconv.Atoi(strings.TrimPrefix(name, "resp"))
 	default:
 		return nil, fmt.Errorf("unknown directive @%s", name)
@@ -192,6 +199,7 @@ func (f *File) directive(line string, marks *Marks) (*Step, error) {
 	return step, nil
 }
 
+// marker parses "@name rest" into marks, which apply to the next command. Only @noredis-file applies to all of f.
 func (f *File) marker(name, rest string, marks *Marks) error {
 	var err error
 	switch name {

@@ -96,11 +96,13 @@ func (b *Remote) Reconnect() error {
 	return nil
 }
 
+// conn returns the named connection. It dials on first use, and sends HELLO if the RESP version must change.
 func (b *Remote) conn(name string) (*remoteConn, error) {
 	want := b.proto
 	if want == 0 {
 		want = b.server.Proto
 	}
+
 	c := b.conns[name]
 	if c == nil {
 		stream, err := b.server.Dial(name)
@@ -110,6 +112,7 @@ func (b *Remote) conn(name string) (*remoteConn, error) {
 		c = &remoteConn{stream: stream, r: bufio.NewReader(stream), proto: 2}
 		b.conns[name] = c
 	}
+
 	if c.proto != want {
 		v, err := c.roundTrip([][]byte{[]byte("HELLO"), []byte(strconv.Itoa(want))})
 		if err != nil {

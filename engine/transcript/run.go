@@ -113,6 +113,7 @@ type run struct {
 	early map[string]Value // replies of blocked commands that came before the script asks for them
 }
 
+// step executes s and compares or records its reply. A wrong reply is added to the report, and is not an error.
 func (r *run) step(f *File, b Backend, s *Step) error {
 	switch s.Op {
 	case OpSleep:
@@ -149,6 +150,7 @@ func (r *run) step(f *File, b Backend, s *Step) error {
 	}
 
 	if !r.opt.Bare && s.drift() > s.Approx {
+		// Time passes on a real server, so replies such as TTL's get a tolerance.
 		late := *s
 		late.Approx = s.drift()
 		s = &late
@@ -157,6 +159,7 @@ func (r *run) step(f *File, b Backend, s *Step) error {
 	ok, err := s.judge(got)
 	allowsRESP3Shapes := r.opt.RESP3 && !r.raw
 	if allowsRESP3Shapes {
+		// RESP3 may have pairs where RESP2 has a flat array, or a map where RESP2 has pairs.
 		if pairs, nested := v.pairs(); !ok && err == nil && nested {
 			ok, err = s.judge(pairs.String())
 		}
@@ -225,6 +228,7 @@ func (r *run) note(s *Step, v Value, waiting bool) {
 		return
 	}
 	if v.Kind == Error && !strings.HasPrefix(string(v.Str), "EXECABORT") {
+		// A failed command leaves the session as it was, except that EXECABORT ends the transaction.
 		return
 	}
 	switch strings.ToUpper(string(s.Args[0])) {

@@ -35,6 +35,7 @@ func (p *parser) attributes(n *Node) {
 	}
 }
 
+// setAttribute applies one "$name: value" attribute to n. An empty value is always invalid.
 func (n *Node) setAttribute(name, value string) error {
 	ok := value != ""
 	switch lower := Lower(name); {
@@ -69,6 +70,7 @@ func (n *Node) setVectorAttribute(name, value string) error {
 	v := n.Nearest
 	switch Lower(name) {
 	case "yield_distance_as":
+		// A KNN clause begins with a default name, which may be replaced.
 		if v.As != "" && (n.Field == nil || v.As != distanceName(n.Field)) {
 			return fmt.Errorf("Distance field was specified twice for vector query: %s and %s", v.As, value)
 		}

@@ -112,6 +112,7 @@ func (n *Node) asWritten() string {
 
 func (e *explainer) isFull() bool { return e.ExplainedMax > 0 && e.Len() > e.ExplainedMax }
 
+// node prints n and its children in the format of FT.EXPLAIN, indented by depth levels.
 func (e *explainer) node(n *Node, depth int) {
 	if e.isFull() {
 		return

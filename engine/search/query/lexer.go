@@ -67,6 +67,7 @@ type lexer struct {
 	work      func(steps int) // may be nil
 }
 
+// next returns the next token, or tokEnd. It reports work whenever it crosses a 1 KiB boundary of the query.
 func (l *lexer) next() token {
 	for l.at < len(l.text) {
 		t, n := l.scan(l.text[l.at:])
@@ -79,6 +80,7 @@ func (l *lexer) next() token {
 			continue
 		}
 		if t.kind >= tokQuote {
+			// The kinds from tokQuote on are punctuation, for which error messages quote the previous token.
 			t.text = l.last.text
 		}
 		l.last = t
@@ -88,6 +90,7 @@ func (l *lexer) next() token {
 }
 
 // scan returns the token at the start of s, and its length.
+// Each possible reading is offered, and the longest wins. l.isFirst selects the rules of dialect 1.
 func (l *lexer) scan(s string) (best token, length int) {
 	// Of two tokens of one length, the one offered first wins.
 	offer := func(n int, t token) {
@@ -137,6 +140,7 @@ func (l *lexer) scan(s string) (best token, length int) {
 		offer(wildcard(s))
 	}
 
+	// The remaining readings are the patterns "text*", "*text" and "*text*".
 	if s[0] != '*' {
 		n, t := l.affix(s, true)
 		t.kind = tokPrefix
@@ -281,6 +285,8 @@ func termLength(s string) int {
 	return i
 }
 
+// numberLength returns the length of a number such as -1.5e3 at the start of s, or 0. Dialect 1 (isFirst) allows no
+// plus sign, and requires digits on both sides of a decimal point.
 func (l *lexer) numberLength(s string) int {
 	sign := func(s string) int {
 		if l.isFirst && strings.HasPrefix(s, "+") {

@@ -81,6 +81,7 @@ func (n *Node) FitsCounting(value string, spend func(steps int) bool) bool {
 	case n.Kind == Wildcard:
 		return fitsWildcard(n.Text, value, spend)
 	case n.Kind == Infix:
+		// A long value is searched in windows that overlap by more than the pattern's length, so no match is missed.
 		for piece := longFit*64 + len(n.Text); len(value) > 2*piece; value = value[piece:] {
 			if !spend(piece / 32) {
 				return false
@@ -116,6 +117,7 @@ func runeLength(s string) int {
 // fitsWildcard reports whether s matches a pattern with * and ?. It backtracks only to the last star, so its time is
 // at most the product of the lengths. spend receives work reports and may be nil.
 func fitsWildcard(pattern, s string, spend func(steps int) bool) bool {
+	// star is the pattern offset after the last "*", or -1. resume is the offset in s where that star's match ends.
 	p, i, star, resume := 0, 0, -1, 0
 	for turn := 0; i < len(s); turn++ {
 		if spend != nil && turn%256 == 0 && !spend(64) {
@@ -132,6 +134,7 @@ func fitsWildcard(pattern, s string, spend func(steps int) bool) bool {
 		case star < 0:
 			return false
 		default:
+			// After a mismatch, the last star absorbs one more character.
 			resume += runeLength(s[resume:])
 			p, i = star, resume
 		}
@@ -148,6 +151,7 @@ func isWithin(a, b string, changes int) bool {
 
 	for a != "" && b != "" {
 		i, j := runeLength(a), runeLength(b)
+		// If both characters have one byte (i+j == 2), comparing their first bytes is enough.
 		if a[0] != b[0] || i+j > 2 && a[:i] != b[:j] {
 			changes--
 			if changes < 0 {

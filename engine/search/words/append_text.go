@@ -58,6 +58,7 @@ func (x *Index) Extend(doc uint32, s *Schema, l Language, field int, values [][]
 		return
 	}
 
+	// The new words are inserted after the last word position of this field, or of the nearest earlier field.
 	r, c := *x.records.Get(doc), x.collector(s, l)
 	follows, hasLater := false, false
 	for f, end := range r.fieldEnds().all {
@@ -72,6 +73,7 @@ func (x *Index) Extend(doc uint32, s *Schema, l Language, field int, values [][]
 		c.read(Text{field, value}, follows || i > 0)
 	}
 
+	// The changes go into a new overlay on top of the immutable record, which frozen copies may share.
 	o := &overlay{field: math.MaxInt}
 	o.words, o.size = r.counts()
 	if r.over != nil {
@@ -81,6 +83,7 @@ func (x *Index) Extend(doc uint32, s *Schema, l Language, field int, values [][]
 		c.includeLater(&r.list, o, field)
 	}
 
+	// The record is subtracted from the index statistics here, and added again after the change.
 	x.count(&r, -1)
 	o.ends = movedEnds(r.fieldEnds(), field, cut, c.position)
 	o.field = min(o.field, field)
@@ -113,6 +116,8 @@ func (c *collector) includeLater(l *list, o *overlay, field int) {
 			c.include(o.changed[i].word)
 		}
 	}
+
+	// The overlay already has all words of the fields after o.field, so the list matters only for an earlier field.
 	for i := 0; o.field > field && i < len(l.entries); i++ {
 		if l.use(i).isIn(later) {
 			c.include(l.entries[i].word)
@@ -161,6 +166,7 @@ func (c *collector) rewrite(doc uint32, r *record, o *overlay, cut uint32) {
 			o.changed, old = append(o.changed, old[0]), old[1:]
 		}
 
+		// The word's previous occurrences come from the old overlay, or else from the record.
 		u, had := changed{word: f.word}, true
 		if len(old) > 0 && old[0].word == f.word {
 			u, old = old[0], old[1:]
@@ -212,6 +218,8 @@ func (u *changed) splitAt(cut uint32, work *pace.Meter) {
 	if u.last > cut {
 		u.positions, u.later, u.last = nil, slices.Concat(u.positions, u.later), 0
 	}
+
+	// Each position is stored as a uvarint difference from the previous position.
 	at := 0
 	for next := pace.Piece; at < len(u.later); {
 		step, n := binary.Uvarint(u.later[at:])
@@ -260,6 +268,7 @@ func (r *record) merge(stayFrom int, work *pace.Meter) {
 		top.entries = append(top.entries, entry{u.word, uint32(len(top.data))})
 		work.Spend(1)
 	}
+
 	r.list = r.merged(&top, len(o.ends), work)
 	r.over = nil
 	r.data = append(r.data, o.ends...)

@@ -110,6 +110,7 @@ func (c *collector) read(text Text, follows bool) {
 
 // noteStem records an occurrence of w's stem at the current position, unless the stem equals the word.
 func (c *collector) noteStem(w *word, field int, weight uint32) {
+	// Adding the stem to the dictionary can invalidate w, so slot (the word's place in c, plus 1) is saved here.
 	x, slot := c.x, w.slot
 	isNew := !w.hasStem || w.language != c.language
 	if isNew {
@@ -119,6 +120,7 @@ func (c *collector) noteStem(w *word, field int, weight uint32) {
 		}
 		x.work.Spend(4)
 	}
+
 	if w.stem == "" {
 		return
 	}
@@ -173,10 +175,13 @@ func (c *collector) inOrder(yield func(*found) bool) {
 	work := c.x.work
 	c.order = slices.Grow(c.order, c.count)
 	for i := range uint32(c.count) {
+		// The word number is in the upper half and the place in c in the lower half, so an integer sort orders the
+		// words.
 		c.order = append(c.order, uint64(c.at(i).word)<<32|uint64(i))
 		c.x.word(c.at(i).word).slot = 0
 		work.Spend(1)
 	}
+
 	pace.Sort(c.order, func(comparisons int) bool {
 		work.Spend(comparisons / 32)
 		return true

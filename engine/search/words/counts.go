@@ -103,6 +103,7 @@ func ParseCounts(b []byte) (Counts, error) {
 	if len(b) == 0 || b[0] != countsVersion {
 		return Counts{}, errBadCounts
 	}
+
 	b, ok := b[1:], true
 	next := func(limit int64) int64 {
 		v, n := binary.Uvarint(b)
@@ -112,6 +113,9 @@ func ParseCounts(b []byte) (Counts, error) {
 		b = b[n:]
 		return int64(v)
 	}
+
+	// After the version come uvarints: the document count, the total length and the number of entries. Each entry has a
+	// query step, a document count and a length-prefixed term. The argument of next is the largest valid value.
 	c := Counts{Documents: next(1 << 48), Length: next(1 << 62), having: map[countKey]int64{}}
 	for n := next(int64(len(b))); n > 0 && ok; n-- {
 		step, documents, size := next(1<<30), next(1<<48), next(int64(len(b)))

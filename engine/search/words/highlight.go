@@ -54,8 +54,10 @@ func NewMarker(root *query.Node, o Options) *Marker {
 	add = func(n *query.Node, isVerbatim bool) {
 		switch isVerbatim = isVerbatim || n.Verbatim; {
 		case n.Adjacent && len(n.Children) > 1 && !slices.ContainsFunc(n.Children, isComposite):
+			// A run is the sequence of characters of a Chinese word, which are marked only together.
 			m.runs = append(m.runs, n.Children)
 		case n.Kind == query.Word:
+			// A word and its stems, which follow the word in the list, share a number and so count as one query term.
 			number := len(m.terms)
 			for i, t := range q.withStems(n.Text, n.Mask.And(o.Mask), isVerbatim) {
 				if _, ok := m.terms[t.text]; !ok {
@@ -114,10 +116,12 @@ func (m *Marker) Append(b, text []byte, field int, l Language, s Style, work fun
 	k := &marking{Style: s, text: text, meter: Query{Options: Options{Work: work}}, seenIn: map[int]int{}}
 	k.breaks = m.schema.breaksFor(l)
 	k.pace.Report = func(steps int) { k.meter.spend(16 * steps) }
+
 	m.find(k, field, l)
 	if k.meter.settle() != nil {
 		return b, k.meter.err
 	}
+
 	switch {
 	case !s.Summarizes || s.Highlights && k.words == 0:
 		b = k.appendMarked(b, 0, len(text), k.marks)
@@ -129,6 +133,8 @@ func (m *Marker) Append(b, text []byte, field int, l Language, s Style, work fun
 	return b, k.meter.settle()
 }
 
+// find records in k each word of k.text that matches the query. Each query term has a distinct number: words count up
+// from 0, and patterns count down from -1, followed by Chinese character sequences (m.runs).
 func (m *Marker) find(k *marking, field int, l Language) {
 	meter := &k.meter
 	isInSchema := field >= 0 && field < len(m.schema.Fields)
@@ -190,6 +196,7 @@ func (m *Marker) findRun(k *marking, t *tokenizer, word string) int {
 }
 
 // add records that a query word occurs at text[start:end], and updates the marks and summary fragments.
+// position is the word's position in the text, and node identifies the query term.
 func (k *marking) add(start, end, position, node int) {
 	k.words++
 	markup := int64(k.words) * int64(len(k.Open)+len(k.Close))
@@ -204,6 +211,8 @@ func (k *marking) add(start, end, position, node int) {
 		}
 		f := &k.fragments[len(k.fragments)-1]
 		f.end, f.last, f.words = end, position, f.words+1
+		// f.nodes counts distinct terms. k.begun numbers the current fragment, and k.seenIn has each term's last
+		// fragment.
 		if k.seenIn[node] != k.begun {
 			k.seenIn[node] = k.begun
 			f.nodes++
@@ -244,6 +253,7 @@ func (k *marking) appendHead(b []byte) []byte {
 	if k.breaks == atHan {
 		end = k.characterEnd(end)
 	}
+
 	b = k.squeeze(pace.Append(&k.pace, b, text[:end]), from)
 	for k.breaks != atHan && len(b) > from+1 && !query.IsSeparator(b[len(b)-1]) {
 		b = b[:len(b)-1]
@@ -262,6 +272,7 @@ func (k *marking) tick(at int) {
 	}
 }
 
+// appendSummary appends the best fragments in text order, each with surrounding context and a separator.
 func (k *marking) appendSummary(b []byte) []byte {
 	k.keepBest()
 	text, fragments := k.text, k.fragments
@@ -278,6 +289,7 @@ func (k *marking) appendSummary(b []byte) []byte {
 			high = fragments[i+1].start
 		}
 
+		// The unmatched words inside the fragment count toward k.Length. The rest is divided between its two sides.
 		start, end := f.start, f.end
 		if between := f.last - f.first + 1 - f.words; k.Length > between {
 			reach := min((k.Length-between)/2, len(text)) * bytesPerContextWord
@@ -300,6 +312,7 @@ func (k *marking) widen(f fragment, low, high int) (start, end int) {
 	if k.breaks == atHan {
 		return min(k.characterEnd(low), f.start), max(k.characterEnd(high+1), f.end)
 	}
+	// Both ends move inward, first past the word at the limit and then past the adjacent separators.
 	for _, isSeparator := range [...]bool{false, true} {
 		for low < f.start && k.breaks.separates(k.text[low:]) == isSeparator {
 			low++

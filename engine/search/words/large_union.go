@@ -42,6 +42,7 @@ func (s *Search) invert(st *step) {
 		n := int(docs.GetCardinality())
 		isCommon := n > wideFrom && n > int(s.x.stats.Documents)/8 && s.x.stats.Documents > 0
 		if isCommon || s.pairs+n > maxPairs {
+			// A child with too many matches is not inverted, and is instead a candidate for every document.
 			u.common = append(u.common, uint32(i))
 			continue
 		}
@@ -67,15 +68,19 @@ func (s *Search) candidates(st *step) []*step {
 	}
 	u := s.state(st).wide
 	if u.look == s.looks {
+		// The current document has not changed since u.chosen was computed.
 		return u.chosen
 	}
+
 	u.look = s.looks
 	u.places = append(u.places[:0], u.common...)
 	u.chosen = u.chosen[:0]
+	// A pair has a document in its upper half, and the index of a matching child in its lower half.
 	i, _ := slices.BinarySearch(u.pairs, uint64(s.doc)<<32)
 	for ; i < len(u.pairs) && uint32(u.pairs[i]>>32) == s.doc; i++ {
 		u.places = append(u.places, uint32(u.pairs[i]))
 	}
+
 	slices.Sort(u.places)
 	for _, place := range u.places {
 		u.chosen = append(u.chosen, st.children[place])

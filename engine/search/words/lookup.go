@@ -58,16 +58,20 @@ func (l *lookup) insert(slot uint64) {
 
 // remove deletes a word that the table has, and closes the gap in the run of slots behind it.
 func (l *lookup) remove(hash, number uint32, work *pace.Meter) {
+	// A slot holds hash<<32 | (number+1), or 0 if it is empty.
 	gap := l.home(hash)
 	for uint32(l.slots[gap]) != number+1 {
 		gap = l.after(gap)
 	}
+
+	// This is backward-shift deletion: an entry moves into the gap if the gap lies on its probe path.
 	distance := func(from, to int) int { return (to - from + len(l.slots)) % len(l.slots) }
 	for i := l.after(gap); l.slots[i] != 0; i = l.after(i) {
 		if distance(l.home(uint32(l.slots[i]>>32)), i) >= distance(gap, i) {
 			l.slots[gap], gap = l.slots[i], i
 		}
 	}
+
 	l.slots[gap] = 0
 	l.count--
 	if 3*l.count+8 < len(l.slots) {

@@ -57,6 +57,8 @@ func (c *Census) Add(text []byte, work *pace.Meter) {
 		if !t.sawWide {
 			continue
 		}
+
+		// The language is unknown, so the pieces into which Chinese rules would split the word are counted too.
 		t.sawWide = false
 		for chinese.reset(word); chinese.skip() && chinese.end-chinese.start < len(word); work.Spend(1) {
 			c.addWord(word[chinese.start:chinese.end])

@@ -140,6 +140,7 @@ func (s *Search) isNearInOrder(lists [][]uint32, slop int64, least uint32) bool 
 // single position cannot satisfy all lists.
 func (s *Search) isNearInAnyOrder(lists [][]uint32, slop int64) bool {
 	for s.spend(1 + len(lists)/8) {
+		// The window spans the first position of each list. Only advancing the lowest position can narrow the window.
 		lowest, high := 0, uint32(0)
 		for i, list := range lists {
 			high = max(high, list[0])

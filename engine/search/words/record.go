@@ -115,6 +115,7 @@ func (l *list) merged(top *list, extra int, work *pace.Meter) (m list) {
 		}
 		work.Spend(1)
 	}
+
 	m = list{make([]entry, 0, words), make([]byte, 0, size+extra)}
 	next := 0
 	for j, e := range top.entries {

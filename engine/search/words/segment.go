@@ -127,6 +127,7 @@ func (g *Segmenter) splitWord(n *query.Node) {
 	}
 
 	if start == 0 {
+		// The word has no separator.
 		g.splitHan(n)
 	} else {
 		become(n, query.And, parts...)
@@ -148,6 +149,7 @@ func (g *Segmenter) splitHan(n *query.Node) {
 		piece := text[at : at+word]
 		_, isHan := atHan.at(piece)
 
+		// Only the first and last pieces of a pattern keep its "*". A Han character is always a whole word.
 		kind := query.Word
 		switch {
 		case isHan:
@@ -180,6 +182,7 @@ func (g *Segmenter) join(n *query.Node, parts []*query.Node) {
 		}
 		return
 	}
+
 	whole, sequence := g.part(n, n.Kind, []byte(n.Text)), g.part(n, query.And, nil)
 	if g.Language == Chinese && n.Kind == query.Word {
 		whole.Kind = query.Infix // a document in another language has whole sentences as words

@@ -72,6 +72,7 @@ func (b breaks) cut(text []byte) (word, separator int) {
 		case !isWord:
 			return word, length
 		case word == 0:
+			// A Han character is a word by itself.
 			return length, 0
 		default:
 			return word, 0

@@ -76,6 +76,7 @@ func SortFunc[T any](list []T, compare func(a, b T) int, spend func(comparisons 
 		}
 		return
 	}
+
 	compared, continues := 0, true
 	slices.SortFunc(list, func(a, b T) int {
 		compared++
@@ -83,6 +84,7 @@ func SortFunc[T any](list []T, compare func(a, b T) int, spend func(comparisons 
 			continues = spend(1024)
 		}
 		if !continues {
+			// slices.SortFunc cannot be cancelled, but finishes quickly once all elements compare as equal.
 			return 0
 		}
 		return compare(a, b)

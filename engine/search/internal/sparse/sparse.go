@@ -106,6 +106,7 @@ func (a *Array[T]) Edit(now uint64, i uint32) *T {
 
 // Delete removes an item.
 func (a *Array[T]) Delete(now uint64, i uint32) {
+	// Edit copies the nodes that a snapshot shares, so that the removal can change them in place.
 	a.Edit(now, i)
 	g := &a.groups[i/groupSize]
 	leaf, _ := g.leaves.edit(now, i/width, 1)
@@ -115,6 +116,7 @@ func (a *Array[T]) Delete(now uint64, i uint32) {
 	}
 	g.count--
 	a.full = min(a.full, int(i/groupSize))
+
 	for n := len(a.groups); n > 0 && a.groups[n-1].count == 0; n-- {
 		a.groups = a.groups[:n-1]
 	}
@@ -132,6 +134,9 @@ func (a *Array[T]) Free() uint32 {
 	if a.full == len(a.groups) {
 		return free
 	}
+
+	// A mask has one bit for each item present, so TrailingZeros64(^mask) is the first gap. The free number is in the
+	// first leaf that is incomplete or missing.
 	leaves := &a.groups[a.full].leaves
 	for _, leaf := range leaves.items[:bits.TrailingZeros64(^leaves.mask)] {
 		if leaf.mask != 1<<width-1 {
