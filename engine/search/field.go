@@ -56,8 +56,8 @@ type Field struct {
 var fieldOptions = strings.Fields(`NOSTEM WEIGHT PHONETIC WITHSUFFIXTRIE INDEXEMPTY INDEXMISSING SEPARATOR CASESENSITIVE
 	FLAT SPHERICAL SORTABLE UNF NOINDEX`)
 
-// PLACE
 // parseFields adds the fields that the rest of the arguments describe.
+// Each field has the form "path [AS name] type [option ...]".
 func (d *Definition) parseFields(c *cursor, isPath func(string) bool) error {
 	for c.left() > 0 {
 		if c.left() > 1 && len(d.Fields) > 0 {
