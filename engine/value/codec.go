@@ -60,8 +60,11 @@ func (l *List) EncodePieces(dst []byte, flush func([]byte) []byte) []byte {
 	return dst
 }
 
+// decodeList decodes a list from a snapshot: a version, the quicklist flag, a block count, and each block as
+// length-prefixed listpack elements. The argument of d.Count is the minimum size of one counted item.
 func decodeList(d *decoder) (keyspace.Object, error) {
 	d.version()
+	// -2 is the default list-max-listpack-size. Workspace.List sets the configured limits before any write.
 	l := newList(listLimitsOf(-2))
 	l.quick = d.Byte() != 0
 	for range d.Count(2) {
@@ -111,6 +114,8 @@ func (t *fieldTable) encodeFlat(dst []byte) []byte {
 	return dst
 }
 
+// decodeTable decodes a fieldTable from a snapshot: a version, the hash seed, and segments until all 32-bit hashes are
+// covered. Each segment has a depth, an entry count and the entries.
 func decodeTable(d *decoder) (keyspace.Object, error) {
 	d.version()
 	t := &fieldTable{token: new(cowToken), seed: d.seed()}
@@ -122,6 +127,7 @@ func decodeTable(d *decoder) (keyspace.Object, error) {
 		if s.depth > depthMax {
 			d.Fail()
 		}
+		// The hashes of a segment share their first depth bits, so they form an aligned range of this width.
 		width := end >> s.depth
 		if n := d.Count(2); d.Failed || from%width != 0 || !d.entries(t, s, n, from, from+width-1) {
 			return nil, errMalformed
@@ -191,7 +197,9 @@ func (t *fieldTable) fillFrom(segments []*segment) {
 			t.deepest++
 		}
 	}
+
 	t.dir = make([]*segment, 0, 1<<t.depth)
+	// A segment with a shorter hash prefix than the directory's fills all slots that begin with that prefix.
 	for _, s := range segments {
 		for range 1 << (t.depth - s.depth) {
 			t.dir = append(t.dir, s)
@@ -213,6 +221,8 @@ func (z *bigZset) EncodePieces(dst []byte, flush func([]byte) []byte) []byte {
 	return dst
 }
 
+// decodeZset decodes a large sorted set from a snapshot. The entries must be distinct and in ascending order. Each
+// entry takes at least 9 bytes: an 8-byte score and a length-prefixed member.
 func decodeZset(d *decoder) (keyspace.Object, error) {
 	d.version()
 	z := newBigZset(d.seed())

@@ -38,6 +38,7 @@ func EncodingAt(rec keyspace.Record, kept, shown *Limits) string {
 			}
 		}
 
+		// f.name clears f.ints if it finds a member that is not an integer.
 		f.ints = s.kind == setTable && s.Len() <= shown.SetMaxIntsetEntries
 		name := f.name("hashtable", s.Len(), func(take func(Element) bool) { s.Each(take) })
 		switch {

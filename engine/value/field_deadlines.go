@@ -96,6 +96,8 @@ func (d *fieldDeadlines) setListed(config *Config, pack, field []byte, unixMs in
 	} else if unixMs != 0 {
 		pos = find()
 		if !d.isBig() && d.outgrows(&config.Limits, field) {
+			// The list keeps its form, but from now on is accounted as a large sorted set. A non-nil seed marks that
+			// state.
 			d.seed, d.listedBytes = &config.Seed, bigZsetBytes(0, 0)
 			for i := range d.len() {
 				d.listedBytes += d.bytesOf(d.nameAt(pack, i, &buf), 0)

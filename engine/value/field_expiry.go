@@ -73,6 +73,7 @@ func (t *timedValue) Footprint() int {
 	pack, d := t.view(new(fieldDeadlines))
 	n := ownBytes + partsBytes + room.Allocated(len(pack)) + room.Allocated(len(d.data))
 	if size, ok := sealedSize(pack, d); ok {
+		// A small value is sealed: its listpack and deadlines share one buffer, and it has no timedParts.
 		n = ownBytes + room.Allocated(size)
 	}
 	if t.table != nil {
@@ -118,6 +119,9 @@ func (t *timedValue) deadline(pack []byte, table *fieldTable, field []byte, sear
 	if t == nil {
 		return 0
 	}
+
+	// A table with many deadlines (d.order) stores each deadline with its field. A listpack has a deadline list. A
+	// table with few deadlines has a listpack of (field, deadline) pairs in d.data.
 	_, d := t.view(new(fieldDeadlines))
 	if d.order != nil {
 		return table.deadline(field)
@@ -146,12 +150,16 @@ func (t *timedValue) hiding(nowMs int64) *timedValue {
 	if !t.hasDue(nowMs) {
 		return t
 	}
+
 	pack, d := t.view(new(fieldDeadlines))
+	// One allocation holds both the copy and its parts.
 	c := &struct {
 		value timedValue
 		timedParts
 	}{timedParts: timedParts{pack: pack, deadlines: *d, nowMs: nowMs}}
 	c.value = timedValue{timedParts: &c.timedParts, table: t.table}
+
+	// c.due is the number of hidden fields. Each of the three forms of fieldDeadlines is sorted by deadline.
 	if d.order != nil {
 		c.due = d.order.CountDue(nowMs)
 	} else if d.isList() {
@@ -174,6 +182,7 @@ func (t *timedValue) moved(pos, delta int) {
 func (t *timedValue) setDeadline(w *Workspace, table *fieldTable, field []byte, unixMs int64, search *packSearch) {
 	d := &t.deadlines
 	if d.order == nil {
+		// Few deadlines are kept as a listpack of (field, deadline) pairs. spread converts that listpack to d.order.
 		if pos := search.find(d.data, 2, want(field)); pos >= 0 {
 			d.data = packDelete(d.data, pos, 2)
 			search.moved(0)
@@ -182,6 +191,7 @@ func (t *timedValue) setDeadline(w *Workspace, table *fieldTable, field []byte, 
 			d.spread(nil, table)
 		}
 	}
+
 	switch {
 	case d.order != nil:
 		d.setOrdered(table, field, unixMs)
@@ -232,6 +242,7 @@ func (t *timedValue) popDue(pack *[]byte, nowMs int64, limit int, remove func(fi
 		if !t.hasDue(nowMs) {
 			return n
 		}
+		// Each of the three forms of fieldDeadlines begins with the field that expires first.
 		var name Element
 		switch d := &t.deadlines; {
 		case d.isList():
@@ -241,6 +252,7 @@ func (t *timedValue) popDue(pack *[]byte, nowMs int64, limit int, remove func(fi
 		default:
 			name.Str = d.order.FirstName()
 		}
+		// The name is copied, because remove changes the memory that holds the name.
 		field = name.Append(field[:0])
 		remove(field)
 	}

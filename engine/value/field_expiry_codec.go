@@ -49,6 +49,8 @@ func decodeFields(d *decoder, width int) (keyspace.Object, error) {
 		return decodeTable(d)
 	}
 
+	// After the version byte, the fields are in either a listpack or a table. The deadlines follow, in either a
+	// listpack or a large sorted set.
 	d.Byte()
 	t := &timedValue{timedParts: &timedParts{pack: d.OwnBytes()}}
 	t.table, _ = d.nested(decodeTable).(*fieldTable)
@@ -123,6 +125,7 @@ func (l *deadlineLoader) loadBig(d *decoder) (keyspace.Object, error) {
 
 	var last Scored
 	var score [8]byte
+	// An entry takes at least 9 bytes: the deadline as an 8-byte score, and a length-prefixed field.
 	for range d.Count(9) {
 		d.Advance()
 		d.ReadInto(score[:])
@@ -144,15 +147,18 @@ func (l *deadlineLoader) add(field []byte, unixMs int64) bool {
 		return false
 	}
 	l.lastMs = unixMs
+
 	d, before := &l.deadlines, l.deadlines.len()
 	if d.order != nil {
 		d.setOrdered(l.table, field, unixMs)
 		return d.len() > before
 	}
 	if l.table != nil {
+		// A table with few deadlines keeps their listpack as it is, so the field only needs to be checked.
 		_, has := l.table.get(field)
 		return has
 	}
+
 	pos, tag := l.search.find(l.pack, l.width, want(field)), tagOf(field)
 	if pos < 0 || d.itemOf(l.pack, field, tag) >= 0 {
 		return false

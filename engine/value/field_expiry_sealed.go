@@ -81,6 +81,8 @@ func (t *timedValue) store(w *Workspace, s *Stored, pack []byte, table *fieldTab
 
 	p, buf := t.timedParts, t.pack
 	p.pack, t.table = pack, table
+	// A new or sealed value was edited in buffers borrowed from the workspace. seal copies a small value into a single
+	// buffer of its own.
 	switch isBorrowed := !kept || t.sealed != (deadlinelist.Sealed{}); {
 	case t.seal():
 	case isBorrowed: // Copy at the exact size, so that long-lived values are not interleaved with garbage.
@@ -94,6 +96,7 @@ func (t *timedValue) store(w *Workspace, s *Stored, pack []byte, table *fieldTab
 		return
 	}
 
+	// t now has a copy, so the workspace can reuse the edited buffers.
 	if table == nil {
 		buf = pack
 	}

@@ -111,6 +111,7 @@ func (t *fieldTable) get(field []byte) (value []byte, ok bool) {
 // set stores a value and reports whether the field is new. REQUIRES: field and value are not parts of t.
 func (t *fieldTable) set(field, value []byte) bool {
 	if t.staged {
+		// A staged table still has its entries in the Workspace's buffer, and needs its own copy first.
 		t.settle()
 	}
 	if t.isFlat() {
@@ -130,6 +131,8 @@ func (t *fieldTable) set(field, value []byte) bool {
 			return false
 		}
 
+		// An index item is hash<<32 | offset. The entry is written anew, and keeps its trailer, which holds the
+		// deadline.
 		from := uint32(s.index[i])
 		s.forget(from)
 		to := s.put(field, value)
@@ -189,6 +192,7 @@ func (t *fieldTable) delete(field []byte) bool {
 	s.index = append(s.index[:i], s.index[i+1:]...)
 	s.tidy()
 
+	// A merged segment may be small enough to merge again.
 	for t.join(hash) {
 	}
 
@@ -308,6 +312,7 @@ func (t *fieldTable) split(hash uint32) {
 	}
 
 	at := t.place(hash)
+	// The sorted index items have the hash in their upper half. bit is the first hash bit after the shared prefix.
 	bit := uint64(1) << (63 - s.depth)
 	cut := 0
 	for cut < len(s.index) && s.index[cut]&bit == 0 {
@@ -324,6 +329,7 @@ func (t *fieldTable) split(hash uint32) {
 		t.deepest++
 	}
 
+	// Each half takes width directory slots of the aligned range that s occupied.
 	width := 1 << (t.depth - low.depth)
 	first := at &^ (2*width - 1)
 	t.fill(first, low)
@@ -388,6 +394,7 @@ func (t *fieldTable) join(hash uint32) bool {
 		return false
 	}
 
+	// The segment occupies width directory slots, and forms an aligned range of twice that size with its sibling.
 	width := 1 << (t.depth - s.depth)
 	first := at &^ (2*width - 1)
 	low, high := t.dir[first], t.dir[first+width]
@@ -399,12 +406,14 @@ func (t *fieldTable) join(hash uint32) bool {
 	both.trailer = max(low.trailer, high.trailer)
 	for _, s := range [2]*segment{low, high} {
 		for _, x := range s.index {
+			// The item keeps the hash in its upper half, and gets the entry's new offset in its lower half.
 			both.index = append(both.index, x>>32<<32|uint64(both.take(s, uint32(x))))
 		}
 	}
 
 	t.fill(first, both)
 	if low.depth == t.depth {
+		// t.deepest counts the segments that need all bits of the directory. Without any, the directory can shrink.
 		t.deepest -= 2
 		if t.deepest == 0 {
 			t.halve()
@@ -439,6 +448,7 @@ func (t *fieldTable) segments(f func(*segment) bool) {
 
 // each calls f for each entry in hash order; REQUIRES: f does not change t.
 func (t *fieldTable) each(f func(field, value []byte) bool) {
+	// A table has either a flat buffer or a directory, so only one of the loops runs.
 	for b, pos := t.flat.Bytes(), 0; pos < len(b); {
 		field, value, next := flatAt(b, pos)
 		pos = next
@@ -446,6 +456,8 @@ func (t *fieldTable) each(f func(field, value []byte) bool) {
 			return
 		}
 	}
+
+	// The step skips the other directory slots that share the segment.
 	for i := 0; i < len(t.dir); i += 1 << (t.depth - t.dir[i].depth) {
 		s := t.dir[i]
 		for _, x := range s.index {
@@ -463,6 +475,7 @@ func (t *fieldTable) scan(cursor uint64, count int, f func(field, value []byte))
 	if t.isFlat() {
 		return t.flatScan(t.seed, cursor, count, f)
 	}
+	// A cursor is the 32-bit hash at which the scan resumes.
 	if cursor > 1<<32-1 {
 		return 0
 	}
@@ -482,6 +495,7 @@ func (t *fieldTable) scan(cursor uint64, count int, f func(field, value []byte))
 			n++
 		}
 
+		// Skip the remaining directory slots that share this segment.
 		width := 1 << (t.depth - s.depth)
 		at = at&^(width-1) + width
 		if at >= len(t.dir) {
@@ -513,11 +527,14 @@ func (t *fieldTable) random(r Rand) (field, value []byte) {
 			draws[k] = r.Uint64N(uint64(len(t.dir)) * segmentMax)
 			segments[k] = t.dir[draws[k]/segmentMax]
 		}
+
+		// These loads only bring the segments into the CPU cache.
 		touched := 0
 		for _, s := range segments {
 			touched += len(s.index)
 		}
 		runtime.KeepAlive(touched)
+
 		for k, s := range segments {
 			at, i := int(draws[k]/segmentMax), int(draws[k]%segmentMax)
 			if i < len(s.index) && at&(1<<(t.depth-s.depth)-1) == 0 {

@@ -34,6 +34,7 @@ func (w *Workspace) newTable() *fieldTable {
 
 // put sets a field in t and reports whether the field is new. It is faster than fieldTable.set for a table that
 // newTable created.
+// Such a table is staged: all its segments append their entries to the shared buffer w.staged.
 func (w *Workspace) put(t *fieldTable, field, value []byte) bool {
 	if t.staged && t.isFlat() {
 		if isNew, ok := t.flatSet(field, value); ok {

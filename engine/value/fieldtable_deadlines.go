@@ -54,19 +54,23 @@ func (t *fieldTable) swapDeadline(field []byte, unixMs int64) (old int64, found 
 		t.settle()
 	}
 	if t.isFlat() {
+		// A flat table has no room for deadlines.
 		t.unfold()
 	}
+
 	hash := hashField(t.seed, field)
 	at := t.place(hash)
 	i, _, found := t.dir[at].find(hash, field)
 	if !found {
 		return 0, false
 	}
+
 	if old = t.dir[at].deadline(i); old != unixMs {
 		s := t.mutable(at)
 		if s.trailer == 0 {
 			s.addTrailers()
 		}
+		// The trailer after the entry holds the deadline as a 48-bit little-endian number.
 		b := s.trailerAt(uint32(s.index[i]))
 		binary.LittleEndian.PutUint32(b, uint32(unixMs))
 		binary.LittleEndian.PutUint16(b[4:], uint16(unixMs>>32))

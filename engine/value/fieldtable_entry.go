@@ -9,17 +9,21 @@ import (
 // Reading and finding the entries of a segment.
 
 // entry reads the entry at an offset.
+// The layout is uvarint(len(field)+1), field, uvarint(len(value)), value. A first byte of zero is instead followed by a
+// 4-byte index into s.big.
 func (s *segment) entry(offset uint32) (field, value []byte) {
 	b := s.data[offset:]
 	if b[0] == 0 {
 		e := &s.big[binary.LittleEndian.Uint32(b[1:])]
 		return e.field, e.value
 	}
+
 	n, w := uint64(b[0]), 1
 	if n >= 0x80 {
 		n, w = binary.Uvarint(b)
 	}
 	field, b = b[w:w+int(n)-1:w+int(n)-1], b[w+int(n)-1:]
+
 	n, w = uint64(b[0]), 1
 	if n >= 0x80 {
 		n, w = binary.Uvarint(b)

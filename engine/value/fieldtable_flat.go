@@ -90,6 +90,8 @@ func (t *fieldTable) flatSet(field, value []byte) (isNew, ok bool) {
 		return false, false
 	}
 
+	// Entries are in hash order, and each is preceded by lead, the top byte of its hash. The new entry of gap bytes
+	// replaces b[pos:end].
 	b, lead, gap := t.flat.Bytes(), byte(0), 1+inlineSize(field, value)
 	if isNew {
 		pos, lead = t.flatPlace(field)
@@ -135,6 +137,7 @@ func (t *fieldTable) flatScan(seed *[4]uint64, cursor uint64, count int, f func(
 			if hash < cursor {
 				return true
 			}
+			// The cursor is a hash, so a call must not end between fields with the same hash.
 			if count <= 0 && hash != last {
 				next = hash
 				return false

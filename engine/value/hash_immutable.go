@@ -7,17 +7,21 @@ func (h *Hash) SetImmutable(field, value []byte) bool {
 	if len(value) <= max(flatBytesMax, h.work.Config.Limits.HashMaxListpackValue) {
 		return h.Set(field, value)
 	}
+
 	if h.timed != nil {
 		h.SetDeadline(field, 0)
 	}
 	if h.table == nil {
 		h.spread()
 	}
+
+	// The field is first set to an empty value. That entry is then replaced by an entry that references value.
 	t := h.table
 	isNew := t.set(field, nil)
 	if t.isFlat() {
 		t.unfold()
 	}
+
 	hash := hashField(t.seed, field)
 	s := t.mutable(t.place(hash))
 	i, _, _ := s.find(hash, field)

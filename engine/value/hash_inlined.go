@@ -112,6 +112,7 @@ func DecodeInlined(buf []byte, typ Type, encoded []byte) (inlined []byte, ok boo
 		if i > 0 && !follows(hash, field, lastHash, last) {
 			return b, false
 		}
+		// As in a flat table, each entry is preceded by the top byte of its hash.
 		b = appendEntry(append(b, byte(hash>>24)), field, value)
 		last, lastHash = field, hash
 	}

@@ -16,6 +16,8 @@ func (r *FieldReader) Get(h *Hash, field []byte) (text []byte, found bool) {
 		v, found := h.Get(field)
 		return r.text(&v), found
 	}
+
+	// The entry after the previous hit is tried first. The search then continues to the end, and wraps around.
 	p, pos := h.pack, max(r.next, packHead)
 	if name, ok := shortAt(p, pos); !ok || string(name) != string(field) {
 		from, w := pos, want(field)
@@ -26,6 +28,7 @@ func (r *FieldReader) Get(h *Hash, field []byte) (text []byte, found bool) {
 			return nil, false
 		}
 	}
+
 	pos = elementSkip(p, pos)
 	r.next = elementSkip(p, pos)
 	if text, ok := shortAt(p, pos); ok {

@@ -33,12 +33,15 @@ func CountHLL(key, b []byte) (count int64, ok bool) {
 	return count, ok
 }
 
+// hllEstimate returns the estimated cardinality of the HyperLogLog b. ok is false if b is corrupt.
 func hllEstimate(b []byte) (count int64, ok bool) {
+	// The encoding byte follows the magic "HYLL".
 	if b[4] == hllDense {
 		var u HLLUnion
 		u.Add(b)
 		return u.Count(), true
 	}
+
 	var histogram [64]int
 	registers := 0
 	for pos := hllHead; pos < len(b); {

@@ -124,6 +124,8 @@ func (l *List) addBlock(i int, b *listBlock) {
 	l.spine[l.first+i] = b
 }
 
+// dropBlock removes block i from l.spine[l.first:]. Removing the first block only advances l.first, and the blocks move
+// down once more than three quarters of a long spine are unused.
 func (l *List) dropBlock(i int) {
 	if i == 0 {
 		l.spine[l.first] = nil
@@ -137,6 +139,7 @@ func (l *List) dropBlock(i int) {
 		}
 		return
 	}
+
 	at := l.first + i
 	copy(l.spine[at:], l.spine[at+1:])
 	l.spine[len(l.spine)-1] = nil
@@ -158,6 +161,7 @@ func (l *List) Seek(i int) ListPosition {
 			at++
 		}
 	} else {
+		// From the tail, i counts the elements from the wanted one to the end. Afterwards i is the index in the block.
 		at = len(blocks) - 1
 		for i = l.count - i; i > blocks[at].n; at-- {
 			i -= blocks[at].n
@@ -261,6 +265,7 @@ func (l *List) Range(i, n int, f func(Element)) {
 			str, num, isInt, next := decodeAt(b.buf, pos)
 			pos = next
 			if b.shared != nil {
+				// The block holds one long element by reference, and buf has only a placeholder.
 				str = b.shared
 			}
 			f(Element{str, num, isInt})

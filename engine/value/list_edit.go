@@ -7,14 +7,19 @@ import "github.com/laurocaetano/foxtail/engine/internal/room"
 // Set overwrites the element at p.
 func (l *List) Set(p ListPosition, s []byte) {
 	if l.blocks()[p.block].shared != nil {
+		// A block that holds its element by reference is immutable, so an ordinary block with an empty string replaces
+		// it.
 		l.replaceBlock(p.block, l.newPlaceholder(nil))
 	}
+
 	b := l.blocks()[p.block]
 	old, size := elementSkip(b.buf, p.pos)-p.pos, elementSize(s)
 	if size > old && b.n > 1 && l.limits.exceeds(b.size()+packOverhead+size-old, b.n) {
 		l.insertAt(l.remove(p), s)
 		return
 	}
+
+	// mutable may copy the block and change its head, so the position is kept relative to the head.
 	offset := p.pos - b.head
 	b = l.mutable(p.block)
 	pos := b.head + offset
@@ -51,11 +56,15 @@ func (l *List) insertAt(p ListPosition, s []byte) {
 	} else if !l.fits(p.block, size) {
 		p = l.openAt(p, size)
 	}
+
+	// mutable may copy the block and change its head, so the position is kept relative to the head.
 	offset := p.pos - l.blocks()[p.block].head
 	b := l.mutable(p.block)
 	l.insertInto(b, b.head+offset, s, size)
 }
 
+// openAt returns a position with room for size bytes that is equivalent to p, whose block is full. At the edge of the
+// block it uses a neighbour or a new block. Otherwise it splits the block.
 func (l *List) openAt(p ListPosition, size int) ListPosition {
 	blocks := l.blocks()
 	b := blocks[p.block]
@@ -71,6 +80,7 @@ func (l *List) openAt(p ListPosition, size int) ListPosition {
 		l.addBlock(p.block+1, l.newBlock(size))
 		return ListPosition{p.block + 1, packHead}
 	}
+
 	pos := l.split(p)
 	if !l.fits(p.block, size) {
 		l.addBlock(p.block+1, l.newBlock(size))
@@ -98,6 +108,8 @@ func (l *List) split(p ListPosition) int {
 // block index equals the number of blocks.
 func (l *List) remove(p ListPosition) ListPosition {
 	if l.blocks()[p.block].shared != nil {
+		// A block that holds its element by reference is immutable, so an ordinary block with an empty string replaces
+		// it.
 		l.replaceBlock(p.block, l.newPlaceholder(nil))
 	}
 

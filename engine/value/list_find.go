@@ -29,6 +29,8 @@ func (l *List) Remove(s []byte, count int64) (n int) {
 	return n
 }
 
+// removeForward removes up to most elements equal to w, starting at the head, and returns their number. If most is 0,
+// it removes all matches.
 func (l *List) removeForward(w wanted, most uint64) (n int) {
 	p, ok := l.find(w)
 	for ok && p.block < len(l.blocks()) {
@@ -38,6 +40,7 @@ func (l *List) removeForward(w wanted, most uint64) (n int) {
 			}
 			return n
 		}
+		// remove returns the position of the following element.
 		p = l.remove(p)
 		n++
 		if uint64(n) == most {
@@ -47,6 +50,7 @@ func (l *List) removeForward(w wanted, most uint64) (n int) {
 	return n
 }
 
+// removeBackward removes up to most elements equal to w, starting at the tail, and returns their number.
 func (l *List) removeBackward(w wanted, most uint64) (n int) {
 	at := l.Len() - 1
 	p := l.Seek(at)
@@ -61,6 +65,7 @@ func (l *List) removeBackward(w wanted, most uint64) (n int) {
 			return n
 		}
 		if hit {
+			// The removal may have copied or dropped the block, which invalidates p.
 			p = l.Seek(at)
 		} else {
 			p, _ = l.prev(p)

@@ -59,15 +59,18 @@ func (w *Workspace) List(rec keyspace.Record, found bool, obj keyspace.Object) *
 func (w *Workspace) StoredList(l *List) Stored {
 	s := Stored{Type: TypeList, Len: l.Len()}
 	if l != &w.list.list {
+		// The list is the key's own object and was changed in place, so there is nothing new to store.
 		l.fitEnds()
 		return s
 	}
+
 	if cap(w.list.block.buf) <= bufferBytesMax {
 		w.list.buf = w.list.block.buf[:0]
 	}
 	switch {
 	case s.Len == 0:
 	case !l.quick && len(l.blocks()) == 1 && l.bytes <= listBlobMax:
+		// A block reserves packHead bytes before its elements, where the blob's element count goes.
 		b := l.blocks()[0]
 		s.Blob = b.buf[b.head-packHead:]
 		packSetLen(s.Blob, b.n)

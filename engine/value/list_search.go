@@ -92,6 +92,7 @@ func (b *listBlock) steps() int { return 1 + b.n/4 + b.size()/compareBytes }
 // may read only the list's size.
 func (l *List) RemoveEqual(s []byte, count int64, did func(steps int)) (removed int) {
 	w, most := want(s), l.count
+	// MinInt64 cannot be negated, and exceeds the length of any list anyway.
 	if count != 0 && count != math.MinInt64 {
 		most = int(min(max(count, -count), int64(most)))
 	}
@@ -104,8 +105,10 @@ func (l *List) RemoveEqual(s []byte, count int64, did func(steps int)) (removed 
 		removed += l.removeFromBlock(i, w, most-removed, count < 0)
 		did(steps)
 	}
+
 	l.dropEmptyBlocks()
 	l.joinSmallBlocks()
+	// Release the unused capacity of the inner blocks. Only a block that fit has copied counts as work.
 	for i := 1; i < len(l.blocks())-1; i++ {
 		b := l.blocks()[i]
 		l.fit(i, 0)
@@ -139,6 +142,8 @@ func (l *List) removeFromBlock(i int, w wanted, most int, last bool) int {
 
 	n := min(equal, most)
 	b = l.mutable(i)
+	// The block is compacted in place, with to as the write offset and from as the read offset. Of the matches counted
+	// above, the last n are left out.
 	to, from := b.head, b.head
 	for seen, pos := 0, b.head; seen < equal; seen++ {
 		found := packFind(b.buf, pos, 1, w)

@@ -17,6 +17,7 @@ func packFind(p []byte, pos, step int, w wanted) int {
 
 	for uint(pos) < uint(len(p)) {
 		at, c := pos, p[pos]
+		// The cases are a short string (10xxxxxx), a 7-bit integer and a 13-bit integer. Each ends with a length byte.
 		switch {
 		case c&0xC0 == 0x80:
 			pos += int(c) - 0x80 + 2
@@ -44,6 +45,8 @@ func packFind(p []byte, pos, step int, w wanted) int {
 		if step == 1 {
 			continue
 		}
+
+		// Skip the second element of the pair. The common cases of elementSkip are written out.
 		switch c := p[pos]; {
 		case c&0xC0 == 0x80:
 			pos += int(c) - 0x80 + 2
@@ -103,6 +106,8 @@ func (s *packSearch) find(p []byte, step int, w wanted) int {
 	if s.index != nil && len(p) <= indexBytesMax {
 		return s.index.find(p, step, w)
 	}
+
+	// The scan starts at the last hit and wraps around, because clients tend to name fields in their stored order.
 	from := max(s.at, packHead)
 	pos := packFind(p, from, step, w)
 	if pos >= 0 {
@@ -155,14 +160,17 @@ func (x *packIndex) find(p []byte, step int, w wanted) int {
 // extend indexes the entries that were appended to the listpack since the last call. It grows the table to keep the
 // load factor at or below one half.
 func (x *packIndex) extend(p []byte, step int) {
+	// step is 1 or 2 elements per entry, so the shift divides by step. A new table is filled from the first entry.
 	if n := packLen(p) >> (step - 1); 2*n > len(x.slots) {
 		x.slots = make([]uint32, max(256, 4<<bits.Len(uint(n-1))))
 		x.end = packHead
 	}
+
 	mask := uint32(len(x.slots) - 1)
 	for x.end < len(p) {
 		str, num, isInt, next := decodeAt(p, x.end)
 		hash := hashElement(str, num, isInt)
+		// A slot holds the entry's offset above the low byte of its hash. The other hash bits select the slot.
 		i := hash >> 8 & mask
 		for x.slots[i] != 0 {
 			i = (i + 1) & mask

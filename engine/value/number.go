@@ -91,11 +91,15 @@ func Strtod(b []byte) (f float64, inRange, ok bool) {
 	return parseDouble(bytes.TrimLeft(b, " \t\n\v\f\r"))
 }
 
+// parseDouble parses a decimal or hexadecimal float in C's syntax. inRange is false after an overflow or an underflow
+// to zero. ok is false for invalid text and for NaN.
 func parseDouble(b []byte) (f float64, inRange, ok bool) {
 	if len(b) == 0 || len(b) > 5*1024 {
 		return 0, false, false
 	}
 
+	// The scan of the mantissa finds where Go differs from C: Go allows underscores, requires an exponent in a
+	// hexadecimal number, and does not report that non-zero digits were rounded to 0.
 	hex, nonzero := false, false
 	for i, c := range b {
 		switch {

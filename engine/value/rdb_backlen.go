@@ -122,6 +122,7 @@ func (n *streamNode) withShortBackLens() (p packParts) {
 			p, from = append(p, n.buf[from:pos]).withShared(e.Str), next
 		}
 		if hasTwoForms(e.Str) {
+			// The last part that withShared has appended is the trailing length, which is rewritten one byte shorter.
 			back := &p[len(p)-1]
 			*back, found = (*back)[1:], true
 			putBackLen(*back, longStringHead+len(e.Str))

@@ -39,6 +39,8 @@ func (d *rdbReader) moduleDouble() float64 {
 	return math.Float64frombits(d.Uint64())
 }
 
+// appendRDBBloom appends f as a Redis module value: a header, and each layer's parameters, bits and item count. Bit
+// arrays that are too large to compress are written in pieces.
 func appendRDBBloom(dst []byte, f *bloom.Filter, out rdbOutput) []byte {
 	if out.flush == nil && f.ArrayBytes() > lzfMax {
 		dst = slices.Grow(dst, f.Bytes()) // growing in steps would copy the payload several times
@@ -78,10 +80,12 @@ func (d *rdbReader) bloomFilter() (v Stored, ok bool) {
 	if encoding >= bloomWithExpansion {
 		expansion = d.moduleNumber()
 	}
+
 	f := bloom.WithoutLayers(flags, expansion)
 	if f == nil || layers == 0 || encoding > bloomWithExpansion {
 		return v, false
 	}
+	// The reader checks its memory limit against d.size while the filter grows.
 	d.size = f.Bytes
 	for range layers {
 		d.nextItem()
@@ -104,9 +108,11 @@ func (d *rdbReader) bloomLayer(f *bloom.Filter, encoding uint64) bool {
 	} else if l.Bits, l.Log2Bits = d.moduleNumber(), d.moduleNumber(); l.Bits == 0 && l.Log2Bits > 0 {
 		l.Bits = 1 << l.Log2Bits // early versions stored only the logarithm
 	}
+
 	d.expect(moduleString)
 	bits := d.openString()
 	l.Bytes = bits.size
+	// reserve(0) checks the memory limit for the filter with its new layer.
 	if d.Failed || f.AppendLayer(l) != nil || !d.reserve(0) {
 		return false
 	}

@@ -108,6 +108,8 @@ func NewRDBFile(data []byte) (*RDBFile, error) {
 	if !IsRDBFile(data) {
 		return nil, errors.New("the file is not an RDB file")
 	}
+
+	// The header is "REDIS" with four digits, or "VALKEY" with three.
 	digits := data[5:rdbHeader]
 	if digits[0] == 'Y' {
 		digits = digits[1:]
@@ -116,6 +118,7 @@ func NewRDBFile(data []byte) (*RDBFile, error) {
 	if err != nil || version == 0 {
 		return nil, fmt.Errorf("the RDB version %q is invalid", digits)
 	}
+
 	f := &RDBFile{Version: uint16(version), data: data, d: rdbReader{decoder: decoderIn(data[rdbHeader:])}}
 	f.d.meter.Work = func(int) { f.evictRead() }
 	f.work.Config = &Config{Limits: DefaultLimits()}
@@ -199,6 +202,7 @@ func (f *RDBFile) Next() (r RDBRecord, err error) {
 			if isEmpty, err := f.value(kind, &r); !isEmpty {
 				return r, err
 			}
+			// An empty collection is skipped, along with the expiry time and other attributes that preceded its key.
 			r = RDBRecord{}
 		}
 
@@ -285,6 +289,7 @@ func (f *RDBFile) value(kind byte, r *RDBRecord) (isEmpty bool, err error) {
 			from, r.Key, what, byKeys)
 	}
 
+	// A hash in a template or pre-release encoding is first converted to a regular form, which f.named then reads.
 	d, form := &f.d, kind
 	switch {
 	case kind == rdbHashTemplate || kind == rdbHashTemplateListpack:
@@ -308,6 +313,7 @@ func (f *RDBFile) value(kind byte, r *RDBRecord) (isEmpty bool, err error) {
 // the file does not record where a value ends.
 func (f *RDBFile) read(d *rdbReader, kind byte, r *RDBRecord) (ok bool) {
 	data := d.Rest
+	// Wrong stream counters are repaired ("mended"). Such a stream must be encoded anew instead of being copied.
 	d.mends, d.mended = true, false
 	v, ok := cmp.Or(f.into, &f.work).readRDB(d, kind, f.Version, int64(len(f.data))*lzfGain)
 	if !ok || d.Failed || f.d.Failed {
@@ -321,6 +327,7 @@ func (f *RDBFile) read(d *rdbReader, kind byte, r *RDBRecord) (ok bool) {
 	isLongString := v.Type == TypeString && len(v.Blob) >= OwnedStringMin
 	switch {
 	case f.into != nil && isLongString && data[0] != rdbSpecial|rdbLZF:
+		// An uncompressed string still points into the file's data, but the caller may keep a long string.
 		v.Blob = f.copyRead(len(v.Blob))
 		r.Parsed = v
 	case f.into != nil || f.Values == RDBNoValues:
@@ -330,6 +337,7 @@ func (f *RDBFile) read(d *rdbReader, kind byte, r *RDBRecord) (ok bool) {
 	case f.LongFrom > 0 && len(data) >= f.LongFrom && d == &f.d:
 		r.Long = f.longPayload(kind, len(data))
 	default:
+		// A DUMP payload is the type byte, the value, the RDB version and a checksum.
 		p := append(append(make([]byte, 0, len(data)+1+rdbFooter), kind), data...)
 		p = binary.LittleEndian.AppendUint16(p, f.Version)
 		sum := uint64(0)

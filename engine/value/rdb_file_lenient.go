@@ -91,6 +91,8 @@ func (f *RDBFile) skipValue(kind byte) (elements int, known bool) {
 	case f.isEarlyHash(kind):
 		kind = rdbHashListpack
 	case kind >= rdbHashValkey && (f.Version >= rdbVersionValkey) != (kind == rdbHashValkey):
+		// From this type number on, Redis and Valkey differ. Only rdbHashValkey is known for Valkey, and only for
+		// Valkey.
 		return 0, false
 	}
 
@@ -190,6 +192,7 @@ func (f *RDBFile) skipArray() {
 func (f *RDBFile) skipStream(kind byte) {
 	d := &f.d
 	each := func(skip func()) { d.times(func() bool { skip(); return true }) }
+	// numbers skips n numbers that exist only from the stream type since on.
 	numbers := func(n int, since byte) {
 		for ; n > 0 && kind >= since; n-- {
 			d.number()
@@ -197,11 +200,14 @@ func (f *RDBFile) skipStream(kind byte) {
 	}
 	id := func() { d.Take(16) }
 
+	// The nodes are followed by the length and the last ID, and then by the first ID, the greatest deleted ID and the
+	// count of added entries. Each of these IDs is two numbers.
 	each(func() { f.text(); f.text() })
 	numbers(3, rdbStream)
 	numbers(5, rdbStream2)
 
 	each(func() { // a group
+		// A group has a name, a last ID, a read counter, and pending entries with a delivery time and count.
 		f.text()
 		numbers(2, rdbStream)
 		numbers(1, rdbStream2)
@@ -219,6 +225,7 @@ func (f *RDBFile) skipStream(kind byte) {
 		}
 	})
 
+	// The idempotency state has two limits, the IDs of each producer, and two counters.
 	numbers(2, rdbStream4)
 	if kind >= rdbStream4 {
 		each(func() {

@@ -57,6 +57,7 @@ func (f *RDBFile) EachParsed(config *Config, background func(func()), do func([]
 	return err
 }
 
+// readAhead refills the batch p with the next records. An error or io.EOF ends the batch and is stored in p.err.
 func (f *RDBFile) readAhead(p *parsedRecords) {
 	p.records, p.blobs = p.records[:0], p.blobs[:0]
 	for size := 0; len(p.records) < parsedMax && size < parsedBytesMax; {
@@ -67,6 +68,7 @@ func (f *RDBFile) readAhead(p *parsedRecords) {
 		}
 		size += len(r.Parsed.Blob)
 		if blob := r.Parsed.Blob; blob != nil && r.Parsed.Type != TypeString {
+			// A packed collection must be copied, because the Workspace reuses its buffer for the next value.
 			at := len(p.blobs)
 			p.blobs = append(p.blobs, blob...)
 			r.Parsed.Blob = p.blobs[at:]

@@ -76,6 +76,7 @@ func (f *RDBWriter) Key(rec keyspace.Record) bool {
 		}
 	}
 
+	// A blessed key is exempt from eviction. A format without an opcode for that gets an auxiliary field instead.
 	hasOpcode := f.version >= rdbVersion812 && !f.valkey
 	if rec.Blessed() && !hasOpcode {
 		f.Note(rdbNoteNoEvict, "1")
@@ -94,6 +95,7 @@ func (f *RDBWriter) Key(rec keyspace.Record) bool {
 
 	out := rdbOutput{flush: f.takePiece, avoidsTwoBackLens: true, shortBackLens: f.ShortBackLens}
 	last := []byte(nil)
+	// f.piece inserts f.key after the type byte of the value's first piece.
 	f.key, f.isBegun = rec.Key(), false
 	if t, ok := rec.Object().(*timedValue); ok && f.valkey && TypeOf(rec) == TypeHash {
 		last = appendRDBValkeyHash(f.value[:0], hashOf(t, nil), out)

@@ -48,6 +48,7 @@ func eachZiplist(p []byte, f func(Element) bool) (ok bool) {
 		return false
 	}
 
+	// The header has the total size (4 bytes), the offset of the last entry (4 bytes) and the entry count.
 	told := int(binary.LittleEndian.Uint16(p[8:]))
 	pos := ziplistHead
 	end := len(p) - 1
@@ -81,6 +82,8 @@ func ziplistElement(b []byte) (e Element, used int) {
 	if len(b) == 0 {
 		return e, 0
 	}
+
+	// The top two bits select a string with a length of 6, 14 or 32 bits, or an integer. size is the header's size.
 	head, size, n := b[0], 1, 0
 	switch head >> 6 {
 	case 0:
@@ -98,12 +101,15 @@ func ziplistElement(b []byte) (e Element, used int) {
 	default:
 		return ziplistInt(b)
 	}
+
 	if n > len(b)-size {
 		return e, 0
 	}
 	return Element{Str: b[size : size+n : size+n]}, size + n
 }
 
+// ziplistInt decodes a ziplist integer, whose first byte selects a width of 8, 16, 24, 32 or 64 bits. used is the
+// number of bytes consumed, or 0 if the integer is malformed.
 func ziplistInt(b []byte) (e Element, used int) {
 	head, b := b[0], b[1:]
 	size := ziplistIntSize(head)
@@ -123,6 +129,7 @@ func ziplistInt(b []byte) (e Element, used int) {
 	case head == 0xE0:
 		e.Num = int64(binary.LittleEndian.Uint64(b))
 	case head > ziplistShort && head < 0xFE:
+		// The bytes 0xF1 to 0xFD stand for the numbers 0 to 12.
 		e.Num = int64(head&15) - 1
 	default:
 		return e, 0
@@ -139,6 +146,8 @@ func eachZipmap(p []byte, f func(Element) bool) (ok bool) {
 		return false
 	}
 
+	// The strings lie between a count byte and the end marker. A length is one byte, or 254 followed by four bytes. A
+	// value's length is followed by a byte that counts the unused bytes after the value.
 	b := p[1 : len(p)-1]
 	for value := false; len(b) > 0; value = !value {
 		n, head := int(b[0]), 1

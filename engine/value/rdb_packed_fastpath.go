@@ -27,10 +27,12 @@ const (
 func plainEnd(p []byte, pos int) int {
 	switch c := p[pos]; {
 	case c&0xC0 == 0x80:
+		// A short string is the byte 0x80 + length, the text, and a byte with the size of both.
 		end := pos + int(c) - 0x80 + 2
 		if end > len(p) || p[end-1] != c-0x80+1 {
 			return 0
 		}
+		// appendElement would store the text of an integer as an integer. Digits and "-" are not above '9'.
 		if p[pos+1] <= '9' {
 			if _, isInt := ParseInt(p[pos+1 : end-1]); isInt {
 				return 0
@@ -38,6 +40,7 @@ func plainEnd(p []byte, pos int) int {
 		}
 		return end
 	case c < 0x80:
+		// A 7-bit integer is one byte, followed by its size.
 		if pos+2 > len(p) || p[pos+1] != 1 {
 			return 0
 		}
@@ -53,6 +56,7 @@ func plainEnd(p []byte, pos int) int {
 	if e.IsInt && size == intElementSize(e.Num) {
 		return end
 	}
+	// A string below 64 bytes must use the short form. 0xE0 begins a 12-bit length below 256.
 	isMediumString := !e.IsInt && len(e.Str) >= 64 && len(e.Str) < checksumBytesPerStep
 	if isMediumString && p[pos] == 0xE0 {
 		return end

@@ -14,17 +14,20 @@ func EachPayloadPiece(rec keyspace.Record, do func(piece []byte)) {
 	isBegun := false
 	out := rdbOutput{avoidsTwoBackLens: true, flush: func(piece []byte) []byte {
 		if len(piece) > 0 && !isBegun {
+			// The payload's first byte is the RDB type, which determines the version in the footer.
 			version, isBegun = rdbVersionOf(piece[0]), true
 		}
 		sum = continueChecksum(sum, piece)
 		do(piece)
 		return piece[:0]
 	}}
+
 	if s, isStream := rec.Object().(*Stream); isStream {
 		out.flush(appendRDBStreamAs(nil, s, rdbWholeStreamKind(s), out))
 	} else {
 		out.flush(appendRDBValue(nil, rec, out))
 	}
+
 	footer := binary.LittleEndian.AppendUint16(nil, version)
 	do(binary.LittleEndian.AppendUint64(footer, continueChecksum(sum, footer)))
 }

@@ -59,6 +59,7 @@ func (d *rdbReader) agrees(right bool) bool {
 // length reads an RDB length. If special is true, n is not a length but identifies a string encoding, such as rdbInt8
 // or rdbLZF.
 func (d *rdbReader) length() (n uint64, special bool) {
+	// The top two bits select the form. The other six bits belong to the number, except in the 32-bit and 64-bit forms.
 	head := d.Byte()
 	switch head >> 6 {
 	case rdbLen6 >> 6:
@@ -152,6 +153,8 @@ func (d *rdbReader) memoryFor(size, buffer int) []byte {
 // lzfGain is the maximum expansion ratio of LZF: three input bytes can produce 264 output bytes.
 const lzfGain = 88
 
+// compressed reads an LZF string: its compressed size, its original size and the data. It expands the string into the
+// given scratch buffer. The untrusted size is checked before any memory is allocated.
 func (d *rdbReader) compressed(buffer int) []byte {
 	packed, size := d.number(), d.number()
 	in := d.Take(packed)
@@ -159,10 +162,13 @@ func (d *rdbReader) compressed(buffer int) []byte {
 		d.Fail()
 		return nil
 	}
+
 	d.room, d.expanded = d.room-int64(size), int(size)
+	// reserve includes d.expanded in its check of the memory limit.
 	if !d.reserve(0) {
 		return nil
 	}
+
 	out, ok := lzfExpand(d.memoryFor(int(size), buffer), in, d.work)
 	if !ok || uint64(len(out)) != size {
 		d.Fail()
@@ -179,6 +185,7 @@ func (d *rdbReader) scoreText() float64 {
 	case 254:
 		return math.Inf(1)
 	case 253:
+		// This length stands for NaN, which is not a valid score.
 		d.Fail()
 		return 0
 	default:

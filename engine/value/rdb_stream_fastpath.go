@@ -33,6 +33,7 @@ func (r *plainNodeReader) int() int64 {
 	return e.Num
 }
 
+// skip validates and passes over n listpack elements.
 func (r *plainNodeReader) skip(n int) {
 	for ; n > 0; n-- {
 		b := r.buf[r.pos:]
@@ -40,6 +41,8 @@ func (r *plainNodeReader) skip(n int) {
 			r.fail()
 			return
 		}
+
+		// The fast path is a short string: the byte 0x80 + length, the text, and a byte with the size of both.
 		size := int(b[0]) - 0x80 + 2
 		if b[0]&0xC0 != 0x80 || size > len(b) || int(b[size-1]) != size-1 {
 			if size = elementSizeAt(b); size < 0 {

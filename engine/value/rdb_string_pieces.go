@@ -14,6 +14,7 @@ type openedString struct {
 	digits       []byte // decimal text, if the string is integer-encoded
 }
 
+// openString reads the header of an RDB string, so that the caller knows the size before reading the contents.
 func (d *rdbReader) openString() openedString {
 	n, isSpecial := d.length()
 	switch {
@@ -25,6 +26,9 @@ func (d *rdbReader) openString() openedString {
 		d.Fail()
 		return openedString{d: d}
 	}
+
+	// The string is a little-endian integer of 1, 2 or 4 bytes. The bytes go to the top of number, so that the right
+	// shift extends the sign.
 	var number int64
 	width := uint64(1) << n
 	for i, b := range d.Take(width) {

@@ -58,6 +58,8 @@ func (l *tableLoader) add(field, value []byte) bool {
 		return false
 	}
 
+	// l.slots is a linear-probing table sorted by hash and field. A slot holds hash<<32 | (entry index + 1), or 0. The
+	// loop finds the sorted position (at) and the first free slot (end).
 	hash := uint64(hashField(l.seed, field))
 	run := l.slots[hash*l.spread>>32:]
 	at, end := 0, 0
@@ -123,6 +125,7 @@ func (l *tableLoader) divide(t *fieldTable, slots []uint64, depth uint8, reorder
 	}
 	// fieldTable.set does not split a full segment while the table has fewer than 2<<depth entries.
 	if 2<<depth > segmentMax {
+		// The lower half of a slot is the entry's 1-based number in the order of arrival.
 		early := 0
 		for _, slot := range slots {
 			if int(uint32(slot)) <= max(2<<depth, reordered) {
@@ -133,6 +136,8 @@ func (l *tableLoader) divide(t *fieldTable, slots []uint64, depth uint8, reorder
 			return false
 		}
 	}
+
+	// The second half begins at the first slot with a 1 in the hash bit after the shared prefix.
 	cut, _ := slices.BinarySearch(slots, (slots[0]>>(63-depth)|1)<<(63-depth))
 	return l.divide(t, slots[:cut], depth+1, reordered) && l.divide(t, slots[cut:], depth+1, reordered)
 }
@@ -157,10 +162,13 @@ func (l *tableLoader) bigZset() *bigZset {
 		member, score := l.entry(i)
 		members = append(members, Scored{scoreOf(score), string(member)})
 	}
+
 	index := scoreindex.Load(l.closeGaps(), func(i int) scoreindex.Entry {
+		// A slot holds hash<<32 | (entry index + 1).
 		m := &members[uint32(l.slots[i])-1]
 		return scoreindex.NewEntry(uint32(l.slots[i]>>32), m.Member, m.Score)
 	})
+
 	if members[len(members)-1].before(members[0]) { // Redis writes the greatest member first
 		slices.Reverse(members)
 	}
@@ -194,9 +202,11 @@ func (d *rdbReader) entries(r *tableReader) (t *fieldTable, ok bool) {
 	n := d.number()
 	l := &d.scratch.loader
 	size := d.size
+	// loads is true while entries go to the bulk loader l. isTable becomes true once they exceed the compact encoding.
 	loads := n >= loadedMin && n <= uint64(min(loadedMax, d.Left()))
 	isTable := false
 
+	// addEach abandons bulk loading, and inserts the collected entries one by one.
 	addEach := func() {
 		set := r.set
 		if r.setNew != nil {
@@ -320,8 +330,10 @@ func (d *rdbReader) plainZset(kind byte, v *Zset) bool {
 		bytes:   func(t *fieldTable) int { return bigZsetBytes(t.count, t.bytes) },
 		build:   func(l *tableLoader) { v.z = l.bigZset() },
 	})
+
 	limits := &v.work.Config.Limits
 	if v.Len() <= limits.ZsetMaxListpackEntries && longest <= limits.ZsetMaxListpackValue {
+		// The set is small enough to be converted to a listpack.
 		v.fold()
 	}
 	return ok

@@ -41,12 +41,14 @@ func (f *RDBFile) withNames(kind byte) (namedKind byte, data []byte, err error) 
 	var id uint64
 	from := f.d.Rest
 	if kind == rdbHashTemplate {
+		// The template ID is followed by one value for each field of the template.
 		namedKind, id = rdbHashNames, f.d.number()
 		from = f.d.Rest
 		for n := f.templates[id].fields; n > 0 && !f.d.Failed; n-- {
 			f.text()
 		}
 	} else {
+		// The template ID is the first element of the listpack.
 		namedKind = rdbHashNamesListpack
 		f.d.meter.eachListpack(f.text(), func(e Element) bool {
 			n, _ := ParseInt(e.Append(nil))
@@ -54,9 +56,11 @@ func (f *RDBFile) withNames(kind byte) (namedKind byte, data []byte, err error) 
 			return false
 		})
 	}
+
 	t, known := f.templates[id]
 	if !known {
 		return 0, nil, fmt.Errorf("the file has no template %d for its fields", id)
 	}
+	// The values are the bytes consumed since from. Limiting the capacity makes append copy the shared names.
 	return namedKind, append(t.names[:len(t.names):len(t.names)], from[:len(from)-len(f.d.Rest)]...), nil
 }

@@ -28,6 +28,9 @@ func (w *Workspace) readRDB(d *rdbReader, kind byte, version uint16, stringBytes
 	d.room = stringBytesMax
 	d.itemRoom = stringBytesMax
 	d.size = nil
+
+	// Types from rdbHashValkey on need a recent version, and differ between Redis and Valkey. Valkey's versions allow
+	// only rdbHashValkey, and Redis' versions only the other types.
 	if kind >= rdbHashValkey && (version < rdbVersion74 || (version >= rdbVersionValkey) != (kind == rdbHashValkey)) {
 		return v, false
 	}
@@ -35,13 +38,16 @@ func (w *Workspace) readRDB(d *rdbReader, kind byte, version uint16, stringBytes
 		s := d.string()
 		return Stored{Type: TypeString, Blob: s, Len: len(s)}, int64(len(s)) <= stringBytesMax
 	}
+
 	d.scratch = rdbScratches.Get().(*rdbScratch)
 	defer func() {
 		rdbScratches.Put(d.scratch)
 		d.scratch = nil
 	}()
+
 	var packed []byte
 	if isPackedKind(kind) {
+		// A listpack or intset can often be copied as it is, instead of being rebuilt element by element.
 		packed = d.transient(0)
 		if v, elements := w.adopt(kind, packed); elements > 0 {
 			return v, d.didEach(elements)
@@ -53,6 +59,7 @@ func (w *Workspace) readRDB(d *rdbReader, kind byte, version uint16, stringBytes
 // buildRDB decodes a non-string value element by element. If isPackedKind(kind) holds, packed is the listpack or
 // intset that the caller has already read.
 func (w *Workspace) buildRDB(d *rdbReader, kind byte, packed []byte, stringBytesMax int64) (v Stored, ok bool) {
+	// Each collection starts as the empty value of a missing key. d.size lets the reader check the memory limit.
 	switch kind {
 	case rdbList, rdbListZiplist, rdbListQuick, rdbListQuick2:
 		l := w.List(keyspace.Record{}, false, nil)
@@ -131,6 +138,7 @@ func (d *rdbReader) repeat(n uint64, f func() bool) bool {
 	return !d.Failed
 }
 
+// list decodes a list of the given RDB type into l. A list of several nodes keeps the encoding name "quicklist".
 func (d *rdbReader) list(kind byte, l *List) bool {
 	add := func(s []byte) bool {
 		l.Grow(elementSize(s), 1)
@@ -153,6 +161,7 @@ func (d *rdbReader) list(kind byte, l *List) bool {
 		})
 	}
 
+	// In rdbListQuick2, each node is either a single plain element or a listpack.
 	return d.times(func() bool {
 		const plain, packed = 1, 2
 		nodes++
@@ -167,6 +176,8 @@ func (d *rdbReader) list(kind byte, l *List) bool {
 	})
 }
 
+// set decodes a set of the given RDB type into v. packed is the intset or listpack that the caller has already read, if
+// isPackedKind(kind) holds.
 func (d *rdbReader) set(kind byte, packed []byte, v *Set) bool {
 	switch kind {
 	case rdbSetIntset:
@@ -218,7 +229,9 @@ func (d *rdbReader) deadline(first uint64) (unixMs uint64) {
 	return unixMs
 }
 
+// hash decodes a hash of the given RDB type into v. For rdbHashListpack, packed is the listpack, already read.
 func (d *rdbReader) hash(kind byte, packed []byte, v *Hash) bool {
+	// add takes fields and values in turn, and complete reports that no field is left without a value.
 	add, complete := pairs(func(field, value []byte) bool { return v.Set(field, value) })
 	switch kind {
 	case rdbHashZipmap:

@@ -143,6 +143,8 @@ func appendRDBVectorSet(dst []byte, s *VectorSet, graph *hnsw.Graph, out rdbOutp
 	var numbers []uint64
 	var ids []uint32
 	for node, slot := range slots {
+		// The numbers are the node's 1-based ID, its top level, and for each level the link count, the link capacity
+		// and the linked IDs. Without a graph, there is only level 0, with no links.
 		numbers = append(numbers[:0], uint64(node+1), 0, 0, uint64(2*m))
 		if graph != nil {
 			slot = graph.Slot(node)
@@ -174,6 +176,8 @@ func appendRDBVectorSet(dst []byte, s *VectorSet, graph *hnsw.Graph, out rdbOutp
 	return append(dst, moduleEnd)
 }
 
+// appendRDBVectorHead appends the part of a vector set before its elements: the dimension, the count, M<<8 |
+// quantization, the flags, and any REDUCE matrix as rows of 4-byte floats.
 func appendRDBVectorHead(dst []byte, s *VectorSet, out rdbOutput) []byte {
 	o := s.Index().Options()
 	p := s.Projection()
@@ -288,6 +292,8 @@ func (d *rdbReader) projection(out uint64) *vectors.Projection {
 	if d.Failed || in > vectors.MaxDim || uint64(len(data)) != 4*in*out {
 		return nil
 	}
+
+	// A nil matrix selects the generated default. The 4-byte floats of data are kept only if they differ from it.
 	p, err := vectors.NewProjection(int(in), int(out), nil)
 	if err == nil && !d.isMatrixOf(p, data) && d.reserve(len(data)) {
 		matrix := make([]float32, 0, in*out)
@@ -344,6 +350,7 @@ func (d *rdbReader) vectorNumbers() (length, peak float32) {
 		if version > vectorVersionMax || links > room || links > left {
 			d.Fail()
 		}
+		// Version 1 has one more number after the links of each level.
 		for n := links + version; n > 0 && !d.Failed; n-- {
 			next()
 			if n%elementsPerStep == 0 {
