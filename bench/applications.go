@@ -121,7 +121,7 @@ func (b *bench) measureDataSet(ctx context.Context, d deployment, set int, chose
 			continue
 		}
 
-		// The row's value is a median, which the figure of all rounds together replaces: Foxtail's microseconds per
+		// The figure for all rounds together replaces cpuRow's median. That figure is Foxtail's CPU microseconds per
 		// operation or, with Redis, the ratio of the CPU times.
 		row := out.cpuRow(name, d.rowGoal, sides...)
 		ourRate, ourCPU := out.overall(all[0])

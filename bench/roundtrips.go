@@ -127,8 +127,8 @@ func (r *roundTrips) measureChain(ctx context.Context, c chain, node int) error 
 		return err
 	}
 
-	// The row shows latency, whereas the round trips are estimated from counted. A low quantile leaves out the requests
-	// that a busy machine has delayed.
+	// latency is the time that the row shows, and counted is the time from which the round trips are estimated. A low
+	// quantile leaves out the requests that a busy machine has delayed.
 	latency, statistic, counted := report.Median(times), "median", report.Quantile(times, quickShare)
 	if c.hasReaders {
 		latency, statistic = 0, "mean"

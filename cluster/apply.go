@@ -149,7 +149,7 @@ func (g *group) addToRun(e *pb.Entry) error {
 	} else if h.fragment.total != 0 {
 		end := h.fragment.offset + uint64(len(data))
 		if data, own = g.joinFragment(h, data, own); data == nil {
-			// The last fragment has not completed its batch, as when a Replay starts after the first fragment.
+			// Even the last fragment leaves its batch incomplete if a Replay has started after the first fragment.
 			if end == h.fragment.total && g.onCut != nil {
 				g.onCut(e.GetIndex(), h.unixMs, h.fragment.total)
 			}

@@ -203,7 +203,6 @@ func (ls *leadership) followHandover(g *group, c *contest) {
 	}
 
 	if to := g.rn.BasicStatus().LeadTransferee; g.term == h.term && (to == h.to || to == raft.None) {
-		// Canceling would help no client while entries are still queued on slow links, so the deadline is extended.
 		if end := ls.proc.ticks + ls.handoverTicks(); end > h.until && ls.isDraining(g, h) {
 			c.handover.until = end
 			c.pausedUntil = end + ls.timeouts(stableTimeouts)

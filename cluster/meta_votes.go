@@ -41,7 +41,7 @@ func (m *meta) spreadVotes(g *GroupRecord) bool {
 	// The size is rounded down to an odd number.
 	size -= 1 - size%2
 
-	// Of two shards, the first one (Shard 0) gets the majority. Of three or more shards, none gets a majority.
+	// These limits allow a majority only to the first shard (Shard 0), and only if there are two shards.
 	most := func(r *NodeRecord) int { // votes that the shard of a node may have
 		if len(nodes) == 2 && r.Shard == 0 {
 			return size/2 + 1

@@ -143,7 +143,7 @@ func (t *placeholders) redeem(messages []*pb.Message) {
 		return
 	}
 
-	// All open data is subtracted first. The loop below counts the data again whose placeholder appears.
+	// All open data is subtracted first. The second loop adds back the data of each placeholder that appears.
 	for _, data := range t.open {
 		t.bytes -= len(data)
 	}

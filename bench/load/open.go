@@ -48,7 +48,6 @@ func (l Open) Run(ctx context.Context) (Result, error) {
 	defer closeAll(conns)
 	defer context.AfterFunc(ctx, func() { closeAll(conns) })()
 
-	// The sender keeps a processor during its short sleeps, which would otherwise delay the reading of replies.
 	addProcessors(1)
 	defer addProcessors(-1)
 

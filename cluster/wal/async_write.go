@@ -170,7 +170,7 @@ func (w *Write) Run() {
 
 	l := w.l
 	w.hasRun = true
-	// w.records is set for every Write other than an append.
+	// w.records is nil if the Write consists of updates, as in an append or a move.
 	if w.records != nil {
 		w.err = w.records()
 	} else if w.err = l.regainSpace(); w.err == nil && w.size > 0 {

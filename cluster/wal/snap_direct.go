@@ -21,8 +21,6 @@ type alignedWriter struct {
 	piece  []byte // aligned buffer for the current chunk
 }
 
-// Write passes the stream's first chunk through, so that a small snapshot needs no buffer. Later bytes are collected
-// into whole chunks for direct I/O.
 func (w *alignedWriter) Write(p []byte) (n int, err error) {
 	if w.passed < directPiece {
 		n, err = w.to.Write(p[:min(len(p), directPiece-w.passed)])

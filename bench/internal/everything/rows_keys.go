@@ -1,7 +1,7 @@
 package everything
 
 // keyFamilies returns the commands that work on keys of any type.
-// The type template describes the notation, such as %k for the number of a key and <100> for a value of 100 bytes.
+// The comment on template describes the notation, such as %k for a key's number and <100> for a value of 100 bytes.
 func keyFamilies() []family {
 	const expiring = "EXPIRE k%k 3600"
 	all := []family{{
