@@ -51,7 +51,7 @@ func (s *Server) AcceptFar(sock Socket, greeting []byte) *Conn {
 		// This is how version 0.5 marks a client that gave no password.
 		s.authorizer.begin(c)
 	default:
-		// The sending node vouches for the login. Born tells the user from a deleted user of the same name.
+		// The sending node vouches for the login. Born distinguishes the user from a deleted one of the same name.
 		id := s.authorizer.permitOf(g.User).Identity
 		if g.Born != nil {
 			id.Born = *g.Born

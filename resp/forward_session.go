@@ -350,7 +350,7 @@ func (f *forwardSession) lost() {
 	for _, call := range calls {
 		switch {
 		case !call.reads:
-			// reads is set for every call that is safe to repeat, including a write inside ONCE.
+			// The call is not safe to repeat. A write inside ONCE is safe, and has reads set.
 			c.queue.failForwarded(call, errUncertain)
 		case call.watches:
 			c.loseWatch(c.queue.find(func(op *operation) bool { return op.forwarded == call }), call.isOnce())

@@ -202,7 +202,6 @@ func unblockMode(e flow.Event) engine.UnblockMode {
 func (call *blockedCall) interrupt(ending flow.Ending, e flow.Event) woken {
 	c := call.conn
 	calls := &call.conn.srv.blocked
-	// A call with ID 0, such as WAIT, is blocked outside the engine and can be finished directly.
 	switch {
 	case ending == flow.Drop:
 		call.forget()
@@ -210,6 +209,7 @@ func (call *blockedCall) interrupt(ending flow.Ending, e flow.Event) woken {
 		c.life.Advance(flow.Closing)
 		c.queueFlush()
 	case call.id == 0 && e == flow.UnblockError:
+		// A call with ID 0, such as WAIT, is blocked outside the engine and can be finished directly.
 		call.finish(errUnblocked)
 	case call.id == 0:
 		call.finish("")

@@ -134,9 +134,9 @@ func (c *Conn) dismiss(from flow.Phase) {
 // of cmd. awaitsElement is the result of command.awaitsElement for the request.
 func (c *Conn) closesInPlaceOf(e engine.Error, cmd *command, awaitsElement bool) bool {
 	isStopped := e == errWaitStopped
+	prefersClose := isStopped || awaitsElement || c.libName != ""
 	// A client may resend its requests after a close. Closing therefore requires that its pipeline has had no effects,
 	// apart from an abandoned blocking call.
-	prefersClose := isStopped || awaitsElement || c.libName != ""
 	isRefused := codeOf(e) == "MASTERDOWN" && prefersClose && c.effects.areNone()
 	isAbandoned := awaitsElement && c.srv.isAbandoned(e) && c.effects.areOne() // The call itself is the only effect.
 	mayClose := isStopped || c.mode == Standalone && c.mayDismiss()

@@ -38,8 +38,8 @@ func (p postponedBatch) withdrawal() *Batch {
 // operation until eviction has freed memory. It tags an operation that may need much memory or, to preserve the order,
 // that follows a tagged one. It reports whether it added the tag.
 func (b *Batch) markSender(q *queue, id uint64, row *engine.Command) bool {
-	// While a series of tagged writes is in flight, markedSince is the log index at which the series began. The nil
-	// command makes MayPostpone add the tag unconditionally.
+	// While a series of tagged writes is in flight, markedSince is the log index that was next to be applied when the
+	// series began. The nil command makes MayPostpone add the tag unconditionally.
 	if q.markedSince != 0 && q.Has(flow.Entry) {
 		since := q.markedSince
 		// If the previous write is in the same batch, the engine itself knows whether that write was postponed.

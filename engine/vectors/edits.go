@@ -125,7 +125,7 @@ func (x *Index) finish(e *edits, encoded []byte) {
 	if x.doomed.count == 0 {
 		x.compaction = compaction{}
 	}
-	// A small index without links or removed vectors needs no graph, and takes no more edits.
+	// A small index without links or removed vectors needs no graph, and takes no edits until it grows again.
 	if x.linked.count == 0 && x.used.count == x.Len() && x.Len() < x.options.LinkFrom {
 		x.isLinking = false
 	}

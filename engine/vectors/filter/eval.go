@@ -47,7 +47,7 @@ type evaluator struct {
 	place  int
 }
 
-// eval returns the value of n for the slot e.place. The result is meaningless once spend has ended the evaluation.
+// eval returns the value of n for the slot e.place.
 func (e *evaluator) eval(n *node) value {
 	switch n.op {
 	case opConstant:
