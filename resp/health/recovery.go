@@ -61,8 +61,7 @@ func dataLost(v *view) []finding {
 
 	// Nodes can differ for a moment, or until an upgrade is complete. The step acknowledges the losses of this node.
 	by, worst, detail := reporters[0], len(lossKinds)-1, ""
-	// Each loss has the form KIND:SHARD:UNIX_MS. lossKinds begins with the most severe kind, and ends with a nameless
-	// kind that matches the kinds of later versions.
+	// Each loss has the form KIND:SHARD:UNIX_MS.
 	for loss := range strings.FieldsSeq(by.Fields["losses"]) {
 		name, rest, _ := strings.Cut(loss, ":")
 		shard, ms, _ := strings.Cut(rest, ":")

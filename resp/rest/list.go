@@ -114,7 +114,7 @@ func (l *listReplies) value(v *value) {
 		l.add(append(l.out.body, '"'))
 
 		// A key that is not UTF-8 also appears under "binary", as "INDEX":"BASE64". The key's bytes are not known yet,
-		// so that member is tentative. l.member and l.digits are the offsets of the member and of its base64 text.
+		// so that member is tentative.
 		l.exact = encoder{base64: true}
 		l.encoder.replaced = false
 		l.member = len(l.binary)

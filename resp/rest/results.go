@@ -94,8 +94,8 @@ type results struct {
 	refusal fault // the first error that prevented the transaction from running
 }
 
-// value writes the beginning of a RESP value as JSON. A value at the depth r.top, which is 1 inside the reply to EXEC
-// and otherwise 0, begins an object {"result": ...} or {"error": ...}.
+// value writes the beginning of a RESP value as JSON. A value at the depth r.top begins an object
+// {"result": ...} or {"error": ...}.
 func (r *results) value(v *value) {
 	isHandled := v.depth == 0 && r.frames(v)
 	belongsToOnce := r.once && v.depth == 1 && v.index == 0

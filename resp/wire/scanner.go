@@ -19,7 +19,6 @@ func (s *Scanner) End(b []byte) int {
 	if !s.begun {
 		*s = Scanner{begun: true, left: 1}
 	}
-	// s.left counts the values that have not begun, and s.body is the size of a pending string with its CRLF.
 	for s.left > 0 || s.body > 0 {
 		if s.body > 0 {
 			if len(b)-s.at < s.body {

@@ -51,7 +51,6 @@ func (b *Budget) Ask(c *Claim, size, room int) bool {
 		// A small claim comes from a separate reserve, so that the claim does not wait behind large uploads.
 		b.reserved += growth
 	case c.isHolder && (b.holders[0] == c || b.held+growth <= room):
-		// The oldest holder may always grow, so that requests that each hold a part of their memory cannot deadlock.
 		b.held += growth
 	case !c.isHolder && isNext && hasRoom:
 		// The claim moves from the reserve to the room, and thereby becomes a holder.

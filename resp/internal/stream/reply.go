@@ -63,8 +63,8 @@ func New(read Read) *Reply { return &Reply{read: read} }
 // again even if the read is canceled, because the coroutine would otherwise never end.
 func (r *Reply) Step() State {
 	if r.resume == nil {
-		// The first run tries to buffer the whole reply. If the reply is too large, its output is dropped, and the read
-		// runs again as a coroutine that yields one piece at a time.
+		// The first run tries to buffer the whole reply. If the reply exceeds BufferMax, its output is dropped, and the
+		// read runs again as a coroutine that yields one piece at a time.
 		r.read.Buffer.BeginLimited(r.read.BufferMax)
 		state := r.run(Buffered)
 		r.measured = max(r.size, r.read.Buffer.Len())
