@@ -15,7 +15,6 @@ const eventPrefix = "__key"
 func (h *Hub) CutOffAfterGap(onlyEvents bool) (n int) {
 	for k := range kinds {
 		for name, t := range allTopics(h.topics[k]) {
-			// The subscribers of client-side caching stay connected, because they get an invalidation of all keys.
 			if k == Channel && name == invalidations {
 				continue
 			}
