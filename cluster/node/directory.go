@@ -145,7 +145,6 @@ func MustRestart(err error) bool {
 // as a new member that replaces the old one, and receives the data from the other nodes.
 func Refill(cfg *config.Config) error { return refill(cfg, os.Stdout) }
 
-// refill renames the files of a damaged data directory, so that the node rejoins as a new member at its next start.
 func refill(cfg *config.Config, out io.Writer) error {
 	dir := cfg.Str("dir")
 	own := cluster.Addr(cfg.Announce())

@@ -55,7 +55,6 @@ func openBase(ctx context.Context, node Node) (b base, err error) {
 	// A cluster's first snapshot gets the time of the following entry, because the backup must not claim to cover the
 	// time before the cluster began. After a restore or a recovery, the snapshot's own time is that of the old data,
 	// although the old cluster had other states after that time.
-	// whose first snapshot has the time of the old data, although the old cluster had other states after that time.
 	data, err := cluster.WholeBatch(first)
 	if b.Size == 0 || bytes.Equal(data, engine.GapBatch()) {
 		b.toMs = cluster.EntryTime(first)

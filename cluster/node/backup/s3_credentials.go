@@ -115,7 +115,7 @@ func (l *s3Credentials) lookUp(request context.Context) (v credentials.Value, re
 		// The lookup has failed, but the old credentials are still valid.
 		return old, now.Add(s3LoginPause), nil
 	case search.hasEnded:
-		// No source has credentials, so requests are sent anonymously.
+		// Even the last source, instance metadata, has given no credentials, so requests are sent anonymously.
 		l.tried.Store(new(search.tell(err)))
 		return credentials.Value{SignerType: credentials.SignatureAnonymous}, renewAt, nil
 	}

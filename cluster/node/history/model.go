@@ -117,7 +117,6 @@ func (k Key) model(calls []*Call) porcupine.Model {
 		}
 	}
 
-	// The elements that remain in h.missing can have been popped only by a call whose outcome is unknown.
 	for _, c := range calls {
 		accountsForElements := c.Kind == Pop || c.Kind == BlockingPop || c == lastRead
 		if !c.Unknown && accountsForElements {

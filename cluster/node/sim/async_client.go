@@ -45,7 +45,7 @@ func (t *asyncClient) then(d time.Duration, f func()) {
 // connect connects to a random node, and then calls next, even if the attempt has failed.
 func (t *asyncClient) connect(next func()) { t.connectTo(t.w.load.somewhere(t.rand), next) }
 
-// connectTo tries to connect to p, and then calls next, also after a failure. t.sock is set only on success.
+// connectTo is like connect, but for the node p. t.sock is set only on success.
 func (t *asyncClient) connectTo(p *proc, next func()) {
 	if !p.used || p.node == nil {
 		t.then(10*time.Millisecond, next)

@@ -86,9 +86,9 @@ func votersIn(g *cluster.GroupStatus) (n int) {
 // must have lacked the entry at the same moment. It returns the time of the loss, or fails the run. Voters that never
 // had the entry, because they were still catching up after an earlier rollback, also count.
 func (b *stateChecker) mayBeLost(index uint64, at time.Duration) (moment time.Duration) {
-	// Each rollback time, act, is a candidate for the loss. At that time, lack nodes may be without the entry, and lost
-	// of those nodes have been rolled back since the entry was applied. The preferred result, all, is the first time at
-	// which the rolled-back nodes alone are a majority.
+	// Each rollback time, act, is a candidate for the loss. lack counts the nodes that may be without the entry at that
+	// time, and lost counts those among them that were rolled back since the entry was applied. The preferred result,
+	// all, is the first time at which the rolled-back nodes alone are a majority.
 	most, all := 0, never
 	moment = never
 	for _, p := range b.w.procs {

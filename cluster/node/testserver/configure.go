@@ -100,8 +100,6 @@ type port struct {
 	ends   [2]*net.TCPConn
 }
 
-// reservePort chooses a free port, and keeps a connection to it open. The connection stops the system from assigning
-// the port again, but still lets a node listen there.
 func reservePort() (*port, error) {
 	l, err := net.ListenTCP("tcp4", &net.TCPAddr{IP: net.ParseIP(loopback)})
 	if err != nil {

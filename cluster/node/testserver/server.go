@@ -184,8 +184,6 @@ func (s *Server) ahead() time.Duration { return time.Duration(s.forwarded.Load()
 // out the blocked calls. Without a quorum, these effects are delayed until the quorum returns.
 func (s *Server) FastForward(d time.Duration) error { return s.fastForward(context.Background(), d) }
 
-// fastForward advances the clock of all nodes by d, rounded up to whole milliseconds, and waits for the running nodes
-// to reach the new time.
 func (s *Server) fastForward(ctx context.Context, d time.Duration) error {
 	for {
 		before := s.ahead()

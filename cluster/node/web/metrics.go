@@ -37,8 +37,8 @@ type collector []client.Value
 func (collector) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.
-// The elements of c are the replies to questions: INFO, CONFIG GET, LATENCY LATEST, and finally the EXEC with the slow
-// log.
+// The elements of c are the replies to the commands in questions. The first three belong to INFO, CONFIG GET and
+// LATENCY LATEST, and the last one to the EXEC that returns the slow log.
 func (c collector) Collect(out chan<- prometheus.Metric) {
 	e := emitter{out}
 	info := parseInfo(c[0].Str)
@@ -54,7 +54,6 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	e.emit("redis_up", "1 if the node is ready for clients, as for /readyz.", gauge, truth(info["serving_ready"] == "1"))
 	e.instance(info)
 
-	// These counters start at zero, because Prometheus sees no increase in the first value of a series.
 	for _, code := range commonErrors {
 		info["errorstat_"+code] = cmp.Or(info["errorstat_"+code], "count=0")
 	}

@@ -115,9 +115,9 @@ func (l *sourceLink) isFinishing() bool {
 	return l.finishing
 }
 
-// The goal is the offset up to which the link must receive the stream before REPLICAOF NO ONE completes.
 // findGoal asks the source for the current offset of the stream id. If the source does not reply, the goal stays
 // unknown, and the next acknowledgement asks again.
+// The goal is the offset up to which the link must receive the stream before REPLICAOF NO ONE completes.
 func (l *sourceLink) findGoal(c SourceConn, id string) {
 	if l.state.Load() != "connected" {
 		l.close(errCopyIncomplete)

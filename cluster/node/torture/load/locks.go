@@ -59,8 +59,8 @@ func (l *Load) lock(id int) {
 
 		v, o = c.do("DELIFEQ", k.name, token)
 		hasLostLock := o == done && v.Int != 1
-		// A lock may expire early only if a fault has made the clocks jump (l.moved).
 		early := time.Duration(ms)*time.Millisecond - expirySlack - time.Since(asked)
+		// A lock may expire early only if a fault has made the clocks jump (l.moved).
 		if hasLostLock && early > 0 && !l.moved.Load() {
 			l.problem("L8: %s had token %s for %v more, and was taken from its holder", k.name, token, early)
 		}

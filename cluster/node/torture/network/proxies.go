@@ -254,8 +254,6 @@ func (n *Proxies) identify(c *conn, b []byte) (done bool) {
 
 	c.head = append(c.head, b...)
 	from, err := -1, error(nil)
-	// A frame has a length (4 bytes), a checksum (4), a type (1), a version (1) and a payload. The payload of an
-	// authType frame ends with the dialler's address as JSON.
 	for f := c.head; len(f) >= frameHeader && from < 0 && err == nil; {
 		size := framePrefix + int(binary.LittleEndian.Uint32(f))
 		if size > len(f) {
