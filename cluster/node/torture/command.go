@@ -152,8 +152,13 @@ func (o *Options) prepare() (err error) {
 		return err
 	}
 	defer d.Close()
-	if _, err := d.Readdirnames(1); err != io.EOF {
-		return fmt.Errorf("%s is not empty: %w", o.Dir, err)
+
+	switch _, err := d.Readdirnames(1); err {
+	case io.EOF:
+		return nil
+	case nil:
+		return fmt.Errorf("%s is not empty", o.Dir)
+	default:
+		return err
 	}
-	return nil
 }
