@@ -250,7 +250,7 @@ func (p *Parser) floatArray(elements []byte) Value {
 // number is out of range.
 func (p *Parser) rounded(elements []byte) Value {
 	t := p.Floats
-	// An array that exceeds floatsMax cannot be a float array. unpack then moves the rounded numbers to the tree long.
+	// An array that exceeds floatsMax cannot be a float array. unpack then moves the rounded numbers to this builder.
 	long := builder{limit: runMax()}
 	floats := []byte(nil)
 	unpack := func() {

@@ -46,7 +46,7 @@ func (t *buckets) findAmong(key []byte, first, n int) int {
 	if n == 1 {
 		return first
 	}
-	// All lower bounds share t.prefix, so a key without that prefix sorts before or after all of them.
+	// The bounds between the buckets share t.prefix, so a key without that prefix sorts before or after all of them.
 	if p := len(t.prefix); len(key) < p || string(key[:p]) != string(t.prefix) {
 		if bytes.Compare(key, t.prefix) < 0 {
 			return first
