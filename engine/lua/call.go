@@ -247,7 +247,7 @@ func (f *frame) bind(args []Value) {
 	}
 
 	f.va = args[min(len(args), len(p.params)):]
-	// Lua 5.1 gives such a function the implicit local "arg", a table of the extra arguments with their count in "n".
+	// Lua 5.1 gives a vararg function the implicit local "arg", a table of the extra arguments and their count "n".
 	// The table is built only if the function uses "arg" but not "...".
 	if p.argTable != nil && (!p.argUsed || p.dotsUsed) {
 		f.declare(p.argTable, nil)

@@ -39,7 +39,7 @@ func (l *exprList) values(f *frame) []Value {
 		return more
 	}
 
-	// Reserve one range for all values. It normally begins where out does, so that only more has to be copied.
+	// Reserve one range for all values. It normally begins where out does, so that out needs no copying.
 	vm.top = top
 	all := vm.push(len(out) + len(more))
 	copy(all[len(out):], more)

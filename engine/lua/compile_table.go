@@ -72,7 +72,7 @@ func (c *compiler) element(e *eIndex, line int) *element {
 }
 
 // getElement compiles the read obj[key], with special closures for a constant string key and for a key that is always a
-// number. Each closure reads the table directly if no metamethod can apply.
+// number. Each closure has a fast path that reads the table directly.
 func (c *compiler) getElement(e *eIndex) evalFn {
 	x := c.element(e, e.line)
 	switch {

@@ -43,8 +43,7 @@ func (vm *VM) newCoroutine(fn *Function) *Coroutine {
 	co.th.stack = make([]Value, coroutineStackLength)
 
 	co.next, co.stop = iter.Pull(iter.Seq[[]Value](func(yield func([]Value) bool) {
-		// A panic is saved for resume to handle. The panic killed is no error: it only unwinds a coroutine that is
-		// still suspended when the script ends.
+		// A panic is saved for resume to handle, except for the panic value killed, which is not an error.
 		defer func() {
 			if r := recover(); r != nil {
 				if _, isKill := r.(killed); !isKill {
@@ -79,7 +78,7 @@ func (vm *VM) resume(co *Coroutine, args []Value) (ret []Value, ok bool) {
 	vm.step(50)
 	co.status, co.in = "running", args
 	co.th.goCalls = before.goCalls + 1
-	// A yield from a deeper Go call than co.base is an error.
+	// A yield is an error while the depth of Go calls exceeds co.base.
 	co.base = co.th.goCalls
 	vm.thread = co.th
 

@@ -174,8 +174,6 @@ func (x *lexer) scan() token {
 			x.comment()
 			continue
 		case '[':
-			// level counts the equals signs of a long bracket such as "[==[". It is -1 for a plain "[", and -2 for a
-			// malformed long bracket.
 			if level := x.longOpen(); level >= 0 {
 				x.str = x.long(level, "string")
 				return tString

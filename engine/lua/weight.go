@@ -9,8 +9,8 @@ func (w weight) and(other weight) weight {
 	return weight{w.steps + other.steps, max(w.depth, other.depth)}
 }
 
-// weigh returns the step cost and the nesting depth of e. Each node counts as one, but a constant field name is free,
-// and a chain of concatenations is a single node.
+// weigh returns the step cost and the nesting depth of e. The constant key in obj.name is free, and a chain of
+// concatenations counts as a single node.
 func weigh(e expr) weight {
 	var inner weight
 	switch e := e.(type) {
