@@ -97,8 +97,7 @@ type leastHashes struct{ hashes []uint64 }
 
 const hashesMax = 1024
 
-// add keeps the hash of the row's value if it is among the hashesMax smallest, from which COUNT_DISTINCTISH estimates
-// its count. Missing and null values are ignored.
+// add keeps the hash of the row's value if it is among the hashesMax smallest. Missing and null values are ignored.
 func (l *leastHashes) add(m *meter, r *reducer, row *Row) {
 	v := row.Values[r.slot]
 	if v.Kind <= expression.Null {
@@ -144,7 +143,7 @@ type firstValue struct {
 	bound bound
 }
 
-// add keeps the row if it precedes the best row so far. A kept row has two values: the result and the BY property.
+// add keeps the row if it precedes the best row so far.
 func (f *firstValue) add(m *meter, r *reducer, row *Row) {
 	null := expression.Value{Kind: expression.Null}
 	values := [2]expression.Value{null, null}
@@ -197,8 +196,7 @@ type pick struct {
 	value expression.Value
 }
 
-// add keeps the row's value if the row's hash is among the r.sampleSize smallest. Hashes replace random draws, so that
-// every node picks the same sample.
+// add keeps the row's value if the row's hash is among the r.sampleSize smallest.
 func (s *sample) add(m *meter, r *reducer, row *Row) {
 	p := pick{value: row.Values[r.slot]}
 	if p.value.Kind == expression.Missing || !m.hold(s.bound.offer(8+p.value.Size(), r.sampleSize)) {

@@ -257,9 +257,9 @@ func (r *timeReader) read(layout string) bool {
 }
 
 // readConversion consumes the text of one strptime conversion, and reports whether that text is valid.
-// The arguments of r.digits are the maximum number of digits, and the least and the greatest valid value.
 func (r *timeReader) readConversion(letter byte) (ok bool) {
 	var n int64
+	// The arguments of r.digits are the maximum number of digits, and the least and the greatest valid value.
 	switch letter {
 	case 'Y':
 		r.year, ok = r.digits(4, 0, 9999)

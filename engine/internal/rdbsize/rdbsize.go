@@ -39,7 +39,7 @@ const (
 func Of(value []byte, listFill int, work func(steps int)) (bytes int, isKnown bool) {
 	r := reader{Reader: binread.Reader{Rest: value}, work: work}
 	// The terms of each sum consume the fields in the order of the RDB format. r.text returns the length of a string.
-	// r.skip(8) passes a score or a time, and returns 0. A score or a deadline counts its name twice (scoredBytes).
+	// r.skip(8) skips a score or a time, and returns 0. A score or a deadline adds two copies of the element's name.
 	switch kind := r.Byte(); kind {
 	case typeString:
 		bytes = r.text()

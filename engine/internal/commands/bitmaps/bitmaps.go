@@ -436,7 +436,7 @@ func cmdBitop(c *core.Call) {
 		c.Err("ERR BITOP NOT must be called with a single source key.")
 		return
 	}
-	// An operator with a last step, such as DIFF, compares the first source with the combination of the others.
+	// An operator with a last step, such as DIFF, combines the first source with the result of the others.
 	if op.last != nil && len(c.Args) < 5 {
 		c.Err(core.Error("ERR BITOP " + strings.ToUpper(op.name) + " must be called with at least two source keys."))
 		return

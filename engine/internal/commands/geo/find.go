@@ -82,7 +82,7 @@ func (f *geoFinder) search(from, to float64) (more bool) {
 		}
 		rank += len(run)
 
-		// Unless the work is metered, a whole run outside the bounding window is skipped for one step.
+		// Unless the work is metered, a whole run outside the bounding window is skipped at the cost of one step.
 		if f.byTime && run[len(run)-1].Score < to && f.misses(run) {
 			if !f.did(1) {
 				return false

@@ -100,8 +100,8 @@ func cmdAdd(c *core.Call) {
 	}
 }
 
-// parse parses FT.ADD index key score [option...] FIELDS field value... The fields of a whose names end in At receive
-// indexes in c.Args, or stay 0 if unused.
+// parse parses FT.ADD index key score [option...] FIELDS field value... Positions such as a.scoreAt and a.languageAt
+// are indexes in c.Args, or stay 0 if unused.
 func (a *addition) parse(c *core.Call, d *search.Definition) core.Error {
 	score, ok := value.ParseFloat(c.Args[3])
 	if !ok {

@@ -22,7 +22,7 @@ type deletion struct {
 
 // parse reads the options from argument i on, in any order. If parse returns false, it has replied with an error.
 func (d *deletion) parse(c *core.Call, i int) bool {
-	// The syntax is [KEEPREF | DELREF | ACKED] IDS numids id... The IDs are left in c.Args[d.at:d.end].
+	// The syntax is [KEEPREF | DELREF | ACKED] IDS numids id...
 	for hasRefs := false; i < len(c.Args); i++ {
 		c.CountSteps(1)
 		switch {

@@ -47,8 +47,8 @@ func parseXgroup(c *core.Call, create bool) (o xgroupOptions, ok bool) {
 func argGroupID(c *core.Call, s *value.Stream, loose bool) (value.StreamID, bool) {
 	b := c.Args[4]
 	switch {
-	// Truncate cuts the argument at its first zero byte, as Redis does.
 	case string(core.Truncate(b, len(b))) == "$":
+		// Truncate cuts the argument at its first zero byte, as Redis does.
 		if s == nil {
 			return value.StreamID{}, true
 		}
