@@ -224,7 +224,7 @@ func (x *tagIndex) numberOf(value []byte) (n uint32, ok bool) {
 }
 
 // leave removes tag number n from a document that has the tag. A tag with a single document has no set, and stores the
-// document number plus 1 in its field only. A tag without documents is deleted.
+// document number plus 1 in tag.only. A tag without documents is deleted.
 func (x *tagIndex) leave(now epoch, n, doc uint32) {
 	x.records--
 	if x.records < guessesFrom/2 {

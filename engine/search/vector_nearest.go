@@ -159,7 +159,7 @@ func (s *searcher) candidates(p *probe, among selection, k int, radius float64, 
 	}
 
 	// The store gives no bounds for vectors that it cannot represent, so their documents are always candidates. If the
-	// query vector is such a vector, all documents are candidates.
+	// store cannot represent the query vector, all documents are candidates.
 	unbounded := x.outsized.all()
 	if p.floats == nil {
 		unbounded = among.all

@@ -87,8 +87,8 @@ func fromFloat16(bits uint16) float64 {
 func (v *Vector) convert(numbers []float64, elems []Value) error {
 	for i := range elems {
 		n, fits := elems[i].Number, elems[i].Kind == Number
-		// The arguments of rounded are the significand bits, the exponent of the least value, and the overflow
-		// threshold.
+		// The arguments of rounded are the significand bits, the exponent of the smallest positive value, and the
+		// overflow threshold.
 		switch v.Type {
 		case "FLOAT32":
 			n = toFloat32(n)

@@ -40,7 +40,6 @@ func (l *List) removeForward(w wanted, most uint64) (n int) {
 			}
 			return n
 		}
-		// remove returns the position of the following element.
 		p = l.remove(p)
 		n++
 		if uint64(n) == most {

@@ -107,7 +107,6 @@ func (s *packSearch) find(p []byte, step int, w wanted) int {
 		return s.index.find(p, step, w)
 	}
 
-	// The scan starts at the last hit and wraps around, because clients tend to name fields in their stored order.
 	from := max(s.at, packHead)
 	pos := packFind(p, from, step, w)
 	if pos >= 0 {

@@ -91,8 +91,8 @@ func (f *RDBFile) skipValue(kind byte) (elements int, known bool) {
 	case f.isEarlyHash(kind):
 		kind = rdbHashListpack
 	case kind >= rdbHashValkey && (f.Version >= rdbVersionValkey) != (kind == rdbHashValkey):
-		// From this type number on, Redis and Valkey differ. Only rdbHashValkey is known for Valkey, and only for
-		// Valkey.
+		// From this type number on, Redis and Valkey differ. Valkey's versions allow only rdbHashValkey, and Redis'
+		// versions only the other types.
 		return 0, false
 	}
 
@@ -192,7 +192,7 @@ func (f *RDBFile) skipArray() {
 func (f *RDBFile) skipStream(kind byte) {
 	d := &f.d
 	each := func(skip func()) { d.times(func() bool { skip(); return true }) }
-	// numbers skips n numbers that exist only from the stream type since on.
+	// numbers skips n numbers if the stream type is at least since. Older types lack these numbers.
 	numbers := func(n int, since byte) {
 		for ; n > 0 && kind >= since; n-- {
 			d.number()

@@ -116,7 +116,6 @@ func (d *rdbReader) document(textBytesMax int64) (v Stored, ok bool) {
 	switch encoding {
 	case jsonAsText:
 	case jsonAsTextAndIndex:
-		// Early RedisJSON 2.0 may add two strings that name an index, which are ignored.
 		d.expect(moduleUnsigned)
 		if d.number() > 0 {
 			d.moduleString()

@@ -66,7 +66,7 @@ func (p *postings) add(e posting, now epoch) {
 		p.runs, p.epoch = []run{{[]posting{e}, now}}, now
 		return
 	}
-	// The postings are sorted by document and stored in chunks called runs. e belongs at index at of run r, number i.
+	// The postings are sorted by document and stored in chunks called runs. e belongs at r.list[at], in run number i.
 	r, i, at := p.edit(e.doc, now)
 	if len(r.list) == maxRun {
 		// When appending, start a new run instead of splitting, so that ascending inserts produce full runs.
