@@ -159,5 +159,5 @@ func TestEmptyRestartIsReportedUntilAcknowledged(t *testing.T) {
 	if got := do(t, c.Nodes[2], "RAFT", "ACKNOWLEDGE"); got != "OK" {
 		t.Errorf("RAFT ACKNOWLEDGE replies %q, want OK", got)
 	}
-	awaitStatus(t, c.Nodes[1], "✓", true)
+	statusSays(t, 0, "^✓", "", c.Nodes[1].Addr())
 }
