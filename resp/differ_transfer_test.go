@@ -24,8 +24,9 @@ func TestMain(m *testing.M) { os.Exit(nodes.Main(m)) }
 func TestRandomDatabasesRoundTripThroughRedis(t *testing.T) {
 	tier.Medium(t)
 	count := tier.Size(3, 20, 1000)
-	first, last := newDataServer(t), newDataServer(t)
+	// The node starts first, because its build can outlast the deadline of a connection to Redis.
 	node := nodes.Start(t, 1, "--appendonly", "no").Nodes[0]
+	first, last := newDataServer(t), newDataServer(t)
 	here, err := nodes.Dial(node.Addr())
 	if err != nil {
 		t.Fatal(err)
