@@ -39,7 +39,7 @@ func (g *expiryGuard) dueMs() int64 {
 
 // maySeeExpired reports whether a read could see a key that has expired by upToMs, which is the result of dueMs.
 func (g *expiryGuard) maySeeExpired(cmd *command, db int, args [][]byte, upToMs int64) bool {
-	if cmd == watchCommand {
+	if cmd == g.srv.writes.watchCommand {
 		cmd = g.srv.table.find(args[0])
 	}
 	meets, mayMeet := timersOf(g.srv.engine()).Meets(db, cmd.row, args, upToMs)

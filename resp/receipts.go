@@ -323,7 +323,7 @@ func (l *receipts) addTo(b *Batch) {
 	report := l.ready
 	l.ready = popReport{}
 	b.enc.Receipts(report.sent, report.unsent)
-	b.own(nil, internalCommand, -1)
+	b.own(nil, b.srv.writes.internalCommand, -1)
 	l.inFlight++
 	b.whenDone = append(b.whenDone, func(failed bool) {
 		l.inFlight--

@@ -30,7 +30,7 @@ func (p postponedBatch) withdrawal() *Batch {
 	b := p.srv.writes.newBatch()
 	b.enc.MayPostpone(p.ops[0].conn.id, 0, p.srv.lim.eviction, nil)
 	b.enc.Exec(0, nil, nil)
-	b.own(nil, internalCommand, -1)
+	b.own(nil, b.srv.writes.internalCommand, -1)
 	return b
 }
 
