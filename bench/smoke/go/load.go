@@ -18,6 +18,10 @@ import (
 //
 //	NAME requests N errors N lost N p50 MS p99.9 MS
 func load(t task) error {
+	if t.long <= time.Second {
+		return errors.New("SECONDS must be at least 2, because the first second is not measured")
+	}
+
 	c := redis.NewClient(&redis.Options{Addr: t.addr})
 	defer c.Close()
 
