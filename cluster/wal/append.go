@@ -158,8 +158,8 @@ func (l *Log) putUpdate(u *Update) {
 	}
 }
 
-// remember applies one update to its group in memory.
-// places holds the disk locations of the batch's remaining entries, and the result holds those that u has not used.
+// remember applies one update to its group in memory. places lists the disk locations of the entries of u, followed by
+// the locations for the later updates of the batch. remember returns the locations for the later updates.
 func (l *Log) remember(u *Update, places []loc) []loc {
 	if g := l.groups[u.Group]; u.Remove && g != nil {
 		l.removeGroup(g)

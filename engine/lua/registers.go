@@ -25,8 +25,8 @@ func assignRegisters(body block) {
 	var in inference
 	in.block(body, 0)
 
-	// A local counts as numeric until an assignment disproves that. Each such local can disprove others, so the passes
-	// repeat until nothing changes.
+	// A local stops being numeric if any value assigned to it might not be a number. After "a = b", the type of a
+	// depends on the type of b, so the passes repeat until nothing changes.
 	for range inferencePasses {
 		changed := false
 		for _, a := range in.assignments {

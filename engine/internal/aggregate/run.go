@@ -119,7 +119,8 @@ func (r *Run) AddHit(hit *search.Hit, stored search.Stored) error {
 	}
 
 	r.spend(len(r.p.fields))
-	// Only the early fields are needed for every hit. completeRows loads the others for the rows that are kept.
+	// Load only the fields that the first stage reads, because that stage may discard the row. completeRows later loads
+	// the remaining fields of the rows that are kept.
 	if err := r.loader.load(r.p.fields, early, row, stored); err != nil {
 		// The scan continues, because the reported error must not depend on the scan order. Finish returns the error.
 		r.noteFailure(row, err)
