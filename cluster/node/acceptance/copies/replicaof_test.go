@@ -141,7 +141,13 @@ func TestReplicationFromRedisSurvivesFailover(t *testing.T) {
 	dead.Kill()
 	waitForSource(t, c.Leader())
 	for range 3 {
-		ask("CLIENT", "KILL", "TYPE", "replica")
+		// New data does not prove that the leader has reconnected, because a slow disk delays earlier writes.
+		within(t, harness.WaitMax, "a connection to break", func() error {
+			if ask("CLIENT", "KILL", "TYPE", "replica").Int == 0 {
+				return errors.New("no replica is connected")
+			}
+			return nil
+		})
 		waitForSource(t, c.Leader())
 	}
 	dead.Start()
