@@ -102,6 +102,17 @@ func (b *tab) until(expression string) {
 	})
 }
 
+// press waits for the first button of an action, and clicks the button once. The page itself finds and clicks the
+// button in one step, because a redraw between two steps would move or replace the button.
+func (b *tab) press(action string) {
+	b.t.Helper()
+	b.until(fmt.Sprintf(`(() => {
+		const button = document.querySelector('[data-do=%s]');
+		button?.click();
+		return button;
+	})()`, action))
+}
+
 // The console in a real browser: it says what is wrong, its buttons work, and what clients choose is no markup.
 func TestConsoleWorksInBrowser(t *testing.T) {
 	t.Parallel()
@@ -122,11 +133,11 @@ func TestConsoleWorksInBrowser(t *testing.T) {
 	b.picture("real", true)
 
 	old := c.Leader()
-	b.do(chromedp.Click(chromedp.CSS("[data-do=transfer]")))
+	b.press("transfer")
+	b.until(`document.body.innerText.includes('is the leader now')`)
 	waitReplaced(t, c, old)
 
-	// The table is being redrawn for the new leader, so the page itself finds and clicks the button in one step.
-	b.until(`document.querySelector('[data-do=snapshot]')?.click() || document.querySelector('dialog[open]')`)
+	b.press("snapshot")
 	b.until(`document.querySelector('dialog[open]')?.innerText.includes('drops its history')`)
 	b.do(chromedp.Click(chromedp.CSS("dialog .danger")))
 	b.until(`document.body.innerText.includes('The node writes a snapshot')`)

@@ -125,9 +125,9 @@ func TestLocksHold(t *testing.T) {
 		})
 	}
 	progress := func(n int64) {
-		for from, until := given.Load(), time.Now().Add(manyCommitsMax); !t.Failed() && given.Load() < from+n; time.Sleep(time.Millisecond) {
+		for from, until := given.Load(), time.Now().Add(harness.ManyCommitsMax); !t.Failed() && given.Load() < from+n; time.Sleep(time.Millisecond) {
 			if time.Now().After(until) {
-				t.Errorf("%d locks were given in %v", given.Load()-from, manyCommitsMax)
+				t.Errorf("%d locks were given in %v", given.Load()-from, harness.ManyCommitsMax)
 			}
 		}
 	}

@@ -18,7 +18,4 @@ func rounds(few, more, all int) int { return tier.Size(few, more, all) }
 // A test that calls judgesTime needs the mark ci:quiet, and cannot have the mark ci:race.
 func judgesTime() bool { return testmain.IsLong() }
 
-// manyCommitsMax limits the wait for work that takes hundreds of consecutive commits, and thus long on a slow disk.
-const manyCommitsMax = 4 * harness.WaitMax
-
 var do, within = harness.Do, harness.Within

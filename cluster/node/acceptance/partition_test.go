@@ -51,7 +51,7 @@ func TestPartitioningKeepsAllKeysReachable(t *testing.T) {
 	if got := do(t, c.Nodes[1], "FOXTAIL", "BALANCE", "CUT"); strings.HasPrefix(got, "ERR") {
 		t.Fatal(got)
 	}
-	within(t, manyCommitsMax, "the parts have moved", func() error {
+	within(t, harness.ManyCommitsMax, "the parts have moved", func() error {
 		v, err := harness.Ask(c.Nodes[0].Addr(), "FOXTAIL", "SHARDS")
 		for _, shard := range v.Elems {
 			if len(shard.Field("moves").Elems) > 0 {

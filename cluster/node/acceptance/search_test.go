@@ -113,7 +113,7 @@ func TestSearchResultsSurviveSplitAndMove(t *testing.T) {
 	}
 	one.say("FOXTAIL BALANCE CUT")
 	one.want("FOXTAIL MOVE SLOTS 0-511 TO 2", "") // the first part, which has the definitions
-	within(t, manyCommitsMax, "the parts have moved", func() error {
+	within(t, harness.ManyCommitsMax, "the parts have moved", func() error {
 		same(one, two)
 		v, err := harness.Ask(c.Nodes[0].Addr(), "FOXTAIL", "SHARDS")
 		for _, shard := range v.Elems {

@@ -174,12 +174,25 @@ func TestBalanceAndDrain(t *testing.T) {
 	}
 	for _, n := range nodes {
 		if n.Fields["shard"] == "2" {
-			do(t, c.Nodes[0], "RAFT", "SERVER", "REMOVE", n.ID)
+			removeMember(t, c.Nodes[0], n.ID)
 		}
 	}
 	if got := placed(); !slices.Equal(got, []int{dbs}) {
 		t.Errorf("the shards have %v databases, after the second has gone", got)
 	}
+}
+
+// removeMember removes a member, and repeats the command after -UNCERTAIN, as that reply advises. A removal takes
+// several commits and can need an election, so it can outlast the command's timeout on a slow disk.
+func removeMember(t *testing.T, via *harness.Node, id string) {
+	t.Helper()
+	within(t, harness.WaitMax, "the removal", func() error {
+		_, err := harness.Ask(via.Addr(), "RAFT", "SERVER", "REMOVE", id)
+		if err != nil && !strings.Contains(err.Error(), "UNCERTAIN") {
+			t.Fatal(err)
+		}
+		return err
+	})
 }
 
 // removeWithoutQuorum begins the removal of a member whose shard has no quorum, and so cannot take its vote away.

@@ -30,7 +30,7 @@ func (r *run) returnsPops() bool { return r.opt.Seed%7 < 5 }
 
 // runDisaster stops and verifies the workload, runs the disaster, deletes all keys, and starts a new workload.
 func (s *step) runDisaster(disaster func() error) error {
-	if err := process.Until("clients to do some of everything", func() error {
+	if err := process.Within(process.ManyCommitsMax, "clients to do some of everything", func() error {
 		if r := s.load.Report(); r.Transactions < 100 || r.Histories < 10 {
 			return fmt.Errorf("%d transactions and %d histories", r.Transactions, r.Histories)
 		}

@@ -24,6 +24,9 @@ var Ask = func(addr string, args ...string) (client.Value, error) {
 // WaitMax is the timeout of every wait for a node or cluster to reach an expected state.
 const WaitMax = process.WaitMax
 
+// ManyCommitsMax replaces WaitMax for work that takes hundreds of consecutive commits.
+const ManyCommitsMax = process.ManyCommitsMax
+
 // Cluster is a group of node processes that a test runs. Errors in its methods fail that test.
 type Cluster struct {
 	Nodes []*Node

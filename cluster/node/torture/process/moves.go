@@ -3,11 +3,12 @@ package process
 import "errors"
 
 // WaitMoves waits until the node at addr reports no move between shards. Many moves may take long in total, so it
-// fails only if the list of moves stays unchanged for WaitMax.
+// fails only if the list of moves stays unchanged for ManyCommitsMax. The limit is that long because the list does not
+// change while database 0 is partitioned, which takes one commit for each batch of keys.
 func WaitMoves(addr string) error {
 	// Each round waits for the list to differ from last. The initial text differs from every real list.
 	for last := "none is known"; last != ""; {
-		err := Until("the moves continue", func() error {
+		err := Within(ManyCommitsMax, "the moves to continue", func() error {
 			v, err := Ask(addr, "FOXTAIL", "SHARDS")
 			if err == nil && v.IsError() {
 				err = errors.New(v.Str)

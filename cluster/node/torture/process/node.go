@@ -15,8 +15,11 @@ import (
 	"time"
 )
 
-// WaitMax bounds every wait for a state.
+// WaitMax bounds an ordinary wait for a state.
 const WaitMax = 30 * time.Second
+
+// ManyCommitsMax bounds the wait for work that takes hundreds of consecutive commits, and thus long on a slow disk.
+const ManyCommitsMax = 4 * WaitMax
 
 // Node is a Foxtail node: one process at a time, always with the same directory.
 type Node struct {
@@ -164,7 +167,10 @@ func PollInterval(waited time.Duration) time.Duration {
 }
 
 // Until calls ask until it returns nil, for WaitMax at most.
-func Until(what string, ask func() error) error {
+func Until(what string, ask func() error) error { return Within(WaitMax, what, ask) }
+
+// Within calls ask until it returns nil or the limit has passed.
+func Within(limit time.Duration, what string, ask func() error) error {
 	for begin := time.Now(); ; time.Sleep(PollInterval(time.Since(begin))) {
 		err := ask()
 		if err == nil {
@@ -173,8 +179,8 @@ func Until(what string, ask func() error) error {
 		if _, final := err.(stop); final {
 			return fmt.Errorf("waiting for %s: %w", what, err)
 		}
-		if time.Since(begin) > WaitMax {
-			return fmt.Errorf("waiting for %s: after %v: %w", what, WaitMax, err)
+		if time.Since(begin) > limit {
+			return fmt.Errorf("waiting for %s: after %v: %w", what, limit, err)
 		}
 	}
 }
