@@ -134,7 +134,11 @@ func TestConsoleWorksInBrowser(t *testing.T) {
 
 	old := c.Leader()
 	b.press("transfer")
-	b.until(`document.body.innerText.includes('is the leader now')`)
+	const message = `document.querySelector('#said').textContent`
+	b.until(message)
+	if said := b.text(message); !strings.Contains(said, "is the leader now") {
+		t.Fatalf("after the transfer, the page says %q", said)
+	}
 	waitReplaced(t, c, old)
 
 	b.press("snapshot")
@@ -146,7 +150,7 @@ func TestConsoleWorksInBrowser(t *testing.T) {
 	down := "node " + c.Nodes[2].Addr()[len("127.0.0.1:"):] + " is down"
 	b.until(fmt.Sprintf(`document.querySelector('.verdict').innerText.includes(%q) && document.title.startsWith('▲')`, down))
 	b.until(`document.querySelector('.votes').innerText.includes('2 of 3 up, no fault tolerance')`)
-	b.do(chromedp.Click(chromedp.CSS("[data-do=remove]")))
+	b.press("remove")
 	b.until(`document.activeElement.innerText === 'Cancel'`)
 	b.do(chromedp.KeyEvent("\r"))
 	b.until(`!document.querySelector('dialog').open && document.querySelector('[data-do=remove]')`)

@@ -120,13 +120,17 @@ func (s *step) moveSlots() error {
 	_, to := engine.SlotsOf(engine.PartsFrom + first + s.rng.IntN(engine.Parts-first))
 	command := []string{"FOXTAIL", "MOVE", "SLOTS", fmt.Sprintf("%d-%d", from, to), "TO", strconv.Itoa(1 + s.rng.IntN(2))}
 	s.note("%s", strings.Join(command[2:], " "))
-	s.repair(func() error { return process.WaitMoves(s.nodes[0].Addr()) })
+
+	stallMax := process.WaitMax
+	s.repair(func() error { return process.WaitMovesWithin(stallMax, s.nodes[0].Addr()) })
 	return process.Until("the move begins", func() error {
 		v, err := process.Ask(s.nodes[0].Addr(), command...)
 		switch {
 		case strings.Contains(v.Str, "are on shard"), strings.Contains(v.Str, "is on shard"), strings.Contains(v.Str, "is moving to"): // an earlier try has worked
 			return nil
 		case strings.Contains(v.Str, "is not partitioned"):
+			// No move begins before the partitioning has ended, which takes one commit for each batch of keys.
+			stallMax = process.ManyCommitsMax
 			_, err = process.Ask(s.nodes[0].Addr(), "FOXTAIL", "BALANCE", "CUT")
 			if err == nil {
 				err = errors.New("the database has just been partitioned")

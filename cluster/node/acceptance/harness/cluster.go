@@ -21,7 +21,7 @@ var Ask = func(addr string, args ...string) (client.Value, error) {
 	return process.AskWithin(WaitMax/3, addr, args...)
 }
 
-// WaitMax is the timeout of every wait for a node or cluster to reach an expected state.
+// WaitMax is the timeout of an ordinary wait for a node or cluster to reach an expected state.
 const WaitMax = process.WaitMax
 
 // ManyCommitsMax replaces WaitMax for work that takes hundreds of consecutive commits.

@@ -1,14 +1,19 @@
 package process
 
-import "errors"
+import (
+	"errors"
+	"time"
+)
 
 // WaitMoves waits until the node at addr reports no move between shards. Many moves may take long in total, so it
-// fails only if the list of moves stays unchanged for ManyCommitsMax. The limit is that long because the list does not
-// change while database 0 is partitioned, which takes one commit for each batch of keys.
-func WaitMoves(addr string) error {
+// fails only if the list of moves stays unchanged for WaitMax.
+func WaitMoves(addr string) error { return WaitMovesWithin(WaitMax, addr) }
+
+// WaitMovesWithin is WaitMoves with a limit on the time for which the list of moves may stay unchanged.
+func WaitMovesWithin(stallMax time.Duration, addr string) error {
 	// Each round waits for the list to differ from last. The initial text differs from every real list.
 	for last := "none is known"; last != ""; {
-		err := Within(ManyCommitsMax, "the moves to continue", func() error {
+		err := Within(stallMax, "the moves to continue", func() error {
 			v, err := Ask(addr, "FOXTAIL", "SHARDS")
 			if err == nil && v.IsError() {
 				err = errors.New(v.Str)
