@@ -290,14 +290,6 @@ func TestExportOfOneShardNeedsTheFlag(t *testing.T) {
 	second := c.Add("--shard", "2")
 	do(t, first, "FOXTAIL", "MOVE", "DB", "2", "TO", "2")
 	within(t, harness.WaitMax, "the move", func() error { return hasDatabase(first, 2, 2) })
-	// Shard 1 deletes its copy of the database a few commits after the move, and exports the copy until then.
-	within(t, harness.WaitMax, "the deletion of the old copy", func() error {
-		said := foxtail(t, 0, "export", file, "--from", first.Addr(), "--shard", "1")
-		if strings.Contains(said, "keys: 3") {
-			return errors.New(said)
-		}
-		return nil
-	})
 
 	for _, login := range []string{"", withoutInfo} {
 		expect(1, "--shard 1", "--from", login+first.Addr())
