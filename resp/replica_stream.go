@@ -108,6 +108,8 @@ const (
 	// After this prefix, a Redis replica keeps its data and its offset, and tries again.
 	errMayBeStale engine.Error = "NOMASTERLINK Can't SYNC while this node cannot confirm that its data is current: " +
 		"use another node, or SAVE for the data of this node"
+	errChangingShards engine.Error = "TRYAGAIN A database or slot range of this shard is changing shards, and the " +
+		"file would lack its keys: repeat the command when FOXTAIL SHARDS shows that the move has ended"
 
 	// feedAheadMax is how long a replica that is ahead of this node waits for the node to catch up, before the replica
 	// gets a full synchronization instead.
@@ -409,6 +411,8 @@ func (f *replicaStream) start(id string) {
 	case id == "" && !f.rdbOnly || s.gate.Has(flow.Applying):
 		// The stream has not been started yet, or an entry is only partly applied.
 		return
+	case f.rdbOnly && !f.noKeys && s.topology.lacksAssignedData():
+		f.refuse(errChangingShards)
 	// A stream that was started for a move lacks the graph links of vector sets, so wait for the full stream.
 	case s.engine().FeedIsBrief() && f.only == nil && !f.rdbOnly:
 		return
@@ -701,7 +705,9 @@ func (f *replicaStream) sendCopy(state *engine.Snapshot, target value.RDBTarget)
 	f.file = w
 
 	write := func(w io.Writer) (int64, error) { return state.WriteRDBForReplica(w, target) }
-	if f.foxtail {
+	if f.rdbOnly { // No stream will complete or delete the copy of a moving database, so the file omits such copies.
+		write = func(w io.Writer) (int64, error) { return state.WriteRDB(w, target.Valkey) }
+	} else if f.foxtail {
 		write = state.WriteRDBForFoxtail
 	}
 	if only := f.only; only != nil {

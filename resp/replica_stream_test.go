@@ -137,6 +137,45 @@ func TestNodeThatCannotReadRefusesSync(t *testing.T) {
 	}
 }
 
+// exportFile returns the server's reply to a client that wants only the RDB file.
+func exportFile(h *harness) string {
+	posts := make(chan func(), 16)
+	h.srv.background = func(work, done func()) {
+		go func() {
+			work()
+			posts <- done
+		}()
+	}
+
+	tool := h.dial()
+	tool.expect("+OK\r\n", "REPLCONF", "rdb-only", "1")
+	file := tool.do("SYNC")
+	for ; !tool.sock.closed; file += tool.got() {
+		(<-posts)()
+		h.rest(tool)
+	}
+	return file
+}
+
+func TestExportHasExactlyTheDataOfItsShard(t *testing.T) {
+	s := newShardPair(t)
+	s.here.rep.status.Level = 2
+	s.expect(s.here.dial(), "+OK\r\n+OK\r\n+OK\r\n", "SET staying 1", "SELECT 2", "SET moving 1")
+	if file := exportFile(s.here); !strings.Contains(file, "staying") || !strings.Contains(file, "moving") {
+		t.Errorf("before the move: got %q, want both keys", file)
+	}
+
+	s.leave(s.here, 2)
+	if got := exportFile(s.here); got != "-"+string(errChangingShards)+"\r\n" {
+		t.Errorf("between the shards: got %q, want %s", got, errChangingShards)
+	}
+
+	s.place(2, 2) // The first shard still has its old copy.
+	if file := exportFile(s.here); !strings.Contains(file, "staying") || strings.Contains(file, "moving") {
+		t.Errorf("after the move: got %q, want only the key that has stayed", file)
+	}
+}
+
 // resumedShard returns the connection of a shard that asks for the stream of database 0 after an offset.
 func resumedShard(h *harness, offset int64) *testConn {
 	sock := newSocket()
