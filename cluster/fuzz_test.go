@@ -104,7 +104,7 @@ func FuzzLink(f *testing.F) {
 		l := &Link{
 			t: &n.transport, sock: stranger, state: linkUp, peer: &peer{number: 2, addr: Addr{Host: "b", BusPort: 2}},
 		}
-		n.peers.byNumber[2] = l.peer
+		n.peers.add(l.peer)
 		err = l.handle(frameType(ft), payload)
 		if err != nil && !errors.Is(err, errFrame) {
 			t.Fatalf("got %v, want a frame error", err)

@@ -111,3 +111,24 @@ func TestStatusDescribesAReplacedMemberWhileItVotes(t *testing.T) {
 		})
 	}
 }
+
+// A command such as RAFT STATUS waits for the other nodes, and builds its reply inside Config.Lost if the last of those
+// nodes is removed meanwhile. The callbacks must therefore find the list of peers consistent.
+func TestCallbacksCanUseTheNodeWhileItDropsAPeer(t *testing.T) {
+	c := newTestCluster(t, 520, 3, withLeaving)
+	n := c.node(1).n
+	var lost []uint64
+	var status Status
+	n.cfg.Cut = func(uint64) { n.Broadcast([]byte("cut")) }
+	n.cfg.Lost = func(number uint64) {
+		lost = append(lost, number)
+		status = n.Status()
+	}
+
+	c.removeFrom(1, c.node(3).n.NodeID)
+	c.until("node 3 is no peer", 5*time.Second, func() bool { return n.peers.byNumber[3] == nil })
+
+	if !slices.Equal(lost, []uint64{3}) || len(status.Members) != 2 {
+		t.Errorf("nodes %v were lost and %d members remained, want node 3 and 2 members", lost, len(status.Members))
+	}
+}
