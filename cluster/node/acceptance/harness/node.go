@@ -95,15 +95,19 @@ func (n *Node) Log() string {
 
 func (n *Node) cleanup() {
 	n.Cleanup()
-	// A test of faults tolerates the death of a node, so only the log shows that the race detector has ended the node.
-	if strings.Contains(n.Log(), "WARNING: DATA RACE") {
+	// A test of faults tolerates the death of a node, so only the log shows a data race or a panic.
+	log := n.Log()
+	if strings.Contains(log, "WARNING: DATA RACE") {
 		n.t.Errorf("%s has a data race", n.Name)
+	}
+	if strings.Contains(log, "\npanic: ") {
+		n.t.Errorf("%s has panicked", n.Name)
 	}
 
 	if !n.t.Failed() {
 		return
 	}
-	n.t.Logf("end of the log of %s (port %d):\n%s", n.Name, n.Port, process.LogEnd(n.Log()))
+	n.t.Logf("end of the log of %s (port %d):\n%s", n.Name, n.Port, process.LogEnd(log))
 	if err := n.Ended(); err != nil {
 		n.t.Logf("%s ended: %v", n.Name, err)
 	}
