@@ -112,8 +112,8 @@ func TestStatusDescribesAReplacedMemberWhileItVotes(t *testing.T) {
 	}
 }
 
-// A command such as RAFT STATUS waits for the other nodes, and builds its reply inside Config.Lost if the last of those
-// nodes is removed meanwhile. The callbacks must therefore find the list of peers consistent.
+// Config.Cut and Config.Lost reach the client sessions, which may call the Node. The callbacks must therefore find the
+// list of peers consistent.
 func TestCallbacksCanUseTheNodeWhileItDropsAPeer(t *testing.T) {
 	c := newTestCluster(t, 520, 3, withLeaving)
 	n := c.node(1).n
