@@ -109,7 +109,7 @@ const (
 	errMayBeStale engine.Error = "NOMASTERLINK Can't SYNC while this node cannot confirm that its data is current: " +
 		"use another node, or SAVE for the data of this node"
 	errChangingShards engine.Error = "TRYAGAIN A database or slot range of this shard is changing shards, and the " +
-		"file would lack its keys: repeat the command when FOXTAIL SHARDS shows that the move has ended"
+		"file would lack its keys: try again later (see FOXTAIL SHARDS), or use SAVE for the other data of this shard"
 
 	// feedAheadMax is how long a replica that is ahead of this node waits for the node to catch up, before the replica
 	// gets a full synchronization instead.

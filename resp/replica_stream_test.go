@@ -176,6 +176,17 @@ func TestExportHasExactlyTheDataOfItsShard(t *testing.T) {
 	}
 }
 
+func TestExportIsRefusedWhileASlotRangeIsBetweenShards(t *testing.T) {
+	s := newShardPair(t)
+	s.here.rep.status.Level = 2
+	s.apply(s.here, func(b *engine.BatchWriter) { b.Cut() })
+	s.leave(s.here, engine.Numbers-1)
+
+	if got := exportFile(s.here); got != "-"+string(errChangingShards)+"\r\n" {
+		t.Errorf("got %q, want %s", got, errChangingShards)
+	}
+}
+
 // resumedShard returns the connection of a shard that asks for the stream of database 0 after an offset.
 func resumedShard(h *harness, offset int64) *testConn {
 	sock := newSocket()
