@@ -3,6 +3,7 @@ package harness
 import (
 	"errors"
 	"os/exec"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -93,15 +94,19 @@ func (n *Node) Log() string {
 	return log
 }
 
+// crashLine matches the log of a panic, of a failure of the Go runtime, and of a panic that the node has recovered from
+// package raft.
+var crashLine = regexp.MustCompile(`(?m)^(panic: |fatal error: )|raft panicked`)
+
 func (n *Node) cleanup() {
 	n.Cleanup()
-	// A test of faults tolerates the death of a node, so only the log shows a data race or a panic.
+	// A test of faults tolerates the death of a node, so only the log shows a data race or a crash.
 	log := n.Log()
 	if strings.Contains(log, "WARNING: DATA RACE") {
 		n.t.Errorf("%s has a data race", n.Name)
 	}
-	if strings.Contains(log, "\npanic: ") {
-		n.t.Errorf("%s has panicked", n.Name)
+	if crashLine.MatchString(log) {
+		n.t.Errorf("%s has crashed", n.Name)
 	}
 
 	if !n.t.Failed() {

@@ -9,7 +9,7 @@ import (
 // fails only if the list of moves stays unchanged for WaitMax.
 func WaitMoves(addr string) error { return WaitMovesWithin(WaitMax, addr) }
 
-// WaitMovesWithin is WaitMoves with a limit on the time for which the list of moves may stay unchanged.
+// WaitMovesWithin is WaitMoves with stallMax in place of WaitMax.
 func WaitMovesWithin(stallMax time.Duration, addr string) error {
 	// Each round waits for the list to differ from last. The initial text differs from every real list.
 	for last := "none is known"; last != ""; {
