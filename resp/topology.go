@@ -65,7 +65,7 @@ func (l *topology) shardOf(db int) uint32 { return max(l.places.Of[db], homeShar
 func (l *topology) isHome() bool { return l.ownShard() == homeShard }
 
 // lacksAssignedData reports whether the placement assigns a database or slot range to this node's shard, although the
-// shard does not own that data. This happens near the end of a move, when possibly no shard owns the data, and briefly
+// shard does not own that data. This happens near the end of a move, when possibly no shard owns the data, and
 // after a recovery.
 func (l *topology) lacksAssignedData() bool {
 	// Database 0 is skipped, because its slot ranges stand for the database whether or not it is partitioned.
