@@ -1,0 +1,193 @@
+package resp
+
+import (
+	"bytes"
+	"fmt"
+	"strconv"
+
+	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/client"
+	"github.com/laurocaetano/foxtail/resp/internal/flow"
+)
+
+// A read of the whole database 0, such as DBSIZE, must cover each slot range exactly once, although ranges move between
+// the visits to two shards, and the placement lags behind. So only a shard's own log says which ranges a reply covers:
+//
+//   - The client's node tells the shard which ranges have been read already (skipSlotsCommand).
+//   - The shard reads its other ranges, and names them before its reply (slotsMark). It refuses if there are none.
+//   - The client's node continues with the shards that the placement gives for the remaining ranges.
+//
+// No range is read again, so continuous moves cannot starve a long read. A range that no shard owns is awaited as it is
+// by GET, and the read fails after forwardTimeout without progress.
+//
+// Versions up to 0.9.0 reject the command, and neither send nor expect the mark. Once such a shard has replied, the read
+// visits the remaining shards unchecked.
+
+const (
+	// skipSlotsCommand takes a slotSet, and lasts until it is sent again. It has no row in the command table, so that
+	// clients can neither see it nor have it forwarded.
+	skipSlotsCommand = "_skipslots"
+	// slotsMark begins the push that precedes a shard's reply. A slotSet and CRLF follow.
+	slotsMark = ">2\r\n+slots\r\n+"
+)
+
+// slotSet has a bit for each slot range of database 0. Nodes exchange the set as a hexadecimal number.
+type slotSet uint64
+
+const allSlots slotSet = 1<<engine.Parts - 1
+
+func (s slotSet) String() string { return strconv.FormatUint(uint64(s), 16) }
+
+func parseSlotSet(text []byte) (s slotSet, ok bool) {
+	n, err := strconv.ParseUint(string(text), 16, 64)
+	return slotSet(n), err == nil
+}
+
+// shardsOf returns the shards that store the given slot ranges, in ascending order.
+func (p *Placement) shardsOf(slots slotSet) []uint32 {
+	var shards []uint32
+	for i, shard := range p.Of[engine.PartsFrom:] {
+		if slots>>i&1 != 0 {
+			shards = append(shards, shard)
+		}
+	}
+	return distinct(shards)
+}
+
+// mergesReads reports whether a row is an engine read whose replies from several shards are merged into one.
+func mergesReads(row *engine.Command) bool {
+	if row.Spread == nil || row.Do == nil || row.Flags.Logged() {
+		return false
+	}
+	return row.Spread.Join != engine.JoinNone && row.Spread.Join != engine.JoinRelay
+}
+
+// readsAllSlots reports whether the command's reply in database db is right only if each slot range is read once.
+func (cmd *command) readsAllSlots(db int) bool { return cmd.mergesReads && db == 0 }
+
+// The client's node.
+
+// slotCover records which slot ranges the shards have read for one call.
+type slotCover struct {
+	merged      slotSet // the ranges in forwardedCall.sofar
+	marked      slotSet // the ranges of the reply that arrives next; empty if that reply has no mark
+	isUnchecked bool    // a shard has replied without a mark
+}
+
+// noteMerged is called when a shard's reply has been merged, and reports whether the call has certainly advanced.
+func (s *slotCover) noteMerged() (hasAdvanced bool) {
+	s.isUnchecked = s.isUnchecked || s.marked == 0
+	s.merged |= s.marked
+	s.marked = 0
+	return !s.isUnchecked
+}
+
+// resume prepares a retry, and reports whether the merged replies remain valid. Otherwise the call must begin again.
+func (s *slotCover) resume() (keepsReplies bool) {
+	s.marked = 0
+	if s.isUnchecked {
+		s.merged = 0
+	}
+	return s.merged != 0
+}
+
+func (call *forwardedCall) readsAllSlots() bool {
+	return call.steps == nil && call.cmd.readsAllSlots(call.db)
+}
+
+// appendSkipSlots tells the remote session which slot ranges the call must omit, unless the session knows them already.
+func (f *forwardSession) appendSkipSlots(call *forwardedCall) {
+	if call.readsAllSlots() && f.skipped != call.cover.merged {
+		f.skipped = call.cover.merged
+		f.out = client.AppendCommand(f.out, skipSlotsCommand, f.skipped.String())
+		call.skip++
+	}
+}
+
+// rejectsSkipSlots reports whether a message is the reply of an older version to skipSlotsCommand.
+func rejectsSkipSlots(message []byte) bool {
+	return bytes.HasPrefix(message, []byte("-ERR unknown command '"+skipSlotsCommand+"'"))
+}
+
+// takeSlotsMark reports whether a push from another shard is a slotsMark. If so, the shards of the ranges that are still
+// missing become the remaining shards of the oldest call.
+func (f *forwardSession) takeSlotsMark(message []byte) bool {
+	text, isMark := bytes.CutPrefix(message, []byte(slotsMark))
+	slots, isSet := parseSlotSet(bytes.TrimSpace(text))
+	if !isMark || !isSet || len(f.calls) == 0 {
+		return false
+	}
+
+	call := f.calls[0]
+	call.cover.marked = slots
+	if !call.cover.isUnchecked {
+		call.after = f.conn.srv.topology.places.shardsOf(allSlots &^ call.cover.merged &^ slots)
+	}
+	return true
+}
+
+// isolateOldest stops the parsing until the oldest request has its reply, and reports whether no later request has
+// started. Only then may a read visit another shard, or it could see a later write of its connection (S3). A read is
+// isolated from its start, unless this node did not know then that database 0 is partitioned.
+func (q *queue) isolateOldest() bool {
+	q.Bar(q.Front())
+	return len(q.All()) == 1 || q.All()[1].Is(flow.Held)
+}
+
+// The shard that reads.
+
+// takeSkipSlots runs a request if it is the skipSlotsCommand of another node, and reports whether it was.
+func (c *Conn) takeSkipSlots(args [][]byte) bool {
+	if c.mode != Forwarded || len(args) != 2 || string(args[0]) != skipSlotsCommand {
+		return false
+	}
+
+	slots, ok := parseSlotSet(args[1])
+	if ok {
+		c.skippedSlots = slots
+		c.reply(engine.Reply.OK)
+	}
+	return ok
+}
+
+// checkSlots decides whether this shard, in its current state, answers a read of all slots outside a transaction. It
+// returns the bytes that must precede the reply, or engine.ErrElsewhere.
+func (c *Conn) checkSlots(cmd *command) (mark []byte, problem engine.Error) {
+	var owned slotSet
+	for i := range engine.Parts {
+		owned |= slotSet(b2i(c.srv.engine().IsHere(engine.PartsFrom+i))) << i
+	}
+	unread := owned &^ c.skippedSlots
+
+	switch {
+	case c.coversOwnShard(cmd):
+		return nil, ""
+	case c.mode != Forwarded && owned == allSlots:
+		return nil, ""
+	case c.mode == Forwarded && unread != 0:
+		return fmt.Appendf(nil, "%s%v\r\n", slotsMark, unread), ""
+	}
+	return nil, engine.ErrElsewhere
+}
+
+// viewAlone is view for a command outside a transaction. A transaction needs no check, because the engine refuses it
+// unless this shard has all slots.
+func (c *Conn) viewAlone(w *replyWriter, cmd *command, db int, args [][]byte, tracks bool, budget int) (done bool) {
+	if !cmd.readsAllSlots(db) {
+		return c.view(w, cmd, db, args, tracks, budget)
+	}
+
+	mark, problem := c.checkSlots(cmd)
+	if problem != "" {
+		w.Err(problem)
+		return true
+	}
+
+	start := w.Mark()
+	w.Raw(mark)
+	c.srv.engine().WithoutParts(uint64(c.skippedSlots), func() { done = c.view(w, cmd, db, args, tracks, budget) })
+	if !done {
+		w.Rollback(start)
+	}
+	return done
+}

@@ -1,0 +1,229 @@
+package resp
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/laurocaetano/foxtail/engine"
+)
+
+// In a shardPair with a partitioned database 0, the keys "b" and "c" are on the first shard, and "a" on the second.
+var partOfB = engine.PartOf(engine.SlotOf([]byte("b")))
+
+// wholeReads has the reads of all slots, and their replies if only the key "b" exists.
+var wholeReads = []struct{ line, want string }{
+	{"DBSIZE", ":1\r\n"},
+	{"KEYS *", "*1\r\n$1\r\nb\r\n"},
+	{"KEYS b", "*1\r\n$1\r\nb\r\n"},
+	{"RANGE - +", "*1\r\n$1\r\nb\r\n"},
+	{"RANDOMKEY", "$1\r\nb\r\n"},
+}
+
+// arrive makes the second shard the owner of partOfB, with one key. The placement stays as it is.
+func (s *shardPair) arrive(key string) {
+	s.t.Helper()
+	s.apply(s.far, func(b *engine.BatchWriter) {
+		b.Take(2, partOfB)
+		b.Command(0, [][]byte{[]byte("SET"), []byte(key), []byte("1")})
+	})
+}
+
+func newPairWithKey(t *testing.T) (*shardPair, *testConn) {
+	s := newShardPair(t)
+	s.cut()
+	c := s.here.dial()
+	s.expect(c, "+OK\r\n", "SET b 1")
+	return s, c
+}
+
+func TestWholeReadWaitsForSlotsThatNoShardOwns(t *testing.T) {
+	for _, read := range wholeReads {
+		s, c := newPairWithKey(t)
+		s.leave(s.here, partOfB)
+		s.expect(c, "", read.line)
+
+		s.arrive("b")
+		s.place(partOfB, 2)
+		s.expect(c, read.want)
+	}
+}
+
+// The test gives both shards the key. A read sees that state if the key moves between its visits to the shards.
+func TestWholeReadCountsMovedSlotsOnce(t *testing.T) {
+	for _, read := range wholeReads {
+		s, c := newPairWithKey(t)
+		s.arrive("b")
+		s.expect(c, read.want, read.line)
+	}
+}
+
+func TestWholeReadFailsIfSlotsStayWithoutOwner(t *testing.T) {
+	s, c := newPairWithKey(t)
+	s.leave(s.here, partOfB)
+	s.expect(c, "", "DBSIZE")
+
+	s.here.now.Mono += forwardTimeout
+	s.rest(c)
+	if got := c.got(); !strings.HasPrefix(got, "-MASTERDOWN") {
+		t.Errorf("got %q, want -MASTERDOWN", got)
+	}
+}
+
+func TestWholeReadInsideOnceWaitsForSlotsToo(t *testing.T) {
+	s, c := newPairWithKey(t)
+	c.send("ONCE", "NEW")
+	s.rest(c)
+	session := strings.Fields(c.got())[1]
+
+	s.leave(s.here, partOfB)
+	s.expect(c, "", "ONCE "+session+" 1 DBSIZE")
+	s.arrive("b")
+	s.place(partOfB, 2)
+	s.expect(c, ":1\r\n")
+}
+
+// gather gives all slots to the first shard.
+func (s *shardPair) gather() {
+	for part := engine.PartsFrom + engine.Parts/2; part < engine.Numbers; part++ {
+		s.apply(s.far, func(b *engine.BatchWriter) { b.Leave(2, part) })
+		s.apply(s.here, func(b *engine.BatchWriter) { b.Take(2, part) })
+		s.place(part, 1)
+	}
+}
+
+// The placement names a single shard, which has given slots away meanwhile.
+func TestWholeReadSeesNoLaterWriteOfItsConnection(t *testing.T) {
+	s, c := newPairWithKey(t)
+	s.gather()
+	s.leave(s.here, partOfB)
+	s.expect(c, "", "DBSIZE", "SET c 1", "DBSIZE")
+
+	s.arrive("b")
+	s.place(partOfB, 2)
+	s.expect(c, ":1\r\n+OK\r\n:2\r\n")
+}
+
+// A node whose metadata lags does not know that database 0 is partitioned, so it starts the later requests at once.
+func TestWholeReadAtNodeWithOutdatedPlacement(t *testing.T) {
+	for _, shard := range []uint32{1, 2} {
+		s, c := newPairWithKey(t)
+		s.expect(c, "+OK\r\n", "SET a 1")
+		current := s.here.rep.places
+		outdated := &Placement{Own: 1, Shards: true}
+		for number := range outdated.Of {
+			outdated.Of[number] = shard
+		}
+
+		s.here.rep.places = outdated
+		s.expect(c, "", "DBSIZE")
+		s.here.rep.places = current
+		s.expect(c, ":2\r\n")
+
+		// The write belongs to the slots that the read lacks, or to the others.
+		for _, key := range []string{"{a}new", "{b}new"} {
+			s.expect(c, ":0\r\n", "DEL {a}none")
+			s.here.rep.places = outdated
+			c.sendLines("DBSIZE", "SET "+key+" 1")
+			s.rest(c)
+			s.here.rep.places = current
+			s.rest(c)
+			got := c.got()
+			if got != ":2\r\n+OK\r\n" && got != "-"+string(errOvertaken)+"\r\n+OK\r\n" {
+				t.Errorf("shard %d, key %s: got %q, want 2 keys or a refusal", shard, key, got)
+			}
+			s.expect(c, ":1\r\n", "DEL "+key)
+		}
+	}
+}
+
+func TestClusterPortStillCountsOneShard(t *testing.T) {
+	s, c := newPairWithKey(t)
+	s.expect(c, "+OK\r\n", "SET a 1")
+	c.mode = Cluster
+	s.expect(c, ":1\r\n", "DBSIZE")
+}
+
+func TestClientsCannotSkipSlots(t *testing.T) {
+	s, c := newPairWithKey(t)
+	c.send(skipSlotsCommand, allSlots.String())
+	s.rest(c)
+	if got := c.got(); !rejectsSkipSlots([]byte(got)) {
+		t.Errorf("got %q, want the error for an unknown command", got)
+	}
+}
+
+// olderSocket makes a session behave like that of version 0.9.0, which sends no mark, and does not know the command.
+type olderSocket struct{ *memoryPipe }
+
+func (s olderSocket) Write(b []byte) (int, error) {
+	_, err := s.memoryPipe.Write(bytes.ReplaceAll(b, []byte(skipSlotsCommand), []byte("_skipslotz")))
+	return len(b), err
+}
+
+func (s olderSocket) Read(b []byte) (int, error) {
+	s.in = bytes.ReplaceAll(s.in, []byte("_skipslotz"), []byte(skipSlotsCommand))
+	s.in = bytes.ReplaceAll(s.in, []byte("+slots\r\n"), []byte("+other\r\n"))
+	return s.memoryPipe.Read(b)
+}
+
+func TestWholeReadIsAnsweredByShardsOfMixedVersions(t *testing.T) {
+	for _, older := range []uint32{1, 2} {
+		s := newShardPair(t)
+		s.cut()
+		open := s.here.rep.open
+		s.here.rep.open = func(shard uint32, greeting []byte, owner SocketOwner) ForwardSocket {
+			sock := open(shard, greeting, owner)
+			if shard == older {
+				return olderSocket{sock.(*memoryPipe)}
+			}
+			return sock
+		}
+
+		c := s.here.dial()
+		s.expect(c, "+OK\r\n+OK\r\n", "SET a 1", "SET b 1")
+		for range 2 {
+			s.expect(c, ":2\r\n*2\r\n$1\r\na\r\n$1\r\nb\r\n", "DBSIZE", "RANGE - +")
+		}
+	}
+}
+
+// A long read takes its view only when it starts, and slots can leave until then.
+func TestWaitingBackgroundReadNoticesMovedSlots(t *testing.T) {
+	for _, test := range []struct{ lines, want string }{
+		{"KEYS *zzz", "*1\r\n$6\r\n{b}zzz\r\n"},
+		{"MULTI,KEYS *zzz,EXEC", "+OK\r\n+QUEUED\r\n-CROSSSLOT These databases are on different shards\r\n"},
+	} {
+		s, c := newPairWithKey(t)
+		s.gather()
+		for i := range engine.ShortRead {
+			c.send("SET", fmt.Sprint("{c}", i), "1")
+		}
+		c.send("SET", "{b}zzz", "1")
+		s.rest(c)
+		c.got()
+
+		var jobs []func()
+		s.here.srv.background = func(work, done func()) { jobs = append(jobs, func() { work(); done() }) }
+		reads := &s.here.srv.backgroundReads
+		occupant := &readJob{isFrozen: true, scratch: s.here.srv.scratch.Apart()}
+		reads.running = slices.Repeat([]*readJob{occupant}, readsRunningMax)
+		c.sendLines(strings.Split(test.lines, ",")...)
+		s.rest(c)
+		if len(reads.waiting) != 1 {
+			t.Fatalf("%s: %d reads wait for the background, want 1", test.lines, len(reads.waiting))
+		}
+
+		s.leave(s.here, partOfB)
+		s.arrive("{b}zzz")
+		s.place(partOfB, 2)
+		reads.running = nil
+		reads.start()
+		for ; len(jobs) > 0; jobs = jobs[1:] {
+			jobs[0]()
+		}
+		s.expect(c, test.want)
+	}
+}
