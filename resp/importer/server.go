@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/engine/value"
 	"github.com/laurocaetano/foxtail/resp/access"
 	"github.com/laurocaetano/foxtail/resp/client"
@@ -38,8 +39,18 @@ type master struct {
 	in     *bufio.Reader
 	stop   func() bool
 	dbs    []int
-	oldTTL bool   // the server lacks PEXPIRETIME, so PTTL is used
-	info   string // the reply to INFO when the import connected
+	oldTTL bool        // the server lacks PEXPIRETIME, so PTTL is used
+	info   string      // the reply to INFO when the import connected
+	slots  []slotRange // the slots that the primary served at the start; nil outside a Redis Cluster
+}
+
+// slotRange is an inclusive range of hash slots.
+type slotRange struct{ first, last int }
+
+// primary is a server from which the import reads keys.
+type primary struct {
+	addr  string
+	slots []slotRange
 }
 
 // replyBytesMax leaves room for the DUMP of any key.
@@ -92,11 +103,11 @@ func openServer(ctx context.Context, reach *access.Flags, text string, o *option
 	}
 
 	s := &server{at: at, indexesOnly: o.indexesOnly}
-	hosts, err := s.mastersOf(ctx, first)
-	for i := 0; i < len(hosts) && err == nil; i++ {
+	primaries, err := s.mastersOf(ctx, first)
+	for i := 0; i < len(primaries) && err == nil; i++ {
 		var node *access.Node
-		if node, err = first.At(hosts[i]); err == nil {
-			err = s.connect(ctx, node)
+		if node, err = first.At(primaries[i].addr); err == nil {
+			err = s.connect(ctx, node, primaries[i].slots)
 		}
 	}
 	if errors.As(err, new(*tls.CertificateVerificationError)) {
@@ -125,37 +136,42 @@ func (s *server) String() string {
 	return text + "; each key as it is when the import reads it"
 }
 
-// mastersOf returns the addresses of all primaries if the node belongs to a Redis Cluster, and otherwise the node's
-// own address.
-func (s *server) mastersOf(ctx context.Context, node *access.Node) ([]string, error) {
+// mastersOf returns all primaries if the node belongs to a Redis Cluster, and otherwise the node itself.
+func (s *server) mastersOf(ctx context.Context, node *access.Node) ([]primary, error) {
 	info, err := node.Ask(ctx, "INFO", "cluster")
 	if err != nil || !strings.Contains(info.Str, "cluster_enabled:1") {
-		return []string{node.Addr}, err
+		return []primary{{addr: node.Addr}}, err
 	}
 	slots, err := node.Ask(ctx, "CLUSTER", "SLOTS")
 	if err != nil {
 		return nil, err
 	}
 
-	var hosts []string
+	var primaries []primary
 	s.absentSlots = slotCount
 	for _, served := range slots.Elems {
 		// An element of CLUSTER SLOTS begins with the first slot, the last slot, and the primary's host and port.
 		if len(served.Elems) < 3 || len(served.Elems[2].Elems) < 2 {
 			return nil, errors.New("the cluster does not say where its masters are")
 		}
-		s.absentSlots -= int(served.Elems[1].Int - served.Elems[0].Int + 1)
+		span := slotRange{first: int(served.Elems[0].Int), last: int(served.Elems[1].Int)}
+		s.absentSlots -= span.last - span.first + 1
 
 		at := served.Elems[2].Elems
 		host := at[0].Str
 		if host == "" { // an empty host means the node that was asked
 			host, _, _ = net.SplitHostPort(node.Addr)
 		}
-		if a := net.JoinHostPort(host, strconv.FormatInt(at[1].Int, 10)); !slices.Contains(hosts, a) {
-			hosts = append(hosts, a)
+		addr := net.JoinHostPort(host, strconv.FormatInt(at[1].Int, 10))
+
+		i := slices.IndexFunc(primaries, func(p primary) bool { return p.addr == addr })
+		if i < 0 {
+			i = len(primaries)
+			primaries = append(primaries, primary{addr: addr})
 		}
+		primaries[i].slots = append(primaries[i].slots, span)
 	}
-	return hosts, nil
+	return primaries, nil
 }
 
 func dial(ctx context.Context, node *access.Node) (*master, error) {
@@ -167,11 +183,12 @@ func dial(ctx context.Context, node *access.Node) (*master, error) {
 }
 
 // connect opens a connection to one primary of the source, and records its databases and key counts.
-func (s *server) connect(ctx context.Context, node *access.Node) error {
+func (s *server) connect(ctx context.Context, node *access.Node, slots []slotRange) error {
 	m, err := dial(ctx, node)
 	if err != nil {
 		return err
 	}
+	m.slots = slots
 	s.masters = append(s.masters, m)
 	replies, err := m.ask([]string{"INFO", "keyspace"}, []string{"PEXPIRETIME", ""}, []string{"INFO"})
 	if err != nil {
@@ -206,12 +223,11 @@ func (s *server) connect(ctx context.Context, node *access.Node) error {
 // addUnlistedDatabases adds the databases that may have keys although the reply to INFO keyspace omits them. Some
 // services list no databases, and Foxtail cannot list those of a shard that is down.
 func (s *server) addUnlistedDatabases(m *master, keyspace string) error {
-	isFoxtail := infoField(m.info, "raft_node_id") != ""
 	switch {
 	case s.at.HasDatabase:
 		m.dbs = []int{s.at.Database}
 		return nil
-	case len(m.dbs) > 0 && !isFoxtail:
+	case len(m.dbs) > 0 && !m.isFoxtail():
 		return nil
 	}
 
@@ -229,6 +245,8 @@ func (s *server) addUnlistedDatabases(m *master, keyspace string) error {
 	m.dbs = slices.Compact(m.dbs)
 	return nil
 }
+
+func (m *master) isFoxtail() bool { return infoField(m.info, "raft_node_id") != "" }
 
 // selectableMax ends the search for databases at a server that accepts every SELECT.
 const selectableMax = 1024
@@ -403,22 +421,42 @@ func (m *master) scan(db int, each func(keys []client.Value) error) error {
 	if selected[0].IsError() && db != 0 { // a server that refuses SELECT stays in database 0
 		return errors.New("SELECT: " + selected[0].Str)
 	}
+
+	// At Foxtail's Redis Cluster port, SCAN skips the slots that have left the shard, so moving slots could be read at no
+	// primary. CLUSTERSCAN lists the keys of all shards, and reading a moved key then succeeds or fails with -MOVED.
+	command := "SCAN"
+	listsAllShards := m.slots != nil && m.isFoxtail()
+	if listsAllShards {
+		command = "CLUSTERSCAN"
+	}
+
 	for cursor := "0"; ; {
-		page, err := m.ask([]string{"SCAN", cursor, "COUNT", strconv.Itoa(scanCount)})
+		page, err := m.ask([]string{command, cursor, "COUNT", strconv.Itoa(scanCount)})
 		if err != nil {
 			return err
 		}
 		if page[0].IsError() || len(page[0].Elems) != 2 {
-			return errors.New("SCAN: " + page[0].Str)
+			return errors.New(command + ": " + page[0].Str)
 		}
+
 		cursor = page[0].Elems[0].Str
-		if err := each(page[0].Elems[1].Elems); err != nil {
+		keys := page[0].Elems[1].Elems
+		if listsAllShards {
+			keys = slices.DeleteFunc(keys, func(key client.Value) bool { return !m.serves(key.Str) })
+		}
+		if err := each(keys); err != nil {
 			return err
 		}
 		if cursor == "0" {
 			return nil
 		}
 	}
+}
+
+// serves reports whether the key was in one of the primary's slots at the start of the import.
+func (m *master) serves(key string) bool {
+	slot := engine.SlotOf([]byte(key))
+	return slices.ContainsFunc(m.slots, func(r slotRange) bool { return r.first <= slot && slot <= r.last })
 }
 
 // loadableTypes are the replies of TYPE for the values that Foxtail has.
