@@ -124,6 +124,8 @@
 //	C18 The tokens of a lock only rise, in the log and for its clients, and none is given twice. A lock stays with its
 //	    holder until it is released or expires. Each waiting client eventually gets the lock (locks.go).
 //	C19 At the end, RANGE replies at each node with all keys in their order, whatever shards they are on (ranges.go).
+//	    While parts move, RANGE, KEYS, DBSIZE and RANDOMKEY see each lasting key once, and no later write of their
+//	    connection (census.go).
 //	C20 Each reply of FT.SEARCH and FT.AGGREGATE is that of a scan at a moment between request and reply, or in its
 //	    transaction. The pages of a cursor, read at any nodes, make up such a reply or end with an error.
 //	    At each snapshot, after each restore and at the end, each index equals a rebuilt one (search.go).
@@ -161,6 +163,8 @@
 //	    its process (queues.go). A push serves no worker that its node has seen leave (queues_departure.go).
 //	C35 Without a fault, no member of a full cache refuses a request during snapshots and consistency checks, and a
 //	    check holds no writes. The runs with evictions end with this phase (full_cache.go).
+//	C36 A detached copy of a shard has exactly the keys and values that the shard serves. Each lasting key is in the
+//	    copy of a shard, unless a shard reports a handover (shard_copies.go).
 //
 // # Testing the checks
 //

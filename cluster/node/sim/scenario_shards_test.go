@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/cluster"
 	"github.com/laurocaetano/foxtail/cluster/node/history"
+	"github.com/laurocaetano/foxtail/engine"
 	respclient "github.com/laurocaetano/foxtail/resp/client"
 )
 
@@ -189,6 +191,42 @@ func TestStatusDoesNotVouchForAShardBehindALongQueue(t *testing.T) {
 		s.audit(sender)
 		if s.stats.Audits.Failing != 1 || s.stats.Audits.Steps != 1 {
 			s.failf("the audit has the result %+v, want a failure that one step ends", s.stats.Audits)
+		}
+	})
+}
+
+// Parts of the database move back and forth without a pause. No read of the whole database may be wrong or refused, and
+// the copies of the shards must be right after each step of each move.
+func TestWholeDatabaseIsReadAndCopiedWhilePartsMove(t *testing.T) {
+	play(t, layout{mode: Always, nodes: 1, shards: true}, func(s scenario) {
+		x := newCensus(s.world)
+		x.isAlone = true
+		s.actors = append(s.actors, x)
+		x.start()
+		s.until("the keys exist", healLimit, func() bool { return x.counted > 0 })
+
+		via := s.leader(0)
+		places := via.node.Places()
+		via.post(func() { s.change(via, true, 0) })
+		s.until("the database is partitioned", healLimit, func() bool {
+			_, isDivided := places.Cut()
+			return isDivided
+		})
+
+		const moves = 4 * tagsMax
+		for i := range moves {
+			part := engine.PartOf(engine.SlotOf([]byte(strconv.Itoa(i % tagsMax))))
+			from := places.ShardOf(part)
+			s.until("the part's last move has ended", healLimit, func() bool {
+				return !slices.ContainsFunc(places.Moves(), func(m cluster.Move) bool { return m.DB == part })
+			})
+			via.post(func() { s.change(via, true, part) })
+			s.until("the part has moved", healLimit, func() bool { return places.ShardOf(part) != from })
+		}
+
+		x.end()
+		if x.refused > 0 || x.counted < moves {
+			s.failf("C19: %d reads were answered and %d refused during %d moves", x.counted, x.refused, moves)
 		}
 	})
 }

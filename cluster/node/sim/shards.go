@@ -219,15 +219,21 @@ func (p *proc) asksOtherShard(e *engine.Engine, key string) bool {
 const allParts = 1<<engine.Parts - 1
 
 // owns records which parts of the database this shard owns after its latest entry. It fails the run if another shard
-// owns any of the same parts.
+// owns any of the same parts. After some entries, it also checks the copies of the shards.
 func (b *stateChecker) owns(m *machine) {
 	if !b.w.shards || m.given != b.last || m.state().Applied() != b.last {
 		return
 	}
+	before, isNewEntry := b.owned, b.ownedAt != b.last
 	b.owned, b.ownedAt = partsOf(m.state()), b.last
 	for _, o := range b.w.checkers {
 		if both := b.owned & o.owned; o != b && both != 0 && o.ownedAt == o.last {
 			b.w.failf("two shards have the parts %064b of the database: %d after entry %d, and %d after entry %d", both, b.group, b.last, o.group, o.last)
 		}
+	}
+
+	isSampled := isNewEntry && b.w.rng("copies", int(b.last)).IntN(copiesOneIn) == 0
+	if b.owned != before || isSampled {
+		b.w.checkCopies()
 	}
 }

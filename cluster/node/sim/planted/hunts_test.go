@@ -50,6 +50,7 @@ var hunts = []hunt{
 	{"C18", "token-by-clock", "has token|gives client",
 		flags{"-runs=locks", "-nodes=1", "-only=set all clocks back, take snapshots, and kill every process"}},
 	{"C19", "range-out-of-order", "which is not so", flags{"-runs=parts", "-nodes=1"}},
+	{"C19", "missing-slots-are-ignored", "does not see each of", flags{"-runs=parts", "-nodes=1"}},
 	{"C20", "group-misses-row", "the query", flags{"-runs=sessions", "-nodes=1"}},
 	{"C21", "removal-frees-its-slot", "links of a vector set are wrong", flags{"-runs=vectors", "-nodes=1"}},
 	{"C22", "audit-readyz-always", "A1: .* PING and /readyz disagree", flags{"-audit"}},
@@ -65,6 +66,8 @@ var hunts = []hunt{
 	{"C29", "pods-name-is-no-identity", "two members have the name", flags{"-runs=pods"}},
 	{"C34", "receipt-is-never-proposed", "delivered twice without any fault",
 		flags{"-runs=receipts", "-nodes=1", "-faulty=3s"}},
+	{"C36", "detach-adopts-old-copy", "but its copy has", flags{"-runs=shards", "-nodes=1"}},
+	{"C36", "handover-is-unreported", "in the copy of no shard", flags{"-runs=shards", "-nodes=1"}},
 }
 
 //ci:all

@@ -12,6 +12,12 @@ var inEngine = []row{
 	{"old-owner-reads", []change{
 		{core, "Engine.View", `if e.data.owned.isSharded() {`, `if false {`},
 	}, test(core, "TestCommandsOnUnownedDatabaseHaveNoEffect", `GET a .*\s+got .*\s+want -TRYAGAIN`)},
+	{"detach-adopts-old-copy", []change{
+		{core, "Engine.Detach", `e.moves.empty(number)`, `_ = number`},
+	}, scenario("TestWholeDatabaseIsReadAndCopiedWhilePartsMove", "C36: .* but its copy has")},
+	{"handover-is-unreported", []change{
+		{core, "Engine.Handover", `return e.moves.handover()`, `return 0, 0, false`},
+	}, scenario("TestWholeDatabaseIsReadAndCopiedWhilePartsMove", "C36: .* in the copy of no shard")},
 	{"cut-leaves-key", []change{
 		{core, "dataset.divide", `if ds.dbs[0].len() > 0 {`, `if ds.dbs[0].len() > 1 {`},
 	}, test(core, "TestPartitioningMovesTheLastKey", "got :2")},
