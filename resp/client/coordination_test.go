@@ -272,6 +272,42 @@ func TestLockWithLostReplies(t *testing.T) {
 	})
 }
 
+func TestCancelledWaiterLeavesNoLock(t *testing.T) {
+	withAndWithoutOnce(t, func(t *testing.T, f *fixture) {
+		f.do("ACL", "SETUSER", "locker", "on", ">word", "~lock", "+ping", "+lock", "+set", "+delifeq")
+		if f.once {
+			f.do("ACL", "SETUSER", "locker", "+once")
+		}
+		opt := client.Options{Username: "locker", Password: "word", Once: f.once, ConnsMax: 1, Timeout: time.Minute}
+		db := dial(t, f.server.Addr(), opt)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+
+		held, err := db.Lock(ctx, "lock", time.Hour)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for range 3 {
+			request, cancel := context.WithCancel(ctx)
+			time.AfterFunc(10*time.Millisecond, cancel)
+			_, err := db.Lock(request, "lock", time.Hour)
+			wantError(t, err, context.Canceled)
+		}
+		wantError(t, held.Extend(ctx, time.Hour), nil)
+		wantError(t, held.Release(ctx), nil)
+
+		for range 2 { // The second call needs the release of the first.
+			wantError(t, db.WithLock(ctx, "lock", time.Hour, func(context.Context, int64) error { return nil }), nil)
+		}
+		if denied := f.do("ACL", "LOG").Elems; slices.ContainsFunc(denied, isNotOptional) {
+			t.Errorf("the client needs further permissions: %v", denied)
+		}
+	})
+}
+
+// isNotOptional reports whether an entry of the ACL log is about a command that the client cannot do without.
+func isNotOptional(entry client.Value) bool { return entry.Field("object").Str != "client|setinfo" }
+
 func TestChangesArriveOnceAndInOrder(t *testing.T) {
 	withAndWithoutOnce(t, func(t *testing.T, f *fixture) {
 		start := f.record()

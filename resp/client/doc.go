@@ -15,6 +15,7 @@
 //   - [Client.CompareAndSet] writes a key only if the key is unchanged, or only if it is absent.
 //   - [Client.Range] and [Client.RangePrefix] iterate over sorted keys.
 //   - [Client.Lock] acquires a distributed lock with a fencing token.
+//   - [Client.WithLock] keeps such a lock while a function runs, which elects a leader.
 //   - [Client.Changes] follows a change stream.
 //
 // # Concurrency and failover
@@ -28,10 +29,11 @@
 // # Timeouts and cancellation
 //
 // Every call returns when its context ends, with an error that wraps the context's error. A write that was already sent
-// may still be applied, so its error is an *UncertainError. Other calls are not affected.
+// may still be applied, so its error is an *UncertainError. Other calls are not affected. Only WithLock first waits for
+// its work, and releases its lock.
 //
 // Options.Timeout limits a call whose context has no deadline. That timeout is extended by the time for which the
-// command blocks, and while its bytes are being transferred. Lock and Changes wait until their context ends.
+// command blocks, and while its bytes are being transferred. Lock, WithLock and Changes wait until their context ends.
 //
 // # The protocol
 //

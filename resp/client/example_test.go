@@ -146,6 +146,46 @@ func ExampleClient_Lock() {
 	// Output: the report is stored
 }
 
+// Every instance of a service runs this loop, and one instance at a time is the leader.
+func ExampleClient_WithLock() {
+	ctx, shutDown := context.WithCancel(context.Background())
+	defer shutDown()
+	db, stop := connect(ctx)
+	defer stop()
+
+	// A suspended process or a wrong clock can let a former leader write, so the protected resource checks the token.
+	// Here the resource is a hash, which rejects a token below the highest that it has seen.
+	const store = `
+		if tonumber(ARGV[1]) < tonumber(redis.call('HGET', KEYS[1], 'token') or 0) then
+			return redis.error_reply('FENCED another leader has written')
+		end
+		return redis.call('HSET', KEYS[1], 'token', ARGV[1], 'body', ARGV[2])`
+
+	lead := func(ctx context.Context, token int64) error {
+		for round := 1; ; round++ {
+			if _, err := db.Do(ctx, "EVAL", store, 1, "report", token, round); err != nil {
+				return err
+			}
+			fmt.Println("the leader has stored report", round)
+			shutDown() // A real service would continue.
+
+			select {
+			case <-ctx.Done(): // The service shuts down, or the lock is no longer safe.
+				return nil
+			case <-time.After(time.Minute):
+			}
+		}
+	}
+
+	for ctx.Err() == nil {
+		if err := db.WithLock(ctx, "leader", 10*time.Second, lead); err != nil && ctx.Err() == nil {
+			log.Print("not the leader: ", err)
+			time.Sleep(time.Second) // An error such as NOPERM would recur at once.
+		}
+	}
+	// Output: the leader has stored report 1
+}
+
 func ExampleLock_Extend() {
 	ctx := context.Background()
 	db, stop := connect(ctx)

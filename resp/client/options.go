@@ -17,7 +17,8 @@ type Options struct {
 	DB                 int
 	// ConnsMax is the maximum number of concurrent calls, including blocked ones. Further calls wait for their turn.
 	// Zero allows 16 ordinary calls and, separately, 4,096 blocking calls, so that the calls which wait for a lock or
-	// a job cannot keep out the call that would serve them.
+	// a job cannot keep out the call that would serve them. The background work of Lock and WithLock has separate
+	// limits, and opens further connections.
 	ConnsMax int
 	// DialTimeout limits one attempt to connect to one node. Zero selects 1 s. A slower DNS lookup continues in the
 	// background, and a later attempt uses its result.
