@@ -141,3 +141,29 @@ func TestDeadArchiveLeavesRoomOnASmallDisk(t *testing.T) {
 		t.Errorf("the log has %d bytes, want at most %d", got, most)
 	}
 }
+
+// The average size of the entries says nothing about the number of entries that fit into the budget.
+func TestRestartKeepsEntriesOfVeryDifferentSizes(t *testing.T) {
+	c := newArchivingCluster(t, 1)
+	d := c.node(1)
+	c.overwrite(retainedDataCount * 3 / 4)
+	lastLarge := d.n.groups.all[1].applied
+	for range 500 {
+		o := d.propose("x")
+		c.until("applied", time.Second, func() bool { return o.applied == 1 })
+		d.sm.entries = d.sm.entries[:retainedDataCount]
+	}
+	c.snapshotAll()
+
+	c.kill(1)
+	c.restart(1)
+	c.pass(3, false)
+	c.overwrite(retainedDataCount / 2)
+	c.snapshotAll()
+	c.pass(3, false)
+
+	if !d.n.groups.all[1].hasEntriesAfter(lastLarge) {
+		t.Error("the log has dropped small entries, although they fit into its budget")
+	}
+	c.expectLog("after a restart", retainedDataCount)
+}

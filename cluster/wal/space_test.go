@@ -591,3 +591,30 @@ func TestLogSurvivesPowerLossDuringRotation(t *testing.T) {
 		}
 	}
 }
+
+func TestLastBeyondUsesTheSizesOfReplayedEntries(t *testing.T) {
+	fs := NewMemFS()
+	l, _, err := Open(fs, "d", smallOptions())
+	must(t, err)
+	sizes := []int64{900, 1, 1, 500, 1}
+	for i, size := range sizes {
+		u := Update{Group: 1, HardState: hard(1, 1, 0)}
+		u.Entries = append(u.Entries, entry(uint64(i+1), 1, strings.Repeat("z", int(size))))
+		must(t, l.Append([]Update{u}))
+	}
+	must(t, l.Close())
+	l, _, err = Open(fs, "d", smallOptions())
+	must(t, err)
+	defer l.Close()
+
+	left := l.Size(1)
+	for i, size := range sizes {
+		if fits, exceeds := l.LastBeyond(1, left), l.LastBeyond(1, left-1); fits != uint64(i) || exceeds != fits+1 {
+			t.Errorf("%d bytes need a cut at %d, and one byte less at %d, want %d and %d", left, fits, exceeds, i, i+1)
+		}
+		left -= recordSize(size)
+	}
+	if got := l.LastBeyond(2, 0); got != 0 {
+		t.Errorf("an unknown group needs a cut at %d", got)
+	}
+}
