@@ -100,6 +100,47 @@ func pemOf(t *testing.T, name string, serial int64, from, until time.Time) strin
 		string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER}))
 }
 
+func TestFilesWithByteOrderMarksLoad(t *testing.T) {
+	now := time.Now()
+	authorities := x509.NewCertPool()
+	savedOnWindows := func(names ...string) (path string) {
+		var text string
+		for _, name := range names {
+			blocks := pemOf(t, name, 1, now, now.Add(day))
+			authorities.AppendCertsFromPEM([]byte(blocks))
+			text += strings.NewReplacer("-----BEGIN", "\ufeff-----BEGIN", "\n", "\r\n").Replace(blocks)
+		}
+
+		path = filepath.Join(t.TempDir(), "file.pem")
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return path
+	}
+	bundle, inDirectory := savedOnWindows("first", "second"), savedOnWindows("third")
+	want := authorities.Clone()
+	server, client := savedOnWindows("server"), savedOnWindows("client")
+
+	cfg, err := config.Load([]string{"--tls-port", "1", "--tls-cluster", "yes",
+		"--tls-cert-file", server, "--tls-key-file", server,
+		"--tls-client-cert-file", client, "--tls-client-key-file", client,
+		"--tls-ca-cert-file", bundle, "--tls-ca-cert-dir", filepath.Dir(inDirectory)}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var s security
+	if err := s.configure(cfg); err != nil {
+		t.Fatal(err)
+	}
+
+	if !s.current.Load().Peers.ClientCAs.Equal(want) {
+		t.Error("the node does not trust exactly the three authorities")
+	}
+	if got := s.dialPeers().Certificates[0].Leaf.Subject.CommonName; got != "client" {
+		t.Errorf("the node presents the certificate %q, want client", got)
+	}
+}
+
 func TestCertificateExpiry(t *testing.T) {
 	dir, now := t.TempDir(), time.Now().Truncate(time.Second)
 	write := func(name, text string) string {

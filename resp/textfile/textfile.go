@@ -1,4 +1,5 @@
-// Package textfile reads text as editors and shells of any system save it: configuration files and ACL files.
+// Package textfile reads text as editors and shells of any system save it: configuration files, ACL files,
+// certificates and keys.
 package textfile
 
 import (

@@ -131,7 +131,7 @@ func TestS3SupportsEndpointPathAndCustomCA(t *testing.T) {
 		t.Errorf("with another file: %v", err)
 	}
 	bundle := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
-	t.Setenv("AWS_CA_BUNDLE", textFile(t, string(bundle)))
+	t.Setenv("AWS_CA_BUNDLE", textFile(t, "\ufeff"+string(bundle))) // as saved on Windows
 	s := mustOpenS3(t)
 	s.prefix = "a b+ü/"
 	useS3(t, s, 100)
