@@ -156,10 +156,11 @@ func (c *Conn) closesInPlaceOf(e engine.Error, cmd *command, awaitsElement bool)
 }
 
 // mayForgetWatch reports whether a close could cost the client an update. ioredis, for example, repeats a read on a new
-// connection without the WATCH, so its transaction runs unguarded. redis-py is known to fail the transaction instead.
-// It needs the close, because Celery and RQ use WATCH, and exit on the error.
+// connection without the WATCH, so its transaction runs unguarded. redis-py and its fork valkey-py are known to fail
+// the transaction instead. They need the close, because Celery and RQ use WATCH, and exit on the error.
 func (c *Conn) mayForgetWatch() bool {
-	return c.isWatching() && !strings.HasPrefix(c.libName, "redis-py")
+	failsTransaction := strings.HasPrefix(c.libName, "redis-py") || strings.HasPrefix(c.libName, "valkey-py")
+	return c.isWatching() && !failsTransaction
 }
 
 // closesAt reports whether the connection ends at the oldest request of its queue, which has failed. That request then

@@ -269,17 +269,24 @@ func TestLongPipelineInPartsCountsAsOne(t *testing.T) {
 	}
 }
 
-// redis-py fails the transaction after a close, and RQ then repeats the transaction instead of exiting.
+// redis-py fails the transaction after a close, and RQ then repeats the transaction instead of exiting. Its fork
+// valkey-py does the same.
 func TestRedisPyThatWatchesKeysGetsTheClose(t *testing.T) {
-	n := newServingNode(t)
-	c := n.library(Standalone)
-	c.sendLines("WATCH k")
-	n.pass(20 * time.Millisecond)
-	c.expectOutcome("+OK")
-	n.cutOff()
-	c.sendLines("GET k")
-	n.failReads()
-	c.expectOutcome("end")
+	for _, library := range []string{"redis-py", "valkey-py", "valkey-py(django-valkey_v1)"} {
+		t.Run(library, func(t *testing.T) {
+			n := newServingNode(t)
+			c := n.client(Standalone)
+			c.expect("+OK\r\n", "CLIENT", "SETINFO", "LIB-NAME", library)
+			c.sendLines("WATCH k")
+			n.pass(20 * time.Millisecond)
+			c.expectOutcome("+OK")
+
+			n.cutOff()
+			c.sendLines("GET k")
+			n.failReads()
+			c.expectOutcome("end")
+		})
+	}
 }
 
 // After a close, ioredis repeats the read on a connection without the WATCH, and its transaction can lose an update.
