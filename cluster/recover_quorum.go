@@ -92,8 +92,8 @@ func (s *forcedRecovery) askMember(r *NodeRecord) (info NodeInfo, ok bool, refus
 
 	s.cfg.Ask(r.Addr.Client(), Who, nil, func(reply []byte, err error) {
 		if lookup, isLookup := errors.AsType[*net.DNSError](err); isLookup && !lookup.IsNotFound {
-			refusal = fmt.Errorf("%w: %s may still run, but the name servers fail (%w). Repair the DNS, or put "+
-				"the last IP address of every member into /etc/hosts, and try again",
+			refusal = fmt.Errorf("%w: %s may still run, but the name servers fail (%w). Repair the DNS, and try "+
+				"again. If the DNS stays broken, make sure that the lost members are stopped, and add --ignore-dns",
 				ErrRefused, r.Addr.Client(), lookup)
 			return
 		}

@@ -63,7 +63,7 @@ func handleControl(ctx context.Context, r control.Request, out io.Writer) (err e
 	case control.Restore:
 		err = db.restoreBackup(ctx, r, out)
 	case control.Recover:
-		begun, err = db.beginRecovery(ctx, r.Yes, out)
+		begun, err = db.beginRecovery(ctx, r, out)
 	case control.Refill:
 		begun, err = db.beginRefill(out)
 	default:
@@ -177,11 +177,10 @@ func (db *Node) beginRefill(out io.Writer) (*repair, error) {
 
 // beginRecovery handles "foxtail control recover". A durable node restarts and returns the pending repair of its
 // directory. An in-memory node is recovered without a restart, and returns a nil repair.
-func (db *Node) beginRecovery(ctx context.Context, isConfirmed bool, out io.Writer) (*repair, error) {
+func (db *Node) beginRecovery(ctx context.Context, request control.Request, out io.Writer) (*repair, error) {
 	var report, dir string
 	var isDurable bool
-	secure := db.security.dialPeers()
-	askAll := func(addrs []cluster.Addr) askFunc { return askBefore(addrs, secure) }
+	members := probe{secure: db.security.dialPeers(), ignoresDNS: request.IgnoreDNS}
 	err := db.awaitLoop(func(done func(error)) {
 		if db.node == nil {
 			done(errors.New("the node has not loaded its data: see its log"))
@@ -189,7 +188,7 @@ func (db *Node) beginRecovery(ctx context.Context, isConfirmed bool, out io.Writ
 		}
 		dir = db.cfg.Str("dir")
 		isDurable = db.cfg.Bool("appendonly")
-		cluster.CheckRecovery(db.node, askAll, func(r cluster.SurvivorState, err error) {
+		cluster.CheckRecovery(db.node, members.askBefore, func(r cluster.SurvivorState, err error) {
 			report = describe(r, db.machine.engine, time.Now())
 			done(err)
 		})
@@ -198,11 +197,11 @@ func (db *Node) beginRecovery(ctx context.Context, isConfirmed bool, out io.Writ
 	switch err = cmp.Or(err, ctx.Err()); {
 	case err != nil:
 		return nil, err
-	case !isConfirmed:
+	case !request.Yes:
 		fmt.Fprint(out, report)
 		return nil, control.ErrNotConfirmed
 	case isDurable:
-		return db.restartFor(func(*Node) error { return recoverUnattended(dir, secure, out) })
+		return db.restartFor(func(*Node) error { return recoverUnattended(dir, members, out) })
 	}
 
 	err = db.awaitLoop(func(done func(error)) {

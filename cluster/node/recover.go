@@ -11,6 +11,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"math/rand/v2"
+	"net"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -32,6 +33,7 @@ other nodes are permanently lost. The node becomes the only voter, with all its 
 that returns moves its files to a backup directory, and rejoins. If there are several shards, only
 the Raft groups without a quorum continue from this node.
 The command asks the other members first, and refuses while enough of them reply to form a quorum.
+It also refuses while the DNS fails for a member's name, unless you add --ignore-dns.
 
 foxtail recover [--yes] DIR --new-cluster makes a separate cluster from a copy of a node's directory.
 The original cluster can keep running, and the two clusters never connect.
@@ -59,6 +61,8 @@ func Recover(args []string) int {
 	yes := flags.Bool("yes", false, "do not ask for confirmation before changing the directory")
 	isCopy := flags.Bool("new-cluster", false, "make a separate cluster from a copy, even if the original replies")
 	resets := flags.Bool("reset-default-user", false, "reset the user default at the next start of the node")
+	var members probe
+	flags.BoolVar(&members.ignoresDNS, "ignore-dns", false, "count a member as stopped if the DNS fails for its name")
 	var before uint64
 	flags.Func("before", "drop the log entry with this `index` and all later ones", func(text string) (err error) {
 		if before, err = strconv.ParseUint(text, 10, 64); err != nil || before == 0 {
@@ -93,9 +97,9 @@ func Recover(args []string) int {
 	if *resets {
 		err = requestUserReset(dir, confirm)
 	} else if before == 0 {
-		err = recoverDir(dir, *isCopy, os.Stdout, confirm)
+		err = recoverDir(dir, *isCopy, members, os.Stdout, confirm)
 	} else {
-		err = recoverBefore(dir, before, os.Stdout, confirm)
+		err = recoverBefore(dir, before, members, os.Stdout, confirm)
 	}
 	if ownerErr == nil {
 		ownerErr = returnFilesToOwner(dir)
@@ -139,7 +143,7 @@ type recovery struct {
 
 // prepareRecovery checks that dir holds intact data of a stopped cluster member, and returns the configuration for
 // opening it. On success, the caller must stop the result's watchdog.
-func prepareRecovery(dir string, secure *tls.Config, out io.Writer) (*recovery, error) {
+func prepareRecovery(dir string, members probe, out io.Writer) (*recovery, error) {
 	found, err := inspect(dir, cluster.Addr{})
 	switch {
 	case errors.As(err, new(*wal.LockedError)):
@@ -167,15 +171,15 @@ func prepareRecovery(dir string, secure *tls.Config, out io.Writer) (*recovery, 
 			return r.state
 		},
 		Level: engine.Level, Rand: rand.New(rand.NewChaCha8(seed)), Background: func(work, done func()) { work(); done() },
-		Ask: askBefore(found.Others, secure), UnixMs: time.Now().UnixMilli(), Log: log,
+		Ask: members.askBefore(found.Others), UnixMs: time.Now().UnixMilli(), Log: log,
 	}
 	return r, nil
 }
 
 // recoverDir implements "foxtail recover DIR", with --new-cluster if isCopy is true. It prints the report, and recovers
 // the node only after confirmed has returned true.
-func recoverDir(dir string, isCopy bool, out io.Writer, confirmed func(question string) bool) error {
-	prepared, err := prepareRecovery(dir, nil, out)
+func recoverDir(dir string, isCopy bool, members probe, out io.Writer, confirmed func(question string) bool) error {
+	prepared, err := prepareRecovery(dir, members, out)
 	if err != nil {
 		return err
 	}
@@ -212,8 +216,8 @@ func recoverDir(dir string, isCopy bool, out io.Writer, confirmed func(question 
 
 // recoverUnattended recovers the node in dir without prompting, because the operator confirmed through "foxtail
 // control" while the node was running. It probes the other members again, because one may have returned since then.
-func recoverUnattended(dir string, secure *tls.Config, out io.Writer) error {
-	prepared, err := prepareRecovery(dir, secure, out)
+func recoverUnattended(dir string, members probe, out io.Writer) error {
+	prepared, err := prepareRecovery(dir, members, out)
 	if err != nil {
 		return err
 	}
@@ -365,8 +369,8 @@ const droppedPrefix = "dropped-"
 
 // recoverBefore implements "foxtail recover DIR --before INDEX", which drops the entry at index and all later entries.
 // It changes the directory only after confirmed has returned true.
-func recoverBefore(dir string, index uint64, out io.Writer, confirmed func(question string) bool) error {
-	r, err := prepareRecovery(dir, nil, out)
+func recoverBefore(dir string, index uint64, members probe, out io.Writer, confirmed func(question string) bool) error {
+	r, err := prepareRecovery(dir, members, out)
 	if err != nil {
 		return err
 	}
@@ -488,9 +492,27 @@ func copyFile(from, to string) error {
 // cluster.Config.Ask.
 type askFunc = func(addr string, q cluster.Question, body []byte, done func([]byte, error))
 
+// probe holds the settings with which a recovery asks the other members.
+type probe struct {
+	secure     *tls.Config // the configuration for dialing peers, or nil
+	ignoresDNS bool        // the operator has confirmed that the members whose lookups fail are stopped
+}
+
+// errNoAddress replaces the error of a lookup under --ignore-dns. A recovery takes that member for stopped.
+var errNoAddress = errors.New("the member's address is unknown")
+
+// ask is askWho with the settings of the probe.
+func (p probe) ask(addr string) ([]byte, error) {
+	said, err := askWho(addr, p.secure)
+	if p.ignoresDNS && errors.As(err, new(*net.DNSError)) {
+		return nil, errNoAddress
+	}
+	return said, err
+}
+
 // askBefore asks the nodes at addrs for their identity in parallel, and returns an askFunc that answers from the
-// collected replies. The argument own is the TLS configuration for dialing peers, or nil.
-func askBefore(addrs []cluster.Addr, own *tls.Config) askFunc {
+// collected replies.
+func (p probe) askBefore(addrs []cluster.Addr) askFunc {
 	type reply struct {
 		said []byte
 		err  error
@@ -500,7 +522,7 @@ func askBefore(addrs []cluster.Addr, own *tls.Config) askFunc {
 	replies := map[string]reply{}
 	for _, a := range addrs {
 		all.Go(func() {
-			said, err := askWho(a.Client(), own)
+			said, err := p.ask(a.Client())
 			mu.Lock()
 			defer mu.Unlock()
 			replies[a.Client()] = reply{said, err}
@@ -510,7 +532,7 @@ func askBefore(addrs []cluster.Addr, own *tls.Config) askFunc {
 	return func(addr string, _ cluster.Question, _ []byte, done func([]byte, error)) {
 		r, ok := replies[addr]
 		if !ok { // a member that has come since the directory's list was written
-			r.said, r.err = askWho(addr, own)
+			r.said, r.err = p.ask(addr)
 		}
 		done(r.said, r.err)
 	}

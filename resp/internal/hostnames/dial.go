@@ -54,13 +54,13 @@ func dialThrough(ctx context.Context, names *cache, dial dialFunc, network, addr
 		return nil, asDialError(err)
 	}
 	// If a name server has denied the name, only WithoutAddress permits dialing the last known addresses.
-	if known.notFound != nil && fallback != WithoutAddress {
-		return nil, asDialError(known.notFound)
+	if known.disowned != nil && fallback != WithoutAddress {
+		return nil, asDialError(known.disowned)
 	}
 
 	conn, err := dialAny(ctx, dial, known.ips, port)
 	if err != nil {
-		return nil, cmp.Or(asDialError(known.notFound), err)
+		return nil, cmp.Or(asDialError(known.disowned), err)
 	}
 	return conn, nil
 }

@@ -145,6 +145,20 @@ func TestDeniedNameLeadsOnlyToAuthenticatedHosts(t *testing.T) {
 	})
 }
 
+// The host may have returned since the denial, so a caller must not take it for absent.
+func TestFailedLookupOutdatesADenial(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.replyAfter(0, nil, "old")
+		w.expect(WithoutAnswer, "old:1", 0)
+		w.replyAfter(0, errDenied)
+		w.expect(WithoutAnswer, unknown, 0)
+
+		w.replyAfter(0, errSilent)
+		w.expect(WithoutAnswer, asDialError(errSilent).Error(), 0)
+		w.expect(WithoutAddress, "old:1", 0)
+	})
+}
+
 func TestDialTriesEveryAddress(t *testing.T) {
 	inWorld(t, func(w *world) {
 		for _, test := range []struct {

@@ -19,15 +19,30 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/torture/process"
 )
 
-// mutedSocket is the socket of a name server that a test can silence.
+// mutedSocket is the socket of a name server that a test can silence, or cut off from one domain.
 type mutedSocket struct {
 	net.PacketConn
-	isSilent atomic.Bool
+	isSilent      atomic.Bool
+	failingDomain atomic.Pointer[string] // the names in this domain get SERVFAIL; nil: none
 }
 
 func (s *mutedSocket) WriteTo(answer []byte, to net.Addr) (int, error) {
 	if s.isSilent.Load() {
 		return len(answer), nil
+	}
+
+	var m dnsmessage.Message
+	if err := m.Unpack(answer); err != nil {
+		return 0, err
+	}
+	if domain := s.failingDomain.Load(); domain != nil && strings.HasSuffix(m.Questions[0].Name.String(), *domain+".") {
+		m.RCode = dnsmessage.RCodeServerFailure
+		m.Answers = nil
+	}
+
+	answer, err := m.Pack()
+	if err != nil {
+		return 0, err
 	}
 	return s.PacketConn.WriteTo(answer, to)
 }
@@ -59,7 +74,7 @@ func serveZone(t *testing.T, ip string, zone *sync.Map) *mutedSocket {
 // namedHost is a container that finds other containers only through two name servers.
 type namedHost struct {
 	*container
-	name string
+	name string // the name of the host's record
 	zone *sync.Map
 	addr string
 	kill func()
@@ -157,4 +172,73 @@ func TestSilentNameServers(t *testing.T) {
 	if strings.Contains(replica.log.String(), "does not report its settings") {
 		t.Errorf("the lookup has used up the time for the primary's settings:\n%s", replica.log)
 	}
+}
+
+// expectExit runs a command of foxtail on the host, and checks its exit code and a part of its output.
+func (h *namedHost) expectExit(code int, mention string, args ...string) {
+	h.t.Helper()
+	cmd := h.command(append([]string{"foxtail"}, args...)...)
+	out, err := cmd.CombinedOutput()
+	if cmd.ProcessState.ExitCode() != code || !strings.Contains(string(out), mention) {
+		h.t.Fatalf("%s: foxtail %q: %v, want the exit code %d and %q:\n%s", h.name, args, err, code, mention, out)
+	}
+}
+
+// The hosts have short names. Their domain fails, while the name server still denies the bare names.
+func TestFailingSearchDomain(t *testing.T) {
+	if !isIsolated(t) {
+		return
+	}
+	zone := new(sync.Map)
+	server := serveZone(t, "127.0.0.53", zone)
+	host := func(name string) *namedHost {
+		h := newNamedHost(t, name+".corp.test", zone)
+		write(t, h.root+"/etc/resolv.conf", "search other.test corp.test\nnameserver 127.0.0.53\n")
+		return h
+	}
+	fox1, fox2, fox3, replica := host("fox1"), host("fox2"), host("fox3"), host("replica")
+	const join = "--join=fox1:6379,fox2:6379,fox3:6379"
+	const socket = "/data/control.sock"
+
+	t.Log("the names resolve although an earlier domain fails")
+	server.failingDomain.Store(new("other.test"))
+	fox1.startAt("127.0.0.1", join)
+	fox2.startAt("127.0.0.2", join)
+	fox3.startAt("127.0.0.3", join)
+	replica.startAt("127.0.0.4")
+	for _, h := range []*namedHost{fox1, fox2, fox3} {
+		h.await("raft_voters:3", "INFO", "raft")
+	}
+	fox3.await("OK", "SET", "k", "copied")
+	replica.await("OK", "REPLICAOF", "fox1", "6379")
+	replica.await("copied", "GET", "k")
+
+	t.Log("--ignore-dns does not ignore the members that reply")
+	fox3.kill()
+	fox3.expectExit(1, "the quorum is not lost", "recover", "--yes", "--ignore-dns", "/data")
+
+	t.Log("no recovery takes the members for stopped")
+	server.failingDomain.Store(new("corp.test"))
+	fox3.expectExit(1, "add --ignore-dns", "recover", "--yes", "/data")
+	fox3.expectExit(1, "add --ignore-dns", "recover", "--yes", "/data", "--before", "2")
+
+	t.Log("a cutover does not take the primary for stopped")
+	replica.kill()
+	fox1.await("OK", "SET", "k", "missing")
+	replica.startAt("127.0.0.4")
+	replica.await("copied", "GET", "k")
+	if reply, err := process.Ask(replica.addr, "REPLICAOF", "NO", "ONE"); err == nil {
+		t.Fatalf("REPLICAOF NO ONE replies %q, although a write is missing", reply.Str)
+	}
+	replica.await("OK", "REPLICAOF", "NO", "WAIT")
+
+	t.Log("--ignore-dns recovers a stopped node, and a running node that remembers no address")
+	fox1.kill()
+	fox2.kill()
+	fox2.expectExit(0, "done", "recover", "--yes", "--ignore-dns", "/data")
+	fox3.startAt("127.0.0.3", join, "--control-socket", socket)
+	fox3.await("raft_voters:3", "INFO", "raft")
+	fox3.expectExit(1, "add --ignore-dns", "control", "recover", "--yes", "--socket", socket)
+	fox3.expectExit(0, "done", "control", "recover", "--yes", "--ignore-dns", "--socket", socket)
+	fox3.await("OK", "SET", "k", "recovered")
 }

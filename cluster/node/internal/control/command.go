@@ -37,7 +37,7 @@ Exit codes: 0 done, 1 refused or failed, 2 --yes is missing.
 // flagsOf has the flags that each action accepts beside --socket.
 var flagsOf = map[string][]string{
 	MayStop: {"unless-all-stop", "min-wait", "timeout"},
-	Recover: {"yes"},
+	Recover: {"yes", "ignore-dns"},
 	Refill:  {},
 	Restore: {"at", "cluster", "shard", "allow-partial", "dry-run"},
 }
@@ -53,6 +53,7 @@ func Command(args []string) int {
 	minWait := flags.Duration("min-wait", 0, "may-stop: wait this long before asking, for load balancers")
 	timeout := flags.Duration("timeout", 0, "may-stop: fail after asking for this long (default: no limit)")
 	flags.BoolVar(&r.Yes, "yes", false, "recover: do it; without this flag, only print the report")
+	flags.BoolVar(&r.IgnoreDNS, "ignore-dns", false, "recover: count a member as stopped if the DNS fails for its name")
 	flags.StringVar(&r.At, "at", "", "restore: the point in `time`, as for foxtail restore")
 	flags.StringVar(&r.Cluster, "cluster", "", "restore: the `ID` of the cluster, if SOURCE has several")
 	flags.IntVar(&r.Shard, "shard", 0, "restore: only the shard with this `number`")
