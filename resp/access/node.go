@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/url"
 	"os"
+	"sync/atomic"
 	"time"
 
 	"github.com/laurocaetano/foxtail/resp/client"
@@ -190,7 +191,9 @@ type watchedConn struct {
 	net.Conn
 	addr    string
 	timeout time.Duration
-	remedy  hangup.Remedy // Read clears the remedy at the first reply, which shows that TLS is not missing.
+	remedy  hangup.Remedy
+
+	hasReplied atomic.Bool // a reply shows that the port and the choice of TLS are right
 }
 
 // writeBytesMax is the size of the parts of a write. Each part that the node takes counts as progress.
@@ -199,10 +202,7 @@ const writeBytesMax = 64 << 10
 func (c *watchedConn) Read(p []byte) (int, error) {
 	n, err := c.move(c.Conn.Read, p, c.SetDeadline)
 	if n > 0 {
-		c.remedy = ""
-	}
-	if c.remedy != "" && hangup.Is(err) {
-		err = fmt.Errorf("%s: %w", c.addr, hangup.Explain(err, c.remedy))
+		c.hasReplied.Store(true)
 	}
 	return n, err
 }
@@ -226,6 +226,8 @@ func (c *watchedConn) move(readOrWrite func([]byte) (int, error), p []byte, exte
 	n, err := readOrWrite(p)
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		err = fmt.Errorf("%s: %w", c.addr, noProgress(c.timeout))
+	} else if hangup.Is(err) && !c.hasReplied.Load() { // The first write can fail too, as it makes the TLS handshake.
+		err = fmt.Errorf("%s: %w", c.addr, hangup.Explain(err, c.remedy))
 	}
 	return n, err
 }

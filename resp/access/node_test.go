@@ -95,3 +95,41 @@ func TestBufferedRequestsAreNoProgress(t *testing.T) {
 		time.Sleep(time.Minute) // in virtual time, until the writer has ended
 	})
 }
+
+// The port for other nodes closes the connection of a client, with or without TLS.
+func TestHangUpNamesThePortForOtherNodes(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	go func() {
+		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
+			conn.Close()
+		}
+	}()
+
+	for _, hasTLS := range []bool{false, true} {
+		n, err := (&Flags{tls: hasTLS, timeout: time.Minute}).Node(l.Addr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, askErr := n.Ask(t.Context(), "PING")
+
+		conn, replies, streamErr := n.Dial(t.Context())
+		if streamErr == nil {
+			defer conn.Close()
+			_, streamErr = io.WriteString(conn, "PING\r\n")
+		}
+		if streamErr == nil {
+			_, streamErr = replies.ReadByte()
+		}
+
+		for _, text := range []string{fmt.Sprint(askErr), fmt.Sprint(streamErr)} {
+			suggestsTLS := strings.Contains(text, "give --tls")
+			if !strings.Contains(text, "port for other nodes") || suggestsTLS == hasTLS {
+				t.Errorf("with TLS %v: %s", hasTLS, text)
+			}
+		}
+	}
+}

@@ -103,8 +103,12 @@ func export(ctx context.Context, to link.Options, path string) error {
 	var timeout net.Error
 	if errors.Is(err, net.ErrClosed) || errors.As(err, &timeout) && timeout.Timeout() {
 		err = fmt.Errorf("%s: no progress in time (see --timeout): %w", to.Addr, err)
-	} else if to.TLS == nil && hangup.Is(err) {
-		err = fmt.Errorf("%s: %w", to.Addr, hangup.Explain(err, hangup.UseFlag))
+	} else if hangup.Is(err) {
+		var remedy hangup.Remedy
+		if to.TLS == nil {
+			remedy = hangup.UseFlag
+		}
+		err = fmt.Errorf("%s: %w", to.Addr, hangup.Explain(err, remedy))
 	}
 	if err != nil {
 		return err

@@ -85,6 +85,7 @@ func whyUnreached(err error) (because, advice string) {
 			"or is under CLIENT PAUSE ALL. With --tls, the port may also be one without TLS."
 	case hangup.Is(err):
 		return "it closes the connection", "If this is its tls-port, ask with --tls, --cacert, --cert and --key. " +
+			"If this is its port for other nodes (cluster-port), ask at the client port. " +
 			"Otherwise the node is starting or stopping, or a proxy has no backend."
 	}
 	return "", ""

@@ -1,5 +1,6 @@
 // Package hangup explains a connection that a server has closed before its first reply. A TLS port treats a client
-// without TLS in that way, and the bare error, "EOF", does not tell the user what to change.
+// without TLS in that way, and the port for other nodes treats every client so. The bare error, "EOF", does not tell
+// the user what to change.
 package hangup
 
 import (
@@ -9,7 +10,7 @@ import (
 	"syscall"
 )
 
-// Remedy says how the user turns TLS on.
+// Remedy says how the user turns TLS on. It is empty if TLS is on.
 type Remedy string
 
 // These are the remedies for a node of a command, for the source of an import, and for the Go client.
@@ -25,10 +26,9 @@ func Is(err error) bool {
 	return slices.ContainsFunc(hangups, func(e error) bool { return errors.Is(err, e) })
 }
 
-// Explain wraps a hang-up in an error that suggests TLS. It returns any other error unchanged, and also every error if
-// the remedy is empty, as it is for a connection with TLS.
+// Explain wraps a hang-up in an error that names the likely causes. It returns any other error unchanged.
 func Explain(err error, remedy Remedy) error {
-	if remedy == "" || !Is(err) {
+	if !Is(err) {
 		return err
 	}
 	return explained{err, remedy}
@@ -40,7 +40,11 @@ type explained struct {
 }
 
 func (e explained) Error() string {
-	return "the server closed the connection without a reply; if this is its TLS port, " + string(e.remedy)
+	text := "the server closed the connection without a reply; "
+	if e.remedy != "" {
+		text += "if this is its TLS port, " + string(e.remedy) + "; "
+	}
+	return text + "if this is its port for other nodes (cluster-port), use the client port"
 }
 
 func (e explained) Unwrap() error { return e.cause }
