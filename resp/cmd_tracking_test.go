@@ -424,3 +424,15 @@ func TestTrackingTableShrinksAtOnce(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestRedirectToAnotherNodeNamesTheCause(t *testing.T) {
+	const missing = "-ERR The client ID you want redirect to does not exist"
+	c := newLinked(t, 2).nodes[0].dial()
+
+	c.expect(missing+" on this node: the ID is from another node. Keep both connections on one node, "+
+		"or use RESP3 without REDIRECT\r\n", "CLIENT", "TRACKING", "ON", "REDIRECT", "77002")
+	for _, id := range []string{"77001", "77003", "0", "-1"} {
+		c.expect(missing+"\r\n", "CLIENT", "TRACKING", "ON", "REDIRECT", id)
+	}
+	c.expect(":-1\r\n", "CLIENT", "GETREDIR")
+}

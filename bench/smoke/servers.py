@@ -115,6 +115,18 @@ class InOwnZone(BehindHAProxy):
         return 2 if self.leader() == 1 else 1
 
 
+class OnOneNode(BehindHAProxy):
+    """Three nodes behind the manual's variant of HAProxy that keeps all connections on one node."""
+
+    def configuration(self):
+        common = [line for line in super().configuration() if line.split()[:1] != ["balance"]]
+        return common + block("operate/load-balancer.md", "haproxy", 3).splitlines()
+
+    def used_nodes(self):
+        """Returns the nodes to which HAProxy has connections of clients."""
+        return [node for node, row in zip(NODES, self.servers()) if int(row["scur"])]
+
+
 class BehindDNS(Foxtail):
     """Three nodes with one DNS name, whose records rotate and have no health check."""
 

@@ -3,12 +3,15 @@
 package deploy
 
 import (
+	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -28,13 +31,22 @@ const (
 	faultTime = outageMax + 2*time.Second
 )
 
+// recipe selects the optional blocks of the page.
+type recipe struct {
+	isZonal  bool // HAProxy prefers the first node, as the node in its own zone
+	isSticky bool // HAProxy keeps all connections on one node
+}
+
 // balanced is a cluster of three nodes behind HAProxy.
 type balanced struct {
 	nodes     []*process.Node
 	httpPorts []int
 	addr      string // of HAProxy
-	isZonal   bool   // HAProxy prefers the first node, as the node in its own zone
-	links     interface {
+	recipe
+
+	statsSocket string // the path of the socket at which HAProxy reports the health of the nodes
+
+	links interface {
 		Set(from, to int, c network.Condition)
 		Heal()
 		Close() error
@@ -76,13 +88,18 @@ func TestLoadBalancer(t *testing.T) {
 	tier.Slow(t)
 	t.Setenv("PATH", os.Getenv("PATH")+":/usr/sbin")
 	need(t, "haproxy")
-	t.Run("any-zone", func(t *testing.T) { tryAllFaults(t, false) })
-	t.Run("own-zone", func(t *testing.T) { tryAllFaults(t, true) })
+	t.Run("any-zone", func(t *testing.T) { tryAllFaults(t, recipe{}) })
+	t.Run("own-zone", func(t *testing.T) { tryAllFaults(t, recipe{isZonal: true}) })
+	t.Run("one-node", func(t *testing.T) { tryAllFaults(t, recipe{isSticky: true}) })
+	t.Run("one-node-after-a-restart", func(t *testing.T) {
+		t.Run("any-zone", startBalanced(t, false, recipe{isSticky: true}).staysAfterRestart)
+		t.Run("own-zone", startBalanced(t, false, recipe{isSticky: true, isZonal: true}).staysAfterRestart)
+	})
 }
 
-func tryAllFaults(t *testing.T, isZonal bool) {
+func tryAllFaults(t *testing.T, r recipe) {
 	t.Run("loopback", func(t *testing.T) {
-		b := startBalanced(t, false, isZonal)
+		b := startBalanced(t, false, r)
 		t.Run("rolling-restart", b.restartDuringTransactions)
 		b.try(t, "killed", killNode)
 		b.try(t, "paused", pauseNode)
@@ -93,7 +110,7 @@ func tryAllFaults(t *testing.T, isZonal bool) {
 		if err := network.Supported(); err != nil {
 			t.Skip(err)
 		}
-		startBalanced(t, true, isZonal).try(t, "unplugged", unplugNode)
+		startBalanced(t, true, r).try(t, "unplugged", unplugNode)
 	})
 }
 
@@ -102,8 +119,8 @@ func (b *balanced) try(t *testing.T, name string, fault nodeFault) {
 	for offset, role := range []string{"leader", "follower"} {
 		t.Run(name+"-"+role, func(t *testing.T) {
 			b.waitHealthy(t)
-			if b.isZonal { // The fault must hit the node that has the clients.
-				b.moveLeadership(t, (len(b.nodes)-offset)%len(b.nodes))
+			if b.nodesInUse() == 1 { // The fault must hit the node that has the clients.
+				b.moveLeadership(t, (b.nextNode(t)+len(b.nodes)-offset)%len(b.nodes))
 			}
 			clients := startClients(t, b)
 			leader, err := process.Leader(b.nodes)
@@ -142,7 +159,7 @@ func (b *balanced) moveLeadership(t *testing.T, to int) {
 
 // nodesInUse returns the number of nodes that get connections while all nodes are healthy.
 func (b *balanced) nodesInUse() int {
-	if b.isZonal {
+	if b.isZonal || b.isSticky {
 		return 1
 	}
 	return len(b.nodes)
@@ -159,6 +176,10 @@ func (b *balanced) waitVoting(t *testing.T) {
 // waitHealthy waits until all nodes serve and vote, and HAProxy uses all of them, or only the preferred node.
 func (b *balanced) waitHealthy(t *testing.T) {
 	b.waitVoting(t)
+	if b.isSticky { // Connections do not show which of the other nodes HAProxy would use.
+		must(t, process.Until("HAProxy to find every node healthy", b.checkAllUp))
+		return
+	}
 	if b.isZonal {
 		must(t, process.Until("HAProxy to prefer its zone", b.checkOwnZone))
 		return
@@ -192,12 +213,37 @@ func (b *balanced) checkOwnZone() error {
 	return nil
 }
 
+// checkAllUp returns an error unless HAProxy's latest health check of every node has passed.
+func (b *balanced) checkAllUp() error {
+	conn, err := net.Dial("unix", b.statsSocket)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+
+	if _, err := io.WriteString(conn, "show stat\n"); err != nil {
+		return err
+	}
+	stats, err := io.ReadAll(conn)
+	if up := regexp.MustCompile(`,UP,.*,L7OK,`).FindAll(stats, -1); len(up) != len(b.nodes) {
+		return errors.Join(fmt.Errorf("%d nodes are up", len(up)), err)
+	}
+	return nil
+}
+
+// nextNode returns the node that a new connection reaches.
+func (b *balanced) nextNode(t *testing.T) int {
+	v, err := process.Ask(b.addr, "CLIENT", "INFO")
+	must(t, err)
+	return slices.IndexFunc(b.nodes, func(n *process.Node) bool { return nodeOf(v.Str) == "laddr="+n.Addr() })
+}
+
 // nodeOf returns the node's address from a reply to CLIENT INFO.
 func nodeOf(info string) string { return regexp.MustCompile(`laddr=\S+`).FindString(info) }
 
-func startBalanced(t *testing.T, namespaces, isZonal bool) *balanced {
+func startBalanced(t *testing.T, namespaces bool, r recipe) *balanced {
 	b := startNodes(t, namespaces)
-	b.isZonal = isZonal
+	b.recipe = r
 	b.addr = net.JoinHostPort("127.0.0.1", strconv.Itoa(harness.FreePort(t)))
 	b.startHAProxy(t)
 	return b
@@ -240,8 +286,13 @@ func startNodes(t *testing.T, namespaces bool) *balanced {
 }
 
 func (b *balanced) startHAProxy(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "haproxy.cfg")
-	write(t, path, b.configuration(t))
+	dir, err := os.MkdirTemp("", "haproxy") // The path of t.TempDir can be too long for a socket.
+	must(t, err)
+	t.Cleanup(func() { must(t, os.RemoveAll(dir)) })
+	b.statsSocket = filepath.Join(dir, "stats")
+
+	path := filepath.Join(dir, "haproxy.cfg")
+	write(t, path, "global\nstats socket "+b.statsSocket+"\n"+b.configuration(t))
 	var log strings.Builder
 	cmd := child.Command("haproxy", "-db", "-f", path)
 	cmd.Stdout, cmd.Stderr = &log, &log
@@ -264,11 +315,14 @@ func (b *balanced) configuration(t *testing.T) string {
 	if b.isZonal {
 		text = regexp.MustCompile(`(?m)^ *server .*\n`).ReplaceAllString(text, "") + blocks[1][1]
 	}
+	if b.isSticky {
+		text = regexp.MustCompile(`(?m)^ *balance .*\n`).ReplaceAllString(text, blocks[2][1])
+	}
 
 	lines := map[string]string{"bind 127.0.0.1:6379": "bind " + b.addr}
 	for i, n := range b.nodes {
 		options := ""
-		if i >= b.nodesInUse() {
+		if b.isZonal && i > 0 {
 			options = " backup"
 		}
 		lines[fmt.Sprintf("server %s 10.0.0.%d:6379 port 9121%s", n.Name, i+1, options)] =

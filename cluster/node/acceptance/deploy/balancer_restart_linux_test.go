@@ -45,6 +45,28 @@ func (b *balanced) restartDuringTransactions(t *testing.T) {
 	}
 }
 
+// staysAfterRestart checks that new connections do not return to a restarted node, because the older connections of
+// their host are at another node by then.
+func (b *balanced) staysAfterRestart(t *testing.T) {
+	b.waitHealthy(t)
+	first := b.nodes[b.nextNode(t)]
+	must(t, first.Signal(syscall.SIGTERM))
+	must(t, first.WaitExit())
+	must(t, process.Until("a connection to another node", func() error {
+		_, err := process.Ask(b.addr, "PING")
+		return err
+	}))
+	substitute := b.nextNode(t)
+
+	must(t, first.Launch())
+	b.waitHealthy(t)
+	for range b.nodes {
+		if got := b.nextNode(t); got != substitute {
+			t.Fatalf("a new connection reaches node %d, want node %d", got, substitute)
+		}
+	}
+}
+
 // connectToEachNode returns one connection through HAProxy to each node, by the node's address.
 func (b *balanced) connectToEachNode(t *testing.T) map[string]*process.Conn {
 	conns := map[string]*process.Conn{}
