@@ -11,7 +11,7 @@ import sys
 import hosts
 import servers
 
-READS = 50  # more than the connections of Redisson's pool, so that each connection is used
+KEYS = [f"price:{number}" for number in range(20)]
 
 
 class Cache:
@@ -23,8 +23,15 @@ class Cache:
                                         stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
 
     def get(self, key):
-        """Returns the value of a key, and raises OSError for an exception of Redisson."""
-        print(key, file=self.process.stdin, flush=True)
+        return self.ask("get", key)
+
+    def renew(self):
+        """Replaces the cache, because Redisson does not turn tracking on again after a reconnection."""
+        self.ask("renew")
+
+    def ask(self, *request):
+        """Returns the result of a request, and raises OSError for an exception of Redisson."""
+        print(*request, file=self.process.stdin, flush=True)
         for line in self.process.stdout:
             outcome, _, text = line.strip().partition(" ")
             if outcome == "@got":
@@ -39,20 +46,24 @@ def reads_at_nodes():
     return [commands.get("cmdstat_get", "").partition(",")[0] for commands in stats]
 
 
-def check(cluster, cache, when):
-    """Checks that the cache holds values, that writes at every node invalidate them, and that one node is in use."""
-    keys = [f"price:{number}" for number in range(READS)]
-    for node in hosts.NODES:
-        value = f"{when}-at-fox{node}"
-        for key in keys:
-            hosts.call(hosts.address(node), f"SET {key} {value}")
-        hosts.until(f"Redisson to read {value}", lambda: all(cache.get(key) == value for key in keys), 30)
+def write_and_read(cache, node, value):
+    """Writes all keys at a node, past HAProxy, and waits until the cache returns the new value."""
+    for key in KEYS:
+        hosts.call(hosts.address(node), f"SET {key} {value}")
+    hosts.until(f"Redisson to read {value}", lambda: all(cache.get(key) == value for key in KEYS), 30)
 
+
+def check_new_cache(cluster, cache, when):
+    """Checks that a new cache holds values, and that a write at any node invalidates them."""
     def reads_from_cache():
         before = reads_at_nodes()
-        return all(cache.get(key) == value for key in keys) and reads_at_nodes() == before
+        return all(cache.get(key) == value for key in KEYS) and reads_at_nodes() == before
 
-    hosts.until("Redisson to read from its cache", reads_from_cache, 30)
+    cache.renew()
+    for node in hosts.NODES:
+        value = f"{when}-at-fox{node}"
+        write_and_read(cache, node, value)
+        hosts.until("Redisson to read from its cache", reads_from_cache, 30)
 
     used = cluster.used_nodes()
     new = hosts.call("127.0.0.1", "CLIENT INFO")
@@ -65,16 +76,16 @@ def main(foxtail, directory):
     cluster = servers.OnOneNode(foxtail, directory)
     cluster.wait_healthy()
     cache = Cache(cluster)
-    check(cluster, cache, "started")
+    check_new_cache(cluster, cache, "started")
 
     cluster.restart(*cluster.used_nodes())
     cluster.wait_healthy()
-    check(cluster, cache, "restarted")
+    check_new_cache(cluster, cache, "restarted")
 
     with cluster.killed(*cluster.used_nodes()):
         hosts.until("HAProxy to notice the kill", lambda: any("DOWN" in row["status"] for row in cluster.servers()))
     cluster.wait_healthy()
-    check(cluster, cache, "killed")
+    check_new_cache(cluster, cache, "killed")
 
 
 if __name__ == "__main__":

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/netip"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -213,6 +214,10 @@ func TestFailingSearchDomain(t *testing.T) {
 	replica.await("OK", "REPLICAOF", "fox1", "6379")
 	replica.await("copied", "GET", "k")
 
+	info, err := process.Ask(fox3.addr, "INFO", "raft")
+	must(t, err)
+	lastIndex := regexp.MustCompile(`raft_last_index:(\d+)`).FindStringSubmatch(info.Str)[1]
+
 	t.Log("--ignore-dns does not ignore the members that reply")
 	fox3.kill()
 	fox3.expectExit(1, "the quorum is not lost", "recover", "--yes", "--ignore-dns", "/data")
@@ -220,7 +225,7 @@ func TestFailingSearchDomain(t *testing.T) {
 	t.Log("no recovery takes the members for stopped")
 	server.failingDomain.Store(new("corp.test"))
 	fox3.expectExit(1, "add --ignore-dns", "recover", "--yes", "/data")
-	fox3.expectExit(1, "add --ignore-dns", "recover", "--yes", "/data", "--before", "2")
+	fox3.expectExit(1, "add --ignore-dns", "recover", "--yes", "/data", "--before", lastIndex)
 
 	t.Log("a cutover does not take the primary for stopped")
 	replica.kill()

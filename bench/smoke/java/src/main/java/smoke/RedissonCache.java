@@ -10,19 +10,22 @@ import org.redisson.client.codec.StringCodec;
 import org.redisson.config.Config;
 import org.redisson.config.Protocol;
 
-/** Reads the key on each line of the input through a client-side cache, and prints the value. See redisson_cache.py. */
+/** Runs the requests of redisson_cache.py, one on each line of the input, against a client-side cache. */
 public final class RedissonCache {
+    private static RedissonClient client;
+    private static RClientSideCaching cache;
+
     public static void main(String[] args) throws Exception {
         var config = new Config();
-        config.setProtocol(Protocol.RESP3); // Redisson's cache requires RESP3, and still uses REDIRECT.
+        config.setProtocol(Protocol.RESP3); // Redisson uses REDIRECT with RESP3 too.
         config.useSingleServer().setAddress("redis://" + App.HOST + ":6379");
-        RedissonClient client = Redisson.create(config);
+        client = Redisson.create(config);
 
-        try (var keys = new BufferedReader(new InputStreamReader(System.in))) {
-            RClientSideCaching cache = client.getClientSideCaching(ClientSideCachingOptions.defaults());
-            for (String key = keys.readLine(); key != null; key = keys.readLine()) {
+        try (var requests = new BufferedReader(new InputStreamReader(System.in))) {
+            for (String line = requests.readLine(); line != null; line = requests.readLine()) {
+                String[] words = line.split(" ");
                 try {
-                    System.out.println("@got " + cache.getBucket(key, StringCodec.INSTANCE).get());
+                    System.out.println("@got " + (words[0].equals("renew") ? renew() : get(words[1])));
                 } catch (RuntimeException error) {
                     System.out.println("@failed " + App.describe(error));
                 }
@@ -30,5 +33,18 @@ public final class RedissonCache {
         } finally {
             client.shutdown();
         }
+    }
+
+    private static String get(String key) {
+        return cache.<String>getBucket(key, StringCodec.INSTANCE).get();
+    }
+
+    private static String renew() {
+        if (cache != null) {
+            cache.destroy();
+        }
+
+        cache = client.getClientSideCaching(ClientSideCachingOptions.defaults());
+        return "OK";
     }
 }
