@@ -27,6 +27,9 @@ type Env struct {
 	IsLoading func() bool
 	// IsBusy reports whether the engine is in the middle of a long entry.
 	IsBusy func() bool
+	// IsHandingOver reports whether data has left this shard, and may not have arrived at another shard. The files of
+	// all shards could lack that data.
+	IsHandingOver func() bool
 	// LogDiskFree returns the free bytes on the disk of the log. It returns 0 or less if that is unknown, or if the log
 	// is in memory.
 	LogDiskFree func() int64
@@ -88,6 +91,7 @@ func (s *Saver) Last() (unixMs int64, failed bool) { return s.lastMs, s.failed }
 func (s *Saver) SkipAtEnd(skips bool) { s.skipsAtEnd = skips }
 
 // Schedule writes a file as soon as no other one is being written and the engine is not busy, and then calls done.
+// During a handover, no file is written, and done gets ErrHandover.
 func (s *Saver) Schedule(done func(error)) {
 	s.bell.Ring()
 	s.waiting = append(s.waiting, done)

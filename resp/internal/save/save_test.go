@@ -23,11 +23,12 @@ func TestScheduledFileWaitsForALongEntry(t *testing.T) {
 	var tasks turn.List
 	saver := New(Env{
 		Config: cfg, Log: slog.New(slog.DiscardHandler),
-		Engine:       func() *engine.Engine { return e },
-		Now:          func() (time.Duration, int64) { return 0, 1 },
-		IsBusy:       func() bool { return isBusy },
-		KeepView:     func(state *engine.Snapshot) (io.Writer, func()) { return io.Discard, state.Release },
-		InBackground: func(work, done func()) { work(); done() },
+		Engine:        func() *engine.Engine { return e },
+		Now:           func() (time.Duration, int64) { return 0, 1 },
+		IsBusy:        func() bool { return isBusy },
+		IsHandingOver: func() bool { return false },
+		KeepView:      func(state *engine.Snapshot) (io.Writer, func()) { return io.Discard, state.Release },
+		InBackground:  func(work, done func()) { work(); done() },
 	}, &tasks)
 	var outcomes []error
 	saver.Schedule(func(err error) { outcomes = append(outcomes, err) })
