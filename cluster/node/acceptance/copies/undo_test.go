@@ -255,3 +255,32 @@ func TestBackupOfAnotherClusterDoesNotReplaceTheRunningOne(t *testing.T) {
 		t.Error("the refused restore has changed the key")
 	}
 }
+
+func TestLogOfARunningClusterListsEveryShard(t *testing.T) {
+	tier.Medium(t)
+	t.Parallel()
+	c := harness.Start(t, 1)
+	first := c.Nodes[0]
+	do(t, first, "SET", "user:1", "ann")
+	if said := foxtail(t, 0, "log", "--from", first.Addr()); strings.Contains(said, "shard") {
+		t.Errorf("the log of a single shard has a heading:\n%s", said)
+	}
+
+	second := c.Add("--shard", "2")
+	do(t, first, "FOXTAIL", "MOVE", "DB", "2", "TO", "2")
+	within(t, harness.WaitMax, "the move", func() error { return hasDatabase(first, 2, 2) })
+	inDatabase(t, first, 2, "redis.call('set', 'user:2', 'bob')")
+	do(t, first, "FLUSHALL")
+
+	for _, n := range []*harness.Node{first, second} {
+		one, two, _ := strings.Cut(foxtail(t, 0, "log", "--from", n.Addr()), "-- shard 2 --")
+		wantTexts(t, one, "-- shard 1 --", `SET "user:1"`, "FLUSHALL")
+		wantTexts(t, two, "[db 2] EVAL", "FLUSHALL")
+	}
+
+	do(t, first, "ACL", "SETUSER", "reader", "on", ">word", "~*", "+ping", "+raft|info", "+raft|backup")
+	wantTexts(t, foxtail(t, 1, "log", "--from", "redis://reader:word@"+first.Addr()), "FLUSHALL", "only the shard of")
+
+	second.Kill()
+	wantTexts(t, foxtail(t, 1, "log", "--from", first.Addr()), "FLUSHALL", "lacks writes of shard 2")
+}
