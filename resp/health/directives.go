@@ -47,14 +47,21 @@ func directivesDiffer(v *view) (found []finding) {
 			given, inForce = secretPlaceholder(d[1]), secretPlaceholder(d[2])
 		}
 
+		apply := step(FixConfig, "If the configuration is right, apply its value to all nodes",
+			cli(v.host, "CONFIG SET "+name+" "+given))
+		startsEviction := name == "maxmemory-policy" && d[2] == "noeviction"
+		if excess, _ := v.excess(); startsEviction && excess > 0 { // as after a restore of several shards
+			apply = step(FixConfig, "If the configuration is right, first raise the memory limit or move data to "+
+				"other shards, because its policy would now evict "+Bytes(excess)+" of data", "")
+		}
+
 		found = append(found, finding{
 			Kind: "directive-differs", Nodes: ids(nodes), Detail: detail,
 			Headline: "The " + name + " of " + names(nodes) + " differs from that of the cluster",
 			Steps: []Step{
 				step(FixConfig, "If the cluster is right, set "+name+" to "+inForce+" in the configuration of "+
 					names(nodes)+". A corrected file needs no restart", "", nodes...),
-				step(FixConfig, "If the configuration is right, apply its value to all nodes",
-					cli(v.host, "CONFIG SET "+name+" "+given)),
+				apply,
 			},
 		})
 	}

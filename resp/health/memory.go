@@ -43,6 +43,22 @@ func enlarge(nodes []*Node, maxmemory int64) Step {
 		(sizing.MemoryFor(maxmemory)+megabyte-1)/megabyte, Bytes(maxmemory)), "", nodes...)
 }
 
+// excess returns by how many bytes the data of a shard is above the limit at most, and that limit. An eviction policy
+// would delete those bytes at once.
+func (v *view) excess() (bytes, limit int64) {
+	for i := range v.cluster {
+		own := v.cluster[i].Int("maxmemory")
+		if over := v.cluster[i].Int("memory_counted") - own; own > 0 && over > bytes {
+			bytes, limit = over, own
+		}
+	}
+	return bytes, limit
+}
+
+// overshootShare is the inverse of the share of maxmemory by which ordinary writes exceed that limit. More data than
+// that comes from a restore of several shards or from a lowered limit.
+const overshootShare = 100
+
 // limitOfMemory returns the steps to take when memory is full. The suggested maxmemory is 1.5 times the lowest current
 // limit or the size of the data, whichever is larger, because the data can be far above a limit that was lowered. The
 // suggestion never exceeds the memory of any node, because CONFIG SET applies to all nodes.
@@ -63,12 +79,13 @@ func (v *view) limitOfMemory() (steps []Step) {
 	if len(small) > 0 && nearly(present, fitting) { // the warning would remain
 		more = enlarge(small, wanted)
 	}
-	return []Step{
-		more,
-		step(FixConfig, "If the data is a cache, enable eviction",
-			cli(v.host, "CONFIG SET maxmemory-policy allkeys-lru")),
-		step(Inspect, "Find the largest keys", cli(v.host, "--memkeys")),
+
+	steps = []Step{more}
+	if excess, of := v.excess(); excess <= of/overshootShare {
+		steps = append(steps, step(FixConfig, "If the data is a cache, enable eviction",
+			cli(v.host, "CONFIG SET maxmemory-policy allkeys-lru")))
 	}
+	return append(steps, step(Inspect, "Find the largest keys", cli(v.host, "--memkeys")))
 }
 
 // sizeMax bounds a maxmemory in calculations, so that they cannot overflow.

@@ -48,3 +48,20 @@ func TestMaxmemoryThatFitsIsNoFinding(t *testing.T) {
 		}
 	}
 }
+
+// After a restore of several shards, the data exceeds the limit, and the nodes' files still have the old policy.
+func TestNoStepEvictsDataFarAboveTheLimit(t *testing.T) {
+	const differs = `directives_differ=[["maxmemory-policy","volatile-lru","noeviction"]] `
+	full := up + "memory_full=1 " + fails("ok", "memory-full") + " maxmemory=30000000 "
+	for status, advisesEviction := range map[string]bool{
+		full + "memory_counted=40000000":                            false,
+		full + differs + "memory_counted=40000000":                  false,
+		full + "memory_counted=30000100":                            true,
+		up + differs + "maxmemory=90000000 memory_counted=40000000": true,
+	} {
+		troubles := fmt.Sprint(judged(t, status).Troubles)
+		if strings.Contains(troubles, "CONFIG SET maxmemory-policy") != advisesEviction {
+			t.Errorf("%s: want advice on eviction: %v, got %s", status, advisesEviction, troubles)
+		}
+	}
+}
