@@ -37,6 +37,9 @@
 //	T7  While a fault of one node holds, clients at all other nodes get a whole second
 //	    of reads and writes without an error and with normal latency, within
 //	    process.WaitMax (liveness.go).
+//	T8  With two shards, times inside moves are restored from an archive. The restores of
+//	    the single shards together have the data of the whole restore, each key once, or a
+//	    restore is refused (copies.go).
 //
 // # Planted mistakes
 //

@@ -408,7 +408,9 @@ func unlessBusy(err error) error {
 }
 
 func clock(s *step, i int) error {
-	ms := s.rng.IntN(20000) - 10000
+	const jumpMaxMs = 10000
+	s.notePeriod(&s.copies.skewed, jumpMaxMs) // the times in a log never go back, so they stay ahead after the repair
+	ms := s.rng.IntN(2*jumpMaxMs) - jumpMaxMs
 	s.note("%d ms", ms)
 	s.load.Moved()
 	return s.set(i, []string{"DEBUG", "CLOCK-OFFSET"}, fmt.Sprint(ms), "0")

@@ -34,6 +34,7 @@ var visible = []struct {
 	{"audit-readyz-always", `A1: `, "--faults cut-leader,cut-follower"},
 	{"audit-verdict-ignores-followers", `A2: `, "--faults cut-follower"},
 	{"audit-useless-first-step", `A3: `, "--mode always --faults kill-majority"},
+	{"handover-is-unreported", `T8: `, "--mode always --shards 2 --faults move-database"},
 	{"disaster-audit-revives-old-cluster", `A4: `, "--mode always --faults old-member"},
 }
 
@@ -41,7 +42,7 @@ var visible = []struct {
 // The other mistakes depend on timing or take a minute each, so only a soak run looks for them.
 var quicklyVisible = map[string]string{
 	"follower-read": "15s", "audit-readyz-always": "60s", "audit-verdict-ignores-followers": "60s",
-	"audit-useless-first-step": "60s",
+	"audit-useless-first-step": "60s", "handover-is-unreported": "1s",
 }
 
 // Each mistake made in the nodes is found, by a check that is there for it.

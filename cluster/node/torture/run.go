@@ -68,6 +68,7 @@ type run struct {
 
 	readyURLs []string // each node's /readyz URL, with the second shard last
 	audits    audits
+	copies    copies
 }
 
 // links injects faults into the network between the nodes. It is implemented by network.Proxies and network.Switch.
@@ -117,7 +118,7 @@ func Run(ctx context.Context, opt Options) (err error) {
 		r.load.Stop()
 	}
 	if err == nil {
-		err = r.verify()
+		err = r.verify(ctx)
 	}
 
 	report := r.load.Report()
@@ -175,6 +176,9 @@ func (r *run) start() error {
 	args = append(args, "--io-uring", []string{"yes", "yes", "no", "yes", "no"}[r.opt.Seed%5])
 	if r.returnsPops() {
 		args = append(args, "--pop-delivery", "at-least-once")
+	}
+	if r.opt.Shards > 1 {
+		args = append(args, "--archive", r.archive())
 	}
 	args = append(args, r.setup.args...)
 	r.say("starting with %s", strings.Join(args, " "))

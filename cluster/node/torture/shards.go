@@ -101,6 +101,7 @@ func killOthers(s *step, _ int) error {
 // moveDatabase starts moving the clients' database, or some of its slots, between the shards. The fault's repair waits
 // for the move to finish.
 func moveDatabase(s *step, _ int) error {
+	s.notePeriod(&s.copies.moves, 0)
 	if s.cuts {
 		return s.moveSlots()
 	}

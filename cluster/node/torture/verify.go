@@ -1,6 +1,7 @@
 package torture
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -28,8 +29,11 @@ func (r *run) restartAll() error {
 	return each(all, func(i int) error { return r.nodes[i].Launch() })
 }
 
-// verify reads everything again after a restart of all nodes (T3, T4, T5).
-func (r *run) verify() error {
+// verify reads everything again after a restart of all nodes (T3, T4, T5), and restores the archive (T8).
+func (r *run) verify(ctx context.Context) error {
+	if err := r.verifyCopies(ctx); err != nil {
+		return fmt.Errorf("T8: %w", err)
+	}
 	if len(r.others) > 0 { // only the first shard's digests are compared, so move the data there
 		if err := r.gather(); err != nil {
 			return err
@@ -108,6 +112,10 @@ func (r *run) summary() string {
 	a := r.audits
 	audited := fmt.Sprintf("status       compared with GET and SET in %d of %d audits, %d with failing nodes; "+
 		"%d steps followed\n", a.compared, a.all, a.failing, a.steps)
+	if r.opt.Shards > 1 {
+		audited += fmt.Sprintf("restores     equal at %d times inside moves, refused at %d\n",
+			r.copies.compared, r.copies.refused)
+	}
 	return audited + fmt.Sprintf("faults       %s\nunavailable  %v at most with a quorum (%s), %v without\n",
 		strings.Join(parts, ", "), longest.Round(time.Millisecond), during, expected.Round(time.Millisecond))
 }
