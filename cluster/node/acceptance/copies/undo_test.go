@@ -267,9 +267,10 @@ func TestLogOfARunningClusterListsEveryShard(t *testing.T) {
 	}
 
 	second := c.Add("--shard", "2")
+	inDatabase(t, first, 2, "redis.call('set', 'user:2', 'bob')")
 	do(t, first, "FOXTAIL", "MOVE", "DB", "2", "TO", "2")
 	within(t, harness.WaitMax, "the move", func() error { return hasDatabase(first, 2, 2) })
-	inDatabase(t, first, 2, "redis.call('set', 'user:2', 'bob')")
+	inDatabase(t, first, 2, "redis.call('del', 'user:2')")
 	do(t, first, "FLUSHALL")
 
 	for _, n := range []*harness.Node{first, second} {
