@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
 // The first member of a cluster in memory, started again without being told to
@@ -86,5 +88,81 @@ func TestMembersRecordIsChecked(t *testing.T) {
 	}
 	if _, err := loadMembers(disk, "data", c.node(1).addr); err == nil || !strings.Contains(err.Error(), name) {
 		t.Errorf("a damaged record must be named: %v", err)
+	}
+}
+
+func TestMemoryNodeFindsItsMembersAtANewAddress(t *testing.T) {
+	host := "10.0.0.1"
+	c := newTestCluster(t, 81, 1, func(cfg *Config) {
+		cfg.InMemory, cfg.OwnsBusPort = true, true
+		cfg.Announce.Host = host
+	})
+	c.kill(1)
+	name := filepath.Join("data", "members-10.0.0.1_2")
+	if err := writeNote(c.node(1).fs, name, membersMagic, []Addr{{Host: "n2", Port: 1, BusPort: 2}}); err != nil {
+		t.Fatal(err)
+	}
+
+	for _, host = range []string{"10.0.0.2", "10.0.0.2", "10.0.0.1"} {
+		c.restart(1)
+		if n := c.node(1).n; !n.Joining() || !slices.Equal(n.SavedMembers(), []string{"n2:1"}) {
+			t.Fatalf("at %s: joining %v, remembers %v, want n2:1", host, n.Joining(), n.SavedMembers())
+		}
+		c.kill(1)
+	}
+}
+
+// The names are those of version 0.9.0, which must find its file after a rollback.
+func TestNodeRenamesOnlyItsOwnMembersFile(t *testing.T) {
+	const own, own6 = "members-10.0.0.2_7", "members-[fd00__2]_7"
+	for name, test := range map[string]struct {
+		host          string
+		sharesPort    bool
+		before, after []string
+		source        string // the file whose content the node has afterwards
+	}{
+		"the same address": {host: "10.0.0.2", before: []string{own}, after: []string{own}, source: own},
+		"a new address": {host: "10.0.0.2",
+			before: []string{"members-10.0.0.1_7"}, after: []string{own}, source: "members-10.0.0.1_7"},
+		"a new IPv6 address": {host: "fd00::2",
+			before: []string{"members-[fd00__1]_7"}, after: []string{own6}, source: "members-[fd00__1]_7"},
+		"several former addresses": {host: "10.0.0.2",
+			before: []string{"members-10.0.0.1_7", "members-10.0.0.3_7"},
+			after:  []string{own}, source: "members-10.0.0.1_7"},
+		"a former address and the same": {host: "10.0.0.2",
+			before: []string{"members-10.0.0.1_7", own}, after: []string{own}, source: own},
+
+		"another port":            {host: "10.0.0.2", before: []string{"members-10.0.0.1_77", "members-10.0.0.2_8"}},
+		"another bind address":    {host: "10.0.0.2", sharesPort: true, before: []string{"members-10.0.0.1_7"}},
+		"another family":          {host: "10.0.0.2", before: []string{own6}},
+		"the file of a host name": {host: "10.0.0.2", before: []string{"members-fox_7"}},
+		"a node with a host name": {host: "fox", before: []string{own}},
+		"other files":             {host: "10.0.0.2", before: []string{"10.0.0.1_7", "members-10.0.0.1_7.tmp"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			disk, addr := wal.NewMemFS(), Addr{Host: test.host, Port: 1, BusPort: 7}
+			for _, file := range test.before {
+				if err := writeNote(disk, filepath.Join("data", file), membersMagic, []Addr{{Host: file}}); err != nil {
+					t.Fatal(err)
+				}
+			}
+
+			cfg := Config{Dir: "data", FS: disk, OwnsBusPort: !test.sharesPort}
+			st := store{cfg: &cfg, membersFile: membersFile(addr)}
+			if err := st.renameMembersFile(); err != nil {
+				t.Fatal(err)
+			}
+
+			wantFiles, wantMembers := test.before, []Addr(nil)
+			if test.source != "" {
+				wantFiles, wantMembers = test.after, []Addr{{Host: test.source}}
+			}
+			if got, err := disk.List("data"); err != nil || !slices.Equal(got, wantFiles) {
+				t.Errorf("the directory has %v (%v), want %v", got, err, wantFiles)
+			}
+			if got, err := loadMembers(disk, "data", addr); err != nil || !slices.Equal(got, wantMembers) {
+				t.Errorf("the node remembers %v (%v), want %v", got, err, wantMembers)
+			}
+		})
 	}
 }
