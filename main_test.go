@@ -302,6 +302,34 @@ func TestCommandCountListAndTableAgree(t *testing.T) {
 	}
 }
 
+// The entry point of the image is the program, so "docker run IMAGE foxtail --version" repeats its name.
+func TestProgramIsSkippedAsFirstArgument(t *testing.T) {
+	t.Parallel()
+	const isVersion = "foxtail " + version + "\n"
+	for name, test := range map[string]struct {
+		mode os.FileMode // of the file foxtail in the current directory; 0: there is none
+		args string
+		want string
+	}{
+		"no file":         {0, "foxtail --version", isVersion},
+		"the program":     {0o755, "foxtail --version", isVersion},
+		"its path":        {0, "/foxtail --version", isVersion},
+		"a configuration": {0o644, "foxtail --port none", "nonsense"},
+	} {
+		cmd := child.Command(harness.Binary(t), strings.Fields(test.args)...)
+		cmd.Dir = t.TempDir()
+		if test.mode != 0 {
+			if err := os.WriteFile(cmd.Dir+"/foxtail", []byte("nonsense 1\n"), test.mode); err != nil {
+				t.Fatal(err)
+			}
+		}
+
+		if out, err := cmd.CombinedOutput(); !strings.Contains(string(out), test.want) {
+			t.Errorf("%s: got %q (%v), want %q", name, out, err, test.want)
+		}
+	}
+}
+
 func TestVersionMatchesFeatureLevel(t *testing.T) {
 	if want := fmt.Sprintf("0.%d.", engine.Level); !strings.HasPrefix(version, want) {
 		t.Errorf("version %s, want %s0 or a later one", version, want)
