@@ -4,9 +4,11 @@ import (
 	"encoding/pem"
 	"errors"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/johannesboyne/gofakes3"
 	"github.com/johannesboyne/gofakes3/backend/s3mem"
@@ -73,6 +75,56 @@ func TestImageIsHealthy(t *testing.T) {
 			return nil
 		})
 	})
+}
+
+func TestImageRunsAsAnyUser(t *testing.T) {
+	if !isIsolated(t) {
+		return
+	}
+	c := newContainer(t)
+	c.user = syscall.Credential{Uid: 1000}
+	c.run()
+	c.waitHealthy()
+
+	if open := run(t, "find", c.root+"/data", "-mindepth", "1", "-perm", "/077"); open != "" {
+		t.Errorf("other users have access to:\n%s", open)
+	}
+}
+
+func TestDirectoryOfAnotherUserNamesTheRemedy(t *testing.T) {
+	if !isIsolated(t) {
+		return
+	}
+	for name, test := range map[string]struct{ prepare, args string }{
+		"durable":         {prepare: "chmod 755 ."},
+		"in memory":       {"chmod 700 .", "--appendonly no"},
+		"save points":     {"chmod 755 .", "--appendonly no --save 60 1"},
+		"a subdirectory":  {"chmod 755 .", "--dir /data/a/b"},
+		"a log file":      {"chmod 755 .", "--logfile /data/log"},
+		"a lock of root":  {prepare: "install -m 600 /dev/null LOCK"},
+		"a dump of root":  {prepare: "install -m 600 /dev/null dump.rdb"},
+		"members of root": {"install -m 600 /dev/null members-10.0.0.1_16379", "--appendonly no"},
+		"a refill":        {"chmod 700 .", "refill"},
+		"a quota":         {"chmod 700 .", "--dir-quota 1gb"},
+		"an ACL file":     {"install -m 600 /dev/null users.acl", "--aclfile /data/users.acl"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newContainer(t)
+			run(t, "env", "-C", c.root+"/data", "sh", "-c", "chown 0 . && "+test.prepare)
+
+			var out strings.Builder
+			cmd := c.command(slices.Concat(c.entrypoint, strings.Fields(test.args))...)
+			cmd.Stdout, cmd.Stderr = &out, &out
+			must(t, cmd.Start())
+			defer time.AfterFunc(harness.WaitMax, func() { t.Errorf("the node runs: %v", cmd.Process.Kill()) }).Stop()
+			err := cmd.Wait()
+
+			namesRemedy := strings.Contains(out.String(), "chown -R 65532 /data")
+			if err == nil || !namesRemedy || strings.Contains(out.String(), "delete") {
+				t.Errorf("the node ends with %v:\n%s", err, &out)
+			}
+		})
+	}
 }
 
 func TestMountedFileOverridesTheImage(t *testing.T) {
