@@ -63,6 +63,17 @@ backup: {schedule: "0 0 29 2 *", destination: /scratch, podLabels: {a: b}, resou
 `
 )
 
+// testClusterValues returns the values that the manual gives for a machine with two CPUs.
+func testClusterValues(t *testing.T) string {
+	_, section, _ := strings.Cut(read(t, module+"/docs/operate/kubernetes.md"), "## Install on a test cluster\n")
+	_, block, isFound := strings.Cut(section, "```yaml\n")
+	if !isFound {
+		t.Fatal("kubernetes.md has no values for a test cluster")
+	}
+	values, _, _ := strings.Cut(block, "```")
+	return values
+}
+
 func needHelm(t *testing.T) {
 	tier.Slow(t)
 	need(t, "helm")
@@ -114,7 +125,7 @@ func TestChartHasThisVersion(t *testing.T) {
 
 func TestChartPassesLint(t *testing.T) {
 	needHelm(t)
-	for _, values := range []string{"", tlsValues, customValues, "spread: {zones: required}"} {
+	for _, values := range []string{"", tlsValues, customValues, "spread: {zones: required}", testClusterValues(t)} {
 		output(t, helm(t, values, "lint", "--strict", chart))
 	}
 }

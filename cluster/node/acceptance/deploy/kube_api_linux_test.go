@@ -161,6 +161,7 @@ type podObject struct {
 	Metadata metadata
 	Spec     struct {
 		Subdomain, RestartPolicy, ServiceAccountName string
+		TerminationGracePeriodSeconds                int
 
 		SecurityContext struct{ RunAsUser, RunAsGroup, FSGroup uint32 }
 		Containers      []containerSpec
@@ -197,6 +198,7 @@ type probeSpec struct {
 	HTTPGet struct{ Path, Port, Scheme string }
 
 	PeriodSeconds, TimeoutSeconds, FailureThreshold int
+	TerminationGracePeriodSeconds                   int // 0: that of the pod
 }
 
 type volumeSpec struct {

@@ -3,6 +3,7 @@
 package deploy
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -34,6 +35,7 @@ type pod struct {
 	process atomic.Pointer[os.Process] // nil while the container does not run
 	starts  atomic.Int32
 	isReady atomic.Bool
+	isHung  atomic.Bool // the scenario has frozen the container's process, so the liveness probe may fail
 }
 
 // syncPods starts new pods, terminates deleted pods, and kills the pods whose objects are gone.
@@ -110,6 +112,7 @@ func (p *pod) runContainer() error {
 	if err := p.inside(cmd.Start); !p.site.check(err) {
 		return err
 	}
+	p.isHung.Store(false)
 	p.starts.Add(1)
 	p.process.Store(cmd.Process)
 	defer p.process.Store(nil)
@@ -120,23 +123,48 @@ func (p *pod) runContainer() error {
 	running, exited := context.WithCancel(p.alive)
 	defer exited()
 	helpers.Go(func() { p.probe(running, p.spec.ReadinessProbe, false, func(ok bool) { p.report("Running", ok) }) })
-	helpers.Go(func() {
-		p.probe(running, p.spec.LivenessProbe, true, func(bool) {
-			p.site.t.Errorf("the liveness probe of %s has failed, so Kubernetes would kill the node", p.Metadata.Name)
-		})
-	})
+
+	probed, failed := context.WithCancel(running)
+	defer failed()
+	helpers.Go(func() { p.probe(probed, p.spec.LivenessProbe, true, func(bool) { failed() }) })
 	helpers.Go(func() {
 		select {
-		case <-running.Done():
+		case <-probed.Done():
 		case <-p.wanted.Done():
 		}
-		if running.Err() == nil && p.preStop(running) {
-			p.signal(syscall.SIGTERM)
+
+		switch {
+		case running.Err() != nil:
+			p.signal(syscall.SIGKILL)
+		case probed.Err() != nil:
+			p.stopUnhealthy(running)
+		default:
+			p.stop(running)
 		}
-		<-running.Done()
-		p.signal(syscall.SIGKILL)
 	})
 	return cmd.Wait()
+}
+
+// stopUnhealthy stops a container whose liveness probe has failed. The pod stays, so the container starts again.
+func (p *pod) stopUnhealthy(running context.Context) {
+	if !p.isHung.Load() {
+		p.site.t.Errorf("the liveness probe of %s has failed, although the node does not hang", p.Metadata.Name)
+	}
+
+	period := cmp.Or(p.spec.LivenessProbe.TerminationGracePeriodSeconds, p.Spec.TerminationGracePeriodSeconds)
+	grace, cancel := context.WithTimeout(running, seconds(period))
+	defer cancel()
+	p.stop(grace)
+}
+
+// stop runs the preStop hook and sends SIGTERM. It kills the container when grace ends, which grace also does when the
+// container exits.
+func (p *pod) stop(grace context.Context) {
+	if p.preStop(grace) {
+		p.signal(syscall.SIGTERM)
+	}
+	<-grace.Done()
+	p.signal(syscall.SIGKILL)
 }
 
 // preStop runs the hook, and reports whether the container still runs afterwards.

@@ -8,11 +8,13 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster/node"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 	"github.com/laurocaetano/foxtail/cluster/node/torture/process"
 )
 
@@ -61,6 +63,7 @@ func TestKubernetes(t *testing.T) {
 	}
 	try("single", "replicas: 1\n", growFromOneNode)
 	try("grace-period", "", outlastGracePeriod)
+	try("hung", testClusterValues(t), restartHungNode)
 	try("refill", "", refillCorruptedNode)
 	try("reinstall", "", reinstallWithOldVolumes)
 	try("values", customValues, useCustomValues)
@@ -131,6 +134,24 @@ func outlastGracePeriod(r *helmRelease) {
 	})
 	repair()
 	r.verify(3)
+}
+
+// restartHungNode freezes a node, which then answers neither its probes, nor the preStop hook, nor SIGTERM.
+func restartHungNode(r *helmRelease) {
+	const restartMax = 2 * time.Minute // The probe fails after about 65 s.
+
+	r.begin(chart)
+	hung := r.pod(0)
+	hung.isHung.Store(true)
+	hung.signal(syscall.SIGSTOP)
+	harness.Within(r.t, restartMax, "the restart of "+podName(0), func() error {
+		return unless(hung.starts.Load() == 2, "the container has started %d times", hung.starts.Load())
+	})
+
+	r.verify(3)
+	if r.pod(0) != hung {
+		r.t.Errorf("%s was replaced, but only its container should restart", podName(0))
+	}
 }
 
 func scaleUpAndDown(r *helmRelease) {
