@@ -40,7 +40,8 @@ jobs:
           "$CONDA/bin/conda" create -y -q -p "$RUNNER_TEMP/mamba" --override-channels -c conda-forge micromamba
           sudo ln -s "$RUNNER_TEMP/mamba/bin/micromamba" /usr/local/bin/micromamba
       - name: Run the checks as root, because the tests of deployments create namespaces and mounts
-        run: sudo env "PATH=$PATH" .ci/run ${{ matrix.step }}
+        env: {DOCKER_HOST: "unix:///var/run/docker.sock"} # The step docker uses the runner's engine.
+        run: sudo env "PATH=$PATH" "DOCKER_HOST=$DOCKER_HOST" .ci/run ${{ matrix.step }}
       - uses: actions/upload-artifact@v6
         with: {name: "${{ matrix.step }}", path: .ci/results/*/*.json, include-hidden-files: true}
   skips:
