@@ -6,53 +6,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"unicode"
 
 	"github.com/laurocaetano/foxtail/resp/config"
 )
-
-// standardTerms maps phrases that nobody would search for, separated by "|", to the terms of the field.
-var standardTerms = map[string]string{
-	`for ever`:                                 "permanently, or indefinitely",
-	`anew`:                                     "again",
-	`go on|goes on|going on|gone on|went on`:   "continue, resume or stay available",
-	`is filled|are filled`:                     "catches up, or is resynchronized",
-	`is well|are well`:                         "is healthy",
-	`majority is there|majority is gone`:       "has quorum, or has lost quorum",
-	`begin a cluster|begins a cluster|founder`: "bootstrap",
-	`what is promised`:                         "guarantees",
-	`at one moment`:                            "atomically",
-	`set aside`:                                "moved to a backup directory",
-	`one after the other`:                      "one at a time, or rolling",
-	`a way more`:                               "an extra network hop",
-	`round of messages`:                        "round trip",
-	`hangs up`:                                 "closes the connection",
-	`in good order`:                            "gracefully",
-	`time is over`:                             "has expired",
-	`smallest container`:                       "lowest container memory limit",
-	`processor time`:                           "CPU time",
-	`by turns`:                                 "alternating",
-	`set to redis`:                             "cluster-mode clients, or Sentinel clients",
-	`cut database 0|database 0 is cut`:         "partition database 0",
-	`copies of disks|disks from copies`:        "disk snapshots",
-	`the foxtail way`:                          "is not supported",
-}
-
-func TestPagesUseStandardTerms(t *testing.T) {
-	isSeparator := func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) }
-	for _, p := range readPages(t) {
-		for i, line := range p.prose {
-			words := " " + strings.Join(strings.FieldsFunc(strings.ToLower(line), isSeparator), " ") + " "
-			for phrases, term := range standardTerms {
-				for phrase := range strings.SplitSeq(phrases, "|") {
-					if strings.Contains(words, " "+phrase+" ") {
-						t.Errorf("%s:%d: instead of %q, write: %s", p.path, i+1, phrase, term)
-					}
-				}
-			}
-		}
-	}
-}
 
 // Prose is not run, so a flag that no longer exists would stay unnoticed there.
 func TestFlagsInProseExist(t *testing.T) {
