@@ -36,7 +36,6 @@ func measureFailover(ctx context.Context, b *bench) error {
 		wg.Go(func() { writers[i].run(loadCtx) })
 	}
 
-	chart := report.Chart{File: "failover", Title: fmt.Sprintf("kill -9 of the leader under load, %d times", kills), X: "outages, shortest first", Y: "ms"}
 	var outages []float64
 	meter := server.Watch(nil)
 	for i := range kills {
@@ -52,11 +51,6 @@ func measureFailover(ctx context.Context, b *bench) error {
 		return err
 	}
 	noise.Others = 0 // restarted nodes would be counted as other programs
-
-	for i := range outages {
-		chart.Point("longest wait of a client", report.Point{X: float64(i + 1), Y: report.Quantile(outages, float64(i+1)/float64(kills))})
-	}
-	b.book.Chart(chart)
 
 	text := fmt.Sprintf("%s–%s ms", report.Figure(report.Quantile(outages, 0)), report.Figure(report.Quantile(outages, 1)))
 	b.row(report.Row{Name: fmt.Sprintf("outage of a client, median of %d kills", kills), Value: report.Median(outages), Unit: "ms", Goal: atMost(400, 150), Ours: text, Noise: noise.String()})

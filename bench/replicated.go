@@ -74,13 +74,6 @@ func measureReplicated(ctx context.Context, b *bench) (failures error) {
 			b.row(report.Row{Name: l.name + ": " + s.name, Value: report.Median(out.of(s.contender, throughput)),
 				Unit: "/s", Ours: out.describe(s.contender), Noise: out.noise})
 		}
-
-		chart := report.Chart{File: fmt.Sprintf("replicated-%s-c%d-p%d", l.test, l.clients, l.pipeline),
-			Title: "Three durable copies: " + l.name, Y: "pipelines per second"}
-		for _, s := range sides {
-			chart.Bar(throughput, s.name, report.At(0, out.of(s.contender, throughput)))
-		}
-		b.book.Chart(chart)
 	}
 	return failures
 }
