@@ -26,7 +26,7 @@ func Amend(root string, later *Run, dir string) error {
 		}
 	}
 
-	conditions := fmt.Sprintf("on %s with Foxtail %s", later.Date, later.Foxtail)
+	conditions := later.conditions()
 	if later.Machine != run.Machine {
 		conditions += " (" + later.Machine + ")"
 	}
@@ -38,11 +38,15 @@ func Amend(root string, later *Run, dir string) error {
 	return run.Save(root)
 }
 
-// Repetitions returns the names of the benchmarks that Amend has replaced, by their conditions.
+// conditions returns the date and the version of the run.
+func (r *Run) conditions() string { return fmt.Sprintf("on %s with Foxtail %s", r.Date, r.Foxtail) }
+
+// Repetitions returns the names of the benchmarks that Amend has replaced, by their conditions. It omits the benchmarks
+// whose conditions were those of the rest of the run.
 func (r *Run) Repetitions() map[string][]string {
 	names := map[string][]string{}
 	for _, b := range r.Benchmarks {
-		if b.Repeated != "" {
+		if b.Repeated != "" && b.Repeated != r.conditions() {
 			names[b.Repeated] = append(names[b.Repeated], b.Name)
 		}
 	}
