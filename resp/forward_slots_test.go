@@ -60,6 +60,23 @@ func TestWholeReadCountsMovedSlotsOnce(t *testing.T) {
 	}
 }
 
+// Both shards' replies are merged, and their sessions then carry refusals until the missing slots have an owner.
+func TestMergedReplySurvivesLaterMessages(t *testing.T) {
+	for _, owner := range []uint32{1, 2} {
+		s := newShardPair(t)
+		s.cut()
+		c := s.here.dial()
+		last := engine.Numbers - 1
+		s.leave(s.far, last)
+		s.expect(c, "", "RANDOMKEY")
+
+		s.place(last, owner)
+		s.expect(c, "")
+		s.apply([]*harness{s.here, s.far}[owner-1], func(b *engine.BatchWriter) { b.Take(2, last) })
+		s.expect(c, "$-1\r\n")
+	}
+}
+
 func TestWholeReadFailsIfSlotsStayWithoutOwner(t *testing.T) {
 	s, c := newPairWithKey(t)
 	s.leave(s.here, partOfB)
