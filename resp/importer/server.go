@@ -223,11 +223,12 @@ func (s *server) connect(ctx context.Context, node *access.Node, slots []slotRan
 // addUnlistedDatabases adds the databases that may have keys although the reply to INFO keyspace omits them. Some
 // services list no databases, and Foxtail cannot list those of a shard that is down.
 func (s *server) addUnlistedDatabases(m *master, keyspace string) error {
+	isFoxtail := infoField(m.info, "raft_node_id") != ""
 	switch {
 	case s.at.HasDatabase:
 		m.dbs = []int{s.at.Database}
 		return nil
-	case len(m.dbs) > 0 && !m.isFoxtail():
+	case len(m.dbs) > 0 && !isFoxtail:
 		return nil
 	}
 
@@ -245,8 +246,6 @@ func (s *server) addUnlistedDatabases(m *master, keyspace string) error {
 	m.dbs = slices.Compact(m.dbs)
 	return nil
 }
-
-func (m *master) isFoxtail() bool { return infoField(m.info, "raft_node_id") != "" }
 
 // selectableMax ends the search for databases at a server that accepts every SELECT.
 const selectableMax = 1024
@@ -425,7 +424,8 @@ func (m *master) scan(db int, each func(keys []client.Value) error) error {
 	// At Foxtail's Redis Cluster port, SCAN skips the slots that have left the shard, so moving slots could be read at no
 	// primary. CLUSTERSCAN lists the keys of all shards, and reading a moved key then succeeds or fails with -MOVED.
 	command := "SCAN"
-	listsAllShards := m.slots != nil && m.isFoxtail()
+	hasShards := cmp.Or(infoField(m.info, "raft_shards"), "1") != "1"
+	listsAllShards := m.slots != nil && hasShards
 	if listsAllShards {
 		command = "CLUSTERSCAN"
 	}
@@ -517,8 +517,10 @@ func (s *server) values(m *master, db int, keys []client.Value, to reader) error
 		s.done++
 		to.progress(s.done, max(s.keys, s.done))
 		switch {
-		case dump.IsError() || until.IsError():
-			return fmt.Errorf("key %q: %s%s", k.Str, dump.Str, until.Str)
+		case dump.IsError():
+			return fmt.Errorf("key %q: %s", k.Str, dump.Str)
+		case until.IsError():
+			return fmt.Errorf("key %q: %s", k.Str, until.Str)
 		case until.Int == -2:
 			continue // the key was deleted or has expired since SCAN, or between the two commands
 		case dump.Null: // Some servers dump only strings.
