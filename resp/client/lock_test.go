@@ -207,16 +207,14 @@ func TestAbandonedAttemptsAreBounded(t *testing.T) {
 	}
 }
 
-func TestNewCallersBlockBrieflyBehindManyAbandonedAttempts(t *testing.T) {
+func TestNewCallersBlockBrieflyBehindAbandonedAttempts(t *testing.T) {
 	peer := startLockPeer(t, newPeerStore())
 	c := dialPeers(t, patient, peer.peerNode)
-	for range crowdMin {
-		if slice := c.lockSlice(0); slice != 2*time.Second {
-			t.Fatalf("behind %d abandoned attempts, a caller blocks for %v", len(c.pool.abandoned), slice)
-		}
-		peer.abandon(c)
+	if slice := c.lockSlice(0); slice != 2*time.Second {
+		t.Fatalf("without abandoned attempts, a caller blocks for %v", slice)
 	}
 
+	peer.abandon(c)
 	if fresh, old := c.lockSlice(0), c.lockSlice(sliceMax); fresh != 50*time.Millisecond || old != 2*time.Second {
 		t.Errorf("a new caller blocks for %v, and a patient one for %v", fresh, old)
 	}

@@ -142,6 +142,28 @@ func TestRenewalOutlastsFailuresAndItsCaller(t *testing.T) {
 	})
 }
 
+// One at a time, the extensions of many locks would take longer than their time to live.
+func TestRenewalsRunConcurrentlyDespiteConnsMax(t *testing.T) {
+	peer := startLockPeer(t, newPeerStore())
+	opt := patient
+	opt.ConnsMax = 1
+	c := dialPeers(t, opt, peer.peerNode)
+
+	var results []<-chan error
+	var replies []chan<- string
+	for range ordinaryCallsMax {
+		results = append(results, start(func() error { return dueRenewal(c).try(t.Context()) }))
+		replies = append(replies, peer.next("SET"))
+	}
+
+	for i, reply := range replies {
+		reply <- extended
+		if err := <-results[i]; err != nil {
+			t.Error(err)
+		}
+	}
+}
+
 func TestLostLockAndCloseEndTheWorkAtOnce(t *testing.T) {
 	for name, lose := range map[string]func(*Client, chan<- string){
 		"deleted":          func(_ *Client, reply chan<- string) { reply <- notHeld },
