@@ -104,6 +104,7 @@
 //	control.go           requests of foxtail control: permission to stop, recovery, refill, and restoring a backup
 //	bootstrap_import.go  bootstrapping a cluster from the files of Redis
 //	savepoints.go        a directory with both a log and an RDB file
+//	directory_owner.go   whose the files in a data directory are: the advice on chown, and the claim to a members file
 //	join.go              the declared members, and how the cluster asks other nodes for their identity and address
 //	tls.go               certificates, their renewal and their expiry
 //	disk.go              the file system: its quota, its free space, and the duration of fsyncs
