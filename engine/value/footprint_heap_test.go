@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"runtime"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
@@ -78,8 +79,26 @@ func liveHeap() int {
 	return int(m.HeapAlloc)
 }
 
+// startSpareThreads leaves idle threads to the runtime. On a busy machine, the runtime would otherwise start a thread
+// during a measurement, which takes 5 kB of the heap.
+var startSpareThreads = sync.OnceFunc(func() {
+	threads := 4 * runtime.GOMAXPROCS(0)
+	var locked, ended sync.WaitGroup
+	locked.Add(threads)
+	for range threads {
+		ended.Go(func() {
+			runtime.LockOSThread()
+			defer runtime.UnlockOSThread()
+			locked.Done()
+			locked.Wait()
+		})
+	}
+	ended.Wait()
+})
+
 // heapPerKey builds collections element by element. It returns the heap of one with its key, and the last object.
 func heapPerKey(add func(change) Stored, count, length, totalBytes int) (int, keyspace.Object) {
+	startSpareThreads()
 	c, r := change{w: &Workspace{Config: &Config{Limits: DefaultLimits()}}}, rand.New(rand.NewPCG(1, 2))
 	keys, space := 1+totalBytes/(count*(length+50)+100), keyspace.New([4]uint64{})
 	before, padding := 0, strings.Repeat("x", length-10)
