@@ -170,13 +170,9 @@ func (c *Conn) checkSlots(cmd *command) (mark []byte, problem engine.Error) {
 	return nil, engine.ErrElsewhere
 }
 
-// viewAlone is view for a command outside a transaction. A transaction needs no check, because the engine refuses it
-// unless this shard has all slots.
-func (c *Conn) viewAlone(w *replyWriter, cmd *command, db int, args [][]byte, tracks bool, budget int) (done bool) {
-	if !cmd.readsAllSlots(db) {
-		return c.view(w, cmd, db, args, tracks, budget)
-	}
-
+// viewAllSlots is view for a read of all slots outside a transaction. A transaction needs no check, because the engine
+// refuses it unless this shard has all slots. The callers choose between the two functions, which spares GET a call.
+func (c *Conn) viewAllSlots(w *replyWriter, cmd *command, args [][]byte, tracks bool, budget int) (done bool) {
 	mark, problem := c.checkSlots(cmd)
 	if problem != "" {
 		w.Err(problem)
@@ -185,7 +181,7 @@ func (c *Conn) viewAlone(w *replyWriter, cmd *command, db int, args [][]byte, tr
 
 	start := w.Mark()
 	w.Raw(mark)
-	c.srv.engine().WithoutParts(uint64(c.skippedSlots), func() { done = c.view(w, cmd, db, args, tracks, budget) })
+	c.srv.engine().WithoutParts(uint64(c.skippedSlots), func() { done = c.view(w, cmd, 0, args, tracks, budget) })
 	if !done {
 		w.Rollback(start)
 	}
