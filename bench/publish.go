@@ -18,7 +18,7 @@ import (
 )
 
 // publishTimeMax ends the published run, including the build of Foxtail, even if benchmarks remain.
-const publishTimeMax = 25 * time.Minute
+const publishTimeMax = 30 * time.Minute
 
 var versionNumber = regexp.MustCompile(`\d+\.\d+\.\d+`)
 
@@ -37,7 +37,7 @@ type step struct {
 // published lists the benchmarks whose results -publish writes to docs/reference/benchmarks.md. They are ordered by
 // importance, because the run has a time limit, and a slow machine may exceed that limit before the end of the list.
 var published = []step{
-	{name: "replicated", rounds: 3, reading: 800 * time.Millisecond, needs: etcd, limit: 3 * time.Minute},
+	{name: "replicated", rounds: 5, reading: 2 * time.Second, needs: etcd, limit: 10 * time.Minute},
 	{name: "applications", rounds: 3, reading: 2 * time.Second, rows: publishedWorkloads, limit: 11 * time.Minute},
 	{name: "per-gigabyte", limit: 4 * time.Minute},
 	{name: "failover", full: true, limit: 150 * time.Second},
@@ -45,7 +45,7 @@ var published = []step{
 	{name: "round-trips", reading: 200 * time.Millisecond, limit: time.Minute},
 	{name: "collections", rows: publishedSizes, needs: "valkey-server", limit: 3 * time.Minute},
 	{name: "upkeep", rounds: 3, reading: time.Second, keys: 300_000, limit: 4 * time.Minute},
-	{name: "upkeep-cluster", rounds: 3, reading: time.Second, keys: 300_000, limit: 7 * time.Minute},
+	{name: "upkeep-cluster", rounds: 3, reading: time.Second, keys: 300_000, limit: 10 * time.Minute},
 }
 
 // publishedWorkloads is a selection, so that each workload can run for longer. Every kind of application has a row, and

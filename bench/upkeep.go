@@ -116,7 +116,7 @@ func (situation removal) sample(ctx context.Context, who contender) ([]metric, e
 	if removed == 0 {
 		return nil, errors.New("no key was removed")
 	}
-	return append(latencyMetrics(r), metric{"removed", "keys", removed}), nil
+	return append(latencyMetrics("", r), metric{"removed", "keys", removed}), nil
 }
 
 // rest waits until the servers, which share the cores, have finished the work that follows many new keys.

@@ -15,25 +15,31 @@ import (
 const snapshotWriteRate = 1000
 
 // compareSnapshots measures GET and SET at fixed rates while the first server of each contender writes a snapshot, or
-// rewrites its AOF. REQUIRES: the servers are loaded.
+// rewrites its AOF. It reports the medians of the samples. REQUIRES: the servers are loaded.
 func (u upkeep) compareSnapshots(ctx context.Context, all []contender) error {
-	row := report.Row{Name: "longest SET during a snapshot", Unit: "ms"}
-	for _, who := range all {
+	out, err := u.alternate(ctx, "snapshot", all, func(who contender) ([]metric, error) {
 		if err := u.rest(ctx, all...); err != nil {
-			return err
+			return nil, err
 		}
 		reads, writes, err := u.duringSnapshot(ctx, who.addr)
 		if err != nil {
-			return fmt.Errorf("%s: %w", who.name, err)
+			return nil, err
 		}
+		return append(latencyMetrics("GET ", reads), latencyMetrics("SET ", writes)...), nil
+	})
+	if err != nil {
+		return err
+	}
 
-		u.sample("GET during a snapshot", who.name, latencyMetrics(reads)...)
-		u.sample("SET during a snapshot", who.name, latencyMetrics(writes)...)
-		text := fmt.Sprintf("GET %s; SET %s", extremes(reads), extremes(writes))
+	row := report.Row{Name: "longest SET during a snapshot", Unit: "ms", Noise: out.noise}
+	for _, who := range all {
+		longestRead := report.Median(out.of(who, "GET max"))
+		longestWrite := report.Median(out.of(who, "SET max"))
+		text := fmt.Sprintf("longest SET %s, longest GET %s ms", report.Figure(longestWrite), report.Figure(longestRead))
 		if who.name == redis {
 			row.Theirs = redis + " " + text
 		} else {
-			row.Value = millis(writes.P(100))
+			row.Value = longestWrite
 			row.Ours = text
 		}
 	}
@@ -41,8 +47,13 @@ func (u upkeep) compareSnapshots(ctx context.Context, all []contender) error {
 	return nil
 }
 
-func latencyMetrics(r load.Result) []metric {
-	return []metric{{"p50", "ms", millis(r.P(50))}, {"p99.9", "ms", millis(r.P(99.9))}, {"max", "ms", millis(r.P(100))}}
+// latencyMetrics returns the quantiles of a sample, under names that begin with prefix.
+func latencyMetrics(prefix string, r load.Result) []metric {
+	return []metric{
+		{prefix + "p50", "ms", millis(r.P(50))},
+		{prefix + "p99.9", "ms", millis(r.P(99.9))},
+		{prefix + "max", "ms", millis(r.P(100))},
+	}
 }
 
 // duringSnapshot starts a snapshot together with the load. The load must outlast the snapshot, because a server can
