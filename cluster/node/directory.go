@@ -55,8 +55,8 @@ The command refuses to run if the files are intact.
 `
 
 // Check runs "foxtail check [DIR]", which verifies a backup or a stopped node's directory and prints a report. It
-// returns the exit code: 0 if the data is intact, 1 if the data is damaged, and 2 if the check could not
-// be completed.
+// returns the exit code: 0 if the data is intact, 1 if the data is damaged, and 2 if there is no data or the check
+// could not be completed.
 func Check(args []string) int {
 	flags := flag.NewFlagSet("foxtail check", flag.ContinueOnError)
 	var opt backup.CheckOptions
@@ -95,6 +95,11 @@ func Check(args []string) int {
 	if d.Damaged() {
 		fmt.Println("DAMAGED:", checkAdvice)
 		return 1
+	}
+	// A node that has started without its log has no number until it rejoins, and never loads its former snapshots.
+	if d.Number == 0 {
+		fmt.Println("EMPTY: the directory has no data of a cluster member")
+		return 2
 	}
 	fmt.Println("good")
 	return 0

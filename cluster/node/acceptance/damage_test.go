@@ -2,6 +2,7 @@ package acceptance
 
 import (
 	"bytes"
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -105,6 +106,42 @@ func TestDamagedNodeIsRefilled(t *testing.T) {
 		l.waitProgress(20)
 	}
 	l.end(n)
+}
+
+// A member that starts without its log writes a new log, and waits to rejoin. That log does not make the remaining
+// snapshot usable.
+func TestCheckFindsNoDataAfterAStartWithoutTheLog(t *testing.T) {
+	tier.Slow(t)
+	t.Parallel()
+	c := harness.Start(t, 3)
+	n := c.Nodes[2]
+	do(t, n, "SET", "k", "v")
+	do(t, n, "RAFT", "SNAPSHOT", "NOW")
+	for _, member := range c.Nodes {
+		member.Kill()
+	}
+	check(t, n, 0)
+
+	segments, err := filepath.Glob(filepath.Join(n.Dir, "wal-*"))
+	for _, segment := range segments {
+		err = errors.Join(err, os.Remove(segment))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	check(t, n, 1)
+
+	n.Launch()
+	n.WaitFor("an attempt to join", func() error {
+		if !strings.Contains(n.Log(), "can't join yet") {
+			return errors.New("the log has no failed attempt")
+		}
+		return nil
+	})
+	n.Kill()
+	if out := check(t, n, 2); !strings.HasSuffix(out, "EMPTY: the directory has no data of a cluster member\n") {
+		t.Error(out)
+	}
 }
 
 // A node whose state is not that of the others stops by itself, does not start
