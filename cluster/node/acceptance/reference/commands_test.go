@@ -74,14 +74,21 @@ func (p *page) command(d *engine.Doc) {
 	}
 	p.code(wrapSyntax(d.Syntax))
 	p.block("%s", prose(d.Summary))
-	facts := "Since " + d.Since + "."
+
+	var facts []string
+	if d.Since != "" {
+		facts = append(facts, "Since "+d.Since+".")
+	}
 	if d.Complexity != "" && !strings.HasSuffix(d.Syntax, " ...") {
-		facts += " Complexity: " + prose(d.Complexity) + "."
+		facts = append(facts, "Complexity: "+prose(d.Complexity)+".")
 	}
 	if d.ReplacedBy != "" {
-		facts += " Deprecated: use " + d.ReplacedBy + "."
+		facts = append(facts, "Deprecated: use "+d.ReplacedBy+".")
 	}
-	p.block("%s", facts)
+	if len(facts) > 0 {
+		p.block("%s", strings.Join(facts, " "))
+	}
+
 	var rows [][]string
 	for i, n := range d.Notes {
 		rows = append(rows, []string{quoted(n.Term), prose(n.Text)})
