@@ -56,8 +56,7 @@ func latencyMetrics(prefix string, r load.Result) []metric {
 	}
 }
 
-// duringSnapshot starts a snapshot together with the load. The load must outlast the snapshot, because a server can
-// also stall at the end, when it deletes the old files.
+// duringSnapshot starts a snapshot together with the load.
 func (u upkeep) duringSnapshot(ctx context.Context, addr string) (reads, writes load.Result, err error) {
 	getter := load.Open{Addr: addr, Clients: 4, Rate: victimRate, Command: load.Get(u.total), For: 2 * u.window}
 	setter := getter
@@ -66,15 +65,26 @@ func (u upkeep) duringSnapshot(ctx context.Context, addr string) (reads, writes 
 
 	var clients sync.WaitGroup
 	var readErr, writeErr error
-	clients.Go(func() { reads, readErr = getter.Run(ctx) })
-	clients.Go(func() { writes, writeErr = setter.Run(ctx) })
+	clients.Go(func() { reads, readErr = outlastSnapshot(ctx, getter) })
+	clients.Go(func() { writes, writeErr = outlastSnapshot(ctx, setter) })
 	_, startErr := client.Ask(ctx, addr, nil, []string{"BGREWRITEAOF"})
 	clients.Wait()
+	return reads, writes, errors.Join(startErr, readErr, writeErr)
+}
 
-	running, infoErr := infoSum(ctx, "aof_rewrite_in_progress", addr)
-	err = errors.Join(startErr, readErr, writeErr, infoErr)
-	if err == nil && running > 0 {
-		err = errors.New("the snapshot has outlasted the load")
+// outlastSnapshot repeats a load until the server's snapshot has ended, because a server can also stall at the end,
+// when it deletes the old files.
+func outlastSnapshot(ctx context.Context, l load.Open) (sum load.Result, err error) {
+	for {
+		r, err := l.Run(ctx)
+		if err != nil {
+			return sum, err
+		}
+		sum.Add(r)
+
+		running, err := infoSum(ctx, "aof_rewrite_in_progress", l.Addr)
+		if err != nil || running == 0 {
+			return sum, err
+		}
 	}
-	return reads, writes, err
 }
