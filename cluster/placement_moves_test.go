@@ -321,6 +321,48 @@ func TestSurvivorDisownsMovedDatabase(t *testing.T) {
 	}
 }
 
+// The metadata group has lost its quorum too, so only the nodes of the other shard can tell the survivor of the move.
+func TestInMemorySurvivorDisownsADatabaseWhoseMoveItMissed(t *testing.T) {
+	c := newTestCluster(t, 26, 3, func(cfg *Config) {
+		cfg.Level, cfg.InMemory = epochLevel, true
+		if cfg.Announce.Host > "n3" {
+			cfg.Shard = 2
+		}
+	})
+	for range 3 {
+		c.join(c.addNode().i, 1)
+	}
+	c.until("the shard has its voters", 20*time.Second, func() bool { return c.hasVoters(2, 4, 5, 6) })
+	c.writeTo(1, "one", 1, 2, 3)
+
+	survivor := c.node(3)
+	c.isolate(c.net.cut, survivor.i)
+	c.run(5 * time.Second)
+	v, err := c.wantMove(1, 3, 2)
+	if err == nil {
+		err = c.endMove(1, v.Number, true)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.run(time.Second)
+
+	for _, i := range []int{1, 2, 4} {
+		c.kill(i)
+	}
+	c.run(2 * time.Second)
+	c.isolate(c.net.heal, survivor.i)
+	c.run(5 * time.Second)
+	if shard := survivor.n.meta.shardOf(3); shard != 1 {
+		t.Fatalf("the survivor already knows that shard %d has the database", shard)
+	}
+
+	survivor.n.cfg.Ask = c.askNow
+	if err := survivor.recoverInMemory(); err != nil || !maps.Equal(survivor.sm.disowned, map[int]uint64{3: v.Number}) {
+		t.Errorf("%v, the survivor disowns %v", err, survivor.sm.disowned)
+	}
+}
+
 // disowning notes which databases a recovered shard lets go of.
 type disowning struct {
 	register

@@ -65,17 +65,55 @@ func (s *forcedRecovery) runningMembers() (there []NodeInfo, err error) {
 
 		there = append(there, info)
 		s.epochs.note(info.Epochs)
-
-		// The newest reported placement of the databases is kept. A report from an older metadata epoch does not count.
-		w := info.Where
-		if w == nil || info.Epochs[0].before(s.epochs.known()[0]) {
-			continue
-		}
-		if s.locations == nil || s.locations.Applied < w.Applied {
-			s.locations = w
-		}
+		s.noteLocations(info)
 	}
 	return there, nil
+}
+
+// noteLocations keeps the newest reported placement of the databases. A report from an older metadata epoch does not
+// count.
+func (s *forcedRecovery) noteLocations(info NodeInfo) {
+	w := info.Where
+	if w == nil || info.Epochs[0].before(s.epochs.known()[0]) {
+		return
+	}
+	if s.locations == nil || s.locations.Applied < w.Applied {
+		s.locations = w
+	}
+}
+
+// askLinkedMembers asks the members that are connected to this running node for their NodeInfo, and passes the replies
+// to done in a later turn. A link shows that a member runs, but does not carry the member's placement of the databases,
+// which only a cluster with several shards needs.
+func (s *forcedRecovery) askLinkedMembers(done func(replies []NodeInfo)) {
+	var replies []NodeInfo
+	pending := 1 // The loop counts too, so that an immediate reply does not end the wait.
+	finish := func() {
+		pending--
+		if pending == 0 {
+			s.proc.nextTurn(func() { done(replies) })
+		}
+	}
+	defer finish()
+	if s.cfg.Ask == nil || !s.groups.hasShards() {
+		return
+	}
+
+	for _, r := range s.meta.possibleVoters() {
+		p := s.peers.byNumber[r.Number]
+		if p == nil || !p.up() {
+			continue
+		}
+		pending++
+		s.cfg.Ask(p.addr.Client(), Who, nil, func(reply []byte, err error) {
+			var info NodeInfo
+			isDecoded := err == nil && json.Unmarshal(reply, &info) == nil
+			if isDecoded && info.ClusterID == s.id.ClusterID {
+				replies = append(replies, info)
+			}
+			finish()
+		})
+	}
 }
 
 // askMember asks the node at a member's address who it is, and reports whether a member of this cluster may run there.
