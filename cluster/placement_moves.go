@@ -356,12 +356,6 @@ func (s *forcedRecovery) disown(g *group) {
 		m.FirstKept = w.FirstKept
 		m.Divided = w.Divided
 	}
-
-	// Disown catches up on a missed partitioning. Metadata that is recovered from this node must do the same, or else
-	// no shard would report its slot ranges.
-	if m.Divided && slices.Contains(s.lacking, s.groups.byID(0)) {
-		s.meta.Cut = true
-	}
 	if d, ok := g.sm.(disowner); ok {
 		d.Disown(m.Divided, func(db int, last uint64) (uint64, bool) { return m.mayHaveLeft(db, g.id, last) })
 	}
@@ -372,8 +366,7 @@ func (s *forcedRecovery) disown(g *group) {
 func (m *meta) mayHaveLeft(db int, shard uint32, last uint64) (number uint64, mayBeElsewhere bool) {
 	for _, v := range m.Kept { // the next move has not begun
 		if v.DB == db {
-			// A copy from before a move to this shard is outdated too, because the database was elsewhere meanwhile.
-			return v.Number, last < v.Number || last == v.Number && v.To != shard
+			return v.Number, v.To != shard && last <= v.Number
 		}
 	}
 	for _, v := range m.Moves {

@@ -321,9 +321,8 @@ func TestSurvivorDisownsMovedDatabase(t *testing.T) {
 	}
 }
 
-// recoverAfterMissing cuts an in-memory node of shard 1 off while the function changes the metadata, and then recovers
-// the node. The metadata has lost its quorum too, so only the nodes of shard 2 can tell the survivor of the change.
-func recoverAfterMissing(t *testing.T, change func(c *testCluster) error) (survivor *testNode) {
+// The metadata group has lost its quorum too, so only the nodes of the other shard can tell the survivor of the move.
+func TestInMemorySurvivorDisownsADatabaseWhoseMoveItMissed(t *testing.T) {
 	c := newTestCluster(t, 26, 3, func(cfg *Config) {
 		cfg.Level, cfg.InMemory = epochLevel, true
 		if cfg.Announce.Host > "n3" {
@@ -336,10 +335,14 @@ func recoverAfterMissing(t *testing.T, change func(c *testCluster) error) (survi
 	c.until("the shard has its voters", 20*time.Second, func() bool { return c.hasVoters(2, 4, 5, 6) })
 	c.writeTo(1, "one", 1, 2, 3)
 
-	survivor = c.node(3)
+	survivor := c.node(3)
 	c.isolate(c.net.cut, survivor.i)
 	c.run(5 * time.Second)
-	if err := change(c); err != nil {
+	v, err := c.wantMove(1, 3, 2)
+	if err == nil {
+		err = c.endMove(1, v.Number, true)
+	}
+	if err != nil {
 		t.Fatal(err)
 	}
 	c.run(time.Second)
@@ -350,62 +353,13 @@ func recoverAfterMissing(t *testing.T, change func(c *testCluster) error) (survi
 	c.run(2 * time.Second)
 	c.isolate(c.net.heal, survivor.i)
 	c.run(5 * time.Second)
-	if m := survivor.n.meta; m.LastMove > 0 || m.Cut {
-		t.Fatal("the survivor already knows of the change")
+	if shard := survivor.n.meta.shardOf(3); shard != 1 {
+		t.Fatalf("the survivor already knows that shard %d has the database", shard)
 	}
 
 	survivor.n.cfg.Ask = c.askNow
-	if err := survivor.recoverInMemory(); err != nil {
-		t.Fatal(err)
-	}
-	return survivor
-}
-
-func TestInMemorySurvivorDisownsADatabaseWhoseMoveItMissed(t *testing.T) {
-	var v Move
-	survivor := recoverAfterMissing(t, func(c *testCluster) (err error) {
-		if v, err = c.wantMove(1, 3, 2); err != nil {
-			return err
-		}
-		return c.endMove(1, v.Number, true)
-	})
-	if got := survivor.sm.disowned; !maps.Equal(got, map[int]uint64{3: v.Number}) {
-		t.Errorf("the survivor disowns %v, want database 3 by move %d", got, v.Number)
-	}
-}
-
-func TestRecoveredMetadataCatchesUpOnAMissedPartitioning(t *testing.T) {
-	survivor := recoverAfterMissing(t, func(c *testCluster) (err error) {
-		for _, step := range []func(Placement, func(error)){Placement.WantCut, Placement.EndCut} {
-			c.ask(1, func(n *Node, done func()) {
-				step(n.Places(), func(e error) { err = errors.Join(err, e); done() })
-			})
-		}
-		return err
-	})
-	if isWanted, _ := survivor.n.Places().Cut(); !isWanted {
-		t.Error("the recovered metadata does not ask for the partitioning")
-	}
-}
-
-// Move 5 has brought the database from shard 2 to shard 1, and shard 2 still keeps a copy.
-func TestOnlyTheArrivedCopyOfAKeptDatabaseIsCurrent(t *testing.T) {
-	var m meta
-	m.Kept = []Move{{Number: 5, DB: 3, From: 2, To: 1}}
-	for _, test := range []struct {
-		shard      uint32
-		last       uint64
-		isOutdated bool
-	}{
-		{shard: 1, last: 0, isOutdated: true}, // The shard has missed the move away and the move back.
-		{shard: 1, last: 5, isOutdated: false},
-		{shard: 2, last: 4, isOutdated: true},
-		{shard: 2, last: 5, isOutdated: true},
-		{shard: 2, last: 6, isOutdated: false},
-	} {
-		if number, got := m.mayHaveLeft(3, test.shard, test.last); got != test.isOutdated || number != 5 {
-			t.Errorf("%+v: got move %d and %v", test, number, got)
-		}
+	if err := survivor.recoverInMemory(); err != nil || !maps.Equal(survivor.sm.disowned, map[int]uint64{3: v.Number}) {
+		t.Errorf("%v, the survivor disowns %v", err, survivor.sm.disowned)
 	}
 }
 
