@@ -73,6 +73,7 @@ func FuzzLink(f *testing.F) {
 		{Type: pb.MsgHeartbeat.Enum(), From: new(uint64(2)), To: new(uint64(1)), Term: new(uint64(9)), Commit: new(uint64(99))},
 		{Type: pb.MsgHeartbeatResp.Enum(), From: new(uint64(2)), To: new(uint64(1)), Term: new(uint64(1)), Context: make([]byte, 8)},
 		{Type: pb.MsgReadIndex.Enum(), From: new(uint64(2)), To: new(uint64(1)), Entries: []*pb.Entry{{}}},
+		{Type: pb.MessageType(-1).Enum(), From: new(uint64(2)), To: new(uint64(1)), Term: new(uint64(9))},
 	} {
 		b, err := proto.Marshal(m)
 		if err != nil {

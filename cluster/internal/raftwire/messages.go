@@ -3,7 +3,6 @@ package raftwire
 import (
 	"slices"
 
-	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
 )
 
@@ -11,7 +10,8 @@ import (
 // sender, and to is the node number of the receiver. The Raft library could panic on an invalid message.
 func IsValid(m *pb.Message, from, to uint64) bool {
 	hasWrongSender := m.GetFrom() != from && m.GetType() != pb.MsgTransferLeader
-	bad := m.GetTo() != to || hasWrongSender || raft.IsLocalMsg(m.GetType())
+	hasNegativeType := m.GetType() < 0 // The library indexes an array by the type.
+	bad := m.GetTo() != to || hasWrongSender || hasNegativeType
 
 	switch m.GetType() {
 	case pb.MsgProp, pb.MsgSnap, pb.MsgStorageAppend, pb.MsgStorageApply, pb.MsgStorageAppendResp,
