@@ -548,7 +548,8 @@ func askWho(addr string, own *tls.Config) ([]byte, error) {
 		return nil, err
 	}
 
-	// The certificate is not verified, because nothing secret is sent, and the reply can only prevent a recovery.
+	// The certificate is not verified, because nothing secret is sent. The reply is therefore not authenticated,
+	// although it can prevent a recovery, or make the survivor give up a database that the reply places elsewhere.
 	attempts := []*tls.Config{nil, {InsecureSkipVerify: true}}
 	if own != nil {
 		attempts = []*tls.Config{own}
