@@ -383,3 +383,13 @@ const (
 	// NegatedClassPrefixes makes the permission to use an index read a key pattern with "[^-" as the matcher does.
 	NegatedClassPrefixes = 9
 )
+
+// Level 10 is version 0.10.
+const (
+	// WholeFlushall refuses FLUSHALL in a transaction or script unless the shard owns all data.
+	WholeFlushall = 10
+	// IndexedPathLimit makes FT.CREATE and FT.ALTER refuse JSON paths that can visit one value very many times.
+	IndexedPathLimit = 10
+	// WholeScans completes a scan from cursor 0 in one call if COUNT covers the database or the key.
+	WholeScans = 10
+)
