@@ -59,7 +59,6 @@ func TestLoadErrorsNameThePlaceAndTheReason(t *testing.T) {
 		{"bad enum", "", []string{"--appendfsync", "never"}, nil, "argument(s) must be one of the following: everysec, always, no"},
 		{"bad join", "", []string{"--join", "host"}, nil, "argument must be HOST:PORT"},
 		{"bad memory", "", []string{"--maxmemory", "1x"}, nil, "argument must be a memory value"},
-		{"daemonize", "", []string{"--daemonize", "yes"}, nil, "run the node with systemd"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			args := append([]string{write(t, "foxtail.conf", test.file)}, test.args...)

@@ -1,7 +1,7 @@
 // Package config defines the server's directives in one table (table.go): their names, which are those of Redis where
 // Redis has the directive, and their types, defaults and limits. The package also loads and changes them:
 //
-//	foxtail [FILE.conf] [--directive value ...]
+//	foxtail [FILE.conf | -] [--directive value ...]
 //
 // A flag overrides the environment (FOXTAIL_<DIRECTIVE>, in capitals, with _ for -), the environment overrides the
 // file, and the file overrides the default. An unknown or invalid directive is an error that names its location and the

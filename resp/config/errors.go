@@ -178,12 +178,3 @@ func (l *loader) checkUsers() {
 		}
 	}
 }
-
-// allowDaemonize accepts "daemonize yes" when the node is supervised by systemd, where Redis ignores the directive
-// too.
-func (l *loader) allowDaemonize() {
-	isOfSystemd := func(e string) bool { return strings.HasPrefix(e, "NOTIFY_SOCKET=") }
-	if s := l.Str("supervised"); (s == "systemd" || s == "auto") && slices.ContainsFunc(l.environ, isOfSystemd) {
-		l.forgive(byName["daemonize"])
-	}
-}

@@ -79,6 +79,7 @@ func TestCommonDirectiveVariantsAreAccepted(t *testing.T) {
 		{start{file: "replicaof no one"}, "replicaof", "", ""},
 		{start{file: "user default on nopass sanitize-payload ~* &* +@all"}, "requirepass", "", ""},
 		{start{file: "user default on " + hashOfX + " ~* +@all\nrequirepass x"}, "requirepass", "x", "without bind"},
+		{start{file: "daemonize yes"}, "daemonize", "yes", ""},
 		{start{"daemonize yes", "", "--daemonize|no"}, "daemonize", "no", "is overridden"},
 		{start{"daemonize yes\nsupervised auto", "NOTIFY_SOCKET=x", ""}, "daemonize", "no", ""},
 		{start{"databases 32", "FOXTAIL_DATABASES=8", ""}, "databases", "8", "is overridden"},

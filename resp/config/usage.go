@@ -9,6 +9,7 @@ Run a node:
   foxtail --bind 0.0.0.0 --requirepass X     reachable from other machines, with a password
   foxtail --node-name NAME --join HOST:PORT  joins the cluster of the node at HOST:PORT
   foxtail FILE.conf                          reads directives from a file in redis.conf format
+  foxtail -                                  reads that file from standard input
   foxtail check-config FILE.conf             checks a configuration without starting a node
 
 Try a cluster on this machine:
