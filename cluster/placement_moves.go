@@ -231,7 +231,11 @@ func (m *meta) hasPlace(db int, shard uint32, number uint64) error {
 		return nil
 	}
 	m.hearMove(number)
-	isOld := func(v Move) bool { return v.DB == db && (v.Number < number || v.Returns) }
+	isOld := func(v Move) bool {
+		// A move that was requested after the recovery would never end if its source lacks the database.
+		hasWrongSource := v.From != shard && m.Level >= skippedMovesLevel
+		return v.DB == db && (v.Number < number || v.Returns || hasWrongSource)
+	}
 	m.Moves, m.Kept = slices.DeleteFunc(slices.Clone(m.Moves), isOld), slices.DeleteFunc(slices.Clone(m.Kept), isOld)
 	m.place(db, shard, number)
 	return nil
@@ -244,6 +248,20 @@ func (m *meta) hearMove(number uint64) {
 		m.FirstKept = m.LastMove + 1
 	}
 	m.LastMove = max(m.LastMove, number)
+}
+
+// skippedMovesLevel is the first feature level at which a recovery of the metadata skips move numbers.
+const skippedMovesLevel = 10
+
+// movesSkipped exceeds the number of moves that a survivor can plausibly have missed.
+const movesSkipped = 1_000_000
+
+// skipLostMoves advances the move numbers past all moves that recovered metadata may lack, because a shard never begins
+// a move whose number the shard has already seen. The time orders two recoveries that start from the same metadata.
+func (m *meta) skipLostMoves(unixMs int64) {
+	if m.Level >= skippedMovesLevel {
+		m.hearMove(max(m.LastMove, uint64(max(unixMs, 0))) + movesSkipped)
+	}
 }
 
 // wantBack starts to return a database to the shard to which the metadata assigns it. The database left that shard by

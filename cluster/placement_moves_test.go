@@ -410,3 +410,46 @@ func TestRecoveredShardReleasesDatabaseThatMovedAway(t *testing.T) {
 		t.Errorf("it lets go of %v, want database 3 by move %d", sm.left, v.Number)
 	}
 }
+
+func TestRecoveredMetadataReusesNoMoveNumber(t *testing.T) {
+	used := uint64(500) // The lost metadata had reached this move.
+	for _, unixMs := range []int64{0, 1_800_000_000_000, 1_800_000_001_000} {
+		m := settled(t)
+		m.Level = skippedMovesLevel
+		m.skipLostMoves(unixMs)
+
+		number, err := m.wantMove(4, 2)
+		if err != nil || number <= used {
+			t.Fatalf("after move %d, a recovery at %d continues with move %d, %v", used, unixMs, number, err)
+		}
+		used = number + maxNumbers
+
+		// The report of a lost move still counts.
+		if err := m.hasPlace(5, 2, 7); err != nil || m.shardOf(5) != 2 {
+			t.Errorf("database 5 is on shard %d, want 2; %v", m.shardOf(5), err)
+		}
+	}
+}
+
+// After a recovery, the operator requests a move of a database that a lost move has already taken away.
+func TestMoveFromTheWrongShardIsDropped(t *testing.T) {
+	for _, c := range []struct {
+		level    int
+		owner    uint32
+		isMoving bool
+	}{{skippedMovesLevel, 2, false}, {skippedMovesLevel, 1, true}, {skippedMovesLevel - 1, 2, true}} {
+		m := settled(t)
+		m.Level = c.level
+		m.hearMove(movesSkipped)
+		if _, err := m.wantMove(4, 2); err != nil {
+			t.Fatal(err)
+		}
+
+		if err := m.hasPlace(4, c.owner, 7); err != nil {
+			t.Fatal(err)
+		}
+		if m.shardOf(4) != c.owner || isOf(4, m.Moves) != c.isMoving {
+			t.Errorf("%+v: the database is on shard %d, with the moves %v", c, m.shardOf(4), m.Moves)
+		}
+	}
+}
