@@ -137,7 +137,7 @@ func (s *Server) NodeStatus() (texts []string) {
 		for number := range engine.Numbers {
 			moves += s.engine().LastMove(number)
 		}
-		texts = append(texts, "moves", fmt.Sprint(moves))
+		texts = append(texts, "moves", fmt.Sprint(moves), "partitioned", fmt.Sprint(b2i(s.topology.places.Cut)))
 	}
 
 	texts = append(texts, "keys", fmt.Sprint(keys), "memory_counted", fmt.Sprint(s.engine().MemoryUsed()),

@@ -123,6 +123,20 @@ func nameOf(first, last int) string {
 	return fmt.Sprint("slots ", slotRange{from, to})
 }
 
+// namesOf returns the names of the databases and slot ranges with the given sorted numbers. Adjacent slot ranges get
+// one name.
+func namesOf(numbers []int) (names []string) {
+	first := 0
+	for i, number := range numbers {
+		continues := number >= engine.PartsFrom && i+1 < len(numbers) && numbers[i+1] == number+1
+		if !continues {
+			names = append(names, nameOf(numbers[first], number))
+			first = i + 1
+		}
+	}
+	return names
+}
+
 // progress returns a suffix for the move's description: why the move is waiting, or how many keys have been copied. It
 // returns "" if there is nothing to report yet.
 func (g moveGroup) progress(from *shardView, all []shardView) string {

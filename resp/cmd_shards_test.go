@@ -177,3 +177,10 @@ func TestMovesNeedRoom(t *testing.T) {
 		})
 	}
 }
+
+func TestAdjacentSlotRangesGetOneName(t *testing.T) {
+	got := strings.Join(namesOf([]int{14, 15, 16, 17, 19, 78, 79}), ", ")
+	if want := "database 14, database 15, slots 0-511, slots 768-1023, slots 15872-16383"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

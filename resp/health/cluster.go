@@ -40,15 +40,24 @@ func unserved(v *view) []finding {
 	if by == nil {
 		return nil
 	}
+
+	hasSlots := strings.Contains(what, "slots ")
 	verb := " is"
-	if strings.Contains(what, ", ") {
+	if hasSlots || strings.Contains(what, ", ") {
 		verb = " are"
 	}
-	return []finding{{
+	f := finding{
 		Kind: "unserved", Headline: capitalized(what) + verb + " on no shard", Nodes: []string{by.ID},
 		Detail: "The shards agree on an owner automatically once each shard has a quorum.",
 		Steps:  []Step{step(Wait, "Wait, and check that each shard has a leader", cli(v.host, "FOXTAIL SHARDS"))},
-	}}
+	}
+
+	if hasSlots && by.Fields["partitioned"] == "0" {
+		f.Detail = "The cluster metadata was recovered from a node that had missed the partitioning of database 0."
+		f.Steps = []Step{step(partition, "When each shard has a leader, repeat the partitioning, so that the shards "+
+			"report their slots", cli(v.host, "FOXTAIL BALANCE CUT"))}
+	}
+	return []finding{f}
 }
 
 // setAside finds nodes that have moved their old files aside, because the files held committed entries that the
