@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"math"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -150,10 +149,6 @@ func verifyChain(pair tls.Certificate, roots *x509.CertPool, usage x509.ExtKeyUs
 
 // checkPorts finds the conflicts that a starting node would notice when it listens.
 func checkPorts(cfg *config.Config) error {
-	if cfg.BusPort() > math.MaxUint16 {
-		return fmt.Errorf("cluster-port defaults to port + 10000, and %d is too high: set cluster-port", cfg.BusPort())
-	}
-
 	names := []string{"port", "tls-port", "cluster-client-port", "sentinel-port", "rest-port"}
 	overlapsBind := func(web config.Bind) bool {
 		return slices.ContainsFunc(cfg.Binds(), func(b config.Bind) bool {

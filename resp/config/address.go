@@ -2,20 +2,31 @@ package config
 
 import (
 	"cmp"
+	"math"
 	"net"
 	"slices"
 	"strings"
 )
 
-// busPortOffset is added to port where no cluster-port is given.
-const busPortOffset = 10000
+// Without cluster-port, one of these offsets is added to the client port. cluster.ParseAddr has the same rule.
+const (
+	busPortOffset = 10000
+	// highBusPortOffset applies where busPortOffset would exceed the highest port. The result is below the ports that
+	// the kernel assigns to outgoing connections.
+	highBusPortOffset = -35000
+)
 
 // BusPort returns the port on which this node accepts connections from other nodes.
 func (c *Config) BusPort() int {
 	if n := c.Int("cluster-port"); n != 0 {
 		return int(n)
 	}
-	return c.peersPort() + busPortOffset
+
+	port := c.peersPort()
+	if port+busPortOffset > math.MaxUint16 {
+		return port + highBusPortOffset
+	}
+	return port + busPortOffset
 }
 
 // peersPort returns the client port under which other nodes know this node. That is tls-port if nodes use TLS or the
