@@ -20,9 +20,9 @@ const defaultSave = "3600 1 300 100 60 10000"
 // foxtail, "appendonly no" asks for memory only.
 func (l *loader) hasDefaultSave() bool {
 	if l.Bool("appendonly") {
-		return l.file != ""
+		return l.file != "" || l.input != nil
 	}
-	return l.from["appendonly"] == fromFile || l.isForRedis
+	return l.from["appendonly"] == fromFile || l.isForRedis || HasServerName()
 }
 
 // choosePersistence gives appendonly, appendfsync and save the values that are in effect. CONFIG GET shows these.
