@@ -1,6 +1,7 @@
 package wal
 
 import (
+	"strings"
 	"testing"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -72,5 +73,31 @@ func TestUnsyncedFileReadsReturnWrittenData(t *testing.T) {
 		if string(got[:n]) != string(want[from:from+n]) {
 			t.Fatalf("write %d: read %d bytes at %d: %v, want %v", i, n, from, got[:n], want[from:from+n])
 		}
+	}
+}
+
+// A large payload and its header are two writes that share a sector. If the payload reached the disk without the
+// header, the log would find no unwritten sector (W8), and would report a possible loss.
+func TestUnsyncedKeepsSectorsWhole(t *testing.T) {
+	const kills = 60
+	alarms := 0
+	for range kills {
+		disk := NewMemFS()
+		l, _, err := Open(NewUnsynced(disk), "d", Options{ExtendBytes: 2 * copyMax})
+		must(t, err)
+		must(t, l.Append([]Update{{Group: 1, Entries: []*raftpb.Entry{entry(1, 1, "synced")}}}))
+		must(t, l.Sync())
+		must(t, l.Append([]Update{{Group: 1, Entries: []*raftpb.Entry{entry(2, 1, strings.Repeat("x", copyMax+1))}}}))
+
+		disk.Kill()
+		l, recovered, err := Open(disk, "d", Options{})
+		must(t, err)
+		if len(recovered.Torn) > 0 {
+			alarms++
+		}
+		must(t, l.Close())
+	}
+	if alarms > 0 {
+		t.Errorf("the log reports a possible loss after %d of %d kills", alarms, kills)
 	}
 }
