@@ -1,0 +1,121 @@
+package lint
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// caseMapping stands for the functions of strings and bytes that change or ignore case.
+const caseMapping = "case mapping"
+
+// unicodeUses lists the files below engine/ that may use Go's Unicode tables. Those tables change with the version of
+// Go, so a result that depends on them can differ between two nodes, or in a replay of the log.
+var unicodeUses = []struct{ use, reason, files string }{
+	{"regexp", "The filters of JSONPath are released, and known-issues.md lists the fault.", "jsondoc/pattern.go"},
+	{caseMapping, "ACL rules for a first argument are released, and known-issues.md lists the fault.",
+		"internal/rights/selector.go"},
+	{caseMapping, "The text is ASCII, or is only compared with ASCII names and keywords.", `
+		internal/aggregate/plan.go internal/aggregate/reducers.go internal/aggregate/steps.go internal/blocking/read.go
+		internal/cmddocs/docs.go internal/cmddocs/help.go internal/cmdsyntax/cmdsyntax.go
+		internal/commands/aggregation/options.go internal/commands/bitmaps/bitmaps.go internal/commands/lists/move.go
+		internal/commands/sorting/sort.go internal/commands/streams/claim.go internal/commands/streams/idempotency.go
+		internal/commands/streams/limits.go internal/commands/streams/pending.go internal/commands/strs/compare.go
+		internal/core/acl.go internal/core/call_args.go internal/core/cmd_function.go internal/core/cmd_scan.go
+		internal/core/cmd_script.go internal/core/command_keys.go internal/core/command_reply.go internal/core/errors.go
+		internal/core/replicaof.go internal/core/replication_filter.go internal/core/script_compile.go
+		internal/core/script_run.go internal/core/script_session.go internal/core/script_store.go
+		internal/expression/dates.go internal/expression/parse.go internal/expression/value.go
+		internal/longdouble/longdouble.go internal/redisversion/redisversion.go
+		lua/format.go lua/json_decode.go lua/redis.go lua/value.go
+		search/args.go search/definition.go search/request.go vectors/filter/value.go`},
+}
+
+func TestEngineUsesUnicodeTablesOnlyWithAReason(t *testing.T) {
+	type fileUse struct{ file, use string }
+	reasons := map[fileUse]string{}
+	for _, row := range unicodeUses {
+		for file := range strings.FieldsSeq(row.files) {
+			reasons[fileUse{"engine/" + file, row.use}] = row.reason
+		}
+	}
+
+	_, files := goFiles(t)
+	for path, f := range files {
+		dir := filepath.ToSlash(filepath.Dir(path))
+		isTool := below(dir, "engine/transcript", "engine/internal/testhelp", "engine/internal/treegen")
+		if !below(dir, "engine") || isTool || strings.HasSuffix(path, "_test.go") {
+			continue
+		}
+
+		for _, use := range unicodeUsesOf(f) {
+			key := fileUse{filepath.ToSlash(path), use}
+			if reasons[key] == "" {
+				t.Errorf("%s uses %s, whose results depend on the version of Go. Use core.EqualFold or the tables of "+
+					"engine/search/query, or give a reason in unicodeUses", path, use)
+			}
+			delete(reasons, key)
+		}
+	}
+
+	for key := range reasons {
+		t.Errorf("%s does not use %s: delete the file from unicodeUses", key.file, key.use)
+	}
+}
+
+// unicodeUsesOf returns the sorted kinds of a file's uses of Go's Unicode tables.
+func unicodeUsesOf(f *ast.File) (uses []string) {
+	for _, imp := range f.Imports {
+		path := strings.Trim(imp.Path.Value, `"`)
+		switch {
+		case below(path, "regexp"):
+			uses = append(uses, "regexp")
+		case path == "unicode", below(path, "golang.org/x/text"):
+			uses = append(uses, "unicode")
+		}
+	}
+
+	ast.Inspect(f, func(n ast.Node) bool {
+		sel, ok := n.(*ast.SelectorExpr)
+		if !ok {
+			return true
+		}
+		switch finalName(sel.X) {
+		case "strings", "bytes":
+			if slices.Contains([]string{"ToLower", "ToUpper", "ToTitle", "Title", "EqualFold"}, sel.Sel.Name) {
+				uses = append(uses, caseMapping)
+			}
+		case "strconv":
+			if slices.Contains([]string{"IsPrint", "IsGraphic", "Quote", "AppendQuote"}, sel.Sel.Name) {
+				uses = append(uses, "unicode")
+			}
+		}
+		return true
+	})
+
+	slices.Sort(uses)
+	return slices.Compact(uses)
+}
+
+func TestUsesOfUnicodeTablesAreFound(t *testing.T) {
+	for source, want := range map[string]string{
+		`import u "unicode"`:         "unicode",
+		`import "unicode/utf8"`:      "",
+		`import "regexp/syntax"`:     "regexp",
+		`var f = bytes.ToLower`:      caseMapping,
+		`var s = strconv.Quote("a")`: "unicode",
+		`var f = core.EqualFold`:     "",
+	} {
+		f, err := parser.ParseFile(token.NewFileSet(), "", "package p; "+source, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := strings.Join(unicodeUsesOf(f), ", "); got != want {
+			t.Errorf("%s: got %q, want %q", source, got, want)
+		}
+	}
+}
