@@ -64,6 +64,14 @@ jobs:
       - uses: actions/setup-go@v7
         with: {go-version: "1.26", check-latest: true}
       - run: go test ./...
+  newest-go: # A newcomer installs the newest Go, whatever go.mod names.
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v7
+      - uses: actions/setup-go@v7
+        with: {go-version: stable, check-latest: true}
+      - run: go test ./...
   vulnerabilities:
     if: github.event_name == 'schedule' # The verdict changes with the vulnerability database, not only with the code.
     runs-on: ubuntu-latest
