@@ -19,7 +19,7 @@ import (
 )
 
 // The release from which the test upgrades.
-const oldVersion, oldCommit = "0.9.0", "d3ba2f8b"
+const oldVersion, oldCommit = "0.9.1", "933555aa"
 
 // TestKubernetes runs the procedures of docs/operate/kubernetes.md. Each scenario installs a release of its own, and
 // can run alone: -run TestKubernetes/scale-durable.
