@@ -190,7 +190,9 @@ func TestIndependentlyRecoveredSurvivorsConverge(t *testing.T) {
 			c.kill(i + 1)
 		}
 		for _, i := range []int{3, 6} { // while all others are off
-			if n, r, err := c.node(i).openSurvivor(); err != nil || !r.Meta || r.Shard == 0 || len(r.There) > 0 {
+			cfg := c.node(i).stoppedConfig()
+			cfg.Recovery.IgnoreShards = true
+			if n, r, err := OpenSurvivor(cfg); err != nil || !r.Meta || r.Shard == 0 || len(r.There) > 0 {
 				t.Fatalf("%+v, %v", r, err)
 			} else if err := errors.Join(n.Recover(), n.Close()); err != nil {
 				t.Fatal(err)
@@ -285,6 +287,7 @@ func TestInMemoryShardsRecoverWithoutRestart(t *testing.T) {
 	}
 	c.run(2 * time.Second)
 	for _, i := range []int{1, 5} {
+		c.node(i).n.cfg.Ask = c.askNow
 		if err := c.node(i).recoverInMemory(); err != nil {
 			t.Fatalf("node %d: %v", i, err)
 		}

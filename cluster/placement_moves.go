@@ -353,11 +353,17 @@ type dbLocations struct {
 	LastMove  uint64  `json:"last_move,omitempty"`
 	FirstKept uint64  `json:"first_kept,omitempty"`
 	Divided   bool    `json:"divided,omitempty"`
+
+	Members []uint64 `json:"members,omitempty"` // the members' Raft IDs; versions before 0.10 do not report them
 }
 
 func (rs *replicas) dbLocations() *dbLocations {
 	m := rs.meta
-	return &dbLocations{rs.metaIndex(), m.Places, m.Moves, m.Kept, m.LastMove, m.FirstKept, m.Divided}
+	var members []uint64
+	for _, r := range m.Nodes {
+		members = append(members, r.Number)
+	}
+	return &dbLocations{rs.metaIndex(), m.Places, m.Moves, m.Kept, m.LastMove, m.FirstKept, m.Divided, members}
 }
 
 // disown makes the surviving node of a recovered shard release the databases that the shard's lost nodes may have

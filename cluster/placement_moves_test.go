@@ -358,7 +358,11 @@ func TestInMemorySurvivorDisownsADatabaseWhoseMoveItMissed(t *testing.T) {
 	}
 
 	survivor.n.cfg.Ask = c.askNow
-	if err := survivor.recoverInMemory(); err != nil || !maps.Equal(survivor.sm.disowned, map[int]uint64{3: v.Number}) {
+	if err := survivor.recoverInMemory(); !errors.Is(err, ErrRefused) {
+		t.Fatalf("beside newer metadata: %v, want a refusal", err)
+	}
+	err = survivor.recoverInMemoryWith(RecoveryOptions{IgnoreShards: true})
+	if err != nil || !maps.Equal(survivor.sm.disowned, map[int]uint64{3: v.Number}) {
 		t.Errorf("%v, the survivor disowns %v", err, survivor.sm.disowned)
 	}
 }

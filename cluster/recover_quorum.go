@@ -46,15 +46,24 @@ var ErrSilent = errors.New("the node does not identify itself")
 // runningMembers returns the NodeInfo of each other member that is running now. A member that accepts connections but
 // does not answer is included with an empty NodeID. REQUIRES: Config.Ask, if there is one, calls done before it
 // returns, unless the node runs in memory.
-func (s *forcedRecovery) runningMembers() (there []NodeInfo, err error) {
+func (s *forcedRecovery) runningMembers(replies memberReplies) (there []NodeInfo, err error) {
 	if s.isCopy {
 		return nil, nil
 	}
 
+	s.locations = nil // The report of an earlier attempt may belong to an older metadata epoch.
 	for _, r := range s.meta.possibleVoters() {
 		if r.Number == s.id.Number {
 			continue
 		}
+
+		// These replies are not authenticated, so the running node must not adopt their epochs.
+		if info, ok := replies[r.Number]; ok {
+			there = append(there, info)
+			s.noteLocations(info)
+			continue
+		}
+
 		info, ok, err := s.askMember(&r)
 		if err != nil {
 			return nil, err
@@ -82,11 +91,15 @@ func (s *forcedRecovery) noteLocations(info NodeInfo) {
 	}
 }
 
-// askLinkedMembers asks the members that are connected to this running node for their NodeInfo, and passes the replies
-// to done in a later turn. A link shows that a member runs, but does not carry the member's placement of the databases,
-// which only a cluster with several shards needs.
-func (s *forcedRecovery) askLinkedMembers(done func(replies []NodeInfo)) {
-	var replies []NodeInfo
+// memberReplies holds the reply from each member's address, by the member's Raft ID. A reply can come from the member's
+// replacement.
+type memberReplies map[uint64]NodeInfo
+
+// askMembers asks the other members of this running node's cluster for their NodeInfo, and passes the replies to done
+// in a later turn. A link shows that a member runs, which is enough with one shard. So a node that knows only one shard
+// asks only the linked members, and keeps only the replies that show further shards.
+func (s *forcedRecovery) askMembers(done func(memberReplies)) {
+	replies := memberReplies{}
 	pending := 1 // The loop counts too, so that an immediate reply does not end the wait.
 	finish := func() {
 		pending--
@@ -95,25 +108,30 @@ func (s *forcedRecovery) askLinkedMembers(done func(replies []NodeInfo)) {
 		}
 	}
 	defer finish()
-	if s.cfg.Ask == nil || !s.groups.hasShards() {
+	if s.cfg.Ask == nil {
 		return
 	}
 
+	hasShards := s.groups.hasShards()
 	for _, r := range s.meta.possibleVoters() {
 		p := s.peers.byNumber[r.Number]
-		if p == nil || !p.up() {
+		if p == nil || !hasShards && !p.up() {
 			continue
 		}
 		pending++
 		s.cfg.Ask(p.addr.Client(), Who, nil, func(reply []byte, err error) {
-			var info NodeInfo
-			isDecoded := err == nil && json.Unmarshal(reply, &info) == nil
-			if isDecoded && info.ClusterID == s.id.ClusterID {
-				replies = append(replies, info)
+			if info, ok := s.decodeMember(reply, err); ok && (hasShards || info.hasPlacement()) {
+				replies[r.Number] = info
 			}
 			finish()
 		})
 	}
+}
+
+// decodeMember decodes the result of a Who request, and reports whether a member of this cluster has replied.
+func (s *forcedRecovery) decodeMember(reply []byte, err error) (info NodeInfo, ok bool) {
+	isDecoded := err == nil && json.Unmarshal(reply, &info) == nil
+	return info, isDecoded && info.ClusterID == s.id.ClusterID && info.State == hasData
 }
 
 // askMember asks the node at a member's address who it is, and reports whether a member of this cluster may run there.
@@ -140,15 +158,14 @@ func (s *forcedRecovery) askMember(r *NodeRecord) (info NodeInfo, ok bool, refus
 			return
 		}
 
-		isDecoded := err == nil && json.Unmarshal(reply, &info) == nil
-		ok = isDecoded && info.ClusterID == s.id.ClusterID && info.State == hasData
+		info, ok = s.decodeMember(reply, err)
 	})
 	return info, ok, refusal
 }
 
 // groupsToRecover returns the groups that must be recovered from this node. The argument lists the other members that
 // are running. groupsToRecover fails if no group needs a recovery, or if a recovery would not be safe.
-func (s *forcedRecovery) groupsToRecover(there []NodeInfo) (lacking []*group, err error) {
+func (s *forcedRecovery) groupsToRecover(there []NodeInfo, opt RecoveryOptions) (lacking []*group, err error) {
 	if err := s.checkRunning(there); err != nil {
 		return nil, err
 	}
@@ -169,10 +186,13 @@ func (s *forcedRecovery) groupsToRecover(there []NodeInfo) (lacking []*group, er
 
 	switch {
 	case len(lacking) > 0 && s.groups.hasShards():
-		return lacking, s.checkLevel(lacking[0].id, there)
+		if err := s.checkLevel(lacking[0].id, there); err != nil {
+			return nil, err
+		}
+		return s.checkShards(lacking, there, opt)
 	case len(lacking) > 0:
-		// A cluster with one shard is recovered as a whole.
-		return slices.Clone(s.groups.all), nil
+		// A cluster with one shard is recovered as a whole, but another member may know of a second shard.
+		return s.checkShards(slices.Clone(s.groups.all), there, opt)
 	case len(there) == 0 || s.groups.hasShards() && !slices.ContainsFunc(there, isSilent):
 		return nil, ErrNothingToRecover
 	}
@@ -322,6 +342,11 @@ type askFunc = func(addr string, q Question, body []byte, done func([]byte, erro
 // askAll runs in the background. It must send a Who request to each address, and return a function of the type of
 // Config.Ask that delivers the stored replies synchronously.
 func CheckRecovery(n *Node, askAll func([]Addr) askFunc, done func(SurvivorState, error)) {
+	CheckRecoveryWith(n, RecoveryOptions{}, askAll, done)
+}
+
+// CheckRecoveryWith is CheckRecovery with options.
+func CheckRecoveryWith(n *Node, opt RecoveryOptions, askAll func([]Addr) askFunc, done func(SurvivorState, error)) {
 	if n.Number == 0 {
 		done(SurvivorState{}, fmt.Errorf("%w: run the command on a node that has data", ErrNotMember))
 		return
@@ -336,7 +361,7 @@ func CheckRecovery(n *Node, askAll func([]Addr) askFunc, done func(SurvivorState
 	}
 	var replies askFunc
 	n.cfg.Background(func() { replies = askAll(addrs) }, func() {
-		done(n.forcedRecovery.check(func(addr string, q Question, body []byte, done func([]byte, error)) {
+		done(n.forcedRecovery.check(opt, func(addr string, q Question, body []byte, done func([]byte, error)) {
 			if at, ok := current[addr]; ok {
 				replies(at, q, body, done)
 			} else {
@@ -349,23 +374,27 @@ func CheckRecovery(n *Node, askAll func([]Addr) askFunc, done func(SurvivorState
 // check is a dry run of a recovery's first step, which finds the running members and the groups without a quorum. It
 // works on copies of the node's state, because the replies are not authenticated, and must not make a running node
 // adopt a recovery epoch.
-func (s *forcedRecovery) check(ask askFunc) (r SurvivorState, err error) {
+func (s *forcedRecovery) check(opt RecoveryOptions, ask askFunc) (r SurvivorState, err error) {
 	trial := *s
 	cfg := *s.cfg
 	cfg.Ask = ask
 	cfg.InMemory = false
 	trial.cfg = &cfg
 	trial.epochs = s.epochs.clone()
-	there, err := trial.runningMembers()
+	there, err := trial.runningMembers(nil)
 	if err != nil {
 		return r, err
 	}
-	if trial.lacking, err = trial.groupsToRecover(there); err != nil {
+	if trial.lacking, err = trial.groupsToRecover(there, opt); err != nil {
 		return r, err
 	}
 	trial.describeMembers(&r, there)
 	if len(r.Newer) > 0 {
-		return r, fmt.Errorf("%w: the log is newer at %s: recover that node instead", ErrRefused, r.Newer[0].Client())
+		err := fmt.Errorf("%w: the log is newer at %s: recover that node instead", ErrRefused, r.Newer[0].Client())
+		if s.groups.hasShards() {
+			err = fmt.Errorf("%w: %s", err, trial.howToRecover(r.Newer[0]))
+		}
+		return r, err
 	}
 	trial.describeGroups(&r)
 	data := s.groups.byID(s.groups.dataID())

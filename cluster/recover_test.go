@@ -216,9 +216,11 @@ func TestRecoveryRejectsSingleNodeAndEmptyDirectory(t *testing.T) {
 	}
 }
 
-func (d *testNode) recoverInMemory() (err error) {
+func (d *testNode) recoverInMemory() error { return d.recoverInMemoryWith(RecoveryOptions{}) }
+
+func (d *testNode) recoverInMemoryWith(opt RecoveryOptions) (err error) {
 	done := false
-	d.n.RecoverInMemory(func(_ SurvivorState, e error) { err, done = e, true })
+	d.n.RecoverInMemoryWith(opt, func(_ SurvivorState, e error) { err, done = e, true })
 	d.kicked = true
 	d.c.until("recovered", time.Second, func() bool { return done })
 	return err

@@ -60,6 +60,8 @@ type Status struct {
 	Rivals []string
 	// Losses lists the data losses that no operator has acknowledged, each as KIND:SHARD:UNIX-MS.
 	Losses []string
+	// RecoveryRank shows from which member the metadata should be recovered. Package cluster defines the format.
+	RecoveryRank string
 }
 
 // QuarantinedLog describes a log that diverged from the cluster's log, and was moved to a backup directory.

@@ -14,6 +14,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster"
 	"github.com/laurocaetano/foxtail/cluster/node/backup"
 	"github.com/laurocaetano/foxtail/cluster/node/internal/control"
+	"github.com/laurocaetano/foxtail/resp/launch"
 )
 
 // Control runs foxtail control and returns the exit code.
@@ -181,6 +182,7 @@ func (db *Node) beginRecovery(ctx context.Context, request control.Request, out 
 	var report, dir string
 	var isDurable bool
 	members := probe{secure: db.security.dialPeers(), ignoresDNS: request.IgnoreDNS}
+	members.options = cluster.RecoveryOptions{IgnoreShards: request.IgnoreShards, Override: db.overrideCommand(request)}
 	err := db.awaitLoop(func(done func(error)) {
 		if db.node == nil {
 			done(errors.New("the node has not loaded its data: see its log"))
@@ -188,7 +190,7 @@ func (db *Node) beginRecovery(ctx context.Context, request control.Request, out 
 		}
 		dir = db.cfg.Str("dir")
 		isDurable = db.cfg.Bool("appendonly")
-		cluster.CheckRecovery(db.node, members.askBefore, func(r cluster.SurvivorState, err error) {
+		cluster.CheckRecoveryWith(db.node, members.options, members.askBefore, func(r cluster.SurvivorState, err error) {
 			report = describe(r, db.machine.engine, time.Now())
 			done(err)
 		})
@@ -205,7 +207,7 @@ func (db *Node) beginRecovery(ctx context.Context, request control.Request, out 
 	}
 
 	err = db.awaitLoop(func(done func(error)) {
-		operator{db.Core}.RecoverCluster(func(said []byte, err error) {
+		operator{db.Core}.recoverWith(members.options, func(said []byte, err error) {
 			report = string(said)
 			done(err)
 		})
@@ -214,6 +216,19 @@ func (db *Node) beginRecovery(ctx context.Context, request control.Request, out 
 		fmt.Fprintln(out, report)
 	}
 	return nil, err
+}
+
+// overrideCommand returns the command line that repeats a request for a recovery with --ignore-shards.
+func (db *Node) overrideCommand(request control.Request) string {
+	action := control.Recover
+	if request.Yes {
+		action += " --yes"
+	}
+	if request.IgnoreDNS {
+		action += " --ignore-dns"
+	}
+	action += " --ignore-shards"
+	return cmp.Or(launch.Parse(db.launch).ControlCommand(action), "foxtail control "+action)
 }
 
 // restoreWait is how long a restore, after loading the backup, waits for the other nodes to agree that this node

@@ -84,7 +84,16 @@ func (o operator) TransferLeadership(id string, done func(error)) {
 // RecoverCluster implements resp.Operator by recovering, from this node's memory, the Raft groups that lost quorum. It
 // passes a report for the user to done.
 func (o operator) RecoverCluster(done func(said []byte, err error)) {
-	o.node.RecoverInMemory(func(r cluster.SurvivorState, err error) {
+	o.recoverWith(cluster.RecoveryOptions{Override: "RAFT RECOVER IGNORE-SHARDS"}, done)
+}
+
+// RecoverIgnoringShards handles RAFT RECOVER IGNORE-SHARDS.
+func (o operator) RecoverIgnoringShards(done func(said []byte, err error)) {
+	o.recoverWith(cluster.RecoveryOptions{IgnoreShards: true}, done)
+}
+
+func (o operator) recoverWith(opt cluster.RecoveryOptions, done func(said []byte, err error)) {
+	o.node.RecoverInMemoryWith(opt, func(r cluster.SurvivorState, err error) {
 		if err != nil {
 			done(nil, err)
 			return

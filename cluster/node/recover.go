@@ -26,6 +26,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp"
 	"github.com/laurocaetano/foxtail/resp/access"
+	"github.com/laurocaetano/foxtail/resp/launch"
 )
 
 const recoverUsage = `foxtail recover [--yes] DIR restores the quorum from the stopped node in DIR when most
@@ -34,6 +35,8 @@ that returns moves its files to a backup directory, and rejoins. If there are se
 the Raft groups without a quorum continue from this node.
 The command asks the other members first, and refuses while enough of them reply to form a quorum.
 It also refuses while the DNS fails for a member's name, unless you add --ignore-dns.
+With several shards, it refuses while a member has newer metadata, or another shard does not reply,
+unless you add --ignore-shards.
 
 foxtail recover [--yes] DIR --new-cluster makes a separate cluster from a copy of a node's directory.
 The original cluster can keep running, and the two clusters never connect.
@@ -63,6 +66,8 @@ func Recover(args []string) int {
 	resets := flags.Bool("reset-default-user", false, "reset the user default at the next start of the node")
 	var members probe
 	flags.BoolVar(&members.ignoresDNS, "ignore-dns", false, "count a member as stopped if the DNS fails for its name")
+	flags.BoolVar(&members.options.IgnoreShards, "ignore-shards", false,
+		"continue even if a member has newer metadata, or another shard does not reply")
 	var before uint64
 	flags.Func("before", "drop the log entry with this `index` and all later ones", func(text string) (err error) {
 		if before, err = strconv.ParseUint(text, 10, 64); err != nil || before == 0 {
@@ -85,6 +90,11 @@ func Recover(args []string) int {
 		return code
 	}
 	dir := words[0]
+
+	members.options.Override = "foxtail recover --ignore-shards"
+	for _, arg := range args {
+		members.options.Override += " " + launch.Quote(arg)
+	}
 
 	// Opening the log already creates files, and the operator may answer the question with Ctrl-C.
 	var ownerErr error
@@ -171,7 +181,7 @@ func prepareRecovery(dir string, members probe, out io.Writer) (*recovery, error
 			return r.state
 		},
 		Level: engine.Level, Rand: rand.New(rand.NewChaCha8(seed)), Background: func(work, done func()) { work(); done() },
-		Ask: members.askBefore(found.Others), UnixMs: time.Now().UnixMilli(), Log: log,
+		Ask: members.askBefore(found.Others), UnixMs: time.Now().UnixMilli(), Log: log, Recovery: members.options,
 	}
 	return r, nil
 }
@@ -291,6 +301,9 @@ func describe(r cluster.SurvivorState, e *engine.Engine, now time.Time) string {
 		b.WriteString(describeData(r, e, now))
 	}
 
+	for _, note := range r.Notes {
+		fmt.Fprintln(&b, note)
+	}
 	if len(r.Newer) > 0 {
 		fmt.Fprintln(&b, "RISK: the log is newer at", clientAddrs(r.Newer)+": recover that node instead")
 	}
@@ -425,6 +438,9 @@ func describeRisks(r cluster.SurvivorState) string {
 	if r.Meta {
 		fmt.Fprintln(&b, "the cluster metadata has no quorum, so this node's copy of it is recovered too")
 	}
+	for _, note := range r.Notes {
+		fmt.Fprintln(&b, note)
+	}
 	if r.Quarantined != nil {
 		fmt.Fprintln(&b, "RISK:", r.Quarantined)
 	}
@@ -492,10 +508,11 @@ func copyFile(from, to string) error {
 // cluster.Config.Ask.
 type askFunc = func(addr string, q cluster.Question, body []byte, done func([]byte, error))
 
-// probe holds the settings with which a recovery asks the other members.
+// probe holds the settings with which a recovery asks the other members, and judges their replies.
 type probe struct {
 	secure     *tls.Config // the configuration for dialing peers, or nil
 	ignoresDNS bool        // the operator has confirmed that the members whose lookups fail are stopped
+	options    cluster.RecoveryOptions
 }
 
 // errNoAddress replaces the error of a lookup under --ignore-dns. A recovery takes that member for stopped.

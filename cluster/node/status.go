@@ -35,6 +35,7 @@ func (r replica) Status() resp.Status {
 	s.JoinTrouble = n.JoinTrouble
 	s.Rivals = n.Rivals
 	s.IsRival = n.IsRival
+	s.RecoveryRank = n.RecoveryRank
 
 	for _, l := range n.Losses {
 		s.Losses = append(s.Losses, fmt.Sprintf("%s:%d:%d", l.Kind, l.Shard, l.UnixMs))

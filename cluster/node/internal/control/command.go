@@ -23,7 +23,8 @@ foxtail control may-stop waits until the quorum survives without the node, and n
 about to stop. Then stop the node within two minutes. The node keeps serving until you stop it.
 
 foxtail control recover [--yes] restores the quorum from the node when most other nodes are
-permanently lost. It refuses while a quorum or a member with a newer log replies.
+permanently lost. It refuses while a quorum or a member with a newer log replies. With several
+shards, it also refuses while a member has newer metadata, or another shard does not reply.
 
 foxtail control refill resynchronizes a node that has corrupted files and waits with await-refill.
 
@@ -37,7 +38,7 @@ Exit codes: 0 done, 1 refused or failed, 2 --yes is missing.
 // flagsOf has the flags that each action accepts beside --socket.
 var flagsOf = map[string][]string{
 	MayStop: {"unless-all-stop", "min-wait", "timeout"},
-	Recover: {"yes", "ignore-dns"},
+	Recover: {"yes", "ignore-dns", "ignore-shards"},
 	Refill:  {},
 	Restore: {"at", "cluster", "shard", "allow-partial", "dry-run"},
 }
@@ -54,6 +55,8 @@ func Command(args []string) int {
 	timeout := flags.Duration("timeout", 0, "may-stop: fail after asking for this long (default: no limit)")
 	flags.BoolVar(&r.Yes, "yes", false, "recover: do it; without this flag, only print the report")
 	flags.BoolVar(&r.IgnoreDNS, "ignore-dns", false, "recover: count a member as stopped if the DNS fails for its name")
+	flags.BoolVar(&r.IgnoreShards, "ignore-shards", false,
+		"recover: continue even if a member has newer metadata, or another shard does not reply")
 	flags.StringVar(&r.At, "at", "", "restore: the point in `time`, as for foxtail restore")
 	flags.StringVar(&r.Cluster, "cluster", "", "restore: the `ID` of the cluster, if SOURCE has several")
 	flags.IntVar(&r.Shard, "shard", 0, "restore: only the shard with this `number`")

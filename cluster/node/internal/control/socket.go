@@ -47,6 +47,7 @@ type Request struct {
 	UnlessAllStop bool `json:"unless_all_stop,omitempty"`
 	Yes           bool `json:"yes,omitempty"`
 	IgnoreDNS     bool `json:"ignore_dns,omitempty"`
+	IgnoreShards  bool `json:"ignore_shards,omitempty"`
 
 	Source       string `json:"source,omitempty"`
 	At           string `json:"at,omitempty"`

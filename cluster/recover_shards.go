@@ -1,0 +1,273 @@
+package cluster
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// With several shards, a survivor may have missed moves and changes of members. Its recovered metadata would then cut
+// healthy shards off, and its shard would serve data that has moved away. So a recovery takes the metadata only from a
+// member with the newest copy, and requires a reply from every other shard. Those shards need no quorum, because none
+// remains after the loss of two of three zones.
+
+// RecoveryOptions holds the operator's choices for one disaster recovery.
+type RecoveryOptions struct {
+	// IgnoreShards permits the recovery although a member has newer metadata, or another shard does not reply.
+	IgnoreShards bool
+	// Override is the command with which the operator repeats the attempt with IgnoreShards. Refusals print the command.
+	Override string
+}
+
+// survey holds the reports that a recovery compares.
+type survey struct {
+	own   NodeInfo
+	there []NodeInfo // the other members that run
+}
+
+func (s *forcedRecovery) survey(there []NodeInfo) survey {
+	own := NodeInfo{Number: s.id.Number, Groups: s.groups.infos(), Where: s.groups.dbLocations()}
+	if !s.groups.hasShards() {
+		own.Where = nil
+	}
+	return survey{own, there}
+}
+
+// isOutdated reports whether any node has newer metadata than the given node.
+func (v survey) isOutdated(node NodeInfo) bool {
+	return node.hasOlderMetadata(v.own) || slices.ContainsFunc(v.there, node.hasOlderMetadata)
+}
+
+// bestInformed returns the member from which the metadata should be recovered. That recovery can include the member's
+// shard, so the newest log of the shard wins. Package health makes the same choice from Status.RecoveryRank.
+// REQUIRES: this node is outdated.
+func (v survey) bestInformed() NodeInfo {
+	current := slices.DeleteFunc(slices.Clone(v.there), func(o NodeInfo) bool {
+		return !o.hasPlacement() || v.isOutdated(o)
+	})
+	return slices.MinFunc(current, func(a, b NodeInfo) int {
+		return cmp.Or(
+			cmp.Compare(a.data().Group, b.data().Group),
+			cmp.Compare(b.data().rank(), a.data().rank()),
+			cmp.Compare(a.Number, b.Number),
+		)
+	})
+}
+
+// waitingMember returns the member with the newest log of this node's shard. ok reports whether any member with a newer
+// log than this node's is outdated, and so cannot be recovered before the metadata.
+func (v survey) waitingMember() (member NodeInfo, ok bool) {
+	member = v.own
+	for _, o := range v.there {
+		if member.hasOlderData(o) {
+			member = o
+		}
+	}
+	return member, slices.ContainsFunc(v.there, func(o NodeInfo) bool { return v.own.hasOlderData(o) && v.isOutdated(o) })
+}
+
+// group returns the node's report on a group, which is empty if the node has reported no such replica.
+func (i NodeInfo) group(id uint32) GroupInfo {
+	for _, g := range i.Groups {
+		if g.Group == id {
+			return g
+		}
+	}
+	return GroupInfo{}
+}
+
+// data returns the node's report on its shard, which is empty if the node has not reported its groups.
+func (i NodeInfo) data() GroupInfo {
+	for _, g := range i.Groups {
+		if g.Group != 0 {
+			return g
+		}
+	}
+	return GroupInfo{}
+}
+
+// rank returns a text that sorts the logs of a group by epoch, term and index.
+func (g GroupInfo) rank() string {
+	return fmt.Sprintf("%016x.%x.%016x.%016x", g.Epoch.Number, g.Epoch.Name, g.Term, g.Last)
+}
+
+// isAt reports whether the node is the given member, or has replaced the member at its address.
+func (i NodeInfo) isAt(r NodeRecord) bool { return i.Number == r.Number || i.Addr == r.Addr }
+
+// hasPlacement reports whether the node has a replica of the metadata, and knows of several shards.
+func (i NodeInfo) hasPlacement() bool { return i.Where != nil && i.Where.Applied > 0 }
+
+func (i NodeInfo) hasOlderData(o NodeInfo) bool {
+	return i.data().Group == o.data().Group && i.data().rank() < o.data().rank()
+}
+
+// hasOlderMetadata reports whether the node o has a later log of the metadata, with another placement or member list.
+// The logs have a strict order, so two nodes never name each other in their refusals.
+func (i NodeInfo) hasOlderMetadata(o NodeInfo) bool {
+	if !o.hasPlacement() || i.group(0).rank() >= o.group(0).rank() {
+		return false
+	}
+	if i.Where == nil || i.Where.placement() != o.Where.placement() {
+		return true
+	}
+
+	// Versions before 0.10 report no member list, but each change of the members reconfigures the metadata group.
+	if i.Where.Members == nil || o.Where.Members == nil {
+		return i.group(0).Epoch != o.group(0).Epoch || i.Where.Applied < o.group(0).Conf
+	}
+	return !slices.Equal(i.Where.Members, o.Where.Members)
+}
+
+// placement returns a text that is equal for equal placements.
+func (w *dbLocations) placement() string {
+	return fmt.Sprint(w.Places, w.Moves, w.Kept, w.LastMove, w.Divided)
+}
+
+// recoveryRank returns Status.RecoveryRank.
+func (rs *replicas) recoveryRank() string {
+	if !rs.hasShards() || rs.metaIndex() == 0 || rs.byID(0).lead != 0 {
+		return ""
+	}
+
+	own := NodeInfo{Groups: rs.infos(), Where: rs.dbLocations()}
+	digest := sha256.Sum256(fmt.Append(nil, own.Where.placement(), own.Where.Members))
+	return fmt.Sprintf("%x %s %s", digest[:8], own.group(0).rank(), own.data().rank())
+}
+
+// checkShards refuses a recovery that could miss moves or members. Otherwise it returns those of the groups without a
+// quorum that are recovered from this node.
+func (s *forcedRecovery) checkShards(lacking []*group, there []NodeInfo, opt RecoveryOptions) ([]*group, error) {
+	v := s.survey(there)
+	if found := s.obstacles(lacking, v); len(found) > 0 && !opt.IgnoreShards {
+		return nil, found[0].refusal(opt)
+	}
+
+	// Without this exception, the waiting member would refuse for the metadata, and this node for the shard's log.
+	if _, ok := v.waitingMember(); ok && lacking[0].id == 0 && s.groups.hasShards() {
+		return lacking[:1], nil
+	}
+	return lacking, nil
+}
+
+// obstacle is a reason for a refusal that RecoveryOptions.IgnoreShards overrides.
+type obstacle struct{ fact, remedy string }
+
+const shardsRisk = "this node may serve old copies of moved data, lose the writes to those copies, or cut another " +
+	"shard off"
+
+func (o obstacle) refusal(opt RecoveryOptions) error {
+	text := fmt.Sprintf("%s. %s. If that is impossible, --ignore-shards overrides this refusal, at the risk that %s",
+		o.fact, o.remedy, shardsRisk)
+	if opt.Override != "" {
+		text += ". To take that risk, run: " + opt.Override
+	}
+	return fmt.Errorf("%w: %s", ErrRefused, text)
+}
+
+// obstacles lists newer metadata first, because an outdated node may look for the other shards at the wrong addresses.
+func (s *forcedRecovery) obstacles(lacking []*group, v survey) (found []obstacle) {
+	if s.cfg.Ask == nil { // The program has chosen that this node asks no member.
+		return nil
+	}
+
+	if lacking[0].id == 0 && v.isOutdated(v.own) {
+		found = append(found, s.newerMetadata(v))
+	}
+
+	for _, g := range s.meta.Groups {
+		isOtherShard := (g.ID == homeShard || g.Shard) && g.ID != s.groups.dataID()
+		members := slices.DeleteFunc(slices.Clone(s.meta.Nodes), func(r NodeRecord) bool { return !g.isFor(&r) })
+		hasReplied := slices.ContainsFunc(v.there, func(o NodeInfo) bool { return o.data().Group == g.ID })
+		if isOtherShard && len(members) > 0 && !hasReplied {
+			found = append(found, s.unheardShard(g.ID, members, v))
+		}
+	}
+	return found
+}
+
+func (s *forcedRecovery) newerMetadata(v survey) obstacle {
+	best := v.bestInformed()
+	remedy := "Start every node that can run, including this one, and recover that member first: "
+	if s.truncation != nil {
+		remedy = "Keep the nodes of this shard stopped, and recover that member first: "
+	}
+	remedy += s.howToRecover(best.Addr)
+
+	fact := "the placement or the member list is newer at " + best.Addr.Client()
+	isOldVersion := best.Where.Members == nil
+	if isOldVersion {
+		fact = "the metadata is newer at " + best.Addr.Client() + ", whose version does not report its member list"
+	}
+	if isOldVersion && best.hasOlderData(v.own) {
+		remedy += ". Upgrade that member beforehand, because its version cannot recover the metadata without its " +
+			"older log of this shard"
+	}
+	return obstacle{fact, remedy + ". Then recover this node, if its shard still lacks a quorum"}
+}
+
+// howToRecover names the command that recovers another running member. The member's paths are unknown, because the
+// reply to Who requires no login, and so must not reveal them.
+func (s *forcedRecovery) howToRecover(member Addr) string {
+	if s.cfg.InMemory {
+		return fmt.Sprintf(`run "redis-cli -h %s -p %d RAFT RECOVER"`, member.Host, member.Port)
+	}
+	return fmt.Sprintf(`run "foxtail control recover --yes" on its machine (if that member has another control-socket `+
+		`or none, "foxtail status %s" prints its command)`, member.Client())
+}
+
+func (s *forcedRecovery) unheardShard(shard uint32, members []NodeRecord, v survey) obstacle {
+	var all, silent []string
+	for _, r := range members {
+		all = append(all, r.Addr.Client())
+		if slices.ContainsFunc(v.there, func(o NodeInfo) bool { return o.isAt(r) && o.Groups == nil }) {
+			silent = append(silent, r.Addr.Client())
+		}
+	}
+	if len(silent) == 0 {
+		return obstacle{
+			fact: fmt.Sprintf("no member of shard %d replies with its data", shard),
+			remedy: "Start " + strings.Join(all, " or ") + " with its data, even without a quorum, and repeat this " +
+				"command",
+		}
+	}
+
+	remedy := "If a member hangs or loads its data, repeat this command when the member replies"
+	switch {
+	case s.truncation != nil:
+		remedy += ". A member that requires a client certificate never replies to this command"
+	case !s.cfg.InMemory:
+		remedy += ". A member that requires a client certificate replies only to a running node: start this node " +
+			`with a control-socket, and run "foxtail control recover --yes"`
+	}
+	return obstacle{
+		fact:   fmt.Sprintf("shard %d accepts connections at %s, but does not reply", shard, strings.Join(silent, ", ")),
+		remedy: remedy,
+	}
+}
+
+// shardNotes returns SurvivorState.Notes.
+func (s *forcedRecovery) shardNotes(there []NodeInfo) (notes []string) {
+	v := s.survey(there)
+	for _, o := range s.obstacles(s.lacking, v) {
+		notes = append(notes, "RISK: "+o.fact+", so "+shardsRisk)
+	}
+	if !s.groups.hasShards() {
+		return notes
+	}
+
+	for _, o := range there {
+		if o.Groups == nil {
+			notes = append(notes, "RISK: "+o.Addr.Client()+" accepts connections, but does not reply, and may have "+
+				"newer metadata or a newer log")
+		}
+	}
+
+	shard := s.groups.dataID()
+	if member, ok := v.waitingMember(); ok && s.lacking[0].id == 0 && !s.hasMajority(shard, there) {
+		notes = append(notes, fmt.Sprintf("Shard %d is not recovered, because its log is newer at %s. Recover that "+
+			"member next, while this node runs: %s.", shard, member.Addr.Client(), s.howToRecover(member.Addr)))
+	}
+	return notes
+}

@@ -1,0 +1,153 @@
+package cluster
+
+import (
+	"encoding/json"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+)
+
+// dryRun opens a stopped node for a recovery, and closes it unchanged.
+func (d *testNode) dryRun(ask askFunc, opt RecoveryOptions) (SurvivorState, error) {
+	cfg := d.stoppedConfig()
+	cfg.Ask = ask
+	cfg.Recovery = opt
+	n, r, err := OpenSurvivor(cfg)
+	if err != nil {
+		return r, err
+	}
+	return r, n.Close()
+}
+
+// askWithoutMembers is askNow for nodes of version 0.9, which report no member list.
+func (c *testCluster) askWithoutMembers(addr string, q Question, body []byte, done func([]byte, error)) {
+	c.askNow(addr, q, body, func(reply []byte, err error) {
+		var info NodeInfo
+		if err == nil {
+			err = json.Unmarshal(reply, &info)
+		}
+		if err == nil {
+			info.Where.Members = nil
+			reply, err = json.Marshal(info)
+		}
+		done(reply, err)
+	})
+}
+
+func (c *testCluster) killEach(nodes ...int) {
+	for _, i := range nodes {
+		c.kill(i)
+	}
+	c.run(3 * time.Second)
+}
+
+func (c *testCluster) changePlacement(via, db int) {
+	c.t.Helper()
+	if _, err := c.wantMove(via, db, 2); err != nil {
+		c.t.Fatal(err)
+	}
+	c.run(time.Second)
+}
+
+// wantOverridableRefusal checks that a refusal names a fact and the override, and that the override reports the fact.
+func (d *testNode) wantOverridableRefusal(ask askFunc, fact string) {
+	t := d.c.t
+	t.Helper()
+	_, err := d.dryRun(ask, RecoveryOptions{Override: "the command"})
+	for _, part := range []string{fact, "--ignore-shards", "risk, run: the command"} {
+		if !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), part) {
+			t.Fatalf("got %v, want a refusal with %q", err, part)
+		}
+	}
+
+	r, err := d.dryRun(ask, RecoveryOptions{IgnoreShards: true})
+	if err != nil || !strings.Contains(strings.Join(r.Notes, "\n"), fact) {
+		t.Errorf("the override returns %+v and %v, want a note with %q", r, err, fact)
+	}
+}
+
+func TestRecoveryNamesTheMemberWithTheNewestPlacement(t *testing.T) {
+	c := newEpochs(t, 1, 3, 3)
+	c.killEach(3)
+	c.changePlacement(1, 3)
+	c.killEach(4)
+	c.changePlacement(1, 4)
+	c.killEach(1, 2, 5)
+	c.restart(4)
+
+	c.node(3).wantOverridableRefusal(c.askNow, "newer at n6:1")
+	c.node(3).wantOverridableRefusal(c.askWithoutMembers, "newer at n6:1")
+}
+
+func TestRecoveryNamesAMemberWithANewerMemberList(t *testing.T) {
+	c := newEpochs(t, 2, 3, 3)
+	c.killEach(3)
+	c.join(c.addNode().i, 1)
+	c.run(2 * time.Second)
+	c.killEach(1, 2, 4, 5, 7)
+
+	c.node(3).wantOverridableRefusal(c.askNow, "member list is newer at n6:1")
+	c.node(3).wantOverridableRefusal(c.askWithoutMembers, "newer at n6:1, whose version")
+}
+
+func TestRecoveryAcceptsALaterLogWithTheSameMetadata(t *testing.T) {
+	c := newEpochs(t, 3, 3, 3)
+	before := c.node(3).n.MetaIndex()
+	c.killEach(3)
+	c.killEach(1) // The next leader appends an empty entry.
+	c.killEach(2, 4, 5)
+	if c.node(6).n.MetaIndex() <= before {
+		t.Fatal("the log of the metadata has not grown: nothing was tested")
+	}
+
+	for _, ask := range []askFunc{c.askNow, c.askWithoutMembers} {
+		if r, err := c.node(3).dryRun(ask, RecoveryOptions{}); err != nil || !r.Meta || r.Shard != 1 || r.Notes != nil {
+			t.Errorf("got %+v and %v, want a recovery of both groups without notes", r, err)
+		}
+	}
+}
+
+func TestRecoveryNeedsAReplyFromEveryOtherShard(t *testing.T) {
+	c := newEpochs(t, 4, 3, 1, 1)
+	c.killEach(1, 2, 3, 5)
+	c.node(3).wantOverridableRefusal(c.askNow, "no member of shard 3 replies")
+	c.node(3).wantOverridableRefusal(c.askFrozen, "shard 2 accepts connections at n4:1")
+}
+
+func TestRecoveryReportsASilentMember(t *testing.T) {
+	c := newEpochs(t, 5, 3, 3)
+	c.killEach(1, 2, 3, 4)
+	r, err := c.node(3).dryRun(func(addr string, q Question, body []byte, done func([]byte, error)) {
+		if addr == "n5:1" {
+			done(nil, ErrSilent)
+		} else {
+			c.askNow(addr, q, body, done)
+		}
+	}, RecoveryOptions{})
+	if err != nil || len(r.There) != 1 || len(r.Notes) != 1 || !strings.Contains(r.Notes[0], "RISK: n5:1") {
+		t.Errorf("got %+v and %v, want one reply and a note on n5", r, err)
+	}
+}
+
+// Node 1 has the newer metadata, and node 2 the newer log of their shard.
+func TestRecoveryLeavesTheShardToAnOutdatedMemberWithANewerLog(t *testing.T) {
+	c := newEpochs(t, 6, 5, 1)
+	c.killEach(1, 3, 4, 5, 6)
+	r, err := c.node(1).dryRun(func(addr string, q Question, body []byte, done func([]byte, error)) {
+		if addr != "n2:1" {
+			c.askNow(addr, q, body, done)
+			return
+		}
+		info := c.node(2).n.Info()
+		info.Groups[0].Last--
+		info.Where.Members = info.Where.Members[:5]
+		info.Groups[1].Last++
+		done(json.Marshal(info))
+	}, RecoveryOptions{IgnoreShards: true})
+
+	namesNext := strings.Contains(strings.Join(r.Notes, "\n"), "its log is newer at n2:1")
+	if err != nil || !r.Meta || r.Shard != 0 || !namesNext {
+		t.Errorf("got %+v and %v, want a recovery of only the metadata that names n2", r, err)
+	}
+}

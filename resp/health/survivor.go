@@ -1,0 +1,65 @@
+package health
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+)
+
+// With several shards, a node refuses to recover the metadata while another member has a newer copy. The steps of a
+// finding must name the same member as that refusal (cluster/recover_shards.go).
+
+// survivor is a node that has a copy of the metadata, but knows no leader of the metadata group.
+type survivor struct {
+	*Node
+	digest      string // equal for equal placements and member lists
+	metadataLog string // a later log sorts higher
+	shardLog    string
+}
+
+// survivors returns the nodes of all shards that report the field recovery_rank. Versions before 0.10 lack that field.
+func (v *view) survivors() (all []survivor) {
+	for i := range v.cluster {
+		n := &v.cluster[i]
+		if words := strings.Fields(n.Fields["recovery_rank"]); len(words) >= 3 {
+			all = append(all, survivor{n, words[0], words[1], words[2]})
+		}
+	}
+	return all
+}
+
+func (s survivor) hasOlderMetadata(o survivor) bool {
+	return s.digest != o.digest && s.metadataLog < o.metadataLog
+}
+
+// betterInformed returns the member that must be recovered before the node n, or nil if there is none.
+func (v *view) betterInformed(n *Node) *Node {
+	all := v.survivors()
+	isOutdated := func(s survivor) bool { return slices.ContainsFunc(all, s.hasOlderMetadata) }
+	if !slices.ContainsFunc(all, func(s survivor) bool { return s.ID == n.ID && isOutdated(s) }) {
+		return nil
+	}
+
+	current := slices.DeleteFunc(slices.Clone(all), isOutdated)
+	return slices.MinFunc(current, func(a, b survivor) int {
+		return cmp.Or(
+			cmp.Compare(a.Int("shard"), b.Int("shard")),
+			cmp.Compare(b.shardLog, a.shardLog),
+			cmp.Compare(a.Int("number"), b.Int("number")),
+		)
+	}).Node
+}
+
+// recoverInOrder returns the steps that recover the node n, after any member that has newer metadata.
+func (v *view) recoverInOrder(when string, n *Node) []Step {
+	first := v.betterInformed(n)
+	if first == nil {
+		return []Step{v.recoverAt(when, n)}
+	}
+
+	steps := []Step{v.recoverAt(when+"begin with the node that has the newest metadata: ", first)}
+	if v.shard != "" {
+		steps = append(steps, v.recoverAt("If shard "+v.shard+" then still lacks a quorum, ", n))
+	}
+	return steps
+}
