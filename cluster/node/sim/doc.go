@@ -141,7 +141,9 @@
 //	C26 The recovered side never stops, and old members that can reach it do not serve, in any order of starts and
 //	    pauses. An old quorum keeps the client writes that it has acknowledged since the recovery, until an operator
 //	    chooses. Otherwise the old members keep their files and rejoin, also if keys have expired there. No archive
-//	    mixes the two histories, and every node reports the loss (recovery_test.go).
+//	    mixes the two histories, and every node reports the loss (recovery_test.go). If the metadata is lost with a
+//	    shard whose survivor has missed moves, the refusals and the status lead to the same recoveries. Each range then
+//	    has one owner, and no later write is lost (scenario_recovery_test.go).
 //	C27 If all nodes ask for permission to stop, each gets it, one at a time, and only while the others are a
 //	    connected quorum (stop_permission_test.go).
 //	C28 While all other nodes keep their faults, a healthy quorum soon has two seconds without an election, in

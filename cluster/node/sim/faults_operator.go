@@ -66,7 +66,17 @@ func (p *proc) recover() bool { return p.recoverWith(cluster.OpenSurvivor) }
 
 // recoverWith makes a stopped node the only voter, as foxtail recover does. The given function, such as
 // cluster.OpenSurvivor, opens the node's directory.
-func (p *proc) recoverWith(open func(cluster.Config) (*cluster.Node, cluster.SurvivorState, error)) bool {
+func (p *proc) recoverWith(open survivorOpener) bool {
+	if err := p.tryRecovery(open); err != nil {
+		p.w.failf("node %d can't be recovered: %v", p.i, err)
+	}
+	return true
+}
+
+type survivorOpener func(cluster.Config) (*cluster.Node, cluster.SurvivorState, error)
+
+// tryRecovery is like recoverWith, but returns a refusal or another error instead of failing the run.
+func (p *proc) tryRecovery(open survivorOpener) error {
 	cfg := p.begin("")
 	cfg.Background = func(work, done func()) { work(); done() }
 	cfg.Ask = p.askNow
@@ -78,8 +88,7 @@ func (p *proc) recoverWith(open func(cluster.Config) (*cluster.Node, cluster.Sur
 		return &stopped{machine: p.machines[group]}
 	}
 
-	// Until keeps(false), the checkers treat this node's log as authoritative.
-	p.keeps(true)
+	p.beginRecovery()
 	n, left, err := open(cfg)
 	if err == nil {
 		if err = n.Recover(); err == nil {
@@ -89,14 +98,9 @@ func (p *proc) recoverWith(open func(cluster.Config) (*cluster.Node, cluster.Sur
 
 	p.busyUntil = p.localNow()
 	p.inTurn = false
-	p.w.trace.add(p.i, "recover", "last %d, %d uncertain: %v", left.Last, left.Uncertain, err)
-	if err != nil {
-		p.w.failf("node %d can't be recovered: %v", p.i, err)
-	}
-
-	p.keeps(false)
+	p.endRecovery(left, err)
 	p.fs.Kill()
-	return true
+	return err
 }
 
 // askNow passes a question directly to the node at addr, without the simulated network's delays and faults.
@@ -170,34 +174,49 @@ func (p *proc) recoverInMemory(then func()) {
 		p.w.after(100*time.Millisecond, func() { p.recoverInMemory(then) })
 		return
 	}
+	p.tryRecoveryInMemory(func(err error) {
+		if err != nil {
+			p.after(100*time.Millisecond, func() { p.recoverInMemory(then) })
+			return
+		}
+		p.look()
+		then()
+	})
+}
+
+// tryRecoveryInMemory runs the equivalent of RAFT RECOVER once.
+func (p *proc) tryRecoveryInMemory(done func(error)) {
 	p.post(func() {
-		// Until keeps(false), the checkers treat this node's log as authoritative.
-		p.keeps(true)
+		p.beginRecovery()
 		p.node.RecoverInMemory(func(left cluster.SurvivorState, err error) {
-			p.w.trace.add(p.i, "recover", "last %d, %d uncertain: %v", left.Last, left.Uncertain, err)
-			if err != nil {
-				p.after(100*time.Millisecond, func() { p.recoverInMemory(then) })
-				return
-			}
-			p.keeps(false)
-			p.look()
-			then()
+			p.endRecovery(left, err)
+			done(err)
 		})
 	})
 }
 
-// keeps tells the checkers that a recovery of this node begins (true) or ends (false). During a recovery, the node's
-// log is authoritative: all its entries survive, and entries that only other nodes had are lost.
-func (p *proc) keeps(begins bool) {
+// beginRecovery tells the checkers that this node's log is authoritative until endRecovery: all its entries survive.
+func (p *proc) beginRecovery() {
+	for _, b := range p.w.checkers {
+		if p.has(b.group) {
+			b.replaced.kept = p
+		}
+	}
+}
+
+// endRecovery tells the checkers the result of a recovery. If the node's data was recovered, the entries that only
+// other nodes had are lost.
+func (p *proc) endRecovery(left cluster.SurvivorState, err error) {
+	p.w.trace.add(p.i, "recover", "last %d, %d uncertain: %v", left.Last, left.Uncertain, err)
+	isDataRecovered := err == nil && (left.Shard != 0 || !left.Meta)
 	for _, b := range p.w.checkers {
 		if !p.has(b.group) {
 			continue
 		}
+
 		b.replaced.kept = nil
-		if begins {
-			b.replaced.kept = p
-		} else if given := p.machines[b.group].given; given < b.last {
-			b.replace(p, given)
+		if isDataRecovered && p.machines[b.group].given < b.last {
+			b.replace(p, p.machines[b.group].given)
 		}
 	}
 }

@@ -27,6 +27,12 @@ var inRecovery = []row{
 	{"recovery-shares-the-archive", []change{
 		{"cluster", "identity.BackupID", `ok && p.backupID`, `false && ok && p.backupID`},
 	}, test("cluster", "TestRecoveredLearnerKeepsItsCluster", "a new ID for backups")},
+	{"recovery-takes-older-metadata", []change{
+		{"cluster", "forcedRecovery.obstacles", `v.isOutdated(v.own)`, `false`},
+	}, scenario("TestMetadataIsLostWithAShard/ranges", "each range has an owner|to APPEND")},
+	{"recovery-skips-a-silent-shard", []change{
+		{"cluster", "forcedRecovery.obstacles", `&& !hasReplied`, `&& !hasReplied && false`},
+	}, scenario("TestMetadataIsLostWithAShard/stopped", "two shards have the parts")},
 	{"lost-end-is-ignored", []change{
 		{"cluster", "lossDetector.recordLostEnd", `ls.note(id, wal.End{Term: lost.Term})`, `_ = id`},
 	}, scenario("TestOneOfTwoHoldersLosesTheEndOfItsLog", "leads without the acknowledged write")},

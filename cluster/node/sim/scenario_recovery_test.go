@@ -1,0 +1,223 @@
+package sim
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/laurocaetano/foxtail/cluster"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
+	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/health"
+)
+
+// shardLoss describes a disaster in which the metadata and a shard lose their quorums, after the shard's survivor has
+// missed moves out of its shard.
+type shardLoss struct {
+	name       string
+	mode       Mode
+	shard      uint32 // the survivor's shard
+	partitions bool   // the survivor misses the partitioning and moves of ranges, instead of a move of the database
+	losesZones bool   // the other shard keeps only one node too
+	stopsOther bool   // the rest of the other shard is stopped until a refusal asks for it
+}
+
+func TestMetadataIsLostWithAShard(t *testing.T) {
+	losses := []shardLoss{
+		{name: "ranges", mode: Always, shard: 1, partitions: true},
+		{name: "stopped", mode: Always, shard: 1, stopsOther: true},
+		{name: "memory", mode: Memory, shard: 1, partitions: true},
+		{name: "zones", mode: Always, shard: 1, partitions: true, losesZones: true, stopsOther: true},
+		{name: "second", mode: Always, shard: otherShard, partitions: true, stopsOther: true},
+		{name: "second-in-memory", mode: Memory, shard: otherShard, losesZones: true},
+	}
+	for _, loss := range losses[:tier.Size(1, len(losses), len(losses))] {
+		t.Run(loss.name, func(t *testing.T) {
+			for offset := range tier.Size(1, 2, 50) {
+				w := newScenarioWorld(layout{mode: loss.mode, nodes: 3, shards: true, seedOffset: offset})
+				w.disaster = true
+				for _, p := range w.procs {
+					p.configure = p.enableRequests
+				}
+				playIn(t, w, loss.play)
+			}
+		})
+	}
+}
+
+// enableRequests lets the node ask the other members, as a recovery in memory must.
+func (p *proc) enableRequests(cfg *cluster.Config) {
+	cfg.Ask = func(addr string, q cluster.Question, body []byte, done func([]byte, error)) {
+		p.w.net.ask(p, addr, q, body, done)
+	}
+}
+
+// play checks that every range gets an owner, and that all writes after the recovery survive. The checkers watch for
+// two owners throughout.
+func (l shardLoss) play(s scenario) {
+	if l.shard == otherShard {
+		s.moveAway(s.leader(0), 0)
+	}
+	s.connect(s.leader(l.shard)).appendToRanges("a", 1)
+	s.runFor(time.Second)
+
+	survivor := pick(s.rng("survivor", 0), s.nodesOf(l.shard, "follower")...)
+	l.missMoves(s, survivor)
+	lost, rest := l.strike(s, survivor)
+
+	s.followRefusals(survivor, rest)
+	for _, p := range rest {
+		if p.node == nil {
+			p.start("join")
+		}
+	}
+	s.followRefusals(rest[0], nil)
+	s.until("each range has an owner", settleLimit, func() bool {
+		return s.led() && partsOf(survivor.core.State())|partsOf(rest[0].core.State()) == allParts
+	})
+	s.connect(survivor).appendToRanges("b", 2)
+	s.connect(rest[0]).appendToRanges("c", 3)
+
+	for _, p := range lost {
+		p.restartAfter(0)
+	}
+	s.until("the replacements have joined", settleLimit, s.settled)
+	s.endMoves()
+	for _, p := range s.load.procs() {
+		c := s.connect(p)
+		for key := range tagsMax {
+			c.expect("abc", "GET", strconv.Itoa(key))
+		}
+	}
+}
+
+// appendToRanges appends a text to keys in several ranges, which must then have the given length.
+func (c *scriptedClient) appendToRanges(text string, length int) {
+	for key := range tagsMax {
+		c.expect(strconv.Itoa(length), "APPEND", strconv.Itoa(key), text)
+	}
+}
+
+// moveAway moves database 0, or one of its ranges, to the shard that does not have it.
+func (s scenario) moveAway(via *proc, number int) {
+	from := via.node.Places().ShardOf(number)
+	via.post(func() { s.change(via, false, number) })
+	s.until("the data has moved", healLimit, func() bool { return via.node.Places().ShardOf(number) != from })
+}
+
+func (l shardLoss) missMoves(s scenario, survivor *proc) {
+	s.cutOff(survivor)
+	s.runFor(giveUpAfter) // The links close, so that no message reaches the survivor when the network heals.
+	via := s.leader(l.shard)
+	if l.partitions {
+		via.post(func() { s.change(via, true, 0) })
+		s.until("the database is partitioned", healLimit, func() bool {
+			_, isDivided := via.node.Places().Cut()
+			return isDivided
+		})
+		s.moveAway(via, engine.PartOf(engine.SlotOf([]byte("0"))))
+		s.moveAway(via, engine.PartOf(engine.SlotOf([]byte("1"))))
+	} else {
+		s.moveAway(via, 0)
+	}
+
+	s.runFor(time.Second)
+}
+
+// strike destroys nodes until the survivor's shard and the metadata lack a quorum. It returns the destroyed nodes, and
+// the remaining nodes of the other shard.
+func (l shardLoss) strike(s scenario, survivor *proc) (lost, rest []*proc) {
+	lost = slices.DeleteFunc(s.faults.others(survivor), func(p *proc) bool { return !p.has(l.shard) })
+	for _, p := range s.faults.others(append(slices.Clone(lost), survivor)...) {
+		isNeeded := s.outlives(lost) || l.losesZones && len(lost) < 4
+		if isNeeded && slices.Contains(s.votersOf(0), p.node.Number) {
+			lost = append(lost, p)
+		} else {
+			rest = append(rest, p)
+		}
+	}
+
+	for _, p := range lost {
+		p.replaceDisk()
+	}
+	if l.stopsOther {
+		for _, p := range rest {
+			p.crash(false)
+		}
+	}
+
+	// A leader of the metadata would inform the survivor, unless it has stepped down when the network heals.
+	s.runFor(giveUpAfter)
+	s.faults.release()
+	return lost, rest
+}
+
+var (
+	namesNewerMember = regexp.MustCompile(`newer at ([^ ]+)\. `)
+	namesSilentShard = regexp.MustCompile(`no member of shard \d+ replies`)
+)
+
+// followRefusals acts as an operator who recovers the node p, does what each refusal says, and never overrides one.
+func (s scenario) followRefusals(p *proc, stopped []*proc) {
+	const attemptsMax = 4 // a silent shard, newer metadata, the recovery of that metadata, and the recovery of p
+	next := p
+	for range attemptsMax {
+		s.runFor(giveUpAfter) // The nodes notice the loss or the election of their leaders.
+		advised := s.advisedSurvivor(next)
+		err := s.attemptRecovery(next)
+		isDone := err == nil || errors.Is(err, cluster.ErrNothingToRecover)
+		newer := namesNewerMember.FindStringSubmatch(fmt.Sprint(err))
+
+		switch {
+		case isDone && next == p:
+			s.runFor(giveUpAfter)
+			return
+		case isDone:
+			next = p
+		case newer != nil:
+			next = s.procs[slices.IndexFunc(s.procs, func(o *proc) bool { return o.addr.Client() == newer[1] })]
+			if advised != next.node.NodeID {
+				s.failf("the refusal names node %d, but the status advises the node with the ID %q", next.i, advised)
+			}
+		case namesSilentShard.MatchString(err.Error()):
+			for _, o := range stopped {
+				o.start("join")
+			}
+		default:
+			s.failf("node %d can't be recovered: %v", next.i, err)
+		}
+	}
+	s.failf("the refusals do not lead to the recovery of node %d", p.i)
+}
+
+// advisedSurvivor returns the ID of the first node whose recovery the status at p advises, or "".
+func (s scenario) advisedSurvivor(p *proc) string {
+	report, _ := s.judge(p)
+	for _, trouble := range report.Troubles {
+		for _, step := range trouble.Steps {
+			if step.Action == health.Recover {
+				return step.Nodes.List()[0]
+			}
+		}
+	}
+	return ""
+}
+
+// attemptRecovery tries once to recover a running node, which also runs afterwards.
+func (s scenario) attemptRecovery(p *proc) (err error) {
+	if s.mode != Memory {
+		p.crash(false)
+		err = p.tryRecovery(cluster.OpenSurvivor)
+		p.start("join")
+		return err
+	}
+
+	isDone := false
+	p.tryRecoveryInMemory(func(result error) { err, isDone = result, true })
+	s.until("the attempt to recover has ended", healLimit, func() bool { return isDone })
+	return err
+}
