@@ -213,8 +213,8 @@ func (s *forcedRecovery) howToRecover(member Addr) string {
 	if s.cfg.InMemory {
 		return fmt.Sprintf(`run "redis-cli -h %s -p %d RAFT RECOVER"`, member.Host, member.Port)
 	}
-	return fmt.Sprintf(`run "foxtail control recover --yes" on its machine (if that member has another control-socket `+
-		`or none, "foxtail status %s" prints its command)`, member.Client())
+	return `run "foxtail control recover --yes" on its machine (without a control-socket, stop that member, run ` +
+		`"foxtail recover --yes DIR" on its directory, and start it)`
 }
 
 func (s *forcedRecovery) unheardShard(shard uint32, members []NodeRecord, v survey) obstacle {
