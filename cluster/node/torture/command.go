@@ -79,8 +79,15 @@ func Command(args []string) int {
 		}
 	}
 
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	// Nodes survive the SIGHUP of a closed terminal, so this process must stop them, unless it runs under nohup.
+	signals := []os.Signal{os.Interrupt, syscall.SIGTERM}
+	if !signal.Ignored(syscall.SIGHUP) {
+		signals = append(signals, syscall.SIGHUP)
+	}
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // A reader such as tee ends with the terminal.
+	ctx, stop := signal.NotifyContext(context.Background(), signals...)
 	defer stop()
+
 	if err := opt.prepare(); err != nil {
 		fmt.Fprintln(os.Stderr, "foxtail torture:", err)
 		return 2
