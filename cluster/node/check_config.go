@@ -45,7 +45,7 @@ func CheckConfig(args []string) int {
 		return 1
 	}
 
-	if cfg.File() == "" {
+	if cfg.File() == "" && cfg.Input() == nil {
 		fmt.Println("No configuration file was read, so only flags and environment variables were checked.")
 	}
 	fmt.Println("The configuration is valid.")

@@ -148,7 +148,12 @@ func MustRestart(err error) bool {
 
 // Refill renames the files of a corrupted data directory to *.damaged. The next call of Serve then joins the cluster
 // as a new member that replaces the old one, and receives the data from the other nodes.
-func Refill(cfg *config.Config) error { return explainOwner(refill(cfg, os.Stdout), cfg.Str("dir")) }
+func Refill(cfg *config.Config) error {
+	if isDaemon() { // The parent process has the same arguments, and has already renamed the files.
+		return nil
+	}
+	return explainOwner(refill(cfg, os.Stdout), cfg.Str("dir"))
+}
 
 func refill(cfg *config.Config, out io.Writer) error {
 	dir := cfg.Str("dir")

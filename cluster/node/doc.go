@@ -96,10 +96,12 @@
 //	serve.go             startup: from the directives to ports, the Core and the configuration of package cluster
 //	shutdown.go          the graceful shutdown
 //	process.go           a node with a process of its own: signals, the garbage collector
+//	daemon.go            the directive daemonize
 //	processors.go        the number of Go's processors on a small machine
 //	huge_pages_linux.go  the directive disable-thp, with huge_pages_other.go
 //	embed.go             a node in the process of another program, as package testserver starts it
 //	loop.go              the event loop: sockets with events, then the turn
+//	early_clients.go     the connections that wait while a single node starts
 //	loop_takeover.go     the loop continues on another goroutine while the disk stalls
 //	control.go           requests of foxtail control: permission to stop, recovery, refill, and restoring a backup
 //	bootstrap_import.go  bootstrapping a cluster from the files of Redis

@@ -56,6 +56,10 @@ var errKilled = errors.New("the node was killed")
 // Embed starts a node inside the calling process, and returns once the node listens on its ports. The node takes
 // ownership of cfg.
 func Embed(cfg *config.Config, host Host) (*Embedded, error) {
+	if cfg.Bool("daemonize") {
+		return nil, errors.New("an embedded node always runs in the foreground: remove daemonize")
+	}
+
 	e := &Embedded{host: host, done: make(chan struct{})}
 	db := &Node{version: Version, embedded: e, forwardedMs: host.Forwarded().Milliseconds()}
 	e.db = db

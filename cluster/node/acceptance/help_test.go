@@ -61,6 +61,7 @@ func TestWrongUsageHasOneExitCode(t *testing.T) {
 		"log a b --from " + addr, "backup a --keep x --from " + addr, "export a --for x --from " + addr,
 		"status " + addr + " more",
 		"testserver --nodes 0", "testserver --nodes 10", "testserver --nodes", "testserver word",
+		"testserver --daemonize yes",
 	} {
 		if _, errs := commandLine(t, 64, line); errs == "" {
 			t.Errorf("foxtail %s does not say what is wrong", line)

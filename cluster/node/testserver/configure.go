@@ -44,6 +44,9 @@ func (s *Server) configure(nodes int, directives []string) error {
 		if n.cfg, err = config.Load(n.args, nil); err != nil {
 			return fmt.Errorf("%w: %w", ErrOptions, err)
 		}
+		if n.cfg.Bool("daemonize") {
+			return fmt.Errorf("%w: a test server always runs in the foreground: remove daemonize", ErrOptions)
+		}
 
 		at := n.cfg.Announce()
 		n.announced = net.JoinHostPort(at.Host, strconv.Itoa(at.Port))
