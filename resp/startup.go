@@ -134,7 +134,7 @@ func (p *nodeStart) members(status *Status) []MemberStatus {
 	return members
 }
 
-// importsUsers reports whether the aclfile of this node gives the cluster its first users. A node with a record of its
+// importsUsers reports whether the files of this node give the cluster its first users. A node with a record of its
 // users proposes only edits, and a joining node adopts the users of the cluster.
 func (p *nodeStart) importsUsers() bool { return !p.record.HasLines() && !p.isJoining() }
 
@@ -224,6 +224,7 @@ func (p *nodeStart) proposeLines() {
 	}
 	p.propose(lines, func() {
 		p.plannedAt = level
+		p.logDifferingUsers()
 		p.record.KeepLines(p.file, p.engine(), level)
 		p.keepRecord()
 		p.logDifferences()
@@ -267,7 +268,8 @@ func (p *nodeStart) logLines(lines map[string]string) {
 			"directives", strings.Join(directives, ", "))
 	}
 	if users != nil {
-		p.log.Info("a change of users is requested", "origin", "aclfile at startup", "users", listUsers(users))
+		p.log.Info("a change of users is requested", "origin", p.usersOrigin(), "users", listUsers(users))
+		p.warnOfRemovedPasswords(lines)
 	}
 }
 
@@ -279,15 +281,22 @@ func (p *nodeStart) onUsersFile(lines []string) {
 	}
 }
 
-// onRewrite is called when CONFIG REWRITE has written the values in force to the configuration file.
-func (p *nodeStart) onRewrite() {
-	rewritten, err := p.cfg.LoadAgain()
+// rewriteFile writes the values in force to the configuration file, and records that the new lines are no edits.
+func (p *nodeStart) rewriteFile() error {
+	_, usersBefore, _ := p.authorizer.loadConfigAgain() // An error that outlasts the rewrite is logged below.
+	if err := p.cfg.Rewrite(); err != nil {
+		return err
+	}
+
+	rewritten, users, err := p.authorizer.loadConfigAgain()
 	if err != nil {
 		p.log.Warn("the configuration has an error, so the node would not start again", "error", err)
 	} else if p.plannedAt > 0 {
 		p.record.KeepRewritten(startup.NewFile(rewritten, nil), p.engine())
+		p.record.KeepRewrittenDefault(usersBefore, users)
 		p.keepRecord()
 	}
+	return nil
 }
 
 // keepRecord persists the record of this start's configuration, which the next start compares with its own. An
@@ -444,17 +453,13 @@ func hideSecret(value string) string {
 	return stats.Redacted
 }
 
-// logDifferences tells the operator which lines of the files are not in force after this start.
+// logDifferences tells the operator which directives of the files are not in force after this start.
 func (p *nodeStart) logDifferences() {
 	for _, d := range p.differences(p.file) {
 		if !startup.IsLimit(d[0]) || !p.withholdsEviction() { // Otherwise the members have yet to choose the limit.
 			p.log.Warn("a directive of this node differs from the value of the cluster, which stays in effect: "+
 				"apply the directive with CONFIG SET, or correct it", "name", d[0], "node", d[1], "cluster", d[2])
 		}
-	}
-	if names := startup.DifferingUsers(p.authorizer.users.All(), p.loading.fileUsers); p.file.HasUsers && names != nil {
-		p.log.Warn("aclfile differs from the users of the cluster, which stay in effect: see foxtail status",
-			"aclfile", p.authorizer.path(), "users", listUsers(names))
 	}
 }
 

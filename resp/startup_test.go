@@ -122,6 +122,8 @@ type fileCluster struct {
 	messages []func()
 	common   string         // lines of every configuration file
 	replaced map[int]uint64 // by node: what replacements have added to its number, in steps of 10
+
+	hasUserLines bool // the users are lines of the configuration file, and not of an aclfile
 }
 
 func newFileCluster(t *testing.T) *fileCluster {
@@ -138,10 +140,15 @@ func (c *fileCluster) start(node int, lines []string) {
 			directives += strings.Replace(line, "=", " ", 1) + "\n"
 			continue
 		}
-		directives += "aclfile " + strconv.Itoa(node) + ".acl\n"
+		if !c.hasUserLines {
+			directives += "aclfile " + strconv.Itoa(node) + ".acl\n"
+		}
 		if user != "" {
 			users += "user " + user + " on " + strings.ReplaceAll(rules, ",", " ") + "\n"
 		}
+	}
+	if c.hasUserLines {
+		directives += users
 	}
 	path := filepath.Join(c.dir, strconv.Itoa(node))
 	for suffix, text := range map[string]string{".conf": directives + c.common, ".acl": users} {
@@ -334,8 +341,9 @@ func TestUsersAtStart(t *testing.T) {
 		{"an edit on all empty nodes applies", "memory; 0 a:>p; 1 a:>p; wipe 1; 1 b:>p; wipe 0; 0 b:>p", "b:p", ""},
 		{"an edit during an upgrade applies at its end", "level 6; 0 a:>p; 1 a:>p; 1 b:>p; level 7", "b:p", "0"},
 	} {
-		t.Run(test.name, func(t *testing.T) {
+		check := func(t *testing.T, hasUserLines bool) {
 			c := newFileCluster(t)
+			c.hasUserLines = hasUserLines
 			c.do(test.steps)
 			var logins []string
 			for _, login := range []string{"a:p", "a:q", "b:p", "b:q", "c:p", "d:p"} {
@@ -350,7 +358,12 @@ func TestUsersAtStart(t *testing.T) {
 			if got := c.reporting("users_differing"); got != test.differing {
 				t.Errorf("after %s, the nodes %q report a difference, want %q", test.steps, got, test.differing)
 			}
-		})
+		}
+
+		t.Run(test.name, func(t *testing.T) { check(t, false) })
+		if needsACLFile := strings.Contains(test.steps, " :") || strings.Contains(test.steps, "SAVE"); !needsACLFile {
+			t.Run(test.name+", with user lines", func(t *testing.T) { check(t, true) })
+		}
 	}
 }
 

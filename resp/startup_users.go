@@ -1,11 +1,18 @@
 package resp
 
 import (
+	"cmp"
+	"fmt"
+	"maps"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/acl"
+	"github.com/laurocaetano/foxtail/resp/config"
 	"github.com/laurocaetano/foxtail/resp/internal/startup"
+	"github.com/laurocaetano/foxtail/resp/internal/userline"
 )
 
 // node describes this node for the proposal of its password. The node that bootstraps a cluster has the number 1.
@@ -21,7 +28,7 @@ func (p *nodeStart) node() startup.Node {
 
 // proposal returns the operation that would make this node's requirepass the cluster's password, and whether the node
 // should propose it. Only nodes of the first shard do so, because that shard manages the users. As in Redis, a default
-// user in aclfile overrides requirepass.
+// user in aclfile or in a user line overrides requirepass.
 func (p *nodeStart) proposal(n startup.Node) (engine.PasswordProposal, bool) {
 	proposal, ok := p.record.Propose(n, p.engine())
 	return proposal, ok && p.topology.isHome() && !startup.HasDefaultUser(p.loading.fileUsers)
@@ -60,7 +67,7 @@ func (p *nodeStart) proposePassword() {
 	p.whenApplied(done)
 }
 
-// warnOfUsersFile tells the operator if the aclfile has no effect, or if the aclfile overrides requirepass.
+// warnOfUsersFile tells the operator if the aclfile has no effect, or if a line overrides requirepass.
 func (p *nodeStart) warnOfUsersFile() {
 	path := p.authorizer.path()
 	if path != "" && !p.file.HasUsers {
@@ -72,8 +79,61 @@ func (p *nodeStart) warnOfUsersFile() {
 	if !hasDefault || !p.password.IsGiven {
 		return
 	}
-	if user, fault := engine.ParseACLUser(line, nil); fault == "" && !p.password.IsAcceptedBy(user) {
+	switch user, fault := engine.ParseACLUser(line, nil); {
+	case fault != "" || p.password.IsAcceptedBy(user):
+	case path != "":
 		p.log.Warn("requirepass is overridden by the user default in aclfile", "aclfile", path)
+	default:
+		p.log.Warn("requirepass is overridden by the user line for default")
+	}
+}
+
+// usersOrigin names the source of the configured users, for the log.
+func (p *nodeStart) usersOrigin() string {
+	if p.authorizer.path() != "" {
+		return "aclfile at startup"
+	}
+	return "user lines at startup"
+}
+
+// logImport logs that the configured users are about to become the first users of the cluster.
+func (p *nodeStart) logImport() {
+	p.log.Info("a change of users is requested", "origin", p.usersOrigin(),
+		"path", cmp.Or(p.authorizer.path(), p.cfg.File()), "unless", "a command or a file has changed the users before")
+	p.warnOfRemovedPasswords(p.file.Lines)
+}
+
+// warnOfRemovedPasswords names the users who need no password any more once the lines are applied.
+func (p *nodeStart) warnOfRemovedPasswords(lines map[string]string) {
+	var names []string
+	for _, name := range slices.Sorted(maps.Keys(lines)) {
+		user, isUser := strings.CutPrefix(name, engine.UserLine)
+		if isUser && startup.RemovesPassword(lines[name], p.engine()) {
+			names = append(names, user)
+		}
+	}
+	if names != nil {
+		p.log.Warn("the rule nopass removes the password of a user", "origin", p.usersOrigin(), "users", listUsers(names))
+	}
+}
+
+// logDifferingUsers names the users whose lines are not in force after this start, and the users who have outlived their
+// lines. REQUIRES: the record still has the lines of the previous start.
+func (p *nodeStart) logDifferingUsers() {
+	path := p.authorizer.path()
+	if names := p.record.RemainingUsers(p.file, p.password, p.engine()); names != nil && path == "" {
+		p.log.Warn("the configuration no longer defines these users, but they keep their passwords and permissions: "+
+			"use ACL DELUSER or ACL SETUSER", "users", listUsers(names))
+	}
+
+	switch names := startup.DifferingUsers(p.authorizer.users.All(), p.loading.fileUsers); {
+	case !p.file.HasUsers || names == nil:
+	case path != "":
+		p.log.Warn("aclfile differs from the users of the cluster, which stay in effect: see foxtail status",
+			"aclfile", path, "users", listUsers(names))
+	default:
+		p.log.Warn("the user lines differ from the users of the cluster, which stay in effect: see foxtail status",
+			"users", listUsers(names))
 	}
 }
 
@@ -112,12 +172,51 @@ func (a *authorizer) path() string {
 	return filepath.Join(a.cfg.Str("dir"), path)
 }
 
+// hasConfiguredUsers reports whether the node was started with an aclfile or with user lines.
+func (a *authorizer) hasConfiguredUsers() bool { return a.path() != "" || a.cfg.UserLines() != nil }
+
+// readFile returns the users of aclfile, or else those of the user lines, in the format of ACL LIST.
 func (a *authorizer) readFile() (lines []string, err error) {
-	return acl.ReadFileWarning(a.path(), a.knownRule, a.log.Warn)
+	if a.path() != "" {
+		return acl.ReadFileWarning(a.path(), a.knownRule, a.log.Warn)
+	}
+	return a.parseUserLines(a.cfg, a.log.Warn)
 }
 
-// endLoading switches from the users of the local aclfile to the cluster's replicated users, once the node has loaded
-// them. lines is the content of the file.
+// readFileAgain is readFile for the files as they are now, and logs nothing.
+func (a *authorizer) readFileAgain() (lines []string, err error) {
+	if a.path() != "" {
+		return acl.ReadFile(a.path(), a.knownRule)
+	}
+	_, lines, err = a.loadConfigAgain()
+	return lines, err
+}
+
+// loadConfigAgain returns the configuration that a restart would find, and the users of its user lines.
+func (a *authorizer) loadConfigAgain() (cfg *config.Config, lines []string, err error) {
+	if cfg, err = a.cfg.LoadAgain(); err != nil {
+		return nil, nil, err
+	}
+	lines, err = a.parseUserLines(cfg, func(string, ...any) {})
+	return cfg, lines, err
+}
+
+func (a *authorizer) parseUserLines(cfg *config.Config, warn func(string, ...any)) (lines []string, err error) {
+	for _, line := range cfg.UserLines() {
+		user, err := userline.Parse(line.Value, a.knownRule, func(rule string) {
+			warn("a user line denies a command or category that Foxtail lacks, and that rule has no effect",
+				"rule", rule, "where", line.Name)
+		})
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", line.Name, err)
+		}
+		lines = append(lines, user.Describe())
+	}
+	return lines, nil
+}
+
+// endLoading switches from the configured users to the cluster's replicated users, once the node has loaded them.
+// lines is the result of readFile.
 func (a *authorizer) endLoading(lines []string) {
 	a.users.SetFile(nil)
 	if a.files == nil {

@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/laurocaetano/foxtail/engine"
-	"github.com/laurocaetano/foxtail/resp/acl"
 	"github.com/laurocaetano/foxtail/resp/config"
 	"github.com/laurocaetano/foxtail/resp/internal/startup"
 )
@@ -125,23 +124,33 @@ func listensToOthers(cfg *config.Config) bool {
 // userFiles is what the configuration of a node says about users.
 type userFiles struct {
 	password startup.Password // requirepass
-	lines    []string         // of aclfile
+	lines    []string         // of aclfile, or the user lines
 }
 
-// differing returns the directive, requirepass or aclfile, that contradicts the users of the cluster, and the names of
-// the users concerned. The results are empty if there is none. users include the user default, and readLines reads
-// aclfile.
+// differing returns the directive that contradicts the users of the cluster (requirepass, aclfile or user), and the
+// names of the users concerned. The results are empty if there is none. users include the user default, and readLines
+// reads aclfile or the user lines.
 //
 // An operator corrects a file without restarting the node, so differing reads a file again before it reports the file.
 // If the file is unreadable now, the last content counts: the next start reports the error.
 func (f *userFiles) differing(cfg *config.Config, users []*engine.ACLUser,
 	readLines func() ([]string, error)) (directive, names string) {
-	if cfg.Str("aclfile") != "" && startup.DifferingUsers(users, f.lines) != nil {
+	source := "user"
+	if cfg.Str("aclfile") != "" {
+		source = "aclfile"
+	}
+	differingUsers := func() []string {
+		if source == "user" && f.lines == nil {
+			return nil
+		}
+		return startup.DifferingUsers(users, f.lines)
+	}
+	if differingUsers() != nil {
 		if lines, err := readLines(); err == nil {
 			f.lines = lines
 		}
-		if differing := startup.DifferingUsers(users, f.lines); differing != nil {
-			return "aclfile", listUsers(differing)
+		if differing := differingUsers(); differing != nil {
+			return source, listUsers(differing)
 		}
 	}
 
@@ -165,8 +174,7 @@ func (a *authorizer) differingFile() (directive, names string) {
 	if a.files == nil {
 		return "", ""
 	}
-	readLines := func() ([]string, error) { return acl.ReadFile(a.path(), a.knownRule) }
-	return a.files.differing(a.cfg, a.users.All(), readLines)
+	return a.files.differing(a.cfg, a.users.All(), a.readFileAgain)
 }
 
 // statusFields returns the RAFT STATUS fields that report problems with users, as alternating names and values.

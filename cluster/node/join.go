@@ -68,7 +68,7 @@ func explainRefusedLogin(q cluster.Question, user string, err error) error {
 	switch code := client.ReplyError(err.Error()).Code(); {
 	case code == "LOADING" && q == cluster.Found:
 		// An empty node replies LOADING to every login that its files lack, because a cluster might know the user.
-		err = errors.New("empty nodes need the same requirepass, or the join-user in their aclfile")
+		err = errors.New("empty nodes need the same requirepass, or the join-user among their configured users")
 	case code == "DENIED":
 		err = errors.New("that node has no requirepass, and is in protected mode (DENIED)")
 	case code == "WRONGPASS", code == "NOAUTH", code == "NOPERM", strings.HasPrefix(err.Error(), "ERR AUTH"):

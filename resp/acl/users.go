@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/internal/userline"
 )
 
 // Users looks up the ACL users of this node, which normally come from the engine's replicated state. If the engine has
@@ -136,8 +137,6 @@ func (u *Users) SetuserRules(name string, args [][]byte, allChannels bool, known
 	return base, rules, fault
 }
 
-const unknownName = "Unknown command or category name in ACL"
-
 // KnownRules returns a function that checks whether an ACL rule names a known command or category. The callback find
 // looks up a command by a name such as "get" or "config|get", and returns nil if there is no such command.
 func KnownRules(find func(name string) *engine.Command) engine.ACLKnown {
@@ -145,7 +144,7 @@ func KnownRules(find func(name string) *engine.Command) engine.ACLKnown {
 		name := rule[1:]
 		if category, ok := strings.CutPrefix(name, "@"); ok {
 			if engine.CategoryNamed(category) == 0 && !IsAbsentCategory(category) {
-				return unknownName
+				return userline.UnknownName
 			}
 			return ""
 		}
@@ -156,13 +155,13 @@ func KnownRules(find func(name string) *engine.Command) engine.ACLKnown {
 		// The only other valid form is +command|argument, which allows a command with that first argument.
 		last := strings.LastIndexByte(name, '|')
 		if last < 0 {
-			return unknownName
+			return userline.UnknownName
 		}
 		parent, first := name[:last], name[last+1:]
 		cmd := find(parent)
 		switch {
 		case cmd == nil || cmd.Sub != nil || rule[0] == '-':
-			return unknownName
+			return userline.UnknownName
 		case strings.Contains(parent, "|"):
 			return "Allowing first-arg of a subcommand is not supported"
 		case first == "":

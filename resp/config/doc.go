@@ -13,7 +13,7 @@
 //
 // A redis.conf either works unchanged, or the error says what to write instead (errors.go). If a node starts but
 // behaves differently from Redis, it logs a warning (warnings.go). persistence.go defines what appendonly and save
-// mean.
+// mean, and users.go how user lines relate to requirepass.
 //
 // A Config belongs to one goroutine, and knows nothing of sockets or sessions. Code that must react to a change
 // registers with OnChange.

@@ -1,11 +1,9 @@
 package config
 
 import (
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"regexp"
-	"slices"
 	"strings"
 	"unicode"
 
@@ -18,20 +16,24 @@ var (
 	leadingName = regexp.MustCompile(`^\W*[\w-]*`)
 	secretWords = regexp.MustCompile(
 		`(?i)pass|auth([^\w-]|$)|secret|token|^\W*(user|rename-command|loadmodule)\b|:[^ ]*@`)
-	ofModules = regexp.MustCompile(`^(search|ts|bf|cf)-|^\w+\.\w`)
+	// fromPasswordRule matches an ACL rule with a password or a hash, and the rest of the line.
+	fromPasswordRule = regexp.MustCompile(`(?s)(^|[\s"'=])([<>]\S|[#!][0-9a-f]{64}).*`)
+	ofModules        = regexp.MustCompile(`^(search|ts|bf|cf)-|^\w+\.\w`)
 )
 
 // mayBeSecret reports whether a configuration line may contain a secret, even if the name of its directive is
 // misspelled.
 func mayBeSecret(text string) bool {
 	name := strings.ToLower(leadingName.FindString(text))
-	return secretWords.MatchString(strings.ReplaceAll(text, "\x00", "")) || IsSecret(nearest(name))
+	text = strings.ReplaceAll(text, "\x00", "")
+	return secretWords.MatchString(text) || fromPasswordRule.MatchString(text) || IsSecret(nearest(name))
 }
 
 // redact prepares a configuration line for an error message. It removes possible secrets, truncates a long line and
 // replaces control characters.
 func redact(text string) string {
 	const shownMax = 200
+	text = fromPasswordRule.ReplaceAllString(text, "$1(hidden)")
 	if name := leadingName.FindString(text); name != text && mayBeSecret(text) {
 		text = name + " ..."
 	}
@@ -53,8 +55,6 @@ func unknown(name string) error {
 	case name == "sentinel":
 		return cannot("this is a line of sentinel.conf: the nodes elect their own leader, so do not run Sentinel. " +
 			"For Sentinel clients, set sentinel-port and sentinel-master-name on every node")
-	case name == "user":
-		return errUserLine
 	case name == "loadmodule" || ofModules.MatchString(name):
 		return cannot("modules cannot be loaded, and JSON and search are built in: " +
 			"remove this directive if your applications need only the commands in foxtail help commands")
@@ -150,31 +150,4 @@ func withRemedy(d *Directive, err error) error {
 		return fmt.Errorf("%w: the value must be pairs of seconds and changes, or \"\" for none", err)
 	}
 	return err
-}
-
-// userLine is a line "user NAME RULE ..." of a configuration file.
-type userLine struct {
-	place string
-	words []string
-}
-
-const errUserLine cannot = "users belong in a separate file: move the user lines there unchanged, and set aclfile PATH"
-
-// checkUsers rejects "user" lines in the configuration file. The exception is a line for the default user that merely
-// repeats requirepass, because Redis' CONFIG REWRITE adds such a line to every file.
-func (l *loader) checkUsers() {
-	password := "nopass"
-	if p := l.Str("requirepass"); p != "" {
-		password = fmt.Sprintf("#%x", sha256.Sum256([]byte(p)))
-	}
-	want := slices.Sorted(slices.Values([]string{"on", password, "~*", "+@all"}))
-	for _, u := range l.users {
-		rules := slices.Sorted(slices.Values(u.words[min(1, len(u.words)):]))
-		rules = slices.DeleteFunc(rules, func(rule string) bool {
-			return rule == "&*" || rule == "sanitize-payload" || rule == "alldbs"
-		})
-		if !slices.Equal(rules, want) || u.words[0] != "default" || l.Str("aclfile") != "" {
-			l.fail(u.place, nil, errUserLine)
-		}
-	}
 }

@@ -22,6 +22,9 @@ func TestConfigurationOnStandardInput(t *testing.T) {
 		if c.Str("requirepass") != "sesame" || c.Int("port") != 7001 || string(c.Input()) != text {
 			t.Errorf("%s: got password %q, port %d and input %q", args, c.Str("requirepass"), c.Int("port"), c.Input())
 		}
+		if got := c.Str("save"); got != defaultSave {
+			t.Errorf("%s: save is %q, want the save points of a file", args, got)
+		}
 		if err := c.Rewrite(); err == nil || !strings.Contains(err.Error(), "without a config file") {
 			t.Errorf("%s: the rewrite returned %v", args, err)
 		}

@@ -19,9 +19,9 @@ func noPassword(v *view) []finding {
 	}}
 }
 
-// usersFileDiffers finds nodes whose requirepass or aclfile contradicts the users of the cluster.
+// usersFileDiffers finds nodes whose requirepass, aclfile or user lines contradict the users of the cluster.
 func usersFileDiffers(v *view) (found []finding) {
-	for _, directive := range []string{"requirepass", "aclfile"} {
+	for _, directive := range []string{"requirepass", "aclfile", "user"} {
 		nodes := v.where(func(n *Node) bool { return n.Fields["users_differ_from"] == directive })
 		if len(nodes) == 0 {
 			continue
@@ -36,11 +36,24 @@ func usersFileDiffers(v *view) (found []finding) {
 				"corrected file needs no restart", "", nodes...)},
 		}
 
-		if directive == "aclfile" {
+		if directive != "requirepass" {
 			f.Detail = "The users of the cluster stay in effect."
 			if differing := nodes[0].Fields["users_differing"]; differing != "" {
 				f.Detail += " These users differ on " + nodes[0].Name + ": " + differing + "."
 			}
+		}
+
+		switch directive {
+		case "user":
+			f.Headline = "The user lines of " + names(nodes) + " differ from the users of the cluster"
+			f.Steps = []Step{
+				step(FixConfig, "If the lines of "+nodes[0].Name+" are right, give each of these users the rules of "+
+					"its line, and delete a user without a line with ACL DELUSER",
+					cli(nodes[0].Address, "ACL SETUSER USER reset RULES"), nodes[0]),
+				step(FixConfig, "If the cluster is right, copy the lines of these users into the configuration. A "+
+					"corrected file needs no restart, but a flag does", cli(v.host, "ACL LIST"), nodes...),
+			}
+		case "aclfile":
 			f.Steps = []Step{
 				step(FixConfig, "If the file of "+nodes[0].Name+" is right, apply it to all nodes. This deletes the "+
 					"users that the file lacks", cli(nodes[0].Address, "ACL LOAD"), nodes[0]),

@@ -13,6 +13,7 @@ func TestUserFindingsAreOnlyNotices(t *testing.T) {
 		{"users_without_password=app", "no-password", "log in as: app|ACL SETUSER"},
 		{"users_differ_from=requirepass", "requirepass-differs", "requirepass of fox2 differs|needs no restart"},
 		{"users_differ_from=aclfile", "aclfile-differs", "aclfile of fox2 differs|-h fox2.example.org ACL LOAD|ACL LIST"},
+		{"users_differ_from=user", "user-differs", "user lines of fox2 differ|ACL SETUSER USER reset|ACL LIST"},
 		{`directives_differ=[["maxmemory","5","0"]]`, "directive-differs", "maxmemory of fox2 differs|SET maxmemory 5"},
 		{`directives_differ=[["maxmemory","0","5"]]`, "directive-differs", "its default of 0|set maxmemory to 5"},
 		{`directives_differ=[["masterauth","x","x"]]`, "directive-differs", "CONFIG SET masterauth PASSWORD"},

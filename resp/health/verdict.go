@@ -62,7 +62,7 @@ func (r *Report) verdict(s *serving, found []finding) {
 // node, so mixed versions must not change the exit code. Neither must the findings on users, files and overdue
 // checks, which can describe a deliberate and permanent setup, nor the progress of long work.
 var notices = []string{
-	"upgrade-unfinished", "no-password", "requirepass-differs", "aclfile-differs", "directive-differs",
+	"upgrade-unfinished", "no-password", "requirepass-differs", "aclfile-differs", "user-differs", "directive-differs",
 	"check-overdue", "in-progress",
 }
 

@@ -14,16 +14,19 @@ import (
 
 // File is the cluster-wide part of a node's configuration, from all its sources, without requirepass.
 type File struct {
-	// Lines holds the given directives by name, and the users of aclfile by engine.UserLine and name.
+	// Lines holds the given directives by name, and the users of aclfile or of the user lines by engine.UserLine and
+	// name.
 	Lines map[string]string
-	// HasUsers is false without an aclfile, and with an aclfile that has no users. Neither a forgotten directive nor
-	// a file that a failed template has left empty must delete the users of all nodes.
+	// HasUsers is false if the configuration defines no user, even if it has an aclfile. Neither a forgotten directive
+	// nor a file that a failed template has left empty must delete the users of all nodes.
 	HasUsers bool
+
+	hasUserLines bool // the users come from user lines, and not from aclfile
 }
 
-// NewFile returns the File of a configuration that no command has changed. users are the result of acl.ReadFile.
+// NewFile returns the File of a configuration that no command has changed. users have the format of ACL LIST.
 func NewFile(cfg *config.Config, users []string) File {
-	f := File{Lines: userLines(users), HasUsers: len(users) > 0}
+	f := File{Lines: userLines(users), HasUsers: len(users) > 0, hasUserLines: cfg.UserLines() != nil}
 	for _, pair := range cfg.Shared() {
 		if cfg.Given(pair.Name) {
 			f.Lines[pair.Name] = pair.Value
@@ -60,6 +63,17 @@ func userLines(users []string) map[string]string {
 // HasDefaultUser reports whether the lines of an aclfile describe the user default.
 func HasDefaultUser(users []string) bool {
 	return slices.ContainsFunc(users, func(line string) bool { return strings.HasPrefix(line, defaultUser+" ") })
+}
+
+// RemovesPassword reports whether a line has nopass for a user who has a password now.
+func RemovesPassword(line string, state *engine.Engine) bool {
+	next, fault := engine.ParseACLUser(line, nil)
+	if fault != "" || !next.NoPass {
+		return false
+	}
+
+	user := state.User(next.Name)
+	return user != nil && len(user.Passwords) > 0
 }
 
 // DifferingUsers returns the sorted names of the users that ACL LOAD of an aclfile would create, change or delete.
@@ -200,5 +214,17 @@ func (v version) edits(f File, k kind, state *engine.Engine) map[string]string {
 		isInForce := isLogged && current == value
 		return !k.has(name) || isInForce || engine.IsStaleLine(state, name, value, since)
 	})
+
+	if f.hasUserLines && v.opensCluster(lines[defaultUser], state) {
+		delete(lines, defaultUser)
+	}
 	return lines
+}
+
+// opensCluster reports whether a line for the user default would let clients in without a password that has come from
+// elsewhere, such as a command or the requirepass of another node. A line may remove only its own former password.
+func (v version) opensCluster(line string, state *engine.Engine) bool {
+	current, _ := logged(state, defaultUser)
+	isOwnPassword := v.Hashes[defaultUser] == hash(current)
+	return strings.HasPrefix(line, defaultUser+" on ") && RemovesPassword(line, state) && !isOwnPassword
 }

@@ -89,8 +89,28 @@ func (r *Record) String() string {
 // HasLines reports whether the previous start has recorded all its lines, including the users.
 func (r *Record) HasLines() bool { return r.hasLines }
 
-// HasUserEdits reports whether the aclfile has changed since the previous start.
+// HasUserEdits reports whether the configured users have changed since the previous start.
 func (r *Record) HasUserEdits(f File) bool { return f.HasUsers && r.lines.differs(f, users) }
+
+// RemainingUsers returns the users that a start keeps although f has lost their lines. Those are all users if f has
+// none, and the user default unless requirepass alone would give the same user.
+func (r *Record) RemainingUsers(f File, password Password, state *engine.Engine) (names []string) {
+	for _, user := range state.Users() {
+		line := engine.UserLine + user.Name
+		if r.lines.Hashes[line] == "" || f.Lines[line] != "" {
+			continue
+		}
+
+		remains := !f.HasUsers
+		if line == defaultUser {
+			remains = !user.On || !user.Everything() || !password.IsAcceptedBy(user)
+		}
+		if remains {
+			names = append(names, user.Name)
+		}
+	}
+	return names
+}
 
 // KeepLines records the lines of this start, after the result of Start.Plan at a feature level was applied.
 func (r *Record) KeepLines(f File, state *engine.Engine, level int) {
@@ -112,4 +132,18 @@ func (r *Record) KeepRewritten(f File, state *engine.Engine) {
 		}
 	}
 	r.lines.DirectivesSince = engine.LinePosition(state)
+}
+
+// KeepRewrittenDefault records the user line for default, which CONFIG REWRITE changes or drops with a new requirepass.
+// The next start would otherwise apply the whole line, and undo what commands have changed. The arguments are the users
+// of the file before and after the rewrite. A line that the operator has edited remains an edit.
+func (r *Record) KeepRewrittenDefault(before, after []string) {
+	if r.lines.Hashes[defaultUser] != hash(userLines(before)[defaultUser]) {
+		return
+	}
+
+	delete(r.lines.Hashes, defaultUser)
+	if line, isKept := userLines(after)[defaultUser]; isKept {
+		r.lines.Hashes[defaultUser] = hash(line)
+	}
 }
