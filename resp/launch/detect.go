@@ -215,6 +215,7 @@ func variable(directive string) string {
 
 // withoutSecrets returns arguments as words for a shell, with variables in the place of secrets.
 func withoutSecrets(args []string) (words []string) {
+	users := 0
 	for len(args) > 0 {
 		// Each iteration consumes n words: a flag, whose name is m[1], and its values.
 		m := flagName.FindStringSubmatch(args[0])
@@ -229,6 +230,11 @@ func withoutSecrets(args []string) (words []string) {
 		directive := args[:n]
 		args = args[n:]
 
+		if m != nil && strings.EqualFold(m[1], "user") { // Every shell sets USER, and the flag may be repeated.
+			users++
+			words = append(words, "--user", variable("user-line-"+strconv.Itoa(users)))
+			continue
+		}
 		if m != nil && (isSecret(m[1]) || slices.ContainsFunc(directive, urlLogin.MatchString)) {
 			words = append(words, "--"+m[1], variable(m[1]))
 			continue

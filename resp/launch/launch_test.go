@@ -112,3 +112,10 @@ func TestQuote(t *testing.T) {
 		}
 	}
 }
+
+func TestEachUserFlagGetsAVariableOfItsOwn(t *testing.T) {
+	got := strings.Join(withoutSecrets([]string{"--user", "ann", ">sesame", "--user bob >sesame", "--port", "1"}), " ")
+	if want := `--user "${USER_LINE_1:?}" --user "${USER_LINE_2:?}" --port 1`; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
