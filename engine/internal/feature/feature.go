@@ -386,7 +386,8 @@ const (
 
 // Level 10 is version 0.10.
 const (
-	// WholeFlushall refuses FLUSHALL in a transaction or script unless the shard owns all data.
+	// WholeFlushall refuses FLUSHALL in a transaction or script unless the shard owns all data, and lets a flush
+	// inside ONCE wait for the end of a handover.
 	WholeFlushall = 10
 	// IndexedPathLimit makes FT.CREATE and FT.ALTER refuse JSON paths that can visit one value very many times.
 	IndexedPathLimit = 10
