@@ -5,8 +5,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/laurocaetano/foxtail/engine"
 )
 
 // RANGE shows a user those keys only that it may read, wherever it runs.
@@ -96,28 +94,4 @@ func TestRangeMergesKeysAcrossShards(t *testing.T) {
 	s.expect(c, "*0\r\n", "RANGE [x +")
 	c.mode = Cluster // such a client gets no less, as it would not merge replies
 	s.expect(c, reply(keys, false), "RANGE - +")
-}
-
-// The key "a" moves from the second shard to the first, after the flush has visited the first and before the second has
-// applied the flush.
-func TestFlushIsRepeatedIfAMoveEndsMeanwhile(t *testing.T) {
-	for _, flush := range []string{"FLUSHDB", "FLUSHALL"} {
-		s := newShardPair(t)
-		s.cut()
-		c := s.here.dial()
-		s.far.rep.atOnce = false
-		s.expect(c, "", flush)
-
-		part := engine.PartOf(engine.SlotOf([]byte("a")))
-		s.apply(s.here, func(b *engine.BatchWriter) {
-			b.Take(2, part)
-			b.Command(0, [][]byte{[]byte("SET"), []byte("a"), []byte("1")})
-		})
-		s.place(part, 1)
-		s.far.rep.atOnce = true
-		if err := s.far.rep.applyOne(); err != nil {
-			t.Fatal(err)
-		}
-		s.expect(c, "+OK\r\n$-1\r\n", "GET a")
-	}
 }

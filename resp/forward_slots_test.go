@@ -183,21 +183,27 @@ func (s olderSocket) Write(b []byte) (int, error) {
 func (s olderSocket) Read(b []byte) (int, error) {
 	s.in = bytes.ReplaceAll(s.in, []byte("_skipslotz"), []byte(skipSlotsCommand))
 	s.in = bytes.ReplaceAll(s.in, []byte("+slots\r\n"), []byte("+other\r\n"))
+	s.in = bytes.ReplaceAll(s.in, []byte("+flushed\r\n"), []byte("+other\r\n"))
 	return s.memoryPipe.Read(b)
+}
+
+// makeOlder puts an olderSocket into the new sessions at a shard.
+func (s *shardPair) makeOlder(older uint32) {
+	open := s.here.rep.open
+	s.here.rep.open = func(shard uint32, greeting []byte, owner SocketOwner) ForwardSocket {
+		sock := open(shard, greeting, owner)
+		if shard == older {
+			return olderSocket{sock.(*memoryPipe)}
+		}
+		return sock
+	}
 }
 
 func TestWholeReadIsAnsweredByShardsOfMixedVersions(t *testing.T) {
 	for _, older := range []uint32{1, 2} {
 		s := newShardPair(t)
 		s.cut()
-		open := s.here.rep.open
-		s.here.rep.open = func(shard uint32, greeting []byte, owner SocketOwner) ForwardSocket {
-			sock := open(shard, greeting, owner)
-			if shard == older {
-				return olderSocket{sock.(*memoryPipe)}
-			}
-			return sock
-		}
+		s.makeOlder(older)
 
 		c := s.here.dial()
 		s.expect(c, "+OK\r\n+OK\r\n", "SET a 1", "SET b 1")

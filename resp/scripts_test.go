@@ -64,6 +64,7 @@ func TestErrorOfAScriptAtAnotherShard(t *testing.T) {
 
 func TestRefusalByTheSecondShardIsUncertain(t *testing.T) {
 	s := newShardPair(t)
+	s.leave(s.here, 3)
 	c := s.here.dial()
 	s.expect(c, "+OK\r\n", "SET a 1")
 	s.far.srv.SetLoading(true)

@@ -1,0 +1,163 @@
+package resp
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/laurocaetano/foxtail/engine"
+)
+
+var partOfA = engine.PartOf(engine.SlotOf([]byte("a")))
+
+const uncertainLine = "-" + string(errUncertain) + "\r\n"
+
+// eachFlush runs a test with both commands. Database 0 is partitioned, and has the key "b" on the first shard.
+func eachFlush(t *testing.T, test func(s *shardPair, c *testConn, flush string)) {
+	for _, flush := range []string{"FLUSHDB", "FLUSHALL"} {
+		t.Run(flush, func(t *testing.T) {
+			s, c := newPairWithKey(t)
+			s.place(3, 1)
+			test(s, c, flush)
+		})
+	}
+}
+
+// insideOnce wraps a command in the first call of a new session.
+func (s *shardPair) insideOnce(c *testConn, line string) string {
+	c.send("ONCE", "NEW")
+	s.rest(c)
+	return "ONCE " + strings.Fields(c.got())[1] + " 1 " + line
+}
+
+// handOver moves a slot range to another shard, where the range then has the given keys. The placement stays as it is.
+func (s *shardPair) handOver(part int, from, to *harness, keys ...string) {
+	s.apply(from, func(b *engine.BatchWriter) {
+		b.Leave(3, part)
+		b.Forget(3, part)
+	})
+	s.apply(to, func(b *engine.BatchWriter) {
+		b.Take(3, part)
+		for _, key := range keys {
+			b.Command(0, [][]byte{[]byte("SET"), []byte(key), []byte("1")})
+		}
+	})
+}
+
+// drainSecond gives all slots to the first shard.
+func (s *shardPair) drainSecond() {
+	for part := engine.PartsFrom + engine.Parts/2; part < engine.Numbers; part++ {
+		s.handOver(part, s.far, s.here)
+		s.place(part, 1)
+	}
+}
+
+// flushAround sends a flush, and calls between after the first shard has applied the flush and before the second does.
+func (s *shardPair) flushAround(c *testConn, flush string, between func()) {
+	s.t.Helper()
+	s.far.rep.atOnce = false
+	s.expect(c, "", flush)
+	between()
+
+	s.far.rep.atOnce = true
+	if err := s.far.rep.applyOne(); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+// expectTimeout checks that the oldest request waits, and then gets -UNCERTAIN.
+func (s *shardPair) expectTimeout(c *testConn) {
+	s.t.Helper()
+	s.expect(c, "")
+	s.here.now.Mono += forwardTimeout
+	s.expect(c, uncertainLine)
+}
+
+func TestFlushIsRepeatedIfAMoveEndsMeanwhile(t *testing.T) {
+	for _, older := range []uint32{0, 1, 2} {
+		eachFlush(t, func(s *shardPair, c *testConn, flush string) {
+			s.makeOlder(older)
+			s.flushAround(c, flush, func() {
+				s.handOver(partOfA, s.far, s.here, "a")
+				s.place(partOfA, 1)
+				s.rest(c)
+			})
+			s.expect(c, "+OK\r\n$-1\r\n$-1\r\n", "GET a", "GET b")
+		})
+	}
+}
+
+// The placement gives all data to the first shard.
+func TestFlushAwaitsANewPlacement(t *testing.T) {
+	for _, isOnce := range []bool{false, true} {
+		eachFlush(t, func(s *shardPair, c *testConn, flush string) {
+			if isOnce {
+				flush = s.insideOnce(c, flush)
+			}
+			s.drainSecond()
+			s.handOver(partOfB, s.here, s.far, "b")
+			s.expect(c, "", flush)
+
+			// The first shard is not flushed again.
+			s.expect(s.here.dial(), "+OK\r\n", "SET c 1")
+			s.place(partOfB, 2)
+			s.expect(c, "+OK\r\n*1\r\n$1\r\nc\r\n", "KEYS *")
+		})
+	}
+}
+
+func TestFlushIsUncertainIfThePlacementStaysOutdated(t *testing.T) {
+	eachFlush(t, func(s *shardPair, c *testConn, flush string) {
+		s.drainSecond()
+		s.handOver(partOfB, s.here, s.far, "b")
+		c.sendLines(flush)
+		s.expectTimeout(c)
+	})
+}
+
+func TestFlushIsUncertainAtANodeThatKnowsOneShard(t *testing.T) {
+	eachFlush(t, func(s *shardPair, c *testConn, flush string) {
+		s.here.rep.places = &Placement{}
+		s.rest(c)
+		s.expect(c, uncertainLine, flush)
+	})
+}
+
+func TestFlushInsideOnceAwaitsAHandoverAndRunsOnce(t *testing.T) {
+	eachFlush(t, func(s *shardPair, c *testConn, flush string) {
+		flush = s.insideOnce(c, flush)
+		s.apply(s.here, func(b *engine.BatchWriter) { b.Leave(3, partOfB) })
+		s.expect(c, "", flush)
+
+		s.handOver(partOfB, s.here, s.far, "b")
+		s.place(partOfB, 2)
+		s.expect(c, "+OK\r\n:0\r\n", "DBSIZE")
+		s.expect(c, "+OK\r\n+OK\r\n+OK\r\n:2\r\n", "SET a 1", "SET c 1", flush, "DBSIZE")
+	})
+}
+
+func TestFlushInsideOnceReportsMissedData(t *testing.T) {
+	eachFlush(t, func(s *shardPair, c *testConn, flush string) {
+		s.flushAround(c, s.insideOnce(c, flush), func() {
+			s.handOver(partOfA, s.far, s.here, "a")
+			s.place(partOfA, 1)
+		})
+		s.expectTimeout(c)
+		s.expect(c, "*1\r\n$1\r\na\r\n", "KEYS *")
+	})
+}
+
+// The stored reply of the first shard moves with slot 0, so the second shard's OK proves nothing.
+func TestFlushInsideOnceDistrustsAMovedReply(t *testing.T) {
+	eachFlush(t, func(s *shardPair, c *testConn, flush string) {
+		s.flushAround(c, s.insideOnce(c, flush), func() { s.handOver(engine.PartOf(0), s.here, s.far) })
+		s.expectTimeout(c)
+	})
+}
+
+func TestClusterPortStillFlushesOneShard(t *testing.T) {
+	s, c := newPairWithKey(t)
+	s.expect(c, "+OK\r\n", "SET a 1")
+	c.mode = Cluster
+	s.expect(c, "+OK\r\n", "FLUSHDB")
+	s.expect(s.here.dial(), "*1\r\n$1\r\na\r\n", "KEYS *")
+}
