@@ -1,10 +1,10 @@
 package cluster
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"math"
 	"path/filepath"
 	"slices"
@@ -22,9 +22,10 @@ type Directory struct {
 	Others      []Addr // the other members, as last known
 	Quarantined error  // why the node's state must not be served, or nil
 
-	fs    wal.FS
-	dir   string
-	local Addr
+	fs        wal.FS
+	dir       string
+	local     Addr
+	clusterID string // empty if neither the log nor the members file has the ID
 }
 
 // Inspect verifies a data directory without changing it. It checks each log record and each snapshot block, that the
@@ -80,7 +81,7 @@ func tryState(fsys wal.FS, file string, sm StateMachine) error {
 }
 
 // readIdentity fills in d from the node's stored identity, meta. If the identity lists no other members, their
-// addresses are read from the members file.
+// addresses and the cluster ID are read from the members file.
 func (d *Directory) readIdentity(meta []byte) error {
 	var id identity
 	if len(meta) > 0 && meta[0] == identityVersion {
@@ -96,19 +97,18 @@ func (d *Directory) readIdentity(meta []byte) error {
 		d.Quarantined = id.Quarantined
 	}
 
-	for _, number := range slices.Sorted(maps.Keys(id.Peers)) {
-		if number != id.Number {
-			d.Others = append(d.Others, id.Peers[number])
-		}
-	}
+	d.Others = id.otherMembers()
+	d.clusterID = id.ClusterID
 	if len(d.Others) > 0 {
 		return nil
 	}
 
-	var err error
-	if d.Others, err = loadMembers(d.fs, d.dir, d.local); err != nil && d.NodeID == "" {
+	others, clusterID, err := loadMembers(d.fs, d.dir, d.local)
+	if err != nil && d.NodeID == "" {
 		return fmt.Errorf("cluster: members: %w", err)
 	}
+	d.Others = others
+	d.clusterID = cmp.Or(clusterID, d.clusterID)
 	return nil
 }
 
@@ -149,7 +149,7 @@ func (d *Directory) SetAside(others []Addr) (names []string, err error) {
 	}
 	defer lock.Close()
 
-	if err := writeNote(d.fs, filepath.Join(d.dir, membersFile(d.local)), membersMagic, others); err != nil {
+	if err := writeMembers(d.fs, filepath.Join(d.dir, membersFile(d.local)), others, d.clusterID); err != nil {
 		return nil, fmt.Errorf("cluster: members: %w", err)
 	}
 

@@ -64,6 +64,9 @@ func TestDamagedNodeJoinsAgain(t *testing.T) {
 		if n := d.n; !n.Joining() || len(n.SavedMembers()) != 2 {
 			t.Fatalf("joining %v, remembers %v", n.Joining(), n.SavedMembers())
 		}
+		if got, want := d.n.store.formerID, c.node(1).n.ClusterID; got != want {
+			t.Errorf("byte %d: the node remembers the cluster %q, want %q", off, got, want)
+		}
 		c.kill(2)
 		c.join(2, 1)
 		c.until("settled", 20*time.Second, c.settled)

@@ -37,10 +37,10 @@ func TestMemoryNodesMayShareADirectory(t *testing.T) {
 	c := newTestCluster(t, 80, 2, func(cfg *Config) { cfg.InMemory = true })
 	c.until("settled", 10*time.Second, c.settled)
 	other := Addr{Host: "10.0.0.99", Port: 1, BusPort: 2}
-	if got, err := loadMembers(c.node(1).fs, "data", other); err != nil || got != nil {
+	if got, _, err := loadMembers(c.node(1).fs, "data", other); err != nil || got != nil {
 		t.Errorf("a stranger recalls %v, %v", got, err)
 	}
-	if got, err := loadMembers(c.node(1).fs, "data", c.node(1).addr); err != nil || len(got) != 1 {
+	if got, _, err := loadMembers(c.node(1).fs, "data", c.node(1).addr); err != nil || len(got) != 1 {
 		t.Errorf("the node itself recalls %v, %v", got, err)
 	}
 }
@@ -86,7 +86,7 @@ func TestMembersRecordIsChecked(t *testing.T) {
 	if _, err := f.WriteAt([]byte{whole[size-1] ^ 1}, size-1); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := loadMembers(disk, "data", c.node(1).addr); err == nil || !strings.Contains(err.Error(), name) {
+	if _, _, err := loadMembers(disk, "data", c.node(1).addr); err == nil || !strings.Contains(err.Error(), name) {
 		t.Errorf("a damaged record must be named: %v", err)
 	}
 }
@@ -160,7 +160,7 @@ func TestNodeRenamesOnlyItsOwnMembersFile(t *testing.T) {
 			if got, err := disk.List("data"); err != nil || !slices.Equal(got, wantFiles) {
 				t.Errorf("the directory has %v (%v), want %v", got, err, wantFiles)
 			}
-			if got, err := loadMembers(disk, "data", addr); err != nil || !slices.Equal(got, wantMembers) {
+			if got, _, err := loadMembers(disk, "data", addr); err != nil || !slices.Equal(got, wantMembers) {
 				t.Errorf("the node remembers %v (%v), want %v", got, err, wantMembers)
 			}
 		})

@@ -1,0 +1,71 @@
+package cluster
+
+import (
+	"errors"
+	"slices"
+)
+
+// An address in the members file can pass to a node of another cluster, as happens when containers restart. So the file
+// also has the cluster ID, and a node of another cluster at a remembered address counts as a missing member.
+//
+// A cluster that restarts empty needs a new ID, but members with older files must still recognize that cluster. The new
+// ID therefore inherits the last digits of the former ID, which are called the lineage. As a part of the ID, the lineage
+// is also stored and reported by members that run version 0.9.1 or older.
+
+const lineageDigits = 16
+
+var errOtherLineage = errors.New("this address of a former member now belongs to another cluster, which this node " +
+	"joins only if --join names the address")
+
+// lineageOf returns the part of a cluster ID that an empty restart keeps.
+func lineageOf(clusterID string) string { return clusterID[max(0, len(clusterID)-lineageDigits):] }
+
+// inheritLineage returns newID with the lineage of formerID, or unchanged if formerID is empty.
+func inheritLineage(newID, formerID string) string {
+	lineage := lineageOf(formerID)
+	return newID[:len(newID)-len(lineage)] + lineage
+}
+
+// checkLineage rejects the reply of another cluster's node at an address that only the members file names.
+func (s *discovery) checkLineage(at probeResult, who whoReply) error {
+	isConfigured := at.isSurplus || slices.Contains(s.cfg.Join, at.addr)
+	if s.id.Number != 0 || isConfigured || s.mayShareLineage(who) {
+		return nil
+	}
+	return errOtherLineage
+}
+
+// mayShareLineage reports whether the replying node may belong to this node's former cluster.
+func (s *discovery) mayShareLineage(who whoReply) bool {
+	own := lineageOf(s.store.formerID)
+	switch {
+	case who.ClusterID == "":
+		// A node without data has no ID if the node has lost its directory too, or has run an older version.
+		return own == "" || who.FormerID == "" || lineageOf(who.FormerID) == own
+	case who.NodeID == s.id.Agreed.Founder:
+		// This node has agreed to the empty restart, but a founder without the former ID begins a new lineage.
+		return true
+	case own == "":
+		return s.mayBeAmongPeers(who)
+	}
+	return lineageOf(who.ClusterID) == own
+}
+
+// mayBeAmongPeers judges a member's reply if an older version has written the members file, without an ID. The member
+// must know this node's address. As that address may have changed, the member may instead know all remembered addresses
+// and one more.
+func (s *discovery) mayBeAmongPeers(who whoReply) bool {
+	if who.Peers == nil {
+		// An older version reports no peers. A rolling upgrade must trust such a member, unless it has always been alone.
+		isUnchanged := func(g GroupInfo) bool { return g.Group == 0 && g.Conf == bootstrapIndex }
+		return !slices.ContainsFunc(who.Groups, isUnchanged)
+	}
+	if slices.Contains(who.Peers, s.cfg.Announce.Client()) {
+		return true
+	}
+
+	others := exceptAddresses(s.store.savedMembers, who.Addr.Client())
+	knowsAll := len(exceptAddresses(others, who.Peers...)) == 0
+	knowsMore := len(exceptAddresses(who.Peers, others...)) > 0
+	return knowsAll && knowsMore
+}

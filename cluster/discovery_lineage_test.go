@@ -1,0 +1,135 @@
+package cluster
+
+import (
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/wal"
+)
+
+// newCache returns three in-memory members, which use discovery from their next start.
+func newCache(t *testing.T) *testCluster {
+	c := newTestCluster(t, 82, 3, func(cfg *Config) { cfg.InMemory = true })
+	c.edit = func(cfg *Config) {
+		d := c.at(cfg.Announce.Bus())
+		cfg.InMemory = true
+		cfg.Ask = func(addr string, q Question, body []byte, done func([]byte, error)) {
+			c.askNow(addr, q, body, func(b []byte, err error) { d.posts = append(d.posts, func() { done(b, err) }) })
+		}
+	}
+	return c
+}
+
+// rewriteClusterID changes the ID in the members file of a stopped node.
+func (d *testNode) rewriteClusterID(id string) {
+	d.c.t.Helper()
+	name := filepath.Join("data", membersFile(d.addr))
+	var members []Addr // Version 0.9.1 reads the file in this way after a rollback.
+	if err := readNote(d.fs, name, membersMagic, &members); err != nil {
+		d.c.t.Fatal(err)
+	}
+	if err := writeMembers(d.fs, name, members, id); err != nil {
+		d.c.t.Fatal(err)
+	}
+}
+
+// restartEmpty restarts all nodes with the given IDs in their members files, and returns the ID of the new cluster.
+func (c *testCluster) restartEmpty(ids ...string) string {
+	c.t.Helper()
+	for i, d := range c.nodes {
+		c.kill(d.i)
+		d.rewriteClusterID(ids[i])
+	}
+	for _, d := range c.nodes {
+		c.restart(d.i)
+	}
+
+	lacksMembers := func(d *testNode) bool { return len(d.n.otherMembers()) < len(c.nodes)-1 }
+	c.until("the cluster restarts", 20*time.Second, func() bool { return !slices.ContainsFunc(c.nodes, lacksMembers) })
+	return c.node(1).n.ClusterID
+}
+
+func TestNodeJoinsAnotherClusterOnlyThroughJoin(t *testing.T) {
+	for _, hasID := range []bool{true, false} {
+		c := newCache(t)
+		for _, d := range c.nodes {
+			c.kill(d.i)
+		}
+		d, stranger := c.node(1), c.node(2)
+		if !hasID {
+			d.rewriteClusterID("")
+		}
+		stranger.fs = wal.NewMemFS()
+		for _, d := range c.nodes {
+			c.restart(d.i)
+		}
+
+		c.run(3 * time.Second)
+		if said := d.n.discovery.said; !d.n.Joining() || !strings.Contains(said, "n2:1: "+errOtherLineage.Error()) {
+			t.Fatalf("with an ID %v: joining %v, because %q", hasID, d.n.Joining(), said)
+		}
+
+		c.kill(1)
+		c.start(d, "n2:1")
+		c.until("the node joins", 5*time.Second, func() bool { return d.n.ClusterID == stranger.n.ClusterID })
+	}
+}
+
+func TestEmptyRestartInheritsTheLineage(t *testing.T) {
+	c := newCache(t)
+	first := c.node(1).n.ClusterID
+	second := c.restartEmpty(first, first, first)
+	third := c.restartEmpty(second, second, first)
+	if first == second || second == third || lineageOf(third) != lineageOf(first) {
+		t.Errorf("the IDs are %s, %s and %s, want different IDs of one lineage", first, second, third)
+	}
+
+	c.restartEmpty(third, "", "")
+	c.restartEmpty("", "", "")
+}
+
+// This node is n1, remembers n2 and n3, and judges the reply of n2.
+func TestWhichNodesMayShareALineage(t *testing.T) {
+	own, other := strings.Repeat("1", 40), strings.Repeat("2", 40)
+	for name, test := range map[string]struct {
+		saved               string // the ID in this node's file
+		clusterID, formerID string
+		peers               []string
+		groups              []GroupInfo
+		isFounder           bool
+		want                bool
+	}{
+		"a member":                      {saved: own, clusterID: own, want: true},
+		"a member after a restart":      {saved: own, clusterID: inheritLineage(other, own), want: true},
+		"a member without data":         {saved: own, formerID: own, want: true},
+		"a node without a directory":    {saved: own, want: true},
+		"a founder of an older version": {saved: own, clusterID: other, isFounder: true, want: true},
+		"a stranger":                    {saved: own, clusterID: other, peers: []string{"n1:1", "n3:1"}},
+		"a stranger without data":       {saved: own, formerID: other},
+		"a member that has gone over":   {saved: own, clusterID: other, formerID: own},
+
+		"no ID, an older version":  {clusterID: own, groups: []GroupInfo{{Conf: 9}}, want: true},
+		"no ID, older and alone":   {clusterID: other, groups: []GroupInfo{{Conf: bootstrapIndex}}},
+		"no ID, a known address":   {clusterID: own, peers: []string{"n1:1"}, want: true},
+		"no ID, a changed address": {clusterID: own, peers: []string{"n9:1", "n3:1"}, want: true},
+		"no ID, a sole member":     {clusterID: other, peers: []string{}},
+		"no ID, a smaller cluster": {clusterID: other, peers: []string{"n3:1"}},
+		"no ID, different members": {clusterID: other, peers: []string{"n8:1", "n9:1"}},
+	} {
+		s := discovery{
+			cfg: &Config{Announce: Addr{Host: "n1", Port: 1}}, id: &identity{},
+			store: &store{formerID: test.saved, savedMembers: []string{"n2:1", "n3:1"}},
+		}
+		info := NodeInfo{NodeID: "n2", ClusterID: test.clusterID, Groups: test.groups, Addr: Addr{Host: "n2", Port: 1}}
+		if test.isFounder {
+			s.id.Agreed.Founder = info.NodeID
+		}
+
+		if got := s.mayShareLineage(whoReply{NodeInfo: info, FormerID: test.formerID, Peers: test.peers}); got != test.want {
+			t.Errorf("%s: got %v, want %v", name, got, test.want)
+		}
+	}
+}
