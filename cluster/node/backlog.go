@@ -134,7 +134,7 @@ func (m *machine) work(yield func(struct{}) bool) {
 	for more := true; more; more = yield(struct{}{}) {
 		// indexSlice is not a log entry, but a placeholder that continues the build of a search index.
 		if m.entry.Index == indexSlice.Index {
-			m.engine.Builds.Continue()
+			m.continueBuild()
 		} else {
 			m.watch.begin(&m.entry)
 			m.err = m.applyNow(&m.entry)

@@ -72,6 +72,7 @@
 //	tasks.go           the list of tasks, what wakes them, and the loop's clock
 //	state_machine.go   the engine as the replicated state machine
 //	backlog.go         the entries that wait while one entry takes long
+//	index_build.go     the slices of an index build that can be suspended, and the pauses between them
 //	expiry.go          the entries that expire keys, and reads of keys whose expiry cannot commit
 //	memory_reserve.go  the memory for catching up and for snapshots, and dropping the state to make room for one
 //	defragment.go      when the engine defragments the heap

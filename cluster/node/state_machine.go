@@ -28,6 +28,7 @@ type machine struct {
 	sweeps      sweep.Pacer
 	applyTime   time.Duration // the total time spent applying entries
 
+	buildRest       buildRest
 	defragmentation defragmentation
 	loading         progress.Meter // the file that is being read in the background
 
@@ -187,20 +188,22 @@ func (m *machine) maintain() (more bool) {
 		return !m.unloaded && m.canResume()
 	}
 	if m.resume == nil {
-		m.hookEngine() // so that an index build leaves large documents to the coroutine
+		m.hookEngine() // so that an index build leaves slow documents to the coroutine
 	}
+
 	more = m.engine.Maintain(maintainBudget)
 	more = m.engine.Defragment(defragmentTurn) || more
-	if m.engine.Builds.NeedPause() {
-		m.beginSlice()
-		_ = m.begin(indexSlice) // only entries fail
+	if !m.engine.Builds.NeedPause() {
+		return more
 	}
+	if m.buildRest.lasts(m.core.clock.turn) {
+		return false
+	}
+
+	m.beginSlice()
+	_ = m.begin(indexSlice) // only entries fail
 	return more || m.isBehind()
 }
-
-// indexSlice is a placeholder entry that makes the coroutine continue a search index build, so that indexing a large
-// document can be suspended like a slow entry. Its log index is 0, which no real entry has.
-var indexSlice = cluster.Entry{}
 
 // reload writes a snapshot of the state and replaces the state by it (DEBUG RELOAD).
 func (m *machine) reload() error {

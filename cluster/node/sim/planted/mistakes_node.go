@@ -21,4 +21,12 @@ var inNode = []row{
 		{"cluster/node", "machine.readsReady", `if m.isBehind() {`, `if false {`},
 		{"resp", "Conn.advanceRead", `if s.busy.suspended {`, `if false {`},
 	}, test("resp", "TestReadThatIsConfirmedDuringAnEntryWaitsForItsEnd", "half-applied entry: .*half")},
+
+	// Deliberate bugs in the order of a turn.
+	{"build-without-rest", []change{
+		{"cluster/node", "machine.continueBuild", `if m.suspended {`, `if false {`},
+	}, test("cluster/node", "TestIndexBuildRestsAfterASuspendedSlice", "the next slice began in the same turn")},
+	{"held-requests-run-last", []change{
+		{"cluster/node", "Core.catchUp", `if !c.machine.isBehind() {`, `if false {`},
+	}, test("cluster/node", "TestHeldRequestRunsBeforeTheNextSlowEntry", "GET has waited for 5 entries")},
 }

@@ -1,0 +1,46 @@
+package node
+
+import (
+	"time"
+
+	"github.com/laurocaetano/foxtail/cluster"
+	"github.com/laurocaetano/foxtail/resp/turn"
+)
+
+// indexSlice is a placeholder entry that makes the coroutine continue a search index build, so that indexing a slow
+// document can be suspended like a slow entry. Its log index is 0, which no real entry has.
+var indexSlice = cluster.Entry{}
+
+// continueBuild runs one indexSlice in the coroutine.
+func (m *machine) continueBuild() {
+	began := m.core.clock.Now()
+	m.engine.Builds.Continue()
+	if m.suspended {
+		m.buildRest.begin(began, m.core.clock.Now())
+	}
+}
+
+// buildRest is the pause of an index build after a slice that was suspended, and has therefore held requests. Without
+// the pause, each client would get one reply for each slice, and a client that repeats its request after -BUSY would
+// always meet the next slice.
+type buildRest struct {
+	until time.Duration
+}
+
+// sliceToRestRatio is the duration of a slice divided by the duration of the following pause.
+const sliceToRestRatio = 8
+
+// begin starts the pause, which lasts at least until the end of the turn.
+func (r *buildRest) begin(sliceBegan, now time.Duration) {
+	r.until = now + max((now-sliceBegan)/sliceToRestRatio, time.Nanosecond)
+}
+
+func (r *buildRest) lasts(now time.Duration) bool { return now < r.until }
+
+// due returns the time at which the event loop must wake up to end the pause, or turn.Never.
+func (r *buildRest) due(now time.Duration) time.Duration {
+	if r.lasts(now) {
+		return r.until
+	}
+	return turn.Never
+}
