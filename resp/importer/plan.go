@@ -1,7 +1,9 @@
 package importer
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -10,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/laurocaetano/foxtail/engine/search"
+	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/engine/value"
 	"github.com/laurocaetano/foxtail/resp/access"
 	"github.com/laurocaetano/foxtail/resp/client"
@@ -177,8 +179,10 @@ func (p *plan) library(code []byte) error {
 
 // index adds a search index to the plan, or records that Foxtail does not accept its definition.
 func (p *plan) index(x *index) error {
-	if _, err := search.ParseCreate(x.definition(), nil); err != nil {
-		return p.leaveOut(x.String(), err.Error())
+	create := slices.Insert(x.definition(), 0, []byte("FT.CREATE"))
+	if _, err := engine.IndexCommandFor(create); err != nil {
+		cause := cmp.Or(errors.Unwrap(err), err) // without the name of the index, which leaveOut adds
+		return p.leaveOut(x.String(), cause.Error())
 	}
 	if err := p.selectDB(x.db); err != nil {
 		return err

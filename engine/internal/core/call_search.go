@@ -41,6 +41,13 @@ func (k Catalog) IsShared() bool { return shown(k.c.db) == 0 && k.c.e.data.lacks
 
 // Define creates an index, or replaces the definition of the same name, which keeps its aliases and synonyms.
 func (k Catalog) Define(d *search.Definition) bool {
+	// Nobody would see the error of a primary's command, so IndexCommandFor checks such a command before the log.
+	if k.c.Level() >= feature.IndexedPathLimit && !k.c.IsFromPrimary() {
+		if err := checkPathVisits(d); err != nil {
+			k.c.Err(Error(OneLine("ERR " + err.Error())))
+			return false
+		}
+	}
 	return k.c.changeCatalog(k.c.catalog().with(k.c.newIndex(k.c.catalog().define(d, k.c.Level()))))
 }
 

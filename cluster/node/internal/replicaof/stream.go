@@ -25,7 +25,7 @@ type stream struct {
 	bytes  int                           // the total size of the arguments in queued
 	then   []func(b *engine.BatchWriter) // operations to append after the transaction, such as PUBLISH
 
-	leftOut string // the name of the last skipped command, so that repeats are logged once
+	leftOut string // why the last command was skipped, so that repeats are logged once
 
 	arrived bool // the moving database now belongs to this shard
 	catchUp catchUp
@@ -184,8 +184,8 @@ func (s *stream) translate(args *[][]byte) bool {
 		err = fmt.Errorf("there is no %s here", here[0])
 	}
 	if err != nil {
-		if name := string((*args)[0]); name != s.leftOut {
-			s.leftOut = name
+		if why := err.Error(); why != s.leftOut {
+			s.leftOut = why
 			s.link.f.log.Warn("skipped a command in the replication stream", "why", err)
 		}
 		return false
