@@ -7,7 +7,7 @@
 //
 //	arguments     Args, ArgInt, ArgFloat, ArgIs, ArgTimeout, ArgTimeoutMs, ArgCursor, ArgDeadline, ArgScanOptions,
 //	              EndsWithOption, ToUnixMs, Command, core.ImmutableArg, core.SilentCopy, core.NewGlobFilter,
-//	              core.ScanElements
+//	              core.PlanElementScan, core.ScanElements
 //	replies       the methods of Reply, Err, ReplyValue, ReplyElement, ReplyStreamID, ReplySubcommandSyntax,
 //	              core.ReplyString, core.HandleHelp
 //	any key       Find, Lookup, Peek, Exists, Delete, DeleteKeys, Deadline, SetDeadline, Notify, Prefetch,

@@ -148,7 +148,7 @@ func TestScanOnViewsNeedsABoundedNumberOfCalls(t *testing.T) {
 
 func TestScanOfLongKeysStaysOnTheEventLoop(t *testing.T) {
 	n := nodeWithKeys(t, 3000, 1000)
-	for options, keys := range map[string]int{"COUNT 10000": 3000, "COUNT 10000 MATCH other*": 0} {
+	for options, keys := range map[string]int{"COUNT 2999": 3000, "COUNT 2999 MATCH other*": 0} {
 		scanAll(t, keys, options, func(a [][]byte) string {
 			cmd, _ := n.e.Resolve(a)
 			n.reply.out = n.reply.out[:0]

@@ -16,6 +16,7 @@
 //	command*.go                         the rows of the command table, their keys, and the replies of COMMAND
 //	cmd_*.go                            commands on any key, and those of scripts, locks, change streams and search
 //	scan_cursor.go, name_list.go        cursors and steps of scans, and long lists of keys for a reply
+//	scan_whole.go                       scans whose COUNT covers the database or the key
 //	acl.go                              the permissions of one user; package rights parses and matches the rules
 //	script_*.go                         compile, store, price and run scripts and functions
 //	savepoint.go                        undo a script, a command or a transaction
@@ -40,7 +41,7 @@
 //	poppedCopies     popped.go            keeps what blocking pops have taken until their replies are sent
 //	changeStreams    changestream.go      change data capture: appends key changes to streams
 //	indexes          indexes*.go          definitions of search indexes, and the indexes that each node derives
-//	Builds           indexes_state.go     decides whether a pending index fits in memory, and indexes large documents
+//	Builds           indexes_state.go     decides whether a pending index fits in memory, and indexes slow documents
 //	Links            vector_graph.go      stores the graph edges that the leader has chosen for large vector sets
 //	replicationFeed  replication*.go      "the feed": the replication stream that Redis replicas receive
 //	primaryLink      replicaof.go         "the source": makes the cluster a replica of a Redis primary

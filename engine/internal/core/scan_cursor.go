@@ -49,9 +49,9 @@ func widenCursor(cursor uint64, isPartitioned bool) uint64 {
 	return space<<scanPositionBits | cursor%(1<<shortPositionBits)*scanGrain
 }
 
-// ScanElements runs one step of HSCAN, SSCAN or ZSCAN, and returns the cursor for the client. scan
+// stepElements runs one step of HSCAN, SSCAN or ZSCAN, and returns the cursor for the client. scan
 // visits count elements from a position on, and returns the hash of the next element, or 0 at the end.
-func ScanElements(c *Call, cursor uint64, count int, scan func(position uint64, count int) uint64) uint64 {
+func stepElements(c *Call, cursor uint64, count int, scan func(position uint64, count int) uint64) uint64 {
 	if c.Level() < feature.ShortCursors {
 		return scan(cursor, count)
 	}

@@ -7,7 +7,7 @@ import (
 
 // ArgScan parses the arguments of HSCAN, SSCAN or ZSCAN, and reports errors in the order of Redis: cursor, type of the
 // key, options. read looks up the key and returns the number of its elements. If ok is false, the call has its reply,
-// which is an error or the end of the scan of a missing key.
+// which is an error or the end of the scan of a missing key, or the call runs again in the background.
 func ArgScan(c *core.Call, read func(key []byte) (size int, ok bool)) (cursor uint64, o core.ScanOptions, ok bool) {
 	if cursor, ok = c.ArgCursor(2); !ok {
 		return 0, o, false
@@ -21,6 +21,7 @@ func ArgScan(c *core.Call, read func(key []byte) (size int, ok bool)) (cursor ui
 		return 0, o, false
 	}
 	o, ok = c.ArgScanOptions(3)
+	ok = ok && core.PlanElementScan(c, &o, cursor, size)
 	return cursor, o, ok
 }
 

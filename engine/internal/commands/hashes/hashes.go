@@ -361,22 +361,25 @@ func cmdHscan(c *core.Call) {
 		return
 	}
 
+	var page core.ScanPage
 	hits := c.Workspace().Elements()
 	matcher := core.NewGlobFilter(c, o.Pattern)
 	keep := func(field, val value.Element) bool {
 		if matcher.Keeps(c.Workspace().Text(&field)) {
 			hits = value.Collect(hits, &field)
+			page.Add(len(field.Str))
 			if !o.NoValues {
 				hits = value.Collect(hits, &val)
+				page.Add(len(val.Str))
 			}
 		}
 		return true
 	}
 
 	scan := func(position uint64, count int) uint64 { return h.Scan(position, count, keep) }
-	next := core.ScanElements(c, cursor, o.Count, scan)
+	next := core.ScanElements(c, cursor, &o, &page, scan)
 	if !matcher.Stopped {
-		elements.ReplyScan(c, next, hits)
+		elements.ReplyScan(c, next, hits[:page.Len])
 	}
 	c.Workspace().KeepElements(hits)
 }

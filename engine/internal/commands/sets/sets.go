@@ -345,18 +345,22 @@ func cmdSscan(c *core.Call) {
 	if !ok {
 		return
 	}
+
+	var page core.ScanPage
 	hits := c.Workspace().Elements()
 	matcher := core.NewGlobFilter(c, o.Pattern)
 	keep := func(m value.Element) bool {
 		if matcher.Keeps(c.Workspace().Text(&m)) {
 			hits = value.Collect(hits, &m)
+			page.Add(len(m.Str))
 		}
 		return true
 	}
+
 	scan := func(position uint64, count int) uint64 { return s.Scan(position, count, keep) }
-	next := core.ScanElements(c, cursor, o.Count, scan)
+	next := core.ScanElements(c, cursor, &o, &page, scan)
 	if !matcher.Stopped {
-		elements.ReplyScan(c, next, hits)
+		elements.ReplyScan(c, next, hits[:page.Len])
 	}
 	c.Workspace().KeepElements(hits)
 }

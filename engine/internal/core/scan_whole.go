@@ -1,0 +1,128 @@
+package core
+
+import (
+	"math"
+
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
+)
+
+// Redis ends a scan in one call if COUNT covers the database or the key, so many programs never read the cursor of such
+// a call. From feature.WholeScans on, that call is a whole scan: a long read like KEYS, which runs all steps of the
+// iteration. If the results exceed wholeReplyMax, the reply has only the first step and its cursor, so that programs
+// that do follow the cursor keep working on a node with little free memory.
+
+const (
+	// wholeReplyMax is the approximate size in bytes of the largest reply to a whole scan.
+	wholeReplyMax = 8 << 20
+	// bulkFramingMin is the protocol's least overhead for a string, in bytes.
+	bulkFramingMin = 6
+)
+
+// ScanPage measures the results that a scan has collected.
+type ScanPage struct {
+	Len   int // the number of results
+	bytes int64
+}
+
+// Add counts a result of the given length in bytes.
+func (p *ScanPage) Add(length int) {
+	p.Len++
+	p.bytes += int64(length) + bulkFramingMin
+}
+
+func (p *ScanPage) fits() bool { return p.bytes <= wholeReplyMax }
+
+// complete runs the remaining steps of a whole scan, and returns the cursor for the client. The first step has returned
+// cursor, and each step adds its results to p. If the results do not fit, p goes back to those of the first step.
+func (p *ScanPage) complete(cursor uint64, step func(cursor uint64) uint64) uint64 {
+	first := *p
+	for next := cursor; next != 0 && p.fits(); {
+		next = step(next)
+	}
+
+	if p.fits() {
+		return 0
+	}
+	*p = first
+	return cursor
+}
+
+// plan decides whether the first call of an iteration is a whole scan. Of the stored keys or elements, live have not
+// expired. If ok is false, the handler must return without a reply, and runs again in the background.
+func (o *ScanOptions) plan(c *Call, live, stored int) (ok bool) {
+	o.isWhole = o.asked >= int64(max(live, 1)) && c.Level() >= feature.WholeScans
+	isLong := o.isWhole && stored > scanWork
+	return !isLong || !c.TooSlow(stored)
+}
+
+// PlanElementScan decides whether a call of HSCAN, SSCAN or ZSCAN returns all size elements of its key. If ok is false,
+// the handler must return without a reply, and runs again in the background.
+func PlanElementScan(c *Call, o *ScanOptions, cursor uint64, size int) (ok bool) {
+	return cursor != 0 || o.plan(c, size, size)
+}
+
+// planKeyScan is PlanElementScan for SCAN. A scan that must continue at another shard is never whole.
+func (c *Call) planKeyScan(o *ScanOptions, cursor uint64) (ok bool) {
+	spansShards := c.db == 0 && c.e.data.lacksPart()
+	beginsLocalScan := cursor == scanOwn || cursor == 0 && !spansShards
+	if !beginsLocalScan {
+		return true
+	}
+
+	stored := c.e.data.lenOf(c.db)
+	return o.plan(c, stored-c.e.expiry.unremoved(c.db), stored)
+}
+
+// ScanElements runs one call of HSCAN, SSCAN or ZSCAN, and returns the cursor for the client. scan visits count
+// elements from a position on, adds its results to page, and returns the hash of the next element, or 0 at the end. The
+// handler must reply with only the first page.Len results.
+func ScanElements(c *Call, cursor uint64, o *ScanOptions, page *ScanPage,
+	scan func(position uint64, count int) uint64) uint64 {
+	next := stepElements(c, cursor, o.Count, scan)
+	if !o.isWhole {
+		return next
+	}
+	return page.complete(next, func(cursor uint64) uint64 { return stepElements(c, cursor, scanWork, scan) })
+}
+
+// scanKeys runs one call of SCAN. Its arguments and results are those of collect. REQUIRES: keys is empty.
+func (c *Call) scanKeys(keys [][]byte, cursor uint64, o *ScanOptions, work *Tally,
+	keep func([]byte, Record) bool) ([][]byte, uint64) {
+	if !o.isWhole {
+		return c.collect(keys, cursor, o.Count, work, keep)
+	}
+	if c.e.data.isView {
+		return c.scanWholeView(cursor, o.Count, work, keep)
+	}
+
+	var page ScanPage
+	step := func(cursor uint64) (next uint64) {
+		keys, next = c.collect(keys, cursor, scanWork, work, keep)
+		for _, key := range keys[page.Len:] {
+			page.Add(len(key))
+		}
+		return next
+	}
+	next := page.complete(step(cursor), step)
+	return keys[:page.Len], next
+}
+
+// scanWholeView runs a whole scan on a frozen view. Each step examines all keys there and cannot end early, so one step
+// covers the database. If the results do not fit, their size gives the count for a step of about scanReplyMax.
+func (c *Call) scanWholeView(cursor uint64, countMax int, work *Tally,
+	keep func([]byte, Record) bool) ([][]byte, uint64) {
+	var page ScanPage
+	keys, next := c.collect(nil, cursor, math.MaxInt32, work, func(key []byte, rec Record) bool {
+		if !keep(key, rec) {
+			return false
+		}
+		page.Add(len(key))
+		return page.fits()
+	})
+	if page.fits() {
+		return keys, next
+	}
+
+	count := 1 + int(int64(c.e.data.lenOf(c.db))*scanReplyMax/page.bytes)
+	return c.collect(keys[:0], cursor, min(count, countMax), work, keep)
+}
