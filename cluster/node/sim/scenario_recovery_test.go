@@ -27,6 +27,7 @@ type shardLoss struct {
 }
 
 func TestMetadataIsLostWithAShard(t *testing.T) {
+	tier.Medium(t)
 	losses := []shardLoss{
 		{name: "ranges", mode: Always, shard: 1, partitions: true},
 		{name: "stopped", mode: Always, shard: 1, stopsOther: true},
@@ -69,7 +70,7 @@ func (l shardLoss) play(s scenario) {
 	l.missMoves(s, survivor)
 	lost, rest := l.strike(s, survivor)
 
-	s.followRefusals(survivor, rest)
+	wasOutdated := s.followRefusals(survivor, rest)
 	for _, p := range rest {
 		if p.node == nil {
 			p.start("join")
@@ -93,6 +94,9 @@ func (l shardLoss) play(s scenario) {
 			c.expect("abc", "GET", strconv.Itoa(key))
 		}
 	}
+	if !wasOutdated {
+		s.failf("no refusal has named newer metadata: nothing was tested")
+	}
 }
 
 // appendToRanges appends a text to keys in several ranges, which must then have the given length.
@@ -111,7 +115,17 @@ func (s scenario) moveAway(via *proc, number int) {
 
 func (l shardLoss) missMoves(s scenario, survivor *proc) {
 	s.cutOff(survivor)
-	s.runFor(giveUpAfter) // The links close, so that no message reaches the survivor when the network heals.
+
+	// An open link would deliver the entries of the moves when the network heals.
+	isLinked := func(p *proc) bool {
+		return slices.ContainsFunc(p.node.Status().Members, func(m cluster.MemberStatus) bool {
+			return m.Number == survivor.node.Number && m.Active
+		})
+	}
+	s.until("the links to the survivor have closed", settleLimit, func() bool {
+		return !slices.ContainsFunc(s.faults.others(survivor), isLinked)
+	})
+
 	via := s.leader(l.shard)
 	if l.partitions {
 		via.post(func() { s.change(via, true, 0) })
@@ -162,7 +176,8 @@ var (
 )
 
 // followRefusals acts as an operator who recovers the node p, does what each refusal says, and never overrides one.
-func (s scenario) followRefusals(p *proc, stopped []*proc) {
+// It reports whether a refusal has named a member with newer metadata.
+func (s scenario) followRefusals(p *proc, stopped []*proc) (wasOutdated bool) {
 	const attemptsMax = 4 // a silent shard, newer metadata, the recovery of that metadata, and the recovery of p
 	next := p
 	for range attemptsMax {
@@ -175,10 +190,11 @@ func (s scenario) followRefusals(p *proc, stopped []*proc) {
 		switch {
 		case isDone && next == p:
 			s.runFor(giveUpAfter)
-			return
+			return wasOutdated
 		case isDone:
 			next = p
 		case newer != nil:
+			wasOutdated = true
 			next = s.procs[slices.IndexFunc(s.procs, func(o *proc) bool { return o.addr.Client() == newer[1] })]
 			if advised != next.node.NodeID {
 				s.failf("the refusal names node %d, but the status advises the node with the ID %q", next.i, advised)
@@ -192,6 +208,7 @@ func (s scenario) followRefusals(p *proc, stopped []*proc) {
 		}
 	}
 	s.failf("the refusals do not lead to the recovery of node %d", p.i)
+	return false
 }
 
 // advisedSurvivor returns the ID of the first node whose recovery the status at p advises, or "".
