@@ -1,0 +1,52 @@
+package acceptance
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
+)
+
+// The operator insists on a survivor that has missed the partitioning. The status must name the unavailable slots, and
+// its remedy must bring all keys back.
+func TestStatusLeadsOutOfAMissedPartitioning(t *testing.T) {
+	tier.Slow(t)
+	t.Parallel()
+	c := startShards(t)
+	survivor := c.Nodes[2]
+	const keys = 200
+	for i := range keys {
+		do(t, survivor, "SET", fmt.Sprint("key", i), "1")
+	}
+	statusSays(t, 0, "available", "", survivor.Addr())
+	if err := survivor.Stop(); err != nil {
+		t.Fatal(err)
+	}
+
+	partition := func(n *harness.Node) {
+		n.WaitFor("the partitioning", func() error {
+			_, err := harness.Ask(n.Addr(), "FOXTAIL", "BALANCE", "CUT")
+			return err
+		})
+		waitMoved(t, n)
+	}
+	partition(c.Nodes[4])
+
+	for _, lost := range []int{0, 1, 3} {
+		c.Nodes[lost].Kill()
+	}
+	recoverDir(t, 0, "--yes", "--ignore-shards", survivor.Dir)
+	survivor.Launch()
+	c.Nodes[3].Launch()
+	statusSays(t, 2, `(?s)Slots \d+-\d+.* are on no shard.*FOXTAIL BALANCE CUT`, "", survivor.Addr())
+
+	partition(survivor)
+	survivor.WaitFor("all keys", func() error {
+		v, err := harness.Ask(survivor.Addr(), "DBSIZE")
+		if err == nil && v.Int != keys {
+			return fmt.Errorf("there are %d keys, want %d", v.Int, keys)
+		}
+		return err
+	})
+}
