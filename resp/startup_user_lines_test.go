@@ -96,3 +96,14 @@ func TestInvalidRuleOfAUserLineShowsNoPassword(t *testing.T) {
 		}
 	}
 }
+
+func TestStatusNamesARequirepassThatAUserLineOverrides(t *testing.T) {
+	for lines, want := range map[string]string{"default:>b": "requirepass", "default:>a": "", "default:off": ""} {
+		c := newFileCluster(t)
+		c.hasUserLines = true
+		c.do("0 requirepass=a " + lines)
+		if got, _ := c.running[0].srv.authorizer.differingFile(); got != want {
+			t.Errorf("%s: the differing directive is %q, want %q", lines, got, want)
+		}
+	}
+}

@@ -155,8 +155,10 @@ func (f *userFiles) differing(cfg *config.Config, users []*engine.ACLUser,
 	}
 
 	user := users[slices.IndexFunc(users, func(u *engine.ACLUser) bool { return u.Name == "default" })]
+	// CONFIG REWRITE writes a password both to requirepass and to a user line, so an edit of only one is a mistake.
+	isOverrideIntended := startup.HasDefaultUser(f.lines) && (source == "aclfile" || !user.On)
 	differs := func() bool {
-		return f.password.IsGiven && !f.password.IsAcceptedBy(user) && !startup.HasDefaultUser(f.lines)
+		return f.password.IsGiven && !f.password.IsAcceptedBy(user) && !isOverrideIntended
 	}
 	if differs() {
 		if now, err := cfg.LoadAgain(); err == nil {

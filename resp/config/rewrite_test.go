@@ -1,6 +1,7 @@
 package config
 
 import (
+	"errors"
 	"flag"
 	"math/rand/v2"
 	"os"
@@ -113,5 +114,27 @@ func TestRewriteRefusesAFileThatWouldNotStart(t *testing.T) {
 		if got, err := os.ReadFile(c.File()); err != nil || string(got) != s.file {
 			t.Errorf("%q: the file is now %q, %v", s, got, err)
 		}
+	}
+}
+
+func TestSecondRewriteKeepsAnEditedPassword(t *testing.T) {
+	c, _, err := start{file: "user default on >old ~* +@all"}.load(t)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	const edited = "user default on >new ~* +@all\n"
+	err = errors.Join(
+		c.Set([]Pair{{"requirepass", ""}}),
+		c.Rewrite(),
+		os.WriteFile(c.File(), []byte(edited), 0o600),
+		c.Rewrite(),
+	)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if got, err := os.ReadFile(c.File()); err != nil || !strings.HasPrefix(string(got), edited) {
+		t.Errorf("the file is now %q, %v", got, err)
 	}
 }
