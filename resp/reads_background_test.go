@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
+	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/internal/stream"
 )
 
@@ -314,6 +315,32 @@ func TestNewReadPreemptsALongOne(t *testing.T) {
 	b.runAll(h, conns...)
 	for i, c := range conns {
 		if got := c.got(); !strings.HasPrefix(got, "*10000\r\n") || strings.Count(got, "$") != 10000 {
+			t.Errorf("client %d got %.40q", i, got)
+		}
+	}
+	wantNoJobs(t, h)
+}
+
+func TestLongScansTakeTurnsUnderAMemoryLimit(t *testing.T) {
+	h, b := newBackgroundHarness(t)
+	h.rep.status.Level = engine.Level
+	h.dial().do("SADD", "set", "one more")
+	h.srv.lim.maxMemory = 1 << 30
+	var scanners []*testConn
+	for i := range 3 * scansRunningMax {
+		scanners = append(scanners, h.dial())
+		scanners[i].do("SSCAN", "set", "0", "COUNT", "2147483647")
+	}
+
+	other := h.dial()
+	other.do("SMEMBERS", "set")
+	if got := len(h.srv.backgroundReads.running); got != scansRunningMax+1 {
+		t.Errorf("%d reads run, want %d scans and SMEMBERS", got, scansRunningMax)
+	}
+
+	b.runAll(h, append(scanners, other)...)
+	for i, c := range scanners {
+		if got := c.got(); !strings.HasPrefix(got, "*2\r\n$1\r\n0\r\n*10001\r\n") {
 			t.Errorf("client %d got %.40q", i, got)
 		}
 	}
