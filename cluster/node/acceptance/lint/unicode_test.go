@@ -5,6 +5,7 @@ import (
 	"go/parser"
 	"go/token"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -13,10 +14,17 @@ import (
 // caseMapping stands for the functions of strings and bytes that change or ignore case.
 const caseMapping = "case mapping"
 
+// quotingVerb matches the verb of package fmt that escapes characters unless Go's tables call them printable.
+var quotingVerb = regexp.MustCompile(`%[.\d]*q`)
+
 // unicodeUses lists the files below engine/ that may use Go's Unicode tables. Those tables change with the version of
 // Go, so a result that depends on them can differ between two nodes, or in a replay of the log.
 var unicodeUses = []struct{ use, reason, files string }{
 	{"regexp", "The filters of JSONPath are released, and known-issues.md lists the fault.", "jsondoc/pattern.go"},
+	{"%q", "The text explains damaged data or a failed copy to an operator, and changes no key.", `
+		internal/core/indexes.go internal/core/indexes_catalog.go internal/core/indexes_state.go internal/core/loading.go
+		internal/core/replicaof.go internal/core/snapshot_restore.go internal/core/vector_graph.go
+		value/rdb_file.go value/rdb_file_lenient.go value/rdb_file_write.go`},
 	{caseMapping, "ACL rules for a first argument are released, and known-issues.md lists the fault.",
 		"internal/rights/selector.go"},
 	{caseMapping, "The text is ASCII, or is only compared with ASCII names and keywords.", `
@@ -80,6 +88,10 @@ func unicodeUsesOf(f *ast.File) (uses []string) {
 	}
 
 	ast.Inspect(f, func(n ast.Node) bool {
+		if text, ok := n.(*ast.BasicLit); ok && quotingVerb.MatchString(text.Value) {
+			uses = append(uses, "%q")
+		}
+
 		sel, ok := n.(*ast.SelectorExpr)
 		if !ok {
 			return true
@@ -108,6 +120,7 @@ func TestUsesOfUnicodeTablesAreFound(t *testing.T) {
 		`import "regexp/syntax"`:     "regexp",
 		`var f = bytes.ToLower`:      caseMapping,
 		`var s = strconv.Quote("a")`: "unicode",
+		`const s = "%.64q"`:          "%q",
 		`var f = core.EqualFold`:     "",
 	} {
 		f, err := parser.ParseFile(token.NewFileSet(), "", "package p; "+source, 0)
