@@ -202,7 +202,7 @@ func cmdFoxtailMove(c *Conn, args [][]byte, r engine.Reply) {
 				moves = append(moves, balance.Move{DB: number, From: s.topology.shardOf(number), To: uint32(to)})
 			}
 
-			warnings, e := s.topology.checkRoom(list, moves)
+			warnings, e := s.topology.checkMoves(list, moves)
 			if e != "" {
 				r.Err(e)
 				return
@@ -331,6 +331,7 @@ type shardView struct {
 	// arriving describes the part of a database that has been moved to this shard so far. It has no keys if nothing
 	// has arrived.
 	arriving arrivingRecord
+	hasSlots bool // hasSlots is true if the shard stores keys in a slot range, wherever the placement puts that range.
 
 	replies   int            // replies counts the nodes that have replied.
 	uptime    time.Duration  // uptime is the shortest uptime among the nodes that have replied.
@@ -433,8 +434,13 @@ func (v *shardView) addNode(l *topology, node nodeRecord, records []string) {
 
 	for _, text := range records {
 		var db databaseRecord
+		isDatabase := decodeRecord(text, &db)
+		if isDatabase && db.DB >= engine.PartsFrom {
+			v.hasSlots = true
+		}
+
 		switch {
-		case !decodeRecord(text, &db):
+		case !isDatabase:
 			if x := (crossSlotUse{}); decodeRecord(text, &x) {
 				v.crossings = append(v.crossings, x)
 			}

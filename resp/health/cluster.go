@@ -35,12 +35,19 @@ func shardLost(v *view) []finding {
 	}}
 }
 
-func unserved(v *view) []finding {
-	what, by := v.said("databases_unserved")
-	if by == nil {
-		return nil
+// unserved finds the databases and slot ranges that clients cannot reach. Each shard's leader reports its own.
+func unserved(v *view) (found []finding) {
+	for _, by := range v.where(func(n *Node) bool { return n.Fields["databases_unserved"] != "" }) {
+		f := v.unservedAt(by)
+		if !slices.ContainsFunc(found, func(other finding) bool { return other.Headline == f.Headline }) {
+			found = append(found, f)
+		}
 	}
+	return found
+}
 
+func (v *view) unservedAt(by *Node) finding {
+	what := by.Fields["databases_unserved"]
 	hasSlots := strings.Contains(what, "slots ")
 	verb := " is"
 	if hasSlots || strings.Contains(what, ", ") {
@@ -53,11 +60,12 @@ func unserved(v *view) []finding {
 	}
 
 	if hasSlots && by.Fields["partitioned"] == "0" {
-		f.Detail = "The cluster metadata was recovered from a node that had missed the partitioning of database 0."
+		f.Detail = "The cluster metadata was recovered from a node that had missed the partitioning of database 0. " +
+			"The metadata assigns these slots to a shard that has at most an old copy of them."
 		f.Steps = []Step{step(partition, "When each shard has a leader, repeat the partitioning, so that the shards "+
 			"report their slots", cli(v.host, "FOXTAIL BALANCE CUT"))}
 	}
-	return []finding{f}
+	return f
 }
 
 // setAside finds nodes that have moved their old files aside, because the files held committed entries that the

@@ -176,6 +176,9 @@ func TestFindingsHaveExpectedTextAndSteps(t *testing.T) {
 			"Reads and writes fail for some databases on fox1", "Slots 0-511 are on no shard|FOXTAIL SHARDS"},
 		"missed partitioning": {lines(up+"shard=1 databases_unserved=slots~0-511 partitioned=0", up+"shard=2"), Failure,
 			"Reads and writes fail for some databases on fox1", "Slots 0-511 are on no shard|FOXTAIL BALANCE CUT"},
+		"on no shard, twice": {
+			lines(up+"shard=1 databases_unserved=database~7", up+"shard=2 databases_unserved=database~3"), Failure,
+			"Reads and writes fail for some databases on all nodes", "Database 7 is on no shard|Database 3 is on no shard"},
 		"shard lost": {lines(up+"shard=1 shards_lost=2", up+"shard=2"), Failure,
 			"Reads and writes fail for shard 2 on fox1", "acknowledged writes are lost|FOXTAIL ABANDON SHARD 2"},
 		"level waits": {first("level_next=3 level_waits_for=2~3"), Warning,

@@ -2,6 +2,7 @@ package acceptance
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
@@ -13,6 +14,12 @@ import (
 func TestStatusLeadsOutOfAMissedPartitioning(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
+	t.Run("shard 2 replies", func(t *testing.T) { missPartitioning(t, 1) })
+	t.Run("shard 2 is stopped", func(t *testing.T) { missPartitioning(t, 3) })
+}
+
+// missPartitioning runs the test with the given number of stopped nodes in shard 2 during the recovery.
+func missPartitioning(t *testing.T, stoppedCount int) {
 	c := startShards(t)
 	survivor := c.Nodes[2]
 	const keys = 200
@@ -33,12 +40,15 @@ func TestStatusLeadsOutOfAMissedPartitioning(t *testing.T) {
 	}
 	partition(c.Nodes[4])
 
-	for _, lost := range []int{0, 1, 3} {
-		c.Nodes[lost].Kill()
+	stopped := c.Nodes[3:][:stoppedCount]
+	for _, n := range slices.Concat(c.Nodes[:2], stopped) {
+		n.Kill()
 	}
 	recoverDir(t, 0, "--yes", "--ignore-shards", survivor.Dir)
 	survivor.Launch()
-	c.Nodes[3].Launch()
+	for _, n := range stopped {
+		n.Launch()
+	}
 	statusSays(t, 2, `(?s)Slots \d+-\d+.* are on no shard.*FOXTAIL BALANCE CUT`, "", survivor.Addr())
 
 	partition(survivor)
