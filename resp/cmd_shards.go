@@ -331,7 +331,7 @@ type shardView struct {
 	// arriving describes the part of a database that has been moved to this shard so far. It has no keys if nothing
 	// has arrived.
 	arriving arrivingRecord
-	hasSlots bool // hasSlots is true if the shard stores keys in a slot range, wherever the placement puts that range.
+	isCut    bool // isCut is true if database 0 is partitioned in the shard's own state.
 
 	replies   int            // replies counts the nodes that have replied.
 	uptime    time.Duration  // uptime is the shortest uptime among the nodes that have replied.
@@ -346,10 +346,11 @@ type nodeRecord struct {
 	leads         bool
 	ops           int64 // commands per second
 	uptimeSec     int64
+	cut           int // 1 if database 0 is partitioned in the node's state
 }
 
 func (n *nodeRecord) values() []any {
-	return []any{&n.number, &n.shard, &n.leads, &n.ops, &n.uptimeSec}
+	return []any{&n.number, &n.shard, &n.leads, &n.ops, &n.uptimeSec, peerrecord.AddedInt{Value: &n.cut}}
 }
 
 type databaseRecord engine.DBStats
@@ -374,6 +375,7 @@ func answerShards(s *Server, _ [][]byte) []string {
 	texts := []string{encodeRecord(&nodeRecord{
 		number: int64(s.replica.Status().Number), shard: int64(s.topology.ownShard()), leads: leads,
 		ops: int64(s.stats.CommandsPerSec()), uptimeSec: int64((s.now.Mono - s.started.Mono).Seconds()),
+		cut: b2i(s.engine().IsCut()),
 	})}
 	for _, db := range s.engine().Stats().DBs {
 		texts = append(texts, encodeRecord((*databaseRecord)(&db)))
@@ -420,6 +422,7 @@ func (v *shardView) addNode(l *topology, node nodeRecord, records []string) {
 
 	counts := node.leads || !v.heard
 	v.heard = true
+	v.isCut = v.isCut || node.cut == 1
 	v.ops += node.ops
 	v.replies++
 	if counts {
@@ -434,13 +437,8 @@ func (v *shardView) addNode(l *topology, node nodeRecord, records []string) {
 
 	for _, text := range records {
 		var db databaseRecord
-		isDatabase := decodeRecord(text, &db)
-		if isDatabase && db.DB >= engine.PartsFrom {
-			v.hasSlots = true
-		}
-
 		switch {
-		case !isDatabase:
+		case !decodeRecord(text, &db):
 			if x := (crossSlotUse{}); decodeRecord(text, &x) {
 				v.crossings = append(v.crossings, x)
 			}

@@ -4,7 +4,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/balance"
 )
 
@@ -33,7 +32,7 @@ func TestMissedPartitioningIsRepeatedBeforeAnyMoveOfItsData(t *testing.T) {
 	l := &newHarness(t).srv.topology
 	list := []shardView{{Shard: Shard{Number: 1, Voters: 1}}, {Shard: Shard{Number: 2, Voters: 1}}}
 	list[0].addNode(l, nodeRecord{}, []string{encodeRecord(&databaseRecord{Keys: 1000, Bytes: 1 << 20})})
-	list[1].addNode(l, nodeRecord{}, []string{encodeRecord(&databaseRecord{DB: engine.PartsFrom, Keys: 1, Bytes: 9})})
+	list[1].addNode(l, nodeRecord{cut: 1}, nil)
 
 	if _, got := l.checkMoves(list, []balance.Move{{From: 1, To: 2}}); got != errLacksPartitioning {
 		t.Errorf("the move of database 0 gets %q", got)

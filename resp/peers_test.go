@@ -8,7 +8,7 @@ import (
 // These are the bytes that released versions send and read.
 func TestPeerRecordEncodingIsStable(t *testing.T) {
 	for text, want := range map[string]record{
-		"\x013\x012\x011\x0240\x0250": &nodeRecord{number: 3, shard: 2, leads: true, ops: 40, uptimeSec: 50},
+		"\x013\x012\x011\x0240\x0250\x011": &nodeRecord{number: 3, shard: 2, leads: true, ops: 40, uptimeSec: 50, cut: 1},
 		"\x011\x012\x013\x014\x015\x016": &databaseRecord{
 			DB: 1, Keys: 2, Bytes: 3, Expires: 4, AvgTTLMs: 5, SubExpiry: 6,
 		},
@@ -42,5 +42,13 @@ func TestOlderPeerRecordIsDecoded(t *testing.T) {
 	want := databaseRecord{DB: 1, Keys: 2, Bytes: 3, Expires: 4, AvgTTLMs: 5}
 	if !decodeRecord("\x011\x012\x013\x014\x015", &got) || got != want {
 		t.Errorf("%+v, want %+v", got, want)
+	}
+}
+
+func TestNodeRecordOfAnOlderVersionLacksThePartitioning(t *testing.T) {
+	var got nodeRecord
+	want := nodeRecord{number: 3, shard: 2, leads: true, ops: 40, uptimeSec: 50}
+	if !decodeRecord("\x013\x012\x011\x0240\x0250", &got) || got != want {
+		t.Errorf("got %+v, want %+v", got, want)
 	}
 }
