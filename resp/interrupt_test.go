@@ -865,6 +865,7 @@ func leftovers(h *harness) (names []string) {
 		"failed ends": len(s.blocked.failedEnds), "busy": len(s.busy.waiting), "retries": len(s.forwardRetries.waiting),
 		"uploads": s.writes.uploads.Len(), "questions": len(s.peerQueries.open), "postponed": len(s.writes.postponed),
 		"long reads": len(s.backgroundReads.running) + len(s.backgroundReads.waiting) + s.backgroundReads.frozen,
+		"long scans": len(s.backgroundReads.scans),
 	}
 	for w := range flow.Waits {
 		if w.State() == flow.Held {

@@ -192,8 +192,8 @@ func (b *backgrounds) runFirst() {
 
 func wantNoJobs(t *testing.T, h *harness) {
 	t.Helper()
-	if b := &h.srv.backgroundReads; len(b.running)+b.frozen != 0 {
-		t.Errorf("%d reads still run, and %d views are frozen", len(b.running), b.frozen)
+	if b := &h.srv.backgroundReads; len(b.running)+len(b.scans)+b.frozen != 0 {
+		t.Errorf("%d reads still run, %d scans wait, and %d views are frozen", len(b.running), len(b.scans), b.frozen)
 	}
 }
 

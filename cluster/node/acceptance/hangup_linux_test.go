@@ -24,6 +24,10 @@ func TestClosedTerminalStopsTheNodesOfDemoAndTorture(t *testing.T) {
 		if err := errors.Join(err, cmd.Start()); err != nil {
 			t.Fatal(err)
 		}
+		t.Cleanup(func() {
+			_ = cmd.Process.Signal(syscall.SIGTERM) // The process has already ended, unless the test has failed.
+			_ = cmd.Wait()                          // The exit code depends on how far the command had come.
+		})
 
 		pid := fmt.Sprint(cmd.Process.Pid)
 		var nodes []string
@@ -46,6 +50,5 @@ func TestClosedTerminalStopsTheNodesOfDemoAndTorture(t *testing.T) {
 			}
 			return nil
 		})
-		_ = cmd.Wait() // The exit code depends on how far the command had come.
 	}
 }

@@ -225,6 +225,11 @@ func (d *daemonNode) quit() {
 		d.t.Fatal(err)
 	}
 
+	defer func() {
+		if _, err := d.pid(); err == nil { // No parent would end a daemon whose shutdown hangs.
+			d.t.Log("killing the daemon:", syscall.Kill(pid, syscall.SIGKILL))
+		}
+	}()
 	harness.Within(d.t, harness.WaitMax, "the end of the daemon", func() error {
 		if _, err := d.pid(); err == nil {
 			return errors.New("the pidfile exists")
