@@ -97,11 +97,18 @@ func TestShardsOfMixedVersionsAnswerWholeReads(t *testing.T) {
 		first, second := harness.NewNode(t, "shard 1"), harness.NewNode(t, "shard 2", "--shard", "2")
 		second.Join = first.Addr()
 		nodes := []*harness.Node{first, second}
-		nodes[1-upgraded].Exe = older
-		for _, n := range nodes {
+		for _, n := range nodes { // The older version cannot join a cluster that began at today's feature level.
+			n.Exe = older
 			n.Start()
 			n.WaitReady()
 		}
+
+		if err := nodes[upgraded].Stop(); err != nil {
+			t.Fatal(err)
+		}
+		nodes[upgraded].Exe = harness.Binary(t)
+		nodes[upgraded].Start()
+		statusSays(t, 0, "upgrade to version", "", first.Addr())
 
 		partition(t, first)
 		for _, n := range nodes {
