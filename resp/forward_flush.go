@@ -149,7 +149,7 @@ func (fw *forwarder) continueFlush(r *request, message []byte) (done bool) {
 		fw.sendAgain(call)
 		return false
 	}
-	return fw.sendToNextShard(call)
+	return fw.sendToNextShard(call, fw.sessionForResend(call.shard))
 }
 
 // chooseFlushShard prepares a flush for its next shard.
