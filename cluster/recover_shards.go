@@ -136,8 +136,8 @@ func (rs *replicas) recoveryRank() string {
 	return fmt.Sprintf("%x %s %s", digest[:8], own.group(0).rank(), own.data().rank())
 }
 
-// checkShards refuses a recovery that could miss moves or members. Otherwise it returns those of the groups without a
-// quorum that are recovered from this node.
+// checkShards refuses a recovery that could miss moves or members. Otherwise checkShards returns the groups to
+// recover from this node, which are some or all of the groups that lack a quorum.
 func (s *forcedRecovery) checkShards(lacking []*group, there []NodeInfo, opt RecoveryOptions) ([]*group, error) {
 	v := s.survey(there)
 	if found := s.obstacles(lacking, v); len(found) > 0 && !opt.IgnoreShards {
