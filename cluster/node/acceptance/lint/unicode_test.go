@@ -9,13 +9,17 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"unicode"
 )
 
 // caseMapping stands for the functions of strings and bytes that change or ignore case.
 const caseMapping = "case mapping"
 
-// quotingVerb matches the verb of package fmt that escapes characters unless Go's tables call them printable.
-var quotingVerb = regexp.MustCompile(`%[.\d]*q`)
+// quotingVerb matches the verbs of package fmt that escape characters unless Go's tables call them printable.
+var quotingVerb = regexp.MustCompile(`%[-#.*\d\[\]]*q|%#[vU]`)
+
+// quotingFunc matches the functions of package strconv that use the same tables.
+var quotingFunc = regexp.MustCompile(`^(IsPrint|IsGraphic|(Append)?Quote(Rune)?(ToGraphic)?)$`)
 
 // unicodeUses lists the files below engine/ that may use Go's Unicode tables. Those tables change with the version of
 // Go, so a result that depends on them can differ between two nodes, or in a replay of the log.
@@ -75,7 +79,8 @@ func TestEngineUsesUnicodeTablesOnlyWithAReason(t *testing.T) {
 	}
 }
 
-// unicodeUsesOf returns the sorted kinds of a file's uses of Go's Unicode tables.
+// unicodeUsesOf returns the sorted kinds of a file's uses of Go's Unicode tables. Fields and TrimSpace do not count,
+// because TestWhiteSpaceIsTheSameInEveryGo covers their table.
 func unicodeUsesOf(f *ast.File) (uses []string) {
 	for _, imp := range f.Imports {
 		path := strings.Trim(imp.Path.Value, `"`)
@@ -102,7 +107,7 @@ func unicodeUsesOf(f *ast.File) (uses []string) {
 				uses = append(uses, caseMapping)
 			}
 		case "strconv":
-			if slices.Contains([]string{"IsPrint", "IsGraphic", "Quote", "AppendQuote"}, sel.Sel.Name) {
+			if quotingFunc.MatchString(sel.Sel.Name) {
 				uses = append(uses, "unicode")
 			}
 		}
@@ -121,6 +126,10 @@ func TestUsesOfUnicodeTablesAreFound(t *testing.T) {
 		`var f = bytes.ToLower`:      caseMapping,
 		`var s = strconv.Quote("a")`: "unicode",
 		`const s = "%.64q"`:          "%q",
+		`const s = "%-20[1]q"`:       "%q",
+		`const s = "%#v"`:            "%q",
+		`const s = "%+q"`:            "",
+		`var f = strconv.QuoteRune`:  "unicode",
 		`var f = core.EqualFold`:     "",
 	} {
 		f, err := parser.ParseFile(token.NewFileSet(), "", "package p; "+source, 0)
@@ -130,5 +139,22 @@ func TestUsesOfUnicodeTablesAreFound(t *testing.T) {
 		if got := strings.Join(unicodeUsesOf(f), ", "); got != want {
 			t.Errorf("%s: got %q, want %q", source, got, want)
 		}
+	}
+}
+
+// The engine splits text from clients, such as the first line of a script, with strings.Fields.
+func TestWhiteSpaceIsTheSameInEveryGo(t *testing.T) {
+	const want = "\t\n\v\f\r \u0085\u00a0\u1680\u2000\u2001\u2002\u2003\u2004\u2005\u2006\u2007\u2008\u2009\u200a" +
+		"\u2028\u2029\u202f\u205f\u3000"
+
+	var spaces []rune
+	for r := range unicode.MaxRune + 1 {
+		if unicode.IsSpace(r) {
+			spaces = append(spaces, r)
+		}
+	}
+
+	if got := string(spaces); got != want {
+		t.Errorf("this Go has the white space %+q, but released logs were applied with %+q", got, want)
 	}
 }
