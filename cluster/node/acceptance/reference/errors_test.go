@@ -19,7 +19,7 @@ var errorSections = []struct {
 }{
 	{"Unknown outcome", []errorPrefix{
 		{"UNCERTAIN", "The node lost the leader, or a disk stalled or filled up, while the write or the blocking " +
-			"command was in progress. A command for several shards may also have missed a shard or moved data.",
+			"command was in progress. A command for several shards may also have missed a shard, or data in a move.",
 			"**Unknown**",
 			"Only if the write was sent with `ONCE`, or does no harm if it is applied twice or late. A read " +
 				"[cannot prove](../concepts/guarantees.md#was-my-write-applied) that the write was not applied."},
