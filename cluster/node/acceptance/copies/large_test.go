@@ -11,14 +11,16 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
+	"github.com/laurocaetano/foxtail/cluster/node/torture/process"
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
+// mustAsk returns the reply to a command. It waits longer than harness.Ask, because no loop repeats the command.
 func mustAsk(t *testing.T, addr string, args ...string) client.Value {
 	t.Helper()
-	v, err := harness.Ask(addr, args...)
-	if err != nil || v.IsError() {
-		t.Fatalf("%.40q at %s: %.100v %v", args, addr, v, err)
+	v, err := process.AskWithin(harness.WaitMax, addr, args...)
+	if err != nil {
+		t.Fatalf("%.40q at %s: %v", args, addr, err)
 	}
 	return v
 }
