@@ -15,7 +15,7 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// mustAsk returns the reply to a command. It waits longer than harness.Ask, because no loop repeats the command.
+// mustAsk returns the reply to a command. It waits longer than harness.Ask, because a failure ends the test.
 func mustAsk(t *testing.T, addr string, args ...string) client.Value {
 	t.Helper()
 	v, err := process.AskWithin(harness.WaitMax, addr, args...)

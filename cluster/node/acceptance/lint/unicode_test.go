@@ -16,7 +16,7 @@ import (
 const caseMapping = "case mapping"
 
 // quotingVerb matches the verbs of package fmt that escape characters unless Go's tables call them printable.
-var quotingVerb = regexp.MustCompile(`%[-#.*\d\[\]]*q|%#[-.*\d\[\]]*[vU]`)
+var quotingVerb = regexp.MustCompile(`%[-#.*\d\[\]]*q|%[-+ 0]*#[-+ .*\d\[\]]*[vU]`)
 
 // quotingFunc matches the functions of package strconv that use the same tables.
 var quotingFunc = regexp.MustCompile(`^(IsPrint|IsGraphic|(Append)?Quote(Rune)?(ToGraphic)?)$`)
@@ -127,6 +127,8 @@ func TestUsesOfUnicodeTablesAreFound(t *testing.T) {
 		`var s = strconv.Quote("a")`: "unicode",
 		`const s = "%.64q"`:          "%q",
 		`const s = "%-20[1]q"`:       "%q",
+		`const s = "%#v"`:            "%q",
+		`const s = "%-#20v"`:         "%q",
 		`const s = "%#[1]v"`:         "%q",
 		`const s = "%+q"`:            "",
 		`var f = strconv.QuoteRune`:  "unicode",
