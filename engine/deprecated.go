@@ -37,6 +37,16 @@ type Wait = BlockOptions
 // Deprecated: Use [ReadView].
 type Beside = ReadView
 
+// Common is a versioned, encoded copy of the state that all shards share.
+//
+// Deprecated: Use [Shared].
+type Common = Shared
+
+// ErrCommon is the reply to a change of the shared state on any shard but the first.
+//
+// Deprecated: Use [ErrShared].
+const ErrCommon = ErrShared
+
 // AheadMax is the largest number of keys that are prefetched together.
 //
 // Deprecated: Use [PrefetchMax].
