@@ -15,6 +15,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/engine/transcript"
 	"github.com/laurocaetano/foxtail/resp/client"
@@ -207,9 +208,7 @@ func TestSessionsOnThreeNodes(t *testing.T) {
 }
 
 func TestSessionsAtOneOfThreeNodes(t *testing.T) {
-	if !testmain.IsLong() {
-		t.Skip("slow tier")
-	}
+	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 3)
 	leader, follower := c.Leader(), c.Followers()[0]

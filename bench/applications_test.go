@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/laurocaetano/foxtail/bench/server"
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 func TestOverallFiguresIncludeTheSlowRound(t *testing.T) {
@@ -15,9 +15,7 @@ func TestOverallFiguresIncludeTheSlowRound(t *testing.T) {
 }
 
 func TestSnapshotsAreCounted(t *testing.T) {
-	if !testmain.IsLong() {
-		t.Skip("slow tier")
-	}
+	tier.Slow(t)
 	must := func(err error) {
 		t.Helper()
 		if err != nil {

@@ -7,13 +7,11 @@ import (
 	"testing"
 
 	"github.com/laurocaetano/foxtail/bench/report"
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 func TestArchiveIsMeasured(t *testing.T) {
-	if !testmain.IsLong() {
-		t.Skip("slow tier")
-	}
+	tier.Slow(t)
 	opt := smallest(t)
 	if err := measure(t.Context(), opt, []measurement{{name: "archive", run: measureArchive}}); err != nil {
 		t.Fatal(err)

@@ -15,7 +15,7 @@ import (
 	"github.com/laurocaetano/foxtail/bench/report"
 	"github.com/laurocaetano/foxtail/bench/server"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 func needLinux(t *testing.T) {
@@ -38,9 +38,7 @@ func smallest(t *testing.T) options {
 
 // One failed measurement, and real ones on a node built from this tree.
 func TestRunKeepsResultsWhenOneMeasurementFails(t *testing.T) {
-	if !testmain.IsLong() {
-		t.Skip("slow tier")
-	}
+	tier.Slow(t)
 	opt := smallest(t)
 	opt.foxtail = "" // it builds its own
 	broken := measurement{name: "broken", run: func(context.Context, *bench) error { return errors.New("it is broken") }}
@@ -71,9 +69,7 @@ func TestRunKeepsResultsWhenOneMeasurementFails(t *testing.T) {
 
 // Beside redis-server, rows are ratios, and charts have bars or lines.
 func TestComparisonsAreRatios(t *testing.T) {
-	if !testmain.IsLong() {
-		t.Skip("slow tier")
-	}
+	tier.Slow(t)
 	if _, ok := server.Installed("redis-server"); !ok {
 		t.Skip("needs redis-server")
 	}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/bench/report"
 	"github.com/laurocaetano/foxtail/bench/server"
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
@@ -26,9 +26,7 @@ func TestLifecycleDetectsExcessMemory(t *testing.T) {
 }
 
 func TestLifecycleDetectsLostWrites(t *testing.T) {
-	if !testmain.IsLong() {
-		t.Skip("slow tier")
-	}
+	tier.Slow(t)
 	must := func(err error) {
 		t.Helper()
 		if err != nil {

@@ -12,7 +12,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/bench/internal/applications"
 	"github.com/laurocaetano/foxtail/bench/internal/sizes"
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 func TestPublishedBenchmarksExist(t *testing.T) {
@@ -63,9 +63,7 @@ func TestRunContinuesAfterAPanicAndAFailureToSave(t *testing.T) {
 }
 
 func TestWorkloadsRunWithoutErrors(t *testing.T) {
-	if !testmain.IsLong() {
-		t.Skip("slow tier")
-	}
+	tier.Slow(t)
 	rows := map[string]int{
 		"applications": 50, "replicated": 10, "slow-disk": 3, "floor": 2, "exporter": 4, "handshakes": 2,
 		"per-gigabyte": 4, "zones": 8,

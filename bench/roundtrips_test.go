@@ -8,14 +8,12 @@ import (
 	"testing"
 
 	"github.com/laurocaetano/foxtail/bench/report"
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 // A busy machine can raise any figure, so the only bound is a lower one: a read takes a round trip at least.
 func TestRoundTripsAreMeasured(t *testing.T) {
-	if !testmain.IsLong() {
-		t.Skip("slow tier")
-	}
+	tier.Slow(t)
 	opt := smallest(t)
 	opt.reading /= 4
 	if err := measure(t.Context(), opt, []measurement{{name: "round-trips", run: measureRoundTrips}}); err != nil {

@@ -20,7 +20,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/cluster"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 	nodeprocess "github.com/laurocaetano/foxtail/cluster/node/torture/process"
 	"github.com/laurocaetano/foxtail/cluster/wal"
 	"github.com/laurocaetano/foxtail/engine"
@@ -41,9 +41,7 @@ func TestDifferFoxtail(t *testing.T) {
 	binary := *differFoxtail
 	left := *differCommands
 	if binary == "" {
-		if !testmain.IsLong() {
-			t.Skip("slow tier")
-		}
+		tier.Slow(t)
 		binary = buildLastRelease(t)
 		left = max(left, 10_000)
 	}

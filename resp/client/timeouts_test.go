@@ -13,7 +13,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
@@ -34,9 +33,7 @@ func dialImpatient(t *testing.T, once bool, addrs ...string) *Client {
 
 //ci:quiet
 func TestClientWaitsAsLongAsTheCommand(t *testing.T) {
-	if !testmain.IsLong() {
-		t.Skip("slow tier")
-	}
+	tier.Slow(t)
 	t.Parallel()
 	var calls sync.WaitGroup
 	var failures sync.Map
@@ -139,9 +136,7 @@ func slowLink(t *testing.T, to string, bytes int) (addr string) {
 //
 //ci:quiet
 func TestClientWaitsForASlowLink(t *testing.T) {
-	if !testmain.IsLong() {
-		t.Skip("slow tier")
-	}
+	tier.Slow(t)
 	t.Parallel()
 	for name, size := range map[string]int{"small": 100 << 10, "large": 12 << 20} {
 		for _, once := range []bool{false, true} {
@@ -166,9 +161,7 @@ func TestClientWaitsForASlowLink(t *testing.T) {
 //
 //ci:quiet
 func TestClientLeavesAStoppedNodeWhileItWaits(t *testing.T) {
-	if !testmain.IsLong() {
-		t.Skip("slow tier")
-	}
+	tier.Slow(t)
 	t.Parallel()
 	stopped := stopsAfterGreeting(t)
 	next := listenGreeted(t, func(c net.Conn, r *bufio.Reader) {
