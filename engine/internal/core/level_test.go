@@ -238,3 +238,17 @@ func TestScoresOfAggregationsChangeAtLevel6(t *testing.T) {
 		}
 	}
 }
+
+func TestFormatPutsThePointBeforeTheExponentFromLevel11(t *testing.T) {
+	const script = "return string.format('%#.0E|%#.E|%#010.0E|%-#8.0E|%#.0e|%#.0f|%.0E|%#.1E|%#.0E', " +
+		"1e4, 0, -1e4, 1e100, 1e4, 1e4, 1e4, 1e4, 1/0)"
+
+	for level, want := range map[int]string{
+		10: "1E+04.|0E+00.|-0001E+04.|1E+100. |1.e+04|10000.|1E+04|1.0E+04|INF",
+		11: "1.E+04|0.E+00|-0001.E+04|1.E+100 |1.e+04|10000.|1E+04|1.0E+04|INF",
+	} {
+		if got := newNode(t).atLevel(level, "EVAL", script, "0"); !strings.HasSuffix(got, "\n"+want+"\r\n") {
+			t.Errorf("level %d: got %q, want %q", level, got, want)
+		}
+	}
+}
