@@ -83,6 +83,36 @@ func TestShardsShareUsersSettingsAndScripts(t *testing.T) {
 	check(restored)
 }
 
+func TestLoadingALoadedScriptIsNoSharedChange(t *testing.T) {
+	first, other := newNode(t), newNode(t)
+	load := args("SCRIPT LOAD return'x'")
+
+	first.do(args("EVAL return'x' 0"))
+	cached := first.e.SharedVersion(true)
+	reply := first.do(load)
+	loaded := first.e.SharedVersion(true)
+	if loaded <= cached {
+		t.Errorf("loading a script that EVAL has cached leaves the version at %d", loaded)
+	}
+
+	if again := first.do(load); again != reply || first.e.SharedVersion(true) != loaded {
+		t.Errorf("the second load replies %q at version %d, want %q at %d",
+			again, first.e.SharedVersion(true), reply, loaded)
+	}
+
+	other.take(first.e.Shared())
+	if got := other.do(load); got != "-"+string(ErrShared)+"\r\n" {
+		t.Errorf("another shard replies %q", got)
+	}
+
+	first.do(args("SCRIPT FLUSH"))
+	flushed := first.e.SharedVersion(true)
+	first.do(load)
+	if first.e.SharedVersion(true) <= flushed {
+		t.Error("loading a flushed script does not raise the version")
+	}
+}
+
 // An older version changes nothing, and so does what can't be read.
 func TestStaleOrCorruptSharedStateIsIgnored(t *testing.T) {
 	first, other := newNode(t), newNode(t)
