@@ -236,6 +236,17 @@ func (x *Index) ScanDeadlines(visit func(*Call) bool) { x.byDeadline.Scan(visit)
 // FirstDeadline returns the call with the lowest DeadlineMs above 0.
 func (x *Index) FirstDeadline() (*Call, bool) { return x.byDeadline.Min() }
 
+// NextDeadline returns the call that follows previous in the order of ScanDeadlines, even if previous was removed.
+func (x *Index) NextDeadline(previous *Call) (next *Call, ok bool) {
+	x.byDeadline.Ascend(previous, func(call *Call) bool {
+		if call.ID != previous.ID {
+			next = call
+		}
+		return next == nil
+	})
+	return next, next != nil
+}
+
 // FirstAgain returns the call whose timed recheck (Call.AgainMs) is due first, or false if no call has one.
 func (x *Index) FirstAgain() (*Call, bool) { return x.byAgain.Min() }
 

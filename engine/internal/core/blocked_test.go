@@ -133,6 +133,65 @@ func TestReturningNodeCancelsCallsBeforeItsOthersAreServed(t *testing.T) {
 	}
 }
 
+func TestOverdueReadIsServedByTheEntryThatEndsIt(t *testing.T) {
+	const timedOut = "*-1 "
+	const served = "*1 *2 $1 s *1 *2 $3 1-1 *2 $1 f $1 v "
+
+	for level, read := range map[int]string{10: timedOut, 11: served} {
+		c := newCrowd(t)
+		apply := func(lines ...string) {
+			for _, line := range lines {
+				c.batch.Command(0, args(line))
+			}
+			c.batch.SetLevel(level)
+			c.apply(1)
+		}
+		apply("XGROUP CREATE s g $ MKSTREAM", "LOCK l 100000")
+
+		calls := []struct{ line, want string }{
+			{"XREAD BLOCK 100 STREAMS s $", read},
+			{"BLPOP q 0.1", timedOut},
+			{"XREAD BLOCK 100 STREAMS quiet $", timedOut},
+			{"XREADGROUP GROUP g c BLOCK 100 STREAMS s >", timedOut},
+			{"LOCK l 1000 BLOCK 100", timedOut},
+			{"XREAD BLOCK 105 STREAMS quiet s 0 0", read},
+			{"XREAD BLOCK 106 STREAMS quiet $", ""},
+		}
+		var ids []uint64
+		for _, call := range calls {
+			apply(call.line)
+			ids = append(ids, c.ids[0])
+		}
+
+		c.nowMs += 105
+		apply("RPUSH q a", "DEL l", "XADD s 1-1 f v")
+		for i, call := range calls {
+			c.answered(ids[i], call.want)
+		}
+
+		// The leader paces its entries for timeouts by firedMs.
+		c.nowMs++
+		c.apply(1)
+		c.answered(ids[len(ids)-1], timedOut)
+		if c.e.expiry.firedMs != c.nowMs {
+			t.Errorf("level %d: the last timeout is recorded at %d, want %d", level, c.e.expiry.firedMs, c.nowMs)
+		}
+	}
+}
+
+func TestSparingOverdueReadsDoesNotAllocate(t *testing.T) {
+	c := newCrowd(t)
+	for range 100 {
+		c.block(1, "XREAD BLOCK 1 STREAMS s $")
+	}
+	c.e.entry.clockMs++
+
+	allocations := testing.AllocsPerRun(10, func() { c.e.blocked.timeOut(c) })
+	if allocations != 0 || c.e.Blocked() != 100 {
+		t.Errorf("%v allocations, and %d calls are left", allocations, c.e.Blocked())
+	}
+}
+
 func TestNewTermKeepsBlockedCallsOfLiveNodes(t *testing.T) {
 	c := newCrowd(t)
 	a, b, lost := c.block(1, "BLPOP q 0"), c.block(2, "BLPOP q 0"), c.block(3, "BLPOP q 0")

@@ -2,6 +2,8 @@ package core
 
 import (
 	"bytes"
+	"math/rand/v2"
+	"strconv"
 	"strings"
 	"testing"
 )
@@ -58,5 +60,70 @@ func TestClockIsSetBack(t *testing.T) {
 	}
 	if got := c.do(1, "GET k"); got != "$1\r\nv\r\n" {
 		t.Errorf("a key that expires in ten years is %q", got)
+	}
+}
+
+func TestIndexTimesAreAccurateAtEveryAge(t *testing.T) {
+	const dayMs = 24 * 3600 * 1000
+	const entries = 200_000
+	random := rand.New(rand.NewPCG(1, 2))
+
+	for _, c := range []struct {
+		name    string
+		pauseMs func(index int) int64
+	}{
+		{"busy for hours", func(int) int64 { return 300 }},
+		{"busy for days", func(int) int64 { return 1000 }},
+		{"quiet for a century", func(int) int64 { return dayMs / 5 }},
+		{"bursts", func(int) int64 { return 1 << random.IntN(28) }},
+		{"busy after quiet years", func(index int) int64 { return 1000 + dayMs>>(index/2000) }},
+	} {
+		var times indexTimes
+		var written []int64
+		nowMs := int64(testStartMs)
+		for index := range entries {
+			nowMs += c.pauseMs(index)
+			written = append(written, nowMs)
+			times.note(uint64(index), nowMs, Level)
+			if len(times.marks) > timeMarksMax {
+				t.Fatalf("%s: %d samples", c.name, len(times.marks))
+			}
+		}
+
+		for index, writtenMs := range written {
+			ageMs := nowMs - writtenMs
+			excessMs := writtenMs - times.timeOf(uint64(index), 0)
+			if excessMs < 0 || excessMs > max(1000, ageMs/32) {
+				t.Fatalf("%s: an age of %d ms is wrong by %d ms", c.name, ageMs, excessMs)
+			}
+		}
+	}
+}
+
+// A cluster has a write every five minutes for 100 days, and restarts on the way. The key is written on day 40.
+func TestIdleTimeOfOldKeyIsRightFromLevel11(t *testing.T) {
+	const daySeconds, pauseSeconds = 24 * 3600, 300
+
+	for level, wantDays := range map[int][2]int{10: {100, 100}, 11: {60, 61}} {
+		n := newNode(t)
+		for day := range 100 {
+			switch day {
+			case 40:
+				n.atLevel(level, "SET", "key", "v")
+			case 70:
+				n.e = mustRestore(t, snapshotBytes(t, n.e))
+			}
+			for range daySeconds / pauseSeconds {
+				n.atLevel(level, "SET", "other", "v")
+				n.nowMs += pauseSeconds * 1000
+			}
+		}
+
+		reply := n.atLevel(level, "OBJECT", "IDLETIME", "key")
+		seconds, err := strconv.Atoi(strings.Trim(reply, ":\r\n"))
+		days := seconds / daySeconds
+		if err != nil || days < wantDays[0] || days > wantDays[1] {
+			t.Errorf("level %d: the reply is %q, want a number of days in %v", level, reply, wantDays)
+		}
 	}
 }
