@@ -37,10 +37,26 @@ func TestShutdownValidatesOptionsAndCanBeAborted(t *testing.T) {
 	if want := []string{"shutdown false", "abort", "shutdown true"}; !slices.Equal(op.calls, want) {
 		t.Errorf("calls %q, want %q", op.calls, want)
 	}
+}
+
+func TestClientOfShutdownOutlastsTheOthers(t *testing.T) {
+	h := newHarness(t)
+	c, other := h.dial(), h.dial()
+	c.send("SET", "k", "1")
+	c.expect("+OK\r\n", "SHUTDOWN")
 	h.srv.BeginShutdown()
-	h.rest(c)
-	if got := c.got(); got != "" || !c.sock.closed {
-		t.Errorf("the client of SHUTDOWN gets %q, and is closed: %v", got, c.sock.closed)
+	if h.srv.IsDrained() {
+		t.Error("the server is drained while another client is connected")
+	}
+
+	passTime(h, leaveMax)
+	passTime(h, 2*silenceMax)
+	h.rest(c, other)
+	if got := c.got(); got != "" || c.sock.closed || c.sock.ended {
+		t.Errorf("the client of SHUTDOWN gets %q, and is closed: %v", got, c.sock.closed || c.sock.ended)
+	}
+	if !h.srv.IsDrained() || h.srv.Clients() != 1 {
+		t.Errorf("the server has %d clients, want 1; it is drained: %v", h.srv.Clients(), h.srv.IsDrained())
 	}
 }
 

@@ -110,7 +110,7 @@ func (c *Core) BeginShutdown() {
 }
 
 // ShutdownDone reports whether a graceful shutdown has finished: leadership is transferred, and the clients are gone.
-// It does not wait for clients while a long script keeps the server busy.
+// It waits neither for a client that has sent SHUTDOWN, nor for any client while a long script keeps the server busy.
 func (c *Core) ShutdownDone() bool {
 	switch {
 	case !c.leaving:
@@ -122,7 +122,7 @@ func (c *Core) ShutdownDone() bool {
 	case c.server.IsBusy():
 		return true
 	}
-	return c.server.Clients() == 0 && !c.server.OwesReceipts() && c.node.Idle()
+	return c.server.IsDrained() && !c.server.OwesReceipts() && c.node.Idle()
 }
 
 // leave is the task that closes the client sessions during a shutdown, as soon as leadership has passed to another

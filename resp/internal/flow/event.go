@@ -100,7 +100,8 @@ const (
 //     forwarded request ends with the connection's sessions at other shards, which then have the event EOF.
 //   - Another shard may hold a request for long, for example during a pause, so a shutdown does not wait for it for
 //     ever.
-//   - SHUTDOWN has no reply, so Drop is its ordinary end.
+//   - SHUTDOWN has no reply. Its connection outlasts the shutdown, and closes after the ports and the data directory,
+//     because a script then starts the next server.
 var endings = [Waits][Events]Ending{
 	//              EOF Sil Full Clo Shut Late Out Late Busy Rel Righ Unb Err
 	Order:         {__, __, __, dr, __, __, __, no, __, __, __, __, __},
@@ -116,7 +117,7 @@ var endings = [Waits][Events]Ending{
 	Eviction:      {dr, dr, __, dr, __, __, rc, rc, rc, rc, __, __, __},
 	Element:       {dr, dr, dr, dr, ex, gu, gu, gu, __, __, ck, wk, wk},
 	Acks:          {__, dr, __, dr, ex, ex, ex, ex, __, __, __, wk, wk},
-	Stop:          {dr, dr, __, dr, dr, dr, __, __, __, __, __, __, __},
+	Stop:          {__, dr, __, dr, __, __, __, __, __, __, __, __, __},
 	LongRead:      {__, cn, __, cn, __, __, __, cn, __, __, __, __, __},
 	Operation:     {__, __, __, __, __, __, __, __, __, __, __, __, __},
 	RemoteRead:    {__, cn, __, __, __, gu, __, gu, __, __, __, __, __},
