@@ -281,7 +281,8 @@ func (p *nodeStart) onUsersFile(lines []string) {
 	}
 }
 
-// rewriteFile writes the values in force to the configuration file, and records that the new lines are no edits.
+// rewriteFile writes the values in force to the configuration file, and records that the new lines are no edits. The
+// file is written even if the error comes from checkRewrittenLogins.
 func (p *nodeStart) rewriteFile() error {
 	_, usersBefore, _ := p.authorizer.loadConfigAgain() // An error that outlasts the rewrite is logged below.
 	if err := p.cfg.Rewrite(); err != nil {
@@ -291,12 +292,15 @@ func (p *nodeStart) rewriteFile() error {
 	rewritten, users, err := p.authorizer.loadConfigAgain()
 	if err != nil {
 		p.log.Warn("the configuration has an error, so the node would not start again", "error", err)
-	} else if p.plannedAt > 0 {
+		return nil
+	}
+
+	if p.plannedAt > 0 {
 		p.record.KeepRewritten(startup.NewFile(rewritten, nil), p.engine())
 		p.record.KeepRewrittenDefault(usersBefore, users)
 		p.keepRecord()
 	}
-	return nil
+	return p.checkRewrittenLogins(rewritten, users)
 }
 
 // keepRecord persists the record of this start's configuration, which the next start compares with its own. An
