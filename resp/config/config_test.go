@@ -115,6 +115,7 @@ func TestLogFileIsReopened(t *testing.T) {
 	}
 	defer file.Close()
 	log.Info("first")
+	file.Flush()
 	if err := os.Rename(path, path+".1"); err != nil {
 		t.Fatal(err)
 	}
