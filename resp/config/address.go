@@ -72,8 +72,10 @@ func (c *Config) Join() []string {
 }
 
 // OnlyLoopback reports whether only this machine reaches the node.
-func (c *Config) OnlyLoopback() bool {
-	return !slices.ContainsFunc(c.Binds(), func(b Bind) bool {
+func (c *Config) OnlyLoopback() bool { return areLoopback(c.Binds()) }
+
+func areLoopback(binds []Bind) bool {
+	return !slices.ContainsFunc(binds, func(b Bind) bool {
 		ip := net.ParseIP(b.Host)
 		return ip == nil || !ip.IsLoopback()
 	})

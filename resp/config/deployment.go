@@ -19,6 +19,7 @@ var defaultVariables = map[string]string{
 	"FOXTAIL_DEFAULT_PROTECTED_MODE": "protected-mode",
 	"FOXTAIL_DEFAULT_HTTP_PORT":      "http-port",
 	"FOXTAIL_DEFAULT_HTTP_BIND":      "http-bind",
+	"FOXTAIL_DEFAULT_SAVE":           "save",
 }
 
 func (l *loader) loadDefaults() {
@@ -31,13 +32,22 @@ func (l *loader) loadDefaults() {
 }
 
 // confineConsole drops a deployment's default of http-bind if the file binds the node to loopback addresses. That line
-// may be the only protection of a node without a password, and the console can administer the cluster.
+// may be the only protection of a node without a password, and the console can administer the cluster. The same bind as
+// a flag or a variable only causes a warning, because the probes of existing deployments may need the open port.
 func (l *loader) confineConsole() {
 	hasDefault := l.given["http-bind"] && l.from["http-bind"] == fromDefault
-	isFileLocal := l.from["bind"] == fromFile && l.OnlyLoopback()
-	if hasDefault && isFileLocal {
+	if !hasDefault || !l.OnlyLoopback() {
+		return
+	}
+
+	switch {
+	case l.from["bind"] == fromFile:
 		l.values["http-bind"] = byName["http-bind"].Default
 		l.inform("http-port accepts only local connections, as bind does; set http-bind to accept others")
+	case l.Int("http-port") != 0 && !areLoopback(l.HTTPBinds()):
+		l.warn("bind does not apply to http-port, so other machines may reach the console and the metrics; "+
+			"set http-bind 127.0.0.1 to accept only local connections",
+			"http-port", l.Int("http-port"), "http-bind", l.Str("http-bind"))
 	}
 }
 

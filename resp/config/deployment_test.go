@@ -91,3 +91,28 @@ func TestOwnFlagOverridesDirOfTheFile(t *testing.T) {
 		t.Errorf("dir is %s, want /b and a warning:\n%s", c.Str("dir"), log)
 	}
 }
+
+func TestOpenConsoleBesideALocalBindIsAWarning(t *testing.T) {
+	const image = "FOXTAIL_DEFAULT_BIND=*|FOXTAIL_DEFAULT_HTTP_BIND=*|FOXTAIL_DEFAULT_HTTP_PORT=9121|"
+	for given, want := range map[start]bool{
+		{"", image, "--bind|127.0.0.1"}:                true,
+		{"", image + "FOXTAIL_BIND=127.0.0.1 ::1", ""}: true,
+		{"", image, ""}:                               false,
+		{"bind 127.0.0.1", image, ""}:                 false,
+		{"", image, "--bind|127.0.0.1|--http-bind|*"}: false,
+		{"", image, "--bind|127.0.0.1|--http-port|0"}: false,
+		{"", "", "--bind|127.0.0.1|--http-port|9121"}: false,
+	} {
+		c, log, err := given.load(t)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		if got := strings.Contains(log, `WARN msg="bind does not apply`); got != want {
+			t.Errorf("%q: the log has the warning: %v, want %v\n%s", given, got, want, log)
+		}
+		if got := c.Str("http-bind"); want && got != "*" {
+			t.Errorf("%q: http-bind has changed to %q", given, got)
+		}
+	}
+}

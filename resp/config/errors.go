@@ -55,7 +55,7 @@ func unknown(name string) error {
 	case name == "sentinel":
 		return cannot("this is a line of sentinel.conf: the nodes elect their own leader, so do not run Sentinel. " +
 			"For Sentinel clients, set sentinel-port and sentinel-master-name on every node")
-	case name == "loadmodule" || ofModules.MatchString(name):
+	case ofModules.MatchString(name):
 		return cannot("modules cannot be loaded, and JSON and search are built in: " +
 			"remove this directive if your applications need only the commands in foxtail help commands")
 	case name == "include":
