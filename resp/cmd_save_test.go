@@ -44,6 +44,28 @@ func TestSaveWritesAnRDBFile(t *testing.T) {
 	}
 }
 
+func TestOnlyAFileOfRedisCountsAsAReplacement(t *testing.T) {
+	ofRedis, err := filepath.Glob("../cluster/node/acceptance/copies/testdata/files/*/rdb/dump.rdb")
+	if err != nil || len(ofRedis) == 0 {
+		t.Fatalf("there are no files of Redis: %v", err)
+	}
+	h := newHarness(t, "--save", "3600 1")
+	dir := h.cfg.Str("dir")
+	if IsRDBReplacedByRedis(dir, ofRedis[0]) {
+		t.Error("a file is a replacement before the first save")
+	}
+
+	h.dial().expect("+OK\r\n", "SAVE")
+	if savedHas(h, "used-mem") || IsRDBReplacedByRedis(dir, h.cfg.RDBFile()) {
+		t.Error("the node's own file looks like a file of Redis")
+	}
+	for _, path := range ofRedis {
+		if !IsRDBReplacedByRedis(dir, path) {
+			t.Errorf("%s is not recognized", path)
+		}
+	}
+}
+
 // savedHas reports whether the RDB file is there, and has a text.
 func savedHas(h *harness, text string) bool {
 	data, _ := os.ReadFile(h.cfg.RDBFile())

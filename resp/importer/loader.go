@@ -39,15 +39,24 @@ func Load(path string, skipUnknown bool, log func(string)) (*engine.Engine, erro
 // of that file, in bytes. onRead may be nil.
 func LoadWithProgress(path string, skipUnknown bool, log func(string),
 	onRead func(done, total int64)) (*engine.Engine, error) {
+	return LoadWithWarnings(path, skipUnknown, log, log, onRead)
+}
+
+// LoadWithWarnings is like LoadWithProgress, but passes only the final summary to log. The notices about data that was
+// omitted or changed, such as search indexes, go to warn.
+func LoadWithWarnings(path string, skipUnknown bool, log, warn func(string),
+	onRead func(done, total int64)) (*engine.Engine, error) {
 	files, err := openSource(path)
 	if err != nil {
 		return nil, err
 	}
 	defer files.close()
-	l, err := files.load(report{skipUnknown: skipUnknown, log: log, onRead: onRead})
+
+	l, err := files.load(report{skipUnknown: skipUnknown, log: warn, onRead: onRead})
 	if err != nil {
 		return nil, err
 	}
+	log(l.String())
 	return l.state, nil
 }
 
@@ -69,7 +78,6 @@ func (s source) load(r report) (*loader, error) {
 		}
 	}
 	l.state.EndLoading(time.Now().UnixMilli())
-	l.log(l.String())
 	return l, nil
 }
 

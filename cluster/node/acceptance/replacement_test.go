@@ -1,0 +1,156 @@
+package acceptance
+
+import (
+	"errors"
+	"io"
+	"net"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
+	"github.com/laurocaetano/foxtail/cluster/wal"
+	"github.com/laurocaetano/foxtail/resp/client"
+)
+
+// These tests do routine work on a node that has taken the place and the directory of a Redis server.
+
+const (
+	rdbEnd = "\xff\x00\x00\x00\x00\x00\x00\x00\x00" // without a checksum
+	// rdbOfRedis has the key k with the value "redis".
+	rdbOfRedis = "REDIS0009\xfa\x08used-mem\x041000\xfe\x00\x00\x01k\x05redis" + rdbEnd
+	// rdbWithTimeSeries has the key sensor, of the module type TSDB-TYPE.
+	rdbWithTimeSeries = "REDIS0011\xfe\x00\x07\x06sensor\x81\x4d\x20\xc1\xf9\x36\x0f\x10\x06\x02\x01\x00" + rdbEnd
+)
+
+// putDataFile writes a file into the data directory of a node, and returns its path.
+func putDataFile(t *testing.T, n *harness.Node, name, content string) string {
+	t.Helper()
+	path := filepath.Join(n.Dir, name)
+	if err := errors.Join(os.MkdirAll(n.Dir, 0o700), os.WriteFile(path, []byte(content), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+func TestConnectionOfShutdownClosesWhenTheNextServerCanStart(t *testing.T) {
+	t.Parallel()
+	n := harness.NewNode(t, "single", "--save", "3600 1", "--shutdown-timeout", "1")
+	n.Start()
+	n.WaitReady()
+
+	// The shutdown waits for this client, which does not end its transaction.
+	other, err := harness.Dial(n.Addr())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer other.Close()
+	if _, err := other.Do("MULTI"); err != nil {
+		t.Fatal(err)
+	}
+
+	if reply, err := harness.Ask(n.Addr(), "SHUTDOWN"); !errors.Is(err, io.EOF) {
+		t.Fatalf("got %v (%v), want a closed connection", reply, err)
+	}
+
+	lock, err := wal.OS.Lock(n.Dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer lock.Close()
+	for _, port := range []int{n.Port, n.Bus} {
+		listener, err := net.Listen("tcp", "127.0.0.1:"+strconv.Itoa(port))
+		if err != nil {
+			t.Fatal(err)
+		}
+		listener.Close()
+	}
+	if err := n.WaitExit(); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestCrashReportOfADaemonFollowsARenamedLog(t *testing.T) {
+	t.Parallel()
+	d := newDaemonNode(t)
+	d.run(0, "", "--daemonize", "yes")
+	awaitFileText(t, d.LogFile, "Ready to accept")
+	if err := os.Rename(d.LogFile, d.LogFile+".1"); err != nil {
+		t.Fatal(err)
+	}
+	firstReplyLine(t, "tcp", d.Addr(), "ACL SETUSER rotated")
+	awaitFileText(t, d.LogFile, "rotated")
+
+	pid, err := d.pid()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(syscall.Kill(pid, syscall.SIGQUIT), os.Remove(d.pidFile)); err != nil {
+		t.Fatal(err)
+	}
+	awaitFileText(t, d.LogFile, "SIGQUIT")
+}
+
+func TestDataOfAMissingModuleStopsEveryStart(t *testing.T) {
+	t.Parallel()
+	aof := client.AppendCommand(client.AppendCommand(nil, "SET", "k", "1"), "TS.ADD", "sensor", "1", "2")
+	for name, content := range map[string]string{"dump.rdb": rdbWithTimeSeries, "appendonly.aof": string(aof)} {
+		n := harness.NewNode(t, name, "--loadmodule", "/lib/redistimeseries.so", "--save", "3600 1")
+		path := putDataFile(t, n, name, content)
+		for range 2 {
+			n.Launch()
+			if err := n.WaitExit(); err == nil || !strings.Contains(n.Log(), `"sensor"`) {
+				t.Errorf("%s: the node ends with %v, want an error that names the key", name, err)
+			}
+		}
+
+		if got, err := os.ReadFile(path); string(got) != content {
+			t.Errorf("%s has changed to %q (%v)", name, got, err)
+		}
+	}
+}
+
+func TestReplacedRDBFileStopsOnlyAStandInForRedis(t *testing.T) {
+	t.Parallel()
+	n := harness.NewNode(t, "single", "--save", "3600 1")
+	standIn := filepath.Join(t.TempDir(), "redis-server")
+	if err := os.Symlink(harness.Binary(t), standIn); err != nil {
+		t.Fatal(err)
+	}
+	expect := func(program, want string) {
+		t.Helper()
+		n.Exe = program
+		n.Start()
+		n.WaitReady()
+		if got := harness.Do(t, n, "GETSET", "k", "foxtail"); got != want {
+			t.Fatalf("the key has the value %q, want %q", got, want)
+		}
+	}
+
+	// Until the first save, the imported file is no replacement.
+	putDataFile(t, n, "dump.rdb", rdbOfRedis)
+	expect(standIn, "redis")
+	n.Kill()
+	expect(standIn, "foxtail")
+	awaitFileText(t, n.LogFile, "which this node did not write")
+	harness.Do(t, n, "SAVE")
+	n.Kill()
+
+	path := putDataFile(t, n, "dump.rdb", rdbOfRedis)
+	n.Launch()
+	if err := n.WaitExit(); err == nil || !strings.Contains(n.Log(), path+" comes from Redis") {
+		t.Fatalf("the node ends with %v, want an error that names the file", err)
+	}
+	expect(harness.Binary(t), "foxtail")
+	n.Kill()
+
+	if err := os.Remove(path); err != nil {
+		t.Fatal(err)
+	}
+	aof := putDataFile(t, n, "appendonly.aof", rdbOfRedis)
+	expect(standIn, "foxtail")
+	awaitFileText(t, n.LogFile, `Redis loads outdated data" path=`+aof)
+}
