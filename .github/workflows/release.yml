@@ -27,3 +27,6 @@ jobs:
       - run: >- # the binaries of the release take the place of the stage that compiles
           docker buildx build --push --platform linux/amd64,linux/arm64 --build-context build=dist/build
           -f cluster/deploy/Dockerfile -t "$IMAGE:${TAG#v}" -t "$IMAGE:latest" .
+      - run: >-
+          docker buildx build --push --platform linux/amd64,linux/arm64 --build-context build=dist/build
+          -f cluster/deploy/Dockerfile --target compat -t "$IMAGE:${TAG#v}-compat" -t "$IMAGE:compat" .

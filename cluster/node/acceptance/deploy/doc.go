@@ -9,7 +9,8 @@
 // -update writes the file.
 //
 // TestDocker (-tags integration, slow tier) runs docs/operate/docker.md on the real engine that DOCKER_HOST names.
-// docker_linux_test.go has the scenarios, and docker_engine_linux_test.go keeps them apart from the engine's other use.
+// docker_linux_test.go and docker_compat_linux_test.go have the scenarios of the two images, and
+// docker_engine_linux_test.go keeps them apart from the engine's other use.
 //
 // TestKubernetes (-tags integration, slow tier) installs the chart into a real control plane, in a network namespace
 // without a route out. The test also needs etcd, kube-apiserver, kube-controller-manager and kubectl. Its files are:

@@ -46,7 +46,8 @@ func newDockerEngine(t *testing.T) *dockerEngine {
 	sh := &dockerShell{dockerEngine: e, t: t}
 	t.Log(sh.run("docker info --format 'Docker {{.ServerVersion}} with {{.Driver}}'; docker compose version"))
 	t.Cleanup(func() {
-		sh.run(`docker image ls --format '{{.Repository}}' --filter 'reference=foxtail*' | xargs -r docker image rm`)
+		sh.run(`docker image ls --format '{{.Repository}}:{{.Tag}}' --filter 'reference=foxtail*' |
+			xargs -r docker image rm`)
 	})
 	return e
 }

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -24,7 +25,7 @@ func TestDocker(t *testing.T) {
 	try := func(name string, scenario func(*dockerShell)) bool {
 		return t.Run(name, func(t *testing.T) { scenario(e.newShell(t)) })
 	}
-	if !try("build", buildImage) {
+	if !try("build", buildImages) {
 		return
 	}
 
@@ -34,6 +35,15 @@ func TestDocker(t *testing.T) {
 	try("tmpfs", func(sh *dockerShell) { sh.startNode("--tmpfs /data"); sh.set(6379, "written") })
 	try("compose", operateComposeCluster)
 	try("compose-memory", loseInMemoryCluster)
+	try("upgrade", upgradeOldImage)
+
+	try("compat-rdb", func(sh *dockerShell) { replaceRedisAndReturn(sh, "no") })
+	try("compat-aof", func(sh *dockerShell) { replaceRedisAndReturn(sh, "yes") })
+	try("compat-new-volume", handNewVolumeToRedis)
+	try("compat-links", keepOwnersBehindLinks)
+	for name, service := range compatServices {
+		try("compat-"+name, service.keepData)
+	}
 }
 
 const (
@@ -41,11 +51,35 @@ const (
 	composeSection = "Run three nodes with Docker Compose"
 )
 
-func buildImage(sh *dockerShell) {
+func buildImages(sh *dockerShell) {
 	sh.run(sh.blocks("Run one node")[0])
-	if out := sh.run("docker run --rm foxtail /foxtail --version"); !strings.HasPrefix(out, "foxtail 0.") {
-		sh.t.Errorf("the program as the first argument: got %q, want the version", out)
+	sh.follow("Convert a Compose file for Redis")
+	for _, command := range []string{"foxtail /foxtail --version", "foxtail:compat version"} {
+		if out := sh.run("docker run --rm " + command); !strings.HasPrefix(out, "foxtail 0.") {
+			sh.t.Errorf("%s: got %q, want the version", command, out)
+		}
 	}
+}
+
+// upgradeOldImage runs one command on one volume, first with the image of the last release and then with the new image.
+func upgradeOldImage(sh *dockerShell) {
+	// This machine compiles the program, because its build cache outlasts the test.
+	buildOldRelease(sh.t)
+	source := filepath.Join(scratch, oldVersion)
+	run(sh.t, "install", "-D", source+"/foxtail", sh.home+"/build/out/"+runtime.GOARCH+"/foxtail")
+	run(sh.t, "cp", source+"/cluster/deploy/Dockerfile", sh.home)
+	sh.run("docker build -t foxtail:old --build-context build=~/build ~/")
+
+	const start = "docker run -d --name foxtail -p 127.0.0.1:6379:6379 -p 127.0.0.1:9121:9121 --cap-drop ALL " +
+		"--read-only " + namedVolume + " %s redis-server --requirepass change-me --save 60 1"
+	sh.run(fmt.Sprintf(start, "foxtail:old"))
+	sh.set(6379, "kept")
+	sh.run("docker stop foxtail; docker rm foxtail")
+
+	sh.run(fmt.Sprintf(start, "foxtail"))
+	sh.expect(6379, "kept")
+	sh.waitSays("is healthy", "docker inspect --type container -f 'is {{.State.Health.Status}}' foxtail")
+	sh.waitSays("<html", "curl -sSfL --noproxy '*' -u :change-me http://"+sh.addr(9121))
 }
 
 func backUpAndRestoreOneNode(sh *dockerShell) {

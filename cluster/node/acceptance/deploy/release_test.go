@@ -114,7 +114,7 @@ func TestToolsTakeTheirFiles(t *testing.T) {
 		{"actionlint", ".github/workflows/ci.yml", ".github/workflows/release.yml"},
 		{"docker-compose", "-f", "cluster/deploy/compose.yaml", "config", "-q"},
 		{"shellcheck", ".ci/release", "cluster/deploy/postinstall.sh", "cluster/deploy/preremove.sh",
-			"cluster/deploy/postremove.sh"},
+			"cluster/deploy/postremove.sh", "cluster/deploy/docker-entrypoint.sh"},
 	} {
 		t.Run(args[0], func(t *testing.T) {
 			need(t, args[0])

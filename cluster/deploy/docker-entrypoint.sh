@@ -1,0 +1,40 @@
+#!/bin/bash
+# Starts the command of a container that was written for the official image of Redis or Valkey.
+
+server=redis-server
+case $1 in
+redis-server | valkey-server | */redis-server | */valkey-server)
+	server=${1##*/}
+	shift
+	;;
+*.conf | -* | serve | refill | '') ;;
+*)
+	# Other programs and Foxtail's subcommands keep the container's user, as they do with docker exec.
+	type -P -- "$1" >/dev/null || set -- foxtail "$@"
+	exec "$@"
+	;;
+esac
+
+# These flags start no node, and take no further arguments.
+case $1 in
+-v | --version | -h | --help) exec "$server" "$@" ;;
+esac
+
+# A container that may not change its user keeps that user.
+as_redis=(setpriv --reuid 999 --regid 999 --clear-groups --no-new-privs)
+if ((EUID == 0)) && "${as_redis[@]}" true 2>/dev/null; then
+	# A failure is not fatal, because a read-only file may be mounted there. The node reports a file that it cannot use.
+	find /data ! -user 999 -exec chown --no-dereference 999 {} +
+else
+	as_redis=()
+fi
+
+# Backup scripts expect an absolute path from CONFIG GET dir.
+if [ "$FOXTAIL_DEFAULT_DIR" = . ]; then
+	export FOXTAIL_DEFAULT_DIR=$PWD
+fi
+
+# Valkey's image takes flags from this variable, which can include the password. Its words are no file patterns.
+set -o noglob
+# shellcheck disable=SC2086
+exec "${as_redis[@]}" "$server" "$@" $VALKEY_EXTRA_FLAGS
