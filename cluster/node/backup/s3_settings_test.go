@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"bytes"
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/pem"
@@ -8,6 +9,7 @@ import (
 	"io"
 	"log"
 	"net/http"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"sync/atomic"
@@ -136,6 +138,30 @@ func TestS3SupportsEndpointPathAndCustomCA(t *testing.T) {
 	s.prefix = "a b+ü/"
 	useS3(t, s, 100)
 	useS3(t, s, s3WholeMost+1)
+}
+
+func TestS3TrustsSSLCertFileWithByteOrderMark(t *testing.T) {
+	server := newBucket(t, func(w http.ResponseWriter, r *http.Request, s3 http.Handler) { s3.ServeHTTP(w, r) })
+	server.StartTLS()
+
+	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
+	marked := textFile(t, "\ufeff"+string(certificate))
+	missing := filepath.Join(t.TempDir(), "missing")
+
+	// With another name, the certificate is still well-formed, but does not vouch for the server.
+	renamed := bytes.ReplaceAll(server.Certificate().Raw, []byte("Acme Co"), []byte("Else Co"))
+	unrelated := textFile(t, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: renamed})))
+
+	for _, test := range []struct{ name, certFile, bundle string }{
+		{"alone", marked, ""},
+		{"beside a bundle", marked, unrelated},
+		{"missing", missing, marked},
+	} {
+		setAWS(t, "AWS_ENDPOINT_URL_S3", server.URL, "SSL_CERT_FILE", test.certFile, "AWS_CA_BUNDLE", test.bundle)
+		if _, err := mustOpenS3(t).List(t.Context()); err != nil {
+			t.Errorf("SSL_CERT_FILE %s: %v", test.name, err)
+		}
+	}
 }
 
 // The region of a profile is that of most buckets, not of all.
