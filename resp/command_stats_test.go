@@ -105,3 +105,12 @@ func TestOwnPagesAreNotInTheSlowLog(t *testing.T) {
 		t.Errorf("SLOWLOG LEN: %q", got)
 	}
 }
+
+func TestResetOfErrorsIsNoFailedCall(t *testing.T) {
+	c := newHarness(t).dial()
+	c.expect("-ERR EXEC without MULTI\r\n", "EXEC")
+	c.expect("+OK\r\n", "CONFIG", "RESETSTAT")
+	if got := c.do("INFO", "commandstats"); strings.Contains(got, "failed_calls=1") {
+		t.Errorf("a call counts as failed:\n%s", got)
+	}
+}

@@ -150,7 +150,7 @@ func (c *Conn) closesInPlaceOf(e engine.Error, cmd *command, awaitsElement bool)
 		return false
 	}
 
-	c.srv.stats.CountError(string(e))
+	c.out.countError(e)
 	c.dismiss(flow.Closing)
 	return true
 }
@@ -204,7 +204,7 @@ func (c *Conn) refuseSetup(e engine.Error, cmd *command, mayOmitReply bool) (omi
 		c.dismiss(flow.InputEnded)
 		return false
 	case mayOmitReply:
-		c.srv.stats.CountError(string(e))
+		c.out.countError(e)
 	}
 	c.dismiss(flow.Closing)
 	return mayOmitReply
