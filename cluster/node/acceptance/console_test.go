@@ -166,6 +166,42 @@ func TestConsoleWorksInBrowser(t *testing.T) {
 	b.hasNoErrors()
 }
 
+// logIn fills in the login dialog, and presses Enter.
+func (b *tab) logIn(user, password string) {
+	b.t.Helper()
+	b.until(`document.querySelector('h1')?.innerText === 'Log in to see the cluster'`)
+	b.press("login")
+	b.text(fmt.Sprintf(`document.querySelector('[name=user]').value = %q`, user))
+	b.do(chromedp.KeyEvent(password + "\r"))
+}
+
+func TestConsoleShowsOnlyWhatItsUserMayRead(t *testing.T) {
+	t.Parallel()
+	b := newTab(t)
+	n := startMonitoredNode(t)
+	const sections = `[...document.querySelectorAll('section')].map(section => section.id).join(' ')`
+
+	n.setRules(watcherRules)
+	b.do(chromedp.Navigate("http://" + n.httpAddr))
+	b.logIn("ann", "secret")
+	b.until(sections + ` === 'nodes history keys'`)
+	n.expectErrors("watching the console")
+
+	b.press("snapshot")
+	b.do(chromedp.Click(chromedp.CSS("dialog .danger")))
+	b.until(`document.querySelector('#said').innerText.startsWith('NOPERM')`)
+	n.expectErrors("a refused button", "denied raft|snapshot")
+
+	// This user can read neither the node's ID, nor the history, nor the threshold of the slow log.
+	n.setRules("+raft|status +slowlog|get +client|list")
+	b.press("logout")
+	b.logIn("ann", "secret")
+	b.until(sections + ` === 'nodes slow clients'`)
+	b.until(`document.querySelector('#from').innerText === 'seen from ` + n.httpAddr + ` by ann'`)
+	b.until(`document.querySelector('#slow h2').innerText.trim() === 'Slow commands'`)
+	b.hasNoErrors()
+}
+
 func (b *tab) hasNoErrors() {
 	b.t.Helper()
 	b.mu.Lock()

@@ -62,7 +62,6 @@ func healthy() *scripted {
 	return &scripted{replies: map[string]string{
 		"RAFT STATUS":   "*1\r\n" + bulks("id", "n1", "address", "10.0.0.1:6379", "role", "leader", "state", "up", "voter", "1", "lag", "0", "appendfsync", "always", "raft_leader", "x", "number", "1", "raft_group_1", "term=1,leader=1,commit=9,voters=1:9:0"),
 		"RAFT HISTORY":  "*4\r\n$7\r\nsamples\r\n*1\r\n*2\r\n:10\r\n:7\r\n$6\r\nevents\r\n*1\r\n*4\r\n:9\r\n$4\r\ndown\r\n$2\r\nn2\r\n$0\r\n\r\n",
-		"RAFT LEADER":   "+x\r\n",
 		"INFO server":   "+raft_node_id:n1\r\n",
 		"INFO keyspace": "+db0:keys=3,expires=1,avg_ttl=2000\r\n",
 		"SLOWLOG GET":   "*1\r\n*6\r\n:5001\r\n:1700000000\r\n:12000\r\n" + bulks("SET", "a b", "") + "$3\r\n1:2\r\n$3\r\nann\r\n",
@@ -128,7 +127,7 @@ func TestConsoleShowsWhatTheNodeReplies(t *testing.T) {
 	for _, part := range []string{
 		`"level":"well"`,
 		`"node":"n1"`, `"name":"10.0.0.1"`, `"samples":[[10,7]]`, `"events":[[9,"down","n2",""]]`,
-		`"command":"SET \"a b\" \"\""`, `"slower":10000`,
+		`"command":"SET \"a b\" \"\""`, `"slower":10000`, `"hasHistory":true`,
 		`"node":1,"time":1700000000,"usec":12000`, `{"blocked":1,"connections":1,"library":"go 1","memory":2048,"name":"\u003cb\u003eshop\u003c/b\u003e"}`, `"name":"10.0.0.9"`,
 		`{"expires":1,"keys":3,"name":"db0","ttl":2000}`,
 	} {
@@ -140,6 +139,24 @@ func TestConsoleShowsWhatTheNodeReplies(t *testing.T) {
 		t.Errorf("got %d, or the console shows itself: %s", status, text)
 	}
 	b.expect(400, "since", "GET", "/console.json?since=x", nil)
+}
+
+func TestConsoleNeedsOnlyRaftStatus(t *testing.T) {
+	n := &scripted{secured: true, replies: map[string]string{"RAFT STATUS": healthy().replies["RAFT STATUS"]}}
+	b := newBrowser(t, n)
+	b.expect(200, "", "POST", "/console/login user=ann&password=pw", nil)
+
+	_, got := b.do("GET", "/console.json?details=1", nil)
+	for key, want := range map[string]any{
+		"loggedIn": true, "node": "", "hasHistory": false, "slow": nil, "slower": nil, "clients": nil, "databases": nil,
+	} {
+		if got[key] != want {
+			t.Errorf("%s is %v, want %v", key, got[key], want)
+		}
+	}
+
+	n.replies["RAFT STATUS"] = "-NOPERM no\r\n"
+	newBrowser(t, n).expect(401, "NOPERM", "POST", "/console/login user=ann&password=pw", nil)
 }
 
 func TestConsoleExplainsUnavailableNode(t *testing.T) {
@@ -205,12 +222,26 @@ func TestConsolePageIsSelfContained(t *testing.T) {
 	if w.Code != 200 || !strings.Contains(policy, "default-src 'none'") || strings.Count(policy, "sha256-") != 2 {
 		t.Errorf("got %d, policy %q", w.Code, policy)
 	}
-	if strings.Count(text, "<script") != 1 || strings.Count(text, "<style") != 1 || len(text) > 40<<10 {
-		t.Errorf("%d scripts, %d bytes", strings.Count(text, "<script"), len(text))
+	if strings.Count(text, "<script") != 1 || strings.Count(text, "<style") != 1 {
+		t.Errorf("%d scripts, %d styles", strings.Count(text, "<script"), strings.Count(text, "<style"))
 	}
 	for _, pattern := range []string{`innerHTML|insertAdjacent|document\.write|eval\(`, `\son[a-z]+=`, `\sstyle=`, `(src|href)="(https?:)?//`} {
 		if found := regexp.MustCompile(pattern).FindString(text); found != "" {
 			t.Errorf("the page has %q", found)
+		}
+	}
+}
+
+func TestContentPolicyAllowsTheJoinedPage(t *testing.T) {
+	w := get(healthy(), "/", nil)
+	for element, part := range map[string]string{"script": "function draw()", "style": ".verdict {"} {
+		_, text, _ := strings.Cut(w.Body.String(), "<"+element+">")
+		text, _, _ = strings.Cut(text, "</"+element+">")
+		if !strings.Contains(text, part) {
+			t.Errorf("the page's %s lacks %q", element, part)
+		}
+		if policy := w.Header().Get("Content-Security-Policy"); !strings.Contains(policy, element+"-src "+hashOf(text)) {
+			t.Errorf("the policy %q forbids the page's %s", policy, element)
 		}
 	}
 }

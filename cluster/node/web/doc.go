@@ -4,9 +4,10 @@
 // unchanged. They also have the same source: the replies to INFO and a few other commands, which the node runs in an
 // internal session. The users' permissions therefore apply here too.
 //
-//	web.go      paths, limits and credentials
-//	console.go  the data and the actions of the console, which is console.html
-//	auth.go     the users of the console
-//	metrics.go  translating replies into metrics
-//	table.go    which field of INFO becomes which metric
+//	web.go           paths, limits and credentials
+//	console.go       the data and the actions of the console
+//	console_page.go  joining console.html, console.css and the scripts in js/ into the console's page
+//	auth.go          the users of the console
+//	metrics.go       translating replies into metrics
+//	table.go         which field of INFO becomes which metric
 package web

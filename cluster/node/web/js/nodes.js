@@ -1,0 +1,102 @@
+// The table of nodes.
+
+const FAULT_TEXTS = {
+	silent: 'does not reply',
+	behind: 'is behind',
+	lost: 'may lack log entries',
+	full: 'disk full',
+	gone: 'files gone',
+	other: 'is resynchronizing',
+	stopping: 'is stopping',
+};
+
+const hasFullDisk = node => node.fields.aof_last_write_status === 'err';
+const absenceOf = node => (node.absence === 'down' ? 'down' : 'unreachable');
+
+// faultOf says why a running node does not count for the quorum. The result is undefined for a healthy node.
+function faultOf(node) {
+	const fault = cluster.report.faults?.[node.id];
+	if (fault) return FAULT_TEXTS[fault] ?? fault;
+	return hasFullDisk(node) ? FAULT_TEXTS.full : undefined;
+}
+
+function nodesSection() {
+	const columns = [
+		{ heading: 'Lag,\nentries', textOf: node => (node.lag < 0 ? NO_VALUE : formatCount(node.lag)) },
+		numberColumn('fsync,\nms', 'raft_fsync_mean_usec', formatAsMs),
+		numberColumn('worst in\n1 min', 'raft_fsync_worst_usec', formatAsMs),
+		sizeColumn('Disk free,\n', 'raft_disk_free_bytes'),
+		sizeColumn('Process\nmemory, ', 'used_memory_rss'),
+		numberColumn('Clients', 'connected_clients', formatCount),
+		{ heading: 'Version', textOf: node => node.fields.foxtail_version || NO_VALUE },
+		numberColumn('Uptime', 'uptime_in_seconds', formatDuration),
+	];
+
+	const headings = html(
+		'tr',
+		{},
+		html('th', { class: 'left' }, html('h2', {}, 'Nodes')),
+		html('th', { class: 'left' }, 'Role'),
+		columns.map(column => html('th', {}, column.heading)),
+		html('th', {}),
+	);
+	const rows = cluster.nodes.map(node => nodeRow(node, columns));
+	return html('section', { id: 'nodes' }, html('table', {}, html('thead', {}, headings), html('tbody', {}, rows)));
+}
+
+// numberColumn describes the column for a field of RAFT STATUS, which an unreachable node lacks.
+function numberColumn(heading, field, format) {
+	return { heading, textOf: node => (field in node.fields ? format(Number(node.fields[field])) : NO_VALUE) };
+}
+
+// sizeColumn is like numberColumn for a field in bytes, and appends the unit to the heading.
+function sizeColumn(heading, field) {
+	const unit = commonUnit(cluster.nodes.map(node => Number(node.fields[field] ?? 0)));
+	return numberColumn(heading + unit.name, field, bytes => formatInUnit(bytes, unit));
+}
+
+function nodeRow(node, columns) {
+	const { shard } = node.fields;
+	return html(
+		'tr',
+		{ class: node.state === 'up' ? '' : 'off' },
+		html('td', { class: 'left name' }, node.name),
+		html('td', { class: 'left role' }, roleLabel(node), shard && remark('· shard ' + shard)),
+		columns.map(column => html('td', { 'data-head': column.heading }, column.textOf(node))),
+		html('td', { class: 'act' }, nodeButtons(node)),
+	);
+}
+
+// roleLabel shows the node's role, or the fault that keeps the node from that role.
+function roleLabel(node) {
+	if (node.state === 'down') {
+		const seconds = node.fields.down_seconds;
+		const since = seconds && remark('since ' + formatMinute(cluster.time - seconds * 1000));
+		return [html('span', { class: 'bad' }, '✕\u00a0' + absenceOf(node)), since];
+	}
+
+	if (faultOf(node)) return html('span', { class: 'bad' }, '− ' + faultOf(node));
+	if (node.state === 'silent') return FAULT_TEXTS.silent;
+
+	if (node.role === 'leader') {
+		const seconds = Number(node.fields.leader_seconds);
+		return [html('span', { class: 'leader' }, 'leader'), seconds > 0 && remark('for ' + formatDuration(seconds))];
+	}
+	return node.role === 'candidate' ? 'no leader' : node.role;
+}
+
+function nodeButtons(node) {
+	const button = (action, text) => html('button', { 'data-do': action, 'data-node': node.id }, text);
+
+	const canWrite = node.state === 'up' && !hasFullDisk(node);
+	const canLead = canWrite && node.voter && node.role === 'follower';
+	const isInOwnShard = node.fields.shard === servingNode()?.fields.shard;
+	const isGone = node.state === 'down' && node.absence !== 'refused';
+	const hasQuorum = !cluster.report.troubles.some(problem => problem.kind === 'no-majority');
+
+	return [
+		canLead && isInOwnShard && button('transfer', 'Make leader'),
+		canWrite && button('snapshot', 'Snapshot…'),
+		isGone && hasQuorum && button('remove', 'Remove…'),
+	];
+}

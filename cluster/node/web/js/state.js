@@ -1,0 +1,144 @@
+// The page's knowledge of the cluster, and the requests that renew that knowledge. Times are in seconds since 1970,
+// unless their name ends in Ms.
+
+const SAMPLE_SECONDS = 10; // A sample covers the ten seconds before its time.
+const HISTORY_SECONDS = 3600;
+const OVERLAP_SECONDS = 2 * SAMPLE_SECONDS; // the margin with which samples are requested and kept
+const POLLS_PER_DETAILS = 5;
+const REQUEST_TIMEOUT_MS = 4500;
+const OUTDATED_AFTER_MS = 5000;
+const SILENCE_TOLERATED_MS = 10000;
+const SAME_EVENT_WITHIN_MS = 10000;
+
+let cluster = null; // the latest console.json (state in console.go), or null if the page cannot show the cluster
+let obstacle = null; // the reason why cluster is null: {headline, detail, needsLogin}
+let details = {}; // the latest console.json that had the slow commands, the clients and the databases
+let samples = []; // the figures of the last hour, oldest first
+let events = []; // the failures, elections and snapshots of the last hour
+let completeUntil = 0; // the time of the newest sample that all nodes have reported
+const lastReports = new Map(); // the latest figures of each node, by its ID: {timeMs, node}
+
+let csrfToken = '';
+let lastReplyMs = 0; // the browser's time at which cluster arrived
+let hasPollFailed = false; // The latest poll got no reply.
+let isPolling = false;
+let pollCount = 0;
+
+// isOutdated reports whether the node that serves this page has stopped replying.
+const isOutdated = () => hasPollFailed && Date.now() - lastReplyMs > OUTDATED_AFTER_MS;
+
+const nodeById = id => cluster?.nodes.find(node => node.id === id);
+
+// servingNode returns the node that serves this page, or undefined if the user may not run INFO.
+const servingNode = () => nodeById(cluster.node);
+
+// request returns the node's JSON reply, with the HTTP status added. A request with a form is a POST.
+async function request(path, form) {
+	const response = await fetch(path, {
+		method: form ? 'POST' : 'GET',
+		headers: { 'Foxtail-Token': csrfToken },
+		body: form && new URLSearchParams(form),
+		signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS),
+		cache: 'no-store',
+	});
+
+	const isJSON = response.headers.get('Content-Type')?.startsWith('application/json');
+	const reply = isJSON ? await response.json() : { error: (await response.text()).trim() };
+	return { ...reply, status: response.status };
+}
+
+// poll renews the state, and draws the page.
+async function poll() {
+	if (isPolling) return;
+
+	const since = Math.max(completeUntil - OVERLAP_SECONDS, 0);
+	const wantsDetails = pollCount % POLLS_PER_DETAILS === 0;
+	pollCount++;
+
+	isPolling = true;
+	const reply = await request(`console.json?since=${since}${wantsDetails ? '&details=1' : ''}`).catch(() => null);
+	isPolling = false;
+
+	if (!reply) noteNoReply();
+	else if (reply.status === 401) noteLoggedOut();
+	else if (reply.status !== 200) noteRefusal(reply.error);
+	else noteCluster(reply, wantsDetails);
+	draw();
+}
+
+// pollEverything is like poll, but also asks for the details and the whole history, which depend on the user.
+function pollEverything() {
+	pollCount = 0;
+	completeUntil = 0;
+	poll();
+}
+
+function noteNoReply() {
+	hasPollFailed = true;
+	obstacle = { headline: 'This node does not answer', detail: 'The console retries every two seconds.' };
+}
+
+function noteLoggedOut() {
+	cluster = null;
+	details = {};
+	obstacle = {
+		headline: 'Log in to see the cluster',
+		detail: 'The user needs permission to run RAFT STATUS. The password of the user “default” is requirepass.',
+		needsLogin: true,
+	};
+}
+
+function noteRefusal(error) {
+	cluster = null;
+	obstacle = { headline: 'This node can’t show the cluster yet', detail: error };
+}
+
+function noteCluster(reply, hasDetails) {
+	const keptSince = reply.time / 1000 - HISTORY_SECONDS - OVERLAP_SECONDS;
+	mergeSamples(reply.samples.map(parseSample), keptSince);
+	mergeEvents(reply.events.map(parseEvent), keptSince);
+	fillInSilentNodes(reply);
+
+	const haveAllReported = !reply.nodes.some(node => node.state === 'silent');
+	if (haveAllReported && samples.length > 0) completeUntil = samples.at(-1).time;
+
+	cluster = reply;
+	if (hasDetails) details = reply;
+	csrfToken = reply.token;
+	lastReplyMs = Date.now();
+	hasPollFailed = false;
+}
+
+// parseSample and parseEvent name the columns of RAFT HISTORY that the page shows.
+function parseSample([time, requests, writes, errors, evicted, , memoryBytes, p50Usec, p99Usec, p999Usec]) {
+	return { time, requests, writes, errors, evicted, memoryBytes, p50Usec, p99Usec, p999Usec };
+}
+
+function parseEvent([timeMs, kind, nodeId, detail]) {
+	return { timeMs, kind, nodeId, detail };
+}
+
+// mergeSamples lets the received samples replace those of the same period, which may lack a node.
+function mergeSamples(received, keptSince) {
+	const receivedSince = received[0]?.time ?? Infinity;
+	const earlier = samples.filter(sample => sample.time > keptSince && sample.time < receivedSince);
+	samples = earlier.concat(received);
+}
+
+function mergeEvents(received, keptSince) {
+	const isSame = (a, b) =>
+		a.kind === b.kind && a.nodeId === b.nodeId && Math.abs(a.timeMs - b.timeMs) < SAME_EVENT_WITHIN_MS;
+	const added = received.filter(event => !events.some(known => isSame(known, event)));
+	events = events.concat(added).filter(event => event.timeMs / 1000 > keptSince);
+}
+
+// fillInSilentNodes gives a node that has not replied its recent figures, because a busy node may miss a request.
+function fillInSilentNodes(reply) {
+	for (const node of reply.nodes) {
+		const last = lastReports.get(node.id);
+		const isRecent = last && reply.time - last.timeMs < SILENCE_TOLERATED_MS;
+
+		if (node.state === 'up') lastReports.set(node.id, { timeMs: reply.time, node });
+		else if (node.state === 'silent' && isRecent) Object.assign(node, last.node);
+	}
+}
