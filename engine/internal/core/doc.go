@@ -125,7 +125,8 @@
 // The definitions of a database's indexes are replicated state (indexes_catalog.go), but the indexes themselves are
 // not. Each node builds its indexes from its keys: incrementally in Maintain, and in Apply when a command needs an
 // index. Keyspace events keep the indexes up to date, so a handler only has to call Notify. indexes.go lists the
-// invariants of indexes, and indexes_state.go the invariants of their memory accounting.
+// invariants of indexes, and indexes_state.go the invariants of their memory accounting. A replicated estimate of their
+// size (indexes_estimate.go) lets a node apply writes under a memory limit before it has built its indexes.
 //
 // An index leaves out expired keys and fields, even before they are removed from the keyspace. A query could skip them
 // instead, but would then need their expiry times to compute its total and its scores, also on a ReadView, which does

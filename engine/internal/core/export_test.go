@@ -1,6 +1,9 @@
 package core
 
-import "math/rand/v2"
+import (
+	"math"
+	"math/rand/v2"
+)
 
 // For the tests outside of the package.
 var (
@@ -13,6 +16,9 @@ var (
 	Repeats    = repeats
 	TestRand   = testRand
 	HasIndexes = func(e *Engine) bool { return e.data.hasIndexes() }
+	SnapshotOf = snapshotOf
+	Accounted  = func(e *Engine) int { return e.memory.accounted() }
+	Estimated  = func(e *Engine) int { return e.memory.estimatedUpTo(math.MaxInt) }
 )
 
 // ActAsReplica says whether the next commands come from a primary.

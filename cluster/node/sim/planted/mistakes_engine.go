@@ -130,6 +130,20 @@ var inEngine = []row{
 			`e.blocked = blockedCalls{last: e.blocked.last, entry: &e.entry}`},
 	}, test(core, "TestNewTermKeepsBlockedCallsOfLiveNodes", `was answered "", want`)},
 
+	// Deliberate bugs in the estimated size of search indexes.
+	{"partial-index-admits-write", []change{
+		{core, "memory.estimatedUpTo", `ix.definitionBytes() + ix.estimate.bytes()`, `ix.bytes()`},
+	}, scenario("TestNodeWithUnbuiltIndexesReachesTheSameState", "is not that of node")},
+	{"restart-forgets-index-size", []change{
+		{core, "sizeEstimate.restore", `s.adopt(readSizeReport(d.uint))`, `readSizeReport(d.uint)`},
+	}, scenario("TestNodeWithUnbuiltIndexesReachesTheSameState", "is not that of node")},
+	{"killed-script-stays-in-estimate", []change{
+		{core, "indexes.restoreEstimate", `ix.estimate = saved`, ``},
+	}, test(core, "TestKilledScriptLeavesNoTraceInTheEstimate", "depends on the time of the verdict")},
+	{"outdated-index-size-counts", []change{
+		{core, "sizeEstimate.adopt", `report.at.epoch == s.now.epoch`, `true`},
+	}, test(core, "TestLimitHoldsAfterIndexesGrow", "above the limit, a write gets")},
+
 	// Deliberate bugs in the ONCE command.
 	{"once-runs-again", []change{
 		{core, "onceRun.asked", `case !found:`, `case !found || true:`},

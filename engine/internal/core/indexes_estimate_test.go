@@ -1,0 +1,220 @@
+package core
+
+import (
+	"bytes"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
+)
+
+// estimateLimit has room for the data of newEstimated, but not for a second index.
+var estimateLimit = MemoryLimit{Bytes: 8 << 20}
+
+// newEstimated returns a leader with the data of newTagged, an accepted index, and a valid estimate.
+func newEstimated(t *testing.T) *node {
+	n := newTagged(t, estimateLimit)
+	n.limited(estimateLimit, pipelineOf("FT.CREATE i SCHEMA tags TAG n NUMERIC"))
+	n.reportSize()
+	if got := fmt.Sprint(n.buildAndDecide()); got != "[i true]" {
+		t.Fatalf("the decisions are %s", got)
+	}
+	return n
+}
+
+// reportSize applies the leader's report, and reports whether one was due.
+func (n *node) reportSize() bool {
+	n.e.SetLimit(estimateLimit)
+	isDue := n.e.Builds.ReportSize(&n.batch)
+	if isDue {
+		n.apply()
+	}
+	return isDue
+}
+
+// wantExactLimit checks that a restarted copy of n admits a write at the exact size, and refuses it one byte above.
+func wantExactLimit(t *testing.T, n *node) {
+	t.Helper()
+	exact := restored(t, n).e.memory.accounted()
+	for below, want := range []string{"+OK", "-" + string(errOOM)} {
+		if got := restored(t, n).limited(MemoryLimit{Bytes: exact - below}, pipelineOf("SET k 1")); got != want {
+			t.Errorf("%d bytes above the limit, a write gets %s", below, got)
+		}
+	}
+}
+
+func distinctTags(prefix string) string {
+	var tags strings.Builder
+	for i := range 100 {
+		fmt.Fprintf(&tags, "%s%03d,", prefix, i)
+	}
+	return tags.String()
+}
+
+func TestWritesThatFitDoNotWaitForIndexes(t *testing.T) {
+	t.Parallel()
+	leader := newEstimated(t)
+	_, dump, _ := strings.Cut(strings.TrimSuffix(leader.do(args("DUMP d1")), "\r\n"), "\r\n")
+
+	for name, fill := range map[string]func(*BatchWriter){
+		"commands":    pipelineOf("SET k 1", "HSET d1 tags x", "COPY d2 e2", "SETRANGE s 100000 x"),
+		"definitions": pipelineOf("FT.CREATE j SCHEMA n NUMERIC", "FT.DROPINDEX j", "SWAPDB 0 1", "SET k 1"),
+		"transaction": transactionOf("HSET d1 tags x", "HSET e tags y"),
+		"script":      func(b *BatchWriter) { b.Command(0, evalOf(`return redis.call("HSET", "e", "tags", "y")`)) },
+		"restore":     func(b *BatchWriter) { b.Command(0, append(args("RESTORE e 0"), []byte(dump))) },
+	} {
+		for _, evicts := range []bool{false, true} {
+			n := restored(t, leader)
+			got := n.limited(MemoryLimit{Bytes: estimateLimit.Bytes, Evicts: evicts}, fill)
+			if built := n.e.Stats().IndexBytes; strings.Contains(got, "-") || built > 1<<20 {
+				t.Errorf("%s, eviction %v: %s, with %d bytes of indexes", name, evicts, got, built)
+			}
+		}
+	}
+}
+
+func TestLimitHoldsAfterIndexesGrow(t *testing.T) {
+	t.Parallel()
+	write := "HSET e tags " + distinctTags("new")
+	for name, grow := range map[string]func(t *testing.T, n *node){
+		"write":                 func(_ *testing.T, n *node) { n.limited(estimateLimit, pipelineOf(write)) },
+		"write without a limit": func(_ *testing.T, n *node) { n.entry(pipelineOf(write)) },
+		"repaired document": func(_ *testing.T, n *node) {
+			n.entry(pipelineOf("HSET e n none tags a,b,c,d,e,f,g,h"))
+			n.reportSize()
+			n.limited(estimateLimit, pipelineOf("HDEL e n"))
+		},
+		"late report": func(_ *testing.T, n *node) {
+			var late BatchWriter
+			n.entry(pipelineOf("HSET d1 n 2"))
+			n.e.Builds.ReportSize(&late)
+			n.entry(pipelineOf(write))
+			n.entry(func(b *BatchWriter) { *b = late })
+		},
+		"accepted index": func(_ *testing.T, n *node) {
+			n.limited(estimateLimit, pipelineOf("FT.CREATE j SCHEMA n NUMERIC"))
+			n.buildAndDecide()
+		},
+		"partitioning": func(_ *testing.T, n *node) {
+			n.entry(func(b *BatchWriter) { b.Cut() })
+			n.entry(func(b *BatchWriter) { b.Divide(1000) })
+		},
+		"database that returns": func(_ *testing.T, n *node) {
+			n.entry(func(b *BatchWriter) { b.Leave(1, 0) })
+			n.reportSize()
+			n.entry(func(b *BatchWriter) { b.Take(1, 0) })
+		},
+		"merged backup": func(t *testing.T, n *node) {
+			other := restored(t, n)
+			other.limited(estimateLimit, pipelineOf("SWAPDB 0 1"))
+			if err := (&Gathered{Engine: n.e}).Take(&Gathered{Engine: other.e}, 1); err != nil {
+				t.Fatal(err)
+			}
+			n.e.Detach()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := newEstimated(t)
+			grow(t, n)
+			wantExactLimit(t, n)
+		})
+	}
+}
+
+func TestLeaderReportsIndexSizeOnlyIfNecessary(t *testing.T) {
+	t.Parallel()
+	n := newEstimated(t)
+	n.limited(estimateLimit, pipelineOf("HSET d1 tags x"))
+	if n.reportSize() || restored(t, n).reportSize() {
+		t.Error("a leader reports although the estimate is accurate")
+	}
+
+	n.entry(pipelineOf("HSET d1 tags y"))
+	if restored(t, n).reportSize() {
+		t.Error("a leader reports without an estimate and without its indexes")
+	}
+	if !n.reportSize() || n.reportSize() {
+		t.Error("a leader with its indexes does not report exactly once")
+	}
+}
+
+// The prices of these writes are many times the limit.
+func TestBuildingLeaderKeepsRoomForWrites(t *testing.T) {
+	t.Parallel()
+	n := restored(t, newEstimated(t))
+	for i := range 2000 {
+		n.reportSize()
+		n.limited(estimateLimit, pipelineOf(fmt.Sprintf("HSET e%d tags t%d n 1", i%1000, i)))
+	}
+
+	if built := n.e.Stats().IndexBytes; built > 1<<20 || n.e.data.lenOf(0) != 1300 {
+		t.Errorf("the leader has %d keys, and has built %d bytes", n.e.data.lenOf(0), built)
+	}
+	wantExactLimit(t, n)
+}
+
+// The overwrites do not enlarge the partial index, but the scan has yet to find the old tags in the copies.
+func TestBuildingLeaderCountsOverwrittenWords(t *testing.T) {
+	t.Parallel()
+	n := newEstimated(t)
+	for i := range 50 {
+		n.entry(pipelineOf(fmt.Sprintf("COPY d%d a%d", i, i)))
+	}
+	n.reportSize()
+
+	n = restored(t, n)
+	n.e.opt.BuildSteps = 1
+	for range 50 {
+		n.e.Maintain(16)
+	}
+	for i := range 50 {
+		n.reportSize()
+		n.limited(estimateLimit, pipelineOf(fmt.Sprintf("HSET a%d tags %s", i, distinctTags(fmt.Sprintf("u%04d", i)))))
+	}
+	n.reportSize()
+	wantExactLimit(t, n)
+}
+
+func TestNewIndexLeavesRoomForUnbuiltIndexes(t *testing.T) {
+	t.Parallel()
+	n := restored(t, newEstimated(t))
+	n.e.SetLimit(estimateLimit)
+	n.limited(estimateLimit, pipelineOf("FT.CREATE a SCHEMA tags TAG"))
+	if got := fmt.Sprint(n.buildAndDecide()); got != "[a false]" {
+		t.Errorf("the decisions are %s", got)
+	}
+}
+
+func TestKilledScriptLeavesNoTraceInTheEstimate(t *testing.T) {
+	t.Parallel()
+	script := evalOf(`for i = 1, 3000 do redis.call("HSET", "d", "t", i) end`)
+	for _, limit := range []MemoryLimit{{}, estimateLimit} {
+		var states [2][]byte
+		for i, asks := range []int{0, 1 << 30} {
+			n := newJudged(t, asks, always(Kill))
+			n.limited(estimateLimit, pipelineOf("FT.CREATE i SCHEMA t TAG"))
+			n.reportSize()
+			n.limited(limit, func(b *BatchWriter) { b.Command(0, script) })
+			states[i] = snapshotOf(t, n.e)
+		}
+
+		if !bytes.Equal(states[0], states[1]) {
+			t.Errorf("limit %d: the state depends on the time of the verdict", limit.Bytes)
+		}
+	}
+}
+
+func TestOlderLevelsHaveNoEstimate(t *testing.T) {
+	t.Parallel()
+	n := newNode(t)
+	for _, limit := range []MemoryLimit{estimateLimit, {}} {
+		n.limited(limit, func(b *BatchWriter) {
+			pipelineOf("FT.CREATE i SCHEMA t TAG", "HSET d t x")(b)
+			b.SetLevel(feature.IndexSizeEstimate - 1)
+		})
+		if n.reportSize() || n.e.indexes.estimate != (sizeEstimate{}) {
+			t.Errorf("limit %d: the estimate is %+v", limit.Bytes, n.e.indexes.estimate)
+		}
+	}
+}

@@ -1,0 +1,98 @@
+package core
+
+// The prices of writes are tens of times higher than the real growth of the indexes, so the leader keeps correcting the
+// estimate (indexes_estimate.go). Nothing in this file is replicated state.
+
+// reportsPerCeiling is the memory ceiling divided by the excess of the estimate at which the leader reports again.
+const reportsPerCeiling = 64
+
+// ReportSize adds an operation that corrects the estimated size of the search indexes, if that estimate is missing, too
+// low or much too high. It reports whether it has added the operation. The leader calls ReportSize between entries.
+func (bs Builds) ReportSize(b *BatchWriter) bool {
+	ix, limit := bs.ix, bs.ix.memory.ownLimit
+	if !ix.keepsEstimate() || limit.Bytes == 0 {
+		return false
+	}
+
+	size, isComplete := ix.measureAccepted()
+	switch {
+	case isComplete:
+		ix.projection.end()
+	case ix.estimate.isValid:
+		size = ix.projection.finalBytes(ix.entry.term, ix.estimate.bytes(), size)
+	default:
+		return false // Nothing says how large the indexes will become.
+	}
+
+	if ix.estimate.isValid {
+		excess := ix.estimate.bytes() - size
+		if excess >= 0 && excess < limit.Ceiling()/reportsPerCeiling {
+			return false
+		}
+	}
+
+	b.begin(opIndexSize)
+	b.data = sizeReport{size, ix.estimate.now}.append(b.data)
+	return true
+}
+
+// measureAccepted returns the bytes that this node has built of the indexes that count toward maxmemory, and whether
+// those indexes have scanned all keys.
+func (ix *indexes) measureAccepted() (built int, isComplete bool) {
+	isComplete = true
+	for number := range ix.data.used {
+		if ix.catalogOf(number).len() == 0 || !ix.data.isHere(number) {
+			continue
+		}
+
+		k := ix.of(number)
+		k.count()
+		built += k.bytes - k.pendingBytes
+		isComplete = isComplete && k.hasScannedAccepted()
+	}
+	return built, isComplete
+}
+
+// projection bounds the final size of the accepted indexes at a leader that is still building them. Without the reports
+// of such a leader, even light traffic would soon take the estimate to the limit.
+//
+// A document adds at least as many new words to a partial index as to the complete index, so the leader can measure
+// the growth. Freed memory is never subtracted, because the scan may find the freed words again in other documents.
+type projection struct {
+	// term is the term in which the projection began, or 0. A later term ends the projection, because the node may
+	// have lost the leadership, or may have replayed better reports since then.
+	term  uint64
+	base  int // base is the estimate at the beginning.
+	added int // added is the growth by writes since the beginning.
+}
+
+func (p *projection) runsIn(term uint64) bool { return p.term != 0 && p.term == term }
+
+func (p *projection) add(bytes int64) { p.added = min(p.added+int(max(bytes, 0)), growthMax) }
+
+// end must be called when the accepted indexes change otherwise than by a write or by their scan.
+func (p *projection) end() { *p = projection{} }
+
+// finalBytes returns the projected size, given the current estimate and the bytes that are built. It begins the
+// projection if necessary.
+func (p *projection) finalBytes(term uint64, estimated, built int) int {
+	if !p.runsIn(term) {
+		*p = projection{term: term, base: estimated}
+	}
+
+	// The built part has every document that was written since the beginning, and so bounds the growth too.
+	projected := p.base + min(p.added, built)
+	return max(min(projected, estimated), built)
+}
+
+// followProjected reindexes a key in one index, and adds the growth to the projection.
+func (ix *indexes) followProjected(k *keyspaceIndexes, b *builtIndex, rec Record, ch *keyChange) {
+	// The words that an overwrite frees would hide the words that it adds, so the new words keep their price.
+	if len(b.prefixes) > 0 && searchIndex(b).HasDocument(rec.Key()) {
+		ix.projection.add(ix.growth.takeWordBytes())
+	}
+
+	before := k.sizeOf(b)
+	b.follow(rec, ch, ix.entry.clockMs, &ix.document)
+	ix.projection.add(int64(k.sizeOf(b) - before))
+}
