@@ -81,6 +81,19 @@ func TestSmallestContainerSetsDefaultMemoryLimit(t *testing.T) {
 	c.expect("+OK\r\n", "SET", "a", "1")
 }
 
+func TestContainerLimitsTheFirstWritesAfterLoading(t *testing.T) {
+	h := newHarness(t)
+	h.srv.SetLoading(true)
+	h.srv.Flush(h.now)
+	members := &h.rep.status.Groups[0].Members
+	*members = append(*members, MemberStatus{Number: 2, Memory: 40 << 10})
+	h.srv.SetLoading(false)
+
+	c := h.dial()
+	c.expect("+OK\r\n", "SET", "big", strings.Repeat("x", 20<<10))
+	c.expect("-OOM command not allowed when used memory > 'maxmemory'.\r\n", "SET", "a", "1")
+}
+
 func TestTinyMaxmemoryRejectsFirstWrite(t *testing.T) {
 	newHarness(t, "--maxmemory", "1").dial().expect("-OOM command not allowed when used memory > 'maxmemory'.\r\n", "SET", "a", "1")
 }
