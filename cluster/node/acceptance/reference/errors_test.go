@@ -33,7 +33,8 @@ var errorSections = []struct {
 			"Yes, preferably on another node."},
 		{"CLUSTERDOWN", "The node knows no leader to which it could redirect a cluster-mode client.", "No",
 			"Yes, preferably on another node."},
-		{"LOADING", "The node is starting or catching up, a full synchronization from Redis is in progress, " +
+		{"LOADING", "The node is starting or catching up, a new cluster waits for its voters, " +
+			"a full synchronization from Redis is in progress, " +
 			"or a search index is still being built.", "No", "Yes, after a delay or on another node."},
 		{"TRYAGAIN", "A database or an index is changing shards, a long read was canceled for lack of memory, or " +
 			"`REPLICAOF NO ONE` came before the full synchronization was complete.", "No",
