@@ -90,7 +90,7 @@ func Restore(cfg Config, build func(*Replay) error) error {
 
 		n.Restoring = false
 		n.markRestored(n.cfg.Groups)
-		return n.bootstrapper.found()
+		return n.bootstrapper.found(1)
 	})
 	if err != nil {
 		return err

@@ -120,7 +120,7 @@ func (a *authorizer) authenticate(c *Conn, cr credentials) engine.Error {
 	isAccepted := a.accepts(cr)
 	switch {
 	case a.gate.Has(flow.Loading) && (!isAccepted || a.isPasswordlessLocalUser(cr.user)):
-		return errLoading // The configuration does not know the user, or accepts any text as its password.
+		return a.loadingError() // The configuration does not know the user, or accepts any text as its password.
 	case isAccepted:
 		a.logIn(c, cr, isCurrent)
 		return ""

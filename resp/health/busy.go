@@ -58,7 +58,8 @@ func replica(v *view) []finding {
 
 func loading(v *view) []finding {
 	nodes := v.where(func(n *Node) bool {
-		return (n.observes(Loading) || n.Fields["loading"] == "1") && n.Fields["join_trouble"] == ""
+		isLoading := n.observes(Loading) || n.Fields["loading"] == "1"
+		return isLoading && n.Fields["join_trouble"] == "" && !n.awaitsVoters()
 	})
 	if len(nodes) == 0 {
 		return nil

@@ -32,6 +32,7 @@
 //	durability.go       the durability of an acknowledged write
 //	commands.go         steps and commands that fit the installation and the reader
 //	quorum.go           findings on groups without a leader, and when to advise a recovery
+//	forming.go          findings on a new cluster that waits for its voters
 //	recovery.go         findings on losses of data, and on a recovery that is in conflict with old members
 //	absent.go           findings on stopped, unreachable and leaving nodes
 //	peers.go            findings from what the nodes see of each other

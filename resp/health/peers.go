@@ -261,7 +261,10 @@ func twoVotes(v *view) []finding {
 
 // joining finds new nodes that are to become voters.
 func joining(v *view) []finding {
-	nodes := v.where(func(n *Node) bool { return !n.Voter && n.State != Down && n.Fields["joins"] == "1" })
+	nodes := v.where(func(n *Node) bool {
+		isLearner := !n.Voter && n.State != Down
+		return isLearner && n.Fields["joins"] == "1" && !n.awaitsVoters()
+	})
 	if len(nodes) == 0 {
 		return nil
 	}

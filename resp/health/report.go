@@ -89,6 +89,9 @@ func Judge(nodes []Node) Report {
 		found = append(found, find(&views[i], finders, views[i].shard)...)
 	}
 	found = append(found, find(&all, clusterFinders, "")...)
+	if missing := founderMissing(&all); missing != nil {
+		found = missing
+	}
 
 	unknown := r.countVotes(views, &all)
 	s := observe(nodes, views)
@@ -180,6 +183,9 @@ func newView(nodes []Node, groups []*group) view {
 	running := v.where(func(n *Node) bool { return n.State == Up })
 	if len(running) > 0 {
 		served := slices.IndexFunc(running, func(n *Node) bool { return !n.observes(withoutQuorum...) })
+		if served < 0 { // In a new cluster, only the founder accepts commands.
+			served = slices.IndexFunc(running, func(n *Node) bool { return n.awaitsVoters() && n.isFounder() })
+		}
 		v.host = running[max(served, 0)].Address
 	}
 	v.needed = v.voters/2 + 1

@@ -160,7 +160,7 @@ func (s *serving) detail() string {
 		} else {
 			sentence += " have failed " + s.on(s.affected(o)) + " for " + span(max(o.Seconds, 1)*1000)
 		}
-		sentences = append(sentences, sentence+": "+o.why()+".")
+		sentences = append(sentences, sentence+": "+s.why(o)+".")
 	}
 	if s.isFailure() && len(s.working) > 0 {
 		sentences = append(sentences, "Reads and writes are available "+s.on(s.working)+".")
@@ -196,7 +196,12 @@ var effects = map[Cause]string{
 	Unplaced:    "no shard owns them",
 }
 
-func (o *Outage) why() string {
+// why describes the causes of an outage.
+func (s *serving) why(o Outage) string {
+	if o.Reads == Loading && slices.ContainsFunc(s.affected(o), (*Node).awaitsVoters) {
+		return "the new cluster does not have its voters yet (-LOADING)"
+	}
+
 	var reasons []string
 	for _, cause := range slices.Compact([]Cause{o.Reads, o.Writes}) {
 		if text, isKnown := effects[cause]; isKnown {

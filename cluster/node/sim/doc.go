@@ -167,6 +167,8 @@
 //	    check holds no writes. The runs with evictions end with this phase (full_cache.go).
 //	C36 A detached copy of a shard has exactly the keys and values that the shard serves. Each lasting key is in the
 //	    copy of a shard, unless a shard reports a handover (shard_copies.go).
+//	C37 A new cluster of three or more nodes survives the loss of any one node from its first acknowledged write on
+//	    (faults_bootstrap.go, scenario_bootstrap_test.go).
 //
 // # Testing the checks
 //

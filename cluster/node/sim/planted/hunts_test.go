@@ -20,7 +20,7 @@ type flags = []string
 // hunts has one hunt for each check of the simulator, or several if the check has independent parts. The flags select
 // runs in which the mistake shows often, so that no hunt depends on a lucky seed.
 //
-// C28, C30 to C33 and C35 fire in the rows' scenarios.
+// C28, C30 to C33, C35 and C37 fire in the rows' scenarios.
 var hunts = []hunt{
 	{"C1", "local-clock", `entry \d+ is \(term`, nil},
 	{"C2", "clock-unchecked", "the time of a wrong clock",

@@ -1,0 +1,17 @@
+package planted
+
+// inBootstrap lists deliberate bugs in the wait of a new cluster for its voters.
+var inBootstrap = []row{
+	{"bootstrap-founder-serves-alone", []change{
+		{"cluster", "bootstrapper.found", `>= tolerantSize`, `> tolerantSize`},
+	}, scenario("TestFirstWriteSurvivesAnyNode", "C37: |to GET")},
+	{"bootstrap-ends-in-joint-configuration", []change{
+		{"cluster", "formation.hasVoters", `|| slices.Equal(g.conf.GetVotersOutgoing(), founder)`, ``},
+	}, scenario("TestFirstWriteSurvivesAnyNode", "C37: ")},
+	{"bootstrap-learner-serves", []change{
+		{"cluster", "bootstrapper.adopt", `= t.Forming`, `= false`},
+	}, scenario("TestLearnerWaitsWithItsFounder", "C37: node 2 replies")},
+	{"bootstrap-restart-ends-the-wait", []change{
+		{"cluster", "formation.isWaived", `&& len(f.cfg.Join) < tolerantSize`, ``},
+	}, scenario("TestBootstrapWaitSurvivesRestarts", "C37: node . replies")},
+}

@@ -1,0 +1,93 @@
+package health
+
+import (
+	"slices"
+	"strings"
+)
+
+// This file has the findings on a new cluster whose founder is still the only voter.
+
+func (n *Node) awaitsVoters() bool { return n.Fields["awaits_voters"] != "" }
+
+// isFounder reports whether the node has bootstrapped its cluster.
+func (n *Node) isFounder() bool { return n.Int("number") == 1 }
+
+// forming finds a new cluster that waits for its voters. Other findings name the obstacle, if there is one.
+func forming(v *view) []finding {
+	nodes := v.where((*Node).awaitsVoters)
+	if len(nodes) == 0 {
+		return nil
+	}
+
+	_, seconds := v.observing(Loading)
+	f := finding{
+		Kind: "forming", Headline: "The new cluster waits for its other nodes to become voters",
+		Detail: "The first node is the only voter so far, so the data would have one copy. Two more nodes must join, " +
+			"connect over cluster-port, and receive the data.",
+		Seconds: seconds, Nodes: ids(nodes),
+	}
+	if i := slices.IndexFunc(nodes, (*Node).isFounder); i >= 0 {
+		f.Steps = v.completeCluster(nodes[i])
+	} else {
+		f.Steps = []Step{step(Inspect, "Run foxtail status at the first node, which knows all members", "")}
+	}
+	return []finding{f}
+}
+
+// completeCluster returns the ways to end the wait of a running founder, beginning with the way to three voters.
+func (v *view) completeCluster(founder *Node) (steps []Step) {
+	others := v.where(func(n *Node) bool { return n != founder && n.Fields["shard"] == founder.Fields["shard"] })
+	down := slices.DeleteFunc(slices.Clone(others), func(n *Node) bool { return n.State != Down })
+	const withTwo = "To continue with two voters, which tolerate no failure, "
+
+	switch {
+	case len(down) > 0:
+		steps = append(steps, step(CheckNetwork, "Make sure that "+names(down)+verb(down, " runs", " run")+
+			", even with an empty directory, and that no firewall closes cluster-port", "", down...))
+	case len(others) < 2:
+		steps = append(steps, step(StartNode, "Start the nodes that have not joined, or read their logs", ""))
+	default:
+		return []Step{v.watch("Wait while "+names(others)+" copy the data", others...)}
+	}
+
+	switch {
+	case len(others) == 2 && len(down) == 1:
+		steps = append(steps, step(RemoveNode, withTwo+"remove "+down[0].Name,
+			cli(founder.Address, "RAFT SERVER REMOVE "+down[0].ID), down[0]))
+	case len(others) == 1 && len(down) == 0:
+		steps = append(steps, step(PromoteNode, withTwo+"promote "+others[0].Name,
+			cli(founder.Address, "RAFT SERVER PROMOTE "+others[0].ID), others[0]))
+	}
+
+	alone := "restart " + founder.Name + " without join"
+	if founder.mode() == inMemory {
+		alone = "stop all nodes, delete the files members-* of " + founder.Name + ", and start that node without join"
+	}
+	return append(steps, step(FixConfig, "If one node is enough, "+alone+". With cluster-seed, lower the cluster size "+
+		"instead", "", founder))
+}
+
+// founderMissing finds a new cluster whose only voter has stopped, or has restarted without its data. The finding
+// replaces all others, which would advise waiting or a recovery.
+func founderMissing(v *view) []finding {
+	const startOver = "stop all nodes, move the files out of their data directories, and start the nodes again. " +
+		"Repeat any import or restore, ACL SETUSER and CONFIG SET"
+
+	if nodes := v.where(func(n *Node) bool { return n.Fields["founder_lost"] != "" }); len(nodes) > 0 {
+		return []finding{{
+			Kind: "founder-lost", Headline: "The first node lost its data before the new cluster had other voters",
+			Detail: "The other nodes that reply still wait for that node, so the cluster must be bootstrapped again.",
+			Nodes:  ids(nodes), Steps: []Step{step(RejoinNode, capitalized(startOver), "")},
+		}}
+	}
+
+	down := v.where(func(n *Node) bool { return n.isFounder() && n.State == Down })
+	if len(down) == 0 || len(v.where((*Node).awaitsVoters)) == 0 {
+		return nil
+	}
+	lost := step(RejoinNode, "If "+down[0].Name+" has lost its data, and no other node has become a voter, "+startOver, "")
+	return []finding{{
+		Kind: "founder-down", Headline: "The new cluster waits for its only voter, " + down[0].Name,
+		Detail: strings.TrimSpace(whyAbsent(down)), Nodes: ids(down), Steps: append(v.bringBack(down), lost),
+	}}
+}
