@@ -180,6 +180,9 @@ func (e *election) leaderDied() {
 	e.fastAfter(3)
 }
 
+// won cancels the next early campaign, which would disturb a prompt handover of the leadership.
+func (e *election) won() { e.fastAt = 0 }
+
 func (e *election) fastAfter(ticks int) {
 	g := e.g
 	d := time.Duration(g.n.cfg.TickMs) * time.Millisecond

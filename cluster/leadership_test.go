@@ -201,3 +201,52 @@ func TestHandoverEndsWhenOnlyTheSuccessorLags(t *testing.T) {
 		t.Errorf("after a second, the write has the result %+v", write)
 	}
 }
+
+func TestLeaderWithoutIndexesHandsOverOnlyToANodeWithThem(t *testing.T) {
+	c := newPreferring(t, 811, 3, nil)
+	for _, i := range []int{3, 2, 1} {
+		c.node(i).n.Serving().AnnounceIndexing(true)
+		c.work()
+	}
+	c.keepsLeader(5 * time.Second)
+
+	c.node(2).n.Serving().AnnounceIndexing(false)
+	c.until("the node with indexes leads", time.Second, func() bool { return c.leader() == c.node(2) })
+	c.keepsLeader(5 * time.Second)
+	c.appliedAll()
+	if !c.node(1).n.Serving().Progress().LeaderHasIndexes {
+		t.Error("the former leader does not know that its successor has the indexes")
+	}
+}
+
+// A campaign that is left over from a failover would fall into the handover, when the node knows no leader.
+func TestElectedNodeWithoutIndexesHandsOverInOneTerm(t *testing.T) {
+	handovers := 0
+	for seed := range uint64(12) {
+		c := newPreferring(t, 820+seed, 3, nil)
+		indexing, complete := c.node(2), c.node(3)
+		indexing.n.Serving().AnnounceIndexing(true)
+		c.run(time.Second)
+
+		c.kill(1)
+		g := indexing.n.groups.all[1]
+		c.until("a survivor leads", 3*time.Second, func() bool { return g.isLeader() || c.leader() == complete })
+		if !g.isLeader() {
+			continue
+		}
+		if g.election.fastAt != 0 {
+			t.Errorf("seed %d: the winner has planned another campaign", seed)
+		}
+
+		handovers++
+		elected := g.term
+		c.until("the node with indexes leads", 400*time.Millisecond, func() bool { return c.leader() == complete })
+		c.keepsLeader(time.Second)
+		if got := c.term(); got != elected+1 {
+			t.Errorf("seed %d: the handover of term %d has ended in term %d", seed, elected, got)
+		}
+	}
+	if handovers == 0 {
+		t.Error("the node without indexes was never elected")
+	}
+}

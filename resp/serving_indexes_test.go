@@ -73,3 +73,28 @@ func TestStartingFollowerIsReadyOnlyWithItsIndexes(t *testing.T) {
 		})
 	}
 }
+
+func TestFormerLeaderAwaitsItsIndexesOnlyBesideABetterLeader(t *testing.T) {
+	for isFirstLeader, want := range map[bool]string{false: "-LOADING", true: "+PONG"} {
+		n := newObservedNode(t)
+		n.applyForeign("EVAL", "for i = 1, 5000 do redis.call('hset', i, 't', 'word') end", "0")
+		n.applyForeign("FT.CREATE", "x", "SCHEMA", "t", "TEXT")
+		n.rep.progress.Leads = isFirstLeader
+		n.rep.works = true
+		n.pass(10 * time.Second)
+		n.expectState(want, "ok", "ok")
+
+		for _, leads := range []bool{true, false} {
+			n.rep.progress.Leads = leads
+			n.pass(time.Second)
+			n.expectState("+PONG", "ok", "ok")
+			if n.srv.LacksIndexes() == isFirstLeader {
+				t.Errorf("LacksIndexes and being the first leader are both %v", isFirstLeader)
+			}
+		}
+
+		n.rep.progress.LeaderHasIndexes = true
+		n.pass(time.Second)
+		n.expectState(want, "ok", "ok")
+	}
+}
