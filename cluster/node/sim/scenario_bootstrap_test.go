@@ -167,7 +167,9 @@ func TestOperatorEndsBootstrapWait(t *testing.T) {
 				remedy(c, c.nodes[0])
 				c.awaitReady(c.nodes[:2]...)
 				c.connect(c.nodes[1]).expect(history.OK, "SET", "k", "1")
-				c.until("the unreachable node learns of the end", formLimit, func() bool { return !c.nodes[2].node.Forming })
+				c.until("the unreachable node learns of the end", formLimit, func() bool {
+					return !c.nodes[2].node.Status().AwaitsVoters
+				})
 			})
 		})
 	}
