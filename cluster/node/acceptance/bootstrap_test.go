@@ -61,8 +61,11 @@ func TestControlRestoreExplainsItsWaitAndCanBeCancelled(t *testing.T) {
 	t.Parallel()
 	source := backupWithPassword(t, "")
 	c := alike(t, 3, "--await-restore", "yes")
+	for _, n := range c.Nodes {
+		addControlSocket(t, n)
+	}
+
 	first, third := c.Nodes[0], c.Nodes[2]
-	addControlSocket(t, first)
 	reachable := third.Args
 	third.Args = slices.Concat(reachable, []string{"--cluster-announce-bus-port", fmt.Sprint(harness.FreePort(t))})
 	for _, n := range c.Nodes {
