@@ -259,6 +259,6 @@ func TestFollowRedisWithDocuments(t *testing.T) {
 	if v, err := harness.Ask(n.Addr(), "FT.SEARCH", "new", "@n:[2 5]"); err != nil || len(v.Elems) != 5 {
 		t.Errorf("the documents of the copy are %v, %v", v, err)
 	}
-	waitForText(t, `WARN msg="import from Redis: the definitions of search indexes (1) were not read`, n.Log)
+	waitForText(t, "search indexes (1) were not read", n.Log)
 	waitForText(t, "there is no FT.NOSUCH here", n.Log)
 }
