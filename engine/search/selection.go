@@ -58,6 +58,31 @@ func (s selection) all(yield func(uint32) bool) {
 	}
 }
 
+// batches yields the documents in order, several at a time. Each batch overwrites the previous one.
+func (s selection) batches(yield func([]uint32) bool) {
+	const size = 64
+	batch := make([]uint32, 0, size)
+	for i, b := range s {
+		if b == nil {
+			continue
+		}
+
+		for doc := range ones(b[:], uint32(i*blockSize)) {
+			if len(batch) == size {
+				if !yield(batch) {
+					return
+				}
+				batch = batch[:0]
+			}
+			batch = append(batch, doc)
+		}
+	}
+
+	if len(batch) > 0 {
+		yield(batch)
+	}
+}
+
 // addSet adds the documents of set to s, and returns the work done in steps. If the selection within is not nil,
 // addSet skips the blocks that are nil there.
 func (s selection) addSet(set *docSet, within selection) (steps int) {

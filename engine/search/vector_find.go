@@ -115,15 +115,6 @@ func prepareVectors(r *Request, searchers []*searcher, env Env) error {
 
 func (s *searcher) vectorsOf(f *Field) *vectorIndex { return s.x.fields[f.position].vectors }
 
-// foresee reports an estimate of upcoming work to Env.Foresee. It returns false if the query must stop.
-func (s *searcher) foresee(steps int) bool {
-	s.flush()
-	if s.err == nil && s.measurer.env.Foresee != nil {
-		s.err = s.measurer.env.Foresee(steps)
-	}
-	return s.err == nil
-}
-
 // findVectors adds the matches of vector clause n to the selection found. For VECTOR_RANGE these are the documents
 // within the radius. For KNN they are all eligible documents, from which keepNearest later chooses.
 func (s *searcher) findVectors(n *query.Node, found, within selection) {

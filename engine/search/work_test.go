@@ -71,3 +71,37 @@ func TestQueriesHaveBoundedMemory(t *testing.T) {
 		t.Errorf("90,000 words in 64 parts end with %v", err)
 	}
 }
+
+func TestLongRankingIsForeseen(t *testing.T) {
+	s := newStore(t, "i SCHEMA t TEXT g TAG")
+	for i := range 4000 {
+		s.put(fmt.Sprint(i), object{"t": "fox" + strings.Repeat(" owl", i%7), "g": "x"})
+	}
+
+	for _, line := range []string{"fox", "fox|owl", "fox|@g:{x}"} {
+		var done, doneBefore, foreseen int
+		env := Env{
+			Work: func(steps int) error {
+				done += steps
+				return nil
+			},
+			Foresee: func(steps int) error {
+				doneBefore, foreseen = done, steps
+				return nil
+			},
+		}
+		if _, err := Run([]*Index{s.Index}, request(t, s.def, line), env); err != nil {
+			t.Fatal(err)
+		}
+		rest := done - doneBefore
+		if rest < done/2 || foreseen < rest/2 || foreseen > rest*5/4 {
+			t.Errorf("%s: after %d steps, %d more were foreseen and %d taken", line, doneBefore, foreseen, rest)
+		}
+
+		errLong := errors.New("long")
+		env.Foresee = func(int) error { return errLong }
+		if _, err := Run([]*Index{s.Index}, request(t, s.def, line), env); err != errLong {
+			t.Errorf("%s: a refused estimate ends the query with %v", line, err)
+		}
+	}
+}

@@ -16,7 +16,7 @@ import (
 func usesOf(x *Index, doc uint32) map[string]string {
 	r := *x.records.Get(doc)
 	r.flatten(nil)
-	uses := map[string]string{"the record": fmt.Sprint(r.length, r.maxCount, r.positions, r.fieldEnds())}
+	uses := map[string]string{"the record": fmt.Sprint(x.length(doc), r.maxCount, r.positions, r.fieldEnds())}
 	for i, e := range r.entries {
 		w := x.words.Get(e.word)
 		uses[w.text] = fmt.Sprint(r.use(i), w.runs[0].list)

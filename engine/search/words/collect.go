@@ -196,7 +196,7 @@ func (c *collector) inOrder(yield func(*found) bool) {
 
 // record encodes the collected words as the document's record.
 func (c *collector) record() record {
-	r := record{length: c.length, positions: c.positions}
+	r := record{positions: c.positions}
 	r.entries = make([]entry, 0, c.count)
 	for f := range c.inOrder {
 		r.maxCount = max(r.maxCount, f.count)

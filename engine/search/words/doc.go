@@ -8,8 +8,9 @@
 // # Structure
 //
 // An ordered tree gives each word a number. A word has postings: its documents in ascending order, with the fields
-// in which they have it. A document has a record: its words with their counts and positions. Postings find
-// candidates; phrases and scores read records. The record is also how a document is removed without its text.
+// in which they have it and its count (summary.go). A document has a length, and a record: its words with their counts
+// and positions. Postings and lengths suffice to find and score most documents (cursor.go). Positions, and whatever
+// does not fit in a posting, come from records. The record is also how a document is removed without its text.
 // A stem is indexed as a word of its own, behind a mark.
 //
 // A record also has a hash of its texts, so that Put does not tokenize unchanged ones. Extend appends values to a
