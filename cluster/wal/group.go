@@ -28,15 +28,16 @@ type group struct {
 	bytes int64 // total record size of the entries (base, last], including headers
 
 	tail tail
-	fill fill
+
+	// copies holds, by index and during a replay, the relocated entries whose original segment has been deleted. They
+	// wait here until they adjoin the entries from have on, because locs cannot have gaps.
+	copies map[uint64]entryCopy
 }
 
-// fill collects, during a replay, relocated entries whose original segment has been deleted. They are collected in
-// index order until they adjoin the entries with known locations (group.have).
-type fill struct {
-	first uint64
-	locs  []loc
-	terms []uint64
+// entryCopy is the newest copy of a relocated entry.
+type entryCopy struct {
+	term uint64
+	at   loc
 }
 
 type hardState struct{ term, vote, commit uint64 }
@@ -95,43 +96,39 @@ func (l *Log) move(g *group, index, term uint64, at loc) {
 		return
 	}
 
-	// The entry's old segment is gone. g.locs cannot have gaps, so g.fill collects consecutive entries until they reach
-	// the first known location.
-	f := &g.fill
-	if len(f.locs) == 0 || f.first+uint64(len(f.locs)) != index {
-		*f = fill{first: index}
+	// The entry's old segment is gone.
+	if g.copies == nil {
+		g.copies = map[uint64]entryCopy{}
 	}
-	f.locs = append(f.locs, at)
-	f.terms = append(f.terms, term)
-	if index+1 == g.have {
-		l.join(g)
-	}
+	g.copies[index] = entryCopy{term, at}
+	l.join(g)
 }
 
-// join prepends the relocated entries collected in g.fill, which end just before g.have, to the group's known entries.
+// join prepends the copies that directly precede g.have to the group's known entries, except for compacted entries.
 func (l *Log) join(g *group) {
-	f := g.fill
-	g.fill = fill{}
-	if f.first <= g.base {
-		skip := g.base + 1 - f.first
-		f.first, f.locs, f.terms = g.base+1, f.locs[skip:], f.terms[skip:]
+	var locs []loc
+	for g.have > g.base+1 {
+		c, ok := g.copies[g.have-1]
+		if !ok {
+			break
+		}
+
+		g.have--
+		locs = append(locs, c.at)
+		g.bytes += recordSize(int64(c.at.size))
+		l.hold(c.at)
+
+		if len(g.runs) == 0 || g.runs[0].term != c.term {
+			g.runs = slices.Insert(g.runs, 0, termRun{term: c.term})
+		}
+		g.runs[0].first = g.have
 	}
 
-	// Terms are run-length encoded. If a term continues into the known entries, its two runs become one.
-	var runs []termRun
-	for i, at := range f.locs {
-		if n := len(runs); n == 0 || runs[n-1].term != f.terms[i] {
-			runs = append(runs, termRun{f.first + uint64(i), f.terms[i]})
-		}
-		g.bytes += recordSize(int64(at.size))
-		l.hold(at)
+	slices.Reverse(locs)
+	g.locs = slices.Insert(g.locs, 0, locs...)
+	if g.have == g.base+1 {
+		g.copies = nil
 	}
-	if len(g.runs) > 0 && len(runs) > 0 && g.runs[0].term == runs[len(runs)-1].term {
-		g.runs = g.runs[1:]
-	}
-	g.runs = append(runs, g.runs...)
-	g.locs = append(f.locs, g.locs...)
-	g.have = f.first
 }
 
 // truncate drops the entries from index on.
@@ -157,6 +154,9 @@ func (l *Log) truncate(g *group, index uint64) {
 		g.runs = g.runs[:n-1]
 	}
 	l.reclaim = true
+
+	// A relocation that a crash has interrupted is complete once the entries without a copy are dropped.
+	l.join(g)
 }
 
 // compact drops the entries up to index.
