@@ -303,3 +303,49 @@ func TestInMemoryShardsRecoverWithoutRestart(t *testing.T) {
 		return len(c.node(5).n.groups.byID(2).conf.GetVoters()) == 3
 	})
 }
+
+// A node restarts after it has discarded its metadata for a new epoch, and before the recovered metadata has arrived.
+// Without the former metadata, the node would look for all databases on the first shard.
+func TestFormerMetadataSurvivesARestart(t *testing.T) {
+	t.Run("in the new epoch", func(t *testing.T) { restartWithFormerMetadata(t, nil) })
+	t.Run("before the epoch is stored", func(t *testing.T) { restartWithFormerMetadata(t, errors.New("killed")) })
+}
+
+// restartWithFormerMetadata gives writeErr as the result to the write that stores the new epoch.
+func restartWithFormerMetadata(t *testing.T, writeErr error) {
+	c := newEpochs(t, 5, 2, 3)
+	c.writeTo(1, "one", 1)
+	move, err := c.wantMove(1, 3, 2)
+	if err := errors.Join(err, c.endMove(3, move.Number, true)); err != nil {
+		t.Fatal(err)
+	}
+	c.run(time.Second)
+	c.killEach(2, 3, 4)
+	if err := c.node(5).recoverAgain(); err != nil {
+		t.Fatal(err)
+	}
+
+	d := c.node(1)
+	d.expect = func(err error) bool { return errors.Is(err, writeErr) }
+	d.fs.OnWrite = func(string, int64, int) error {
+		if d.n.Epochs[0].Number == 0 {
+			return nil
+		}
+		return writeErr
+	}
+	c.until("the metadata is discarded", 20*time.Second, func() bool { return d.n.Former != nil })
+
+	c.killEach(1, 5)
+	d.fs.OnWrite = nil
+	c.restart(1)
+	if shard := d.n.Places().ShardOf(3); shard != 2 || d.n.MetaIndex() != 0 {
+		t.Fatalf("database 3 is on shard %d at index %d, want shard 2 at index 0", shard, d.n.MetaIndex())
+	}
+	c.writeTo(1, "two", 1)
+
+	c.restart(5)
+	c.until("both agree on group 0", 20*time.Second, c.agreesOnMeta)
+	if want := []string{"one", "two"}; !slices.Equal(d.sm.entries, want) || d.n.Places().ShardOf(3) != 2 {
+		t.Errorf("the node has %q, and database 3 is on shard %d", d.sm.entries, d.n.Places().ShardOf(3))
+	}
+}
