@@ -457,3 +457,21 @@ func TestMoveFromTheWrongShardIsDropped(t *testing.T) {
 		}
 	}
 }
+
+// A slot range that has never moved by itself came to its shard with database 0. A survivor of the former shard that
+// has missed this move must neither keep the range nor win it back.
+func TestSlotRangeInheritsTheMoveOfDatabaseZero(t *testing.T) {
+	const staleMove, move = 1, 2
+	for _, slots := range []int{maxDatabases, maxNumbers - 1} {
+		m := settled(t, metaOp{Kind: "moved", Move: staleMove},
+			metaOp{Kind: "move", DB: 0, Shard: 2}, metaOp{Kind: "moved", Move: move, Arrived: true},
+			metaOp{Kind: "settled", Move: move}, metaOp{Kind: "cut"}, metaOp{Kind: "divided"})
+
+		if number, hasLeft := m.mayHaveLeft(slots, 1, staleMove); number != move || !hasLeft {
+			t.Errorf("%s has left shard 1: %v, with move %d, want move %d", nameOf(slots), hasLeft, number, move)
+		}
+		if err := m.hasPlace(slots, 1, staleMove); err != nil || m.shardOf(slots) != 2 {
+			t.Errorf("after a stale report, %s is on shard %d: %v", nameOf(slots), m.shardOf(slots), err)
+		}
+	}
+}

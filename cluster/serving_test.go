@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 )
@@ -19,5 +20,39 @@ func TestProgressReportsAQuorumWithoutRoom(t *testing.T) {
 		if p := leader.n.Serving().Progress(); p.DiskFull || p.QuorumLacksSpace != (i == 1) {
 			t.Errorf("with %d full followers: %+v", i+1, p)
 		}
+	}
+}
+
+// The server takes a log that stands still for a failure only while something is pending.
+func TestProgressReportsPendingWrites(t *testing.T) {
+	c := stallable(t, 142, 5, Always)
+	c.run(time.Second)
+	leader := c.leader()
+	others := slices.DeleteFunc(slices.Clone(c.nodes), func(d *testNode) bool { return d == leader })
+	proposer, stalled := others[0], others[1:]
+	check := func(d *testNode, when string, want bool) {
+		t.Helper()
+		if got := d.n.Serving().Progress().Pending; got != want {
+			t.Errorf("%s, Pending is %v", when, got)
+		}
+	}
+
+	for _, d := range stalled {
+		d.delay = true
+	}
+	proposer.propose("write")
+	check(proposer, "with an unsent proposal", true)
+	check(leader, "before the proposal arrives", false)
+
+	c.run(50 * time.Millisecond)
+	check(stalled[0], "with an unwritten entry", true)
+	check(leader, "with an uncommitted entry", true)
+
+	for _, d := range stalled {
+		d.endStall()
+	}
+	c.run(200 * time.Millisecond)
+	for _, d := range c.nodes {
+		check(d, "after the commit", false)
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	pb "go.etcd.io/raft/v3/raftpb"
 )
 
 // cutOffAndBack returns a cluster with a follower that has missed more than the leader's log keeps, and has just begun
@@ -199,4 +201,27 @@ func TestRefusedSnapshotsAreRepeatedRarely(t *testing.T) {
 		t.Errorf("%d transfers in 10 s", transfers)
 	}
 	c.until("settled", 5*time.Second, c.settled)
+}
+
+// The leader's log still continues the log that the follower has discarded. So the leader sends entries after the
+// failed transfer, and would take every rejection for a stale one.
+func TestWipedNodeIsRefilledAfterAFailedSnapshot(t *testing.T) {
+	c := newTestCluster(t, 73, 3, func(cfg *Config) { cfg.InMemory = true })
+	c.commit("before")
+	l := c.leader()
+	f := c.node(1 + l.i%3)
+	g := f.n.groups.all[1]
+
+	write := l.propose("missed")
+	meta := &pb.SnapshotMetadata{Index: new(g.lastWritten() + 1), Term: new(g.term), ConfState: g.conf}
+	m := &pb.Message{Type: pb.MsgSnap.Enum(), Term: new(g.term), Snapshot: &pb.Snapshot{Metadata: meta}}
+	g.receiver.begin(f.n.peers.byNumber[l.n.Number], 1, twoCopiesBytes+1, m)
+	c.until("the others commit", time.Second, func() bool { return write.applied == 1 })
+	g.receiver.fail(g.receiver.incoming, errTransferAborted)
+	if g.lastWritten() != 0 || len(f.sm.entries) != 0 {
+		t.Fatalf("the follower has kept its log or its state\n%s", c)
+	}
+
+	c.until("the follower is refilled", 5*time.Second, func() bool { return len(f.sm.entries) > 0 })
+	c.requireEntries("before", "missed")
 }

@@ -165,4 +165,15 @@ var inCluster = []row{
 	{"disaster-term-again", []change{
 		{"cluster", "group.dateTerm", `now > g.term+1`, `now == 0`},
 	}, test("cluster", "TestTermsAreNotReusedAfterFullRestart", "the first new entry has term")},
+
+	// Deliberate bugs in rarely used branches that decide about data.
+	{"busy-sink-aborted", []change{
+		{"cluster", "snapshotReceiver.drop", `if !in.busy {`, `if true {`},
+	}, test("cluster", "TestNewTermEndsATransferAfterItsRunningWrite", `the calls \["abort" "write"`)},
+	{"slot-range-without-move", []change{
+		{"cluster", "meta.placedBy", `if db >= maxDatabases {`, `if false {`},
+	}, test("cluster", "TestSlotRangeInheritsTheMoveOfDatabaseZero", "after a stale report, .* is on shard 1")},
+	{"nothing-pending", []change{
+		{"cluster", "Serving.Progress", `p.Pending =`, `_ =`},
+	}, test("cluster", "TestProgressReportsPendingWrites", "Pending is false")},
 }
