@@ -1,0 +1,217 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/wal"
+)
+
+const joinOfThree = "n1:1 n2:1 n3:1"
+
+// rivalVote is the request of a founder that no node of a test can reach.
+var rivalVote = bootstrapVote{Founder: "rival", At: "n9:1", Round: 1}
+
+// newBallot returns three empty nodes. Node 1 has seen the others, and asks for their consent in its next turn.
+func newBallot(t *testing.T) *testCluster {
+	c := &testCluster{t: t, net: newTestNet(1), rand: newTestNet(1).rand}
+	c.edit = func(cfg *Config) {
+		d := c.at(cfg.Announce.Bus())
+		cfg.AloneWait = time.Minute
+		cfg.Ask = func(addr string, q Question, body []byte, done func([]byte, error)) {
+			c.askNow(addr, q, body, func(b []byte, err error) { d.posts = append(d.posts, func() { done(b, err) }) })
+		}
+	}
+	for range 3 {
+		c.start(c.addNode(), joinOfThree)
+	}
+	c.step()
+	return c
+}
+
+func (d *testNode) mustAgree(b bootstrapVote) {
+	d.c.t.Helper()
+	if err := d.n.bootstrapper.agree(b); err != nil {
+		d.c.t.Fatal(err)
+	}
+}
+
+// requireNoBootstrap lets the attempt of node 1 end, and checks that no node is still bound to node 1.
+func (c *testCluster) requireNoBootstrap() {
+	c.t.Helper()
+	c.run(5 * time.Millisecond)
+	founder := c.node(1).n
+	if founder.Number != 0 {
+		c.t.Fatal("node 1 has bootstrapped a cluster without consent")
+	}
+	for _, d := range c.nodes {
+		if d.n.Agreed.Founder == founder.NodeID {
+			c.t.Errorf("node %d is still bound to the failed attempt", d.i)
+		}
+	}
+}
+
+func (c *testCluster) requireOneCluster() {
+	c.t.Helper()
+	c.until("all nodes are members", 20*time.Second, c.settled)
+	c.commit("write")
+	c.requireEntries("write")
+}
+
+func TestFounderWaitsUntilARivalWithdraws(t *testing.T) {
+	for _, bound := range []int{1, 3} {
+		t.Run(fmt.Sprint("node ", bound), func(t *testing.T) {
+			c := newBallot(t)
+			c.node(bound).mustAgree(rivalVote)
+			c.requireNoBootstrap()
+			c.until("the founder names the rival", 5*time.Second, func() bool {
+				return strings.Contains(c.node(1).n.discovery.said, "node rival at n9:1 bootstraps")
+			})
+
+			withdrawal := rivalVote
+			withdrawal.GivenUp = true
+			c.node(bound).mustAgree(withdrawal)
+			c.requireOneCluster()
+		})
+	}
+}
+
+// A rival has seen another node at the founder's address, and gets the founder's consent before the replies arrive.
+func TestFounderThatHasAgreedToARivalGivesUp(t *testing.T) {
+	c := newBallot(t)
+	founder := c.node(1)
+	c.until("the others agree", time.Second, func() bool { return c.node(3).n.Agreed.Founder == founder.n.NodeID })
+	vote := rivalVote
+	vote.Present = map[string]string{founder.addr.Client(): "another"}
+	founder.mustAgree(vote)
+
+	c.requireNoBootstrap()
+	if got := founder.n.Agreed.Founder; got != vote.Founder {
+		t.Errorf("the founder has agreed to %q, want the rival", got)
+	}
+}
+
+func TestNodeWithItsOwnClusterRefusesAFounder(t *testing.T) {
+	for name, wait := range map[string]time.Duration{"bootstrapped": 0, "about to bootstrap": time.Second} {
+		t.Run(name, func(t *testing.T) {
+			c := newBallot(t)
+			c.edit = func(cfg *Config) { cfg.AloneWait = wait }
+			c.kill(3)
+			c.start(c.node(3), "")
+
+			c.requireNoBootstrap()
+			c.requireOneCluster()
+			if got := c.node(3).n.Number; got != firstNumber {
+				t.Errorf("node 3 has the number %d, want that of the founder", got)
+			}
+		})
+	}
+}
+
+// A node would forget such a vote at its next start, and could then agree to a second founder.
+func TestBootstrapVoteThatCannotBeStoredIsRefused(t *testing.T) {
+	t.Run("full disk", func(t *testing.T) {
+		c := newBallot(t)
+		d := c.node(3)
+		d.fs.OnWrite = func(string, int64, int) error { return wal.ErrNoSpace }
+		c.requireNoBootstrap()
+
+		d.fs.OnWrite = nil
+		c.requireOneCluster()
+	})
+
+	t.Run("failed sync", func(t *testing.T) {
+		c := newBallot(t)
+		d := c.node(3)
+		broken := errors.New("broken disk")
+		d.fs.OnSync = func(string) error { return broken }
+		d.expect = func(err error) bool { return errors.Is(err, broken) }
+		c.requireNoBootstrap()
+		c.until("the node stops", time.Second, func() bool { return d.err != nil })
+
+		d.fs.OnSync = nil
+		c.kill(3)
+		c.start(d, joinOfThree)
+		c.requireOneCluster()
+	})
+}
+
+// startWithoutDisk returns a cluster whose third node has lost its directory, and has started without Config.Join.
+func startWithoutDisk(t *testing.T, edit func(*Config)) (*testCluster, *testNode) {
+	c := newTestCluster(t, 831, 3, nil)
+	c.commit("old")
+	d := c.node(3)
+	c.kill(3)
+	d.fs = wipedDisk()
+	d.expect = func(err error) bool { return errors.As(err, new(*ElsewhereError)) }
+	c.edit = edit
+	c.restart(3)
+	return c, d
+}
+
+// requireClaim waits until the node stops for the claim of the other nodes.
+func (d *testNode) requireClaim(mustBeDeleted bool) {
+	c := d.c
+	c.t.Helper()
+	c.until("the node stops", claimableTime, func() bool { return d.err != nil })
+	got, ok := errors.AsType[*ElsewhereError](d.err)
+	if !ok || got.ClusterID != c.node(1).n.ClusterID || got.Number != 3 {
+		c.t.Fatalf("the node has stopped with %#v", d.err)
+	}
+
+	namesMember := strings.Contains(got.Error(), "--join n1:1") || strings.Contains(got.Error(), "--join n2:1")
+	if !namesMember || strings.Contains(got.Error(), "delete this node's directory") != mustBeDeleted {
+		c.t.Errorf("the advice is wrong: %v", got)
+	}
+}
+
+func TestFounderAtTheAddressOfAMemberStaysStopped(t *testing.T) {
+	c, d := startWithoutDisk(t, nil)
+	d.requireClaim(true)
+
+	c.crash(3)
+	if _, err := Open(d.offlineConfig()); !d.expect(err) {
+		t.Fatalf("the next start returns %v, want %v", err, d.err)
+	}
+
+	d.fs = wipedDisk()
+	c.join(3, 1)
+	c.requireEntries("old")
+}
+
+// The error advises only to set --join, so the directory must not hold a second cluster.
+func TestClaimedNodeWithoutAStoredClusterCanJoin(t *testing.T) {
+	for name, edit := range map[string]func(*Config){
+		"before the bootstrap": func(cfg *Config) { cfg.AloneWait = 2 * time.Second },
+		"in memory":            func(cfg *Config) { cfg.InMemory = true },
+	} {
+		t.Run(name, func(t *testing.T) {
+			c, d := startWithoutDisk(t, edit)
+			d.requireClaim(false)
+
+			c.kill(3)
+			c.join(3, 1)
+			c.requireEntries("old")
+		})
+	}
+}
+
+// A claim is not authenticated, so it must neither stop a node that may have data nor forge a line of the log.
+func TestLateOrUnprintableClaimIsIgnored(t *testing.T) {
+	c, d := startWithoutDisk(t, nil)
+	c.isolate(c.net.cut, 3)
+	d.n.bootstrapper.onClaimed(3, announcement{ClusterID: "other", Addr: Addr{Host: "n1\nforged"}})
+	c.run(claimableTime + quiescentWake)
+	c.isolate(c.net.heal, 3)
+	c.run(2 * redialMax)
+
+	d.propose("own")
+	c.run(10 * time.Millisecond)
+	if d.err != nil || !slices.Equal(d.sm.entries, []string{"own"}) {
+		t.Errorf("the node has %q, and the error %v", d.sm.entries, d.err)
+	}
+}
