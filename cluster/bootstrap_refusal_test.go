@@ -200,6 +200,23 @@ func TestClaimedNodeWithoutAStoredClusterCanJoin(t *testing.T) {
 	}
 }
 
+func TestClaimInTheTurnOfTheBootstrapPreventsIt(t *testing.T) {
+	waitFor := func(wait time.Duration) func(*Config) { return func(cfg *Config) { cfg.AloneWait = wait } }
+	c, d := startWithoutDisk(t, waitFor(2*time.Second))
+	d.requireClaim(false)
+
+	// The same seed repeats the time of the claim.
+	c, d = startWithoutDisk(t, waitFor(c.net.now-d.n.bootstrapper.aloneSince))
+	d.requireClaim(false)
+	if d.n.Number != 0 {
+		t.Fatal("the node has bootstrapped a second cluster after the claim")
+	}
+
+	c.kill(3)
+	c.join(3, 1)
+	c.requireEntries("old")
+}
+
 // A claim is not authenticated, so it must neither stop a node that may have data nor forge a line of the log.
 func TestLateOrUnprintableClaimIsIgnored(t *testing.T) {
 	c, d := startWithoutDisk(t, nil)
