@@ -22,6 +22,8 @@ const (
 	rdbEnd = "\xff\x00\x00\x00\x00\x00\x00\x00\x00" // without a checksum
 	// rdbOfRedis has the key k with the value "redis".
 	rdbOfRedis = "REDIS0009\xfa\x08used-mem\x041000\xfe\x00\x00\x01k\x05redis" + rdbEnd
+	// rdbWithIndex has no key, and a record of the search module that counts one index.
+	rdbWithIndex = "REDIS0011\xf7\x81\x7e\xdf\xe2\x9d\xd7\xb1\xd0\x19\x02\x01\x02\x01\x00" + rdbEnd
 	// rdbWithTimeSeries has the key sensor, of the module type TSDB-TYPE.
 	rdbWithTimeSeries = "REDIS0011\xfe\x00\x07\x06sensor\x81\x4d\x20\xc1\xf9\x36\x0f\x10\x06\x02\x01\x00" + rdbEnd
 )
@@ -111,6 +113,16 @@ func TestDataOfAMissingModuleStopsEveryStart(t *testing.T) {
 			t.Errorf("%s has changed to %q (%v)", name, got, err)
 		}
 	}
+}
+
+func TestFirstStartWarnsOfOmittedSearchIndexes(t *testing.T) {
+	t.Parallel()
+	n := harness.NewNode(t, "single")
+	putDataFile(t, n, "dump.rdb", rdbWithIndex)
+	n.Launch()
+
+	awaitFileText(t, n.LogFile, `WARN msg="import from Redis: the definitions of search indexes (1) were not read`)
+	awaitFileText(t, n.LogFile, `INFO msg="import from Redis: keys: 0`)
 }
 
 func TestReplacedRDBFileStopsOnlyAStandInForRedis(t *testing.T) {
