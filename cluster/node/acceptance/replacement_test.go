@@ -125,6 +125,24 @@ func TestFirstStartWarnsOfOmittedSearchIndexes(t *testing.T) {
 	awaitFileText(t, n.LogFile, `INFO msg="import from Redis: keys: 0`)
 }
 
+func TestStandInWithoutSavePointsNoticesAReplacedRDBFile(t *testing.T) {
+	t.Parallel()
+	n := harness.NewNode(t, "single", "--save", "", "--appendonly", "yes")
+	n.Exe = filepath.Join(t.TempDir(), "redis-server")
+	if err := os.Symlink(harness.Binary(t), n.Exe); err != nil {
+		t.Fatal(err)
+	}
+	n.Start()
+	harness.Do(t, n, "SAVE")
+	n.Kill()
+
+	path := putDataFile(t, n, "dump.rdb", rdbOfRedis)
+	n.Launch()
+	if err := n.WaitExit(); err == nil || !strings.Contains(n.Log(), path+" comes from Redis") {
+		t.Fatalf("the node ends with %v, want an error that names the file", err)
+	}
+}
+
 func TestReplacedRDBFileStopsOnlyAStandInForRedis(t *testing.T) {
 	t.Parallel()
 	n := harness.NewNode(t, "single", "--save", "3600 1")
