@@ -46,8 +46,8 @@ type Status struct {
 
 	JoinTrouble string // why a new node is not in its cluster yet, once that takes long
 
-	AwaitsVoters   bool // the cluster is new, and its founder is still the only voter
-	HasLostFounder bool // the founder has lost its data during that wait
+	WaitingFounder string // the client address of the founder, while that node is the only voter of a new cluster
+	HasLostFounder bool   // the founder has lost its data during that wait
 
 	Clocks     Clocks
 	Stopping   bool

@@ -7,7 +7,7 @@ import (
 
 // This file has the findings on a new cluster whose founder is still the only voter.
 
-func (n *Node) awaitsVoters() bool { return n.Fields["awaits_voters"] != "" }
+func (n *Node) awaitsVoters() bool { return n.Fields["waiting_founder"] != "" }
 
 // isFounder reports whether the node has bootstrapped its cluster.
 func (n *Node) isFounder() bool { return n.Int("number") == 1 }
@@ -19,17 +19,18 @@ func forming(v *view) []finding {
 		return nil
 	}
 
+	founder := nodes[0].Fields["waiting_founder"]
 	_, seconds := v.observing(Loading)
 	f := finding{
 		Kind: "forming", Headline: "The new cluster waits for its other nodes to become voters",
-		Detail: "The first node is the only voter so far, so the data would have one copy. Two more nodes must join, " +
-			"connect over cluster-port, and receive the data.",
+		Detail: "The node at " + founder + " is the only voter so far, so the data would have one copy. " +
+			"Two more nodes must join, connect over cluster-port, and receive the data.",
 		Seconds: seconds, Nodes: ids(nodes),
 	}
 	if i := slices.IndexFunc(nodes, (*Node).isFounder); i >= 0 {
 		f.Steps = v.completeCluster(nodes[i])
 	} else {
-		f.Steps = []Step{step(Inspect, "Run foxtail status at the first node, which knows all members", "")}
+		f.Steps = []Step{step(Inspect, "Ask that node, which knows all members", "foxtail status "+founder)}
 	}
 	return []finding{f}
 }
@@ -45,16 +46,23 @@ func (v *view) completeCluster(founder *Node) (steps []Step) {
 		steps = append(steps, step(CheckNetwork, "Make sure that "+names(down)+verb(down, " runs", " run")+
 			", even with an empty directory, and that no firewall closes cluster-port", "", down...))
 	case len(others) < 2:
-		steps = append(steps, step(StartNode, "Start the nodes that have not joined, or read their logs", ""))
+		steps = append(steps, step(StartNode, "Start the nodes that have not joined, or read their logs. "+
+			"A removed node needs an empty directory", ""))
 	default:
 		return []Step{v.watch("Wait while "+names(others)+" copy the data", others...)}
 	}
 
-	switch {
-	case len(others) == 2 && len(down) == 1:
-		steps = append(steps, step(RemoveNode, withTwo+"remove "+down[0].Name,
-			cli(founder.Address, "RAFT SERVER REMOVE "+down[0].ID), down[0]))
-	case len(others) == 1 && len(down) == 0:
+	// A member that is down can hold the vote that a running learner needs.
+	running := len(others) - len(down)
+	for _, n := range down {
+		command := cli(founder.Address, "RAFT SERVER REMOVE "+n.ID)
+		if running == 1 {
+			steps = append(steps, step(RemoveNode, withTwo+"remove "+n.Name, command, n))
+		} else if running > 1 {
+			steps = append(steps, step(RemoveNode, "To give its vote to a running node, remove "+n.Name, command, n))
+		}
+	}
+	if running == 1 && len(down) == 0 {
 		steps = append(steps, step(PromoteNode, withTwo+"promote "+others[0].Name,
 			cli(founder.Address, "RAFT SERVER PROMOTE "+others[0].ID), others[0]))
 	}
@@ -75,7 +83,7 @@ func founderMissing(v *view) []finding {
 
 	if nodes := v.where(func(n *Node) bool { return n.Fields["founder_lost"] != "" }); len(nodes) > 0 {
 		return []finding{{
-			Kind: "founder-lost", Headline: "The first node lost its data before the new cluster had other voters",
+			Kind: "founder-lost", Headline: "The only voter of the new cluster has lost its data",
 			Detail: "The other nodes that reply still wait for that node, so the cluster must be bootstrapped again.",
 			Nodes:  ids(nodes), Steps: []Step{step(RejoinNode, capitalized(startOver), "")},
 		}}

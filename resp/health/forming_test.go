@@ -7,7 +7,7 @@ import (
 )
 
 func TestNewClusterGetsOnlyTheTrueReason(t *testing.T) {
-	founder := up + "awaits_voters=1 loading=1 " + fails("loading", "loading")
+	founder := up + "waiting_founder=fox1:6379 loading=1 " + fails("loading", "loading")
 	learner := founder + "voter=0 joins=1 "
 	const stopped = down + "trouble=connection~refused "
 	const firewalled = down + "voter=0 never_reached=fox3:16379 trouble=timed~out"
@@ -20,6 +20,10 @@ func TestNewClusterGetsOnlyTheTrueReason(t *testing.T) {
 		"copying": {[]string{founder, learner, learner}, []string{"forming"}, []Action{Wait}},
 		"closed port": {
 			[]string{founder, learner, firewalled}, []string{"forming", "never-reached"},
+			[]Action{CheckNetwork, RemoveNode, FixConfig},
+		},
+		"fourth node": {
+			[]string{founder, firewalled, learner, learner}, []string{"forming", "never-reached"},
 			[]Action{CheckNetwork, RemoveNode, FixConfig},
 		},
 		"not joined": {[]string{founder, learner}, []string{"forming"}, []Action{StartNode, PromoteNode, FixConfig}},

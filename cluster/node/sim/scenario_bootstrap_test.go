@@ -168,7 +168,7 @@ func TestOperatorEndsBootstrapWait(t *testing.T) {
 				c.awaitReady(c.nodes[:2]...)
 				c.connect(c.nodes[1]).expect(history.OK, "SET", "k", "1")
 				c.until("the unreachable node learns of the end", formLimit, func() bool {
-					return !c.nodes[2].node.Status().AwaitsVoters
+					return c.nodes[2].node.Status().WaitingFounder == ""
 				})
 			})
 		})
@@ -199,5 +199,34 @@ func TestAllNodesReportALostFounder(t *testing.T) {
 		for _, p := range c.nodes {
 			c.until(fmt.Sprintf("node %d reports the loss", p.i), formLimit, func() bool { return reportsLoss(p) })
 		}
+	})
+}
+
+// playSharedJoin is like playBootstrap, for two shards whose nodes are all in the join list.
+func playSharedJoin(t *testing.T, mode Mode, script func(c *newCluster, second []*proc)) {
+	t.Helper()
+	playBootstrap(t, layout{mode: mode, nodes: 3, shards: true}, func(c *newCluster) {
+		second := slices.DeleteFunc(slices.Clone(c.procs), func(p *proc) bool { return p.shard == 0 })[:3]
+		var join []string
+		for _, p := range slices.Concat(c.nodes, second) {
+			join = append(join, p.addr.Client())
+			p.configure = func(cfg *cluster.Config) { cfg.Join = join }
+		}
+		script(c, second)
+	})
+}
+
+func TestOtherShardsDoNotReplaceTheFirstVoters(t *testing.T) {
+	playSharedJoin(t, Always, func(c *newCluster, second []*proc) {
+		for _, p := range slices.Concat(second, c.nodes[:2]) {
+			p.start("join")
+		}
+		c.runFor(5 * time.Second)
+		if c.nodes[0].takesWrites() {
+			c.failf("C37: the founder serves before the third node of its shard has started")
+		}
+
+		c.nodes[2].start("join")
+		c.awaitReady(slices.Concat(c.nodes, second)...)
 	})
 }
