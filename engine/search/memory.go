@@ -108,6 +108,20 @@ func (x *Index) Bytes() int64 {
 	return s.Bytes()
 }
 
+// FreedVocabulary returns a counter that a write raises by at least the bytes of the words and tags that the write
+// frees. Unlike Bytes, the counter depends on the history of the index, so only its growth during a write has a meaning.
+func (x *Index) FreedVocabulary() (bytes int64) {
+	if x.words != nil {
+		bytes = x.words.FreedVocabulary()
+	}
+	for i := range x.fields {
+		if tags := x.fields[i].tags; tags != nil {
+			bytes += tags.freedBytes
+		}
+	}
+	return bytes
+}
+
 // Bytes returns the memory of the definition, which all of its indexes share.
 func (d *Definition) Bytes() int64 { return d.bytes }
 

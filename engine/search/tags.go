@@ -37,6 +37,7 @@ type tagIndex struct {
 	records    int64 // pairs of a tag and a document
 	shared     int64 // tags with more than one document
 	valueBytes int64
+	freedBytes int64 // an upper bound of the total memory that documents have freed by leaving their tags
 }
 
 // tag is a tag value and the documents that have it. A single document is stored inline in the field only. The set
@@ -233,6 +234,7 @@ func (x *tagIndex) leave(now epoch, n, doc uint32) {
 	x.work.Spend(2)
 
 	t := x.tag(n)
+	x.freedBytes += tagBytes + 2*int64(len(t.value)) + setBytes + 2*chunkBytes
 	if t.docs == nil {
 		x.numbers.Delete(t.value)
 		x.tags.Delete(now, n-1)

@@ -176,6 +176,34 @@ func TestBuildingLeaderCountsOverwrittenWords(t *testing.T) {
 	wantExactLimit(t, n)
 }
 
+// The scan has yet to reach the last document, which shares the word "rare" with the first one.
+func TestBuildingLeaderProjectsOnlyTheRealGrowthOfOverwrites(t *testing.T) {
+	t.Parallel()
+	n := newNode(t)
+	n.limited(estimateLimit, pipelineOf("FT.CREATE i SCHEMA t TEXT NOSTEM", "HSET a t rare", "HSET z t rare"))
+	for i := range 500 {
+		n.limited(estimateLimit, pipelineOf(fmt.Sprintf("HSET d%03d t red,fox", i)))
+	}
+	n.reportSize()
+	n.buildAndDecide()
+	n.reportSize()
+
+	n = restored(t, n)
+	n.e.opt.BuildSteps = 1
+	for range 50 {
+		n.e.Maintain(16)
+	}
+	n.reportSize()
+	before := restored(t, n).e.indexes.accounted()
+	n.limited(estimateLimit, pipelineOf("HSET d000 t fox,red", "HSET a t lone"))
+
+	want := restored(t, n).e.indexes.accounted() - before
+	const rounding = 1
+	if got := n.e.indexes.projection.added; got < max(want, 1) || got > want+rounding {
+		t.Errorf("the projected growth is %d bytes, and the real growth is %d", got, want)
+	}
+}
+
 func TestNewIndexLeavesRoomForUnbuiltIndexes(t *testing.T) {
 	t.Parallel()
 	n := restored(t, newEstimated(t))

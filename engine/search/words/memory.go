@@ -93,3 +93,6 @@ func (c *Census) Memory(hasStems bool) int64 {
 	}
 	return n
 }
+
+// FreedVocabulary returns the total bytes of the words that writes have deleted from x with their last document.
+func (x *Index) FreedVocabulary() int64 { return x.freedBytes }
