@@ -108,15 +108,16 @@ func (x *Index) Bytes() int64 {
 	return s.Bytes()
 }
 
-// FreedVocabulary returns a counter that a write raises by at least the bytes of the words and tags that the write
-// frees. Unlike Bytes, the counter depends on the history of the index, so only its growth during a write has a meaning.
-func (x *Index) FreedVocabulary() (bytes int64) {
+// HiddenGrowth returns a counter of the bytes by which writes could enlarge a complete index more than this partly
+// built index. For example, a word that a write frees here may remain in a document that was not scanned yet. Unlike
+// Bytes, the counter depends on the history of the index, so only its growth during a write has a meaning.
+func (x *Index) HiddenGrowth() (bytes int64) {
 	if x.words != nil {
 		bytes = x.words.FreedVocabulary()
 	}
 	for i := range x.fields {
 		if tags := x.fields[i].tags; tags != nil {
-			bytes += tags.freedBytes
+			bytes += tags.hiddenBytes
 		}
 	}
 	return bytes

@@ -34,10 +34,10 @@ type tagIndex struct {
 	work    *pace.Meter
 	guesses *[guessCount]uint32 // caches tag numbers by the hash of the value; frozen copies never read it
 
-	records    int64 // pairs of a tag and a document
-	shared     int64 // tags with more than one document
-	valueBytes int64
-	freedBytes int64 // an upper bound of the total memory that documents have freed by leaving their tags
+	records     int64 // pairs of a tag and a document
+	shared      int64 // tags with more than one document
+	valueBytes  int64
+	hiddenBytes int64 // this field's part of Index.HiddenGrowth
 }
 
 // tag is a tag value and the documents that have it. A single document is stored inline in the field only. The set
@@ -179,6 +179,7 @@ func (x *tagIndex) move(now epoch, from, to uint32) {
 // join gives a document a tag that it does not have, and returns the tag's number.
 func (x *tagIndex) join(now epoch, value []byte, doc uint32) uint32 {
 	x.records++
+	x.hiddenBytes += chunkBytes // The sets of a larger index have more chunks.
 	x.work.Spend(2)
 	n, ok := x.numberOf(value)
 	if !ok {
@@ -234,7 +235,10 @@ func (x *tagIndex) leave(now epoch, n, doc uint32) {
 	x.work.Spend(2)
 
 	t := x.tag(n)
-	x.freedBytes += tagBytes + 2*int64(len(t.value)) + setBytes + 2*chunkBytes
+	if t.len() <= 2 { // The tag or its set is freed.
+		x.hiddenBytes += tagBytes + 2*int64(len(t.value)) + setBytes + 2*chunkBytes
+	}
+
 	if t.docs == nil {
 		x.numbers.Delete(t.value)
 		x.tags.Delete(now, n-1)

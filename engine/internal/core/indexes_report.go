@@ -87,8 +87,7 @@ func (p *projection) finalBytes(term uint64, estimated, built int) int {
 
 // followProjected reindexes a key in one index, and adds the growth to the projection.
 func (ix *indexes) followProjected(k *keyspaceIndexes, b *builtIndex, rec Record, ch *keyChange) {
-	// The words that an overwrite frees would hide the words that it adds, so freed words still count.
-	size := func() int64 { return int64(k.sizeOf(b)) + searchIndex(b).FreedVocabulary() }
+	size := func() int64 { return int64(k.sizeOf(b)) + searchIndex(b).HiddenGrowth() }
 
 	before := size()
 	b.follow(rec, ch, ix.entry.clockMs, &ix.document)
