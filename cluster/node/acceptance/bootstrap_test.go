@@ -83,6 +83,7 @@ func TestControlRestoreExplainsItsWaitAndCanBeCancelled(t *testing.T) {
 	if err := restore.Start(); err != nil {
 		t.Fatal(err)
 	}
+	defer restore.Process.Kill()
 	first.WaitFor("the reason for the wait", func() error {
 		text, err := os.ReadFile(output.Name())
 		if err == nil && !strings.Contains(string(text), "waiting: the new cluster waits") {

@@ -133,6 +133,12 @@ func TestStandInWithoutSavePointsNoticesAReplacedRDBFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.Start()
+	n.Kill()
+
+	// Without a recorded save, the node cannot know that the file is new.
+	putDataFile(t, n, "dump.rdb", rdbOfRedis)
+	n.Start()
+	awaitFileText(t, n.LogFile, "which this node did not write")
 	harness.Do(t, n, "SAVE")
 	n.Kill()
 
