@@ -49,6 +49,18 @@ func TestFirstWriteSurvivesTheLeader(t *testing.T) {
 	}
 }
 
+// The same situation arises when in-memory nodes restart at exchanged addresses.
+func TestThirdNodeJoinsThroughAWaitingLearner(t *testing.T) {
+	t.Parallel()
+	c := alike(t, 3, "--appendonly", "no")
+	c.Nodes[2].Join = c.Nodes[1].Addr()
+	launch(t, c)
+
+	if got := do(t, c.Nodes[2], "SET", "k", "1"); got != "OK" {
+		t.Errorf("SET: %q", got)
+	}
+}
+
 func awaitPong(n *harness.Node) {
 	n.WaitFor("PONG", func() error {
 		_, err := harness.Ask(n.Addr(), "PING")
