@@ -124,6 +124,11 @@ func TestNewMemberServesOnlyWithItsVote(t *testing.T) {
 	if !slices.Contains(d.n.groups.all[1].conf.GetVoters(), d.n.Number) {
 		t.Error("the new member serves without its vote")
 	}
+	for _, g := range d.n.groups.all {
+		if old := g.conf.GetVotersOutgoing(); len(old) > 0 {
+			t.Errorf("the new member serves while group %d still needs the voters %v", g.id, old)
+		}
+	}
 }
 
 // A later write of the identity would need a sync, for which clients wait even with appendfsync no.
