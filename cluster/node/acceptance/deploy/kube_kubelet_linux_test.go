@@ -133,10 +133,12 @@ func (p *pod) runContainer() error {
 		case <-p.wanted.Done():
 		}
 
+		// The end of running also ends probed, so probed must be read first.
+		hasProbeEnded := probed.Err() != nil
 		switch {
 		case running.Err() != nil:
 			p.signal(syscall.SIGKILL)
-		case probed.Err() != nil:
+		case hasProbeEnded:
 			p.stopUnhealthy(running)
 		default:
 			p.stop(running)
