@@ -117,6 +117,19 @@ func TestFirstWriteSurvivesAnyNode(t *testing.T) {
 	}
 }
 
+func TestBootstrapWaitOutlastsTheJointConfiguration(t *testing.T) {
+	playBootstrap(t, layout{mode: Always, nodes: 3}, func(c *newCluster) {
+		c.start()
+		c.until("the wait ends", formLimit, c.nodes[0].takesWrites)
+
+		for _, g := range c.nodes[0].node.Status().Groups {
+			if slices.ContainsFunc(g.Members, func(m cluster.ReplicaStatus) bool { return m.Leaves }) {
+				c.failf("C37: the wait has ended while group %d still needs the founder", g.Group)
+			}
+		}
+	})
+}
+
 func TestLearnerWaitsWithItsFounder(t *testing.T) {
 	playBootstrap(t, layout{mode: Always, nodes: 3}, func(c *newCluster) {
 		c.start(c.nodes[2])

@@ -7,7 +7,7 @@ var inBootstrap = []row{
 	}, scenario("TestFirstWriteSurvivesAnyNode", "C37: |to GET")},
 	{"bootstrap-ends-in-joint-configuration", []change{
 		{"cluster", "formation.hasVoters", `|| slices.Equal(g.conf.GetVotersOutgoing(), founder)`, ``},
-	}, scenario("TestFirstWriteSurvivesAnyNode", "C37: ")},
+	}, scenario("TestBootstrapWaitOutlastsTheJointConfiguration", "C37: ")},
 	{"bootstrap-learner-serves", []change{
 		{"cluster", "bootstrapper.adopt", `= t.Forming`, `= false`},
 	}, scenario("TestLearnerWaitsWithItsFounder", "C37: node 2 replies")},
