@@ -108,9 +108,9 @@ func (x *Index) Bytes() int64 {
 	return s.Bytes()
 }
 
-// HiddenGrowth returns a counter of the bytes by which writes could enlarge a complete index more than this partly
+// HiddenGrowth estimates the total bytes by which writes could enlarge a complete index more than this partly
 // built index. For example, a word that a write frees here may remain in a document that was not scanned yet. Unlike
-// Bytes, the counter depends on the history of the index, so only its growth during a write has a meaning.
+// Bytes, the result depends on the history of the index, so only its growth during a write has a meaning.
 func (x *Index) HiddenGrowth() (bytes int64) {
 	if x.words != nil {
 		bytes = x.words.FreedVocabulary()

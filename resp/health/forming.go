@@ -76,7 +76,7 @@ func (v *view) completeCluster(founder *Node) (steps []Step) {
 }
 
 // founderMissing finds a new cluster whose only voter has stopped, or has restarted without its data. The finding
-// replaces all others, which would advise waiting or a recovery.
+// replaces all other findings, which would advise waiting or a recovery.
 func founderMissing(v *view) []finding {
 	const startOver = "stop all nodes, move the files out of their data directories, and start the nodes again. " +
 		"Repeat any import or restore, ACL SETUSER and CONFIG SET"

@@ -3,7 +3,7 @@ package words
 import "github.com/laurocaetano/foxtail/engine/search/query"
 
 // summary abbreviates the occurrences of a word in a document, so that most queries need not read the document's
-// record. The bits below countShift are a mask of the fields that contain the word, and the others are its count.
+// record. The bits below countShift mark the fields that contain the word, and the higher bits hold its count.
 type summary uint32
 
 const (
