@@ -133,7 +133,19 @@ func TestStandInWithoutSavePointsNoticesAReplacedRDBFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.Start()
+	harness.Do(t, n, "SAVE")
 	n.Kill()
+
+	// Version 0.10.0 left its file without a record. An import of that file would overwrite newer data.
+	if err := os.Remove(filepath.Join(n.Dir, "last-save")); err != nil {
+		t.Fatal(err)
+	}
+	n.Start()
+	n.WaitReady()
+	n.Kill()
+	if strings.Contains(n.Log(), "which this node did not write") {
+		t.Fatal("the node warns of its own RDB file")
+	}
 
 	// Without a recorded save, the node cannot know that the file is new.
 	putDataFile(t, n, "dump.rdb", rdbOfRedis)
