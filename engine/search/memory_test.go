@@ -152,3 +152,31 @@ func estimate(d *Definition, key []byte, doc Document) int64 {
 	}
 	return n
 }
+
+// A write can free a tag in a partly built index, although documents that were not scanned yet still have the tag.
+func TestHiddenGrowthCoversOverwrittenTags(t *testing.T) {
+	const definition = "i SCHEMA g TAG"
+	shared := fmt.Sprintf(`{"g": %q}`, strings.Repeat("a", 500))
+	unique := fmt.Sprintf(`{"g": %q}`, strings.Repeat("b", 500))
+
+	overwrite := func(documents int) (growth, hidden int64) {
+		s := newStore(t, definition)
+		for doc := range documents {
+			s.put(nameOf(doc), parseObject(t, shared))
+		}
+
+		bytesBefore, hiddenBefore := s.Bytes(), s.HiddenGrowth()
+		s.put(nameOf(0), parseObject(t, unique))
+		return s.Bytes() - bytesBefore, s.HiddenGrowth() - hiddenBefore
+	}
+
+	want, _ := overwrite(100)
+	if want < 500 {
+		t.Fatalf("the complete index grows by only %d bytes", want)
+	}
+	for scanned := 1; scanned <= 3; scanned++ {
+		if growth, hidden := overwrite(scanned); growth+hidden < want {
+			t.Errorf("with %d scanned documents, the growth is %d + %d bytes, want at least %d", scanned, growth, hidden, want)
+		}
+	}
+}
