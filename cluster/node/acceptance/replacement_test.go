@@ -136,7 +136,7 @@ func TestStandInWithoutSavePointsNoticesAReplacedRDBFile(t *testing.T) {
 	harness.Do(t, n, "SAVE")
 	n.Kill()
 
-	// Version 0.10.0 left its file without a record. An import of that file would overwrite newer data.
+	// Version 0.10.0 left its file without a record. An import of that file would bring back deleted keys.
 	if err := os.Remove(filepath.Join(n.Dir, "last-save")); err != nil {
 		t.Fatal(err)
 	}
