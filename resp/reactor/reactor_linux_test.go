@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"runtime"
+	"runtime/debug"
 	"strconv"
 	"strings"
 	"syscall"
@@ -162,7 +163,7 @@ func TestIdleLoopDoesNotSpin(t *testing.T) {
 			dial(t, l)
 			accept(t, r)
 		}
-		runtime.GC()
+		debug.FreeOSMemory() // Otherwise the runtime releases the heap of earlier tests during the measurement.
 		before := cpuTime(t)
 		events, err := r.Wait(time.Now().Add(300 * time.Millisecond))
 		if err != nil || len(events) != 0 {
