@@ -42,7 +42,8 @@ func filesGone(v *view) []finding {
 		return n.Voter && n.State == Up && n.Fields[dirTrouble] == "" && !n.diskFull()
 	})
 	if len(others) >= v.needed {
-		text := "If the directory is permanently lost, restart " + first.Name + " with --join to resynchronize it"
+		text := "If the directory is permanently lost, move any remaining files away, and restart " + first.Name +
+			" with --join to resynchronize it"
 		f.Steps = append(f.Steps, v.restart(RejoinNode, text, first)...)
 		return []finding{f}
 	}
