@@ -161,6 +161,39 @@ func TestStandInWithoutSavePointsNoticesAReplacedRDBFile(t *testing.T) {
 	}
 }
 
+func TestWarningOfAForeignRDBFileFollowsTheRecordOfTheLastSave(t *testing.T) {
+	t.Parallel()
+	n := harness.NewNode(t, "single", "--save", "", "--appendonly", "yes")
+	n.Start()
+	harness.Do(t, n, "SAVE")
+	n.Kill()
+	backup, err := os.ReadFile(filepath.Join(n.Dir, "dump.rdb"))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	// Save points are switched on after a save that was not recorded.
+	withoutSavePoints := n.Args
+	n.Args = append(n.Args, "--save", "3600 1")
+	n.Start()
+	harness.Do(t, n, "SET", "k", "v")
+	harness.Do(t, n, "SAVE")
+	n.Kill()
+	if strings.Contains(n.Log(), "which this node did not write") {
+		t.Fatal("the node warns of its own RDB file")
+	}
+
+	// A backup of Foxtail replaces the recorded file of a stand-in.
+	n.Args = withoutSavePoints
+	n.Exe = filepath.Join(t.TempDir(), "redis-server")
+	if err := os.Symlink(harness.Binary(t), n.Exe); err != nil {
+		t.Fatal(err)
+	}
+	putDataFile(t, n, "dump.rdb", string(backup))
+	n.Start()
+	awaitFileText(t, n.LogFile, "which this node did not write")
+}
+
 func TestReplacedRDBFileStopsOnlyAStandInForRedis(t *testing.T) {
 	t.Parallel()
 	n := harness.NewNode(t, "single", "--save", "3600 1")
