@@ -228,3 +228,6 @@ func (r *clientReply) Reply(int) Reply      { return r }
 func (r *clientReply) Done()                {}
 func (r *clientReply) Blocked(int, uint64)  {}
 func (r *clientReply) Unblock(uint64) Reply { return r }
+
+// BufferReply implements BufferingSink. As in a server, the work is done when the reply is written, not when it moves.
+func (r *clientReply) BufferReply(uint64) (Reply, func(Reply)) { return r, func(Reply) {} }

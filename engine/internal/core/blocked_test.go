@@ -637,6 +637,11 @@ func (s *servedSink) Unblock(uint64) Reply {
 	return s.served
 }
 
+func (s *servedSink) BufferReply(uint64) (Reply, func(Reply)) {
+	buffer := &wireReply{proto: s.served.proto}
+	return buffer, func(client Reply) { client.(*wireReply).out = buffer.out }
+}
+
 // A blocked call that takes many elements lets the entry be suspended, and gets the reply of the same call that did not
 // have to wait.
 func TestServingLargeBlockedCallYields(t *testing.T) {

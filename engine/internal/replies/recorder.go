@@ -121,16 +121,6 @@ func (r *Recorder) CommandDone() {
 	}
 }
 
-// CutMap strips the map header from a recorded reply and returns the entries. A reply that is not a map is returned
-// unchanged, with isMap false.
-func CutMap(kept []byte) (rest []byte, isMap bool) {
-	if len(kept) == 0 || kept[0] != keptMap {
-		return kept, false
-	}
-	_, size := binary.Varint(kept[1:])
-	return kept[1+size:], true
-}
-
 // Play repeats a reply that a Recorder has recorded.
 func Play(kept []byte, r Reply) { PlayPart(kept, len(kept), r) }
 

@@ -1,0 +1,55 @@
+package resp
+
+import (
+	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/wire"
+)
+
+var (
+	_ engine.BufferingSink = (*Batch)(nil)
+	_ engine.BufferingSink = foreignSink{}
+)
+
+// BufferReply implements engine.BufferingSink by returning a buffer for the reply to the blocked call with the given ID.
+func (b *Batch) BufferReply(id uint64) (buffer engine.Reply, moveTo func(client engine.Reply)) {
+	return b.srv.bufferReply(id)
+}
+
+func (f foreignSink) BufferReply(id uint64) (engine.Reply, func(engine.Reply)) {
+	return f.srv.bufferReply(id)
+}
+
+// bufferReply returns the buffer for the reply to a blocked call, or engine.Discard if no client of this node waits for
+// the call.
+func (s *Server) bufferReply(id uint64) (buffer engine.Reply, moveTo func(client engine.Reply)) {
+	call := s.blocked.byID[id]
+	if call == nil {
+		return engine.Discard, func(engine.Reply) {}
+	}
+
+	served := &s.busy.served
+	served.Writer = wire.NewWriter(s.scratch.Apart(), call.conn.out.Proto())
+	return served, served.moveTo
+}
+
+// servedBuffer holds the encoded reply to a blocked call until that reply is complete.
+type servedBuffer struct {
+	wire.Writer
+	err engine.Error // the error that is the whole reply, or ""
+}
+
+// Err implements engine.Reply. The error is left to failingReply, which also updates the statistics.
+func (b *servedBuffer) Err(e engine.Error) { b.err = e }
+
+// moveTo hands the reply to client, which is a result of blockedCalls.unblock, and empties the buffer.
+func (b *servedBuffer) moveTo(client engine.Reply) {
+	out, wantsReply := client.(*failingReply)
+	switch {
+	case !wantsReply: // The client has switched its replies off, or its wait has ended during a suspension.
+	case b.err != "":
+		out.Err(b.err)
+	default:
+		out.Take(&b.Writer)
+	}
+	*b = servedBuffer{}
+}

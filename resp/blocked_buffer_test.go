@@ -1,0 +1,152 @@
+package resp
+
+import (
+	"iter"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/laurocaetano/foxtail/engine"
+)
+
+// longList returns the command that creates the list q, and the reply of a BLMPOP that takes the whole list.
+func longList() (push []string, reply string) {
+	element := strings.Repeat("x", 100)
+	push = append([]string{"RPUSH", "q"}, slices.Repeat([]string{element}, 10_000)...)
+	return push, "*2\r\n$1\r\nq\r\n*10000\r\n" + strings.Repeat("$100\r\n"+element+"\r\n", 10_000)
+}
+
+var popAll = strings.Fields("BLMPOP 0 1 q LEFT COUNT 10000")
+
+// halfServed applies a command of another node until the entry is suspended with 300 KB of a reply to a blocked call in
+// the buffer. finish applies the rest of the entry.
+func (h *harness) halfServed(words ...string) (finish func()) {
+	h.t.Helper()
+	next, stop := iter.Pull(func(yield func(struct{}) bool) {
+		h.rep.eng.OnPause(1, func(bool) {
+			if h.srv.busy.served.Len() > 300_000 {
+				h.rep.eng.OnPause(0, nil)
+				yield(struct{}{})
+			}
+		})
+		h.foreign(7, words...)
+	})
+	h.t.Cleanup(stop)
+
+	if _, isSuspended := next(); !isSuspended {
+		h.t.Fatal("the entry does not yield while it encodes the reply")
+	}
+	h.srv.Suspend(nil, false)
+	return func() {
+		h.srv.Resume()
+		stop()
+		h.srv.EntryDone()
+		h.srv.CaughtUp()
+	}
+}
+
+func TestOtherOutputStaysOutsideALargeReplyToABlockedCall(t *testing.T) {
+	h := newHarness(t).keepPops()
+	a, other := h.dial(), h.dial()
+	a.do("HELLO", "3")
+	a.do("SUBSCRIBE", "c")
+	a.block(popAll...)
+	a.send("ECHO", "later")
+
+	push, reply := longList()
+	finish := h.halfServed(push...)
+	other.expect(":1\r\n", "PUBLISH", "c", "m")
+	h.awaitReports(a)
+	if used := h.srv.replyMemory.used(); used < 300_000 || h.srv.OwesReceipts() {
+		t.Errorf("replies count as %d bytes; the server owes a receipt: %v", used, h.srv.OwesReceipts())
+	}
+
+	finish()
+	h.rest(a)
+	const message = ">3\r\n$7\r\nmessage\r\n$1\r\nc\r\n$1\r\nm\r\n"
+	if got, want := a.got(), message+reply+"$5\r\nlater\r\n"; got != want {
+		t.Errorf("got %d bytes, want %d: %.80q", len(got), len(want), got)
+	}
+	h.awaitReports(a)
+	h.hasPops(0, 0)
+}
+
+func TestBufferedReplyEqualsTheReplyWithoutWaiting(t *testing.T) {
+	for _, proto := range []string{"2", "3"} {
+		h := newHarness(t)
+		for range 30 { // A few large entries need the buffer too.
+			h.foreign(7, "XADD", "from", "*", "f", strings.Repeat("v", 50_000))
+		}
+		a := h.dial()
+		a.do("HELLO", proto)
+		a.block("XREAD", "BLOCK", "0", "STREAMS", "s", "0")
+
+		h.halfServed("RENAME", "from", "s")()
+		h.rest(a)
+		got := a.got()
+		if want := a.do("XREAD", "BLOCK", "0", "STREAMS", "s", "0"); got != want || len(got) < 30*50_000 {
+			t.Errorf("RESP%s: got %d bytes, want %d: %.80q", proto, len(got), len(want), got)
+		}
+	}
+}
+
+func TestElementsReturnIfTheClientLeavesWhileItsReplyIsBuffered(t *testing.T) {
+	h := newHarness(t).keepPops()
+	a, other := h.dial(), h.dial()
+	a.block(popAll...)
+
+	push, _ := longList()
+	finish := h.halfServed(push...)
+	a.Closed()
+	finish()
+	if used := h.srv.replyMemory.used(); used != 0 {
+		t.Errorf("replies still hold %d bytes", used)
+	}
+
+	h.awaitReports(other)
+	other.expect(":10000\r\n", "LLEN", "q")
+}
+
+func TestAbandonedEntrySendsNothingOfABufferedReply(t *testing.T) {
+	h := newHarness(t)
+	a := h.dial()
+	a.block(popAll...)
+
+	push, _ := longList()
+	h.halfServed(push...)
+	h.srv.Abandon()
+	if used := h.srv.replyMemory.used(); used != 0 {
+		t.Errorf("replies still hold %d bytes", used)
+	}
+
+	h.srv.CaughtUp()
+	h.srv.Restored()
+	h.rest(a)
+	if got := a.got(); got != "" || !a.sock.ended && !a.sock.closed {
+		t.Errorf("got %.80q, want a closed connection, which stands for an unknown outcome", got)
+	}
+}
+
+func TestBufferedErrorCountsAgainstTheBlockedCommand(t *testing.T) {
+	h := newHarness(t)
+	a, b, writer := h.dial(), h.dial(), h.dial()
+	a.block("BLMOVE", "q", "text", "LEFT", "LEFT", "0")
+	b.block(popAll...)
+	writer.expect("+OK\r\n", "SET", "text", "v")
+
+	push, reply := longList()
+	writer.expect(":10000\r\n", push...)
+	h.rest(a, b)
+	if got := a.got(); got != "-"+string(engine.ErrWrongType)+"\r\n" {
+		t.Errorf("BLMOVE gets %.80q", got)
+	}
+	if got := b.got(); got != reply {
+		t.Errorf("the next call gets %.80q", got)
+	}
+
+	for line := range strings.Lines(writer.do("INFO", "commandstats")) {
+		if strings.Contains(line, "failed_calls=1") != strings.HasPrefix(line, "cmdstat_blmove:") {
+			t.Errorf("only BLMOVE has failed: %q", line)
+		}
+	}
+}
