@@ -27,6 +27,7 @@ func (s *Server) bufferReply(id uint64) (buffer engine.Reply, moveTo func(client
 		return engine.Discard, func(engine.Reply) {}
 	}
 
+	// Take never returns a buffer to the pool, so this writer must not draw from the pool.
 	served := &s.busy.served
 	served.Writer = wire.NewWriter(s.scratch.Apart(), call.conn.out.Proto())
 	return served, served.moveTo

@@ -24,7 +24,7 @@
 //	blocking      Block, MayBlock, WaitKeys, Signal, IsServing, ServedKey, core.HasTimedWaiters, core.BeginPop,
 //	              core.KeepPopped, core.EndPop
 //	bounded work  CountSteps, Charge, TooSlow, TooSlowSearch, ReadBudget, DeferRead, SetSpent, core.Affords,
-//	              core.CountServingSteps, core.MayRepeat, core.NewTally, core.IsMetered, core.IsUnpriced
+//	              core.MayRepeat, core.NewTally, core.IsMetered, core.IsUnpriced
 //	memory        Fits, core.NeedOf, core.MemoryLeft, and the reusable buffers Scratch, Workspace and
 //	              core.FamilyBuffer
 //	indexes       core.RegisterQuery, whose handler gets a core.Visit and a core.Query; core.CatalogOf

@@ -629,6 +629,7 @@ func TestBlockedCallWithManyKeysIsAddedAndRemovedInSteps(t *testing.T) {
 type servedSink struct {
 	oneReply
 	served *wireReply
+	buffer *wireReply
 	began  bool
 }
 
@@ -638,8 +639,8 @@ func (s *servedSink) Unblock(uint64) Reply {
 }
 
 func (s *servedSink) BufferReply(uint64) (Reply, func(Reply)) {
-	buffer := &wireReply{proto: s.served.proto}
-	return buffer, func(client Reply) { client.(*wireReply).out = buffer.out }
+	s.buffer = &wireReply{proto: s.served.proto}
+	return s.buffer, func(client Reply) { client.(*wireReply).out = s.buffer.out }
 }
 
 // A blocked call that takes many elements lets the entry be suspended, and gets the reply of the same call that did not
@@ -679,5 +680,32 @@ func TestServingLargeBlockedCallYields(t *testing.T) {
 				t.Errorf("%s in RESP%d: %.60q after %d pauses, want %.60q", call, proto, got, pauses, want)
 			}
 		}
+	}
+}
+
+// MAXCOUNT walks through the entries once more, before the reply begins.
+func TestServedCallYieldsBeforeItsReplyBegins(t *testing.T) {
+	const elements, stepsPerPause = 2 * ShortRead, 64
+	n := newNode(t)
+	for i := 1; i <= elements; i++ {
+		n.batch.Command(0, args(fmt.Sprintf("XADD from 1-%d f v", i)))
+	}
+	n.apply()
+
+	sink, pauses := &servedSink{oneReply: oneReply{Discard}, served: &wireReply{proto: 2}}, 0
+	n.e.OnPause(stepsPerPause, func(bool) {
+		if sink.buffer != nil && len(sink.buffer.out) == 0 {
+			pauses++
+		}
+	})
+	n.batch.Command(0, args("XREAD MAXCOUNT 100000 BLOCK 0 STREAMS k 0"))
+	n.batch.Command(0, args("RENAME from k"))
+	entry := Entry{Index: n.e.Applied() + 1, Term: 1, UnixMs: n.nowMs, Origin: 1, Data: n.batch.Bytes()}
+	if err := n.e.Apply(entry, sink); err != nil {
+		t.Fatal(err)
+	}
+
+	if want := elements / stepsPerPause; pauses < want {
+		t.Errorf("%d pauses, want at least %d", pauses, want)
 	}
 }

@@ -125,7 +125,7 @@ func (c *Call) ReplyElement(e value.Element) {
 	}
 	c.Bulk(e.Str)
 	if len(e.Str) >= largeElement {
-		CountServingSteps(c, StepsFor(len(e.Str)))
+		c.CountSteps(StepsFor(len(e.Str)))
 	}
 }
 

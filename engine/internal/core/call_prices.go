@@ -16,15 +16,6 @@ func StepsFor(bytes int) int { return 1 + bytes/BytesPerStep }
 // largeElement is the size in bytes from which replying with a single element counts as extra work steps.
 const largeElement = 4 << 10
 
-// CountServingSteps reports work as Call.CountSteps does, for loops that also run when a blocked call is served. While
-// such a call is served, Apply can yield only if the call's reply is being buffered.
-func CountServingSteps(c *Call, steps int) {
-	c.CountSteps(steps)
-	if c.serving != nil && pausesOf(c) != nil {
-		c.e.pauses.ifDue(false)
-	}
-}
-
 // Affords declares the estimated cost (price) of the work that a handler is about to do, as Call.Charge does, and
 // reports whether the handler may continue.
 //

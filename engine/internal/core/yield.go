@@ -34,8 +34,7 @@ func (p *pauses) worked(cmd *Command) {
 }
 
 // CountSteps counts n steps of work, in elements or keys. A handler calls CountSteps at least once a millisecond, so
-// that the entry can be suspended. A blocked call that is being served is not suspended, because its reply goes to
-// another client than the entry's.
+// that the entry can be suspended.
 //
 // CountSteps unwinds the handler by a panic if a verdict has ended the command (meter.go), or if nobody waits for the
 // read any more. Code in the core that must not be left halfway counts by pauses.countSteps instead.
@@ -44,7 +43,7 @@ func (c *Call) CountSteps(n int) {
 	switch {
 	case c.applying:
 		p.work += n
-		if p.work >= p.workMax && c.serving == nil {
+		if p.work >= p.workMax && c.mayYield() {
 			p.ifDue(false)
 			if c.metered {
 				c.e.meter.poll(c)
@@ -61,6 +60,13 @@ func (c *Call) CountSteps(n int) {
 			}
 		}
 	}
+}
+
+// mayYield reports whether the entry may be suspended inside this call. The reply of a blocked call that is being served
+// goes to another client than the operation's, so that reply must be buffered.
+func (c *Call) mayYield() bool {
+	_, isBuffered := c.Reply.(*servedReply)
+	return c.serving == nil || isBuffered
 }
 
 func (p *pauses) countSteps(n int) {

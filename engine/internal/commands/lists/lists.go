@@ -139,7 +139,7 @@ func popMany(c *core.Call, key []byte, rec core.Record, front bool, count int64)
 		}
 		l.Shrink()
 		c.Save(key, c.Workspace().StoredList(l))
-		core.CountServingSteps(c, some)
+		c.CountSteps(some)
 		left -= some
 		if left == 0 {
 			return

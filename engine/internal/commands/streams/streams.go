@@ -225,7 +225,7 @@ func entryParts(c *core.Call, e value.StreamEntry) {
 	e.Each(func(field, val value.Element) {
 		c.ReplyElement(field)
 		c.ReplyElement(val)
-		core.CountServingSteps(c, 1)
+		c.CountSteps(1)
 	})
 }
 
