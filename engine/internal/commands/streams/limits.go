@@ -107,7 +107,8 @@ func eachEntryBytes(c *core.Call, o *xreadOptions, src *xreadSource, room xreadR
 			if o.count > 0 {
 				most = min(most, o.count)
 			}
-			for _, p := range claimableEntries(c, s, g, o.idleMs, most) {
+			claimed := claimableEntries(c, s, g, o.idleMs, most)
+			for p := range claimed.all {
 				idleMs := max(c.NowMs()-max(p.DeliveredMs, 0), 0)
 				if !f(pendingBytes(s, p.ID) + headBytes(idleMs) + headBytes(p.Deliveries)) {
 					return
