@@ -5,7 +5,7 @@ import "github.com/laurocaetano/foxtail/engine/internal/feature"
 // Helpers with which handlers use the meter (meter.go) and the account of memory (memory.go). TestAmplification checks
 // every row of the command table against these rules:
 //
-//   - Each loop over arguments or elements counts its steps, by Call.CountSteps or CountServingSteps.
+//   - Each loop over arguments or elements counts its steps, by Call.CountSteps.
 //   - Work that is not bounded by the size of the request has a price: by Affords if the handler can compute the price
 //     in advance, and else by a Tally.
 //   - A write that can take more memory than its arguments is priced by Call.Fits, or by an elements.ResultSize.

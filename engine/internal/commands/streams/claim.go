@@ -57,41 +57,14 @@ func claimable(c *core.Call, s *value.Stream, g *value.StreamGroup, idleMs int64
 	return againMs <= c.NowMs(), againMs
 }
 
-// pendingList keeps pending entries in chunks, because a slice with millions of them cannot yield while it grows.
-type pendingList struct {
-	chunks [][]value.PendingEntry
-	len    int
-}
-
-func (l *pendingList) add(p value.PendingEntry) {
-	const chunkLen = 1024
-	if l.len%chunkLen == 0 {
-		// Only the first chunk starts small, because most lists are short.
-		l.chunks = append(l.chunks, make([]value.PendingEntry, 0, min(l.len, chunkLen)))
-	}
-
-	last := &l.chunks[len(l.chunks)-1]
-	*last = append(*last, p)
-	l.len++
-}
-
-func (l *pendingList) all(yield func(value.PendingEntry) bool) {
-	for _, chunk := range l.chunks {
-		for _, p := range chunk {
-			if !yield(p) {
-				return
-			}
-		}
-	}
-}
-
 // claimableEntries returns up to limit pending entries of g that have been idle for at least idleMs, oldest first.
 // Entries deleted from the stream are skipped and stay pending.
-func claimableEntries(c *core.Call, s *value.Stream, g *value.StreamGroup, idleMs, limit int64) (list pendingList) {
+func claimableEntries(c *core.Call, s *value.Stream, g *value.StreamGroup, idleMs,
+	limit int64) (list chunked[value.PendingEntry]) {
 	g.OrderByAge(c.CountSteps)
 	entries := s.Finder()
 	g.EachOldest(func(p value.PendingEntry) bool {
-		if claimAtMs(p, idleMs) > c.NowMs() || int64(list.len) == limit {
+		if claimAtMs(p, idleMs) > c.NowMs() || int64(list.len()) == limit {
 			return false
 		}
 		if _, exists := findEntry(c, &entries, p.ID); exists {

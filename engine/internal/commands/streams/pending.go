@@ -140,14 +140,14 @@ func pendingRange(c *core.Call, o *xpendingOptions, g *value.StreamGroup) {
 		}
 	}
 
-	list := make([]value.PendingEntry, 0, max(0, min(o.count, int64(g.Pending.Len()), 128)))
+	list := newChunked[value.PendingEntry](max(0, min(o.count, int64(g.Pending.Len()), 128)))
 	work := core.NewTally(c)
 	keep := func(p value.PendingEntry) bool {
-		if o.to.Before(p.ID) || int64(len(list)) >= o.count || !work.Add(2) {
+		if o.to.Before(p.ID) || int64(list.len()) >= o.count || !work.Add(2) {
 			return false
 		}
 		if o.idleMs == 0 || c.ShownMs()-p.DeliveredMs >= o.idleMs {
-			list = append(list, p)
+			list.add(p)
 		}
 		return true
 	}
@@ -164,8 +164,8 @@ func pendingRange(c *core.Call, o *xpendingOptions, g *value.StreamGroup) {
 		return
 	}
 
-	c.Array(len(list))
-	for _, p := range list {
+	c.Array(list.len())
+	for p := range list.all {
 		c.CountSteps(core.StepsFor(len(p.Consumer)))
 		c.Array(4)
 		c.ReplyStreamID(p.ID)
@@ -397,18 +397,18 @@ func cmdXautoclaim(c *core.Call) {
 }
 
 // autoclaim delivers pending entries to the consumer of XAUTOCLAIM, and replies.
-func autoclaim(c *core.Call, list []value.PendingEntry, cursor value.StreamID, justID bool) {
+func autoclaim(c *core.Call, list chunked[value.PendingEntry], cursor value.StreamID, justID bool) {
 	s := c.EditStream(c.Args[1])
 	g := s.MutableGroup(s.Group(c.Args[2]))
 	u := lookupConsumer(c, s, g, c.Args[3], c.Args[1])
 
-	var gone []value.StreamID
-	claimed := make([]value.StreamID, 0, len(list))
+	var gone chunked[value.StreamID]
+	claimed := make([]value.StreamID, 0, list.len())
 	entries := s.Finder()
-	for _, p := range list {
+	for p := range list.all {
 		if _, exists := findEntry(c, &entries, p.ID); !exists {
 			forgetPending(c, c.Args[1], s, g, p.ID)
-			gone = append(gone, p.ID)
+			gone.add(p.ID)
 			continue
 		}
 
@@ -424,8 +424,8 @@ func autoclaim(c *core.Call, list []value.PendingEntry, cursor value.StreamID, j
 	c.Array(3)
 	c.ReplyStreamID(cursor)
 	replyClaimed(c, s, claimed, justID)
-	c.Array(len(gone))
-	for _, id := range gone {
+	c.Array(gone.len())
+	for id := range gone.all {
 		c.ReplyStreamID(id)
 		c.CountSteps(1)
 	}
@@ -436,19 +436,19 @@ func autoclaim(c *core.Call, list []value.PendingEntry, cursor value.StreamID, j
 // untilMs or are deleted from the stream. It examines at most count*claimAttempts entries. next is the cursor for the
 // next XAUTOCLAIM, or zero at the end.
 func idlePending(work *core.Tally, s *value.Stream, g *value.StreamGroup, from value.StreamID, untilMs, count int64,
-) (list []value.PendingEntry, next value.StreamID) {
+) (list chunked[value.PendingEntry], next value.StreamID) {
 	attempts := min(count, math.MaxInt64/claimAttempts) * claimAttempts
-	list = make([]value.PendingEntry, 0, min(count, int64(g.Pending.Len()), claimCountDefault))
+	list = newChunked[value.PendingEntry](min(count, int64(g.Pending.Len()), claimCountDefault))
 	entries := s.Finder()
 	g.Pending.Ascend(value.PendingEntry{ID: from}, func(p value.PendingEntry) bool {
 		_, exists, steps := entries.Find(p.ID)
-		if attempts == 0 || int64(len(list)) == count || !work.Add(steps) {
+		if attempts == 0 || int64(list.len()) == count || !work.Add(steps) {
 			next = p.ID
 			return false
 		}
 		attempts--
 		if !exists || p.DeliveredMs <= untilMs {
-			list = append(list, p)
+			list.add(p)
 		}
 		return true
 	})

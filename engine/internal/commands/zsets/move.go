@@ -187,7 +187,7 @@ func moveMembers(c *core.Call, members []movedMember, event string) {
 			c.Array(2)
 			c.Bulk(m.name)
 			c.Double(m.score)
-			c.CountSteps(2*core.StepsFor(len(m.name)))
+			c.CountSteps(2 * core.StepsFor(len(m.name)))
 		}
 		c.Save(from, s.Stored())
 		added = setScores(c, to, some) || added
@@ -211,7 +211,7 @@ func setScores(c *core.Call, key []byte, members []movedMember) (changed bool) {
 			s, changed = c.EditZset(key, rec, found), true
 		}
 		s.Put(spot, m.name, m.score)
-		c.CountSteps(2*core.StepsFor(len(m.name)))
+		c.CountSteps(2 * core.StepsFor(len(m.name)))
 	}
 	if changed {
 		c.Save(key, s.Stored())
