@@ -709,3 +709,40 @@ func TestServedCallYieldsBeforeItsReplyBegins(t *testing.T) {
 		t.Errorf("%d pauses, want at least %d", pauses, want)
 	}
 }
+
+// Only the client's node serves a call with a buffer and in the client's protocol. A replay must reach the same state.
+func TestStateAfterServingIsIndependentOfTheSink(t *testing.T) {
+	for call, add := range map[string]string{
+		"BLMPOP 0 1 k LEFT COUNT 5000":                            "RPUSH from %d",
+		"BZMPOP 0 1 k MIN COUNT 5000":                             "ZADD from 1 %d",
+		"XREADGROUP GROUP g c MAXSIZE 100000 BLOCK 0 STREAMS k >": "XADD from 1-%d f v",
+	} {
+		stateWith := func(sink Sink) string {
+			n := newNode(t)
+			if strings.HasPrefix(call, "XREADGROUP") {
+				n.batch.Command(0, args("XGROUP CREATE from g 0 MKSTREAM"))
+				n.batch.Command(0, args("COPY from k"))
+			}
+			for i := 1; i <= 2*ShortRead; i++ {
+				n.batch.Command(0, args(fmt.Sprintf(add, i)))
+			}
+			n.batch.Command(0, args(call))
+			n.batch.Command(0, args("RENAME from k"))
+
+			n.e.OnPause(64, func(bool) {})
+			entry := Entry{Index: n.e.Applied() + 1, Term: 1, UnixMs: n.nowMs, Origin: 1, Data: n.batch.Bytes()}
+			if err := n.e.Apply(entry, sink); err != nil {
+				t.Fatal(err)
+			}
+			return string(snapshotBytes(t, n.e))
+		}
+
+		client := &servedSink{oneReply: oneReply{Discard}, served: &wireReply{proto: 3}}
+		if stateWith(client) != stateWith(NoClients) {
+			t.Errorf("%s: the state at the client's node differs from the state of a replay", call)
+		}
+		if client.buffer == nil || len(client.buffer.out) < ShortRead {
+			t.Errorf("%s has not buffered a large reply", call)
+		}
+	}
+}
