@@ -151,6 +151,9 @@ func (s *Server) NodeStatus() (texts []string) {
 	if s.serving.awaitsIndexes() {
 		texts = append(texts, "awaits_indexes", "1")
 	}
+	if stalled := s.serving.progress.DiskStalled; stalled > s.serving.hold {
+		texts = append(texts, "disk_stalled_seconds", fmt.Sprint(int64(stalled.Seconds())))
+	}
 	texts = append(texts, s.longWork.statusFields()...)
 
 	members := source.status.data().Members

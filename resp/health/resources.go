@@ -113,11 +113,20 @@ func diskFull(v *view) []finding {
 	}}
 }
 
+// stalledSeconds is the field in which a node reports a stalled disk. The cause of the node's outage is not enough,
+// because other causes, such as Loading, take precedence.
+const stalledSeconds = "disk_stalled_seconds"
+
+func (n *Node) diskStalled() bool { return n.observes(DiskStalled) || n.Fields[stalledSeconds] != "" }
+
 func diskStalled(v *view) []finding {
-	nodes, seconds := v.observing(DiskStalled)
+	nodes := v.where((*Node).diskStalled)
 	if len(nodes) == 0 {
 		return nil
 	}
+
+	_, seconds := v.observing(DiskStalled)
+	seconds = cmp.Or(seconds, least(nodes, stalledSeconds))
 	text := "On " + names(nodes) + ", find and repair what blocks the disk"
 	return []finding{{
 		Kind: "disk-stalled", Headline: disksAre(nodes, "stalled"), Seconds: seconds, Nodes: ids(nodes),
@@ -151,7 +160,7 @@ func diskNearlyFull(v *view) (found []finding) {
 }
 
 func diskSlow(v *view) []finding {
-	slow := v.where(func(n *Node) bool { return n.Fields["raft_disk_slow"] == "1" && !n.observes(DiskStalled) })
+	slow := v.where(func(n *Node) bool { return n.Fields["raft_disk_slow"] == "1" && !n.diskStalled() })
 	if len(slow) == 0 {
 		return nil
 	}

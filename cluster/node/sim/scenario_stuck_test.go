@@ -223,6 +223,33 @@ func TestStatusNamesADiskWithoutRoomForASnapshot(t *testing.T) {
 	})
 }
 
+// A new node replies -LOADING until it has stored a snapshot. If its disk fails before that, waiting does not help, so
+// the first advice of the status must be to repair the disk.
+func TestStatusNamesTheFailedDiskOfAStartingNode(t *testing.T) {
+	for name, failDisk := range map[string]func(*faults, *proc){
+		"stalled": func(f *faults, p *proc) { f.stallUntilRepaired(p) },
+		"full":    func(f *faults, p *proc) { f.fill(p, 0, 0) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			play(t, layout{mode: Always, nodes: 3}, func(s scenario) {
+				leader, starting, _ := s.voters(1)
+				s.connect(leader).fill()
+				starting.wipe()
+				s.until("the new node is admitted", healLimit, func() bool {
+					starting.look()
+					return starting.node != nil && starting.of(1).Leader != 0
+				})
+
+				failDisk(s.faults, starting)
+				s.audit(leader)
+				if s.stats.Audits.Steps != 1 {
+					s.failf("the audit has carried out %d steps, want 1", s.stats.Audits.Steps)
+				}
+			})
+		})
+	}
+}
+
 // The operator promotes two learners of an in-memory cluster. The only voter is a quorum now, but not after the
 // promotion, so the liveness phase must not kill the learners.
 func TestQuorumCannotSpareLearnersThatAreBeingPromoted(t *testing.T) {
