@@ -10,6 +10,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 	"github.com/laurocaetano/foxtail/resp/internal/flow"
 	"github.com/laurocaetano/foxtail/resp/internal/input"
+	"github.com/laurocaetano/foxtail/resp/internal/relay"
 	"github.com/laurocaetano/foxtail/resp/pubsub"
 )
 
@@ -365,7 +366,37 @@ func isLossNotice(data []byte, channel string) bool {
 	return isOverflow && err == nil && kind == pubsub.Channel && string(name) == channel
 }
 
+// lossRecorder is a relay.Host that records whether the subscribers of a channel have missed a message.
+type lossRecorder struct {
+	relay.Host
+	channel string
+	hasLoss bool
+}
+
+func (r *lossRecorder) Missed(class relay.Class) { r.hasLoss = r.hasLoss || class == relay.Any }
+
+func (r *lossRecorder) Deliver(message []byte) {
+	r.hasLoss = r.hasLoss || isLossNotice(append([]byte{castVersion}, message...), r.channel)
+}
+
+// relaysLoss reports whether data is a relay frame that has a permanent gap, or a loss notice for the channel.
+func relaysLoss(host relay.Host, data []byte, channel string) bool {
+	frame, isFrame := bytes.CutPrefix(data, []byte{castVersion, castRelay})
+	if !isFrame {
+		return false
+	}
+
+	const process = 0x9e3779b97f4a7c15 // A relay ignores copies of its own stream, so no input should have this number.
+	recorder := &lossRecorder{Host: host, channel: channel}
+	err := relay.New(recorder, nil, process).Receive(frame)
+	return err == nil && recorder.hasLoss
+}
+
 func FuzzDeliver(f *testing.F) {
+	for _, lost := range []relay.Class{relay.None, relay.Events, relay.Any} { // A resend skips positions 1 to 5.
+		f.Add([]byte{castVersion, castRelay, 0, 2, 9, 0, 9, 5, 5, 5, 0, 1, byte(lost), 0, 0})
+	}
+	f.Add([]byte{castVersion, castRelay, 0, 2, 9, 0, 9, 0, 1, 1, 0, 0, 0, 0, 0, 1, 4, castOverflow, 0, 1, 'a'})
 	f.Add([]byte{castVersion, 0, 1, 'a', 'x'})
 	f.Add([]byte{castVersion, castOverflow, 0, 1, 'b'})
 	f.Add([]byte{castVersion, castOverflow, 0, 1, 'a', 'x'})
@@ -378,11 +409,13 @@ func FuzzDeliver(f *testing.F) {
 		h := newHarness(t)
 		c := h.dial()
 		c.do("SUBSCRIBE", "a")
+		missesMessage := isLossNotice(data, "a") || relaysLoss(&h.srv.pushes.relay, data, "a")
+
 		h.srv.Deliver(data)
 		h.rest(c)
 		c.got()
 
-		if isLossNotice(data, "a") {
+		if missesMessage {
 			if !c.sock.closed {
 				t.Error("the subscriber has missed a message, and is still connected")
 			}
