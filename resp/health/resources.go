@@ -184,7 +184,7 @@ func snapshotFailed(v *view) (found []finding) {
 			Detail: "Until a snapshot succeeds, the Raft log grows, and a node that is far behind cannot catch up. " +
 				"The node has logged the reason.",
 			Steps: []Step{
-				step(FreeDisk, "On "+n.Name+", check the free disk space", "df -h", n),
+				step(FreeDisk, "On "+n.Name+", check the free disk space and dir-quota", "df -h", n),
 				step(Snapshot, "Then try again", cli(n.Address, "RAFT SNAPSHOT NOW"), n),
 			},
 		})
