@@ -379,7 +379,7 @@ func (r *lossRecorder) Deliver(message []byte) {
 	r.hasLoss = r.hasLoss || isLossNotice(append([]byte{castVersion}, message...), r.channel)
 }
 
-// relaysLoss reports whether data is a relay frame that has a permanent gap, or a loss notice for the channel.
+// relaysLoss reports whether data is a relay frame by which the channel's subscribers have missed a message.
 func relaysLoss(host relay.Host, data []byte, channel string) bool {
 	frame, isFrame := bytes.CutPrefix(data, []byte{castVersion, castRelay})
 	if !isFrame {
