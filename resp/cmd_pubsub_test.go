@@ -392,9 +392,30 @@ func relaysLoss(host relay.Host, data []byte, channel string) bool {
 	return err == nil && recorder.hasLoss
 }
 
+// resendWithGap returns a relay frame that skips positions 1 to 5, which had needed messages of the class lost.
+func resendWithGap(lost relay.Class) []byte {
+	return []byte{castVersion, castRelay, 0, 2, 9, 0, 9, 5, 5, 5, 0, 1, byte(lost), 0, 0}
+}
+
+// FuzzDeliver takes its expectation from package relay, so this test states the outcomes independently.
+func TestRelayedGapDisconnectsOnlyAffectedSubscribers(t *testing.T) {
+	const unknown = relay.Any + 1
+	for lost, want := range map[relay.Class]bool{relay.None: false, relay.Events: false, relay.Any: true, unknown: true} {
+		h := newHarness(t)
+		c := h.dial()
+		c.do("SUBSCRIBE", "a")
+
+		h.srv.Deliver(resendWithGap(lost))
+		h.rest(c)
+		if c.sock.closed != want {
+			t.Errorf("after a gap of class %d, closed is %v, want %v", lost, c.sock.closed, want)
+		}
+	}
+}
+
 func FuzzDeliver(f *testing.F) {
-	for _, lost := range []relay.Class{relay.None, relay.Events, relay.Any} { // A resend skips positions 1 to 5.
-		f.Add([]byte{castVersion, castRelay, 0, 2, 9, 0, 9, 5, 5, 5, 0, 1, byte(lost), 0, 0})
+	for _, lost := range []relay.Class{relay.None, relay.Events, relay.Any} {
+		f.Add(resendWithGap(lost))
 	}
 	f.Add([]byte{castVersion, castRelay, 0, 2, 9, 0, 9, 0, 1, 1, 0, 0, 0, 0, 0, 1, 4, castOverflow, 0, 1, 'a'})
 	f.Add([]byte{castVersion, 0, 1, 'a', 'x'})
