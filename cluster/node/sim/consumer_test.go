@@ -6,7 +6,8 @@ import (
 	respclient "github.com/laurocaetano/foxtail/resp/client"
 )
 
-// The simulator makes ordinary commands long work, so SCRIPT KILL can end a large XREAD of the consumer.
+// In the simulator, even an ordinary command can count as a long script, so SCRIPT KILL can end a large XREAD of the
+// change stream's consumer. The consumer must then keep its position and read again.
 func TestConsumerRepeatsAKilledRead(t *testing.T) {
 	c := consumer{asked: []string{"XREAD"}, after: "1-1"}
 	killed := respclient.Value{Kind: respclient.ErrorKind, Str: "ERR Command " + killedScript + "."}

@@ -13,7 +13,8 @@ func playFullCache(t *testing.T, mode Mode, script func(s scenario)) {
 	playIn(t, w, script)
 }
 
-// The snapshots outlast the time and the attempts that a member may use per hour for other work.
+// Writes are held during the snapshots. That takes more time, and more snapshots, than the hourly budget allows a
+// member for other background work, and the cache must still refuse no request.
 func TestFullCacheServesDuringSnapshots(t *testing.T) {
 	tier.Medium(t)
 	playFullCache(t, Always, func(s scenario) {

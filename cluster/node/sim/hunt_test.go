@@ -20,7 +20,7 @@ const huntRunsMax = 200
 // runKind selects the runs in which a check applies.
 type runKind struct {
 	run   func(Options) Result
-	suits func(*world) bool // nil if the world of every seed suits
+	suits func(*world) bool // nil if every seed is suitable
 }
 
 var huntedKinds = map[string]runKind{
@@ -50,8 +50,9 @@ func hasActor[A actor](w *world) bool {
 	})
 }
 
-// TestHunt runs seeds with the flags of TestSeeds, and fails at the first seed whose failure matches the flag -hunt.
-// Other failures are only logged, because a planted mistake has further consequences, which another check may see first.
+// TestHunt runs seeds with the flags of TestSeeds, and fails at the first seed whose error matches the flag -hunt.
+// Package planted uses this test to prove that a particular check detects a deliberate bug. Other errors are only
+// logged, because another check may see a consequence of the bug first.
 func TestHunt(t *testing.T) {
 	if *huntedFailure == "" {
 		t.Skip("package planted runs this for each mistake that it hunts")

@@ -6,8 +6,9 @@ import (
 	"time"
 )
 
-// In each case, an entry has changed the key n before it comes to wait for a verdict. The follower that the verdict
-// needs must end with each change applied exactly once.
+// In each case, the leader crashes while a follower is in the middle of a long entry that has already changed the key
+// n. The entry can end only when the cluster commits a verdict (keep or kill), which needs the lagging follower, and
+// that follower first needs a snapshot. It must end up with each change applied exactly once.
 func TestSnapshotDuringEachKindOfOpenEntry(t *testing.T) {
 	const script = "redis.call('incrby', 'n', ARGV[1]) for i = 1, 100 * ARGV[1] do end"
 	incr, eval, sort := []string{"INCR", "n"}, []string{"EVAL", script, "0", "1"}, strings.Fields("SORT l STORE m")

@@ -24,7 +24,8 @@ func (x *podRun) terminate(p *pod) {
 	ask()
 }
 
-// awaitDeleted waits for the hooks of pods. Meanwhile it lets the other nodes begin to serve, as package node does.
+// awaitDeleted waits until the preStop hooks of the pods have ended and the pods are deleted. Meanwhile it calls
+// MayServe on all running nodes, as package node does, so that they can begin to serve.
 func (x *podRun) awaitDeleted(pods ...*pod) {
 	x.w.until("the hooks end", settleLimit, func() bool {
 		for _, p := range x.pods {
@@ -43,7 +44,8 @@ func (x *podRun) recreate(pods ...*pod) {
 	}
 }
 
-// shrink lowers the size as Kubernetes does: the hooks begin before any pod has the new size.
+// shrink scales the StatefulSet down as Kubernetes does: the preStop hooks of the surplus pods begin before any pod has
+// seen the new size.
 func (x *podRun) shrink(size int) {
 	surplus := x.pods[size:x.size]
 	x.size = size
@@ -57,7 +59,7 @@ func (x *podRun) shrink(size int) {
 	x.awaitDeleted(surplus...)
 }
 
-// The hooks begin in the moment in which another pod fails without closing its connections.
+// The preStop hooks of a scale-down begin just as one of the remaining pods fails without closing its connections.
 func TestHooksLetPodsShrink(t *testing.T) {
 	testPods(t, tier.Sample(1, 4), func(x *podRun) {
 		x.scale(5)
@@ -82,7 +84,7 @@ func (x *podRun) loseQuorum() *pod {
 	x.checkWrites()
 	x.paused = true
 	for _, b := range x.w.checkers {
-		b.isOff = true // a recovery ends the history that the checkers know
+		b.isOff = true // a recovery may discard entries, which the log checkers would report
 	}
 	x.delete(x.pods[0], true)
 	x.delete(x.pods[1], true)
@@ -91,8 +93,8 @@ func (x *podRun) loseQuorum() *pod {
 	return x.pods[2]
 }
 
-// A rollout must not take the only copy of the data, either before a recovery or just after it. The volumes of members
-// that were removed before the recovery can join again afterwards.
+// The preStop hook must keep a rollout from deleting the only copy of the data, both before a recovery and just after
+// it. Pods that were removed before the recovery must be able to join again with their old volumes.
 func TestHookKeepsTheSurvivingPod(t *testing.T) {
 	testPods(t, tier.Sample(1, 4), func(x *podRun) {
 		x.scale(5)

@@ -21,9 +21,9 @@ import (
 
 var podRuns = flag.Int("pods", 0, "how many seeds the tests of pods run, from -seed on; 0: the tier decides")
 
-// TestPods runs nodes as a StatefulSet does, and checks N1 to N5 of package cluster. Each start has another IP address,
-// which another pod may have had. DNS answers and copies of the wanted size reach each pod at a different time. Any
-// four consecutive seeds cover the durability modes.
+// TestPods runs nodes as a Kubernetes StatefulSet does, and checks the invariants N1 to N5 in cluster/doc.go. A pod
+// gets a new IP address at each start, possibly the former address of another pod. DNS changes and changes of the
+// wanted cluster size reach each pod at a different time. Any four consecutive seeds cover all durability modes.
 func TestPods(t *testing.T) { testPods(t, tier.Size(tier.Sample(1, 4), 24, 24), (*podRun).operate) }
 
 func testPods(t *testing.T, runs int, scenario func(*podRun)) {
@@ -37,19 +37,19 @@ func testPods(t *testing.T, runs int, scenario func(*podRun)) {
 
 const (
 	podsMax  = 5
-	podDelay = 3 * time.Second // the longest delay of a DNS answer or of a copy of the size
+	podDelay = 3 * time.Second // the longest time until a pod sees a DNS change or a new cluster size
 )
 
 type pod struct {
 	*proc
 	name string
-	size int               // its copy of the wanted size
-	dns  map[string]string // its cache of IP addresses, by host name
+	size int               // the wanted cluster size as this pod last saw it
+	dns  map[string]string // the pod's DNS cache: IP addresses by host name
 }
 
 func (p *pod) host() string { return p.name + ".nodes" }
 
-// resolve returns an address that the network does not know if the cache lacks the host.
+// resolve looks up addr in the pod's DNS cache. If the cache lacks the host, the result is an unreachable address.
 func (p *pod) resolve(addr string) string {
 	host, port, _ := net.SplitHostPort(addr)
 	return net.JoinHostPort(p.dns[host], port)
@@ -66,7 +66,7 @@ type podRun struct {
 	writes    []*batch
 	paused    bool // clients do not write
 
-	isRecovered bool // the members may report a loss
+	isRecovered bool // a recovery has happened, so the members may report a data loss
 }
 
 func runPods(seed uint64, scenario func(*podRun)) (res Result) {
@@ -137,7 +137,7 @@ func (x *podRun) create(p *pod) {
 	p.start("")
 }
 
-// publish brings the address of a pod to each cache at another time.
+// publish adds the pod's address to the DNS cache of every pod, each after a different random delay.
 func (x *podRun) publish(p *pod) {
 	for _, o := range x.pods {
 		x.w.after(between(x.r, 0, podDelay), func() { o.dns[p.host()] = p.addr.Host })
@@ -155,7 +155,8 @@ func (x *podRun) delete(p *pod, withVolume bool) {
 	}
 }
 
-// settle waits until the members are the pods. These members must then stay.
+// settle waits until the cluster's members are exactly the pods of the StatefulSet, and records in x.kept that these
+// members must not be removed.
 func (x *podRun) settle() {
 	x.w.runFor(podDelay)
 	x.paused = true
@@ -173,8 +174,8 @@ func (x *podRun) settle() {
 	}
 }
 
-// scale changes the size. Terminating pods never see the new size. They stop at once if the others are a quorum, or
-// continue to run for some time after their removal.
+// scale changes the size of the StatefulSet, and waits until the membership matches. Surplus pods never see the new
+// size. They either stop at once, if the other pods are a quorum, or keep running for some time after their removal.
 func (x *podRun) scale(size int) {
 	x.w.trace.add(0, "scale", "from %d to %d", x.size, size)
 	before := x.size
@@ -206,7 +207,7 @@ func (x *podRun) scale(size int) {
 	}
 }
 
-// restartStale lets a member report the former size after the cluster has grown.
+// restartStale replaces a pod by an empty one that still reports the former size, although the cluster has grown.
 func (x *podRun) restartStale(p *pod, size int) {
 	x.settle()
 	x.delete(p, true)
@@ -278,10 +279,11 @@ func (x *podRun) startNamesake() {
 	x.delete(p, true)
 }
 
-// hideData leaves the data on one of three pods, and tempts the first pod to bootstrap.
+// hideData leaves the data on only one pod, and starts empty pods that may overlook that pod. The first pod must not
+// bootstrap a second cluster.
 func (x *podRun) hideData(variant uint64) {
 	for _, b := range x.w.checkers {
-		b.isOff = true // so that watch reports a second cluster as such, and not by its first differing entry
+		b.isOff = true // watch must report a second cluster before a log checker reports its entries
 	}
 	survivor := x.pods[2]
 	x.size = [...]int{5, 5, 1}[variant]
@@ -298,17 +300,17 @@ func (x *podRun) hideData(variant uint64) {
 	}
 	for _, p := range x.pods {
 		switch variant {
-		case 0: // four of five pods are empty, and DNS lacks the fifth
+		case 0: // Four of five pods are empty, and DNS has no record of the fifth pod.
 			delete(p.dns, survivor.host())
-		case 1: // the survivor's name leads to an empty pod
+		case 1: // The survivor's host name resolves to an empty pod.
 			p.dns[survivor.host()] = x.pods[1].addr.Host
-		case 2: // the survivor answers, but is beyond the new size
+		case 2: // The survivor is reachable, but its ordinal is beyond the new size.
 		}
 	}
 	x.w.runFor(3 * podDelay)
 }
 
-// watch checks the invariants, and lets a client write, until the run ends.
+// watch periodically checks that there is only one cluster with the right members, and proposes a write.
 func (x *podRun) watch() {
 	for _, p := range x.pods {
 		if p.node == nil || p.node.Joining() {
@@ -355,7 +357,7 @@ func (x *podRun) checkMembers(p *pod) {
 }
 
 func (x *podRun) checkWrites() {
-	x.paused = true // followers apply the last writes after their acknowledgement
+	x.paused = true // Stop writing, so that the followers can apply the last acknowledged writes.
 	x.settle()
 	checked := 0
 	for _, t := range x.writes {

@@ -8,7 +8,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// TestLeaderPrioritiesCauseHandover is one short run. TestSeeds makes more with -priorities.
+// This test makes one short run with leader priorities. Run TestSeeds with -priorities for more.
 func TestLeaderPrioritiesCauseHandover(t *testing.T) {
 	tier.Medium(t)
 	var trace bytes.Buffer

@@ -22,10 +22,10 @@ import (
 
 var recoveries = flag.Int("recoveries", 0, "how many seeds TestRecoveries runs, from -seed on; 0: the tier decides")
 
-// TestRecoveries recovers one node, and starts it and the old members in every order (C26 in doc.go). Any 24
-// consecutive seeds cover the six orders of three nodes, with and without a partition, and with and without clients at
-// the old members. Each further block of 24 seeds draws other times, modes and sizes. Keys expire all the time, and
-// the partition is sometimes a pause of one side.
+// TestRecoveries stops a cluster, forces the recovery of one node, and then starts that node and the old members in
+// every order (check C26 in doc.go). Any 24 consecutive seeds cover the six orders of three nodes, with and without a
+// network partition, and with and without clients at the old members. Each further block of 24 seeds draws other times,
+// modes and sizes. Keys expire all the time, and sometimes a pause of one side replaces the partition.
 func TestRecoveries(t *testing.T) {
 	outcomes, runs := map[string]int{}, cmp.Or(*recoveries, tier.Size(tier.Sample(4, 24), 144, 144))
 	for s := *seed; s < *seed+uint64(runs); s++ {
@@ -42,25 +42,25 @@ func TestRecoveries(t *testing.T) {
 	}
 }
 
-// recoveryRun is a run in which the cluster may have two histories at the same time. The checks of single entries
-// cannot judge such a run, so it has its own clients and checks.
+// recoveryRun is a simulation in which the recovered node and the old members may have two different logs at the same
+// time. The usual checks assume a single log, so this run has its own clients and checks.
 type recoveryRun struct {
 	w     *world
 	r     *rand.Rand
-	nodes []*proc // the first one is recovered
+	nodes []*proc // nodes[0] is the node that is recovered
 
-	order         []*proc // in which the nodes start after the recovery
+	order         []*proc // the order in which the nodes start after the recovery
 	isHidden      bool    // a partition hides the old members from the recovered node for some time
 	hasOldClients bool    // clients write to the old members after the recovery
 	isBehind      bool    // the recovered node lacks acknowledged writes
-	dropsWrites   bool    // the recovery is foxtail recover --before
+	dropsWrites   bool    // the recovery discards the last writes, as foxtail recover --before does
 
-	isPause bool // the sides are hidden from each other because the side that started first is paused
+	isPause bool // instead of a partition, a pause of the side that started first separates the sides
 
 	isRecovered  bool
 	leadsAt      time.Duration // when the recovered node was first seen to lead, or 0
 	paused       bool          // clients do not write
-	withoutAside []*proc       // nodes that need not have set files aside, because they were recovered or wiped
+	withoutAside []*proc       // recovered or wiped nodes, which need no backup directory with their former files
 	writes       []*recoveryWrite
 	archives     map[string]map[uint64]uint64 // the terms of archived entries, by BackupID and index
 }
@@ -68,20 +68,21 @@ type recoveryRun struct {
 type recoveryWrite struct {
 	*batch
 	began  time.Duration
-	side   string // of the node that proposed it
-	isLate bool   // it began after the recovery
+	side   string // the epoch of the node that proposed the write (see sideOf)
+	isLate bool   // the write began after the recovery
 }
 
 func (x *recoveryWrite) isAcknowledged() bool {
 	return x.done && x.checker.proposals[x.id-1].outcome == open
 }
 
-// sideOf names the history that a running node has, by its epoch.
+// sideOf returns the name of the node's epoch, which shows whether the node has the recovered or the old history.
 func sideOf(p *proc) string { return p.node.Epochs[1].Name }
 
 const oldSide = ""
 
-// meetingTime is how long two sides may take to connect and decide after a partition has ended.
+// meetingTime is how long the recovered node and the old members may take, after a partition has ended, to connect and
+// decide which side continues to serve.
 const meetingTime = 2 * time.Second
 
 // handshakeTime is how long a node that starts may take to tell its epoch to the running members.
@@ -136,7 +137,8 @@ func (x *recoveryRun) run() (outcome string) {
 	kept, dropped := x.strike()
 	metAt := x.restart()
 	w.runFor(meetingTime + 2*time.Second)
-	if !x.isHidden && x.leadsAt != 0 { // The old members have stopped before the recovered node leads (E5).
+	// The old members must stop serving before the recovered node becomes the leader (invariant E5).
+	if !x.isHidden && x.leadsAt != 0 {
 		metAt = min(metAt, x.leadsAt)
 	}
 	x.checkOneSideServes(metAt)
@@ -182,7 +184,7 @@ func (x *recoveryRun) write() {
 		t := newBatch(p, x.w.checkers[0], nil)
 		var enc engine.BatchWriter
 		enc.Command(0, bytesOf("SET", strconv.FormatUint(t.id, 10), "1"))
-		if !x.isRecovered { // these keys expire one by one while the two sides start and meet
+		if !x.isRecovered { // These keys expire one by one during the restart after the recovery.
 			ttl := strconv.FormatInt(between(x.r, time.Millisecond, ttlMax).Milliseconds(), 10)
 			enc.Command(0, bytesOf("SET", "ttl"+strconv.FormatUint(t.id, 10), "1", "PX", ttl))
 		}
@@ -212,7 +214,7 @@ func (x *recoveryRun) archive(p *proc) {
 	}
 }
 
-// acknowledged returns the numbers of the acknowledged writes that pass a test.
+// acknowledged returns the IDs of the acknowledged writes for which test returns true.
 func (x *recoveryRun) acknowledged(test func(*recoveryWrite) bool) (ids []uint64) {
 	for _, t := range x.writes {
 		if t.isAcknowledged() && test(t) {
@@ -222,7 +224,7 @@ func (x *recoveryRun) acknowledged(test func(*recoveryWrite) bool) (ids []uint64
 	return ids
 }
 
-// rest stops the clients until all nodes have all writes.
+// rest pauses the clients until all nodes have applied all writes.
 func (x *recoveryRun) rest() {
 	x.paused = true
 	x.w.runFor(500 * time.Millisecond)
@@ -264,8 +266,9 @@ func (x *recoveryRun) strike() (kept, dropped []uint64) {
 	return kept, dropped
 }
 
-// restart starts the nodes in their order, and returns from when on the two sides have had time to meet. Without a
-// partition that is as soon as the recovered node runs, because a node must hear the running members before it serves.
+// restart starts the nodes in x.order. It returns the time by which the recovered node and the old members must have
+// learned of each other. Without a partition, that is just after the recovered node starts, because a node must hear
+// from the running members before it serves.
 func (x *recoveryRun) restart() (metAt time.Duration) {
 	w := x.w
 	partition := func(change func(from, to *proc)) {
@@ -323,8 +326,9 @@ func (x *recoveryRun) rivals() []*proc {
 	return slices.DeleteFunc(slices.Clone(x.nodes), func(p *proc) bool { return p.node == nil || !p.node.Status().IsRival })
 }
 
-// checkOneSideServes fails the run unless only the recovered side has served since the sides could reach each other.
-// Writes that the old members acknowledged after the recovery must remain at a member that waits for an operator.
+// checkOneSideServes fails the run unless only the recovered side has served since metAt, when the two sides could
+// reach each other. Writes that the old members acknowledged after the recovery must still exist at an old member that
+// waits for an operator's decision.
 func (x *recoveryRun) checkOneSideServes(metAt time.Duration) {
 	since := func(at time.Duration, isOld bool) []uint64 {
 		return x.acknowledged(func(t *recoveryWrite) bool {
@@ -351,11 +355,13 @@ func hasWrite(p *proc, id uint64) bool {
 	return view(p.machines[1].state(), "EXISTS", strconv.FormatUint(id, 10)) == "1"
 }
 
-// choose ends a conflict as the manual says, and returns the side whose writes remain.
+// choose resolves the conflict between the recovered node and the old members as the manual tells an operator to. It
+// keeps a random side, and returns the side whose writes remain.
 func (x *recoveryRun) choose() (outcome, side string) {
 	w, rivals := x.w, x.rivals()
 	newest := slices.MaxFunc(rivals, func(a, b *proc) int { return cmp.Compare(a.of(1).Applied, b.of(1).Applied) })
-	newest.crash(false) // a restart must not end the conflict, even if the recovered side is unreachable by then
+	// The node must remember the conflict after a restart, even before it reaches the recovered side.
+	newest.crash(false)
 	newest.start("join")
 	if !newest.node.Status().IsRival {
 		w.failf("an old member has forgotten its conflict")
@@ -409,7 +415,8 @@ func (x *recoveryRun) checkData(side string, kept, dropped []uint64) {
 	}
 }
 
-// checkSetAside fails the run unless an old member has kept its former files, as the intact directory of a node.
+// checkSetAside fails the run unless an old member has moved its former files to a backup directory, and those files
+// are still an intact data directory.
 func (x *recoveryRun) checkSetAside(p *proc) {
 	asides := p.node.Status().Asides
 	if len(asides) == 0 {

@@ -13,7 +13,7 @@ import (
 	respclient "github.com/laurocaetano/foxtail/resp/client"
 )
 
-// newCluster is a scenario that begins with empty machines, which share a join list.
+// newCluster is a scenario that begins with empty machines, which all have the same --join list.
 type newCluster struct {
 	scenario
 	nodes      []*proc
@@ -52,7 +52,8 @@ func (c *newCluster) start(firewalled ...*proc) {
 	}
 }
 
-// requireWait checks for some seconds that the nodes refuse writes, and then that they give the reason.
+// requireWait checks that the nodes of a new cluster refuse writes for five seconds, and that their readiness error
+// says that they wait for more voters.
 func (c *newCluster) requireWait(nodes ...*proc) {
 	for end := c.now + 5*time.Second; c.now < end; c.runFor(200 * time.Millisecond) {
 		for _, p := range nodes {

@@ -8,7 +8,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/history"
 )
 
-// Only the leader and one follower have a write. That follower loses the end of its log, and the leader returns late.
+// Only the leader and one follower have an acknowledged write. Both crash, and that follower loses the end of its log.
+// No leader may be elected until the former leader returns, because the write would be lost.
 func TestOneOfTwoHoldersLosesTheEndOfItsLog(t *testing.T) {
 	tier.Medium(t)
 	for _, how := range []damage{cutShort, zeroEnd} {
@@ -42,7 +43,8 @@ func TestOneOfTwoHoldersLosesTheEndOfItsLog(t *testing.T) {
 	}
 }
 
-// A cleanup job damages the snapshots of all running nodes, and later all machines lose power.
+// A cleanup job corrupts or deletes the snapshot files of all running nodes, and later all machines lose power. The
+// data survives only if the nodes have noticed the damage and taken new snapshots in between.
 func TestRunningNodesLoseTheirSnapshots(t *testing.T) {
 	tier.Medium(t)
 	for _, how := range []damage{deleteFile, cutShort, zeroEnd} {

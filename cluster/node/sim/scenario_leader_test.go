@@ -8,25 +8,27 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/history"
 )
 
-// The leader hears two of four followers, so Raft lets it stay. Without its own disk it commits nothing, whereas those
-// followers are a healthy quorum with a voter that the leader cannot reach.
+// The leader hears two of four followers, so Raft does not depose it. When its own disk stalls, it can commit nothing.
+// Those two followers form a healthy quorum with a voter that the leader cannot hear, so the leader must step aside.
 func TestStalledLeaderThatMissesAVoterGivesWay(t *testing.T) {
 	play(t, layout{mode: Always, nodes: 5}, func(s scenario) {
 		leader, followers := s.leader(1), s.nodesOf(1, "follower")
 		followers[0].crash(false)
 		s.faults.cutPaths(leader, true, false, followers[1])
-		s.runFor(1500 * time.Millisecond) // the leader notices the silence, but does not hand over for that alone yet
+		// The leader notices the silent voter, but does not yet transfer leadership for that reason alone.
+		s.runFor(1500 * time.Millisecond)
 		s.faults.stallUntilRepaired(leader)
 		s.requireService(followers[1:]...)
 	})
 }
 
-// Any leader would be as busy as this one. With the longest turns, its pings take as long as those of a slow network.
+// Load is no reason to transfer leadership, because any other leader would be just as busy. With the longest delay of
+// its event loop, the leader's pings take as long as on a slow network, and it must still remain the leader.
 func TestBusyLeaderKeepsTheLeadership(t *testing.T) {
 	for _, turnDelay := range []time.Duration{0, 110 * time.Millisecond, 300 * time.Millisecond} {
 		play(t, layout{mode: Always, nodes: 3}, func(s scenario) {
-			// The load begins later, because the rest of a heartbeat interval, the first slow turn and the first round
-			// would add up to an election timeout.
+			// The load begins a second after the event loop slows down. If both began together, the delays would add up
+			// to an election timeout.
 			leader := s.leader(1)
 			leader.turnDelay = turnDelay
 			s.runFor(time.Second)
@@ -38,7 +40,8 @@ func TestBusyLeaderKeepsTheLeadership(t *testing.T) {
 	}
 }
 
-// A follower has the whole log, and needs many seconds to apply it. No key would expire while that follower led.
+// A follower has the whole log, but needs many seconds to apply it. Only the leader proposes the expiry of keys, so
+// that follower must not lead, or no key would expire until it had caught up.
 func TestKeysExpireBesideANodeThatStillAppliesOldEntries(t *testing.T) {
 	for name, replaceLeader := range map[string]func(s scenario, leader, behind *proc){
 		"it is elected": func(s scenario, leader, behind *proc) {
@@ -74,14 +77,14 @@ func TestKeysExpireBesideANodeThatStillAppliesOldEntries(t *testing.T) {
 	}
 }
 
-// The slow leader gets no report from a voter of the healthy quorum. Every other node misses a voter too, so only the
-// delays show that another node should lead.
+// The leader's links are slow, and it cannot reach one voter of the healthy quorum. Every other node is also cut off
+// from some voter, so only the measured delays show that another node should lead.
 func TestSlowLeaderThatMissesAVoterGivesWay(t *testing.T) {
 	play(t, layout{mode: Always, nodes: 5}, func(s scenario) {
 		leader, followers := s.leader(1), s.nodesOf(1, "follower")
 		s.faults.cutPaths(followers[0], true, true, followers[1:]...)
 		s.faults.cutPaths(leader, true, true, followers[1])
-		s.runFor(2 * time.Second) // the last report of that voter goes out of date
+		s.runFor(2 * time.Second) // The leader's last report from followers[1] becomes outdated.
 		s.faults.slowLinks(leader, 300*time.Millisecond, 0)
 		s.requireService(followers[1:]...)
 	})
@@ -98,8 +101,9 @@ func TestSlowLeaderGivesWayToACorrectedClock(t *testing.T) {
 	})
 }
 
-// A burst of writes is queued on the leader's narrow links when the handover begins, so the successor gets the whole
-// log much later than the earlier pings suggest. Giving up would only let new writes lengthen the queue.
+// A large write is queued on the leader's low-bandwidth links when the leadership transfer begins, so the successor
+// catches up much later than the earlier pings suggest. The leader must not abort the transfer, because new writes
+// would only lengthen the queue.
 func TestHandoverOutlastsTheQueueOfANarrowLink(t *testing.T) {
 	for burstAt := time.Second; burstAt <= 2*time.Second; burstAt += 250 * time.Millisecond {
 		play(t, layout{mode: Memory, nodes: 3}, func(s scenario) {
@@ -126,8 +130,9 @@ func TestSlowLeaderTriesAnotherSuccessorAfterARefusal(t *testing.T) {
 	}
 }
 
-// The leader has a narrow link to one voter, and a slight delay to another voter. The leader still belongs to a healthy
-// quorum, so the liveness phase must demand service from that quorum, and not from the voter behind the narrow link.
+// The leader has a low-bandwidth link to one voter, and a slight delay to another voter. The leader still belongs to a
+// healthy quorum, so the simulator's liveness check must demand service from that quorum, and not from the voter behind
+// the low-bandwidth link.
 func TestLeaderWithOneNarrowAndOneDelayedLinkServesItsQuorum(t *testing.T) {
 	play(t, layout{mode: EverySec, nodes: 5}, func(s scenario) {
 		leader, followers := s.leader(1), s.nodesOf(1, "follower")
@@ -158,8 +163,8 @@ func TestLeaderThatMissesANewMemberGivesWay(t *testing.T) {
 	})
 }
 
-// A follower falls behind on a very narrow link, which then becomes wide enough for the load. The queue on that link
-// must drain at the new rate.
+// A follower falls behind on a link with very low bandwidth, which then rises enough for the load. The data that is
+// queued on that link must drain at the new rate.
 func TestFollowerCatchesUpWhenItsLinkWidens(t *testing.T) {
 	play(t, layout{mode: EverySec, nodes: 3, isLarge: true}, func(s scenario) {
 		leader, current, lagging := s.voters(1)
@@ -173,7 +178,7 @@ func TestFollowerCatchesUpWhenItsLinkWidens(t *testing.T) {
 	})
 }
 
-// The write is in the log of the former leader, which cannot know whether a follower has received the entry.
+// The isolated leader has appended the write to its log, and cannot know whether a follower has received the entry.
 func TestLeaderThatIsCutOffReportsAnUnknownOutcomeAndIsUnready(t *testing.T) {
 	play(t, layout{mode: Always, nodes: 3}, func(s scenario) {
 		leader := s.leader(1)

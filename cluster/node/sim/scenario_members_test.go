@@ -33,7 +33,8 @@ func TestLeavingVoterCompletesAQuorum(t *testing.T) {
 	})
 }
 
-// An empty node replaces a member, and receives the data slowly. The status must describe that, and nothing else.
+// An empty node replaces a member, and receives the data slowly. The status must report the replacement, and no other
+// problem.
 func TestStatusDuringAReplacement(t *testing.T) {
 	play(t, layout{mode: Always, nodes: 3}, func(s scenario) {
 		leader, replaced, _ := s.voters(1)
@@ -61,7 +62,8 @@ func TestStatusDuringAReplacement(t *testing.T) {
 	})
 }
 
-// One follower cannot send to the other, so they could elect no leader. A signal and a request get the same answer.
+// One follower cannot send to the other, so they could not elect a leader. The leader must therefore not stop, whether
+// an operator asks for permission or a signal arrives.
 func TestNoStopWithoutAConnectedRest(t *testing.T) {
 	play(t, layout{mode: Always, nodes: 3}, func(s scenario) {
 		leader, a, b := s.voters(1)

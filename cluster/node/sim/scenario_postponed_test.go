@@ -12,10 +12,11 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/history"
 )
 
-// The cache of these scenarios has 64 MB, and 40 MB more below its ceiling, so a value of 48 MB needs eviction. The
-// values are Bloom filters, which allocate their pages on demand.
+// In these scenarios, maxmemory is 64 MB, and memory use may exceed it by up to 40 MB. A write of 48 MB to the full
+// cache is therefore postponed until keys are evicted. The values are Bloom filters, which allocate their pages on
+// demand, so the test itself needs little memory.
 const (
-	cacheKeys = 9 // of 7 MB each
+	cacheKeys = 9 // each key takes 7 MB
 	// Both scripts append their argument to a list, which therefore records the writes that have taken effect.
 	smallScript = "return redis.call('rpush',KEYS[1],ARGV[1])"
 	largeScript = `local length = redis.call('rpush',KEYS[1],ARGV[1])
@@ -30,7 +31,7 @@ func (c *scriptedClient) fillCache() {
 		"0", strconv.Itoa(cacheKeys))
 }
 
-// faultsDuringEviction strike while writes are postponed.
+// faultsDuringEviction lists the faults that are injected while a large write waits for eviction to make room.
 var faultsDuringEviction = []struct {
 	name   string
 	inject func(s scenario, leader, follower *proc)
@@ -43,8 +44,8 @@ var faultsDuringEviction = []struct {
 	{"follower is deaf", func(s scenario, _, p *proc) { s.faults.cutPaths(p, true, false, s.faults.others(p)...) }},
 }
 
-// Two clients at each node stream numbered writes, so that several batches of a connection are in flight when one of
-// its writes, or a write of another connection, is postponed.
+// Two clients at each node send numbered writes without waiting for replies. Several batches of a connection are
+// therefore in flight when a large write, of that connection or another one, is postponed until keys are evicted.
 func TestPostponedWritesTakeEffectOnceAndInOrder(t *testing.T) {
 	for i := range tier.Size(tier.Sample(1, 2), 12, 200) {
 		l := layout{mode: []Mode{Always, Memory, EverySec, No}[i%4], nodes: 3, seedOffset: i}
@@ -58,7 +59,8 @@ func TestPostponedWritesTakeEffectOnceAndInOrder(t *testing.T) {
 	}
 }
 
-// streamPostponedWrites plays one row of faultsDuringEviction, and counts the replies by their kind.
+// streamPostponedWrites sends numbered writes while it injects faultsDuringEviction[round], and checks the replies. It
+// returns the number of replies of each kind.
 func (s scenario) streamPostponedWrites(round int) map[string]int {
 	const writes = 40
 	leader, follower, _ := s.voters(1)

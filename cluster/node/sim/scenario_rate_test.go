@@ -11,7 +11,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// faultsOfOneNode must not cost the other nodes their write rate. The links are slow enough for a leader to hand over.
+// faultsOfOneNode lists faults of a single node that must not ruin the write rate of the other nodes. The slow links
+// are slow enough to make a leader transfer its leadership.
 var faultsOfOneNode = []struct {
 	name      string
 	needsDisk bool
@@ -26,8 +27,8 @@ var faultsOfOneNode = []struct {
 	{"full-disk", true, func(s scenario, p *proc) { s.faults.fill(p, 0, 0) }},
 }
 
-// With a lasting fault at one node, the other nodes keep half of their write rate, apart from one election, and have
-// 90 % after a minute. Only a soak run covers all modes.
+// While one node has a lasting fault, the other nodes must keep half of their write rate, except during one election,
+// and must reach 90 % after a minute. Only a soak run covers all durability modes.
 func TestWriteRateSurvivesOneNode(t *testing.T) {
 	tier.Slow(t)
 	modes := []Mode{Always}
@@ -54,7 +55,8 @@ func TestWriteRateSurvivesOneNode(t *testing.T) {
 	}
 }
 
-// Under a memory limit, the leader brakes the writers for a member that falls behind, but only within the budget.
+// Under a memory limit, the leader throttles writes so that a slow member can catch up. The throttling is limited, so
+// the other nodes must keep at least half of their write rate.
 func TestSlowMemberCostsAtMostHalf(t *testing.T) {
 	tier.Medium(t)
 	for role, nodes := range map[string]int{"follower": 3, "learner": 4} {
@@ -71,11 +73,11 @@ func TestSlowMemberCostsAtMostHalf(t *testing.T) {
 	}
 }
 
-// The cache is full, so the copy succeeds only if the leader paces the writers throughout, for much longer than the
-// hourly budget of a member.
+// A new member receives a snapshot for 100 seconds. There is little spare memory for the log, so the transfer succeeds
+// only if the leader throttles writes throughout, for much longer than a slow member's hourly budget would allow.
 func TestFastCopyIsPacedUntilItEnds(t *testing.T) {
 	tier.Slow(t)
-	const bytesPerS, seconds = 700 << 10, 100 // The scenarios' small log makes 512 KiB/s count as fast.
+	const bytesPerS, seconds = 700 << 10, 100 // With the small log of a scenario, 512 KiB/s counts as fast.
 	w := newScenarioWorld(layout{mode: Memory, nodes: 3})
 	w.cfg.reserve, w.cfg.sendBuffer = 1<<20, 256<<10
 	playIn(t, w, func(s scenario) {
@@ -101,7 +103,8 @@ func TestFastCopyIsPacedUntilItEnds(t *testing.T) {
 	})
 }
 
-// requireRate injects a fault, and returns the share of the normal write rate in each period after the fault.
+// requireRate injects a fault, and fails if the write rate of the other nodes drops too far. It returns the rate in
+// each period of ten seconds after the fault, as a fraction of the normal rate.
 func (s scenario) requireRate(faulty *proc, value string, inject func(scenario, *proc)) (shares []float64) {
 	const period, election = 10 * time.Second, time.Second
 	measure := s.startWriters(value, s.faults.others(faulty)...)

@@ -15,15 +15,15 @@ import (
 	"github.com/laurocaetano/foxtail/resp/health"
 )
 
-// shardLoss describes a disaster in which the metadata and a shard lose their quorums, after the shard's survivor has
-// missed moves out of its shard.
+// shardLoss describes a disaster in which the metadata group and one shard both lose quorum. The shard's surviving node
+// was cut off before, so it does not know that data has moved to the other shard.
 type shardLoss struct {
 	name       string
 	mode       Mode
 	shard      uint32 // the survivor's shard
-	partitions bool   // the survivor misses the partitioning and moves of ranges, instead of a move of the database
-	losesZones bool   // the other shard keeps only one node too
-	stopsOther bool   // the rest of the other shard is stopped until a refusal asks for it
+	partitions bool   // database 0 is partitioned and two slot ranges move, instead of the whole database
+	losesZones bool   // the other shard also loses all nodes but one
+	stopsOther bool   // the other shard's remaining nodes are stopped until a refused recovery asks for them
 }
 
 func TestMetadataIsLostWithAShard(t *testing.T) {
@@ -57,8 +57,8 @@ func (p *proc) enableRequests(cfg *cluster.Config) {
 	}
 }
 
-// play checks that every range gets an owner, and that all writes after the recovery survive. The checkers watch for
-// two owners throughout.
+// play runs the disaster and the recovery. It checks that every slot range gets an owning shard, and that all writes
+// after the recovery survive. The simulator checks throughout that no range has two owners.
 func (l shardLoss) play(s scenario) {
 	if l.shard == otherShard {
 		s.moveAway(s.leader(0), 0)
@@ -99,7 +99,7 @@ func (l shardLoss) play(s scenario) {
 	}
 }
 
-// appendToRanges appends a text to keys in several ranges, which must then have the given length.
+// appendToRanges appends text to keys in several slot ranges, and requires each value to have the given length then.
 func (c *scriptedClient) appendToRanges(text string, length int) {
 	for key := range tagsMax {
 		c.expect(strconv.Itoa(length), "APPEND", strconv.Itoa(key), text)
@@ -164,7 +164,8 @@ func (l shardLoss) strike(s scenario, survivor *proc) (lost, rest []*proc) {
 		}
 	}
 
-	// A leader of the metadata would inform the survivor, unless it has stepped down when the network heals.
+	// Wait until the leader of the metadata group has stepped down. Otherwise it would tell the survivor about the
+	// moves when the network heals.
 	s.runFor(giveUpAfter)
 	s.faults.release()
 	return lost, rest
@@ -178,7 +179,7 @@ var (
 // followRefusals acts as an operator who recovers the node p, does what each refusal says, and never overrides one.
 // It reports whether a refusal has named a member with newer metadata.
 func (s scenario) followRefusals(p *proc, stopped []*proc) (wasOutdated bool) {
-	const attemptsMax = 4 // a silent shard, newer metadata, the recovery of that metadata, and the recovery of p
+	const attemptsMax = 4 // two refusals, the recovery of the node with newer metadata, and that of p
 	next := p
 	for range attemptsMax {
 		s.runFor(giveUpAfter) // The nodes notice the loss or the election of their leaders.
@@ -224,7 +225,8 @@ func (s scenario) advisedSurvivor(p *proc) string {
 	return ""
 }
 
-// attemptRecovery tries once to recover a running node, which also runs afterwards.
+// attemptRecovery makes one attempt to recover the running node p. A durable node is stopped for the attempt, and
+// started again afterwards.
 func (s scenario) attemptRecovery(p *proc) (err error) {
 	if s.mode != Memory {
 		p.crash(false)

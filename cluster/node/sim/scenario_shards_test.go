@@ -24,10 +24,12 @@ func (s scenario) lead(group uint32, p *proc) {
 	s.until("the leadership has moved", healLimit, func() bool { return s.leader(group) == p })
 }
 
-// Only the leader of a shard records that a database has arrived. If that leader cannot reach the leader of the
-// metadata, each of the two still has a majority, but no shard serves the database until one of them gives way.
+// Only the leader of the receiving shard records in the metadata that a database has arrived. If that leader cannot
+// reach the leader of the metadata group, both still have a quorum, but no shard serves the database until one of them
+// gives up its leadership.
 func TestMoveEndsWhileTwoLeadersAreCutApart(t *testing.T) {
-	for _, role := range []string{"follower", "learner"} { // of the shard's leader in the metadata group
+	// The role is the one that the receiving shard's leader has in the metadata group.
+	for _, role := range []string{"follower", "learner"} {
 		t.Run(role, func(t *testing.T) {
 			play(t, twoShards, func(s scenario) {
 				candidates := s.nodesOf(0, role)
@@ -50,7 +52,8 @@ func TestMoveEndsWhileTwoLeadersAreCutApart(t *testing.T) {
 	}
 }
 
-// A client's session at another shard must not stay at a former leader whose links have become slow.
+// A client's requests are forwarded to the leader of another shard. When that node loses the leadership and its links
+// become slow, the forwarding must switch to the new leader.
 func TestForwardedSessionFollowsTheLeader(t *testing.T) {
 	play(t, twoShards, func(s scenario) {
 		former, next, _ := s.voters(otherShard)
@@ -62,7 +65,7 @@ func TestForwardedSessionFollowsTheLeader(t *testing.T) {
 		c.expect(history.Null, "GET", "key")
 		c.expect(history.OK, "MULTI")
 		c.expect("+QUEUED", "INCR", "key")
-		c.expect("*1 1", "EXEC") // the watch has survived
+		c.expect("*1 1", "EXEC") // The WATCH has survived the change of leader.
 
 		sent, answered := 1, 1
 		c.onReply = func(v respclient.Value) {
@@ -71,7 +74,7 @@ func TestForwardedSessionFollowsTheLeader(t *testing.T) {
 				s.failf("INCR number %d replies %s", answered, history.ReplyText(v))
 			}
 		}
-		var send func() // does not wait for replies, so the session is never idle
+		var send func() // send does not wait for replies, so the session is never idle.
 		send = func() {
 			sent++
 			c.send([]string{"INCR", "key"})
@@ -89,13 +92,14 @@ func TestForwardedSessionFollowsTheLeader(t *testing.T) {
 	})
 }
 
-// A node with a full disk falls behind and serves nothing. It must end the sessions that other shards have there.
+// A node with a full disk falls behind and cannot serve. It must close the client sessions that nodes of other shards
+// have forwarded to it, so that those sessions continue at another node.
 func TestForwardedSessionLeavesAFullNode(t *testing.T) {
 	play(t, twoShards, func(s scenario) {
 		full, next, _ := s.voters(otherShard)
 		c := s.connect(s.leader(1))
 		c.expect(history.OK, "SELECT", "2")
-		c.expect(history.OK, "WATCH", "key") // keeps the session at its node
+		c.expect(history.OK, "WATCH", "key") // WATCH pins the forwarded session to its current node.
 		s.lead(otherShard, next)
 		s.faults.fill(full, 0, 0)
 		writer := s.connect(next)
@@ -106,8 +110,8 @@ func TestForwardedSessionLeavesAFullNode(t *testing.T) {
 	})
 }
 
-// A node that is cut off from its own shard has missed a new permission. The node forwards a transaction for the other
-// shard, and must not refuse the transaction by its outdated users.
+// A node that is cut off from its own shard has missed a change of a user's permissions. When the node forwards a
+// transaction to the other shard, the current permissions must decide, and not the node's outdated copy.
 func TestOutdatedNodeDeniesNoForwardedTransaction(t *testing.T) {
 	play(t, twoShards, func(s scenario) {
 		leader, other, outdated := s.voters(otherShard)
@@ -129,8 +133,8 @@ func TestOutdatedNodeDeniesNoForwardedTransaction(t *testing.T) {
 	})
 }
 
-// The leader of a shard has good links to its followers, and stays. A node of another shard, whose link to that leader
-// has become slow, must forward its clients through a follower.
+// The leader of a shard has good links to its followers, so it remains the leader. A node of another shard, whose link
+// to that leader has become slow, must forward its clients' requests through a follower.
 func TestForwardedSessionAvoidsACongestedLeader(t *testing.T) {
 	play(t, twoShards, func(s scenario) {
 		_, from, _ := s.voters(1)
@@ -150,8 +154,8 @@ func TestForwardedSessionAvoidsACongestedLeader(t *testing.T) {
 	})
 }
 
-// A node is cut off from the other shard, whose nodes therefore do not know that the node fails. Their status shows
-// only an earlier data loss, so the operator must take the advice of another node.
+// A node is cut off from the other shard, whose nodes therefore do not know that its requests fail. Their status shows
+// only an earlier data loss, so the simulated operator must ask another node for advice.
 func TestEarlierLossDoesNotHideTheAdviceOfOtherNodes(t *testing.T) {
 	play(t, layout{mode: EverySec, nodes: 3, shards: true}, func(s scenario) {
 		leader, a, b := s.voters(1)
@@ -166,7 +170,7 @@ func TestEarlierLossDoesNotHideTheAdviceOfOtherNodes(t *testing.T) {
 		s.lead(0, leader)
 		x, y, z := s.voters(otherShard)
 		s.faults.cutPaths(isolated, true, false, x, y, z)
-		s.runFor(3 * time.Second) // The nodes give up their silent links.
+		s.runFor(3 * time.Second) // The nodes close their silent links.
 		s.audit(z)
 		if s.stats.Audits.Failing != 1 {
 			s.failf("no request has failed: nothing was tested")
@@ -174,8 +178,8 @@ func TestEarlierLossDoesNotHideTheAdviceOfOtherNodes(t *testing.T) {
 	})
 }
 
-// Requests for another shard wait behind a large write on a narrow link, while that shard's announcements still arrive.
-// The status must not claim that the shard is available, and its advice must lead to the link.
+// Requests for another shard wait behind large writes on a low-bandwidth link, while that shard's status messages still
+// arrive. The status must not claim that the shard is available, and its advice must point to the link.
 func TestStatusDoesNotVouchForAShardBehindALongQueue(t *testing.T) {
 	w := newScenarioWorld(layout{mode: EverySec, nodes: 1, shards: true})
 	w.cfg.sendBuffer = 16 << 10
@@ -195,8 +199,8 @@ func TestStatusDoesNotVouchForAShardBehindALongQueue(t *testing.T) {
 	})
 }
 
-// Parts of the database move back and forth without a pause. No read of the whole database may be wrong or refused, and
-// the copies of the shards must be right after each step of each move.
+// Slot ranges of database 0 keep moving between two shards. No command that reads the whole database, such as KEYS, may
+// be wrong or refused, and a copy of each shard's data must be correct after each step of each move.
 func TestWholeDatabaseIsReadAndCopiedWhilePartsMove(t *testing.T) {
 	play(t, layout{mode: Always, nodes: 1, shards: true}, func(s scenario) {
 		x := newCensus(s.world)

@@ -12,8 +12,9 @@ import (
 	respclient "github.com/laurocaetano/foxtail/resp/client"
 )
 
-// share sends 200 random ones of the commands over one connection, at random times and without waiting for replies, as
-// a library does for a whole process. It passes each reply to check, and returns the median latency.
+// share sends 200 commands, picked at random from commands, over one connection without waiting for replies, as a
+// client library does when many threads share a connection. It passes each reply to check, and returns the median
+// latency.
 func (s scenario) share(p *proc, gapMax time.Duration, commands []string, check func(command, reply string)) time.Duration {
 	var sent []string
 	var sentAt, times []time.Duration
@@ -67,7 +68,8 @@ func TestSharedConnectionKeepsItsOrderWithoutWaiting(t *testing.T) {
 	}
 }
 
-// One connection reads and writes a key of another shard without waiting for replies, and loses its session there.
+// One connection reads and writes a key of another shard without waiting for replies, and then the forwarding to that
+// shard breaks. A read that is retried must not see a later write of the same connection.
 func TestSharedConnectionKeepsItsOrderAcrossShards(t *testing.T) {
 	for name, fault := range map[string]func(s scenario, near, far *proc){
 		"crash":             func(_ scenario, _, far *proc) { far.crash(false) },

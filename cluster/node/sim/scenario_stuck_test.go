@@ -22,7 +22,9 @@ func (s scenario) leaveBehind(p *proc, c *scriptedClient) {
 	}
 }
 
-// The script cannot end without a verdict, the verdict needs the follower, and the follower needs a snapshot.
+// The leader crashes while a long script runs. The script cannot end until the cluster commits a verdict (keep or
+// kill). That commit needs the lagging follower, which first needs a snapshot from the node that is still in the
+// script.
 func TestLeaderDiesInScriptWhileFollowerNeedsSnapshot(t *testing.T) {
 	for _, mode := range []Mode{Always, Memory} {
 		t.Run(mode.String(), func(t *testing.T) {
@@ -43,7 +45,8 @@ func TestLeaderDiesInScriptWhileFollowerNeedsSnapshot(t *testing.T) {
 	}
 }
 
-// The entry of a long script takes the last free bytes. Reads wait for the script, so its verdict must still be logged.
+// The log entry of a long script takes the last free bytes of the disk. Reads wait until the script ends, so the entry
+// with the script's verdict (keep or kill) must still be written.
 func TestScriptThatFillsTheDiskStopsNoReads(t *testing.T) {
 	for _, nodes := range []int{1, 3} {
 		t.Run(strconv.Itoa(nodes), func(t *testing.T) {
@@ -68,7 +71,8 @@ func TestScriptThatFillsTheDiskStopsNoReads(t *testing.T) {
 	}
 }
 
-// Without maxmemory there is room for two states, so a node in memory keeps its keys until a snapshot is complete.
+// Without maxmemory, an in-memory node has room for its old data and an incoming snapshot. It therefore keeps its keys
+// until the snapshot is complete, and can be recovered if the other nodes are lost during the transfer.
 func TestSurvivorOfAnUnfinishedSnapshotHasItsKeys(t *testing.T) {
 	play(t, layout{mode: Memory, nodes: 3}, func(s scenario) {
 		leader, other, survivor := s.voters(1)
@@ -84,7 +88,7 @@ func TestSurvivorOfAnUnfinishedSnapshotHasItsKeys(t *testing.T) {
 		for _, p := range []*proc{leader, other} {
 			p.replaceDisk()
 		}
-		s.cutOff(survivor) // the network holds the rest of the snapshot
+		s.cutOff(survivor) // The rest of the snapshot must not arrive.
 		isRecovered := false
 		survivor.recoverInMemory(func() { isRecovered = true })
 		s.until("the survivor serves", settleLimit, func() bool { return isRecovered && survivor.ready() })
@@ -94,8 +98,9 @@ func TestSurvivorOfAnUnfinishedSnapshotHasItsKeys(t *testing.T) {
 	})
 }
 
-// A follower's replies to a new leader wait for the follower's disk until the leader has compacted the entries that
-// they name. The leader cannot compare these entries any more, and must drop its suspicion once the logs match.
+// A follower's stalled disk delays its replies to a new leader until the leader has compacted the entries that the
+// replies refer to. The leader can no longer compare those entries with its own, and must stop suspecting a divergent
+// log once the follower has caught up.
 func TestLateReplyIsNotTreatedAsLogDivergence(t *testing.T) {
 	play(t, layout{mode: Always, nodes: 3}, func(s scenario) {
 		_, next, stalled := s.voters(1)
@@ -117,7 +122,7 @@ func TestLateReplyIsNotTreatedAsLogDivergence(t *testing.T) {
 	})
 }
 
-// One message needs longer on the narrow link than a link may stay silent, and the leader's pings wait behind that
+// On a low-bandwidth link, one message takes longer than the ping timeout, and the leader's pings wait behind that
 // message. If the leader closed the link, the follower would get the beginning of the same message forever.
 func TestFollowerCatchesUpWhenOneMessageOutlastsThePingTimeout(t *testing.T) {
 	play(t, layout{mode: EverySec, nodes: 3, isLarge: true}, func(s scenario) {
@@ -133,7 +138,8 @@ func TestFollowerCatchesUpWhenOneMessageOutlastsThePingTimeout(t *testing.T) {
 	})
 }
 
-// A slow disk moves the first syncs of a new cluster to the background, so clients can arrive between those syncs.
+// With a slow disk, the first fsyncs of a new cluster run in the background, so clients can connect before the entry
+// that sets the feature level is applied. The bootstrap node must not serve them until then.
 func TestFounderWithASlowDiskServesOnlyAtItsFeatureLevel(t *testing.T) {
 	w := newScenarioWorld(layout{mode: Always, nodes: 1})
 	w.cfg.syncCost = 100 * time.Millisecond
@@ -150,8 +156,9 @@ func TestFounderWithASlowDiskServesOnlyAtItsFeatureLevel(t *testing.T) {
 	}
 }
 
-// A former leader has an uncommitted entry, and the other nodes lose their newer entries with their power. The old
-// entry then takes effect, and the marker of the loss can only follow it.
+// A former leader has an uncommitted entry, and the other nodes lose their newer, unsynced entries in a power failure.
+// The old entry is then committed, so the entry that marks the data loss comes after it. The simulator must accept
+// that.
 func TestOldEntryMayPrecedeTheMarkerOfALoss(t *testing.T) {
 	tier.Medium(t)
 	outcomes := map[string]int{}
@@ -224,7 +231,7 @@ func TestStatusNamesADiskWithoutRoomForASnapshot(t *testing.T) {
 }
 
 // A new node replies -LOADING until it has stored a snapshot. If its disk fails before that, waiting does not help, so
-// the first advice of the status must be to repair the disk.
+// the status must first advise the operator to repair the disk.
 func TestStatusNamesTheFailedDiskOfAStartingNode(t *testing.T) {
 	for name, failDisk := range map[string]func(*faults, *proc){
 		"stalled": func(f *faults, p *proc) { f.stallUntilRepaired(p) },
@@ -251,7 +258,7 @@ func TestStatusNamesTheFailedDiskOfAStartingNode(t *testing.T) {
 }
 
 // The operator promotes two learners of an in-memory cluster. The only voter is a quorum now, but not after the
-// promotion, so the liveness phase must not kill the learners.
+// promotion, so the simulator must not kill the learners when it checks that a healthy quorum makes progress.
 func TestQuorumCannotSpareLearnersThatAreBeingPromoted(t *testing.T) {
 	play(t, layout{mode: Memory, nodes: 3}, func(s scenario) {
 		leader, a, b := s.voters(1)
@@ -283,8 +290,8 @@ func TestNodeWithoutALeaderReportsItsStalledDisk(t *testing.T) {
 	})
 }
 
-// An outage ends the wait of a command that sets up the connection. The requests behind that command depend on it, so
-// they must neither run nor get replies.
+// A command that changes the connection's state, such as SELECT, is waiting when the node loses quorum. The requests
+// after that command depend on it, so they must neither run nor get replies, and the node closes the connection.
 func TestOutageRunsNothingBehindAnEndedSetupCommand(t *testing.T) {
 	play(t, layout{mode: Always, nodes: 3}, func(s scenario) {
 		_, isolated, _ := s.voters(1)
@@ -307,8 +314,8 @@ func TestOutageRunsNothingBehindAnEndedSetupCommand(t *testing.T) {
 	})
 }
 
-// A voter loses its disk while the other nodes are frozen. Their last state still says that a node may fail, but they
-// could not give that state as a reply, so the simulator must not act on it.
+// A voter loses its disk while the other nodes are frozen. Their last status still says that the cluster tolerates one
+// failure. A frozen node could not report that status, so the simulator must not rely on it and kill a second voter.
 func TestFrozenNodesMakeNoClaimAboutALostDisk(t *testing.T) {
 	play(t, layout{mode: Always, nodes: 3}, func(s scenario) {
 		s.runFor(2 * time.Second) // The formation of the cluster no longer counts as a change of members.
@@ -328,7 +335,8 @@ func TestFrozenNodesMakeNoClaimAboutALostDisk(t *testing.T) {
 	})
 }
 
-// A single node is frozen, and both its disk and its memory are full. Each of the three causes takes one step.
+// A single node is frozen, and both its disk and its memory are full. The simulated operator follows the advice of the
+// status, and must need exactly one step for each of the three faults.
 func TestAdviceEndsThreeFaultsOfOneNode(t *testing.T) {
 	w := newScenarioWorld(layout{mode: Always, nodes: 1})
 	w.evicts = true

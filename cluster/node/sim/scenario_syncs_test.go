@@ -25,14 +25,15 @@ func (s scenario) startTimed(p *proc, times *[]time.Duration, command ...string)
 	request()
 }
 
-// The login of a new connection takes one read round. The request's own round begins late in the turn that ends the
-// login, and must not wait for the next event of an idle node.
+// The implicit login of a new connection needs one ReadIndex round trip. The round trip for the first request begins
+// late in the loop iteration that ends the login, and must not wait for the next timer of an idle node.
 func TestFirstReadOfAConnectionWaitsForNoTimer(t *testing.T) {
-	const connections = 100 // Other events can hide the wait from dozens of connections in a row.
+	const connections = 100 // Unrelated events can wake the node in time for dozens of connections in a row.
 	play(t, layout{mode: Always, nodes: 2}, func(s scenario) {
 		s.cfg.syncCost, s.cfg.netDelay, s.cfg.neverPauses = 50*time.Microsecond, 50*time.Microsecond, true
 		writer, learner := s.connect(s.leader(1)), s.nodesOf(1, "learner")[0]
-		s.net.path(learner, s.leader(1)).slow = 2 * time.Millisecond // The request arrives during the login's round.
+		// This delay makes the request arrive while the login is still waiting for the leader.
+		s.net.path(learner, s.leader(1)).slow = 2 * time.Millisecond
 		var times []time.Duration
 		for i := range connections {
 			s.runFor(1330 * time.Millisecond)
@@ -64,7 +65,7 @@ func TestReadsDoNotWaitForSyncsOfOtherClients(t *testing.T) {
 			play(t, layout{mode: Always, nodes: c.nodes}, func(s scenario) {
 				s.cfg.syncCost, s.cfg.netDelay, s.cfg.neverPauses = syncCost, 50*time.Microsecond, true
 				measure := s.startWriters("v", slices.Repeat([]*proc{s.leader(1)}, 12)...)
-				s.runFor(200 * time.Millisecond) // the logins count as reads
+				s.runFor(200 * time.Millisecond) // Let the logins finish, because they count as reads.
 				alone := measure(2 * time.Second)
 				var times []time.Duration
 				s.startTimed(s.nodesOf(1, c.role)[0], &times, "GET", "key0")
@@ -91,13 +92,14 @@ func TestRepliesLeaveBeforeTheNextSync(t *testing.T) {
 		s.cfg.syncCost, s.cfg.netDelay, s.cfg.neverPauses = time.Millisecond, 50*time.Microsecond, true
 		leader.fs.SyncCost = func(int64) time.Duration { return syncTime }
 		measure := s.startWriters("v", slices.Repeat([]*proc{leader}, writers)...)
-		s.runFor(200 * time.Millisecond) // the logins count as reads, which move fsyncs to the background
+		// Let the logins finish. They count as reads, and reads move fsyncs to the background.
+		s.runFor(200 * time.Millisecond)
 		syncs := writers / measure(time.Second) / syncTime.Seconds()
 		t.Logf("a write takes as long as %.2f fsyncs", syncs)
 		if syncs < 1 || syncs > 2.3 {
 			t.Error("want 1 to 2.3 fsyncs")
 		}
-		// Writers that pause keep the disk busy at all times, so each reply meets a following fsync.
+		// Writers with random pauses keep the disk busy at all times, so another fsync follows whenever a reply is due.
 		var times []time.Duration
 		for range writers {
 			s.startTimed(leader, &times, "SET", "key0", "v")

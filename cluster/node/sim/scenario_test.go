@@ -15,13 +15,13 @@ import (
 // state that the next step needs, so a scenario tests the same situation after every change of the code.
 type scenario struct{ *world }
 
-// layout is the cluster of a scenario. A fourth node is a learner.
+// layout describes the cluster of a scenario. With four nodes, the fourth node is a learner.
 type layout struct {
 	mode   Mode
 	nodes  int
-	shards bool // a second shard has as many nodes, and database 2
+	shards bool // add a second shard with as many nodes, which owns database 2
 
-	isLarge bool // the sizes suit large values, and the nodes have a memory limit
+	isLarge bool // buffers and logs are sized for large values, and the nodes have a memory limit
 
 	seedOffset int // added to the flag -seed, for a scenario that is played with several seeds
 }
@@ -67,7 +67,7 @@ func playIn(t *testing.T, w *world, script func(s scenario)) {
 	}
 }
 
-// nodesOf returns the nodes of a data group that have a role.
+// nodesOf returns the nodes that have the given role in a Raft group.
 func (s scenario) nodesOf(group uint32, role string) (nodes []*proc) {
 	for _, p := range s.load.procs() {
 		p.look()
@@ -86,7 +86,7 @@ func (s scenario) voters(group uint32) (leader, a, b *proc) {
 
 func (s scenario) cutOff(p *proc) { s.faults.cutPaths(p, true, true, s.faults.others(p)...) }
 
-// requireService applies the check of the liveness phase to these nodes.
+// requireService fails the scenario unless the given nodes are a quorum and soon serve requests with normal latency.
 func (s scenario) requireService(healthy ...*proc) {
 	q := &quorum{w: s.world, healed: healthy, rest: s.faults.others(healthy...)}
 	q.awaitService()
@@ -95,10 +95,10 @@ func (s scenario) requireService(healthy ...*proc) {
 	}
 }
 
-// scriptedClient is a connection of a script.
+// scriptedClient is a client connection that the script of a scenario controls.
 type scriptedClient struct {
 	userConn
-	replies []string // that the script has not taken yet
+	replies []string // the replies that the script has not consumed yet
 }
 
 func (s scenario) connect(p *proc) *scriptedClient {
@@ -143,8 +143,8 @@ func (c *scriptedClient) fill() {
 	}
 }
 
-// startWriters starts a client at each node that writes without a pause. The result runs the cluster for some time,
-// and returns the acknowledged writes per second.
+// startWriters starts a client at each node that writes without a pause. The returned function runs the cluster for the
+// given time, and returns the acknowledged writes per second.
 func (s scenario) startWriters(value string, nodes ...*proc) (measure func(time.Duration) float64) {
 	acknowledged := 0
 	for _, p := range nodes {

@@ -13,11 +13,11 @@ import (
 	respclient "github.com/laurocaetano/foxtail/resp/client"
 )
 
-// commitTime is an upper bound on a commit and its reply in the scenarios of this file, which check C30.
+// commitTime is an upper bound on the time to commit a write and reply, in the scenarios of this file.
 const commitTime = 8 * time.Millisecond
 
-// playTimers runs a script on three nodes with a fast network, in whose database 1 a key expires in every millisecond
-// for the given time. The leader therefore holds deadlines back all the time.
+// playTimers runs a script on three nodes with a fast network. For the duration churn, a key of database 1 expires in
+// every millisecond, so the leader keeps delaying expirations in order to batch them into few log entries.
 func playTimers(t *testing.T, level int, churn time.Duration, script func(s scenario)) {
 	t.Helper()
 	w := newScenarioWorld(layout{mode: Always, nodes: 3, isLarge: true})
@@ -34,7 +34,7 @@ func playTimers(t *testing.T, level int, churn time.Duration, script func(s scen
 
 func (s scenario) state() *engine.Engine { return s.leader(1).machines[1].state() }
 
-// addKeys adds n keys to database 1, which expire gapMs after each other.
+// addKeys adds n keys to database 1, which expire at intervals of gapMs milliseconds.
 func (s scenario) addKeys(n, gapMs int) {
 	c := s.connect(s.leader(1))
 	c.expect(history.OK, "SELECT", "1")
@@ -55,7 +55,8 @@ func (c *scriptedClient) repeat(args ...string) {
 	c.send(args)
 }
 
-// pipeline sends commands that are separated by semicolons at once, and returns their replies in the same form.
+// pipeline sends the semicolon-separated commands in lines as one pipeline, and returns the replies joined by
+// semicolons.
 func (c *scriptedClient) pipeline(lines string) string {
 	var commands [][]string
 	for line := range strings.SplitSeq(lines, ";") {
@@ -82,7 +83,8 @@ func TestTimersOfKeysShareEntries(t *testing.T) {
 	})
 }
 
-// A node of an older version would serve the keys whose deadlines are held back.
+// During a rolling upgrade, the leader must not delay expirations to batch them, because a node of an older version
+// would serve the expired keys in the meantime.
 func TestTimersAreNotHeldDuringAnUpgrade(t *testing.T) {
 	playTimers(t, 5, 1500*time.Millisecond, func(s scenario) {
 		if n := s.entriesInASecond(); n < uint64(time.Second/commitTime) {
@@ -143,7 +145,8 @@ func TestTimersHideExpiredKeysFromAllReads(t *testing.T) {
 	})
 }
 
-// Reads with unknown keys do not each wait for an entry, and still see no key for longer than a commit takes.
+// A command that reads all keys, such as DBSIZE, does not wait for a log entry each time. It must still count no key
+// that expired more than one commit time ago.
 func TestTimersKeepUpWithASeriesOfScans(t *testing.T) {
 	playTimers(t, engine.Level, time.Second, func(s scenario) {
 		_, follower, _ := s.voters(1)
@@ -244,7 +247,8 @@ func TestTimersRemoveMassExpiryInSteps(t *testing.T) {
 	})
 }
 
-// Each entry on a full disk uses up a part of the log's reserve, without which no key can expire.
+// On a full disk, each log entry uses up a part of the reserved space, and keys cannot expire once that space is gone.
+// Many keys must therefore expire in few entries.
 func TestTimersNeedFewEntriesOnAFullDisk(t *testing.T) {
 	play(t, layout{mode: Always, nodes: 1}, func(s scenario) {
 		c := s.connect(s.leader(1))

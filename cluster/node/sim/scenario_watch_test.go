@@ -7,8 +7,8 @@ import (
 )
 
 // A leader replies to WATCH without asking other nodes. If the leader was deposed without knowing it, the watch begins
-// too early, so a write before WATCH aborts EXEC. The history check allows such an abort only where proc.deposedAt
-// proves that cause.
+// at an outdated state, so a write from before WATCH aborts EXEC. The simulator's linearizability check allows such an
+// abort only if proc.deposedAt shows that the leader was deposed.
 func TestWatchAtDeposedLeaderBeginsEarly(t *testing.T) {
 	play(t, layout{mode: EverySec, nodes: 3}, func(s scenario) {
 		old, a, b := s.voters(1)

@@ -11,8 +11,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/history"
 )
 
-// Each node restarts from a snapshot, and so applies the later writes without its index. In the last round, those
-// writes reach the memory limit.
+// Each node restarts from a snapshot, and therefore applies the later writes before it has rebuilt its search index.
+// The node must still reach the same state as the others, also in the last round, where the writes hit maxmemory.
 func TestNodeWithUnbuiltIndexesReachesTheSameState(t *testing.T) {
 	for i := range tier.Size(1, 4, 40) {
 		w := newScenarioWorld(layout{mode: Always, nodes: 3, seedOffset: i})

@@ -142,8 +142,8 @@ func report(t *testing.T, opt Options, r Result) {
 	t.Errorf("the end of the trace:\n%s\n%s\nseed %d: %v\nrepeat it with: %s", strings.Join(r.Tail, "\n"), r, r.Seed, r.Err, again)
 }
 
-// The slow tier runs each seed several times: a map with two elements has its usual order more often
-// than not.
+// The slow tier repeats each seed several times, because a dependence on map order is easy to miss: Go iterates over a
+// map of two elements in the same order most of the time.
 func TestSameSeedSameRun(t *testing.T) {
 	was := debug.SetGCPercent(400)
 	t.Cleanup(func() { debug.SetGCPercent(was) })
@@ -151,7 +151,7 @@ func TestSameSeedSameRun(t *testing.T) {
 		{Seed: 102, Faulty: tier.Sample(2*time.Second, 4*time.Second)},
 		{Seed: 103, Faulty: 4 * time.Second},
 		{Seed: 104, Faulty: timePerAudit, Nodes: 3, Audit: true},
-		{Seed: 400004, Mode: Always}, // databases move in it
+		{Seed: 400004, Mode: Always}, // in this seed, databases move between shards
 	}[:tier.Size(tier.Sample(1, 2), 4, 4)] {
 		t.Run(strconv.FormatUint(opt.Seed, 10), func(t *testing.T) {
 			t.Parallel()
@@ -165,7 +165,7 @@ func TestSameSeedSameRun(t *testing.T) {
 	}
 }
 
-// TestSimulationLeaksNoGoroutines: a coroutine that stays keeps all memory of its run.
+// A coroutine that outlives its run would keep all memory of that run allocated.
 func TestSimulationLeaksNoGoroutines(t *testing.T) {
 	tier.Medium(t)
 	defer debug.SetGCPercent(debug.SetGCPercent(400))
@@ -173,7 +173,7 @@ func TestSimulationLeaksNoGoroutines(t *testing.T) {
 	for s := range uint64(6) {
 		Run(Options{Seed: s, Faulty: time.Second, fail: func(*world) bool { return s == 0 }})
 	}
-	// One that has done its work may not have ended yet.
+	// A goroutine that has finished its work may not have exited yet.
 	harness.Within(t, harness.WaitMax, "the end of all goroutines", func() error {
 		if after := runtime.NumGoroutine(); after > before {
 			return fmt.Errorf("there are %d, and were %d", after, before)
@@ -182,7 +182,7 @@ func TestSimulationLeaksNoGoroutines(t *testing.T) {
 	})
 }
 
-// A failure that is there whatever is left out shrinks to a run without faults.
+// The artificial failure does not depend on any fault, so Shrink must reduce the run to one without faults.
 func TestShrinkRemovesIrrelevantFaults(t *testing.T) {
 	tier.Slow(t)
 	opt := Options{Seed: 7, Nodes: 3, Faulty: 2 * time.Second, fail: func(w *world) bool { return w.stats.Acked > 50 }}

@@ -36,13 +36,13 @@ type stopRun struct {
 	r      *rand.Rand
 	nodes  []*proc
 	asking []*proc
-	holder *proc // has the permission, and has not stopped yet
-	away   int   // nodes that have got the permission, and have not started again
+	holder *proc // the node that has permission to stop, and has not stopped yet
+	away   int   // the number of nodes that got permission, and have not restarted yet
 }
 
 func runStops(seed uint64) Result {
 	opt := Options{Seed: seed, Nodes: 3 + 2*int(seed/4%2), Mode: []Mode{Always, EverySec, No, Memory}[seed%4]}
-	opt.Disaster, opt.Audit = true, true // such a world has one shard, and no older version
+	opt.Disaster, opt.Audit = true, true // These options exclude a second shard and nodes of older versions.
 	if *follow {
 		opt.Trace, opt.Debug = os.Stdout, true
 	}
@@ -66,7 +66,7 @@ func (x *stopRun) run() {
 	w.until("all are members with their votes", settleLimit, w.settled)
 }
 
-// ask repeats the requests, as foxtail control does.
+// ask lets each node in x.asking request permission to stop every 50 ms, as foxtail control does.
 func (x *stopRun) ask() {
 	for _, p := range x.nodes {
 		if p.node != nil {
@@ -81,7 +81,8 @@ func (x *stopRun) ask() {
 	x.w.after(50*time.Millisecond, x.ask)
 }
 
-// disturb delays messages and moves leaders, so that nodes decide on old news, and proposals lose their leader.
+// disturb delays messages and transfers leadership, so that nodes decide on outdated information, and the leader
+// changes while proposals are pending.
 func (x *stopRun) disturb() {
 	if len(x.asking) == 0 {
 		return
@@ -94,7 +95,8 @@ func (x *stopRun) disturb() {
 	x.w.after(between(x.r, 100*time.Millisecond, 500*time.Millisecond), x.disturb)
 }
 
-// restart checks a permission, and kills its holder, so that no graceful shutdown can make up for a wrong one.
+// restart checks that it was safe to permit p to stop, and then kills and restarts p. It kills the node because a
+// graceful shutdown could hide a wrong permission.
 func (x *stopRun) restart(p *proc) {
 	x.w.trace.add(p.i, "stop", "is permitted")
 	if x.holder != nil {

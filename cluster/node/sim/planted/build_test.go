@@ -7,8 +7,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
 
-// A change of the code must not take away the place of a mistake: the checks
-// that are there for it would no longer be put to the test.
+// Each planted mistake (a deliberate bug) is a patch of the source. If the code changes so that a patch no longer
+// applies, nothing proves any more that the tests detect that bug.
 func TestEveryMistakeStillAppliesToTheSource(t *testing.T) {
 	root, err := harness.ModuleRoot()
 	if err != nil {
@@ -20,7 +20,8 @@ func TestEveryMistakeStillAppliesToTheSource(t *testing.T) {
 			"plant the mistake where the code does the same now. "+
 			"Then see that it is caught: TEST_LONG=1 go test ./cluster/node/sim/planted -run /NAME", err)
 	}
-	// A mistake chooses one body of a function, so that all of its changes there are in that one.
+	// A function may get at most one alternative body per mistake, because only one body runs, and that body must
+	// contain all changes of the mistake.
 	for path, text := range sources {
 		for _, m := range Mistakes {
 			for body := range strings.SplitSeq(text, "\nfunc ") {

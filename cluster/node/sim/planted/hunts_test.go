@@ -7,20 +7,20 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// hunt is a search through the seeds of the simulator, which proves that a check can fire.
+// hunt describes a search through simulator seeds with a deliberate bug enabled. The search proves that one of the
+// simulator's checks can fail.
 type hunt struct {
-	check   string // its number in sim/doc.go
+	check   string // the number of the check in sim/doc.go
 	mistake string
 	failure string // a pattern that matches only the messages of this check
-	flags   flags  // for sim.TestHunt
+	flags   flags  // the command-line flags for sim.TestHunt
 }
 
 type flags = []string
 
 // hunts has one hunt for each check of the simulator, or several if the check has independent parts. The flags select
-// runs in which the mistake shows often, so that no hunt depends on a lucky seed.
-//
-// C28, C30 to C33, C35 and C37 fire in the rows' scenarios.
+// runs in which the mistake shows often, so that no hunt depends on a lucky seed. The checks C28, C30 to C33, C35 and
+// C37 need no hunt, because TestEveryMistakeIsCaught makes them fail in scenario tests.
 var hunts = []hunt{
 	{"C1", "local-clock", `entry \d+ is \(term`, nil},
 	{"C2", "clock-unchecked", "the time of a wrong clock",

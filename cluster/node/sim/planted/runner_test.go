@@ -11,12 +11,12 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
 )
 
-// runner runs tests with an active mistake. The runner builds the test binary of a package at its first use.
+// runner runs tests with a planted mistake enabled. The runner builds the test binary of a package at its first use.
 type runner struct {
 	overlay overlay
 
-	mu       sync.Mutex        // also keeps two builds from compiling their common dependencies twice
-	binaries map[string]string // by the directory of the package
+	mu       sync.Mutex        // guards binaries, and serializes builds so that they share compiled dependencies
+	binaries map[string]string // the paths of the test binaries, by package directory
 }
 
 func newRunner(t *testing.T) *runner {
@@ -33,8 +33,8 @@ func (r *runner) binary(t *testing.T, dir string) string {
 	return r.binaries[dir]
 }
 
-// expectCaught fails unless the catcher fails with its message. The catcher is not repeated without the mistake,
-// because the ordinary tests of its package do that.
+// expectCaught runs the test that c names with the mistake enabled, and requires it to fail with the expected message.
+// That test is not repeated without the mistake, because the ordinary test run of its package does so.
 func (r *runner) expectCaught(t *testing.T, mistake string, c catcher) {
 	exactName := "^" + strings.ReplaceAll(regexp.QuoteMeta(c.test), "/", "$/^") + "$"
 	tier := "0"
