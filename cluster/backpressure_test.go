@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// demandFor lets a follower repeat a demand for some time. It returns the share of that time in which writes waited at
-// another node.
+// demandFor makes the follower from request write throttling every 50 ms for the given time. It returns the fraction of
+// that time in which the node at held back writes.
 func (c *testCluster) demandFor(span time.Duration, from *testNode, d demand, at *testNode) (heldShare float64) {
 	held := time.Duration(0)
 	for end := c.net.now + span; c.net.now < end; c.step() {
@@ -38,7 +38,7 @@ func TestMemberSlowsWritesByAtMostHalfForAtMostAMinute(t *testing.T) {
 			s.BrakeTimes["snapshot"] < 3*time.Second {
 			t.Errorf("fast %v: the status of the brake is %+v", isFast, s)
 		}
-		c.transfer(1, 2) // the next leader must not give the member a new budget
+		c.transfer(1, 2) // The new leader must not give the member a new throttling budget.
 		if share := (first*10 + c.demandFor(42*time.Second, c.node(3), d, c.node(1))*42) / 52; share > 0.5 {
 			t.Errorf("fast %v: writes have waited for %.2f of the time", isFast, share)
 		}
@@ -68,7 +68,7 @@ func TestFastCopiesAreFinishedThreeTimesPerHour(t *testing.T) {
 	slow := progressWatch{}
 	first := &copyAttempt{}
 	got := []grant{
-		grantFor(fast, nil), grantFor(slow, first), // Neither spends an attempt.
+		grantFor(fast, nil), grantFor(slow, first), // Neither request uses up one of the three attempts.
 		grantFor(fast, first), grantFor(fast, &copyAttempt{}), grantFor(fast, &copyAttempt{}),
 		grantFor(fast, &copyAttempt{}), grantFor(fast, first), grantFor(slow, first),
 	}
@@ -104,7 +104,8 @@ func TestBrakeChargesExpireAfterAnHour(t *testing.T) {
 	}
 }
 
-// A member that has failed for an hour must get the pace without which it could never catch up under load.
+// A member has failed to catch up for an hour. When its throttling budget is renewed, the leader must forget the failed
+// snapshot transfers and throttle writes again, because the member could otherwise never catch up under load.
 func TestRenewedBudgetForgetsFailedTransfers(t *testing.T) {
 	c := newPreferring(t, 822, 3, nil)
 	g := c.leader().n.groups.all[1]
@@ -126,7 +127,7 @@ func TestRenewedBudgetForgetsFailedTransfers(t *testing.T) {
 	}
 }
 
-// awaitSpare waits until all nodes know that the quorum can do without a follower.
+// awaitSpare waits until all nodes know that the other voters form a quorum without the given follower.
 func (c *testCluster) awaitSpare(follower *testNode) {
 	c.t.Helper()
 	needs := func(d *testNode) bool { return d.n.groups.all[1].backpressure.quorumNeeds(follower.n.Number) }

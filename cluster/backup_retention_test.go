@@ -6,12 +6,12 @@ import (
 	"time"
 )
 
-// archivingCluster is a cluster whose archive is complete only when the test says so.
+// archivingCluster is a test cluster with simulated log archiving. The test decides when the archive is up to date.
 type archivingCluster struct{ *testCluster }
 
 const (
 	retainedEntryBytes = 4 << 10
-	retainedDataCount  = 100 // the entries that make up the initial data
+	retainedDataCount  = 100 // the number of entries that make up the initial data
 )
 
 // newArchivingCluster returns a cluster whose data is archived, and far exceeds Config.SnapshotBytes.
@@ -85,7 +85,7 @@ func TestEveryNodeKeepsWhatTheArchiveLacks(t *testing.T) {
 	}
 
 	c.write(retainedDataCount * 3 / 4)
-	g.retention.noteRead(g.applied) // as by a backup, or before a write to the store that fails
+	g.retention.noteRead(g.applied) // as a backup does, or an archive upload that then fails
 	c.pass(3, false)
 	expect("during the outage", true)
 
@@ -142,7 +142,8 @@ func TestDeadArchiveLeavesRoomOnASmallDisk(t *testing.T) {
 	}
 }
 
-// The average size of the entries says nothing about the number of entries that fit into the budget.
+// The log has large entries and many tiny ones. After a restart, the node must not estimate from their average size how
+// many entries it can keep for the archive, or it would drop entries that fit into the budget.
 func TestRestartKeepsEntriesOfVeryDifferentSizes(t *testing.T) {
 	c := newArchivingCluster(t, 1)
 	d := c.node(1)

@@ -15,13 +15,13 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
-// copied is a backup in memory.
+// copied is a backup that is held in memory: a snapshot file, and the log entries after the snapshot.
 type copied struct {
 	snapshot []byte
 	entries  []*pb.Entry
 }
 
-// openSnapshot opens a snapshot and reads its file.
+// openSnapshot takes a snapshot as a backup does, and returns the file's contents and the last entry that it covers.
 func (d *testNode) openSnapshot() (file []byte, last wal.End) {
 	d.c.t.Helper()
 	done := false
@@ -47,7 +47,7 @@ func (d *testNode) openSnapshot() (file []byte, last wal.End) {
 	return file, last
 }
 
-// entriesAfter reads all entries that the node has applied after one of them.
+// entriesAfter returns all log entries after the position at that the node has applied.
 func (d *testNode) entriesAfter(at wal.End) (list []*pb.Entry) {
 	d.c.t.Helper()
 	for {
@@ -64,7 +64,7 @@ func (d *testNode) entriesAfter(at wal.End) (list []*pb.Entry) {
 	}
 }
 
-// restore restores a backup up to an entry.
+// restore creates a data directory in fs from the backup, with the entries up to the index last.
 func (b *copied) restore(fs wal.FS, last uint64) error {
 	sm := &register{}
 	return Restore(Config{
@@ -89,8 +89,8 @@ func (b *copied) restore(fs wal.FS, last uint64) error {
 	})
 }
 
-// Each moment after a snapshot is restored, also between the fragments of a large batch, and is the beginning of
-// another cluster.
+// The backup is restored to many points after its snapshot, also between the fragments of a large batch. Each restored
+// directory must hold a prefix of the original data, and must start a new cluster with its own ID and secret.
 func TestBackupIsRestored(t *testing.T) {
 	c := newTestCluster(t, 301, 3, inFragments)
 	c.fill(20, "x")
@@ -142,7 +142,8 @@ func TestBackupIsRestored(t *testing.T) {
 	}
 }
 
-// The power is cut at each step. What is left is empty, refuses to start, or has all data.
+// The power fails at each step of a restore in turn. The directory must then be empty, make the node refuse to start,
+// or have all data.
 func TestRestoreSurvivesACrash(t *testing.T) {
 	c := newTestCluster(t, 302, 1, nil)
 	c.fill(20, "x")
@@ -188,8 +189,8 @@ func TestRestoreSurvivesACrash(t *testing.T) {
 	}
 }
 
-// What a backup reads stays in the log for some time. After that, the log says what it lacks, and a snapshot that no
-// backup reads any more is closed.
+// A node keeps the entries that a backup is reading, and the backup's snapshot file, only for a limited time.
+// Afterwards, reading either of them fails with ErrCompacted.
 func TestBackupRetentionExpiresAndReportsMissingEntries(t *testing.T) {
 	c := newTestCluster(t, 303, 3, func(cfg *Config) { cfg.TailEntries = 5 })
 	c.fill(20, "x")
@@ -222,7 +223,7 @@ func TestBackupRetentionExpiresAndReportsMissingEntries(t *testing.T) {
 	}
 }
 
-// The log of a stopped node is that of its shard.
+// ReadLog must return the entries of the stopped node's own shard, whichever shard that is.
 func TestStoppedNodeExposesItsShardLog(t *testing.T) {
 	c := newShards(t, 91)
 	c.writeTo(1, "one", 1, 2, 3)

@@ -13,10 +13,11 @@ import (
 
 const joinOfThree = "n1:1 n2:1 n3:1"
 
-// rivalVote is the request of a founder that no node of a test can reach.
+// rivalVote is a request for consent to bootstrap a cluster, from a competing node that no test node can reach.
 var rivalVote = bootstrapVote{Founder: "rival", At: "n9:1", Round: 1}
 
-// newBallot returns three empty nodes. Node 1 has seen the others, and asks for their consent in its next turn.
+// newBallot returns three empty nodes with the same join list. Node 1 has discovered the other nodes, and will ask for
+// their consent to bootstrap a cluster in its next turn.
 func newBallot(t *testing.T) *testCluster {
 	c := &testCluster{t: t, net: newTestNet(1), rand: newTestNet(1).rand}
 	c.edit = func(cfg *Config) {
@@ -40,7 +41,8 @@ func (d *testNode) mustAgree(b bootstrapVote) {
 	}
 }
 
-// requireNoBootstrap lets the attempt of node 1 end, and checks that no node is still bound to node 1.
+// requireNoBootstrap lets node 1 finish its attempt to bootstrap a cluster. It checks that the attempt has failed, and
+// that no node still holds its consent to node 1.
 func (c *testCluster) requireNoBootstrap() {
 	c.t.Helper()
 	c.run(5 * time.Millisecond)
@@ -80,7 +82,8 @@ func TestFounderWaitsUntilARivalWithdraws(t *testing.T) {
 	}
 }
 
-// A rival has seen another node at the founder's address, and gets the founder's consent before the replies arrive.
+// Node 1 has asked for consent to bootstrap. Before the replies arrive, node 1 itself consents to a competing node,
+// which has seen a different node at node 1's address. Node 1 must then abandon its own attempt.
 func TestFounderThatHasAgreedToARivalGivesUp(t *testing.T) {
 	c := newBallot(t)
 	founder := c.node(1)
@@ -112,7 +115,8 @@ func TestNodeWithItsOwnClusterRefusesAFounder(t *testing.T) {
 	}
 }
 
-// A node would forget such a vote at its next start, and could then agree to a second founder.
+// A node that cannot store its consent to a bootstrap would forget the consent at its next start, and could then
+// consent to a second bootstrap node.
 func TestBootstrapVoteThatCannotBeStoredIsRefused(t *testing.T) {
 	t.Run("full disk", func(t *testing.T) {
 		c := newBallot(t)
@@ -153,7 +157,8 @@ func startWithoutDisk(t *testing.T, edit func(*Config)) (*testCluster, *testNode
 	return c, d
 }
 
-// requireClaim waits until the node stops for the claim of the other nodes.
+// requireClaim waits until the node stops because the other nodes claim its address for a member of their cluster. The
+// error must advise --join, and must advise deleting the directory only if mustBeDeleted is set.
 func (d *testNode) requireClaim(mustBeDeleted bool) {
 	c := d.c
 	c.t.Helper()
@@ -183,7 +188,8 @@ func TestFounderAtTheAddressOfAMemberStaysStopped(t *testing.T) {
 	c.requireEntries("old")
 }
 
-// The error advises only to set --join, so the directory must not hold a second cluster.
+// A node without --join stops because another cluster claims it as a member. The error advises only to set --join, so
+// that must be enough: the node's directory must not hold a second cluster.
 func TestClaimedNodeWithoutAStoredClusterCanJoin(t *testing.T) {
 	for name, edit := range map[string]func(*Config){
 		"before the bootstrap": func(cfg *Config) { cfg.AloneWait = 2 * time.Second },
@@ -205,7 +211,7 @@ func TestClaimInTheTurnOfTheBootstrapPreventsIt(t *testing.T) {
 	c, d := startWithoutDisk(t, waitFor(2*time.Second))
 	d.requireClaim(false)
 
-	// The same seed repeats the time of the claim.
+	// With the same seed, the claim arrives at the same time, which is now the very turn of the bootstrap.
 	c, d = startWithoutDisk(t, waitFor(c.net.now-d.n.bootstrapper.aloneSince))
 	d.requireClaim(false)
 	if d.n.Number != 0 {
@@ -217,7 +223,8 @@ func TestClaimInTheTurnOfTheBootstrapPreventsIt(t *testing.T) {
 	c.requireEntries("old")
 }
 
-// A claim is not authenticated, so it must neither stop a node that may have data nor forge a line of the log.
+// Another cluster's claim that this node is its member is not authenticated. A claim must therefore neither stop a node
+// that has run long enough to have data, nor inject a line into the node's log output.
 func TestLateOrUnprintableClaimIsIgnored(t *testing.T) {
 	c, d := startWithoutDisk(t, nil)
 	c.isolate(c.net.cut, 3)

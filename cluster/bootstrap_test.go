@@ -10,7 +10,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
-// A node without data leaves it to one founder at a time, also after a restart.
+// An empty node consents to only one bootstrap node at a time. The node restarts after each request, so it must have
+// stored its consent.
 func TestEmptyNodeSupportsOneFounderAtATime(t *testing.T) {
 	c := &testCluster{t: t, net: newTestNet(1), rand: newTestNet(1).rand}
 	d := c.addNode()
@@ -27,12 +28,12 @@ func TestEmptyNodeSupportsOneFounderAtATime(t *testing.T) {
 		{founder: "a", round: 1, agrees: true},
 		{founder: "b", round: 1},
 		{founder: "a", round: 2, agrees: true},
-		{founder: "a", round: 1},                              // late
-		{founder: "a", round: 1, givenUp: true, agrees: true}, // late, too, and ignored
-		{founder: "b", round: 2},                              // so a is still the one
+		{founder: "a", round: 1},                              // a delayed request of an earlier round
+		{founder: "a", round: 1, givenUp: true, agrees: true}, // a delayed withdrawal, which is ignored
+		{founder: "b", round: 2},                              // the consent to a still holds
 		{founder: "a", round: 2, givenUp: true, agrees: true},
 		{founder: "b", round: 3, agrees: true},
-		{founder: "c", round: 1, present: map[string]string{}}, // it has not seen where b was
+		{founder: "c", round: 1, present: map[string]string{}}, // c has no reply from b's address
 		{founder: "c", round: 1, present: map[string]string{at("b"): "b"}},
 		{founder: "c", round: 1, present: map[string]string{at("b"): "new"}, agrees: true},
 	} {
@@ -63,10 +64,12 @@ func TestBootstrapAttemptAfterAWithdrawalHasAHigherNumber(t *testing.T) {
 	}
 }
 
-// A cluster can begin with data. Later members get it, too, and a restart does not ask for it again.
+// A cluster can bootstrap with initial data from Config.Begin. Later members get that data by replication, and a
+// restart does not call Begin again.
 func TestBootstrapLoadsAndReplicatesInitialDataOnce(t *testing.T) {
 	for _, inMemory := range []bool{false, true} {
-		for _, wait := range []time.Duration{0, 30 * time.Millisecond} { // in Open, or in a turn
+		// Without a wait, the node bootstraps in Open. With a wait, it bootstraps in a later turn.
+		for _, wait := range []time.Duration{0, 30 * time.Millisecond} {
 			begun := 0
 			c := newTestCluster(t, 3, 2, func(cfg *Config) {
 				cfg.InMemory, cfg.AloneWait = inMemory, wait
@@ -96,7 +99,7 @@ func TestBootstrapLoadsAndReplicatesInitialDataOnce(t *testing.T) {
 	}
 }
 
-// A crash on the way leaves nothing, and what can't be loaded stops the node.
+// Open fails if the initial data cannot be loaded or synced, and the failed attempts leave none of that data behind.
 func TestBootstrapWithInitialDataIsAtomic(t *testing.T) {
 	bad := errors.New("bad data")
 	fs := wal.NewMemFS()
@@ -128,7 +131,8 @@ func TestBootstrapWithInitialDataIsAtomic(t *testing.T) {
 	}
 }
 
-// The snapshot of the initial data must not look like the rest of a directory that has lost its log.
+// The process is killed at each fsync of the bootstrap in turn. The next start must not mistake the leftover snapshot
+// of the initial data for a directory that has lost its log.
 func TestInterruptedBootstrapWithInitialDataIsNoDamage(t *testing.T) {
 	killed := errors.New("killed")
 	for last := 1; ; last++ {

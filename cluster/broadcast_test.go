@@ -8,20 +8,21 @@ import (
 	"time"
 )
 
-// heard notes what every node receives, by the order in which nodes are opened.
+// heard returns a Config option that records the broadcasts that each node receives. It appends one list to *to each
+// time a node is opened.
 func heard(to *[]*[]string) func(*Config) {
 	return func(cfg *Config) {
 		got := &[]string{}
 		*to = append(*to, got)
 		cfg.Received = func(data []byte) {
-			// A long one is known by its head.
+			// Record only the first 16 bytes and the length, because some messages are long.
 			*got = append(*got, fmt.Sprintf("%s/%d", data[:min(len(data), 16)], len(data)))
 		}
 	}
 }
 
-// Every other node gets every broadcast of a healthy cluster once and in order,
-// long ones among short ones.
+// Short broadcasts are mixed with broadcasts that are long enough to be sent in pieces. The sender must not receive its
+// own broadcasts.
 func TestBroadcastIsDeliveredOnceAndInOrder(t *testing.T) {
 	var got []*[]string
 	c := newTestCluster(t, 1, 3, heard(&got))
@@ -51,7 +52,7 @@ func TestBroadcastIsDeliveredOnceAndInOrder(t *testing.T) {
 	}
 }
 
-// A message to one node goes to no other, and is refused if that can't be reached.
+// SendTo returns false for the sender itself, for an unknown node, and for a node that is down.
 func TestSendToReachesOnlyTheAddressedNode(t *testing.T) {
 	var got []*[]string
 	c := newTestCluster(t, 4, 3, heard(&got))
@@ -70,8 +71,8 @@ func TestSendToReachesOnlyTheAddressedNode(t *testing.T) {
 	c.until("node 3 is gone", 10*time.Second, func() bool { return !n.SendTo(3, []byte("e")) })
 }
 
-// What a node does not get because it is away, or its link is behind, is gone;
-// what it gets is in order and never double.
+// A broadcast is dropped for a peer that is down or whose link has a long queue. The peer does not get that broadcast
+// later, and the queue stays bounded.
 func TestBroadcastSkipsUnavailablePeers(t *testing.T) {
 	var got []*[]string
 	c := newTestCluster(t, 2, 3, heard(&got))
@@ -105,7 +106,8 @@ func TestBroadcastSkipsUnavailablePeers(t *testing.T) {
 	}
 }
 
-// An old link may still bring what was sent before a newer one was there.
+// After a reconnect, the old link may still deliver older broadcasts, duplicates, or broadcasts of the peer's previous
+// process. The receiver must drop them.
 func TestBroadcastDropsStaleMessagesFromOldLinks(t *testing.T) {
 	var got []*[]string
 	c := newTestCluster(t, 3, 2, heard(&got))
@@ -131,7 +133,7 @@ func TestBroadcastDropsStaleMessagesFromOldLinks(t *testing.T) {
 			t.Errorf("%v is accepted", payload)
 		}
 	}
-	// A node that does not know a type passes over it.
+	// A node ignores a message of an unknown type.
 	if err := n.onMessage(p, fBroadcast+100, cast(inc, 8, "")); err != nil {
 		t.Error(err)
 	}

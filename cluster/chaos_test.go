@@ -16,15 +16,16 @@ var (
 	seed      = flag.Uint64("seed", 0, "run the random schedule of this seed only")
 )
 
-// chaos loads a test cluster and breaks it at random, while it keeps the books:
-// what was acknowledged, and what a read begun at any instant must see.
+// chaos runs reads and writes against a test cluster while it injects random faults. It records which writes were
+// acknowledged, so that it can check that each read sees them.
 type chaos struct {
 	*testCluster
-	n                                          int
-	calls                                      map[string]*call
-	pending                                    []*call
-	reads                                      []*chaosRead
-	least                                      int // length of state that every read begun now must see
+	n       int
+	calls   map[string]*call
+	pending []*call
+	reads   []*chaosRead
+	// The minimum number of entries that a read must see if it begins now.
+	least                                      int
 	uncertain, dropped, readsDone, readsFailed int
 }
 
@@ -35,7 +36,7 @@ type chaosRead struct {
 	node  int
 }
 
-// repeats returns how often a test repeats something: few times, or many in the slow tier.
+// repeats returns how often a test should repeat its work: many in the slow tier, and few otherwise.
 func repeats(few, many uint64) uint64 {
 	if testmain.IsLong() {
 		return many
@@ -56,7 +57,8 @@ func TestInvariantsHoldUnderRandomSchedules(t *testing.T) {
 	}
 }
 
-// scheduleLength is tier.Sample, except that seeds from the command line run in full, so that a failure repeats.
+// scheduleLength is like tier.Sample, but returns full if seeds were given on the command line, so that a failure of a
+// full run can be reproduced.
 func scheduleLength[T any](sample, full T) T {
 	if *seed != 0 || *schedules > 0 {
 		return full
@@ -92,7 +94,7 @@ func runChaos(t *testing.T, seed uint64, size int) {
 	x.check(t)
 }
 
-// load proposes and reads at every live node, and books what came back.
+// load checks the replies so far, and then issues random writes and reads at every live node.
 func (x *chaos) load() {
 	x.settle()
 	for _, d := range x.nodes {
@@ -120,8 +122,8 @@ func (x *chaos) load() {
 	}
 }
 
-// settle checks replies. A read must see every write that was acknowledged, and every state
-// that was read, before it began.
+// settle checks the reads and writes that have completed. A read must see every write that was acknowledged, and every
+// state that another read returned, before the read began.
 func (x *chaos) settle() {
 	open := x.reads[:0]
 	for _, r := range x.reads {
@@ -174,7 +176,7 @@ func (x *chaos) breakSomething() {
 			x.net.cut(d.addr.Bus(), other.addr.Bus())
 		}
 	case k == 8:
-		for _, s := range x.net.socks { // a middlebox forgets the connections
+		for _, s := range x.net.socks { // Reset all connections of the node, as a NAT or firewall may.
 			if s.host == d.addr.Bus() && !s.closed {
 				s.reset, s.other.reset = true, true
 			}
@@ -235,9 +237,8 @@ func (x *chaos) check(t *testing.T) {
 		applied, x.dropped, x.uncertain, x.readsDone, x.readsFailed, snaps)
 }
 
-// TestRandomNodeReplacementsLoseNoWrites loses whole directories, one node at a time: the node
-// comes back as a new member in the old one's place, while others are killed,
-// paused and cut off. Nothing acknowledged is lost, and no number is used twice.
+// One node at a time loses its whole directory and rejoins as a new member that replaces the old one, while other nodes
+// crash, pause and are partitioned. No acknowledged write may be lost, and no Raft ID may be used twice.
 func TestRandomNodeReplacementsLoseNoWrites(t *testing.T) {
 	seeds := []uint64{12, 11}[:repeats(1, 2)]
 	for s := range *schedules {
@@ -266,7 +267,7 @@ func runReplacements(t *testing.T, seed uint64) {
 		}
 		x.until("a leader without the lost one", 5*time.Second, func() bool { return x.leader() != nil })
 		x.join(d.i, x.leader().i)
-		for k := 0; k < 4 && seed%3 != 0; k++ { // in memory a kill loses the log as well
+		for k := 0; k < 4 && seed%3 != 0; k++ { // In-memory runs skip these faults: a crash would lose a second log.
 			other := x.nodes[x.rand.IntN(len(x.nodes))]
 			switch x.rand.IntN(3) {
 			case 0:

@@ -8,7 +8,7 @@ import (
 
 const tenYears = 87600 * time.Hour
 
-// A leader's clock jumps years ahead, or back: no entry gets that time, and another node leads.
+// The leader's clock jumps ten years ahead or back. No log entry may get that time, and another node must take over.
 func TestLeaderWithWrongClockIsReplaced(t *testing.T) {
 	for _, wrong := range []time.Duration{tenYears, -tenYears} {
 		logs := map[string]*bytes.Buffer{}
@@ -40,7 +40,8 @@ func TestLeaderWithWrongClockIsReplaced(t *testing.T) {
 	}
 }
 
-// Two nodes can't tell whose clock is right. Then the operator sets the time back.
+// With only two nodes, neither can tell whose clock is wrong, so a time from the future enters the log. The operator
+// then resets the cluster's time, and the reset must survive a restart.
 func TestOperatorCanSetClusterTimeBack(t *testing.T) {
 	logs := map[string]*bytes.Buffer{}
 	c := newTestCluster(t, 402, 2, logged(logs))
@@ -100,7 +101,8 @@ func TestEntryHasTheSameTimeOnAllNodes(t *testing.T) {
 	}
 }
 
-// No entry follows the snapshot, so only the snapshot knows the time of the log.
+// The node restarts with an earlier clock. No entry follows the snapshot, so only the snapshot records the latest time
+// of the log, which must not go back.
 func TestTimeOfASnapshotSurvivesARestart(t *testing.T) {
 	c := newTestCluster(t, 1, 1, nil)
 	d := c.node(1)

@@ -70,7 +70,7 @@ func TestEveryWriteSurvivesKilledLeaders(t *testing.T) {
 		if round%2 == 0 {
 			c.restart(l.i)
 		} else {
-			c.start(l, "elsewhere:1") // has joined: --join is ignored
+			c.start(l, "elsewhere:1") // The node is already a member, so it ignores --join.
 		}
 		load(700 * time.Millisecond)
 	}
@@ -93,8 +93,8 @@ func TestEveryWriteSurvivesKilledLeaders(t *testing.T) {
 	t.Logf("%d writes, %d in the log, %d uncertain", n, len(log), uncertain)
 }
 
-// checkLogs checks that all live nodes applied the same entries, none twice, and those of
-// one process in their order.
+// checkLogs checks that all live nodes have applied the same entries, that no entry was applied twice, and that the
+// entries of each proposer were applied in order.
 func checkLogs(t *testing.T, c *testCluster) {
 	t.Helper()
 	var log []string
@@ -118,7 +118,7 @@ func checkLogs(t *testing.T, c *testCluster) {
 		seen[e] = true
 		var node, k int
 		if _, err := fmt.Sscanf(e, "%d-%d", &node, &k); err == nil {
-			// Others overtake large ones.
+			// Small proposals may overtake large ones, so the order is checked separately for each kind.
 			from := fmt.Sprint(node, strings.HasSuffix(e, "y") && len(e) > fragmentBytesTest)
 			if k < last[from] {
 				t.Errorf("%.20s was applied after %d of the same node", e, last[from])
@@ -128,13 +128,12 @@ func checkLogs(t *testing.T, c *testCluster) {
 	}
 }
 
-// A follower without waiting clients hears of a commit with the
-// next entry or heartbeat, not by a message of its own; one with waiting
-// clients hears at once.
+// A follower without waiting clients learns of a commit from the next entry or heartbeat, which saves a message. A
+// follower with waiting clients is told at once.
 func TestCommitIndexIsPiggybackedForIdleFollowers(t *testing.T) {
 	c := newTestCluster(t, 40, 3, nil)
 	l := c.leader()
-	c.run(2 * time.Second) // nobody is eager any more
+	c.run(2 * time.Second) // After this pause, no follower counts as having waiting clients.
 	const writes = 200
 	before := l.n.outbox.sent
 	for range writes {
@@ -169,8 +168,8 @@ func TestCommitIndexIsPiggybackedForIdleFollowers(t *testing.T) {
 	}
 }
 
-// An orderly end hands leadership over, goes on serving meanwhile, and costs
-// the others no election timeout.
+// A leader that shuts down gracefully transfers leadership and keeps accepting writes meanwhile. The other nodes do not
+// have to wait for an election timeout.
 func TestShutdownTransfersLeadership(t *testing.T) {
 	c := newTestCluster(t, 41, 3, nil)
 	l := c.leader()
@@ -195,8 +194,8 @@ func TestShutdownTransfersLeadership(t *testing.T) {
 	checkLogs(t, c)
 }
 
-// Leadership can be handed to a node that was just started: its muteness is for
-// the sake of the leader that gives up its place.
+// A restarted node abstains from elections for one election timeout, to protect the current leader. That leader can
+// still transfer its leadership to the node during this time.
 func TestShutdownHandsOverToARestartedNode(t *testing.T) {
 	c := newTestCluster(t, 43, 3, nil)
 	l := c.leader()
@@ -233,7 +232,7 @@ func TestTooBigProposalIsRefusedBeforeTheLog(t *testing.T) {
 	c.run(5 * time.Millisecond)
 }
 
-// A leader transfers leadership to a node that can take it, even if the first one can't.
+// The leader and one follower shut down together. Whichever follower the leader tries first, the third node must lead.
 func TestTransferLeadershipPastANodeThatIsStopping(t *testing.T) {
 	for _, k := range []int{1, 2} {
 		c := newTestCluster(t, 135, 3, nil)
@@ -261,8 +260,8 @@ func TestStoppingNodeWithTheLongestLogEndsTheElection(t *testing.T) {
 	}
 }
 
-// What was lost with a link goes to the leader before what comes later, also if
-// the leader was forgotten with the link and is known again in the same term.
+// A proposal that was lost with a broken link must reach the leader before later proposals. That also holds if the
+// follower forgets its leader when the link breaks, and finds the same leader again in the same term.
 func TestForwardedProposalsKeepOrderAfterReconnect(t *testing.T) {
 	c := newTestCluster(t, 136, 3, nil)
 	l := c.leader()
@@ -289,7 +288,7 @@ func TestForwardedProposalsKeepOrderAfterReconnect(t *testing.T) {
 	}
 }
 
-// No follower learns of a commit that the leader has not applied (I8).
+// No follower may learn that an entry is committed before the leader has applied the entry (invariant I8 in doc.go).
 func TestLeaderAppliesBeforeItAnnouncesACommit(t *testing.T) {
 	c := newTestCluster(t, 831, 3, nil)
 	leader := c.leader().n.groups.all[1]

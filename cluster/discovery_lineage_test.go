@@ -10,7 +10,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
-// newCache returns three in-memory members, which use discovery from their next start.
+// newCache returns a cluster of three in-memory nodes. Once restarted, the nodes find each other by discovery.
 func newCache(t *testing.T) *testCluster {
 	c := newTestCluster(t, 82, 3, func(cfg *Config) { cfg.InMemory = true })
 	c.edit = func(cfg *Config) {
@@ -23,7 +23,7 @@ func newCache(t *testing.T) *testCluster {
 	return c
 }
 
-// rewriteClusterID changes the ID in the members file of a stopped node.
+// rewriteClusterID changes the cluster ID in the members file of a stopped node.
 func (d *testNode) rewriteClusterID(id string) {
 	d.c.t.Helper()
 	name := filepath.Join("data", membersFile(d.addr))
@@ -36,7 +36,7 @@ func (d *testNode) rewriteClusterID(id string) {
 	}
 }
 
-// restartEmpty restarts all nodes with the given IDs in their members files, and returns the ID of the new cluster.
+// restartEmpty restarts all nodes with the given cluster IDs in their members files, and returns the new cluster's ID.
 func (c *testCluster) restartEmpty(ids ...string) string {
 	c.t.Helper()
 	for i, d := range c.nodes {
@@ -91,11 +91,12 @@ func TestEmptyRestartInheritsTheLineage(t *testing.T) {
 	c.restartEmpty("", "", "")
 }
 
-// This node is n1, remembers n2 and n3, and judges the reply of n2.
+// The node n1 has restarted empty, and its members file lists n2 and n3. From the reply of n2, it must decide whether
+// n2 may belong to its former cluster or to a successor of that cluster.
 func TestWhichNodesMayShareALineage(t *testing.T) {
 	own, other := strings.Repeat("1", 40), strings.Repeat("2", 40)
 	for name, test := range map[string]struct {
-		saved               string // the ID in this node's file
+		saved               string // the cluster ID in n1's members file
 		clusterID, formerID string
 		peers               []string
 		groups              []GroupInfo

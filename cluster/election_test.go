@@ -39,8 +39,7 @@ func TestExtraTimeoutCoversLongTurns(t *testing.T) {
 	c.until("a leader that stays silent is replaced", 6*time.Second, func() bool { return c.leader() != nil })
 }
 
-// A node that was cut off for long comes back without disturbing anybody: no
-// new term, no new leader.
+// A follower that was partitioned for a long time must return without causing a new term or a new leader.
 func TestReturningNodeCausesNoElection(t *testing.T) {
 	c := newTestCluster(t, 132, 3, nil)
 	c.load(time.Second)
@@ -76,12 +75,13 @@ func TestReturningNodeCausesNoElection(t *testing.T) {
 	}
 }
 
-// A campaign would read the whole unapplied log in one turn.
+// A node must not campaign while it still replays its log after a restart, because Raft would then read all unapplied
+// entries in one iteration of the event loop.
 func TestNodeCampaignsOnlyAfterItsReplay(t *testing.T) {
 	c := newTestCluster(t, 133, 3, func(cfg *Config) {
 		cfg.SnapshotBytes = 1 << 30
 	})
-	for range 4 * 8 { // Raft hands out the log in several parts.
+	for range 4 * 8 { // Write enough that Raft hands out the log for the replay in several batches.
 		c.leader().propose(string(make([]byte, appendBytesMax/8)))
 		c.run(50 * time.Millisecond)
 	}

@@ -7,9 +7,10 @@ import (
 	"time"
 )
 
-// The simulator checks the orders in which a recovered node and the old members can start. These tests have the cases
-// that it does not reach.
+// The simulator checks the orders in which a recovered node and the old members can start. The tests in this file
+// cover the cases that the simulator does not reach.
 
+// withEpochs sets a feature level at which a recovery keeps the cluster and begins a new epoch.
 func withEpochs(cfg *Config) { cfg.Level = leavingLevel }
 
 // isolate cuts or heals the network between some nodes and all others.
@@ -23,7 +24,7 @@ func (c *testCluster) isolate(change func(a, b string), nodes ...int) {
 	}
 }
 
-// recoverHidden recovers and starts a node that a partition hides from the others.
+// recoverHidden partitions node i from the other nodes, forces its recovery, and restarts it.
 func (c *testCluster) recoverHidden(i int) {
 	c.t.Helper()
 	c.kill(i)
@@ -48,7 +49,8 @@ func (d *testNode) serves() bool {
 	return write.applied > 0
 }
 
-// The only voter of two nodes is lost. The learner keeps its identity, and the lost voter can be removed.
+// The only voter of two nodes is lost, and the learner is recovered. The learner keeps its cluster ID and node ID, and
+// the lost voter can be removed.
 func TestRecoveredLearnerKeepsItsCluster(t *testing.T) {
 	c := newTestCluster(t, 401, 2, withEpochs)
 	c.writeTo(1, "one", 1, 2)
@@ -56,7 +58,7 @@ func TestRecoveredLearnerKeepsItsCluster(t *testing.T) {
 	d := c.node(2)
 	lost := c.node(1).n.NodeID
 	before := c.node(2).n.identity
-	d.n.Quarantined = &DivergedError{Group: 1, Index: 9} // the operator chooses this node all the same
+	d.n.Quarantined = &DivergedError{Group: 1, Index: 9} // Even a quarantined node can be recovered.
 	if err := d.n.store.saveIdentity(); err != nil {
 		t.Fatal(err)
 	}
@@ -72,7 +74,8 @@ func TestRecoveredLearnerKeepsItsCluster(t *testing.T) {
 	}
 }
 
-// Each replacement serves before the next one starts, although the first one gets its vote only with the second.
+// After a recovery, each replacement node must serve before the next one starts, as an orchestrator requires. The first
+// replacement stays a learner until the second has joined, and must serve nevertheless.
 func TestReplacementsStartOneAtATimeAfterARecovery(t *testing.T) {
 	c, d := loseMajority(t, 402, withEpochs)
 	if err := d.recoverAgain(); err != nil {
@@ -94,7 +97,8 @@ func TestReplacementsStartOneAtATimeAfterARecovery(t *testing.T) {
 	c.until("three voters", 20*time.Second, c.settled)
 }
 
-// The old quorum has run all the time. It has no write since the recovery, but one that the recovered copy lacks.
+// Node 3 is recovered behind a partition, while nodes 1 and 2 keep their quorum. They have no write from after the
+// recovery, but an earlier one that node 3 lacks. They must stop serving, and keep their data for an operator.
 func TestIdleQuorumKeepsWritesThatTheRecoveredNodeLacks(t *testing.T) {
 	c := newTestCluster(t, 403, 3, withEpochs)
 	c.isolate(c.net.cut, 3)
@@ -102,7 +106,8 @@ func TestIdleQuorumKeepsWritesThatTheRecoveredNodeLacks(t *testing.T) {
 	c.recoverHidden(3)
 	c.isolate(c.net.heal, 3)
 	c.until("the conflict", 5*time.Second, func() bool { return len(c.node(3).n.Status().Rivals) == 2 })
-	for _, i := range []int{1, 2} { // without a leader, only the stored decision keeps these nodes from yielding
+	// After a restart there is no leader, so only their stored decision keeps these nodes from discarding their data.
+	for _, i := range []int{1, 2} {
 		c.kill(i)
 	}
 	c.restart(1)
@@ -115,7 +120,7 @@ func TestIdleQuorumKeepsWritesThatTheRecoveredNodeLacks(t *testing.T) {
 	}
 }
 
-// Only node 1 reaches the recovered side. The other four old members are a quorum, and must stop too.
+// Only node 1 can reach the recovered node. The four old members are still a quorum, and all of them must stop serving.
 func TestRecoveryStopsAllOldMembers(t *testing.T) {
 	c := newTestCluster(t, 404, 5, withEpochs)
 	c.recoverHidden(5)
@@ -139,7 +144,8 @@ func TestRecoveryStopsAllOldMembers(t *testing.T) {
 	}
 }
 
-// The old members have a leader, and entries that the recovered node lacks, but no committed write of a client.
+// The old members have a leader, and entries that the recovered node lacks. None of those entries is a committed client
+// write, so the old leader gives up its data and rejoins without waiting for an operator.
 func TestOnlyCommittedClientWritesKeepOldMembersOut(t *testing.T) {
 	c := newTestCluster(t, 408, 3, func(cfg *Config) {
 		withEpochs(cfg)
@@ -157,8 +163,8 @@ func TestOnlyCommittedClientWritesKeepOldMembersOut(t *testing.T) {
 	c.until("the old leader gives up its files", 5*time.Second, func() bool { return c.node(1).err != nil })
 }
 
-// A node has joined the old side, and the member that admitted it is replaced on the recovered side. The recovered node
-// therefore refuses its links, but the node must still hear of the recovery.
+// A node has joined the old members, and the member that admitted it is replaced in the recovered cluster. The
+// recovered node therefore cannot authenticate the new node, but must still tell it of the recovery.
 func TestUnknownOldMemberHearsOfTheRecovery(t *testing.T) {
 	c := newTestCluster(t, 405, 3, withEpochs)
 	c.run(time.Second)
@@ -206,7 +212,8 @@ func TestEpochConflictIsDetectedInMemoryMode(t *testing.T) {
 	c.until("the other nodes give up their data", 5*time.Second, func() bool { return d.err != nil && c.node(2).err != nil })
 }
 
-// With several shards, the old members of a shard decline its epoch, although group 0 tells it to them too.
+// Shard 2 is recovered behind a partition while its old members accept a write. Those members must reject the new epoch
+// and stop serving, although they also learn of the epoch through the metadata group.
 func TestOldShardMembersRejectRecoveredEpoch(t *testing.T) {
 	c := newEpochs(t, 407, 3, 3)
 	c.recoverHidden(6)
@@ -222,7 +229,8 @@ func TestOldShardMembersRejectRecoveredEpoch(t *testing.T) {
 	}
 }
 
-// The member that answers late may be a recovered node, beside which the old quorum must not serve (E5).
+// Two restarted nodes must wait for the third member's reply before they elect a leader, because that member may have
+// been recovered in the meantime (invariant E5 in doc.go).
 func TestRestartedQuorumWaitsForASlowMember(t *testing.T) {
 	c := newTestCluster(t, 407, 3, withEpochs)
 	c.node(3).paused = true

@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-// newEpochs returns a cluster with so many nodes in each shard.
+// newEpochs returns a cluster that supports recovery epochs, with one shard for each element of sizes, which gives the
+// shard's number of nodes.
 func newEpochs(t *testing.T, seed uint64, sizes ...int) *testCluster {
 	t.Helper()
 	c := newTestCluster(t, seed, sizes[0], func(cfg *Config) {
@@ -36,7 +37,7 @@ func newEpochs(t *testing.T, seed uint64, sizes ...int) *testCluster {
 			c.until("the shard has its voters", 20*time.Second, func() bool { return c.hasVoters(uint32(shard+2), members...) })
 		}
 	}
-	c.run(2 * time.Second) // group 0 gets its voters, too
+	c.run(2 * time.Second) // Let the metadata group get its voters too.
 	return c
 }
 
@@ -51,7 +52,7 @@ func (c *testCluster) removeFrom(node int, ids ...string) {
 	}
 }
 
-// goesOn reports whether group 0 takes changes at all live nodes, and they agree on its state.
+// agreesOnMeta reports whether all live nodes know a leader of the metadata group, and are in the same epoch of it.
 func (c *testCluster) agreesOnMeta() bool {
 	var epochs []epoch
 	for _, d := range c.nodes {
@@ -66,8 +67,8 @@ func (c *testCluster) agreesOnMeta() bool {
 	return len(slices.Compact(epochs)) == 1
 }
 
-// The majority of group 0 is lost for ever with two nodes of the other shard, and one without data of its own. It goes
-// on from any survivor, while the others serve. Then so does that shard.
+// The metadata group permanently loses its quorum: two voters of shard 2 and the learner of shard 1 are lost. The group
+// can be recovered from either survivor while the other one keeps running. Then shard 2 is recovered too.
 func TestMetadataGroupRecoversFromAnySurvivor(t *testing.T) {
 	for _, survivor := range []int{1, 5} {
 		c := newEpochs(t, uint64(survivor), 2, 3)
@@ -128,8 +129,8 @@ func (d *testNode) recoverAgain() error {
 	return err
 }
 
-// The lost nodes have an older program, so that the level could not rise any more. Those that are left know the new
-// one, and use it then.
+// The lost nodes run an older version, so the feature level could never rise again. Once both survivors are upgraded,
+// the metadata group can be recovered, and uses the new level.
 func TestMetadataRecoveryUnblocksFeatureLevel(t *testing.T) {
 	knows := map[string]int{"n1": shardLevel, "n2": shardLevel, "n3": shardLevel, "n4": shardLevel}
 	c := newTestCluster(t, 61, 1, func(cfg *Config) {
@@ -147,7 +148,7 @@ func TestMetadataRecoveryUnblocksFeatureLevel(t *testing.T) {
 	c.kill(3)
 	for _, i := range []int{1, 4} {
 		knows[c.node(i).addr.Host] = epochLevel
-		if i == 1 { // node 4 has the old one still
+		if i == 1 { // Node 4 still runs the old version, so the recovery must be refused.
 			c.kill(1)
 			if !errors.Is(c.node(1).recover(), ErrRefused) {
 				t.Error("though a node would not understand it")
@@ -166,20 +167,22 @@ func TestMetadataRecoveryUnblocksFeatureLevel(t *testing.T) {
 	}
 }
 
-// mayBeRefilled lets a node stop because it has to be filled again, as its process then does by itself.
+// mayBeRefilled allows the node to stop with a DivergedError that asks for a resynchronization, without failing the
+// test.
 func (d *testNode) mayBeRefilled() {
 	d.expect = func(err error) bool { var e *DivergedError; return errors.As(err, &e) && e.Replaced }
 }
 
-// refill does what the process of a node does that has stopped to be filled again.
+// refill waits until node i stops for a resynchronization, and then rejoins it with an empty disk through node via, as
+// a real process does by itself.
 func (c *testCluster) refill(i, via int) {
 	c.t.Helper()
 	c.until("it stops, to be filled", 20*time.Second, func() bool { return c.node(i).err != nil })
 	c.loseAll(via, i)
 }
 
-// Two survivors are recovered, each without the other. Where they meet, one of the two groups 0 rules, and the lost
-// nodes that come back with their old directories follow it, too.
+// The survivors of two shards are recovered independently, so there are two metadata groups. When the survivors meet,
+// one of the groups must win. The lost nodes then return with their old directories, and must follow that group too.
 func TestIndependentlyRecoveredSurvivorsConverge(t *testing.T) {
 	for seed := range uint64(4) {
 		c := newEpochs(t, 30+seed, 3, 3)
@@ -189,7 +192,7 @@ func TestIndependentlyRecoveredSurvivorsConverge(t *testing.T) {
 		for i := range c.nodes {
 			c.kill(i + 1)
 		}
-		for _, i := range []int{3, 6} { // while all others are off
+		for _, i := range []int{3, 6} { // All other nodes are down during each recovery.
 			cfg := c.node(i).stoppedConfig()
 			cfg.Recovery.IgnoreShards = true
 			if n, r, err := OpenSurvivor(cfg); err != nil || !r.Meta || r.Shard == 0 || len(r.There) > 0 {
@@ -199,7 +202,7 @@ func TestIndependentlyRecoveredSurvivorsConverge(t *testing.T) {
 			}
 		}
 		c.restart(3)
-		if seed%2 == 0 { // they don't meet at once
+		if seed%2 == 0 { // Node 3 changes its metadata before the survivors meet.
 			if v, err := c.wantMove(3, 3, 2); err != nil {
 				t.Fatalf("%+v, %v", v, err)
 			}
@@ -230,7 +233,8 @@ func TestIndependentlyRecoveredSurvivorsConverge(t *testing.T) {
 	}
 }
 
-// The operator recovers a node that lacks the last writes, notices it, and recovers the better one.
+// The operator recovers a node that lacks the last writes, notices the mistake, and then recovers a node that has them.
+// The second recovery must win.
 func TestBetterSurvivorCanBeRecoveredAfterStaleOne(t *testing.T) {
 	c := newEpochs(t, 41, 3, 3)
 	c.writeTo(2, "old", 4, 5, 6)
@@ -262,8 +266,8 @@ func TestBetterSurvivorCanBeRecoveredAfterStaleOne(t *testing.T) {
 	}
 }
 
-// In memory, the survivors go on without a restart: group 0 from one of the first shard, and the other shard from its
-// own.
+// In-memory survivors are recovered while they run: the metadata group from the survivor of shard 1, and shard 2 from
+// its own survivor.
 func TestInMemoryShardsRecoverWithoutRestart(t *testing.T) {
 	c := newTestCluster(t, 51, 2, func(cfg *Config) {
 		cfg.Level, cfg.InMemory = epochLevel, true
@@ -311,7 +315,8 @@ func TestFormerMetadataSurvivesARestart(t *testing.T) {
 	t.Run("before the epoch is stored", func(t *testing.T) { restartWithFormerMetadata(t, errors.New("killed")) })
 }
 
-// restartWithFormerMetadata gives writeErr as the result to the write that stores the new epoch.
+// restartWithFormerMetadata runs one case of TestFormerMetadataSurvivesARestart. The disk write that stores the new
+// epoch returns writeErr.
 func restartWithFormerMetadata(t *testing.T, writeErr error) {
 	c := newEpochs(t, 5, 2, 3)
 	c.writeTo(1, "one", 1)

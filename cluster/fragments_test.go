@@ -12,8 +12,8 @@ func inFragments(c *Config) { c.PartBytes, c.PartsWaitMs = fragmentBytesTest, 40
 
 func (d *testNode) unfinished() []partialBatch { return d.n.groups.all[1].unfinished }
 
-// What is proposed while a large batch is under way does not wait for it, at the
-// leader nor at a follower.
+// A small write that is proposed while a large batch is being replicated in fragments does not wait for that batch,
+// whether the leader or a follower proposes them.
 func TestSmallBatchesOvertakeLargeOnes(t *testing.T) {
 	c := newTestCluster(t, 21, 3, inFragments)
 	value := strings.Repeat("v", 100*fragmentBytesTest+7)
@@ -34,9 +34,8 @@ func TestSmallBatchesOvertakeLargeOnes(t *testing.T) {
 	}
 }
 
-// The process that proposes a large batch dies in the middle of it. What the others
-// have of it is in their snapshots, and in that of a node that joins, until all drop
-// it at the same entry.
+// The node that proposes a large batch dies after sending some fragments. Those fragments are replicated state, so they
+// must be in snapshots and reach a joining node, until all nodes drop them at the same log entry.
 func TestAllNodesDropFragmentsOfAbandonedBatch(t *testing.T) {
 	c := newTestCluster(t, 22, 3, func(cfg *Config) { inFragments(cfg); cfg.StateCheck = 500 * time.Millisecond })
 	origin := c.node(1)
@@ -79,8 +78,8 @@ func TestAllNodesDropFragmentsOfAbandonedBatch(t *testing.T) {
 	}
 }
 
-// A leader's clock jumps ahead by more than abandoned fragments are kept: the batch that
-// is under way is not lost.
+// The leader's clock jumps ahead by more than the timeout for abandoned fragments. The batch whose fragments are being
+// written must still be applied.
 func TestLargeBatchSurvivesLeaderClockJump(t *testing.T) {
 	c := newTestCluster(t, 23, 1, inFragments)
 	d := c.node(1)
@@ -100,7 +99,8 @@ func TestLargeBatchSurvivesLeaderClockJump(t *testing.T) {
 	}
 }
 
-// Fragments of a broken process take no memory that is not theirs, and make no batch.
+// Fragments with a wrong offset, sequence number or total size must not form a batch, and the memory for unfinished
+// batches must stay bounded.
 func TestMalformedFragmentsAreDiscarded(t *testing.T) {
 	c := newTestCluster(t, 24, 1, inFragments)
 	g := c.node(1).n.groups.all[1]
@@ -138,7 +138,8 @@ func TestMalformedFragmentsAreDiscarded(t *testing.T) {
 	}
 }
 
-// A leader that is silent because it applies a large batch stays the leader.
+// Applying a very large batch blocks the leader for seconds. The followers know the batch's size from its fragments, so
+// they must extend their election timeout.
 func TestApplyingLargeBatchCausesNoElection(t *testing.T) {
 	c := newTestCluster(t, 26, 3, func(cfg *Config) { cfg.PartBytes = 32 << 20 })
 	lead := c.leader()
@@ -211,7 +212,8 @@ func TestSnapshotDropsIncompleteBatchesUnlessItIsWrittenAgain(t *testing.T) {
 	}
 }
 
-// The leader may have received every fragment, and may still commit the batch (I3).
+// The leader may have received every fragment, and may still commit the batch. The follower must therefore report an
+// unknown outcome, and not a failure (invariant I3 in doc.go).
 func TestLargeBatchThatWasSentWhollyIsUncertain(t *testing.T) {
 	c := newTestCluster(t, 27, 3, inFragments)
 	follower := c.node(c.leader().i%3 + 1)
@@ -225,7 +227,8 @@ func TestLargeBatchThatWasSentWhollyIsUncertain(t *testing.T) {
 	}
 }
 
-// A node that applies old entries must keep the same fragments as the nodes that applied the entries on time (P3).
+// The time in the log entry, and not the node's clock, decides when abandoned fragments are dropped. A node that
+// applies old entries thus keeps the same fragments as the nodes that applied them on time (invariant P3 in doc.go).
 func TestFragmentsAreDroppedByTheTimeOfTheEntry(t *testing.T) {
 	c := newTestCluster(t, 28, 1, inFragments)
 	g := c.node(1).n.groups.all[1]

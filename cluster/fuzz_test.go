@@ -62,8 +62,8 @@ func FuzzMeta(f *testing.F) {
 	})
 }
 
-// FuzzLink feeds a node's peer port, first as a stranger, then as a peer that
-// knows the secret. Nothing may panic; a stranger gets nothing done.
+// FuzzLink sends arbitrary bytes to a node's cluster port, first unauthenticated and then as an authenticated peer. The
+// node must not panic, and must not accept the unauthenticated sender as a peer.
 func FuzzLink(f *testing.F) {
 	hello := append(beginFrame(nil, fHello), make([]byte, nonceBytes)...)
 	endFrame(hello, 0)
@@ -111,11 +111,12 @@ func FuzzLink(f *testing.F) {
 			t.Fatalf("got %v, want a frame error", err)
 		}
 		now.Mono += time.Second
-		_, _ = n.Turn(now) // a peer that knows the secret may stop the node with a lie, but not make it panic
+		_, _ = n.Turn(now) // An authenticated peer may cause a fatal error, but never a panic.
 	})
 }
 
-// A link whose bytes are turned over somewhere is closed, never believed.
+// A frame with a flipped bit must make the receiver close the link instead of using the frame. Replication then
+// continues over a new link.
 func TestDamagedFrameClosesTheLink(t *testing.T) {
 	c := newTestCluster(t, 20, 3, nil)
 	l, f := c.leader(), c.node(2)
@@ -171,7 +172,6 @@ func TestUnauthenticatedLinksAreClosed(t *testing.T) {
 	}
 }
 
-// The same seed gives the same run, to the byte.
 func TestSameSeedGivesIdenticalRun(t *testing.T) {
 	run := func() string {
 		c := newTestCluster(t, 33, 3, func(cfg *Config) { cfg.SnapshotBytes = 2000 })
@@ -196,7 +196,8 @@ func TestSameSeedGivesIdenticalRun(t *testing.T) {
 	}
 }
 
-// FuzzMembers: the list of members is damaged, or what it says.
+// FuzzMembers parses arbitrary members files. If sealed is set, the file gets a valid header and checksum, so that the
+// input reaches the JSON decoder.
 func FuzzMembers(f *testing.F) {
 	f.Add([]byte(`[{"Host":"a","Port":1,"BusPort":2}]`), true)
 	f.Add([]byte(membersMagic), false)

@@ -7,7 +7,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
-// A component without its group would fail only when it is used, which may be in a restore.
+// Each component of a group needs its pointer back to the group. A missing pointer would fail only when the component
+// is used, which may be as late as a restore from a backup.
 func TestComponentsOfAGroupAreConnected(t *testing.T) {
 	g := NewReplay(&register{}, wal.End{}).g
 	checked := 0

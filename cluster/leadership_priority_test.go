@@ -8,10 +8,10 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// stableTest is Config.StableTicks of these tests, as a duration.
+// stableTest is how long a preferred node must be healthy in these tests before it gets the leadership.
 const stableTest = 2 * time.Second
 
-// preferring is a cluster whose nodes have priorities. Node 1 leads at first.
+// preferring is a test cluster whose nodes have leader priorities. Node 1 leads at first.
 type preferring struct {
 	*testCluster
 	priorities map[string]int // by host
@@ -30,7 +30,7 @@ func newPreferring(t *testing.T, seed uint64, size int, edit func(*Config)) *pre
 		}
 	})
 	for _, d := range c.nodes {
-		d.n.MayServe() // a node serves once its owner has asked
+		d.n.MayServe() // A node begins to serve only when MayServe is called.
 	}
 	return c
 }
@@ -52,7 +52,7 @@ func (c *preferring) work() {
 	c.run(50 * time.Millisecond)
 }
 
-// leadsAfter checks that a node comes to lead all groups, under load, after a wait and not much later.
+// leadsAfter proposes writes until node i leads all groups. It fails unless that takes about as long as wait.
 func (c *preferring) leadsAfter(i int, wait time.Duration) {
 	c.t.Helper()
 	began := c.net.now
@@ -91,7 +91,7 @@ func (c *preferring) appliedAll() {
 	}
 }
 
-// losesLeadership waits until another node leads the data group.
+// losesLeadership waits until a node other than node i leads the data group.
 func (c *preferring) losesLeadership(i int) {
 	c.t.Helper()
 	for end := c.net.now + 5*time.Second; c.leader() == nil || c.leader() == c.node(i); c.work() {
@@ -101,7 +101,7 @@ func (c *preferring) losesLeadership(i int) {
 	}
 }
 
-// transfer is an operator's request at one node that another node lead the data group.
+// transfer asks node via, as an operator would, to make node to the leader of the data group, and waits for the result.
 func (c *preferring) transfer(via, to int) {
 	c.t.Helper()
 	done := false
@@ -145,7 +145,8 @@ func TestEqualPrioritiesCauseNoLeadershipTransfer(t *testing.T) {
 	c.keepsLeader(3 * stableTest)
 }
 
-// The wait doubles with each failure after the first, also for a node that returns as a new member.
+// The wait until the preferred node regains the leadership doubles with each of its failures after the first, also if
+// the node returns as a new member.
 func TestPreferredLeaderReturnsWithBackoff(t *testing.T) {
 	for _, inMemory := range []bool{false, true} {
 		c := newPreferring(t, 703, 3, func(cfg *Config) { cfg.InMemory = inMemory })
@@ -282,7 +283,8 @@ func TestPriorityYieldsToAFullDisk(t *testing.T) {
 	c.leadsAfter(1, stableTest)
 }
 
-// A leader that stops chooses the next priority at once, and does not get the leadership back.
+// A leader that shuts down transfers leadership at once to the node with the next highest priority, and does not get
+// the leadership back.
 func TestPriorityYieldsToAGracefulStop(t *testing.T) {
 	for _, next := range []int{2, 3} {
 		c := newPreferring(t, 710, 3, nil)
@@ -322,13 +324,13 @@ func TestPriorityYieldsToAnOperator(t *testing.T) {
 		c.transfer(via, 2)
 		c.keepsLeader(3 * stableTest)
 		switch via {
-		case 1: // a new priority ends the operator's choice
+		case 1: // A change of the priorities cancels the operator's choice.
 			c.prefer(1, 2)
 			c.leadsAfter(1, stableTest)
-		case 2: // so does another leader
+		case 2: // A change of leader cancels the operator's choice.
 			c.kill(2)
 			c.until("the preferred node leads", 2*stableTest, c.node(1).leadsAll)
-		case 3: // and time
+		case 3: // The operator's choice expires after choiceTime.
 			pf := &c.node(2).n.leadership
 			pf.contests[1].chosenUntil -= uint64((choiceTime - 4*stableTest) / pf.tickLength())
 			c.leadsAfter(1, stableTest)
@@ -336,13 +338,13 @@ func TestPriorityYieldsToAnOperator(t *testing.T) {
 	}
 }
 
-// A handover that the successor ignores ends before writes time out, even if the election timeout is longer than
-// theirs, and the attempts become rarer.
+// The preferred node ignores the leadership transfer. The leader must abort each attempt before the waiting writes time
+// out, even though the election timeout is longer than their timeout, and must retry less and less often.
 func TestFailedHandoverFailsNoWrite(t *testing.T) {
 	c := newPreferring(t, 712, 3, func(cfg *Config) { cfg.HoldMs = 300 })
 	c.prefer(3, 1)
 	g, successor := c.node(1).n.groups.all[1], c.node(3).n.groups.all[1]
-	successor.loader.former.Term = 1 << 40 // it refuses to campaign, although it calls itself fit
+	successor.loader.former.Term = 1 << 40 // The node reports that it is healthy, but refuses to campaign.
 	var attempts []time.Duration
 	for end, was := c.net.now+9*stableTest, false; c.net.now < end; c.work() {
 		is := g.rn.BasicStatus().LeadTransferee != 0

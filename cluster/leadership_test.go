@@ -8,7 +8,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// writeRate keeps two writes of a size in flight at a node for some time, and returns the applied writes per second.
+// writeRate keeps two writes of size bytes in flight at a node for the given time, and returns the applied writes per
+// second.
 func (c *testCluster) writeRate(d *testNode, size int, span time.Duration) float64 {
 	c.t.Helper()
 	var calls []*call
@@ -70,7 +71,8 @@ func TestSlowFollowerDoesNotMoveTheLeadership(t *testing.T) {
 	}
 }
 
-// The rank is compared at every tick, and not only at the moment when the disk fills up.
+// A leader must check its disk at every tick, and not only at the moment when the disk fills up, because a node may be
+// elected when its disk is already full.
 func TestNodeThatIsElectedWithAFullDiskHandsOver(t *testing.T) {
 	c := newTestCluster(t, 804, 3, withGrace)
 	full := c.leader()
@@ -83,8 +85,8 @@ func TestNodeThatIsElectedWithAFullDiskHandsOver(t *testing.T) {
 	}
 }
 
-// The member answers the pings of all nodes, but its messages would arrive at no leader in time. One handover may be
-// necessary to find out whose link is at fault.
+// One member answers the pings of all nodes, but its own messages would reach no leader in time. One leadership
+// transfer may be needed to find out whose link is at fault, but no more.
 func TestLeadershipDoesNotCircleForAMemberThatNoLeaderHears(t *testing.T) {
 	tier.Medium(t)
 	for name, degrade := range map[string]func(c *testCluster, d *testNode){
@@ -110,8 +112,9 @@ func TestLeadershipDoesNotCircleForAMemberThatNoLeaderHears(t *testing.T) {
 	}
 }
 
-// Both followers remember that they were slow as the leader, although their links have recovered since. They forget
-// that after a minute, and the first attempt may then go to a follower that lags too much.
+// Each leader in turn gets a low-bandwidth link. In the third round, both followers remember that they were slow as the
+// leader, although their links have recovered. They forget that after a minute, so the leadership must move within 70
+// seconds, even if the first transfer fails.
 func TestLeadershipLeavesTheLastOfSeveralSlowLeaders(t *testing.T) {
 	tier.Medium(t)
 	c := newTestCluster(t, 806, 3, nil)
@@ -140,7 +143,8 @@ func TestOnlyLongRoundTripsMoveTheLeadership(t *testing.T) {
 	}
 }
 
-// lagBehind keeps a node from applying the entries of a second of writes, until the result is called.
+// lagBehind stops node i from applying entries, and then writes for a second. The returned function lets the node apply
+// entries again.
 func (c *preferring) lagBehind(i int) (catchUp func()) {
 	isBehind := true
 	c.node(i).n.cfg.Behind = func(group uint32) (bool, bool) { return isBehind && group != 0, isBehind && group != 0 }
@@ -175,7 +179,7 @@ func TestLeaderThatStillAppliesOldEntriesHandsOver(t *testing.T) {
 	}
 }
 
-// The entries are the leader's own, so its load is the cause of the lag.
+// The leader lags in applying entries of its own term. The load causes that lag, so another leader would not help.
 func TestLeaderThatLagsWithinItsTermStays(t *testing.T) {
 	c := newPreferring(t, 810, 3, nil)
 	term := c.term()
@@ -186,7 +190,8 @@ func TestLeaderThatLagsWithinItsTermStays(t *testing.T) {
 	}
 }
 
-// The other follower has committed all entries, so writes must not keep waiting for a successor that lags.
+// The leader and the other follower have committed all entries, and only the chosen successor lags. The leader must
+// abort the leadership transfer, so that writes do not keep waiting.
 func TestHandoverEndsWhenOnlyTheSuccessorLags(t *testing.T) {
 	c := newTestCluster(t, 806, 3, nil)
 	leader, successor := c.node(1), c.node(3)
@@ -219,7 +224,8 @@ func TestLeaderWithoutIndexesHandsOverOnlyToANodeWithThem(t *testing.T) {
 	}
 }
 
-// A campaign that is left over from a failover would fall into the handover, when the node knows no leader.
+// A node that is still building its search indexes wins a failover, and transfers leadership at once. A campaign timer
+// that is left over from the failover could fire during that transfer, and cause another election.
 func TestElectedNodeWithoutIndexesHandsOverInOneTerm(t *testing.T) {
 	handovers := 0
 	for seed := range uint64(12) {

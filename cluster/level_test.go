@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// Nodes get a new version of the program one after the other. What is new is used when all have it,
-// and not before. So each can go back until then.
+// The nodes are upgraded one at a time. The feature level rises only when all nodes support it, so until then each node
+// can be rolled back. Afterwards, a node of the old version stops, and cannot join.
 func TestFeatureLevelRisesAfterLastNodeIsUpgraded(t *testing.T) {
 	knows := map[string]int{"n1": 1, "n2": 1, "n3": 1, "n4": 1}
 	c := newTestCluster(t, 321, 3, func(cfg *Config) {
@@ -56,8 +56,8 @@ func TestFeatureLevelRisesAfterLastNodeIsUpgraded(t *testing.T) {
 	c.until("a new node with an old program is refused", 10*time.Second, func() bool { return errors.Is(refused, ErrNewerLevel) })
 }
 
-// The last node with the old program is removed instead of updated. The others use what is new,
-// and the node learns that it was removed, not that its program is too old.
+// The last node of the old version is removed instead of upgraded. The other nodes then raise the feature level, and
+// the old node must learn that it was removed, instead of stopping because its version is too old.
 func TestRemovingLastOldNodeRaisesFeatureLevel(t *testing.T) {
 	for seed := range uint64(6) {
 		removeOlderNode(t, 320+seed)
@@ -104,7 +104,7 @@ func removeOlderNode(t *testing.T, seed uint64) {
 	}
 }
 
-// leveled is a register with entries "level N", which older programs can't read.
+// leveled is a test state machine with feature levels. Apply fails for an entry "level N" if N exceeds knows.
 type leveled struct {
 	*register
 	knows int
@@ -129,10 +129,11 @@ func (l *leveled) Apply(run []Entry) error {
 	return fmt.Errorf("got an entry of level %d, and knows %d", l.LogLevel(), l.knows)
 }
 
-// write proposes an entry as the node writes them now.
+// write proposes an entry that requires the feature level which the node currently uses.
 func (d *testNode) write() *call { return d.propose(fmt.Sprintf("level %d", d.n.Level())) }
 
-// levels makes the nodes' programs know some levels, and their data have them.
+// levels returns a Config option that gives each node a leveled state machine, and the highest feature level that knows
+// returns for the node's host.
 func levels(knows func(host string) int) func(*Config) {
 	return func(cfg *Config) {
 		cfg.Level = knows(cfg.Announce.Host)
@@ -141,7 +142,7 @@ func levels(knows func(host string) int) func(*Config) {
 	}
 }
 
-// A new cluster begins with the newest level: no client can come before it.
+// A new cluster must reach the newest feature level in its first turn, before any client can send a request.
 func TestNewClusterHasTheNewestLevel(t *testing.T) {
 	sm := &leveled{&register{}, 3}
 	n, err := Open(Config{
@@ -160,12 +161,13 @@ func TestNewClusterHasTheNewestLevel(t *testing.T) {
 	}
 }
 
-// A follower knows that an older node was removed before its leader does, which still sends to that node.
+// A follower applies the removal of an older node before the leader does, which still replicates to that node. The
+// follower must not use the new feature level yet, or the older node would get an entry that it cannot read.
 func TestLevelWaitsForTheLeader(t *testing.T) {
 	for _, top := range []int{2, 3} {
 		t.Run(fmt.Sprint("to level ", top), func(t *testing.T) {
 			knows := map[string]int{"n1": top - 1, "n2": top - 1, "n3": top - 1}
-			full := "" // the host whose state machine takes no entries
+			full := "" // the host whose state machine currently accepts no entries
 			c := newTestCluster(t, 323, 3, func(cfg *Config) {
 				levels(func(host string) int { return knows[host] })(cfg)
 				host := cfg.Announce.Host
@@ -207,7 +209,8 @@ func TestLevelWaitsForTheLeader(t *testing.T) {
 	}
 }
 
-// Who is left of an older cluster begins a new one with a newer program, which then uses what is new.
+// The survivor of a cluster is recovered and then upgraded. The lost members of the old version must not keep the
+// feature level from rising.
 func TestRecoveredClusterRaisesFeatureLevel(t *testing.T) {
 	program := 2
 	c := newTestCluster(t, 324, 3, levels(func(string) int { return program }))
@@ -231,7 +234,8 @@ func TestRecoveredClusterRaisesFeatureLevel(t *testing.T) {
 	c.until("a new node uses it, too", 10*time.Second, func() bool { return next.n.Level() == program })
 }
 
-// A removed node with an older program may lead until the group has done without it. It does not raise the level.
+// A removed node of an older version may remain the leader until its removal takes effect. It must not raise the
+// feature level, which it does not support.
 func TestRemovedLeaderDoesNotRaiseFeatureLevel(t *testing.T) {
 	knows := map[string]int{"n1": 2, "n2": 2, "n3": 2}
 	c := newTestCluster(t, 325, 3, levels(func(host string) int { return knows[host] }))
@@ -252,7 +256,8 @@ func TestRemovedLeaderDoesNotRaiseFeatureLevel(t *testing.T) {
 	}
 }
 
-// A shard that has lost its only node has no log that could rise. That holds nothing up elsewhere.
+// A shard that has lost its only node has no log in which the feature level could rise. That must not hold back the
+// level of the other shard, or of the replacement node.
 func TestLostShardDoesNotBlockFeatureLevel(t *testing.T) {
 	c := newTestCluster(t, 326, 1, func(cfg *Config) {
 		levels(func(string) int { return 3 })(cfg)

@@ -39,7 +39,8 @@ func (o *firstVersion) serve() {
 	out.flush()
 }
 
-// The older node does not dial, as when this one has got another address with its update.
+// The node of version 0.1 never dials this node, as happens when this node got a new address with its upgrade. This
+// node must recognize the old version from its own connection attempts.
 func TestLegacyPeerIsDetectedOnOutgoingConnection(t *testing.T) {
 	logs := map[string]*bytes.Buffer{}
 	c := newTestCluster(t, 332, 3, logged(logs))
@@ -66,7 +67,8 @@ func TestLegacyPeerIsDetectedOnOutgoingConnection(t *testing.T) {
 	c.until("it is back", 3*time.Second, func() bool { return c.node(1).n.Status().Members[1].Trouble == "" })
 }
 
-// The older node can't be dialled. What it shows counts only with a proof, and not for ever.
+// The node of version 0.1 cannot be dialled, but dials this node. Its handshake counts as evidence of the old version
+// only if it is authenticated, and only for the duration olderTime.
 func TestLegacyPeerIsDetectedOnIncomingConnection(t *testing.T) {
 	c := newTestCluster(t, 331, 3, nil)
 	n := c.node(1).n

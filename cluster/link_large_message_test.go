@@ -12,7 +12,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// A message in pieces is what came in, whatever its entries hold.
+// A Raft message that is sent in pieces must decode to the original message, whatever the sizes of its entries.
 func TestFragmentedMessagesRoundTrip(t *testing.T) {
 	for seed := range tier.Sample[uint64](8, 30) {
 		r := rand.New(rand.NewPCG(seed, 3))

@@ -12,17 +12,18 @@ import (
 
 const gapText = "entries may be missing"
 
-// gapped is a register that wants to know of gaps.
+// gapped is a test state machine that asks for a gap entry, which marks in the log that committed entries may be lost.
 type gapped struct{ *register }
 
 func (gapped) GapEntry() []byte { return []byte(gapText) }
 
-// gappedLeveled is the same, and its log has a level.
+// gappedLeveled is like gapped, but also has feature levels.
 type gappedLeveled struct{ *leveled }
 
 func (gappedLeveled) GapEntry() []byte { return []byte(gapText) }
 
-// everySecCluster has nodes with appendfsync everysec, which know when their machine has lost power.
+// everySecCluster returns a cluster with appendfsync everysec. To give a machine a new boot ID, as after a power loss,
+// increment boots[host] before the node restarts.
 func everySecCluster(t *testing.T, seed uint64, size int, edits ...func(*Config)) (c *testCluster, boots map[string]int) {
 	t.Helper()
 	boots = map[string]int{}
@@ -51,7 +52,8 @@ func (c *testCluster) insist(data string) {
 	})
 }
 
-// Whatever ends, no entry speaks of a gap as long as nothing can be lost.
+// One node at a time is killed, restarted gracefully or loses power. No committed entry can be lost that way, so the
+// log must not get a gap entry, which marks a possible loss.
 func TestNoGapWithoutALoss(t *testing.T) {
 	c, boots := everySecCluster(t, 2400, 3)
 	restarts := map[string]func(d *testNode){
@@ -61,7 +63,7 @@ func TestNoGapWithoutALoss(t *testing.T) {
 				t.Fatal(err)
 			}
 			c.kill(d.i)
-			boots[d.addr.Host]++ // and of the machine
+			boots[d.addr.Host]++ // The machine reboots too.
 		},
 		"a machine loses its power": func(d *testNode) { c.crash(d.i); boots[d.addr.Host]++ },
 	}
@@ -85,15 +87,15 @@ func TestNoGapWithoutALoss(t *testing.T) {
 	}
 }
 
-// Where a majority has lost its power, and entries with it, an entry says so before any other that comes instead, also
-// if the next leaders die before they have done anything.
+// A majority of the nodes loses power, and committed entries with it. The first entry that replaces the lost ones must
+// be the gap entry that marks the loss, even if the next leaders die before they commit anything.
 func TestGapEntryIsLoggedFirstAfterDataLoss(t *testing.T) {
 	losses := 0
 	for seed := range repeats(9, 30) {
 		size := 1 + 2*int(seed%2)
 		c, boots := everySecCluster(t, 2500+seed, size)
 		for _, d := range c.nodes {
-			d.expect = func(err error) bool { // it has what is lost
+			d.expect = func(err error) bool { // A node may stop because it has entries that the others lost.
 				var diverged *DivergedError
 				return errors.As(err, &diverged) && diverged.Replaced
 			}
@@ -140,16 +142,17 @@ func TestGapEntryIsLoggedFirstAfterDataLoss(t *testing.T) {
 	}
 }
 
-// A node that lost its power in an earlier term, and was not there since, lacks what came later.
+// Two nodes lose power in different terms. The first one was down ever since, so it lacks the later entries too. When
+// the two form a quorum, entries may be lost, and the log must get a gap entry.
 func TestGapOfAnEarlierTerm(t *testing.T) { checkGapOfAnEarlierTerm(t, func(*testCluster) {}) }
 
-// The returning node applies entries of a term after its loss before the new leader can propose anything. Its loss
-// has allowed the election, so the loss must still count.
+// A node that lost power returns, and applies entries of a later term before the new leader can propose anything. The
+// election was possible only with that node's incomplete log, so the leader must still write a gap entry.
 func TestGapIsLoggedAlthoughTheReturningNodeCatchesUpFirst(t *testing.T) {
 	checkGapOfAnEarlierTerm(t, func(c *testCluster) {
 		c.run(time.Second)
-		c.node(2).openSnapshot() // the entries so far stay committed after the power loss
-		for range 6 {            // the leader's first entry arrives several messages later
+		c.node(2).openSnapshot() // The entries so far stay committed after the power loss.
+		for range 6 {            // These entries delay the new leader's first entry by several messages.
 			c.insist(strings.Repeat("x", appendBytesMax/2))
 		}
 	})
@@ -187,8 +190,8 @@ func checkGapOfAnEarlierTerm(t *testing.T, beforeSecondLoss func(*testCluster)) 
 	}
 }
 
-// A removed node that still has its vote keeps no entry from speaking of a gap, though nobody knows its program any
-// more.
+// A removed node still has its vote, but the metadata no longer records its version. The leader must write the gap
+// entry after a power loss nevertheless.
 func TestRemovedVoterDoesNotPreventGapEntry(t *testing.T) {
 	c, boots := everySecCluster(t, 2700, 3, func(cfg *Config) {
 		state := cfg.NewStateMachine
@@ -217,8 +220,8 @@ func TestRemovedVoterDoesNotPreventGapEntry(t *testing.T) {
 	}
 }
 
-// A restored backup, and a survivor that goes on alone, begin with an entry that speaks of a gap. Later starts have
-// none.
+// A restore from a backup and a forced recovery may both lose committed entries, so the log continues with a gap entry.
+// Later restarts add no further gap entry.
 func TestRestoreAndRecoveryLogAGapEntry(t *testing.T) {
 	c, _ := everySecCluster(t, 2600, 3)
 	c.insist("kept")

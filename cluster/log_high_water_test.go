@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// The first node of a cluster admits another one, and is killed at once. Only its log says so: it leads again, though a
-// member is there that its list does not have.
+// The only voter admits a second node and is killed at once. After the restart, the admission is only in the unapplied
+// log, so a node that is not in the stored peer list connects. The voter must still become the leader again.
 func TestSoleVoterLeadsAgainAfterCrashDuringJoin(t *testing.T) {
 	c := newTestCluster(t, 518, 1, nil)
 	c.edit = func(cfg *Config) { cfg.Ask = c.askNow }

@@ -42,7 +42,8 @@ func TestFollowerThatAppliesSlowlyBoundsItsLog(t *testing.T) {
 	}
 }
 
-// A state machine that waits for a verdict stays behind, but takes further entries (Config.Behind).
+// The followers' logs are full of unapplied entries while a long script waits for its verdict (keep or kill). The
+// verdict is itself a log entry, so the followers must accept further entries despite the limit.
 func TestFullLogsDoNotBlockTheEntryThatFollowersWaitFor(t *testing.T) {
 	tier.Medium(t)
 	for name, losesLeader := range map[string]bool{"same leader": false, "new leader": true} {

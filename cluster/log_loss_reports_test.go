@@ -43,7 +43,8 @@ func (c *testCluster) acknowledge(node int) {
 	}
 }
 
-// gappedCluster has nodes with appendfsync everysec at a level. restart restarts some, with or without their power.
+// gappedCluster returns a cluster with appendfsync everysec at the given feature level. The returned function restarts
+// nodes; if power is true, the nodes find that their machines have rebooted.
 func gappedCluster(t *testing.T, size, level int) (c *testCluster, restart func(power bool, nodes ...int)) {
 	boots := map[string]int{}
 	c = newTestCluster(t, 501, size, func(cfg *Config) {
@@ -90,7 +91,8 @@ func TestPowerLossIsReportedUntilAcknowledged(t *testing.T) {
 	}
 }
 
-// A recovery also leaves a gap, but is one loss. Members with an older version must not get the entry.
+// A recovery also writes a gap entry, but must be reported as a single loss. Below lossLevel, the report is not
+// replicated, because members of an older version could not read the entry.
 func TestRecoveryIsReportedUntilAcknowledged(t *testing.T) {
 	for level, want := range map[int]string{lossLevel: "[recovery of 1]", lossLevel - 1: "[recovery of 1] []"} {
 		c, _ := gappedCluster(t, 3, level)

@@ -48,7 +48,7 @@ func (c *testCluster) commit(data string) {
 	c.run(200 * time.Millisecond)
 }
 
-// takeSnapshot returns the name of the new file.
+// takeSnapshot takes a snapshot of a group, and returns the path of the new file.
 func (d *testNode) takeSnapshot(group uint32) string {
 	d.c.t.Helper()
 	isDone := false
@@ -66,7 +66,8 @@ func (d *testNode) offlineConfig() Config {
 	}
 }
 
-// requireRefusal checks that repeated starts and the inspection report damage with the given text.
+// requireRefusal checks that the node refuses to start, also at a second attempt, and that both Open and Inspect report
+// corruption with the given text.
 func (d *testNode) requireRefusal(text string) {
 	d.c.t.Helper()
 	for range 2 {
@@ -93,8 +94,9 @@ func (c *testCluster) requireEntries(want ...string) {
 	}
 }
 
-// growAndCut grows a cluster, commits a write on a bare majority that includes node 1, and kills all nodes. The log of
-// node 1 then loses everything since before the growth. The nodes that lack the write follow node 1 in c.nodes.
+// growAndCut grows a cluster, commits a write on a bare majority that includes node 1, and kills all nodes. It then
+// truncates the log of node 1 to its size before the growth. The nodes that lack the write come right after node 1 in
+// c.nodes.
 func growAndCut(t *testing.T, from, to int) *testCluster {
 	c := newTestCluster(t, 960, from, nil)
 	c.commit("early")
@@ -122,7 +124,7 @@ func TestVoterWithoutTheEndOfItsLogWaitsForTheOtherHolders(t *testing.T) {
 			t.Fatalf("%+v: the inspection reports:\n%s", size, dir)
 		}
 		c.restart(1)
-		c.kill(1) // The restriction must survive a restart.
+		c.kill(1) // The node must remember across a restart that it has lost entries.
 
 		majority := size.to/2 + 1
 		for _, d := range c.nodes[:majority] {
@@ -140,7 +142,8 @@ func TestVoterWithoutTheEndOfItsLogWaitsForTheOtherHolders(t *testing.T) {
 	}
 }
 
-// The log is cut at many offsets, also within the bootstrap and the admissions.
+// The log is truncated at many offsets, also within the entries that bootstrap the cluster and admit its members. The
+// node must either catch up or refuse to start.
 func TestMemberCatchesUpWhereverItsLogEnds(t *testing.T) {
 	tier.Medium(t)
 	for i := 1; i <= 2; i++ {
@@ -204,7 +207,9 @@ func TestNodeWithoutReplicasRefusesALostEnd(t *testing.T) {
 	}
 }
 
-// The lost end has the record of a snapshot, and the node has deleted the snapshot that the rest of its log names.
+// The truncated end of the log held the record of the newest snapshot, and the node has already deleted the older
+// snapshot that the rest of the log refers to. A member must catch up from its peers; a single node must refuse to
+// start.
 func TestLostEndWithTheRecordOfASnapshot(t *testing.T) {
 	for _, members := range []int{1, 3} {
 		c := newTestCluster(t, 962, members, nil)
@@ -237,7 +242,7 @@ func TestDirectoryWithoutItsLogDoesNotStartEmpty(t *testing.T) {
 	c.commit("precious")
 	snapshot := d.takeSnapshot(1)
 	c.kill(1)
-	d.cutLog(4096) // only the header
+	d.cutLog(4096) // Keep only the segment's header.
 	disk := d.fs
 
 	for _, deleted := range [][]string{{synced}, {segment}, {segment, synced}, {segment, snapshot}} {

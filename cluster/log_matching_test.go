@@ -17,8 +17,8 @@ func isReplaced(err error) bool {
 	return errors.As(err, &e) && e.Replaced
 }
 
-// copies copies the disks of all nodes, one after the other, while clients write. Then all machines are lost, and get
-// the copies.
+// copies clones the disks of the given nodes one at a time, while clients write. It then kills all nodes, and replaces
+// those disks with the clones.
 func (c *testCluster) copies(order ...int) {
 	for _, i := range order {
 		c.load(300 * time.Millisecond)
@@ -32,8 +32,8 @@ func (c *testCluster) copies(order ...int) {
 	}
 }
 
-// The disks of three nodes are put back from copies. The one with the last copy starts when the others have gone on
-// without its last entries: it counts for nothing until it has their history.
+// All disks are restored from copies of different times. The node with the newest copy starts last, after the other
+// nodes have continued without its last entries. It must not count toward the quorum until it has their log.
 func TestNodeWithDivergentLogDoesNotCountForQuorum(t *testing.T) {
 	for _, size := range []int{3, 5} {
 		c := newTestCluster(t, 500+uint64(size), size, func(cfg *Config) { cfg.SnapshotBytes = 8 << 10 })
@@ -84,14 +84,17 @@ func TestNodeWithDivergentLogDoesNotCountForQuorum(t *testing.T) {
 	}
 }
 
-// All nodes start together from copies of different times: nothing is lost that any copy has.
+// All nodes start together from disk copies of different times. The new leader must have every entry of the newest
+// copy.
 func TestRestartFromDiskCopiesKeepsNewestLog(t *testing.T) {
 	for seed := range repeats(3, 10) {
 		c := newTestCluster(t, 520+seed, 3, nil)
 		order := c.rand.Perm(3)
 		c.copies(order[0]+1, order[1]+1, order[2]+1)
 		newest := c.node(order[2] + 1)
-		if seed%2 == 1 { // it has dialled before the other machines were there, and TCP tries again after a while
+		// The node with the newest copy dialled before the other machines were up, so its connections are delayed by a
+		// TCP retransmission.
+		if seed%2 == 1 {
 			c.net.dialsFrom = map[string]time.Duration{newest.addr.Bus(): c.net.now + 1100*time.Millisecond}
 		}
 		for _, d := range c.nodes {
@@ -109,8 +112,8 @@ func TestRestartFromDiskCopiesKeepsNewestLog(t *testing.T) {
 	}
 }
 
-// After all nodes were down, no entry has a term that another history may have had. A node with that history would take
-// it for its own, and so keep the entries before it.
+// After all nodes were down, new entries must not reuse a term that a lost part of the log may have had. A node that
+// still has that part would take the new entries for its own, and keep its divergent entries before them.
 func TestTermsAreNotReusedAfterFullRestart(t *testing.T) {
 	for _, size := range []int{1, 3} {
 		c := newTestCluster(t, 540, size, nil)
@@ -133,7 +136,8 @@ func TestTermsAreNotReusedAfterFullRestart(t *testing.T) {
 	}
 }
 
-// checkAside reads what was set aside: it ends with entries that no other node has.
+// checkAside checks that the files which the node moved to a backup directory are intact, and that their log ends at
+// the entry that the node reports.
 func checkAside(t *testing.T, d *testNode) {
 	t.Helper()
 	a := d.n.Aside[0]
@@ -147,8 +151,8 @@ func checkAside(t *testing.T, d *testNode) {
 	}
 }
 
-// A leader dies with entries that nobody else has. Its disk is put back later from a copy of that moment. None of these
-// entries comes to life, and the node follows the others.
+// A leader dies with entries that no other node has. Later, its disk is restored from a copy of that moment. None of
+// those entries may be applied, and the node must follow the current leader.
 func TestRestoredLeaderDiscardsUncommittedEntries(t *testing.T) {
 	c := newTestCluster(t, 511, 3, nil)
 	l := c.leader()
@@ -182,8 +186,8 @@ func TestRestoredLeaderDiscardsUncommittedEntries(t *testing.T) {
 	}
 }
 
-// A write is on two of three nodes. One of them dies, and the other's disk is put back from an older copy. The third
-// one remembers that it had more, so that the two don't go on without the write.
+// A write is on two of three nodes. One of them dies, and the other's disk is restored from an older copy. The third
+// node remembers that the restored node's log was longer, so the two must not elect a leader without the write.
 func TestRolledBackNodeDoesNotElectStaleCandidate(t *testing.T) {
 	c := newTestCluster(t, 512, 3, nil)
 	l := c.leader()
@@ -210,7 +214,8 @@ func TestRolledBackNodeDoesNotElectStaleCandidate(t *testing.T) {
 	}
 }
 
-// A node that has voted in a term comes back from a copy that knows nothing of it. It has no second vote in that term.
+// A node that has voted in a term restarts from an older copy of its disk, which lacks that vote. Its peers must move
+// it past that term before it can vote again.
 func TestRolledBackNodeDoesNotVoteTwiceInATerm(t *testing.T) {
 	c := newTestCluster(t, 513, 3, nil)
 	l := c.leader()
@@ -229,8 +234,8 @@ func TestRolledBackNodeDoesNotVoteTwiceInATerm(t *testing.T) {
 		func() bool { return f.n.groups.all[1].term > term })
 }
 
-// A follower with another history confirms entries that the leader has not, or that are others there. It gets no credit
-// for them.
+// A follower with a divergent log acknowledges an index that the leader does not have, or at which the leader has an
+// entry of another term. The leader must not advance that follower's match index.
 func TestLeaderIgnoresAcksFromDivergentLog(t *testing.T) {
 	for name, ahead := range map[string]uint64{"beyond the leader's log": 50, "another entry": 0} {
 		c := newTestCluster(t, 518, 3, nil)
@@ -255,8 +260,8 @@ func TestLeaderIgnoresAcksFromDivergentLog(t *testing.T) {
 	}
 }
 
-// A leader remembers how much of its log a follower had before a restart. The follower may now have other entries at
-// those indexes, unless the entries are from the term of that leader.
+// A leader remembers how much of its log a follower had before a restart, but the follower may now have other entries
+// at those indexes. A heartbeat may therefore commit them only if they are from that leader's own term.
 func TestHeartbeatCommitsOnlyMatchedEntries(t *testing.T) {
 	for laterTerms, isMatched := range []bool{true, false} {
 		c := newTestCluster(t, 514, 3, nil)
@@ -285,8 +290,8 @@ func TestHeartbeatCommitsOnlyMatchedEntries(t *testing.T) {
 	}
 }
 
-// Two of three disks are put back from copies that are older than the third member: its number is not theirs any more.
-// It joins again.
+// Two of three disks are restored from copies that were made before the third member joined, so the quorum does not
+// know that member. The member must rejoin with a new Raft ID.
 func TestMemberUnknownToRolledBackQuorumRejoins(t *testing.T) {
 	c := newTestCluster(t, 515, 3, func(cfg *Config) { cfg.Level = aboveLevel })
 	l := c.leader()
@@ -317,8 +322,8 @@ func TestMemberUnknownToRolledBackQuorumRejoins(t *testing.T) {
 	}
 }
 
-// A disk is put back from a copy that is older than all other members. The node must not go on alone, also if there is
-// no leader without it.
+// A disk is restored from a copy of the time when its node was the only member. The node must not lead alone once it
+// hears from a later member, even if the other members have no leader.
 func TestNodeRestoredToPreJoinStateDoesNotRunAlone(t *testing.T) {
 	c := newTestCluster(t, 516, 1, nil)
 	first := c.node(1)
@@ -372,8 +377,8 @@ func TestSoleVoterProbesPeersBeforeLeading(t *testing.T) {
 	}
 }
 
-// The disk of one shard is put back from an older copy than that of the other, which has the only copy of its data.
-// What all shards have in common goes back, and the data stays.
+// Each of two shards has one node. The node of shard 1 is restored from an older copy of its disk, which rolls back the
+// cluster metadata. The node of shard 2 has the only copy of its data, and must keep that data.
 func TestShardKeepsDataAfterMetadataRollback(t *testing.T) {
 	c := newEpochs(t, 61, 1, 1)
 	c.writeTo(2, "before", 2)

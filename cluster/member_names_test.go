@@ -44,7 +44,8 @@ func TestNameIdentifiesAMember(t *testing.T) {
 	expect("another name at a reused address", "a", "b", "c", "d")
 }
 
-// Older versions would apply an entry with a name differently.
+// Node names enter the metadata only when all nodes are upgraded, because older versions would apply an entry with a
+// name differently.
 func TestNamesWaitForTheLastUpgrade(t *testing.T) {
 	level := namesLevel - 1
 	c := newTestCluster(t, 1, 3, func(cfg *Config) {

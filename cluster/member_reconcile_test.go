@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// The voters change while leadership is being transferred, in vain: Raft can't end the change then. No
-// other entry follows in the group, and it ends all the same.
+// A joint configuration is applied during a leadership transfer that later fails. Raft drops its own proposal to leave
+// the joint configuration then. The change must still complete, although no other entry follows.
 func TestVoterChangeCompletesAfterFailedLeaderTransfer(t *testing.T) {
 	c := newTestCluster(t, 7, 3, nil)
 	c.addNode()
@@ -34,8 +34,9 @@ func TestVoterChangeCompletesAfterFailedLeaderTransfer(t *testing.T) {
 	c.until("it has ended", 5*time.Second, func() bool { return len(g.conf.GetVotersOutgoing()) == 0 })
 }
 
-// A vote is not taken away while the majority without it needs a node that is still being filled. Writes would wait for
-// that; in memory for ever, if a script needs its verdict before the leader can take a snapshot.
+// A voter is not demoted while the remaining quorum would need a node that is still receiving a snapshot. Writes would
+// stall until that node had caught up, and in memory possibly forever, if a long script kept the leader from taking a
+// snapshot.
 func TestDemotionWaitsForRemainingVotersToCatchUp(t *testing.T) {
 	c := newTestCluster(t, 612, 3, func(cfg *Config) { cfg.SnapshotBytes, cfg.TailEntries = 8<<10, 4 })
 	l := c.leader()

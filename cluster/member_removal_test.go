@@ -17,14 +17,15 @@ func (c *testCluster) remove(via int, nodeID string) (err error) {
 	return err
 }
 
-// removeAtOnce removes a member as versions before leavingLevel do: the record is deleted while the member still votes.
+// removeAtOnce removes a member as versions before leavingLevel do: its metadata record is deleted while the member
+// still votes.
 func (d *testNode) removeAtOnce(nodeID string, done func(error)) {
 	d.n.roster.changeMember(metaOp{Kind: "remove", NodeID: nodeID}, done)
 }
 
 func TestRemovalIsNotConfirmedWhileTheQuorumNeedsTheNode(t *testing.T) {
 	for _, level := range []int{leavingLevel - 1, leavingLevel} {
-		for _, via := range []int{1, 2} { // node 2 is asked for its own removal
+		for _, via := range []int{1, 2} { // With via 2, node 2 is asked to remove itself.
 			t.Run(fmt.Sprintf("level %d via %d", level, via), func(t *testing.T) {
 				c := newTestCluster(t, 501, 3, func(cfg *Config) { cfg.Level = level })
 				id := c.node(2).n.NodeID
@@ -45,7 +46,7 @@ func TestRemovalIsNotConfirmedWhileTheQuorumNeedsTheNode(t *testing.T) {
 	}
 }
 
-// The leaving voter has a write that the only other running voter lacks, so it must be elected.
+// A voter that is being removed has a write that the only other running voter lacks, so it must still be electable.
 func TestLeavingVoterCanBeElected(t *testing.T) {
 	c := newTestCluster(t, 502, 3, withLeaving)
 	leaving := c.node(3).n.NodeID

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// A node that came while an even number of votes would have been the result
-// gets its vote when an operator's promotion makes it an odd one.
+// A new node stays a learner if its vote would make the number of voters even. When an operator promotes another
+// learner, the waiting node must become a voter too, so that the number is odd again.
 func TestPromotionLetsWaitingNodesVote(t *testing.T) {
 	m := newMeta(1, new(uint64))
 	do := func(op metaOp) {
@@ -38,8 +38,8 @@ func TestPromotionLetsWaitingNodesVote(t *testing.T) {
 	}
 }
 
-// A vote is not taken away when that leaves a majority to a node that has just
-// died, though raft counts it among the living until the next election timeout.
+// A voter is not demoted if the remaining quorum would need a node that has just died, although Raft considers that
+// node active until the next election timeout.
 func TestVoteIsNotTakenWhileAnotherNodeIsDead(t *testing.T) {
 	c := newTestCluster(t, 144, 3, nil)
 	lead := c.leader()
@@ -59,7 +59,8 @@ func TestVoteIsNotTakenWhileAnotherNodeIsDead(t *testing.T) {
 		func() bool { return len(c.leader().n.groups.byID(1).conf.GetVoters()) == 2 })
 }
 
-// Votes go to nodes in different zones, and then on different machines.
+// When a voter is replaced, a node in a zone without a voter is preferred, and then a node on a machine without a
+// voter.
 func TestVotersAreSpreadAcrossZonesAndMachines(t *testing.T) {
 	m := newMeta(zoneLevel, new(uint64))
 	do := func(op metaOp) {
@@ -74,7 +75,7 @@ func TestVotersAreSpreadAcrossZonesAndMachines(t *testing.T) {
 	for i, at := range []struct{ host, zone string }{{"h2", "a"}, {"h3", "b"}, {"h3", "b"}, {"h4", "b"}, {"h5", "c"}} {
 		do(metaOp{Kind: "admit", NodeID: strconv.Itoa(i + 2), Addr: Addr{Host: at.host, BusPort: i + 2}, Level: zoneLevel, Zone: at.zone})
 	}
-	if got := m.wanted(1); !slices.Equal(got, []uint64{1, 2, 3}) { // the first three, as votes stay
+	if got := m.wanted(1); !slices.Equal(got, []uint64{1, 2, 3}) { // Existing voters keep their votes.
 		t.Fatalf("nodes %d vote", got)
 	}
 	do(metaOp{Kind: "remove", NodeID: "2"})
@@ -87,12 +88,13 @@ func TestVotersAreSpreadAcrossZonesAndMachines(t *testing.T) {
 	}
 }
 
-// The votes of group 0 survive the loss of any one shard if there are three. With two, the first one has the majority.
+// With three or more shards, the voters of the metadata group are spread so that the group survives the loss of any one
+// shard. With two shards, the first shard has the majority.
 func TestVotesOfGroup0AreSpread(t *testing.T) {
 	for _, test := range []struct {
 		max    int
-		shards []uint32 // of the nodes, in the order in which they come
-		want   []uint64 // voters of group 0
+		shards []uint32 // the shard of each node, in the order of joining
+		want   []uint64 // the voters of the metadata group
 	}{
 		{5, []uint32{0, 0, 0}, []uint64{1, 2, 3}},
 		{5, []uint32{0, 2}, []uint64{1}},
@@ -105,7 +107,7 @@ func TestVotesOfGroup0AreSpread(t *testing.T) {
 		{5, []uint32{0, 2, 3, 4, 5, 5, 5}, []uint64{1, 2, 3, 4, 5}},
 		{1, []uint32{0, 2, 3}, []uint64{1}},
 	} {
-		for _, late := range []bool{false, true} { // late: the nodes got a newer program when all were there
+		for _, late := range []bool{false, true} { // If late is set, the nodes are upgraded only after all have joined.
 			m := newMeta(votesLevel, new(uint64))
 			do := func(op metaOp) {
 				t.Helper()
@@ -137,8 +139,8 @@ func TestVotesOfGroup0AreSpread(t *testing.T) {
 	}
 }
 
-// A cluster of an older program has the votes of group 0 anywhere. When all nodes have the new one, they move, and
-// writes to group 0 go on.
+// An older version placed the voters of the metadata group without regard to shards. After the upgrade, the votes are
+// spread over the shards, so the metadata stays writable without the first shard.
 func TestMetadataVotersAreRelocatedAfterUpgrade(t *testing.T) {
 	level := shardLevel
 	c := newTestCluster(t, 11, 3, func(cfg *Config) {

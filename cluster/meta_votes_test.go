@@ -61,7 +61,7 @@ func TestMetadataGroupSurvivesAZone(t *testing.T) {
 	}
 }
 
-// The result is compared with an exhaustive search.
+// The result of spreadOverZones for random clusters is compared with an exhaustive search over all sets of voters.
 func TestVotesAreSpreadOverZonesWheneverPossible(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for range 2000 {

@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// A need that newNode forgets would show only when it is used, which may be in a disaster.
+// newNode must set every pointer, function and interface through which a component uses other components. A missing one
+// would fail only when it is used, which may be as late as a disaster recovery.
 func TestComponentsAreConnected(t *testing.T) {
 	n := reflect.ValueOf(newNode(Config{})).Elem()
 	owned := map[reflect.Type]reflect.Value{}

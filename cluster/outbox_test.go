@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// delayablePeer returns the leader, the follower whose replies it needs, and the
-// other, to which messages may wait.
+// delayablePeer returns the leader, the follower whose replies complete the quorum, and the other follower, whose
+// messages the leader may delay and batch.
 func delayablePeer(t *testing.T, c *testCluster) (lead, quick, delayable *testNode) {
 	t.Helper()
 	lead = c.leader()
@@ -26,8 +26,8 @@ func delayablePeer(t *testing.T, c *testCluster) (lead, quick, delayable *testNo
 	return lead, quick, delayable
 }
 
-// A follower that no majority needs gets the entries of several turns at once, and
-// has them all soon after the last.
+// The leader batches the entries for a follower that the quorum does not need, so that follower syncs less often. It
+// must still have all entries soon after the last write.
 func TestDelayableFollowerSyncsSeldom(t *testing.T) {
 	c := newTestCluster(t, 141, 3, nil)
 	lead, quick, delayable := delayablePeer(t, c)
@@ -46,8 +46,8 @@ func TestDelayableFollowerSyncsSeldom(t *testing.T) {
 	})
 }
 
-// When the follower that the leader needs stops, the other replies in its place: a
-// moment later for the first requests, and as quickly for those that follow.
+// When the follower that completes the quorum pauses, the leader must use the follower whose messages it was delaying.
+// The first requests take slightly longer, and later requests are as fast as before.
 func TestDelayableFollowerReplacesPausedOneInQuorum(t *testing.T) {
 	c := newTestCluster(t, 142, 3, nil)
 	for _, writes := range []bool{true, false, true, false} {
@@ -78,8 +78,8 @@ func TestDelayableFollowerReplacesPausedOneInQuorum(t *testing.T) {
 	}
 }
 
-// A node whose clients have been silent knows what is committed when the next one
-// reads. The second of two nodes learns it from no round of heartbeats.
+// A follower whose clients have been idle must get the commit index promptly when a client reads. With two nodes, the
+// leader is the only voter, so a read causes no round of heartbeats that would carry the index.
 func TestIdleFollowerKnowsCommitIndexForNextRead(t *testing.T) {
 	for size := 2; size <= 3; size++ {
 		c := newTestCluster(t, 144, size, nil)
@@ -96,7 +96,7 @@ func TestIdleFollowerKnowsCommitIndexForNextRead(t *testing.T) {
 	}
 }
 
-// A follower whose clients wait for what others write gets it at once.
+// The leader must not delay entries for a follower whose clients are waiting for other clients' writes, as in BLPOP.
 func TestFollowerWithWaitingClientsIsNotDelayable(t *testing.T) {
 	listening := false
 	c := newTestCluster(t, 143, 3, func(cfg *Config) { cfg.ClientsWaiting = func() bool { return listening } })
@@ -113,7 +113,7 @@ func TestFollowerWithWaitingClientsIsNotDelayable(t *testing.T) {
 	}
 }
 
-// A new leader delays nothing before it knows who is quick.
+// A new leader delays no messages until it has measured which followers reply first.
 func TestNewLeaderDelaysNoFollower(t *testing.T) {
 	c := newTestCluster(t, 145, 3, nil)
 	old := c.leader()
@@ -130,7 +130,8 @@ func TestNewLeaderDelaysNoFollower(t *testing.T) {
 	c.until("the old leader knows", time.Second, func() bool { return moved })
 }
 
-// In a chain of single requests, the follower that no majority needs gets one message per delayChainMax.
+// While a client sends one request after another, the follower that the quorum does not need gets only one message per
+// delayChainMax.
 func TestSerialRequestsAreBatchedForDelayableFollower(t *testing.T) {
 	c := newTestCluster(t, 146, 3, nil)
 	c.net.delay = time.Millisecond

@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// Two shards of three nodes restart with a quorum each, while the metadata group has none.
+// All nodes stop, and two shards restart with a quorum each, while the metadata group has none. Each node must still
+// find the leader of the other shard.
 func TestShardsReachEachOtherWithoutMetadataQuorum(t *testing.T) {
 	c := newTestCluster(t, 1, 3, func(cfg *Config) {
 		cfg.Level = shardLevel

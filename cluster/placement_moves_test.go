@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-// settled is the metadata of two shards of three nodes, after a move of database 3 to shard 2 and steps.
+// settled returns the metadata of two shards with three nodes each, after a request to move database 3 to shard 2 and
+// then the given operations.
 func settled(t *testing.T, steps ...metaOp) *meta {
 	t.Helper()
 	m := newMeta(settleLevel, new(uint64))
@@ -23,7 +24,8 @@ func settled(t *testing.T, steps ...metaOp) *meta {
 	return m
 }
 
-// What group 0 says after each step of a move, and after losses.
+// Each case applies some steps of a move of database 3, or the loss of a shard. It then checks which shard owns the
+// database, and how many moves are pending or still have a copy at the source shard.
 func TestMetadataTracksCopiesDuringMove(t *testing.T) {
 	arrived := metaOp{Kind: "moved", Move: 1, Arrived: true}
 	for _, c := range []struct {
@@ -32,7 +34,7 @@ func TestMetadataTracksCopiesDuringMove(t *testing.T) {
 		then          func(m *meta)
 		shard         uint32
 		moving, kept  int
-		placed, moves uint64 // the number that has placed it, and the last one
+		placed, moves uint64 // the numbers of the move that placed the database, and of the last move
 	}{
 		{"wanted", nil, nil, 1, 1, 0, 0, 1},
 		{"arrived", []metaOp{arrived}, nil, 2, 0, 1, 1, 1},
@@ -78,7 +80,8 @@ func TestMetadataTracksCopiesDuringMove(t *testing.T) {
 	}
 }
 
-// What began before all nodes knew level 3 ends well after that, and its numbers count as older than all later ones.
+// A move that began before feature level 3 must complete after the upgrade. Such moves must count as older than every
+// move that begins after the upgrade.
 func TestMoveStartedBeforeLevel3CompletesAfterUpgrade(t *testing.T) {
 	m := settled(t)
 	m.metaState = metaState{ClusterID: "c", Groups: m.Groups}
@@ -103,14 +106,15 @@ func TestMoveStartedBeforeLevel3CompletesAfterUpgrade(t *testing.T) {
 		t.Errorf("%+v", m.metaState)
 	}
 	for db, want := range []uint64{3, 3, 3, 3} {
-		// a database that has moved before may have any of these numbers in its shard
+		// The metadata did not record which of the earlier moves placed a database, so it reports the last of them.
 		if got := m.placedBy(db); got != want {
 			t.Errorf("database %d: %d", db, got)
 		}
 	}
 }
 
-// The last node of a shard lets go of what others may have by now, and of nothing else.
+// When a shard is recovered from its last node, that node must give up exactly the databases that another shard may own
+// by now.
 func TestSurvivorReleasesOnlyPossiblyMovedDatabases(t *testing.T) {
 	arrived := metaOp{Kind: "moved", Move: 1, Arrived: true}
 	back := metaOp{Kind: "move", DB: 3, Shard: 1}
@@ -118,7 +122,7 @@ func TestSurvivorReleasesOnlyPossiblyMovedDatabases(t *testing.T) {
 		name   string
 		steps  []metaOp
 		shard  uint32
-		last   uint64 // as the shard's state has it
+		last   uint64 // the last move of the database that the recovered shard knows
 		number uint64
 		left   bool
 	}{
@@ -144,8 +148,8 @@ func TestSurvivorReleasesOnlyPossiblyMovedDatabases(t *testing.T) {
 	}
 }
 
-// An operator gives a fourth node its vote while a database leaves its shard. The other one has three, and survives as
-// much: the move goes on.
+// An operator promotes a fourth voter while a database leaves that shard. The target shard has three voters, which
+// tolerate as many failures as four, so the move must continue.
 func TestMoveContinuesAfterPromotion(t *testing.T) {
 	c := newEpochs(t, 31, 4, 3)
 	before, err := c.wantMove(1, 3, 2)
@@ -178,15 +182,15 @@ func TestMoveContinuesAfterPromotion(t *testing.T) {
 	}
 }
 
-// Group 0 goes on from a copy that lacks a move. The database returns to its old shard when all others have let go of
-// it, unless one has got it.
+// The metadata group was recovered from a copy that lacks a move, so no shard is known to own the database. The other
+// shards are asked one by one. The database returns to its source shard unless one of them has received it.
 func TestMoveLostFromMetadataIsReconciled(t *testing.T) {
 	back := metaOp{Kind: "back", DB: 3, Shard: 1, Move: 7}
 	ended := func(by uint32) metaOp { return metaOp{Kind: "moved", Move: 8, Shard: by} }
 	for _, c := range []struct {
 		name   string
 		steps  []metaOp
-		asked  uint32 // 0: none any more
+		asked  uint32 // the shard that is being asked; 0: none
 		shard  uint32
 		placed uint64
 	}{
@@ -218,8 +222,8 @@ func TestMoveLostFromMetadataIsReconciled(t *testing.T) {
 	}
 }
 
-// Two nodes join the old shard of a database that has arrived. It need not keep its copy until the other one has as
-// many.
+// Two nodes join the source shard after a database has arrived at its target. The source shard may delete its copy
+// without waiting for the target shard to grow as well.
 func TestGrowingSourceShardDoesNotDelayMoveCleanup(t *testing.T) {
 	m := settled(t)
 	old := m.Moves[0]
@@ -241,18 +245,19 @@ func TestGrowingSourceShardDoesNotDelayMoveCleanup(t *testing.T) {
 	}
 }
 
-// How many nodes a database needs elsewhere.
+// A database may move only to a shard that tolerates as many failures as its current shard. The fields from and to are
+// the numbers of voters.
 func TestShardThatSurvivesLess(t *testing.T) {
 	for _, c := range []struct {
 		level, from, to int
 		fits            bool
 	}{
 		{settleLevel, 1, 1, true},
-		{settleLevel, 2, 1, false}, // the only disk may be lost
+		{settleLevel, 2, 1, false}, // The target would have only one copy of the data.
 		{settleLevel, 4, 3, true},
 		{settleLevel, 4, 2, false},
 		{settleLevel, 5, 4, false},
-		{shardLevel, 4, 3, false}, // an older program would refuse it
+		{shardLevel, 4, 3, false}, // An older version would refuse this move.
 	} {
 		m := newMeta(c.level, new(uint64))
 		m.ClusterID, m.Level = "c", c.level
@@ -264,8 +269,8 @@ func TestShardThatSurvivesLess(t *testing.T) {
 	}
 }
 
-// A database goes to a shard only when all its nodes are there, and the old shard has its copy until all of them have
-// the database.
+// A database moves to a shard only when all nodes of that shard are up, and the source shard keeps its copy until all
+// of them have the database.
 func TestMoveWaitsForEachNode(t *testing.T) {
 	c := newEpochs(t, 24, 3, 3)
 	c.kill(6)
@@ -300,7 +305,8 @@ func TestMoveWaitsForEachNode(t *testing.T) {
 	c.until("all have it", 5*time.Second, enough)
 }
 
-// A database has left a shard. Then the shard goes on from one node, which may not know of that.
+// A database has moved to another shard. The source shard is then recovered from one node, whose data may not reflect
+// the move, so the recovery must tell the state machine to give up the database.
 func TestSurvivorDisownsMovedDatabase(t *testing.T) {
 	c := newEpochs(t, 25, 3, 3)
 	c.writeTo(1, "one", 1, 2, 3)
@@ -367,7 +373,7 @@ func TestInMemorySurvivorDisownsADatabaseWhoseMoveItMissed(t *testing.T) {
 	}
 }
 
-// disowning notes which databases a recovered shard lets go of.
+// disowning is a test state machine that records which databases a recovery tells it to give up.
 type disowning struct {
 	register
 	left map[int]uint64
@@ -382,8 +388,8 @@ func (d *disowning) Disown(_ bool, of func(db int, last uint64) (number uint64, 
 	}
 }
 
-// A node is cut off while a database leaves its shard. The shard then loses its other nodes, and goes on from this one,
-// which lets go of the database: the other members know where it is.
+// A node is paused while a database leaves its shard, and the shard is then recovered from that node. The node must
+// learn of the move from the other shard's members, and give up the database.
 func TestRecoveredShardReleasesDatabaseThatMovedAway(t *testing.T) {
 	c := newEpochs(t, 41, 3, 3)
 	d := c.node(1)
@@ -428,7 +434,7 @@ func TestRecoveredMetadataReusesNoMoveNumber(t *testing.T) {
 		}
 		used = number + maxNumbers
 
-		// The report of a lost move still counts.
+		// A shard's report of a move that the metadata has lost is still accepted.
 		if err := m.hasPlace(5, 2, 7); err != nil || m.shardOf(5) != 2 {
 			t.Errorf("database 5 is on shard %d, want 2; %v", m.shardOf(5), err)
 		}
@@ -458,8 +464,8 @@ func TestMoveFromTheWrongShardIsDropped(t *testing.T) {
 	}
 }
 
-// A slot range that has never moved by itself came to its shard with database 0. A survivor of the former shard that
-// has missed this move must neither keep the range nor win it back.
+// A slot range that has never moved by itself came to its shard when the whole database 0 moved. A survivor of the
+// former shard that has missed this move must neither keep the range nor win it back.
 func TestSlotRangeInheritsTheMoveOfDatabaseZero(t *testing.T) {
 	const staleMove, move = 1, 2
 	for _, slots := range []int{maxDatabases, maxNumbers - 1} {

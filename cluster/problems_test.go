@@ -16,7 +16,7 @@ import (
 	"time"
 )
 
-// logged makes the nodes write their logs into buffers, by address.
+// logged returns a Config option that writes each node's log messages to logs[host].
 func logged(logs map[string]*bytes.Buffer) func(*Config) {
 	return func(cfg *Config) {
 		b := logs[cfg.Announce.Host]
@@ -28,7 +28,7 @@ func logged(logs map[string]*bytes.Buffer) func(*Config) {
 	}
 }
 
-// says waits until a log has these words.
+// says waits until the log output in b contains each of the given texts.
 func (c *testCluster) says(b *bytes.Buffer, limit time.Duration, words ...string) {
 	c.t.Helper()
 	for _, w := range words {
@@ -36,7 +36,7 @@ func (c *testCluster) says(b *bytes.Buffer, limit time.Duration, words ...string
 	}
 }
 
-// quiet runs on, and fails the test if a log has anything about trouble from then on.
+// quiet runs the cluster for the duration d, and fails the test if any node logs a problem during that time.
 func (c *testCluster) quiet(logs map[string]*bytes.Buffer, d time.Duration) {
 	c.t.Helper()
 	for _, b := range logs {
@@ -55,7 +55,7 @@ func TestLogWarnsOfFaultsButNotRollingRestarts(t *testing.T) {
 	logs := map[string]*bytes.Buffer{}
 	c := newTestCluster(t, 301, 3, logged(logs))
 	c.quiet(logs, 5*time.Second)
-	for i := 1; i <= 3; i++ { // a rolling restart
+	for i := 1; i <= 3; i++ { // Perform a rolling restart.
 		c.kill(i)
 		c.run(800 * time.Millisecond)
 		c.restart(i)
@@ -78,7 +78,7 @@ func TestLogWarnsOfFaultsButNotRollingRestarts(t *testing.T) {
 	}
 	c.kill(others[0].i)
 	c.says(log, 2*time.Second, fmt.Sprintf("node=%d", others[0].i), "connection refused")
-	c.run(100 * time.Millisecond) // the other one says so, too
+	c.run(100 * time.Millisecond) // Let the other follower log its warning too.
 	c.quiet(logs, time.Minute)
 	c.kill(others[1].i)
 	c.says(log, 2*time.Second, fmt.Sprintf("node=%d", others[1].i))
@@ -88,7 +88,7 @@ func TestLogWarnsOfFaultsButNotRollingRestarts(t *testing.T) {
 	c.says(log, 5*time.Second, "a node is back", "there is a leader again", "after=5m")
 }
 
-// A node without a place in the cluster says what its operator has to do.
+// A node that was removed, or whose peers now belong to another cluster, must log the cause for its operator.
 func TestExcludedNodeReportsRemedy(t *testing.T) {
 	logs := map[string]*bytes.Buffer{}
 	c := newTestCluster(t, 302, 3, logged(logs))
@@ -136,7 +136,8 @@ func TestPeerConnectionErrorsAreClassified(t *testing.T) {
 	}
 }
 
-// Package health advises a recovery only if it knows that the missing voters have lost their data.
+// A node must report that an empty node asks to join from a member's address. Package health advises a recovery only if
+// it knows in this way that the missing voters have lost their data.
 func TestEmptyNodeAtAMembersAddressIsReported(t *testing.T) {
 	c := newTestCluster(t, 335, 3, nil)
 	n := c.node(1).n
@@ -161,7 +162,8 @@ func TestEmptyNodeAtAMembersAddressIsReported(t *testing.T) {
 	}
 }
 
-// A node that cannot confirm the permission of a joining node notes the attempt, and grants no ticket.
+// A node that cannot verify a joining node's permission must not admit that node, but must still report that an empty
+// node runs at the member's address.
 func TestUnconfirmedJoinIsRecordedButNotAdmitted(t *testing.T) {
 	c := newTestCluster(t, 335, 3, nil)
 	n := c.node(1).n

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// These tests check that a write which is reported as failed is never applied (I3).
+// The tests in this file check that a write which is reported as failed is never applied (invariant I3 in doc.go).
 
 func (c *testCluster) requireFailure(o *call, want error) {
 	c.t.Helper()
@@ -59,7 +59,8 @@ func TestSingleNodeDropsWritesThatExceedItsReserve(t *testing.T) {
 	}
 }
 
-// The writes behind the cancellation of a blocked call must not be applied before the repeated cancellation.
+// A proposal with Unblocks, such as the cancellation of a blocked command, gets an unknown outcome when its node
+// installs a snapshot. The caller repeats such a proposal, so the writes behind it must fail instead of overtaking it.
 func TestWritesFailBehindAnUnblockingProposalThatASnapshotCovers(t *testing.T) {
 	for _, unblocks := range []bool{false, true} {
 		c := newTestCluster(t, 822, 3, func(cfg *Config) {
@@ -106,8 +107,8 @@ func TestWritesFailBehindAnUnblockingProposalThatASnapshotCovers(t *testing.T) {
 	}
 }
 
-// The follower is a learner, so the leader cannot hand over. The follower forwards its write before it hears of the
-// full disk.
+// The follower is a learner, so the leader cannot transfer leadership. The follower forwards its write before it hears
+// that the leader's disk is full.
 func TestLeaderWithAFullDiskRefusesAForwardedWrite(t *testing.T) {
 	c := newTestCluster(t, 823, 2, withGrace)
 	leader, follower := c.node(1), c.node(2)
@@ -138,7 +139,7 @@ func newStuckLeader(t *testing.T) (c *testCluster, leader, follower *testNode, r
 	leader = c.leader()
 	for _, d := range c.nodes {
 		d.delay = d != leader
-		d.n.writer.latency.slow = d.delay // The syncs of a slow disk run in the background.
+		d.n.writer.latency.slow = d.delay // Only a disk that counts as slow syncs in the background, where it can hang.
 	}
 	leader.propose("uncommitted")
 	c.run(10 * time.Millisecond)

@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// A follower repeats its proposals after a broken link, and the leader must not apply them again (I6).
+// A follower repeats its proposals after a broken link, and the leader must not apply them again (invariant I6 in
+// doc.go).
 func TestRepeatedProposalIsAppliedOnce(t *testing.T) {
 	c := newTestCluster(t, 1, 3, nil)
 	leader := c.leader()
@@ -28,7 +29,8 @@ func TestRepeatedProposalIsAppliedOnce(t *testing.T) {
 	}
 }
 
-// The sender repeats a proposal in the next term, so the leader must ignore a copy for any other term (I5).
+// The sender repeats a proposal in the next term, so the leader must ignore a copy that was sent for any other term
+// (invariant I5 in doc.go).
 func TestProposalForAnotherTermIsIgnored(t *testing.T) {
 	c := newTestCluster(t, 1, 3, nil)
 	leader := c.leader()
@@ -44,7 +46,8 @@ func TestProposalForAnotherTermIsIgnored(t *testing.T) {
 	}
 }
 
-// A proposal that a snapshot may contain has an unknown outcome, and must not wait to be sent again.
+// A follower catches up by a snapshot, so it cannot tell whether its pending proposal was applied. It must report an
+// unknown outcome instead of sending the proposal again.
 func TestProposalCoveredByASnapshotIsUncertain(t *testing.T) {
 	c := newTestCluster(t, 1, 3, func(cfg *Config) {
 		cfg.SnapshotBytes = 2000
@@ -74,7 +77,8 @@ func TestProposalCoveredByASnapshotIsUncertain(t *testing.T) {
 	}
 }
 
-// All processes number their proposals alike (I1).
+// Every process counts its proposals from the same start, so an entry of another node can have the sequence number of a
+// pending proposal. That entry must not complete the proposal (invariant I1 in doc.go).
 func TestEntryOfAnotherProcessAnswersNoProposal(t *testing.T) {
 	c := newTestCluster(t, 1, 3, nil)
 	leader := c.leader()

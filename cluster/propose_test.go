@@ -10,14 +10,14 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
 )
 
-// withGrace gives the log a reserve. The files grow in the same small steps in all tiers, so that the disks
-// of all nodes fill at about the same entry.
+// withGrace gives the log reserved disk space for the entries that must pass a full disk. The log files grow in the
+// same small steps in all test tiers, so that the disks of all nodes fill at about the same entry.
 func withGrace(cfg *Config) {
 	cfg.Level = unblockingLevel
 	cfg.WAL.GraceBytes, cfg.WAL.ExtendBytes, cfg.WAL.ReserveBytes = 256<<10, 64<<10, 32<<10
 }
 
-// fillDisks leaves the nodes no space, and writes until the first of them has noticed that.
+// fillDisks takes all free disk space from the nodes, and writes until the first of them refuses writes.
 func (c *testCluster) fillDisks(nodes ...*testNode) {
 	c.t.Helper()
 	for _, d := range nodes {
@@ -66,7 +66,8 @@ func TestUnblockingProposalBypassesWriteThrottle(t *testing.T) {
 	}
 }
 
-// All disks are full, but only the leader has used up its reserve, as after a burst of large writes.
+// All disks are full, but only the leader has also used up its reserved space, as after a burst of large writes. A
+// proposal with Unblocks must still be committed.
 func TestUnblockingProposalPassesALeaderWithoutAReserve(t *testing.T) {
 	c := newTestCluster(t, 813, 3, withGrace)
 	c.fillDisks(c.nodes...)
@@ -74,7 +75,7 @@ func TestUnblockingProposalPassesALeaderWithoutAReserve(t *testing.T) {
 	old := c.leader()
 	other := c.node(1 + old.i%3)
 	old.n.writer.setSpace(true, true, true)
-	old.n.writer.spaceAt += time.Hour // the node does not try its disk again
+	old.n.writer.spaceAt += time.Hour // Keep the node from checking its disk for space again.
 	c.run(time.Second)
 	verdict := other.proposeUnblocking()
 	c.run(50 * time.Millisecond)
@@ -83,7 +84,8 @@ func TestUnblockingProposalPassesALeaderWithoutAReserve(t *testing.T) {
 	}
 }
 
-// A push that waits behind the cancellation of a blocked call must not be applied before the repeated cancellation.
+// A proposal with Unblocks, such as the cancellation of a blocked BLPOP, times out, and its caller will repeat it. A
+// push that waits behind the proposal must fail too, so that it cannot overtake the repetition.
 func TestProposalsFailWithAnUnblockingProposalBeforeThem(t *testing.T) {
 	for _, unblocks := range []bool{false, true} {
 		c := newTestCluster(t, 814, 3, withGrace)
@@ -102,9 +104,8 @@ func TestProposalsFailWithAnUnblockingProposalBeforeThem(t *testing.T) {
 	}
 }
 
-// Followers whose disks hang still reply to heartbeats. Meanwhile the leader's log does not
-// grow, however many proposals are made and given up, and there is no election. When the
-// disks are back, each write is applied once or not at all.
+// Followers whose disks hang still reply to heartbeats, so there is no election. The leader's log must stay bounded,
+// however many proposals are made and time out. When the disks recover, each write is applied at most once.
 func TestLogStaysBoundedWhileFollowerDisksHang(t *testing.T) {
 	t.Run("small", func(t *testing.T) { deadDisks(t, 1<<20, 64<<10, 3000) })
 	if testmain.IsLong() {
@@ -131,7 +132,7 @@ func deadDisks(t *testing.T, limit uint64, size, rounds int) {
 	bytes := leader.n.Status().Log.BytesWritten
 	value := strings.Repeat("x", size)
 	var calls []*call
-	for range rounds { // 30 s, in which each proposal is given up after 6 at most
+	for range rounds { // The loop lasts 30 s, and each proposal times out after at most 6 s.
 		for _, d := range c.nodes {
 			if d.n.InFlight(1) < 2 {
 				calls = append(calls, d.propose(value))

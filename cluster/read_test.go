@@ -9,8 +9,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
-// A transfer of leadership is short for reads as well: a new leader that can't confirm them yet keeps what the
-// followers ask.
+// A leadership transfer must delay reads only briefly. A new leader that cannot confirm reads yet must queue the
+// followers' ReadIndex requests instead of dropping them.
 func TestReadsContinueDuringLeadershipTransfer(t *testing.T) {
 	c := newTestCluster(t, 143, 3, nil)
 	moved := 0
@@ -40,7 +40,8 @@ func TestReadsContinueDuringLeadershipTransfer(t *testing.T) {
 	}
 }
 
-// With three voters, a read takes one round trip at any node, and at most half a round trip more beside other readers.
+// With three voters, a read takes one round trip at any node, and at most half a round trip more if other reads run
+// concurrently.
 func TestReadTakesOneRoundTrip(t *testing.T) {
 	const roundTrip = 40 * time.Millisecond
 	c := newTestCluster(t, 144, 3, nil)
@@ -98,7 +99,8 @@ func TestLeaderAndFollowerAreAQuorum(t *testing.T) {
 	}
 }
 
-// The fallback to heartbeats must not count a node that isQuorumWith has refused to count.
+// A follower that may have lost its stored term does not count toward the quorum for a read. Its reply to a heartbeat
+// must not confirm the read either.
 func TestHeartbeatOfNodeThatLostItsTermConfirmsNoRead(t *testing.T) {
 	for _, hasLost := range []bool{false, true} {
 		c := newTestCluster(t, 148, 3, nil)
@@ -126,7 +128,8 @@ func TestHeartbeatOfNodeThatLostItsTermConfirmsNoRead(t *testing.T) {
 	}
 }
 
-// The other three voters may have elected a leader and acknowledged writes (I7).
+// The leader and one follower are partitioned from the other three voters, which may have elected a new leader and
+// acknowledged writes. The read must therefore fail (invariant I7 in doc.go).
 func TestLeaderAndFollowerOfFiveConfirmNoRead(t *testing.T) {
 	c := newTestCluster(t, 149, 5, nil)
 	leader := c.leader()
@@ -141,7 +144,8 @@ func TestLeaderAndFollowerOfFiveConfirmNoRead(t *testing.T) {
 	}
 }
 
-// A confirmation that was requested before a read arrived may lack a write that precedes the read (I7).
+// A read must not use a ReadIndex request that was sent before the read arrived, because the returned index may lack a
+// write that precedes the read (invariant I7 in doc.go).
 func TestReadIsNotConfirmedByAnEarlierRound(t *testing.T) {
 	const roundTrip = 40 * time.Millisecond
 	c := newTestCluster(t, 150, 3, nil)

@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// One node in memory after the other is replaced by an empty one, and may stop when that one serves.
-// The leader's change of voters takes longer than that, as it does not reach a node for a moment. If
-// the leader ended meanwhile, no majority of the old voters would be left to complete the change.
+// In a rolling restart of in-memory nodes, the leader wants to stop as soon as the previous node's replacement serves.
+// A brief partition delays the change of voters. If the leader stopped during that change, too few of the old voters
+// would be left to complete it.
 func TestShutdownWaitsForVoterChange(t *testing.T) {
 	c := newTestCluster(t, 1, 3, func(c *Config) { c.InMemory = true })
 	serve := func() bool {
@@ -56,7 +56,8 @@ func TestAbortedShutdownRestoresReadiness(t *testing.T) {
 	c.until("another node knows that it stays", time.Second, func() bool { return seen.news.phase == before })
 }
 
-// The next process of a node may start at any moment, so the last node but one stays.
+// One of three voters is down, and its replacement has not joined yet. The leader must not stop, because the quorum
+// would be lost.
 func TestShutdownWaitsForAVoterThatIsDown(t *testing.T) {
 	c := newTestCluster(t, 1, 3, nil)
 	l := c.leader()
@@ -77,7 +78,8 @@ func TestShutdownWaitsForAVoterThatIsDown(t *testing.T) {
 	}
 }
 
-// All nodes stop at once, and one of them has just got one group from the leader. Neither takes the other's.
+// All nodes stop at once, while two of them lead one group each. Neither accepts the other's group, so neither may wait
+// for a leadership transfer.
 func TestTwoLeadersThatStopDoNotWaitForEachOther(t *testing.T) {
 	c := newTestCluster(t, 1, 3, nil)
 	l := c.leader()
@@ -113,7 +115,7 @@ func TestNodesThatAllStopDoNotWait(t *testing.T) {
 	}
 }
 
-// A rolling restart stops the next node as soon as the new member serves.
+// A rolling restart stops the next node as soon as the new member serves, so the new member must be a voter by then.
 func TestNewMemberServesOnlyWithItsVote(t *testing.T) {
 	c := newTestCluster(t, 1, 2, nil)
 	d := c.addNode()
@@ -131,7 +133,8 @@ func TestNewMemberServesOnlyWithItsVote(t *testing.T) {
 	}
 }
 
-// A later write of the identity would need a sync, for which clients wait even with appendfsync no.
+// A new member must store its peers and their keys before it serves. Storing them later would need an fsync, which
+// delays clients even with appendfsync no.
 func TestNewMemberRecordsItsPeersWhenItBeginsToServe(t *testing.T) {
 	t.Parallel()
 	c := newTestCluster(t, 1, 1, func(cfg *Config) { cfg.TickMs = 2000 })

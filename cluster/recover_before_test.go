@@ -40,8 +40,8 @@ func (c *testCluster) writeHarmful(node int) (index uint64) {
 	return index
 }
 
-// The other members return with their old directories, even before the recovered node. They give up the dropped
-// entries, and all end as one cluster.
+// The other members return with their old directories, even before the recovered node starts. They must discard the
+// entries that the recovery dropped, and all nodes must end up in one cluster.
 func TestRecoverBeforeDropsEntriesOnAllMembers(t *testing.T) {
 	for _, test := range []struct {
 		sizes []int
@@ -80,7 +80,7 @@ func TestRecoverBeforeDropsEntriesOnAllMembers(t *testing.T) {
 			for _, i := range others {
 				c.until("an old member gives up its log", time.Minute, func() bool { return c.node(i).err != nil })
 				c.kill(i)
-				c.join(i, d.i) // a real process does that by itself
+				c.join(i, d.i) // A real process rejoins by itself.
 			}
 			c.until("all nodes of the shard vote, and have the recovered data", time.Minute, func() bool {
 				return !slices.ContainsFunc(test.shard, func(i int) bool {
@@ -94,7 +94,8 @@ func TestRecoverBeforeDropsEntriesOnAllMembers(t *testing.T) {
 	}
 }
 
-// Power is cut at each step. The directory then has the whole log or the recovered state, and a retry succeeds.
+// The power fails at each step of the recovery in turn. The directory must then have the whole log or the recovered
+// state, and a retry must succeed.
 func TestRecoverBeforeSurvivesACrash(t *testing.T) {
 	c := newEpochs(t, 8, 3)
 	d := c.node(1)

@@ -48,7 +48,7 @@ func (c *testCluster) askFrozen(addr string, q Question, body []byte, done func(
 	})
 }
 
-// A recovery is refused exactly as long as the survivor and the members that run are a quorum.
+// A recovery is refused exactly as long as the survivor and the members that still run form a quorum.
 func TestRecoveryIsRefusedWhileAQuorumReplies(t *testing.T) {
 	c := newTestCluster(t, 301, 5, nil)
 	c.kill(1)
@@ -82,7 +82,7 @@ func TestRecoveryIsRefusedWhileNameServersFail(t *testing.T) {
 		{Err: "server misbehaving", IsTemporary: true}: ErrRefused,
 		{Err: "no such host", IsNotFound: true}:        nil,
 	} {
-		// The original of a copied directory may run at the node's own address.
+		// The node's own address counts too: if the directory is a copy, the original may run there.
 		for _, unresolved := range []string{"n1:1", "n2:1"} {
 			cfg := c.node(1).stoppedConfig()
 			cfg.Ask = func(addr string, q Question, body []byte, done func([]byte, error)) {
@@ -162,7 +162,7 @@ func TestDirectoryCopyCanStartSeparateCluster(t *testing.T) {
 		if d.n.ClusterID == c.node(1).n.ClusterID || len(d.sm.entries) != 6 || len(c.node(1).sm.entries) != 6 {
 			t.Errorf("the copy has %q, the original %q, want separate clusters", d.sm.entries, c.node(1).sm.entries)
 		}
-		if d.n.Started != "the first password" { // without it, a changed requirepass would count as unchanged
+		if d.n.Started != "the first password" { // Without this record, a changed requirepass would go unnoticed.
 			t.Errorf("the copy's record of the previous start is %q, want that of the original", d.n.Started)
 		}
 	}

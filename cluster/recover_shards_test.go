@@ -50,7 +50,8 @@ func (c *testCluster) changePlacement(via, db int) {
 	c.run(time.Second)
 }
 
-// wantOverridableRefusal checks that a refusal names a fact and the override, and that the override reports the fact.
+// wantOverridableRefusal checks that a recovery is refused with an error that contains fact and names --ignore-shards,
+// and that a recovery with that option succeeds with a note that contains fact.
 func (d *testNode) wantOverridableRefusal(ask askFunc, fact string) {
 	t := d.c.t
 	t.Helper()
@@ -130,7 +131,8 @@ func TestRecoveryReportsASilentMember(t *testing.T) {
 	}
 }
 
-// Node 1 has the newer metadata, and node 2 the newer log of their shard.
+// Node 1 has the newer metadata, and node 2 the newer log of their shard. A recovery at node 1 must cover only the
+// metadata, and must name node 2 for the recovery of the shard.
 func TestRecoveryLeavesTheShardToAnOutdatedMemberWithANewerLog(t *testing.T) {
 	c := newEpochs(t, 6, 5, 1)
 	c.killEach(1, 3, 4, 5, 6)

@@ -18,7 +18,7 @@ func (d *testNode) openSurvivor() (*Node, SurvivorState, error) {
 	return OpenSurvivor(d.stoppedConfig())
 }
 
-// askNow has a live node answer at once.
+// askNow implements Config.Ask without a network: the live node at addr answers immediately.
 func (c *testCluster) askNow(addr string, q Question, body []byte, done func([]byte, error)) {
 	for _, d := range c.nodes {
 		if d.addr.Client() == addr && d.live() {
@@ -55,7 +55,7 @@ func loseMajority(t *testing.T, seed uint64, edit func(*Config)) (*testCluster, 
 	return c, d
 }
 
-// The members have level 1, and know no epochs, so the survivor begins a new cluster.
+// At feature level 1, the members do not support recovery epochs, so the survivor must start a cluster with a new ID.
 func TestRecoveryAtLevel1StartsNewCluster(t *testing.T) {
 	c, d := loseMajority(t, 201, nil)
 	former, number := d.n.ClusterID, d.n.Number
@@ -80,7 +80,7 @@ func TestRecoveryAtLevel1StartsNewCluster(t *testing.T) {
 		t.Errorf("cluster %s, number %d: as before", d.n.ClusterID, d.n.Number)
 	}
 	others := slices.DeleteFunc(slices.Clone(c.nodes), func(o *testNode) bool { return o == d })
-	c.restart(others[0].i) // with its old directory
+	c.restart(others[0].i) // The former member returns with its old directory.
 	c.run(5 * time.Second)
 	if others[0].n.Status().Ready || len(d.n.Status().Members) != 1 {
 		t.Errorf("a former member is back with its old directory:\n%s", c)
@@ -98,8 +98,8 @@ func TestRecoveryAtLevel1StartsNewCluster(t *testing.T) {
 	}
 }
 
-// Power is cut at each step of a recovery. The directory then opens, as that of the old cluster
-// or of the new one, with all data, and the next attempt ends well.
+// The power fails at each step of a recovery in turn. The directory must then open with all data, in its state before
+// or after the recovery, and another attempt must succeed.
 func TestRecoverySurvivesACrash(t *testing.T) {
 	t.Run("new cluster", func(t *testing.T) { testRecoverySurvivesACrash(t, nil) })
 	t.Run("new epoch", func(t *testing.T) { testRecoverySurvivesACrash(t, withEpochs) })
@@ -142,7 +142,8 @@ func testRecoverySurvivesACrash(t *testing.T, edit func(*Config)) {
 	}
 }
 
-// A quarantined survivor may be all there is. It says so, and can be recovered.
+// A node that was quarantined for divergence may be the only survivor. OpenSurvivor reports the quarantine, and the
+// recovery lifts it.
 func TestQuarantinedSurvivorCanBeRecovered(t *testing.T) {
 	c, d := loseMajority(t, 206, nil)
 	d.n.Quarantined = &DivergedError{Group: 1, Index: 9}
@@ -154,7 +155,7 @@ func TestQuarantinedSurvivorCanBeRecovered(t *testing.T) {
 	if err != nil || r.Quarantined == nil {
 		t.Fatalf("%+v, %v", r, err)
 	}
-	if err := n.Close(); err != nil { // without a yes, nothing has changed
+	if err := n.Close(); err != nil { // Closing without calling Recover must change nothing.
 		t.Fatal(err)
 	}
 	if dir := d.inspect(); dir.Quarantined == nil {
@@ -168,7 +169,8 @@ func TestQuarantinedSurvivorCanBeRecovered(t *testing.T) {
 	}
 }
 
-// The log ends in the middle of a large batch, and of a change of members.
+// The survivor's log ends in the middle of a large batch, and with an uncommitted membership change. Neither may take
+// effect.
 func TestRecoveryHandlesIncompleteLogTail(t *testing.T) {
 	c, d := loseMajority(t, 207, inFragments)
 	d.proposeLarge(strings.Repeat("y", 30*fragmentBytesTest))
@@ -226,7 +228,7 @@ func (d *testNode) recoverInMemoryWith(opt RecoveryOptions) (err error) {
 	return err
 }
 
-// A survivor in memory goes on without a restart, and so do its clients' writes.
+// An in-memory survivor is recovered while it runs, and the pending reads and writes of its clients then succeed.
 func TestInMemorySurvivorRecoversWithoutRestart(t *testing.T) {
 	c := newTestCluster(t, 205, 3, func(cfg *Config) { cfg.InMemory = true })
 	c.fill(40, "x")
@@ -260,7 +262,8 @@ func TestInMemorySurvivorRecoversWithoutRestart(t *testing.T) {
 	c.until("three members", 20*time.Second, c.settled)
 }
 
-// A long script waits for a verdict from the log, which comes only when the survivor can write to it again.
+// A long script waits for a log entry with its verdict (keep or kill). That entry can be committed only after the
+// recovery, so the recovery must not wait for the script to end.
 func TestInMemorySurvivorRecoversDuringLongScript(t *testing.T) {
 	behind := false
 	c := newTestCluster(t, 206, 3, func(cfg *Config) {
@@ -283,8 +286,8 @@ func TestInMemorySurvivorRecoversDuringLongScript(t *testing.T) {
 	c.until("the verdict", time.Second, func() bool { return verdict.applied > 0 })
 }
 
-// Two nodes of a shard are lost for ever. The third goes on with all that it has, as the same member, and new nodes
-// join it. The other shard does not notice.
+// Two nodes of a shard are permanently lost. The third is recovered with all its data and keeps its Raft ID, and new
+// nodes join it. The other shard is not affected.
 func TestShardRecoversFromOneSurvivor(t *testing.T) {
 	for _, survivor := range []int{2, 4} {
 		c := newShards(t, uint64(survivor))

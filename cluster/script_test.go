@@ -253,7 +253,8 @@ func (s *script) operate(d *datadriven.TestData, node *testNode, out *strings.Bu
 	}
 }
 
-// status says what does not depend on the exact course of an election.
+// status prints the role of each node and the members of its groups. It omits terms and indexes, which depend on the
+// exact course of an election.
 func (s *script) status(out *strings.Builder) {
 	for _, d := range s.c.nodes {
 		switch {
@@ -289,7 +290,7 @@ func (s *script) status(out *strings.Builder) {
 }
 
 func (s *script) log(out *strings.Builder) {
-	s.c.run(300 * time.Millisecond) // the last commit reaches everybody
+	s.c.run(300 * time.Millisecond) // Let the last commit reach all nodes.
 	checkLogs(s.t, s.c)
 	for _, d := range s.c.nodes {
 		if d.n != nil && d.err == nil {

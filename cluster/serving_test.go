@@ -23,7 +23,8 @@ func TestProgressReportsAQuorumWithoutRoom(t *testing.T) {
 	}
 }
 
-// The server takes a log that stands still for a failure only while something is pending.
+// The server treats a log that does not advance as a failure only while Progress reports pending work, so Pending must
+// be true at every stage of a write, and false afterwards.
 func TestProgressReportsPendingWrites(t *testing.T) {
 	c := stallable(t, 142, 5, Always)
 	c.run(time.Second)

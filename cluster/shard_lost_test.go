@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// loseAll restarts nodes without their data.
+// loseAll kills the given nodes, wipes their disks, and lets them join again through node via.
 func (c *testCluster) loseAll(via int, nodes ...int) {
 	c.t.Helper()
 	for _, i := range nodes {
@@ -21,14 +21,15 @@ func (c *testCluster) loseAll(via int, nodes ...int) {
 	}
 }
 
-// All nodes of a further shard restart in memory. It begins anew when the last one is back, and not before.
+// All nodes of the in-memory shard 2 lose their data. The shard restarts empty when the last node is back, and not
+// before, because a missing node might still have the data.
 func TestInMemoryShardResetsOnceAllNodesReturn(t *testing.T) {
 	c := newEpochs(t, 21, 3, 3)
 	edit := c.edit
 	c.edit = func(cfg *Config) { edit(cfg); cfg.InMemory = cfg.Shard != 0 }
 	c.loseAll(1, 4)
 	c.loseAll(1, 5)
-	c.loseAll(1, 6) // one after the other, as for an update: nothing is lost
+	c.loseAll(1, 6) // So far this is a rolling restart, which loses nothing.
 	c.until("all are filled", 20*time.Second, func() bool {
 		return c.hasVoters(2, 8, 9, 10) ||
 			c.hasVoters(2, 7, 8, 9)
@@ -53,8 +54,8 @@ func TestInMemoryShardResetsOnceAllNodesReturn(t *testing.T) {
 	})
 }
 
-// The first shard has a single node, and the other one has more. Their loss leaves group 0 as it is, so that they can
-// join again.
+// Shard 1 has a single node, and shard 2 has three. When all three lose their data, the metadata group must keep its
+// quorum, so that they can join again.
 func TestLosingLargerShardKeepsMetadataQuorum(t *testing.T) {
 	c := newEpochs(t, 24, 1, 3)
 	edit := c.edit
@@ -69,7 +70,8 @@ func (c *testCluster) abandon(node int, shard uint32) (at uint32, err error) {
 	return at, err
 }
 
-// On disk, an operator says that the data is lost. What comes back later does not count any more.
+// A durable shard that has lost all its disks restarts empty only when an operator abandons its data. An old disk that
+// turns up later must not bring that data back.
 func TestShardIsAbandoned(t *testing.T) {
 	c := newEpochs(t, 22, 3, 3)
 	c.writeTo(2, "lost", 4, 5, 6)
@@ -98,7 +100,7 @@ func TestShardIsAbandoned(t *testing.T) {
 	}
 	c.writeTo(2, "after", 4, 5, 6)
 	c.kill(6)
-	c.node(6).fs = kept // the disk is found again
+	c.node(6).fs = kept // The old disk turns up again.
 	c.start(c.node(6), "")
 	c.run(5 * time.Second)
 	if len(c.node(1).n.LostShards()) > 0 || c.node(6).n != nil && c.node(6).n.HasLeader(2) {
@@ -106,7 +108,7 @@ func TestShardIsAbandoned(t *testing.T) {
 	}
 }
 
-// No node of the shard is left. Its databases go to the first one.
+// When a shard without any running node is abandoned, its databases go to the first shard.
 func TestShardWithoutNodesIsAbandoned(t *testing.T) {
 	c := newEpochs(t, 23, 3, 3)
 	v, err := c.wantMove(1, 3, 2)
@@ -124,7 +126,7 @@ func TestShardWithoutNodesIsAbandoned(t *testing.T) {
 	if at, err := c.abandon(2, 2); err != nil || at != 1 || c.node(2).n.Places().ShardOf(3) != 1 {
 		t.Fatalf("shard %d, %v", at, err)
 	}
-	d := c.node(6) // comes back, and gives up what it has
+	d := c.node(6) // This node returns with its old disk, and must discard its data.
 	d.expect = func(err error) bool { var e *DivergedError; return errors.As(err, &e) && e.Replaced }
 	d.fs = kept
 	c.restart(6)

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// newShards returns a cluster of three nodes, and of three more with shard 2.
+// newShards returns a cluster with nodes 1 to 3 in shard 1, and nodes 4 to 6 in shard 2.
 func newShards(t *testing.T, seed uint64) *testCluster {
 	t.Helper()
 	c := newTestCluster(t, seed, 3, func(cfg *Config) {
@@ -26,7 +26,7 @@ func newShards(t *testing.T, seed uint64) *testCluster {
 	return c
 }
 
-// hasVoters reports whether a group has a leader, and these members, all with votes.
+// hasVoters reports whether a group has a leader, and exactly the members in want, all of which are voters.
 func (c *testCluster) hasVoters(group uint32, want ...uint64) bool {
 	for _, d := range c.nodes {
 		if d.live() && d.n.Number != 0 {
@@ -38,7 +38,7 @@ func (c *testCluster) hasVoters(group uint32, want ...uint64) bool {
 	return false
 }
 
-// writeTo has some node of a group commit data.
+// writeTo commits data to a group, through the first of the given nodes that is live and knows a leader.
 func (c *testCluster) writeTo(group uint32, data string, nodes ...int) {
 	c.t.Helper()
 	c.until(data+" is written", 20*time.Second, func() bool {
@@ -66,7 +66,7 @@ func TestShardsReplicateAndFailOverIndependently(t *testing.T) {
 			t.Errorf("node %d has %q and %d groups", d.i, d.sm.entries, len(d.n.groups.all))
 		}
 	}
-	// A leader dies: its shard goes on, and the other one does not notice.
+	// When the leader of shard 2 dies, that shard elects another leader, and shard 1 is not affected.
 	for i := 4; i <= 6; i++ {
 		if c.node(i).n.groups.byID(2).isLeader() {
 			term := c.node(1).n.groups.byID(1).term
@@ -79,7 +79,7 @@ func TestShardsReplicateAndFailOverIndependently(t *testing.T) {
 			break
 		}
 	}
-	// All stop, and come back with what they had.
+	// After a restart of all nodes, each shard still has its own data.
 	for i := range c.nodes {
 		c.kill(i + 1)
 	}
@@ -93,7 +93,8 @@ func TestShardsReplicateAndFailOverIndependently(t *testing.T) {
 	}
 }
 
-// The founder's disk is lost with the only copy of the shard: an empty one in its place would hide that.
+// The only node of a shard loses its disk. The replacement must not bootstrap an empty shard, which would hide the
+// loss.
 func TestLostShardIsNotBootstrappedAgain(t *testing.T) {
 	c := newTestCluster(t, 3, 3, func(cfg *Config) {
 		cfg.Level = shardLevel
@@ -122,11 +123,11 @@ func TestInvalidShardJoinIsRefused(t *testing.T) {
 		port  int
 		ok    bool
 	}{
-		{1, 2, 9, false}, // some node does not know shards
+		{1, 2, 9, false}, // A member's version does not support shards.
 		{shardLevel, 2, 9, true},
-		{shardLevel, 1, 9, false}, // those without a shard of their own have it
+		{shardLevel, 1, 9, false}, // Shard 1 is implicit, and cannot be requested.
 		{shardLevel, Slots + 1, 9, false},
-		{shardLevel, 2, 1, false}, // the first node's address
+		{shardLevel, 2, 1, false}, // The address belongs to a node of shard 1.
 	} {
 		m := newMeta(shardLevel, new(uint64))
 		if _, err := m.apply(metaOp{Kind: "init", ClusterID: "c", MaxVoters: 5, Groups: 1, NodeID: "1", Level: test.level, Addr: Addr{Host: "h", BusPort: 1}}); err != nil {

@@ -10,13 +10,14 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
-// scriptRegister is a state machine whose entries that begin with "script" stay open until an entry "verdict" follows.
+// scriptRegister is a test state machine that imitates long scripts. An entry that begins with "script" stays
+// unfinished (open) until an entry "verdict" follows in the log.
 type scriptRegister struct {
 	*register
 	backlog     []Entry
 	isOpen      bool
 	before      func(*Entry)
-	taken, live int // checkpoints
+	taken, live int // the numbers of all checkpoints, and of those that are not released yet
 }
 
 func (s *scriptRegister) BeforeEntry(f func(*Entry)) { s.before = f }
@@ -35,7 +36,8 @@ func (s *scriptRegister) Apply(run []Entry) error {
 	for s.backlog = append(s.backlog, run...); len(s.backlog) > 0; s.backlog = s.backlog[1:] {
 		if !s.isOpen {
 			s.before(&s.backlog[0])
-			if err := s.register.Apply(s.backlog[:1]); err != nil { // no snapshot may show this change yet
+			// The entry changes the state now, but no snapshot may show the change while the entry is open.
+			if err := s.register.Apply(s.backlog[:1]); err != nil {
 				return err
 			}
 		}
@@ -96,7 +98,8 @@ func endScript(t *testing.T, c *testCluster, at *testNode) {
 	checkLogs(t, c)
 }
 
-// The leader dies during a script, and the verdict needs a follower that needs a snapshot.
+// The leader dies while a long script runs. The script ends only when its verdict is committed, which needs a lagging
+// follower. The other follower must therefore send a snapshot while it is still in the script.
 func TestQuorumNeedsASnapshotDuringAnOpenEntry(t *testing.T) {
 	for name, during := range map[string]func(c *testCluster, l *testNode){
 		"alone":        func(_ *testCluster, l *testNode) { l.propose("script") },
@@ -138,7 +141,8 @@ func TestQuorumNeedsASnapshotDuringAnOpenEntry(t *testing.T) {
 	}
 }
 
-// The snapshot is older than the entry that adds its receiver.
+// A node joins while a long script runs, so it gets a snapshot from before the script. That snapshot is older than the
+// entry that adds the node, and the node must accept it nevertheless.
 func TestNodeJoinsDuringAnOpenEntry(t *testing.T) {
 	for _, inMemory := range []bool{false, true} {
 		c := newScriptCluster(t, 1, inMemory)
@@ -157,7 +161,8 @@ func TestNodeJoinsDuringAnOpenEntry(t *testing.T) {
 	}
 }
 
-// An operator's snapshot ends before the open entry. A backup must include that entry, and so follows the verdict.
+// While a long script runs, a snapshot that an operator requests ends before the script's entry. A backup must include
+// that entry, so the backup waits until the script has ended.
 func TestSnapshotAndBackupDuringAnOpenEntry(t *testing.T) {
 	for _, inMemory := range []bool{false, true} {
 		c := newScriptCluster(t, 3, inMemory)

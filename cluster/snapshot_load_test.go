@@ -9,8 +9,8 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 )
 
-// cutOffAndBack returns a cluster with a follower that has missed more than the leader's log keeps, and has just begun
-// to receive a snapshot.
+// cutOffAndBack returns a cluster with a follower that has missed more entries than the leader's log keeps, and has
+// just begun to receive a snapshot.
 func cutOffAndBack(t *testing.T, inMemory bool, options ...func(*Config)) (c *testCluster, leader, follower *testNode) {
 	t.Helper()
 	c = newTestCluster(t, 72, 3, func(cfg *Config) {
@@ -40,7 +40,8 @@ func cutOffAndBack(t *testing.T, inMemory bool, options ...func(*Config)) (c *te
 	return c, l, f
 }
 
-// reloadSteps are the moments of a transfer, in order.
+// reloadSteps lists the stages of a snapshot transfer in order, each with a test for whether the follower has reached
+// it.
 var reloadSteps = []struct {
 	name    string
 	reached func(g *group) bool
@@ -53,7 +54,8 @@ var reloadSteps = []struct {
 	{"accepted", func(g *group) bool { return g.receiver.incoming == nil && g.snapshots.index > 20 }},
 }
 
-// The two nodes that are left elect a leader, and nothing is lost.
+// The leader crashes at each stage of a snapshot transfer in turn. The two remaining nodes must elect a leader and lose
+// no entry, even if the in-memory receiver has already discarded its old state.
 func TestLeaderCrashDuringSnapshotTransferLosesNothing(t *testing.T) {
 	for _, inMemory := range []bool{false, true} {
 		for _, step := range reloadSteps {
@@ -78,10 +80,11 @@ func TestLeaderCrashDuringSnapshotTransferLosesNothing(t *testing.T) {
 	}
 }
 
-// A durable node keeps its state. Both kinds get the snapshot again.
+// A durable follower keeps its old state when a corrupted snapshot arrives, whereas an in-memory follower has already
+// discarded its state. Both must get the snapshot again.
 func TestSnapshotCorruptedInTransitIsResent(t *testing.T) {
 	for _, inMemory := range []bool{false, true} {
-		for _, offset := range []int64{20, 200_000, -5} { // header, block, trailer
+		for _, offset := range []int64{20, 200_000, -5} { // in the header, in a block, in the trailer
 			t.Run(fmt.Sprint(offset, " inMemory=", inMemory), func(t *testing.T) {
 				c, _, f := cutOffAndBack(t, inMemory)
 				g := f.n.groups.all[1]
@@ -113,7 +116,8 @@ func (s *corruptingSink) Write(p []byte) (int, error) {
 	return s.snapSink.Write(p)
 }
 
-// loadingFollower returns a durable follower whose log names a snapshot that it has not loaded yet.
+// loadingFollower returns a cluster with a durable follower that has stored a received snapshot and discarded its old
+// state, but has not loaded the snapshot yet.
 func loadingFollower(t *testing.T) (c *testCluster, leader, follower *testNode) {
 	t.Helper()
 	c, l, f := cutOffAndBack(t, false)
@@ -164,7 +168,7 @@ func TestWipedNodeElectsNoShorterLog(t *testing.T) {
 	}
 }
 
-// roomyRegister is a state machine with room for two states.
+// roomyRegister is a test state machine with enough memory to keep its state while it loads a snapshot.
 type roomyRegister struct{ *register }
 
 func (roomyRegister) HasRoomFor(int64) bool { return true }
@@ -203,8 +207,9 @@ func TestRefusedSnapshotsAreRepeatedRarely(t *testing.T) {
 	c.until("settled", 5*time.Second, c.settled)
 }
 
-// The leader's log still continues the log that the follower has discarded. So the leader sends entries after the
-// failed transfer, and would take every rejection for a stale one.
+// An in-memory follower discards its log for a snapshot, and the transfer fails. The leader still has the entries after
+// the discarded log, so it sends entries, and Raft would ignore each rejection as stale. The follower must get another
+// snapshot nevertheless.
 func TestWipedNodeIsRefilledAfterAFailedSnapshot(t *testing.T) {
 	c := newTestCluster(t, 73, 3, func(cfg *Config) { cfg.InMemory = true })
 	c.commit("before")

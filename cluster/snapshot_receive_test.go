@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// recordingSink lists the calls of a sink.
+// recordingSink records the calls of Write and Abort on a snapSink.
 type recordingSink struct {
 	snapSink
 	calls []string
@@ -24,7 +24,8 @@ func (s *recordingSink) Abort() error {
 	return s.snapSink.Abort()
 }
 
-// The transfer ends while a write runs in the background. An abort at that time would use the sink from two goroutines.
+// A new term ends a snapshot transfer while a write to the sink runs in the background. Abort must wait for that write,
+// or two goroutines would use the sink at the same time.
 func TestNewTermEndsATransferAfterItsRunningWrite(t *testing.T) {
 	for _, inMemory := range []bool{false, true} {
 		t.Run(fmt.Sprint("inMemory=", inMemory), func(t *testing.T) {

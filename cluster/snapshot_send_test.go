@@ -9,8 +9,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// joinFilled returns a cluster whose first node has so many bytes of data and has begun to send them to a second one.
-// prepare is called before the second node joins.
+// joinFilled returns a cluster whose first node has the given number of bytes of data, and has begun to send a snapshot
+// to a second node. It calls prepare before that node joins. l and f are the data groups of the two nodes.
 func joinFilled(t *testing.T, bytes int, edit func(*Config), prepare func(*testCluster)) (c *testCluster, l, f *group) {
 	t.Helper()
 	c = newTestCluster(t, 70, 1, edit)
@@ -45,7 +45,8 @@ func TestSnapshotSaturatesHighLatencyLink(t *testing.T) {
 	}
 }
 
-// The connection holds many seconds of bytes, which heartbeats cannot overtake.
+// The socket buffers can hold many seconds of snapshot data, which heartbeats cannot overtake. The sender must limit
+// the data in flight, and still use the whole bandwidth.
 func TestSnapshotLeavesRoomForHeartbeats(t *testing.T) {
 	const rate, size = 500 << 10, 3 << 20
 	c, _, f := joinFilled(t, size, nil, func(c *testCluster) { c.net.rate, c.net.room = rate, 32<<20 })
@@ -83,7 +84,8 @@ func TestSnapshotResumesAfterBrokenLinks(t *testing.T) {
 	checkLogs(t, c)
 }
 
-// Version 0.4 sends no flags. It accepts a small window only, and forgets a transfer when its link breaks.
+// A receiver of version 0.4 sends no flags in its acknowledgements. It accepts only 1 MiB in flight, and cannot resume
+// a transfer after its link breaks.
 func TestSnapshotTransferSupportsOlderReceiver(t *testing.T) {
 	c, l, f := joinFilled(t, 4<<20, nil, func(*testCluster) {})
 	o := l.sender.outgoing[f.n.Number]

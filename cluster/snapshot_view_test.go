@@ -13,7 +13,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
-// overwriting is a register whose snapshots retain as much as was applied since they were made, as in a full cache.
+// overwriting is a test state machine that imitates a full cache: each entry that is applied while a snapshot is open
+// makes the snapshot retain 16 KiB of old values.
 type overwriting struct{ *register }
 
 type overwritten struct {
@@ -42,7 +43,7 @@ func fullCache(inMemory bool) func(*Config) {
 }
 
 func TestTransferFromAViewSlowsWrites(t *testing.T) {
-	small := func(cfg *Config) { // the budgets are checked after each quarter of SnapshotBytes
+	small := func(cfg *Config) { // The memory budgets are checked after each quarter of SnapshotBytes.
 		fullCache(true)(cfg)
 		cfg.SnapshotBytes = 64 << 10
 	}
@@ -59,7 +60,8 @@ func TestTransferFromAViewSlowsWrites(t *testing.T) {
 	c.until("the view is released", time.Second, func() bool { return len(l.views.all) == 0 })
 }
 
-// With this SnapshotBytes, 256 KiB/s is a moderate speed, and 1 MiB/s is fast.
+// A new member receives a snapshot of a full cache. The leader throttles writes for a transfer of at least moderate
+// speed, which is 256 KiB/s with this SnapshotBytes, but not for a slower transfer.
 func TestCopyToAFullCacheIsPacedFromAModerateSpeed(t *testing.T) {
 	tier.Medium(t)
 	small := func(cfg *Config) {
@@ -83,7 +85,8 @@ func TestCopyToAFullCacheIsPacedFromAModerateSpeed(t *testing.T) {
 	}
 }
 
-// The link has a moderate speed, and carries less than half of the load.
+// The new member's link carries less than half of the write load, so the member could never catch up. The leader must
+// not throttle writes for it, although the link is otherwise fast enough.
 func TestCopyThatIsSlowerThanTheLoadIsNotPaced(t *testing.T) {
 	tier.Medium(t)
 	small := func(cfg *Config) {
@@ -111,7 +114,8 @@ func TestStalledTransferReleasesItsView(t *testing.T) {
 	})
 }
 
-// The follower's snapshot makes no progress. The follower falls behind, and stays within its memory budget.
+// A follower's own snapshot makes no progress. The follower must stop applying entries to stay within its memory
+// budget, and must not slow the writes at the leader.
 func TestStalledSnapshotOfAFollowerPausesOnlyThatFollower(t *testing.T) {
 	tier.Medium(t)
 	c := newPreferring(t, 73, 3, fullCache(false))
@@ -130,7 +134,8 @@ func TestStalledSnapshotOfAFollowerPausesOnlyThatFollower(t *testing.T) {
 	c.until("the follower has caught up", 5*time.Second, c.settled)
 }
 
-// Throttling new writes does not slow a follower that catches up, so the follower must pause for its snapshot.
+// A follower that is catching up applies old entries, so throttling new writes does not slow it. It must pause applying
+// entries instead, so that its running snapshot retains a bounded amount of old values.
 func TestFollowerThatCatchesUpStaysWithinTheBudgetOfItsSnapshot(t *testing.T) {
 	const reserve, entries = 4 * reserveTest, 600
 	c := newPreferring(t, 75, 3, func(cfg *Config) {
@@ -157,7 +162,8 @@ func TestFollowerThatCatchesUpStaysWithinTheBudgetOfItsSnapshot(t *testing.T) {
 	c.until("the follower has caught up", 5*time.Second, c.settled)
 }
 
-// A burst spends the budget of a follower's snapshot. Writes wait for that snapshot only if the follower serves clients.
+// A burst of writes uses up the memory budget of a follower's running snapshot. If the follower serves clients, the
+// cluster holds back writes. Otherwise only that follower pauses.
 func TestSpentSnapshotPausesOnlyAnUnavailableFollower(t *testing.T) {
 	for _, isUnavailable := range []bool{false, true} {
 		c := newPreferring(t, 77, 3, fullCache(false))
@@ -234,7 +240,8 @@ func TestViewFileIsReadInAnyOrder(t *testing.T) {
 	}
 }
 
-// A state that the owner of the state machine reads, such as an RDB file for a replica, has the same budget.
+// A frozen state that the caller reads, such as for an RDB file for a Redis replica, has the same memory budget as a
+// snapshot. Writes are throttled while the reader makes progress, and the state is released when the reader stalls.
 func TestKeptViewSlowsWritesAndIsGivenUp(t *testing.T) {
 	c := newTestCluster(t, 75, 1, func(cfg *Config) {
 		fullCache(true)(cfg)

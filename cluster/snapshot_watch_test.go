@@ -36,7 +36,7 @@ func TestLeaderReplacesASnapshotThatAPeerRejects(t *testing.T) {
 	l := c.leader()
 	behind := c.node(1 + l.i%3)
 	c.kill(behind.i)
-	c.run(time.Minute) // The leader keeps entries for a follower that has only just left.
+	c.run(time.Minute) // Wait, because the leader keeps entries for a follower that has just left.
 	entries := []string{strings.Repeat("x", 1000), "second", "third"}
 	for _, data := range entries {
 		c.commit(data)

@@ -13,15 +13,14 @@ func checkedCluster(t *testing.T, seed uint64, size int) *testCluster {
 	return newTestCluster(t, seed, size, func(cfg *Config) { cfg.StateCheck = 500 * time.Millisecond })
 }
 
-// write proposes and waits until every live node has applied.
+// write proposes data at the leader, and waits until every live node has applied it.
 func (c *testCluster) write(data string) {
 	c.t.Helper()
 	o := c.leader().propose(data)
 	c.until("written", 5*time.Second, func() bool { return o.applied == 1 && c.settled() })
 }
 
-// checks waits until a comparison of the present state has come out at every
-// live node.
+// checks writes an entry, and waits until every live node has the result of a consistency check that covers the entry.
 func (c *testCluster) checks(writes string) {
 	c.t.Helper()
 	c.write(writes)
@@ -30,7 +29,7 @@ func (c *testCluster) checks(writes string) {
 	c.until("state compared", 10*time.Second, func() bool {
 		k++
 		if k%100 == 0 && c.leader() != nil {
-			c.leader().propose(fmt.Sprint(writes, " ", k)) // an idle state is not compared
+			c.leader().propose(fmt.Sprint(writes, " ", k)) // The check runs only if the state changes.
 		}
 		return c.leader() != nil && !slices.ContainsFunc(c.nodes, func(d *testNode) bool {
 			return d.live() && d.n.Status().Groups[1].State.Index <= from
@@ -55,7 +54,7 @@ func TestStatesAreCompared(t *testing.T) {
 			}
 		}
 	}
-	// Nothing is compared while nothing changes.
+	// No consistency check runs while the state does not change.
 	c.run(2 * time.Second)
 	before := c.leader().n.Status().Groups[1].State.Checks
 	c.run(5 * time.Second)
@@ -64,8 +63,8 @@ func TestStatesAreCompared(t *testing.T) {
 	}
 }
 
-// A node whose state is not that of the others stops, leader or not, and does
-// not come back with its directory; the others go on.
+// A node whose state differs from that of the majority stops, whether or not it is the leader, and refuses to restart
+// with its directory. The other nodes keep serving.
 func TestDivergedNodeIsQuarantined(t *testing.T) {
 	for _, leader := range []bool{false, true} {
 		c := checkedCluster(t, 102, 3)
@@ -105,7 +104,7 @@ func TestDivergedNodeIsQuarantined(t *testing.T) {
 		if _, err := Open(cfg); !quarantined(err) {
 			t.Errorf("the quarantined node starts again: %v", err)
 		}
-		cfg.StateCheck = 0 // as the operator may insist
+		cfg.StateCheck = 0 // An operator can force the start by disabling the check.
 		n, err := Open(cfg)
 		if err != nil {
 			t.Fatal(err)
@@ -116,8 +115,8 @@ func TestDivergedNodeIsQuarantined(t *testing.T) {
 	}
 }
 
-// A learner follows the voters. Of two voters that differ none can be trusted:
-// the first to see it stops, and the other is no majority.
+// If a learner differs from the only voter, the learner stops. If two voters differ, neither can be trusted: the first
+// to notice stops, and the other has no quorum.
 func TestDivergenceBetweenTwoVotersStopsService(t *testing.T) {
 	c := checkedCluster(t, 103, 2) // one voter, one learner
 	c.checks("before")

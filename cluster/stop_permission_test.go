@@ -9,7 +9,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// stopTest is a cluster whose nodes ask for permission to stop, as foxtail control does.
+// stopTest is a test cluster whose nodes ask for permission to stop, as foxtail control does.
 type stopTest struct {
 	*testCluster
 	withAll bool
@@ -21,7 +21,8 @@ func newStopTest(t *testing.T, size, level int) *stopTest {
 	return c
 }
 
-// ask lets nodes ask until all have the permission or the time is over, and returns those that have it.
+// ask lets the given nodes request permission to stop, until all have it or limit has passed. It returns the nodes that
+// got the permission.
 func (c *stopTest) ask(limit time.Duration, nodes ...int) (granted []int) {
 	for end := c.net.now + limit; c.net.now < end && (nodes == nil || len(granted) < len(nodes)); {
 		for _, d := range c.nodes {
@@ -35,7 +36,7 @@ func (c *stopTest) ask(limit time.Duration, nodes ...int) (granted []int) {
 	return granted
 }
 
-// want checks how many of the nodes get the permission within five seconds.
+// want checks that exactly count of the given nodes get permission to stop within five seconds, and returns them.
 func (c *stopTest) want(count int, nodes ...int) []int {
 	c.t.Helper()
 	granted := c.ask(5*time.Second, nodes...)
@@ -97,7 +98,7 @@ func TestStopPermissionEndsIfUnused(t *testing.T) {
 func TestStopPermissionIsCheckedAgainForEachRequest(t *testing.T) {
 	c := newStopTest(t, 3, stopLevel)
 	c.want(1, 1)
-	c.want(1, 1) // as after a lost reply
+	c.want(1, 1) // A repeated request, as after a lost reply, is granted again.
 	c.kill(3)
 	c.want(0, 1)
 }
@@ -126,9 +127,9 @@ func TestStopPermissionNeedsNoWaitWithoutASpareVoter(t *testing.T) {
 
 	c := newStopTest(t, 4, stopLevel)
 	c.kill(3)
-	c.want(1, 4) // a learner
+	c.want(1, 4) // A learner may stop although a voter is down.
 	c.kill(2)
-	c.want(1, 1) // the quorum is lost
+	c.want(1, 1) // The quorum is already lost, so waiting would not help.
 }
 
 func TestStopPermissionWaitsForTheVotesOfNewMembers(t *testing.T) {
@@ -145,7 +146,7 @@ func TestStopPermissionWaitsForTheVotesOfNewMembers(t *testing.T) {
 	c.want(1, 1)
 }
 
-// fill fills the disks of nodes, which then call themselves unavailable, as in package node.
+// fill fills the disks of the given nodes, and makes them announce that they are unavailable, as package node would.
 func (c *stopTest) fill(nodes ...int) {
 	for _, i := range nodes {
 		c.node(i).fs.SetQuota(c.node(i).fs.UsedBytes())
@@ -185,7 +186,7 @@ func TestStopPermissionForAllNodes(t *testing.T) {
 	c = newStopTest(t, 3, stopLevel)
 	c.withAll = true
 	c.kill(3)
-	c.want(0, 2) // a rollout
+	c.want(0, 2) // Only one node asks, as in a rolling restart, so it must wait.
 	c.want(2, 1, 2)
 }
 

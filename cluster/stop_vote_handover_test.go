@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// restartInMemory ends a node as SIGTERM does, and starts it again, as a new member, until it serves.
+// restartInMemory stops a node gracefully as SIGTERM does, restarts it as a new member, and waits until it serves.
 func (c *testCluster) restartInMemory(i int) {
 	c.t.Helper()
 	d := c.node(i)
@@ -27,8 +27,8 @@ func (c *testCluster) restartInMemory(i int) {
 	d.number = d.n.Number
 }
 
-// In memory, nodes that are restarted politely, one after the other, end no service and lose nothing, also when
-// operators have taken votes away or removed nodes, and when a node has the only vote.
+// A graceful rolling restart of in-memory nodes must keep the cluster available and lose no write, also after an
+// operator has demoted or removed nodes, and when the restarted node is the only voter.
 func TestGracefulInMemoryRestartsLoseNothing(t *testing.T) {
 	for _, test := range []struct {
 		name            string
@@ -71,7 +71,7 @@ func TestGracefulInMemoryRestartsLoseNothing(t *testing.T) {
 			for _, i := range test.demoted {
 				change(func(n *Node, done func(error)) { n.Demote(c.node(i).n.NodeID, done) }, i)
 			}
-			if test.killed != 0 { // at once
+			if test.killed != 0 { // The node is killed right after its demotion.
 				c.kill(test.killed)
 			}
 			for _, i := range test.remove {
@@ -93,7 +93,8 @@ func TestGracefulInMemoryRestartsLoseNothing(t *testing.T) {
 	}
 }
 
-// A node goes on for a while after MayStop, for its clients. If it got its vote back then, that would end with it.
+// A stopping node hands over its vote, and keeps serving its clients for a while after MayStop. It must not become a
+// voter again during that time, because its vote would be lost when it exits.
 func TestStoppingNodeIsNotPromotedAgain(t *testing.T) {
 	c := newTestCluster(t, 151, 2, func(cfg *Config) { cfg.InMemory = true })
 	voter, other := c.node(1).n, c.node(2).n

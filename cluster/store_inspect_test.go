@@ -19,7 +19,7 @@ func (d *testNode) inspect() *Directory {
 	return dir
 }
 
-// fill writes the same n times.
+// fill proposes data n times, and waits until all nodes have applied those n entries.
 func (c *testCluster) fill(n int, data string) {
 	c.t.Helper()
 	for range n {
@@ -28,7 +28,7 @@ func (c *testCluster) fill(n int, data string) {
 	c.until("filled", 10*time.Second, func() bool { return len(c.leader().sm.entries) == n && c.settled() })
 }
 
-// damageLog flips a byte of a stopped node's log that is surely in a record.
+// damageLog corrupts the byte at offset off in the first log segment of a stopped node.
 func (d *testNode) damageLog(off int64) {
 	d.c.t.Helper()
 	if err := d.fs.Corrupt(d.inspect().Log.Segments[0].File, off, 1); err != nil {
@@ -36,10 +36,10 @@ func (d *testNode) damageLog(off int64) {
 	}
 }
 
-// A node whose log is damaged anywhere is set aside, and comes back as a new
-// member in its own place, whatever of the old log is still readable.
+// Wherever a node's log is corrupted, its files can be moved to a backup directory. The node then rejoins as a new
+// member that replaces the old one.
 func TestDamagedNodeJoinsAgain(t *testing.T) {
-	for _, off := range []int64{20, 4096 + 60, 8000} { // the header, the first record, some later one
+	for _, off := range []int64{20, 4096 + 60, 8000} { // in the header, the first record, and a later record
 		c := newTestCluster(t, 111, 3, nil)
 		c.fill(300, "something to fill the log with")
 		d := c.node(2)
@@ -76,9 +76,8 @@ func TestDamagedNodeJoinsAgain(t *testing.T) {
 	}
 }
 
-// A crash anywhere in the middle of setting aside leaves a directory that is
-// refused, or that of a node that joins: never a log that lost its end, never a
-// new cluster.
+// The power fails at each step of moving corrupted files to a backup directory. The node must then refuse to start or
+// wait to join. It must never start with a partial log, or bootstrap a new cluster.
 func TestSettingAsideSurvivesACrash(t *testing.T) {
 	c := newTestCluster(t, 112, 3, func(cfg *Config) { cfg.WAL.SegmentBytes = 6 << 10 })
 	c.fill(60, strings.Repeat("x", 200))

@@ -10,8 +10,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
-// The first member of a cluster in memory, started again without being told to
-// join, must not begin a second cluster at its old address.
+// The first member of an in-memory cluster restarts without --join. It must remember the other members, instead of
+// bootstrapping a second cluster at its old address.
 func TestMemoryNodeSavesItsMembers(t *testing.T) {
 	c := newTestCluster(t, 77, 3, func(cfg *Config) { cfg.InMemory = true })
 	c.until("settled", 10*time.Second, c.settled)
@@ -31,8 +31,8 @@ func TestMemoryNodeSavesItsMembers(t *testing.T) {
 	c.until("settled again", 10*time.Second, c.settled)
 }
 
-// Another node in memory that shares the directory neither joins that cluster
-// nor wipes out what is remembered of it.
+// Each in-memory node has its own members file, so a node with another address that shares the directory must not find
+// the members of this cluster.
 func TestMemoryNodesMayShareADirectory(t *testing.T) {
 	c := newTestCluster(t, 80, 2, func(cfg *Config) { cfg.InMemory = true })
 	c.until("settled", 10*time.Second, c.settled)
@@ -45,7 +45,7 @@ func TestMemoryNodesMayShareADirectory(t *testing.T) {
 	}
 }
 
-// A node that was alone begins anew, as it always did.
+// An in-memory node without peers has no cluster to rejoin, so it bootstraps a new one after a restart.
 func TestSingleInMemoryNodeRestartsAsNewCluster(t *testing.T) {
 	c := newTestCluster(t, 78, 1, func(cfg *Config) { cfg.InMemory = true })
 	c.run(time.Second)
@@ -112,7 +112,8 @@ func TestMemoryNodeFindsItsMembersAtANewAddress(t *testing.T) {
 	}
 }
 
-// The names are those of version 0.9.0, which must find its file after a rollback.
+// A node whose IP address has changed renames its members file. The file names must stay those of version 0.9.0, which
+// has to find its file after a rollback.
 func TestNodeRenamesOnlyItsOwnMembersFile(t *testing.T) {
 	const own, own6 = "members-10.0.0.2_7", "members-[fd00__2]_7"
 	for name, test := range map[string]struct {

@@ -23,13 +23,13 @@ type testCluster struct {
 	rand  *rand.Rand
 	nodes []*testNode
 	edit  func(*Config)
-	slow  time.Duration // until a dialled connection is there, or refused
+	slow  time.Duration // the delay until a dial succeeds or is refused
 }
 
 type testNode struct {
 	c       *testCluster
-	i       int    // from 1
-	number  uint64 // of its last process
+	i       int    // the node's position in testCluster.nodes, counted from 1
+	number  uint64 // the Raft ID of the node's most recent process
 	fs      *wal.MemFS
 	addr    Addr
 	n       *Node
@@ -38,16 +38,16 @@ type testNode struct {
 	wake    time.Duration
 	paused  bool
 	skew    time.Duration
-	wrong   time.Duration // by how much its wall clock is wrong
+	wrong   time.Duration // the offset of the node's wall clock from the true time
 	err     error
-	expect  func(error) bool // the node may stop for this
+	expect  func(error) bool // reports whether the node may stop with this error
 	reads   map[uint64]*testRead
 	kicked  bool
-	delay   bool     // work in Background does not get on
-	delayed []func() // and waits here
+	delay   bool     // while set, work passed to Config.Background does not run
+	delayed []func() // the background work that was held back by delay
 }
 
-// testRead is a read's way: what it saw, or why not.
+// testRead is the outcome of a linearizable read: the entries that the read saw, or its error.
 type testRead struct {
 	done bool
 	err  error
@@ -144,7 +144,7 @@ func (c *testCluster) start(d *testNode, join string) {
 	if os.Getenv("TEST_LOG") != "" {
 		cfg.Log = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug})).With("node", d.i)
 	}
-	if !testmain.IsLong() { // each start would write a megabyte of zeros
+	if !testmain.IsLong() { // With the default sizes, each start would write a megabyte of zeros.
 		cfg.WAL.ExtendBytes, cfg.WAL.ReserveBytes = 64<<10, 32<<10
 	}
 	if c.edit != nil {
@@ -159,7 +159,7 @@ func (c *testCluster) start(d *testNode, join string) {
 	c.net.hosts[d.addr.Bus()] = &testHost{d.addr.Bus(), func(s *testSocket) { s.link = n.Accept(s) }}
 }
 
-// join makes node i a member through node via.
+// join starts node i, and has node via admit it to the cluster.
 func (c *testCluster) join(i, via int) {
 	c.t.Helper()
 	d := c.node(i)
@@ -185,7 +185,7 @@ func (c *testCluster) join(i, via int) {
 	d.wake = c.net.now
 }
 
-// kill ends the process: what it wrote stays, synced or not.
+// kill ends the process of node i. Everything that the process wrote stays on the disk, synced or not.
 func (c *testCluster) kill(i int) {
 	d := c.node(i)
 	c.net.die(d.addr.Bus())
@@ -193,7 +193,7 @@ func (c *testCluster) kill(i int) {
 	d.n = nil
 }
 
-// crash cuts the power of a machine.
+// crash cuts the power of node i, so its unsynced writes may be lost.
 func (c *testCluster) crash(i int) {
 	d := c.node(i)
 	c.net.die(d.addr.Bus())
@@ -239,8 +239,7 @@ func (c *testCluster) step() {
 	}
 }
 
-// breakLink resets the link that from has dialled to the other node; what is on
-// its way there is lost.
+// breakLink resets the connection that the node from has dialled to the node to. Data in flight on it is lost.
 func (c *testCluster) breakLink(from, to *testNode) {
 	c.t.Helper()
 	lost := 0
@@ -297,7 +296,7 @@ func (d *testNode) turn() {
 	d.n.Flush()
 }
 
-// propose hands data to a node's group 1.
+// propose proposes data to the node's data group 1, and returns the call that records the outcome.
 func (d *testNode) propose(data string) *call {
 	o := &call{}
 	d.n.Propose(1, &Proposal{Data: []byte(data), Proposer: o})
@@ -305,7 +304,7 @@ func (d *testNode) propose(data string) *call {
 	return o
 }
 
-// proposeLarge is propose for data that may go in fragments.
+// proposeLarge is like propose, but allows the data to be split into fragments.
 func (d *testNode) proposeLarge(data string) *call {
 	o := &call{}
 	d.n.Propose(1, &Proposal{Data: []byte(data), Proposer: o, Large: true})
@@ -313,7 +312,7 @@ func (d *testNode) proposeLarge(data string) *call {
 	return o
 }
 
-// fragmentBytesTest is the Config.PartBytes of clusters that are to send many fragments.
+// fragmentBytesTest is a tiny Config.PartBytes, with which a large proposal is split into many fragments.
 const fragmentBytesTest = 200
 
 func (d *testNode) read() *testRead {
@@ -323,7 +322,7 @@ func (d *testNode) read() *testRead {
 		r.done, r.saw = true, d.sm.entries
 		return r
 	}
-	if d.reads[ticket] != nil { // several reads share a round
+	if d.reads[ticket] != nil { // Several reads share one ReadIndex request.
 		return d.reads[ticket]
 	}
 	d.reads[ticket] = r
@@ -346,7 +345,7 @@ func (c *testCluster) leader() (l *testNode) {
 	return l
 }
 
-// settled reports whether every live node has the role that group 0 wants, and has caught up.
+// settled reports whether there is a leader, all membership changes are complete, and every live node has caught up.
 func (c *testCluster) settled() bool {
 	l := c.leader()
 	if l == nil {

@@ -9,19 +9,18 @@ import (
 	"time"
 )
 
-// testNet is a network in memory with virtual time. Each direction of a
-// connection is an ordered stream; cutting two hosts apart holds the bytes
-// back, as TCP does, until the cut heals or the connection is reset.
+// testNet is an in-memory network with virtual time. Each direction of a connection is an ordered stream. A partition
+// between two hosts holds the bytes back, as TCP does, until the partition heals or the connection is reset.
 type testNet struct {
 	now   time.Duration
 	rand  *rand.Rand
 	delay time.Duration
-	rate  int                  // bytes per second of each direction of a connection; 0: any
-	room  int                  // bytes that a connection holds; 0: testSocketBuffer
+	rate  int                  // bytes per second in each direction of a connection; 0: unlimited
+	room  int                  // the buffer size of a connection in bytes; 0: testSocketBuffer
 	hosts map[string]*testHost // by bus address
 	cuts  map[[2]string]bool
 	dials []*testDial
-	// dialsFrom has, by host, the time before which none of its dials comes through.
+	// dialsFrom maps a host to the time before which none of its dials completes.
 	dialsFrom map[string]time.Duration
 	socks     []*testSocket
 	// rateFrom and rateTo replace rate for the bytes that a host sends or receives.
@@ -50,7 +49,7 @@ type testSocket struct {
 	closed     bool
 	wantWrite  bool
 	link       *Link
-	busyUntil  time.Duration // with testNet.rate: when the bytes written so far have left
+	busyUntil  time.Duration // with a rate limit, the time when all bytes written so far have been sent
 }
 
 type testBytes struct {
@@ -94,7 +93,7 @@ func (t *testNet) dial(from, to string, done func(*testSocket, error)) {
 	t.dials = append(t.dials, &testDial{from, to, max(t.now+t.delay, t.dialsFrom[from]), done})
 }
 
-// deliver brings what is due, and returns the sockets with news, in order.
+// deliver completes the dials and delivers the bytes that are due. It returns the sockets that have an event, in order.
 func (t *testNet) deliver() (news []*testSocket) {
 	var later []*testDial
 	due := t.dials

@@ -8,9 +8,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// A new leader probes for the end of a follower's log, and repeats the probe at each reply
-// to a heartbeat. When many replies come at once, after a stall, the same megabyte must not
-// be queued for each.
+// A new leader probes for the end of a follower's log, and repeats the probe at each reply to a heartbeat. When many
+// replies arrive at once after a stall, the leader must not queue the same entries for each of them.
 func TestProbesDoNotPileUpOnALink(t *testing.T) {
 	c := newTestCluster(t, 63, 3, nil)
 	l := c.leader()
@@ -40,7 +39,8 @@ func TestProbesDoNotPileUpOnALink(t *testing.T) {
 	}
 }
 
-// Many replies to heartbeats at once each make raft send the same entries.
+// When many replies to heartbeats arrive at once, Raft sends the same entries for each reply. The link must queue those
+// entries only once.
 func TestQueuedAppendsAreDeduplicated(t *testing.T) {
 	c := newTestCluster(t, 47, 3, nil)
 	l := c.leader()
@@ -70,7 +70,8 @@ func TestQueuedAppendsAreDeduplicated(t *testing.T) {
 	}
 }
 
-// A node that was away learns the members' old addresses from its log, though they have dialled it from new ones.
+// A node that was down replays outdated member addresses from its log, although the members have dialled it from their
+// new addresses. The node must still connect to the new addresses.
 func TestStaleAddressesInLogDoNotIsolateReturningNode(t *testing.T) {
 	c := newTestCluster(t, 7, 3, nil)
 	n := c.node(1).n
@@ -87,7 +88,8 @@ func TestStaleAddressesInLogDoNotIsolateReturningNode(t *testing.T) {
 		func() bool { return n.peers.byNumber[2].up() && n.peers.byNumber[3].up() })
 }
 
-// After an election, a node may still get a question about the log's end that is for the leader.
+// After an election, a follower may still get a ReadIndex request that was meant for the leader. That request must not
+// make the follower close its link to the leader.
 func TestReadRequestAtFormerLeaderKeepsLinkOpen(t *testing.T) {
 	c := newTestCluster(t, 8, 3, nil)
 	leader := c.leader()
@@ -113,8 +115,8 @@ func TestReadRequestAtFormerLeaderKeepsLinkOpen(t *testing.T) {
 	}
 }
 
-// A node may dial again before the other one sees that the old link is closed. What comes on the new one must not be
-// cut then.
+// A node may dial again before its peer notices that the old link is closed. The peer must drop the old link at once,
+// so that closing it later cannot interrupt the data on the new link.
 func TestNewLinkEndsTheOldOne(t *testing.T) {
 	c := newTestCluster(t, 1, 3, nil)
 	c.until("the cluster settles", 10*time.Second, c.settled)
@@ -131,7 +133,7 @@ func TestNewLinkEndsTheOldOne(t *testing.T) {
 	for _, s := range c.net.socks {
 		if s.host == from.addr.Bus() && s.peer == to.addr.Bus() && s.link != nil && s.link.isDialled && !s.closed {
 			s.link.Closed()
-			s.other.eof = false // this news is lost
+			s.other.eof = false // The peer never learns that the old connection was closed.
 		}
 	}
 	c.until("there is a new link", 10*time.Second, func() bool { l := links(); return len(l) > 0 && l[len(l)-1] != old })
@@ -140,7 +142,7 @@ func TestNewLinkEndsTheOldOne(t *testing.T) {
 	}
 }
 
-// Connections that say nothing must not keep a member from its link.
+// Idle unauthenticated connections that exhaust their limit must not keep a member from connecting.
 func TestUnauthenticatedLinksLeaveRoomForMembers(t *testing.T) {
 	c := newTestCluster(t, 13, 3, nil)
 	l := c.leader()
@@ -169,7 +171,8 @@ func TestUnauthenticatedLinksLeaveRoomForMembers(t *testing.T) {
 	}
 }
 
-// The metadata cannot record the new addresses, because the two voters that have moved are needed for a quorum.
+// Two voters restart at new addresses while the third is down. The metadata cannot record the new addresses without a
+// quorum, so the two voters must learn them through the learner.
 func TestMovedVotersFindEachOtherThroughALearner(t *testing.T) {
 	c := newTestCluster(t, 8, 4, nil)
 	for i := 1; i <= 3; i++ {

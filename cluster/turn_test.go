@@ -11,8 +11,8 @@ type nothing struct{ register }
 
 func (*nothing) Apply([]Entry) error { return nil }
 
-// writeAlone returns a function that takes a write through a whole turn of a node without peers, whose log is in
-// memory: what cluster itself costs a batch.
+// writeAlone returns a function that proposes one write and runs one turn on a single in-memory node. The function
+// measures what this package itself costs per batch.
 func writeAlone(t testing.TB, sm StateMachine, data []byte) func() {
 	n, err := Open(Config{
 		Level: 1, InMemory: true, Rand: rand.New(rand.NewPCG(1, 2)), NewStateMachine: func(uint32) StateMachine { return sm },
@@ -42,7 +42,7 @@ func BenchmarkTurnOfOneWrite(b *testing.B) {
 	}
 }
 
-// An entry and its data are all that a lone node allocates for a write, besides the Proposal.
+// The three allocations of a write on a single node are the Proposal, the log entry, and the entry's data.
 func TestSingleNodeWriteAllocatesOnlyEntryAndData(t *testing.T) {
 	write := writeAlone(t, &nothing{}, make([]byte, 64))
 	for range 100 {

@@ -11,7 +11,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
-// acknowledged writes at the leader every few milliseconds, and returns when each write was acknowledged.
+// acknowledged proposes a write at the leader every 5 ms for the duration d, and returns the time at which each write
+// was acknowledged.
 func (c *testCluster) acknowledged(d time.Duration) (at map[string]time.Duration) {
 	c.t.Helper()
 	at = map[string]time.Duration{}
@@ -31,12 +32,13 @@ func (c *testCluster) acknowledged(d time.Duration) (at map[string]time.Duration
 	return at
 }
 
-// While syncs hang, everysec acknowledges no more than a second of writes. That is all that a loss of power takes then.
+// While fsyncs hang, appendfsync everysec acknowledges at most one more second of writes, so a power loss at that time
+// loses no more than that second.
 func TestEverySecLosesAtMostOneSecondOfWrites(t *testing.T) {
 	for _, test := range []struct {
 		name        string
 		nodes, hang int
-		least       int // acknowledged in four seconds
+		least       int // the minimum number of writes that are acknowledged in four seconds
 	}{{"a node alone", 1, 1, 80}, {"the leader of three", 3, 1, 600}, {"two of three", 3, 2, 80}, {"all of three", 3, 3, 80}} {
 		t.Run(test.name, func(t *testing.T) {
 			lost := 0
@@ -54,7 +56,7 @@ func losesASecond(t *testing.T, seed uint64, nodes, hang, least int) (lost int) 
 	boot := "first"
 	c := newTestCluster(t, 143+seed, nodes, func(cfg *Config) {
 		cfg.Sync, cfg.Boot = EverySec, boot
-		cfg.WAL = wal.Options{} // with the usual sizes, these seeds lose writes
+		cfg.WAL = wal.Options{} // With the default log sizes, these seeds lose writes.
 	})
 	for _, d := range c.nodes {
 		d.slowDisk(time.Millisecond)
@@ -88,14 +90,14 @@ func losesASecond(t *testing.T, seed uint64, nodes, hang, least int) (lost int) 
 	}
 	c.until("all serve again", 10*time.Second, func() bool {
 		for i, d := range c.nodes {
-			if d.err != nil { // it has what others have replaced
+			if d.err != nil { // The node has stopped because its log diverged from the others.
 				c.kill(i + 1)
 				c.restart(i + 1)
 			}
 		}
 		return c.settled()
 	})
-	last, first := time.Duration(0), c.net.now // of all writes, and of those that are lost
+	last, first := time.Duration(0), c.net.now // the last acknowledgement, and the first one of a lost write
 	for data, when := range at {
 		last = max(last, when)
 		if !slices.Contains(c.leader().sm.entries, data) {
@@ -111,7 +113,8 @@ func losesASecond(t *testing.T, seed uint64, nodes, hang, least int) (lost int) 
 	return lost
 }
 
-// Who writes what was committed long ago has had the reply: a node that was away has it on disk before it confirms it.
+// A node that was down receives entries whose writes were acknowledged long ago. Even with appendfsync everysec, it
+// must sync those entries before it confirms them, or a power loss could lose more than a second of writes.
 func TestCommittedEntriesAreSynced(t *testing.T) {
 	c := newTestCluster(t, 145, 3, func(cfg *Config) { cfg.Sync = EverySec })
 	l := c.leader()
@@ -127,8 +130,8 @@ func TestCommittedEntriesAreSynced(t *testing.T) {
 	}
 }
 
-// A follower that gets messages a moment after the majority syncs as seldom as the others. What it gets long after them
-// is on its disk before it counts.
+// With appendfsync everysec, a follower that gets entries just after the majority syncs as rarely as the other nodes.
+// Entries that it gets long after their commit must be synced before it confirms them.
 func TestLateEntriesAreSynced(t *testing.T) {
 	c := newTestCluster(t, 171, 3, func(cfg *Config) { cfg.Sync = EverySec })
 	l, _, late := delayablePeer(t, c)

@@ -13,7 +13,7 @@ func (d *testNode) slowDisk(sync time.Duration) {
 	d.fs.SyncCost = func(int64) time.Duration { return sync }
 }
 
-// load proposes at the leader, if there is one, every few milliseconds.
+// load proposes a write every 5 ms for the duration d, whenever there is a leader that accepts writes.
 func (c *testCluster) load(d time.Duration) (calls []*call) {
 	c.t.Helper()
 	for end := c.net.now + d; c.net.now < end; {
@@ -25,8 +25,8 @@ func (c *testCluster) load(d time.Duration) (calls []*call) {
 	return calls
 }
 
-// Leadership leaves a node whose disk became slow, once, and is not given back
-// to it; the node says so, and says so again when the disk is quick.
+// A leader whose disk becomes slow transfers leadership once, and does not get it back. The node's status reports the
+// slow disk until the disk is fast again.
 func TestLeadershipLeavesASlowDisk(t *testing.T) {
 	tier.Slow(t)
 	c := newTestCluster(t, 121, 3, nil)
@@ -68,12 +68,12 @@ func TestLeadershipLeavesASlowDisk(t *testing.T) {
 	}
 }
 
-// A disk that is known to be slow and then hangs neither stops the cluster nor starts
-// elections: the leader goes on to send heartbeats, and transfers leadership.
+// A leader's disk that is known to be slow syncs in the background. When that disk hangs, the leader keeps sending
+// heartbeats and transfers leadership, so there is only one election.
 func TestLeaderWithADeadDiskHandsOver(t *testing.T) {
 	c := newTestCluster(t, 122, 3, nil)
 	for _, d := range c.nodes {
-		d.slowDisk(40 * time.Millisecond) // all alike: nobody flees
+		d.slowDisk(40 * time.Millisecond) // All disks are equally slow, so the leadership stays.
 	}
 	c.load(5 * time.Second)
 	old := c.leader()
@@ -81,7 +81,7 @@ func TestLeaderWithADeadDiskHandsOver(t *testing.T) {
 		t.Fatal("the disk is not slow")
 	}
 	term := old.n.Status().Groups[1].Term
-	old.delay = true // what goes on beside the loop does not end
+	old.delay = true // The background fsync never finishes.
 	c.load(3 * time.Second)
 	next := c.leader()
 	if next == nil || next == old {
@@ -100,8 +100,7 @@ func TestLeaderWithADeadDiskHandsOver(t *testing.T) {
 	c.until("settled", 10*time.Second, c.settled)
 }
 
-// The error of a sync in the background stops the node, even if the sync ends before the
-// turn that began it.
+// The error of a background fsync must stop the node, even if the fsync finishes before the turn that started it ends.
 func TestBackgroundSyncErrorStopsNode(t *testing.T) {
 	c := newTestCluster(t, 123, 1, nil)
 	d := c.node(1)
@@ -125,8 +124,8 @@ func TestBackgroundSyncErrorStopsNode(t *testing.T) {
 	}
 }
 
-// A snapshot that is complete while a slow disk syncs in the background cuts
-// the log after it: the loop would wait for the end of that sync.
+// A snapshot completes while an fsync runs in the background. The log compaction must be deferred until that fsync has
+// finished, because it would otherwise block the event loop.
 func TestSnapshotWaitsForSync(t *testing.T) {
 	c := newTestCluster(t, 133, 1, nil)
 	c.load(time.Second)
@@ -146,7 +145,8 @@ func TestSnapshotWaitsForSync(t *testing.T) {
 	}
 }
 
-// A disk was slow, and nobody writes any more: it may be quick by now.
+// Without writes, there are no new measurements of a slow disk, which may have recovered. The status must stop
+// reporting the disk as slow, unless an fsync is hanging.
 func TestSlowDiskFlagExpiresWhenIdle(t *testing.T) {
 	c := newTestCluster(t, 127, 1, nil)
 	d := c.node(1)
@@ -158,7 +158,7 @@ func TestSlowDiskFlagExpiresWhenIdle(t *testing.T) {
 		}
 		c.run(syncedLately + time.Second)
 	}
-	d.delay = true // no sync ends
+	d.delay = true // No fsync finishes from now on.
 	d.propose("written")
 	c.run(2 * syncedLately)
 	if !d.n.Status().SlowDisk {
@@ -166,7 +166,7 @@ func TestSlowDiskFlagExpiresWhenIdle(t *testing.T) {
 	}
 }
 
-// A node that syncs little soon says that its disk is quick again, too.
+// Even with only one write per second, a few fast fsyncs must clear the report of a slow disk.
 func TestSlowDiskFlagClearsAfterFewFastSyncs(t *testing.T) {
 	c := newTestCluster(t, 128, 1, nil)
 	d := c.node(1)
@@ -182,7 +182,8 @@ func TestSlowDiskFlagClearsAfterFewFastSyncs(t *testing.T) {
 	}
 }
 
-// Rare fast syncs lower a high mean only slowly, and must not prolong the report.
+// Rare fast fsyncs lower a high mean latency only slowly. They must not keep the report of a slow disk alive for longer
+// than it would last on an idle node.
 func TestRareFastSyncsDoNotProlongTheSlowDiskFlag(t *testing.T) {
 	c := newTestCluster(t, 129, 1, nil)
 	d := c.node(1)
@@ -248,7 +249,7 @@ func TestLongSyncsLeaveTheLoopOnlyWhileClientsRead(t *testing.T) {
 	}
 }
 
-// stallable returns a cluster with fast disks, whose writes and syncs all wait while testNode.delay is set.
+// stallable returns a cluster with fast disks. All writes and fsyncs of a node hang while its testNode.delay is set.
 func stallable(t *testing.T, seed uint64, size int, mode SyncMode) *testCluster {
 	c := newTestCluster(t, seed, size, func(cfg *Config) { cfg.Sync = mode })
 	for _, d := range c.nodes {
@@ -278,7 +279,8 @@ func eachSyncMode(t *testing.T, test func(t *testing.T, mode SyncMode)) {
 	}
 }
 
-// undisturbed checks that the leader has stayed since a term, and that all writes succeed.
+// undisturbed writes for two more seconds. It checks that leader still leads in the given term, and that the new writes
+// and those in calls were all applied.
 func (c *testCluster) undisturbed(leader *testNode, term uint64, calls []*call) {
 	c.t.Helper()
 	calls = append(calls, c.load(2*time.Second)...)
@@ -293,7 +295,8 @@ func (c *testCluster) undisturbed(leader *testNode, term uint64, calls []*call) 
 	}
 }
 
-// The stall ends on the followers first, whose disks must not be taken for faster ones.
+// All disks stall together, as on shared storage, and the followers' disks recover slightly earlier. The leader must
+// not conclude that their disks are faster, and must keep the leadership.
 func TestSharedStallCausesNoElection(t *testing.T) {
 	tier.Medium(t)
 	eachSyncMode(t, func(t *testing.T, mode SyncMode) {
@@ -321,7 +324,8 @@ func TestSharedStallCausesNoElection(t *testing.T) {
 	})
 }
 
-// Only the leader has something to write, so that the followers must probe their disks to learn of the stall.
+// All disks stall, but only the leader has something to write. The followers must probe their disks to notice the
+// stall, or the leader would transfer leadership to one of them.
 func TestIdleFollowersDetectSharedDiskStall(t *testing.T) {
 	c := stallable(t, 202, 3, Always)
 	c.run(time.Second)
@@ -379,7 +383,8 @@ func TestWriteWithoutALeaderFailsAfterTheHold(t *testing.T) {
 	})
 }
 
-// The entries that a node without peers accepts during a stall follow those that are being written.
+// A single node keeps serving reads while its disk is stalled. The writes that it accepts meanwhile are queued behind
+// the stalled write, and are applied when the disk recovers.
 func TestLoneNodeReadsAndAcceptsWritesDuringAStall(t *testing.T) {
 	c := stallable(t, 206, 1, Always)
 	d := c.node(1)

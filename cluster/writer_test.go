@@ -126,7 +126,7 @@ func TestVotesAreDurableWhateverAppendfsyncSays(t *testing.T) {
 func TestEverySecSyncsInTheBackground(t *testing.T) {
 	c := newTestCluster(t, 7, 1, func(cfg *Config) { cfg.Sync = EverySec })
 	d := c.node(1)
-	c.run(2 * time.Second) // it saves who it is
+	c.run(2 * time.Second) // Let the node save its identity, which needs an fsync of its own.
 	before := d.fs.Syncs()
 	for range 100 {
 		d.propose("x")
@@ -144,7 +144,8 @@ func TestEverySecSyncsInTheBackground(t *testing.T) {
 	}
 }
 
-// Some entries must survive a power cut at any time, and so do all before them.
+// An entry for which Config.MustSync returns true must survive a power loss whatever appendfsync says, and so must all
+// entries before it.
 func TestMustSyncEntriesSurvivePowerLoss(t *testing.T) {
 	for _, mode := range []SyncMode{EverySec, No} {
 		c := newTestCluster(t, 7, 3, func(cfg *Config) {
@@ -167,7 +168,8 @@ func TestMustSyncEntriesSurvivePowerLoss(t *testing.T) {
 	}
 }
 
-// Whatever syncs the log, its entries count as durable from then on: no later sync would say so.
+// An fsync for any other reason, here SaveStart, must also mark the entries as durable, because no periodic fsync would
+// follow to do so.
 func TestEverySyncMakesEntriesDurable(t *testing.T) {
 	c := newTestCluster(t, 7, 1, func(cfg *Config) { cfg.Sync = EverySec })
 	d := c.node(1)
@@ -184,8 +186,8 @@ func TestEverySyncMakesEntriesDurable(t *testing.T) {
 	}
 }
 
-// A restarted voter has forgotten whom it promised its vote's abstention: it
-// neither votes nor campaigns for one election timeout (I4).
+// A restarted voter has forgotten when it last heard from a leader, so it neither votes nor campaigns for one election
+// timeout (invariant I4 in doc.go).
 func TestRestartedVoterAbstainsForOneElectionTimeout(t *testing.T) {
 	c := newTestCluster(t, 8, 3, nil)
 	f := c.node(3)
@@ -196,7 +198,7 @@ func TestRestartedVoterAbstainsForOneElectionTimeout(t *testing.T) {
 	c.restart(f.i)
 	started := c.net.now
 	l := c.leader()
-	c.kill(l.i) // now the other one needs the restarted one's vote
+	c.kill(l.i) // The remaining node now needs the vote of the restarted node.
 	mute := time.Duration(f.n.cfg.TickMs*f.n.cfg.ElectionTicks) * time.Millisecond
 	for c.net.now < started+mute-time.Duration(f.n.cfg.TickMs)*time.Millisecond {
 		c.step()
@@ -223,13 +225,12 @@ func TestSingleVoterLeadsFromTheFirstTurn(t *testing.T) {
 	}
 }
 
-// A message of many megabytes goes in pieces, between which heartbeats pass:
-// no follower loses its leader.
+// A message of many megabytes is sent in pieces, with heartbeats in between, so no follower starts an election.
 func TestBigValuesDoNotStopHeartbeats(t *testing.T) {
 	tier.Medium(t)
 	c := newTestCluster(t, 10, 3, nil)
 	term := c.leader().n.groups.all[1].term
-	c.net.delay = 5 * time.Millisecond // a socket buffer per 5 ms: 200 MB/s
+	c.net.delay = 5 * time.Millisecond // One socket buffer per 5 ms gives 200 MB/s.
 	for i := 1; i <= 3; i++ {
 		o := c.node(i).propose(fmt.Sprint(i, strings.Repeat("v", 12<<20)))
 		c.until("12 MB applied", 20*time.Second, func() bool { return o.applied > 0 || o.err != nil })
@@ -255,8 +256,8 @@ func TestLiveMembersAddressIsNotGivenAway(t *testing.T) {
 	}
 }
 
-// A node loses its data and is killed while it starts. The request of that process comes into the
-// log after the one of the next process, which stays a member.
+// An empty node asks to join, and is killed. Its request reaches the log after the request of the next process at that
+// address. The late request must be refused, so that the running process stays a member.
 func TestLateRequestToJoinReplacesNoNode(t *testing.T) {
 	c := newTestCluster(t, 14, 3, func(cfg *Config) { cfg.Level = 2 })
 	d := c.node(3)
@@ -303,9 +304,9 @@ func TestRepeatedJoinReturnsSameNodeID(t *testing.T) {
 	}
 }
 
-// The disk must know that a change of members is committed before the change
-// takes effect (I10). Otherwise a power cut in that very turn would bring the old voters
-// back, and there would be two leaders: the first node alone, and that of the others.
+// The commit of a membership change must be durable before the change takes effect (invariant I10 in doc.go). Otherwise
+// a power loss would bring back the old voters at the first node, which would then lead alone while the other nodes
+// elect a second leader.
 func TestMembershipChangeWaitsForDurableCommit(t *testing.T) {
 	c := newTestCluster(t, 50, 1, func(cfg *Config) { cfg.Sync = No })
 	d := c.node(1)
@@ -330,8 +331,8 @@ func TestMembershipChangeWaitsForDurableCommit(t *testing.T) {
 	}
 }
 
-// Damage to an old entry that a follower needs is found when the leader reads it back. The leader
-// stops, and names the file and the offset.
+// The leader finds corruption in an old log entry when it reads the entry for a lagging follower. The leader must stop
+// with an error that names the file, and the other nodes must elect a new leader.
 func TestLeaderStopsOnCorruptLogEntry(t *testing.T) {
 	c := newTestCluster(t, 173, 3, func(cfg *Config) { cfg.WAL.TailBytes = 1 })
 	l := c.leader()
@@ -352,7 +353,7 @@ func TestLeaderStopsOnCorruptLogEntry(t *testing.T) {
 	c.until("the others go on", 5*time.Second, func() bool { return c.leader() != nil && c.leader() != l })
 }
 
-// WAITAOF waits until the entry counts as durable.
+// With appendfsync everysec, the periodic fsync must advance the durable index, because WAITAOF waits for that index.
 func TestPeriodicSyncMakesEntriesDurable(t *testing.T) {
 	c := newTestCluster(t, 7, 1, func(cfg *Config) { cfg.Sync = EverySec })
 	c.run(2 * time.Second) // The node saves its identity with a separate sync.
@@ -365,7 +366,8 @@ func TestPeriodicSyncMakesEntriesDurable(t *testing.T) {
 	}
 }
 
-// A power cut would prove less, because unsynced data may survive by chance (I2).
+// The test counts fsyncs instead of cutting the power, because unsynced data may survive a power loss by chance
+// (invariant I2 in doc.go).
 func TestWriteIsSyncedBeforeItsAcknowledgement(t *testing.T) {
 	c := newTestCluster(t, 7, 1, nil)
 	d := c.node(1)

@@ -16,7 +16,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
-// proposeInBuffer is propose for data with room for a header in front of it.
+// proposeInBuffer is like propose, but sets Proposal.Buffer with room for the entry's header in front of the data.
 func (d *testNode) proposeInBuffer(data string) (*call, *Proposal) {
 	o := &call{}
 	buffer := []byte(strings.Repeat("?", 64) + data)
@@ -26,7 +26,8 @@ func (d *testNode) proposeInBuffer(data string) (*call, *Proposal) {
 	return o, p
 }
 
-// Proposals in buffers reach all nodes intact, from the leader and from followers, whole and in fragments.
+// Proposals that share their memory with the log (Proposal.Buffer) must reach all nodes intact, from the leader and
+// from followers, whole and in fragments.
 func TestZeroCopyProposalsReplicateIntact(t *testing.T) {
 	c := newTestCluster(t, 41, 3, func(cfg *Config) { cfg.InMemory = true })
 	var want []string
@@ -45,7 +46,8 @@ func TestZeroCopyProposalsReplicateIntact(t *testing.T) {
 	}
 }
 
-// A lone node's entry is the proposal's buffer, whose header is written only once.
+// On a single node, the log entry uses the proposal's buffer without a copy. The buffer must not be available again,
+// because a retry would overwrite the entry's header.
 func TestEntryIsBuiltInItsBuffer(t *testing.T) {
 	c := newTestCluster(t, 42, 1, func(*Config) {})
 	d := c.node(1)
@@ -59,7 +61,7 @@ func TestEntryIsBuiltInItsBuffer(t *testing.T) {
 	}
 }
 
-// A piece that is read into place is verified like any other frame.
+// A piece of a large message is read directly into the reassembly buffer, and its checksum must still be verified.
 func TestZeroCopyReadsVerifyChecksums(t *testing.T) {
 	message := bytes.Repeat([]byte("piece"), 20_000)
 	head, lent := newBigMessage(fForward, message).appendPiece(nil)
@@ -109,7 +111,8 @@ func TestMessageBufferIsRetainedOnlyForEntryThatFillsIt(t *testing.T) {
 	}
 }
 
-// A leader with peers logs a proposal's buffer itself. Beyond ticketShare it copies, until followers have caught up.
+// A leader with peers logs a proposal's buffer without a copy, for up to 16 MiB of unacknowledged entries
+// (ticketShare). It copies further proposals until the followers have caught up.
 func TestLeaderLogsTheBufferOfAProposal(t *testing.T) {
 	c := newTestCluster(t, 43, 3, func(cfg *Config) { cfg.InMemory = true })
 	c.until("settled", 5*time.Second, c.settled)
@@ -147,7 +150,8 @@ func TestLeaderLogsTheBufferOfAProposal(t *testing.T) {
 	}
 }
 
-// A new leader may truncate tickets before the next Ready. Those in queued messages are replaced all the same.
+// Raft gets a short placeholder instead of a large entry. A new leader may truncate such entries from the log before
+// the next Ready, but the placeholders in queued messages must still be replaced by their data.
 func TestTruncatedPlaceholdersAreReplacedInMessages(t *testing.T) {
 	all := placeholders{open: [][]byte{[]byte("truncated"), []byte("still in a message")}, bytes: 27}
 	sent, other := wal.NewEntry(1, 8, pb.EntryNormal, []byte{1, 0, 0, 0}), wal.NewEntry(2, 7, pb.EntryNormal, nil)
@@ -157,8 +161,9 @@ func TestTruncatedPlaceholdersAreReplacedInMessages(t *testing.T) {
 	}
 }
 
-// A follower that replies after the Ready gets the entry from raft's own log, while the entry is not on disk yet. If
-// raft had handed out a copy of the entry, that follower would get the ticket.
+// Raft gets a short placeholder instead of a large entry, and the data is substituted in the entries of the next Ready.
+// That works only if Raft's unstable log shares those entry objects. Otherwise Raft would resend the placeholder to a
+// follower.
 func TestRaftSharesEntriesWithItsReady(t *testing.T) {
 	c := newTestCluster(t, 43, 3, nil)
 	c.until("settled", 5*time.Second, c.settled)
