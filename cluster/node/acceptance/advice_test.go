@@ -14,7 +14,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// statusSays waits until `foxtail status` ends with an exit code and prints a pattern, and returns what it has printed.
+// statusSays repeats `foxtail status` until the command exits with code and its output matches pattern. It returns that
+// output.
 func statusSays(t *testing.T, code int, pattern, password string, args ...string) (out string) {
 	t.Helper()
 	within(t, harness.WaitMax, "foxtail status", func() error {
@@ -32,7 +33,8 @@ func statusSays(t *testing.T, code int, pattern, password string, args ...string
 	return out
 }
 
-// The command for a node that was started by hand starts it again, and has no password in it.
+// For a node that was started by hand and is down, `foxtail status` prints a start command. That command must really
+// restart the node, and must not reveal the password.
 func TestStatusSuggestsWorkingStartCommand(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -53,7 +55,7 @@ func TestStatusSuggestsWorkingStartCommand(t *testing.T) {
 		if err := again.Process.Kill(); err != nil {
 			t.Error(err)
 		}
-		_ = again.Wait() // killed: the error says so
+		_ = again.Wait() // Wait only reports the kill signal.
 	}()
 	within(t, harness.WaitMax, "the restarted node", repliesWith(c.Nodes[2], "PONG", "PING"))
 	says(t, c.Nodes[0], healthy)
@@ -85,7 +87,8 @@ func TestStatusReportsRefusedLoginBetweenEmptyNodes(t *testing.T) {
 	statusSays(t, 2, "Read the log of the first node", "typo", c.Nodes[2].Addr())
 }
 
-// A node with a certificate of another authority runs: nobody is told to start it, or to go on without the others.
+// One node has a certificate from a different CA. That node is unreachable but running, so the status must not advise
+// the operator to start it, to remove it, or to run a disaster recovery.
 func TestStatusReportsCertificateAuthorityMismatch(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()

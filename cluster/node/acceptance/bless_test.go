@@ -11,7 +11,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
 
-// Keys are still blessed on another shard, and both kinds of clients find them there.
+// Keys that BLESS protects from eviction keep that mark when their slots move to another shard. Both a plain client and
+// the clients of each shard's Redis Cluster port must find the marked keys.
 func TestBlessedKeysMove(t *testing.T) {
 	t.Parallel()
 	c, ctx := harness.Start(t, 0), t.Context()

@@ -13,14 +13,14 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// waiter is a client whose call waits.
+// waiter is a client that is blocked in a command such as BLPOP.
 type waiter struct {
 	t    *testing.T
 	conn *harness.Conn
 	got  chan string
 }
 
-// block sends a blocking command to a node and returns when it waits there.
+// block sends a blocking command to a node, and returns once the node counts the client as blocked.
 func block(t *testing.T, n *harness.Node, args ...string) *waiter {
 	t.Helper()
 	before := blocked(t, n)
@@ -46,7 +46,7 @@ func block(t *testing.T, n *harness.Node, args ...string) *waiter {
 	return w
 }
 
-// waitBlocked waits until so many clients of a node are blocked.
+// waitBlocked waits until the node has exactly the given number of blocked clients.
 func waitBlocked(t *testing.T, n *harness.Node, clients int) {
 	t.Helper()
 	n.WaitFor("a blocked client", func() error {
@@ -87,7 +87,7 @@ func infoNumber(n *harness.Node, field string) (count int, err error) {
 	return 0, fmt.Errorf("INFO shows no %s: %q", field, v.Str)
 }
 
-// waitAbsent waits until so many blocked calls belong to silent nodes.
+// waitAbsent waits until n reports that the given number of blocked clients belong to nodes that do not respond.
 func waitAbsent(n *harness.Node, calls int) {
 	n.WaitFor("the absence of blocked clients' node", func() error {
 		got, err := infoNumber(n, "cluster_blocked_absent")
@@ -119,7 +119,7 @@ func list(t *testing.T, n *harness.Node, key string) string {
 	return words(v)
 }
 
-// The longest waiting is served first, whatever nodes the clients are at.
+// The client that has been blocked longest is served first, regardless of the node to which it is connected.
 func testBlockedClientsOnAllNodes(t *testing.T, c *harness.Cluster) {
 	leader, followers := c.Leader(), c.Followers()
 	first := block(t, followers[0], "BLPOP", "q", "0")
@@ -130,7 +130,7 @@ func testBlockedClientsOnAllNodes(t *testing.T, c *harness.Cluster) {
 	do(t, followers[0], "RPUSH", "q", "b", "c")
 	second.want("q b")
 	third.want("q c")
-	// It times out by the log's clock at a follower, too.
+	// The timeout of a blocking command follows the time in the Raft log, and must also fire at a follower.
 	began := time.Now()
 	v, err := harness.Ask(followers[0].Addr(), "BLPOP", "q", "0.3")
 	took := time.Since(began)
@@ -139,8 +139,8 @@ func testBlockedClientsOnAllNodes(t *testing.T, c *harness.Cluster) {
 	}
 }
 
-// A node with waiting clients is killed: what is pushed afterwards stays for
-// those who live.
+// A follower with five blocked clients is killed. Elements that are pushed afterwards must go to the blocked client of
+// a live node or stay in the list.
 func TestBlockedClientsOfDeadNodeConsumeNoElements(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -151,7 +151,8 @@ func TestBlockedClientsOfDeadNodeConsumeNoElements(t *testing.T) {
 	}
 	alive := block(t, followers[1], "BLPOP", "q", "0")
 	followers[0].Kill()
-	waitAbsent(leader, 5) // until then its death is like that of a client
+	// Until the leader notices the failure, it could still pop elements for the dead node's clients.
+	waitAbsent(leader, 5)
 	do(t, leader, "RPUSH", "q", "a", "b", "c")
 	alive.want("q a")
 	if got := list(t, leader, "q"); got != "b c" {
@@ -159,8 +160,8 @@ func TestBlockedClientsOfDeadNodeConsumeNoElements(t *testing.T) {
 	}
 }
 
-// The leader dies with clients waiting at it. Those of the others wait on, and
-// are served; nothing is handed to those of the dead.
+// The leader is killed while all three nodes have blocked clients. The followers' clients stay blocked through the
+// election and are then served. No element may be popped for a client of the dead leader.
 func TestElectionKeepsBlockedClients(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -181,8 +182,8 @@ func TestElectionKeepsBlockedClients(t *testing.T) {
 	}
 }
 
-// A node that is only paused finds its clients' calls ended, or takes them up
-// again; no element is lost on the way.
+// A follower with a blocked client is paused. An element that is pushed meanwhile must stay in the list, and the client
+// must receive that element when the follower resumes.
 func TestPausedNodeLosesNothing(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -199,7 +200,8 @@ func TestPausedNodeLosesNothing(t *testing.T) {
 	w.want("q a")
 }
 
-// A node that stops in order lets its clients' calls end first.
+// A node that shuts down gracefully first cancels the blocking commands of its clients, so no later element is popped
+// for them.
 func TestStoppingNodeLosesNothing(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()

@@ -14,7 +14,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// The test waits for one PONG and for nothing else, as the first script of a user does.
+// The test writes as soon as one node replies PONG, as a user's first script would. That write must survive the loss of
+// the bootstrap node and its disk.
 //
 //ci:race
 func TestFirstWriteSurvivesTheLeader(t *testing.T) {
@@ -49,7 +50,8 @@ func TestFirstWriteSurvivesTheLeader(t *testing.T) {
 	}
 }
 
-// The same situation arises when in-memory nodes restart at exchanged addresses.
+// The third node's --join names only the second node, which is itself a learner that waits for the bootstrap to finish.
+// The same situation arises when in-memory nodes restart with their addresses swapped.
 func TestThirdNodeJoinsThroughAWaitingLearner(t *testing.T) {
 	t.Parallel()
 	c := alike(t, 3, "--appendonly", "no")

@@ -155,7 +155,7 @@ func (c talk) has(reply, part string) {
 	}
 }
 
-// awaits repeats a command until its reply has a part.
+// awaits repeats a command until its reply contains part.
 func (c talk) awaits(line, part string) {
 	c.t.Helper()
 	within(c.t, harness.WaitMax, line, func() error {
@@ -206,7 +206,8 @@ func TestExpensiveRequestsKeepClusterResponsive(t *testing.T) {
 	}
 }
 
-// Eviction leaves the memory of the hashes full of holes, into which the strings do not fit.
+// Evicting the 2,000-byte hashes fragments the heap, and the 4,000-byte strings that replace them do not fit into the
+// gaps. The resident memory must stay within its bound nevertheless.
 //
 //ci:quiet
 func TestCacheStaysWithinItsMemoryWhenValueSizesChange(t *testing.T) {
@@ -230,7 +231,8 @@ func number(t *testing.T, n *harness.Node, field string) int {
 	return value
 }
 
-// slowestPing sends PING to all nodes while run runs, and until each node has applied the effects.
+// slowestPing returns the longest latency of the PINGs that it sends to all nodes. It sends them while run executes,
+// and until every node has applied the effects of run.
 func slowestPing(t *testing.T, c *harness.Cluster, run func()) time.Duration {
 	slowest, done := make([]time.Duration, len(c.Nodes)), make(chan struct{})
 	var probes sync.WaitGroup

@@ -13,8 +13,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
 
-// rueidis with its defaults keeps what it reads, in OPTIN mode, and trusts the
-// server to tell it of every change, also of those made through other nodes.
+// By default, rueidis caches the values that it reads (client-side caching in OPTIN mode). It relies on the server to
+// invalidate them after every write, including writes through other nodes.
 func testRueidisCaches(t *testing.T, c *harness.Cluster) {
 	ctx := t.Context()
 	for _, n := range c.Nodes {
@@ -53,7 +53,7 @@ func testRueidisCaches(t *testing.T, c *harness.Cluster) {
 	}
 }
 
-// until asks again until it is so.
+// until polls ok until it returns true, and fails the test after a timeout.
 func until(t *testing.T, ctx context.Context, what string, ok func() bool) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(ctx, harness.WaitMax)

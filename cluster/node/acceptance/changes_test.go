@@ -20,15 +20,15 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// consumerFile is the variable that makes this program a consumer: the file where it keeps what it has received.
-// consumerNodes are the nodes.
+// These environment variables make the test binary act as a consumer of a change stream. consumerFile names the file in
+// which the consumer records the changes, and consumerNodes lists the addresses of the nodes.
 const (
 	consumerFile  = "FOXTAIL_TEST_CONSUMER"
 	consumerNodes = "FOXTAIL_TEST_NODES"
 )
 
-// TestConsumer is the process that TestChangesArriveOnce kills. It adds each change to its file, with its ID, and goes
-// on after the last one that is there.
+// TestConsumer is not a test, but the child process that TestChangesArriveOnce starts and kills. It appends each change
+// and its ID to a file. After a restart, it resumes after the last ID in that file.
 func TestConsumer(t *testing.T) {
 	t.Parallel()
 	path := os.Getenv(consumerFile)
@@ -44,7 +44,8 @@ func TestConsumer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	received = received[:bytes.LastIndexByte(received, '\n')+1] // it may have died while it wrote
+	// Drop a partial last line, which the previous consumer leaves if it is killed during a write.
+	received = received[:bytes.LastIndexByte(received, '\n')+1]
 	file, err := os.OpenFile(path, os.O_WRONLY, 0)
 	if err != nil {
 		t.Fatal(err)
@@ -76,8 +77,8 @@ func TestConsumer(t *testing.T) {
 	}
 }
 
-// TestChangesArriveOnce kills consumers of a stream of changes, and leaders, while clients write: what was received is
-// what was written, in order, once.
+// The test kills the consumer of a change stream, and the leader, while clients write. The consumer must receive every
+// write exactly once and in order.
 func TestChangesArriveOnce(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -167,8 +168,8 @@ func startConsumer(t *testing.T, path string, c *harness.Cluster) consumerProces
 	return consumerProcess{cmd}
 }
 
-// kill is kill -9.
+// kill ends the consumer with SIGKILL and waits for its exit.
 func (p consumerProcess) kill() {
-	_ = p.Process.Kill() // it may have ended
+	_ = p.Process.Kill() // The process may have exited already.
 	_ = p.Wait()
 }

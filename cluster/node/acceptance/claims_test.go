@@ -14,10 +14,10 @@ import (
 	"github.com/laurocaetano/foxtail/resp/health"
 )
 
-// noticedWithin is how soon the status has to know what is wrong, or that nothing is.
+// noticedWithin is the time within which the cluster status must reflect a fault or its repair.
 const noticedWithin = 10 * time.Second
 
-// judge returns what `foxtail status` says at a node.
+// judge returns the health report that `foxtail status` would compute from the node's reply to RAFT STATUS.
 func judge(n *harness.Node) (health.Report, error) {
 	v, err := harness.Ask(n.Addr(), "RAFT", "STATUS")
 	if err != nil {
@@ -30,7 +30,7 @@ func judge(n *harness.Node) (health.Report, error) {
 	return health.Judge(nodes), nil
 }
 
-// healthy stands for a report that satisfies isHealthyApartFromDisks.
+// healthy is a special text for says, which then waits for a report that satisfies isHealthyApartFromDisks.
 const healthy = "healthy"
 
 // isHealthyApartFromDisks reports whether a cluster serves, knows its fault tolerance, and has no finding except for
@@ -47,7 +47,8 @@ func isHealthyApartFromDisks(r health.Report) bool {
 	return r.Level == wantLevel && len(r.Outages) == 0 && r.MayFail >= 0
 }
 
-// says waits until the verdict or a finding at a node has a headline with this text.
+// says waits until the main headline of the node's health report, or the headline of one of its problems, contains
+// text.
 func says(t *testing.T, n *harness.Node, text string) (r health.Report) {
 	t.Helper()
 	within(t, noticedWithin, "the status of "+n.Name, func() (err error) {
@@ -67,7 +68,8 @@ func says(t *testing.T, n *harness.Node, text string) (r health.Report) {
 	return r
 }
 
-// If the status tolerates a failure, any node may fail: the others stay available, and name the missing node.
+// When the status says "tolerates 1 failure", the test kills a node. The other nodes must accept writes, and report
+// that a node is down.
 func TestClusterToleratesFailureThatStatusPromises(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -82,7 +84,8 @@ func TestClusterToleratesFailureThatStatusPromises(t *testing.T) {
 		says(t, other, "is down")
 		within(t, noticedWithin, "the status of "+other.Name, func() error {
 			r, err := judge(other)
-			if err == nil && r.MayFail != 0 { // less than 0 until the next leader has heard of the other one
+			// MayFail is negative until the new leader has heard from the other surviving node.
+			if err == nil && r.MayFail != 0 {
 				err = fmt.Errorf("one of three is down, and %d more may fail", r.MayFail)
 			}
 			return err
@@ -92,7 +95,7 @@ func TestClusterToleratesFailureThatStatusPromises(t *testing.T) {
 	says(t, c.Nodes[0], healthy)
 }
 
-// A node whose process hangs has a vote and a connection, and can't take the place of another.
+// A hung process is still a voter with open connections, but cannot contribute to a quorum. The status must report it.
 func TestStatusDetectsHungProcess(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -121,8 +124,8 @@ func TestStatusReportsClockSkew(t *testing.T) {
 	says(t, l, healthy)
 }
 
-// What a node writes into a directory that was removed is gone at its next start. So it takes no writes, and the others
-// do.
+// Data that a node writes into a deleted directory would be lost at its next start. The leader therefore stops
+// accepting writes when its directory is deleted, and another node takes over.
 func TestNodeWithRemovedDirectoryRejectsWrites(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -152,7 +155,7 @@ func TestNodeWithRemovedDirectoryRejectsWrites(t *testing.T) {
 		t.Fatal(err)
 	}
 	l.Join = c.Leader().Addr()
-	l.Start() // the others fill it
+	l.Start() // The node is resynchronized from the other nodes.
 	says(t, l, healthy)
 	for _, key := range []string{"before", "after"} {
 		if got := do(t, l, "GET", key); got != "1" {
@@ -161,7 +164,8 @@ func TestNodeWithRemovedDirectoryRejectsWrites(t *testing.T) {
 	}
 }
 
-// A single node keeps its data in memory then, until the directory is back or a backup has it.
+// A single node whose directory has disappeared rejects writes, but still serves its data from memory. It accepts
+// writes again when the directory is back.
 func TestSingleNodeWithRemovedDirectoryKeepsData(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -184,7 +188,7 @@ func TestSingleNodeWithRemovedDirectoryKeepsData(t *testing.T) {
 	do(t, n, "SET", "after", "1")
 }
 
-// waitReplaced waits until another node leads.
+// waitReplaced waits until a node other than old is the leader.
 func waitReplaced(t *testing.T, c *harness.Cluster, old *harness.Node) {
 	t.Helper()
 	within(t, harness.WaitMax, "another leader", func() error {

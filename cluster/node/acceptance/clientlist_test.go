@@ -13,8 +13,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// workers returns the names of the workers that CLIENT LIST shows, as a job queue counts them, and checks that
-// each client has an ID of its own.
+// workers returns the names of the worker clients in CLIENT LIST, which is how job queue libraries find their workers.
+// It also checks that the client IDs are unique.
 func workers(t *testing.T, n *harness.Node) (names []string) {
 	t.Helper()
 	ids := map[string]bool{}
@@ -36,8 +36,8 @@ func workers(t *testing.T, n *harness.Node) (names []string) {
 	return names
 }
 
-// Any node knows the clients of all: it lists, unblocks and kills them. A node that is stopped does not keep it
-// from that for long.
+// CLIENT LIST, CLIENT UNBLOCK and CLIENT KILL at any node cover the clients of all nodes. A paused node may delay
+// CLIENT LIST only briefly.
 //
 //ci:quiet
 func TestClientCommandsReachAllNodes(t *testing.T) {
@@ -77,7 +77,8 @@ func TestClientCommandsReachAllNodes(t *testing.T) {
 		lists(n, want...)
 	}
 
-	// A node that is late does what it is asked, and is not counted. So what counts is tried until it is in time.
+	// A node that answers too late still unblocks its client, but the reply to CLIENT UNBLOCK does not count that
+	// client. The test therefore repeats the command until the reply is 1.
 	for i, n := range c.Nodes {
 		other := c.Nodes[(i+1)%3]
 		other.WaitFor("CLIENT UNBLOCK to count a client", func() error {

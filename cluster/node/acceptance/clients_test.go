@@ -21,7 +21,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
 
-// The libraries share one cluster, as the tests of TestHealthyCluster do.
+// The subtests of the client libraries share one cluster, because none of them injects a fault.
 func TestClientLibraries(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, 3)
@@ -49,8 +49,8 @@ func TestGoRedisOverTLS(t *testing.T) {
 	}
 }
 
-// eachNode runs a client library's smoke at the leader and at a follower.
-// Libraries of other languages are in bench/smoke.
+// eachNode runs the smoke test of a client library against the leader and against a follower. The smoke tests for other
+// languages are in bench/smoke.
 func eachNode(t *testing.T, c *harness.Cluster, smoke func(t *testing.T, addr string)) {
 	t.Helper()
 	t.Run("leader", func(t *testing.T) { smoke(t, c.Leader().Addr()) })
@@ -196,8 +196,8 @@ func testRueidis(t *testing.T, c *harness.Cluster) {
 	})
 }
 
-// Clients of Redis Cluster and Sentinel find the leader, and the next one after its death. What was acknowledged is
-// there.
+// Cluster-mode clients and Sentinel clients must find the leader, and then the new leader after the old one is killed.
+// No acknowledged write may be lost.
 func TestClusterAndSentinelClientsFollowFailover(t *testing.T) {
 	t.Parallel()
 	c, addr := harness.Start(t, 0), ""
@@ -223,7 +223,7 @@ func TestClusterAndSentinelClientsFollowFailover(t *testing.T) {
 		"go-redis": func(key string) error {
 			err := goRedis.Set(ctx, key, "1", 0).Err()
 			if err != nil {
-				goRedis.ReloadState(ctx) // by itself, it does so every ten seconds
+				goRedis.ReloadState(ctx) // Otherwise go-redis would reload the slot map only every ten seconds.
 			}
 			return err
 		},
@@ -238,7 +238,7 @@ func TestClusterAndSentinelClientsFollowFailover(t *testing.T) {
 				if i == keys/2 {
 					half.Done()
 				}
-				// The cluster clients leave it to their users to try again.
+				// The cluster-mode clients leave retries to the application, so the test retries here.
 				for key, err := fmt.Sprint(name, i), errors.New(""); err != nil && ctx.Err() == nil; {
 					err = set(key)
 					if err != nil && !errors.As(err, new(*net.OpError)) && !errors.Is(err, io.EOF) && !strings.HasPrefix(err.Error(), "UNCERTAIN") {
@@ -256,7 +256,8 @@ func TestClusterAndSentinelClientsFollowFailover(t *testing.T) {
 	}
 }
 
-// A client of Redis Cluster that knows nodes of another shard only finds the one with database 0.
+// The cluster-mode client is given only the address of a node in shard 2. It must discover shard 1, which has database
+// 0.
 func TestClusterClientDiscoversShardOfDatabase0(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, 0)

@@ -11,8 +11,8 @@ import (
 
 const tenYearsMs = "315360000000"
 
-// A leader's clock is ten years ahead, and its next write would make each key with a deadline
-// vanish. Of three nodes, the others know better.
+// The leader's clock jumps ten years ahead, so its next write could expire every key with a TTL. The clocks of the two
+// followers disagree, so the leader must log the problem and be replaced, and the key must survive.
 func TestLeaderClockSkewDoesNotExpireKeys(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -35,7 +35,8 @@ func TestLeaderClockSkewDoesNotExpireKeys(t *testing.T) {
 	}
 }
 
-// A single node can't know that its clock is wrong. Its operator sets the time back.
+// A single node cannot detect that its clock is ten years ahead, so the wrong time enters the log. After the operator
+// has corrected the clock, RAFT TIME RESET sets the log's time back, and keys expire normally again.
 func TestTimeIsResetByAnOperator(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, 1, "--enable-debug-command", "yes")

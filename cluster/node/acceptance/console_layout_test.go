@@ -25,14 +25,14 @@ import (
 
 var screenshots = flag.String("screenshots", "", "directory for pictures of the console, the manual's among them")
 
-// scene is a made-up cluster for the console. It implements web.Node.
+// scene is a fake cluster for the web console to display. It implements web.Node.
 type scene struct {
 	name    string
-	host    string // of each node, with %d for its number
-	shards  int    // of three nodes each
-	age     int64  // seconds
+	host    string // the format of a node's host name, with %d for the node's number
+	shards  int    // the number of shards, which have three nodes each
+	age     int64  // in seconds
 	started started.Launch
-	absent  map[int]string // why a node can't be reached, by its number
+	absent  map[int]string // the reason why a node is unreachable, by node number
 	client  string
 }
 
@@ -73,7 +73,7 @@ func valueOf(elems ...any) (v client.Value) {
 	return v
 }
 
-// status has the second node of each shard lead it.
+// status returns the scene's reply to RAFT STATUS, in which the second node of each shard is the leader.
 func (s scene) status() (v client.Value) {
 	for i := 1; i <= 3*s.shards; i++ {
 		shard, leader, role := (i+2)/3, (i+2)/3*3-1, "follower"
@@ -117,7 +117,8 @@ func (s scene) history(now int64) client.Value {
 	return valueOf("samples", samples, "events", events)
 }
 
-// cutOff lists the texts and buttons that are outside the window or their box, or on top of another text.
+// cutOff is a script that lists the texts and buttons that overflow the window or their container, or overlap other
+// text.
 const cutOff = `(() => {
 	const found = [], seen = [], walk = document.createTreeWalker(document.body, NodeFilter.SHOW_TEXT);
 	const page = document.documentElement;
@@ -143,7 +144,8 @@ const cutOff = `(() => {
 	return found.join('\n');
 })()`
 
-// chartsAreFull is true if the first line of each chart spans most of its width.
+// chartsAreFull is a JavaScript expression that is true if the main curve of each chart spans most of the chart's
+// width.
 const chartsAreFull = `[...document.querySelectorAll('.chart')].every(c =>
 	c.querySelector('.main').getBBox().width > .7 * c.querySelector('line').getBBox().width)`
 
@@ -173,7 +175,8 @@ func TestNothingOfTheConsoleIsCutOff(t *testing.T) {
 			b.do(chromedp.EmulateViewport(1240, 960))
 			b.picture("console", false)
 		}
-		for _, font := range []string{"", "DejaVu Sans, Verdana"} { // the widest that systems have
+		// DejaVu Sans and Verdana are the widest common system fonts.
+		for _, font := range []string{"", "DejaVu Sans, Verdana"} {
 			for _, width := range []int64{1000, 1181, 1280, 1400} {
 				b.do(chromedp.EmulateViewport(width, 900))
 				b.text(fmt.Sprintf("document.body.style.fontFamily = %q", font))
@@ -189,7 +192,7 @@ func TestNothingOfTheConsoleIsCutOff(t *testing.T) {
 	b.hasNoErrors()
 }
 
-// text returns the value of a script.
+// text evaluates JavaScript in the page and returns the resulting string.
 func (b *tab) text(script string) string {
 	b.t.Helper()
 	text, err := chromedp.Run(b.ctx, chromedp.Evaluate[string](script))
@@ -199,7 +202,7 @@ func (b *tab) text(script string) string {
 	return text
 }
 
-// picture saves the whole page, or what the window shows, if -screenshots asks for that.
+// picture saves a screenshot of the whole page or of its visible part, if the flag -screenshots is set.
 func (b *tab) picture(name string, whole bool) {
 	b.t.Helper()
 	if *screenshots == "" {

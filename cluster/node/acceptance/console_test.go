@@ -18,16 +18,16 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
 
-// tab is a page in a browser without windows.
+// tab is a page in a headless browser.
 type tab struct {
 	t   *testing.T
 	ctx context.Context
 
 	mu     sync.Mutex // guards errors
-	errors []string   // of scripts, and of what the content policy has stopped
+	errors []string   // JavaScript errors, and violations of the Content Security Policy
 }
 
-// browser returns the program of a browser; "": none is installed.
+// browser returns the path of an installed Chromium or Chrome, or "" if there is none.
 func browser() string {
 	for _, name := range []string{"chromium", "chromium-browser", "google-chrome"} {
 		if path, err := exec.LookPath(name); err == nil {
@@ -44,7 +44,7 @@ func startBrowser(t *testing.T) {
 	}
 }
 
-// newTab starts a browser, if one is installed.
+// newTab starts a headless browser, or skips the test if no browser is installed.
 func newTab(t *testing.T) *tab {
 	t.Helper()
 	if browser() == "" {
@@ -53,7 +53,8 @@ func newTab(t *testing.T) *tab {
 	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(browser()), chromedp.NoSandbox,
 		chromedp.StartTimeout(4*harness.WaitMax), chromedp.DisableGPU, chromedp.Flag("disable-quic", true),
 		chromedp.Flag("disable-component-update", true),
-		chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1")) // it asks no other host
+		// The browser must not contact other hosts.
+		chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"))
 	ctx, cancel := chromedp.NewExecAllocator(context.Background(), options...)
 	t.Cleanup(cancel)
 	ctx, cancel = chromedp.NewContext(ctx)
@@ -89,7 +90,7 @@ func (b *tab) do(actions ...chromedp.Action[chromedp.Void]) {
 	}
 }
 
-// until waits for an expression to be true.
+// until waits until a JavaScript expression is true in the page.
 func (b *tab) until(expression string) {
 	b.t.Helper()
 	within(b.t, harness.WaitMax, expression, func() error {
@@ -113,7 +114,8 @@ func (b *tab) press(action string) {
 	})()`, action))
 }
 
-// The console in a real browser: it says what is wrong, its buttons work, and what clients choose is no markup.
+// In a real browser, the console must report problems, its buttons must work, and text from clients, such as the key
+// "<marquee>", must not be interpreted as HTML.
 func TestConsoleWorksInBrowser(t *testing.T) {
 	t.Parallel()
 	b := newTab(t)

@@ -21,7 +21,8 @@ func loseDirectory(t *testing.T, n *harness.Node) {
 	}
 }
 
-// addControlSocket appends control-socket to a node's arguments. The path of t.TempDir can be too long for a socket.
+// addControlSocket appends --control-socket to a node's arguments. It avoids t.TempDir, whose path can be too long for
+// a Unix socket.
 func addControlSocket(t *testing.T, n *harness.Node) {
 	dir, err := os.MkdirTemp("", "control")
 	if err != nil {
@@ -31,7 +32,8 @@ func addControlSocket(t *testing.T, n *harness.Node) {
 	n.Args = append(n.Args[:len(n.Args):len(n.Args)], "--control-socket", filepath.Join(dir, "s"))
 }
 
-// launchControlled starts nodes that have the same directives, as the pods of a chart do, and does not wait for them.
+// launchControlled starts nodes with control sockets and identical directives, like the pods of the Helm chart. It does
+// not wait until they are ready.
 func launchControlled(t *testing.T, size int, args ...string) *harness.Cluster {
 	c := harness.Start(t, 0)
 	for i := range size {
@@ -47,7 +49,8 @@ func launchControlled(t *testing.T, size int, args ...string) *harness.Cluster {
 	return c
 }
 
-// tryControl runs foxtail control, and compares its exit code and a part of its output.
+// tryControl runs foxtail control against a node, and returns an error unless the exit code is code and the output
+// contains text.
 func tryControl(t *testing.T, n *harness.Node, code int, text string, args ...string) error {
 	cmd := child.Command(harness.Binary(t), append([]string{"control", "--socket", n.Args[len(n.Args)-1]}, args...)...)
 	out, err := cmd.CombinedOutput()
@@ -75,7 +78,7 @@ func wantEverywhere(t *testing.T, c *harness.Cluster, value string) {
 	}
 }
 
-// inBothModes runs a test with durable nodes, and in the slow tier also in memory.
+// inBothModes runs a test with durable nodes. In the slow tier, it also runs the test with in-memory nodes.
 func inBothModes(t *testing.T, test func(t *testing.T, appendonly string)) {
 	t.Parallel()
 	for _, appendonly := range []string{"yes", "no"}[:rounds(1, 2, 2)] {
@@ -112,7 +115,8 @@ func TestControlRecoversARunningSurvivor(t *testing.T) {
 	})
 }
 
-// With client certificates, foxtail recover cannot tell an empty node from a member. A running node can.
+// If the nodes require client certificates, the offline command foxtail recover cannot ask them whether they are empty
+// or still members. A running node has a certificate, so foxtail control recover must succeed.
 func TestControlRecoversBesideEmptyNodesWithTLS(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -154,7 +158,8 @@ func TestControlRefillsAWaitingNode(t *testing.T) {
 	wantEverywhere(t, c, "precious")
 }
 
-// A node that waits for a refill counts as running, so the refills come first. They need no quorum.
+// Two nodes with corrupted files wait for foxtail control refill. They count as running members, so the survivor
+// refuses to recover until both have been told to refill, which needs no quorum.
 func TestControlRecoversBesideTwoCorruptedNodes(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -178,7 +183,7 @@ func TestControlRecoversBesideTwoCorruptedNodes(t *testing.T) {
 	wantEverywhere(t, c, "precious")
 }
 
-// waitingFor returns the node that logs a text after the offsets in from.
+// waitingFor waits until a node logs text, and returns that node. It searches each node's log from the offset in from.
 func waitingFor(t *testing.T, c *harness.Cluster, text string, from map[*harness.Node]int) (found *harness.Node) {
 	t.Helper()
 	harness.Within(t, harness.WaitMax, "a node to wait", func() error {
@@ -192,7 +197,7 @@ func waitingFor(t *testing.T, c *harness.Cluster, text string, from map[*harness
 	return found
 }
 
-// backupWithPassword returns a backup in which k is "old".
+// backupWithPassword returns the path of a backup of a node with the given requirepass, in which the key k is "old".
 func backupWithPassword(t *testing.T, password string) string {
 	n, dest := harness.Start(t, 1).Nodes[0], filepath.Join(t.TempDir(), "backup")
 	do(t, n, "SET", "k", "old")

@@ -16,7 +16,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
-// flip damages a byte in the middle of a stopped node's newest file of that kind.
+// flip corrupts one byte in the middle of the newest file that matches pattern in a stopped node's directory. It
+// returns the file's path.
 func flip(t *testing.T, n *harness.Node, pattern string) (file string) {
 	t.Helper()
 	names, err := filepath.Glob(filepath.Join(n.Dir, pattern))
@@ -40,14 +41,14 @@ func flip(t *testing.T, n *harness.Node, pattern string) (file string) {
 func check(t *testing.T, n *harness.Node, wantCode int) string {
 	t.Helper()
 	cmd := child.Command(harness.Binary(t), "check", n.Dir)
-	out, _ := cmd.CombinedOutput() // the exit code is looked at
+	out, _ := cmd.CombinedOutput() // The exit code is checked below.
 	if code := cmd.ProcessState.ExitCode(); code != wantCode {
 		t.Errorf("foxtail check: exit code %d, want %d:\n%s", code, wantCode, out)
 	}
 	return string(out)
 }
 
-// refuses starts the node, which must end and log these words.
+// refuses starts the node, and checks that it exits with an error and logs each of the words.
 func refuses(t *testing.T, n *harness.Node, words ...string) {
 	t.Helper()
 	before := len(n.Log())
@@ -62,8 +63,8 @@ func refuses(t *testing.T, n *harness.Node, words ...string) {
 	}
 }
 
-// refill starts a node as foxtail refill and waits until it has everything,
-// then checks that an ordinary start finds it well.
+// refill resynchronizes a node with foxtail refill, and checks its data. It then checks that a second refill is
+// refused, that foxtail check passes, and that the node starts normally.
 func refill(t *testing.T, c *harness.Cluster, n *harness.Node) {
 	t.Helper()
 	n.Verb = "refill"
@@ -85,8 +86,8 @@ func refill(t *testing.T, c *harness.Cluster, n *harness.Node) {
 	n.WaitReady()
 }
 
-// A damaged log (and, in the slow tier, a damaged snapshot): the node does not start, names the
-// file and says what to do, which then works.
+// A node with a corrupted log (and, in the slow tier, a corrupted snapshot) must refuse to start. Its error names the
+// file and recommends foxtail refill, which must then repair the node.
 func TestDamagedNodeIsRefilled(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -108,8 +109,8 @@ func TestDamagedNodeIsRefilled(t *testing.T) {
 	l.end(n)
 }
 
-// A member that starts without its log writes a new log, and waits to rejoin. That log does not make the remaining
-// snapshot usable.
+// A member whose log files were deleted creates an empty log at its next start, and waits to rejoin. foxtail check must
+// still fail, because the empty log does not make the remaining snapshot usable.
 func TestCheckFindsNoDataAfterAStartWithoutTheLog(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -144,9 +145,8 @@ func TestCheckFindsNoDataAfterAStartWithoutTheLog(t *testing.T) {
 	}
 }
 
-// A node whose state is not that of the others stops by itself, does not start
-// again, and is refilled. It has the same log as the others but for the data of
-// one entry, as if it had been applied wrongly.
+// The test changes one entry in a follower's log, so that the follower's data diverges as if it had applied the entry
+// wrongly. The follower must stop by itself, refuse to restart, and be repairable with foxtail refill.
 //
 //ci:race
 func TestDivergedNodeIsRefilled(t *testing.T) {
@@ -160,7 +160,7 @@ func TestDivergedNodeIsRefilled(t *testing.T) {
 	rewrite(t, n, "aaaaaaaa", "bbbbbbbb")
 	n.Start()
 	n.WaitReady()
-	l := startLoad(t, c) // an idle state is not compared
+	l := startLoad(t, c) // The consistency check runs only while there are writes.
 	if err := n.WaitExit(); err == nil {
 		t.Error("it ended as if all were well")
 	}
@@ -179,8 +179,7 @@ func TestDivergedNodeIsRefilled(t *testing.T) {
 	l.end(n)
 }
 
-// rewrite changes the data of the last entry that has these bytes in it, in the
-// log of a stopped node.
+// rewrite replaces the bytes from with to in the last log entry of a stopped node that contains them.
 func rewrite(t *testing.T, n *harness.Node, from, to string) {
 	t.Helper()
 	log, _, err := wal.Open(wal.OS, n.Dir, wal.Options{})
@@ -193,7 +192,7 @@ func rewrite(t *testing.T, n *harness.Node, from, to string) {
 		}
 	}()
 	st := log.Storage(1)
-	first, _ := st.FirstIndex() // they never fail
+	first, _ := st.FirstIndex() // FirstIndex and LastIndex never fail.
 	last, _ := st.LastIndex()
 	for i := last; i >= first; i-- {
 		list, err := st.Entries(i, last+1, 1<<30)

@@ -10,8 +10,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/torture/load"
 )
 
-// underJobs starts three nodes with "pop-delivery at-least-once" and a busy job queue. It ends each node in turn and
-// starts it again, the given number of times, and returns the checked report of the clients.
+// underJobs runs a busy job queue on three nodes with "pop-delivery at-least-once". It stops the nodes in turn with end
+// and restarts them, the given number of times in total. It returns the verified report of the clients.
 func underJobs(t *testing.T, times int, end func(*harness.Node)) load.Report {
 	c := harness.Start(t, 3, "--pop-delivery", "at-least-once")
 	seed := rand.Uint64()
@@ -19,7 +19,7 @@ func underJobs(t *testing.T, times int, end func(*harness.Node)) load.Report {
 	opt := load.Options{Addrs: c.Addrs(), Seed: seed, Rate: 50, Jobs: 4000, AtLeastOnce: true, Pages: t.ArtifactDir()}
 	l := &underLoad{load.Start(opt), t}
 	for i := range times {
-		// These jobs let the workers spread over all nodes again.
+		// Wait for 500 more jobs, so that the workers have time to reconnect to all nodes.
 		for want := l.Report().Jobs + 500; l.Report().Jobs < want; {
 			done := l.Report().Jobs
 			within(t, harness.WaitMax, "workers to get jobs", func() error {
@@ -37,7 +37,7 @@ func underJobs(t *testing.T, times int, end func(*harness.Node)) load.Report {
 	return l.Report()
 }
 
-// The log of this test has the number of repeated jobs.
+// At-least-once delivery may repeat jobs after a kill, so the test only logs the number of repeats.
 func TestKillsUnderABusyQueueLoseNoJob(t *testing.T) {
 	tier.Slow(t)
 	kills := 9
@@ -51,8 +51,8 @@ func TestKillsUnderABusyQueueLoseNoJob(t *testing.T) {
 	t.Logf("%d kills: %d jobs, %d repeats", kills, r.Jobs, r.JobsRepeated)
 }
 
-// A node that shuts down gracefully first reports the receipts that it owes. A node that is starved of CPU time could
-// still miss the time for a receipt.
+// A node that shuts down gracefully first confirms the jobs that its clients have received, so none is delivered again.
+// The test needs a quiet machine, because a node that is starved of CPU time could confirm a job too late.
 //
 //ci:quiet
 func TestRollingRestartRepeatsNoJob(t *testing.T) {

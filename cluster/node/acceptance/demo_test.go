@@ -18,7 +18,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/torture/process"
 )
 
-// demoPorts reserves all ports of a demo's nodes, for clients, pages and peers, and returns the first.
+// demoPorts reserves the client, HTTP and peer ports for the nodes of foxtail demo, and returns the first client port.
 func demoPorts(t *testing.T, nodes int) int {
 	t.Helper()
 	var err error
@@ -36,8 +36,8 @@ func demoPorts(t *testing.T, nodes int) int {
 	return 0
 }
 
-// The demo's client survives the death of its node, the demo says how to start that node again, and a second demo
-// does not take the first one's nodes for its own.
+// The client of foxtail demo must survive the failure of its node, and the demo must print a command that restarts that
+// node. A second demo on the same ports must not mistake the first demo's nodes for its own.
 func TestDemoSurvivesNodeFailure(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -61,7 +61,7 @@ func TestDemoSurvivesNodeFailure(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	// A line that never comes must fail the test: the scanner ends when its pipe is closed.
+	// Close the pipe after a timeout, so that a missing line fails the test instead of blocking the scanner forever.
 	defer time.AfterFunc(3*harness.WaitMax, func() { out.Close() }).Stop()
 	lines := bufio.NewScanner(out)
 	until := func(pattern string) []string {
@@ -105,9 +105,9 @@ func TestDemoSurvivesNodeFailure(t *testing.T) {
 		if err := again.Process.Kill(); err != nil {
 			t.Error(err)
 		}
-		_ = again.Wait() // killed: the error says so
+		_ = again.Wait() // Wait only reports the kill signal.
 	}()
-	for begin := time.Now(); ; time.Sleep(5 * time.Millisecond) { // between questions; the answer decides
+	for begin := time.Now(); ; time.Sleep(5 * time.Millisecond) { // The sleep is only the polling interval.
 		_, err := harness.Ask("127.0.0.1:"+killed, "EXISTS", "a")
 		if err == nil {
 			break

@@ -26,7 +26,7 @@ func (lines directiveLines) flags() (flags []string) {
 	return flags
 }
 
-// sampleTexts has values for the cluster-wide directives whose rows do not imply any.
+// sampleTexts has sample values for those cluster-wide directives for which none can be derived from config.Table.
 var sampleTexts = map[string][]string{
 	"masterauth": {"one", "two", "three"}, "masteruser": {"ann", "bob", "eve"},
 	"notify-keyspace-events": {"KEA", "Ex", "Kl"}, "bf-error-rate": {"0.02", "0.03", "0.04"},
@@ -49,7 +49,7 @@ func sampleLines(t *testing.T, n int) directiveLines {
 		case d.Kind == config.Enum:
 			values = d.Values
 		case d.Kind == config.Int || d.Kind == config.Bytes:
-			byDefault, _ := strconv.Atoi(d.Default) // the table's own test checks the defaults
+			byDefault, _ := strconv.Atoi(d.Default) // The tests of package config check that the defaults parse.
 			values = []string{strconv.Itoa(byDefault + 1), strconv.Itoa(byDefault + 2), strconv.Itoa(byDefault + 3)}
 		default:
 			t.Fatalf("sampleTexts needs three values of %s", d.Name)
@@ -72,15 +72,16 @@ func defaultLines() directiveLines {
 	return lines
 }
 
-// directiveModel has the manual's rule for the cluster-wide directives, and drives real nodes. Time counts the steps.
+// directiveModel predicts the values of cluster-wide directives by the rule in the manual, and compares real nodes with
+// that prediction. Its times are step numbers.
 type directiveModel struct {
 	t      *testing.T
 	now    int
-	logged directiveLines      // the other directives have their defaults
-	lostAt map[config.Pair]int // when a directive has last lost a value
+	logged directiveLines      // the values in the cluster's log; all other directives have their defaults
+	lostAt map[config.Pair]int // the last step at which a directive was changed away from a value
 	nodes  []*harness.Node
 	files  map[*harness.Node]directiveLines
-	since  map[*harness.Node]int // the time of the node's last start
+	since  map[*harness.Node]int // the step at which each node was last started
 }
 
 func newDirectiveModel(t *testing.T) *directiveModel {
@@ -95,7 +96,7 @@ func (m *directiveModel) set(name, value string) {
 	m.logged[name] = value
 }
 
-// launch starts a node with a file, without any effect on the model's values.
+// launch starts a node with the directives in file, and does not change the values that the model expects.
 func (m *directiveModel) launch(n *harness.Node, file directiveLines, flags ...string) {
 	n.Args = append(file.flags(), flags...)
 	if !slices.Contains(m.nodes, n) {
@@ -112,7 +113,8 @@ func (m *directiveModel) stop(n *harness.Node) {
 	}
 }
 
-// restart starts a node again, with a file that may have been edited.
+// restart restarts a node with the directives in file, and updates the model for the lines that differ from the node's
+// previous file.
 func (m *directiveModel) restart(n *harness.Node, file directiveLines) {
 	m.stop(n)
 	for name, byDefault := range defaultLines() {
@@ -140,7 +142,8 @@ func (m *directiveModel) command(n *harness.Node, lines directiveLines) {
 	}
 }
 
-// check ends a step. It waits until every node has the model's values, and reports exactly the lines that differ.
+// check ends a step. It waits until every node has the values that the model expects, and reports exactly those lines
+// of its configuration that differ from them.
 func (m *directiveModel) check(step string) {
 	m.t.Helper()
 	want := defaultLines()
@@ -251,7 +254,8 @@ func TestEveryClusterWideDirectiveFollowsTheRule(t *testing.T) {
 	m.check("a restore")
 }
 
-// In-memory nodes have no record of their last start. An edit takes effect once all of them have it.
+// An in-memory node does not remember its previous configuration, so it cannot detect an edit. A changed value
+// therefore takes effect only when all nodes have restarted with it.
 func TestEveryClusterWideDirectiveCanBeEditedInMemory(t *testing.T) {
 	tier.Medium(t)
 	t.Parallel()
@@ -281,7 +285,8 @@ func TestEveryClusterWideDirectiveCanBeEditedInMemory(t *testing.T) {
 	rollOut(first, second)
 }
 
-// Version 0.6 has kept most values of a node's configuration outside the log. Only the first node has any lines here.
+// Version 0.6 kept most directives in each node's configuration instead of the log. Only the first node sets any
+// directives here, and the upgrade must make its values cluster-wide.
 func TestEveryClusterWideDirectiveSurvivesAnUpgrade(t *testing.T) {
 	tier.Slow(t)
 	older := build(t, "3f2646fb")
@@ -305,7 +310,8 @@ func TestEveryClusterWideDirectiveSurvivesAnUpgrade(t *testing.T) {
 		m.launch(n, []directiveLines{file, nil, nil}[i])
 	}
 	maps.Copy(m.logged, file)
-	m.logged["maxmemory"], m.logged["maxmemory-policy"] = "0", "noeviction" // the values that delete nothing
+	// Where the nodes disagree on eviction, the upgrade chooses the values that evict no keys.
+	m.logged["maxmemory"], m.logged["maxmemory-policy"] = "0", "noeviction"
 	m.check("the upgrade")
 	m.moveLeadership()
 	m.check("a change of leader")

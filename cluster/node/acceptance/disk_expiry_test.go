@@ -27,7 +27,8 @@ func repliesWith(n *harness.Node, want string, args ...string) func() error {
 	}
 }
 
-// expiresOnAFullDisk checks that a key, a hash field and a blocked call expire after fill has made the disks full.
+// expiresOnAFullDisk checks that a key and a hash field still expire, and a blocking command still times out, after
+// fill has filled the disks.
 func expiresOnAFullDisk(t *testing.T, nodes []*harness.Node, fill func()) {
 	n := nodes[0]
 	do(t, n, "SET", "stays", "1")

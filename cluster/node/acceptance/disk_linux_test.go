@@ -12,7 +12,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// smallDisk is a file system of its own, of that many megabytes.
+// smallDisk mounts a tmpfs of the given size, and returns its path.
 func smallDisk(t *testing.T, megabytes int) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -27,8 +27,9 @@ func smallDisk(t *testing.T, megabytes int) string {
 	return dir
 }
 
-// With a full disk writes are refused and leave nothing, reads are served, and writes work
-// again when there is space. The write that finds the disk full still fits into the log's grace.
+// On a full disk, writes are rejected without any effect, and reads still work. Writes succeed again when space is
+// freed. The write that first hits the full disk still fits into the log's preallocated reserve
+// (wal.Options.GraceBytes).
 func TestFullDiskRejectsWritesAndServesReads(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -115,7 +116,8 @@ func TestExpiryOnAFullDisk(t *testing.T) {
 	expiresOnAFullDisk(t, []*harness.Node{n}, func() { writeUntilFull(t, n, 1<<20) })
 }
 
-// Without its files, a node cannot record an expiry.
+// A node whose directory has disappeared cannot log the expiry of a key. A read of an expired key must then return an
+// error instead of the old value.
 func TestOverdueKeyIsAnError(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()

@@ -16,8 +16,8 @@ const cacheLimit = 512 << 10
 var evictingPolicies = strings.Fields(`allkeys-lru allkeys-lfu allkeys-lrm allkeys-random
 	volatile-lru volatile-lfu volatile-lrm volatile-random volatile-ttl`)
 
-// A cache stays within its memory and refuses nothing, with each policy, beside all that eviction must leave. The
-// engine's tests have each of these kinds on its own.
+// Under each eviction policy, a cache must stay within maxmemory and accept all writes, although it also holds data
+// that cannot be evicted, such as locks and change streams. The engine's tests cover each kind of such data separately.
 func TestCacheRespectsMaxmemoryWithUnevictableKeys(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -46,7 +46,7 @@ func TestCacheRespectsMaxmemoryWithUnevictableKeys(t *testing.T) {
 			t.Errorf("%d nodes: of %d keys that must stay, there are %d", nodes, len(spared), got)
 		}
 
-		// A change stream fills the memory, and leaves nothing that can go.
+		// An unbounded change stream cannot be evicted, so it eventually fills the memory, and writes fail with OOM.
 		do(t, at, "FOXTAIL", "CHANGES", "changes", "MATCH", "*")
 		for round := 0; ; round++ {
 			replies := sendSets(t, at, fmt.Sprint("last:", round), 2000, 20)
@@ -64,8 +64,8 @@ func TestCacheRespectsMaxmemoryWithUnevictableKeys(t *testing.T) {
 	}
 }
 
-// addSparedKeys adds locks that are held, locks that are over, waiters, a change stream and replies of ONCE. It returns
-// the keys that must stay.
+// addSparedKeys adds held locks, expired locks, blocked clients, a change stream and stored replies of ONCE. It returns
+// the keys that must never be evicted.
 func addSparedKeys(t *testing.T, n *harness.Node) []string {
 	session := do(t, n, "ONCE", "NEW")
 	commands := [][]string{{"FOXTAIL", "CHANGES", "changes", "MATCH", "*", "MAXLEN", "10"}}
@@ -128,7 +128,7 @@ func sendAtOnce(t *testing.T, n *harness.Node, commands [][]string) []client.Val
 	return replies
 }
 
-// countsAtMost returns an error if a node has more than so many bytes that count for maxmemory.
+// countsAtMost returns an error if the memory that the node counts toward maxmemory exceeds bytes.
 func countsAtMost(n *harness.Node, bytes int) error {
 	v, err := harness.Ask(n.Addr(), "INFO", "memory")
 	if err != nil {

@@ -8,7 +8,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// In a full memory, keys that no node uses go, on all nodes alike. What is read at any node stays.
+// When memory is full, all nodes must evict the same unused keys. Keys that a client keeps reading at only one node
+// must not be evicted.
 func TestEvictionKeepsKeysReadOnAnyNode(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -51,7 +52,8 @@ func TestEvictionKeepsKeysReadOnAnyNode(t *testing.T) {
 		}
 	}
 	before := stateChecks(t, c.Nodes[0])
-	// A node pauses for a hundred times as long as its last hash took, which is long on a busy machine.
+	// Between consistency checks, a node waits 100 times as long as its last hash took, which is long on a busy
+	// machine.
 	harness.Within(t, 8*harness.WaitMax, "a comparison of the states", func() error {
 		do(t, c.Nodes[1], "INCR", "entries")
 		if got := stateChecks(t, c.Nodes[0]); got <= before {

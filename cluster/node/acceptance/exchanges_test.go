@@ -21,7 +21,7 @@ type roundTrip struct{ request, reply string }
 
 var hello3 = roundTrip{"HELLO 3", `version \d+\.\d+\.\d+ proto :3 id :\d+ mode standalone role master`}
 
-// handshakes has the requests of each library on a new connection.
+// handshakes lists the requests that each client library sends on a new connection.
 var handshakes = map[string][]roundTrip{
 	"Jedis": {
 		hello3,
@@ -45,9 +45,10 @@ var handshakes = map[string][]roundTrip{
 		{"CLIENT ID", `^:\d+$`},
 		{"CONFIG GET replica-read-only", "^replica-read-only yes$"},
 		{"CONFIG GET databases", "^databases 16$"},
-		{"SENTINEL MASTERS", "^-ERR"}, // the library must not take the node for a Sentinel
+		{"SENTINEL MASTERS", "^-ERR"}, // The library must not mistake the node for a Sentinel.
 		{"INFO replication", `\nrole:master\r`},
-		{"INFO server", `(?s)\nredis_version:8\.4\.\d+\r.*\nredis_mode:standalone\r`}, // 8.4 selects IFEQ for locks
+		// With version 8.4, the library uses IFEQ for its locks.
+		{"INFO server", `(?s)\nredis_version:8\.4\.\d+\r.*\nredis_mode:standalone\r`},
 		{"CLUSTER NODES", "^-ERR"},
 		{"GET __Booksleeve_TieBreak", "^nil$"},
 		{"ECHO \x00\xff\x01", "^\x00\uFFFD\x01$"},
@@ -79,7 +80,7 @@ func TestExchangesOfJavaAndDotNetLibraries(t *testing.T) {
 	sentinels := map[*harness.Node]string{}
 	for range 3 {
 		port := strconv.Itoa(harness.FreePort(t))
-		// With these timeouts, a busy machine causes no election and no refusal.
+		// These long timeouts keep a busy machine from causing an election or a refused request.
 		node := c.Add("--sentinel-port", port, "--cluster-node-timeout", "3000", "--failover-hold", "8000")
 		sentinels[node] = "127.0.0.1:" + port
 	}
@@ -95,13 +96,15 @@ func TestExchangesOfJavaAndDotNetLibraries(t *testing.T) {
 	t.Run("lock/StackExchange.Redis", func(t *testing.T) { testStackExchangeLock(t, followers[0], followers[1]) })
 	t.Run("discover", func(t *testing.T) { testSentinelDiscovery(t, sentinels[followers[0]], leader) })
 
-	// A client of Redisson holds a lock twice, and another one waits, while the leader dies.
+	// One Redisson client holds a reentrant lock twice, and another client waits for the lock, while the leader is
+	// killed.
 	take, release := "EVALSHA "+digest(takeLock)+" 1 {l} 600000 ", "EVALSHA "+digest(releaseLock)+" 2 {l} {l}:free "
 	holder := converse(t, leader.Addr())
 	holder.expect(
 		roundTrip{"WAIT 0 0", `^:\d$`},
 		roundTrip{"WAITAOF 0 0 0", `^:\d :\d$`},
-		// With replicas in INFO, Redisson would add a WAIT to each lock, and fail if no replica confirmed.
+		// If INFO listed replicas, Redisson would send WAIT with each lock, and fail unless a replica confirmed the
+		// write.
 		roundTrip{"INFO ALL", `\nconnected_slaves:0\r`},
 		roundTrip{take + "holder", "^-NOSCRIPT"})
 	do(t, leader, "SCRIPT", "LOAD", takeLock)
@@ -123,7 +126,7 @@ func TestExchangesOfJavaAndDotNetLibraries(t *testing.T) {
 		roundTrip{"SENTINEL GET-MASTER-ADDR-BY-NAME mymaster", fmt.Sprintf("^127.0.0.1 %d$", next.Port)})
 
 	converse(t, next.Addr()).expect(
-		roundTrip{"ROLE", "^master "}, // StackExchange.Redis accepts no other primary
+		roundTrip{"ROLE", "^master "}, // StackExchange.Redis accepts a primary only if ROLE says master.
 		roundTrip{take + "waiter", `^:[1-9]\d*$`},
 		roundTrip{release + "waiter publish", "^nil$"},
 		roundTrip{release + "holder publish", "^:0$"},
@@ -173,7 +176,8 @@ func testSentinelDiscovery(t *testing.T, sentinel string, leader *harness.Node) 
 // Redisson repeats a request after -MASTERDOWN. The other libraries pass that error to the application and stay at the
 // node, so the node must close their connections.
 func testExchangesWithoutQuorum(t *testing.T, node *harness.Node) {
-	var libraries sync.WaitGroup // each refusal takes failover-hold
+	// Run the libraries concurrently, because the node holds each request for failover-hold before it refuses it.
+	var libraries sync.WaitGroup
 	defer libraries.Wait()
 	for library, handshake := range handshakes {
 		c := converse(t, node.Addr())
@@ -187,7 +191,7 @@ func testExchangesWithoutQuorum(t *testing.T, node *harness.Node) {
 	}
 }
 
-// A conversation is a connection whose errors fail the test.
+// A conversation is a connection to a node that fails the test on any I/O error.
 type conversation struct {
 	*harness.Conn
 	t *testing.T

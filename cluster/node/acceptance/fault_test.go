@@ -13,11 +13,11 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// gapLimits bounds the time for which writes stop when the leader ends.
+// gapLimits bounds how long writes may be unavailable after the leader stops.
 type gapLimits struct{ median, longest time.Duration }
 
-// endLeaders ends the leader of a cluster under load the given number of times, and checks the clients' histories.
-// If the run judges time, the gaps in the writes of all rounds must be within the limits.
+// endLeaders stops the leader of a cluster under load with end, the given number of times, and checks the clients'
+// histories. If judgesTime is true, the pauses in the writes must also be within limits.
 func endLeaders(t *testing.T, times int, limits gapLimits, end func(*harness.Node)) {
 	t.Helper()
 	c := harness.Start(t, 3)
@@ -47,8 +47,8 @@ func endLeaders(t *testing.T, times int, limits gapLimits, end func(*harness.Nod
 	}
 }
 
-// kill -9 of the leader, again and again: nothing acknowledged is lost, every
-// history is linearizable, and a client that retries goes on within 1.5 s.
+// The leader is killed repeatedly with SIGKILL. No acknowledged write may be lost, every history must be linearizable,
+// and a client that retries must succeed again within 1.5 s.
 //
 //ci:quiet
 func TestRepeatedLeaderKillsPreserveLinearizability(t *testing.T) {
@@ -68,8 +68,8 @@ func TestPausedLeaderAnswersNothingStale(t *testing.T) {
 		do(t, old, "SET", "k", before)
 		others := c.Followers()
 
-		// Reads wait in the paused leader's sockets. It finds them when it wakes up,
-		// before any message from the others.
+		// These connections send their reads while the leader is paused. When the leader resumes, it finds the reads in
+		// its sockets before it has processed any message about the new leader.
 		var waiting []*harness.Conn
 		for range 20 {
 			conn, err := harness.Dial(old.Addr())
@@ -90,7 +90,7 @@ func TestPausedLeaderAnswersNothingStale(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		time.Sleep(time.Until(stopped.Add(3 * time.Second))) // the length of the pause is the test
+		time.Sleep(time.Until(stopped.Add(3 * time.Second))) // The test needs a pause of a full 3 s.
 		old.Signal(syscall.SIGCONT)
 		for _, conn := range waiting {
 			v, err := conn.Receive()
@@ -110,14 +110,15 @@ func TestPausedLeaderAnswersNothingStale(t *testing.T) {
 	}
 }
 
-// SIGTERM hands the leadership over: clients hardly notice. With the race detector on a shared machine, a restarted
-// node replays its log hardly faster than the clients write, so each round would take longer than the one before.
+// On SIGTERM, the leader transfers its leadership, so writes pause only briefly. The test does not run with the race
+// detector: a restarted node would replay its log hardly faster than the clients write, and each round would take
+// longer than the last.
 //
 //ci:quiet
 func TestSigtermTransfersLeadership(t *testing.T) {
 	tier.Slow(t)
-	// The aim is 100 ms on a quiet machine; this one shares two cores with the
-	// clients and other tests. An election takes longer than this.
+	// The goal is 100 ms on a quiet machine, but the nodes share the CPUs with the clients and other tests. The limit
+	// of 300 ms is still shorter than an election.
 	limits := gapLimits{median: 300 * time.Millisecond, longest: harness.WaitMax}
 	endLeaders(t, rounds(1, 7, 10), limits, func(leader *harness.Node) {
 		if err := leader.Stop(); err != nil {
@@ -126,8 +127,8 @@ func TestSigtermTransfersLeadership(t *testing.T) {
 	})
 }
 
-// A node that was away finds its way back, by log or by snapshot, while the
-// others go on.
+// A follower is down while clients write and the leader takes a snapshot. After its restart, the follower must catch up
+// from the log or from the snapshot.
 //
 //ci:race
 func TestFollowerCatchesUp(t *testing.T) {
@@ -152,7 +153,7 @@ func TestFollowerCatchesUp(t *testing.T) {
 	l.end(lagging)
 }
 
-// fill sets n keys through a pipeline.
+// fill writes the given number of keys with the prefix to a node, in a pipeline.
 func fill(t *testing.T, n *harness.Node, prefix string, keys int) {
 	t.Helper()
 	conn, err := harness.Dial(n.Addr())
@@ -172,7 +173,7 @@ func fill(t *testing.T, n *harness.Node, prefix string, keys int) {
 	}
 }
 
-// A node without a majority replies to PING with an error, once requests have waited for a leader.
+// A node that has lost its quorum replies to PING with MASTERDOWN, once its wait for a new leader has timed out.
 func TestPingFailsWithoutQuorum(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()

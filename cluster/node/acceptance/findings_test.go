@@ -50,7 +50,8 @@ func TestStatusNamesAnExpiredCertificate(t *testing.T) {
 	}
 }
 
-// Shard 2 lacks the archive. Then a move from shard 2 gets stuck, because its only node is down.
+// The status must first report that shard 2 has no archive directive. The only node of shard 2 is then killed, and the
+// status must report that a move from that shard is stuck.
 func TestStatusNamesAMissingArchiveAndAStuckMove(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -63,8 +64,8 @@ func TestStatusNamesAMissingArchiveAndAStuckMove(t *testing.T) {
 			return err
 		})
 	}
-	// Database 2 cannot move again until shard 2 has settled the move, which no command shows. Shard 2 does so as soon
-	// as it learns of the arrival, and thus before it has received another database.
+	// Database 2 cannot move back until shard 2 has finalized the first move, and no command shows when that has
+	// happened. Shard 2 finalizes a move before it receives the next database, so the test also moves database 3.
 	for _, db := range []string{"2", "3"} {
 		move(db, "2")
 		waitMoved(t, first)

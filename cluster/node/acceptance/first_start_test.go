@@ -28,7 +28,8 @@ func TestMistypedSubcommandsAndHelpTopicsGetASuggestion(t *testing.T) {
 	}
 }
 
-// Many systems allow fewer open files than the default of maxclients needs.
+// Many systems allow fewer open files than the default maxclients needs. The node must warn about that limit only if
+// the user has set maxclients.
 func TestFirstStartWarnsOnlyAboutAChosenMaxclients(t *testing.T) {
 	t.Parallel()
 	for flags, want := range map[string]int{"": 0, "--maxclients 5000": 1} {
@@ -50,7 +51,7 @@ func TestFirstStartWarnsOnlyAboutAChosenMaxclients(t *testing.T) {
 		}
 		timeout.Stop()
 
-		// On a busy machine, the node is right to warn about a slow disk.
+		// Ignore warnings about a slow disk, which are legitimate on a busy machine.
 		got := strings.Count(log, "level=WARN") - strings.Count(log, `level=WARN msg="the disk is slow`)
 		if got != want || !strings.Contains(log, ready) {
 			t.Errorf("flags %q: got %d warnings, want %d and a ready node:\n%s", flags, got, want, log)

@@ -15,7 +15,7 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// officeTTL is the time to live that the manual suggests.
+// officeTTL is the TTL that the manual suggests for a lock that elects a leader.
 const officeTTL = 10 * time.Second
 
 // office records which candidates have held one lock through WithLock.
@@ -26,7 +26,7 @@ type office struct {
 	tenures []tenure
 }
 
-// tenure is one call of the work of WithLock.
+// tenure is one period in which a candidate holds the lock, which is one call of the function passed to WithLock.
 type tenure struct {
 	ctx    context.Context
 	token  int64
@@ -34,7 +34,7 @@ type tenure struct {
 	resign context.CancelFunc
 }
 
-// campaign calls WithLock until ctx ends.
+// campaign competes for the lock by calling WithLock repeatedly until ctx ends.
 func (o *office) campaign(ctx context.Context, db *client.Client) {
 	for ctx.Err() == nil {
 		one, resign := context.WithCancel(ctx)
@@ -66,7 +66,7 @@ func (o *office) enter(next tenure) {
 	o.tenures = append(o.tenures, next)
 }
 
-// awaitHolder waits until a candidate works with a token above the given one.
+// awaitHolder waits until a candidate holds the lock with a fencing token greater than after.
 func (o *office) awaitHolder(after int64) (holder tenure) {
 	o.t.Helper()
 	harness.Within(o.t, harness.WaitMax, "a new holder", func() error {
@@ -82,7 +82,8 @@ func (o *office) awaitHolder(after int64) (holder tenure) {
 	return holder
 }
 
-// wantKept checks that the holder works for longer than any extension from before a fault could allow.
+// wantKept checks that the holder keeps the lock for a full TTL after a fault, which proves that it has renewed the
+// lock since.
 func (o *office) wantKept(holder tenure, fault string) {
 	o.t.Helper()
 	select {
@@ -103,7 +104,8 @@ func TestWithLockElectsOneLeaderThroughFaults(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 
-	// All candidates start at the leader, so that its death breaks the holder's connection too.
+	// All candidates connect to the Raft leader first, so that killing that node also breaks the lock holder's
+	// connection.
 	leader := c.Leader()
 	addrs := append([]string{leader.Addr()}, c.Of(c.Followers()).Addrs()...)
 	for range 5 {

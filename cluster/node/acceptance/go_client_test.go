@@ -20,7 +20,7 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// shop is a service whose goroutines share one Go client, and whose requests are cancelled at random.
+// shop simulates an application whose goroutines share one Go client, and whose requests are cancelled at random.
 type shop struct {
 	t  *testing.T
 	db *client.Client
@@ -28,10 +28,11 @@ type shop struct {
 	locked, counted, uncertain, mirrored atomic.Int64
 
 	mu     sync.Mutex
-	tokens []int64 // sorted
+	tokens []int64 // the fencing tokens that were granted so far, sorted
 }
 
-// runShop runs 100 goroutines and a mirror while faults runs, and then checks their results.
+// runShop runs 100 worker goroutines, and a reader that mirrors the data from a change stream, until faults returns. It
+// then checks their results.
 func runShop(t *testing.T, db *client.Client, faults func(*shop)) {
 	s := &shop{t: t, db: db}
 	start, err := db.Do(t.Context(), "FOXTAIL", "CHANGES", "changes", "MATCH", "shop:*", "MAXLEN", 10_000_000)
@@ -61,7 +62,7 @@ func runShop(t *testing.T, db *client.Client, faults func(*shop)) {
 	s.mark(ctx)
 	reader.Wait()
 
-	// A cancelled write may still arrive, so the comparison needs a range during which the stream has not moved.
+	// A cancelled write may still take effect late, so read the data again until no change arrives during the read.
 	var stored map[string]string
 	for before := int64(-1); before != s.mirrored.Load() && !t.Failed(); {
 		before = s.mirrored.Load()
@@ -101,7 +102,7 @@ func (s *shop) serve(ctx context.Context, request func(context.Context) error) {
 }
 
 func (s *shop) lock(ctx context.Context) error {
-	const ttl = 200 * time.Millisecond // Cancelled requests leave their locks behind.
+	const ttl = 200 * time.Millisecond // The TTL is short, because a cancelled request may leave its lock held.
 	var earlier int64
 	s.mu.Lock()
 	if n := len(s.tokens); n > 0 {
@@ -166,7 +167,7 @@ func (s *shop) number(text string) int64 {
 	return n
 }
 
-// mark writes the change at which follow returns.
+// mark writes a marker key. When follow reads that write from the change stream, it returns.
 func (s *shop) mark(ctx context.Context) {
 	if err := s.db.Put(ctx, "shop:mark", nil); err != nil {
 		s.t.Fatal(err)
@@ -285,7 +286,7 @@ func TestGoClientWorksAcrossShards(t *testing.T) {
 		moveDB(t, c.Nodes[0], 1)
 	}
 
-	// A partitioned database has no change streams, but its ranges span the shards.
+	// Partitioned database 0 does not support change streams, but a range read must return the keys of all shards.
 	do(t, c.Nodes[0], "FOXTAIL", "BALANCE", "CUT")
 	waitMoved(t, c.Nodes[0])
 	harness.Within(t, harness.WaitMax, "FOXTAIL MOVE SLOTS", func() error {

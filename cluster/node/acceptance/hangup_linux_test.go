@@ -17,7 +17,7 @@ func TestClosedTerminalStopsTheNodesOfDemoAndTorture(t *testing.T) {
 	tier.Medium(t)
 	t.Parallel()
 	for _, line := range []string{fmt.Sprint("demo --port ", demoPorts(t, 3)), "torture --rate 100 --faults cut-leader"} {
-		// The tests may themselves run under nohup.
+		// Reset the handling of SIGHUP, which the child would ignore if the tests run under nohup.
 		cmd := child.Command("env", append([]string{"--default-signal=HUP", harness.Binary(t)}, strings.Fields(line)...)...)
 		cmd.Env = append(os.Environ(), "TMPDIR="+t.TempDir())
 		out, err := cmd.StdoutPipe()

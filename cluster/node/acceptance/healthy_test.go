@@ -7,7 +7,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// Tests that hurt no node take turns on one cluster. Each finds it empty.
+// The subtests inject no faults, so they share one cluster. Run deletes all keys before each subtest.
 //
 //ci:quiet
 func TestHealthyCluster(t *testing.T) {

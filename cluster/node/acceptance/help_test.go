@@ -69,7 +69,8 @@ func TestWrongUsageHasOneExitCode(t *testing.T) {
 	}
 }
 
-// redis-cli takes the host with -h, and a script sees only the exit code.
+// A user of redis-cli may write -h HOST, but in foxtail -h asks for help. That mistake must not exit with 0, because a
+// script would take the command for successful.
 func TestHostFlagOfRedisCLIIsNoSuccess(t *testing.T) {
 	t.Parallel()
 	for _, name := range strings.Fields("backup restore log check recover control import export status demo torture " +

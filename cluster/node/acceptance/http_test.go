@@ -14,7 +14,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// page gets a page and expects its status and a part of its text.
+// page fetches url, and returns an error unless the response has the given status and contains mention.
 func page(url string, secure *tls.Config, status int, mention string) error {
 	c := http.Client{Transport: &http.Transport{TLSClientConfig: secure, DisableKeepAlives: true}, Timeout: harness.WaitMax}
 	r, err := c.Get(url)
@@ -55,7 +55,7 @@ func TestHTTPPortServesProbesAndMetrics(t *testing.T) {
 	}
 	get("", "/livez", 200, "ok")
 	get("", "/readyz", 200, "ok")
-	for range 5 { // more than maxclients: each scrape ends its session
+	for range 5 { // There are more scrapes than maxclients allows at once, so each scrape must release its session.
 		get("", "/metrics", 200, `redis_db_keys{db="db0"} 1`)
 	}
 	do(t, c.Nodes[0], "CONFIG", "SET", "requirepass", "secret")
@@ -89,7 +89,8 @@ func TestNodeWithoutMajorityIsNotReady(t *testing.T) {
 	}
 }
 
-// A node with a full disk leaves its clients to one that has room. Alone, it goes on with reads.
+// A node with a full disk reports that it is not ready, so that clients move to a node with free space. A single node
+// stays ready, because it can still serve reads.
 func TestReadinessWithFullDisk(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -99,7 +100,7 @@ func TestReadinessWithFullDisk(t *testing.T) {
 	ready := func(code int, text string) func() error {
 		return func() error { return page(at, nil, code, text) }
 	}
-	value := strings.Repeat("x", 8<<20) // the log must grow
+	value := strings.Repeat("x", 8<<20) // The value is large enough to make the log file grow.
 	c := harness.Start(t, 1)
 	n := c.Add(args...)
 	within(t, harness.WaitMax, "readiness", ready(200, "ok"))

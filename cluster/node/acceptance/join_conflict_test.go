@@ -13,7 +13,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// separateClusters returns stopped nodes, each of which was started once without join, and has its name in the key k.
+// separateClusters returns n stopped nodes that each have bootstrapped their own cluster, because they were first
+// started without --join. Each node has its name in the key k.
 func separateClusters(t *testing.T, n int) *harness.Cluster {
 	t.Helper()
 	c := alike(t, n)
@@ -28,7 +29,8 @@ func separateClusters(t *testing.T, n int) *harness.Cluster {
 	return c
 }
 
-// waitConflict waits until a node reports that it does not serve because of other nodes.
+// waitConflict waits until n reports that it refuses to serve because of a conflict with the other nodes in its --join
+// list.
 func waitConflict(t *testing.T, n *harness.Node, others ...*harness.Node) {
 	t.Helper()
 	var addresses []string
@@ -63,7 +65,8 @@ func wantValue(t *testing.T, n *harness.Node, want string) {
 	}
 }
 
-// The first node serves while it is alone. The remedy keeps the data of a node that is not the first of the list.
+// Three nodes that each have their own cluster are restarted with a common --join list. They stop serving when they
+// find each other. The operator keeps the second node's data by wiping the other two nodes.
 func TestNodesThatWereStartedWithoutJoinWaitForAChoice(t *testing.T) {
 	t.Parallel()
 	c := separateClusters(t, 3)
@@ -79,7 +82,7 @@ func TestNodesThatWereStartedWithoutJoinWaitForAChoice(t *testing.T) {
 		n.Kill()
 	}
 	second.Launch()
-	waitConflict(t, second, first, third) // although they do not reply
+	waitConflict(t, second, first, third) // The node remembers the conflict, although the other nodes are down.
 	for _, n := range []*harness.Node{first, third} {
 		wipe(t, n)
 		n.Launch()
@@ -129,7 +132,7 @@ func TestAddedJoinStopsOnlyTheSoleMember(t *testing.T) {
 	t.Parallel()
 	sole, others := separateClusters(t, 1).Nodes[0], harness.Start(t, 2)
 	sole.Join = others.Nodes[0].Addr()
-	for range 2 { // the address still counts as added at the second start
+	for range 2 { // The conflict must also be reported at the second start with the added --join address.
 		sole.Launch()
 		waitConflict(t, sole, others.Nodes[0])
 		sole.Kill()
@@ -183,7 +186,8 @@ func TestStaleAddressInJoinStopsNoNode(t *testing.T) {
 	})
 }
 
-// The recovered node has the list of the original cluster, and the former members have its address.
+// A node that was recovered with --new-cluster still lists its former members in --join, and those members are running
+// and still know its address. The node must serve nevertheless, also after a restart.
 func TestRecoveredNodeServesBesideItsFormerMembers(t *testing.T) {
 	tier.Medium(t)
 	t.Parallel()

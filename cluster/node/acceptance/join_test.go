@@ -12,7 +12,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// alike prepares n nodes with the same --join, which names them all.
+// alike creates n nodes without starting them. All have the same --join list, which names every node.
 func alike(t *testing.T, n int, args ...string) *harness.Cluster {
 	t.Helper()
 	c := &harness.Cluster{}
@@ -47,8 +47,8 @@ func waitVoters(t *testing.T, c *harness.Cluster, want int) {
 	})
 }
 
-// The same arguments serve for the first start, for later ones, and after a disk was lost,
-// also the first node's.
+// The same arguments must work for the bootstrap, for a restart, and for rejoining after the loss of a disk, even on
+// the bootstrap node.
 //
 //ci:race
 func TestSameArgumentsBootstrapRestartAndRejoin(t *testing.T) {
@@ -77,7 +77,7 @@ func TestSameArgumentsBootstrapRestartAndRejoin(t *testing.T) {
 	}
 }
 
-// A node that names itself only is a cluster, too.
+// A node whose --join list contains only its own address bootstraps a single-node cluster.
 func TestNodeThatJoinsItselfFormsCluster(t *testing.T) {
 	t.Parallel()
 	c := alike(t, 1)
@@ -87,8 +87,8 @@ func TestNodeThatJoinsItselfFormsCluster(t *testing.T) {
 	}
 }
 
-// A node in memory replies to PING once it has the data and the vote of the one before. So
-// those who restart one node after the other lose nothing.
+// A restarted in-memory node replies to PING only when it has caught up and is a voter again. A rolling restart that
+// waits for PONG therefore loses no data.
 func TestInMemoryRollingRestartLosesNoData(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -108,8 +108,8 @@ func TestInMemoryRollingRestartLosesNoData(t *testing.T) {
 	}
 }
 
-// Those who do not wait are made to: a node that the cluster needs stays until the one
-// before has its vote.
+// The operator stops the next in-memory node without waiting for the previous one to rejoin. The stopping node must
+// delay its shutdown until the restarted node is a voter, so that the quorum and the data survive.
 func TestShutdownWaitsUntilRestartedPeerIsVoter(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -132,7 +132,8 @@ func TestShutdownWaitsUntilRestartedPeerIsVoter(t *testing.T) {
 	})
 }
 
-// Nodes that all stop do not wait for each other, nor for a majority to end the calls of blocked clients.
+// When all nodes get SIGTERM at once, none may wait for its peers, or for a quorum to cancel the commands of its
+// blocked clients.
 //
 //ci:race
 func TestSimultaneousShutdownDoesNotWaitForPeers(t *testing.T) {
@@ -153,14 +154,14 @@ func TestSimultaneousShutdownDoesNotWaitForPeers(t *testing.T) {
 	}
 }
 
-// If no member in memory is left, the data are gone. The cluster goes on without them, and
-// says so.
+// When all nodes of an in-memory cluster are killed, the data is lost. The restarted cluster must serve again with no
+// data, and exactly one node must log the loss.
 func TestFullInMemoryRestartReportsDataLoss(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	for _, everyone := range []bool{true, false} {
 		c := alike(t, 3, "--appendonly", "no")
-		if !everyone { // the first node has no --join
+		if !everyone { // In this variant, the first node has no --join, and the others name only the first node.
 			for i, n := range c.Nodes {
 				n.Join = c.Nodes[0].Addr()
 				if i == 0 {
@@ -187,8 +188,8 @@ func TestFullInMemoryRestartReportsDataLoss(t *testing.T) {
 	}
 }
 
-// The first node, started without its disk and without --join, must not be a second, empty
-// cluster at the old address.
+// The bootstrap node restarts with an empty directory and without --join. It must exit and recommend --join, instead of
+// creating a second, empty cluster at its old address.
 func TestWipedFirstNodeDoesNotStartSecondCluster(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -213,7 +214,7 @@ func TestWipedFirstNodeDoesNotStartSecondCluster(t *testing.T) {
 	}
 }
 
-// Members find each other again if all have new addresses, by --join.
+// All members restart at new IP addresses, and must find each other through their new --join list.
 func TestMembersReconnectAfterAllAddressesChange(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()

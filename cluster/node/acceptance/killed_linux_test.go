@@ -15,10 +15,10 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// doomedMark is the variable that makes this program the test binary that is killed.
+// doomedMark is the environment variable that enables TestDoomed in a child process.
 const doomedMark = "FOXTAIL_TEST_DOOMED"
 
-// TestDoomed is the process that TestKilledTestLeavesNoProcess kills.
+// TestDoomed is not a test, but the child process that TestKilledTestLeavesNoProcess kills.
 func TestDoomed(t *testing.T) {
 	if os.Getenv(doomedMark) == "" {
 		t.Skip("another test runs it")
@@ -32,7 +32,7 @@ func TestDoomed(t *testing.T) {
 		_, err := harness.Ask("127.0.0.1:"+port, "PING")
 		return err
 	})
-	if testmain.IsLong() { // chromedp has its own way to end it
+	if testmain.IsLong() { // Cover the browser too, because chromedp has its own mechanism for killing it.
 		startBrowser(t)
 	}
 	fmt.Println("ready")
@@ -40,18 +40,19 @@ func TestDoomed(t *testing.T) {
 	t.Errorf("it was not killed: %v", err)
 }
 
-// After kill -9 of a test binary, its nodes are gone, paused ones too, and so are the children of its children.
+// When a test binary is killed with SIGKILL, all of its descendants must exit, including paused nodes and the children
+// of its children.
 func TestKilledTestLeavesNoProcess(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
-	dir, err := os.MkdirTemp("", "") // short, as the browser has a socket there
+	dir, err := os.MkdirTemp("", "") // The path must be short, because the browser creates a Unix socket in it.
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer os.RemoveAll(dir)
 	doomed := child.Command(os.Args[0], "-test.run=^TestDoomed$")
 	doomed.Env = append(os.Environ(), doomedMark+"=1", "TMPDIR="+dir)
-	_, inErr := doomed.StdinPipe() // it waits there
+	_, inErr := doomed.StdinPipe() // The child blocks on this pipe until it is killed.
 	out, outErr := doomed.StdoutPipe()
 	if err := errors.Join(inErr, outErr, doomed.Start()); err != nil {
 		t.Fatal(err)
@@ -67,7 +68,7 @@ func TestKilledTestLeavesNoProcess(t *testing.T) {
 	if err := doomed.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
-	_ = doomed.Wait() // killed: the error says so
+	_ = doomed.Wait() // Wait only reports the kill signal.
 	within(t, harness.WaitMax, "the end of all processes", func() error {
 		for _, pid := range all {
 			if _, runs := parentOf(pid); runs {
@@ -78,7 +79,7 @@ func TestKilledTestLeavesNoProcess(t *testing.T) {
 	})
 }
 
-// descendants returns the numbers of the children of a process, of their children, and so on.
+// descendants returns the PIDs of all direct and indirect children of a process.
 func descendants(t *testing.T, pid string) []string {
 	t.Helper()
 	entries, err := os.ReadDir("/proc")
@@ -98,11 +99,12 @@ func descendants(t *testing.T, pid string) []string {
 	return all
 }
 
-// parentOf returns the parent of a process, and whether the process runs. A zombie does not.
+// parentOf returns the PID of a process's parent, and whether the process is running. A zombie does not count as
+// running.
 func parentOf(pid string) (parent string, runs bool) {
 	stat, err := os.ReadFile("/proc/" + pid + "/stat")
 	fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
-	if err != nil || len(fields) < 2 { // there is no such process
+	if err != nil || len(fields) < 2 { // The process does not exist.
 		return "", false
 	}
 	return fields[1], fields[0] != "Z"

@@ -23,9 +23,9 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/torture/process"
 )
 
-// These tests start nodes as the scripts and test fixtures of Redis do.
+// These tests start nodes in the ways in which scripts and test fixtures start redis-server.
 
-// changeCommand lets change edit the command of each start of a node.
+// changeCommand makes every later start of the node pass its exec.Cmd to change first.
 func changeCommand(n *harness.Node, change func(*exec.Cmd)) {
 	start := n.Starter
 	n.Starter = func(cmd *exec.Cmd) error {
@@ -34,7 +34,7 @@ func changeCommand(n *harness.Node, change func(*exec.Cmd)) {
 	}
 }
 
-// dialOnceOpen connects as soon as a server listens.
+// dialOnceOpen retries a connection until the server listens.
 func dialOnceOpen(t *testing.T, network, addr string) (conn net.Conn) {
 	t.Helper()
 	harness.Within(t, harness.WaitMax, "an open port", func() (err error) {
@@ -83,8 +83,9 @@ func shortSocketPath(t *testing.T) string {
 	return filepath.Join(dir, "socket")
 }
 
-// servesFirstClient starts a node, and checks its first reply. A busy machine may need longer than the node holds its
-// clients, so -LOADING is right after that time.
+// servesFirstClient starts a node, and checks the reply to a request that is sent as soon as the port is open. A
+// starting node delays requests for at most hold, so -LOADING is accepted only if a busy machine has needed longer than
+// that.
 func servesFirstClient(t *testing.T, n *harness.Node, hold time.Duration, request string) {
 	t.Helper()
 	began := time.Now()
@@ -106,7 +107,8 @@ func TestSingleNodeServesAsSoonAsItsPortIsOpen(t *testing.T) {
 	}
 }
 
-// A new node waits a second for an existing cluster, unless it binds only loopback IP addresses.
+// A new node that is not restricted to loopback IP addresses waits one second for an existing cluster to contact it.
+// The node must delay its first client during that wait, instead of replying -LOADING.
 func TestWaitForAnExistingClusterDoesNotEndTheHold(t *testing.T) {
 	tier.Medium(t)
 	t.Parallel()
@@ -195,7 +197,8 @@ func (d *daemonNode) run(wantCode int, input string, args ...string) string {
 	cmd := child.Command(d.Exe, append(args, "--port", strconv.Itoa(d.Port), "--cluster-port", strconv.Itoa(d.Bus),
 		"--dir", d.Dir, "--pidfile", d.pidFile, "--logfile", d.LogFile)...)
 	cmd.Stdin = strings.NewReader(input)
-	cmd.WaitDelay = harness.WaitMax // The daemon must close the output.
+	// The daemon must close its inherited output, or CombinedOutput fails after this delay.
+	cmd.WaitDelay = harness.WaitMax
 
 	out, err := cmd.CombinedOutput()
 	if cmd.ProcessState.ExitCode() != wantCode || errors.Is(err, exec.ErrWaitDelay) {
@@ -226,7 +229,7 @@ func (d *daemonNode) quit() {
 	}
 
 	defer func() {
-		if _, err := d.pid(); err == nil { // No parent would end a daemon whose shutdown hangs.
+		if _, err := d.pid(); err == nil { // Kill a daemon whose shutdown hangs, because no parent process would do so.
 			d.t.Log("killing the daemon:", syscall.Kill(pid, syscall.SIGKILL))
 		}
 	}()
@@ -323,7 +326,8 @@ func TestNameOfTheProgramSelectsTheConventionsOfRedis(t *testing.T) {
 		discardOther := func(cmd *exec.Cmd) { cmd.Stdout = nil }
 		if isRedis {
 			version = `^Redis server v=8\.\d+\.\d+ .*foxtail`
-			mode = `mode="durable` // Redis has save points by default.
+			// Redis has save points by default, so the node is durable when it runs under the name of Redis.
+			mode = `mode="durable`
 			discardOther = func(cmd *exec.Cmd) { cmd.Stderr = nil }
 		}
 

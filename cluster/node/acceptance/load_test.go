@@ -11,13 +11,13 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/torture/load"
 )
 
-// underLoad is clients at work on a cluster while a test breaks it.
+// underLoad is a workload of clients that runs against a cluster while a test injects faults.
 type underLoad struct {
 	*load.Load
 	t *testing.T
 }
 
-// startLoad lets clients work until the returned load is ended.
+// startLoad starts clients that read and write until the returned workload is ended.
 func startLoad(t *testing.T, c *harness.Cluster) *underLoad {
 	t.Helper()
 	seed := rand.Uint64()
@@ -26,8 +26,8 @@ func startLoad(t *testing.T, c *harness.Cluster) *underLoad {
 	return &underLoad{load.Start(opt), t}
 }
 
-// waitProgress waits until n more writes of a client that retries came through. The time limit applies to each
-// ten writes, so that the test detects a stall, but does not judge the speed of a busy machine.
+// waitProgress waits until n more writes of the retrying client have succeeded. The time limit applies to each ten
+// writes, so that the test detects a stall, but does not judge the speed of a busy machine.
 func (l *underLoad) waitProgress(n int64) {
 	l.t.Helper()
 	for end := l.Progress() + n; l.Progress() < end; {
@@ -41,7 +41,7 @@ func (l *underLoad) waitProgress(n int64) {
 	}
 }
 
-// end stops the clients and checks what they saw, with a last look at a node.
+// end stops the clients, and verifies their histories together with a final read of the data at node n.
 func (l *underLoad) end(n *harness.Node) {
 	l.t.Helper()
 	l.Stop()
@@ -55,7 +55,6 @@ func (l *underLoad) end(n *harness.Node) {
 	l.t.Log(r)
 }
 
-// median of durations.
 func median(d []time.Duration) time.Duration {
 	s := slices.Sorted(slices.Values(d))
 	return s[len(s)/2]

@@ -16,7 +16,8 @@ import (
 
 const lockMs = 500
 
-// guarded is a store that refuses a token below the highest that it has seen.
+// guarded simulates a resource that is protected by fencing tokens. It refuses a token below the highest that it has
+// seen.
 type guarded struct {
 	mu      sync.Mutex
 	highest int64
@@ -38,18 +39,19 @@ func (g *guarded) refusals() int {
 	return g.refused
 }
 
-// locker is a client that takes one lock again and again.
+// locker is a client that repeatedly acquires the same lock.
 type locker struct {
 	t     *testing.T
 	addrs []string
-	conn  *harness.Conn // nil: none is open
+	conn  *harness.Conn // nil if no connection is open
 	node  int
-	told  *atomic.Int64 // the highest token that any locker has got
-	given *atomic.Int64 // how many
+	told  *atomic.Int64 // the highest fencing token that any locker has received
+	given *atomic.Int64 // the number of times that any locker has acquired the lock
 	store *guarded
 }
 
-// do sends a command, and returns false if there is no reply that says more than that it must be sent again.
+// do sends a command. After a connection failure or an error reply, it switches to the next node and returns false. An
+// error reply that does not call for a retry fails the test.
 func (l *locker) do(args ...string) (v client.Value, ok bool) {
 	var err error
 	if l.conn == nil {
@@ -69,7 +71,7 @@ func (l *locker) do(args ...string) (v client.Value, ok bool) {
 	return v, false
 }
 
-// leave goes on at another node, a little later.
+// leave closes the connection, selects the next node, and pauses briefly.
 func (l *locker) leave() {
 	if l.conn != nil {
 		l.conn.Close()
@@ -78,7 +80,8 @@ func (l *locker) leave() {
 	time.Sleep(10 * time.Millisecond)
 }
 
-// once takes the lock and writes to the store. It may sleep past its time before that, or die with the lock.
+// once acquires the lock and writes to the store. At random, it first sleeps until the lock has expired, or abandons
+// the lock like a crashed client.
 func (l *locker) once() {
 	before := l.told.Load()
 	v, ok := l.do("LOCK", "lock", strconv.Itoa(lockMs), "BLOCK", "2000")
@@ -93,9 +96,9 @@ func (l *locker) once() {
 	l.given.Add(1)
 	token := strconv.FormatInt(v.Int, 10)
 	switch rand.IntN(50) {
-	case 0: // it dies
+	case 0: // Simulate a client that crashes while it holds the lock.
 		return
-	case 1: // it is paused, and does not know
+	case 1: // Simulate a client that is paused until after its lock has expired.
 		time.Sleep(2 * lockMs * time.Millisecond)
 	case 2, 3, 4:
 		l.do("SET", "lock", token, "IFEQ", token, "PX", strconv.Itoa(lockMs))
@@ -104,8 +107,8 @@ func (l *locker) once() {
 	l.do("DELIFEQ", "lock", token)
 }
 
-// TestLocksHold kills and pauses leaders while 50 clients take one lock. The log says who has held it: never two at a
-// time, and with tokens that rise.
+// The test kills and pauses leaders while 50 clients compete for one lock. The change stream must show that two clients
+// never held the lock at the same time, and that the fencing tokens increased.
 func TestLocksHold(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -147,7 +150,8 @@ func TestLocksHold(t *testing.T) {
 		}
 		c.WaitReady()
 	}
-	for tries := 0; store.refusals() == 0 && tries < 100; tries++ { // chance decides when a holder is paused
+	// Holders pause at random, so continue until the store has refused a stale token.
+	for tries := 0; store.refusals() == 0 && tries < 100; tries++ {
 		progress(20)
 	}
 	done.Store(true)
@@ -159,7 +163,7 @@ func TestLocksHold(t *testing.T) {
 	}
 }
 
-// checkHolders reads from the stream of changes who has held the lock.
+// checkHolders checks the sequence of the lock's holders in the change stream, and returns their number.
 func checkHolders(t *testing.T, c *harness.Cluster) (holders int) {
 	conn, err := harness.Dial(c.Leader().Addr())
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// movesFrom returns what FOXTAIL SHARDS says of databases that leave a shard.
+// movesFrom returns the progress lines of FOXTAIL SHARDS for the databases that are moving away from a shard.
 func movesFrom(t *testing.T, n *harness.Node, shard int) (text string) {
 	t.Helper()
 	v, err := harness.Ask(n.Addr(), "FOXTAIL", "SHARDS")
@@ -28,7 +28,7 @@ func movesFrom(t *testing.T, n *harness.Node, shard int) (text string) {
 	return text
 }
 
-// shardOfMoving returns the shard that has the database that moves; 0: none is named.
+// shardOfMoving returns the shard on which FOXTAIL SHARDS lists movingDB, or 0 if the reply names none.
 func shardOfMoving(n *harness.Node) int {
 	v, err := harness.Ask(n.Addr(), "FOXTAIL", "SHARDS")
 	if err != nil {
@@ -44,7 +44,8 @@ func shardOfMoving(n *harness.Node) int {
 	return 0
 }
 
-// recoverLast makes the last node of a cluster of two shards the only one of its shard, as the others of that are lost.
+// recoverLast kills two of the three nodes of shard 2, removes them, and runs foxtail recover on the remaining node,
+// c.Nodes[5].
 func recoverLast(t *testing.T, c *harness.Cluster) {
 	t.Helper()
 	last := c.Nodes[5]
@@ -77,8 +78,8 @@ func recoverLast(t *testing.T, c *harness.Cluster) {
 	last.Start()
 }
 
-// A database has moved while one node of its new shard heard nothing. That node is the only one left, and the database
-// returns with all keys.
+// A database moves to shard 2 while one node of that shard is paused and receives none of the keys. The other two nodes
+// are then lost. After a recovery from the node that was paused, the database must still have all its keys.
 func TestDatabaseReturnsFromALostShard(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -107,7 +108,8 @@ func TestDatabaseReturnsFromALostShard(t *testing.T) {
 	inMovingDB(t, c.Nodes[1], []string{"SET", "new", "1"})
 }
 
-// askMoving runs a command in the database that moves, which may be out of reach.
+// askMoving runs a command in movingDB. It returns errors instead of failing the test, because the database may be
+// unavailable.
 func askMoving(n *harness.Node, args ...string) (v client.Value, err error) {
 	c, err := harness.Dial(n.Addr())
 	if err != nil {
@@ -120,8 +122,8 @@ func askMoving(n *harness.Node, args ...string) (v client.Value, err error) {
 	return v, err
 }
 
-// The only node that is left has all keys, and lacks the last step of the move. Nothing that the old shard has
-// acknowledged is lost.
+// The only survivor of the target shard has received all keys of a moving database, but has missed the last step of the
+// move. After the recovery, no write that the source shard has acknowledged may be lost.
 func TestSurvivorMissingLastMoveStepLosesNoWrites(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -130,9 +132,9 @@ func TestSurvivorMissingLastMoveStepLosesNoWrites(t *testing.T) {
 	inMovingDB(t, c.Nodes[0], manyKeys(keys)...)
 	var stop atomic.Bool
 	var writers sync.WaitGroup
-	var acked, before [4]atomic.Int64 // before: surely by the old shard
+	var acked, before [4]atomic.Int64 // before counts the writes that were certainly acknowledged by the source shard.
 	for i := range acked {
-		writers.Go(func() { // so much that the database does not leave at once
+		writers.Go(func() { // These large writes keep the move from finishing at once.
 			conn, err := harness.Dial(c.Nodes[i%3].Addr())
 			if err != nil {
 				t.Error(err)

@@ -44,7 +44,7 @@ func TestHangingArchiveStopsOnlyTheArchive(t *testing.T) {
 	mount := t.TempDir()
 	hangDirectory(t, mount)
 
-	// The line end is what an environment file from Windows leaves.
+	// The archive's path ends in \r, as it would if it came from an environment file with Windows line endings.
 	httpPort := strconv.Itoa(harness.FreePort(t))
 	n := harness.NewNode(t, "node", "--archive", mount+"/fox\r", "--http-port", httpPort,
 		"--enable-protected-configs", "yes", "--save", "3600", "1")

@@ -66,7 +66,8 @@ func (n monitoredNode) expectPage(url string, status int, mention string) {
 // errorCounter matches the counters of errors in INFO that are not zero.
 var errorCounter = regexp.MustCompile(`(total_error_replies:|errorstat_\w+:count=|(rejected|failed)_calls=)[1-9]\d*`)
 
-// expectErrors compares the entries of ACL LOG and the counters of errors with the sorted list want, and resets both.
+// expectErrors checks that the entries of ACL LOG and the nonzero error counters of INFO equal the sorted list want. It
+// then resets the log and the counters.
 func (n monitoredNode) expectErrors(after string, want ...string) {
 	n.t.Helper()
 	got := errorCounter.FindAllString(n.do("INFO everything").Str, -1)

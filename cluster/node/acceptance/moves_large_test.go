@@ -11,7 +11,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// A key moves in pieces. In thorough runs, the leader of the shard that gets it is killed meanwhile.
+// A large key moves between shards in several pieces. In the slow tier, the leader of the target shard is killed during
+// the move.
 func TestLargeKeyMoves(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -43,7 +44,7 @@ func TestLargeKeyMoves(t *testing.T) {
 	}
 }
 
-// hasUsedMemory returns an error unless INFO shows at least so many bytes.
+// hasUsedMemory returns an error unless the node's used_memory is at least bytes.
 func hasUsedMemory(n *harness.Node, bytes int) error {
 	v, err := harness.Ask(n.Addr(), "INFO", "memory")
 	if err != nil {

@@ -22,11 +22,12 @@ import (
 // movingDB is the database that moves in these tests.
 const movingDB = "3"
 
-// movedWriter appends numbers to a list, at any node, and notes which were acknowledged.
+// movedWriter is a client that appends increasing numbers to a list in movingDB through any node, and records the
+// acknowledged numbers.
 type movedWriter struct {
 	key     string
 	acked   []int
-	longest time.Duration // between two replies
+	longest time.Duration // the longest time between two replies
 	failed  int
 }
 
@@ -60,7 +61,7 @@ func (w *movedWriter) run(nodes []*harness.Node, stop *atomic.Bool) {
 	}
 }
 
-// check finds each acknowledged number once, and in order.
+// check verifies that the list contains each acknowledged number exactly once and in order.
 func (w *movedWriter) check(t *testing.T, n *harness.Node) {
 	t.Helper()
 	var got []int
@@ -102,7 +103,7 @@ func checkAppends(got, acked []int) error {
 }
 
 func TestCheckAppends(t *testing.T) {
-	acked := []int{0, 2, 3} // the outcome of 1 is unknown
+	acked := []int{0, 2, 3} // The outcome of write 1 is unknown.
 	for _, got := range [][]int{{0, 2, 3}, {0, 1, 2, 3}, {0, 2, 1, 3}, {0, 2, 3, 1}} {
 		if err := checkAppends(got, acked); err != nil {
 			t.Errorf("%v: %v", got, err)
@@ -115,7 +116,7 @@ func TestCheckAppends(t *testing.T) {
 	}
 }
 
-// moveDB moves the database, and waits until the cluster says that it is there.
+// moveDB moves movingDB to the shard to, and waits until the move has finished.
 func moveDB(t *testing.T, n *harness.Node, to int) {
 	t.Helper()
 	harness.Within(t, harness.WaitMax, "FOXTAIL MOVE", func() error {
@@ -128,7 +129,7 @@ func moveDB(t *testing.T, n *harness.Node, to int) {
 	waitMoved(t, n)
 }
 
-// waitMoved waits until nothing moves.
+// waitMoved waits until no move between shards is in progress.
 func waitMoved(t *testing.T, n *harness.Node) {
 	t.Helper()
 	if err := process.WaitMoves(n.Addr()); err != nil {
@@ -136,7 +137,7 @@ func waitMoved(t *testing.T, n *harness.Node) {
 	}
 }
 
-// writeWhileMoving starts some writers. stop waits for them.
+// writeWhileMoving starts four writers to movingDB. The function stop ends the writers and waits for them.
 func writeWhileMoving(c *harness.Cluster) (writers []movedWriter, stop func()) {
 	var over atomic.Bool
 	var all sync.WaitGroup
@@ -151,8 +152,7 @@ func writeWhileMoving(c *harness.Cluster) (writers []movedWriter, stop func()) {
 	}
 }
 
-// TestDatabaseMoveLosesAndRefusesNoWrites: a database moves to and fro while clients write to it at all nodes. No write
-// is lost, and none is refused.
+// A database moves back and forth between two shards while clients write to it through all nodes.
 //
 //ci:race
 func TestDatabaseMoveLosesAndRefusesNoWrites(t *testing.T) {
@@ -177,7 +177,8 @@ func TestDatabaseMoveLosesAndRefusesNoWrites(t *testing.T) {
 	cancelMove(t, c)
 }
 
-// cancelMove finds the database on shard 1, as that is wanted again before the move begins.
+// cancelMove requests a move to shard 2 while that shard is paused, and cancels it with a move back to shard 1. The
+// database must stay on shard 1 with its data.
 func cancelMove(t *testing.T, c *harness.Cluster) {
 	t.Helper()
 	inMovingDB(t, c.Nodes[0], []string{"SET", "a", "1"})
@@ -200,7 +201,7 @@ func cancelMove(t *testing.T, c *harness.Cluster) {
 	}
 }
 
-// TestDatabaseMovesUnderLoad: a move ends however much is written, and its clients hardly notice.
+// A move must finish even while clients write to the database as fast as they can.
 func TestDatabaseMovesUnderLoad(t *testing.T) {
 	tier.Slow(t)
 	c := harness.Start(t, 1)
@@ -210,7 +211,7 @@ func TestDatabaseMovesUnderLoad(t *testing.T) {
 	var stop atomic.Bool
 	var all sync.WaitGroup
 	var written, longest atomic.Int64
-	for i := range 6 { // the last two write to a database that stays, which the move must leave out
+	for i := range 6 { // The last two clients write to database 5, which must not move.
 		all.Go(func() { writeBatches(t, c.Nodes[i%2], []string{movingDB, "5"}[i/4], i, &stop, &written, &longest) })
 	}
 	for i := range rounds(2, 4, 4) {
@@ -222,7 +223,8 @@ func TestDatabaseMovesUnderLoad(t *testing.T) {
 	stop.Store(true)
 	all.Wait()
 	moveDB(t, n, 2)
-	if err := n.Stop(); err != nil { // it reads its log from the beginning, where the shard had no database
+	// After the restart, the node replays its log from the beginning, when its shard had no database yet.
+	if err := n.Stop(); err != nil {
 		t.Fatal(err)
 	}
 	n.Start()
@@ -232,7 +234,7 @@ func TestDatabaseMovesUnderLoad(t *testing.T) {
 	}
 }
 
-// writeBatches increments a number many times per round trip, and checks each reply.
+// writeBatches sends pipelines that increment a counter until stop is set, and checks each reply.
 func writeBatches(t *testing.T, n *harness.Node, db string, client int, stop *atomic.Bool, written, longest *atomic.Int64) {
 	conn, err := process.Dial(n.Addr())
 	if err != nil {
@@ -264,7 +266,7 @@ func writeBatches(t *testing.T, n *harness.Node, db string, client int, stop *at
 	}
 }
 
-// leaderOf returns the node that leads a shard; nil: none does.
+// leaderOf returns the leader of a shard, or nil if the shard has none.
 func leaderOf(nodes []*harness.Node, shard int) *harness.Node {
 	for _, n := range nodes {
 		v, err := harness.Ask(n.Addr(), "FOXTAIL", "SHARDS")
@@ -280,8 +282,8 @@ func leaderOf(nodes []*harness.Node, shard int) *harness.Node {
 	return nil
 }
 
-// TestDatabaseMovesWhileLeadersDie: a leader of either shard is killed at any point of a move. The move ends, and no
-// acknowledged write is lost.
+// The leader of the source shard or of the target shard is killed at a random point of a move. The move must finish,
+// and no acknowledged write may be lost.
 func TestDatabaseMovesWhileLeadersDie(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -293,12 +295,13 @@ func TestDatabaseMovesWhileLeadersDie(t *testing.T) {
 	for i := range rounds(2, 6, 6) {
 		harness.Within(t, harness.WaitMax, "a move begins", func() error {
 			_, err := harness.Ask(c.Nodes[0].Addr(), "FOXTAIL", "MOVE", "DB", movingDB, "TO", strconv.Itoa(2-i%2))
-			if err != nil && (strings.Contains(err.Error(), "is moving") || strings.Contains(err.Error(), "is on shard")) { // the try before, of unknown outcome, has begun it
+			// These errors mean that an earlier attempt with an unknown outcome has started the move.
+			if err != nil && (strings.Contains(err.Error(), "is moving") || strings.Contains(err.Error(), "is on shard")) {
 				return nil
 			}
 			return err
 		})
-		time.Sleep(time.Duration(rand.IntN(300)) * time.Millisecond) // any point of it
+		time.Sleep(time.Duration(rand.IntN(300)) * time.Millisecond) // Choose a random point of the move.
 		if n := leaderOf(c.Nodes, 1+rand.IntN(2)); n != nil {
 			n.Kill()
 			n.Start()
@@ -317,7 +320,7 @@ func TestDatabaseMovesWhileLeadersDie(t *testing.T) {
 	}
 }
 
-// inMovingDB runs commands in the database that moves, and returns the last reply.
+// inMovingDB runs commands in movingDB, and returns the last reply.
 func inMovingDB(t *testing.T, n *harness.Node, commands ...[]string) (v client.Value) {
 	t.Helper()
 	c, err := process.Dial(n.Addr())
@@ -334,7 +337,7 @@ func inMovingDB(t *testing.T, n *harness.Node, commands ...[]string) (v client.V
 	return v
 }
 
-// manyKeys returns the commands that make so many keys in the database that moves.
+// manyKeys returns MSET commands that create n keys, in batches of 1,000.
 func manyKeys(n int) (commands [][]string) {
 	for i := 0; i < n; i += 1000 {
 		args := []string{"MSET"}

@@ -8,7 +8,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// One, two, three: nodes join under load.
+// The cluster grows from one node to three while clients read and write.
 func TestNodesJoinUnderLoad(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -31,8 +31,6 @@ func TestNodesJoinUnderLoad(t *testing.T) {
 	l.end(c.Nodes[2])
 }
 
-// What one node acknowledged is there after kill -9.
-//
 //ci:race
 func TestSingleNodeKeepsAcknowledgedWritesAfterKill(t *testing.T) {
 	t.Parallel()
@@ -79,8 +77,8 @@ func TestBadDirectiveStopsTheStart(t *testing.T) {
 	}
 }
 
-// In memory mode a node that ends has lost its log, and its vote: it comes back
-// as a new member, and gets everything from the others.
+// An in-memory node loses its log and its Raft state when it is killed. It must rejoin as a new member, and receive all
+// data from the other nodes.
 //
 //ci:race
 func TestMemoryModeNodeComesBackAsNewMember(t *testing.T) {

@@ -14,19 +14,20 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// notNow are replies after which a client asks again.
+// notNow lists the error codes after which a client retries its command.
 var notNow = map[string]bool{"UNCERTAIN": true, "MASTERDOWN": true, "LOADING": true}
 
-// retrier is a client that sends each INCR until it gets a reply, each time to another node.
+// retrier is a client that retries each INCR with ONCE until it gets a reply, and switches to another node for each
+// retry.
 type retrier struct {
 	addrs   []string
 	session string
 	number  int
-	conn    *harness.Conn // nil: none is open
-	node    int           // where it leads
+	conn    *harness.Conn // nil if no connection is open
+	node    int           // the index in addrs of the current node
 }
 
-// incr counts with the next number, and returns the reply and how often it was sent.
+// incr increments key under the session's next sequence number. It returns the reply and the number of attempts.
 func (r *retrier) incr(key string, last time.Time) (reply int64, sent int, err error) {
 	for r.number++; ; sent++ {
 		switch v, failed := r.ask(key); {
@@ -48,7 +49,8 @@ func (r *retrier) ask(key string) (v client.Value, err error) {
 		}
 	}
 	command := []string{"ONCE", r.session, strconv.Itoa(r.number), "INCR", key}
-	if rand.IntN(10) == 0 { // the reply is lost, and mostly comes after the commit
+	// Simulate a lost reply by closing the connection after sending. The command usually commits nevertheless.
+	if rand.IntN(10) == 0 {
 		if err := r.conn.Send(command...); err != nil {
 			return v, err
 		}
@@ -58,7 +60,7 @@ func (r *retrier) ask(key string) (v client.Value, err error) {
 	return r.conn.Do(command...)
 }
 
-// leave goes on at another node.
+// leave closes the connection, and selects another node at random.
 func (r *retrier) leave() {
 	if r.conn != nil {
 		r.conn.Close()
@@ -66,8 +68,8 @@ func (r *retrier) leave() {
 	r.conn, r.node = nil, (r.node+1+rand.IntN(len(r.addrs)-1))%len(r.addrs)
 }
 
-// TestRetriesRunOnce kills leaders while clients count. Whoever gets no reply asks another node again, and all get the
-// same reply.
+// The test kills leaders while clients increment new keys with ONCE. A client that gets no reply retries at another
+// node. Every reply must be 1, which proves that no command ran twice.
 func TestRetriesRunOnce(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -96,7 +98,7 @@ func TestRetriesRunOnce(t *testing.T) {
 					continue
 				}
 				r.leave()
-				r.number-- // once more, though there was a reply
+				r.number-- // Repeat the command although it has succeeded. The reply must be the same.
 				if reply, _, err = r.incr(key, time.Now().Add(harness.WaitMax)); err != nil || reply != 1 {
 					t.Errorf("%s: asked again, the reply is %d, %v", key, reply, err)
 					return
@@ -109,7 +111,8 @@ func TestRetriesRunOnce(t *testing.T) {
 		for from := calls.Load(); !t.Failed() && calls.Load() < from+n; time.Sleep(time.Millisecond) {
 		}
 	}
-	for i := 0; i < rounds(1, 3, 30) || again.Load() == 0 && i < 10; i++ { // a kill may meet no call
+	// A kill may interrupt no command, so continue until a client has had to retry.
+	for i := 0; i < rounds(1, 3, 30) || again.Load() == 0 && i < 10; i++ {
 		progress(200)
 		leader := c.Leader()
 		leader.Kill()

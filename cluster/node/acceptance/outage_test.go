@@ -13,7 +13,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// sendText writes requests in the inline form.
+// sendText writes raw inline commands to a connection.
 func sendText(t *testing.T, c net.Conn, requests string) {
 	t.Helper()
 	if _, err := io.WriteString(c, requests); err != nil {
@@ -31,7 +31,7 @@ func dialPlain(t *testing.T, n *harness.Node) net.Conn {
 	return c
 }
 
-// expectText reads exactly the given replies.
+// expectText reads len(want) bytes from a connection, and fails the test unless they equal want.
 func expectText(t *testing.T, c net.Conn, want string) {
 	t.Helper()
 	got := make([]byte, len(want))
@@ -59,7 +59,8 @@ func TestResumedNodeRunsNothingForClientsThatHaveLeft(t *testing.T) {
 	worker := block(t, paused, "BRPOP", "jobs", "0")
 
 	paused.Pause()
-	resumeAt := time.After(1500 * time.Millisecond) // A pause counts from two election timeouts.
+	// A node treats only a gap of at least two election timeouts as a pause.
+	resumeAt := time.After(1500 * time.Millisecond)
 	departing["backlog"] = dialPlain(t, paused)
 	for name, conn := range departing {
 		sendText(t, conn, "RPUSH stale "+name+"\r\n")

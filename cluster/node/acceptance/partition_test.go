@@ -16,8 +16,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
 
-// Database 0 is cut, and half of it moves to another shard, while clients use it. They find all keys, whether they know
-// of slots or not.
+// Database 0 is partitioned by hash slot, and half of the slots move to another shard, while clients read and write.
+// Both a plain client and a cluster-mode client must find all keys.
 func TestPartitioningKeepsAllKeysReachable(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, 0)
@@ -76,7 +76,7 @@ func TestPartitioningKeepsAllKeysReachable(t *testing.T) {
 	if whole := plain.DBSize(ctx).Val(); sum != all || whole != all || found != all {
 		t.Errorf("%d keys were written: the shards have %d, DBSIZE says %d, and SCAN finds %d", all, sum, whole, found)
 	}
-	scanned := int64(0) // at one node, which has half of the slots
+	scanned := int64(0) // CLUSTERSCAN at one node must find all keys, although that node has only half of the slots.
 	for cursor, isFirst := "0", true; isFirst || cursor != "0"; isFirst = false {
 		v, err := harness.Ask(ports[0], "CLUSTERSCAN", cursor, "COUNT", "1000")
 		if err != nil || len(v.Elems) != 2 {

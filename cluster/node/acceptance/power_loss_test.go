@@ -8,9 +8,9 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// All machines lose power at once, again and again, and then a follower alone. With everysec the last
-// writes may be gone, but what two disks had is there. All nodes come back by themselves,
-// with the same data.
+// All nodes lose power at once, repeatedly, and then one follower alone. With appendfsync everysec, the latest writes
+// may be lost, but a write that WAITAOF has confirmed on two disks must survive. All nodes must recover by themselves
+// and have the same data.
 //
 //ci:race
 func TestEverysecClusterConvergesAfterPowerLoss(t *testing.T) {

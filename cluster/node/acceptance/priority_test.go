@@ -12,8 +12,9 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// The preferred node gets the leadership while a client writes, and gets it back after kill -9. The nodes keep their
-// data in memory, because a disk that stalls on a busy machine rightly delays the handover.
+// The node with the highest leader-priority becomes the leader while a client writes, and again after it is killed and
+// restarted. The nodes run in memory, because a disk that stalls on a busy machine would legitimately delay the
+// transfer.
 func TestPreferredNodeGainsAndRegainsLeadership(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()

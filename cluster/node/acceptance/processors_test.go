@@ -11,8 +11,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// Nodes on different processors make the same state of one log. They compare it themselves, and one
-// that differs stops.
+// One node runs on an emulated arm64 CPU, and must compute the same state from the log as the other nodes. The nodes'
+// own consistency check verifies that, and would stop a node that diverged.
 func TestMixedArchitecturesReachSameState(t *testing.T) {
 	tier.Slow(t)
 	const emulator = "qemu-aarch64"
@@ -54,7 +54,7 @@ func TestMixedArchitecturesReachSameState(t *testing.T) {
 	}
 	for i, n := range c.Nodes {
 		n.WaitFor("two comparisons, as the first may have begun earlier", func() error {
-			do(t, n, "INCR", "entries") // a comparison needs an entry
+			do(t, n, "INCR", "entries") // A consistency check runs only after a new log entry.
 			if got := stateChecks(t, n) - before[i]; got < 2 {
 				return fmt.Errorf("%d", got)
 			}
@@ -63,7 +63,7 @@ func TestMixedArchitecturesReachSameState(t *testing.T) {
 	}
 }
 
-// stateChecks returns how often a node's state was that of the majority.
+// stateChecks returns the number of consistency checks in which the node's state matched that of the majority.
 func stateChecks(t *testing.T, n *harness.Node) (count int) {
 	t.Helper()
 	_, after, _ := strings.Cut(do(t, n, "INFO", "raft"), "raft_state_checks:")

@@ -8,7 +8,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// subscriber is a connection that listens.
+// subscriber is a connection that has subscribed to Pub/Sub channels.
 type subscriber struct {
 	t *testing.T
 	*harness.Conn
@@ -31,7 +31,7 @@ func subscribe(t *testing.T, n *harness.Node, words ...string) subscriber {
 	return s
 }
 
-// next is the last element of the next message.
+// next waits for the next message, and returns its last element, which is the payload.
 func (s subscriber) next() string {
 	s.t.Helper()
 	v, err := s.Receive()
@@ -44,8 +44,8 @@ func (s subscriber) next() string {
 	return v.Elems[len(v.Elems)-1].Str
 }
 
-// Any node's message reaches the subscribers of all nodes, in the order of its
-// connection, from inside of MULTI as well.
+// A message that is published at any node, also inside MULTI, reaches the subscribers on all nodes. The messages of one
+// connection arrive in order.
 func TestPublishAcrossNodes(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -92,13 +92,13 @@ func TestPublishAcrossNodes(t *testing.T) {
 	}
 
 	for _, n := range c.Nodes {
-		counted(n, 1) // by the pattern
+		counted(n, 1) // Only the subscriber of the pattern n* matches the channel n.
 	}
 	c.Nodes[1].Kill()
 	counted(c.Nodes[0], 0)
 }
 
-// A subscriber that does not read neither stops nor slows the others.
+// A subscriber that does not read is disconnected at its output buffer limit, and must not hold up other subscribers.
 func testSlowSubscriberIsCutOff(t *testing.T, c *harness.Cluster) {
 	if got := do(t, c.Nodes[0], "CONFIG", "SET", "client-output-buffer-limit", "pubsub 1mb 0 0"); got != "OK" {
 		t.Fatal(got)
@@ -111,7 +111,7 @@ func testSlowSubscriberIsCutOff(t *testing.T, c *harness.Cluster) {
 	}
 	defer pub.Close()
 	message := make([]byte, 256<<10)
-	for i := range 100 { // more than sockets hold, and then the limit
+	for i := range 100 { // These messages overflow both the socket buffers and the output buffer limit.
 		if v, err := pub.Do("PUBLISH", "big", fmt.Sprintf("%d %s", i, message)); err != nil || v.IsError() {
 			t.Fatal(v, err)
 		}
@@ -119,13 +119,13 @@ func testSlowSubscriberIsCutOff(t *testing.T, c *harness.Cluster) {
 	}
 	for range 100 {
 		if _, err := slow.Receive(); err != nil {
-			return // cut off
+			return // The node has closed the connection, as expected.
 		}
 	}
 	t.Error("the slow subscriber got everything")
 }
 
-// Subscribers at every node receive once what a script publishes at any node.
+// A message that a script publishes at any node must reach the subscribers on every node exactly once.
 func testScriptsPublishAcrossNodes(t *testing.T, c *harness.Cluster) {
 	var subs []subscriber
 	for _, n := range c.Nodes {

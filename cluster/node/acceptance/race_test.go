@@ -12,8 +12,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
 
-// A node that has a data race at the start of each snapshot must fail a test with the mark ci:race. Otherwise the
-// tests on nodes with the race detector would prove nothing.
+// The test builds a node with a deliberate data race at the start of each snapshot, and checks that a test with the
+// mark ci:race then fails. Otherwise the tests that run nodes under the race detector would prove nothing.
 //
 //ci:race
 func TestPlantedRaceFailsAMarkedTest(t *testing.T) {

@@ -13,8 +13,9 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// An operator follows the log line about an entry without an end. Of the other two nodes, one returns with an empty
-// directory as advised, and one with its old directory.
+// A script with an infinite loop is in the log, and a node's log message recommends foxtail recover --before that
+// entry. The test follows this advice on one node. Of the other two nodes, one rejoins with an empty directory as
+// advised, and one with its old directory.
 func TestRecoverBeforeAnEntry(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -68,7 +69,8 @@ func TestRecoverBeforeAnEntry(t *testing.T) {
 	restoreBefore(t, filepath.Join(s.Dir, "dropped-"+index), index)
 }
 
-// restoreBefore checks that foxtail restore makes a new node from a node's directory.
+// restoreBefore checks that foxtail restore can create a new node from the data directory dir, with the state before
+// the log entry index.
 func restoreBefore(t *testing.T, dir, index string) {
 	t.Helper()
 	number, err := strconv.Atoi(index)

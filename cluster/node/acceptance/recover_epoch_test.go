@@ -11,8 +11,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// withOldMembers runs a test with old members of this version and of version 0.6, which keeps serving if it has later
-// writes. The test gets a stopped cluster, whose first node was recovered by this version.
+// withOldMembers runs test on a stopped cluster whose first node was recovered by the current version. It runs the test
+// twice: the other members have either the current version or version 0.6, which keeps serving if it has later writes.
 func withOldMembers(t *testing.T, test func(t *testing.T, recovered *harness.Node, old []*harness.Node)) {
 	for _, version := range []string{"current", "0.6"} {
 		t.Run(version, func(t *testing.T) {
@@ -41,7 +41,8 @@ func withOldMembers(t *testing.T, test func(t *testing.T, recovered *harness.Nod
 	}
 }
 
-// awaitOwner waits until all nodes have the data from before the recovery, and one value of the key "owner".
+// awaitOwner waits until every node has the key that was written before the recovery, and has the value want in the key
+// "owner".
 func awaitOwner(want string, nodes ...*harness.Node) {
 	for _, n := range nodes {
 		n.WaitFor("the owner "+want, func() error {
@@ -58,7 +59,8 @@ func awaitOwner(want string, nodes ...*harness.Node) {
 func awaitStatus(t *testing.T, n *harness.Node, text string, isWanted bool) {
 	t.Helper()
 	n.WaitFor("the status", func() error {
-		out, _ := child.Command(harness.Binary(t), "status", n.Addr()).CombinedOutput() // problems change the exit code
+		// Ignore the exit code, which is nonzero whenever the status reports a problem.
+		out, _ := child.Command(harness.Binary(t), "status", n.Addr()).CombinedOutput()
 		if strings.Contains(strings.Join(strings.Fields(string(out)), " "), text) != isWanted {
 			return fmt.Errorf("want %v for the presence of %q in:\n%s", isWanted, text, out)
 		}
@@ -92,8 +94,8 @@ func TestOldMembersRejoinARecoveredNode(t *testing.T) {
 	})
 }
 
-// The old members are started first, and accept a write. They stop serving when the recovered node starts, and keep
-// their data, which the operator then chooses.
+// The two members that were not recovered start first, form a quorum, and accept a write. When the recovered node
+// starts, they must stop serving but keep their data. The operator then chooses their side.
 func TestOldQuorumWaitsForTheOperator(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -135,7 +137,8 @@ func TestOldQuorumWaitsForTheOperator(t *testing.T) {
 	})
 }
 
-// The cluster works again after it has lost everything, so only the record of the loss tells an operator.
+// An in-memory cluster works normally after a restart of all nodes has lost its data. The operator could miss the loss,
+// so INFO and the status report it until RAFT ACKNOWLEDGE.
 func TestEmptyRestartIsReportedUntilAcknowledged(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()

@@ -9,8 +9,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// The operator insists on a survivor that has missed the partitioning. The status must name the unavailable slots, and
-// its remedy must bring all keys back.
+// The operator forces a recovery from a survivor that has missed the partitioning of database 0. The status must name
+// the unavailable slots, and the remedy that it suggests must bring all keys back.
 func TestStatusLeadsOutOfAMissedPartitioning(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -18,7 +18,8 @@ func TestStatusLeadsOutOfAMissedPartitioning(t *testing.T) {
 	t.Run("shard 2 is stopped", func(t *testing.T) { missPartitioning(t, 3) })
 }
 
-// missPartitioning runs the test with the given number of stopped nodes in shard 2 during the recovery.
+// missPartitioning runs the scenario of a survivor that has missed the partitioning, with stoppedCount nodes of shard 2
+// stopped during the recovery.
 func missPartitioning(t *testing.T, stoppedCount int) {
 	c := startShards(t)
 	survivor := c.Nodes[2]

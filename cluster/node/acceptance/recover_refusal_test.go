@@ -10,7 +10,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// The command has no password, and no member replies while it is frozen. It must find the quorum all the same.
+// foxtail recover must refuse while the other members may still have a quorum. That must hold although the command has
+// no password for them, and also while they are frozen and do not reply.
 func TestRecoverRefusesBesideAQuorum(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -48,7 +49,8 @@ func TestRecoverRefusesBesideAQuorum(t *testing.T) {
 	refuses(" (accepts connections, but hangs")
 }
 
-// The command has no client certificate either.
+// foxtail recover must detect the running members and refuse, although it has no client certificate for their TLS
+// ports.
 func TestRecoverRefusesBesideAQuorumWithTLS(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()

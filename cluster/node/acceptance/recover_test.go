@@ -16,15 +16,15 @@ import (
 func recoverDir(t *testing.T, wantCode int, args ...string) string {
 	t.Helper()
 	cmd := child.Command(harness.Binary(t), append([]string{"recover"}, args...)...)
-	out, _ := cmd.CombinedOutput() // the exit code is looked at
+	out, _ := cmd.CombinedOutput() // The exit code is checked below.
 	if code := cmd.ProcessState.ExitCode(); code != wantCode {
 		t.Errorf("foxtail recover %q: exit code %d, want %d:\n%s", args, code, wantCode, out)
 	}
 	return string(out)
 }
 
-// Two of three machines are gone for ever: the third goes on with all it has, and gets new
-// members.
+// Two of three nodes are permanently lost. After foxtail recover, the third node must serve all its keys, users and
+// functions, and accept new members.
 func TestSurvivorIsRecovered(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, 3)
@@ -32,7 +32,7 @@ func TestSurvivorIsRecovered(t *testing.T) {
 	do(t, s, "ACL", "SETUSER", "ann", "on", ">pass", "~*", "+@all")
 	do(t, s, "FUNCTION", "LOAD", "#!lua name=mine\nredis.register_function('f', function() return 'kept' end)")
 	do(t, s, "SET", "precious", "1")
-	do(t, s, "GET", "precious") // so that s has it
+	do(t, s, "GET", "precious") // The read ensures that s has applied the write.
 	var gone []*harness.Node
 	for _, n := range c.Nodes {
 		if n != s {
@@ -70,7 +70,7 @@ func TestSurvivorIsRecovered(t *testing.T) {
 	}
 }
 
-// joinRecovered lets an empty node join a survivor, and checks that it has the data.
+// joinRecovered joins the empty node n to a recovered survivor, and checks that n receives the data.
 func joinRecovered(t *testing.T, n, survivor *harness.Node) {
 	t.Helper()
 	n.Join = survivor.Addr()
@@ -81,7 +81,7 @@ func joinRecovered(t *testing.T, n, survivor *harness.Node) {
 	}
 }
 
-// In memory, a survivor goes on without a restart.
+// An in-memory survivor would lose its data in a restart, so RAFT RECOVER recovers it while it runs.
 func TestSurvivorInMemoryIsRecovered(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -127,9 +127,9 @@ func TestRecoverRejectsInvalidDirectoriesAndFlags(t *testing.T) {
 	}
 }
 
-// Three of six machines are lost for ever, and with them the majority of what all shards share, and that of the first
-// shard. A node that had no vote in the one brings it back, and the last node of the shard the other, as
-// docs/operate/disaster-recovery.md says. A lost node that comes back is resynchronized.
+// Three of six nodes are permanently lost, so both the metadata Raft group and shard 1 lose their quorum. Following
+// docs/operate/disaster-recovery.md, the test recovers the metadata group from a node that was not one of its voters,
+// and shard 1 from its last node. A lost node that returns later must be resynchronized.
 func TestMetadataGroupIsRecoveredAfterQuorumLoss(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -137,7 +137,7 @@ func TestMetadataGroupIsRecoveredAfterQuorumLoss(t *testing.T) {
 	do(t, c.Nodes[0], "SET", "precious", "1")
 	do(t, c.Nodes[0], "SET", "moved", "2")
 	third, other, last := c.Nodes[2], c.Nodes[4], c.Nodes[5]
-	do(t, third, "GET", "precious") // so that it has it
+	do(t, third, "GET", "precious") // The read ensures that this node has applied the write.
 	for _, i := range []int{0, 1, 3} {
 		c.Nodes[i].Kill()
 	}
@@ -167,7 +167,8 @@ func TestMetadataGroupIsRecoveredAfterQuorumLoss(t *testing.T) {
 			t.Errorf("%s has %q", n.Name, got)
 		}
 	}
-	for _, at := range []*harness.Node{third, other} { // each lists its shard
+	// RAFT SERVER LIST shows only the members of the node's own shard.
+	for _, at := range []*harness.Node{third, other} {
 		v, err := harness.Ask(at.Addr(), "RAFT", "SERVER", "LIST")
 		if err != nil {
 			t.Fatal(err)
@@ -175,14 +176,15 @@ func TestMetadataGroupIsRecoveredAfterQuorumLoss(t *testing.T) {
 		for _, m := range v.Elems {
 			id, addr := m.Field("id").Str, m.Field("address").Str
 			if addr == c.Nodes[1].Addr() || addr == c.Nodes[3].Addr() {
-				third.WaitFor("the member is removed", func() error { // its leaders may change meanwhile: then the reply is -UNCERTAIN
+				// Retry, because the reply is -UNCERTAIN if a leader changes during the removal.
+				third.WaitFor("the member is removed", func() error {
 					_, err := harness.Ask(third.Addr(), "RAFT", "SERVER", "REMOVE", id)
 					return err
 				})
 			}
 		}
 	}
-	back := c.Nodes[0] // with its old directory
+	back := c.Nodes[0] // This lost node returns with its old directory.
 	back.Start()
 	back.WaitReady()
 	if got := do(t, back, "GET", "precious"); got != "1" {
@@ -190,7 +192,8 @@ func TestMetadataGroupIsRecoveredAfterQuorumLoss(t *testing.T) {
 	}
 }
 
-// The only node of a shard has lost its disk. Clients are told which command helps, and it does.
+// The only node of a shard has lost its disk. The error that clients get must recommend FOXTAIL ABANDON SHARD, and that
+// command must make the database usable again.
 func TestShardWithoutDataIsAbandoned(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()

@@ -16,15 +16,15 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// These tests do routine work on a node that has taken the place and the directory of a Redis server.
+// These tests cover routine operations on a node that has replaced a Redis server, and uses that server's directory.
 
 const (
-	rdbEnd = "\xff\x00\x00\x00\x00\x00\x00\x00\x00" // without a checksum
-	// rdbOfRedis has the key k with the value "redis".
+	rdbEnd = "\xff\x00\x00\x00\x00\x00\x00\x00\x00" // the end of an RDB file without a checksum
+	// rdbOfRedis is an RDB file in which the key k has the value "redis".
 	rdbOfRedis = "REDIS0009\xfa\x08used-mem\x041000\xfe\x00\x00\x01k\x05redis" + rdbEnd
-	// rdbWithIndex has no key, and a record of the search module that counts one index.
+	// rdbWithIndex is an RDB file without keys, in which the search module's record declares one index.
 	rdbWithIndex = "REDIS0011\xf7\x81\x7e\xdf\xe2\x9d\xd7\xb1\xd0\x19\x02\x01\x02\x01\x00" + rdbEnd
-	// rdbWithTimeSeries has the key sensor, of the module type TSDB-TYPE.
+	// rdbWithTimeSeries is an RDB file with the key sensor, which has the module type TSDB-TYPE.
 	rdbWithTimeSeries = "REDIS0011\xfe\x00\x07\x06sensor\x81\x4d\x20\xc1\xf9\x36\x0f\x10\x06\x02\x01\x00" + rdbEnd
 )
 
@@ -136,7 +136,8 @@ func TestStandInWithoutSavePointsNoticesAReplacedRDBFile(t *testing.T) {
 	harness.Do(t, n, "SAVE")
 	n.Kill()
 
-	// Version 0.10.0 left its file without a record. An import of that file would bring back deleted keys.
+	// Imitate version 0.10.0, which wrote dump.rdb without recording the save in last-save. The node must not import
+	// that file, because the import would bring back deleted keys.
 	if err := os.Remove(filepath.Join(n.Dir, "last-save")); err != nil {
 		t.Fatal(err)
 	}
@@ -147,7 +148,7 @@ func TestStandInWithoutSavePointsNoticesAReplacedRDBFile(t *testing.T) {
 		t.Fatal("the node warns of its own RDB file")
 	}
 
-	// Without a recorded save, the node cannot know that the file is new.
+	// Without a recorded save, the node cannot tell whether this RDB file is newer than its own data, so it only warns.
 	putDataFile(t, n, "dump.rdb", rdbOfRedis)
 	n.Start()
 	awaitFileText(t, n.LogFile, "which this node did not write")
@@ -172,7 +173,7 @@ func TestWarningOfAForeignRDBFileFollowsTheRecordOfTheLastSave(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	// Save points are switched on after a save that was not recorded.
+	// The operator enables save points after a save that the node did not record.
 	withoutSavePoints := n.Args
 	n.Args = append(n.Args, "--save", "3600 1")
 	n.Start()
@@ -183,7 +184,8 @@ func TestWarningOfAForeignRDBFileFollowsTheRecordOfTheLastSave(t *testing.T) {
 		t.Fatal("the node warns of its own RDB file")
 	}
 
-	// A backup of Foxtail replaces the recorded file of a stand-in.
+	// The node now runs under the name redis-server, and its recorded RDB file is replaced with one that Foxtail wrote
+	// earlier.
 	n.Args = withoutSavePoints
 	n.Exe = filepath.Join(t.TempDir(), "redis-server")
 	if err := os.Symlink(harness.Binary(t), n.Exe); err != nil {
@@ -211,7 +213,7 @@ func TestReplacedRDBFileStopsOnlyAStandInForRedis(t *testing.T) {
 		}
 	}
 
-	// Until the first save, the imported file is no replacement.
+	// Until the node's first save, the RDB file that it has imported does not count as a replaced file.
 	putDataFile(t, n, "dump.rdb", rdbOfRedis)
 	expect(standIn, "redis")
 	n.Kill()

@@ -17,7 +17,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// restNode is the rest-port of a node.
+// restNode is an HTTP client for the REST API of one node.
 type restNode struct {
 	url    string
 	client *http.Client
@@ -31,7 +31,7 @@ func addREST(t *testing.T, c *harness.Cluster, args ...string) restNode {
 	return restNode{"http://127.0.0.1:" + port, &http.Client{Transport: transport, Timeout: harness.WaitMax}}
 }
 
-// ask returns the response with its body. fields are names and values.
+// ask sends an HTTP request, and returns the response and its body. fields are alternating header names and values.
 func (n restNode) ask(method, path string, body io.Reader, fields ...string) (*http.Response, []byte, error) {
 	request, err := http.NewRequest(method, n.url+path, body)
 	if err != nil {
@@ -49,7 +49,8 @@ func (n restNode) ask(method, path string, body io.Reader, fields ...string) (*h
 	return r, got, err
 }
 
-// must asks until the outcome is known: a busy machine may hold elections.
+// must sends a request, and fails the test unless the response has the given status. It retries after a 5xx status,
+// because a busy machine may cause elections.
 func (n restNode) must(t *testing.T, status int, method, path, body string, fields ...string) (got []byte) {
 	t.Helper()
 	harness.Within(t, harness.WaitMax, method+" "+path, func() error {
@@ -65,8 +66,9 @@ func (n restNode) must(t *testing.T, status int, method, path, body string, fiel
 	return got
 }
 
-// Clients count at the followers while the leader is killed. No connection breaks, so a library would repeat nothing:
-// each request has counted, has not, or says that it does not know. With an Idempotency-Key, each counts once.
+// Clients increment counters through the followers while the leader is killed. No connection breaks, so an HTTP library
+// would not retry. Each response must say truthfully that the write was applied (200), was not applied (503), or has an
+// unknown outcome (504). With an Idempotency-Key, a retried write must apply exactly once.
 func TestRESTReportsAccurateOutcomesDuringFailover(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -113,7 +115,8 @@ func TestRESTReportsAccurateOutcomesDuringFailover(t *testing.T) {
 					t.Errorf("%v %s", err, text)
 					return
 				}
-				if isOpen = r.StatusCode != 200 || rand.IntN(3) == 0; !isOpen { // or as if the response was lost
+				// Retry after an error, and also after one success in three, as if that response had been lost.
+				if isOpen = r.StatusCode != 200 || rand.IntN(3) == 0; !isOpen {
 					number++
 					once.Add(1)
 				}
@@ -152,7 +155,8 @@ func TestRESTReportsAccurateOutcomesDuringFailover(t *testing.T) {
 	}
 }
 
-// A blob goes by TLS, in chunks, through a node of another shard, as a user with a token and without a certificate.
+// A user with a token but no client certificate uploads a large value over TLS with chunked encoding. The node that
+// receives the request belongs to a different shard than the key.
 //
 //ci:race
 func TestRESTByTLSAtAnotherShard(t *testing.T) {
@@ -187,7 +191,8 @@ func TestRESTByTLSAtAnotherShard(t *testing.T) {
 		t.Errorf("got %d bytes of %d", len(got), len(blob))
 	}
 	n.must(t, 304, "GET", "/kv/pictures/fox.jpg", "", append(ann, "If-None-Match", tag)...)
-	// Over one connection, whose session at the other shard must not keep the user before.
+	// Requests of different users share one HTTP connection. The connection's session on the other shard must not keep
+	// the previous request's user.
 	n.must(t, 204, "PUT", "/kv/private", "x")
 	if got := string(n.must(t, 200, "GET", "/kv/", "", ann...)); got != `{"keys":["pictures/fox.jpg"]}` {
 		t.Error(got)

@@ -17,12 +17,12 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
 
-// All nodes are restarted, one after the other, while go-redis writes: with its defaults it sees no error, whether
-// it listens for MOVING (RESP3) or not.
+// The nodes restart one at a time while go-redis writes with retries disabled. The client must see no error, both with
+// RESP3, where it receives MOVING notifications, and with RESP2.
 func TestRollingRestartCausesNoClientErrors(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, 3)
-	// Behind a name, each node is tried, the one asked for first.
+	// The dialer imitates a DNS name for all nodes. It tries the requested address first, and then every node.
 	dial := func(ctx context.Context, network, addr string) (nc net.Conn, err error) {
 		addrs := []string{addr}
 		for _, n := range c.Nodes {
@@ -61,7 +61,9 @@ func TestRollingRestartCausesNoClientErrors(t *testing.T) {
 			})
 		}
 	}
-	begun.Wait() // a connection that no request has come on yet can break
+	// Wait for every writer's first reply, because a shutdown may break a connection that has not yet carried a
+	// request.
+	begun.Wait()
 	for _, n := range c.Nodes {
 		began := time.Now()
 		if err := n.Stop(); err != nil {

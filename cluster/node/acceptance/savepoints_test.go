@@ -11,7 +11,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// The redis.conf of a package keeps the data, and the RDB file never takes the place of the newer log.
+// The redis.conf of a distribution package has "appendonly no" and relies on the default save points. A node with that
+// file must keep its data across restarts, and must never load an older dump.rdb instead of its newer log.
 func TestPackagedRedisConfigPersistsData(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -46,7 +47,8 @@ func TestPackagedRedisConfigPersistsData(t *testing.T) {
 	if strings.Contains(n.Log(), "which this node did not write") {
 		t.Errorf("it takes its own file for another's:\n%s", n.Log())
 	}
-	if err := os.WriteFile(path, saved, 0o600); err != nil { // as one would restore Redis
+	// Put the old dump.rdb back, as an operator would do to restore Redis.
+	if err := os.WriteFile(path, saved, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	startWith("killed later")
@@ -55,7 +57,8 @@ func TestPackagedRedisConfigPersistsData(t *testing.T) {
 	}
 }
 
-// A database that moves changes two files, without a write.
+// Moving a database must trigger a save point on both shards, because both RDB files become outdated although no client
+// writes.
 //
 //ci:race
 func TestSavePointsFollowADatabase(t *testing.T) {

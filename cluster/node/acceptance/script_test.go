@@ -12,8 +12,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// A script without an end stops no node: another leader takes over while it runs, and SCRIPT KILL at any
-// node undoes all that it has written.
+// A script with an infinite loop must not hang any node. A new leader is elected while the script runs, and SCRIPT KILL
+// at a node other than the original leader rolls back all of the script's writes.
 //
 //ci:race
 func TestInfiniteScriptCanBeKilledFromAnyNode(t *testing.T) {
@@ -64,8 +64,6 @@ func TestInfiniteScriptCanBeKilledFromAnyNode(t *testing.T) {
 	}
 }
 
-// SHUTDOWN does not wait for a script that never ends.
-//
 //ci:race
 func TestShutdownEndsAScript(t *testing.T) {
 	t.Parallel()

@@ -16,14 +16,14 @@ import (
 
 func (c talk) value(line string) client.Value {
 	c.t.Helper()
-	v, err := c.conn.Do(strings.Split(line, " ")...) // A tab does not end an argument.
+	v, err := c.conn.Do(strings.Split(line, " ")...) // Split only at spaces, so that an argument can contain tabs.
 	if err != nil {
 		c.t.Fatalf("%.100s: %v", line, err)
 	}
 	return v
 }
 
-// The pages of a cursor over three shards add up to the result from the time of the first page.
+// A cursor reads from three shards. Together, its pages must equal the query's result at the time of the first page.
 func TestCursorOverShardsReadsFrozenViews(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -36,7 +36,8 @@ func TestCursorOverShardsReadsFrozenViews(t *testing.T) {
 	at[0].want("FT.CREATE i SCHEMA n NUMERIC t TEXT v VECTOR FLAT 6 TYPE INT8 DIM 2 DISTANCE_METRIC L2", "OK")
 	for i := range 600 {
 		at[0].want(fmt.Sprintf("HSET d:%d n %d t %sden v %d", i, i*7%100, strings.Repeat("fox,", i%5), 10+i%90), "3")
-		at[0].want(fmt.Sprintf("HSET d:%d pad %s", i, strings.Repeat("x", 8000)), "1") // too much to be stored whole
+		// The padding makes the result too large for the cursor to store completely.
+		at[0].want(fmt.Sprintf("HSET d:%d pad %s", i, strings.Repeat("x", 8000)), "1")
 	}
 	queries := []string{
 		"* LOAD *",
@@ -49,7 +50,7 @@ func TestCursorOverShardsReadsFrozenViews(t *testing.T) {
 		"fox WITHSCORES ADDSCORES LOAD 1 __key SORTBY 1 @__score MAX 900",
 		"fox ADDSCORES SCORER BM25STD.NORM LOAD 1 __key",
 		"*=>[KNN\t90\t@v\t$q] LOAD 1 __key PARAMS 2 q 55 DIALECT 2",
-		// These sort values are so long that a message has only a part of a shard's window.
+		// These sort values are so long that the rows that one shard contributes to a page need several messages.
 		"* LOAD 1 n APPLY format('%s" + strings.Repeat("x", 50_000) + "',@n) AS s SORTBY 1 @s MAX 600 " +
 			"APPLY 1 AS s LOAD 1 __key",
 		"* LIMIT 0 0",
@@ -60,7 +61,8 @@ func TestCursorOverShardsReadsFrozenViews(t *testing.T) {
 		wholes = append(wholes, at[0].value("FT.AGGREGATE i "+query+" WITHCOUNT"))
 	}
 	at[0].value("FOXTAIL BALANCE CUT")
-	c.Nodes[0].WaitFor("every shard has documents", func() error { // Further slots move while the cursors are read.
+	// Do not wait for the end of the rebalancing, so that more slots move while the cursors are read.
+	c.Nodes[0].WaitFor("every shard has documents", func() error {
 		for _, shard := range at[0].value("FOXTAIL SHARDS").Elems {
 			if shard.Field("keys").Int < 50 {
 				return errors.New("not yet")
@@ -89,7 +91,8 @@ func TestCursorOverShardsReadsFrozenViews(t *testing.T) {
 		}
 	}
 
-	// The cursor has stored no rows, so the loss of another shard's view is an error, and never a shorter result.
+	// This cursor stores no rows, and reads from a frozen view on each shard. If another shard's node is lost, the next
+	// read must fail instead of returning an incomplete result.
 	owner := slices.IndexFunc(at, func(c talk) bool { return strings.Contains(c.say("FT.INFO i"), "global_total 1") })
 	c.Nodes[(owner+1)%3].Kill()
 	at[owner].want(fmt.Sprint("FT.CURSOR READ i ", orphan), "another shard cannot be reached")

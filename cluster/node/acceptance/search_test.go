@@ -16,7 +16,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/torture/load"
 )
 
-// Queries at all nodes are as true as reads while the leader is killed, and a node that starts again has its indexes.
+// Search queries at all nodes must be linearizable, like other reads, while the leader is killed. A restarted node must
+// have its indexes again.
 func TestQueriesStayConsistentDuringFailover(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -44,7 +45,7 @@ func TestQueriesStayConsistentDuringFailover(t *testing.T) {
 	l.end(killed)
 }
 
-// talk is a connection whose replies are texts.
+// talk is a test connection that returns each reply as a string.
 type talk struct {
 	t    *testing.T
 	conn *harness.Conn
@@ -76,7 +77,8 @@ func (c talk) want(line, part string) {
 	}
 }
 
-// Database 0 is cut while it has an index, and half of it moves. All nodes reply as before, meanwhile and afterwards.
+// Database 0 has a search index when it is partitioned and half of its slots move to another shard. All nodes must give
+// the same replies as before, both during and after the move.
 //
 //ci:race
 func TestSearchResultsSurviveSplitAndMove(t *testing.T) {
@@ -112,7 +114,7 @@ func TestSearchResultsSurviveSplitAndMove(t *testing.T) {
 		}
 	}
 	one.say("FOXTAIL BALANCE CUT")
-	one.want("FOXTAIL MOVE SLOTS 0-511 TO 2", "") // the first part, which has the definitions
+	one.want("FOXTAIL MOVE SLOTS 0-511 TO 2", "") // This first slot range also holds the index definitions.
 	within(t, harness.ManyCommitsMax, "the parts have moved", func() error {
 		same(one, two)
 		v, err := harness.Ask(c.Nodes[0].Addr(), "FOXTAIL", "SHARDS")

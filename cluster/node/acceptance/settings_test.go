@@ -8,8 +8,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// CONFIG SET of what replies and events depend on holds for all nodes, and after their restart. A node
-// that starts with another value than before changes it for all.
+// CONFIG SET of a cluster-wide directive, here notify-keyspace-events, applies to all nodes and survives their
+// restarts. A node that restarts with a changed value in its configuration changes the value for all nodes.
 func TestSharedSettingsReachAllNodesAndSurviveRestart(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()

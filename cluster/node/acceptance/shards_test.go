@@ -23,7 +23,7 @@ func startShards(t *testing.T, args ...string) *harness.Cluster {
 	return c
 }
 
-// say returns a reply, also if it is an error.
+// say runs a command, and returns the text of the reply, even if that is an error reply.
 func say(t *testing.T, n *harness.Node, args ...string) string {
 	t.Helper()
 	v, err := harness.Ask(n.Addr(), args...)
@@ -38,10 +38,11 @@ func TestTwoShards(t *testing.T) {
 	t.Parallel()
 	c := startShards(t)
 	c.Run(t, "commands", testShardCommands)
-	c.Run(t, "users", testUsersOfAllShards) // the last, as it leaves a password
+	c.Run(t, "users", testUsersOfAllShards) // This subtest must be the last, because it leaves a password set.
 }
 
-// A user who was made has access at all nodes of all shards when the reply is there, and one who was removed at none.
+// As soon as ACL SETUSER has replied, the new user can log in at every node of every shard. As soon as ACL DELUSER has
+// replied, the user can log in nowhere.
 func testUsersOfAllShards(t *testing.T, c *harness.Cluster) {
 	for i := range 5 {
 		name := fmt.Sprint("user", i)
@@ -82,11 +83,11 @@ func testUsersOfAllShards(t *testing.T, c *harness.Cluster) {
 	}
 }
 
-// FOXTAIL commands see all shards from any node.
+// The FOXTAIL commands must report on all shards, whichever node receives them.
 func testShardCommands(t *testing.T, c *harness.Cluster) {
 	do(t, c.Nodes[1], "SET", "key", "value")
 	for _, n := range c.Nodes {
-		n.WaitFor("both shards", func() error { // a node that is late is left out of a reply
+		n.WaitFor("both shards", func() error { // Retry, because the reply omits a node that answers too late.
 			v, err := harness.Ask(n.Addr(), "FOXTAIL", "SHARDS")
 			if err != nil || len(v.Elems) != 2 {
 				t.Fatalf("%s: %v, %v", n.Name, v, err)
@@ -113,7 +114,8 @@ func testShardCommands(t *testing.T, c *harness.Cluster) {
 	}
 }
 
-// Databases spread over two shards while they are in use, and come back. Then the second shard's nodes can go.
+// Databases are rebalanced over two shards while they are in use. Shard 2 is then drained, after which its nodes can be
+// removed.
 func TestBalanceAndDrain(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -195,7 +197,8 @@ func removeMember(t *testing.T, via *harness.Node, id string) {
 	})
 }
 
-// removeWithoutQuorum begins the removal of a member whose shard has no quorum, and so cannot take its vote away.
+// removeWithoutQuorum starts the removal of a member whose shard has no quorum. The shard cannot commit the change of
+// its voters, so the reply must be -UNCERTAIN.
 func removeWithoutQuorum(t *testing.T, via *harness.Node, id string) {
 	t.Helper()
 	_, err := harness.Ask(via.Addr(), "RAFT", "SERVER", "REMOVE", id)
@@ -204,7 +207,8 @@ func removeWithoutQuorum(t *testing.T, via *harness.Node, id string) {
 	}
 }
 
-// Two nodes of a shard are lost for ever, with the only other copies of a database.
+// Two of the three nodes of shard 2 are permanently lost. The shard and its database must be recoverable from the third
+// node.
 func TestRecoverShard(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()

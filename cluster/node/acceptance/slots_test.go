@@ -20,12 +20,13 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
 )
 
-// cutWriter counts up in keys of its own, in all slots, and notes what each must have.
+// cutWriter is a client that writes increasing numbers to its own keys, which are spread over all hash slots. It
+// records the range of values that each key may have.
 type cutWriter struct {
 	db      redis.UniversalClient
 	name    string
-	least   map[string]int // the last number that was acknowledged
-	most    map[string]int // the last one that was sent
+	least   map[string]int // the last acknowledged number for each key
+	most    map[string]int // the last number that was sent for each key
 	failed  int
 	longest time.Duration
 }
@@ -45,7 +46,8 @@ func (w *cutWriter) run(ctx context.Context, stop *atomic.Bool) {
 	}
 }
 
-// check reads all keys, by a client of another kind than the one that wrote them.
+// check reads all of the writer's keys through db, which is a different kind of client than the writer's, and checks
+// their values.
 func (w *cutWriter) check(t *testing.T, db redis.UniversalClient) {
 	t.Helper()
 	for key, least := range w.least {
@@ -59,8 +61,8 @@ func (w *cutWriter) check(t *testing.T, db redis.UniversalClient) {
 	}
 }
 
-// Database 0 is cut, and its slots go to and fro between two shards, while a client of Redis Cluster and a plain one
-// write. The leaders of both shards are killed meanwhile. No write is lost, and no key is there twice.
+// Database 0 is partitioned, and slots move back and forth between two shards while a cluster-mode client and a plain
+// client write. The leaders of both shards are killed meanwhile. No write may be lost, and no key may exist twice.
 func TestSlotMigrationLosesNoWritesDuringFailover(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, 0)
@@ -114,7 +116,8 @@ func moveSlots(t *testing.T, n *harness.Node, slots string, to int) {
 			}
 			isRetry = true
 
-			if moving = err != nil && strings.Contains(err.Error(), "is moving"); moving { // the node had not heard of all moves when it was asked
+			// An earlier move is still running, which the node did not yet know about when the test waited for it.
+			if moving = err != nil && strings.Contains(err.Error(), "is moving"); moving {
 				return nil
 			}
 			return err
@@ -125,7 +128,7 @@ func moveSlots(t *testing.T, n *harness.Node, slots string, to int) {
 	}
 }
 
-// checkScan finds each key once.
+// checkScan checks that SCAN returns each key exactly once.
 func checkScan(t *testing.T, db *redis.Client, writers []*cutWriter) {
 	t.Helper()
 	times := map[string]int{}

@@ -11,7 +11,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// startStallable starts nodes that can be stalled. Their election timeout is long enough for a busy machine.
+// startStallable starts nodes whose disks the test can stall. Their election timeout is long enough for a busy machine.
 func startStallable(t *testing.T, nodes int, args ...string) *harness.Cluster {
 	c := harness.Start(t, 0)
 	for range nodes {
@@ -61,7 +61,8 @@ func sendSet(t *testing.T, n *harness.Node) (reply func() string) {
 	}
 }
 
-// During a stall of all disks, nodes answer, writes wait and then succeed, and the leader stays.
+// While the disks of all nodes are stalled, the nodes must still answer ECHO, and the leader must not change. Writes
+// wait, and succeed after the stall.
 func TestSharedDiskStallDelaysWritesWithoutElection(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -77,7 +78,8 @@ func TestSharedDiskStallDelaysWritesWithoutElection(t *testing.T) {
 			end := stall(t, c.Nodes...)
 			var replies []func() string
 			const length, pause = 3 * time.Second, 300 * time.Millisecond
-			for began := time.Now(); time.Since(began) < length; time.Sleep(pause) { // this is the fault
+			// The sleeps determine the length of the stall.
+			for began := time.Now(); time.Since(began) < length; time.Sleep(pause) {
 				for _, n := range c.Nodes {
 					replies = append(replies, sendSet(t, n))
 					do(t, n, "ECHO", "alive")
@@ -96,7 +98,8 @@ func TestSharedDiskStallDelaysWritesWithoutElection(t *testing.T) {
 	}
 }
 
-// A leader whose own disk stays stalled hands over, and its client learns that the outcome is unknown.
+// A leader whose disk alone stays stalled transfers its leadership, and replies -UNCERTAIN to the write that was
+// waiting.
 //
 //ci:race
 func TestLeaderWithStalledDiskTransfersLeadership(t *testing.T) {

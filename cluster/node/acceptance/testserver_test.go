@@ -14,12 +14,13 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// foxtail testserver ends in each way that it promises, and leaves no files.
+// foxtail testserver must exit when its parent is killed, on SIGTERM, and on SHUTDOWN. It must remove its files in each
+// case.
 func TestTestserverExitsAndRemovesItsFiles(t *testing.T) {
 	tier.Medium(t)
 	t.Parallel()
 	for name, c := range map[string]struct {
-		script string // of the shell that starts it
+		script string // the shell script that starts the server
 		end    func(shell *exec.Cmd, addrs []string) error
 	}{
 		"its parent is killed": {`"$@" & wait`, func(shell *exec.Cmd, _ []string) error {
@@ -30,7 +31,7 @@ func TestTestserverExitsAndRemovesItsFiles(t *testing.T) {
 		}},
 		"SHUTDOWN": {`exec "$@"`, func(_ *exec.Cmd, addrs []string) error {
 			for _, addr := range addrs {
-				_, _ = harness.Ask(addr, "SHUTDOWN", "NOW") // which has no reply
+				_, _ = harness.Ask(addr, "SHUTDOWN", "NOW") // SHUTDOWN closes the connection without a reply.
 			}
 			return nil
 		}},
@@ -66,7 +67,7 @@ func TestTestserverExitsAndRemovesItsFiles(t *testing.T) {
 			if err := c.end(shell, addrs); err != nil {
 				t.Fatal(err)
 			}
-			rest, err := io.ReadAll(out) // which ends with the server
+			rest, err := io.ReadAll(out) // ReadAll returns when the server has exited.
 			if err != nil || !strings.HasPrefix(string(rest), "sentinel-port 127.0.0.1:") {
 				t.Errorf("after the addresses, it prints %q, %v", rest, err)
 			}

@@ -25,7 +25,7 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// authority makes certificates for a test.
+// authority is a certificate authority (CA) that issues certificates for a test.
 type authority struct {
 	t    *testing.T
 	dir  string
@@ -33,7 +33,7 @@ type authority struct {
 	cert *x509.Certificate
 	key  *ecdsa.PrivateKey
 	made int64
-	life time.Duration // of the certificates to come
+	life time.Duration // the validity period of the certificates that are issued from now on
 }
 
 func newAuthority(t *testing.T) *authority {
@@ -43,8 +43,8 @@ func newAuthority(t *testing.T) *authority {
 	return a
 }
 
-// issue makes a certificate and its key, signed by the authority, or by itself
-// if that is what is being made.
+// issue creates a certificate and its key, and returns their paths. The CA signs the certificate. The first certificate
+// is the CA's own, and is self-signed.
 func (a *authority) issue(name string) (certFile, keyFile string) {
 	a.t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -80,7 +80,7 @@ func (a *authority) issue(name string) (certFile, keyFile string) {
 	return certFile, keyFile
 }
 
-// client is the TLS of a client with a certificate of that name, or without any.
+// client returns a TLS configuration that trusts the CA. It has a client certificate for name, unless name is empty.
 func (a *authority) client(name string) *tls.Config {
 	a.t.Helper()
 	text, err := os.ReadFile(a.file)
@@ -122,7 +122,8 @@ func askTLS(addr string, cfg *tls.Config) (server string, err error) {
 	return c.ConnectionState().PeerCertificates[0].Subject.CommonName, nil
 }
 
-// startTLS starts three nodes that speak TLS with each other, and returns their TLS ports.
+// startTLS starts three nodes that use TLS for their peer connections, and returns the cluster and the nodes' TLS
+// ports.
 func startTLS(t *testing.T, ca *authority) (c *harness.Cluster, ports []string) {
 	t.Helper()
 	cert, key := ca.issue("server")
@@ -139,8 +140,8 @@ func startTLS(t *testing.T, ca *authority) (c *harness.Cluster, ports []string) 
 	return c, ports
 }
 
-// Three nodes that speak TLS with each other and with clients: strangers get
-// nowhere, big values pass, and a leader may die.
+// Three nodes use TLS for peers and clients. They must reject clients without a trusted certificate, transfer large
+// values, and survive the loss of the leader.
 //
 //ci:race
 func TestTLSClusterAuthenticatesAndSurvivesFailover(t *testing.T) {
@@ -203,8 +204,7 @@ func TestTLSClusterAuthenticatesAndSurvivesFailover(t *testing.T) {
 	}
 }
 
-// CONFIG SET takes a new certificate for new connections, and a wrong one not
-// at all.
+// CONFIG SET installs a new certificate for new connections, and rejects a certificate that does not match the key.
 //
 //ci:race
 func TestTLSCertificateIsReplaced(t *testing.T) {
@@ -233,8 +233,8 @@ func TestTLSCertificateIsReplaced(t *testing.T) {
 	expect("second")
 }
 
-// SIGHUP takes certificates from files that were replaced, and goes on with the log in a new file. It ends
-// no node.
+// On SIGHUP, a node reloads its replaced certificate files and reopens its log file after a rotation. The node must not
+// exit.
 //
 //ci:race
 func TestSIGHUPReloadsCertificatesAndReopensLog(t *testing.T) {
@@ -262,7 +262,6 @@ func TestSIGHUPReloadsCertificatesAndReopensLog(t *testing.T) {
 	}
 }
 
-// A node whose certificate has expired: the others say so in their logs.
 func TestPeersLogExpiredCertificate(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()

@@ -87,7 +87,8 @@ func upgradeAndRollBack(t *testing.T, before release) {
 	hasIndexAndVectors(t, last)
 }
 
-// hasIndexAndVectors checks that a node finds what the older version wrote, also with a query in the log.
+// hasIndexAndVectors checks that a node can query the search index and the vector set that the older version created.
+// It also runs a query inside a writing transaction, which goes through the log.
 func hasIndexAndVectors(t *testing.T, n *harness.Node) {
 	t.Helper()
 	c := talkTo(t, n.Addr())
@@ -99,7 +100,8 @@ func hasIndexAndVectors(t *testing.T, n *harness.Node) {
 	c.want("EXEC", "doc")
 }
 
-// hearsAll reports whether a node understands what the others answer to its questions, whatever their versions.
+// hearsAll returns an error unless CLIENT LIST, RAFT STATUS and FOXTAIL SHARDS at n include the answers of all nodes,
+// which may run different versions.
 func hearsAll(n *harness.Node, all []*harness.Node) error {
 	for _, other := range all {
 		conn, err := harness.Dial(other.Addr())
@@ -125,14 +127,14 @@ func hearsAll(n *harness.Node, all []*harness.Node) error {
 			return fmt.Errorf("RAFT STATUS lacks the keys of a node: %v", status)
 		}
 	}
-	// Only the leader's own answer says who leads, and its keys count.
+	// FOXTAIL SHARDS takes the leader's name and the key count only from the leader's own answer.
 	if len(shards.Elems) != 1 || shards.Elems[0].Field("leader").Null || shards.Elems[0].Field("keys").Int != 4 {
 		return fmt.Errorf("FOXTAIL SHARDS lacks the leader's answer: %v", shards)
 	}
 	return nil
 }
 
-// uses reports whether a node writes entries of a level.
+// uses returns an error unless the node reports the given cluster feature level.
 func uses(n *harness.Node, level int) error {
 	v, err := harness.Ask(n.Addr(), "INFO", "raft")
 	if err == nil && !strings.Contains(v.Str, fmt.Sprintf("raft_level:%d\r\n", level)) {
@@ -141,7 +143,7 @@ func uses(n *harness.Node, level int) error {
 	return err
 }
 
-// build builds a version of the program that git's history has.
+// build compiles foxtail at a commit from the git history, and returns the path of the binary.
 func build(t *testing.T, commit string) string {
 	t.Helper()
 	root, err := harness.ModuleRoot()

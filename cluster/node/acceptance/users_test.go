@@ -29,7 +29,7 @@ func askAs(n *harness.Node, login string, lines ...string) (reply string, err er
 	return reply, nil
 }
 
-// awaitLogin waits until a node serves a login, and the commands succeed.
+// awaitLogin waits until the node accepts the login and runs the commands in lines successfully.
 func awaitLogin(n *harness.Node, login string, lines ...string) {
 	n.WaitFor("a login as "+login, func() error {
 		_, err := askAs(n, login, append([]string{"EXISTS k"}, lines...)...)
@@ -70,10 +70,11 @@ func TestSingleNodeFollowsItsRequirepass(t *testing.T) {
 	awaitLogin(n, "default two")
 	wantWrongPassword(t, n, "default one")
 	restartWith(n)
-	n.WaitReady() // without a password
+	n.WaitReady() // The node must now accept clients without a password.
 }
 
-// The cluster forms without the user default, and the operator gets that user back without knowing any password.
+// A cluster must bootstrap although the user default is disabled. foxtail recover --reset-default-user must then
+// restore that user without the need for any password.
 func TestClusterFormsWithDefaultUserDisabled(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -115,7 +116,7 @@ func TestClusterFormsWithDefaultUserDisabled(t *testing.T) {
 	awaitLogin(c.Nodes[0], "default rescue", "ACL SETUSER admin resetpass >b")
 	awaitLogin(c.Nodes[0], "admin b", "ACL SETUSER default off")
 
-	restartWith(n, n.Args...) // the reset happens only once
+	restartWith(n, n.Args...) // This restart must not reset the user default again.
 	awaitLogin(n, "admin b", "SET k 2", "SET k 3")
 	wantWrongPassword(t, n, "default rescue")
 }
@@ -144,8 +145,8 @@ func TestRestoredClusterTakesItsOwnRequirepass(t *testing.T) {
 	}
 }
 
-// Version 0.5 keeps requirepass outside the log. The test changes other users only, so that an upgrade from that
-// version has to move the password into the log while sessions are open.
+// Version 0.5 keeps requirepass outside the log. The test changes only other users, so an upgrade from that version has
+// to move the password into the log while client sessions are open.
 func TestUpgradeKeepsUsersAndSessions(t *testing.T) {
 	tier.Slow(t)
 	for _, before := range releases {
@@ -179,7 +180,7 @@ func upgradeWithSessions(t *testing.T, older string) {
 	check := func() {
 		t.Helper()
 		for _, n := range c.Nodes {
-			awaitLogin(n, "admin a", "SET k 1") // the leader may just have changed
+			awaitLogin(n, "admin a", "SET k 1") // Retry, because the leader may just have changed.
 			for _, session := range sessions[n] {
 				session.want("SET app:k v", "OK")
 				session.want("GET app:k", "v")

@@ -15,7 +15,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// vectorOf returns the words for the vector of a number.
+// vectorOf returns the VALUES arguments of a pseudorandom vector that depends only on i.
 func vectorOf(i int) string {
 	r, text := rand.New(rand.NewPCG(1, uint64(i))), "VALUES 12"
 	for range 12 {
@@ -24,7 +24,7 @@ func vectorOf(i int) string {
 	return text
 }
 
-// addVectors adds the elements with some numbers to a set, in one pipeline.
+// addVectors adds the elements with the numbers in the range [from, to) to a vector set, in one pipeline.
 func (c talk) addVectors(key string, from, to int) {
 	c.t.Helper()
 	for i := from; i < to; i++ {
@@ -39,8 +39,8 @@ func (c talk) addVectors(key string, from, to int) {
 	}
 }
 
-// waitForLinks waits until a node has no pending links. The time to build a graph depends on its size and on the
-// machine, so the time limit applies to each decrease of the pending links, and not to the whole graph.
+// waitForLinks waits until a node has added all vectors to its graph index. The time for that depends on the graph's
+// size and on the machine, so the time limit applies to each decrease of the pending links, and not to the whole graph.
 func waitForLinks(n *harness.Node, countPending func() (int, error)) {
 	for fewest := math.MaxInt; fewest > 0; {
 		n.WaitFor("fewer pending links", func() error {
@@ -57,7 +57,8 @@ func waitForLinks(n *harness.Node, countPending func() (int, error)) {
 	}
 }
 
-// sameGraph returns the links of some elements from a number on, and approximate replies, which all nodes must share.
+// sameGraph checks that all nodes give the same replies to VLINKS for 20 elements, starting at number from, and to 20
+// approximate searches. It returns those replies.
 func sameGraph(t *testing.T, key string, from int, nodes ...*harness.Node) (graph string) {
 	t.Helper()
 	for _, n := range nodes {
@@ -84,8 +85,9 @@ func sameGraph(t *testing.T, key string, from int, nodes ...*harness.Node) (grap
 	return graph
 }
 
-// The leader is killed right after many writes. The next one goes on with their links, and all nodes have one graph:
-// also the one that starts again, and one that is restored from the log of a backup.
+// The leader is killed right after many VADDs, while it is still building the graph index. The new leader must finish
+// the graph. All nodes must then have the same graph, including the restarted node and a node that is restored from a
+// backup's log.
 //
 //ci:quiet Linking the vectors keeps all cores busy.
 func TestVectorGraphSurvivesLeaderFailure(t *testing.T) {
@@ -126,7 +128,8 @@ func TestVectorGraphSurvivesLeaderFailure(t *testing.T) {
 	}
 }
 
-// A set moves with its database, and another one with its slot. They are right at once, and get links at the new shard.
+// One vector set moves to another shard with its database, and another one with its hash slot. Exact searches must be
+// correct throughout, and the new shard must build the graph index.
 //
 //ci:quiet Linking the vectors keeps all cores busy.
 func TestVectorSetsMove(t *testing.T) {
@@ -137,7 +140,8 @@ func TestVectorSetsMove(t *testing.T) {
 		c.Add("--shard", shard, "--vector-set-links-from", "100")
 	}
 	size, client := 50_000, talkTo(t, c.Nodes[0].Addr())
-	// move adds vectors all the while, and compares the replies with those of a set that stays in database 2.
+	// The function move keeps adding and removing vectors during a move. It compares the search results with those of
+	// an identical set that stays in database 2.
 	stays := talkTo(t, c.Nodes[0].Addr())
 	stays.want("SELECT 2", "OK")
 	move := func(command string) {

@@ -22,7 +22,7 @@ func (c talk) send(commands ...[]string) {
 	}
 }
 
-// replies reads so many replies.
+// replies reads n replies, and returns them as strings.
 func (c talk) replies(n int) (texts []string) {
 	c.t.Helper()
 	for range n {
@@ -72,7 +72,8 @@ func randomWords(r *rand.Rand, n int, alphabet string) []string {
 
 const hexDigits = "0123456789abcdef"
 
-// endlessQuery fills the index i, and returns a query of it that is within all limits and takes minutes.
+// endlessQuery creates and fills the search index i, and returns a query that is within all size limits but takes
+// minutes.
 func endlessQuery(c talk) string {
 	r := rand.New(rand.NewPCG(1, 2))
 	c.want("FT.CREATE i PREFIX 1 d SCHEMA t TEXT NOSTEM", "OK")
@@ -94,13 +95,15 @@ func killWhenBusy(t *testing.T, n *harness.Node) {
 	})
 }
 
-// Long queries in the log end by their time limit and by SCRIPT KILL at a follower, and do not return with a restart.
+// Long search queries in transactions and scripts must end at their time limit, or on SCRIPT KILL at a follower. A node
+// that replays the log after a restart must not get stuck in them again.
 //
 //ci:race
 func TestLongQueriesInTheLogEnd(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
-	c := harness.Start(t, 3, "--failover-hold", "20000", "--busy-reply-threshold", "0") // for a busy machine
+	// These settings avoid timeouts and BUSY errors on a busy machine.
+	c := harness.Start(t, 3, "--failover-hold", "20000", "--busy-reply-threshold", "0")
 	followers := c.Followers()
 	client := talkTo(t, followers[0].Addr())
 	query := endlessQuery(client)
@@ -119,7 +122,8 @@ func TestLongQueriesInTheLogEnd(t *testing.T) {
 
 	// One SCRIPT KILL ends all queries of a transaction, and the commands between them run.
 	endless := []string{"FT.SEARCH", "i", query, "TIMEOUT", "0"}
-	do(t, followers[1], "DBSIZE") // else SCRIPT KILL could find the previous query there
+	// Wait until this node has applied the previous query, which SCRIPT KILL could otherwise hit.
+	do(t, followers[1], "DBSIZE")
 	reply := client.sendTransaction(incr, endless, endless, incr, endless, incr)
 	killWhenBusy(t, followers[1])
 	if got := reply(); strings.Count(got, "killed by user") != 3 || !strings.HasSuffix(got, " 5") {

@@ -10,8 +10,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// WAIT and WAITAOF tell, at any node, how many others hold a write: all while
-// all run, and only those that run while one is stopped.
+// At any node, WAIT and WAITAOF return the number of other nodes that have the write. A stopped node must not be
+// counted.
 func TestWaitCountsNodes(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -46,7 +46,8 @@ func TestWaitCountsNodes(t *testing.T) {
 		}
 		return counts
 	}
-	// timesOut asks for one node more than can reply. On a busy machine, the others may miss the timeout, too.
+	// timesOut sends a WAIT for one more node than can acknowledge, and expects the count want at the timeout. It
+	// retries, because on a busy machine the running nodes may also miss the timeout.
 	timesOut := func(n *harness.Node, ms string, want int64) {
 		t.Helper()
 		n.WaitFor("the count at a timeout", func() error {

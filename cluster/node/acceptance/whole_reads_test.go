@@ -12,7 +12,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// partitionedKeys is more than a read may examine on the event loop, so that KEYS and RANGE run in the background.
+// partitionedKeys is more keys than a read may examine on the event loop, so that KEYS and RANGE run in the background.
 const partitionedKeys = 3 * engine.ShortRead
 
 // partition fills database 0, and spreads it over two shards.
@@ -23,7 +23,8 @@ func partition(t *testing.T, n *harness.Node) {
 	waitMoved(t, n)
 }
 
-// seesAllKeys checks the reads of the whole database that partition has filled.
+// seesAllKeys checks that commands that read the whole database, such as DBSIZE, see all keys that partition has
+// written.
 func seesAllKeys(t *testing.T, n *harness.Node) {
 	t.Helper()
 	if got := do(t, n, "RANDOMKEY"); !strings.HasPrefix(got, "key:") {
@@ -46,8 +47,8 @@ func seesAllKeys(t *testing.T, n *harness.Node) {
 	}
 }
 
-// Slots move to the shard that an import reads first. An import may fail at the Redis Cluster port, where a moved key
-// gets -MOVED, but must not omit the key.
+// During an import, slots move to the shard that the import reads first, so the import could miss their keys. An import
+// through the Redis Cluster port may fail with -MOVED, but no import may succeed with a key missing.
 func TestReadsAndImportsAreCompleteWhileSlotsMove(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -89,7 +90,8 @@ func TestReadsAndImportsAreCompleteWhileSlotsMove(t *testing.T) {
 	}
 }
 
-// Version 0.9.0 neither names the slots that it has read, nor omits the slots that another shard has read.
+// Reads of a whole partitioned database must be complete when one shard still runs version 0.9.0. That version does not
+// report which slots it has read, and does not skip the slots that another shard has already read.
 func TestShardsOfMixedVersionsAnswerWholeReads(t *testing.T) {
 	tier.Slow(t)
 	older := build(t, "d3ba2f8b")
@@ -97,7 +99,8 @@ func TestShardsOfMixedVersionsAnswerWholeReads(t *testing.T) {
 		first, second := harness.NewNode(t, "shard 1"), harness.NewNode(t, "shard 2", "--shard", "2")
 		second.Join = first.Addr()
 		nodes := []*harness.Node{first, second}
-		for _, n := range nodes { // The older version cannot join a cluster that began at today's feature level.
+		// Start both nodes with the older version, which could not join a cluster at the current feature level.
+		for _, n := range nodes {
 			n.Exe = older
 			n.Start()
 			n.WaitReady()

@@ -13,8 +13,9 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
 
-// At the plain port, the node logs the directive that a cluster-mode client needs, Sentinel clients report the
-// directive that they need, and a client that detects the mode works.
+// Clients in the wrong mode connect to the plain port. For a cluster-mode client, the node's log must name
+// --cluster-client-port. A Sentinel client must get an error that names --sentinel-port. A client that detects the mode
+// by itself must work.
 func TestWrongPortErrorsSuggestDirective(t *testing.T) {
 	t.Parallel()
 	nodes := harness.Start(t, 1)

@@ -16,21 +16,21 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// foxtail runs a command of the program, which must end with an exit code.
+// foxtail runs the foxtail binary and returns its output. It fails the test unless the exit code is code.
 func foxtail(t *testing.T, code int, args ...string) string {
 	t.Helper()
 	cmd := child.Command(harness.Binary(t), args...)
-	out, _ := cmd.CombinedOutput() // the exit code is looked at
+	out, _ := cmd.CombinedOutput() // The exit code is checked below.
 	if got := cmd.ProcessState.ExitCode(); got != code {
 		t.Fatalf("foxtail %q: exit code %d, want %d:\n%s", args, got, code, out)
 	}
 	return string(out)
 }
 
-// observed is clients that write, and states of the data that another one has seen.
+// observed is a group of writing clients, with the states of the data that the test has recorded between their writes.
 type observed struct {
 	t    *testing.T
-	mu   sync.RWMutex // writers have it while they write
+	mu   sync.RWMutex // Writers hold the read lock during each write, so the write lock pauses them.
 	stop func()
 	seen []seen
 }
@@ -40,7 +40,7 @@ type seen struct {
 	state string
 }
 
-// startWriters changes 50 keys at some nodes until stop is called.
+// startWriters starts clients that send random writes to the given nodes until stop is called.
 func startWriters(t *testing.T, nodes []*harness.Node) *observed {
 	l := &observed{t: t}
 	var conns []*harness.Conn
@@ -68,7 +68,7 @@ func startWriters(t *testing.T, nodes []*harness.Node) *observed {
 	return l
 }
 
-// repeat has n clients write side by side until stop is called, or the test ends.
+// repeat calls write in a loop from n concurrent goroutines, until stop is called or the test ends.
 func repeat(t *testing.T, n int, write func(client int, r *rand.Rand) error) (stop func()) {
 	done, wg := make(chan struct{}), sync.WaitGroup{}
 	for i := range n {
@@ -96,7 +96,7 @@ func repeat(t *testing.T, n int, write func(client int, r *rand.Rand) error) (st
 
 func randomWrite(r *rand.Rand) []string {
 	key := fmt.Sprint(r.IntN(50))
-	if r.IntN(300) == 0 { // it goes through the log in parts
+	if r.IntN(300) == 0 { // This value is so large that it is split into several log entries.
 		return []string{"SET", "large", strings.Repeat(key, 1<<20)}
 	}
 	return [][]string{
@@ -107,20 +107,21 @@ func randomWrite(r *rand.Rand) []string {
 	}[r.IntN(7)]
 }
 
-// look notes the state between two writes.
+// look pauses the writers, and records the current time and the data at the node at.
 func (l *observed) look(at, leader *harness.Node) {
 	l.t.Helper()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	do(l.t, at, "INCR", "looks")
 	s := seen{time.Now(), contents(l.t, at)}
-	for time.Now().UnixMilli() <= s.at.UnixMilli() { // the next entry has another time
+	// Wait for the next millisecond, so that later log entries have a later timestamp.
+	for time.Now().UnixMilli() <= s.at.UnixMilli() {
 	}
-	do(l.t, leader, "PING") // its turn may have begun before
+	do(l.t, leader, "PING") // End the leader's current loop iteration, which may have read the clock earlier.
 	l.seen = append(l.seen, s)
 }
 
-// contents returns all keys with their values and deadlines.
+// contents returns all keys with their values and expiry times.
 func contents(t *testing.T, n *harness.Node) string {
 	t.Helper()
 	return do(t, n, "EVAL", contentsScript, "0")
@@ -132,7 +133,7 @@ const contentsScript = `local all = {}
 	end
 	return table.concat(all, '\n')`
 
-// checkRestored restores each state that was seen, by its time.
+// checkRestored restores the backup to the time of each recorded state, and compares the restored data with that state.
 func (l *observed) checkRestored(backup string) {
 	l.t.Helper()
 	for i, s := range l.seen {
@@ -147,8 +148,8 @@ func (l *observed) checkRestored(backup string) {
 	}
 }
 
-// Three nodes are backed up again and again while clients write. Each state that a client has seen since the first
-// backup can be restored.
+// A three-node cluster is backed up repeatedly while clients write. A point-in-time restore must reproduce every state
+// that the test has recorded since the first backup.
 func TestBackupUnderLoad(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -171,8 +172,6 @@ func TestBackupUnderLoad(t *testing.T) {
 	l.checkRestored(dest)
 }
 
-// A cluster whose data are in memory is backed up as any other, and restored to disks.
-//
 //ci:race
 func TestInMemoryClusterBackupRestoresToDisk(t *testing.T) {
 	t.Parallel()
@@ -192,7 +191,8 @@ func TestInMemoryClusterBackupRestoresToDisk(t *testing.T) {
 	}
 }
 
-// The user that the deploy guide makes has all rights that a backup of several pieces needs.
+// The ACL rules are those that the manual recommends for backups. The value is large enough that the backup needs
+// several requests.
 func TestDocumentedBackupUserHasSufficientPermissions(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -212,7 +212,7 @@ func TestDocumentedBackupUserHasSufficientPermissions(t *testing.T) {
 		filepath.Join(t.TempDir(), "backup"))
 }
 
-// Keys that were lost go back into the running cluster, and others stay as they are.
+// foxtail restore --keys writes the selected keys of a backup into a running cluster, and leaves other keys unchanged.
 //
 //ci:race
 func TestKeysAreRestored(t *testing.T) {
@@ -270,7 +270,8 @@ func TestKeysAreRestored(t *testing.T) {
 	foxtail(t, 64, "restore", dest, "--keys", "user:*", "--to", n.Addr(), "--dir", t.TempDir())
 }
 
-// The leader archives, and dies. The next one goes on, so that each moment can be restored.
+// The leader is killed while it archives the log. The new leader must continue the archive, so that points in time
+// before and after the failover can be restored.
 //
 //ci:race
 func TestArchivingContinuesAfterFailover(t *testing.T) {
@@ -283,7 +284,8 @@ func TestArchivingContinuesAfterFailover(t *testing.T) {
 	archived := func(mark string) {
 		t.Helper()
 		within(t, harness.WaitMax, "the archive", func() error {
-			do(t, others[0], "SET", "mark", mark) // the first ones may be in its snapshot
+			// Repeat the write, because early ones may end up in the archive's snapshot instead of its log.
+			do(t, others[0], "SET", "mark", mark)
 			out, err := child.Command(harness.Binary(t), "log", dest, "--keys", "mark").CombinedOutput()
 			if !strings.Contains(string(out), mark) {
 				return fmt.Errorf("it lacks a write: %v\n%s", err, out)

@@ -10,14 +10,16 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// Bloom filters go from one cluster to another by export, import and REPLICAOF, whatever the defaults of the target.
+// Bloom filters are copied between clusters by export, import and REPLICAOF. The target's different defaults for new
+// filters must not change the copies.
 func TestBloomFiltersAreCopied(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	from, to := startOne(t), startOne(t)
 	do(t, to, "CONFIG", "SET", "bf-initial-size", "7", "bf-error-rate", "0.2", "bf-expansion-factor", "0")
 	do(t, from, strings.Fields("BF.INSERT small CAPACITY 2 ITEMS a b c")...)
-	do(t, from, strings.Fields("BF.INSERT large CAPACITY 4000000 ITEMS a b c")...) // is restored in pieces
+	// This filter is so large that it is restored in pieces.
+	do(t, from, strings.Fields("BF.INSERT large CAPACITY 4000000 ITEMS a b c")...)
 	file := filepath.Join(t.TempDir(), "dump.rdb")
 	foxtail(t, 0, "export", "--from", from.Addr(), file)
 	foxtail(t, 0, "import", "--to", to.Addr(), file)
@@ -38,7 +40,8 @@ func TestBloomFiltersAreCopied(t *testing.T) {
 	foxtail(t, 0, verify...)
 }
 
-// A Redis replica that may lack the module keeps its data, and its log names the directive.
+// A Redis replica may lack the Bloom module, so replication stops at the first Bloom filter. The replica must keep its
+// data, and its log must name the directive repl-bloom.
 func TestReplicaWithoutBloomModuleKeepsItsData(t *testing.T) {
 	tier.Medium(t)
 	t.Parallel()

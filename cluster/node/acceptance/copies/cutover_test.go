@@ -13,7 +13,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// REPLICAOF NO ONE replies OK when the cluster has the data of its source, or when nothing is there to have.
+// REPLICAOF NO ONE replies OK only if the cluster has a complete copy of the Redis primary, or if nothing listens at
+// the primary's address. REPLICAOF NO WAIT abandons the migration without a copy.
 //
 //ci:race
 func TestCutoverRequiresCompletedFullSync(t *testing.T) {
@@ -52,7 +53,7 @@ func TestCutoverRequiresCompletedFullSync(t *testing.T) {
 	expect("OK", "SET", "k", "new")
 }
 
-// cutOver sends REPLICAOF NO with the word ONE or WAIT, and returns an error reply as an error.
+// cutOver sends REPLICAOF NO ONE or REPLICAOF NO WAIT, depending on word. It returns an error reply as an error.
 func cutOver(t *testing.T, addr, word string) error {
 	t.Helper()
 	c := dial(t, addr)
@@ -67,7 +68,8 @@ func cutOver(t *testing.T, addr, word string) error {
 	return nil
 }
 
-// Redis accepts one more write after each fault.
+// In each case, the replication link suffers a fault, and the Redis primary then accepts one more write. The cutover
+// must be refused unless the cluster receives that write or nothing listens at the primary's address.
 func TestCutoverNeedsProofOfTheLastWrite(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -83,8 +85,8 @@ func TestCutoverNeedsProofOfTheLastWrite(t *testing.T) {
 		name, word string
 		deniesInfo bool
 		fault      fault
-		refusal    string // empty for the reply OK
-		value      string // the key's value in the cluster after OK
+		refusal    string // a part of the expected error, or empty if the reply must be OK
+		value      string // the key's expected value in the cluster after a successful cutover
 	}{
 		{"long stall", "ONE", false, stalls(stallsEverything, time.Hour), unconfirmed, ""},
 		{"stuck stream", "ONE", false, stalls(stallsReplication, time.Hour), unconfirmed, ""},
@@ -126,7 +128,8 @@ func TestCutoverNeedsProofOfTheLastWrite(t *testing.T) {
 	}
 }
 
-// wantResumedCutover repeats a failed cutover, which must fetch the value "last" without a full synchronization.
+// wantResumedCutover resumes replication after a failed cutover, and cuts over again. The node must receive the value
+// "last" without a full synchronization.
 func wantResumedCutover(t *testing.T, n *harness.Node, from string) {
 	t.Helper()
 	wantTexts(t, replyOf(n.Addr(), "SET", "k", "early")(), "READONLY")

@@ -17,7 +17,7 @@ import (
 
 func startOne(t *testing.T) *harness.Node { return harness.Start(t, 1).Nodes[0] }
 
-// waitForText waits until something that is asked again and again has a text.
+// waitForText calls ask repeatedly until its result contains text.
 func waitForText(t *testing.T, text string, ask func() string) {
 	t.Helper()
 	within(t, harness.WaitMax, text, func() error {
@@ -28,7 +28,8 @@ func waitForText(t *testing.T, text string, ask func() string) {
 	})
 }
 
-// replyOf returns a function that asks a server, and returns all words of the reply.
+// replyOf returns a function that sends a command to a server, and returns the reply and the error formatted as one
+// string.
 func replyOf(addr string, args ...string) func() string {
 	return func() string { return fmt.Sprint(harness.Ask(addr, args...)) }
 }
@@ -38,7 +39,8 @@ func replicaOf(t *testing.T, replica, master string) {
 	ask(t, dial(t, replica), "REPLICAOF", host, port)
 }
 
-// Documents go from a cluster to another one by each way, and indexes by an import from the running one.
+// JSON documents are copied between clusters by every supported method. An exported RDB file has no search indexes, so
+// only an import from the running cluster brings the index.
 //
 //ci:race
 func TestDocumentsAreCopied(t *testing.T) {
@@ -98,7 +100,7 @@ func TestSuggestionsAndSynonymsAreCopied(t *testing.T) {
 	waitForText(t, "owl", replyOf(to.Addr(), "HGET", "d", "t"))
 }
 
-// wantKeys compares the keys that a query finds, in their order.
+// wantKeys checks the keys that a query finds, sorted by the field n.
 func wantKeys(t *testing.T, n *harness.Node, index, query, want string) {
 	t.Helper()
 	v, err := harness.Ask(n.Addr(), "FT.SEARCH", index, query, "NOCONTENT", "SORTBY", "n")
@@ -114,8 +116,8 @@ func wantKeys(t *testing.T, n *harness.Node, index, query, want string) {
 	}
 }
 
-// An index is dropped with its documents by mistake. The log of a backup shows when, and the moment before has all
-// again: what was in the backup's snapshot, and what came by its log.
+// An operator drops an index and its documents by mistake. foxtail log finds that entry in the backup, and a restore to
+// the previous entry must bring back everything, both from the backup's snapshot and from its log.
 func TestIndexesComeBackFromABackup(t *testing.T) {
 	t.Parallel()
 	n, restored, dest := startOne(t), harness.NewNode(t, "restored"), filepath.Join(t.TempDir(), "backup")
@@ -148,10 +150,12 @@ func TestIndexesComeBackFromABackup(t *testing.T) {
 	wantKeys(t, n, "again", "*", "j:3 j:1")
 }
 
-// A Redis without JSON keeps what it has, and its log says why it gets no more.
+// Replication to a Redis without the JSON module stops at the first JSON document. The replica must keep its data, and
+// its log must give the reason.
 func TestReplicaWithoutJSONModuleKeepsItsData(t *testing.T) {
 	t.Parallel()
-	addr, dir := redisServer(t, "--logfile", "log", "--appendonly", "no") // no child writes after its end
+	// Without an AOF, no child process writes into the directory after Redis exits.
+	addr, dir := redisServer(t, "--logfile", "log", "--appendonly", "no")
 	if !canFollow(t, dial(t, addr)) || !strings.Contains(replyOf(addr, "JSON.GET", "a")(), "unknown command") {
 		t.Skip("the server is too old, or knows JSON")
 	}
@@ -175,7 +179,7 @@ func TestReplicaWithoutJSONModuleKeepsItsData(t *testing.T) {
 	waitForText(t, "after", replyOf(addr, "GET", "a"))
 }
 
-// A replica that does not say that it knows JSON gets documents once repl-json says so.
+// A replica that does not announce support for JSON receives documents if repl-json is set to yes.
 func TestReplicaGetsDocumentsByDirective(t *testing.T) {
 	t.Parallel()
 	n := startOne(t)
@@ -204,7 +208,7 @@ func TestReplicaGetsDocumentsByDirective(t *testing.T) {
 	readUntil(string(client.AppendCommand(nil, "JSON.NUMINCRBY", "doc", "$.n", "2")))
 }
 
-// mockRedis serves commands by a function, which returns the bytes of the reply.
+// mockRedis starts a fake Redis server, which answers each command with the raw RESP bytes that reply returns.
 func mockRedis(t *testing.T, reply func(args []client.Value) string) (addr string) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -225,7 +229,8 @@ func mockRedis(t *testing.T, reply func(args []client.Value) string) (addr strin
 	return l.Addr().String()
 }
 
-// The copy and the stream are those of a Redis 8 that has an index, and gets another one.
+// A fake primary sends an RDB file and a replication stream like those of Redis 8. The file has JSON documents and one
+// search index, and the stream creates a second index.
 func TestFollowRedisWithDocuments(t *testing.T) {
 	t.Parallel()
 	const file = "REDIS0012" + "\xf7\x81\x7e\xdf\xe2\x9d\xd7\xb1\xd0\x18\x02\x01\x02\x01\x05\x03old\x00" +

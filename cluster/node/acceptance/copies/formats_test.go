@@ -17,8 +17,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/wire"
 )
 
-// keptFiles has files that servers of several versions have written in TestAllForms, and a line for each value that one
-// of them had.
+// keptFiles is a directory with RDB and AOF files that several versions of Redis and Valkey have written in
+// TestAllForms. Its listing.txt has a line for each value that one of those servers held.
 const keptFiles = "testdata/files"
 
 var keep = flag.String("keep", "", "where TestAllForms leaves the server's files, for "+keptFiles)
@@ -32,7 +32,7 @@ func keptListing(t *testing.T) []string {
 	return strings.Split(strings.TrimSpace(string(text)), "\n")
 }
 
-// short replaces what is long by its hash.
+// short abbreviates each long line of a listing to its beginning and its hash.
 func short(listing []string) (lines []string) {
 	for _, line := range listing {
 		if len(line) > 200 {
@@ -43,7 +43,8 @@ func short(listing []string) (lines []string) {
 	return lines
 }
 
-// Files of other servers hold what these have said.
+// Foxtail loads files that several versions of Redis and Valkey have written. Every loaded value must appear in the
+// listing that was recorded from those servers.
 func TestFilesFromOtherServersMatchRecordedContents(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -70,7 +71,7 @@ func TestFilesFromOtherServersMatchRecordedContents(t *testing.T) {
 	}
 }
 
-// forms returns the commands of testdata/forms.txt.
+// forms returns the commands of testdata/forms.txt, which create a value of each type in each internal encoding.
 func forms(t *testing.T) (lines []string) {
 	t.Helper()
 	text, err := os.ReadFile("testdata/forms.txt")
@@ -85,7 +86,7 @@ func forms(t *testing.T) (lines []string) {
 	return lines
 }
 
-// fill runs commands at a server, and returns those that it knows.
+// fill runs commands on a server, and returns the commands that the server supports.
 func fill(t *testing.T, c *harness.Conn, lines []string) (known []string) {
 	t.Helper()
 	for _, line := range lines {
@@ -99,7 +100,7 @@ func fill(t *testing.T, c *harness.Conn, lines []string) (known []string) {
 			t.Fatal(line, err)
 		case !v.IsError():
 			known = append(known, line)
-		// Only Valkey has such a time.
+		// Skip unsupported commands. Only Valkey accepts the very late expiry time of hash:timesLast.
 		case strings.Contains(v.Str, "unknown command"), strings.Contains(line, "hash:timesLast"):
 		default:
 			t.Fatal(line, v)
@@ -128,7 +129,7 @@ func ask(t *testing.T, c *harness.Conn, args ...string) string {
 	return v.Str
 }
 
-// waitForInfo waits until INFO has all of these texts, and no AOF is being written.
+// waitForInfo waits until the reply to INFO contains all of the texts.
 func waitForInfo(t *testing.T, c *harness.Conn, texts ...string) {
 	t.Helper()
 	within(t, harness.WaitMax, fmt.Sprint(texts), func() error {
@@ -142,12 +143,14 @@ func waitForInfo(t *testing.T, c *harness.Conn, texts ...string) {
 	})
 }
 
-// smallForms are settings by which a few elements are enough for each form. Their names are those of Redis 5.
+// smallForms are Redis settings under which a few elements are enough to reach each internal encoding. They use the
+// names of Redis 5, which later versions also accept.
 var smallForms = strings.Fields(`--hash-max-ziplist-entries 8 --zset-max-ziplist-entries 8 --set-max-intset-entries 8
 	--list-max-ziplist-size 8
 	--stream-node-max-entries 8 --hll-sparse-max-bytes 100 --aof-use-rdb-preamble no --appendfsync always`)
 
-// Each value in each form goes from a server into Foxtail by all ways, and back.
+// A Redis server holds a value of each type in each internal encoding. The data must reach Foxtail unchanged through an
+// AOF, an RDB file and replication, and must replicate back to Redis.
 func TestAllForms(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -182,7 +185,8 @@ func TestAllForms(t *testing.T) {
 	ask(t, redis, "CONFIG", "SET", "aof-use-rdb-preamble", "yes")
 	rewrite()
 	save("preamble", aof)
-	ask(t, redis, "CONFIG", "SET", "maxmemory-policy", "allkeys-lfu") // the file says how often keys are used
+	// With this policy, the RDB file also contains the access frequency of each key.
+	ask(t, redis, "CONFIG", "SET", "maxmemory-policy", "allkeys-lfu")
 	ask(t, redis, "SAVE")
 	save("rdb", "dump.rdb")
 	for _, form := range []string{"commands", "rewritten", "preamble", "rdb"} {
@@ -197,10 +201,11 @@ func TestAllForms(t *testing.T) {
 	t.Run("follow", func(t *testing.T) { followBothWays(t, redis, known, want) })
 }
 
-// lostByRewriting has pending entries that were deleted. An AOF that was rewritten without a preamble lacks them.
+// lostByRewriting is the key of a stream whose pending list refers to deleted entries. Redis loses those references
+// when it rewrites an AOF without an RDB preamble.
 const lostByRewriting = "stream:gone"
 
-// without leaves out a key of the first database.
+// without returns a listing without the line for a key of database 0.
 func without(listing []string, key string) []string {
 	return slices.DeleteFunc(slices.Clone(listing), func(line string) bool {
 		return strings.HasPrefix(line, fmt.Sprintf("0 %q ", key))
@@ -223,7 +228,7 @@ func copyAll(to, from, name string) error {
 	return errors.Join(os.MkdirAll(to, 0o755), os.WriteFile(filepath.Join(to, name), data, 0o644))
 }
 
-// startIn starts a node where a server has left its files.
+// startIn starts a node on a copy of dir, which contains the data files of a Redis server.
 func startIn(t *testing.T, dir string) *harness.Node {
 	t.Helper()
 	n := harness.NewNode(t, filepath.Base(dir))
@@ -235,7 +240,7 @@ func startIn(t *testing.T, dir string) *harness.Node {
 	return n
 }
 
-// canFollow reports whether a server reads what Foxtail writes.
+// canFollow reports whether the server is Redis 7.0 or newer, and can therefore replicate from Foxtail.
 func canFollow(t *testing.T, redis *harness.Conn) bool {
 	t.Helper()
 	major, _, _ := strings.Cut(field(ask(t, redis, "INFO", "server"), "redis_version"), ".")
@@ -246,8 +251,8 @@ func canFollow(t *testing.T, redis *harness.Conn) bool {
 	return n >= 7
 }
 
-// followBothWays has Foxtail follow a server that has made the listed data by these commands, and then the server's
-// successor follow Foxtail: first they get a copy, and then the commands.
+// followBothWays makes Foxtail a replica of redis, and then makes a new Redis server a replica of Foxtail. Each replica
+// must match the listing want after the full synchronization, and must match its primary after commands have run there.
 func followBothWays(t *testing.T, redis *harness.Conn, commands, want []string) {
 	n := harness.Start(t, 1, "--appendonly", "no").Nodes[0]
 	here := dial(t, n.Addr())

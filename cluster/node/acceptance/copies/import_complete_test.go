@@ -10,7 +10,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// Each source lists no databases, and has one key in database 1.
+// Each fake source server lists no databases in INFO, but has one key in database 1. The import must either copy that
+// key or fail with an explanation.
 func TestImportGetsTheDataOfAnUnusualServerOrFails(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()

@@ -16,7 +16,8 @@ import (
 // toolSecret is the password of the servers below. It has characters that a URL would have to encode.
 const toolSecret = "se/same+1="
 
-// wantTool runs a command line, and checks its exit code and that its output has some texts, but no password.
+// wantTool runs foxtail with the arguments in line, and checks the exit code. The output must contain all of the texts,
+// and must not contain the password.
 func wantTool(t *testing.T, code int, line string, texts ...string) {
 	t.Helper()
 	cmd := child.Command(harness.Binary(t), strings.Fields(line)...)
@@ -31,7 +32,7 @@ func wantTool(t *testing.T, code int, line string, texts ...string) {
 	}
 }
 
-// askSecured runs a command in a database of a server with toolSecret.
+// askSecured runs a command in database db of a server whose password is toolSecret.
 func askSecured(t *testing.T, addr string, db int, line string) client.Value {
 	t.Helper()
 	options := client.Options{Password: toolSecret, DB: db, Timeout: harness.WaitMax}
@@ -94,7 +95,8 @@ func TestImportDeliversOnlyWhatWasRequested(t *testing.T) {
 	wantTool(t, 0, moved, "into database 5: 2 keys")
 	wantTool(t, 0, moved+" --verify", "the same: 3; different: 0")
 	want(5, "job", "theirs")
-	wantTool(t, 1, "import "+from+" --password-file "+file+" --to "+to, "NOAUTH") // that file is for the cluster
+	// --password-file applies only to the target cluster, so the source refuses the import.
+	wantTool(t, 1, "import "+from+" --password-file "+file+" --to "+to, "NOAUTH")
 	wantTool(t, 64, "import "+fromURL+"/x", "the database must be one number")
 
 	dir := t.TempDir()
@@ -138,7 +140,8 @@ func TestImportOfFilesIsCompleteOrChangesNothing(t *testing.T) {
 	}
 }
 
-// The kernel accepts connections for a frozen process, as it does for this listener.
+// A listener that never accepts stands for a frozen node, because the kernel completes connections in both cases. Every
+// tool must give up after its --timeout.
 func TestToolsFailAtAFrozenNode(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()

@@ -36,7 +36,7 @@ func redisServer(t *testing.T, args ...string) (addr, dir string) {
 	})
 	addr = "127.0.0.1:" + port
 	deadline := time.Now().Add(harness.WaitMax)
-	for ; ; time.Sleep(5 * time.Millisecond) { // between questions; the answer decides
+	for ; ; time.Sleep(5 * time.Millisecond) { // The sleep is only the polling interval.
 		if v, err := harness.Ask(addr, "PING"); err == nil && v.Str == "PONG" {
 			return addr, dir
 		} else if time.Now().After(deadline) {
@@ -53,15 +53,14 @@ func aofIn(dir string) string {
 	return "appendonlydir"
 }
 
-// What redis-server has written, as an RDB file and as an AOF, is the same here afterwards.
-//
 //ci:race
 func TestImportReproducesRedisRDBAndAOF(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
-	// The build can take minutes, which must not pass after the TTLs are set.
+	// Build the binary first, because a build can take minutes, which would use up the TTLs that are set below.
 	harness.Binary(t)
-	from, dir := redisServer(t, "--appendfsync", "always") // else it may write later than it replies
+	// Otherwise Redis may reply before it has written the command to the AOF.
+	from, dir := redisServer(t, "--appendfsync", "always")
 	conns := map[string]*harness.Conn{}
 	ask := func(addr string, args ...string) client.Value {
 		t.Helper()
@@ -88,11 +87,12 @@ func TestImportReproducesRedisRDBAndAOF(t *testing.T) {
 			redis.call('zadd', 'z'..i, j / 4, j)
 		end
 	end`
-	ask(from, "EVAL", fill, "0", strconv.Itoa(amount(10, 1))) // one of so many values has many elements
+	// Every tenth collection has many elements, and every collection in the slow tier.
+	ask(from, "EVAL", fill, "0", strconv.Itoa(amount(10, 1)))
 	ask(from, "XADD", "x", "1-1", "f", "v")
 	ask(from, "XGROUP", "CREATE", "x", "g", "0")
 	ask(from, "SAVE")
-	ask(from, "SET", "slate", "1") // the AOF alone has it
+	ask(from, "SET", "slate", "1") // This key is written after SAVE, so only the AOF has it.
 	ask(from, "SET", "sgone", "1", "PX", "1")
 	ask(from, "EVAL", "redis.call('set', 'ssoon', 1, 'px', 50); redis.call('persist', 'ssoon')", "0")
 	for ask(from, "EXISTS", "sgone").Int > 0 {
@@ -131,7 +131,8 @@ func TestImportReproducesRedisRDBAndAOF(t *testing.T) {
 	ask(n.Addr(), "FLUSHALL")
 	run("redis://"+from, "keys: 1003 (")
 	compare()
-	run("dump.rdb", "keys: 1001 (", "--replace") // with exact deadlines, which servers before 7.0 do not say
+	// Replace the keys to get exact expiry times, which the file has but a running Redis before 7.0 cannot report.
+	run("dump.rdb", "keys: 1001 (", "--replace")
 	ask(n.Addr(), "RPUSH", "l7", "more")
 	run("dump.rdb", "key \"l7\" in database 0 has a different value", "--verify")
 
@@ -142,13 +143,15 @@ func TestImportReproducesRedisRDBAndAOF(t *testing.T) {
 	run("out.rdb", "the same: 1003; different: 0", "--verify")
 }
 
-// A cluster that begins where Redis ran has its data from the start, and only then.
+// A node that starts in the data directory of a Redis server imports the data at its first start. A restart must not
+// import the files again, because that would bring back deleted keys.
 //
 //ci:race
 func TestRedisDataIsImportedOnlyAtFirstStart(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
-	from, dir := redisServer(t, "--appendfsync", "always") // else it may write later than it replies
+	// Otherwise Redis may reply before it has written the command to the AOF.
+	from, dir := redisServer(t, "--appendfsync", "always")
 	for _, cmd := range [][]string{{"MSET", "a", "1", "b", "2"}, {"SAVE"}, {"SET", "c", "3"}} {
 		if v, err := harness.Ask(from, cmd...); err != nil || v.IsError() {
 			t.Fatal(v, err)

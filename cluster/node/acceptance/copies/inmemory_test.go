@@ -28,7 +28,8 @@ func TestInMemoryNodeReportsDataThatItDoesNotLoad(t *testing.T) {
 		}
 		return nil
 	})
-	foxtail(t, 0, "restore", n.Dir, "--keys", "*", "--to", n.Addr()) // as the warning advises
+	// This is the command that the node's warning recommends.
+	foxtail(t, 0, "restore", n.Dir, "--keys", "*", "--to", n.Addr())
 	if got := do(t, n, "GET", "k"); got != "v" {
 		t.Errorf("k is %q", got)
 	}

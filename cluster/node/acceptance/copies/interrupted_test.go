@@ -23,18 +23,19 @@ import (
 // transferBytes is the size of the incompressible data of a transfer. A fault strikes after half of it.
 const transferBytes = 200_000
 
-// transfer is one attempt to copy the data of the server from into the empty server to.
+// transfer is one attempt to copy all data from the server at address from to the empty server at address to.
 type transfer struct {
 	*testing.T
 	from, to string
-	path     string // a free name for a file or a directory
+	path     string // an unused path for a file or a directory
 
 	fault     func(*relay)
 	timeout   string // the tools' --timeout
 	hasStruck atomic.Bool
 }
 
-// transferWays lists the ways in which data enters or leaves a cluster. Each returns the failure that its user sees.
+// transferWays lists the methods by which data enters or leaves a cluster. Each run function returns the error that the
+// user would see.
 var transferWays = []struct {
 	name     string
 	from, to func(*testing.T) (addr string)
@@ -58,7 +59,8 @@ var transferWays = []struct {
 		return outcome(x.tool("import", x.from, "--to", x.via(x.to)))
 	}},
 	{"import from a pipe", emptyNode, emptyNode, func(x *transfer) error {
-		file, _ := x.tool("export", "-", "--from", x.via(x.from)).Output() // A shell pipeline ignores this failure too.
+		// Ignore a failed export, as a shell pipeline would.
+		file, _ := x.tool("export", "-", "--from", x.via(x.from)).Output()
 		cmd := x.tool("import", "-", "--to", x.to)
 		cmd.Stdin = bytes.NewReader(file)
 		return outcome(cmd)
@@ -178,7 +180,7 @@ func (x *transfer) fill() {
 	}
 }
 
-// via returns an address that leads to addr, and at which the fault strikes in the middle of the data.
+// via returns the address of a proxy for addr, which injects the transfer's fault after half of the data has passed.
 func (x *transfer) via(addr string) string {
 	r := startRelay(x.T, addr)
 	r.update(func() {
@@ -227,7 +229,8 @@ func (x *transfer) importAfter(cmd *exec.Cmd) error {
 	return err
 }
 
-// verify compares two equal sides. A comparison that succeeds must have seen every key.
+// verify makes the data of both servers equal, and then runs import --verify between the addresses from and to. If that
+// command succeeds, it must have compared every key.
 func (x *transfer) verify(from, to string) error {
 	foxtail(x.T, 0, "import", x.from, "--to", x.to)
 

@@ -25,7 +25,8 @@ func mustAsk(t *testing.T, addr string, args ...string) client.Value {
 	return v
 }
 
-// A key that is larger than an argument may be arrives in pieces: by foxtail import, in a full copy, and in the stream.
+// A key that exceeds proto-max-bulk-len must be transferred in pieces, and never be visible incomplete. The test covers
+// foxtail import, a full synchronization, and the replication stream.
 func TestLargeKeyArrivesInPieces(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()

@@ -13,14 +13,15 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// readByType reads all of a key.
+// readByType maps each type to the command that reads a whole value of that type. The key is inserted after the
+// command's name.
 var readByType = map[string][]string{
 	"string": {"GET"}, "list": {"LRANGE", "0", "-1"}, "set": {"SMEMBERS"}, "hash": {"HGETALL"},
 	"zset": {"ZRANGE", "0", "-1", "WITHSCORES"}, "stream": {"XRANGE", "-", "+"},
 }
 
-// listing returns all that a server holds, a line for each library and key: the same for all versions of Redis, Valkey
-// and Foxtail that have the same data. What expires within a minute is left out.
+// listing returns a server's data as text, with one line for each function library and each key. Equal data gives equal
+// lines on all versions of Redis, Valkey and Foxtail. Keys that expire within a minute are omitted.
 func listing(t *testing.T, c *harness.Conn) (lines []string) {
 	t.Helper()
 	ask := func(args ...string) client.Value {
@@ -33,7 +34,7 @@ func listing(t *testing.T, c *harness.Conn) (lines []string) {
 	}
 	if v, err := c.Do("FUNCTION", "LIST", "WITHCODE"); err != nil {
 		t.Fatal(err)
-	} else if !v.IsError() { // Redis has them since 7.0
+	} else if !v.IsError() { // Redis before 7.0 has no functions.
 		for _, library := range v.Elems {
 			lines = append(lines, fmt.Sprintf("function %q", library.Elems[len(library.Elems)-1].Str))
 		}
@@ -43,9 +44,9 @@ func listing(t *testing.T, c *harness.Conn) (lines []string) {
 		for _, k := range ask("KEYS", "*").Elems {
 			key := k.Str
 			deadline := int64(-1)
-			if ms := ask("PTTL", key).Int; ms != -1 && ms < 60_000 { // it may be gone
+			if ms := ask("PTTL", key).Int; ms != -1 && ms < 60_000 { // The key may expire before the comparison.
 				continue
-			} else if ms > 0 { // Redis says until when since 7.0
+			} else if ms > 0 { // Redis before 7.0 has no PEXPIRETIME, so compute a rounded expiry time.
 				const round = 10_000
 				deadline = (time.Now().UnixMilli() + ms + round/2) / round * round
 			}
@@ -53,7 +54,8 @@ func listing(t *testing.T, c *harness.Conn) (lines []string) {
 			all := ask(slices.Insert(slices.Clone(readByType[kind]), 1, key)...)
 			text := contentOf(kind, all)
 			switch {
-			case kind == "string" && strings.HasPrefix(all.Str, "HYLL"): // a HyperLogLog has two forms
+			// The bytes of a HyperLogLog differ between its sparse and dense encodings, so compare its count.
+			case kind == "string" && strings.HasPrefix(all.Str, "HYLL"):
 				if v, err := c.Do("PFCOUNT", key); err == nil && !v.IsError() {
 					text = fmt.Sprint("about ", v.Int)
 				}
@@ -72,9 +74,9 @@ func listing(t *testing.T, c *harness.Conn) (lines []string) {
 	return lines
 }
 
-// contentOf is what a value holds, sorted where its order means nothing.
+// contentOf formats a value as text. It sorts the elements of sets, hashes and sorted sets.
 func contentOf(kind string, v client.Value) string {
-	const cache = 16 // the head of a HyperLogLog may have the count
+	const cache = 16 // the length of a HyperLogLog's header, which may contain a cached count
 	if strings.HasPrefix(v.Str, "HYLL") {
 		v.Str = v.Str[min(cache, len(v.Str)):]
 	}
@@ -86,7 +88,7 @@ func contentOf(kind string, v client.Value) string {
 		return texts(v.Elems)
 	default:
 		for g := range slices.Chunk(v.Elems, size) {
-			// Redis 7.0 writes numbers in another way.
+			// Normalize the score, because Redis 7.0 formats floating-point numbers differently.
 			if f, err := strconv.ParseFloat(g[size-1].Str, 64); err == nil && kind == "zset" {
 				g[1].Str = strconv.FormatFloat(f, 'g', -1, 64)
 			}
@@ -99,7 +101,7 @@ func contentOf(kind string, v client.Value) string {
 	return strings.Join(parts, " ")
 }
 
-// texts shows elements that may have elements.
+// texts formats the elements of a reply, with nested arrays in parentheses.
 func texts(elems []client.Value) string {
 	var parts []string
 	for _, e := range elems {
@@ -112,7 +114,8 @@ func texts(elems []client.Value) string {
 	return strings.Join(parts, " ")
 }
 
-// groupsOf has what a stream remembers besides its entries. Replicas are not told how much groups have read.
+// groupsOf formats the last ID and the consumer groups of a stream. It omits the groups' entries-read counters, because
+// replicas do not receive them.
 func groupsOf(ask func(...string) client.Value, key string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, " last %s", valueAfter(ask("XINFO", "STREAM", key), "last-generated-id"))
@@ -135,7 +138,7 @@ func valueAfter(v client.Value, name string) string {
 	return ""
 }
 
-// deadlinesOf has the deadlines of a hash's fields, if there are any.
+// deadlinesOf formats the expiry times of those fields of a hash that have one.
 func deadlinesOf(ask func(...string) client.Value, key string, all client.Value) string {
 	var fields, parts []string
 	for i := 0; i < len(all.Elems); i += 2 {
@@ -143,7 +146,7 @@ func deadlinesOf(ask func(...string) client.Value, key string, all client.Value)
 	}
 	command := append([]string{"HPEXPIRETIME", key, "FIELDS", strconv.Itoa(len(fields))}, fields...)
 	for i, v := range ask(command...).Elems {
-		const latest = 1<<46 - 1 // here and in Redis, and not in Valkey
+		const latest = 1<<46 - 1 // the latest expiry time of a field in Foxtail and Redis; Valkey allows later ones
 		if v.Int >= 0 {
 			parts = append(parts, fmt.Sprintf(" %q until %d", fields[i], min(v.Int, latest)))
 		}
@@ -180,8 +183,8 @@ func sameListing(t *testing.T, got, want []string) {
 
 var untilPattern = regexp.MustCompile(`^(\d+ "(?:[^"\\]|\\.)*" \w+ until )(\d+)`)
 
-// withDeadlinesOf returns a listing with the deadlines of another one, where they are ten seconds apart: what is
-// rounded may be so after a millisecond.
+// withDeadlinesOf copies expiry times from the listing others into lines, where the two differ by at most ten seconds.
+// Listings round these times to ten seconds, so a difference of one millisecond can change the rounded value.
 func withDeadlinesOf(lines, others []string) []string {
 	known := map[string]string{}
 	for _, line := range others {
@@ -192,7 +195,7 @@ func withDeadlinesOf(lines, others []string) []string {
 	lines = slices.Clone(lines)
 	for i, line := range lines {
 		if m := untilPattern.FindStringSubmatch(line); m != nil && known[m[1]] != "" {
-			here, _ := strconv.Atoi(m[2]) // these are digits
+			here, _ := strconv.Atoi(m[2]) // The pattern matches only digits.
 			there, _ := strconv.Atoi(known[m[1]])
 			if max(here, there)-min(here, there) <= 10_000 {
 				lines[i] = m[1] + known[m[1]] + line[len(m[0]):]
@@ -203,7 +206,7 @@ func withDeadlinesOf(lines, others []string) []string {
 	return lines
 }
 
-// excerpt shows a line from shortly before it parts from the most similar one.
+// excerpt returns a part of line, starting shortly before its first difference from the most similar line in others.
 func excerpt(line string, others []string) string {
 	most := 0
 	for _, o := range others {

@@ -18,7 +18,7 @@ func TestMain(m *testing.M) { os.Exit(harness.Main(m)) }
 
 var do, within = harness.Do, harness.Within
 
-// amount returns how much data a test uses: in the default tier, and in the slow tier.
+// amount returns little in the default tier, and much in the slow tier.
 func amount(little, much int) int {
 	if testmain.IsLong() {
 		return much

@@ -14,15 +14,16 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// Random moments are restored as a client saw them, while others wrote, and the nodes were killed: most often the
-// leader, which archives.
+// Clients write while nodes are killed, most often the leader, which writes the archive. One client records the data at
+// random times. A restore to the log entry of each such read must give exactly the recorded data.
 func TestPointInTimeRestoreIsExactUnderLoadAndCrashes(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	moments := tier.Size(1, 3, 20)
 	dest, r := filepath.Join(t.TempDir(), "archive"), rand.New(rand.NewPCG(2, 2))
 	c := harness.Start(t, 4, "--archive", dest)
-	voters, reader := c.Nodes[:3], c.Nodes[3] // so the reader's entries have nothing of other clients
+	// The reader has its own node, so its log entries contain no commands of other clients.
+	voters, reader := c.Nodes[:3], c.Nodes[3]
 	stop := writeThrough(t, voters)
 	conn, err := harness.Dial(reader.Addr())
 	if err != nil {
@@ -35,7 +36,7 @@ func TestPointInTimeRestoreIsExactUnderLoadAndCrashes(t *testing.T) {
 		if r.IntN(3) > 0 {
 			victim = c.Leader()
 		}
-		for range r.IntN(300) { // some time
+		for range r.IntN(300) { // Let a random amount of time pass.
 			if _, err := conn.Do("INCR", "time"); err != nil {
 				t.Fatal(err)
 			}
@@ -69,7 +70,7 @@ func TestPointInTimeRestoreIsExactUnderLoadAndCrashes(t *testing.T) {
 	for i, state := range states {
 		entry := ""
 		for line := range strings.Lines(foxtail(t, 0, "log", dest, "--keys", fmt.Sprint("look:", i, ":"))) {
-			entry = strings.Fields(line)[2] // the last attempt is the one that was seen
+			entry = strings.Fields(line)[2] // If the read was retried, the recorded state belongs to its last entry.
 		}
 		n := harness.NewNode(t, fmt.Sprint("restored ", i))
 		said := foxtail(t, 0, "restore", dest, "--dir", n.Dir, "--at", entry)
@@ -82,7 +83,8 @@ func TestPointInTimeRestoreIsExactUnderLoadAndCrashes(t *testing.T) {
 	}
 }
 
-// writeThrough has a client for each node write through all deaths until stop is called.
+// writeThrough starts one writing client for each node. The clients keep writing through node failures until stop is
+// called.
 func writeThrough(t *testing.T, nodes []*harness.Node) (stop func()) {
 	var dbs []*client.Client
 	for i := range nodes {

@@ -11,8 +11,9 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// redis-server follows a node while clients change data of all kinds, by commands whose outcome depends on the moment.
-// It goes on at another node after the first has died, without a new copy, and then has the same data.
+// A redis-server replicates from one node while clients change data of all types, with commands whose effects depend on
+// the time. When that node is killed, the replica must resume at another node without a full synchronization, and end
+// with the same data.
 func TestRedisFollowsTheCluster(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -69,7 +70,8 @@ func TestRedisFollowsTheCluster(t *testing.T) {
 		}
 		return nil
 	})
-	do(t, c.Nodes[0], "RAFT", "TRANSFER") // the replica connects again, and goes on
+	// A change of leader makes the replica reconnect, and it must resume with a partial synchronization.
+	do(t, c.Nodes[0], "RAFT", "TRANSFER")
 	followed.WaitFor("the replica goes on after a change of the leader", func() error {
 		v, err := harness.Ask(followed.Addr(), "INFO", "stats")
 		if err != nil || field(v.Str, "sync_partial_ok") == "0" || field(v.Str, "sync_full") != "1" {
@@ -87,7 +89,8 @@ func TestRedisFollowsTheCluster(t *testing.T) {
 	}
 	follow(next)
 	all.Wait()
-	do(t, next, "SET", "last", "1") // the replica gets something here, even if the others were quick
+	// Make sure that the new node sends the replica a write, even if the writers have already finished.
+	do(t, next, "SET", "last", "1")
 
 	offset := ""
 	next.WaitFor("the replica is as far as the node, and without what has expired", func() error {
@@ -126,7 +129,7 @@ func TestRedisFollowsTheCluster(t *testing.T) {
 	}
 }
 
-// field returns a field of INFO.
+// field returns the value of the named field in a reply to INFO.
 func field(info, name string) string {
 	_, rest, _ := strings.Cut("\n"+info, "\n"+name+":")
 	value, _, _ := strings.Cut(rest, "\r")

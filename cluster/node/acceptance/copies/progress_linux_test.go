@@ -40,7 +40,7 @@ func onTerminal(t *testing.T, args ...string) string {
 	must(cmd.Start())
 	must(terminal.Close())
 
-	out, _ := io.ReadAll(screen) // The output of a terminal always ends with EIO.
+	out, _ := io.ReadAll(screen) // Reading a closed pseudoterminal always ends with EIO.
 	must(cmd.Wait())
 	return string(out)
 }

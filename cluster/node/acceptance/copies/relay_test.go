@@ -94,7 +94,8 @@ func (r *relay) connect(near net.Conn) {
 	go r.forward(far, near, replicates)
 }
 
-// forward copies one direction of a connection. The relay's lock guards replicates.
+// forward copies one direction of a connection. The relay's lock guards *replicates, which says whether the connection
+// carries replication.
 func (r *relay) forward(from, to net.Conn, replicates *bool) {
 	defer to.Close()
 	buf := make([]byte, 4096)

@@ -19,7 +19,7 @@ import (
 	"github.com/laurocaetano/foxtail/resp/wire"
 )
 
-// sourceWrites change keys of all types, in one transaction with a counter.
+// sourceWrites is a Lua script that increments the counter n, and changes keys of all types atomically with it.
 const sourceWrites = `
 	local n = redis.call('incr', 'n')
 	redis.call('set', 's'..n % 500, n)
@@ -72,7 +72,8 @@ func loadSource(t *testing.T, addr, password string) (stop func() int64) {
 	}
 }
 
-// waitForSource waits until a node has applied something new of the source.
+// waitForSource waits until the counter n has changed at the node, which shows that writes of the Redis primary are
+// arriving.
 func waitForSource(t *testing.T, n *harness.Node) {
 	t.Helper()
 	before := do(t, n, "GET", "n")
@@ -85,8 +86,8 @@ func waitForSource(t *testing.T, n *harness.Node) {
 	})
 }
 
-// A cluster follows a redis-server under load through the death of its leader and broken connections, and takes over
-// with all that was written.
+// A cluster replicates from a redis-server under load, while its leader is killed and the replication link is broken
+// repeatedly. After the cutover, the cluster must have every write.
 func TestReplicationFromRedisSurvivesFailover(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -168,7 +169,9 @@ func TestReplicationFromRedisSurvivesFailover(t *testing.T) {
 			t.Errorf("%s has connected %s times, and got nothing", n.Name, k)
 		}
 	}
-	if full > 1 || goesOn < 3 { // the node with the copy was killed, unless it did not lead any more
+	// The count of full synchronizations can be 0, because the node that ran the only one has usually been restarted
+	// since.
+	if full > 1 || goesOn < 3 {
 		t.Errorf("%d full copies, and %d connections that went on", full, goesOn)
 	}
 
@@ -198,8 +201,8 @@ func TestReplicationFromRedisSurvivesFailover(t *testing.T) {
 	}
 }
 
-// The session scripts of package engine are run at a redis-server. What they leave there is the same at a node that
-// follows.
+// The test runs the session scripts in engine/testdata against a redis-server. After each script, a node that
+// replicates from that server must have the same data.
 func TestReplicaMatchesRedisAfterSessionScripts(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -262,8 +265,8 @@ func TestReplicaMatchesRedisAfterSessionScripts(t *testing.T) {
 	}
 }
 
-// changesSession matches what waits for other clients, or ends or changes the connection, and notOld what makes a Redis
-// before 7.0 crash, forget a deadline in its own replicas, or compute a wrong one.
+// notOld matches the commands that make a Redis before 7.0 crash, lose an expiry time on its replicas, or compute a
+// wrong one. changesSession matches the commands that block, or that close or reconfigure the connection.
 var notOld = regexp.MustCompile(`(?i)^(restore bad|incrbyfloat d|[a-z]+ .*9223372036854)`)
 var changesSession = regexp.MustCompile(
 	`(?i)^(b[lrz]\w*|quit|reset|client|hello|debug|monitor|p?subscribe)\b|\bblock\b`)
@@ -275,8 +278,8 @@ func words(args [][]byte) (out []string) {
 	return out
 }
 
-// A full copy goes on when its entries fail, as there was no leader for some seconds, and the next one knows nothing of
-// it.
+// The cluster loses its leader for a few seconds during a full synchronization from Redis, so the log entries with the
+// copied keys fail. The synchronization must continue afterwards instead of starting again.
 func TestFullSyncSurvivesLeaderlessPeriod(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -287,7 +290,8 @@ func TestFullSyncSurvivesLeaderlessPeriod(t *testing.T) {
 		ask(t, redis, "EVAL", "for i = 1, 10000 do redis.call('set', ARGV[1] .. i, ('v'):rep(i % 100)) end", "0",
 			strconv.Itoa(i)+":")
 	}
-	c := harness.Start(t, 3, "--close-clients-when-unavailable", "no") // one connection outlasts the outage
+	// The test's connection must stay open while there is no leader.
+	c := harness.Start(t, 3, "--close-clients-when-unavailable", "no")
 	first, others := c.Leader(), c.Followers()
 	connected := dial(t, first.Addr())
 	host, port, _ := strings.Cut(addr, ":")
@@ -324,7 +328,8 @@ func TestFullSyncSurvivesLeaderlessPeriod(t *testing.T) {
 		copied = offset
 		return errors.Join(errors.New(info), err)
 	})
-	waitForInfo(t, redis, "connected_slaves:1\r") // another node may have missed that the first one is connected
+	// Another node may briefly have connected to Redis too, without knowing of the first node's connection.
+	waitForInfo(t, redis, "connected_slaves:1\r")
 	if v, err := connected.Do("DBSIZE"); err != nil || v.Int != int64(keys) {
 		t.Errorf("%v keys, %v", v, err)
 	}

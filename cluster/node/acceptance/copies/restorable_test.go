@@ -12,7 +12,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// A user without RAFT STATUS can back up a cluster with one shard, but not one with two.
+// A user without permission for RAFT STATUS can back up a cluster with one shard. With two shards, the backup must fail
+// and name the missing permission.
 func TestBackupThatLacksAShardFails(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -32,7 +33,7 @@ func TestBackupThatLacksAShardFails(t *testing.T) {
 	}
 }
 
-// An incremental backup depends on the files of earlier runs.
+// An incremental backup depends on the files of earlier runs, so it must fail if one of those files is corrupted.
 func TestBackupOnCorruptedFilesFails(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -73,7 +74,7 @@ func TestArchiveLagSurvivesARestart(t *testing.T) {
 	lag := func() int {
 		seconds, err := strconv.Atoi(field(do(t, n, "INFO", "persistence"), "archive_lag_seconds"))
 		if err != nil {
-			return -1 // the node does not lead yet
+			return -1 // The field is missing until the node is the leader.
 		}
 		return seconds
 	}
@@ -129,7 +130,8 @@ func TestAgeOfTheLastBackupReachesAllNodesAndSurvivesARestart(t *testing.T) {
 	for _, n := range c.Nodes {
 		waitForAge(n, 0, 800)
 	}
-	do(t, c.Nodes[0], "SET", "flushes", "the log") // the time is saved with the next write to the log
+	// The time of the last backup reaches the disk with the next write to the log.
+	do(t, c.Nodes[0], "SET", "flushes", "the log")
 	for _, n := range c.Nodes {
 		n.Kill()
 	}

@@ -10,8 +10,9 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// Sentinel finds replicas by the ports that they announce, promotes them by their priority, and reconfigures them with
-// a transaction.
+// A Redis Sentinel that monitors the source must not promote or reconfigure the cluster. Sentinel finds replicas by
+// their announced ports, promotes them by their priority, and reconfigures them with a transaction, so the test checks
+// all three.
 func TestSentinelOfTheSourceCannotUseTheCluster(t *testing.T) {
 	tier.Medium(t)
 	t.Parallel()

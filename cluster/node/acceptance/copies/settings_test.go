@@ -14,11 +14,12 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// bloomPrimary plays an empty Redis with the Bloom module, which passes on commands as its clients have sent them.
+// bloomPrimary is a fake, empty Redis primary with the Bloom module. Like Redis, it replicates Bloom commands
+// unchanged.
 type bloomPrimary struct {
 	sync.Mutex
 	addr     string
-	settings map[string]string // nil: CONFIG is denied
+	settings map[string]string // the values for CONFIG GET, or nil if the server denies CONFIG
 	stream   []byte
 }
 
@@ -40,12 +41,13 @@ func startBloomPrimary(t *testing.T, settings map[string]string, commands ...str
 	return p
 }
 
-// serve ends when the node closes the connection.
+// serve answers the commands of one connection until the node closes it.
 func (p *bloomPrimary) serve(conn net.Conn) {
 	defer conn.Close()
 	for in := bufio.NewReader(conn); ; {
-		if next, err := in.Peek(1); err == nil && next[0] == '\n' { // a replica sends these while it loads
-			_, _ = in.Discard(1) // the byte is buffered
+		// A replica sends newlines as keepalives while it loads.
+		if next, err := in.Peek(1); err == nil && next[0] == '\n' {
+			_, _ = in.Discard(1) // Discard cannot fail, because Peek has buffered the byte.
 			continue
 		}
 		request, err := client.ReadReply(in, 0)

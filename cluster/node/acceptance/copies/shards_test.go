@@ -22,7 +22,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// flakyBucket is s3://bucket at a server that fails one request in twenty.
+// flakyBucket is a fake S3 server for s3://bucket that fails one request in twenty.
 type flakyBucket struct {
 	url             string
 	requests, fails atomic.Int64
@@ -44,7 +44,7 @@ func startFlakyBucket(t *testing.T) *flakyBucket {
 			http.Error(w, "<Error><Code>InternalError</Code></Error>", http.StatusInternalServerError)
 		case 1:
 			http.Error(w, "<Error><Code>SlowDown</Code></Error>", http.StatusServiceUnavailable)
-		default: // it is done, and the reply is lost
+		default: // Execute the request, but lose the reply.
 			s3.ServeHTTP(httptest.NewRecorder(), r)
 			panic(http.ErrAbortHandler)
 		}
@@ -61,7 +61,7 @@ func withBucket(url string, cmd *exec.Cmd) *exec.Cmd {
 	return cmd
 }
 
-// foxtail runs a command of the program that uses the bucket, and must succeed.
+// foxtail runs the foxtail binary with this bucket as its S3 server, and fails the test if the command fails.
 func (b *flakyBucket) foxtail(t *testing.T, args ...string) string {
 	t.Helper()
 	cmd := withBucket(b.url, child.Command(harness.Binary(t), args...))
@@ -72,7 +72,7 @@ func (b *flakyBucket) foxtail(t *testing.T, args ...string) string {
 	return string(out)
 }
 
-// inDatabase runs a script in a database, on a connection of its own.
+// inDatabase runs a Lua script in database db, on a new connection.
 func inDatabase(t *testing.T, n *harness.Node, db int, script string) string {
 	t.Helper()
 	conn := dialDatabase(t, n, db)
@@ -96,7 +96,7 @@ func dialDatabase(t *testing.T, n *harness.Node, db int) *harness.Conn {
 	return conn
 }
 
-// hasDatabase reports whether FOXTAIL SHARDS shows a database on a shard, and nothing that moves.
+// hasDatabase returns an error unless FOXTAIL SHARDS shows database db on the given shard, and no move in progress.
 func hasDatabase(n *harness.Node, shard, db int) error {
 	v, err := harness.Ask(n.Addr(), "FOXTAIL", "SHARDS")
 	if err != nil || len(v.Elems) < shard {
@@ -124,8 +124,9 @@ func startRestored(t *testing.T, n *harness.Node) {
 	n.WaitReady()
 }
 
-// Backups of two shards go through a bad S3, while a database moves to and fro and a client writes there. Each is
-// restored with all that was acknowledged before it, and the last one is equal to the cluster.
+// Two shards are backed up to an unreliable S3 server while a database moves back and forth between them and a client
+// writes to that database. Each backup must contain all writes that were acknowledged before it, and the last backup
+// must equal the cluster.
 func TestBackupWhileDatabaseMoves(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -139,7 +140,8 @@ func TestBackupWhileDatabaseMoves(t *testing.T) {
 	}
 	do(t, nodes[0], "FOXTAIL", "MOVE", "DB", "2", "TO", "2")
 	within(t, harness.WaitMax, "the first move", func() error { return hasDatabase(nodes[0], 2, 2) })
-	// A key that is lost, or comes back, breaks the row of the last ones.
+	// The writer keeps a sliding window of the 20 newest keys, so a lost write or a lost deletion is visible in a
+	// restore.
 	writer, acknowledged := dialDatabase(t, nodes[0], moving), atomic.Int64{}
 	t.Cleanup(func() { writer.Close() })
 	stop := repeat(t, 1, func(int, *rand.Rand) error {
@@ -159,7 +161,8 @@ func TestBackupWhileDatabaseMoves(t *testing.T) {
 	})
 	for round := range amount(2, 20) {
 		to, before := 2-round%2, acknowledged.Load()
-		dest := fmt.Sprint("s3://bucket/", round/3) // some are the first in their place
+		// Every third round uses a new location, so both full and incremental backups occur.
+		dest := fmt.Sprint("s3://bucket/", round/3)
 		do(t, nodes[0], "FOXTAIL", "MOVE", "DB", fmt.Sprint(moving), "TO", fmt.Sprint(to))
 		bucket.foxtail(t, "backup", "--from", nodes[round/2%2].Addr(), dest)
 		n := harness.NewNode(t, fmt.Sprint("restored ", round))
@@ -190,7 +193,7 @@ func TestBackupWhileDatabaseMoves(t *testing.T) {
 		t.Errorf("only %d of %d requests have failed", bucket.fails.Load(), bucket.requests.Load())
 	}
 
-	// A shard that is down is named, and the other one is copied.
+	// If a shard is down, the backup copies the other shard, and fails with the name of the missing one.
 	nodes[1].Kill()
 	out := foxtail(t, 1, "backup", "--from", nodes[0].Addr(), filepath.Join(t.TempDir(), "backup"))
 	if !strings.Contains(out, "shard 2 is not copied") || !strings.Contains(out, "has shard 1 of cluster") {
@@ -198,7 +201,8 @@ func TestBackupWhileDatabaseMoves(t *testing.T) {
 	}
 }
 
-// foxtail check takes nothing for good that has no data, and leaves it as it is.
+// foxtail check must not report a missing directory, or one without data files, as good. It must not create files there
+// either.
 func TestCheckRejectsLocationsWithoutData(t *testing.T) {
 	t.Parallel()
 	for _, file := range []string{"", "LOCK", "letter.txt", "snapshot-1.unfinished"} {
@@ -216,8 +220,8 @@ func TestCheckRejectsLocationsWithoutData(t *testing.T) {
 	}
 }
 
-// awaitFirstEntry waits until a restored node has applied the entry that marks the restore. An earlier backup cannot
-// know when the cluster began, so a restore of that backup asks which cluster is meant.
+// awaitFirstEntry waits until a restored node has applied the log entry that marks the restore. A backup from before
+// that entry does not record when the new cluster began, so foxtail restore would ask the user to choose a cluster.
 func awaitFirstEntry(t *testing.T, n *harness.Node) {
 	t.Helper()
 	n.WaitFor("the entry that marks the restore", func() error {
@@ -226,10 +230,11 @@ func awaitFirstEntry(t *testing.T, n *harness.Node) {
 		}
 		return nil
 	})
-	do(t, n, "DEL", "absent") // The reply shows that all earlier entries are applied.
+	do(t, n, "DEL", "absent") // The reply to a write proves that the node has applied all earlier entries.
 }
 
-// A cluster that is restored, and then recovered, goes on in the old place without an option. A stranger is kept apart.
+// A cluster that was restored from a backup, and later recovered, can continue to use the same backup location without
+// any flag. The backups of an unrelated cluster in that location must be kept separate.
 func TestBackupLocationSeparatesUnrelatedClusters(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -243,7 +248,7 @@ func TestBackupLocationSeparatesUnrelatedClusters(t *testing.T) {
 	foxtail(t, 0, "restore", dest, "--dir", second.Dir)
 	startRestored(t, second)
 	awaitFirstEntry(t, second)
-	foxtail(t, 0, "backup", "--from", second.Addr(), dest) // before any key changes there
+	foxtail(t, 0, "backup", "--from", second.Addr(), dest) // This backup precedes any write to the restored cluster.
 	foxtail(t, 0, "restore", dest, "--dir", t.TempDir())
 	lost.Join = second.Addr()
 	startRestored(t, lost)
@@ -307,7 +312,7 @@ func TestClientsCanStartWhileAShardIsDown(t *testing.T) {
 		ports := []string{strconv.Itoa(harness.FreePort(t)), strconv.Itoa(harness.FreePort(t))}
 		c := harness.Start(t, 1, "--cluster-client-port", ports[0])
 		nodes := []*harness.Node{c.Nodes[0], c.Add("--shard", "2", "--cluster-client-port", ports[1])}
-		moved := 1 - dead // The shard that dies has database 0.
+		moved := 1 - dead // Move database 0 or 1 to shard 2, so that database 0 is on the shard that will be killed.
 		inDatabase(t, nodes[0], moved, "redis.call('set', 'k', 1)")
 		do(t, nodes[0], "FOXTAIL", "MOVE", "DB", strconv.Itoa(moved), "TO", "2")
 		within(t, harness.WaitMax, "the move", func() error { return hasDatabase(nodes[0], 2, moved) })

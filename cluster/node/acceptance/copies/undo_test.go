@@ -13,14 +13,16 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// pointInTime returns a time for --at that is after all earlier writes, and before all later writes of the leaders.
+// pointInTime returns a timestamp for --at that separates all earlier writes from all later writes at the given
+// leaders.
 func pointInTime(t *testing.T, leaders ...*harness.Node) string {
 	t.Helper()
 	now := time.Now()
-	for time.Now().UnixMilli() <= now.UnixMilli() { // the next entry has another time
+	// Wait for the next millisecond, so that later log entries have a later timestamp.
+	for time.Now().UnixMilli() <= now.UnixMilli() {
 	}
 	for _, n := range leaders {
-		do(t, n, "PING") // the leader's loop iteration may have begun before
+		do(t, n, "PING") // End the leader's current loop iteration, which may have read the clock earlier.
 	}
 	return now.Format(time.RFC3339Nano)
 }
@@ -41,7 +43,7 @@ func wantTexts(t *testing.T, output string, texts ...string) {
 	}
 }
 
-// compact makes a node write a snapshot, after so much data that its log does not keep the earlier entries.
+// compact makes a node drop its earlier log entries, by writing 20 MB and then taking a snapshot.
 func compact(t *testing.T, n *harness.Node) {
 	t.Helper()
 	for range 20 {
@@ -79,7 +81,8 @@ func TestFlushallIsUndoneWithoutABackup(t *testing.T) {
 	wantTexts(t, restore("--keys", "*"), "exists, and is not changed")
 }
 
-// Only one node still has the history. The restore finds that node, also after the cluster has lost its quorum.
+// Two of three nodes take a snapshot after a FLUSHALL, so only the third can still provide the earlier state. foxtail
+// restore must find that node, even after the cluster has lost its quorum.
 func TestRestoreFindsTheNodeWithTheHistory(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -113,7 +116,8 @@ func TestRestoreFindsTheNodeWithTheHistory(t *testing.T) {
 	expectRestored(keeper)
 }
 
-// A node in memory has a log but no snapshot, so only the backup and the log together have the state.
+// An in-memory node has a log but no snapshot, and the backup ends before the requested time. The restore therefore
+// needs both the backup and the log of the running node.
 func TestLogOfTheClusterContinuesABackup(t *testing.T) {
 	t.Parallel()
 	n, dest := harness.Start(t, 1, "--appendonly", "no").Nodes[0], filepath.Join(t.TempDir(), "backup")
@@ -145,7 +149,8 @@ func TestAllShardsOfARunningClusterAreRestored(t *testing.T) {
 	do(t, first, "FOXTAIL", "MOVE", "DB", "2", "TO", "2")
 	within(t, harness.WaitMax, "the move", func() error { return hasDatabase(first, 2, 2) })
 	inDatabase(t, first, 2, "return redis.call('set', 'k', 'moved')")
-	afterMove := pointInTime(t, first, second) // no later write of the first shard proves that its log is complete
+	// Shard 1 gets no write after this time, so no later entry proves that its log is complete up to that time.
+	afterMove := pointInTime(t, first, second)
 	inDatabase(t, first, 2, "return redis.call('del', 'k')")
 	for _, tc := range [][2]string{{beforeShard, "early"}, {afterMove, "moved"}} {
 		foxtail(t, 0, "restore", "--from", first.Addr(), "--at", tc[0], "--keys", "*", "--to", second.Addr())
@@ -174,7 +179,7 @@ func TestRestoreChangesOnlyTheSelectedKeys(t *testing.T) {
 	for _, c := range []struct {
 		flags string
 		code  int
-		want  string // the values of the keys in databases 0 and 3: old or new
+		want  string // one letter for each key in databases 0 and 3: o for the old value, n for the new value
 	}{
 		{"--from URL --to URL --keys * --db 3", 0, "nnn ooo"},
 		{"--from URL --to URL/3 --keys a", 0, "nnn onn"},
@@ -218,7 +223,8 @@ func TestURLInThePlaceOfAPathIsNotPrinted(t *testing.T) {
 	}
 }
 
-// A restored cluster uses the numbers of its predecessor's entries again, and the backup has those entries.
+// A cluster that was restored to an early entry reuses log indexes that also exist in the backup of its predecessor.
+// With --from, an index in --at must refer to the log of the running cluster.
 func TestEntryNumberIsThatOfTheRunningCluster(t *testing.T) {
 	t.Parallel()
 	applied := func(n *harness.Node) string { return field(do(t, n, "INFO", "raft"), "raft_applied_index") }
@@ -241,7 +247,8 @@ func TestEntryNumberIsThatOfTheRunningCluster(t *testing.T) {
 	}
 }
 
-// The backup covers the requested time, but belongs to another cluster than the one that --from names.
+// The backup covers the requested time, but is not from the cluster that --from names. The restore must refuse to guess
+// which cluster is meant.
 func TestBackupOfAnotherClusterDoesNotReplaceTheRunningOne(t *testing.T) {
 	t.Parallel()
 	other, n, dest := startOne(t), startOne(t), filepath.Join(t.TempDir(), "backup")

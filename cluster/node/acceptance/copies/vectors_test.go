@@ -13,7 +13,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// vectorSets has the options of VADD before and after the vector, by key.
+// vectorSets maps the key of each test set to the options that VADD gets before and after the vector.
 var vectorSets = map[string][2]string{
 	"q8": {"", "Q8"}, "bin": {"", "BIN M 8"}, "floats": {"", "NOQUANT"}, "reduced": {"REDUCE 12", ""},
 }
@@ -26,7 +26,7 @@ func randomValues(r *rand.Rand) string {
 	return values
 }
 
-// addVectors gives each set the elements from one number up to another.
+// addVectors adds random vectors with the numbers in the range [from, to) to each set in vectorSets.
 func addVectors(t *testing.T, addr string, from, to int) {
 	t.Helper()
 	c, r := dial(t, addr), rand.New(rand.NewPCG(uint64(from), 1))
@@ -53,7 +53,8 @@ func found(t *testing.T, c *harness.Conn, line string) (names []string) {
 	return names
 }
 
-// findsAlike searches a copy, and compares that with all vectors of its original.
+// findsAlike checks that approximate searches at the server copy have a recall of at least 95%, compared with exact
+// searches at the server original.
 func findsAlike(t *testing.T, copy, original string, size int) {
 	t.Helper()
 	there, here, r := dial(t, copy), dial(t, original), rand.New(rand.NewPCG(2, 2))
@@ -62,7 +63,7 @@ func findsAlike(t *testing.T, copy, original string, size int) {
 			"FILTER", fmt.Sprint(".n==", size-1)))
 		const queries = 20
 		hits, wide := 0, 12
-		if key == "bin" { // many are equally far
+		if key == "bin" { // With binary quantization, many vectors have the same distance, so accept more of them.
 			wide = 50
 		}
 		for range queries {
@@ -80,7 +81,7 @@ func findsAlike(t *testing.T, copy, original string, size int) {
 	}
 }
 
-// Vector sets go from a cluster to another one by each way.
+// Vector sets are copied between clusters by export, import and REPLICAOF.
 //
 //ci:race
 func TestVectorSetsAreCopied(t *testing.T) {
@@ -111,7 +112,7 @@ func knowsVectorSets(addr string) bool {
 	return !strings.Contains(replyOf(addr, "VCARD", "a")(), "unknown command")
 }
 
-// redis8 starts a server that has vector sets.
+// redis8 starts the Redis server of the flag -server, and skips the test if that server has no vector sets.
 func redis8(t *testing.T, args ...string) (addr, dir string) {
 	if addr, dir = redisServer(t, append(args, "--appendonly", "no")...); !knowsVectorSets(addr) {
 		t.Skip("the server has no vector sets: name a Redis 8 by -server")
@@ -119,7 +120,8 @@ func redis8(t *testing.T, args ...string) (addr, dir string) {
 	return addr, dir
 }
 
-// Redis searches along the links that it gets in a full copy and by RESTORE, and goes on with the stream.
+// Redis must be able to search the vector graphs that it receives from Foxtail, both in a full synchronization and
+// through RESTORE. It must also apply later changes from the replication stream.
 //
 //ci:redis8
 func TestVectorSetsReplicateToRedis(t *testing.T) {
@@ -180,7 +182,8 @@ func TestVectorSetsComeFromRedis(t *testing.T) {
 	waitForText(t, "b", replyOf(n.Addr(), "VRANGE", "new", "(a", "+"))
 }
 
-// A Redis without vector sets keeps what it has, and its log says why it gets no more.
+// Replication to a Redis without vector sets stops at the first vector set. The replica must keep its data, and its log
+// must give the reason.
 func TestReplicaWithoutVectorSetsKeepsItsData(t *testing.T) {
 	tier.Medium(t)
 	t.Parallel()

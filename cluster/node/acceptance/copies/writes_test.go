@@ -52,7 +52,8 @@ func TestEveryWriteGoesToRedis(t *testing.T) {
 	waitForText(t, "sync_full:1\r\nsync_partial_ok:0", replyOf(n.Addr(), "INFO", "stats"))
 }
 
-// The effects also arrive by the AOF and by an RDB file.
+// Redis runs a sample of every write command. The effects must reach Foxtail through replication, and also through an
+// import of the AOF and of an RDB file.
 //
 //ci:redis8
 func TestEveryWriteComesFromRedis(t *testing.T) {
@@ -70,15 +71,15 @@ func TestEveryWriteComesFromRedis(t *testing.T) {
 	waitForText(t, "sync_full:1\r\nsync_partial_ok:0", replyOf(redis, "INFO", "stats"))
 }
 
-// lostByRedis are the samples that do not have the same effect on any replica of Redis.
+// lostByRedis lists the samples whose effects Redis does not replicate exactly, even to a Redis replica.
 var lostByRedis = []writesamples.Sample{
-	"XREADGROUP GROUP g c COUNT 1 STREAMS stream 0", // the count of deliveries
-	// an entries-read above entries-added
+	"XREADGROUP GROUP g c COUNT 1 STREAMS stream 0", // The delivery count differs on the replica.
+	// The group's entries-read exceeds the stream's entries-added.
 	"XGROUP SETID stream g 200-0 ENTRIESREAD 500 ; XREADGROUP GROUP g c COUNT 2 STREAMS stream >",
 }
 
-// replicateSamples runs the samples of all commands that a Redis knows, and compares a replica after each one. It calls
-// beforeFlush while all keys exist.
+// replicateSamples runs on the primary a sample of each write command that the Redis server supports, and compares the
+// replica with the primary after each sample. It calls beforeFlush, unless that is nil, while all keys still exist.
 func replicateSamples(t *testing.T, primaryAddr, replicaAddr, redisAddr string, beforeFlush func()) {
 	primary, replica, redis := dial(t, primaryAddr), dial(t, replicaAddr), dial(t, redisAddr)
 	knows := map[string]bool{}
@@ -96,7 +97,8 @@ func replicateSamples(t *testing.T, primaryAddr, replicaAddr, redisAddr string, 
 	replicaOf(t, replicaAddr, primaryAddr)
 	waitForInfo(t, replica, "master_link_status:up")
 	offset := func() int {
-		n, _ := strconv.Atoi(field(ask(t, primary, "INFO", "replication"), "master_repl_offset")) // 0 fails below
+		// A parse error gives 0, which fails the check of the sent bytes below.
+		n, _ := strconv.Atoi(field(ask(t, primary, "INFO", "replication"), "master_repl_offset"))
 		return n
 	}
 	for i, sample := range writesamples.All() {
@@ -121,7 +123,7 @@ func replicateSamples(t *testing.T, primaryAddr, replicaAddr, redisAddr string, 
 	t.Logf("commands that this Redis does not have: %s", strings.Join(slices.Sorted(maps.Keys(knows)), " "))
 }
 
-// waitForMark waits until the replica has all writes so far.
+// waitForMark writes a marker on the primary, and waits until the replica has that marker and thus all earlier writes.
 func waitForMark(t *testing.T, primary, replica *harness.Conn, mark string) {
 	t.Helper()
 	ask(t, primary, "SET", "mark", mark)
@@ -170,7 +172,8 @@ func describeKey(t *testing.T, c *harness.Conn, key string) string {
 		t.Fatalf("describeKey does not know the type %s", kind)
 	}
 	all := ask(slices.Insert(slices.Clone(readByType[kind]), 1, key)...)
-	if strings.HasPrefix(all.Str, "HYLL") { // it has two forms
+	// The bytes of a HyperLogLog differ between its sparse and dense encodings, so compare its count.
+	if strings.HasPrefix(all.Str, "HYLL") {
 		return fmt.Sprint(text, ask("PFCOUNT", key).Int)
 	} else if kind == "hash" {
 		text += deadlinesOf(ask, key, all)
@@ -178,11 +181,12 @@ func describeKey(t *testing.T, c *harness.Conn, key string) string {
 	return text + contentOf(kind, all)
 }
 
-// unequalFields of XINFO STREAM are local to a server, or omitted by Foxtail while they have their initial value.
+// unequalFields lists the fields of XINFO STREAM that the comparison ignores. They are local to a server, or Foxtail
+// omits them while they have the initial value that is given here.
 var unequalFields = strings.Fields(`radix-tree-keys radix-tree-nodes seen-time active-time idmp-duration=100
 	idmp-maxsize=100 pids-tracked=0 iids-tracked=0 iids-added=0 iids-duplicates=0 nacked-count=0`)
 
-// describeStream shows a negative lag as 0, as Foxtail does.
+// describeStream formats a reply to XINFO STREAM for comparison. It shows a negative lag as 0, as Foxtail does.
 func describeStream(v client.Value) string {
 	var b strings.Builder
 	for i := 0; i < len(v.Elems); i++ {
@@ -197,7 +201,9 @@ func describeStream(v client.Value) string {
 	return b.String()
 }
 
-// Without repl-redis-version, a replica shows by one full synchronization that it can follow.
+// Without repl-redis-version, Foxtail does not know whether a replica supports XADD IDMP. The first such write costs
+// one full synchronization, in which the replica proves its version. Later writes and reconnections must not need
+// another.
 //
 //ci:redis8
 func TestNewRedisShowsItsVersionOnce(t *testing.T) {
@@ -218,7 +224,8 @@ func TestNewRedisShowsItsVersionOnce(t *testing.T) {
 	waitForText(t, "sync_full:2\r\nsync_partial_ok:1", replyOf(n.Addr(), "INFO", "stats"))
 }
 
-// An older Redis gets equivalents where there are some. Otherwise its link ends, and it keeps its data.
+// For stream commands that an older Redis lacks, Foxtail replicates equivalent older commands. If there is no
+// equivalent, as for XADD IDMP, Foxtail closes the replication link, and the replica keeps its data.
 func TestOldRedisIsToldThatItCannotFollow(t *testing.T) {
 	tier.Medium(t)
 	t.Parallel()
@@ -247,7 +254,8 @@ func TestOldRedisIsToldThatItCannotFollow(t *testing.T) {
 	}
 }
 
-// Redis 7.0 and 8.8 disagree on the encoding of an element of 16,378 bytes, and end their process at the other one.
+// Redis 7.0 and 8.8 encode an element of 16,378 bytes differently, and each exits when it reads the other's encoding.
+// Foxtail must send such an element in a form that both versions accept.
 //
 //ci:redis8
 func TestElementWithTwoEncodingsGoesToRedis(t *testing.T) {
@@ -266,7 +274,7 @@ func TestElementWithTwoEncodingsGoesToRedis(t *testing.T) {
 	replicaOf(t, redis, n.Addr())
 	waitForMark(t, primary, replica, "first")
 	for _, key := range []string{"list", "stream"} {
-		ask(t, primary, "COPY", key, key, "DB", "1") // the feed has a RESTORE
+		ask(t, primary, "COPY", key, key, "DB", "1") // Foxtail replicates COPY as RESTORE.
 	}
 	waitForMark(t, primary, replica, "second")
 	compareData(t, primary, replica)
@@ -285,7 +293,8 @@ func TestElementWithTwoEncodingsGoesToRedis(t *testing.T) {
 func TestArraysAreSkipped(t *testing.T) {
 	tier.Medium(t)
 	t.Parallel()
-	const array = "\x1c\x03arr\x04\x01\x09" + // four elements, and the position of the next insertion
+	// an array in RDB format, with four elements and the position of the next insertion
+	const array = "\x1c\x03arr\x04\x01\x09" +
 		"\x00\x03\x01a" + "\x03\x00\x09long text" + "\x08\x01\x07\x00\x00\x00\x00\x00\x00\x00" +
 		"\x09\x02\x00\x00\x00\x00\x00\x00\xf8\x3f"
 	file := filepath.Join(t.TempDir(), "dump.rdb")

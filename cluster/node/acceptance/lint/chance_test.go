@@ -8,7 +8,8 @@ import (
 	"testing"
 )
 
-// clocks and dice: the log carries time and randomness, so replicas agree.
+// nondeterministic lists, by package, the functions that read a clock or generate random numbers. Deterministic code
+// must take time and randomness from the log instead, so that all replicas compute the same state.
 var nondeterministic = map[string][]string{
 	"time":      {"Now", "Since", "Until", "Sleep", "After", "AfterFunc", "NewTimer", "NewTicker", "Tick"},
 	"math/rand": {"*"},
@@ -55,9 +56,8 @@ func TestDeterministicCodeUsesNoClockOrRandomness(t *testing.T) {
 	}
 }
 
-// TestSecretsUseSecureRandomGenerator: the process makes its secrets, and the nonces that strangers see, with one
-// generator.
-// From a few numbers of PCG, all others follow.
+// A node generates its secrets, and the nonces that unauthenticated peers can see, with one random generator. That
+// generator must not be PCG, because a few outputs of PCG reveal all the others.
 func TestSecretsUseSecureRandomGenerator(t *testing.T) {
 	_, files := goFiles(t)
 	checked := 0

@@ -65,7 +65,7 @@ func TestOnlyAComponentAssignsItsFields(t *testing.T) {
 	}
 }
 
-// missing returns the names in the set that are no struct type, or no function, of the package.
+// missing returns the listed components and constructors that the package does not declare.
 func (s componentSet) missing(p typedPackage) (names []string) {
 	for _, name := range s.names {
 		if object, ok := p.Scope().Lookup(name).(*types.TypeName); !ok || object.IsAlias() || !isStruct(object.Type()) {
@@ -173,7 +173,8 @@ func takesAddress(s *types.Selection) bool {
 	return wantsPointer && !isPointer
 }
 
-// holders returns the structs through whose fields an expression leads: for a.b[i].c, the types of a.b[i] and of a.
+// holders returns the types of the structs whose fields an expression selects. For a.b[i].c, these are the types of
+// a.b[i] and of a.
 func holders(e ast.Expr, info *types.Info) (structs []types.Type) {
 	switch e := e.(type) {
 	case *ast.ParenExpr:
@@ -202,7 +203,7 @@ func holders(e ast.Expr, info *types.Info) (structs []types.Type) {
 	return nil
 }
 
-// withParts returns a type, and the types of all values that a value of the type contains directly.
+// withParts returns t and, recursively, the types of all values that t contains by value.
 func withParts(t types.Type) []types.Type {
 	all := []types.Type{t}
 	switch t := t.Underlying().(type) {
@@ -216,7 +217,7 @@ func withParts(t types.Type) []types.Type {
 	return all
 }
 
-// componentSample marks each line that the lint must report.
+// componentSample is the source of a sample package, in which each line that the lint must report is marked.
 const componentSample = `package sample
 
 type counter struct{ n int }

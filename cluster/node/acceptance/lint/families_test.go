@@ -64,7 +64,8 @@ func TestFamiliesImportOnlyListedPackages(t *testing.T) {
 	}
 }
 
-// TestFamilyBoundaryIsDocumented requires the package comment of the families to list all that takes a core.Call.
+// The package comment of the command families must list every exported function and method of package core that takes a
+// core.Call.
 func TestFamilyBoundaryIsDocumented(t *testing.T) {
 	_, files := goFiles(t)
 	listed := regexp.MustCompile(`[\w.]*\w`).FindAllString(files[filepath.Join(familiesDir, "doc.go")].Doc.Text(), -1)

@@ -13,13 +13,13 @@ import (
 
 const flowPath = modulePath + "/resp/internal/flow"
 
-// onlyIn says which files of package resp may use a function.
+// onlyIn maps a method to the only files of package resp that may use it.
 var onlyIn = map[string][]string{
-	// One gate decides whether a request may start.
+	// Only gate.go decides whether a request may start.
 	"Gate.Check":  {"gate.go"},
 	"Gate.IsOpen": {"gate.go"},
 	"Gate.Hold":   {"hold.go"},
-	// One function applies the table of events, and its helpers end the requests.
+	// Only interrupt.go handles the events that interrupt requests, and ends those requests.
 	"Wait.On":                 {"interrupt.go"},
 	"Life.Note":               {"interrupt.go"},
 	"writes.refuseAll":        {"interrupt.go"},
@@ -28,12 +28,13 @@ var onlyIn = map[string][]string{
 	"blockedCall.recheck":     {"interrupt.go"},
 }
 
-// connFlags are the booleans of Conn. None of them says what a request waits for, or how far the connection has ended.
+// connFlags are the only boolean fields that Conn may have. What a request waits for, and how far a connection has
+// closed, belong in the state machines of package flow instead.
 var connFlags = []string{"inExec", "unparsed", "flushQueued", "missedInvalidations", "isMonitor", "redirected",
 	"lastWriteIsUncertain"}
 
-// The compiler keeps other packages from assigning the private fields of package flow. This test closes the other ways:
-// an exported field, the assignment of a whole state machine, and a flag beside the states.
+// The compiler keeps other packages from assigning the private fields of package flow. This test forbids the other ways
+// to change a state: assigning an exported field, overwriting a whole state machine, and adding a boolean to Conn.
 func TestOnlyFlowAssignsStatesAndPhases(t *testing.T) {
 	fset, packages := typedPackages(t, "./resp")
 	resp := packages[0]
@@ -86,7 +87,8 @@ func hasMachine(t types.Type) bool {
 	})
 }
 
-// isStateField reports whether an expression is a field of package flow, other than those that belong to the caller.
+// isStateField reports whether an expression selects a field of package flow, other than Op, Times and OnWake, which
+// callers may set.
 func isStateField(e ast.Expr, info *types.Info) bool {
 	selector, ok := e.(*ast.SelectorExpr)
 	if !ok {

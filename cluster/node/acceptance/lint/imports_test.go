@@ -8,27 +8,27 @@ import (
 	"testing"
 )
 
-// Imports point one way. Each rule says what a package may not need, directly or
-// through others, and what it may not import itself. The rule for the longest
-// path counts.
+// importRules enforces the layering of the packages. A rule applies to the packages in and below the directory below.
+// Those packages must not depend on needs, even indirectly, and must not import mentions directly. If several rules
+// match, the one with the longest path applies.
 var importRules = []struct {
 	below           string
 	needs, mentions []string
 }{
-	// The module of the stemmers imports log, for a function that none of them calls.
+	// Package log is forbidden only as a direct import, because the stemmer module imports it for an unused function.
 	{"engine", []string{"/cluster", "/resp", "/bench", "go.etcd.io/", "tidwall/redcon", "net"},
 		[]string{"os", "syscall", "crypto/rand", "log"}},
 	{"engine/internal/testhelp", []string{"/bench"}, nil},
-	{"engine/internal/treegen", []string{"/engine", "/cluster", "/resp", "/bench"}, nil}, // a tool
-	// runs sessions against any server
+	{"engine/internal/treegen", []string{"/engine", "/cluster", "/resp", "/bench"}, nil}, // a code generator
+	// Package transcript is a client that runs recorded sessions against any server.
 	{"engine/transcript", []string{"/cluster", "/bench"}, nil},
 	{"resp", []string{"/cluster", "/bench", "go.etcd.io/"}, nil},
 	{"resp/reactor", []string{"/engine", "/cluster", "/resp/wire", "/resp/config", "tidwall/"}, nil},
-	// Users import the client.
+	// Applications import the Go client, so it must not pull in the server.
 	{"resp/client", []string{"/engine", "/cluster", "/resp/wire", "/resp/config", "/resp/reactor", "tidwall/"}, nil},
 	{"cluster", []string{"/engine", "/resp", "/bench", "/cluster/node/sim", "tidwall/", "porcupine/"}, nil},
-	{"cluster/node", []string{"/bench"}, nil}, // joins the three
-	// Users import this one, too. It starts nodes, and needs none of the tools that break them.
+	{"cluster/node", []string{"/bench"}, nil}, // Package node combines engine, resp and cluster.
+	// Applications import foxtailtest to start nodes, so it must not pull in the fault injection tools.
 	{"cluster/foxtailtest", []string{"/bench", "/cluster/node/sim", "/cluster/node/torture", "/cluster/node/acceptance",
 		"testing"}, nil},
 	// These import paths of version 0.1 only forward to packages in cluster/node and to engine/transcript.
@@ -37,7 +37,7 @@ var importRules = []struct {
 	{"cluster/torture", []string{"/bench"}, nil},
 	{"engine/script", []string{"/cluster", "/bench"}, nil},
 	{"bench", []string{"/engine", "/cluster"}, nil},
-	// The program contains no tests, and none of the benchmarks' libraries for charts and histograms.
+	// The foxtail binary must contain no test code, and none of the benchmarks' libraries for charts and histograms.
 	{"", []string{"/engine/transcript", "/cluster/node/acceptance", "/bench", "gonum.org/", "HdrHistogram/"}, nil},
 }
 
@@ -45,7 +45,7 @@ var importRules = []struct {
 var utilities = []string{"cluster/fsync", "engine/binread"}
 
 func TestImportsFollowLayeringRules(t *testing.T) {
-	goFiles(t) // go test keeps a result until a file changes that the test itself has read
+	goFiles(t) // Read all sources, so that a change to any of them invalidates the cached test result.
 	const form = `{{.ImportPath}}|{{join .Imports " "}}|{{join .Deps " "}}`
 	out, err := exec.Command("go", "list", "-f", form, "./...").Output()
 	if err != nil {
@@ -81,7 +81,7 @@ func TestImportsFollowLayeringRules(t *testing.T) {
 var slowToCompile = []string{"github.com/redis/", "github.com/chromedp/", "golang.org/x/exp/"}
 
 func TestDefaultTestsAvoidSlowModules(t *testing.T) {
-	goFiles(t) // go test keeps a result until a file changes that the test itself has read
+	goFiles(t) // Read all sources, so that a change to any of them invalidates the cached test result.
 	const form = `{{.ImportPath}} {{join .Imports " "}} {{join .TestImports " "}} {{join .XTestImports " "}}`
 	out, err := exec.Command("go", "list", "-tags=", "-f", form, "./...").Output()
 	if err != nil {
@@ -102,8 +102,8 @@ func below(pkg string, dirs ...string) bool {
 	return false
 }
 
-// forbid reports imports that a pattern names: "/x" is a directory of the
-// module, "x/" a prefix or an element of others, "x" the package itself.
+// forbid fails the test for each import that matches a pattern. "/x" matches a directory of this module, "x/" matches a
+// prefix or an element of another module's path, and "x" matches exactly that package.
 func forbid(t *testing.T, pkg, module string, imports, patterns []string) {
 	t.Helper()
 	for _, p := range patterns {

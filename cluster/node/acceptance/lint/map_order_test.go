@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// unorderedLoops has the functions below engine that walk a Go map, each with the reason why the order can't change
-// the state or a reply. A function with several such loops has a reason for each.
+// unorderedLoops lists the functions below engine that iterate over a Go map, each with the reason why the order cannot
+// affect the state or a reply. A function with several such loops has a reason for each.
 var unorderedLoops = map[string][]string{
 	"internal/core Verdicts.Forget": {"each deletion depends only on its own key"},
 	"internal/core builtIndex.takeAgain": {"an index is no state, and no result depends on the order of its updates",
@@ -25,8 +25,8 @@ var unorderedLoops = map[string][]string{
 	"search/words Counts.Check":        {"the error is the same whichever count exceeds the limit first"},
 }
 
-// TestMapOrderDoesNotMatter finds the loops whose order differs between replicas. The test needs the types of all
-// packages below engine, which take some seconds to load.
+// The iteration order of a Go map differs between replicas, so every such loop in the engine needs a reason in
+// unorderedLoops. The test type-checks all packages below engine, which takes a few seconds.
 func TestMapOrderDoesNotMatter(t *testing.T) {
 	fset, packages := typedPackages(t, "./engine/...")
 	found := map[string]int{}

@@ -15,7 +15,7 @@ import (
 // root is the directory of the module.
 const root = "../../../.."
 
-// goFiles returns the parsed sources of the module by path, and lets the test go on at its root.
+// goFiles changes to the root directory of the module, and returns all parsed Go files by path.
 func goFiles(t *testing.T) (*token.FileSet, map[string]*ast.File) {
 	t.Helper()
 	t.Chdir(root)
@@ -46,7 +46,7 @@ var parseAll = sync.OnceValues(func() (map[string]*ast.File, error) {
 })
 
 func TestSourcesAreFormatted(t *testing.T) {
-	goFiles(t) // go test keeps a result until a file changes that the test itself has read
+	goFiles(t) // Read all sources, so that a change to any of them invalidates the cached test result.
 
 	t.Setenv("GOGC", "1000") // The live heap of gofmt is tiny, so the default pacing collects almost continuously.
 	if out, err := exec.Command("gofmt", "-l", ".").CombinedOutput(); err != nil || len(out) > 0 {

@@ -12,7 +12,7 @@ import (
 // the new loop. The test follows the callers of Inline by name up to the loop, so it does not see function values.
 func TestNoDeferOnTheStackOfADiskCall(t *testing.T) {
 	fset, files := goFiles(t)
-	callers := map[string][]*ast.FuncDecl{} // by directory and name of the callee
+	callers := map[string][]*ast.FuncDecl{} // The key is the caller's directory and the callee's name.
 	for path, f := range files {
 		for _, d := range f.Decls {
 			if fn, ok := d.(*ast.FuncDecl); ok && !strings.HasSuffix(path, "_test.go") {

@@ -25,8 +25,8 @@ type typedPackage struct {
 	info    *types.Info
 }
 
-// typedPackages type-checks the packages that match the patterns, and lets the test go on at the root of the module.
-// The packages are compiled first, so the lints that need types have the build tag integration.
+// typedPackages changes to the root directory of the module, and type-checks the packages that match the patterns. That
+// requires compiling them, so the lints that need types have the build tag integration.
 func typedPackages(t *testing.T, patterns ...string) (*token.FileSet, []typedPackage) {
 	t.Helper()
 	fset, files := goFiles(t)
@@ -66,11 +66,11 @@ func checkTypes(t *testing.T, config types.Config, fset *token.FileSet, dir stri
 type listedPackage struct {
 	ImportPath, Export string
 	GoFiles            []string
-	DepOnly            bool // the package matches no pattern
+	DepOnly            bool // The package is only a dependency, and matches no pattern.
 }
 
-// listPackages returns the packages of the patterns with their dependencies, and the file of compiled types for each
-// path.
+// listPackages returns the packages that match the patterns, and their dependencies. exports maps each import path to
+// the file with the package's export data.
 func listPackages(t *testing.T, patterns []string) (packages []listedPackage, exports map[string]string) {
 	t.Helper()
 	var stderr strings.Builder

@@ -12,7 +12,8 @@ import (
 	"unicode"
 )
 
-// caseMapping stands for the functions of strings and bytes that change or ignore case.
+// caseMapping is the name under which unicodeUses lists calls of the functions in strings and bytes that change or
+// ignore case.
 const caseMapping = "case mapping"
 
 // quotingVerb matches the verbs of package fmt that escape characters unless Go's tables call them printable.
@@ -79,8 +80,8 @@ func TestEngineUsesUnicodeTablesOnlyWithAReason(t *testing.T) {
 	}
 }
 
-// unicodeUsesOf returns the sorted kinds of a file's uses of Go's Unicode tables. Fields and TrimSpace do not count,
-// because TestWhiteSpaceIsTheSameInEveryGo covers their table.
+// unicodeUsesOf returns the sorted kinds of ways in which a file uses Go's Unicode tables. strings.Fields and TrimSpace
+// do not count, because TestWhiteSpaceIsTheSameInEveryGo covers their table.
 func unicodeUsesOf(f *ast.File) (uses []string) {
 	for _, imp := range f.Imports {
 		path := strings.Trim(imp.Path.Value, `"`)
@@ -144,7 +145,8 @@ func TestUsesOfUnicodeTablesAreFound(t *testing.T) {
 	}
 }
 
-// The engine splits text from clients, such as the first line of a script, with strings.Fields.
+// The engine splits text from clients, such as the first line of a script, with strings.Fields. If a new version of Go
+// changed the set of white space characters, a replay of an old log could give different results.
 func TestWhiteSpaceIsTheSameInEveryGo(t *testing.T) {
 	const want = "\t\n\v\f\r \u0085\u00a0\u1680\u2000\u2001\u2002\u2003\u2004\u2005\u2006\u2007\u2008\u2009\u200a" +
 		"\u2028\u2029\u202f\u205f\u3000"

@@ -13,18 +13,19 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/internal/machine"
 )
 
-// addresses has the machines that a page can use.
+// addresses maps the host names that the manual's examples can use to their IP addresses in the test network.
 var addresses = map[string]string{
 	"admin": "10.0.0.100", "redis1": "10.0.0.11",
 	"fox1": "10.0.0.1", "fox2": "10.0.0.2", "fox3": "10.0.0.3",
 	"fox4": "10.0.0.4", "fox5": "10.0.0.5", "fox6": "10.0.0.6",
 }
 
-// lab is the machines of one page, connected by a bridge. A machine boots when a block first needs it.
+// lab is a set of simulated machines, connected by a network bridge, on which the code blocks of one page of the manual
+// run. A machine boots when a block first needs it.
 type lab struct {
 	t        *testing.T
-	dir      string   // the machines' home directories, and the files that they share
-	env      []string // for testdata/prepare.sh and for the shells
+	dir      string   // contains the machines' home directories and their shared files
+	env      []string // the environment of testdata/prepare.sh and of the shells
 	shells   map[string]*shell
 	hasRunGo bool
 }
@@ -79,14 +80,15 @@ func (l *lab) shell(host string) *shell {
 	return l.shells[host]
 }
 
-// shell is a bash on one machine. It runs the script in its directory whenever it reads a line (testdata/shell.sh).
+// shell is a bash process on one machine. Each line on its input makes it run the file "script" in its directory (see
+// testdata/shell.sh).
 type shell struct {
 	lab      *lab
 	host     string
-	dir      string // /lab on the machine
+	dir      string // the directory that the machine sees as /lab
 	input    *os.File
 	statuses *os.File
-	lines    *bufio.Reader // of statuses
+	lines    *bufio.Reader // reads from statuses
 }
 
 func (l *lab) startShell(host string, m *machine.Machine) *shell {

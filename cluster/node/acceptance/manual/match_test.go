@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// variables maps the words of a page's "varies" instructions to their values. A value is empty until an output has
-// defined it.
+// variables maps the example values that a page marks with the instruction "varies" to the actual values of this run. A
+// value is empty until it has appeared in a command's output.
 type variables map[string]string
 
 func (v variables) declare(b block) {
@@ -24,7 +24,7 @@ func (v variables) words() []string {
 	return slices.SortedFunc(maps.Keys(v), func(a, b string) int { return len(b) - len(a) })
 }
 
-// expand replaces the words that have a value.
+// expand replaces each declared word in text with its actual value, if that value is known.
 func (v variables) expand(text string) string {
 	var pairs []string
 	for _, word := range v.words() {
@@ -45,7 +45,8 @@ func normalize(text string) (out string) {
 	return out
 }
 
-// match returns an error unless got is the output that the page shows. A match defines the variables in want.
+// match returns an error unless got matches the output want that the page shows. On a match, it records the actual
+// values of the variables that occur in want.
 func (v variables) match(want, got string) error {
 	special := `(?m)^\.\.\.\n|\.\.\.`
 	for _, word := range v.words() {

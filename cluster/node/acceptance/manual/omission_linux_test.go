@@ -17,7 +17,8 @@ const (
 	failingPause = 500 * time.Millisecond
 )
 
-// An operator leaves out the main step of a runbook, and overlooks the errors of the following steps.
+// The test omits the main step of each runbook, and ignores errors in the following steps, like a careless operator.
+// The runbook's verification step must then fail.
 //
 //ci:all Every omitted step needs new machines.
 func TestVerificationsNeedTheirMainSteps(t *testing.T) {
@@ -33,7 +34,8 @@ func TestVerificationsNeedTheirMainSteps(t *testing.T) {
 func (o omission) run(t *testing.T, lab *lab) {
 	vars := runBlocks(t, lab, o.before)
 
-	must(t, os.WriteFile(filepath.Join(lab.dir, "homes", "step-omitted"), nil, 0o644)) // for testdata/shell.sh
+	// This file tells testdata/shell.sh that a step was omitted.
+	must(t, os.WriteFile(filepath.Join(lab.dir, "homes", "step-omitted"), nil, 0o644))
 	for _, b := range o.after {
 		if err := runBlock(t, lab, vars, b, 0); err != nil {
 			t.Log("the operator overlooks:", err)

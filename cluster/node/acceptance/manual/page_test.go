@@ -29,12 +29,12 @@ func must(t *testing.T, err error) {
 // page is a parsed Markdown file.
 type page struct {
 	path   string   // relative to the module's root
-	prose  []string // the lines of the file; those of blocks and instructions are empty
+	prose  []string // the file's lines, with code blocks and test instructions replaced by empty lines
 	blocks []block
 }
 
-// block is a fenced block with its instructions. A setup instruction becomes an sh block of its own, and a
-// follow instruction becomes a block without text.
+// block is a fenced code block of the manual, with the test instructions that precede it. A setup instruction becomes a
+// separate sh block, and a follow instruction becomes a block without text.
 type block struct {
 	place        string // file:line
 	language     string

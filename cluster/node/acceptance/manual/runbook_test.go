@@ -28,7 +28,8 @@ func readRunbooks(t *testing.T) []page {
 	return pages
 }
 
-// shellBlocks returns the blocks that run on the page's machines, including those of the sections that it follows.
+// shellBlocks returns the blocks that run on the page's machines, including the blocks that its follow instructions
+// include from other pages.
 func (p page) shellBlocks(t *testing.T, pages []page) []block { return p.sectionBlocks(t, pages, "") }
 
 // sectionBlocks returns the shellBlocks of the section with the given anchor, or all of them for an empty anchor.
@@ -65,7 +66,7 @@ func (p page) followedBlocks(t *testing.T, pages []page, follow block) (all []bl
 		b.instructions = maps.Clone(b.instructions)
 		b.instructions["on"] = hosts.Replace(b.instructions["on"])
 
-		// The followed page tests the omission of its own steps.
+		// Drop these instructions, because the included page has its own test for omitted steps.
 		delete(b.instructions, "main step")
 		delete(b.instructions, "verification")
 		if text, ok := follow.instructions["main step"]; ok && strings.Contains(b.text, text) {

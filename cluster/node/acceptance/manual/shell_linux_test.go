@@ -16,10 +16,11 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// binaryVariable tells the test binary that it runs in the namespaces of one page, and where the foxtail binary is.
+// binaryVariable is the environment variable with the path of the foxtail binary. It is set only in the child process
+// that runs one page in its own namespaces.
 const binaryVariable = "TEST_MANUAL_BINARY"
 
-// stepTimeMax bounds one block. A block may compile the server.
+// stepTimeMax is the time limit for one code block. It is long, because a block may compile the server.
 const stepTimeMax = 5 * time.Minute
 
 func TestShellBlocks(t *testing.T) {
@@ -32,7 +33,7 @@ func TestShellBlocks(t *testing.T) {
 	}
 }
 
-// runInLab runs a parallel subtest that has machines of its own.
+// runInLab runs test as a parallel subtest with its own set of simulated machines.
 func runInLab(t *testing.T, name string, test func(*testing.T, *lab)) {
 	t.Run(name, func(t *testing.T) {
 		if os.Getenv(binaryVariable) == "" {
@@ -97,8 +98,9 @@ func runBlocks(t *testing.T, lab *lab, blocks []block) variables {
 	return vars
 }
 
-// runBlock runs a block to its end, and returns the results that differ from the page. Unless retryTime is 0, a block
-// with the instruction retry repeats each command, and fails the test after that time.
+// runBlock runs all commands of a block, and returns an error for the results that differ from the page. If the block
+// has the instruction retry and retryTime is not 0, each command is repeated until it succeeds, and fails the test
+// after retryTime.
 func runBlock(t *testing.T, lab *lab, vars variables, b block, retryTime time.Duration) (failures error) {
 	vars.declare(b)
 	var shells []*shell
@@ -120,7 +122,8 @@ func runSteps(t *testing.T, vars variables, b block, shells []*shell, retryTime 
 	must(t, err)
 	for _, step := range steps {
 		script := vars.expand(step.command)
-		// All machines start before any is awaited, because a node's start may wait for the other nodes.
+		// Start the script on all machines before waiting for any, because one node's start may wait for the other
+		// nodes.
 		for _, s := range shells {
 			s.start(script)
 		}

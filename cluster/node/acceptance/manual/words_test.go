@@ -10,13 +10,14 @@ import (
 	"github.com/laurocaetano/foxtail/resp/config"
 )
 
-// Prose is not run, so a flag that no longer exists would stay unnoticed there.
+// Only the manual's code blocks are executed, so without this test a removed flag could stay in the prose unnoticed.
 func TestFlagsInProseExist(t *testing.T) {
 	known := []string{"help", "version"}
 	for _, p := range config.New().Get(func(string) bool { return true }) {
 		known = append(known, p.Name)
 	}
-	reference, err := os.ReadFile(module + "/docs/reference/cli.md") // generated from the flags of the subcommands
+	// This page is generated from the flags of the subcommands.
+	reference, err := os.ReadFile(module + "/docs/reference/cli.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -27,7 +28,7 @@ func TestFlagsInProseExist(t *testing.T) {
 	flag := regexp.MustCompile("[ `]--([a-z][a-z-]+)")
 	for _, p := range readPages(t) {
 		if p.path != "README.md" && !regexp.MustCompile(`^docs/(operate|concepts|tutorial)`).MatchString(p.path) {
-			continue // the other pages describe the flags of many other programs, or are generated
+			continue // The other pages are generated, or mention the flags of many other programs.
 		}
 		for i, line := range p.prose {
 			for _, m := range flag.FindAllStringSubmatch(withoutOtherPrograms(line), -1) {
@@ -68,7 +69,8 @@ func TestEveryCodeBlockIsTestedOrExempt(t *testing.T) {
 	}
 }
 
-// Root can use the /backup of the tests' machines, but has no rights on a default NFS export.
+// The manual's commands must access /backup as the service user. Root can use that directory on the test machines, but
+// has no permissions on a default NFS export, so running the commands would not reveal the mistake.
 func TestRootDoesNotUseTheBackupStorage(t *testing.T) {
 	runsAsService := regexp.MustCompile(`\$AS_FOXTAIL |setpriv |foxtail control `).MatchString
 	for _, p := range readPages(t) {

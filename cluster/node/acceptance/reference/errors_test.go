@@ -12,7 +12,8 @@ import (
 
 type errorPrefix struct{ prefix, meaning, applied, retry string }
 
-// errorSections describes every first word of an error reply.
+// errorSections documents every error prefix (the first word of an error reply), grouped by the sections of the
+// generated page.
 var errorSections = []struct {
 	title    string
 	prefixes []errorPrefix
@@ -122,7 +123,7 @@ func TestErrorsPageIsUpToDate(t *testing.T) {
 	p.check(t, "errors.md")
 }
 
-// notPrefixes are capitalized words that start other strings than errors, and that are neither commands nor options.
+// notPrefixes lists uppercase words at the start of string literals that are not error prefixes, commands or options.
 var notPrefixes = strings.Fields("EOF MISSING NOSORT POST SENTINEL TLS")
 
 func TestEveryErrorPrefixIsDocumented(t *testing.T) {
@@ -136,7 +137,8 @@ func TestEveryErrorPrefixIsDocumented(t *testing.T) {
 	inspect(t, func(path string, n ast.Node) {
 		text := literal(n)
 		if spec, ok := n.(*ast.ValueSpec); ok && path == "cluster/node/backup/copy.go" && len(spec.Values) == 1 {
-			text = literal(spec.Values[0]) + " " // a prefix that is a constant of its own
+			// In this file, an error prefix is a separate constant, without the following space.
+			text = literal(spec.Values[0]) + " "
 		} else if strings.HasPrefix(path, "cluster/node/backup/") {
 			return
 		}

@@ -100,7 +100,8 @@ var infoFields = []struct{ section, name, text string }{
 	{"config", "config_differences", "Cluster-wide directives that `foxtail status` names as different on this node."},
 }
 
-// ofSnapshotList are the fields of RAFT SNAPSHOT LIST and RAFT BACKUP, which use the type of the fields of INFO.
+// ofSnapshotList lists the fields of RAFT SNAPSHOT LIST and RAFT BACKUP. The code builds them with the same type as
+// INFO fields, so the search for INFO fields must skip them.
 var ofSnapshotList = []string{"index", "term", "time", "bytes"}
 
 // Every field that package resp puts into INFO is either a field of Redis or Valkey, or described in infoFields.

@@ -48,13 +48,13 @@ func metricOfRow(row *ast.CompositeLit) metric {
 			values[lastName(pair.Key)] = cmp.Or(literal(pair.Value), lastName(pair.Value))
 		}
 	}
-	if values["kind"] == "" { // a row for emitter.fields, whose field is not one of INFO
+	if values["kind"] == "" { // A row without a kind is a gauge for emitter.fields that does not come from INFO.
 		return metric{name: values["name"], kind: "gauge", help: values["help"]}
 	}
 	return metric{name: values["name"], kind: values["kind"], help: values["help"], field: values["field"]}
 }
 
-// describedKinds has the types of the metrics that are made with prometheus.NewDesc.
+// describedKinds maps each metric that is declared with prometheus.NewDesc to its Prometheus type.
 var describedKinds = map[string]string{
 	"redis_latency_percentiles_usec": "summary", "foxtail_reply_duration_seconds": "histogram",
 }

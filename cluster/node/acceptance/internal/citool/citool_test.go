@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// enterPackage makes a package with the given test source the current directory.
+// enterPackage creates a temporary package with the given test source, and changes into its directory.
 func enterPackage(t *testing.T, source string) {
 	t.Chdir(t.TempDir())
 	if err := os.WriteFile("a_test.go", []byte("package a\n"+source), 0o644); err != nil {
@@ -15,7 +15,8 @@ func enterPackage(t *testing.T, source string) {
 	}
 }
 
-// reportOn returns the report and the results for events of the root package, each written as "action|test|output".
+// reportOn returns the report and the recorded results for `go test -json` events of the root package. Each event is
+// written as "action|test|output".
 func reportOn(t *testing.T, events ...string) (text, results string) {
 	var in, out, recorded strings.Builder
 	in.WriteString("a plain line\n")
