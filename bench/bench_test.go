@@ -25,22 +25,23 @@ func needLinux(t *testing.T) {
 	}
 }
 
-// smallest are options of a run that needs nothing but Go.
+// smallest returns the options for the shortest possible benchmark run, which needs no installed server or tool but Go.
 func smallest(t *testing.T) options {
 	t.Helper()
 	needLinux(t)
 	return options{
 		alone: true, out: filepath.Join(t.TempDir(), "out"), tmp: t.TempDir(), foxtail: harness.Binary(t),
-		port:   18000, // below those that other tests reserve
+		port:   18000, // Other tests reserve higher ports.
 		rounds: 1, reading: 20 * time.Millisecond, keys: 1000, limit: 5 * time.Minute,
 	}
 }
 
-// One failed measurement, and real ones on a node built from this tree.
+// The first measurement fails on purpose. The later ones run on a node built from this tree, and must still report
+// results.
 func TestRunKeepsResultsWhenOneMeasurementFails(t *testing.T) {
 	tier.Slow(t)
 	opt := smallest(t)
-	opt.foxtail = "" // it builds its own
+	opt.foxtail = "" // Without a binary, the benchmark builds one.
 	broken := measurement{name: "broken", run: func(context.Context, *bench) error { return errors.New("it is broken") }}
 	chosen := []measurement{broken}
 	for _, m := range measurements {
@@ -67,7 +68,7 @@ func TestRunKeepsResultsWhenOneMeasurementFails(t *testing.T) {
 	}
 }
 
-// Beside redis-server, rows are ratios, and charts have bars or lines.
+// When redis-server is measured too, the table shows ratios between the two servers, and the charts have bars or lines.
 func TestComparisonsAreRatios(t *testing.T) {
 	tier.Slow(t)
 	if _, ok := server.Installed("redis-server"); !ok {

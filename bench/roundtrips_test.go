@@ -11,7 +11,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// A busy machine can raise any figure, so the only bound is a lower one: a read takes a round trip at least.
+// A busy machine can raise any latency, so the test checks only a lower bound: a read takes at least one round trip.
 func TestRoundTripsAreMeasured(t *testing.T) {
 	tier.Slow(t)
 	opt := smallest(t)

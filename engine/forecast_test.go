@@ -53,7 +53,8 @@ func TestForecast(t *testing.T) {
 	}
 }
 
-// With the smallest budget, every price asks for a verdict. The values are large enough for prices that count.
+// A command for which Forecast predicts no wait must never ask for a verdict (the decision to keep or kill long work).
+// With a budget of 1 and large values, any command that charges for its work would ask.
 func TestForecastOfUnpricedCommands(t *testing.T) {
 	var pairs strings.Builder
 	for i := range 1100 {

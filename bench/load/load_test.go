@@ -18,8 +18,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// answering starts a server that counts requests by their first argument and
-// answers each with reply; before that it calls stall.
+// answering starts a server that counts requests by their first argument. For each request, the server calls stall and
+// then sends reply.
 func answering(t *testing.T, reply string, stall func()) (addr string, seen *counts) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -85,7 +85,7 @@ func TestClosedLoopMakesTheRequestsItCounts(t *testing.T) {
 	}
 }
 
-// Neither requests nor replies of a pipeline fit into the buffers of a socket.
+// The requests and the replies of one pipeline each exceed the socket buffers, so the client must read while it writes.
 func TestClosedLoopWithLargePipelines(t *testing.T) {
 	const size = 300_000
 	addr, seen := answering(t, "*2\r\n$300000\r\n"+strings.Repeat("x", size)+"\r\n:1\r\n", nothing)
@@ -141,8 +141,8 @@ func TestErrorRepliesFailAResult(t *testing.T) {
 	}
 }
 
-// A server that stalls once for 200 ms keeps 200 requests at 1,000 a second from
-// being answered: a closed loop sees one slow request, an open one all of them.
+// The server stalls once for 200 ms, which delays 200 requests at a rate of 1,000 per second. A closed loop would
+// record only one slow request, but an open loop must record all of them.
 func TestOpenLoopAvoidsCoordinatedOmission(t *testing.T) {
 	var once sync.Once
 	began := time.Now()

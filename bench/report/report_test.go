@@ -75,7 +75,7 @@ func book() *Book {
 
 func TestFilesAreWritten(t *testing.T) {
 	dir, b := filepath.Join(t.TempDir(), "out"), book()
-	for range 2 { // a later call replaces what an earlier one wrote
+	for range 2 { // The second call must replace the files of the first.
 		if err := b.Write(dir); err != nil {
 			t.Fatal(err)
 		}

@@ -64,7 +64,7 @@ func TestCPUTimeDistinguishesBusyAndIdleProcesses(t *testing.T) {
 	}
 }
 
-// However many others want the cores, it is seen that one server always has work.
+// A process that never sleeps must be reported as fully busy, even if other processes compete with it for the cores.
 func TestTheBusiestServerIsFound(t *testing.T) {
 	_, busy := started(t, "/bin/sh", "-c", "while :; do :; done")
 	_, idle := started(t, "/bin/sleep", "1000")
@@ -76,9 +76,9 @@ func TestTheBusiestServerIsFound(t *testing.T) {
 		return u
 	}
 	meter, both, one := Watch(nil), used(idle, busy), used(idle)
-	// The kernel counts a wait for a core when it ends. The busier the machine, the longer that takes to even out.
+	// The kernel accounts a wait for a core only when the wait ends, so a busy machine needs a longer measurement.
 	for span := 300 * time.Millisecond; ; span *= 2 {
-		for time.Since(one.at) < span { // this process is busy, too
+		for time.Since(one.at) < span { // Spinning keeps the test process busy too.
 		}
 		cpu, busiest, client := used(idle, busy).Since(both, 1)
 		noise, err := meter.Stop()
@@ -94,7 +94,7 @@ func TestTheBusiestServerIsFound(t *testing.T) {
 			t.Fatalf("%s of CPU, the busiest is busy for %.2f of the time, this process for %.2f", cpu, busiest, client)
 		}
 	}
-	if _, busiest, _ := used(idle).Since(one, 1); busiest > 0.5 { // it is just starting
+	if _, busiest, _ := used(idle).Since(one, 1); busiest > 0.5 { // The idle process uses some CPU time to start.
 		t.Errorf("an idle process is busy for %.2f of the time", busiest)
 	}
 }
@@ -122,7 +122,7 @@ func TestProcessExitErrorIncludesOutput(t *testing.T) {
 }
 
 func TestCPUTimeIncludesFinishedChildren(t *testing.T) {
-	// The limit of one second of CPU time ends the child, however busy the machine is.
+	// The child exits at its limit of one second of CPU time, so it uses that much however busy the machine is.
 	_, parent := started(t, "/bin/sh", "-c", "(ulimit -t 1; while :; do :; done); echo ended; exec sleep 1000")
 	err := parent.waitFor(t.Context(), 5*time.Minute, func(context.Context) bool {
 		text, err := os.ReadFile(parent.log)

@@ -25,8 +25,8 @@ var functions = []struct {
 	f         func(x float64) float64
 	library   func(x float64) float64
 	reference func(x *big.Float) *big.Float
-	most      float64 // size of an argument
-	recorded  uint64  // hash of some results: they must never change
+	most      float64 // largest magnitude of an argument
+	recorded  uint64  // hash of sample results, which must never change
 }{
 	{"Exp", Exp, math.Exp, bigExp, 745, 0x2186220a0d6d2c63},
 	{"Log", Log, math.Log, bigLog, math.MaxFloat64, 0xaf37c209448e5340},
@@ -44,7 +44,8 @@ var functions = []struct {
 		func(x *big.Float) *big.Float { return bigExp(bigMul(bigLog(x), bigOf(0.37))) }, math.MaxFloat64, 0x2558964c1e3bbc43},
 }
 
-// argument returns a number that f takes: mostly near 1, some of any size.
+// argument returns a random valid argument for the named function. Most arguments are near 1, and some have any
+// magnitude.
 func argument(r *rand.Rand, name string, most float64) float64 {
 	positive := name == "Log" || name == "Log10" || name == "Pow"
 	for {
@@ -83,7 +84,8 @@ func TestResultsAreRoundedCorrectly(t *testing.T) {
 	}
 }
 
-// Before the last rounding, the error must be small: no sample of results would show whether it is.
+// The test checks the extended-precision value before its final rounding, because rounded results would hide a small
+// error.
 func TestErrorBeforeRoundingIsBounded(t *testing.T) {
 	const most = 1.0 / (1 << 20) // units in the last place
 	r := rand.New(rand.NewPCG(3, 4))
@@ -104,7 +106,7 @@ func TestErrorBeforeRoundingIsBounded(t *testing.T) {
 			x = hard[i]
 		}
 		if x < 1e-100 {
-			continue // a pair has no room for its low part
+			continue // The low half of a pair would underflow for such a small x.
 		}
 		sin, cos := bigSinCos(bigOf(x))
 		step, d := arc(x)
@@ -121,7 +123,7 @@ func TestErrorBeforeRoundingIsBounded(t *testing.T) {
 	}
 }
 
-// TestSpecialCasesMatchPackageMath compares with package math, whose special cases are those of C99 too.
+// Package math is a valid reference for special cases, because it follows C99 like this package.
 func TestSpecialCasesMatchPackageMath(t *testing.T) {
 	special := []float64{0, math.Copysign(0, -1), 1, -1, 0.5, -0.5, 2, -2, 3, -3, 65, -65, 1e-320, 5e-324, -5e-324, 1e308, -1e308,
 		0x1p53, -0x1p53, 0x1p53 - 1, 745.2, -745.2, 709.8, -709.8, 710.4, 710.5, -1074.5, 1e-200, math.Inf(1), math.Inf(-1), math.NaN()}
@@ -134,7 +136,8 @@ func TestSpecialCasesMatchPackageMath(t *testing.T) {
 		}
 		return a == b || math.Abs(a-b) <= math.Abs(b)*1e-14 || math.Abs(a-b) <= 5e-324
 	}
-	subnormal := func(x float64) bool { return x != 0 && math.Abs(x) < 0x1p-1022 } // package math errs for some
+	// Package math returns wrong results for some subnormal arguments.
+	subnormal := func(x float64) bool { return x != 0 && math.Abs(x) < 0x1p-1022 }
 	for _, x := range special {
 		for _, f := range functions {
 			if got, want := f.f(x), f.library(x); !same(got, want) && !subnormal(x) {
@@ -181,8 +184,8 @@ func TestPowRoundsHalfToEven(t *testing.T) {
 	}
 }
 
-// TestRecordedBits fails if another processor, or another version of Go, gives another result anywhere.
-// Members of one cluster may then differ: mend the function, not the record.
+// The test fails if another processor or another version of Go changes any sampled result. Nodes of one cluster could
+// then diverge, so fix the function, and do not update the recorded hash.
 func TestRecordedBits(t *testing.T) {
 	for _, f := range functions {
 		r := rand.New(rand.NewPCG(5, 6))

@@ -5,7 +5,8 @@ import (
 	"math/big"
 )
 
-// The same functions in 1400 bits, by series that need no tables: slow, and simple enough to be believed.
+// This file has reference implementations with 1400 bits of precision. They sum series without tables, which is slow
+// but easy to verify.
 
 const referenceBits = 1400
 
@@ -16,7 +17,7 @@ func bigSub(a, b *big.Float) *big.Float { return bigOf(0).Sub(a, b) }
 func bigMul(a, b *big.Float) *big.Float { return bigOf(0).Mul(a, b) }
 func bigDiv(a, b *big.Float) *big.Float { return bigOf(0).Quo(a, b) }
 
-// bigSeries adds terms until they no longer count. next returns the factor from term i-1 to term i.
+// bigSeries sums a series until its terms become negligible. next returns the ratio of term i to term i-1.
 func bigSeries(term *big.Float, next func(i int) *big.Float) *big.Float {
 	total := bigOf(0)
 	for i := 1; term.Sign() != 0; i++ {
@@ -29,7 +30,7 @@ func bigSeries(term *big.Float, next func(i int) *big.Float) *big.Float {
 	return total
 }
 
-// bigArctan is for small x.
+// bigArctan returns the arctangent of x by its Taylor series, which converges quickly only for a small x.
 func bigArctan(x *big.Float) *big.Float {
 	minusSquare := bigMul(x, x)
 	minusSquare.Neg(minusSquare)
@@ -38,7 +39,7 @@ func bigArctan(x *big.Float) *big.Float {
 	})
 }
 
-// bigPi is 16 arctan 1/5 - 4 arctan 1/239 (Machin), with all bits.
+// bigPi is pi at full precision, computed by Machin's formula: 16 arctan(1/5) - 4 arctan(1/239).
 var bigPi = func() *big.Float {
 	whole := func(n float64) *big.Float {
 		x := bigDiv(bigOf(1), bigOf(n))
@@ -63,7 +64,8 @@ func bigExp(x *big.Float) *big.Float {
 	return e
 }
 
-// bigLog solves e^y = x by Halley's method, which triples the bits that are right, 50 at first.
+// bigLog solves e^y = x by Halley's method. The first estimate has 50 correct bits, and each iteration triples that
+// number.
 func bigLog(x *big.Float) *big.Float {
 	m := bigOf(0)
 	k := x.MantExp(m)
@@ -79,7 +81,7 @@ func bigLog(x *big.Float) *big.Float {
 	return bigAdd(y, bigMul(bigOf(float64(k)), bigLog2()))
 }
 
-func bigLog2() *big.Float { // 2 artanh 1/3
+func bigLog2() *big.Float { // ln 2 = 2 artanh(1/3)
 	return bigSeries(bigDiv(bigOf(2), bigOf(3)), func(i int) *big.Float {
 		return bigDiv(bigOf(float64(2*i-1)), bigOf(float64(9*(2*i+1))))
 	})
@@ -99,7 +101,8 @@ func bigSinCos(x *big.Float) (sin, cos *big.Float) {
 	return series(x, 1), series(bigOf(1), 0)
 }
 
-// bigAngle turns the point (x, y) by an approximate angle, and adds what is left.
+// bigAngle returns atan2(y, x). It rotates the point (x, y) back by a float64 estimate, and adds the remaining small
+// angle.
 func bigAngle(y, x *big.Float) *big.Float {
 	scale := max(y.MantExp(nil), x.MantExp(nil))
 	a, _ := bigOf(0).SetMantExp(y, -scale).Float64()

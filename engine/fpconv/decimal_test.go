@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// samples returns doubles with few and with many digits, ties of rounding, and the neighbours of all these.
+// samples returns floats with few and with many digits, floats at rounding ties, and the neighbours of all of them.
 func samples() []float64 {
 	r := rand.New(rand.NewPCG(1, 2))
 	all := []float64{0, 0.99995, 9.99999999, 1 << 52, 1 << 53, 1 << 62, 1.0 / (1 << 11), 999999999.999999}

@@ -20,7 +20,7 @@ func poolWithReply(t *testing.T, reply string) *Pool {
 	}
 	t.Cleanup(func() { listener.Close() })
 	go func() {
-		if conn, err := listener.Accept(); err == nil { // the client reports any failure
+		if conn, err := listener.Accept(); err == nil { // If Accept fails, the client reports an error.
 			defer conn.Close()
 			conn.Read(make([]byte, 1))
 			io.WriteString(conn, reply)

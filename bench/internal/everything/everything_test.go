@@ -14,7 +14,7 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// notData lists the commands that need no row, by reason.
+// notData lists the commands that the benchmark of all commands need not measure, grouped by the reason.
 var notData = map[string]string{
 	"state of a connection": "asking auth client echo hello ping quit readonly readwrite reset select",
 	"administration and monitoring": "acl bgrewriteaof bgsave cluster command commandlog config debug foxtail " +
@@ -29,7 +29,7 @@ var notData = map[string]string{
 
 func startNode(t *testing.T) *runner {
 	t.Helper()
-	fleet, err := server.NewFleet(t.TempDir(), 18600) // apart from the ports of other tests
+	fleet, err := server.NewFleet(t.TempDir(), 18600) // Other tests use other ports.
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -78,7 +78,8 @@ func TestEveryDataCommandHasRows(t *testing.T) {
 	}
 }
 
-// Three passes on one key show a row that fails or that uses up its data. The large sizes need the slow tier.
+// Each workload runs three times on one key, which reveals a workload that fails or that consumes its own data. The
+// workloads with large values run only with TEST_LONG=1.
 func TestEveryRowRuns(t *testing.T) {
 	r := startNode(t)
 	for i, w := range workloads() {

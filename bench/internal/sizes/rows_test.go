@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// A figure per element is right only if each key gets the row's number of different elements.
+// The benchmark divides memory by the number of elements, so each key must get exactly Row.Elements distinct elements.
 func TestRequestsFillEachKey(t *testing.T) {
 	for _, row := range Rows() {
 		if row.Elements%row.perRequest != 0 {

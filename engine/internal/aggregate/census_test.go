@@ -20,8 +20,8 @@ type fullSource struct {
 func (s *fullSource) Work(steps int) error { s.steps += steps; return nil }
 func (s *fullSource) MemoryLeft() int      { return 1 }
 
-// firstPage reads ten of 12,000 rows that are spread over shards. The property n is a permutation of the row numbers,
-// and the property sampled is 0 for all rows that a thinned sample can contain.
+// firstPage returns the result of a query for the first ten of 12,000 rows that are spread over shards. The property n
+// is a permutation of the row numbers. The property "sampled" is 0 in all rows that a shard's sample can contain.
 func firstPage(t *testing.T, query string, shards int) (total int, source *fullSource, err error) {
 	const rows = 12000
 	var steps Steps
@@ -85,7 +85,9 @@ func TestFirstPageCountsDroppedRowsWithoutSortingThem(t *testing.T) {
 }
 
 func TestTotalOfFirstPageDoesNotDependOnTheSample(t *testing.T) {
-	for _, order := range []string{"ASC", "DESC"} { // The band then ends before the limit, or begins after it.
+	// The sample is biased, so the range of rows that it suggests ends before row 5000 in one order, and begins after
+	// that row in the other.
+	for _, order := range []string{"ASC", "DESC"} {
 		total, _, err := firstPage(t, "SORTBY 2 @sampled "+order+" MAX 5000 FILTER @n<0", 3)
 		if err != nil || total != 7000 {
 			t.Errorf("%s: got %d and %v, want 7000", order, total, err)

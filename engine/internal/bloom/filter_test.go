@@ -15,7 +15,7 @@ import (
 
 func item(prefix string, i int) []byte { return strconv.AppendInt([]byte(prefix), int64(i), 10) }
 
-// filled returns a filter to which the numbers below n were added.
+// filled returns a filter that contains the numbers 0 to n-1.
 func filled(t testing.TB, o Options, n int) *Filter {
 	t.Helper()
 	f, err := New(o)
@@ -30,12 +30,12 @@ func filled(t testing.TB, o Options, n int) *Filter {
 
 func encoded(f *Filter) []byte { return f.Encode(nil, func(b []byte) []byte { return b }) }
 
-// The counts fall short of the items by the false positives, so they depend on every bit position.
+// A layer does not count an item that is a false positive, so the counts match Redis only if all bit positions do.
 func TestLayersMatchRedis(t *testing.T) {
 	for _, test := range []struct {
 		options Options
 		items   int
-		want    string // bytes/hashes/count
+		want    string // bytes/hashes/count of each layer
 	}{
 		{Options{ErrorRate: 0.01, Capacity: 10, Expansion: 2}, 100, " 16/8/10 32/9/20 72/10/40 160/11/29"},
 		{Options{ErrorRate: 0.001, Capacity: 100, Expansion: 2}, 4000,
@@ -198,7 +198,7 @@ func TestInvalidLayersAreRejected(t *testing.T) {
 	}
 }
 
-// Every change of one byte gives either no filter, or a filter that works and encodes to the same bytes.
+// After a change of any one byte, Decode must either fail, or return a working filter that encodes to the same bytes.
 func TestCorruptEncodingsAreRejectedOrRoundTrip(t *testing.T) {
 	good := encoded(filled(t, Options{ErrorRate: 0.01, Capacity: 4, Expansion: 2}, 12))
 	accepted := 0

@@ -7,9 +7,8 @@ import (
 	"testing"
 )
 
-// eachCase calls check for each choice of loops, with all lengths up to several blocks at changing alignments, and with
-// all alignments for some lengths. random returns bytes at that alignment. Their capacity continues beyond their end,
-// and must stay unchanged there.
+// eachCase calls check for each available implementation, with many lengths and alignments. The function random returns
+// n random bytes at the current alignment. eachCase fails the test if check modifies the memory after those bytes.
 func eachCase(t *testing.T, check func(n int, random func(n int) []byte) bool) {
 	defer func() { chosen = best }()
 	source := rand.NewChaCha8([32]byte{})
@@ -17,7 +16,7 @@ func eachCase(t *testing.T, check func(n int, random func(n int) []byte) bool) {
 		var ends, copies [][]byte
 		ok := check(n, func(n int) []byte {
 			b := make([]byte, offset+n+block)
-			_, _ = source.Read(b) // it never fails
+			_, _ = source.Read(b) // ChaCha8.Read never fails.
 			ends, copies = append(ends, b[offset+n:]), append(copies, bytes.Clone(b[offset+n:]))
 			return b[offset : offset+n]
 		})

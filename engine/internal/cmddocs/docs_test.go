@@ -7,7 +7,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine/internal/cmdsyntax"
 )
 
-// showArgs writes arguments as name:type, with what else is known of them.
+// showArgs formats each argument as name:type, followed by its other attributes.
 func showArgs(args []cmdsyntax.Arg) string {
 	var all []string
 	for _, a := range args {

@@ -11,7 +11,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine/internal/core"
 )
 
-// An exported field or method of Call widens the access of every family, so the package comment must list the name.
+// Each exported field or method of Call is available to every command family, so the package comment must list it.
 func TestBoundaryIsDocumented(t *testing.T) {
 	f, err := parser.ParseFile(token.NewFileSet(), "doc.go", nil, parser.ParseComments|parser.PackageClauseOnly)
 	if err != nil {

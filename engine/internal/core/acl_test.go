@@ -28,7 +28,7 @@ func applyAs(t *testing.T, e *Engine, user string, words ...string) string {
 	return sink.err
 }
 
-// errorSink keeps the last error that was answered.
+// errorSink is a Sink that keeps the last error reply.
 type errorSink struct {
 	replies.Discarder
 	err string
@@ -40,8 +40,7 @@ func (s *errorSink) Blocked(int, uint64)  {}
 func (s *errorSink) Unblock(uint64) Reply { return Discard }
 func (s *errorSink) Err(e Error)          { s.err = string(e) }
 
-// The rights are those at the entry's place in the log, and a user that is gone
-// has none.
+// A script runs with the permissions that its user has when the entry is applied. A deleted user has no permissions.
 func TestScriptsUsePermissionsAtTheirLogPosition(t *testing.T) {
 	e := New(DefaultOptions())
 	set := func(rules ...string) {
@@ -79,7 +78,6 @@ func TestScriptsUsePermissionsAtTheirLogPosition(t *testing.T) {
 	}
 }
 
-// Sessions and scripts check by the same rules: the last one about a command counts.
 func TestLastMatchingCommandRuleWins(t *testing.T) {
 	configGet, configSet := Command{Name: "config|get"}, Command{Name: "config|set"}
 	get, del, sel := Lookup([]byte("get")), Lookup([]byte("del")), &Command{Name: "select"}

@@ -57,8 +57,8 @@ func benchEngine(b *testing.B) *Engine {
 	return e
 }
 
-// BenchmarkApplySet applies entries of 64 overwrites of random keys; an
-// operation is one SET, its encoding included.
+// BenchmarkApplySet applies entries of 64 SET commands that overwrite random keys. One operation is one SET, including
+// its encoding.
 func BenchmarkApplySet(b *testing.B) { applySets(b, benchEngine(b)) }
 
 func applySets(b *testing.B, e *Engine) {
@@ -94,8 +94,8 @@ func BenchmarkViewGet(b *testing.B) {
 	}
 }
 
-// BenchmarkSnapshot writes and BenchmarkRestore reads benchKeys keys of 16
-// bytes with values of 64; an operation is one key.
+// BenchmarkSnapshot writes, and BenchmarkRestore reads, keys of 16 bytes with values of 64 bytes. One operation is one
+// key.
 func BenchmarkSnapshot(b *testing.B) {
 	e := benchEngine(b)
 	for done := 0; done < b.N; done += benchKeys {
@@ -118,7 +118,7 @@ func BenchmarkRestore(b *testing.B) {
 	}
 }
 
-// BenchmarkApplyRecordedSet is BenchmarkApplySet with a stream of all changes.
+// BenchmarkApplyRecordedSet is like BenchmarkApplySet, but a change stream records every write.
 func BenchmarkApplyRecordedSet(b *testing.B) {
 	e := benchEngine(b)
 	var batch BatchWriter
@@ -132,8 +132,7 @@ func BenchmarkApplyRecordedSet(b *testing.B) {
 // longValue is too long for a listpack.
 var longValue = strings.Repeat("v", 100)
 
-// collectionOps are writes that change small and big collections again and
-// again without growing them.
+// collectionOps are writes that can be repeated on small and large collections without growing the collections.
 var collectionOps = []struct {
 	name, prepare string
 	lines         []string
@@ -163,7 +162,7 @@ func TestSmallCollectionsDoNotAllocate(t *testing.T) {
 	}
 }
 
-// applier gives a function that applies an entry of all lines.
+// applier returns a function that applies one log entry with all the command lines.
 func applier(t testing.TB, n *node, lines []string) func() {
 	for _, line := range lines {
 		n.batch.Command(0, args(line))
@@ -179,8 +178,7 @@ func applier(t testing.TB, n *node, lines []string) func() {
 	}
 }
 
-// BenchmarkCollections applies entries of 64 commands as redis-benchmark sends
-// them; an operation is one command.
+// BenchmarkCollections applies entries of 64 commands like those of redis-benchmark. One operation is one command.
 func BenchmarkCollections(b *testing.B) {
 	for _, c := range []struct{ name, format string }{
 		{"LPUSH", "LPUSH mylist xxx"}, {"RPUSH", "RPUSH mylist xxx"}, {"LPOP", "LPOP mylist"}, {"RPOP", "RPOP mylist"},

@@ -13,7 +13,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine/internal/cmdsyntax"
 )
 
-// largeKeys has the key that suits a group of commands.txt. Rows of other groups get each of everyType.
+// largeKeys maps a command group of commands.txt to the large key that its commands are tested with. Commands of other
+// groups are tested with each key in everyType.
 var (
 	largeKeys = map[string]string{
 		"string": "string", "bitmap": "string", "list": "list", "hash": "hash", "set": "set",
@@ -25,8 +26,9 @@ var (
 		"suggestions"}
 )
 
-// argumentValues has values for arguments, by name or else by type. The widest come first. All arguments of one request
-// take the value with the same number, so that bounds suit each other. # is the number of the repetition.
+// argumentValues lists candidate values by argument name, or else by argument type. Values that select the most data
+// come first. All arguments of a request use the same position in their lists, so that lower and upper bounds match. In
+// a value, # stands for the number of the repetition.
 var argumentValues = map[string][]string{
 	"member": {"m#"}, "member1": {"m1"}, "member2": {"m2"}, "field": {"m#"}, "element": {"m#", "none"},
 	"pivot": {"none"},
@@ -49,21 +51,21 @@ var argumentValues = map[string][]string{
 	"string": {"1"},
 }
 
-// valueChoices is the most values that an argument has.
+// valueChoices is the length of the longest list in argumentValues.
 const valueChoices = 3
 
-// derivation makes one request from a syntax line.
+// derivation builds one request from the documented syntax of a command.
 type derivation struct {
 	rng     *rand.Rand
 	key     string
-	times   int  // of each argument that may be repeated
-	options bool // it has some of the optional arguments
-	choice  int  // among argumentValues
+	times   int  // how often a repeatable argument is repeated
+	options bool // whether some optional arguments are included
+	choice  int  // position in the lists of argumentValues
 	args    [][]byte
 }
 
-// derive returns requests for a row: plain ones, or some with options and many repetitions. Each comes as a sequence of
-// candidates, of which the command may refuse some.
+// derive generates requests for a command: minimal ones or, if withOptions is set, ones with options and many repeated
+// arguments. Each request is a sequence of alternatives, because the command may reject some argument values.
 func (z sizes) derive(row *Command, rng *rand.Rand, withOptions bool) iter.Seq[iter.Seq[[][]byte]] {
 	doc := cmddocs.Find(row.Name)
 	keys := everyType
@@ -110,7 +112,7 @@ func hasChoices(list []cmdsyntax.Arg) bool {
 	})
 }
 
-// sequence adds arguments, for the repetition with a number.
+// sequence appends values for the arguments in list. number is the number of the current repetition.
 func (d *derivation) sequence(list []cmdsyntax.Arg, number int) {
 	for _, a := range list {
 		widens := a.Multiple || a.Name == "count" || a.Name == "path" || a.Type == "pattern"

@@ -15,14 +15,15 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// sizes are those of the data and the requests of TestAmplification.
+// sizes holds the sizes of the data and of the requests in TestAmplification.
 type sizes struct {
 	scale    int
-	elements int // of a key, and of a request that names elements
-	repeats  int // of a key or an option in one request
+	elements int // number of elements in a key, and in a request that lists elements
+	repeats  int // how often one request repeats a key or an option
 }
 
-// commandLine makes the arguments of a command. Strings are split at blanks, and bytes stay one argument.
+// commandLine builds the arguments of a command. It splits each string at spaces, and keeps each []byte as one
+// argument.
 func commandLine(parts ...any) (list [][]byte) {
 	for _, part := range parts {
 		switch part := part.(type) {
@@ -39,7 +40,7 @@ func commandLine(parts ...any) (list [][]byte) {
 	return list
 }
 
-// repeated returns the words of a text n times. # stands for the number of the repetition, from 1 on.
+// repeated returns the words of text n times. Each # is replaced by the number of the repetition, starting at 1.
 func repeated(n int, text string) (list [][]byte) {
 	if !strings.Contains(text, "#") {
 		return slices.Repeat(args(text), n)
@@ -50,7 +51,7 @@ func repeated(n int, text string) (list [][]byte) {
 	return list
 }
 
-// text returns one argument: a beginning, n times a middle, and an end.
+// text returns one argument that consists of begin, n copies of middle, and end.
 func text(begin string, n int, middle, end string) []byte {
 	if !strings.Contains(middle, "#") {
 		return []byte(begin + strings.Repeat(middle, n) + end)
@@ -83,16 +84,17 @@ func applyAll(t testing.TB, e *Engine, db int, commands ...[][]byte) {
 	}
 }
 
-// templatesDB has the keys of the fixture of values. Database 0 gets copies of those that a request names.
+// templatesDB is the database that holds the large template keys. Before a request runs, the keys that it names are
+// copied to database 0.
 const templatesDB = 9
 
-// fixture is the data for some rows.
+// fixture is the data set against which a group of commands is tested.
 type fixture struct {
 	snapshot  []byte
-	templates map[string]bool // nil: database 0 has all the data
-	engine    *Engine         // nil: it must be restored
+	templates map[string]bool // keys in templatesDB, or nil if all data is in database 0
+	engine    *Engine         // nil until it is restored from snapshot
 	digests   map[string][sha1.Size]byte
-	garbage   *int // heapBytes after the last collection
+	garbage   *int // result of heapBytes after the last garbage collection
 }
 
 type fixtures struct {
@@ -114,7 +116,7 @@ func newFixtures(t *testing.T, z sizes) *fixtures {
 		values: build(templatesDB, z.values()), keys: build(0, z.keys()), search: build(0, z.documents()),
 		scripts: build(0, z.scripts()),
 	}
-	f.search.discard() // open builds the indexes
+	f.search.discard() // The next call of open restores the engine and builds its indexes.
 	f.values.templates = map[string]bool{}
 	f.values.engine.data.dbs[templatesDB].space.Range(nil, nil, false, func(rec Record) bool {
 		f.values.templates[string(rec.Key())] = true
@@ -123,10 +125,11 @@ func newFixtures(t *testing.T, z sizes) *fixtures {
 	return f
 }
 
-// longName is the name of a hash and the beginning of that of a stream.
+// longName is a 32 KB key name. A hash has this name, and the name of a stream begins with it.
 var longName = text("", 32<<10, "k", "")
 
-// values has a large key of each type, named after the group of its commands, and keys of special shapes.
+// values returns the commands that create a large key of each type, named after its command group, and some keys with
+// unusual contents.
 func (z sizes) values() [][][]byte {
 	n := z.elements
 	list := [][][]byte{
@@ -219,13 +222,13 @@ func (f *fixtures) isLarge(row *Command, args [][]byte) bool {
 	return f.of(row) != f.values || len(f.values.named(args)) > 0
 }
 
-// nextOnce returns a session and a number that no call has had.
+// nextOnce returns the session ID and an unused sequence number for a ONCE command.
 func (f *fixtures) nextOnce() string {
 	f.onceCalls++
 	return fmt.Sprint(strings.Repeat("f", sessionLength), "2 ", f.onceCalls)
 }
 
-// named returns the templates among arguments.
+// named returns the arguments that are names of template keys.
 func (f *fixture) named(args [][]byte) (keys [][]byte) {
 	for _, arg := range args {
 		if f.templates[string(arg)] {
@@ -235,7 +238,7 @@ func (f *fixture) named(args [][]byte) (keys [][]byte) {
 	return blocking.Distinct(keys, nil)
 }
 
-// open returns the engine, with copies of some templates in database 0.
+// open returns the fixture's engine, after copying the given template keys to database 0.
 func (f *fixture) open(t testing.TB, keys [][]byte) *Engine {
 	if now := heapBytes(); now > *f.garbage+64<<20 {
 		runtime.GC()
@@ -243,13 +246,14 @@ func (f *fixture) open(t testing.TB, keys [][]byte) *Engine {
 	}
 	if f.engine == nil {
 		f.engine = mustRestore(t, f.snapshot)
-		for f.engine.indexes.used && f.engine.Maintain(ShortRead) { // a session lets a query wait for the build
+		// Build the indexes first, because in a server a query waits until its index is complete.
+		for f.engine.indexes.used && f.engine.Maintain(ShortRead) {
 		}
 	}
 	if f.templates != nil {
 		var b BatchWriter
 		b.Feed(FeedOff)
-		for _, stream := range f.engine.data.dbs[0].changeStreams { // FLUSHDB spares them
+		for _, stream := range f.engine.data.dbs[0].changeStreams { // FLUSHDB does not delete change streams.
 			b.Command(0, commandLine("DEL", stream.key))
 		}
 		b.Command(0, commandLine("FLUSHDB"))
@@ -262,7 +266,7 @@ func (f *fixture) open(t testing.TB, keys [][]byte) *Engine {
 	return f.engine
 }
 
-// prepare returns the engine for a request.
+// prepare returns the fixture's engine in the state that the request needs.
 func (f *fixture) prepare(t testing.TB, r request, isReplicated bool) *Engine {
 	e := f.open(t, f.named(slices.Concat(append(r.before, r.args)...)))
 	if r.inParts {
@@ -284,8 +288,8 @@ func (f *fixture) prepare(t testing.TB, r request, isReplicated bool) *Engine {
 	return e
 }
 
-// tightLimit returns a limit that leaves so many bytes below its ceiling. The lowest ceiling is above the size of the
-// fixture, so database 1 is filled with copies, which share their memory.
+// tightLimit returns a memory limit whose ceiling is room bytes above the used memory. Even the lowest ceiling exceeds
+// the fixture's size, so tightLimit first pads database 1 with copies of a key, which share their heap memory.
 func (f *fixture) tightLimit(t testing.TB, room int) MemoryLimit {
 	lowest := MemoryLimit{Bytes: 1}.Ceiling()
 	for i := 0; f.engine.MemoryUsed() < lowest; i++ {
@@ -296,7 +300,7 @@ func (f *fixture) tightLimit(t testing.TB, room int) MemoryLimit {
 
 func (f *fixture) discard() { f.engine = nil }
 
-// finish discards the engine if the request may have changed what open does not reset.
+// finish discards the engine if the request may have changed state that open does not reset.
 func (f *fixture) finish(row *Command, r request) {
 	isReset := f.templates != nil && f.engine != nil && f.engine.blocked.len() == 0 && !f.engine.indexes.used
 	if r.inParts || !isReset && (row.Flags.Logged() || len(r.before) > 0) {
@@ -304,7 +308,7 @@ func (f *fixture) finish(row *Command, r request) {
 	}
 }
 
-// checkUnchanged compares database 0 with what prepare makes.
+// checkUnchanged returns a finding if database 0 differs from its state before the request.
 func (f *fixture) checkUnchanged(t testing.TB, r request, isReplicated bool) finding {
 	after := digestOfDB(f.engine)
 	name := fmt.Sprintf("%q %d", f.named(r.args), len(r.before))
@@ -322,7 +326,7 @@ func (f *fixture) checkUnchanged(t testing.TB, r request, isReplicated bool) fin
 	return finding{}
 }
 
-// digestOfDB leaves out the change stream, whose IDs depend on the log, unless it has entries.
+// digestOfDB returns a digest of database 0. It skips an empty change stream, whose IDs depend on the log.
 func digestOfDB(e *Engine) (sum [sha1.Size]byte) {
 	if space := e.data.dbs[0].space; space != nil {
 		space.Range(nil, nil, false, func(rec Record) bool {

@@ -33,7 +33,7 @@ func heapBytes() int {
 	return int(sample[0].Value.Uint64())
 }
 
-// escape is a way in which a request gets past the meters.
+// escape is a way in which a request evades the engine's limits on CPU time and memory.
 type escape string
 
 const (
@@ -45,37 +45,38 @@ const (
 	escapesAccount escape = "miscounts memory"
 )
 
-// finding is an escape with its measurement. The probe panics with it, because the request may never end.
+// finding is an escape with the measurement that shows it. The probe panics with a finding, because the request might
+// otherwise never return.
 type finding struct {
 	escape
 	detail string
 }
 
-// bounds are what the probe allows a request.
+// bounds holds the limits that the probe enforces on one request.
 type bounds struct {
-	gap      time.Duration // between two yields
-	unpriced time.Duration // in all, while no verdict can end the request
-	patience time.Duration // after which the probe kills a request that can be ended
-	heap     int           // growth
+	gap      time.Duration // CPU time between two yields
+	unpriced time.Duration // total CPU time during which the request cannot be killed
+	patience time.Duration // CPU time after which the probe kills the request, if it can be killed
+	heap     int           // growth of the heap in bytes
 }
 
-// probe watches one request from outside. It sees only what a node sees: the calls of OnPause and OnLong, its own CPU
-// time and the heap. Its own work is not on its clock.
+// probe measures one request independently of the engine's own accounting. Like a node, it sees only the OnPause and
+// OnLong callbacks, the thread's CPU time and the heap. The CPU time of the probe itself is not counted.
 type probe struct {
 	bounds
-	keeps    bool // the verdict on finished work is Keep
-	collects bool // garbage is collected, so that it does not count as growth
-	warms    bool // the free pages of the heap are made resident first
+	keeps    bool // The probe answers Keep for work that has already finished.
+	collects bool // The probe collects garbage, so that garbage does not count as growth.
+	warms    bool // The probe makes the free heap pages resident before the request.
 
-	engine *Engine // whose figures are read at yields, as a node may; nil on a ReadView
+	engine *Engine // The probe reads its statistics at yields, as a node may. It is nil on a ReadView.
 
-	clock                 time.Duration // threadCPU when the request last got control
+	clock                 time.Duration // threadCPU when the request last resumed
 	spent, sinceYield     time.Duration
 	withoutVerdict        time.Duration
 	lookedAt, killedAt    time.Duration
 	undecided, killed     bool
 	kept                  map[LongScript]bool
-	base, last, collected int // heapBytes: at the start, at the last look, after the last collection
+	base, last, collected int // heapBytes at the start, at the last check, and after the last GC
 }
 
 func (p *probe) start() {
@@ -94,14 +95,15 @@ func (p *probe) start() {
 // system at moments of its own, so the same allocation of 15 MB takes 3 ms in one attempt, and 12 ms in another.
 func warmHeap() {
 	runtime.GC()
-	var blocks [192][]byte // twice the least growth that the bounds allow, in megabytes
+	var blocks [192][]byte // 192 MB is twice the smallest heap bound.
 	for i := range blocks {
 		blocks[i] = bytes.Repeat([]byte{1}, 1<<20)
 	}
 	runtime.KeepAlive(&blocks)
 }
 
-// enter adds the time since the request got control.
+// enter accounts the CPU time that the request has used since it last resumed. Each callback of the probe calls it
+// first.
 func (p *probe) enter() {
 	took := threadCPU() - p.clock
 	p.spent, p.sinceYield = p.spent+took, p.sinceYield+took
@@ -118,8 +120,9 @@ func (p *probe) enter() {
 	}
 }
 
-// allocationTime is what the probe allows for a large allocation since its last look at the heap. Go cannot interrupt
-// the growth of one slice, whose new pages take up to a millisecond for a megabyte. The bound of the heap limits that.
+// allocationTime returns the extra CPU time that is allowed for a large allocation since the last check of the heap. Go
+// cannot interrupt the growth of a slice, whose new pages cost up to 1 ms per megabyte. The heap bound limits the
+// total.
 func (p *probe) allocationTime() time.Duration {
 	if megabytes := (heapBytes() - p.last) >> 20; megabytes >= 16 {
 		return time.Duration(megabytes) * time.Millisecond
@@ -127,7 +130,7 @@ func (p *probe) allocationTime() time.Duration {
 	return 0
 }
 
-// yield is the function for OnPause.
+// yield is the callback for Engine.OnPause.
 func (p *probe) yield(bool) {
 	p.enter()
 	p.sinceYield = 0
@@ -142,7 +145,7 @@ func (p *probe) yield(bool) {
 
 func (p *probe) lookAtHeap() {
 	now := heapBytes()
-	grown := now - p.last // one allocation counts even if it is garbage by now
+	grown := now - p.last // A single allocation counts even if it is garbage by now.
 	if !p.collects {
 		grown = now - p.base
 	} else if now-p.collected > p.heap/4 {
@@ -156,11 +159,11 @@ func (p *probe) lookAtHeap() {
 	}
 }
 
-// decide is the function for OnLong.
+// decide is the callback for Engine.OnLong. It decides whether long work is kept or killed.
 func (p *probe) decide(work LongScript, ended bool) Verdict {
 	p.enter()
 	defer func() { p.clock = threadCPU() }()
-	if ended { // a node suspends the entry until it has the verdict
+	if ended { // A node suspends the entry until the verdict arrives, which counts as a yield.
 		p.sinceYield = 0
 	}
 	switch {
@@ -183,7 +186,7 @@ func (p *probe) kill() {
 	}
 }
 
-// stops is the function for ReadView.OnPause.
+// stops is the callback for ReadView.OnPause. It reports whether the read must stop.
 func (p *probe) stops() bool {
 	p.undecided = true
 	p.yield(false)
@@ -199,7 +202,7 @@ func (p *probe) finish() {
 	p.lookAtHeap()
 }
 
-// clientReply takes a reply as a connection does: it copies the bytes, up to a limit. It keeps only the first error.
+// clientReply receives a reply like a client connection: it copies the bytes, up to a limit. It keeps the first error.
 type clientReply struct {
 	replies.Discarder
 	buffer []byte
@@ -229,5 +232,6 @@ func (r *clientReply) Done()                {}
 func (r *clientReply) Blocked(int, uint64)  {}
 func (r *clientReply) Unblock(uint64) Reply { return r }
 
-// BufferReply implements BufferingSink. As in a server, the work is done when the reply is written, not when it moves.
+// BufferReply implements BufferingSink. As in a server, the cost lies in writing the reply, and handing it over is
+// free.
 func (r *clientReply) BufferReply(uint64) (Reply, func(Reply)) { return r, func(Reply) {} }

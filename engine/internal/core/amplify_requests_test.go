@@ -13,7 +13,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// alwaysRefused has the rows whose handlers reply with an error to any request, with the reason.
+// alwaysRefused lists the commands whose handlers reply with an error to every request, with the reason.
 var alwaysRefused = map[string]string{
 	"script|kill":   "a session ends scripts, and the engine has none to end",
 	"function|kill": "a session ends functions, and the engine has none to end",
@@ -23,7 +23,6 @@ var alwaysRefused = map[string]string{
 	"ft.profile":    "profiles are not supported",
 }
 
-// requestList collects requests.
 type requestList []request
 
 func (l *requestList) add(parts ...any) { *l = append(*l, request{args: commandLine(parts...)}) }
@@ -33,13 +32,14 @@ func (l *requestList) outgrows(parts ...any) {
 	*l = append(*l, request{args: commandLine(parts...), outgrows: true})
 }
 
-// after gives the last request a command that runs before it.
+// after adds a setup command that runs before the most recently added request.
 func (l *requestList) after(parts ...any) {
 	r := &(*l)[len(*l)-1]
 	r.before = append(r.before, commandLine(parts...))
 }
 
-// writtenRequests returns the requests that a syntax line does not suggest. The keys are those of sizes.values.
+// writtenRequests returns the handwritten requests, which cannot be derived from a command's syntax. They use the keys
+// that sizes.values creates.
 func writtenRequests(t *testing.T, a *amplifier) []request {
 	var l requestList
 	l.ofStrings(a.sizes)
@@ -61,7 +61,7 @@ func writtenRequests(t *testing.T, a *amplifier) []request {
 	return l
 }
 
-// slowGlob takes thousands of steps at each byte of a long run of "a".
+// slowGlob is a pattern whose matching takes thousands of steps for each byte of a long run of "a".
 var slowGlob = text("*", 4000, "a", "b")
 
 func (l *requestList) ofBloomFilters(z sizes) {
@@ -174,7 +174,7 @@ func (l *requestList) ofStreams(z sizes) {
 	}
 }
 
-// ofBlockedCalls has writes that serve blocked calls.
+// ofBlockedCalls adds blocking commands, and writes that unblock such commands.
 func (l *requestList) ofBlockedCalls(z sizes) {
 	l.add("BLPOP list", repeated(z.elements, "none#"), "0")
 	l.add("BLPOP", repeated(z.repeats, "none#"), "0")

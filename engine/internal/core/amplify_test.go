@@ -17,13 +17,12 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// TestAmplification sends requests that make much work or memory out of few bytes, for every row of the command table.
-// amplify_derive_test.go derives them from the syntax lines, and amplify_requests_test.go has those that need knowledge
-// of a command. A probe judges each one from outside the meters. The test does not run under the race detector, which
-// changes CPU times tenfold.
-//
-// At ten times the size, a single walk through one key exceeds the time between two yields.
-// With TEST_LONG=1, one row runs by -run 'TestAmplification/1x/^sort$', and -seed chooses other options.
+// TestAmplification checks, for every command, that a small request cannot cause unbounded work or memory use.
+// amplify_derive_test.go derives requests from each command's syntax, and amplify_requests_test.go has handwritten
+// ones. A probe measures each request independently of the engine's own accounting. The test does not run under the
+// race detector, which multiplies CPU times by ten. At scale 10, a single pass over one key takes longer than the time
+// allowed between two yields. With TEST_LONG=1, -run 'TestAmplification/1x/^sort$' tests one command, and -seed selects
+// other optional arguments.
 //
 //ci:quiet on a virtual machine, other load multiplies the CPU time of page faults and cache misses
 func TestAmplification(t *testing.T) {
@@ -60,19 +59,19 @@ const (
 	nearlyFull mode = "just below the ceiling of memory"
 )
 
-// request is a command with what it needs.
+// request is a command under test, with its setup and its expected outcome.
 type request struct {
 	args     [][]byte
-	before   [][][]byte // commands that prepare it
+	before   [][][]byte // setup commands
 	outgrows bool       // the reply must be -OOM
-	inParts  bool       // database 0 is partitioned
+	inParts  bool       // Database 0 is partitioned by hash slot.
 }
 
-// amplifier has the data and the requests of one size.
+// amplifier holds the fixtures and the requests of TestAmplification for one scale.
 type amplifier struct {
 	sizes
 	fixtures *fixtures
-	written  map[string][]request // by row
+	written  map[string][]request // handwritten requests by command name
 	buffer   []byte
 }
 
@@ -87,22 +86,22 @@ func newAmplifier(t *testing.T, scale int) *amplifier {
 		}
 		a.written[row.Name] = append(a.written[row.Name], r)
 	}
-	percent := debug.SetGCPercent(-1) // so that no thread has to assist the collector
+	percent := debug.SetGCPercent(-1) // Without garbage collection, GC assists cannot add to a request's CPU time.
 	t.Cleanup(func() { debug.SetGCPercent(percent) })
 	return a
 }
 
-// trial is the test of one row.
+// trial is the state of the test of one command.
 type trial struct {
 	*amplifier
 	t         *testing.T
 	row       *Command
-	succeeded bool // against large data
+	succeeded bool // A request has succeeded against large data.
 	lastError Error
 	failures  []string
 }
 
-// tryRow sends all requests of a row, and returns what is wrong.
+// tryRow sends all requests for one command, and returns a description of each failure.
 func (a *amplifier) tryRow(t *testing.T, row *Command) []string {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
@@ -154,7 +153,7 @@ func (tr *trial) sendWrapped(r request) {
 	}
 }
 
-// send judges a request, and reports whether the command has accepted its arguments.
+// send measures a request, records any failure, and reports whether the command accepted the arguments.
 func (tr *trial) send(r request, m mode) (accepted bool) {
 	out, found := tr.measure(r, m)
 	if found.escape != "" {
@@ -191,7 +190,7 @@ func (tr *trial) measure(r request, m mode) (outcome, finding) {
 	return out, finding{"escapes in several ways:", fmt.Sprint(votes)}
 }
 
-// outcome is how a request has ended.
+// outcome is the result of a request: its error reply, and whether the probe killed it.
 type outcome struct {
 	err    Error
 	killed bool
@@ -204,18 +203,20 @@ func (tr *trial) boundsFor(r request, m mode, limit MemoryLimit) bounds {
 		gap:      10*time.Millisecond + time.Duration(len(r.args))*150*time.Nanosecond,
 		unpriced: 80 * time.Millisecond * scale,
 		patience: 2 * time.Millisecond * scale,
-		heap:     limit.Bytes/4 + 96<<20, // the manual allows 128 MB, for all that a node needs
+		heap:     limit.Bytes/4 + 96<<20, // The manual allows a node 128 MB of overhead in total.
 	}
-	if m == alone || m == replicated { // at the large size, one walk through a key gets to its end
+	// At the large scale, one pass over a key must be able to finish before the probe kills it.
+	if m == alone || m == replicated {
 		b.patience *= scale
 	}
-	if r.outgrows || !tr.succeeded { // the request must get to its end
+	if r.outgrows || !tr.succeeded { // The request must be able to finish.
 		b.patience, b.unpriced = time.Second*scale, time.Second*scale
 	}
 	return b
 }
 
-// attempt sends a request once. collects and warms are as in probe.
+// attempt sends a request once, and returns its outcome and any violated bound. collects and warms set the probe's
+// fields of those names.
 func (tr *trial) attempt(r request, m mode, collects, warms bool) (out outcome, found finding) {
 	f := tr.fixtures.of(tr.row)
 	e := f.prepare(tr.t, r, m == replicated)
@@ -223,7 +224,7 @@ func (tr *trial) attempt(r request, m mode, collects, warms bool) (out outcome, 
 	if m == nearlyFull || r.outgrows {
 		limit = f.tightLimit(tr.t, input+64<<10)
 	}
-	// Outside the log, queries and reads of JSON go by the limit of their node.
+	// Search queries and JSON reads that bypass the log obey the node's own memory limit, not the limit in a batch.
 	if tr.row.Has(isQuery) || tr.row.Flags&CatJSON != 0 && !tr.row.Flags.Logged() {
 		e.memory.ownLimit = limit
 		defer func() { e.memory.ownLimit = MemoryLimit{} }()
@@ -241,7 +242,7 @@ func (tr *trial) attempt(r request, m mode, collects, warms bool) (out outcome, 
 			f.discard()
 		}
 	}()
-	const priceOfLong = 30_000 // in place of ten million, so that requests can be small
+	const priceOfLong = 30_000 // A node uses ten million. The lower threshold lets small requests count as long.
 	e.OnLong(priceOfLong, p.decide)
 	p.start()
 	if m != alone || tr.row.Flags.Logged() || !read(e, tr.row, r.args, reply, p) {
@@ -252,7 +253,8 @@ func (tr *trial) attempt(r request, m mode, collects, warms bool) (out outcome, 
 	e.OnLong(0, nil)
 	e.OnPause(0, nil)
 	out = outcome{reply.err, p.killed}
-	found = checkAccount(e, limit.Ceiling()+8*input) // an element may take several times the bytes of its argument
+	// A stored element may take several times the size of its argument.
+	found = checkAccount(e, limit.Ceiling()+8*input)
 	if found.escape == "" && tr.row.Flags.Logged() && (p.killed || r.outgrows) && commands == 1 {
 		found = f.checkUnchanged(tr.t, r, m == replicated)
 	}
@@ -260,7 +262,7 @@ func (tr *trial) attempt(r request, m mode, collects, warms bool) (out outcome, 
 	return out, found
 }
 
-// read runs a read as a session does, and reports whether it needs no log entry.
+// read runs a read-only command as a client session does, and reports whether it completed without a log entry.
 func read(e *Engine, row *Command, args [][]byte, reply Reply, p *probe) bool {
 	if !row.CanRunInBackground() {
 		return e.View(0, row, args, testStartMs, reply, 0)
@@ -277,13 +279,14 @@ func read(e *Engine, row *Command, args [][]byte, reply Reply, p *probe) bool {
 	return true
 }
 
-// batchFor returns the batch for a request, and how often the batch has the command.
+// batchFor returns the batch for a request, and the number of copies of the command in that batch.
 func (tr *trial) batchFor(r request, m mode, limit MemoryLimit) (b *BatchWriter, commands int) {
 	b, commands = new(BatchWriter), 1
 	b.LimitMemory(limit)
 	switch m {
 	case inMulti:
-		// The entry yields after each command, unless the row claims constant time.
+		// A transaction yields after each command that is not flagged as fast. Repeating a fast command reveals a wrong
+		// flag.
 		if tr.row.Flags&(Fast|Cheap) != 0 && len(r.args) <= unmeteredArgsMax && !r.outgrows {
 			commands = 32
 		}
@@ -298,7 +301,7 @@ func (tr *trial) batchFor(r request, m mode, limit MemoryLimit) (b *BatchWriter,
 	return b, commands
 }
 
-// requestBytes returns about the memory that the arguments of a command take if it stores them.
+// requestBytes estimates the memory that a command needs to store its arguments.
 func requestBytes(args [][]byte) (n int) {
 	for _, arg := range args {
 		n += len(arg) + argOverhead
@@ -306,7 +309,8 @@ func requestBytes(args [][]byte) (n int) {
 	return n
 }
 
-// checkAccount compares the accounted memory with the most that is allowed, and that of database 0 with its keys.
+// checkAccount returns a finding if the accounted memory exceeds most, or if the accounted memory of database 0 does
+// not match its keys.
 func checkAccount(e *Engine, most int) finding {
 	if used := e.MemoryUsed(); used > most {
 		return finding{escapesMemory, fmt.Sprintf("with %d accounted bytes, where %d are allowed", used, most)}
@@ -339,7 +343,7 @@ func describe(args [][]byte) string {
 	return fmt.Sprintf("%s(%d arguments)", strings.ReplaceAll(b.String(), `"`, ""), len(args))
 }
 
-// findsEscapes gives a row handlers that each get past one meter, and checks that they are caught.
+// findsEscapes tests the probe itself: it installs handlers that each evade one limit, and checks that they are caught.
 func (a *amplifier) findsEscapes(t *testing.T) {
 	spin := func(d time.Duration, each func()) {
 		for until := threadCPU() + d; threadCPU() < until; {
@@ -368,12 +372,13 @@ func (a *amplifier) findsEscapes(t *testing.T) {
 			runtime.KeepAlive(hoard)
 		},
 		string(escapesAccount): func(c *Call) {
-			for i := range 64 { // the keyspace counts the objects that changed last again and again
+			// The keyspace keeps recounting the most recently changed objects, so change other objects first.
+			for i := range 64 {
 				c.MakeStream([]byte{byte(i)})
 			}
 			c.CountSteps(ShortRead)
 			rec, _ := c.Lookup(c.Args[1])
-			c.ListOf(rec).PushBack(make([]byte, 1000)) // without EditList
+			c.ListOf(rec).PushBack(make([]byte, 1000)) // Bypassing EditList leaves the growth unaccounted.
 		},
 	}
 	row := Lookup([]byte("ltrim"))
@@ -386,7 +391,8 @@ func (a *amplifier) findsEscapes(t *testing.T) {
 			do(c)
 			c.OK()
 		}
-		tr := &trial{amplifier: a, t: t, row: row, succeeded: want != string(escapesMemory)} // else it has more time
+		// With succeeded set, the time bounds are tight. The handler that hoards memory needs the looser bounds.
+		tr := &trial{amplifier: a, t: t, row: row, succeeded: want != string(escapesMemory)}
 		tr.send(request{args: args("LTRIM list 0 1")}, alone)
 		if len(tr.failures) != 1 || !strings.Contains(tr.failures[0], want) {
 			t.Errorf("a command that %s: got %q", want, tr.failures)

@@ -33,7 +33,7 @@ func TestChangesDescribesBatchWrites(t *testing.T) {
 		"false\n0  CONFIG SET maxmemory 5 false\n"; got.String() != want {
 		t.Errorf("got\n%swant\n%s", got.String(), want)
 	}
-	for n := 1; n < b.Size(); n++ { // each prefix has fewer, or is an error
+	for n := 1; n < b.Size(); n++ { // A truncated batch must give an error or fewer changes.
 		if part, err := Changes(b.Bytes()[:n]); err == nil && len(part) >= len(list) {
 			t.Errorf("%d of %d bytes: %d changes", n, b.Size(), len(part))
 		}

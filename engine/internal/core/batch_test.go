@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// opsSink answers every operation into the reply of its own number.
+// opsSink is a Sink that keeps a separate reply for each operation of a batch.
 type opsSink struct {
 	t    testing.TB
 	ops  int
@@ -103,8 +103,8 @@ func FuzzApply(f *testing.F) {
 	})
 }
 
-// FuzzCommand runs any command of the table with any arguments, twice over
-// the same keys, and checks that it answers exactly once.
+// FuzzCommand runs any command with any arguments twice on the same keys, and checks that each run replies exactly
+// once.
 func FuzzCommand(f *testing.F) {
 	all := Commands()
 	for i := range all {
@@ -138,7 +138,7 @@ func FuzzCommand(f *testing.F) {
 	})
 }
 
-// replyLength is how many bytes the first answer in wire takes.
+// replyLength returns the length in bytes of the first RESP reply in wire.
 func replyLength(t *testing.T, wire string) int {
 	r := bytes.NewReader([]byte(wire))
 	if _, err := readReply(r, ""); err != nil {

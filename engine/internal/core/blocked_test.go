@@ -14,8 +14,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine/internal/blocking"
 )
 
-// crowd is an engine with clients of several processes, whose late answers it
-// keeps by the id of the call.
+// crowd is an engine with clients on several nodes. It stores the replies to blocked calls by call ID.
 type crowd struct {
 	t     testing.TB
 	e     *Engine
@@ -23,7 +22,7 @@ type crowd struct {
 	term  uint64
 	batch BatchWriter
 	reply wireReply
-	ids   []uint64 // of the calls that began to wait in the last entry
+	ids   []uint64 // IDs of the calls that blocked in the last entry
 	late  map[uint64]*wireReply
 }
 
@@ -45,7 +44,7 @@ func (c *crowd) Unblock(id uint64) Reply {
 	return c.late[id]
 }
 
-// apply feeds the batch as an entry of a process and gives what it answered.
+// apply applies the batch as an entry that the process origin proposed, and returns the immediate replies.
 func (c *crowd) apply(origin uint64) string {
 	c.t.Helper()
 	c.reply.out, c.ids = c.reply.out[:0], nil
@@ -66,7 +65,7 @@ func (c *crowd) do(origin uint64, line string) string {
 	return c.apply(origin)
 }
 
-// block runs a command that must wait, and gives its id.
+// block runs a command that must block, and returns the ID of the blocked call.
 func (c *crowd) block(origin uint64, line string) uint64 {
 	c.t.Helper()
 	if got := c.do(origin, line); got != "" || len(c.ids) != 1 {
@@ -75,7 +74,7 @@ func (c *crowd) block(origin uint64, line string) uint64 {
 	return c.ids[0]
 }
 
-// answered checks what a call has been answered so far; "" for nothing.
+// answered checks the reply that a blocked call has received so far. An empty want means no reply.
 func (c *crowd) answered(id uint64, want string) {
 	c.t.Helper()
 	got := ""
@@ -104,7 +103,7 @@ func TestBlockedClientsOfAbsentNodeAreNotServed(t *testing.T) {
 	c.answered(live, pop("q", "a"))
 	c.do(3, "RPUSH q b c")
 	c.answered(dead, "")
-	// It was only cut off: any entry of its own serves its clients.
+	// Node 1 was only unreachable. Any entry that it proposes makes its blocked clients eligible again.
 	c.apply(1)
 	c.answered(dead, pop("q", "b"))
 	if got := c.do(3, "LPOP q"); got != "$1\r\nc\r\n" {
@@ -169,7 +168,7 @@ func TestOverdueReadIsServedByTheEntryThatEndsIt(t *testing.T) {
 			c.answered(ids[i], call.want)
 		}
 
-		// The leader paces its entries for timeouts by firedMs.
+		// A timeout must update firedMs, because the leader uses that time to pace the entries that trigger timeouts.
 		c.nowMs++
 		c.apply(1)
 		c.answered(ids[len(ids)-1], timedOut)
@@ -242,7 +241,8 @@ func TestUnblockEndsBlockedCalls(t *testing.T) {
 	}
 }
 
-// The time runs out when an entry says so, and in the order of the deadlines.
+// A blocked call times out only when a log entry reaches its deadline, and calls time out in the order of their
+// deadlines.
 func TestTimeoutIsExact(t *testing.T) {
 	c := newCrowd(t)
 	late, soon := c.block(1, "BLPOP q 0.1500001"), c.block(1, "BRPOPLPUSH q q .1")
@@ -256,15 +256,15 @@ func TestTimeoutIsExact(t *testing.T) {
 	}
 	c.answered(soon, "*-1 ")
 	c.answered(late, "*-1 ")
-	// An element in the very entry of the deadline comes too late.
+	// An element that is pushed in the entry that reaches the deadline comes too late.
 	id := c.block(1, "BLPOP q 1")
 	c.nowMs += 1000
 	c.do(1, "RPUSH q x")
 	c.answered(id, "*-1 ")
 }
 
-// The keys are served in the order in which they were filled, also one that a
-// call has emptied in between.
+// Keys serve their blocked calls in the order in which the keys received data, even if a served call has emptied one of
+// the keys in the meantime.
 func TestBlockedCallsAreServedInKeyReadyOrder(t *testing.T) {
 	c := newCrowd(t)
 	fromB, fromD, last := c.block(1, "BRPOPLPUSH b d 0"), c.block(1, "BLMOVE d a LEFT RIGHT 0"),
@@ -276,7 +276,6 @@ func TestBlockedCallsAreServedInKeyReadyOrder(t *testing.T) {
 	c.answered(last, pop("a", "1"))
 }
 
-// A long queue of waiters costs each push no more than a short one.
 func TestPushCostIsIndependentOfBlockedCallCount(t *testing.T) {
 	c := newCrowd(t)
 	var ids []uint64
@@ -298,7 +297,7 @@ func TestPushCostIsIndependentOfBlockedCallCount(t *testing.T) {
 	}
 }
 
-// waitModel is what the queues must do, in the plainest form: slices.
+// waitModel is a simple reference model of lists and blocked calls, built on slices.
 type waitModel struct {
 	lists   map[string][]string
 	calls   []*modelCall
@@ -310,7 +309,7 @@ type modelCall struct {
 	id, origin uint64
 	keys       []string
 	front      bool
-	to         string // BLMOVE: to the back of it
+	to         string // destination of BLMOVE, which pushes to its tail
 	deadlineMs int64
 }
 
@@ -329,7 +328,7 @@ func (m *waitModel) take(key string, front bool) string {
 	return v
 }
 
-// try runs a call on one key.
+// try serves the call k from one key, and returns the reply and the keys that have received an element.
 func (m *waitModel) try(k *modelCall, key string) (answer string, ready []string) {
 	v := m.take(key, k.front)
 	if k.to == "" {
@@ -370,7 +369,7 @@ func (m *waitModel) end(which func(k *modelCall) bool, answer string) {
 	})
 }
 
-// returned: an entry of an origin came.
+// returned records that an absent origin has proposed an entry, so that its blocked calls can be served again.
 func (m *waitModel) returned(origin uint64) {
 	if !m.absent[origin] {
 		return
@@ -433,17 +432,18 @@ func TestBlockedCallsMatchAModel(t *testing.T) {
 	}
 }
 
-// waitModelStep does one random thing on both sides. absentMaxMs is out of its
-// reach: whoever is absent returns within some entries.
+// waitModelStep applies one random operation to both the engine and the model. The model ignores absentMaxMs, because
+// an absent origin always returns within a few entries.
 func waitModelStep(c *crowd, m *waitModel, r *rand.Rand, i int, origin uint64, key func() string) {
 	switch r.IntN(10) {
-	case 0, 1, 2, 3: // block
+	case 0, 1, 2, 3: // Send a blocking command.
 		k := &modelCall{origin: origin, front: r.IntN(2) == 0, keys: []string{key()}}
 		timeout := 0
 		if r.IntN(2) == 0 {
 			timeout = 1 + r.IntN(300)
 			k.deadlineMs = c.nowMs + int64(timeout)
-			// Half a millisecond less is rounded up to this. A whole number, in binary, may be rounded up to the next.
+			// Send half a millisecond less, which the engine rounds up to the intended timeout. An exact number of
+			// milliseconds could be rounded up one too far, because it is inexact in binary.
 			timeout = 10*timeout - 5
 		}
 		line := map[bool]string{true: "BLPOP", false: "BRPOP"}[k.front]
@@ -470,7 +470,7 @@ func waitModelStep(c *crowd, m *waitModel, r *rand.Rand, i int, origin uint64, k
 			c.t.Errorf("%s: got %q, want %q", line, got, want)
 		}
 		m.serve(ready)
-	case 4, 5, 6: // push, in a transaction or not
+	case 4, 5, 6: // Push one or more elements.
 		var queued []Queued
 		var ready []string
 		for range 1 + r.IntN(3) {
@@ -508,7 +508,7 @@ func waitModelStep(c *crowd, m *waitModel, r *rand.Rand, i int, origin uint64, k
 	}
 }
 
-// reopened is the engine restored from its snapshot, whose own is the same.
+// reopened returns an engine restored from a snapshot of e, and checks that both engines write identical snapshots.
 func reopened(t testing.TB, e *Engine) *Engine {
 	t.Helper()
 	before := snapshotBytes(t, e)
@@ -522,8 +522,8 @@ func reopened(t testing.TB, e *Engine) *Engine {
 	return fresh
 }
 
-// A snapshot is not changed by what comes after it, and holds more waiters than
-// one block.
+// The blocked calls fill more than one block of the snapshot. Serving them afterwards must not change the open
+// snapshot.
 func TestBlockedCallSnapshotIsIsolatedFromLaterWrites(t *testing.T) {
 	c := newCrowd(t)
 	long := strings.Repeat("k", 300)
@@ -554,8 +554,7 @@ func TestBlockedCallSnapshotIsIsolatedFromLaterWrites(t *testing.T) {
 	}
 }
 
-// FuzzRestoreBlocked puts any bytes, with right checksums, where a snapshot tells
-// of waiting calls.
+// FuzzRestoreBlocked restores snapshots whose section of blocked calls has arbitrary bytes with valid checksums.
 func FuzzRestoreBlocked(f *testing.F) {
 	c := newCrowd(f)
 	c.block(1, "BLPOP a b 0")
@@ -590,7 +589,7 @@ func FuzzRestoreBlocked(f *testing.F) {
 			}
 			return
 		}
-		// What was taken can be run and stored.
+		// If Restore accepts the data, the engine must be able to serve the calls and to write a snapshot.
 		for i, line := range []string{"RPUSH a 1 2 3", "ZADD b 1 m", "RPUSH b 1"} {
 			var batch BatchWriter
 			batch.Command(0, args(line))
@@ -625,7 +624,8 @@ func TestBlockedCallWithManyKeysIsAddedAndRemovedInSteps(t *testing.T) {
 	}
 }
 
-// servedSink takes the reply to a blocked call, and notes whether the entry was suspended after that reply had begun.
+// servedSink receives the reply to a blocked call, and records whether the entry was suspended after that reply had
+// begun.
 type servedSink struct {
 	oneReply
 	served *wireReply
@@ -643,8 +643,8 @@ func (s *servedSink) BufferReply(uint64) (Reply, func(Reply)) {
 	return s.buffer, func(client Reply) { client.(*wireReply).out = s.buffer.out }
 }
 
-// A blocked call that takes many elements lets the entry be suspended, and gets the reply of the same call that did not
-// have to wait.
+// Serving a blocked call with many elements must let the entry yield. The reply must equal that of the same command
+// when it does not block.
 func TestServingLargeBlockedCallYields(t *testing.T) {
 	const elements = 2 * ShortRead
 	for call, add := range map[string]string{
@@ -683,7 +683,8 @@ func TestServingLargeBlockedCallYields(t *testing.T) {
 	}
 }
 
-// MAXCOUNT walks through the entries once more, before the reply begins.
+// XREAD with MAXCOUNT makes an extra pass over the stream entries before it writes the reply, and that pass must yield
+// too.
 func TestServedCallYieldsBeforeItsReplyBegins(t *testing.T) {
 	const elements, stepsPerPause = 2 * ShortRead, 64
 	n := newNode(t)
@@ -710,7 +711,8 @@ func TestServedCallYieldsBeforeItsReplyBegins(t *testing.T) {
 	}
 }
 
-// Only the client's node serves a call with a buffer and in the client's protocol. A replay must reach the same state.
+// Only the client's own node buffers the reply to a blocked call and encodes it in the client's protocol. Other nodes,
+// and a replay of the log, must still reach the same state.
 func TestStateAfterServingIsIndependentOfTheSink(t *testing.T) {
 	for call, add := range map[string]string{
 		"BLMPOP 0 1 k LEFT COUNT 5000":                            "RPUSH from %d",

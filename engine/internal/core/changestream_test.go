@@ -11,16 +11,16 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// consumer has a copy of the keys of database 0 that begin with k, as a program makes it that reads a change stream.
+// consumer imitates an application that reads a change stream to mirror the keys of database 0 that begin with "k".
 type consumer struct {
 	n     *node
 	after value.StreamID
-	keys  map[string]string // strings that are not too long; of others it knows that they are there
+	keys  map[string]string // values of short strings; for other keys, only their existence
 }
 
 func (n *node) consumer(t *testing.T) *consumer {
 	t.Helper()
-	n.in(0, "DEL none") // the first batch has the level
+	n.in(0, "DEL none") // The first batch raises the feature level.
 	if got := n.in(0, "FOXTAIL CHANGES changes MATCH k* MAXLEN 200"); !strings.HasPrefix(got, "$") {
 		t.Fatal(got)
 	}
@@ -50,7 +50,7 @@ func (f *consumer) copyAll() {
 	})
 }
 
-// readOn takes what is new.
+// readOn reads the new entries of the change stream, applies them to the consumer's keys, and returns them.
 func (f *consumer) readOn() (entries []string) {
 	from, _ := f.after.Next()
 	f.n.changes().Ascend(from, value.StreamIDMax, func(e value.StreamEntry) bool {
@@ -89,13 +89,13 @@ func (f *consumer) check(t *testing.T, after string) (entries []string) {
 	return entries
 }
 
-// Whoever reads the changes has what the database has after each operation, whatever commands clients send. So it is
-// with an engine that was restored on the way.
+// After every random write command, the consumer's copy must equal the database, even if the engine is restored from a
+// snapshot in between.
 func TestChangeStreamConsumerMirrorsDatabase(t *testing.T) {
 	rnd := testRand(t)
 	var writes []*Command
 	for _, c := range Commands() {
-		// these make values of hundreds of megabytes
+		// Bitmap commands and SETRANGE are left out, because they can create values of hundreds of megabytes.
 		if c.Flags&Write != 0 && c.Do != nil && c.Flags&CatBitmap == 0 && c.Name != "setrange" {
 			writes = append(writes, c)
 		}
@@ -123,7 +123,8 @@ func TestChangeStreamConsumerMirrorsDatabase(t *testing.T) {
 	}
 }
 
-// Whatever clients do with a change stream, its key has a stream, or the recording is over (C4).
+// After any command, each active change stream's key must still hold a stream. A command that removes or replaces the
+// key must end the recording (invariant C4).
 func TestRecordingEndsUnlessKeyHoldsChangeStream(t *testing.T) {
 	rnd := testRand(t)
 	var writes []*Command
@@ -176,7 +177,7 @@ func TestRecordingEndsUnlessKeyHoldsChangeStream(t *testing.T) {
 	}
 }
 
-// restore goes on with an engine that is made of a snapshot.
+// restore replaces the node's engine with one that is restored from its snapshot.
 func (n *node) restore() {
 	n.t.Helper()
 	var err error
@@ -196,7 +197,8 @@ func (n *node) snapshotBytes() []byte {
 	return b.Bytes()
 }
 
-// A script that was killed has left no entry, and no recording that it ended is over.
+// A killed script is rolled back, so it leaves no entries in the change stream, and its DEL of the stream does not end
+// the recording.
 func TestKilledScriptIsNotRecorded(t *testing.T) {
 	n := newNode(t)
 	n.e.OnLong(0, func(LongScript, bool) Verdict { return Kill })
@@ -216,7 +218,8 @@ func TestKilledScriptIsNotRecorded(t *testing.T) {
 	}
 }
 
-// Eviction spares the stream and is in it. When there is nothing else, there is nothing to evict.
+// Eviction never removes a change stream, and the stream records the evicted keys. When only the stream is left,
+// CanEvict must return false.
 func TestEvictionSparesChangeStreams(t *testing.T) {
 	n := newCache(t)
 	for i := range 100 {
@@ -236,7 +239,8 @@ func TestEvictionSparesChangeStreams(t *testing.T) {
 	}
 }
 
-// A stream has at least MAXLEN entries and not many more, and long keys do not make it take any memory.
+// A change stream keeps at least MAXLEN entries and not many more. Its size in bytes stays bounded even for very long
+// keys.
 func TestChangeStreamIsBounded(t *testing.T) {
 	tier.Slow(t)
 	n := newNode(t)
@@ -265,7 +269,7 @@ func TestChangeStreamIsBounded(t *testing.T) {
 	}
 }
 
-// A user gets into a stream only what the user may read.
+// A user may create a change stream only for a pattern whose keys the user is allowed to read.
 func TestChangeStreamRequiresReadPermission(t *testing.T) {
 	for _, c := range []struct {
 		rules, pattern string
@@ -288,7 +292,7 @@ func TestChangeStreamRequiresReadPermission(t *testing.T) {
 	}
 }
 
-// Database 0 is cut or recorded, not both.
+// Database 0 cannot be partitioned while it has a change stream, and cannot get a change stream once it is partitioned.
 func TestChangeStreamAndSplitAreMutuallyExclusive(t *testing.T) {
 	n := newNode(t)
 	n.consumer(t)
@@ -305,7 +309,7 @@ func TestChangeStreamAndSplitAreMutuallyExclusive(t *testing.T) {
 	}
 }
 
-// A replica records what its source changes, and begins to do so at any time.
+// While the engine replicates a Redis primary, change streams record the primary's writes, and new ones can be created.
 func TestChangeStreamRecordsReplicatedWrites(t *testing.T) {
 	n := newNode(t)
 	n.in(0, "SET k1 mine")
@@ -333,20 +337,20 @@ func TestChangeStreamRecordsReplicatedWrites(t *testing.T) {
 	}
 }
 
-// A key that is written with a deadline in the past expires when a blocked call looks at it. The same operation must
-// record that, as no snapshot has what is only noted.
+// A key that is written with an expiry time in the past expires when a blocked call examines it. The same operation
+// must append the expiry to the change stream, because a snapshot does not contain pending changes.
 func TestExpiryBesideBlockedCallIsRecorded(t *testing.T) {
 	n := newNode(t)
 	f := n.consumer(t)
 	n.in(0, "BLPOP k 0")
-	n.in(0, "MSETEX 1 k 1 PXAT 10") // SET does not store such a key
+	n.in(0, "MSETEX 1 k 1 PXAT 10") // SET would not store an expired key at all.
 	if got := f.check(t, "MSETEX"); !slices.Contains(got, "expired k") {
 		t.Errorf("the stream has %q, want the expiry, too", got)
 	}
 }
 
-// cutOff returns an engine that goes on where n was when it had applied so many entries, as after a restored backup.
-// Its clock may be wrong.
+// cutOff returns a node that has applied only the first entries of n's log, as after a restore from a backup. Its clock
+// is set to clockMs. If marked is set, the node also applies the entry that records the data loss.
 func (n *node) cutOff(entries int, clockMs int64, marked bool) *node {
 	n.t.Helper()
 	m := newNode(n.t)
@@ -370,7 +374,8 @@ func (n *node) gap() {
 	}
 }
 
-// The entry is written as soon as all nodes know gaps, whatever else the leader's program knows.
+// The leader writes a gap entry, which records a data loss, as soon as all nodes support level 3. So GapBatch must not
+// require the newer level of the leader's own version.
 func TestGapIsRecordedOnceAllNodesSupportGaps(t *testing.T) {
 	e := New(Options{Level: 3})
 	if err := e.Apply(Entry{Index: 1, Term: 1, Data: GapBatch()}, oneReply{Discard}); err != nil {
@@ -378,7 +383,7 @@ func TestGapIsRecordedOnceAllNodesSupportGaps(t *testing.T) {
 	}
 }
 
-// other is in, but with another seed than the first history has.
+// other runs a command like node.in, but with a different term and seed than the entry that was lost at the same index.
 func (n *node) other(line string) string {
 	n.t.Helper()
 	n.reply.out = n.reply.out[:0]
@@ -392,9 +397,9 @@ func (n *node) other(line string) string {
 	return strings.ReplaceAll(string(n.reply.out), "\r\n", " ")
 }
 
-// Whoever has read what is gone hears of it, wherever the clock stands after the loss: also if new changes come at the
-// same time as those that are gone, and also if nobody knows of the loss. If an entry speaks of it, all hear of it, as
-// they may have read keys that are changed back.
+// A reader whose position lies in lost history gets -TRIMMED, whatever the clock shows after the loss. This holds even
+// if new changes get the same timestamps as the lost ones, and even if no entry records the loss. If an entry records
+// the loss, readers at earlier positions get -TRIMMED too, because they may have read keys that have been rolled back.
 func TestChangeStreamPositionsInLostHistoryReportLoss(t *testing.T) {
 	for _, clock := range []int64{0, 3, 1000, 1_000_000} {
 		for _, known := range []bool{false, true} {
@@ -437,7 +442,7 @@ func TestChangeStreamPositionsInLostHistoryReportLoss(t *testing.T) {
 
 func idOf(reply string) string { return strings.Fields(reply)[1] }
 
-// Times are places, but for those before a loss.
+// A reader can use a plain timestamp as its stream position. A timestamp before a recorded data loss gets -TRIMMED.
 func TestChangeStreamAcceptsTimestampsUnlessBeforeALoss(t *testing.T) {
 	n := newNode(t)
 	n.in(0, "DEL none")
@@ -464,7 +469,8 @@ func TestChangeStreamAcceptsTimestampsUnlessBeforeALoss(t *testing.T) {
 	n.wantStarts("XREAD STREAMS changes 0", "*1 *2 $7 changes *3 ")
 }
 
-// Readers that wait hear of a loss at once. Groups do so until they have a new place.
+// After a data loss, blocked readers get -TRIMMED at once. A consumer group gets -TRIMMED until XGROUP SETID gives it a
+// new position.
 func TestBlockedChangeReadersAreNotifiedOfLoss(t *testing.T) {
 	n := newNode(t)
 	n.in(0, "DEL none")
@@ -512,7 +518,7 @@ func (n *node) wantStarts(line, begins string) {
 	}
 }
 
-// The ID that FOXTAIL CHANGES returns stays a place, also if a client has set the last one.
+// XREAD must accept the ID that FOXTAIL CHANGES returns, even after a client has changed the stream, as with XSETID.
 func TestChangesIDRemainsAValidPosition(t *testing.T) {
 	n := newNode(t)
 	n.in(0, "DEL none")
@@ -528,7 +534,8 @@ func TestChangesIDRemainsAValidPosition(t *testing.T) {
 	}
 }
 
-// A recording that has expired with many other keys is over, though its key was not removed yet.
+// The change stream expires together with more keys than one entry removes. Its recording must end although its key has
+// not been removed yet.
 func TestExpiredChangeStreamStopsRecording(t *testing.T) {
 	n := newNode(t)
 	n.in(0, "DEL none")

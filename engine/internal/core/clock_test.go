@@ -100,7 +100,8 @@ func TestIndexTimesAreAccurateAtEveryAge(t *testing.T) {
 	}
 }
 
-// A cluster has a write every five minutes for 100 days, and restarts on the way. The key is written on day 40.
+// The cluster gets a write every five minutes for 100 days, and restarts on day 70. The key is written on day 40, so it
+// has been idle for 60 days. Level 10 wrongly reports 100 days.
 func TestIdleTimeOfOldKeyIsRightFromLevel11(t *testing.T) {
 	const daySeconds, pauseSeconds = 24 * 3600, 300
 

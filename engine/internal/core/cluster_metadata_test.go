@@ -14,7 +14,7 @@ func library1(name, result string) [][]byte {
 		fmt.Appendf(nil, testLibrary, name, name, result)}
 }
 
-// take has a node take over what the shards share.
+// take applies a copy of the state that all shards share (users, settings and scripts), and returns the reply.
 func (n *node) take(c Shared) string {
 	n.t.Helper()
 	n.reply.out = n.reply.out[:0]
@@ -23,7 +23,8 @@ func (n *node) take(c Shared) string {
 	return strings.TrimSpace(string(n.reply.out))
 }
 
-// Another shard has the users, settings, functions and loaded scripts of the first one, and changes none itself.
+// A second shard copies the users, settings, functions and loaded scripts of the first shard, and changes none of them
+// itself.
 func TestShardsShareUsersSettingsAndScripts(t *testing.T) {
 	first, other := newNode(t), newNode(t)
 	if c := first.e.Shared(); c.Version != 1 || other.take(c) != "+OK" || other.e.UsersChanged() != 0 ||
@@ -113,7 +114,6 @@ func TestLoadingALoadedScriptIsNoSharedChange(t *testing.T) {
 	}
 }
 
-// An older version changes nothing, and so does what can't be read.
 func TestStaleOrCorruptSharedStateIsIgnored(t *testing.T) {
 	first, other := newNode(t), newNode(t)
 	first.do(library1("f", "one"))
@@ -136,8 +136,8 @@ func TestStaleOrCorruptSharedStateIsIgnored(t *testing.T) {
 	if left := len(other.e.scripts.bySHA); left != 0 {
 		t.Errorf("%d scripts are left after SCRIPT FLUSH", left)
 	}
-	// A node of the first shard that was restored does not know when the last change was. Its version is later, with
-	// the same data.
+	// A restored node of the first shard does not know the index of the last change, so it reports the same data under
+	// a later version.
 	first.do(args("SET x 1"))
 	restored := mustRestore(t, snapshotBytes(t, first.e))
 	if c := restored.Shared(); c.Version <= flushed.Version || c.Version > restored.Applied()+1 ||

@@ -19,7 +19,8 @@ func TestBlessRequiresLevel4(t *testing.T) {
 	}
 }
 
-// The flag is in RDB files of all versions, and a snapshot has it as it was.
+// The NO-EVICT flag of BLESS survives in RDB files of each format version. The file has the flags as they were when the
+// snapshot began.
 func TestBlessedKeysInRDBFiles(t *testing.T) {
 	for _, other := range []string{"SADD other a", "SADDEX other EX 100 MEMBERS 1 a"} {
 		n := newNode(t)
@@ -53,7 +54,8 @@ func TestBlessedKeysInRDBFiles(t *testing.T) {
 	}
 }
 
-// Entries remove only so many keys that are due, and SET does not look at what it replaces.
+// More keys expire than one entry removes, so the expired key k is still stored when SET overwrites it without reading
+// it. The new key must not inherit the NO-EVICT flag.
 func TestOverwritingExpiredKeyClearsBlessFlag(t *testing.T) {
 	n := newNode(t)
 	for i := range 30_000 {
@@ -68,14 +70,14 @@ func TestOverwritingExpiredKeyClearsBlessFlag(t *testing.T) {
 
 func TestChangeStreamKeepsItsBlessing(t *testing.T) {
 	n := newNode(t)
-	n.want("DEL c", ":0") // it brings the level
+	n.want("DEL c", ":0") // The first batch raises the feature level.
 	for _, line := range []string{"FOXTAIL CHANGES c MATCH x", "BLESS SET c NO-EVICT", "SWAPDB 0 1", "FLUSHDB"} {
 		n.do(args(line))
 	}
 	n.want("BLESS GET c", "*1 $8 NO-EVICT")
 }
 
-// A walk finds each blessed key while database 0 is divided, and afterwards.
+// BLESS SCAN must find every blessed key both while database 0 is being partitioned and afterwards.
 func TestBlessScanFindsAllKeysDuringSplit(t *testing.T) {
 	n := newNode(t)
 	for i := range 300 {

@@ -17,7 +17,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// What an RDB file says, spelled out here so that a wrong constant can't pass.
+// These constants of the RDB format are repeated here, so that a wrong constant in the implementation fails the tests.
 const (
 	dumpString       = 0
 	dumpList         = 1
@@ -53,7 +53,7 @@ const (
 
 var dumpTable = crc64.MakeTable(bits.Reverse64(0xad93d23594c935a9))
 
-// sealed makes a payload of a value in the RDB's form.
+// sealed returns a DUMP payload: the RDB-encoded parts, followed by the version and the checksum.
 func sealed(version uint16, parts ...[]byte) []byte {
 	b := binary.LittleEndian.AppendUint16(bytes.Join(parts, nil), version)
 	return binary.LittleEndian.AppendUint64(b, ^crc64.Update(^uint64(0), dumpTable, b))
@@ -63,7 +63,7 @@ func rdbText(s string) []byte {
 	return append(binary.BigEndian.AppendUint32([]byte{dumpLen32}, uint32(len(s))), s...)
 }
 
-// ziplist packs texts in the form that Redis had before the listpack.
+// ziplist encodes strings as a ziplist, the format that Redis used before the listpack.
 func ziplist(words ...string) string {
 	const head, longBefore = 10, 254
 	b := make([]byte, head)
@@ -105,7 +105,7 @@ func ziplist(words ...string) string {
 	return string(b)
 }
 
-// redisPack packs short texts and numbers as a listpack.
+// redisPack encodes short strings and integers as a listpack.
 func redisPack(words ...string) string {
 	b := make([]byte, 6)
 	for _, w := range words {
@@ -128,8 +128,8 @@ type oldForm struct {
 	payload           []byte
 }
 
-// oldForms are values in every form that payloads of Redis 2.6 to 8.10 and of Valkey 9 have;
-// asked shows what they hold. Forms newer than 7.0 have a higher version.
+// oldForms returns a DUMP payload for every encoding of Redis 2.6 to 8.10 and of Valkey 9. In each form, the command in
+// asked reads the value back. Encodings newer than Redis 7.0 have a higher RDB version.
 func oldForms() []oldForm {
 	long := strings.Repeat("x", 20000)
 	score := binary.LittleEndian.AppendUint64(nil, math.Float64bits(-2.5))
@@ -141,7 +141,7 @@ func oldForms() []oldForm {
 	stream5 := bytes.Join([][]byte{
 		{dumpStream5, 0, 0, 5, 0, 0, 0, 0, 0, 0},                      // nodes, length; last, first, removed ID; added
 		{1, 1, 'g', 5, 0, 0, 1}, id, make([]byte, 8), {2, 0}, {1}, id, // pending entries, consumers, released entries
-		// seconds, IDs of each producer; producers; counters
+		// The next bytes are the idempotency settings (seconds, and IDs per producer), the producers, and the counters.
 		{64, 100, 64, 100, 1, 1, 'p', 1, 1, 'i', dumpLen64}, binary.BigEndian.AppendUint64(nil, 9_000_000_000_000),
 		{0, 1, 0},
 	}, nil)
@@ -246,7 +246,7 @@ func TestLegacyEncodingResultsMatchRedis(t *testing.T) {
 	}
 }
 
-// fillRandom gives commands that make a key of any type, small or big.
+// fillRandom returns commands that create a small or large key of a random type.
 func fillRandom(r *rand.Rand, key string) (lines [][][]byte) {
 	count := []int{1, 5, 100, 700}[r.IntN(4)]
 	word := func() []byte {
@@ -299,7 +299,7 @@ func fillRandom(r *rand.Rand, key string) (lines [][][]byte) {
 	return lines
 }
 
-// streamLines fill a stream of count entries, with gaps and two groups.
+// streamLines returns commands that create a stream of count entries, with gaps and two consumer groups.
 func streamLines(r *rand.Rand, key string, count int, word func() []byte) (lines [][][]byte) {
 	for i := range count {
 		line := [][]byte{[]byte("XADD"), []byte(key), fmt.Appendf(nil, "%d-%d", 1+i/3, 1+i%3), []byte("f"), word()}
@@ -321,7 +321,7 @@ func streamLines(r *rand.Rand, key string, count int, word func() []byte) (lines
 var shows = map[string]string{"string": "GET %s", "list": "LRANGE %s 0 -1", "set": "SMEMBERS %s", "hash": "HGETALL %s",
 	"zset": "ZRANGE %s 0 -1 WITHSCORES"}
 
-// show is what a key holds, in an order of its own.
+// show returns the contents of a key as a string that does not depend on the server's internal order.
 func show(t *testing.T, do func([][]byte) string, key string) string {
 	kind := strings.Trim(do(args("TYPE "+key)), "+\r\n")
 	if kind == "stream" {
@@ -338,7 +338,6 @@ func show(t *testing.T, do func([][]byte) string, key string) string {
 	return got
 }
 
-// Values go from here to Redis and from Redis to here.
 func TestDumpPayloadsInteroperateWithRedis(t *testing.T) {
 	o := newOracle(t, 2)
 	const seed = 5
@@ -367,7 +366,7 @@ func TestDumpPayloadsInteroperateWithRedis(t *testing.T) {
 			payload := bulk(way.from(args("DUMP " + key)))
 			if way.name == "to Redis" && payload[len(payload)-dumpFooter] == value.RDBVersion72 {
 				rec, _ := n.e.data.dbs[0].space.Get([]byte(key))
-				payload = value.AppendRDB(nil, rec) // as a replica gets it: Redis may be 7.0
+				payload = value.AppendRDB(nil, rec) // Use the encoding for replicas, which Redis 7.0 can read too.
 			}
 			if got := way.to([][]byte{[]byte("RESTORE"), []byte("copy"), []byte("0"), payload,
 				[]byte("REPLACE")}); got != "+OK\r\n" {
@@ -384,8 +383,8 @@ func TestDumpPayloadsInteroperateWithRedis(t *testing.T) {
 	}
 }
 
-// Payloads that were damaged and sealed again are refused, or make a value
-// that is whole: it can be dumped, restored, and written to a snapshot.
+// A corrupted payload with a valid checksum must either be rejected, or create a valid value that can be dumped,
+// restored and written to a snapshot.
 func FuzzRestorePayload(f *testing.F) {
 	for _, form := range oldForms() {
 		f.Add(form.payload[:len(form.payload)-dumpFooter])
@@ -419,7 +418,7 @@ func restoreDamaged(t *testing.T, val []byte) {
 	if _, err := s.WriteTo(&b); err != nil {
 		t.Fatal(err)
 	}
-	is := show(t, n.do, "k") // which changes a stream
+	is := show(t, n.do, "k") // show can modify a stream, so it runs after the snapshot.
 	e, err := Restore(n.e.opt, &b)
 	if err != nil {
 		t.Fatal(err)
@@ -459,7 +458,7 @@ func TestRestoreHandlesCorruptPayloads(t *testing.T) {
 	}
 }
 
-// A payload of a few bytes can't claim much memory.
+// A short compressed payload that declares a huge uncompressed size must be rejected before that memory is allocated.
 func TestRestoreBoundsMemoryForSmallPayloads(t *testing.T) {
 	n := newNode(t)
 	zeros := bytes.Repeat([]byte{0xE0, 255, 0}, 1<<10)
@@ -484,7 +483,7 @@ func TestRestoreBoundsMemoryForSmallPayloads(t *testing.T) {
 	}
 }
 
-// A payload has the very bytes of redis-server's.
+// DUMP must return exactly the same bytes as redis-server, including the LZF compression.
 func TestCompressedDumpMatchesRedis(t *testing.T) {
 	o := newOracle(t, 2)
 	n := newNode(t)
@@ -502,7 +501,7 @@ func TestCompressedDumpMatchesRedis(t *testing.T) {
 			t.Fatalf("DUMP of %q\n got %q\nwant %q", b.String(), got, want)
 		}
 	}
-	// Small values are one compressed listpack.
+	// A small collection is dumped as one compressed listpack.
 	for _, line := range []string{"RPUSH l aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa 1 2 3",
 		"HSET h f1 vvvvvvvvvvvvvvvvvvvvvvvvvvv f2 vvvvvvvvvvvvvvvvvvvvvvvvv",
 		"ZADD z 1 aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa 2 aaaaaaaaaaaaaaaaaaaaaaaaaaaaaa 2.5 b",
@@ -516,7 +515,6 @@ func TestCompressedDumpMatchesRedis(t *testing.T) {
 	}
 }
 
-// FUNCTION DUMP is read by redis-server, and the other way round.
 func TestFunctionDumpInteroperatesWithRedis(t *testing.T) {
 	o := newOracle(t, 2)
 	n := newNode(t)
@@ -545,7 +543,8 @@ func TestFunctionDumpInteroperatesWithRedis(t *testing.T) {
 	}
 }
 
-// A file of Redis 8.10 has the names of fields once for many hashes. Their payloads have them again.
+// An RDB file of Redis 8.10 stores field names once, in a template that many hashes share. The payload of each loaded
+// hash must contain the names again.
 func TestRDBHashTemplatesAreExpanded(t *testing.T) {
 	template := slices.Concat([]byte{242, 5, 2}, rdbText("f"), rdbText("gg"))
 	keys := slices.Concat([]byte{30}, rdbText("small"), rdbText(redisPack("5", "7", "v")),
@@ -595,8 +594,9 @@ func dumpOf(n *node, key string) string {
 	return payload
 }
 
-// withShortBackLen converts an uncompressed payload to the form of Redis 8.8. Its only listpack has an element of
-// 16,383 bytes, which ends with text.
+// withShortBackLen converts an uncompressed payload to the form that Redis 8.8 writes, in which an element of 16,383
+// bytes has a back length of two bytes instead of three. The payload must have one listpack, whose element of that size
+// ends with text.
 func withShortBackLen(t *testing.T, payload, text string) string {
 	b := []byte(strings.Replace(payload[:len(payload)-8], text+"\x00\xff\xff", text+"\x7f\xff", 1))
 	for i := range strings.Index(payload, text) {

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// A copy of a large string shares its bytes, and still changes on its own.
+// COPY shares the bytes of a large string between both keys. A write to one key must not change the other.
 func TestCopyOfALargeStringIsIndependent(t *testing.T) {
 	n := newNode(t)
 	n.want("SETRANGE a 99999 x", ":100000")
@@ -22,7 +22,7 @@ func TestCopyOfALargeStringIsIndependent(t *testing.T) {
 	n.wantIn(1, "GETRANGE c 99999 -1", "$1 x")
 }
 
-// Whole seconds are converted without extended precision, with the same result.
+// A timeout in whole seconds takes a fast path without extended precision, which must give the same deadline.
 func TestIntegerTimeoutMatchesExtendedPrecision(t *testing.T) {
 	for _, seconds := range []string{"0", "1", "86400", "9223372036854", "9223372036854775", "9223372036854776", "-1"} {
 		var deadlines [2]int64

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// tokenOf reads the reply of LOCK.
+// tokenOf returns the fencing token in a reply of LOCK.
 func tokenOf(t *testing.T, reply string) int {
 	t.Helper()
 	n, err := strconv.Atoi(strings.Trim(reply, ": \r\n"))
@@ -17,8 +17,7 @@ func tokenOf(t *testing.T, reply string) int {
 	return n
 }
 
-// Those that wait for a lock get it in the order in which they came, on whatever node, and also when its holder has
-// died.
+// Waiting clients get a lock in arrival order, whichever node they use, and whether the lock is released or expires.
 func TestLockIsFair(t *testing.T) {
 	c := newCrowd(t)
 	last := tokenOf(t, c.do(1, "LOCK l 1000"))
@@ -51,7 +50,7 @@ func TestLockIsFair(t *testing.T) {
 	}
 }
 
-// The calls of a process that may be dead are passed over, and keep their places.
+// A waiter whose node may be dead does not get the lock, but keeps its position in the queue.
 func TestLockSkipsWaitersOfAbsentNodes(t *testing.T) {
 	c := newCrowd(t)
 	c.do(1, "LOCK l 1000")
@@ -70,12 +69,13 @@ func TestLockSkipsWaitersOfAbsentNodes(t *testing.T) {
 	}
 }
 
-// A lock is no cache: eviction takes all around it, however it was extended, and wherever it was restored.
+// Eviction must remove every key except the held locks, including locks that were extended by SET or PEXPIRE, swapped
+// to another database, or restored from a snapshot.
 func TestEvictionSparesLocks(t *testing.T) {
 	for _, policy := range []Eviction{{By: EvictRandom}, {By: EvictLRU}, {By: EvictLRU, Volatile: true},
 		{By: EvictTTL, Volatile: true}} {
 		n := newCache(t)
-		n.want("DEL l", ":0") // the first entry brings the level
+		n.want("DEL l", ":0") // The first batch raises the feature level.
 		for i := range 100 {
 			got := tokenOf(t, n.do(args(fmt.Sprintf("LOCK l%d 500000", i))))
 			switch i % 4 {
@@ -112,7 +112,7 @@ func TestEvictionSparesLocks(t *testing.T) {
 	}
 }
 
-// Long names of locks that are over do not pile up while many others are held.
+// The long names of ended locks must not accumulate in memory, even while many other locks are held.
 func TestLongNamesOfEndedLocksAreReclaimed(t *testing.T) {
 	n := newNode(t)
 	n.want("DEL l", ":0")
@@ -132,7 +132,6 @@ func TestLongNamesOfEndedLocksAreReclaimed(t *testing.T) {
 	}
 }
 
-// What is known of locks that were released does not pile up.
 func TestReleasedLockStateIsReclaimed(t *testing.T) {
 	n := newNode(t)
 	n.want("DEL l", ":0")
@@ -148,7 +147,7 @@ func TestReleasedLockStateIsReclaimed(t *testing.T) {
 	}
 }
 
-// No clock makes tokens fall, or uses them up.
+// Fencing tokens must keep increasing and stay below 2^53, even if the clock jumps far ahead and then back.
 func TestFencingTokensIncreaseWithAnyClock(t *testing.T) {
 	n := newNode(t)
 	n.want("DEL l", ":0")
@@ -168,11 +167,11 @@ func TestFencingTokensIncreaseWithAnyClock(t *testing.T) {
 	}
 }
 
-// What is known of locks goes with a database to another shard: those held there stay safe from eviction, and tokens
-// rise.
+// Lock metadata moves with its database to another shard. On that shard, held locks stay exempt from eviction, and
+// fencing tokens keep increasing.
 func TestLocksMoveWithTheirDatabase(t *testing.T) {
 	from, to := newNode(t), newNode(t)
-	from.nowMs += 3_600_000 // its clock was ahead
+	from.nowMs += 3_600_000 // The source shard's clock is an hour ahead.
 	from.want("DEL l", ":0")
 	held := tokenOf(t, from.do(args("LOCK l 1000")))
 	last := tokenOf(t, from.do(args("LOCK m 1000")))

@@ -9,12 +9,13 @@ import (
 
 const scannedElements = 3000
 
-// scanFixtures has a command that adds the element e<N>, for each command that scans those elements.
+// scanFixtures maps each scan command to a command that adds the element e<N> to the collection that it scans.
 var scanFixtures = map[string]string{
 	"SCAN": "SET e%d v", "HSCAN k": "HSET k e%d v", "SSCAN k": "SADD k e%d", "ZSCAN k": "ZADD k 1 e%d",
 }
 
-// newScannedNode returns a node with the elements. With the usual seed of tests, many short keys have similar hashes.
+// newScannedNode returns a node that the command add has filled with elements. If isUniform is set, the node uses a
+// well-mixed hash seed, because the usual test seed gives many short keys similar hashes.
 func newScannedNode(t *testing.T, add string, level int, isUniform bool) *node {
 	n := newNode(t)
 	if isUniform {
@@ -28,7 +29,7 @@ func newScannedNode(t *testing.T, add string, level int, isUniform bool) *node {
 	return n
 }
 
-// scanStep counts the elements of one step in seen, and returns the next cursor.
+// scanStep runs one scan command, counts the returned elements in seen, and returns the next cursor.
 func (n *node) scanStep(command string, cursor uint64, count int, seen map[string]int) uint64 {
 	words := strings.Fields(n.do(args(fmt.Sprint(command, " ", cursor, " COUNT ", count))))
 	for _, word := range words {
@@ -43,7 +44,8 @@ func (n *node) scanStep(command string, cursor uint64, count int, seen map[strin
 	return next
 }
 
-// finishScan checks that all further cursors fit in 31 bits, and that the whole iteration has each element once.
+// finishScan completes a scan. It checks that each cursor fits in 31 bits, and that each element was returned exactly
+// once.
 func (n *node) finishScan(command string, cursor uint64, count int, seen map[string]int) {
 	n.t.Helper()
 	for {
@@ -81,7 +83,7 @@ func TestScanContinuesAcrossTheUpgradeToShortCursors(t *testing.T) {
 			if len(seen) != before || cursor >= 1<<31 != (before > scannedElements/2) {
 				t.Errorf("at level 6, %s returns %d elements and the cursor %d", command, len(seen), cursor)
 			}
-			n.want("DEL other", ":0") // raises the level
+			n.want("DEL other", ":0") // This write raises the feature level.
 			n.finishScan(command, cursor, 10, seen)
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine/internal/cmdsyntax"
 )
 
-// touches is a listener that has the keys of all events, and those of events that are changes.
+// touches is a Listener that records the keys of all events, and separately the keys of events that change data.
 type touches struct{ all, changed []string }
 
 func (l *touches) Event(ev Event) {
@@ -21,8 +21,8 @@ func (l *touches) Event(ev Event) {
 	}
 }
 
-// wordsBySyntax appends arguments that follow a syntax, but options come in any order and number, and names are often
-// those of options.
+// wordsBySyntax appends random arguments that follow a command's syntax. Options appear in any order and number, and
+// names are often option keywords, to provoke parsing mistakes.
 func wordsBySyntax(r *rand.Rand, to []string, syntax []cmdsyntax.Arg, options []string) []string {
 	var chosen []cmdsyntax.Arg
 	for _, a := range syntax {
@@ -61,7 +61,8 @@ func wordsBySyntax(r *rand.Rand, to []string, syntax []cmdsyntax.Arg, options []
 	return to
 }
 
-// fillFor makes a key with which a command goes on. A sorted set has all names as members, and a stream as groups.
+// fillFor creates a key on which cmd does not stop early. The names become the members of a sorted set, or the consumer
+// groups of a stream.
 func fillFor(n *node, cmd *Command, key string, names []string) {
 	switch cmd.Doc().Group {
 	case "geo", "sorted-set":
@@ -84,8 +85,8 @@ func fillFor(n *node, cmd *Command, key string, names []string) {
 	}
 }
 
-// Rights, shards and the caches of clients rely on the keys that a row finds. Here each word of a command is a key.
-// Those that the row does not find are past their deadlines, so that even a look at one of them is an event.
+// ACLs, sharding and client-side caching rely on a command's key specs. The test stores each argument of a command as a
+// key. The keys that the specs do not report are expired, so that even reading one of them causes an event.
 func TestCommandsAccessOnlyKeysInTheirKeySpecs(t *testing.T) {
 	r := testRand(t)
 	for _, cmd := range Commands() {
@@ -113,7 +114,7 @@ func touchesOnlyItsKeys(t *testing.T, cmd *Command, line []string) bool {
 		first, last, step, ok := cmd.Keys[i].find(a)
 		for at := first; ok && at <= last; at += step {
 			found = append(found, line[at])
-			// As in Redis, XREADGROUP needs no right to write.
+			// As in Redis, XREADGROUP changes its key without needing write permission.
 			if cmd.KeyFlags(i, a)&(KeyInsert|KeyUpdate|KeyDelete) != 0 || cmd.Name == "xreadgroup" {
 				written = append(written, line[at])
 			}

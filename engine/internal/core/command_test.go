@@ -55,10 +55,9 @@ func TestArrangeOrdersCommandsAndRejectsDuplicates(t *testing.T) {
 	}
 }
 
-// isGroup reports whether a row has nothing to run but its subcommands.
+// isGroup reports whether a command only contains subcommands, and has no handler of its own.
 func isGroup(c *Command) bool { return c.Do == nil && !c.IsSub() && Lookup([]byte(c.Name)).Sub != nil }
 
-// TestCommandTableHasFieldsThatDispatchNeeds holds what dispatch relies on.
 func TestCommandTableHasFieldsThatDispatchNeeds(t *testing.T) {
 	for _, c := range Commands() {
 		if c.Do == nil && !isGroup(c) || c.Arity == 0 {
@@ -73,7 +72,8 @@ func TestCommandTableHasFieldsThatDispatchNeeds(t *testing.T) {
 	}
 }
 
-// Where a fact has no default that is always right, the rest of the row or the syntax shows that it is missing.
+// Some properties of a command have no safe default. The test infers from the command's other fields and from its
+// syntax that such a property is required, and fails if it is missing.
 func TestCommandTableOmitsNoImpliedProperty(t *testing.T) {
 	namesDB := regexp.MustCompile(`(?i)\b(db|database|index1)\b`)
 	for _, c := range Commands() {

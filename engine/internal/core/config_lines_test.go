@@ -12,7 +12,7 @@ func (n *node) setAtLevel(level int, name, value string) {
 	n.apply()
 }
 
-// The snapshots of older levels have no block for the history.
+// Below ConfigureLevel, snapshots cannot store the former values of settings, so the engine must not record them.
 func TestLineHistoryBeginsAtItsLevel(t *testing.T) {
 	for level, want := range map[int]bool{ConfigureLevel - 1: false, ConfigureLevel: true} {
 		n := newNode(t)

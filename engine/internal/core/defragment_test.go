@@ -12,7 +12,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine/internal/relocate"
 )
 
-// defragment runs one pass in small steps.
+// defragment runs one defragmentation pass in small steps.
 func (n *node) defragment() {
 	n.e.BeginDefragment()
 	for n.e.Defragment(4 << 10) {
@@ -58,7 +58,7 @@ func TestDefragmentFreesTheHolesOfDeletedKeys(t *testing.T) {
 			}
 			for range 2 * relocate.Phases {
 				n.defragment()
-				runtime.GC() // frees the emptied spans
+				runtime.GC() // The collection frees the emptied spans.
 			}
 			after := heapHoles() - others
 			t.Logf("%d kB of data had %d kB of holes, and have %d kB", accounted>>10, before>>10, after>>10)
@@ -72,7 +72,8 @@ func TestDefragmentFreesTheHolesOfDeletedKeys(t *testing.T) {
 	}
 }
 
-// A value is moved in one step. Small budgets must add up to its size before the next value is moved.
+// Defragment moves a value in one step, even if that exceeds its budget. Later calls must then do nothing until their
+// budgets add up to the value's size.
 func TestDefragmentChargesLaterCallsForALargeValue(t *testing.T) {
 	n := newSearchNode(t)
 	s := shape{keys: 10, items: 100, add: "HSET K I V", valueBytes: 1000}
@@ -87,7 +88,8 @@ func TestDefragmentChargesLaterCallsForALargeValue(t *testing.T) {
 	}
 }
 
-// Copies share their parts, and a snapshot leaves dead records that have the objects of live records.
+// Copied values share memory, and an open snapshot keeps deleted records that point to the objects of live records.
+// Defragmentation must not corrupt any of those values.
 func TestDefragmentKeepsCopiedAndRenamedValuesApart(t *testing.T) {
 	forms := [][]string{
 		{"HSET K I V", "HSET K I V", "HDEL K I"},
@@ -126,7 +128,8 @@ func TestDefragmentKeepsCopiedAndRenamedValuesApart(t *testing.T) {
 	}
 }
 
-// After FLUSHALL, no database has a snapshot, but a reader may still have parts that a copy of a value shares.
+// After FLUSHALL, no database knows of the open snapshots and views, but they may still read memory that a copied value
+// shares. Defragmentation must wait until the last one is released.
 func TestDefragmentWaitsForAllReaders(t *testing.T) {
 	for name, open := range map[string]func(*Engine) (release func()){
 		"snapshot": func(e *Engine) func() { return e.Snapshot().Release },

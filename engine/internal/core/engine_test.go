@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// node is an engine under test with the log entries it was fed.
+// node is an engine under test, with the log entries that it has applied.
 type node struct {
 	t     testing.TB
 	e     *Engine
@@ -24,8 +24,7 @@ func newNode(t testing.TB) *node {
 	return &node{t: t, e: New(Options{HashSeed: [4]uint64{1, 2, 3, 4}}), nowMs: testStartMs, reply: wireReply{proto: 2}}
 }
 
-// oneReply is a sink whose only operation answers into reply; a call that waits
-// is taken for one that finds nothing.
+// oneReply is a Sink that writes all replies to reply. A call that blocks gets a null array, as if it had timed out.
 type oneReply struct{ reply Reply }
 
 func (s oneReply) Reply(int) Reply      { return s.reply }
@@ -33,8 +32,8 @@ func (s oneReply) Done()                {}
 func (s oneReply) Blocked(int, uint64)  { s.reply.NullArray() }
 func (s oneReply) Unblock(uint64) Reply { return Discard }
 
-// apply feeds the batch as the next entry. It overwrites the data afterwards, as a node may: so each test shows whether
-// something of an entry is kept.
+// apply applies the batch as the next log entry. It then overwrites the entry's bytes, as a real node may, so that
+// tests fail if the engine keeps a reference to them.
 func (n *node) apply() {
 	n.t.Helper()
 	entry := Entry{
@@ -55,8 +54,7 @@ func (n *node) apply() {
 // args splits a command line at blanks.
 func args(line string) [][]byte { return bytes.Fields([]byte(line)) }
 
-// do runs a command as a session would, by Apply or View, and returns the
-// answer's bytes.
+// do runs a command as a client session would, through Apply or View, and returns the RESP reply.
 func (n *node) do(a [][]byte) string {
 	n.t.Helper()
 	n.reply.out = n.reply.out[:0]
@@ -98,7 +96,7 @@ func TestBasicStringCommandsReplyCorrectly(t *testing.T) {
 	n.nowMs += 400
 	n.want("PTTL k", ":600")
 	n.nowMs += 600
-	n.want("EXISTS k", ":1") // no entry has moved the clock yet
+	n.want("EXISTS k", ":1") // The key still exists, because only a log entry advances the clock.
 	n.apply()
 	n.want("EXISTS k", ":0")
 }
@@ -142,8 +140,8 @@ func TestExecAbortsWhenWatchedKeyChanges(t *testing.T) {
 	}
 }
 
-// TestRandomKeyInExecIsDeterministic checks that a RANDOMKEY among writes picks the same key
-// on a replica whose keyspace has grown in another way.
+// RANDOMKEY in a transaction must pick the same key on a node that was restored from a snapshot, although that node's
+// hash table has a different history.
 func TestRandomKeyInExecIsDeterministic(t *testing.T) {
 	a := newNode(t)
 	for i := range 5000 {

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// replyAtLevel applies a command as the first entry of a log of a level.
+// replyAtLevel applies a command to a new engine at the given feature level, and returns the reply.
 func replyAtLevel(t *testing.T, level int, command [][]byte) string {
 	t.Helper()
 	var b BatchWriter
@@ -59,7 +59,8 @@ func TestOldLevelsKeepTheirErrorTexts(t *testing.T) {
 }
 
 func TestOldLevelsKeepTheirHelpTexts(t *testing.T) {
-	const ofVersion04 = "a024bc8e5235c3f1442f931df2e20135ddfb7d04db1ffac1507018c205d81aac" // recorded from that release
+	// This hash of the help texts was recorded from version 0.4.
+	const ofVersion04 = "a024bc8e5235c3f1442f931df2e20135ddfb7d04db1ffac1507018c205d81aac"
 	replies := map[int]string{}
 	for _, level := range []int{4, 5} {
 		for name := range strings.FieldsSeq("BLESS FUNCTION HIMPORT JSON.DEBUG OBJECT SCRIPT XGROUP XINFO") {

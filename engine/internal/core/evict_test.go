@@ -13,7 +13,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine/internal/keyuse"
 )
 
-// newCache returns a node that notes the use of keys. Its hashes are as well mixed as in production.
+// newCache returns a node that tracks key usage for eviction. Its hash seed is as well mixed as a production seed.
 func newCache(t *testing.T) *node {
 	n := newNode(t)
 	n.e = New(Options{HashSeed: [4]uint64{0x9e3779b97f4a7c15, 0xbf58476d1ce4e5b9, 0x94d049bb133111eb,
@@ -22,8 +22,8 @@ func newCache(t *testing.T) *node {
 	return n
 }
 
-// evictHalf fills a node with 2,000 keys, uses the first 200 later than the others and more often, and
-// removes as many keys as make half of the memory.
+// evictHalf fills a node with 2,000 keys, uses the first 200 more recently and more often than the others, and then
+// evicts half of the used memory.
 func evictHalf(t *testing.T, policy Eviction) *node {
 	t.Helper()
 	n := newCache(t)
@@ -79,7 +79,7 @@ func TestEvictionKeepsHotKeys(t *testing.T) {
 	}
 }
 
-// With a log factor of 0, a new key has the count 5, and each further command adds 1, as in Redis.
+// With an LFU log factor of 0, a new key's counter is 5, and each further command adds 1, as in Redis.
 func TestWriteCountsAsOneUse(t *testing.T) {
 	for _, line := range []string{
 		"SET k v", "SET k v GET", "INCR k", "RPUSH k v", "ZINCRBY k 1 v", "HSET k f v", "HSET k f " + longValue,
@@ -97,7 +97,7 @@ func TestWriteCountsAsOneUse(t *testing.T) {
 	}
 }
 
-// A key that was written after it was chosen stays.
+// A key that is written after the leader chose it for eviction, but before that entry is applied, must not be evicted.
 func TestEvictionSparesChangedKeys(t *testing.T) {
 	n := newNode(t)
 	n.do(args("SET a 1"))
@@ -117,7 +117,6 @@ func TestEvictionSparesChangedKeys(t *testing.T) {
 	}
 }
 
-// What another node has read counts as used.
 func TestEvictionCountsReadsOnOtherNodes(t *testing.T) {
 	here, there := newCache(t), newCache(t)
 	for _, n := range []*node{here, there} {
@@ -140,7 +139,7 @@ func TestEvictionCountsReadsOnOtherNodes(t *testing.T) {
 	}
 }
 
-// A lower limit is reached in short steps, however many keys have to go.
+// After the memory limit is halved, each entry may evict only a bounded number of keys, so that no entry takes long.
 func TestEvictionGoesInSmallSteps(t *testing.T) {
 	tier.Medium(t)
 	eachPolicy(t, func(t *testing.T, p Eviction) {
@@ -162,10 +161,10 @@ func TestEvictionGoesInSmallSteps(t *testing.T) {
 	})
 }
 
-// Steps grow if writers displace more keys than short steps remove, steadily or in bursts.
+// If steady or bursty writes add keys faster than small eviction steps remove them, the steps must grow to keep up.
 func TestEvictionStepsGrowWithWriteRate(t *testing.T) {
 	tier.Medium(t)
-	const burst = 300_000 // bytes, for which about 4,000 keys must go
+	const burst = 300_000 // About 4,000 keys must be evicted to free this many bytes.
 	for _, policy := range []Eviction{{By: EvictLRU}, {By: EvictRandom}, {By: EvictLRU, Volatile: true},
 		{By: EvictTTL, Volatile: true}} {
 		for _, period := range []int{1, 3} {
@@ -188,7 +187,7 @@ func TestEvictionStepsGrowWithWriteRate(t *testing.T) {
 	}
 }
 
-// BenchmarkEvictionStep chooses and removes the keys of one step, among two million.
+// BenchmarkEvictionStep measures one eviction step, which chooses and removes keys from a database of two million.
 func BenchmarkEvictionStep(b *testing.B) {
 	n := newNode(b)
 	n.e.TrackUse(true)
@@ -218,7 +217,7 @@ func BenchmarkEvictionStep(b *testing.B) {
 	}
 }
 
-// Whoever follows the commands loses the same keys.
+// An evicted key appears as DEL in the replication stream, so that Redis replicas remove the same key.
 func TestEvictionIsPropagatedToReplicas(t *testing.T) {
 	n := newCache(t)
 	n.batch.Feed(FeedOn)
@@ -248,7 +247,7 @@ func eachPolicy(t *testing.T, test func(t *testing.T, p Eviction)) {
 	}
 }
 
-// cache is a node with a limit, which it keeps as a leader does.
+// cache is a node that enforces a memory limit by eviction, as a leader does.
 type cache struct {
 	*node
 	policy Eviction
@@ -257,7 +256,7 @@ type cache struct {
 
 func newLimitedCache(t *testing.T, p Eviction, limit int) *cache {
 	c := &cache{newCache(t), p, limit}
-	c.want("DEL l", ":0") // it brings the level
+	c.want("DEL l", ":0") // The first batch raises the feature level.
 	return c
 }
 
@@ -277,10 +276,10 @@ func (c *cache) turn() {
 	c.nowMs += 100
 }
 
-// sparedKind is something that eviction must leave, or once had to.
+// sparedKind is a kind of data that eviction must not remove, or that earlier versions did not remove.
 type sparedKind struct {
 	name string
-	make func(c *cache) (keys int) // in database 0, that must stay
+	make func(c *cache) (keys int) // creates the data, and returns how many keys of database 0 must survive
 }
 
 var sparedKinds = []sparedKind{
@@ -355,7 +354,7 @@ func (c *cache) bless(keys int, expiry string) int {
 	return keys
 }
 
-// A cache stays within its memory, uses it, and refuses nothing, whatever has to stay in it.
+// Whatever kind of unevictable data a cache contains, it must stay close below its memory limit and refuse no write.
 func TestCacheStaysWithinMemory(t *testing.T) {
 	tier.Slow(t)
 	const limit, turns = 400_000, 12
@@ -380,7 +379,7 @@ func TestCacheStaysWithinMemory(t *testing.T) {
 					}
 				}
 				c.turn()
-				c.turn() // the first eviction has added to a change stream
+				c.turn() // A second eviction is needed, because the first one may have grown a change stream.
 				if used := c.e.MemoryUsed(); used > limit*101/100 || used < limit*3/4 {
 					t.Errorf("%s: %d bytes are used in the end", what, used)
 				}
@@ -390,7 +389,8 @@ func TestCacheStaysWithinMemory(t *testing.T) {
 	})
 }
 
-// checkNothingCanGo lowers the limit to nothing. Then only the spared keys stay, and writes are refused.
+// checkNothingCanGo lowers the memory limit below zero, and checks that only the spared keys remain and that writes are
+// refused.
 func (c *cache) checkNothingCanGo(what string, spared int) {
 	c.limit = -1
 	for range 20 { // Each step removes a few hundred keys.
@@ -411,7 +411,8 @@ func (c *cache) checkNothingCanGo(what string, spared int) {
 	}
 }
 
-// A key that is written in each entry goes, too, if it is what fills the memory.
+// Eviction normally skips a key that changed after it was chosen. A key that changes in every entry must still be
+// evicted if it fills the memory.
 func TestEvictionTakesKeysThatKeepChanging(t *testing.T) {
 	const limit = 100_000
 	eachPolicy(t, func(t *testing.T, p Eviction) {
@@ -427,8 +428,8 @@ func TestEvictionTakesKeysThatKeepChanging(t *testing.T) {
 	})
 }
 
-// Even then, a key stays that has become a lock or been blessed since it was chosen, or has lost the deadline that the
-// policy asks for.
+// Even when eviction removes keys that changed after they were chosen, it must spare a key that has become a lock, has
+// been blessed, or has lost the expiry time that a volatile policy requires.
 func TestEvictionRechecksEligibilityOfChangedKeys(t *testing.T) {
 	c := newLimitedCache(t, Eviction{Volatile: true, By: EvictLRU}, 0)
 	for range 2 {
@@ -444,7 +445,8 @@ func TestEvictionRechecksEligibilityOfChangedKeys(t *testing.T) {
 	c.want("KEYS *", "*3 $7 blessed $7 lasting $4 lock")
 }
 
-// SWAPDB brings other keys of the same names.
+// SWAPDB runs after a key was chosen for eviction. The other database's key of the same name must not be evicted
+// instead.
 func TestEvictionSparesSwappedKeys(t *testing.T) {
 	c := newLimitedCache(t, Eviction{Volatile: true, By: EvictLRU}, 0)
 	c.add(0, "SET k x PX 1000000")
@@ -474,7 +476,8 @@ func TestEvictionKeepsUpWithScripts(t *testing.T) {
 	}
 }
 
-// The keys that go are the coldest of all databases and types, and as many as their sizes ask for.
+// LRU eviction removes the least recently used keys across all databases and types, and only as many as their sizes
+// require.
 func TestEvictionGoesBySizeAndUse(t *testing.T) {
 	c := newLimitedCache(t, Eviction{By: EvictLRU}, 1<<30)
 	for i := range 4 {

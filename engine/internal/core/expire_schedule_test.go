@@ -54,8 +54,8 @@ func TestLeaseEndsAheadOfAnExpiryBacklog(t *testing.T) {
 	}
 }
 
-// newBacklog runs commands that are separated by semicolons, and lets 20 ms pass. By then the given number of other
-// keys have expired, and are first in line for removal.
+// newBacklog returns a node that has run the semicolon-separated commands in lines, 20 ms ago. The given number of
+// other keys have expired since then, and are first in line for removal.
 func newBacklog(t *testing.T, keys int, lines string) *node {
 	n := newNode(t)
 	for i := range keys {

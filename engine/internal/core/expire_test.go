@@ -9,9 +9,8 @@ type eventLog []string
 
 func (l *eventLog) Event(ev Event) { *l = append(*l, fmt.Sprintf("%d %s %s", ev.DB, ev.Name, ev.Key)) }
 
-// TestExpiredKeysAreHiddenUntilRemoved has more keys due at once than one entry removes: the
-// rest is absent to every command, and Deadline asks for the entries that
-// remove it.
+// More keys expire at once than one entry removes. Every command must treat the remaining keys as absent, and Deadline
+// must request further entries to remove them.
 func TestExpiredKeysAreHiddenUntilRemoved(t *testing.T) {
 	n := newNode(t)
 	const keys = dueStep + 500
@@ -61,8 +60,7 @@ func TestExpiredKeysAreHiddenUntilRemoved(t *testing.T) {
 	}
 }
 
-// TestWriteTreatsExpiredKeyAsMissing writes to a key that is due but not removed yet: it
-// finds nothing there.
+// The written keys have expired, but are still stored because more keys expired than one entry removes.
 func TestWriteTreatsExpiredKeyAsMissing(t *testing.T) {
 	n := newNode(t)
 	for i := range dueMax {
@@ -113,8 +111,8 @@ func TestCommandsEmitKeyspaceEvents(t *testing.T) {
 	}
 }
 
-// TestObjectIdletimeTracksLastWrite checks OBJECT IDLETIME: seconds since the last change,
-// by marks that thin out with age.
+// OBJECT IDLETIME returns the seconds since a key's last write. The engine derives that time from a bounded list of
+// (log index, time) marks, which get sparser with age.
 func TestObjectIdletimeTracksLastWrite(t *testing.T) {
 	n := newNode(t)
 	n.do(args("SET old 1"))
@@ -132,7 +130,7 @@ func TestObjectIdletimeTracksLastWrite(t *testing.T) {
 	n.want("OBJECT IDLETIME k40", ":13")
 }
 
-// Expiry looks only at the databases that are in use, however one got its keys.
+// Expiry visits only the databases that are marked as in use, so SWAPDB, MOVE and a restore must mark them too.
 func TestKeysExpireInAnyDatabase(t *testing.T) {
 	for _, line := range []string{"SWAPDB 0 9", "SWAPDB 9 0", "MOVE a 9"} {
 		for _, restored := range []bool{false, true} {

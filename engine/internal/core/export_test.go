@@ -5,10 +5,10 @@ import (
 	"math/rand/v2"
 )
 
-// For the tests outside of the package.
+// These variables export internals to the tests in package core_test.
 var (
 	RandomArgs = func(r *rand.Rand, c *Command) [][]byte {
-		if c.Name == "vadd" { // these tests need a form in RDB files
+		if c.Name == "vadd" { // These tests need values that RDB files can store, so VADD is replaced.
 			c = Lookup([]byte("vrem"))
 		}
 		return randomArgs(r, c)
@@ -21,5 +21,5 @@ var (
 	Estimated  = func(e *Engine) int { return e.memory.estimatedUpTo(math.MaxInt) }
 )
 
-// ActAsReplica says whether the next commands come from a primary.
+// ActAsReplica sets whether the engine treats the next commands as coming from a Redis primary.
 func ActAsReplica(e *Engine, is bool) { e.source.obeys = is }

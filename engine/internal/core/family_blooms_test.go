@@ -15,7 +15,7 @@ func (n *node) bloomPayload(key string) string {
 
 func TestBloomFiltersStartAtLevel5(t *testing.T) {
 	n := newNode(t)
-	n.want("SET first 1", "+OK") // raises the level
+	n.want("SET first 1", "+OK") // This write raises the feature level.
 	n.want("BF.ADD k a", ":1")
 	for _, test := range []struct {
 		args []string
@@ -99,7 +99,7 @@ func TestFeedHasOnlyTheChangeOfABloomFilter(t *testing.T) {
 	}
 }
 
-// Redis passes a command on although a full filter has refused the item.
+// A Redis primary replicates BF.ADD even if its full filter refused the item, so that error must not stop replication.
 func TestPrimaryAddsToAFullBloomFilter(t *testing.T) {
 	n := newNode(t)
 	n.follow("BF.RESERVE k 0.01 1 NONSCALING", "BF.ADD k a", "BF.ADD k b", "BF.MADD k c d", "SET after 1")
@@ -143,7 +143,8 @@ func TestFilterThatIsFullOnlyHereStopsReplication(t *testing.T) {
 	}
 }
 
-// Each of these items allocates 4 MB of pages, so the script must become long, and can then be killed.
+// Each added item allocates 4 MB of filter pages. That cost must count, so that the script becomes long and can be
+// killed.
 func TestBloomPageAllocationIsMeteredInScripts(t *testing.T) {
 	for _, adds := range []string{
 		"redis.call('BF.INSERT', 'k', 'CAPACITY', 200000, 'ERROR', '1e-300', 'ITEMS', 'a')",

@@ -19,7 +19,7 @@ func (n *node) doWords(words ...string) string {
 	return strings.TrimSuffix(n.do(a), "\r\n")
 }
 
-// jsonNode has a document d.
+// jsonNode returns a node that stores text as the JSON document d.
 func jsonNode(t testing.TB, text string) *node {
 	n := newNode(t)
 	n.do(args("DEL d"))
@@ -29,7 +29,7 @@ func jsonNode(t testing.TB, text string) *node {
 	return n
 }
 
-// jsonOfSize returns a document of about so many bytes: half of them in an object o, half in an array a.
+// jsonOfSize returns a JSON document of about size bytes, half of them in the object "o" and half in the array "a".
 func jsonOfSize(size int) string {
 	var o, a []string
 	for i := range size / 100 {
@@ -39,7 +39,7 @@ func jsonOfSize(size int) string {
 	return `{"o":{` + strings.Join(o, ",") + `},"a":[` + strings.Join(a, ",") + `]}`
 }
 
-// MEMORY USAGE, which counts the key and its record too, is below the text.
+// MEMORY USAGE must be less than the length of the JSON text, although it includes the key and its record.
 func TestDocumentsAreSmallerThanTheirText(t *testing.T) {
 	for name, text := range map[string]string{
 		"product": `{"id":48213,"name":"Trail running shoe","brand":"Vulpes","price":89.95,"currency":"EUR",` +
@@ -86,7 +86,7 @@ func TestJSONWorkIsBounded(t *testing.T) {
 	}
 }
 
-// Long reads leave the loop, and see the state of their moment there. Long writes can be suspended.
+// A long JSON read runs in the background, on a view that later writes do not change. A long JSON write yields.
 func TestLongJSONCommandsDoNotBlockEventLoop(t *testing.T) {
 	text := jsonOfSize(1 << 19)
 	n := jsonNode(t, text)
@@ -101,7 +101,7 @@ func TestLongJSONCommandsDoNotBlockEventLoop(t *testing.T) {
 			t.Errorf("%s: done %v, reply %.20q", line, done, reply.out)
 		}
 	}
-	n.want("JSON.SET d $.a[0].n 0", "+OK") // the document owns these nodes now
+	n.want("JSON.SET d $.a[0].n 0", "+OK") // After this write, the document's nodes are no longer shared.
 	view := n.e.ReadView(0)
 	defer view.Release()
 	n.want("JSON.SET d $.a[0].n 7", "+OK")
@@ -132,7 +132,8 @@ func (l *jsonEvents) Event(ev Event) {
 	}
 }
 
-// A command that changes a document has an event, and gives the key a new version for WATCH. Others do neither.
+// A JSON command that changes a document emits a keyspace event and aborts WATCH. A command that changes nothing does
+// neither.
 func TestJSONWritesTriggerEventsAndWatch(t *testing.T) {
 	for _, size := range []int{1 << 10, 1 << 16} {
 		n := jsonNode(t, jsonOfSize(size))
@@ -154,7 +155,7 @@ func TestJSONWritesTriggerEventsAndWatch(t *testing.T) {
 	}
 }
 
-// No command panics, and a node that has been restored from a snapshot gives the same reply and the same size.
+// No JSON command may panic, and a node restored from a snapshot must give the same reply and account the same size.
 func FuzzJSONCommands(f *testing.F) {
 	for _, line := range []string{
 		"SET $..n [1]", "MERGE $..* {\"n\":null}", "DEL $.a[?(@.n>3&&@.s=~'f.x'||!@.x)]", "ARRINSERT $..a -1 1 {}",
@@ -208,7 +209,8 @@ func BenchmarkJSONWrite(b *testing.B) {
 	}
 }
 
-// The text of a read outside the log counts against the limit of the node, as far as it exceeds the documents.
+// When a JSON read runs on a ReadView, the part of its reply that exceeds the size of the documents counts against the
+// node's memory limit.
 func TestJSONReadOnAViewRespectsTheMemoryLimit(t *testing.T) {
 	tier.Medium(t)
 	n := jsonNode(t, "["+strings.Repeat("1,", 4000)+"1]")
@@ -233,7 +235,8 @@ func TestJSONReadOnAViewRespectsTheMemoryLimit(t *testing.T) {
 	}
 }
 
-// A document with FPHA behaves as one with the rounded numbers, in all commands and indexes and after a restart.
+// A document stored with the option FPHA (packed float arrays) must behave like a plain document with the same rounded
+// numbers, in all commands and indexes and after a restart.
 func TestFloatArraysBehaveLikeRoundedPlainArrays(t *testing.T) {
 	r := testRand(t)
 	for _, as := range []string{"FP16", "BF16", "FP32", "FP64"} {
@@ -265,7 +268,8 @@ func compareFloatArrays(t *testing.T, r *rand.Rand, packed, plain *node, count i
 	knn := "FT.SEARCH i (@n:[-9\x009])=>[KNN\x001\x00@v\x00$b] DIALECT 2 PARAMS 2 b " + strings.Repeat("AAA?", count)
 	for range 5 {
 		for _, line := range []string{knn, commands[r.IntN(len(commands))], "JSON.GET k"} {
-			line = strings.ReplaceAll(line, "\x00", ",") // separates, as a blank does
+			// args would split the argument at a space, so a comma is the separator.
+			line = strings.ReplaceAll(line, "\x00", ",")
 			if got, want := packed.do(args(line)), plain.do(args(line)); got != want {
 				t.Fatalf("%.40s: got %.200q, want %.200q", line, got, want)
 			}

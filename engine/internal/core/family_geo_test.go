@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// The work for a polygon grows with places times vertices: it moves to the background, and has an end.
+// The cost of a polygon search is the number of members times the number of vertices. A large search must run in the
+// background, and an excessive one must be stopped.
 func TestLargePolygonSearchIsBoundedBackgroundWork(t *testing.T) {
 	n := newNode(t)
 	var add strings.Builder

@@ -13,13 +13,13 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// modelField is a field of the plain model of hashes.
+// modelField is a hash field in fieldsModel.
 type modelField struct {
 	value    string
-	deadline int64 // 0: none
+	deadline int64 // 0 if the field does not expire
 }
 
-// fieldsModel is what hashes with fields that expire are held against.
+// fieldsModel is the reference model for hashes with expiring fields.
 type fieldsModel struct {
 	hashes map[string]map[string]modelField
 	nowMs  int64
@@ -34,7 +34,7 @@ func (m *fieldsModel) expire() {
 	}
 }
 
-// do runs one command, a[2] or the last word being its field, and returns the reply.
+// do runs one command on the model, and returns the expected reply. The field is a[2] or the last argument.
 func (m *fieldsModel) do(a []string) string {
 	key, field := a[1], a[len(a)-1]
 	h := m.hashes[key]
@@ -86,7 +86,8 @@ func (m *fieldsModel) do(a []string) string {
 	panic(a[0])
 }
 
-// randomFieldCommand is one on a small hash, a big one, or one that is now this and now that.
+// randomFieldCommand returns a random command on a small hash, a large hash, or a hash whose size is near the boundary
+// between the two encodings.
 func randomFieldCommand(r *rand.Rand) string {
 	n := r.IntN(3)
 	key, field := fmt.Sprint("h", n), fmt.Sprint("f", r.IntN([]int{20, 3000, 700}[n]))
@@ -111,15 +112,15 @@ func randomFieldCommand(r *rand.Rand) string {
 	return fmt.Sprintf("HPEXPIRE %s %d FIELDS 1 %s", key, 1+r.IntN(5000)*r.IntN(5), field)
 }
 
-// TestHashFieldExpiryMatchesModel runs random commands on hashes with fields that expire, on two engines,
-// one of which is restored on the way, and on maps. Snapshots are held meanwhile.
+// Random commands run on a model and on two engines, one of which is restored from snapshots in between. Other
+// snapshots stay open during the writes.
 func TestHashFieldExpiryMatchesModel(t *testing.T) {
 	t.Parallel()
 	r := testRand(t)
 	n := newNode(t)
 	other := New(Options{HashSeed: [4]uint64{1, 2, 3, 4}})
 	m := &fieldsModel{hashes: map[string]map[string]modelField{}}
-	n.do(args("DEL h0")) // new commands exist from the first batch on
+	n.do(args("DEL h0")) // The first batch raises the feature level, which enables the newer commands.
 	rounds := tier.Size(tier.Sample(3000, 10_000), 50_000, 2_000_000)
 	var held *Snapshot
 	var heldBytes []byte
@@ -160,8 +161,7 @@ func TestHashFieldExpiryMatchesModel(t *testing.T) {
 	}
 }
 
-// TestExpiredHashFieldsAreHiddenUntilRemoved has more fields due at once than one entry removes: no read shows the
-// rest, and a write does not find them.
+// More hash fields expire at once than one entry removes. Reads and writes must treat the remaining fields as absent.
 func TestExpiredHashFieldsAreHiddenUntilRemoved(t *testing.T) {
 	n := newNode(t)
 	const fields = 3 * dueStep
@@ -254,7 +254,8 @@ func TestHashFieldExpiryEmitsEvents(t *testing.T) {
 	}
 }
 
-// HSET of a new key with many fields starts with a table, which must not show if fields repeat.
+// HSET builds a hash table at once for a new key with many arguments. If repeated fields leave at most 512 distinct
+// ones, the encoding must still be listpack.
 func TestHsetOfRepeatedFieldsStaysPacked(t *testing.T) {
 	for distinct, encoding := range map[int]string{512: "$8 listpack", 513: "$9 hashtable"} {
 		line := "HSET h"

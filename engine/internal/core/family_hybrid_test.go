@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// Every document passes each filter, so a filter that only selects must leave the reply as it is.
+// Every document passes each filter, so a filter that does not affect scores must leave the reply unchanged.
 func TestTagsOnlyFilterHybridQueriesFromLevel11(t *testing.T) {
 	n := newNode(t)
 	n.atLevel(10, strings.Fields(

@@ -2,7 +2,8 @@ package core
 
 import "testing"
 
-// A tally states a price whenever unpaid reaches PriceMin, so equal remainders mean equal prices.
+// A Tally charges its steps whenever the uncharged remainder reaches PriceMin. So two tallies with equal remainders
+// after the same steps have charged the same total.
 func TestAddRepeatedlyEqualsSingleAdds(t *testing.T) {
 	c := &Call{e: New(Options{})}
 	for _, steps := range []int{1, 3, PriceMin - 1, PriceMin, PriceMin + 1} {

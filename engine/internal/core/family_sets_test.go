@@ -14,7 +14,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// membersModel is what sets with members that expire are held against: the deadline of each member, 0 for none.
+// membersModel is the reference model for sets with expiring members. It stores each member's expiry time, or 0 for
+// none.
 type membersModel struct {
 	sets  map[string]map[string]int64
 	nowMs int64
@@ -36,7 +37,8 @@ func (m *membersModel) put(key, member string, ms int64) {
 	m.sets[key][member] = ms
 }
 
-// step makes a random command, runs it, and returns it with its reply. The sets are small or big, of integers or not.
+// step runs a random command on the model, and returns the command and its expected reply. The sets are small or large,
+// and have integer or string members.
 func (m *membersModel) step(r *rand.Rand) (line, reply string) {
 	n := r.IntN(4)
 	key, other := fmt.Sprint("s", n), fmt.Sprint("s", (n+1)%4)
@@ -87,14 +89,14 @@ func (m *membersModel) step(r *rand.Rand) (line, reply string) {
 	return fmt.Sprintf("SPTTL %s MEMBERS 1 %s", key, member), fmt.Sprint("*1 :", ms-m.nowMs)
 }
 
-// TestSetMemberExpiryMatchesModel runs random commands on sets with members that expire, on two engines, one of which
-// is restored on the way, and on maps. Meanwhile snapshots are held, and the sets go through DUMP and RESTORE.
+// Random commands run on a model and on two engines, one of which is restored from snapshots in between. Other
+// snapshots stay open during the writes, and the sets pass through DUMP and RESTORE.
 func TestSetMemberExpiryMatchesModel(t *testing.T) {
 	t.Parallel()
 	r, n := testRand(t), newNode(t)
 	other := New(Options{HashSeed: [4]uint64{1, 2, 3, 4}})
 	m := &membersModel{sets: map[string]map[string]int64{}}
-	n.do(args("DEL s0")) // new commands exist from the first batch on
+	n.do(args("DEL s0")) // The first batch raises the feature level, which enables the newer commands.
 	var held *Snapshot
 	var heldBytes []byte
 	for i := range tier.Size(tier.Sample(3000, 10_000), 50_000, 1_000_000) {
@@ -138,8 +140,8 @@ func TestSetMemberExpiryMatchesModel(t *testing.T) {
 	held.Release()
 }
 
-// TestExpiredSetMembersAreHiddenUntilRemoved has more members due at once than entries have removed: no read shows the
-// rest, and no write finds them.
+// More set members expire at once than the entries can remove. Reads and writes must treat the remaining members as
+// absent.
 func TestExpiredSetMembersAreHiddenUntilRemoved(t *testing.T) {
 	n := newNode(t)
 	const many = 2*dueMax + 500
@@ -215,7 +217,7 @@ func TestSetMemberExpiryEmitsEvents(t *testing.T) {
 		{"SADDEX s PXAT 1 MEMBERS 2 a d", "srem s"},
 		{"SADDEX t PXAT 1 MEMBERS 1 a", ""},
 		{"SADDEX s PX 5 MEMBERS 1 a", "sadd s,sexpire s"},
-		{"", "sexpired s"}, // time passes
+		{"", "sexpired s"}, // An empty command lets time pass.
 		{"", "sexpired s,del s"},
 	} {
 		got = nil
@@ -231,7 +233,8 @@ func TestSetMemberExpiryEmitsEvents(t *testing.T) {
 	}
 }
 
-// Sets with deadlines need a file of Redis 8.12, and are an error in one for Valkey. Without deadlines they are not.
+// A set with expiring members needs the RDB format of Redis 8.12, and cannot be written to a file for Valkey. A set
+// without expiry times has neither restriction.
 func TestSetMemberDeadlinesNeedNewerRDBFormat(t *testing.T) {
 	n := newNode(t)
 	n.do(args("SADD s a"))
@@ -266,7 +269,6 @@ func TestSetMemberDeadlinesNeedNewerRDBFormat(t *testing.T) {
 	}
 }
 
-// A log of level 3 can't restore a set with deadlines.
 func TestRestoreRejectsMemberTTLsAtLevel3(t *testing.T) {
 	i := slices.IndexFunc(oldForms(), func(f oldForm) bool { return f.name == "set with deadlines" })
 	got := newNode(t).atLevel(3, "RESTORE", "k", "0", string(oldForms()[i].payload))
@@ -275,7 +277,6 @@ func TestRestoreRejectsMemberTTLsAtLevel3(t *testing.T) {
 	}
 }
 
-// A script that is killed leaves members and their deadlines as they were.
 func TestKilledScriptRestoresSetMembersAndDeadlines(t *testing.T) {
 	n := newNode(t)
 	n.e.OnLong(0, func(LongScript, bool) Verdict { return Kill })

@@ -11,8 +11,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// A snapshot of streams and groups, written by another goroutine while
-// commands change them, is the state of its moment.
+// Another goroutine writes the snapshot while commands change the stream and its groups. The snapshot must contain the
+// state from when it was taken.
 func TestStreamSnapshotIsConsistentDuringWrites(t *testing.T) {
 	n := newNode(t)
 	n.do(args("XGROUP CREATE s g 0 MKSTREAM"))
@@ -50,7 +50,7 @@ func TestStreamSnapshotIsConsistentDuringWrites(t *testing.T) {
 	}
 }
 
-// XTRIM with ~ removes whole nodes, whose size is a setting.
+// XTRIM with ~ removes only whole stream nodes, so the number of removed entries depends on the configured node size.
 func TestApproximateXtrimUsesConfiguredNodeSize(t *testing.T) {
 	n := newNode(t)
 	for _, test := range []struct {
@@ -83,13 +83,13 @@ func TestStreamCommandsHardlyAllocate(t *testing.T) {
 	for range 2000 {
 		run()
 	}
-	// A node of a hundred entries is allocated now and then.
+	// XADD allocates one stream node per hundred entries, so the average must stay below one allocation.
 	if a := testing.AllocsPerRun(2000, run); a >= 1 {
 		t.Errorf("XADD allocates %v times", a)
 	}
 }
 
-// BenchmarkStream applies entries of 64 commands; an operation is one command.
+// BenchmarkStream applies entries of 64 stream commands. One operation is one command.
 func BenchmarkStream(b *testing.B) {
 	for _, c := range []struct{ name, line string }{
 		{"XADD", "XADD mystream * field value:0000000001"},
@@ -140,8 +140,8 @@ func BenchmarkStream(b *testing.B) {
 	})
 }
 
-// The lag is the number of entries that a group will still get, and entries-read that of all that were added up to its
-// last one. They may be unknown only after XDEL.
+// In XINFO GROUPS, lag is the number of entries that a group has yet to receive, and entries-read counts all entries
+// ever added up to the last delivered one. Both may be unknown only after XDEL.
 func TestConsumerGroupLagCountsUndeliveredEntries(t *testing.T) {
 	r := testRand(t)
 	progress := regexp.MustCompile(
@@ -177,7 +177,8 @@ func TestConsumerGroupLagCountsUndeliveredEntries(t *testing.T) {
 	}
 }
 
-// DUMP has when a consumer last got an entry, or that it never has. Without need, its version stays that of Redis 7.0.
+// DUMP preserves when a consumer last received an entry, or that it never did. The payload uses RDB version 11 only if
+// it needs that field, and otherwise version 10 of Redis 7.0.
 func TestDumpKeepsActiveTime(t *testing.T) {
 	n := newNode(t)
 	for _, step := range []struct {

@@ -15,7 +15,7 @@ func randomBytes(r *rand.Rand, n, values int) []byte {
 	return b
 }
 
-// Sources end before, at and after the end of a piece.
+// BITOP works in pieces of 16 KB, so the source strings end before, at and after the end of a piece.
 func TestBitopEqualsItsDefinition(t *testing.T) {
 	r, n := rand.New(rand.NewPCG(1, 1)), newNode(t)
 	const piece = 16 << 10 // pieceBytes of package bitmaps
@@ -79,7 +79,8 @@ func bitopOfBytes(op string, sources [][]byte, at int) byte {
 	return first & others
 }
 
-// The way through a table of all lengths decides which of the longest subsequences is replied.
+// Two strings can have several longest common subsequences. LCS must return the one that backtracking through the full
+// dynamic-programming table finds.
 func TestLcsEqualsTheFullTable(t *testing.T) {
 	r, n := rand.New(rand.NewPCG(4, 4)), newNode(t)
 	sizes := []int{0, 1, 5, 63, 64, 65, 128, 200}

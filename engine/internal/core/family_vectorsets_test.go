@@ -46,10 +46,10 @@ func argsOf(words ...string) (a [][]byte) {
 	return a
 }
 
-// vectorNode has a set v with the elements 0 to count-1.
+// vectorNode returns a node with the vector set v, whose elements are named 0 to count-1.
 func vectorNode(t testing.TB, count, dim int) *node {
 	n, r := newNode(t), rand.New(rand.NewPCG(1, 2))
-	n.do(args("DEL v")) // the first entry raises the level
+	n.do(args("DEL v")) // The first batch raises the feature level.
 	for i := range count {
 		n.batch.Command(0, argsOf("VADD", "v", "FP32", fp32(randomVector(r, dim)...), strconv.Itoa(i)))
 		if i%100 == 0 || i == count-1 {
@@ -70,11 +70,12 @@ func bulksOf(reply string) []string {
 	return slices.DeleteFunc(strings.Fields(reply), func(s string) bool { return s[0] == '*' || s[0] == '$' })
 }
 
-// Elements come, change and go, and the engine is restored. A view keeps what it saw.
+// Elements are added, changed and removed at random, and the engine is restored in between. The set must match a map,
+// and an open view must keep its contents.
 func TestVectorSetEqualsAMap(t *testing.T) {
 	type element struct {
 		vector []float32
-		group  int // 0: no attributes
+		group  int // 0 if the element has no attributes
 	}
 	const dim = 12
 	n, r, model := vectorNode(t, 0, dim), testRand(t), map[string]element{}
@@ -175,7 +176,7 @@ func TestPackedVaddMatchesOriginalCommand(t *testing.T) {
 	}
 }
 
-// Searches of the same state give the same order, also where scores are equal.
+// A restored node must return elements with equal scores in the same order as the original node.
 func TestVectorSearchTieOrderSurvivesRestore(t *testing.T) {
 	n := vectorNode(t, 0, 2)
 	for i := range 60 {
@@ -212,7 +213,8 @@ func TestRandomElementsAreDistinctAndUniform(t *testing.T) {
 	}
 }
 
-// Links that were chosen for a set must not reach another one under its key.
+// Graph edges that the leader computed for one vector set must not be applied to another set under the same key. So
+// each set has an ID, which RENAME keeps and COPY does not.
 func TestVectorSetsHaveIdentities(t *testing.T) {
 	n := vectorNode(t, 2, 2)
 	id := n.vectorSet("v").ID()
@@ -240,7 +242,7 @@ func TestDigestOfAVectorSetHasOnlyItsContents(t *testing.T) {
 	}
 }
 
-// pieceCounter notes the longest write.
+// pieceCounter is a buffer that records the length of the longest write.
 type pieceCounter struct {
 	bytes.Buffer
 	longest int
@@ -341,7 +343,7 @@ func TestAFilterThatWouldTakeTooLongIsRefused(t *testing.T) {
 	}
 }
 
-// The median of 21 runs counts, because a pool may lose its memory at any time.
+// The test uses the median of 21 runs, because the garbage collector may empty a sync.Pool at any time.
 func TestVsimDoesNotAllocate(t *testing.T) {
 	n := vectorNode(t, 100, 2)
 	for _, line := range []string{"ELE 1 WITHSCORES WITHATTRIBS", "VALUES 2 0.5 -1 EF 20", "FP32 abcdefgh"} {
@@ -379,7 +381,7 @@ func FuzzVectorSetCodec(f *testing.F) {
 	})
 }
 
-// fillVectors stores a set v of vectors whose attributes have a long string.
+// fillVectors creates the vector set v, in which each element has a string attribute of attributeBytes bytes.
 func (n *node) fillVectors(count, attributeBytes int) {
 	text := strings.Repeat("x", attributeBytes)
 	for i := range count {
@@ -388,7 +390,8 @@ func (n *node) fillVectors(count, attributeBytes int) {
 	n.apply()
 }
 
-// Each search is cheap by its estimate, but searches all attributes a hundred times.
+// Each VSIM has a low estimated cost, but its filter scans every attribute a hundred times. That work must count, so
+// that the transaction can be killed.
 func TestFilteredSearchesOfATransactionCanBeEnded(t *testing.T) {
 	n := newJudged(t, 3, always(KillRest))
 	n.fillVectors(200, 2000)
@@ -419,7 +422,8 @@ func TestArithmeticFiltersArePricedByTheirTime(t *testing.T) {
 	}
 }
 
-// Redis calls these commands fast, so they bypass the meter unless they are expensive.
+// Redis flags these commands as fast, so the engine normally does not meter them. With large vectors or attributes they
+// must be metered, so that they can be killed.
 func TestExpensiveVectorReadsCanBeKilled(t *testing.T) {
 	n := newJudged(t, 0, always(Kill))
 	for i := range 500 {
@@ -435,9 +439,9 @@ func TestExpensiveVectorReadsCanBeKilled(t *testing.T) {
 	}
 }
 
-// packedList returns a payload whose LZF string expands to a list of about so many elements, each of two bytes.
+// packedList returns a DUMP payload whose LZF data expands to a list of about the given number of two-byte elements.
 func packedList(elements int) []byte {
-	const perReference = 132 // elements
+	const perReference = 132 // elements that one LZF back reference expands to
 	size := 9 + elements/perReference*perReference*2
 	packed := append(binary.LittleEndian.AppendUint32([]byte{7}, uint32(size)), 0xff, 0xff, 1, 1)
 	packed = append(packed, bytes.Repeat([]byte{7 << 5, 255, 1}, (size-9)/(2*perReference))...)
@@ -475,7 +479,8 @@ func TestExpandingPayloadIsRefusedBeforeAllocation(t *testing.T) {
 	n.want("LLEN small", ":133")
 }
 
-// DUMP and RESTORE of each type pause in proportion to their size, and a verdict ends RESTORE without a trace.
+// For each type, DUMP and RESTORE must yield in proportion to the value's size, and a killed RESTORE must change
+// nothing.
 func TestDumpAndRestoreAreMetered(t *testing.T) {
 	const items = 3000
 	text := strings.Repeat("0123456789", 8)
@@ -533,7 +538,7 @@ func BenchmarkVectorSet(b *testing.B) {
 	})
 }
 
-// BenchmarkMillionVectors takes a set through a snapshot and a restore, which needs 4 GB. Run it with -benchtime 1x.
+// BenchmarkMillionVectors snapshots and restores a set of a million vectors. It needs 4 GB. Run it with -benchtime 1x.
 func BenchmarkMillionVectors(b *testing.B) {
 	const count, dim = 1_000_000, 768
 	heap := func() float64 {

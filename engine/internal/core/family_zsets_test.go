@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// A range of names over different scores has no meaning, but it must be the same on a node that has built the sorted
-// set in another order, or replicas diverge at ZREMRANGEBYLEX.
+// A lexicographic range is undefined if the members have different scores. Its result must still not depend on the
+// insertion order, or nodes would diverge at ZREMRANGEBYLEX.
 func TestLexRangesOverMixedScoresIgnoreHistory(t *testing.T) {
 	const members = 3000
 	n, r := newNode(t), rand.New(rand.NewPCG(5, 5))

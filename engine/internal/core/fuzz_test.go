@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// FuzzFunctionRestore: a damaged FUNCTION DUMP is refused and leaves nothing, or
-// makes libraries that can be dumped, restored, and written to a snapshot.
+// A corrupted FUNCTION DUMP payload must either be rejected without any effect, or create libraries that can be dumped,
+// restored and written to a snapshot.
 func FuzzFunctionRestore(f *testing.F) {
 	n := newNode(f)
 	n.do([][]byte{[]byte("FUNCTION"), []byte("LOAD"), []byte("#!lua name=l\n" +
@@ -43,7 +43,7 @@ func dumped(n *node) []byte {
 	return []byte(strings.TrimSuffix(rest, "\r\n"))
 }
 
-// FuzzUser: the description of a user is refused, or describes it for good.
+// An ACL user line must either be rejected, or give a user whose description parses to the same user again.
 func FuzzUser(f *testing.F) {
 	for _, line := range []string{
 		"user default on nopass ~* &* +@all", "user a off >p <q #" + string(bytes.Repeat([]byte("a1"), 32)) +

@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// gateNode is an engine whose log is at a chosen level, and whose sink shows the ends of blocked calls.
+// gateNode is a test node that applies entries at a chosen feature level, and also captures the replies to blocked
+// calls.
 type gateNode struct {
 	*node
 	level int
@@ -43,7 +44,7 @@ func (n *gateNode) setUser(name, rules string) string {
 
 func (n *gateNode) permit(name string) *Permit { return n.e.Gate.Permit(n.e.User(name).Identity()) }
 
-// send applies a command that p has admitted.
+// send applies a command that was authorized with the permit p, and returns the reply.
 func (n *gateNode) send(p *Permit, db int, line string) string {
 	return n.run(func(b *BatchWriter) {
 		b.Admit(p)
@@ -61,7 +62,7 @@ func (n *gateNode) snapshot() []byte {
 	return out.Bytes()
 }
 
-// restart replaces the engine by one from its snapshot.
+// restart replaces the engine with one that is restored from its snapshot.
 func (n *gateNode) restart() {
 	n.t.Helper()
 	before := n.snapshot()
@@ -82,7 +83,7 @@ func (n *gateNode) expect(what, got, want string) {
 	}
 }
 
-// revocations take from the user "app" the right to write the key k of database 1.
+// revocations lists ways in which the user "app" can lose the permission to write the key k in database 1.
 var revocations = map[string]func(b *BatchWriter){
 	"deleted": func(b *BatchWriter) { b.DelUsers([]string{"app"}) },
 	"created again": func(b *BatchWriter) {
@@ -124,14 +125,15 @@ func TestWriteIsAuthorizedAtApply(t *testing.T) {
 		}
 		for name, change := range revocations {
 			try(name, 6, change, false)
-			try(name, 5, change, true) // as version 0.5 applies the same entries
+			try(name, 5, change, true) // At level 5, the write is not checked again, as in version 0.5.
 		}
 		try("password", 6, func(b *BatchWriter) { b.SetUser("app", nil, []string{">new", "off", "-del"}) }, true)
 		try("in the file", 6, func(b *BatchWriter) { b.LoadUsers([]string{"user app on ~k ~other +@all"}) }, true)
 	}
 }
 
-// A node that has seen neither the new level nor the change of users proposes a batch of level 5.
+// A lagging node, which has seen neither level 6 nor the ACL change, proposes a batch of level 5. The log is already at
+// level 6, so the batch must be checked against the new ACL.
 func TestLevel5BatchIsACLCheckedAtLevel6(t *testing.T) {
 	n := newGateNode(t, 5)
 	p := n.permit("app")
@@ -154,7 +156,8 @@ func TestBatchWithSeveralPermits(t *testing.T) {
 			b.Admit(p)
 			b.Command(0, args("INCR k"))
 		}
-		b.DelUsers([]string{"other"}) // the node's own operation, under the permit of a client
+		// The node adds this operation itself, so the client's permit does not apply to it.
+		b.DelUsers([]string{"other"})
 		b.Command(0, args("INCR k"))
 	})
 	no := func(user string) string { return "-" + string(NoPermCommand(user, "incr")) }
@@ -230,7 +233,7 @@ func TestChangeOfUsersEndsBlockedCalls(t *testing.T) {
 func TestOtherShardsKnowTheSameIdentities(t *testing.T) {
 	first, other := newGateNode(t, 6), &gateNode{newNode(t), 6}
 	copyUsers := func() string { return other.run(func(b *BatchWriter) { b.TakeShared(first.e.Shared()) }) }
-	for range 5 { // so that the indexes of the two logs differ
+	for range 5 { // These writes give the two shards different log indexes.
 		other.send(nil, 0, "INCR n")
 	}
 	copyUsers()
@@ -264,7 +267,7 @@ func TestIdentitiesSurviveTheUpgrade(t *testing.T) {
 	n.expect("app, created again", n.send(app, 0, "INCR k"), "-NOPERM")
 }
 
-// A session can be admitted between two operations of one entry.
+// A session can be authorized between two ACL changes of one entry, so each change must increase the revision.
 func TestEachChangeInAnEntryHasItsOwnRevision(t *testing.T) {
 	n := newGateNode(t, 6)
 	n.run(func(b *BatchWriter) {
@@ -292,7 +295,7 @@ func TestOnlyTheFirstHopOfARelayIsChecked(t *testing.T) {
 	}
 }
 
-// A script that only reads has the rights of its own user, and not those of the last write.
+// EVAL_RO runs with the permissions of its own user, and not with those of the user of the last applied write.
 func TestReadOnlyScriptHasTheRightsOfItsReader(t *testing.T) {
 	n := newGateNode(t, 6)
 	n.setUser("app", "-get")

@@ -10,7 +10,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// jsonIndexes read the documents of jsonChange in many ways.
+// jsonIndexes lists schemas that index the documents of jsonChange through different paths and field types.
 var jsonIndexes = []string{
 	"$.a AS a TAG SORTABLE $.n AS n NUMERIC $.w AS w TEXT $.s AS s TEXT WEIGHT 3",
 	"$.s AS s TEXT $.a[*] AS a TAG SEPARATOR , $.n[*] AS n NUMERIC $.w[*] AS w TEXT INDEXEMPTY SORTABLE",
@@ -50,7 +50,7 @@ func jsonChange(r *rand.Rand) string {
 	)
 }
 
-// growthOf returns the estimate for a command, and what the command then adds to the indexes.
+// growthOf runs a command, and returns the estimated and the actual growth of the indexes in bytes.
 func (n *node) growthOf(a [][]byte) (estimate, grown int) {
 	c := &n.e.write
 	cmd, _ := n.e.resolve(a)
@@ -140,7 +140,8 @@ func TestIndexingCostIsProportionalToChange(t *testing.T) {
 			t.Errorf("%.20s reports %d steps", line, steps)
 		}
 	}
-	n.do(args(`JSON.ARRAPPEND a $.a "first"`)) // looks for the words of later fields
+	// The first append also examines the words of later fields, so it is not measured.
+	n.do(args(`JSON.ARRAPPEND a $.a "first"`))
 	for _, line := range []string{
 		"EXPIRE h 1000", "PERSIST h", "BLESS SET h NO-EVICT", "HSET h o 1", "HSETNX h p 1", "HINCRBYFLOAT h o 1.5",
 		"HSET h n 2", "HINCRBY h n 1", "HDEL h n p", "HSETEX h PX 5 FIELDS 1 o 1", "HEXPIRE h 1000 FIELDS 1 t",
@@ -152,7 +153,7 @@ func TestIndexingCostIsProportionalToChange(t *testing.T) {
 		"JSON.CLEAR j $.o.*", `JSON.ARRAPPEND a $.a "new" "w7"`, `JSON.ARRAPPEND a $.o {"n":2}`,
 	} {
 		n.nowMs += 10
-		if steps := n.indexSteps(line); steps > 130 { // an index reports in batches of 64
+		if steps := n.indexSteps(line); steps > 130 { // An index reports its steps in batches of 64.
 			t.Errorf("%s reports %d steps", line, steps)
 		}
 	}

@@ -9,10 +9,11 @@ import (
 	"github.com/laurocaetano/foxtail/engine/internal/feature"
 )
 
-// estimateLimit has room for the data of newEstimated, but not for a second index.
+// estimateLimit is a memory limit that fits the data and the index of newEstimated, but not a second index.
 var estimateLimit = MemoryLimit{Bytes: 8 << 20}
 
-// newEstimated returns a leader with the data of newTagged, an accepted index, and a valid estimate.
+// newEstimated returns a leader with the data of newTagged, an accepted search index, and a valid estimate of the
+// index's size.
 func newEstimated(t *testing.T) *node {
 	n := newTagged(t, estimateLimit)
 	n.limited(estimateLimit, pipelineOf("FT.CREATE i SCHEMA tags TAG n NUMERIC"))
@@ -23,7 +24,7 @@ func newEstimated(t *testing.T) *node {
 	return n
 }
 
-// reportSize applies the leader's report, and reports whether one was due.
+// reportSize applies the leader's report of its index size if one is due, and reports whether it was.
 func (n *node) reportSize() bool {
 	n.e.SetLimit(estimateLimit)
 	isDue := n.e.Builds.ReportSize(&n.batch)
@@ -33,7 +34,8 @@ func (n *node) reportSize() bool {
 	return isDue
 }
 
-// wantExactLimit checks that a restarted copy of n admits a write at the exact size, and refuses it one byte above.
+// wantExactLimit checks that a restarted copy of n accepts a write if the memory limit equals its exact usage, and
+// refuses the write if the limit is one byte lower.
 func wantExactLimit(t *testing.T, n *node) {
 	t.Helper()
 	exact := restored(t, n).e.memory.accounted()
@@ -139,7 +141,8 @@ func TestLeaderReportsIndexSizeOnlyIfNecessary(t *testing.T) {
 	}
 }
 
-// The prices of these writes are many times the limit.
+// The worst-case index growth of these writes adds up to many times the memory limit. A restarted leader must still
+// accept them without building its whole index first.
 func TestBuildingLeaderKeepsRoomForWrites(t *testing.T) {
 	t.Parallel()
 	n := restored(t, newEstimated(t))
@@ -154,7 +157,8 @@ func TestBuildingLeaderKeepsRoomForWrites(t *testing.T) {
 	wantExactLimit(t, n)
 }
 
-// The overwrites do not enlarge the partial index, but the scan has yet to find the old tags in the copies.
+// The overwrites do not enlarge the partly built index. But the old tags remain in copied keys that the build has not
+// reached yet, so the size estimate must still include them.
 func TestBuildingLeaderCountsOverwrittenWords(t *testing.T) {
 	t.Parallel()
 	n := newEstimated(t)
@@ -176,7 +180,7 @@ func TestBuildingLeaderCountsOverwrittenWords(t *testing.T) {
 	wantExactLimit(t, n)
 }
 
-// The scan has yet to reach the last document, which shares the word "rare" with the first one.
+// The index build has not reached the last document yet, which shares the word "rare" with the first document.
 func TestBuildingLeaderProjectsOnlyTheRealGrowthOfOverwrites(t *testing.T) {
 	t.Parallel()
 	n := newNode(t)

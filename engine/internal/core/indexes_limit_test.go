@@ -44,14 +44,15 @@ type limitHistory struct {
 	sender, receiver *limitedShard
 }
 
-// limitedShard has a leader that restarts and builds slowly, and a witness whose indexes are always complete.
+// limitedShard is a shard with two engines: a leader that restarts and builds its indexes slowly, and a witness whose
+// indexes are always complete.
 type limitedShard struct {
 	leader, witness *engine.Engine
 	limit           engine.MemoryLimit
 
 	snapshot []byte
 	tail     []engine.Entry       // the entries after the snapshot
-	late     []engine.BatchWriter // reports and decisions that may still reach the log
+	late     []engine.BatchWriter // index size reports and decisions that the leader may still propose
 }
 
 func newLimitHistory(t *testing.T, rnd *rand.Rand) *limitHistory {
@@ -150,7 +151,8 @@ func (h *limitHistory) otherCommand() string {
 	return commands[h.rnd.IntN(len(commands))]
 }
 
-// lead builds a little, and proposes the leader's report and decisions, at once or later.
+// lead lets the leader build its indexes for a few steps, and proposes its size report and its decisions on pending
+// indexes, either at once or later.
 func (h *limitHistory) lead(s *limitedShard) {
 	s.leader.SetLimit(s.limit)
 	for range h.rnd.IntN(20) {
@@ -181,7 +183,7 @@ func (h *limitHistory) changeLimit(s *limitedShard) {
 	s.limit.Bytes = []int{0, used + 100<<10, used + 1<<20, used + 4<<20, used + 8<<20}[h.rnd.IntN(5)]
 }
 
-// takeSnapshot also checks that the leader and the witness have the same state.
+// takeSnapshot stores a snapshot of the leader, and checks that the witness has the same state.
 func (h *limitHistory) takeSnapshot(s *limitedShard) {
 	s.snapshot, s.tail = core.SnapshotOf(h.t, s.leader), nil
 	if !bytes.Equal(s.snapshot, core.SnapshotOf(h.t, s.witness)) {
@@ -214,7 +216,8 @@ func (h *limitHistory) continueMove(s *limitedShard) {
 	}
 }
 
-// beginMove chooses a database or a part of database 0. It partitions database 0 first if necessary.
+// beginMove starts to move a random database, or a slot range of database 0, away from s. It partitions database 0
+// first if necessary.
 func (h *limitHistory) beginMove(s *limitedShard) {
 	db := h.rnd.IntN(3)
 	if db == 0 {

@@ -23,7 +23,8 @@ func newTagged(t *testing.T, limit MemoryLimit) *node {
 	return n
 }
 
-// buildAndDecide does what the leader does between entries, until nothing is left to build or decide.
+// buildAndDecide builds the pending indexes and accepts or rejects each one, as a leader does between entries. It
+// returns the decisions.
 func (n *node) buildAndDecide() (decided []string) {
 	for {
 		for n.e.Maintain(16) {
@@ -86,8 +87,8 @@ func TestDocumentThatDoesNotFitFailsItsIndex(t *testing.T) {
 	}
 }
 
-// Replies and accounted memory are the same at a node that builds eagerly, at one that never builds between entries,
-// and at one that restarts before each entry (X3, X5, X6).
+// Replies and accounted memory must be equal on a node that builds its indexes eagerly, on one that never builds
+// between entries, and on one that restarts before each entry (invariants X3, X5 and X6).
 func TestAccountedMemoryIgnoresHowFarANodeHasBuilt(t *testing.T) {
 	t.Parallel()
 	limit, roomy := MemoryLimit{Bytes: 2 << 20}, MemoryLimit{Bytes: 64 << 20}
@@ -132,7 +133,8 @@ func TestAccountedMemoryIgnoresHowFarANodeHasBuilt(t *testing.T) {
 	}
 }
 
-// Pending indexes do not count, so one entry could otherwise fill them without a bound.
+// Indexes that are not accepted yet do not count toward the memory limit, so they need their own bound. Otherwise a
+// single entry could grow them without limit.
 func TestPendingIndexesStayBounded(t *testing.T) {
 	t.Parallel()
 	n := newTagged(t, testLimit)
@@ -149,7 +151,7 @@ func TestPendingIndexesStayBounded(t *testing.T) {
 	}
 }
 
-// A node whose accepted index is not built yet, as after a restart, drops it without building it.
+// After a restart, an accepted index is not built yet. Dropping the index must not build it first.
 func TestIndexIsDroppedAtStartup(t *testing.T) {
 	t.Parallel()
 	roomy := MemoryLimit{Bytes: 64 << 20}

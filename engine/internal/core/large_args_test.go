@@ -9,8 +9,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// Nodes differ in whether a value is a copy, shares its log entry, or is an original. Their states and their
-// accounted memory must not differ.
+// Depending on the node, a large value is copied, points into its log entry, or points into the client's request
+// buffer. The state and the accounted memory must be equal in all three cases.
 func TestSharedValuesGiveTheSameState(t *testing.T) {
 	large := strings.Repeat("v", largeArgMin+1)
 	commands := []string{"SET k V", "APPEND k x", "SET k V", "MSET a 1 b V", "HSET h a 1", "HEXPIRE h 99 FIELDS 1 a",

@@ -18,8 +18,9 @@ var closeLevel = flag.Int("close-level", 0, "record the contents of the feature 
 
 const releasedLevelsFile = "testdata/released_levels.txt"
 
-// A node of a released version cannot apply a command or a behaviour that joined its level later, so its data would
-// diverge from that of an upgraded node. The file has one paragraph for each released level, which never changes.
+// A node of a released version cannot apply a command or a behaviour that was added to its feature level later, so it
+// would diverge from upgraded nodes. releasedLevelsFile lists the contents of each released level, which must never
+// change.
 func TestReleasedLevelsAreClosed(t *testing.T) {
 	today := levelContents(t)
 	text, err := os.ReadFile(releasedLevelsFile)

@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// An older version of the program stops at what it does not know, in the log and in snapshots, and says why.
+// An older version must refuse a log entry or a snapshot of a feature level that it does not know, with an error that
+// explains the reason.
 func TestOlderVersionStopsAtUnknownFeatureLevel(t *testing.T) {
 	var b BatchWriter
 	b.Command(0, args("SET a 1"))
@@ -32,7 +33,8 @@ func TestOlderVersionStopsAtUnknownFeatureLevel(t *testing.T) {
 	}
 }
 
-// A command waits until all nodes know it, also in transactions and scripts. So do other results.
+// A new command, or a changed result, takes effect only once the log has reached its feature level. The same holds
+// inside transactions and scripts.
 func TestNewCommandRequiresItsFeatureLevel(t *testing.T) {
 	n := newNode(t)
 	apply := func(level int, data []byte) string {
@@ -56,7 +58,7 @@ func TestNewCommandRequiresItsFeatureLevel(t *testing.T) {
 		{1, number, "$19\r\n0.10000000000000001"},
 		{2, del, ":0\r\n"},
 		{2, number, "$3\r\n0.1"},
-		{1, script, ":0\r\n"}, // its proposer did not know yet that the level has risen
+		{1, script, ":0\r\n"}, // The proposing node did not know yet that the level had risen.
 	} {
 		var single, multi BatchWriter
 		single.Command(0, test.args)
@@ -70,7 +72,7 @@ func TestNewCommandRequiresItsFeatureLevel(t *testing.T) {
 	}
 }
 
-// atLevel runs a command as a batch of a level, and returns the reply.
+// atLevel applies a command in a batch of the given feature level, and returns the reply.
 func (n *node) atLevel(level int, words ...string) string {
 	var b BatchWriter
 	var command [][]byte
@@ -87,7 +89,6 @@ func (n *node) atLevel(level int, words ...string) string {
 	return string(n.reply.out)
 }
 
-// Options that have come with level 4 are errors in older logs.
 func TestLevel4OptionsAreRejectedAtLowerLevels(t *testing.T) {
 	for line, old := range map[string]string{
 		"SISMEMBER s a XX":            "-ERR wrong number of arguments for 'sismember' command",
@@ -111,7 +112,7 @@ func TestLevel4OptionsAreRejectedAtLowerLevels(t *testing.T) {
 	}
 }
 
-// A script of an older log gets the same error for an option as for any argument that is too many.
+// Below its feature level, a new option must give a script the same error as any other surplus argument.
 func TestNewOptionsGiveArityErrorsInOlderScripts(t *testing.T) {
 	n := newNode(t)
 	for _, script := range []string{"return redis.call(unpack(ARGV))", "return redis.pcall(unpack(ARGV)).err"} {
@@ -122,7 +123,8 @@ func TestNewOptionsGiveArityErrorsInOlderScripts(t *testing.T) {
 	}
 }
 
-// Old commands keep their results until the log reaches level 4. One engine gets both levels, as in an update.
+// Existing commands keep their old results until the log reaches level 4. One engine applies both levels, as in a
+// rolling upgrade.
 func TestResultsThatChangeAtLevel4(t *testing.T) {
 	eval := func(script string) [][]byte { return [][]byte{[]byte("EVAL"), []byte(script), []byte("0")} }
 	const library = "#!lua name=l\nredis.register_function{function_name='f', callback=function() end, " +
@@ -175,7 +177,8 @@ type eventNames []string
 
 func (n *eventNames) Event(ev Event) { *n = append(*n, ev.Name) }
 
-// Change streams record events, and scripts can store replies, so both change only at level 5.
+// Change streams store keyspace events, and scripts can store replies. Both are therefore replicated state, and may
+// change only when the log reaches level 5.
 func TestStringResultsThatChangeAtLevel5(t *testing.T) {
 	for _, test := range []struct{ command, before, now string }{
 		{"SET k 2 PXAT 1", "+OK set expire expired", "+OK del"},
@@ -203,7 +206,7 @@ func TestStringResultsThatChangeAtLevel5(t *testing.T) {
 			n.batch.SetLevel(level)
 			n.apply()
 			reply := string(n.reply.out)
-			n.batch.Command(0, args("EXISTS k none")) // removes an expired key
+			n.batch.Command(0, args("EXISTS k none")) // This command removes an expired key.
 			n.batch.SetLevel(level)
 			n.apply()
 			got := strings.Join(append(strings.Fields(reply), events...), " ")

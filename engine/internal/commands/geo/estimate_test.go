@@ -12,7 +12,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// somePlaces returns a center, often at an edge of the map, and the score of a place at any distance from it.
+// somePlaces returns a random center, often at an edge of the map, and the geohash score of a point at a random
+// distance.
 func somePlaces(r *rand.Rand) (center geoPoint, score float64) {
 	within := func(x, most float64) float64 { return min(max(x, -most), most) }
 	center = geoPoint{within(r.Float64()*380-190, geoLonMax), within(r.Float64()*180-90, geoLatMax)}
@@ -30,7 +31,8 @@ func TestGeoEstimatesChangeNoResult(t *testing.T) {
 		if math.Abs(estimate-exact) > exact*geoTolerance/100 {
 			t.Fatalf("%v to %v: estimated %v m, want %v", center, p, estimate, exact)
 		}
-		tie := exact / (float64(r.IntN(1e6))/1e4 + 0.00005) // in this unit, the last digit is in doubt
+		// In this unit, the distance lies at a rounding tie of its fourth decimal.
+		tie := exact / (float64(r.IntN(1e6))/1e4 + 0.00005)
 		for _, unit := range []float64{1, 1000, tie} {
 			got := strconv.FormatFloat(printableDistance(center, p, estimate, unit), 'f', 4, 64)
 			if want := strconv.FormatFloat(exact/unit, 'f', 4, 64); got != want {
@@ -54,7 +56,7 @@ func TestGeoEstimatesChangeNoResult(t *testing.T) {
 	}
 }
 
-// Places that mirror each other have distances that are equal or differ in the last bits.
+// Points that are symmetric about the center have distances that are equal or differ only in the last bits.
 func TestGeoSortSettlesNearTies(t *testing.T) {
 	r := rand.New(rand.NewPCG(8, 8))
 	e := core.New(core.DefaultOptions())
@@ -80,7 +82,7 @@ func TestGeoSortSettlesNearTies(t *testing.T) {
 func TestGeoCountKeepsTheBest(t *testing.T) {
 	r := rand.New(rand.NewPCG(9, 9))
 	members := make([]value.Scored, 3000)
-	for i := range members { // with many ties
+	for i := range members { // The coarse grid gives many equal distances.
 		p := geoPoint{13 + float64(r.IntN(40))/40, 52 + float64(r.IntN(40))/40}
 		members[i] = value.Scored{Score: geoScore(p), Member: strconv.Itoa(i)}
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// A search finds what a look at every point finds, on all of the earth.
+// The points cover the whole earth, including the longitudes 0 and ±180, where the geohash cells wrap around.
 func TestGeoSearchMatchesBruteForce(t *testing.T) {
 	r := rand.New(rand.NewPCG(3, 3))
 	var batch core.BatchWriter
@@ -36,7 +36,7 @@ func TestGeoSearchMatchesBruteForce(t *testing.T) {
 	})
 }
 
-// withCall runs f as the handler of a read.
+// withCall runs f as the handler of a read-only command.
 func withCall(t *testing.T, e *core.Engine, f func(c *core.Call)) {
 	ran := false
 	probe := &core.Command{Name: "probe", Flags: core.ReadOnly, Do: func(c *core.Call) {
@@ -86,7 +86,7 @@ func compareSearches(t *testing.T, r *rand.Rand, c *core.Call, s value.Zset) {
 	}
 }
 
-// These tests need no other family, so they seal the table themselves.
+// TestMain seals the command table, which package engine normally does. These tests need no other command family.
 func TestMain(m *testing.M) {
 	core.Seal()
 	os.Exit(m.Run())
