@@ -15,10 +15,10 @@ import (
 	"github.com/laurocaetano/foxtail/engine/transcript"
 )
 
-// A command must touch only the keys and databases that the permission check has seen. The test does not trust a
-// handler to report its accesses. It runs the commands of the session scripts on two copies of the state instead, one
-// of which lacks everything that the check has not seen. The replies must be equal, and in the whole copy only keys may
-// change for which the check demands the permission to write.
+// A command may touch only the keys and databases that the ACL check has examined. The test does not trust handlers to
+// report their accesses. Instead, it runs each command of the session scripts on a full copy of the state, and on a
+// copy without the data that the check did not examine. The replies must be equal, and only keys for which the check
+// requires write permission may change.
 func TestCommandsAccessOnlyACLCheckedKeysAndDatabases(t *testing.T) {
 	t.Parallel()
 	tried := map[string]int{}
@@ -33,7 +33,8 @@ func TestCommandsAccessOnlyACLCheckedKeysAndDatabases(t *testing.T) {
 	t.Logf("%d forms of commands", len(tried))
 }
 
-// The probe finds a row that hides a key or a database from the check.
+// This test checks the probe itself: the probe must detect a command table entry that hides a key or a database from
+// the ACL check.
 func TestProbeFindsIncompleteRows(t *testing.T) {
 	b := transcript.NewBare(1, sessiontest.Reopen)
 	for _, line := range []string{"SET a 1", "SET b 2", "FT.CREATE docs SCHEMA t TEXT"} {
@@ -62,15 +63,15 @@ func TestProbeFindsIncompleteRows(t *testing.T) {
 	}
 }
 
-// probingBackend probes commands before it runs them.
+// probingBackend checks with a probe which data each command accesses, and then runs the command.
 type probingBackend struct {
 	*transcript.Bare
 	t     *testing.T
-	tried map[string]int // how often a command has run without an error, by its name and number of arguments
+	tried map[string]int // successful runs, by command name and number of arguments
 	dbs   map[string]int // the selected databases, by connection
 }
 
-// probesPerForm bounds the time of the test.
+// probesPerForm returns how often a command is probed for each number of arguments, which bounds the test's duration.
 func probesPerForm() int { return tier.Sample(1, 3) }
 
 func (b *probingBackend) Do(conn string, args [][]byte) (transcript.Value, bool, error) {
@@ -99,7 +100,7 @@ func (b *probingBackend) Restart() error {
 
 func (b *probingBackend) Kill(string) error { return b.Restart() }
 
-// probe is a request, and the row by which the check judges that request.
+// probe is a request under test, with the command table entry that the ACL check uses for it.
 type probe struct {
 	t    *testing.T
 	db   int
@@ -115,7 +116,7 @@ func (p probe) refuses(s engine.ACLSelector) bool {
 	return engine.NewPermit(user).Check(p.db, p.row, p.args).Err != ""
 }
 
-// needsDB reports whether the check refuses a user who lacks only this database.
+// needsDB reports whether the ACL check refuses the request for a user who may access every database except db.
 func (p probe) needsDB(db int) bool {
 	s := engine.ACLSelector{AllKeys: true, OnlyDBs: true}
 	for other := range probedDBs {
@@ -128,8 +129,9 @@ func (p probe) needsDB(db int) bool {
 
 var globEscaper = strings.NewReplacer(`\`, `\\`, `*`, `\*`, `?`, `\?`, `[`, `\[`)
 
-// needsKey reports whether the check refuses a user who may use every other argument as a key, and who may only read
-// this key, or may not use it at all. A command for a whole database is granted as such, or filters its keys itself.
+// needsKey reports whether the ACL check refuses the request for a user who may use every other argument as a key, but
+// has no access to key, or only read access if mayRead is set. A command on a whole database is authorized as a whole,
+// or filters its keys itself.
 func (p probe) needsKey(key []byte, mayRead bool) bool {
 	row := p.row
 	if inner, once := engine.SplitOnce(p.args); once != nil {
@@ -147,11 +149,12 @@ func (p probe) needsKey(key []byte, mayRead bool) bool {
 	return p.refuses(s)
 }
 
-// run returns what the command touches although the check has not seen it; "": nothing.
+// run describes any data that the command accesses although the ACL check has not examined it. It returns "" if there
+// is none.
 func (p probe) run(e *engine.Engine) (problem string) {
 	inner, _ := engine.SplitOnce(p.args)
 	if cmd, _ := e.Resolve(inner); cmd == nil || cmd.Flags&engine.CatScripting != 0 && len(cmd.Keys) > 0 {
-		return "" // each command of a script is checked by itself
+		return "" // Each command that a script calls is checked separately.
 	}
 	whole, reduced := p.copyOf(e), p.copyOf(e)
 	changeStreams := whole.apply(func(b *engine.BatchWriter) {
@@ -160,7 +163,7 @@ func (p probe) run(e *engine.Engine) (problem string) {
 		}
 	})
 	if e.Blocked() > 0 || strings.Contains(changeStreams, "stream") {
-		return "" // blocked calls and change streams write their own keys, with the permissions of their own users
+		return "" // Blocked calls and change streams write their own keys, with the permissions of their own users.
 	}
 	before, index := whole.keys(), whole.Applied()
 	reduced.apply(func(b *engine.BatchWriter) { p.removeUnseen(b, whole, before) })
@@ -179,7 +182,7 @@ func (p probe) run(e *engine.Engine) (problem string) {
 	return ""
 }
 
-// removeUnseen adds the removal of the keys and search indexes that the check has not seen.
+// removeUnseen adds commands to b that delete the keys and search indexes that the ACL check has not examined.
 func (p probe) removeUnseen(b *engine.BatchWriter, from probedEngine, keys []engine.Watch) {
 	for _, w := range keys {
 		if !p.needsDB(w.DB) || !p.needsKey(w.Key, false) {

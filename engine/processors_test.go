@@ -14,7 +14,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine/transcript"
 )
 
-// TestState logs a hash of the state after each command of all sessions, and of many numbers.
+// TestState logs one hash over the states after all commands of the session scripts, and over many numeric results.
+// TestSameStateOnAllProcessors compares that hash between processors.
 func TestState(t *testing.T) {
 	h := fnv.New64a()
 	for _, f := range sessiontest.Files(t, "testdata") {
@@ -46,7 +47,8 @@ func TestState(t *testing.T) {
 	t.Logf("state %016x", h.Sum64())
 }
 
-// Replicas may run on different processors: one without fused multiply-add, and arm64, which fuses by itself.
+// Nodes of one cluster may run on different processors. The test compares this machine with amd64 without fused
+// multiply-add, and with arm64, where the compiler fuses operations automatically.
 func TestSameStateOnAllProcessors(t *testing.T) {
 	tier.Slow(t)
 	run := func(t *testing.T, args ...string) string {

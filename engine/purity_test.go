@@ -17,9 +17,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// TestEngineUsesNoClockIOOrRandomness holds E1 as far as it shows in the source: the engine and
-// its keyspace know no clock, no network, no disk, no randomness but that
-// of an entry, and no function whose rounding package math leaves open.
+// The engine must be deterministic (invariant E1). The test checks that its sources use no clock, network or disk, no
+// randomness except the seed of a log entry, and no function of package math whose rounding is unspecified.
 func TestEngineUsesNoClockIOOrRandomness(t *testing.T) {
 	const module = "github.com/laurocaetano/foxtail/"
 	forbidden := []string{"net", "os", "time", "math/rand", "hash/maphash", "crypto/rand", module + "cluster",
@@ -27,8 +26,9 @@ func TestEngineUsesNoClockIOOrRandomness(t *testing.T) {
 	inexact := regexp.MustCompile(`^(A?(Sin|Cos|Tan)h?|Atan2|Sincos|Exp(2|m1)?|Log(10|1p|2)?|Pow(10)?|` +
 		`Cbrt|Hypot|L?gamma|Gamma|Erfc?(inv)?|[JY][01n])$`)
 	allowedRand := map[string]bool{"New": true, "NewPCG": true, "Rand": true, "PCG": true, "Source": true}
-	// No result shows these hashes: two tables that are never walked, a 64-bit test for an unchanged text, and the
-	// shape of a tree that is walked by key. Their seed must be secret, or a client could construct collisions.
+	// These files may use a random hash seed, because no result depends on it: they have two tables that are never
+	// iterated, a 64-bit check for an unchanged text, and a tree that is iterated by key. The seed must be secret, or a
+	// client could construct collisions.
 	secretlyHashed := []string{
 		"search/keys.go", "search/words/lookup.go", "search/words/collect.go", "internal/ordered/ordered.go",
 	}
@@ -87,8 +87,8 @@ func replicatedSources(t *testing.T) (paths []string) {
 	return paths
 }
 
-// TestCompilerEmitsNoFusedMultiplyAdd looks for products that the compiler adds without rounding them first, which it
-// does on arm64 and others, but not on amd64. float64(a*b) + c prevents it.
+// On arm64 and some other processors, but not on amd64, the compiler fuses a*b + c without rounding the product, which
+// would make nodes diverge. Writing float64(a*b) + c prevents the fusion.
 func TestCompilerEmitsNoFusedMultiplyAdd(t *testing.T) {
 	tier.Slow(t)
 	build := exec.Command("go", "build", "-gcflags=-S", "./...")
@@ -102,7 +102,7 @@ func TestCompilerEmitsNoFusedMultiplyAdd(t *testing.T) {
 	for _, m := range fused.FindAllSubmatch(out, -1) {
 		name := filepath.Base(string(m[1]))
 		if name == "pair.go" && strings.Contains(string(m[1]), "exactmath") {
-			wanted++ // math.FMA
+			wanted++ // This file calls math.FMA on purpose.
 			continue
 		}
 		t.Errorf("%s:%s: a product is fused with a sum", m[1], m[2])

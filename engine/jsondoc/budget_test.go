@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// Making room for later values must not copy a text that ends in a long string.
+// After printing a long string, the printer reserves room for later values. That reservation must not copy the string
+// again.
 func TestLongStringIsAllocatedOnce(t *testing.T) {
 	for _, size := range []int{100 << 10, 300 << 10, 4 << 20} {
 		doc, err := Parse([]byte(`{"s":"` + strings.Repeat("x", size) + `"}`))
@@ -20,7 +21,8 @@ func TestLongStringIsAllocatedOnce(t *testing.T) {
 	}
 }
 
-// Work that has no steps yields in proportion to its size.
+// Some JSON operations count no steps against their budget. They must still yield in proportion to the size of the
+// document.
 func TestWorkWithoutStepsYields(t *testing.T) {
 	const elements = 200_000
 	doc, err := Parse([]byte("[" + strings.Repeat("[0],", elements/2) + "0]"))

@@ -11,18 +11,18 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// smallTrees makes trees of many levels out of small documents.
+// smallTrees lowers the node size limits for one test, so that small documents become trees of many levels.
 func smallTrees(t testing.TB, content, kids int) {
 	oldContent, oldKids := packedMax, kidsMax
 	packedMax, kidsMax = content, kids
 	t.Cleanup(func() { packedMax, kidsMax = oldContent, oldKids })
 }
 
-// plain is the model of a value.
+// plain is a JSON value in the reference model.
 type plain struct {
 	kind  Kind
-	text  string   // of what is no container
-	names []string // of an object
+	text  string   // JSON text of a scalar
+	names []string // member names of an object
 	kids  []*plain
 }
 
@@ -111,10 +111,10 @@ func (c chooser) value(depth int) *plain {
 	return p
 }
 
-// spot is a match in the model.
+// spot is a value of the model that a path matches, with its parent.
 type spot struct{ parent, value *plain }
 
-// path returns a path below the root, and its matches.
+// path returns a random JSONPath, and the values of the model that it matches.
 func (c chooser) path(root *plain) (string, []spot) {
 	path, spots := "$", []spot{{nil, root}}
 	for depth := c.IntN(4); depth > 0 && len(spots) > 0; depth-- {
@@ -193,7 +193,8 @@ func (c chooser) change(e *Editor, s spot) error {
 	return e.Replace(v, e.budget.ShapeOf(v))
 }
 
-// checkValue holds J1, and the sums and limits of nodes.
+// checkValue checks invariant J1 of doc.go for v and its children, and the cached sizes and size limits of their tree
+// nodes.
 func checkValue(t *testing.T, v Value) {
 	content := 0
 	for name, child := range v.children {
@@ -219,8 +220,8 @@ func checkNode(t *testing.T, n *node) {
 	}
 }
 
-// Random changes give what they give in a plain tree. Clones keep their content. A document that has been parsed from
-// the text, as after a snapshot, has the same size and takes the same steps.
+// Random edits must have the same results as in the reference model, and clones must keep their contents. A document
+// that is parsed again from its text, as after a restore, must have the same size and need the same number of steps.
 func TestEditsFollowTheModel(t *testing.T) {
 	for seed := range tier.Sample[uint64](2, 12) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
@@ -254,7 +255,8 @@ func TestEditsFollowTheModel(t *testing.T) {
 	}
 }
 
-// editBoth changes a document and its model at a random path, and returns the steps.
+// editBoth makes the same edit at a random path in a document and in its model, and returns the steps that the edit
+// cost.
 func editBoth(t *testing.T, doc *Doc, model *plain, seed uint64) int {
 	c := chooser{rand.New(rand.NewPCG(seed, 1))}
 	path, spots := c.path(model)

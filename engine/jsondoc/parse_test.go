@@ -51,7 +51,7 @@ func TestJSONTextRoundTrips(t *testing.T) {
 	}
 }
 
-// Snapshots hold the packed form.
+// Snapshots store documents in the packed encoding, so its bytes must never change.
 func TestPackedEncodingIsStable(t *testing.T) {
 	const want = "\x04\x17\x00\x31\xaf\x03\x09\x00\x02\x01\x09\x2c\x01\x11\x1a\x5f\xb1\x33\xf0\x82hi\xd9!\x30"
 	if got := must(Parse([]byte(`{"id":1,"to":[null,true,false,300,1.5],"fox":"hi","!":0}`))).b; string(got) != want {
@@ -66,7 +66,7 @@ func decoded(text []byte) (v any, err error) {
 	return v, err
 }
 
-// The parser agrees with that of the standard library, but for its limits.
+// Parse must agree with encoding/json, except on input that exceeds the limits of this package.
 func FuzzParse(f *testing.F) {
 	smallTrees(f, 32, 3)
 	for _, text := range append(texts, `{"a":[1,2,3,4,5,6,7,8,9,"0123456789012345678901234"],"b":0,"a":{}}`) {

@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// textsInPieces are longer than a piece in each way that a text can be.
+// textsInPieces returns JSON texts that are too long to be processed in one piece, one for each way in which a text can
+// be long.
 func textsInPieces() map[string]string {
 	var members []string
 	for i := range 9000 {

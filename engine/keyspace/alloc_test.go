@@ -45,7 +45,7 @@ func TestOperationsMeetAllocationBudgets(t *testing.T) {
 			s.Set(k, value[:i%64], SetOptions{DeadlineMs: int64(1 + i)})
 		}},
 	} {
-		for _, k := range keys { // pages, leaves and tree nodes are there
+		for _, k := range keys { // The first pass allocates the pages, leaves and tree nodes.
 			c.f(k)
 		}
 		got := testing.AllocsPerRun(20000, func() {

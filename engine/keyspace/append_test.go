@@ -24,9 +24,10 @@ func TestAppendUsesSpareCapacityOfSharedValue(t *testing.T) {
 	}
 }
 
-// Values that were handed to a reply or a snapshot share their memory with their successors, and must never change.
+// Append can reuse the memory of the previous value. The bytes that a reply or a snapshot already refers to must never
+// change.
 func TestAppendDoesNotMutateReturnedValues(t *testing.T) {
-	const kept = 4 // earlier values
+	const kept = 4 // number of earlier values that stay referenced
 	type state struct{ key, value []byte }
 	type reader struct {
 		got, want []byte

@@ -20,7 +20,7 @@ var benchKeys = flag.Int("keys", 1000000, "keys of the benchmarks and of TestByt
 // permutation is a fixed random order of the keys.
 var permutation []int32
 
-// shuffled returns the i-th of n keys of 16 bytes in that order, in buf.
+// shuffled returns the i-th of n 16-byte keys in a fixed random order. It reuses buf.
 func shuffled(buf []byte, i, n int) []byte {
 	if len(permutation) != n {
 		permutation = make([]int32, n)
@@ -42,7 +42,7 @@ func numbered(buf []byte, x uint64) []byte {
 	return buf
 }
 
-// benchSpace is made once for all benchmarks that don't change how many keys there are.
+// benchSpace is shared by all benchmarks that do not change the number of keys.
 var benchSpace *Space
 
 func bigSpace(b *testing.B) *Space {
@@ -86,7 +86,8 @@ func BenchmarkDelete(b *testing.B) { benchDeleteNew(b, true) }
 
 func BenchmarkNew(b *testing.B) { benchDeleteNew(b, false) }
 
-// benchDeleteNew deletes and makes runs of keys in turn, and times the one or the other.
+// benchDeleteNew alternately deletes and recreates batches of keys. It times the deletions if timeDelete is set, and
+// otherwise the creations.
 func benchDeleteNew(b *testing.B, timeDelete bool) {
 	s, key, value := bigSpace(b), make([]byte, 0, 16), make([]byte, 64)
 	const run = 20000
@@ -186,8 +187,8 @@ func rss(t *testing.T) int {
 	return 0
 }
 
-// TestBytesPerKey prints what a key of 16 bytes with a value of 64 costs, inserted in random order, with the
-// collector's allowance fixed at max(64 MiB, live/8) as a server sets it:
+// TestBytesPerKey prints the memory per key, for keys of 16 bytes with values of 64 bytes that are inserted in random
+// order. As in a server, the heap may grow by max(64 MiB, live/8) between garbage collections. Run it with:
 //
 //	TEST_LONG=1 go test ./engine/keyspace -run BytesPerKey -v -keys 2000000
 func TestBytesPerKey(t *testing.T) {
@@ -233,7 +234,7 @@ func TestBytesPerKey(t *testing.T) {
 	runtime.KeepAlive(s)
 }
 
-// BenchmarkFill reports the time per new key of a space that is filled from nothing, prefetched as by a pipeline.
+// BenchmarkFill reports the time per new key while an empty Space is filled, with keys prefetched as in a pipeline.
 func BenchmarkFill(b *testing.B) {
 	for _, name := range []string{"random", "ascending", "queue"} {
 		b.Run(name, func(b *testing.B) {

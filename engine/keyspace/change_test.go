@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// A value that grows in small steps keeps its bytes, and moves only after it has grown by an eighth.
+// A value that grows in small steps keeps its contents, and is reallocated only after it has grown by an eighth.
 func TestGrowingValueMovesRarely(t *testing.T) {
 	s, key, want := New([4]uint64{1, 2, 3, 4}), []byte("k"), make([]byte, roomyMin)
 	s.Set(key, want, SetOptions{Encoding: 1, Version: 1, DeadlineMs: 5})
@@ -21,7 +21,7 @@ func TestGrowingValueMovesRarely(t *testing.T) {
 			moves, at = moves+1, &b[0]
 		}
 	}
-	if moves > 37 { // (9/8)^36 > 64
+	if moves > 37 { // The value grows 64-fold, and (9/8)^36 > 64.
 		t.Errorf("the value moved %d times", moves)
 	}
 }

@@ -8,7 +8,8 @@ import (
 
 var testSeed = [4]uint64{0x9f86d081884c7d65, 0x9a2feaa0c55ad015, 0xa3bf4f1b2b0b822c, 0xd15d6c15b0f00a08}
 
-// check verifies the invariants that tie the parts of s together (K1) and the counters.
+// check verifies that the internal structures of s agree with each other (invariant K1), and that its counters are
+// right.
 func check(t *testing.T, s *Space) {
 	t.Helper()
 	s.flushMoves()
@@ -111,7 +112,8 @@ func check(t *testing.T, s *Space) {
 	checkArena(t, s)
 }
 
-// checkBuckets verifies that each key that waits is in its bucket and nowhere else, and adds it to seen.
+// checkBuckets verifies that each unsorted key is in its own bucket and nowhere else, and adds the key's handle to
+// seen.
 func checkBuckets(t *testing.T, s *Space, seen map[handle]bool) {
 	t.Helper()
 	u, size := &s.unsorted, 0
@@ -138,7 +140,8 @@ func checkBuckets(t *testing.T, s *Space, seen map[handle]bool) {
 	}
 }
 
-// checkArena verifies that the slots in use are the live records and those in limbo.
+// checkArena verifies that the arena's used slots are exactly the live records and the records in limbo, which
+// snapshots may still read.
 func checkArena(t *testing.T, s *Space) {
 	t.Helper()
 	live, used, total := 0, 0, 0

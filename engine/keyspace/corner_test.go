@@ -28,7 +28,8 @@ func TestSizeClassesFitRecordsAndPages(t *testing.T) {
 	}
 }
 
-// Values and keys around every limit of the layout, grown through all of them.
+// The sizes of keys and values lie on both sides of every size limit of the record layout, and each value grows through
+// all of them.
 func TestValuesGrowAcrossEveryLayoutLimit(t *testing.T) {
 	sizes := []int{0, 1, 3, 4, 8, 16, 17, 48, 49, 97, 255, 256, 4096, 4097, 65535, 65536, 70001}
 	s := New(testSeed)
@@ -74,7 +75,7 @@ func TestValuesGrowAcrossEveryLayoutLimit(t *testing.T) {
 	}
 }
 
-// Appending to a big value copies it only now and then.
+// Repeated appends to a large value must only rarely copy the value.
 func TestExtendIsAmortized(t *testing.T) {
 	s := New(testSeed)
 	k := []byte("k")
@@ -95,7 +96,7 @@ func TestExtendIsAmortized(t *testing.T) {
 	check(t, s)
 }
 
-// The bytes given may be those of a record of the same space.
+// The key and the value that are passed to Set may point into a record of the same Space.
 func TestArgumentsMayAliasStoredRecords(t *testing.T) {
 	s := New(testSeed)
 	s.Set([]byte("key"), []byte("some value"), SetOptions{Version: 1})
@@ -120,7 +121,8 @@ func TestArgumentsMayAliasStoredRecords(t *testing.T) {
 	check(t, s)
 }
 
-// Keys of one hash can't be told apart by any bit: the table copes, and a scan never splits them.
+// Many keys have exactly the same hash, so no split of the table can separate them. The table must still work, and a
+// scan must return them in one step.
 func TestTableAndScanHandleHashCollisions(t *testing.T) {
 	var x index
 	x.init()
@@ -253,7 +255,7 @@ func FuzzLoadDeletions(f *testing.F) {
 	})
 }
 
-// FuzzOps drives the model by bytes.
+// FuzzOps compares a Space with the model for random operations, whose seed and number the fuzzer chooses.
 func FuzzOps(f *testing.F) {
 	f.Add(int64(1), uint16(500))
 	f.Fuzz(func(t *testing.T, seed int64, steps uint16) {
@@ -267,7 +269,8 @@ func FuzzOps(f *testing.F) {
 	})
 }
 
-// A log of commands may create and delete the same keys for ever.
+// While sorting is deferred, a replayed log may create and delete the same keys without end. The deleted keys must not
+// accumulate in the buckets.
 func TestDeletedUnsortedKeysLeakNoHandles(t *testing.T) {
 	s := New([4]uint64{1, 2, 3, 4})
 	s.SortLater(true)

@@ -5,11 +5,12 @@ import (
 	"testing"
 )
 
-// A wrong path would only cost time, so no other test would notice it.
+// findPaths only speeds up later changes of the tree. A wrong path would cost time but give correct results, so no
+// other test would notice.
 func TestFoundPathsLeadToTheItems(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	var d deadlines
-	for h := range handle(5000) { // three levels
+	for h := range handle(5000) { // 5,000 items give the tree three levels.
 		d.change(r.Uint32(), 0, 0, h+1, 1+r.Int64N(1000))
 	}
 	tree := d.current()

@@ -24,10 +24,11 @@ func (n *deadlineNode) nodes() int {
 	return count
 }
 
-// The tree holds the items of a sorted list, in few nodes, whichever items come and go.
+// For each order of insertions and deletions, the tree must have the same items as a sorted list, and must use few
+// nodes.
 func TestDeadlineTreeMatchesSortedList(t *testing.T) {
 	tier.Medium(t)
-	const size = 12_000 // three levels
+	const size = 12_000 // enough for three levels
 	compare := func(a, b deadlineItem) int { return cmp.Or(cmp.Compare(a.ms, b.ms), cmp.Compare(a.ref, b.ref)) }
 	r := rand.New(rand.NewPCG(1, 2))
 	times := []func(i int) int{
@@ -64,7 +65,8 @@ func TestDeadlineTreeMatchesSortedList(t *testing.T) {
 	}
 }
 
-// Keys of equal deadline and hash come in their own order, whatever their handles are (K8).
+// Keys with the same expiry time and the same hash must be ordered by their bytes, and not by their handles, which
+// differ between nodes (invariant K8).
 func TestTiedDeadlinesComeByKey(t *testing.T) {
 	s := New([4]uint64{}) // with this seed, all short keys have the same hash
 	var want [][]byte

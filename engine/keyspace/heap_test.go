@@ -9,7 +9,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// Resident memory follows the spans of Go's allocator, including the free parts of spans that are still in use.
+// A process's resident memory includes the free parts of the Go allocator's spans, so the test bounds the spans in use
+// as well as the live heap.
 func TestHeapFollowsTheChargeWhileLargeValuesReplaceTinyKeys(t *testing.T) {
 	tier.Slow(t)
 	const keys = 1_000_000

@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// A hint is found by the address of its key, where other bytes may be by now.
+// A prefetch hint is looked up by the address of the key's bytes. The caller may have put a different key at that
+// address since.
 func TestStaleHintDoesNotMatchAnotherKey(t *testing.T) {
 	s := New([4]uint64{1, 2, 3, 4})
 	for i := range 100 {

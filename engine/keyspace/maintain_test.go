@@ -8,7 +8,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// A full cache whose values become larger leaves free slots in the old size class, while its size stays the same.
+// The values of a full cache are replaced by larger ones. The total size stays the same, but free slots accumulate in
+// the old size class, and compaction must reclaim them.
 func TestCompactionKeepsUpWithABusyCache(t *testing.T) {
 	const keys = 60_000
 	s := New([4]uint64{1, 2, 3, 4})
@@ -52,7 +53,8 @@ func TestIndexShrinksWithTheKeys(t *testing.T) {
 	}
 }
 
-// Pages of tiny records share the spans of Go's allocator, which can reuse only the memory of whole spans.
+// Several pages of tiny records share one span of Go's allocator. Other size classes can reuse only whole spans, so
+// compaction must free all pages of a span.
 func TestCompactionOfTinyRecordsFreesWholeSpans(t *testing.T) {
 	tier.Medium(t)
 	const keys = 200_000

@@ -14,8 +14,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// list is a test object: copied on Clone. The last item says when an element of it expires; there are few such times,
-// so that keys meet.
+// list is an object for tests, which Clone copies. Its last item determines when an element expires. There are few
+// distinct expiry times, so that keys often share one.
 type list struct{ items []int }
 
 func (l *list) Clone() Object { return &list{slices.Clone(l.items)} }
@@ -48,13 +48,13 @@ type model struct {
 	rnd        *rand.Rand
 	s          *Space
 	m          map[string]modelEntry
-	gone       map[string]uint64 // last deletion of keys that were there
+	gone       map[string]uint64 // version of the last deletion of each key
 	snaps      []modelSnapshot
 	keys       func() []byte
-	prefetched [][]byte // keys of steps to come
+	prefetched [][]byte // keys that the next steps will use
 	v          uint64
 
-	scan   map[string]bool // keys there since the scan began
+	scan   map[string]bool // keys that have existed since the scan began
 	seen   map[string]int
 	cursor uint64
 }
@@ -62,7 +62,7 @@ type model struct {
 func newModel(t *testing.T, seed int64, keys func(*rand.Rand) []byte) *model {
 	rnd := rand.New(rand.NewSource(seed))
 	s := New(testSeed)
-	s.unsorted.full, s.unsorted.most = 32, 4+rnd.Intn(60) // so that few keys reach both limits
+	s.unsorted.full, s.unsorted.most = 32, 4+rnd.Intn(60) // With small limits, few keys are enough to reach both.
 	return &model{t: t, rnd: rnd, s: s, m: map[string]modelEntry{}, gone: map[string]uint64{},
 		keys: func() []byte { return keys(rnd) }, v: 1}
 }
@@ -104,7 +104,7 @@ func (m *model) del(k string) {
 	delete(m.scan, k)
 }
 
-// nextKey chooses a key; often it is one of a run that was looked ahead for.
+// nextKey returns the key for the next step, which often comes from a group of prefetched keys.
 func (m *model) nextKey() []byte {
 	if len(m.prefetched) == 0 {
 		for range 1 + m.rnd.Intn(PrefetchMax+2) {
@@ -200,8 +200,8 @@ func (m *model) step() {
 	}
 }
 
-// overwriteRun renews and moves a run of keys, some of them repeatedly, without reading a tree. It leaves changes in
-// the queues of the trees for the next steps.
+// overwriteRun gives a group of keys new expiry times and new value sizes, some of them repeatedly, without reading a
+// tree. The next steps then find queued changes that the trees have not applied yet.
 func (m *model) overwriteRun() {
 	var keys [][]byte
 	note := func(r Record) { keys = append(keys, bytes.Clone(r.Key())) }
@@ -228,7 +228,7 @@ func (m *model) overwriteRun() {
 	}
 }
 
-// expiring returns the keys that have a deadline, in the order of K8.
+// expiring returns the keys that have an expiry time, ordered by that time, then by hash, then by key (invariant K8).
 func (m *model) expiring() (keys []string) {
 	for k, e := range m.m {
 		if e.deadline != 0 {
@@ -244,8 +244,8 @@ func (m *model) expiring() (keys []string) {
 	return keys
 }
 
-// checkExpiring compares the totals of the deadlines, and then one of their readers, which is thus the first to meet
-// the queued changes.
+// checkExpiring compares the count and the sum of the expiry times with the model. It then checks one random method
+// that reads them, so that each such method is sometimes the first to see queued changes.
 func (m *model) checkExpiring() {
 	want, sum := m.expiring(), uint64(0)
 	for _, k := range want {
@@ -331,7 +331,7 @@ func (m *model) rename(k []byte, e modelEntry, ok bool) {
 }
 
 func (m *model) popDue() {
-	if m.rnd.Intn(4) > 0 { // the model is slow at it
+	if m.rnd.Intn(4) > 0 { // Usually skip this check, because the model is slow at it.
 		return
 	}
 	now, limit := int64(m.rnd.Intn(300)), m.rnd.Intn(20)
@@ -419,7 +419,7 @@ func sortedKeys(m map[string]modelEntry) []string {
 }
 
 func (m *model) walkRange() {
-	if m.rnd.Intn(4) > 0 { // the model is slow at it
+	if m.rnd.Intn(4) > 0 { // Usually skip this check, because the model is slow at it.
 		return
 	}
 	m.checkRange(m.s, m.m)
@@ -443,7 +443,7 @@ func (m *model) walkRange() {
 	}
 }
 
-// checkRange compares a random Range of s, which has these entries.
+// checkRange checks the result of s.Range over random bounds against entries, the expected contents of s.
 func (m *model) checkRange(s *Space, entries map[string]modelEntry) {
 	from, to, reverse := m.keys(), m.keys(), m.rnd.Intn(2) == 0
 	if m.rnd.Intn(4) == 0 {
@@ -452,7 +452,7 @@ func (m *model) checkRange(s *Space, entries map[string]modelEntry) {
 	if m.rnd.Intn(4) == 0 {
 		to = nil
 	}
-	if all := s.unsorted.all; len(all) > 1 && m.rnd.Intn(4) == 0 { // bounds at those of buckets
+	if all := s.unsorted.all; len(all) > 1 && m.rnd.Intn(4) == 0 { // Sometimes use the bounds of buckets.
 		from, to = all[m.rnd.Intn(len(all))].low, all[1+m.rnd.Intn(len(all)-1)].low
 	}
 	var want, got []string
@@ -528,7 +528,7 @@ func (m *model) checkAll() {
 	}
 }
 
-// keyShapes are the populations of keys the model runs on.
+// keyShapes lists the key generators that the model tests use.
 var keyShapes = map[string]func(*rand.Rand) []byte{
 	"short":   func(r *rand.Rand) []byte { return fmt.Appendf(nil, "%d", r.Intn(3000)) },
 	"tiny":    func(r *rand.Rand) []byte { return fmt.Appendf(nil, "%x", r.Intn(40))[:r.Intn(2)] },
@@ -581,7 +581,7 @@ func TestRandomOperationsMatchModel(t *testing.T) {
 	}
 }
 
-// reload replaces the space by one loaded from its stream, which must be equal.
+// reload replaces the Space with a new one that is loaded from its records, and checks that both are equal.
 func (m *model) reload() {
 	m.t.Helper()
 	l := New(m.s.seed)

@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// A key that moves twice may end in the slot that a later move of the same queue has left, in the same leaf.
+// Two keys of one leaf exchange their slots while their moves are still queued: key "a" moves twice, and ends in the
+// slot that key "b" has left.
 func TestQueuedMovesMayExchangeSlots(t *testing.T) {
 	s := New(testSeed)
 	set := func(key string, size int) handle {

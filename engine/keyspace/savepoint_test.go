@@ -85,7 +85,8 @@ func countValues(s *Space, value string) (n int) {
 	return n
 }
 
-// A layer above releaseMax is not merged or freed by Release, but still rolled back or freed later.
+// Release does not merge or free a savepoint with more than releaseMax changes at once. Its changes must still be
+// rolled back by an outer savepoint, or be freed later.
 func TestLargeSavepointIsReleasedLazily(t *testing.T) {
 	const n = releaseMax + 100
 	s := New(testSeed)

@@ -12,7 +12,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// checksum reads everything of a snapshot.
+// checksum reads all records of a snapshot, and returns their checksum and their number.
 func checksum(sn *Snapshot) (sum uint32, n int) {
 	table := crc32.MakeTable(crc32.Castagnoli)
 	var last []byte
@@ -35,7 +35,8 @@ func checksum(sn *Snapshot) (sum uint32, n int) {
 	return sum, n
 }
 
-// A walker on another goroutine reads the same while the owner changes everything. Run with -race.
+// Another goroutine walks a snapshot while the owner changes the Space, and must always read the same records. Run with
+// -race.
 func TestSnapshotIsIsolatedFromConcurrentWrites(t *testing.T) {
 	seed := time.Now().UnixNano()
 	t.Logf("seed %d", seed)
@@ -83,7 +84,7 @@ func TestSnapshotIsIsolatedFromConcurrentWrites(t *testing.T) {
 	}
 }
 
-// mutate changes the space without the model.
+// mutate makes a random change to the Space, without updating the model.
 func (m *model) mutate() {
 	m.v++
 	k := m.keys()
@@ -113,7 +114,8 @@ func (m *model) mutate() {
 	}
 }
 
-// A released snapshot gives back what only it held, whatever the order of release.
+// Releasing a snapshot frees the memory that only this snapshot referenced, in whichever order the snapshots are
+// released.
 func TestReleaseFreesAll(t *testing.T) {
 	for _, order := range [][]int{{0, 1, 2}, {2, 1, 0}, {1, 0, 2}, {1, 2, 0}} {
 		s := New(testSeed)
@@ -143,7 +145,6 @@ func TestReleaseFreesAll(t *testing.T) {
 	}
 }
 
-// Compaction gives pages back and moves no more records in a slice than asked.
 func TestCompactionFreesPagesInBoundedSteps(t *testing.T) {
 	s := New(testSeed)
 	keys := fill(s, 100000)
@@ -177,7 +178,8 @@ func TestCompactionFreesPagesInBoundedSteps(t *testing.T) {
 	t.Logf("arena %d -> %d in %d slices", before.Arena, after.Arena, slices)
 }
 
-// Each long read takes a snapshot, so 137 long reads per second reach this epoch within a year.
+// Each snapshot increments the epoch, and each long read takes a snapshot. At 137 long reads per second, the epoch
+// exceeds 32 bits within a year.
 func TestSnapshotsStayIsolatedBeyond32BitsOfEpochs(t *testing.T) {
 	m := newModel(t, 1, keyShapes["short"])
 	m.s.epoch = 1<<32 - 2

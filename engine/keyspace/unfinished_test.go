@@ -13,7 +13,8 @@ func (c *chore) Clone() Object   { return &chore{c.isLeft} }
 func (c *chore) Bytes() int      { return 1 }
 func (c *chore) NeedsWork() bool { return c.isLeft }
 
-// K9, under all changes, at a space that is asked often and at one that is asked only at the end.
+// After any sequence of changes, the Space must know exactly which keys hold objects with unfinished background work
+// (invariant K9), whether it is asked often or only at the end.
 func TestUnfinishedAreKnown(t *testing.T) {
 	for _, askEvery := range []int{7, 5000} {
 		r, s := rand.New(rand.NewPCG(1, 2)), New([4]uint64{1})

@@ -8,7 +8,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// waiting returns the number of keys that are in no leaf.
+// waiting returns the number of keys that are still in unsorted buckets, and not yet in the ordered tree.
 func waiting(s *Space) (n int) {
 	for _, b := range s.unsorted.all {
 		n += int(b.n)
@@ -16,7 +16,8 @@ func waiting(s *Space) (n int) {
 	return n
 }
 
-// The model with few walks in order, so that many buckets fill, are cut, and are seen by snapshots.
+// This model test rarely iterates in key order, so that many buckets of unsorted keys fill up, split, and appear in
+// snapshots.
 func TestUnsortedKeysMatchModel(t *testing.T) {
 	rounds, seed := tier.Size(tier.Sample(4, 12), 36, 200), time.Now().UnixNano()
 	for name, keys := range keyShapes {
@@ -48,7 +49,7 @@ func TestUnsortedKeysMatchModel(t *testing.T) {
 	}
 }
 
-// Nothing sorts many keys at once, and Maintain sorts them when no more come.
+// No single operation may sort many keys at once. Maintain sorts the keys only once no new ones arrive.
 func TestKeySortingIsDeferredUntilIdle(t *testing.T) {
 	const n, budget = 30000, 16
 	s := New(testSeed)
@@ -94,7 +95,7 @@ func TestAscendingKeysEnterLeaves(t *testing.T) {
 	check(t, s)
 }
 
-// The function of a Range may begin another one, which comes to keys that wait.
+// The callback of Range may start another Range, which then reaches keys that are not sorted yet.
 func TestNestedRangeSeesUnsortedKeys(t *testing.T) {
 	m := newModel(t, 1, keyShapes["decimal"])
 	for range 2000 {
@@ -136,7 +137,8 @@ func TestSortingAfterBulkLoadFillsLeaves(t *testing.T) {
 func TestLeafFindsOnlyWholeHandles(t *testing.T) {
 	l := New(testSeed).newLeaf(nil, 3)
 	l.insert(0, 0, 0x0102_0000)
-	l.insert(1, 0, 0x0000_0304) // The bytes at the border to the first handle look like the third handle.
+	// The bytes across the boundary of the first two handles look like the handle that is looked up below.
+	l.insert(1, 0, 0x0000_0304)
 	absent := l.indexOf(0x0304_0102)
 	l.insert(2, 0, 0x0304_0102)
 	if absent != -1 || l.indexOf(0x0304_0102) != 2 {
@@ -144,7 +146,8 @@ func TestLeafFindsOnlyWholeHandles(t *testing.T) {
 	}
 }
 
-// The cost of a split grows with the number of buckets, so that number must not grow with the keys.
+// The cost of splitting a bucket grows with the number of buckets, so that number must not grow with the number of
+// keys.
 func TestBulkLoadLimitsItsBuckets(t *testing.T) {
 	s := New(testSeed)
 	s.unsorted.full, s.unsorted.most = 32, 8

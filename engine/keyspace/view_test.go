@@ -7,10 +7,10 @@ import (
 	"testing"
 )
 
-// A view shows the state of its moment, on another goroutine, beside changes.
+// Another goroutine reads a view while the Space changes, and must see the state from when the view was opened.
 func TestViewIsIsolatedFromConcurrentWrites(t *testing.T) {
 	s := New([4]uint64{1, 2, 3, 4})
-	s.unsorted.full, s.unsorted.most = 32, 64 // some keys wait, others are in leaves
+	s.unsorted.full, s.unsorted.most = 32, 64 // Some keys then stay unsorted, and others are in the ordered tree.
 	r := rand.New(rand.NewPCG(1, 2))
 	want := map[string]string{}
 	set := func(key, value string, version uint64) {

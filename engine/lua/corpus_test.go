@@ -37,7 +37,7 @@ func corpus(t testing.TB) (samples []sample) {
 	return samples
 }
 
-// meteredHost has a level and a budget, and notes the commands and log lines of a script.
+// meteredHost is a Host with a feature level and a budget. It records the commands and log lines of a script.
 type meteredHost struct {
 	plainHost
 	level     int
@@ -65,7 +65,8 @@ func (s sample) outcome(vm *VM, steps int, unbounded bool) string {
 	return fmt.Sprintf("%d steps, %d bytes, %s", vm.Steps(), vm.allocatedBytes(), out.String())
 }
 
-// prices returns a sample's line of testdata/prices.txt: its price, and a digest of its outcomes with many budgets.
+// prices returns a sample's line of testdata/prices.txt: its cost in steps and bytes, and a digest of its outcomes
+// under many different budgets.
 func (s sample) prices(t *testing.T, vm *VM) string {
 	const budget = 800_000
 	whole := s.outcome(vm, budget, false)
@@ -89,7 +90,8 @@ func (s sample) prices(t *testing.T, vm *VM) string {
 	return fmt.Sprintf("%s, level %d: %d steps, %d bytes, %x", s.name, vm.Level(), steps, bytes, digest.Sum(nil)[:8])
 }
 
-// Steps and bytes decide where a script ends, so they must be the same in every version, whatever a VM ran before.
+// The counted steps and bytes decide where a script is aborted, so they must be the same in every version, and must not
+// depend on what the VM ran before.
 func TestStepAndMemoryCostsMatchRecordedValues(t *testing.T) {
 	var got []string
 	for _, level := range []int{1, 4, 5} {

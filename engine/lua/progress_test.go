@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// pausingHost counts the turns that it gets.
+// pausingHost is a Host that counts how often a script yields.
 type pausingHost struct {
 	plainHost
 	pauses *int
@@ -16,7 +16,8 @@ func (h pausingHost) Pause() string {
 	return ""
 }
 
-// Work that had no price counts against the budget from level 5 on. At older levels it only yields.
+// These operations cost more than older levels charge for them. From level 5 on, the extra work counts against the
+// script's budget. At older levels, it only makes the script yield.
 func TestSurchargesCountAgainstBudgetFromLevel5(t *testing.T) {
 	const long = "local s = ('a'):rep(20000) "
 	for _, src := range []string{

@@ -23,7 +23,7 @@ func liveHeap() int {
 	return int(m.HeapAlloc)
 }
 
-// weighingHost lets scripts run without bounds, and measures the heap at each command.
+// weighingHost is a Host that imposes no budget, and measures the live heap whenever the script calls a command.
 type weighingHost struct {
 	plainHost
 	heap *int
@@ -37,7 +37,8 @@ func (h weighingHost) Call(_ [][]byte, a *Answer) string {
 	return ""
 }
 
-// Each script makes 60 MB of garbage that its first objects, or the stack, have referred to.
+// Each script creates 60 MB of garbage that its earliest objects, or its stack, once referred to. The VM's scratch
+// memory must not keep that garbage alive.
 func TestGarbageIsFreedDuringARun(t *testing.T) {
 	const text = "('x'):rep(100000)"
 	vm := New()
@@ -93,7 +94,7 @@ func TestResultsOutliveTheirRun(t *testing.T) {
 	}
 }
 
-// silence is a Reply that allocates nothing for a number.
+// silence is a Reply that discards a number without allocating.
 type silence struct{ Reply }
 
 func (silence) Int(int64) {}

@@ -76,7 +76,8 @@ func TestQuickScansEqualThePlainOnes(t *testing.T) {
 	}
 }
 
-// The positions that a search skips are those at which an attempt fails, and cost the same.
+// A pattern search skips start positions as an optimization. A match attempt at each skipped position must fail, and
+// must cost as many steps as the skip has charged.
 func TestSkippedAttemptsFail(t *testing.T) {
 	r, vm := rand.New(rand.NewPCG(5, 6)), New()
 	items := strings.Fields(`a b % %a %D %. %b() %f[a] %1 ( ) () [ab] . $ ^ * + - ?`)
@@ -99,7 +100,8 @@ func TestSkippedAttemptsFail(t *testing.T) {
 	}
 }
 
-// A chain of assignments that needs more passes than the compiler makes must not leave a string in a register.
+// The compiler infers in a limited number of passes which variables hold only numbers, and keeps those in registers. A
+// longer chain of assignments must not put a string into such a register.
 func TestLongChainsOfAssignments(t *testing.T) {
 	for n := range registerCount + 2 {
 		var declare, assign string

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// Tables that are built at once have the layout and the price of those that a script fills: where a script ends, and
-// the order of pairs, must not depend on the version.
+// A table that is built by a fast path must have the same layout and cost as one that a script fills element by
+// element. Otherwise the order of pairs, and the point at which a script is aborted, would differ between versions.
 func TestShortCutsBuildTheSameTables(t *testing.T) {
 	same := func(what string, quick, usual func(vm *VM) *Table) {
 		t.Helper()

@@ -12,7 +12,7 @@ import (
 
 // plainHost answers every command with its arguments.
 type plainHost struct {
-	steps int // the budget; 0: the usual one
+	steps int // step budget, or 0 for the default
 }
 
 func (plainHost) Call(args [][]byte, a *Answer) string {
@@ -47,7 +47,7 @@ func (r *textReply) Array(n int)                 { fmt.Fprintf(r, "*%d ", n) }
 func (r *textReply) Map(n int)                   { fmt.Fprintf(r, "%%%d ", n) }
 func (r *textReply) Set(n int)                   { fmt.Fprintf(r, "~%d ", n) }
 
-// eval runs a script on a machine.
+// eval runs a script on vm, and returns its reply as text.
 func eval(vm *VM, src string, args ...string) string { return evalAt(plainHost{}, vm, src, args...) }
 
 func evalAt(host plainHost, vm *VM, src string, args ...string) string {
@@ -97,8 +97,8 @@ func TestScriptsReturnExpectedResults(t *testing.T) {
 	}
 }
 
-// TestBudgetsStopRunawayScriptsDeterministically runs scripts that would never end, or fill the memory: each is
-// stopped, and at the same point on a machine with another history.
+// Each script would run forever or exhaust the memory. It must be aborted at the same point on a new VM as on one that
+// has run other scripts.
 func TestBudgetsStopRunawayScriptsDeterministically(t *testing.T) {
 	tier.Medium(t)
 	vm, used := New(), New()
@@ -151,7 +151,7 @@ func TestBudgetsStopRunawayScriptsDeterministically(t *testing.T) {
 	}
 }
 
-// TestParserSurvivesHugeSources are chunks that a naive parser would not survive.
+// These sources would overflow the stack, or exhaust the memory, of a parser without limits.
 func TestParserSurvivesHugeSources(t *testing.T) {
 	for _, tt := range []struct{ src, want string }{
 		{"return " + strings.Repeat("(", 500_000), "too many syntax levels"},
@@ -170,7 +170,6 @@ func TestParserSurvivesHugeSources(t *testing.T) {
 	}
 }
 
-// TestNoStateLeaksBetweenScripts: what one script leaves, the next does not see.
 func TestNoStateLeaksBetweenScripts(t *testing.T) {
 	vm := New()
 	first := eval(vm, `math.random() cjson.encode_sparse_array(true) KEYS[1]="x" return tostring({})..math.random()`)
@@ -185,7 +184,7 @@ func TestNoStateLeaksBetweenScripts(t *testing.T) {
 	}
 }
 
-// FuzzCompile: any text compiles or fails, and what compiles runs to an end.
+// Any source must either compile or give an error, and a compiled script must terminate.
 func FuzzCompile(f *testing.F) {
 	for _, s := range []string{"return 1", "for k,v in pairs({1,2}) do x=v end", "local function f(...) return ... end return f(1)", "a.b['c']:d{1}", "return 'a\\065'..[[x]]"} {
 		f.Add(s)
@@ -194,7 +193,7 @@ func FuzzCompile(f *testing.F) {
 	f.Fuzz(func(t *testing.T, src string) { eval(vm, src) })
 }
 
-// FuzzDecoders: any bytes decode or fail in cjson, cmsgpack and struct.
+// The decoders of cjson, cmsgpack and struct must decode any input or give an error, without a panic.
 func FuzzDecoders(f *testing.F) {
 	for _, s := range []string{`{"a":[1,2.5e3,"x\u00e9\ud83d\ude00"],"b":null}`, "\x93\x01\xa1a\x82\x01\x02\xa1b\xc0", ">i4!8d s c0", "[[[[1]]]]", "-0x1p4"} {
 		f.Add(s, s)

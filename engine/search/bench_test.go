@@ -8,7 +8,8 @@ import (
 	"testing"
 )
 
-// fixture is an index of hashes with three tags and two numbers, which follow from a number.
+// fixture is an index of hashes with three tags and two numbers. All values of a document are derived from the number
+// n.
 type fixture struct {
 	*Index
 	n    int
@@ -25,7 +26,7 @@ func scramble(i int) uint64 {
 	return (x ^ x>>31) * 0xD6E8FEB86659FD93 >> 24
 }
 
-// key has 16 bytes, and the order of keys says nothing about that of the documents.
+// key returns the 16-byte key of document i. The order of the keys is unrelated to the order of the documents.
 func (f *fixture) key(i int) []byte {
 	f.name = strconv.AppendUint(append(f.name[:0], "item:"...), 1<<40|scramble(i), 16)
 	return f.name

@@ -96,7 +96,7 @@ func TestInfo(t *testing.T) {
 func TestAlter(t *testing.T) {
 	first := create(t, "i SCHEMA a TEXT")
 	d := first
-	// These names would be options of the field before them.
+	// These field names are also option keywords, so a parser could mistake them for options of the previous field.
 	for _, line := range []string{"SCHEMA ADD weight NUMERIC", "SKIPINITIALSCAN SCHEMA ADD sortable TAG b GEO"} {
 		var err error
 		if d, err = d.Alter(split(line), nil); err != nil {

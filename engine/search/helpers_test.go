@@ -8,7 +8,8 @@ import (
 	"testing"
 )
 
-// split makes arguments of a line. Backquotes hold one together, and 0x begins one in hexadecimal digits.
+// split splits a line into arguments at spaces. Text in backquotes stays one argument, and an argument that begins with
+// 0x is decoded from hexadecimal.
 func split(line string) (args [][]byte) {
 	for i, piece := range strings.Split(line, "`") {
 		if i%2 == 1 {
@@ -44,7 +45,8 @@ func request(t testing.TB, d *Definition, line string) *Request {
 	return r
 }
 
-// object is a hash or a flat JSON object. Its paths are names; with [*] behind one, the elements are the matches.
+// object is a test document: a hash or a flat JSON object. A path is a member's name, and a name followed by [*]
+// matches the member's elements.
 type object map[string]any
 
 func parseObject(t testing.TB, text string) (o object) {
@@ -98,7 +100,7 @@ type store struct {
 	objects map[string]object
 }
 
-// newStore puts objects in JSON's notation under the keys a, b, c and so on.
+// newStore creates an index, and stores the given JSON objects under the keys a, b, c and so on.
 func newStore(t testing.TB, definition string, objects ...string) *store {
 	s := &store{NewIndex(create(t, definition)), map[string]object{}}
 	for i, text := range objects {
@@ -138,7 +140,7 @@ func (s *store) search(line string) string {
 	return reply
 }
 
-// expect takes requests and their replies in turn.
+// expect runs search requests and checks their replies. pairs alternates between a request and its expected reply.
 func (s *store) expect(t *testing.T, pairs ...string) {
 	t.Helper()
 	for ; len(pairs) > 0; pairs = pairs[2:] {

@@ -64,7 +64,7 @@ func TestChineseTextIsSearchable(t *testing.T) {
 	mark("森林 SUMMARIZE LEN 3", "x"+long)
 }
 
-// idIndexes returns an index of so many documents with IDs, whole and in parts.
+// idIndexes indexes count documents with unique IDs twice: in a single index, and spread over several indexes.
 func idIndexes(t testing.TB, count, parts int) (whole, split []*Index) {
 	d := create(t, "i SCHEMA id TAG n NUMERIC t TEXT")
 	for range parts + 1 {
@@ -80,7 +80,7 @@ func idIndexes(t testing.TB, count, parts int) (whole, split []*Index) {
 	return split[:1], split[1:]
 }
 
-// idFilters returns requests with every second ID, which each find half of the documents.
+// idFilters returns queries that each list every second ID, and so match half of the documents.
 func idFilters(count int) (lines []string) {
 	list := func(format, separator string) string {
 		var ids []string
@@ -132,7 +132,8 @@ func TestLongFiltersAndPatternsTakeLinearWork(t *testing.T) {
 			}
 			before = append(before, steps)
 			inParts, _ := runCounting(t, split, line+options, false)
-			plain, _ := runCounting(t, whole, line+options, true) // asks each child of a union about each document
+			// The unoptimized run tests each document against each child of a union.
+			plain, _ := runCounting(t, whole, line+options, true)
 			if !reflect.DeepEqual(result, inParts) || !reflect.DeepEqual(result, plain) {
 				t.Errorf("%.40s:\n%v\nin parts %v\nplainly %v", line, result, inParts, plain)
 			}

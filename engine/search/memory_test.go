@@ -11,11 +11,11 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// shape is a kind of index, of which the heap is measured.
+// shape describes a kind of index whose heap usage is measured.
 type shape struct {
 	name, schema   string
 	indexes, count int
-	value          func(path, doc int) string // "": none
+	value          func(path, doc int) string // returns "" if the document has no value at the path
 }
 
 type shapedDocument struct {
@@ -74,7 +74,8 @@ var shapes = []shape{
 	{"failures", "n NUMERIC", 1, 10000, func(_, doc int) string { return "x" + nameOf(doc) }},
 }
 
-// liveHeap collects twice, which empties the pools of buffers that all indexes share.
+// liveHeap returns the size of the live heap. It runs the collector twice, to empty the buffer pools that all indexes
+// share.
 func liveHeap() int64 {
 	var m runtime.MemStats
 	runtime.GC()
@@ -85,10 +86,10 @@ func liveHeap() int64 {
 
 func TestAccountedMemoryApproximatesHeap(t *testing.T) {
 	tier.Medium(t)
-	const noise = 24 << 10 // of the runtime and of package testing
+	const noise = 24 << 10 // bytes that the runtime and package testing may allocate
 	for n, s := range shapes {
 		order := rand.New(rand.NewPCG(1, 2)).Perm(s.count)
-		if n%2 == 0 { // the survivors are spread evenly
+		if n%2 == 0 { // Remove documents so that the remaining ones are spread evenly.
 			for i := range order {
 				order[i] = i * 100
 			}
@@ -128,7 +129,7 @@ func TestAccountedMemoryApproximatesHeap(t *testing.T) {
 	}
 }
 
-// fill adds the documents of a shape. It checks that Bytes rises with each, and by no more than the estimate.
+// fill adds the documents of a shape. It checks that each document increases Bytes, but by no more than the estimate.
 func fill(t *testing.T, x *Index, s *shape) {
 	for doc := range s.count {
 		key, before := []byte("key:"+nameOf(doc)), x.Bytes()
@@ -153,7 +154,8 @@ func estimate(d *Definition, key []byte, doc Document) int64 {
 	return n
 }
 
-// A write can free a tag in a partly built index, although documents that were not scanned yet still have the tag.
+// An overwrite can free a tag in a partly built index, although documents that the build has not reached still have
+// that tag. The complete index then grows more than the partial one.
 func TestHiddenGrowthCoversOverwrittenTags(t *testing.T) {
 	const definition = "i SCHEMA g TAG"
 	shared := fmt.Sprintf(`{"g": %q}`, strings.Repeat("a", 500))

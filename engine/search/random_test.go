@@ -17,7 +17,7 @@ import (
 
 func seeds() uint64 { return tier.Size(tier.Sample[uint64](1, 4), 16, 200) }
 
-// world makes random documents and requests for one of a few definitions.
+// world generates random documents and queries for one index definition.
 type world struct {
 	*rand.Rand
 	*store
@@ -53,7 +53,7 @@ func (w *world) place() (longitude, latitude float64) {
 	return center[0] + 2*w.Float64() - 1, center[1] + 2*w.Float64() - 1
 }
 
-// vector has few different numbers, so that distances tie.
+// vector returns a random vector with few distinct components, so that distances are often equal.
 func (w *world) vector() []float64 {
 	v := w.def.Field("e").Vector
 	numbers, scale := make([]float64, v.Dim), 1.0
@@ -109,7 +109,7 @@ func (w *world) object() object {
 	return o
 }
 
-// change makes some changes, of which so many in a hundred remove a key.
+// change makes count random changes. removals is the percentage of them that delete a key.
 func (w *world) change(count, removals int) {
 	for range count {
 		key := w.key()
@@ -185,7 +185,7 @@ func (w *world) request() string {
 	return line + pick(w, "", "", "", "", " FILTER m (100 800", " INKEYS 3 "+w.key()+" "+w.key()+" "+w.key())
 }
 
-// scan answers a request without an index, but for the scores, which it takes from a reply that has them all.
+// scan computes the expected reply to a query by examining every document. Only the scores come from the index.
 func (w *world) scan(t *testing.T, line string) string {
 	r := request(t, w.def, line+" WITHSCORES LIMIT 0 100000")
 	all, err := Run([]*Index{w.Index}, r, w.env())
@@ -248,7 +248,8 @@ func (w *world) scan(t *testing.T, line string) string {
 	return strings.Join(append([]string{strconv.Itoa(len(keys))}, page...), " ")
 }
 
-// distances returns those that the only named clause of a request gives to some keys.
+// distances returns the distances of the given keys under the request's only named vector clause, or nil if there is no
+// such clause.
 func (w *world) distances(t *testing.T, r *Request, keys []string) map[string]float64 {
 	if r.yields == nil {
 		return nil
@@ -268,7 +269,7 @@ func (w *world) distances(t *testing.T, r *Request, keys []string) map[string]fl
 	return all
 }
 
-// anew returns the documents in new indexes, in a random order and spread at random.
+// anew returns count new indexes, over which it spreads the documents at random and in random order.
 func (w *world) anew(count int) (parts []*Index) {
 	for range count {
 		parts = append(parts, NewIndex(w.def))
@@ -388,7 +389,8 @@ func TestFrozenCopiesNeverChange(t *testing.T) {
 	}
 }
 
-// Sets change their form, and queries cross blocks, only with many documents.
+// The test needs many documents, because only then do the sets of documents change their representation, and queries
+// cross the boundaries of blocks.
 func TestQueriesSpanMultipleBlocks(t *testing.T) {
 	tier.Medium(t)
 	const keys = 2*blockSize + 500
@@ -417,7 +419,7 @@ func TestQueriesSpanMultipleBlocks(t *testing.T) {
 			"`(@half:{t0}|@kind:{t1}) -@shop:{t0} @time:[1000 inf]` DIALECT 2 SORTBY time DESC",
 			fmt.Sprint(len(want), " ", strings.Join(want[:10], " ")))
 
-		// The tags of "half" are bits, those of "shop" lists.
+		// The frequent tags of "half" are stored as bitmaps, and the rare tags of "shop" as lists.
 		for field, every := range map[string]int{"half": 2, "shop": 100} {
 			want = want[:0]
 			for i := 0; i < keys; i += every {
@@ -433,7 +435,8 @@ func TestQueriesSpanMultipleBlocks(t *testing.T) {
 	}
 }
 
-// Blocks of keys that count upwards are skipped, but not one that has got an early key since.
+// A query for the first keys can skip later blocks if the keys were added in ascending order. It must not skip a block
+// that has since received a smaller key.
 func TestBlockWithOutOfOrderKeyIsNotSkipped(t *testing.T) {
 	f := newFixture(t)
 	put := func(key string, n int) { f.n = n; f.Put([]byte(key), f) }

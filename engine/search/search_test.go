@@ -45,7 +45,7 @@ func TestNumericAndGeoQueriesFindDocumentsInRange(t *testing.T) {
 		"* FILTER n (-1000 0", "1 a",
 		"* FILTER n 5 1", "0",
 		"* FILTER nothing 0 1", "0",
-		// Redis has 190.4424 km and 56.4413 km for these two.
+		// Redis computes distances of 190.4424 km and 56.4413 km for the two points.
 		"`@g:[15 37 190.45 km]`", "2 a b",
 		"`@g:[15 37 190.44 km]`", "1 b",
 		"* GEOFILTER g 15 37 56441 m", "0",
@@ -252,6 +252,7 @@ func FuzzSearch(f *testing.F) {
 		if result.Total != 0 {
 			t.Errorf("the index finds %d more than a scan", result.Total)
 		}
-		_, _ = r.Mark([]byte("w"), []byte("red fox"), document{s.def, nil}, nil) // it may refuse, but not panic
+		// Mark may return an error, but must not panic.
+		_, _ = r.Mark([]byte("w"), []byte("red fox"), document{s.def, nil}, nil)
 	})
 }

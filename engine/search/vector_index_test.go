@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// Vectors move to low slots when most are removed. The index then equals one that has never had the others.
+// When most vectors are removed, the rest move to the lowest slots. The index must then equal one that never had the
+// removed vectors.
 func TestThinnedVectorFieldUsesLowSlots(t *testing.T) {
 	const count = 2000
 	e := madeUp(count, 64, 0, 1)

@@ -15,7 +15,7 @@ import (
 	"testing"
 )
 
-// blobOf returns a vector as a hash has it. Digits that the type has no room for are cut off.
+// blobOf encodes a vector as the bytes of a hash field. It truncates numbers to the precision of the type kind.
 func blobOf(kind string, numbers ...float64) string {
 	var b []byte
 	for _, n := range numbers {
@@ -43,7 +43,8 @@ func arrayOf(numbers []float64) (array []any) {
 	return array
 }
 
-// distanceOf returns the distance of one value from a vector with 12 digits, or why there is none.
+// distanceOf indexes value, and returns its distance from the vector to with 12 digits, or the reason why there is no
+// distance.
 func distanceOf(t *testing.T, kind, metric string, value any, to ...float64) string {
 	on := map[bool]string{true: "HASH", false: "JSON"}[reflect.TypeOf(value).Kind() == reflect.String]
 	s := newStore(t, fmt.Sprintf("i ON %s SCHEMA v VECTOR FLAT 6 TYPE %s DIM %d DISTANCE_METRIC %s",
@@ -152,7 +153,7 @@ func TestOptionsOfVectorQueries(t *testing.T) {
 		"Property `__f_score` not loaded nor in schema")
 }
 
-// embeddings are documents with a vector v of FLOAT32, whose keys are their numbers.
+// embeddings holds documents with one FLOAT32 vector field v. Each document's key is its number.
 type embeddings struct {
 	blobs []byte
 	dim   int
@@ -171,7 +172,7 @@ func (e embeddings) env() Env {
 	}}
 }
 
-// index spreads the documents with the numbers over some parts.
+// index spreads the documents with the given numbers over parts new indexes, and returns the indexes.
 func (e embeddings) index(t testing.TB, algorithm, metric string, numbers []int, parts int) (all []*Index) {
 	d := create(t, fmt.Sprintf("i SCHEMA v VECTOR %s 6 TYPE FLOAT32 DIM %d DISTANCE_METRIC %s",
 		algorithm, e.dim, metric))
@@ -184,7 +185,7 @@ func (e embeddings) index(t testing.TB, algorithm, metric string, numbers []int,
 	return all
 }
 
-// nearest returns the keys of the ten documents that are nearest to the one with a number.
+// nearest returns the keys of the ten documents that are nearest to the document with the number to.
 func (e embeddings) nearest(t testing.TB, parts []*Index, to int) (keys []string) {
 	args := append(split("`*=>[KNN 10 @v $b AS d]` SORTBY d DIALECT 2 PARAMS 2 b"), e.at(to))
 	r, err := ParseSearch(parts[0].def, args)
@@ -201,7 +202,8 @@ func (e embeddings) nearest(t testing.TB, parts []*Index, to int) (keys []string
 	return keys
 }
 
-// madeUp returns vectors in 100 groups around a common direction. Their lengths differ by up to the factor spread.
+// madeUp returns synthetic vectors in 100 clusters around a common direction. Their lengths differ by up to the factor
+// spread.
 func madeUp(count, dim int, common, spread float64) embeddings {
 	random, e := rand.New(rand.NewPCG(1, 2)), embeddings{dim: dim}
 	centers := make([]float32, 101*dim)
@@ -222,7 +224,8 @@ func shared(a, b []string) int {
 	return len(slices.DeleteFunc(slices.Clone(a), func(key string) bool { return !slices.Contains(b, key) }))
 }
 
-// A search by signs finds nearly all, also where signs say little. History does not change what it finds.
+// The approximate search compares only the signs of components at first. It must find nearly all true neighbours, even
+// on data where signs carry little information, and its results must not depend on the insertion order.
 func TestApproximateSearchIsAccurateAndDeterministic(t *testing.T) {
 	const count, queries = 6000, 20
 	for _, c := range []struct {
@@ -262,7 +265,7 @@ func TestLongVectorQueryIsForeseen(t *testing.T) {
 
 var vectorFile = flag.String("vectors", "", "a file of at least 100,200 vectors of 768 float32, for BenchmarkNearest")
 
-// BenchmarkNearest asks for the 10 nearest of 100,000 documents. The recall is against FLAT.
+// BenchmarkNearest searches for the 10 nearest of 100,000 documents. It measures recall against the exact FLAT search.
 func BenchmarkNearest(b *testing.B) {
 	const count, queries = 100_000, 200
 	e := embeddings{dim: 768}

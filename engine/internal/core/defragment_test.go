@@ -88,7 +88,7 @@ func TestDefragmentChargesLaterCallsForALargeValue(t *testing.T) {
 	}
 }
 
-// Copied values share memory, and an open snapshot keeps deleted records that point to the objects of live records.
+// Copied values share memory, and a snapshot leaves behind dead records that point to the objects of live records.
 // Defragmentation must not corrupt any of those values.
 func TestDefragmentKeepsCopiedAndRenamedValuesApart(t *testing.T) {
 	forms := [][]string{

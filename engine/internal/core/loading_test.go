@@ -9,7 +9,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// What an RDB file holds is the same afterwards, in the form for Redis and in that for Valkey.
+// The test covers both the RDB format of Redis and that of Valkey.
 func TestRDBFileRoundTripPreservesData(t *testing.T) {
 	for _, valkey := range []bool{false, true} {
 		n := newNode(t)
@@ -46,7 +46,7 @@ func TestRDBFileRoundTripPreservesData(t *testing.T) {
 	}
 }
 
-// An error stops what reads ahead, also in the middle of a file.
+// An error in the middle of an RDB file must also stop the goroutine that reads ahead.
 func TestLoadErrorStopsReadAhead(t *testing.T) {
 	n := newNode(t)
 	for i := range 2000 {

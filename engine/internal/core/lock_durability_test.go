@@ -2,7 +2,7 @@ package core
 
 import "testing"
 
-// What all nodes share is on disk before it takes effect. Level 1 has no sign for that.
+// A change of users or settings must be fsynced before it takes effect. A batch of level 1 has no flag to request that.
 func TestSharedChangesAreSynced(t *testing.T) {
 	for name, add := range map[string]func(b *BatchWriter){
 		"a user":   func(b *BatchWriter) { b.SetUser("ann", nil, []string{"off"}) },

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// longScript spends its budget on reads and writes of all kinds, and goes on for a while.
+// longScript exceeds its step budget with reads and writes of all kinds, and then keeps running for a while.
 const longScript = `
 local function change(i)
 	redis.call("SET", "s" .. i % 50, i) redis.call("APPEND", "old", i) redis.call("RPUSH", "list", i)
@@ -21,8 +21,8 @@ redis.call("FLUSHDB") redis.call("SWAPDB", 1, 2)
 for i = 1, 900 do change(i) for j = 1, ARGV[1] or 15000 do end end
 return "done"`
 
-// runLong applies the same entries, with the long script in one, and returns the state and the replies. The
-// verdict is known when the engine has asked so many times, or at the end of the script.
+// runLong applies a fixed log that contains longScript, and returns the final state and the replies. The verdict
+// arrives after the engine has asked for it asks times, or when the script ends.
 func runLong(t *testing.T, verdict Verdict, asks int, soon bool) (state []byte, replies string) {
 	t.Helper()
 	n := newNode(t)

@@ -15,9 +15,8 @@ func (quietSink) Done()                       {}
 func (quietSink) Blocked(int, uint64)         {}
 func (quietSink) Unblock(uint64) engine.Reply { return engine.Discard }
 
-// What clients do in the acceptance tests, with maintenance between entries as
-// the loop does it: keys that are written once beside some that are written
-// again and again.
+// The workload imitates the acceptance tests: some keys are written once, and others repeatedly. Maintain runs between
+// the entries, as in the event loop.
 func TestMaintenanceDuringWrites(t *testing.T) {
 	for seed := range uint64(20) {
 		rng := rand.New(rand.NewPCG(seed, 1))

@@ -13,12 +13,12 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// shape is a way to fill a database, and to remove most of it again.
+// shape describes how to fill a database with one kind of data, and how to remove most of that data again.
 type shape struct {
 	name        string
-	keys, items int    // items of each key
-	add, remove string // commands; K is the number of the key, I that of the item, V a value or vector
-	kept        int    // one of so many items is not removed
+	keys, items int    // number of keys, and of items in each key
+	add, remove string // commands, in which K is the key's number, I the item's number, and V a value or vector
+	kept        int    // One in this many items is not removed.
 	valueBytes  int
 	isQuick     bool // runs in the default tier
 }
@@ -61,13 +61,13 @@ var shapes = []shape{
 
 func liveHeap() int {
 	runtime.GC()
-	runtime.GC() // empties the pools
+	runtime.GC() // The second collection empties the sync.Pools.
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	return int(m.HeapAlloc)
 }
 
-// each runs a command for the items of all keys for which wanted returns true.
+// each runs the command template form for every item of every key, if wanted returns true for the item.
 func (s *shape) each(n *node, form string, wanted func(item int) bool) {
 	r, words := rand.New(rand.NewPCG(1, 2)), strings.Fields(form)
 	value := strings.Repeat("v", s.valueBytes)
@@ -110,7 +110,8 @@ func (n *node) settle() {
 	}
 }
 
-// The heap stays near the memory that maxmemory counts, also after most of a value has been removed.
+// The live heap must stay close to the memory that maxmemory counts, even after most elements of a value have been
+// removed.
 func TestHeapFollowsAccountedMemory(t *testing.T) {
 	tier.Medium(t)
 	for _, s := range shapes {
@@ -126,8 +127,8 @@ func TestHeapFollowsAccountedMemory(t *testing.T) {
 			heap, accounted := liveHeap()-before, n.e.MemoryUsed()
 			t.Logf("full: heap %d kB, accounted %d kB (%.2f); then %d kB and %d kB (%.2f)", peakHeap>>10, peak>>10,
 				float64(peakHeap)/float64(peak), heap>>10, accounted>>10, float64(heap)/float64(accounted))
-			// A keyspace keeps 512 kB of deletions, up to 1 MB of free slots, and 12 bytes for each object that it had
-			// at once.
+			// The bound allows for a keyspace's overhead: 512 kB of records of deleted keys, up to 1 MB of free slots,
+			// and 12 bytes for each object that it held at its peak.
 			if heap > accounted+accounted/2+512<<10+1<<20+12*(peakKeys-n.e.data.lenOf(0)) {
 				t.Errorf("the heap has %d bytes, of which %d are accounted for", heap, accounted)
 			}

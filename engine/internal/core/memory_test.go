@@ -15,7 +15,7 @@ import (
 // testLimit has a ceiling of 33.125 MiB.
 var testLimit = MemoryLimit{Bytes: 1 << 20}
 
-// limited applies one entry with a memory limit.
+// limited applies the batch that fill writes under a memory limit, and returns the replies.
 func (n *node) limited(limit MemoryLimit, fill func(b *BatchWriter)) string {
 	n.t.Helper()
 	return n.entry(func(b *BatchWriter) {
@@ -118,7 +118,8 @@ func TestOnceWriteIsRetryableAfterOOM(t *testing.T) {
 	}
 }
 
-// Memory that is not in the data set counts too: copies for a savepoint, for arguments and for change streams.
+// Temporary memory outside the data set counts toward the ceiling too: copies for a savepoint, for arguments and for
+// change streams.
 func TestTemporaryCopiesCountTowardMemoryCeiling(t *testing.T) {
 	t.Parallel()
 	limit := MemoryLimit{Bytes: 1 << 20, Evicts: true}
@@ -194,8 +195,9 @@ var sizedForms = []string{
 	"FOXTAIL CHANGES log MATCH [sj]* MAXLEN 20",
 }
 
-// sizedChange fills in one of sizedForms: # is the number of a key, ? the letter of a type, % a number, @ a name, $ a
-// value of any length, & the ID of a recent stream entry, and $$ the root of a document.
+// sizedChange returns a random command from sizedForms, with its placeholders filled in: # is a key's number, ? the
+// letter of a type, % a number, @ a name, $ a value of any length, & the ID of a recent stream entry, and $$ the root
+// of a JSON document.
 func sizedChange(r *rand.Rand, nowMs int64) [][]byte {
 	var line strings.Builder
 	form := strings.ReplaceAll(sizedForms[r.IntN(len(sizedForms))], "$$", "\x00")
@@ -244,8 +246,8 @@ func sizesOf(t *testing.T, e *Engine) string {
 	return sizes.String()
 }
 
-// Accounted memory decides -OOM inside an entry. So it must not depend on restores, snapshots, savepoints, or on when a
-// node has asked for it.
+// Accounted memory decides whether a write in a log entry gets -OOM, so all nodes must compute the same figure. The
+// figure must not depend on restores, snapshots, savepoints, or on when a node queries it.
 func TestAccountedMemoryDependsOnlyOnState(t *testing.T) {
 	t.Parallel()
 	limits := value.DefaultLimits()
@@ -280,7 +282,8 @@ func TestAccountedMemoryDependsOnlyOnState(t *testing.T) {
 	}
 }
 
-// applyDisturbed applies an entry under a snapshot and savepoints, and asks for the memory at each pause.
+// applyDisturbed applies an entry while snapshots and savepoints are open, and reads the memory statistics at each
+// yield.
 func applyDisturbed(t *testing.T, r *rand.Rand, e *Engine, entry Entry) {
 	if r.IntN(3) == 0 {
 		defer e.Snapshot().Release()

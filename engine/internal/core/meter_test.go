@@ -13,14 +13,14 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// judged is a node whose verdicts a test gives.
+// judged is a node for which the test decides whether long commands and scripts are kept or killed.
 type judged struct {
 	*node
-	asked []LongScript // each work once, in order
+	asked []LongScript // the long commands and scripts that have needed a verdict, in order
 }
 
-// newJudged returns a node with a budget of 50,000. The verdict on some work arrives when the engine has asked so many
-// times about it, or at the end of the work.
+// newJudged returns a node on which work counts as long above 50,000 steps. The verdict (keep or kill) arrives after
+// the engine has asked for it asks times, or when the work ends.
 func newJudged(t *testing.T, asks int, verdict func(s LongScript) Verdict) *judged {
 	n, left := &judged{node: newNode(t)}, 0
 	n.e.OnPause(64, func(bool) {})
@@ -76,7 +76,8 @@ var (
 
 func always(v Verdict) func(LongScript) Verdict { return func(LongScript) Verdict { return v } }
 
-// The result of a long command depends on its verdict, and not on when the verdict arrives (W2).
+// Nodes learn at different times whether a long command is kept or killed. The result must depend only on that verdict,
+// and not on when it arrives (invariant W2).
 func TestLongCommandResultIsIndependentOfVerdictTiming(t *testing.T) {
 	t.Parallel()
 	const killed, timedOut = "-" + string(errKilled), "-" + string(errTimeout)
@@ -127,7 +128,8 @@ func TestLongCommandResultIsIndependentOfVerdictTiming(t *testing.T) {
 	}
 }
 
-// Work that is cheap by itself adds up within an entry, and not across entries.
+// The costs of cheap commands add up within one log entry until they need a verdict. The sum starts at zero in each
+// entry.
 func TestMeteredWorkAccumulatesWithinAnEntry(t *testing.T) {
 	t.Parallel()
 	for _, command := range [][][]byte{args("SUNIONSTORE u s"), evalOf("for i = 1, 5000 do end")} {
@@ -165,7 +167,8 @@ func TestEntriesOfLevel4NeedNoVerdictOnCommands(t *testing.T) {
 	}
 }
 
-// A reply that is too long to be held back waits for the verdict, and is then complete.
+// While a command can still be killed, its reply is buffered. If the reply outgrows that buffer, the command waits for
+// its verdict, and a kept command then sends the complete reply.
 func TestLargeReplyWaitsForVerdictAndIsComplete(t *testing.T) {
 	t.Parallel()
 	for verdict, want := range map[Verdict]int{Keep: 3000, Kill: 0} {
@@ -186,7 +189,8 @@ func TestLargeReplyWaitsForVerdictAndIsComplete(t *testing.T) {
 	}
 }
 
-// The entry yields while a reply that was held back passes on to the client.
+// A long command's reply is buffered until the verdict. The entry must also yield while it copies that buffer to the
+// client.
 func TestHeldReplyYields(t *testing.T) {
 	t.Parallel()
 	n := newJudged(t, 1<<30, always(Keep))
@@ -216,7 +220,8 @@ func TestOnceCommandIsRetryableAfterKill(t *testing.T) {
 	n.want(once, ":3000")
 }
 
-// A read-only script cannot yield on the event loop, so one expensive command sends it through the log.
+// A read-only script cannot yield on the event loop, so a script that calls an expensive command must run through the
+// log.
 func TestExpensiveReadOnlyScriptGoesThroughLog(t *testing.T) {
 	t.Parallel()
 	n := newJudged(t, 0, always(Keep))
@@ -286,7 +291,8 @@ func TestVerdictEndsIndexMaintenance(t *testing.T) {
 	}
 }
 
-// A script pays for the indexes that follow its writes, because no verdict ends a script before its budget is spent.
+// The index updates that a script's writes cause must count against the script's budget, because a script cannot be
+// killed before it has spent that budget.
 func TestIndexUpdatesCountAgainstScriptBudget(t *testing.T) {
 	t.Parallel()
 	const script = "for i = 1, 50 do redis.call('hset', KEYS[1], 't', ARGV[1]) redis.call('del', KEYS[1]) end return 1"
@@ -353,7 +359,8 @@ func TestTransactionOfSlowFloatsCanBeKilled(t *testing.T) {
 	}
 }
 
-// Replicating a whole vector set builds a graph, which takes far longer than the command itself.
+// Sending a whole vector set to a Redis replica requires building its graph, which takes far longer than the command
+// itself. So the command must be killable during that build.
 func TestVerdictEndsGraphBuildForReplicas(t *testing.T) {
 	t.Parallel()
 	const never, older = 1 << 30, feature.ReplicaGraphPrice - 1
@@ -415,7 +422,7 @@ func TestInsertOfManyJSONElementsCanBeKilled(t *testing.T) {
 	for _, tt := range []struct{ level, arrays, values, wantLen int }{
 		{feature.JSONInsertPrice, 2, 1000, 1},
 		{feature.JSONInsertPrice, 1000, 2, 1},
-		{feature.JSONInsertPrice - 1, 2, 1000, 1001}, // An older log has no verdict on the command.
+		{feature.JSONInsertPrice - 1, 2, 1000, 1001}, // At the older level, the command cannot be killed.
 	} {
 		n := newJudged(t, 3, always(Kill))
 		n.atLevel(tt.level, "JSON.SET", "k", "$", "[[0]"+strings.Repeat(",[0]", tt.arrays-1)+"]")
@@ -424,7 +431,8 @@ func TestInsertOfManyJSONElementsCanBeKilled(t *testing.T) {
 	}
 }
 
-// A replica is disconnected before a write that needs a newer Redis, so an undone write must not count as such a write.
+// An old Redis replica is disconnected before a write that needs a newer Redis version. A write that was rolled back
+// must not have that effect.
 func TestKilledScriptDoesNotRaiseTheRedisVersionForReplicas(t *testing.T) {
 	t.Parallel()
 	n := newJudged(t, 0, always(Kill))

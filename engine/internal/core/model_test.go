@@ -12,13 +12,13 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// modelKey is a key of the plain model that the engine is held against.
+// modelKey is the value and the expiry time of a key in the reference model.
 type modelKey struct {
 	value    string
 	deadline int64
 }
 
-// model is the simplest database that could be right: a Go map.
+// model is a reference database that stores strings in a Go map.
 type model struct {
 	keys  map[string]modelKey
 	nowMs int64
@@ -121,8 +121,8 @@ func (m *model) do(a []string) string {
 	panic(a[0])
 }
 
-// TestRandomCommandsMatchMapModel runs random commands on the engine, stored and restored on
-// the way, and on a map. It needs no server to compare with.
+// Random commands run on a Go map and on the engine, which is restored from snapshots in between. The test needs no
+// redis-server.
 func TestRandomCommandsMatchMapModel(t *testing.T) {
 	r := testRand(t)
 	n := newNode(t)
@@ -156,7 +156,7 @@ func TestRandomCommandsMatchMapModel(t *testing.T) {
 		}
 		n.nowMs += int64(r.IntN(10))
 		m.nowMs = n.nowMs
-		n.apply() // moves the clock: reads judge by it
+		n.apply() // The empty entry advances the clock by which reads decide expiry.
 		m.expire()
 		var line [][]byte
 		for _, s := range a {

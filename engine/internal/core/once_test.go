@@ -17,10 +17,10 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// newSession begins a session of the default user.
+// newSession starts a ONCE session for the default user, and returns its ID.
 func (n *node) newSession() string {
 	n.t.Helper()
-	n.want("SET before x", "+OK") // raises the level
+	n.want("SET before x", "+OK") // This write raises the feature level.
 	reply := n.do(OnceArgs(args("ONCE NEW"), "default", 2))
 	id := strings.TrimSpace(strings.TrimPrefix(reply, "$30\r\n"))
 	if fault := CheckOnce(args("ONCE "+id+" 1 GET a"), "default"); fault != "" {
@@ -29,7 +29,7 @@ func (n *node) newSession() string {
 	return id
 }
 
-// once runs a command with a number of a session.
+// once runs a command inside ONCE, with the given session and sequence number.
 func (n *node) once(session string, number int, line string) string {
 	n.t.Helper()
 	return n.do(OnceArgs(append(args(fmt.Sprintf("ONCE %s %d", session, number)), args(line)...), "default", 2))
@@ -55,7 +55,7 @@ func TestOnceGivesTheFirstReply(t *testing.T) {
 		{"BLPOP none 0", "*-1"},
 		{"HGETALL none", "*0"},
 		{"LOCK guard 1000 BLOCK 0", ":1700000007000000"},
-		// a session keeps such commands from the log
+		// The engine does not know SELECT, because a client session never puts it in the log.
 		{"SELECT 1", "-ERR unknown command 'SELECT', with args beginning with: '1' "},
 	} {
 		for range 2 {
@@ -73,7 +73,7 @@ func TestOnceGivesTheFirstReply(t *testing.T) {
 	again.want("GET a", "$1 2")
 }
 
-// restored returns a node that goes on from a snapshot.
+// restored returns a new node that is restored from a snapshot of n.
 func restored(t *testing.T, n *node) *node {
 	t.Helper()
 	first := snapshotOf(t, n.e)
@@ -115,7 +115,8 @@ func TestOnceSessionIsForOneUser(t *testing.T) {
 	}
 }
 
-// The oldest replies go first. What may have run does not run again.
+// When the window of stored replies is full, ONCE drops the oldest ones. A retry whose reply was dropped gets an error,
+// and must not run again.
 func TestOnceEvictsOldestRepliesWithoutRerunning(t *testing.T) {
 	n := newNode(t)
 	n.e.opt.onceWindow = onceWindow{3, 2 * onceReplyMax}
@@ -145,7 +146,8 @@ func TestOnceEvictsOldestRepliesWithoutRerunning(t *testing.T) {
 	}
 }
 
-// A session that nothing is known of any more has ended, and later ones have not.
+// When ONCE tracks too many sessions, it forgets the oldest. A forgotten session must count as ended, while newer
+// sessions stay valid.
 func TestForgottenOnceSessionCountsAsEnded(t *testing.T) {
 	e := New(Options{})
 	id := func(i int) sessionID { return newSessionID(int64(i), 1) }
@@ -163,7 +165,7 @@ func TestForgottenOnceSessionCountsAsEnded(t *testing.T) {
 	}
 }
 
-// What was refused or undone leaves its number free.
+// A command that was refused or rolled back does not use up its sequence number, so a retry runs the command.
 func TestOnceDoesNotRecordRefusedOrUndoneCalls(t *testing.T) {
 	n := newNode(t)
 	s := n.newSession()
@@ -213,7 +215,8 @@ func TestOnceDoesNotRecordRefusedOrUndoneCalls(t *testing.T) {
 	}
 }
 
-// From level 4 on, so does a script that does not begin, or that may not write.
+// From level 4 on, a script that could not start, or whose write was refused, does not use up its sequence number, so a
+// retry runs the script.
 func TestOnceDoesNotCacheScriptRejection(t *testing.T) {
 	const body = "return(redis.call('INCR','a'))"
 	const library = "#!lua name=lib\nredis.register_function('f', function() return redis.call('INCR', 'a') end)"
@@ -269,7 +272,7 @@ func TestOnceDoesNotCacheScriptRejection(t *testing.T) {
 	}
 }
 
-// A script that fails by itself has run.
+// A script that returns its own error has run, even if the error looks like a refusal. A retry must not run it again.
 func TestOnceCachesScriptRuntimeError(t *testing.T) {
 	n := newNode(t)
 	s := n.newSession()
@@ -289,13 +292,13 @@ func TestOnceDeduplicatesTransactions(t *testing.T) {
 	if got := n.exec(watch, begin, Queued{0, args("INCR a")}); got != "*-1" {
 		t.Errorf("with a key that has changed: %q", got)
 	}
-	n.e.source.protected = true // as while the cluster follows a source
+	n.e.source.protected = true // Refuse writes, as a replica of a Redis primary does.
 	if got := n.exec(nil, begin,
 		Queued{0, args("INCR a")}); got != "-EXECABORT Transaction discarded because of: "+string(ErrReadOnly) {
 		t.Errorf("at a replica: %q", got)
 	}
 	n.e.source.protected = false
-	for range 2 { // looked up before WATCH is judged
+	for range 2 { // A retry gets the stored reply, because ONCE is looked up before WATCH is checked.
 		watch = []Watch{{0, []byte("a"), n.e.Applied()}}
 		for range 2 {
 			if got := n.exec(watch, begin, Queued{0, args("INCR a")},
@@ -310,7 +313,8 @@ func TestOnceDeduplicatesTransactions(t *testing.T) {
 	n.want("GET a", "$1 2")
 }
 
-// Snapshots have the hash of each call, so it must stay that of the streamed pieces, at every size.
+// Snapshots store the hash of each ONCE call. For arguments of every size, the hash must therefore equal the XXH3 of
+// the same bytes written piece by piece.
 func TestCommandHashIsStable(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	var h oncelog.Hasher
@@ -345,14 +349,15 @@ func TestSessionTextIsStable(t *testing.T) {
 		if got := OnceArgs(args("ONCE "+strings.ToUpper(text)+"2 1"), user, 3)[1]; string(got) != text+"3" {
 			t.Errorf("the log gets %q for %q", got, text)
 		}
-		// In lower case, these letters take fewer bytes.
+		// The Kelvin sign U+212A takes fewer bytes in lower case.
 		if fault := CheckOnce(args("ONCE "+text[:sessionDigits]+"\u212a\u212a00 1"), user); fault != errNoSession {
 			t.Errorf("a checksum that is not ASCII: %q", fault)
 		}
 	}
 }
 
-// The calls are written and counted as a keyspace with the same content is: that is their format.
+// The snapshot format of ONCE calls is that of a keyspace. Their bytes and their accounted memory must equal those of a
+// keyspace with the same records.
 func TestOnceCallsAreStoredAsAKeyspace(t *testing.T) {
 	r := rand.New(rand.NewPCG(3, 4))
 	e, space := New(Options{}), keyspace.New([4]uint64{1, 2, 3, 4})
@@ -380,7 +385,8 @@ func TestOnceCallsAreStoredAsAKeyspace(t *testing.T) {
 	}
 }
 
-// A snapshot has the losses of a session that were not stored yet.
+// ONCE remembers for each session which replies it has dropped. A snapshot must include the latest drops, which are not
+// yet stored with the others.
 func TestOnceLossesSurviveASnapshot(t *testing.T) {
 	n := newNode(t)
 	a, b := n.newSession(), n.newSession()

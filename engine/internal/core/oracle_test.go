@@ -22,7 +22,7 @@ type oracle struct {
 	in   *bufio.Reader
 }
 
-// newOracle starts a redis-server for the test, or skips where there is none.
+// newOracle starts a redis-server for the test. It skips the test if redis-server is not installed.
 func newOracle(t testing.TB, proto int) *oracle {
 	t.Helper()
 	conn, err := redistest.Start(t)()
@@ -65,11 +65,11 @@ func (o *oracle) receive() string {
 	return b.String()
 }
 
-// tree is a parsed answer.
+// tree is a parsed RESP reply.
 type tree struct {
 	kind byte
 	text string
-	sub  []string // rendered elements; of a map: pairs
+	sub  []string // the elements as text; for a map, the key-value pairs
 }
 
 func (t tree) String() string {
@@ -79,8 +79,8 @@ func (t tree) String() string {
 	return fmt.Sprintf("%c[\n %s\n]", t.kind, strings.ReplaceAll(strings.Join(t.sub, "\n"), "\n", "\n "))
 }
 
-// readReply parses one answer, byte by byte so that r is not read too far.
-// The elements of the kinds of aggregates in sorted are put into order.
+// readReply parses one RESP reply, byte by byte so that it reads nothing beyond the reply. It sorts the elements of
+// each aggregate whose type byte is in sorted.
 func readReply(r io.Reader, sorted string) (tree, error) {
 	line, err := readLine(r)
 	if err != nil {
@@ -138,8 +138,7 @@ func readLine(r io.Reader) (string, error) {
 	}
 }
 
-// sortReply puts the elements of the outermost aggregate in order, in groups
-// of some.
+// sortReply sorts the elements of the outermost aggregate of a reply, keeping each run of group elements together.
 func sortReply(reply string, group int) string {
 	if reply == "" || !strings.ContainsRune("*~%", rune(reply[0])) {
 		return reply

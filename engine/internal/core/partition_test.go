@@ -31,7 +31,7 @@ func (n *node) divide(keys int) {
 	n.apply()
 }
 
-// leavesPart leaves the part with a key to another shard.
+// leavesPart hands the slot range that contains key over to another shard, and returns the range's number.
 func (n *node) leavesPart(key string) (part int) {
 	n.t.Helper()
 	part = PartOf(SlotOf([]byte(key)))
@@ -41,15 +41,15 @@ func (n *node) leavesPart(key string) (part int) {
 	return part
 }
 
-// Commands with keys of one slot do the same in a cut database as in a whole one, whether their keys are in their parts
-// or not.
+// A command whose keys share a hash slot must behave the same in a partitioned database as in an unpartitioned one,
+// whether or not the keys have been moved into their slot ranges yet.
 func TestSplitDatabaseBehavesLikeUnsplitDatabase(t *testing.T) {
 	rnd, key := testRand(t), regexp.MustCompile(`^k\d$`)
 	var all []*Command
 	for _, c := range Commands() {
-		// these make values of hundreds of megabytes
+		// Bitmap commands and SETRANGE are left out, because they can create values of hundreds of megabytes.
 		if c.Do != nil && len(c.Keys) > 0 && c.Name != "setrange" && c.Flags&CatBitmap == 0 &&
-			c.Name != "foxtail|changes" { // not in a cut one
+			c.Name != "foxtail|changes" { // A partitioned database has no change streams.
 			all = append(all, c)
 		}
 	}
@@ -67,7 +67,8 @@ func TestSplitDatabaseBehavesLikeUnsplitDatabase(t *testing.T) {
 				whole.apply()
 			}
 			c := all[rnd.IntN(len(all))]
-			if i < 100 && c.Flags&Blocking != 0 { // it would begin anew in the cut one
+			// Partitioning would end the blocked call in only one of the engines.
+			if i < 100 && c.Flags&Blocking != 0 {
 				continue
 			}
 			a := randomArgs(rnd, c)
@@ -102,7 +103,8 @@ func TestSplitDatabaseBehavesLikeUnsplitDatabase(t *testing.T) {
 	}
 }
 
-// What is for all keys of database 0 finds them in their parts, and in the undivided rest.
+// Commands on all of database 0 must find both the keys that are already in their slot ranges, and the keys that
+// partitioning has not reached yet.
 func TestDatabaseWideCommandsSeeAllPartitions(t *testing.T) {
 	n := newNode(t)
 	want := map[string]bool{}
@@ -169,14 +171,15 @@ func TestDatabaseWideCommandsSeeAllPartitions(t *testing.T) {
 	if got := ScanPart([]byte(elsewhereAt)); got != part {
 		t.Errorf("the scan is in part %d, want %d", got, part)
 	}
-	n.wantIn(0, "FLUSHDB", elsewhere) // the part may not have arrived
+	n.wantIn(0, "FLUSHDB", elsewhere) // The slot range may not have arrived at the other shard yet.
 	n.batch.Forget(uint64(part), part)
 	n.apply()
 	n.wantIn(0, "FLUSHDB", "+OK")
 	n.wantIn(0, "DBSIZE", ":0")
 }
 
-// Programs must do with the keys of one slot at a time, wherever the parts are.
+// Once database 0 is partitioned, a command, transaction or script may use only keys of one hash slot, even if all slot
+// ranges are on the same shard.
 func TestPartitionedDatabaseRejectsCrossSlotAccess(t *testing.T) {
 	n := newNode(t)
 	n.wantIn(0, "MSET a 1 b 2 {a}2 3", "+OK")
@@ -253,7 +256,8 @@ func TestPartitionedDatabaseRejectsCrossSlotAccess(t *testing.T) {
 	}
 }
 
-// A transaction sees whether a watched key changes while its database is cut, wherever the key is then.
+// WATCH must detect a change of its key during partitioning, whether or not the key has been moved into its slot range
+// yet.
 func TestWatchDetectsWritesDuringPartitioning(t *testing.T) {
 	for _, change := range []string{"SET a 2", "DEL a", "PEXPIREAT a 1", ""} {
 		n := newNode(t)
@@ -272,7 +276,7 @@ func TestWatchDetectsWritesDuringPartitioning(t *testing.T) {
 	}
 }
 
-// The parts of a database that was never cut are where that is.
+// If database 0 was never partitioned, a shard owns all its slot ranges exactly if the shard owns the database.
 func TestUnpartitionedDatabaseKeepsAllPartsOnItsShard(t *testing.T) {
 	for _, away := range []bool{false, true} {
 		option := DefaultOptions()
@@ -284,7 +288,8 @@ func TestUnpartitionedDatabaseKeepsAllPartsOnItsShard(t *testing.T) {
 	}
 }
 
-// A shard gets a part of the database that it had before. Of what that had then, it keeps nothing.
+// A shard gives away all of database 0, and later receives one slot range of it. The shard must not keep any of its old
+// keys.
 func TestReturningPartitionHasNoStaleKeys(t *testing.T) {
 	n := newNode(t)
 	n.wantIn(0, "SET a old", "+OK")

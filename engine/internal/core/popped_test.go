@@ -25,13 +25,13 @@ func newQueueCrowd(t testing.TB) *queueCrowd {
 
 func (c *queueCrowd) listen() { c.e.OnPop(func(p Pop) { c.pops = append(c.pops, p) }) }
 
-// wait applies an empty entry after the given time.
+// wait advances the clock by ms, and applies an empty entry.
 func (c *queueCrowd) wait(ms int64) {
 	c.nowMs += ms
 	c.apply(0)
 }
 
-// holds checks the reply of a command, without the framing of the protocol.
+// holds runs a command, and compares the words of its reply, without RESP framing, with want.
 func (c *queueCrowd) holds(line, want string) {
 	c.t.Helper()
 	var words []string

@@ -9,8 +9,8 @@ import (
 	"weak"
 )
 
-// Commands are decoded and looked ahead of in runs; whatever else stands
-// between them, each runs in its place and for its own user.
+// The engine decodes and prefetches commands in groups. Each command must still run in order and as its own user,
+// whichever other operations lie between the commands.
 func TestPrefetchPreservesCommandOrderAndUser(t *testing.T) {
 	var b BatchWriter
 	for i := range 3*PrefetchMax + 5 {
@@ -47,7 +47,7 @@ func TestPrefetchPreservesCommandOrderAndUser(t *testing.T) {
 	}
 }
 
-// Where a command can't be decoded, those before it have run, as ever.
+// The engine decodes commands ahead of running them. If one cannot be decoded, the earlier commands must still run.
 func TestCommandsBeforeUndecodableCommandAreApplied(t *testing.T) {
 	var b BatchWriter
 	for range 5 {
@@ -62,7 +62,7 @@ func TestCommandsBeforeUndecodableCommandAreApplied(t *testing.T) {
 	}
 }
 
-// The memory of a database is free after FLUSHALL, also if no command comes after it.
+// The prefetcher must not keep a database's memory alive after FLUSHALL, even if no further command follows.
 func TestFlushedDatabaseIsFreed(t *testing.T) {
 	n := newNode(t)
 	for i := range 20 {
@@ -95,7 +95,7 @@ func TestPrefetchSpansScriptsTransactionsAndCommands(t *testing.T) {
 	if got := bytes.Join(p.keys, nil); string(got) != "abcde" {
 		t.Errorf("the prefetched keys are %q, want a to e", p.keys)
 	}
-	// Looking ahead must leave the reader as it is, also if the entry is cut off.
+	// Prefetching must not advance the reader, even if the entry is truncated.
 	for size := 1; size <= b.Size(); size++ {
 		r = batchReader{data: b.Bytes()[:size], pos: 1}
 		p.loadAhead(&r, 1, 0)

@@ -15,7 +15,7 @@ import (
 
 var seed = flag.Uint64("seed", 0, "seed of the random tests; 0: by the time")
 
-// repeats returns how often a test repeats itself: many times in the slow tier.
+// repeats returns the number of iterations for a test: many with TEST_LONG=1, and few otherwise.
 func repeats(few, many int) int {
 	if testmain.IsLong() {
 		return many
@@ -23,7 +23,7 @@ func repeats(few, many int) int {
 	return few
 }
 
-// testRand is a generator whose seed the test's output tells.
+// testRand returns a random generator, and logs its seed so that a failure can be reproduced.
 func testRand(t testing.TB) *rand.Rand {
 	s := *seed
 	if s == 0 {
@@ -33,7 +33,7 @@ func testRand(t testing.TB) *rand.Rand {
 	return rand.New(rand.NewPCG(s, 0))
 }
 
-// words are arguments that commands trip over.
+// words lists argument values that are edge cases for commands.
 var words = []string{
 	"", "0", "1", "-1", "2", "3", "5", "10", "15", "16", "100", "-3", "+1", "01", "-0", " 1", "1 ", "1.5", "3.0e3",
 	"-2.75", "0x10",
@@ -46,7 +46,7 @@ var words = []string{
 	"123456789012345678901234567890.123",
 }
 
-// tokens are the options of all commands, from the table's own syntax.
+// tokens appends the option keywords of a command's syntax to the slice to.
 func tokens(as []cmdsyntax.Arg, to []string) []string {
 	for i := range as {
 		if as[i].Token != "" {
@@ -57,8 +57,8 @@ func tokens(as []cmdsyntax.Arg, to []string) []string {
 	return to
 }
 
-// randomArgs makes arguments for a command, mostly of the right number and
-// kind, over few keys so that commands meet.
+// randomArgs returns random arguments for a command, mostly of the right number and type. It uses few key names, so
+// that commands often work on the same keys.
 func randomArgs(r *rand.Rand, c *Command) [][]byte {
 	var a [][]byte
 	add := func(s string) { a = append(a, []byte(s)) }
@@ -100,7 +100,8 @@ func randomArgs(r *rand.Rand, c *Command) [][]byte {
 		default:
 			word := words[r.IntN(len(words))]
 			if word == "1700000000" && c.Flags&CatBitmap != 0 && !testmain.IsLong() {
-				word = "1700000" // the other offset makes a string of 200 MB, which takes seconds to compare
+				// The larger bit offset would create a string of 200 MB, which takes seconds to compare.
+				word = "1700000"
 			}
 			add(word)
 		}
@@ -108,8 +109,8 @@ func randomArgs(r *rand.Rand, c *Command) [][]byte {
 	return a
 }
 
-// bySyntax makes arguments as the syntax asks for them, with few different values: words by chance seldom make
-// something like MEMBERS 1 a.
+// bySyntax generates arguments that follow a command's syntax, from a small set of values. Purely random words would
+// rarely form a valid clause such as MEMBERS 1 a.
 func bySyntax(r *rand.Rand, as []cmdsyntax.Arg, add func(string)) {
 	for _, a := range as {
 		if a.Optional && r.IntN(2) == 0 {
@@ -126,7 +127,7 @@ func bySyntax(r *rand.Rand, as []cmdsyntax.Arg, add func(string)) {
 			bySyntax(r, a.Args, add)
 		case a.Type == "key":
 			add("k" + strconv.Itoa(r.IntN(5)))
-		case strings.HasPrefix(a.Name, "num"): // what it counts follows once
+		case strings.HasPrefix(a.Name, "num"): // This argument is a count, and exactly one item follows it.
 			add("1")
 		case a.Name == "fieldset-name":
 			add(string(fieldset.Encode([][]byte{[]byte("1")})))

@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// follow makes the node follow a source with a full copy that has these commands, at offset 1000 of the stream "id".
+// follow makes the node a replica of a Redis primary. The full synchronization consists of the given commands, and ends
+// at offset 1000 of the replication ID "id".
 func (n *node) follow(commands ...string) {
 	n.t.Helper()
 	n.batch.Follow("redis", 6379)
@@ -26,7 +27,7 @@ func (n *node) follow(commands ...string) {
 	}
 }
 
-// source applies commands of the stream.
+// source applies commands from the primary's replication stream, which lie between the offsets before and after.
 func (n *node) source(before, after int64, commands ...string) {
 	n.t.Helper()
 	n.batch.FromSource()
@@ -41,12 +42,14 @@ func (n *node) leave() {
 	n.t.Helper()
 	n.batch.Follow("", 0)
 	n.apply()
-	n.want("SET a refused", "-"+string(ErrReadOnly)) // what was received is still applied
+	// Writes stay refused until the commands already received from the primary have been applied.
+	n.want("SET a refused", "-"+string(ErrReadOnly))
 	n.batch.EndFollowing(n.e.Following().Began)
 	n.apply()
 }
 
-// TestReplicaRejectsClientWrites: clients read, and their writes are refused in whatever form they come.
+// A replica of a Redis primary serves reads, but refuses writes from clients in every form, including scripts and
+// blocking commands.
 func TestReplicaRejectsClientWrites(t *testing.T) {
 	n := newNode(t)
 	n.want("SET old 1", "+OK")
@@ -76,7 +79,8 @@ func TestReplicaRejectsClientWrites(t *testing.T) {
 	}
 }
 
-// An entry of the last connection may be applied after the source has offered a new stream from an earlier offset.
+// An entry from the previous connection can advance the offset after the primary has announced a new replication ID for
+// an earlier offset. The new ID must then be ignored.
 func TestNewIDIsForOneOffset(t *testing.T) {
 	n := newNode(t)
 	n.follow("SET a 0")
@@ -96,14 +100,14 @@ func TestNewIDIsForOneOffset(t *testing.T) {
 	}
 }
 
-// TestDuplicateAndStaleReplicationEntriesAreIgnored: entries that come again, too late, or from a leader that has
-// another copy have no effect.
+// An entry with commands from the Redis primary has no effect if it is a duplicate, comes too late, or belongs to
+// another full synchronization.
 func TestDuplicateAndStaleReplicationEntriesAreIgnored(t *testing.T) {
 	n := newNode(t)
 	n.follow("SET a 0")
 	old := n.e.Following().Began
 	n.source(1000, 1100, "INCR a")
-	n.source(1000, 1100, "INCR a") // of unknown outcome, and proposed again
+	n.source(1000, 1100, "INCR a") // The leader did not learn the outcome, and proposes the entry again.
 	n.source(1000, 1150, "INCR a", "INCR a")
 	n.source(1150, 1200, "INCR a")
 	n.want("GET a", "$1 1")
@@ -113,7 +117,7 @@ func TestDuplicateAndStaleReplicationEntriesAreIgnored(t *testing.T) {
 		t.Fatalf("with a new ID: %+v", f)
 	}
 	n.batch.FromSource()
-	n.batch.Leads(old, 1100, 1200, 0) // the same offset of another stream
+	n.batch.Leads(old, 1100, 1200, 0) // The offset matches, but belongs to the previous replication stream.
 	n.batch.Command(0, args("INCR a"))
 	n.apply()
 	n.want("GET a", "$1 1")
@@ -125,7 +129,7 @@ func TestDuplicateAndStaleReplicationEntriesAreIgnored(t *testing.T) {
 	n.want("GET a", "-"+string(ErrCopying))
 	n.want("SET a 1", "-"+string(ErrReadOnly))
 	began := n.e.Following().Began
-	n.batch.BeginCopy(began) // the next leader begins it anew
+	n.batch.BeginCopy(began) // The next leader restarts the full synchronization.
 	n.apply()
 	n.batch.FromSource()
 	n.batch.Leads(began, 0, 1, 0)
@@ -136,7 +140,8 @@ func TestDuplicateAndStaleReplicationEntriesAreIgnored(t *testing.T) {
 	n.want("EXISTS a", ":0")
 }
 
-// TestLateDeadlinesOfFields: a Valkey has later ones than there are here.
+// A Valkey primary allows later expiry times for hash fields than Foxtail can store, so the replica caps them at 2^46-1
+// ms.
 func TestLateDeadlinesOfFields(t *testing.T) {
 	n := newNode(t)
 	n.follow("HSET h a 1 b 2 c 3", "HPEXPIREAT h 9223372036854775807 FIELDS 1 a",
@@ -144,12 +149,12 @@ func TestLateDeadlinesOfFields(t *testing.T) {
 	n.want("HPEXPIRETIME h FIELDS 3 a b c", "*3 :70368744177663 :70368744177663 :-1")
 }
 
-// TestReplicaLeavesExpiryToPrimary: clients don't see a key or field past its deadline, the source's commands do, and
-// nothing is removed before the source says so, or is left.
+// On a replica, an expired key or field is hidden from clients but visible to the primary's commands. It is removed
+// only when the primary deletes it, or when replication ends.
 func TestReplicaLeavesExpiryToPrimary(t *testing.T) {
 	n := newNode(t)
 	n.batch.Command(0, args("SET x 1"))
-	n.batch.SetSettings(nil) // fields that expire are of level 2
+	n.batch.SetSettings(nil) // Expiring hash fields need feature level 2.
 	n.apply()
 	n.follow("SET kept 1 PX 1000", "SET gone 1 PX 1000", "SET later 1 PX 5000", "HSET h f 1 g 2 i 3",
 		"HPEXPIRE h 1000 FIELDS 2 f g")
@@ -185,8 +190,7 @@ func TestReplicaLeavesExpiryToPrimary(t *testing.T) {
 	n.want("HLEN h", ":2")
 }
 
-// TestReplicaAcceptsXtrimRewrittenByRedis: Redis sends the result of XTRIM s MAXLEN ~ 1 LIMIT 5 in a form that it
-// refuses from clients.
+// Redis replicates XTRIM s MAXLEN ~ 1 LIMIT 5 in a form that it refuses from clients.
 func TestReplicaAcceptsXtrimRewrittenByRedis(t *testing.T) {
 	n := newNode(t)
 	n.follow("XADD s 1-0 f v", "XADD s 2-0 f v")
@@ -196,7 +200,8 @@ func TestReplicaAcceptsXtrimRewrittenByRedis(t *testing.T) {
 	n.want("XTRIM s MAXLEN = 1 LIMIT 5", "-ERR syntax error, LIMIT cannot be used without the special ~ option")
 }
 
-// TestFailedReplicatedCommandStopsReplication: a command that fails here ends the copying, with all that was there.
+// If a command from the primary fails, replication stops at that command, and the data replicated so far stays
+// readable.
 func TestFailedReplicatedCommandStopsReplication(t *testing.T) {
 	n := newNode(t)
 	n.follow("SET a 1")
@@ -207,14 +212,15 @@ func TestFailedReplicatedCommandStopsReplication(t *testing.T) {
 	n.source(1100, 1200, "SET a 2")
 	n.want("GET a", "$1 1")
 	n.want("GET b", "$1 1")
-	n.batch.Follow("redis", 6379) // tries again, with a full copy
+	n.batch.Follow("redis", 6379) // REPLICAOF retries with a full synchronization.
 	n.apply()
 	if f := n.e.Following(); f.Fault != "" || f.ID != "" {
 		t.Fatalf("after REPLICAOF: %+v", f)
 	}
 }
 
-// TestReplicationStateSurvivesSnapshot: a node that is filled goes on as the others.
+// In every phase of replication from a Redis primary, a node that is restored from a snapshot must have the same state
+// as the others.
 func TestReplicationStateSurvivesSnapshot(t *testing.T) {
 	n := newNode(t)
 	for _, step := range []func(){
@@ -235,7 +241,7 @@ func TestReplicationStateSurvivesSnapshot(t *testing.T) {
 	}
 }
 
-// TestReplicatedPublishReachesSubscribers: the subscribers of all nodes get what is published at the source.
+// A message that is published at the Redis primary must reach the subscribers on every node.
 func TestReplicatedPublishReachesSubscribers(t *testing.T) {
 	n := newNode(t)
 	n.follow()
@@ -252,7 +258,7 @@ func TestReplicatedPublishReachesSubscribers(t *testing.T) {
 	}
 }
 
-// TestChangesDescribesReplicatedWrites: the log of a cluster that follows a source can be read.
+// Changes must be able to decode the log of a cluster that replicates a Redis primary.
 func TestChangesDescribesReplicatedWrites(t *testing.T) {
 	n := newNode(t)
 	n.follow("SET a 1")
@@ -276,7 +282,7 @@ func TestChangesDescribesReplicatedWrites(t *testing.T) {
 	}
 }
 
-// TestDetachedReplicaAcceptsWrites: a state that is restored elsewhere takes writes.
+// A replica's backup that is restored into a new cluster no longer replicates the primary, so it accepts writes.
 func TestDetachedReplicaAcceptsWrites(t *testing.T) {
 	n := newNode(t)
 	n.follow("SET a 1")
@@ -284,7 +290,8 @@ func TestDetachedReplicaAcceptsWrites(t *testing.T) {
 	n.want("INCR a", ":2")
 }
 
-// A power cut takes back no change of the source, and no step of a move, whatever appendfsync says.
+// A power failure must not undo a REPLICAOF or a step of a database move, so those entries are fsynced whatever
+// appendfsync says.
 func TestSourceChangesAndMoveStepsForceFsync(t *testing.T) {
 	for name, c := range map[string]struct {
 		fill func(b *BatchWriter)
@@ -327,7 +334,8 @@ func TestInternalRedisIndexCommandsAreTranslated(t *testing.T) {
 	}
 }
 
-// The source has indexes that its copy has not brought.
+// The primary may have search indexes that the full synchronization did not transfer. Commands on such an index must
+// not stop replication.
 func TestSourceChangesUnknownIndex(t *testing.T) {
 	n := newNode(t)
 	n.follow("SET a 1")

@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// From level 5 on, the feed stays about as large as the request and the data. Older logs keep their feed to the byte.
+// From level 5 on, the replication stream of a command stays about as large as the request and its data. Older levels
+// must produce exactly the same bytes as before.
 func TestFeedDoesNotMultiplyNamesOrValues(t *testing.T) {
 	const repeats = 400
 	long, fields := strings.Repeat("k", 16<<10), ""

@@ -2,7 +2,8 @@ package core
 
 import "testing"
 
-// A shard may ask for any offset. Only the boundaries of operations are accepted, and no offset causes a panic.
+// Another shard may ask to resume the replication stream at any offset. Only offsets between operations are accepted,
+// and no offset may cause a panic.
 func TestFeedResumesOnlyAtBoundaries(t *testing.T) {
 	const set = "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n"
 	var log FeedLog

@@ -16,7 +16,7 @@ func vectorSetIn(n *node, key string) *value.VectorSet {
 
 func TestVectorSetIsRestored(t *testing.T) {
 	n := newNode(t)
-	n.want("SET first 1", "+OK") // raises the level
+	n.want("SET first 1", "+OK") // This write raises the feature level.
 	for i := range 50 {
 		n.do(args(fmt.Sprintf(`VADD k VALUES 2 1 %d e%d SETATTR {"n":%d}`, i, i, i)))
 	}
@@ -65,7 +65,8 @@ func TestFeedFlagsCommandsThatNeedVectorSets(t *testing.T) {
 	}
 }
 
-// A feed that only other shards read spares the work for links.
+// A vector set in the replication stream needs its graph only for Redis replicas. A stream that only moves data to
+// another shard omits the graph, which is expensive to build.
 func TestOnlyFeedsForRedisHaveLinks(t *testing.T) {
 	for wish, links := range map[FeedWish]bool{FeedOn: true, FeedMove: false} {
 		n := newNode(t)
@@ -81,10 +82,11 @@ func TestOnlyFeedsForRedisHaveLinks(t *testing.T) {
 	}
 }
 
-// A document has the form of Redis' module: its type, encoding 3, one string and the end.
+// A JSON document is dumped in the format of the RedisJSON module: the module type, encoding version 3, one string, and
+// the end marker.
 func TestDocumentIsDumpedForRedis(t *testing.T) {
 	n := newNode(t)
-	n.want("SET first 1", "+OK") // raises the level
+	n.want("SET first 1", "+OK") // This write raises the feature level.
 	n.want(`JSON.SET k $ {"a":1.50}`, "+OK")
 	rec, _ := n.e.data.dbs[0].space.Get([]byte("k"))
 	payload := string(value.AppendRDB(nil, rec))
@@ -125,7 +127,7 @@ func TestFeedFlagsCommandsThatNeedJSONModule(t *testing.T) {
 
 func TestChangeStreamHasDocuments(t *testing.T) {
 	n := newNode(t)
-	n.want("SET first 1", "+OK") // raises the level
+	n.want("SET first 1", "+OK") // This write raises the feature level.
 	n.do(args("FOXTAIL CHANGES c MATCH k"))
 	n.want(`JSON.SET k $ {"a":1}`, "+OK")
 	n.do(args("JSON.NUMINCRBY k $.a 1"))

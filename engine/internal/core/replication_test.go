@@ -20,8 +20,9 @@ import (
 	"github.com/laurocaetano/foxtail/engine/transcript"
 )
 
-// A replica that runs the commands of the feed has the same data after each step of each session. Its clock stands
-// still, so that relative times would show; but for streams, which keep the time at which each node saw a consumer.
+// After each step of each session script, a replica that applies the replication stream must have the primary's data.
+// The replica's clock stands still, which reveals relative expiry times in the stream. Scripts with streams use the
+// primary's clock, because each node records when it last saw a consumer.
 func TestReplicaMatchesPrimaryAfterSessionScripts(t *testing.T) {
 	t.Parallel()
 	for _, f := range sessiontest.Files(t, "../../testdata") {
@@ -39,7 +40,7 @@ func TestReplicaMatchesPrimaryAfterSessionScripts(t *testing.T) {
 	}
 }
 
-// The same with random commands, of all kinds and on few keys.
+// The commands are random writes of all types, on few keys so that they interact.
 func TestReplicaMatchesPrimaryAfterRandomCommands(t *testing.T) {
 	t.Parallel()
 	rnd, writes := core.TestRand(t), []*engine.Command(nil)
@@ -55,9 +56,9 @@ func TestReplicaMatchesPrimaryAfterRandomCommands(t *testing.T) {
 		}
 		r := &replica{e: engine.New(engine.DefaultOptions()), sameClock: true}
 		var done []string
-		for client := range 300 { // a new one each time, as the last may be blocked
+		for client := range 300 { // Each command uses a new client, because the previous client may be blocked.
 			args := core.RandomArgs(rnd, writes[rnd.IntN(len(writes))])
-			if client%20 == 1 { // a stream of all changes
+			if client%20 == 1 { // Sometimes create a change stream.
 				args = bytes.Fields(fmt.Appendf(nil, "FOXTAIL CHANGES k%d MATCH k* MAXLEN 100", rnd.IntN(5)))
 			}
 			done = append(done, fmt.Sprintf("%.200q", args))
@@ -77,8 +78,8 @@ func TestReplicaMatchesPrimaryAfterRandomCommands(t *testing.T) {
 	}
 }
 
-// A replica sees members that are past their deadline, until the feed removes them. That comes before each write that
-// reads them, also while entries lag behind with it.
+// A Redis replica sees expired set members until the replication stream removes them. The removal must precede every
+// write that reads those members, even if background expiry lags behind.
 func TestFeedRemovesExpiredMembersBeforeWrites(t *testing.T) {
 	e, r := engine.New(engine.DefaultOptions()), &replica{e: engine.New(engine.DefaultOptions())}
 	apply := func(unixMs int64, lines ...string) {
@@ -113,8 +114,9 @@ func TestFeedRemovesExpiredMembersBeforeWrites(t *testing.T) {
 	}
 }
 
-// Entries may be lost for ever, with everysec or when most nodes are gone. A replica that has them does not go on with
-// what came instead, and one that has not does. Nor does either at a cluster that was made of a backup.
+// Log entries can be lost with appendfsync everysec, or when a majority of the nodes is lost. A Redis replica that
+// received the lost entries must not resume partially, but one that did not receive them may. No replica may resume at
+// a cluster that was restored from a backup.
 func TestReplicaWithLostEntriesCannotResume(t *testing.T) {
 	at := uint64(0)
 	apply := func(e *engine.Engine, term uint64, fill func(*engine.BatchWriter)) (id string, end int64) {
@@ -142,7 +144,8 @@ func TestReplicaWithLostEntriesCannotResume(t *testing.T) {
 	_, end := apply(lost, 1, set("lost"))
 	at--
 	apply(left, 2, set("came instead, and is longer"))
-	if left, err = sessiontest.Reopen(left); err != nil { // the snapshot knows the former IDs, and no former bytes
+	// A snapshot has the former replication IDs, but not the bytes of the stream.
+	if left, err = sessiontest.Reopen(left); err != nil {
 		t.Fatal(err)
 	}
 	next, last := apply(left, 2, set("next"))
@@ -167,7 +170,7 @@ func TestReplicaWithLostEntriesCannotResume(t *testing.T) {
 	}
 }
 
-// replica runs the commands of a feed.
+// replica imitates a Redis replica: it applies a replication stream to its own engine.
 type replica struct {
 	e      *engine.Engine
 	offset int64
@@ -196,7 +199,7 @@ func (r *replica) follow(master *engine.Engine) error {
 		}
 		switch r.last = string(bytes.Join(args, []byte(" "))); args[0][0] {
 		case 'M', 'E':
-			if len(args) == 1 { // MULTI, EXEC
+			if len(args) == 1 { // Skip MULTI and EXEC.
 				continue
 			}
 		}
@@ -210,7 +213,8 @@ func (r *replica) follow(master *engine.Engine) error {
 		if r.sameClock {
 			entry.UnixMs = master.ClockMs()
 		}
-		core.ActAsReplica(r.e, strings.HasPrefix(r.last, "XADD ")) // a client cannot give IDMP with an ID
+		// Only a primary may combine IDMP with an explicit entry ID.
+		core.ActAsReplica(r.e, strings.HasPrefix(r.last, "XADD "))
 		if err := r.e.Apply(entry, r); err != nil {
 			return err
 		}
@@ -251,11 +255,11 @@ func readCommand(in *bufio.Reader) (args [][]byte, err error) {
 	return args, err
 }
 
-// contents returns what reads reply about every key that is there at a time, sorted where the order is open. A
-// consumer's times are left out: each node notes when it saw one.
+// contents returns, for every key that exists at nowMs, the replies of the commands that read it, sorted where the
+// order is unspecified. It omits the times of stream consumers, which each node records by its own clock.
 func contents(e *engine.Engine, nowMs int64) map[string]string { return contentsOf(e, nowMs, nil) }
 
-// contentsOf is contents for some keys; nil stands for all keys.
+// contentsOf is like contents, but only for the given keys. A nil slice selects all keys.
 func contentsOf(e *engine.Engine, nowMs int64, keys []string) map[string]string {
 	all := map[string]string{}
 	ask := func(db int, args ...string) transcript.Value {
@@ -322,7 +326,7 @@ var (
 	}
 )
 
-// sorted joins groups of n elements in their order.
+// sorted splits elems into groups of n, sorts the groups, and joins them into one string.
 func sorted(elems []transcript.Value, n int) string {
 	var groups []string
 	for i := 0; i < len(elems); i += n {
@@ -344,7 +348,8 @@ type failing struct {
 
 func (f failing) Err(e engine.Error) { f.r.failed = e }
 
-// A primary decides which entries are duplicates, whatever the replica remembers.
+// For XADD with IDMP, a replica must follow the primary's decision on which entries are duplicates, whatever IDs the
+// replica itself remembers.
 func TestPrimaryDecidesStreamEntryDeduplication(t *testing.T) {
 	s, e := &shards{t: t, nowMs: 1000}, engine.New(engine.DefaultOptions())
 	core.ActAsReplica(e, true)
@@ -364,7 +369,8 @@ func TestPrimaryDecidesStreamEntryDeduplication(t *testing.T) {
 	}
 }
 
-// stream-idmp-* apply to new streams, and reach a replica that has other settings.
+// The stream-idmp-* settings apply only to streams that are created afterwards. Their values must reach a replica whose
+// own settings differ.
 func TestIdempotenceSettingsAreReplicated(t *testing.T) {
 	s, e := &shards{t: t, nowMs: 1000}, engine.New(engine.DefaultOptions())
 	s.apply(e, func(b *engine.BatchWriter) { b.Feed(engine.FeedOn) })
@@ -373,7 +379,7 @@ func TestIdempotenceSettingsAreReplicated(t *testing.T) {
 		b.SetSettings(map[string]string{"stream-idmp-maxsize": "1", "stream-idmp-duration": "777"})
 	})
 	s.do(e, "XGROUP", "CREATE", "made", "g", "0", "MKSTREAM")
-	for _, key := range []string{"old", "made", "new"} { // only the first remembers two IDs, and has an entry already
+	for _, key := range []string{"old", "made", "new"} { // Only "old" remembers two IDs, and already has an entry.
 		for _, id := range []string{"a", "b", "a"} {
 			s.do(e, "XADD", key, "IDMP", "p", id, "*", "f", "v")
 		}
@@ -408,7 +414,8 @@ func TestFeedReportsRequiredRedisVersion(t *testing.T) {
 	}
 }
 
-// An element of 16,378 bytes is written outside a listpack, also if it shares its node with other elements.
+// Redis versions disagree on the listpack encoding of an element of 16,378 bytes. So DUMP must write that element
+// outside a listpack, even if it shares its list node with other elements.
 func TestElementWithTwoEncodingsInALargeNode(t *testing.T) {
 	random := make([]byte, 16378)
 	if _, err := rand.NewChaCha8([32]byte{}).Read(random); err != nil {
@@ -417,7 +424,7 @@ func TestElementWithTwoEncodingsInALargeNode(t *testing.T) {
 	text, option := string(random), engine.DefaultOptions()
 	option.Encoding.ListMaxListpackSize = -5
 	s, e := &shards{t: t, nowMs: 1000}, engine.New(option)
-	for range 4 { // from one packed value to several nodes
+	for range 4 { // The list grows from one listpack to several nodes.
 		s.do(e, "RPUSH", "list", "a", text, text, "b", "1")
 		payload := s.do(e, "DUMP", "list")
 		s.do(e, "RESTORE", "copy", "0", payload, "REPLACE")

@@ -6,8 +6,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine/fpconv"
 )
 
-// wireReply writes answers as Redis puts them on the wire, so that tests can
-// compare with a real server byte for byte.
+// wireReply encodes replies in RESP exactly as Redis does, so that tests can compare them with a real server's byte for
+// byte.
 type wireReply struct {
 	proto int
 	out   []byte

@@ -12,7 +12,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// piecesOf returns the commands that restore a payload as the key k, in pieces of a size.
+// piecesOf returns the RESTORE commands that send a payload for the key k in chunks of size bytes.
 func piecesOf(payload []byte, size int) (commands [][][]byte) {
 	for at := 0; at < len(payload); at += size {
 		piece := string(payload[at:min(at+size, len(payload))])
@@ -31,7 +31,7 @@ func (n *node) wantOK(commands ...[][]byte) {
 	}
 }
 
-// smallPieces returns the pieces of a set of 3,000 members.
+// smallPieces returns the chunked RESTORE commands for a set of 3,000 members.
 func smallPieces(t *testing.T) [][][]byte {
 	n := newNode(t)
 	for i := range 3000 {
@@ -46,7 +46,8 @@ func TestRestoreAssemblesChunkedPayload(t *testing.T) {
 	for _, k := range keysOfEachType {
 		t.Run(k.name, func(t *testing.T) {
 			payload := value.AppendRDB(nil, k.build(t).record("k"))
-			commands := piecesOf(payload, (len(payload)-4)/9) // the checksum is in two pieces
+			// This chunk size splits the checksum across two chunks.
+			commands := piecesOf(payload, (len(payload)-4)/9)
 			half := commands[:len(commands)/2]
 			whole, n := newNode(t), newNode(t)
 			n.wantOK(half...)
@@ -61,7 +62,7 @@ func TestRestoreAssemblesChunkedPayload(t *testing.T) {
 			}
 			before, s := snapshotBytes(t, n.e), n.e.Snapshot()
 			defer s.Release()
-			n.wantOK(commands...) // the first half comes twice
+			n.wantOK(commands...) // The chunks of the first half arrive a second time.
 			var after bytes.Buffer
 			if _, err := s.WriteTo(&after); err != nil || !bytes.Equal(after.Bytes(), before) {
 				t.Errorf("later pieces have changed a snapshot: %v", err)
@@ -74,7 +75,8 @@ func TestRestoreAssemblesChunkedPayload(t *testing.T) {
 	}
 }
 
-// The last piece must not hold the payload and the value at the same time.
+// While the last chunk builds the value, the engine must free the payload step by step, so that it never holds both in
+// full.
 func TestLastRestoreChunkFreesPayload(t *testing.T) {
 	commands := piecesOf(value.AppendRDB(nil, keysOfEachType[1].build(t).record("k")), largeKeyBytes()/16)
 	n := newNode(t)
@@ -160,7 +162,8 @@ func TestAbandonedTransfersEnd(t *testing.T) {
 	wantEnd("a source", n.nowMs)
 }
 
-// Nodes learn of a verdict at different times, and must have the same state afterwards.
+// Nodes learn at different times that the last chunk of a RESTORE was killed. All of them must discard the earlier
+// chunks, and reach the same state.
 func TestKilledPieceEndsItsTransfer(t *testing.T) {
 	pieces := piecesOf(value.AppendRDB(nil, keysOfEachType[1].build(t).record("k")), largeKeyBytes()/8)
 	var states [][]byte

@@ -10,7 +10,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// savingSink lets a test act before each operation of an entry, and after the last.
+// savingSink is a Sink that calls before ahead of each operation of an entry, and once after the last.
 type savingSink struct {
 	oneReply
 	before func(op int)
@@ -31,7 +31,7 @@ func (n *node) applyWith(level int, before func(op int)) {
 	n.batch.Reset()
 }
 
-// undoableChange returns a command of any kind that a MULTI block can have.
+// undoableChange returns a random command of any kind that is allowed in a transaction.
 func undoableChange(r *rand.Rand, all []*Command) [][]byte {
 	library := fmt.Sprintf("#!lua name=l%d\nredis.register_function('f%[1]d', function() return %d end)", r.IntN(3),
 		r.IntN(9))
@@ -58,7 +58,8 @@ func undoableChange(r *rand.Rand, all []*Command) [][]byte {
 	}
 }
 
-// A restored savepoint has the bytes of the snapshot that was taken with it, and older snapshots do not change.
+// After a rollback to a savepoint, the state must equal a snapshot that was taken together with the savepoint. Older
+// open snapshots must not change.
 func TestRestoreReturnsToTheSavepoint(t *testing.T) {
 	t.Parallel()
 	r, all := testRand(t), Commands()
@@ -96,7 +97,7 @@ func savingAndRestoring(t *testing.T, r *rand.Rand, e *Engine) func(op int) {
 		bytes int
 	}
 	var points []saved
-	state := func() []byte { // without the number of the entry, which has changed when Done is called
+	state := func() []byte { // The state omits the applied index, which has already advanced when Done is called.
 		defer func(applied uint64) { e.entry.applied = applied }(e.entry.applied)
 		e.entry.applied = 0
 		return snapshotBytes(t, e)
@@ -129,7 +130,7 @@ func TestUndoingAScriptCopiesNoData(t *testing.T) {
 	index := n.e.indexes.of(0).get("h")
 	script := asScript("while true do end", "HSET d:00001 t other", "DEL d:00002", "FT.DROPINDEX h", "HSET d:new t t1",
 		"FLUSHALL")
-	n.do(script) // compiles it
+	n.do(script) // The first run compiles the script.
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	n.do(script)
@@ -163,8 +164,8 @@ func newNodeWithIndex(t *testing.T, hashes int) *node {
 	return n
 }
 
-// An index stops following the keys when it is dropped or becomes empty. A rollback brings it back, and does not report
-// the keys that have meanwhile returned to their old state.
+// An index stops receiving key changes when it is dropped or becomes empty. A rollback must restore the index
+// correctly, although it does not report keys that have meanwhile returned to their old state.
 func TestUndoingRestoresADetachedIndex(t *testing.T) {
 	const undo, save = "undo", "save"
 	for name, steps := range map[string][]string{
@@ -173,7 +174,7 @@ func TestUndoingRestoresADetachedIndex(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := newNodeWithIndex(t, 1)
-			before, op := map[int][]string{}, 0 // what happens to the savepoints before each operation
+			before, op := map[int][]string{}, 0 // savepoint actions, by the operation that they precede
 			for _, step := range steps {
 				if step == save || step == undo {
 					before[op] = append(before[op], step)
@@ -213,7 +214,7 @@ func TestKilledScriptLeavesNoKeyInAnIndexThatItDropped(t *testing.T) {
 	n.want("FT.SEARCH h @t:{t1} LIMIT 0 0", "*1 :1")
 }
 
-// killAtPoll makes the next script end when it asks for its verdict for the given time.
+// killAtPoll kills the next script when the script has asked for its verdict polls times, or when it ends.
 func (n *node) killAtPoll(polls int) {
 	n.e.OnLong(1000, func(_ LongScript, ended bool) Verdict {
 		polls--
@@ -224,7 +225,8 @@ func (n *node) killAtPoll(polls int) {
 	})
 }
 
-// killableScript returns a script that needs a verdict before it runs the commands, and never ends by itself.
+// killableScript returns a script that becomes long enough to be killed before it runs the commands, and then loops
+// forever.
 func killableScript(lines ...string) [][]byte {
 	script := asScript("while true do end", lines...)
 	script[1] = append([]byte("for i = 1, 2000 do end "), script[1]...)
@@ -241,8 +243,8 @@ func TestScriptKilledBeforeAnIndexFollowsADeletion(t *testing.T) {
 	}
 }
 
-// changeOfFewKeys is indexedChange with frequent changes of definitions, and with a key that is often removed soon
-// after its creation.
+// changeOfFewKeys is like indexedChange, but changes index definitions more often, and often deletes a key soon after
+// creating it.
 func changeOfFewKeys(r *rand.Rand) string {
 	forms := []string{
 		"FLUSHDB", "SWAPDB 0 1", "FT.DROPINDEX h", "FT.DROPINDEX j DD", "FT.ALTER h SCHEMA ADD other TAG", "SELECT 1",
@@ -265,13 +267,14 @@ func changeOfFewKeys(r *rand.Rand) string {
 	return forms[r.IntN(len(forms))]
 }
 
-// Wherever a verdict ends a script, the indexes equal new ones afterwards, in content and in accounted memory.
+// At whichever point a script is killed, the indexes must afterwards equal freshly built ones, in content and in
+// accounted memory.
 func TestIndexesAreConsistentAfterScriptKill(t *testing.T) {
 	t.Parallel()
 	r := testRand(t)
 	for range repeats(tier.Sample(3, 10), 1000) {
 		n := newSearchNode(t)
-		n.e.OnPause(1, func(bool) {}) // so that each counted step polls
+		n.e.OnPause(1, func(bool) {}) // Every counted step then checks for the verdict.
 		for range 30 {
 			for range r.IntN(8) {
 				n.batch.Command(r.IntN(2), args(indexedChange(r)))

@@ -8,10 +8,11 @@ import (
 	"github.com/laurocaetano/foxtail/engine/internal/feature"
 )
 
-// manyElements is more than one step of a scan examines.
+// manyElements exceeds the number of elements that one step of a scan examines.
 const manyElements = scanWork + 1000
 
-// newWideNode returns a node with manyElements of a scan fixture, at the last level without whole scans.
+// newWideNode returns a node with manyElements elements, at the last feature level at which a large COUNT does not scan
+// everything in one step.
 func newWideNode(t *testing.T, add string) *node {
 	n := newScannedNode(t, add, feature.WholeScans-1, true)
 	for i := scannedElements; i < manyElements; i++ {
@@ -61,7 +62,7 @@ func TestScanIsWholeIfCountCoversAllElements(t *testing.T) {
 		covering := fmt.Sprint(command, " 0 COUNT ", manyElements)
 		n.wantOneStep(covering)
 
-		n.want("DEL other", ":0") // raises the level
+		n.want("DEL other", ":0") // This write raises the feature level.
 		n.wantWholeScan(covering, manyElements)
 		n.wantWholeScan(command+" 0 MATCH e?? COUNT 9223372036854775807", 90)
 		n.wantOneStep(fmt.Sprint(command, " 0 COUNT ", manyElements-1))
@@ -100,7 +101,7 @@ func TestWholeScanDoesNotCountExpiredKeys(t *testing.T) {
 func TestWholeScanWithTooLargeAReplyReturnsACursor(t *testing.T) {
 	for command, add := range scanFixtures {
 		n := newWideNode(t, strings.Replace(add, "%d", "%d"+strings.Repeat("x", 780), 1))
-		n.want("DEL other", ":0") // raises the level
+		n.want("DEL other", ":0") // This write raises the feature level.
 
 		for _, read := range []func(string) string{n.asSession, n.inScript} {
 			reply := read(command + " 0 COUNT 1000000")

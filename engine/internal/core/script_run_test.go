@@ -9,8 +9,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// Where memory is full, a script may not begin with what takes more, as in
-// Redis; what it declares decides before it starts.
+// As in Redis, when memory is full, a script's first write must not be one that can use more memory. For a script with
+// a shebang line, the declared flags decide before the script starts.
 func TestScriptsObeyRedisOOMRules(t *testing.T) {
 	n := newNode(t)
 	full := true
@@ -34,7 +34,7 @@ func TestScriptsObeyRedisOOMRules(t *testing.T) {
 	eval("-OOM command not allowed when used memory > 'maxmemory'. script: ", "EVAL",
 		"return redis.call('set', 'a', '1')", "0")
 	eval(":0\r\n", "EVAL", "return redis.call('del', 'a')", "0")
-	// What has begun to write is not stopped in the middle.
+	// Once a script has written, its later writes are allowed too.
 	eval("+OK\r\n", "EVAL", "redis.call('del', 'a') return redis.call('set', 'a', '1')", "0")
 	eval("$1\r\n1\r\n", "EVAL", "redis.pcall('append', 'a', '2') return redis.call('get', 'a')", "0")
 	eval("-OOM allow-oom flag is not set on the script, can not run it when used memory > 'maxmemory'\r\n", "EVAL",
@@ -52,7 +52,8 @@ func TestScriptsObeyRedisOOMRules(t *testing.T) {
 	eval("+OK\r\n", "FCALL", "o", "0")
 }
 
-// A script pays for what its commands go through, whether they answer it or not.
+// Every element that a script's command visits counts against the script's budget, even if the element is not in the
+// reply.
 func TestCommandWorkCountsAgainstScriptBudget(t *testing.T) {
 	tier.Medium(t)
 	n := newNode(t)
@@ -72,7 +73,7 @@ func TestCommandWorkCountsAgainstScriptBudget(t *testing.T) {
 			t.Errorf("%s: %q", call, got)
 		}
 	}
-	// What costs little stays cheap on big keys.
+	// A command that visits few elements stays cheap on a large key.
 	got := n.do([][]byte{[]byte("EVAL"), []byte("for i = 1, 20000 do redis.call('lrange', 'list', 0, 3) " +
 		"redis.call('rpush', 'list', 'x') redis.call('sismember', 'set', 'e1') end return 'done'"), []byte("0")})
 	if got != "$4\r\ndone\r\n" {
@@ -80,8 +81,8 @@ func TestCommandWorkCountsAgainstScriptBudget(t *testing.T) {
 	}
 }
 
-// OBJECT ENCODING goes by the configured sizes outside scripts, and nothing else
-// does.
+// The configured listpack limits affect only the name that OBJECT ENCODING reports, and only outside scripts. They do
+// not change how a value is stored.
 func TestObjectEncodingUsesConfiguredThresholds(t *testing.T) {
 	n := newNode(t)
 	for _, line := range []string{"HSET h f v g w", "ZADD z 1 a 2 b", "SADD s a b", "SADD i 1 2", "RPUSH l a b"} {

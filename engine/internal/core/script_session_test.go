@@ -16,7 +16,7 @@ func TestScriptTakesTheNumberOfReceiversFromTheLog(t *testing.T) {
 		"redis.call('publish','other',1)} 1 news")
 	n.batch.NoteReceivers(&receivers)
 	n.batch.Command(0, script)
-	n.batch.Command(0, script) // The note applies to one operation.
+	n.batch.Command(0, script) // The noted number of receivers applies only to the first command.
 	if changes, err := Changes(n.batch.Bytes()); err != nil || len(changes) != 2 || changes[0].User != "" {
 		t.Errorf("the entry is described as %v, with the error %v", changes, err)
 	}

@@ -13,16 +13,16 @@ import (
 	"github.com/laurocaetano/foxtail/engine/transcript"
 )
 
-// searching is three shards whose database 0 is cut, beside an engine that has all of it.
+// searching holds three shards with a partitioned database 0, and a reference engine that has all the keys.
 type searching struct {
 	*shards
 	rnd    *rand.Rand
 	whole  *engine.Engine
 	all    [3]*engine.Engine
-	move   *move // nil: nothing moves
+	move   *move // nil unless a slot range is moving
 	moves  uint64
 	proto  int
-	copies int // hops that have brought definitions for a query
+	copies int // number of hops that copied index definitions for a query
 }
 
 func newSearching(t *testing.T) *searching {
@@ -53,12 +53,12 @@ type recording struct {
 
 func (r *recording) Reply(int) engine.Reply { return &r.Recorder }
 
-// run runs a command at one engine. A read runs as it does in a session: in a view, if it takes long.
+// run runs a command on one engine. As in a client session, a long read runs on a ReadView.
 func (s *searching) run(e *engine.Engine, db int, args [][]byte) transcript.Value {
 	s.t.Helper()
 	out := &recording{Recorder: transcript.Recorder{Version: s.proto}}
 	isInfo := slices.ContainsFunc(args, func(arg []byte) bool { return string(arg) == "FT.INFO" })
-	for isInfo && e.Maintain(1) { // it does not wait for the index
+	for isInfo && e.Maintain(1) { // FT.INFO does not wait for the index to be built.
 	}
 	cmd := engine.Lookup(args[0])
 	if cmd.Flags.Logged() {
@@ -82,7 +82,7 @@ func (s *searching) run(e *engine.Engine, db int, args [][]byte) transcript.Valu
 	return replies[0]
 }
 
-// at runs a command at the shard that has a part, once one has.
+// at runs a command on the shard that owns a slot range. If the range is moving, at first advances the move.
 func (s *searching) at(part int, args [][]byte) transcript.Value {
 	s.t.Helper()
 	for range 1000 {
@@ -97,7 +97,7 @@ func (s *searching) at(part int, args [][]byte) transcript.Value {
 	panic("unreachable")
 }
 
-// step takes a step of a move, or begins one of the first parts.
+// step advances the partitioning or the current move, or starts to move one of the first slot ranges.
 func (s *searching) step() {
 	switch part := engine.PartsFrom + s.rnd.IntN(4); {
 	case !s.all[0].IsCut():
@@ -124,7 +124,8 @@ func (s *searching) endMove() {
 	s.move = nil
 }
 
-// relay follows the hops of a command, while parts move. If copies is false, it ends before the definitions are copied.
+// relay passes a search command from shard to shard while slot ranges move, and returns the reply. If copies is false,
+// relay stops before the index definitions are copied to the other shards.
 func (s *searching) relay(args [][]byte, copies bool) transcript.Value {
 	s.t.Helper()
 	cmd := engine.Lookup(args[0])
@@ -146,7 +147,7 @@ func (s *searching) relay(args [][]byte, copies bool) transcript.Value {
 	}
 }
 
-// keysOfFirstParts are in the parts that move.
+// keysOfFirstParts lists keys in the first slot ranges, which are the ones that the tests move.
 var keysOfFirstParts = func() (keys []string) {
 	for i := 0; len(keys) < 40; i++ {
 		if key := "doc:" + strconv.Itoa(i); engine.PartOf(engine.SlotOf([]byte(key))) < engine.PartsFrom+5 {
@@ -161,7 +162,7 @@ func (s *searching) pick(of ...string) string { return of[s.rnd.IntN(len(of))] }
 func (s *searching) writeDocument() {
 	key, color, n := s.pick(keysOfFirstParts...), s.pick("red", "green", "blue", "pink"), s.rnd.IntN(9)
 	text := strings.Repeat(s.pick("fox ", "foxes ", "owl "), 1+s.rnd.IntN(3)) + s.pick("hare", "wolf", "fog")
-	x, y := s.rnd.IntN(5), s.rnd.IntN(5) // as digits, they are the two bytes of a vector
+	x, y := s.rnd.IntN(5), s.rnd.IntN(5) // The two digits form a vector of two bytes.
 	args := words(s.pick("DEL "+key, fmt.Sprintf("HSET %s color %s n %d text %q v %d%d", key, color, n, text, x, y),
 		fmt.Sprintf("HSET %s color %s text %q", key, color, text),
 		fmt.Sprintf(`JSON.SET %s $ '{"color":%q,"n":%d,"text":%q,"v":[[5%d,50],[50,5%d]]}'`,
@@ -206,7 +207,7 @@ func (s *searching) query() string {
 		order, s.pick("", "LIMIT 0 0", "LIMIT 2 3", "LIMIT 0 100", "LIMIT 50 5"))
 }
 
-// sameInfo leaves of FT.INFO what does not depend on how the keys are spread.
+// sameInfo returns the fields of an FT.INFO reply that do not depend on how the keys are spread over shards.
 func sameInfo(v transcript.Value) (same transcript.Value) {
 	same.Kind, same.Str = v.Kind, v.Str
 	for i := 0; i+1 < len(v.Elems); i += 2 {
@@ -219,7 +220,8 @@ func sameInfo(v transcript.Value) (same transcript.Value) {
 
 func (s *searching) compareReply(line string, copies bool) {
 	s.t.Helper()
-	// DD may need a copy before it has dropped the index. If it ended there, it would not have been done.
+	// FT.DROPINDEX with DD may need to copy definitions before it drops the index, so stopping at that copy would leave
+	// the index in place.
 	copies = copies || strings.HasSuffix(line, " DD")
 	want, got := s.run(s.whole, 0, words(line)), s.relay(words(line), copies)
 	if strings.HasPrefix(line, "FT.INFO") {
@@ -230,8 +232,9 @@ func (s *searching) compareReply(line string, copies bool) {
 	}
 }
 
-// Database 0 is cut while it has indexes, and its parts move between the hops of commands. Some changes of definitions
-// fail before they have reached all shards. Each reply is that of an engine with all keys.
+// Database 0 is partitioned while it has indexes, and slot ranges move while commands pass from shard to shard. Some
+// changes of index definitions stop before they reach all shards. Every reply must equal that of one engine with all
+// keys.
 func TestShardedSearchMatchesSingleEngine(t *testing.T) {
 	copies := 0
 	for range core.Repeats(3, 30) {
@@ -261,7 +264,7 @@ func TestShardedSearchMatchesSingleEngine(t *testing.T) {
 	}
 }
 
-// compareGathered makes one state of all shards, as a restore does.
+// compareGathered merges all shards into one engine, as a restore does, and compares it with the reference engine.
 func (s *searching) compareGathered() {
 	s.endMove()
 	first := s.rnd.IntN(3)
@@ -343,7 +346,8 @@ func TestShardsWithPartsOfAnIndex(t *testing.T) {
 	s.want(b, 0, "FT.ADD colors key 0.5 REPLACE FIELDS color pink", "create the index with SCORE_FIELD __score")
 	s.want(b, 0, "HGET key color", "green")
 
-	// A copy that FLUSHDB has removed does not take the place of the definitions.
+	// FLUSHDB removes shard b's copy of the index definitions. Moving the slot range back must not erase the
+	// definitions on shard a.
 	s.want(b, 0, "FLUSHDB", "OK")
 	s.want(b, 0, "HSET key color blue", "1")
 	s.begin(part, a)
@@ -359,7 +363,8 @@ func TestShardsWithPartsOfAnIndex(t *testing.T) {
 	}
 }
 
-// A change of definitions sends only itself, and what a shard has missed, however many indexes there are.
+// A change of index definitions sends a shard only that change and any changes that the shard has missed, however many
+// indexes exist.
 func TestCopiesOfDefinitionsAreSmall(t *testing.T) {
 	s := newSearching(t)
 	a, b := s.all[0], s.all[1]
@@ -394,7 +399,7 @@ func TestCopiesOfDefinitionsAreSmall(t *testing.T) {
 	}
 }
 
-// The content of these results is too large to be kept, so each shard loads most documents twice.
+// The matching documents are too large to keep in memory between the hops, so each shard loads most of them twice.
 func TestLargeSearchOverShardsRespectsFreeMemory(t *testing.T) {
 	s := newSearching(t)
 	a, b, body := s.all[0], s.all[1], strings.Repeat("x", 1<<20)
@@ -464,7 +469,8 @@ func (s *searching) aggregation() string {
 		s.pick("", "", "", "LIMIT 0 0", "LIMIT 1 3"), s.pick("2", "3"))
 }
 
-// The shards have the documents in another order than an engine with all keys, and parts move between the hops.
+// The shards store the documents in a different order than the reference engine, and slot ranges move while an
+// aggregation passes from shard to shard.
 func TestShardedAggregationsMatchSingleShard(t *testing.T) {
 	const vector = " VECTOR FLAT 6 TYPE INT8 DIM 2 DISTANCE_METRIC L2"
 	for range core.Repeats(1, 20) {
@@ -488,7 +494,8 @@ func TestShardedAggregationsMatchSingleShard(t *testing.T) {
 	}
 }
 
-// Many documents are read in the order of the keyspace, and sorted by the heads of their values.
+// With many documents, an aggregation reads them in keyspace order, and sorts them by prefixes of their values. The
+// names share a long prefix to test that sort.
 func TestAggregationOfManyDocuments(t *testing.T) {
 	s := newSearching(t)
 	s.want(s.whole, 0, "FT.CREATE i PREFIX 2 doc:a doc:b SCHEMA name TAG n NUMERIC", "OK")

@@ -14,7 +14,7 @@ import (
 // detachedData counts the data in the detached copy of a shard.
 type detachedData struct{ keys, indexes, changeStreams int }
 
-// detached returns what a restore of the shard e alone would deliver.
+// detached counts the data that a cluster would have if it were restored from a backup of the shard e alone.
 func (m *move) detached(e *engine.Engine) (has detachedData) {
 	m.t.Helper()
 	e, err := sessiontest.Reopen(e)
@@ -33,7 +33,7 @@ func (m *move) detached(e *engine.Engine) (has detachedData) {
 	frozen.EachIndex(func(int, *search.Definition, []string) { has.indexes++ })
 	frozen.Release()
 
-	// A change stream shows itself by creating its key at the next write.
+	// To detect a change stream, write a key: an active change stream then creates its own key.
 	m.apply(e, func(b *engine.BatchWriter) { b.Command(db, bytes.Fields([]byte("SET watched 1"))) })
 	frozen = e.Snapshot()
 	defer frozen.Release()
@@ -46,8 +46,8 @@ func (m *move) detached(e *engine.Engine) (has detachedData) {
 	return has
 }
 
-// At each step of a move, the copy of the owner has all data, and the copy of the other shard has none. The source
-// reports a handover from when it gives the data up until it knows that the data has arrived.
+// At each step of a move, a backup of the owning shard has all the data, and a backup of the other shard has none. The
+// source shard reports a handover from when it gives up the data until it knows that the data has arrived.
 func TestDetachedShardHasExactlyTheDataThatItOwns(t *testing.T) {
 	part := engine.PartOf(engine.SlotOf([]byte("k")))
 	for _, number := range []int{0, 3, part} {
@@ -74,7 +74,7 @@ func TestDetachedShardHasExactlyTheDataThatItOwns(t *testing.T) {
 		}
 		remains := none
 		if number == part {
-			remains.indexes = 1 // the other parts need the index
+			remains.indexes = 1 // The shard's other slot ranges still need the index.
 		}
 
 		leftAt := uint64(0)

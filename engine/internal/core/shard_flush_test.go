@@ -7,7 +7,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine/internal/feature"
 )
 
-// senderShard is a shard at a fixed feature level. The shard has one key, and database 3 has left in move 7.
+// senderShard is a shard at a fixed feature level. It has one key, and has handed database 3 to another shard in move
+// 7.
 type senderShard struct {
 	*node
 	level int

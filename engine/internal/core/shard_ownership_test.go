@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// in runs a command in a database.
+// in runs a command in the database db, and returns the reply as one line.
 func (n *node) in(db int, line string) string {
 	n.t.Helper()
 	n.reply.out = n.reply.out[:0]
@@ -28,7 +28,7 @@ func (n *node) wantIn(db int, line, reply string) {
 	}
 }
 
-// exec runs a transaction.
+// exec runs a transaction with the given watched keys, and returns the reply as one line.
 func (n *node) exec(watches []Watch, queued ...Queued) string {
 	n.t.Helper()
 	n.reply.out = n.reply.out[:0]
@@ -37,7 +37,7 @@ func (n *node) exec(watches []Watch, queued ...Queued) string {
 	return strings.TrimSuffix(strings.ReplaceAll(string(n.reply.out), "\r\n", " "), " ")
 }
 
-// leaves leaves a database to another shard, and returns the reply.
+// leaves hands a database over to another shard in the move with the given number, and returns the reply.
 func (n *node) leaves(number uint64, db int) string {
 	n.t.Helper()
 	n.reply.out = n.reply.out[:0]
@@ -48,7 +48,8 @@ func (n *node) leaves(number uint64, db int) string {
 
 const elsewhere, apart = "-" + string(ErrElsewhere), "-" + string(errApart)
 
-// Nothing that needs a database of another shard has an effect, however it comes, and the rest goes on.
+// A command that needs a database of another shard has no effect, whether it comes alone, in a transaction or in a
+// script. Commands on other databases keep working.
 func TestCommandsOnUnownedDatabaseHaveNoEffect(t *testing.T) {
 	n := newNode(t)
 	n.wantIn(0, "SET a 0", "+OK")
@@ -97,7 +98,7 @@ func TestCommandsOnUnownedDatabaseHaveNoEffect(t *testing.T) {
 		t.Errorf("INFO keyspace: %+v", s.DBs)
 	}
 	n.nowMs += 1000
-	n.wantIn(0, "FLUSHALL", elsewhere) // no shard may have database 3 for now
+	n.wantIn(0, "FLUSHALL", elsewhere) // Database 3 may still be in transit, so no shard could flush it.
 	if got := n.exec(nil, Queued{0, args("SET b 1")}, Queued{0, args("FLUSHALL")}); got != "*2 +OK "+apart {
 		t.Errorf("FLUSHALL in a transaction: %s", got)
 	}
@@ -110,7 +111,7 @@ func TestCommandsOnUnownedDatabaseHaveNoEffect(t *testing.T) {
 	n.wantIn(0, "FLUSHALL", "+OK")
 }
 
-// A database leaves once, and what comes late has no effect.
+// A shard gives up a database only once per move. Repeated or late steps of the move have no effect.
 func TestMoveStepsAreIdempotent(t *testing.T) {
 	n := newNode(t)
 	n.wantIn(3, "SET a 3", "+OK")
@@ -139,7 +140,8 @@ func TestMoveStepsAreIdempotent(t *testing.T) {
 	}
 }
 
-// Blocked calls end, so that their clients can go on at the other shard. Those in other databases stay.
+// Calls that are blocked in a database end when it moves, so that their clients can retry at the new shard. Calls in
+// other databases stay blocked.
 func TestMoveEndsBlockedCallsOnlyInMovedDatabase(t *testing.T) {
 	n := newNode(t)
 	for _, db := range []int{3, 0, 3} {
@@ -174,7 +176,8 @@ func (s *unblocked) Unblock(id uint64) Reply {
 	return s.replies[id]
 }
 
-// A shard that is new has no database. Snapshots say what is where, and those of before that all is here.
+// A new shard owns no database. A snapshot records which databases the shard owns, and an older snapshot without that
+// record means that the shard owns all of them.
 func TestSnapshotsRecordDatabaseOwnership(t *testing.T) {
 	empty := New(Options{NoDatabases: true})
 	for db := range 16 {

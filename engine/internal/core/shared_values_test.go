@@ -7,7 +7,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// refReply keeps the values it is lent.
+// refReply keeps references to the values that it receives, without copying them.
 type refReply struct {
 	engine.Reply
 	values [][]byte
@@ -15,8 +15,8 @@ type refReply struct {
 
 func (r *refReply) BulkRef(b []byte) { r.values = append(r.values, b) }
 
-// A big value stays where it came from, and whoever was lent it keeps what he was
-// told, whatever becomes of the key.
+// A large value is stored and returned without a copy. The bytes that a reply refers to must never change, whatever
+// later happens to the key.
 func TestBigValuesAreNotCopied(t *testing.T) {
 	e := engine.New(engine.DefaultOptions())
 	val := bytes.Repeat([]byte("x"), 2<<20)
@@ -71,7 +71,8 @@ func TestBigValuesAreNotCopied(t *testing.T) {
 	}
 	before := get("j")
 	kept := bytes.Clone(before)
-	apply("SET", "j", string(bytes.Repeat([]byte("n"), len(before)))) // fits in place
+	// The new value would fit in the old value's memory.
+	apply("SET", "j", string(bytes.Repeat([]byte("n"), len(before))))
 	if !bytes.Equal(before, kept) {
 		t.Error("SET changed what a reader was lent")
 	}

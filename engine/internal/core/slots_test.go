@@ -2,7 +2,7 @@ package core
 
 import "testing"
 
-// The slots are those of Redis Cluster: its clients find them, too.
+// Cluster-mode clients compute hash slots themselves, so the slots must equal those of Redis Cluster.
 func TestHashSlotsMatchRedisCluster(t *testing.T) {
 	for key, slot := range map[string]int{"": 0, "123456789": 12739, "foo": 12182, "{user1000}.following": 3443,
 		"user1000": 3443, "{}foo": 9500, "foo{{bar}}zap": 4015, "{bar": 4015, "key:000000123456": 11249,
@@ -14,7 +14,7 @@ func TestHashSlotsMatchRedisCluster(t *testing.T) {
 	key := make([]byte, 0, 40)
 	for i := range cap(key) {
 		slot := 0
-		for _, b := range key { // bit by bit, as the CRC-16 of XMODEM is defined
+		for _, b := range key { // Compute CRC-16/XMODEM bit by bit, from its definition.
 			slot ^= int(b) << 8
 			for range 8 {
 				slot = slot<<1&0xffff ^ slot>>15*0x1021

@@ -16,7 +16,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// largeKeyBytes is about the size of the keys of keysOfEachType.
+// largeKeyBytes returns the approximate size of each key in keysOfEachType.
 func largeKeyBytes() int {
 	if testmain.IsLong() {
 		return 96 << 20
@@ -34,8 +34,8 @@ func noise(seed, n int) string {
 	return string(b)
 }
 
-// largeKey builds the key k. In each, # stands for a number and PAD for some bytes. In once, ALL stands for a text of
-// the key's size.
+// largeKey describes the commands that build a large key named k. In the repeated command each, # stands for a number
+// and PAD for filler bytes. In the command once, ALL stands for a string of the key's full size.
 type largeKey struct {
 	name       string
 	once, each []string
@@ -105,7 +105,8 @@ func allocatedBy(f func()) int {
 	return int(after.TotalAlloc - before.TotalAlloc)
 }
 
-// hasRaceDetector reports whether sync.Pool drops some of its items, which then are allocated again.
+// hasRaceDetector reports whether the test was built with -race, under which sync.Pool drops items and so causes extra
+// allocations.
 func hasRaceDetector() bool {
 	info, ok := debug.ReadBuildInfo()
 	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
@@ -119,7 +120,7 @@ func collectedHeap() int {
 	return int(m.HeapAlloc)
 }
 
-// heapAtEnd measures the live heap when the end of its data is reached.
+// heapAtEnd is a Reader that measures the live heap when it reaches the end of its data.
 type heapAtEnd struct {
 	io.Reader
 	heap int
@@ -145,7 +146,8 @@ func TestLargeKeysTakeBoundedMemory(t *testing.T) {
 }
 
 func checkWritesInPieces(t *testing.T, n *node) {
-	// Buffers take a constant amount. Consumers, vectors and members of a JSON object are numbered first.
+	// The bound allows a constant for buffers, and a share for the lists that order consumers, vectors and JSON members
+	// before they are written.
 	most := 2<<20 + largeKeyBytes()/8
 	s := n.e.Snapshot()
 	defer s.Release()
@@ -165,7 +167,8 @@ func checkWritesInPieces(t *testing.T, n *node) {
 	}
 	payload := value.AppendRDBValue(nil, n.record("k"))
 	if _, isStream := n.record("k").Object().(*value.Stream); isStream {
-		payload = payload[:len(payload)/2] // a file has a newer form of consumers
+		// An RDB file encodes consumers in a newer format, so compare only the first half.
+		payload = payload[:len(payload)/2]
 	}
 	if !bytes.Contains(rdb.Bytes(), append([]byte{1, 'k'}, payload[1:]...)) {
 		t.Error("the RDB file lacks the bytes of DUMP")
@@ -191,7 +194,7 @@ func checkRestoresInPieces(t *testing.T, n *node, k largeKey) {
 	if extra := from.heap - before - kept; extra > 1<<20 {
 		t.Errorf("Restore holds %d bytes beside the %d that it keeps", extra, kept)
 	}
-	// Trees leave garbage while they grow, and a JSON string is copied once.
+	// JSON is exempt, because its trees leave garbage while they grow, and its strings are copied once.
 	if hasGarbage := strings.HasPrefix(k.name, "JSON"); !hasGarbage && allocated > kept+kept/2+1<<20 {
 		t.Errorf("Restore allocates %d bytes and keeps %d", allocated, kept)
 	}

@@ -50,13 +50,13 @@ func (n *node) randomEntry(r *rand.Rand, all []*Command) {
 	n.nowMs += int64(r.IntN(400))
 }
 
-// TestSameLogSameState feeds one log to two engines, one of which is stored
-// and restored on the way, again and again: replies and snapshots stay equal.
+// Two engines apply the same log, and one of them is repeatedly restored from its snapshot. Their replies and snapshots
+// must stay equal.
 func TestSameLogSameState(t *testing.T) {
 	r := testRand(t)
 	all := Commands()
 	a := newNode(t)
-	a.e = New(Options{}) // the hash seed comes from the log
+	a.e = New(Options{}) // Without a seed in the options, the engine takes its hash seed from the log.
 	b := New(Options{})
 	var replyB wireReply
 	replyB.proto = 2
@@ -85,7 +85,7 @@ func TestSameLogSameState(t *testing.T) {
 	}
 }
 
-// smallState is an engine with a bit of everything a snapshot can hold.
+// smallState returns an engine with a small example of everything that a snapshot can contain.
 func smallState(t testing.TB) *Engine {
 	n := newNode(t)
 	for _, line := range []string{
@@ -141,7 +141,7 @@ func TestRestoreKeepsEverything(t *testing.T) {
 	}
 }
 
-// TestSnapshotIsIsolatedFromLaterWrites walks a snapshot while the engine goes on.
+// Another goroutine writes the snapshot while the engine applies further entries.
 func TestSnapshotIsIsolatedFromLaterWrites(t *testing.T) {
 	n := newNode(t)
 	for i := range 2000 {
@@ -177,7 +177,8 @@ func TestSnapshotIsIsolatedFromLaterWrites(t *testing.T) {
 	}
 }
 
-// A value that moves to another database may change there while a snapshot of the old one is written.
+// MOVE puts a value into another database, where it can change while an open snapshot still refers to it in the old
+// database.
 func TestSnapshotIsIsolatedFromWritesToMovedKeys(t *testing.T) {
 	n := newNode(t)
 	for i := range 2000 {
@@ -220,8 +221,8 @@ func TestSnapshotFormatMatchesGoldenFiles(t *testing.T) {
 	}
 }
 
-// FuzzRestore gives arbitrary payloads under right checksums, as those of a
-// block are the reader's only proof.
+// FuzzRestore restores snapshots whose blocks have arbitrary contents but valid checksums, so that the decoder itself
+// must reject bad data.
 func FuzzRestore(f *testing.F) {
 	s := smallState(f).Snapshot()
 	header := s.appendHeader(nil)
@@ -243,8 +244,8 @@ func FuzzRestore(f *testing.F) {
 	})
 }
 
-// A snapshot of big collections, written by another goroutine while commands
-// change them, is the state of its moment.
+// Another goroutine writes the snapshot while commands change large collections. The snapshot must contain the state
+// from when it was taken.
 func TestCollectionSnapshotIsConsistentDuringWrites(t *testing.T) {
 	n := newNode(t)
 	change := func(round int) {

@@ -33,7 +33,8 @@ func TestStatsCountHitsMissesKeysAndMemory(t *testing.T) {
 	}
 }
 
-// A key counts once, as long as a field or member of it has a deadline. The IDs that a stream forgets don't count.
+// The subexpiry statistic counts a key once as long as any of its fields or members has an expiry time. The expiring
+// IDMP IDs of a stream do not count.
 func TestSubExpiryCountsEachKeyOnce(t *testing.T) {
 	n := newNode(t)
 	n.do(args("SET other 1"))

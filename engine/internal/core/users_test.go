@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// Users are in the snapshot, and what can't be applied changes nothing.
+// Snapshots contain the ACL users, and an invalid change of users has no effect.
 func TestUsersSurviveSnapshot(t *testing.T) {
 	n := newNode(t)
 	change := func(want string, add func(b *BatchWriter)) {
@@ -63,7 +63,8 @@ func TestUsersSurviveSnapshot(t *testing.T) {
 	}
 }
 
-// Below level 6, the user default falls back to each node's requirepass, and old logs must replay to that state.
+// From level 6 on, loading an ACL file without the user "default" keeps that user. Below level 6, "default" falls back
+// to each node's requirepass, and old logs must still replay that way.
 func TestLoadWithoutDefaultKeepsThatUser(t *testing.T) {
 	for level, wantsKept := range map[int]bool{5: false, 6: true} {
 		n := newNode(t)
@@ -78,7 +79,7 @@ func TestLoadWithoutDefaultKeepsThatUser(t *testing.T) {
 	}
 }
 
-// Rules about databases are errors until all nodes know them.
+// ACL rules about databases are rejected until the feature level shows that all nodes support them.
 func TestDatabaseACLRulesRequireAllNodesUpgraded(t *testing.T) {
 	for _, test := range []struct {
 		rules []string

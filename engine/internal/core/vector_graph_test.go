@@ -9,11 +9,11 @@ import (
 	"testing"
 )
 
-// newLinkNode has a set v of 30 vectors that wait for links.
+// newLinkNode returns a node with a vector set v of 30 elements whose graph edges have not been built yet.
 func newLinkNode(t *testing.T) *node {
 	n := newNode(t)
 	n.e = New(Options{HashSeed: [4]uint64{1, 2, 3, 4}, LinksFrom: 8, LinkSteps: 4})
-	n.batch.Sync() // an empty batch raises the level
+	n.batch.Sync() // An empty batch raises the feature level.
 	n.apply()
 	n.addVectors("v", 0, 30)
 	return n
@@ -27,7 +27,7 @@ func (n *node) addVectors(key string, from, to int) {
 	}
 }
 
-// applyEdits reports whether edits have had an effect.
+// applyEdits applies graph edits in a log entry, and reports whether they took effect.
 func (n *node) applyEdits(job *LinkJob, edits []byte) bool {
 	n.t.Helper()
 	n.reply.out = n.reply.out[:0]
@@ -36,7 +36,7 @@ func (n *node) applyEdits(job *LinkJob, edits []byte) bool {
 	return string(n.reply.out) == "+OK\r\n"
 }
 
-// linkAll does what a leader does.
+// linkAll computes and applies graph edits until no work is left, as a leader does.
 func (n *node) linkAll() {
 	n.t.Helper()
 	for job := n.e.Links.NextJob(); job != nil; job = n.e.Links.NextJob() {
@@ -64,7 +64,8 @@ func (n *node) run(lines string) {
 	}
 }
 
-// H1 and H3: what happens between the clone and its edits.
+// The leader computes graph edits on a clone of a vector set. Each case runs commands between the cloning and the
+// edits, which may apply only if the key still holds the same set (invariants H1 and H3).
 func TestEditsApplyToTheirOwnSet(t *testing.T) {
 	for between, want := range map[string]struct{ applies, workIsLeft bool }{
 		"VREM v e0; VREM v e1; VADD v VALUES 3 1 1 1 e2; VADD v VALUES 3 1 2 1 new": {true, true},
@@ -100,7 +101,8 @@ func TestEditsApplyToTheirOwnSet(t *testing.T) {
 	}
 }
 
-// The second edits of a leader must not follow the first ones of another leader.
+// Two leaders compute different graph edits for the same set. Once one leader's first edits are applied, the other
+// leader's later edits must be rejected.
 func TestGraphEditsOfDifferentLeadersDoNotMix(t *testing.T) {
 	n := newLinkNode(t)
 	former := n.e.Links.NextJob()
@@ -123,7 +125,8 @@ type countedEvents struct{ n int }
 
 func (c *countedEvents) Event(Event) { c.n++ }
 
-// H2, also while a snapshot shares the set. The log gives the same state again.
+// Graph edits must neither emit keyspace events nor abort WATCH (invariant H2), and must not change an open snapshot
+// that shares the set. Replaying the log must give the same state.
 func TestGraphEditsDoNotCountAsKeyWrites(t *testing.T) {
 	n := newLinkNode(t)
 	var events countedEvents
@@ -195,7 +198,8 @@ func TestLinkingStopsAfterDatabaseMoves(t *testing.T) {
 	}
 }
 
-// An operation that is cut off or damaged anywhere is refused, or leaves a sound graph.
+// An operation with graph edits that is truncated or corrupted at any byte must either be rejected, or leave a valid
+// graph.
 func TestCorruptGraphEditsLeaveGraphValid(t *testing.T) {
 	n := newLinkNode(t)
 	job := n.e.Links.NextJob()

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// A single command that goes through many elements can be suspended on its way.
+// A single command that processes many elements must yield while it runs, so that the node can do other work.
 func TestLongCommandsYield(t *testing.T) {
 	n := newNode(t)
 	for i := range 500 {
@@ -33,7 +33,6 @@ func TestLongCommandsYield(t *testing.T) {
 	}
 }
 
-// A script or a MULTI block that reads many elements with one command can be suspended meanwhile.
 func TestLongReadsInScriptsAndTransactionsYield(t *testing.T) {
 	n := newNode(t)
 	for i := 0; i < 2*ShortRead; i += 64 {
@@ -68,7 +67,7 @@ func TestLongReadsInScriptsAndTransactionsYield(t *testing.T) {
 	}
 }
 
-// What removes many members of a sorted set can be suspended between two changes of the key.
+// A command that removes many members of a sorted set must yield between its partial changes of the key.
 func TestLargeSortedSetRangeRemovalYields(t *testing.T) {
 	n := newNode(t)
 	for i := range 5 * ChangeMax {
@@ -95,7 +94,7 @@ func TestLargeSortedSetRangeRemovalYields(t *testing.T) {
 	}
 }
 
-// So can SPOP of many members. Each comes once.
+// SPOP with a large count must yield while it runs, and must return each member only once.
 func TestLargeSpopYields(t *testing.T) {
 	n := newNode(t)
 	for i := range 5 * ChangeMax {
@@ -110,7 +109,7 @@ func TestLargeSpopYields(t *testing.T) {
 	popped := strings.Fields(n.do(args(fmt.Sprintf("SPOP s %d", 4*ChangeMax))))
 	n.e.OnPause(0, nil)
 	seen := map[string]bool{}
-	for i := 2; i < len(popped); i += 2 { // between them are their lengths
+	for i := 2; i < len(popped); i += 2 { // Every other word is a RESP length.
 		seen[popped[i]] = true
 	}
 	left := n.do(args("SCARD s"))
@@ -119,7 +118,8 @@ func TestLargeSpopYields(t *testing.T) {
 	}
 }
 
-// So can pops of many elements, from either end. They come in the order of single pops.
+// A pop of many elements from either end must yield while it runs, and must return the elements in the order of single
+// pops.
 func TestLargePopsYieldAndKeepOrder(t *testing.T) {
 	n := newNode(t)
 	const total = 3*ChangeMax + 100

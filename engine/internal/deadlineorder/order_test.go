@@ -33,7 +33,8 @@ func check(t *testing.T, o *Order, want []field) {
 	}
 }
 
-// The tree grows to three levels and shrinks to nothing, while clones keep its earlier states.
+// The tree grows to three levels and shrinks until it is empty. Clones that are taken in between must keep their
+// contents.
 func TestOrderAndClonesEqualSortedSlices(t *testing.T) {
 	const growingSteps = 30_000
 	for _, lengths := range [][]int{{0, 3, inlineMax - 5, 300}, {inlineMax - 5}} {

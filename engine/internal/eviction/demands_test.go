@@ -15,7 +15,7 @@ func TestDemandsBehindARetriedWriteDoNotLapse(t *testing.T) {
 		if got := ds.Excess(limit, limit, nowMs); got != limit-usedMax {
 			t.Fatalf("%d bytes are evicted for write %d, want %d", got, session, limit-usedMax)
 		}
-		ds.Excess(usedMax, limit, nowMs) // The leader sees that the room is made.
+		ds.Excess(usedMax, limit, nowMs) // The leader sees that enough memory has been freed.
 		ds.End(1, session, nowMs)
 		ds.Ran(operation)
 	}
@@ -35,5 +35,5 @@ func TestProcessesTakeTurnsInTheOrderOfTheirDemands(t *testing.T) {
 	expect(1, [3]int{0, 1, 3})
 	ds.End(1, 0, unclaimedMs)
 	expect(2*unclaimedMs, [3]int{1, 0, 2})
-	expect(4*unclaimedMs, [3]int{0, 0, 0}) // Process 2 has not claimed its room.
+	expect(4*unclaimedMs, [3]int{0, 0, 0}) // Process 2 has not used the memory that was freed for it.
 }

@@ -85,7 +85,8 @@ func TestResultsInQueries(t *testing.T) {
 	}
 }
 
-// Old logs have these filters, so their results must never follow those of queries.
+// Logs of released versions contain index FILTER expressions, so these results must stay the same even if the same
+// expressions change in queries.
 func TestIndexFilterResultsAreStable(t *testing.T) {
 	for _, c := range [][2]string{
 		{"@null == NULL", "0"}, {"@null != 1", "0"}, {"exists(@null)", "0"}, {"contains('aaaa', 'aa')", "2"},

@@ -39,7 +39,7 @@ func TestParseEqualsBigFloat(t *testing.T) {
 func TestAppend17EqualsBigFloat(t *testing.T) {
 	r := rand.New(rand.NewPCG(3, 4))
 	for i := range 20000 {
-		zeros := r.IntN(64) // a short mantissa gives ties
+		zeros := r.IntN(64) // Trailing zero bits in the mantissa produce rounding ties.
 		mantissa := (r.Uint64() | 1<<63) >> zeros << zeros
 		if i%10 == 0 {
 			mantissa = ^uint64(r.IntN(200))

@@ -59,8 +59,7 @@ func TestMatchSupportsWildcardsAndClasses(t *testing.T) {
 	}
 }
 
-// TestMatchIsNotExponential takes patterns on which a matcher that tries every
-// star again would not come back.
+// A matcher that backtracks at every star would take exponential time on this pattern.
 func TestMatchIsNotExponential(t *testing.T) {
 	s := bytes.Repeat([]byte("a"), 10_000)
 	pattern := append(bytes.Repeat([]byte("a*"), 1000), 'b')
@@ -73,7 +72,7 @@ func TestMatchIsNotExponential(t *testing.T) {
 	}
 }
 
-// FuzzMatch holds Match against the rule written down without cleverness.
+// FuzzMatch compares Match with a naive reference implementation.
 func FuzzMatch(f *testing.F) {
 	f.Add([]byte("a*[b-d]?\\*"), []byte("axxcx*"))
 	f.Add([]byte("*a*b"), []byte("aabab"))
@@ -106,7 +105,8 @@ func matchPlainly(pattern, s []byte) bool {
 	return ok && matchPlainly(pattern[next:], s[1:])
 }
 
-// Scripts pay for the work of a match, so it must stay as recorded.
+// The steps of a match count against a script's budget, so a change of these numbers would make nodes of different
+// versions diverge.
 func TestMatchStepCountsAreStable(t *testing.T) {
 	for _, tt := range []struct {
 		pattern, name string

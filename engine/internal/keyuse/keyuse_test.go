@@ -13,7 +13,7 @@ func TestCountFollowsTheDirectives(t *testing.T) {
 		{0, 2, 3 * minute, 23},
 		{0, 0, 999 * minute, 24},
 		{0, 1, 999 * minute, 0},
-		{0, 1, -200, 24}, // two clocks differ
+		{0, 1, -200, 24}, // The node's clock is behind the time of the last use.
 		{1 << 62, 1 << 62, minute, 6},
 	} {
 		u := New()

@@ -32,7 +32,8 @@ func TestOutputNeverChanges(t *testing.T) {
 	}
 }
 
-// The positions in the hash table have 32 bits, and count the bytes of all earlier inputs.
+// Positions in the compressor's hash table have 32 bits and count the bytes of all earlier inputs, so they must
+// eventually be reset. The reset must not change the output.
 func TestOutputIsTheSameWhenPositionsStartAgain(t *testing.T) {
 	in := bytes.Repeat([]byte("some text, some more text"), 20)
 	want := new(Compressor).Compress(in)

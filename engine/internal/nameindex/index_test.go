@@ -39,7 +39,8 @@ func checkNames(t *testing.T, x *Index, want map[string]uint32) {
 	}
 }
 
-// The index grows to three levels and shrinks to nothing, and its clones stay as they were.
+// The index grows to three levels and shrinks until it is empty. Clones that are taken in between must keep their
+// contents.
 func TestNameIndexEqualsAMap(t *testing.T) {
 	const size = 9000
 	r := rand.New(rand.NewPCG(1, 2))
@@ -55,7 +56,7 @@ func TestNameIndexEqualsAMap(t *testing.T) {
 	x, want := New(), map[string]uint32{}
 	clone, cloneWant := x.Clone(), map[string]uint32{}
 	for _, order := range [][]int{r.Perm(size), r.Perm(size)[:size/2], r.Perm(size), nil} {
-		if order == nil { // the rest goes from the left
+		if order == nil { // Remove the remaining names in ascending order.
 			for _, name := range slices.Sorted(maps.Keys(want)) {
 				order = append(order, int(want[name]))
 			}
@@ -72,7 +73,7 @@ func TestNameIndexEqualsAMap(t *testing.T) {
 			if step == len(order)*7/8 {
 				checkNames(t, &clone, cloneWant)
 				clone, cloneWant = x.Clone(), maps.Clone(want)
-				x, clone = clone, x // either side may go on
+				x, clone = clone, x // Either the original or the clone may be modified next.
 			}
 		}
 		checkNames(t, &x, want)

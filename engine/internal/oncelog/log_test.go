@@ -27,7 +27,7 @@ func wantCalls(t *testing.T, want []modelCall, got []Record) {
 	}
 }
 
-// A Log behaves as a plain list does, while it grows, shrinks and replaces records. A snapshot stays as it was.
+// A Log must match a plain slice while it grows, shrinks and replaces records. An open snapshot must not change.
 func TestLogEqualsList(t *testing.T) {
 	r, l := rand.New(rand.NewPCG(1, 2)), New([4]uint64{1, 2, 3, 4})
 	var list, frozen []modelCall

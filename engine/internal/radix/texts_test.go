@@ -42,7 +42,7 @@ func TestTextOrderEqualsStableSort(t *testing.T) {
 	}
 }
 
-// randomText returns nil, or a text with a capacity. Texts often share a prefix or end with zeros.
+// randomText returns nil or a non-nil, possibly empty, random text. Texts often share a prefix or end with zero bytes.
 func randomText(r *rand.Rand, long bool) []byte {
 	if r.IntN(10) == 0 {
 		return nil

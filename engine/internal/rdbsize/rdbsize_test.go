@@ -2,7 +2,8 @@ package rdbsize
 
 import "testing"
 
-// FuzzOf checks that the work and the bound stay in proportion to any input.
+// FuzzOf checks that, for any input, the work of Of and the size that it returns stay proportional to the input's
+// length.
 func FuzzOf(f *testing.F) {
 	for kind := range byte(typeSetTimed + 1) {
 		f.Add(append([]byte{kind}, "\x81\xff\xff\xff\xff\xff\xff\xff\xff\x01a\xc3\x01\x80\xff\xff\xff\xffx"...))

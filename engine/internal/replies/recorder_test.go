@@ -9,7 +9,8 @@ import (
 
 func newRecorder() *Recorder { return &Recorder{Reply: Discarder{}, BytesMax: math.MaxInt} }
 
-// A recorder that gets a played reply records the same bytes, whatever the size of the parts.
+// Replaying a recorded reply into another recorder must reproduce the same bytes, whatever the chunk size of the
+// replay.
 func TestReplayIsIndependentOfChunkSize(t *testing.T) {
 	want := newRecorder()
 	for _, n := range []int64{0, 1, -1, 63, 64, -64, -65, 300, math.MaxInt64, math.MinInt64} {

@@ -14,7 +14,7 @@ import (
 
 func unlimited(int) bool { return true }
 
-// startsWithin reports whether a text starts with a prefix after at most so many edits.
+// startsWithin reports whether text starts with prefix after at most the given number of edits.
 func startsWithin(text, prefix []rune, edits int) bool {
 	if edits < 0 || len(text) == 0 || len(prefix) == 0 {
 		return len(prefix) <= edits

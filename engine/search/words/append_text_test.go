@@ -12,7 +12,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// usesOf returns all that an index knows of a document, without the numbers of words.
+// usesOf returns everything that the index stores about a document, except the internal IDs of its words.
 func usesOf(x *Index, doc uint32) map[string]string {
 	r := *x.records.Get(doc)
 	r.flatten(nil)
@@ -29,7 +29,8 @@ func TestExtendEqualsPut(t *testing.T) {
 	for _, noOffsets := range []bool{false, true} {
 		s := &Schema{Fields: []Field{{Weight: 1}, {Weight: 7, IndexesEmpty: true}, {Weight: 1}}, NoOffsets: noOffsets}
 		x, texts := New(), []Text(nil)
-		if !noOffsets { // a record that is large enough for an overlay, with a word of many positions
+		// Start with a record that is large enough to get an overlay, and that has a word with many positions.
+		if !noOffsets {
 			texts = []Text{{1, bytes.Repeat([]byte("runs "), manyPositions-30)}, {2, []byte("runs")}}
 		}
 		for i := range 1500 {
@@ -82,7 +83,8 @@ func TestExtendEqualsPut(t *testing.T) {
 	}
 }
 
-// The bytes that are copied for a value grow far more slowly than the values before it, also if they all share a word.
+// The bytes that Extend allocates per value must grow far more slowly than the number of earlier values, even if all
+// values share a word.
 func TestExtendIsNotQuadratic(t *testing.T) {
 	s, x := &Schema{Fields: []Field{{Weight: 1}, {Weight: 1}}}, New()
 	x.Put(0, s, 0, []Text{{1, []byte("title of a message")}})
