@@ -13,12 +13,12 @@ import (
 	"golang.org/x/exp/apidiff"
 )
 
-// incompatibilities returns the changes that can break a program, as "directory: name: change". It adds aliases to the
-// packages of today, so today must not be used again.
+// incompatibilities returns the API changes that can break a program, as "directory: name: change". It modifies the
+// packages of today, so the caller must not use today again.
 //
-// apidiff takes a type that has moved to another package for a different type, even if an alias remains, and does not
-// compare its fields and methods. So such a type is compared in its new package, and messages in which only its name
-// differs are dropped.
+// apidiff treats a type that has moved to another package as a different type, even if an alias remains, and does not
+// compare its members. This function therefore compares such a type in its new package, and drops messages in which
+// only the type's name differs.
 func incompatibilities(old, today *version) (found []string) {
 	compare := func(before, after *types.Package, concerns func(name string) bool) {
 		for _, change := range apidiff.Changes(before, after).Changes {
@@ -59,7 +59,8 @@ func incompatibilities(old, today *version) (found []string) {
 	return slices.Compact(found)
 }
 
-// changedConstants returns the constants whose value has changed. apidiff compares no values if the type has moved.
+// changedConstants returns the constants whose value has changed. apidiff misses such a change if the constant's type
+// has moved to another package.
 func changedConstants(before, after *types.Package) (found []string) {
 	for _, name := range before.Scope().Names() {
 		old, wasConstant := before.Scope().Lookup(name).(*types.Const)
@@ -72,12 +73,12 @@ func changedConstants(before, after *types.Package) (found []string) {
 }
 
 var (
-	subject    = regexp.MustCompile(`\w+`) // the first name in a message
+	subject    = regexp.MustCompile(`\w+`) // matches the first name in a message of apidiff
 	typeChange = regexp.MustCompile(`: changed from (.*) to (.*)$`)
 	typeName   = regexp.MustCompile(`(?:(` + regexp.QuoteMeta(modulePath) + `[\w/]*)\.)?(\w[\w./]*)`)
 )
 
-// definition returns the type that a name stands for, or nil.
+// definition returns the named type that name refers to in the package at path, after resolving aliases, or nil.
 func (v *version) definition(path, name string) *types.Named {
 	if pkg := v.packages[path]; pkg != nil {
 		if object, ok := pkg.Scope().Lookup(name).(*types.TypeName); ok {
@@ -88,7 +89,8 @@ func (v *version) definition(path, name string) *types.Named {
 	return nil
 }
 
-// movedTypes returns the exported types of an old package that are aliases in v, by the package that defines them.
+// movedTypes returns the exported types of the old package before that have become aliases in v, grouped by the package
+// that now defines them.
 func (v *version) movedTypes(before *types.Package) map[*types.Package][]string {
 	moved := map[*types.Package][]string{}
 	for _, name := range before.Scope().Names() {
@@ -101,11 +103,11 @@ func (v *version) movedTypes(before *types.Package) map[*types.Package][]string 
 	return moved
 }
 
-// isOnlyRenamed reports whether a message names two types that are the same in v. The paths are those of the packages
-// to which unqualified names in the old and in the new type belong.
+// isOnlyRenamed reports whether an apidiff message "changed from A to B" names two types that are identical in v.
+// Unqualified names in A belong to the package oldPath, and those in B to newPath.
 func (v *version) isOnlyRenamed(message, oldPath, newPath string) bool {
 	resolve := func(text, path string) string {
-		text = strings.ReplaceAll(text, " any]", "]") // an alias repeats type parameters without their constraint
+		text = strings.ReplaceAll(text, " any]", "]") // An alias lists its type parameters without their constraints.
 		return typeName.ReplaceAllStringFunc(text, func(name string) string {
 			parts, path := typeName.FindStringSubmatch(name), path
 			if parts[1] != "" {

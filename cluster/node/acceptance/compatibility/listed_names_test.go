@@ -46,7 +46,7 @@ func (l nameList) write(t *testing.T, path string) {
 	}
 }
 
-// addedTo returns the names of v that are not released.
+// addedTo returns the exported names of v that are not in the list released.
 func (v *version) addedTo(released nameList) nameList {
 	added := nameList{}
 	for name := range v.reachableNames() {
@@ -57,7 +57,7 @@ func (v *version) addedTo(released nameList) nameList {
 	return added
 }
 
-// namesOfLastRelease reads the last release from git's history.
+// namesOfLastRelease returns the exported names of the last release, whose source it reads from the git history.
 func namesOfLastRelease(t *testing.T) nameList {
 	t.Helper()
 	return load(t, filesAt(t, releases[lastRelease])).addedTo(nil)
@@ -82,7 +82,8 @@ func TestExportedNamesAreListed(t *testing.T) {
 	}
 }
 
-// violations compares the reachable names with the lists of released and added names.
+// violations returns a message for each mismatch between the exported names of v and the lists of released and added
+// names.
 func (v *version) violations(released, listed nameList) (found []string) {
 	names := v.reachableNames()
 	added := v.addedTo(released)

@@ -14,16 +14,16 @@ func directoryOf(pkg *types.Package) (dir string, isOwn bool) {
 	return strings.CutPrefix(pkg.Path(), modulePath+"/")
 }
 
-// nameWalk collects the names that other modules can reach.
+// nameWalk traverses types to collect the exported names that other modules can use.
 type nameWalk struct {
 	names  map[string]types.Object  // by "directory Name" or "directory Type.Member"
 	listed map[*types.TypeName]bool // the types whose members are in names
 	queue  []types.Type             // types that are reachable, and have not been examined yet
 }
 
-// reachableNames returns the exported names of the public packages, with the fields and methods of their types. The
-// members of a type appear under each public alias of the type, so that the lines stay when the type moves. A type
-// without a public name, which a program gets as a result or a field, appears under the name of its definition.
+// reachableNames returns the exported names of the public packages, including the fields and methods of their types. A
+// type's members are listed under each public alias of the type, so that the list does not change when the type moves.
+// A type that has no public name, but is exposed as a result or a field, is listed under the name of its definition.
 func (v *version) reachableNames() map[string]types.Object {
 	w := nameWalk{names: map[string]types.Object{}, listed: map[*types.TypeName]bool{}}
 	for _, path := range v.public {
@@ -51,7 +51,8 @@ func (w *nameWalk) add(name string, object types.Object) {
 	w.queue = append(w.queue, object.Type())
 }
 
-// origin returns the declaration of a field or method, which each instance of a generic type has a copy of.
+// origin returns the generic declaration of a field or method, because each instantiation of a generic type has its own
+// copy.
 func origin(object types.Object) types.Object {
 	switch object := object.(type) {
 	case *types.Func:
@@ -103,7 +104,7 @@ func fieldsOf(typ types.Type, seen map[types.Type]bool) (fields []types.Object) 
 	return fields
 }
 
-// follow queues the types that a value of a type leads to.
+// follow queues the types that a program can reach through a value of type typ, such as element and field types.
 func (w *nameWalk) follow(typ types.Type) {
 	switch typ := types.Unalias(typ).(type) {
 	case *types.Named:

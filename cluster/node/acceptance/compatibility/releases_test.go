@@ -11,16 +11,16 @@ import (
 	"testing"
 )
 
-// permitted matches the differences that any version may have.
+// permitted matches the API differences that are allowed between any two versions.
 var permitted = []*regexp.Regexp{
-	// No page of the manual has offered the B-trees of streams.
+	// The B-tree fields of streams may change, because the manual has never documented them.
 	regexp.MustCompile(`^engine/value: (Stream\.(Nodes|Groups)|StreamGroup\.(Pending|Consumers)|` +
 		`StreamConsumer\.Pending): changed from \*github\.com/tidwall/btree\.`),
 	// These constants are meant to change: versions, the feature level, and the wording of help and of errors.
 	regexp.MustCompile(`^\S+: (Version|RedisVersion|Level|\w*Usage|Err\w+): value changed`),
 }
 
-// brokenFile lists the names whose compatibility is already lost, as "version directory: name".
+// brokenFile lists the names whose compatibility an earlier release has already broken, as "version directory: name".
 const brokenFile = "testdata/broken.txt"
 
 // changedName matches "directory: name" in a result of incompatibilities.
@@ -79,7 +79,8 @@ func TestReleasedAPIStillCompiles(t *testing.T) {
 	}
 }
 
-// The default tests trust the list of released names, so a line that was added there would escape their rules.
+// The default tests trust the file of released names. A name that was added to that file by hand would escape the rules
+// for new names, so this test compares the file with the source of the last release.
 func TestReleasedNamesAreThoseOfTheLastRelease(t *testing.T) {
 	skipUnlessLinux(t)
 	if !maps.Equal(readList(t, releasedFile), namesOfLastRelease(t)) {
@@ -87,8 +88,8 @@ func TestReleasedNamesAreThoseOfTheLastRelease(t *testing.T) {
 	}
 }
 
-// checkReasons compares the listed names with release lastUnchecked. That release must have broken each of them, and
-// must have a conflicting declaration where the list gives a conflict as the reason.
+// checkReasons verifies the entries of brokenFile for one old version. Release lastUnchecked must really have broken
+// each listed name. Where the stated reason is a conflict, that release must have a conflicting declaration.
 func checkReasons(t *testing.T, old *version, broken map[string]string) {
 	t.Helper()
 	changes := map[string]string{}

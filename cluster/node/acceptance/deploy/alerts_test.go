@@ -15,13 +15,14 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// series has a value each minute for three hours, as promtool reads them: 5x9 is ten times 5, 5+1x9 counts up from 5,
-// and _ is no value. A name that begins with @abc stands for that series at the nodes a, b and c.
+// series maps a metric to its values, one per minute for three hours, in the notation of promtool: 5x9 is ten samples
+// of 5, 5+1x9 counts up from 5, and _ is a missing sample. The prefix "@abc" in a name creates the series for each of
+// the nodes a, b and c.
 type series map[string]string
 
 const source = `{master_host="redis1",master_port="6379"}`
 
-// goodDay is what three nodes report when nothing happens.
+// goodDay is the metrics of a healthy three-node cluster, for which no alert may fire.
 var goodDay = series{
 	"@abc up":                              "1x180",
 	"@abc foxtail_raft_leader_known":       "1x180",
@@ -47,7 +48,8 @@ var goodDay = series{
 	`@a foxtail_raft_peer_lag{peer="c"}`:                      "3x180",
 }
 
-// days are what differs from goodDay, and all alerts that fire at any time, each with the node that it names.
+// days lists the test scenarios. Each has the series that differ from goodDay, and all alerts that must fire at some
+// time, with the nodes that they name.
 var days = []struct {
 	name   string
 	series series
@@ -176,10 +178,10 @@ var days = []struct {
 	}, ""},
 }
 
-// length finds how long a day is watched, if its name says so.
+// length matches the optional end of a scenario's name that gives its duration in hours.
 var length = regexp.MustCompile(`, for (\d+) hours$`)
 
-// expand gives each node a series of its own.
+// expand replaces each name with a prefix such as "@abc" by one series for each of those nodes.
 func (s series) expand() series {
 	out := series{}
 	for name, values := range s {
@@ -218,12 +220,12 @@ func TestAlertsFireWhenSomebodyHasToAct(t *testing.T) {
 		}
 		minutes := 35
 		if m := length.FindStringSubmatch(day.name); m != nil {
-			hours, _ := strconv.Atoi(m[1]) // these are digits
+			hours, _ := strconv.Atoi(m[1]) // The pattern matches only digits.
 			minutes = 60 * hours
 		}
 		tests = append(tests, object{"interval": "1m", "input_series": input, "promql_expr_test": []object{{
 			"eval_time": fmt.Sprint(minutes, "m"), "exp_samples": fired,
-			// The comment is for the message of a failure.
+			// The PromQL comment makes the scenario's name appear in promtool's failure message.
 			"expr": `count by (alertname, instance) (max_over_time(ALERTS{alertstate="firing"}[2d])) # ` + day.name,
 		}}})
 	}

@@ -16,7 +16,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/torture/process"
 )
 
-// library is a client with one address. do returns a reply as text, and reconnects after a broken connection.
+// library is a Redis client that knows only one address. do returns a reply as text, and reconnects after a broken
+// connection.
 type library interface {
 	do(args ...string) (string, error)
 	Close() error
@@ -41,7 +42,7 @@ func (c goRedis) do(args ...string) (string, error) {
 	return fmt.Sprint(reply), err
 }
 
-// plainClient waits for a reply indefinitely, and keeps its connection after an error reply.
+// plainClient is a minimal client that has no read timeout, and keeps its connection after an error reply.
 type plainClient struct {
 	addr string
 	mu   sync.Mutex // guards conn against Close
@@ -84,7 +85,7 @@ func (c *plainClient) Close() error {
 	return c.conn.Close()
 }
 
-// clients are applications that write a new key and read it back, until stop.
+// clients is a group of applications that each repeatedly write a new key and read it back, until stop is called.
 type clients struct {
 	all     []*application
 	stopped chan struct{}
@@ -98,10 +99,10 @@ type application struct {
 	mu       sync.Mutex
 	servedAt time.Time // when a write and its read last succeeded
 	outage   time.Duration
-	acked    []string // keys; each has its name as its value
+	acked    []string // the keys of acknowledged writes; each key's value equals its name
 }
 
-// startClients starts clients of each kind until every node has one, so that every fault hits each kind.
+// startClients starts clients of each kind until every node has one, so that a fault at any node affects each kind.
 func startClients(t *testing.T, b *balanced) *clients {
 	c := &clients{stopped: make(chan struct{})}
 	t.Cleanup(func() { c.stop(t) })
@@ -171,7 +172,7 @@ func (c *clients) stop(t *testing.T) map[string]time.Duration {
 	return outages
 }
 
-// verify reads every acknowledged write at every node.
+// verify checks that every node has every acknowledged write.
 func (c *clients) verify(t *testing.T, nodes []*process.Node) {
 	c.running.Wait()
 	var keys []string

@@ -25,15 +25,16 @@ import (
 )
 
 const (
-	// outageMax is the manual's limit for the time in which a client is not served.
+	// outageMax is the longest interruption of a client's service that the manual allows.
 	outageMax = 5 * time.Second
-	// faultTime is how long a fault lasts at least. A client that only the repair helps must exceed outageMax.
+	// faultTime is the minimum duration of a fault. It exceeds outageMax, so a client that recovers only when the fault
+	// is repaired fails the test.
 	faultTime = outageMax + 2*time.Second
 )
 
-// recipe selects the optional blocks of the page.
+// recipe selects the optional parts of the HAProxy configuration in docs/operate/load-balancer.md.
 type recipe struct {
-	isZonal  bool // HAProxy prefers the first node, as the node in its own zone
+	isZonal  bool // HAProxy prefers the first node, which is in HAProxy's own zone
 	isSticky bool // HAProxy keeps all connections on one node
 }
 
@@ -41,7 +42,7 @@ type recipe struct {
 type balanced struct {
 	nodes     []*process.Node
 	httpPorts []int
-	addr      string // of HAProxy
+	addr      string // the address of HAProxy
 	recipe
 
 	statsSocket string // the path of the socket at which HAProxy reports the health of the nodes
@@ -53,7 +54,7 @@ type balanced struct {
 	}
 }
 
-// nodeFault breaks node i and returns the repair.
+// nodeFault injects a fault into node i, and returns a function that repairs the fault.
 type nodeFault func(b *balanced, i int) (repair func() error, err error)
 
 func killNode(b *balanced, i int) (func() error, error) { return b.nodes[i].Launch, b.nodes[i].Kill() }
@@ -82,8 +83,8 @@ func unplugNode(b *balanced, i int) (func() error, error) {
 
 func (b *balanced) heal() error { b.links.Heal(); return nil }
 
-// TestLoadBalancer checks the guarantee of docs/operate/load-balancer.md. The test measures time, so it does not run in
-// parallel with others.
+// TestLoadBalancer checks that clients behind the HAProxy configuration of docs/operate/load-balancer.md are served
+// again within outageMax after a node fails. The test measures time, so it does not run in parallel with others.
 func TestLoadBalancer(t *testing.T) {
 	tier.Slow(t)
 	t.Setenv("PATH", os.Getenv("PATH")+":/usr/sbin")
@@ -127,7 +128,7 @@ func (b *balanced) try(t *testing.T, name string, fault nodeFault) {
 			must(t, err)
 			repair, err := fault(b, (leader+offset)%len(b.nodes))
 			must(t, err)
-			time.Sleep(faultTime) // the duration is the fault
+			time.Sleep(faultTime) // Keep the fault active for its full duration.
 			outages := clients.stop(t)
 			must(t, repair())
 			for _, kind := range clientKinds {
@@ -165,7 +166,7 @@ func (b *balanced) nodesInUse() int {
 	return len(b.nodes)
 }
 
-// waitVoting waits until all nodes serve and vote.
+// waitVoting waits until all nodes are ready and are voters.
 func (b *balanced) waitVoting(t *testing.T) {
 	for _, n := range b.nodes {
 		must(t, n.WaitReady())
@@ -173,10 +174,10 @@ func (b *balanced) waitVoting(t *testing.T) {
 	must(t, process.WaitVoters(b.nodes, len(b.nodes)))
 }
 
-// waitHealthy waits until all nodes serve and vote, and HAProxy uses all of them, or only the preferred node.
+// waitHealthy waits until all nodes are ready voters, and HAProxy sends connections to all nodes that the recipe uses.
 func (b *balanced) waitHealthy(t *testing.T) {
 	b.waitVoting(t)
-	if b.isSticky { // Connections do not show which of the other nodes HAProxy would use.
+	if b.isSticky { // All connections go to one node, so only HAProxy's statistics show the health of the others.
 		must(t, process.Until("HAProxy to find every node healthy", b.checkAllUp))
 		return
 	}
@@ -231,7 +232,7 @@ func (b *balanced) checkAllUp() error {
 	return nil
 }
 
-// nextNode returns the node that a new connection reaches.
+// nextNode opens a connection through HAProxy, and returns the index of the node that it reaches.
 func (b *balanced) nextNode(t *testing.T) int {
 	v, err := process.Ask(b.addr, "CLIENT", "INFO")
 	must(t, err)
@@ -249,7 +250,8 @@ func startBalanced(t *testing.T, namespaces bool, r recipe) *balanced {
 	return b
 }
 
-// startNodes starts the cluster without HAProxy. In namespaces, the nodes have different addresses and one client port.
+// startNodes starts the cluster without HAProxy. If namespaces is set, each node has its own network namespace and IP
+// address, and all use the same client port.
 func startNodes(t *testing.T, namespaces bool) *balanced {
 	b := &balanced{}
 	var busPorts []int
@@ -306,8 +308,8 @@ func (b *balanced) startHAProxy(t *testing.T) {
 	})
 }
 
-// configuration returns the page's configuration with the addresses of this cluster. It fails the test if any other
-// address remains, because HAProxy would listen on that address or connect to it.
+// configuration returns the HAProxy configuration of docs/operate/load-balancer.md with the addresses of this cluster.
+// It fails the test if any other address remains, because HAProxy would listen on that address or connect to it.
 func (b *balanced) configuration(t *testing.T) string {
 	page := read(t, module+"/docs/operate/load-balancer.md")
 	blocks := regexp.MustCompile("(?s)```haproxy\n(.*?)```").FindAllStringSubmatch(page, -1)
@@ -337,13 +339,13 @@ func (b *balanced) configuration(t *testing.T) string {
 		case ok:
 			delete(lines, line)
 			line = replacement
-		case word == "#": // a comment has no address, and HAProxy must accept it as the page has it
+		case word == "#": // Keep comment lines unchanged, so that the test shows that HAProxy accepts them.
 		case strings.Contains(line, "check-ssl"):
-			continue // these nodes have no TLS
+			continue // The nodes of this test do not use TLS.
 		case word == "bind" || word == "server" || strings.ContainsAny(line, ":."):
 			t.Fatalf("the page has an address that the test does not replace: %s", line)
 		case (word == "user" || word == "group") && os.Getuid() != 0:
-			continue // only root can change its user
+			continue // HAProxy can switch to another user only if it starts as root.
 		}
 		out.WriteString(line + "\n")
 	}

@@ -12,7 +12,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/torture/process"
 )
 
-// thinkTime is how long a client waits between WATCH and EXEC. HAProxy marks a failing node down within 0.6 s.
+// thinkTime is how long a client waits between WATCH and EXEC. It exceeds the 0.6 s in which HAProxy marks a failing
+// node down.
 const thinkTime = time.Second
 
 // restartDuringTransactions restarts each node while one client of every node is between WATCH and EXEC.
@@ -45,8 +46,8 @@ func (b *balanced) restartDuringTransactions(t *testing.T) {
 	}
 }
 
-// staysAfterRestart checks that new connections do not return to a restarted node, because the older connections of
-// their host are at another node by then.
+// staysAfterRestart checks that new connections keep going to the substitute node after the original node has
+// restarted. Otherwise the old and new connections of one host would be on different nodes.
 func (b *balanced) staysAfterRestart(t *testing.T) {
 	b.waitHealthy(t)
 	first := b.nodes[b.nextNode(t)]

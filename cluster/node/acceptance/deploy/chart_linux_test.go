@@ -33,7 +33,7 @@ const (
 `
 )
 
-// The values with which the chart is linted, and with which TestKubernetes installs the chart.
+// These are the Helm values with which the tests lint the chart, and with which TestKubernetes installs it.
 const (
 	tlsValues    = "tls: {secretName: certificate}\n"
 	customValues = `
@@ -79,7 +79,8 @@ func needHelm(t *testing.T) {
 	need(t, "helm")
 }
 
-// helm returns a command with values, and without the user's Kubernetes configuration, plugins and repositories.
+// helm returns a helm command that uses the given values, and ignores the user's Kubernetes configuration, plugins and
+// repositories.
 func helm(t *testing.T, values string, args ...string) *exec.Cmd {
 	home := t.TempDir()
 	write(t, home+"/values.yaml", values)
@@ -168,7 +169,8 @@ func TestChartRendersItsValues(t *testing.T) {
 		"replicas: 1":                   {"replicas: 1", `size: "1"`},
 		"resources: {cpuLimit: 1500m}":  {`limits: {cpu: "1500m", memory: 2Gi}`},
 		"service: {type: LoadBalancer}": {"type: LoadBalancer", endpoint + `, value: "none"`},
-		"service: null":                 {"type: ClusterIP"}, // as in helm upgrade --reuse-values
+		// helm upgrade --reuse-values can leave the section unset.
+		"service: null": {"type: ClusterIP"},
 
 		"service: {trafficDistribution: PreferClose}":        {"\n  trafficDistribution: PreferClose\n"},
 		"config: {moving-endpoint: 'a:1'}":                   {`value: "a:1"`},
@@ -186,8 +188,8 @@ func TestChartRendersItsValues(t *testing.T) {
 	}
 }
 
-// notes returns the chart's manifests and notes. helm template omits the notes, so a copy of the chart renders them as
-// an object.
+// notes returns the chart's rendered manifests and NOTES.txt. helm template omits NOTES.txt, so the test adds a
+// template that includes it to a copy of the chart.
 func notes(t *testing.T, values string) string {
 	copied := t.TempDir()
 	must(t, os.CopyFS(copied, os.DirFS(chart)))

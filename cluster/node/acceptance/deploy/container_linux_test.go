@@ -13,7 +13,8 @@ import (
 	"testing"
 )
 
-// container is a root directory with what the Dockerfile puts there and no more, and how programs run in it.
+// container imitates a Docker container with chroot. Its root directory contains exactly the files that the Dockerfile
+// copies, and its programs run with the image's user and environment.
 type container struct {
 	t                  *testing.T
 	root               string
@@ -27,7 +28,8 @@ var (
 	variable = regexp.MustCompile(`(\w+)=(?:"([^"]*)"|(\S*))`)
 )
 
-// newContainer follows the last stage of the Dockerfile, and adds variables as docker run -e does.
+// newContainer builds a container by interpreting the last stage of the Dockerfile, and adds the environment variables
+// in env, like docker run -e.
 func newContainer(t *testing.T, env ...string) *container {
 	c := &container{t: t, root: t.TempDir()}
 	must(t, os.Chmod(c.root, 0o755))
@@ -60,7 +62,8 @@ func newContainer(t *testing.T, env ...string) *container {
 	return c
 }
 
-// copy does what COPY does. This machine stands in for the image that a stage begins with.
+// copy executes a COPY instruction of the Dockerfile. The test machine's file system replaces the base image of a build
+// stage.
 func (c *container) copy(arguments string) {
 	m := copyLine.FindStringSubmatch(arguments)
 	if m == nil {
@@ -71,7 +74,7 @@ func (c *container) copy(arguments string) {
 		from = filepath.Join(os.Getenv(stagesVariable), stage, from)
 	}
 	pairs := map[string]string{from: to}
-	if inside, err := os.ReadDir(from); err == nil { // of a directory, only the contents are copied
+	if inside, err := os.ReadDir(from); err == nil { // COPY copies only the contents of a directory.
 		clear(pairs)
 		for _, e := range inside {
 			pairs[filepath.Join(from, e.Name())] = filepath.Join(to, e.Name())
@@ -86,7 +89,8 @@ func (c *container) copy(arguments string) {
 	}
 }
 
-// command is docker exec: it looks for the program by the container's PATH.
+// command returns a command that runs in the container, like docker exec. It looks up the program in the container's
+// PATH.
 func (c *container) command(args ...string) *exec.Cmd {
 	cmd := &exec.Cmd{Path: args[0], Args: args, Env: c.env, Dir: "/"}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Chroot: c.root, Credential: &c.user}
@@ -102,7 +106,7 @@ func (c *container) command(args ...string) *exec.Cmd {
 	return cmd
 }
 
-// run is docker run -d.
+// run starts the container's entrypoint in the background, like docker run -d.
 func (c *container) run(args ...string) {
 	start(c.t, c.command(slices.Concat(c.entrypoint, args)...))
 }
@@ -112,8 +116,8 @@ func (c *container) waitHealthy() {
 	succeeds(c.t, "", func() *exec.Cmd { return c.command(c.health...) })
 }
 
-// nameNodes gives each container an address, in the place of a network of its own, and the names of all. It returns
-// these as the text of /etc/hosts.
+// nameNodes gives each container its own loopback address instead of its own network, and an /etc/hosts with the names
+// of all containers. It returns the text of that file.
 func nameNodes(containers []*container, names []string) (hosts string) {
 	for i, c := range containers {
 		addr := fmt.Sprint("127.0.0.", i+1)

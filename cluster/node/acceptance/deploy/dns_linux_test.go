@@ -31,10 +31,10 @@ type recordOrder int
 const (
 	fixedOrder    recordOrder = iota
 	rotating                  // each answer starts with the next address
-	healthChecked             // fixed order, without the nodes whose /readyz fails
+	healthChecked             // a fixed order that omits the nodes whose /readyz fails
 )
 
-// nameServer answers for one name with the addresses of all nodes.
+// nameServer is a DNS server that resolves one name to the addresses of all nodes.
 type nameServer struct {
 	name    string
 	cluster *balanced
@@ -138,7 +138,8 @@ func (s *nameServer) set(order recordOrder, first int) {
 	s.order, s.first = order, first
 }
 
-// checkedOptions are the options of the page's Go block; dnsRecipe compares the two.
+// checkedOptions returns the go-redis options that docs/operate/load-balancer.md recommends. dnsRecipe checks that they
+// match the page.
 func checkedOptions(addr string) *redis.Options {
 	return &redis.Options{
 		Addr:      addr,
@@ -148,12 +149,14 @@ func checkedOptions(addr string) *redis.Options {
 
 func defaultOptions(addr string) *redis.Options { return &redis.Options{Addr: addr} }
 
-// patientOptions are the defaults, except that a slow machine cannot make the client skip an address.
+// patientOptions returns the default options with a long dial timeout, so that a slow machine cannot make the client
+// skip an address.
 func patientOptions(addr string) *redis.Options {
 	return &redis.Options{Addr: addr, DialTimeout: 3 * harness.WaitMax}
 }
 
-// dnsRecipe returns the name of the page's records, and checks that the test uses the page's client options.
+// dnsRecipe returns the DNS name that docs/operate/load-balancer.md uses, and checks that checkedOptions matches the
+// client options on that page.
 func dnsRecipe(t *testing.T) (name string) {
 	page := read(t, module+"/docs/operate/load-balancer.md")
 	records := regexp.MustCompile(`(?m)^ *(\S+)\. +\d+ +IN +A +10\.0\.0\.\d$`).FindAllStringSubmatch(page, -1)
@@ -199,7 +202,7 @@ type dnsTrial struct {
 	options func(addr string) *redis.Options
 	order   recordOrder
 	fault   nodeFault
-	stuck   string // part of the error that the client keeps getting; "": another node serves the client
+	stuck   string // a part of the error that the client keeps getting, or "" if another node must serve the client
 }
 
 func (trial dnsTrial) run(t *testing.T, b *balanced, dns *nameServer) {
@@ -215,7 +218,8 @@ func (trial dnsTrial) run(t *testing.T, b *balanced, dns *nameServer) {
 	began := time.Now()
 	write := func() error { _, err := client.do("SET", t.Name()+":after", "1"); return err }
 	if trial.stuck != "" {
-		// After faultTime, the other nodes have a leader, and a node that runs has closed its connections.
+		// After faultTime, the other nodes have elected a leader. If the faulty node still runs, it has closed its
+		// client connections.
 		harness.Within(t, 2*harness.WaitMax, "a lasting error", func() error {
 			err := write()
 			if err == nil {
@@ -231,12 +235,12 @@ func (trial dnsTrial) run(t *testing.T, b *balanced, dns *nameServer) {
 	harness.Within(t, 2*harness.WaitMax, "a write at another node", write)
 	t.Logf("outage: %v", time.Since(began).Round(100*time.Millisecond))
 	harness.Within(t, 2*harness.WaitMax, "the write from before the fault", func() error {
-		_, err := client.do("GET", t.Name()) // a missing key is an error
+		_, err := client.do("GET", t.Name()) // go-redis reports a missing key as an error.
 		return err
 	})
 }
 
-// connect returns a client that has reached the node by the name, and has written a key.
+// connect returns a client that has connected to node n through the DNS name, and has written a key.
 func (trial dnsTrial) connect(t *testing.T, name string, n *process.Node) (client goRedis) {
 	must(t, process.Until("a client at the first address", func() error {
 		client = goRedis{redis.NewClient(trial.options(fmt.Sprint(name, ":", n.Port)))}

@@ -20,11 +20,11 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/torture/process"
 )
 
-// mutedSocket is the socket of a name server that a test can silence, or cut off from one domain.
+// mutedSocket is the socket of a DNS server. A test can make it drop all queries, or fail the queries for one domain.
 type mutedSocket struct {
 	net.PacketConn
 	isSilent      atomic.Bool
-	failingDomain atomic.Pointer[string] // the names in this domain get SERVFAIL; nil: none
+	failingDomain atomic.Pointer[string] // names in this domain get SERVFAIL, unless the pointer is nil
 }
 
 func (s *mutedSocket) WriteTo(answer []byte, to net.Addr) (int, error) {
@@ -72,14 +72,14 @@ func serveZone(t *testing.T, ip string, zone *sync.Map) *mutedSocket {
 	return socket
 }
 
-// namedHost is a container that finds other containers only through two name servers.
+// namedHost is a container that can resolve the names of other containers only through two DNS servers.
 type namedHost struct {
 	*container
-	name string // the name of the host's record
+	name string // the host's DNS name
 	zone *sync.Map
 	addr string
 	kill func()
-	log  *strings.Builder // complete after kill
+	log  *strings.Builder // the node's output, which is complete only after kill
 }
 
 func newNamedHost(t *testing.T, name string, zone *sync.Map) *namedHost {
@@ -89,7 +89,7 @@ func newNamedHost(t *testing.T, name string, zone *sync.Map) *namedHost {
 	return h
 }
 
-// startAt publishes an address for the host, and starts its node there.
+// startAt points the host's DNS record to ip, and starts its node at that address.
 func (h *namedHost) startAt(ip string, args ...string) {
 	h.zone.Store(h.name, netip.MustParseAddr(ip))
 	h.addr = ip + ":6379"
@@ -109,7 +109,7 @@ func (h *namedHost) startAt(ip string, args ...string) {
 	h.t.Cleanup(h.kill)
 }
 
-// await repeats a command until its reply has a text.
+// await repeats a command until its reply contains mention.
 func (h *namedHost) await(mention string, command ...string) {
 	h.t.Helper()
 	harness.Within(h.t, 3*harness.WaitMax, h.name+": "+strings.Join(command, " "), func() error {
@@ -121,7 +121,8 @@ func (h *namedHost) await(mention string, command ...string) {
 	})
 }
 
-// The first name server is silent throughout, so each lookup takes the resolver's 5 s.
+// The first of two DNS servers never answers, so each lookup takes the resolver's timeout of 5 s. Bootstrap,
+// replication and the tools must work nevertheless.
 func TestSilentNameServers(t *testing.T) {
 	if !isIsolated(t) {
 		return
@@ -161,7 +162,8 @@ func TestSilentNameServers(t *testing.T) {
 	t.Log("the members reconnect, and a cutover completes, while all name servers are silent")
 	second.isSilent.Store(true)
 	fox2.kill()
-	// The restarted node remembers no address. The other nodes must connect to it too, and have no such file.
+	// The restarted node has no cached addresses, so it gets an /etc/hosts. The other nodes have no such file, and must
+	// reconnect to it with their cached address.
 	write(t, fox2.root+"/etc/hosts", "127.0.0.1 fox1\n127.0.0.2 fox2\n127.0.0.13 fox3\n")
 	fox2.startAt("127.0.0.2", join)
 	fox2.await("OK", "SET", "k", "last")
@@ -185,7 +187,8 @@ func (h *namedHost) expectExit(code int, mention string, args ...string) {
 	}
 }
 
-// The hosts have short names. Their domain fails, while the name server still denies the bare names.
+// The hosts use short names with a DNS search domain. Lookups in that domain fail with SERVFAIL, while the bare names
+// get NXDOMAIN. Recovery and cutover must not conclude that those hosts no longer exist.
 func TestFailingSearchDomain(t *testing.T) {
 	if !isIsolated(t) {
 		return

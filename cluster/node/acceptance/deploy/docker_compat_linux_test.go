@@ -11,7 +11,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
 )
 
-// These scenarios of TestDocker give the image compat to services that were written for Redis or Valkey.
+// The scenarios of TestDocker in this file run the image with the tag compat in Compose services that were written for
+// Redis or Valkey.
 
 const (
 	dataDirectory = `volumes: ["./data:/data"]`
@@ -20,7 +21,7 @@ const (
 	composeUp     = "docker compose up --detach --wait"
 )
 
-// compatService has the lines of a Compose service, and the user that its node must run as.
+// compatService is the definition of a Compose service, and the user that its node is expected to run as.
 type compatService struct {
 	user  string
 	lines []string
@@ -35,7 +36,7 @@ var compatServices = map[string]compatService{
 	"mounted":  {"999", []string{redisCommand, `volumes: ["./compose.yaml:/data/read-only:ro"]`}},
 }
 
-// keepData checks that the service stops gracefully, and that its data outlasts the container.
+// keepData checks that the service stops gracefully, and that its data survives the removal of the container.
 func (s compatService) keepData(sh *dockerShell) {
 	sh.defineService(s.lines...)
 	sh.run(composeUp)
@@ -77,7 +78,8 @@ func replaceRedisAndReturn(sh *dockerShell, appendOnly string) {
 	sh.expect(6379, "after the return")
 }
 
-// handNewVolumeToRedis follows the way back without save points, and without an AOF that could be moved.
+// handNewVolumeToRedis follows the manual's section "Return to Redis" for a volume that Redis has never used. The
+// service has no save points, and the volume has no old AOF to move away.
 func handNewVolumeToRedis(sh *dockerShell) {
 	sh.defineService(redisCommand+` --save "" --appendonly yes`, dataDirectory)
 	sh.run(composeUp)
@@ -108,8 +110,8 @@ func (sh *dockerShell) defineService(lines ...string) {
 	sh.run("export COMPOSE_FILE=~/compose.yaml\n")
 }
 
-// withRedis calls use while this machine's Redis has the port and the directory of the service. Redis has the user and
-// the file modes of its official image.
+// withRedis calls use while a local redis-server runs with the service's port and data directory. That server has the
+// same user ID and umask as in the official Redis image.
 func (sh *dockerShell) withRedis(appendOnly string, use func()) {
 	need(sh.t, "redis-server", "setpriv")
 	const script = `umask 077; exec setpriv --reuid 999 --regid 999 --clear-groups --pdeathsig keep \

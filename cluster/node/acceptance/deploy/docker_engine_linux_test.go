@@ -18,12 +18,13 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// dockerEngine runs commands that are written for a reader's own engine on an engine that others may use too. All
-// containers, volumes, networks and images get names with a random prefix, and all published ports are free ones.
+// dockerEngine runs the manual's Docker commands on an engine that may be shared with other users. To avoid conflicts,
+// it gives all containers, volumes, networks and images a random name prefix, and replaces published ports with free
+// ones.
 type dockerEngine struct {
 	prefix string
 	source string         // a copy of the source tree, which is the working directory of the commands
-	ports  map[string]int // the free port that stands for each published port
+	ports  map[string]int // the free port that replaces each published port of the manual
 }
 
 // newDockerEngine skips the test unless DOCKER_HOST is set. The end of the test removes the images that the test has
@@ -38,7 +39,8 @@ func newDockerEngine(t *testing.T) *dockerEngine {
 	}
 
 	e := &dockerEngine{prefix: "test" + strings.ToLower(rand.Text()[:12]), source: t.TempDir(), ports: map[string]int{}}
-	// The copy lacks the ignored files. The results of .ci/run grow during the test, and would spoil the build cache.
+	// The copy omits the files that git ignores, because the output of .ci/run grows during the test, and would
+	// invalidate Docker's build cache.
 	run(t, "bash", "-c", `set -o pipefail; cd "$0" && git ls-files -z --cached --others --exclude-standard |
 		tar -c --null --ignore-failed-read -T - | tar -x -C "$1"`, module, e.source)
 	write(t, e.source+"/cluster/deploy/compose.yaml", e.withFreePorts(t, read(t, files+"compose.yaml")))
@@ -64,17 +66,17 @@ func (e *dockerEngine) withFreePorts(t *testing.T, text string) string {
 	})
 }
 
-// addr returns the address that stands for a published port.
+// addr returns the actual address for a port that the manual publishes.
 func (e *dockerEngine) addr(port int) string {
 	return fmt.Sprint("127.0.0.1:", e.ports[strconv.Itoa(port)])
 }
 
-// dockerShell is the terminal of one scenario.
+// dockerShell runs the shell commands of one scenario, and keeps their exported variables.
 type dockerShell struct {
 	*dockerEngine
 	t       *testing.T
-	home    string // stands for ~
-	exports string // the lines that have exported variables so far
+	home    string // the directory that replaces ~ in scripts
+	exports string // the export statements of earlier scripts, which each new script repeats
 }
 
 // newShell returns a shell whose containers, volumes and networks are removed at the end of the test.
@@ -93,15 +95,15 @@ func (e *dockerEngine) newShell(t *testing.T) *dockerShell {
 	return sh
 }
 
-// command returns a script with the test's own names, ports and directories. Each "foxtail" becomes the prefix, except
-// for the program of docker exec, and for "/foxtail" as a word.
+// command returns a command that runs script with the test's own names, ports and directories. It replaces each
+// "foxtail" with the random prefix, except where the word names the program, as in docker exec or "/foxtail".
 func (sh *dockerShell) command(script string) *exec.Cmd {
 	script = strings.ReplaceAll(sh.withFreePorts(sh.t, sh.exports+script), "foxtail", sh.prefix)
 	script = regexp.MustCompile(`( exec \S+ | /)`+sh.prefix+` `).ReplaceAllString(script, "${1}foxtail ")
 	script = strings.NewReplacer("~/", sh.home+"/", "sudo ", "",
 		"redis-cli ", fmt.Sprintf("redis-cli -p %d ", sh.ports["6379"])).Replace(script)
 
-	// A context or a builder that the user has selected could lead to another engine.
+	// Remove the variables with which the user could have selected a different Docker engine or builder.
 	isRedirecting := regexp.MustCompile(`^(DOCKER_CONTEXT=|BUILDX_|BUILDKIT_|COMPOSE_)`).MatchString
 	cmd := child.Command("bash", "-e", "-o", "pipefail", "-c", script)
 	cmd.Dir = sh.source
@@ -118,7 +120,7 @@ func (sh *dockerShell) run(script string) string {
 	return out
 }
 
-// waitSays waits until a script succeeds, and its output has a text.
+// waitSays repeats a script until it succeeds and its output contains mention.
 func (sh *dockerShell) waitSays(mention, script string) {
 	sh.t.Helper()
 	succeeds(sh.t, mention, func() *exec.Cmd { return sh.command(script) })

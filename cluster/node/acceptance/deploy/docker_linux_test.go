@@ -16,8 +16,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// TestDocker runs the blocks of docs/operate/docker.md on a real engine. The scenarios run one after another, because
-// they use the same names and ports, as the page does.
+// TestDocker runs the code blocks of docs/operate/docker.md on a real Docker engine. The scenarios run one after
+// another, because they all use the page's names and ports.
 //
 //ci:docker
 func TestDocker(t *testing.T) {
@@ -61,9 +61,10 @@ func buildImages(sh *dockerShell) {
 	}
 }
 
-// upgradeOldImage runs one command on one volume, first with the image of the last release and then with the new image.
+// upgradeOldImage starts a node with the image of the last release, and then with the new image, using the same command
+// and the same volume.
 func upgradeOldImage(sh *dockerShell) {
-	// This machine compiles the program, because its build cache outlasts the test.
+	// Compile the old release outside Docker, where Go's build cache survives between test runs.
 	buildOldRelease(sh.t)
 	source := filepath.Join(scratch, oldVersion)
 	run(sh.t, "install", "-D", source+"/foxtail", sh.home+"/build/out/"+runtime.GOARCH+"/foxtail")
@@ -96,7 +97,7 @@ func backUpAndRestoreOneNode(sh *dockerShell) {
 func mountDirectory(sh *dockerShell) {
 	const mounted = "-v ~/foxtail-data:/data"
 
-	// The engine creates the missing directory for root.
+	// Docker creates the missing directory with root as its owner, so the node cannot write to it.
 	out, err := sh.command("timeout 60 docker run --rm --name foxtail " + mounted + " foxtail").CombinedOutput()
 	if err == nil || !strings.Contains(string(out), "chown -R 65532 /data") {
 		sh.t.Errorf("in a directory of root, the node ends with %v, and names no remedy:\n%s", err, out)
@@ -116,7 +117,8 @@ func mountDirectory(sh *dockerShell) {
 	}))
 }
 
-// keepDataIn checks that a write outlasts the container, and leaves a second container running.
+// keepDataIn checks that a write survives the replacement of the container, if docker run gets the flags in storage. It
+// leaves the second container running.
 func keepDataIn(sh *dockerShell, storage string) {
 	sh.startNode(storage)
 	sh.set(6379, "kept")
@@ -148,7 +150,8 @@ func operateComposeCluster(sh *dockerShell) {
 	sh.expectCluster("kept")
 }
 
-// loseInMemoryCluster starts the containers in two orders, so that each node gets the former IP address of another.
+// loseInMemoryCluster restarts an in-memory cluster in a different order, so that each node gets the former IP address
+// of another node. The cluster must form again and report the data loss.
 func loseInMemoryCluster(sh *dockerShell) {
 	write(sh.t, sh.home+"/memory.yaml", `services:
   fox1: &memory {environment: {FOXTAIL_APPENDONLY: "no"}}
@@ -163,7 +166,7 @@ func loseInMemoryCluster(sh *dockerShell) {
 	sh.waitSays("raft_unacknowledged_losses:1", "REDISCLI_AUTH=$PASSWORD redis-cli INFO raft")
 }
 
-// blocks returns the fenced blocks between a heading of the page and the next heading.
+// blocks returns the code blocks in the section of docs/operate/docker.md with the given heading.
 func (sh *dockerShell) blocks(heading string) (texts []string) {
 	_, section, _ := strings.Cut(read(sh.t, module+"/docs/operate/docker.md"), "# "+heading+"\n")
 	section, _, _ = strings.Cut(section, "\n#")
@@ -183,7 +186,8 @@ func (sh *dockerShell) follow(heading string) {
 	}
 }
 
-// startNode starts and verifies the page's single node, with other flags in the place of its volume.
+// startNode starts and verifies a single node as docs/operate/docker.md describes, but replaces the volume flag with
+// the flags in storage.
 func (sh *dockerShell) startNode(storage string) {
 	sh.t.Helper()
 	steps := sh.blocks("Run one node")
@@ -226,7 +230,8 @@ func (sh *dockerShell) expect(port int, want string) {
 	}
 }
 
-// expectCluster checks that the three nodes of compose.yaml are up, have a value, and redirect no client of the host.
+// expectCluster checks that all three nodes of compose.yaml are up and return the value want. It also checks that
+// moving-endpoint is none, so that no client on the host is redirected to an internal address.
 func (sh *dockerShell) expectCluster(want string) {
 	sh.t.Helper()
 	sh.waitSays("3 of 3 up", "docker compose exec fox1 foxtail status")
@@ -238,7 +243,7 @@ func (sh *dockerShell) expectCluster(want string) {
 	}
 }
 
-// leader returns the position of the leader among the nodes of compose.yaml, from 0.
+// leader returns the zero-based index of the leader among the nodes of compose.yaml.
 func (sh *dockerShell) leader() (position int) {
 	sh.t.Helper()
 	harness.Within(sh.t, harness.WaitMax, "a leader", func() error {

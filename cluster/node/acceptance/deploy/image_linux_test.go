@@ -17,7 +17,7 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// certificate returns a certificate that is its own authority, and its key. The options are for openssl req.
+// certificate returns a self-signed certificate and its key. The options are passed to openssl req.
 func certificate(t *testing.T, options ...string) (cert, key string) {
 	dir := t.TempDir()
 	run(t, "openssl", append([]string{"req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
@@ -155,7 +155,8 @@ func TestImageHasWhatCommandsNeed(t *testing.T) {
 	must(t, bucket.CreateBucket("bucket"))
 	s3 := httptest.NewTLSServer(gofakes3.New(bucket).Server())
 	defer s3.Close()
-	// The authority of that server becomes one of the machine's, as only this test sees them.
+	// Make the S3 server's certificate the system's trusted CA. The bind mount is visible only in this test's mount
+	// namespace.
 	const authorities = "/etc/ssl/certs/ca-certificates.crt"
 	own := t.TempDir() + "/authorities"
 	write(t, own, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s3.Certificate().Raw})))
@@ -171,7 +172,7 @@ func TestImageHasWhatCommandsNeed(t *testing.T) {
 	output(t, c.command("foxtail", "check", "s3://bucket/fox"))
 	output(t, c.command("foxtail", "export", "/tmp/dump.rdb"))
 	write(t, c.root+"/appendonly.aof", string(client.AppendCommand(nil, "SET", "b", "2")))
-	output(t, c.command("foxtail", "import", "/appendonly.aof")) // by way of a temporary file
+	output(t, c.command("foxtail", "import", "/appendonly.aof")) // Importing an AOF needs a temporary file.
 	if log := read(t, c.root+"/data/log"); !strings.Contains(log, "+05:30 ") {
 		t.Errorf("the log is not in the time zone of TZ:\n%s", log)
 	}

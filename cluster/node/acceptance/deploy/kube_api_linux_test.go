@@ -23,21 +23,22 @@ import (
 const (
 	apiServer = "https://127.0.0.1:6443"
 	apiToken  = "token-of-the-test"
-	// machineName is the only Node object. All pods are bound to it.
+	// machineName is the name of the only Kubernetes Node, on which all pods run.
 	machineName = "machine"
 	// kubeWaitMax bounds each wait for Kubernetes, of which the longest is a rollout on a busy machine.
 	kubeWaitMax = 3 * time.Minute
-	// pollPeriod is the least time between two checks of a condition.
+	// pollPeriod is the minimum time between two checks of a condition.
 	pollPeriod = 250 * time.Millisecond
 )
 
-// controlPlane is a real etcd, API server and controller manager.
+// controlPlane is a real Kubernetes control plane: etcd, the API server and the controller manager.
 type controlPlane struct {
-	home   string // has the kubeconfig, and the caches of kubectl and Helm
+	home   string // contains the kubeconfig, and the caches of kubectl and Helm
 	client *http.Client
 }
 
-// startControlPlane starts the programs without a cloud provider. REQUIRES: isIsolated.
+// startControlPlane starts the Kubernetes control plane without a cloud provider. The test must already run in its own
+// namespaces (see isIsolated).
 func startControlPlane(t *testing.T) *controlPlane {
 	if routes := run(t, "ip", "route"); routes != "" {
 		t.Fatalf("the network namespace must have no route, but has: %s", routes)
@@ -147,7 +148,7 @@ func pause(ctx context.Context, d time.Duration) bool {
 	return ctx.Err() == nil
 }
 
-// The following types have the fields of Kubernetes' objects that the stand-ins implement.
+// The following types mirror Kubernetes objects, with only the fields that the fake kubelet, DNS and kube-proxy use.
 
 type metadata struct {
 	Name, UID, ResourceVersion string
@@ -198,7 +199,7 @@ type probeSpec struct {
 	HTTPGet struct{ Path, Port, Scheme string }
 
 	PeriodSeconds, TimeoutSeconds, FailureThreshold int
-	TerminationGracePeriodSeconds                   int // 0: that of the pod
+	TerminationGracePeriodSeconds                   int // if 0, the pod's grace period applies
 }
 
 type volumeSpec struct {

@@ -20,7 +20,7 @@ import (
 // restartDelay is the time before a container that has exited starts again.
 const restartDelay = time.Second
 
-// pod is a pod that the stand-in kubelet runs.
+// pod is a pod that the test's fake kubelet runs.
 type pod struct {
 	podObject
 	site *site
@@ -62,7 +62,7 @@ func (s *site) syncPods() {
 	}
 }
 
-// run takes the pod from its binding to the removal of its object.
+// run manages the pod's whole life cycle, from binding it to the Node until deleting its API object.
 func (p *pod) run() {
 	s, name := p.site, p.Metadata.Name
 	p.send("POST", "/binding", object{"metadata": object{"name": name}, "target": object{"name": machineName}})
@@ -78,7 +78,7 @@ func (p *pod) run() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.pods, name)
-	s.syncPods() // The successor may be waiting for the name.
+	s.syncPods() // A replacement pod with the same name may be waiting to start.
 }
 
 // keepRunning runs the container as the restart policy says, and returns the final phase of the pod.
@@ -133,7 +133,8 @@ func (p *pod) runContainer() error {
 		case <-p.wanted.Done():
 		}
 
-		// The end of running also ends probed, so probed must be read first.
+		// Cancelling running also cancels probed. Read probed first, so that an exit of the container is not mistaken
+		// for a failed probe.
 		hasProbeEnded := probed.Err() != nil
 		switch {
 		case running.Err() != nil:
@@ -159,8 +160,8 @@ func (p *pod) stopUnhealthy(running context.Context) {
 	p.stop(grace)
 }
 
-// stop runs the preStop hook and sends SIGTERM. It kills the container when grace ends, which grace also does when the
-// container exits.
+// stop runs the preStop hook and sends SIGTERM, and sends SIGKILL when the context grace ends. That context also ends
+// when the container exits.
 func (p *pod) stop(grace context.Context) {
 	if p.preStop(grace) {
 		p.signal(syscall.SIGTERM)
@@ -189,7 +190,7 @@ func (p *pod) signal(signal syscall.Signal) {
 	}
 }
 
-// exec stands in for kubectl exec, which also needs a running container.
+// exec runs a command in the pod, like kubectl exec. It fails if the container is not running.
 func (p *pod) exec(ctx context.Context, args ...string) (string, error) {
 	if p.process.Load() == nil {
 		return "", fmt.Errorf("the container of %s does not run", p.Metadata.Name)
@@ -205,7 +206,8 @@ func (p *pod) exec(ctx context.Context, args ...string) (string, error) {
 	return out.String(), err
 }
 
-// probe runs a probe until the context ends, and calls changed whenever the verdict changes. The first verdict is ok.
+// probe repeats a Kubernetes probe until ctx ends, and calls changed whenever the result changes. The parameter ok is
+// the initial result.
 func (p *pod) probe(ctx context.Context, spec *probeSpec, ok bool, changed func(ok bool)) {
 	if spec == nil {
 		return
@@ -231,7 +233,7 @@ func (p *pod) probe(ctx context.Context, spec *probeSpec, ok bool, changed func(
 	}
 }
 
-// report updates the status of the pod's object.
+// report sends the pod's phase and readiness to the API server.
 func (p *pod) report(phase string, isReady bool) {
 	p.isReady.Store(isReady)
 	p.note(fmt.Sprintf("%s at %s, ready: %v", phase, p.ip, isReady))
@@ -243,7 +245,8 @@ func (p *pod) report(phase string, isReady bool) {
 		"status": object{"phase": phase, "podIP": p.ip, "conditions": []object{ready}}})
 }
 
-// send changes the pod's object. A failure goes only to the journal, because the object may be deleted at any time.
+// send sends a request for the pod's API object. A failure is only logged, because the object may be deleted at any
+// time.
 func (p *pod) send(method, subresource string, body object) {
 	if p.site.t.Context().Err() == nil {
 		p.note(p.site.call(method, p.site.path("pods/"+p.Metadata.Name+subresource), body, nil))
@@ -252,7 +255,7 @@ func (p *pod) send(method, subresource string, body object) {
 
 func (p *pod) note(event any) { p.site.note(p.Metadata.Name, event) }
 
-// Write adds the container's output to the journal.
+// Write adds the container's output to the scenario's journal, which is printed on failure.
 func (p *pod) Write(text []byte) (int, error) {
 	p.note(strings.TrimSpace(string(text)))
 	return len(text), nil

@@ -18,7 +18,7 @@ const (
 	releasePassword = `a "secret" $(HOSTNAME)`
 )
 
-// helmRelease is the Helm release of a scenario, with the operations of an administrator.
+// helmRelease is the Helm release of one scenario. Its methods are the operations that an administrator would perform.
 type helmRelease struct {
 	*site
 	values string
@@ -37,7 +37,7 @@ func (r *helmRelease) install(chart string, flags ...string) {
 	r.status = strings.Fields(line)
 }
 
-// begin installs three nodes, and starts the client that writes until the scenario ends.
+// begin installs a three-node cluster, and starts a client that writes until the scenario ends.
 func (r *helmRelease) begin(chart string) {
 	r.t.Helper()
 	r.install(chart)
@@ -50,7 +50,7 @@ func (r *helmRelease) upgrade(settings string) {
 	r.tool("helm", "upgrade", releaseName, chart, "--reuse-values", "--set", settings)
 }
 
-// uninstall waits until the pods are gone, which must take much less than their grace period.
+// uninstall removes the release, and waits until its pods are gone, which must take much less than their grace period.
 func (r *helmRelease) uninstall() {
 	r.tool("helm", "uninstall", releaseName)
 	eventually(r.t, "the end of all pods", func() error {
@@ -79,7 +79,7 @@ func (r *helmRelease) pod(ordinal int) (p *pod) {
 	return p
 }
 
-// waitReplaced waits until another pod runs in the place of a pod.
+// waitReplaced waits until the pod old has been replaced by a running pod with the same ordinal.
 func (r *helmRelease) waitReplaced(ordinal int, old *pod) {
 	eventually(r.t, "a new "+podName(ordinal), func() error {
 		p := r.pod(ordinal)
@@ -98,7 +98,7 @@ func (r *helmRelease) exec(ordinal int, args ...string) {
 	}
 }
 
-// waitSays waits until the output of a command in a pod has a text, whatever the exit code is.
+// waitSays repeats a command in a pod until its output contains mention. It ignores the exit code.
 func (r *helmRelease) waitSays(ordinal int, mention string, args ...string) {
 	r.t.Helper()
 	eventually(r.t, fmt.Sprintf("%q from %s", mention, args), func() error {
@@ -124,7 +124,7 @@ func (r *helmRelease) waitRolledOut(size int) {
 	})
 }
 
-// waitHealthy waits until all pods are ready and vote.
+// waitHealthy waits until the rollout is complete, and foxtail status reports that all size nodes are up.
 func (r *helmRelease) waitHealthy(size int) {
 	r.t.Helper()
 	r.waitRolledOut(size)
@@ -146,7 +146,7 @@ func (r *helmRelease) ask(ordinal int, args ...string) (reply client.Value) {
 	return reply
 }
 
-// verify checks at every pod that the members equal the pods, and that no acknowledged write is lost.
+// verify checks at every pod that the Raft members are exactly the pods, and that no acknowledged write is lost.
 func (r *helmRelease) verify(size int) {
 	r.t.Helper()
 	r.waitHealthy(size)
@@ -180,7 +180,8 @@ func (r *helmRelease) crash(ordinal int) (repair func()) {
 	return func() { hold(false) }
 }
 
-// loseVolumes crashes pods, deletes them with their claims as the manual says, and waits for the new pods.
+// loseVolumes crashes pods, deletes them and their PersistentVolumeClaims as the manual describes, and waits for the
+// new pods.
 func (r *helmRelease) loseVolumes(ordinals ...int) {
 	repairs := map[int]func(){}
 	for _, i := range ordinals {
@@ -212,12 +213,13 @@ func (r *helmRelease) drain(ordinals ...int) {
 	}
 }
 
-// backupValues make the CronJob write to the claim "backups", but hardly ever by itself.
+// backupValues are Helm values that make the backup CronJob write to the claim "backups". Its schedule is February 29,
+// so in practice it runs only when the test triggers it.
 const backupValues = `
 backup: {schedule: "0 0 29 2 *", destination: /backup/db, existingClaim: backups, keep: 30d}
 `
 
-// backUp runs the job of the CronJob now. The first attempt must succeed.
+// backUp triggers the backup CronJob immediately. The job's first attempt must succeed.
 func (r *helmRelease) backUp(job string) {
 	r.waitForService()
 	r.tool("kubectl", "create", "job", job, "--from=cronjob/"+releaseName+"-backup")

@@ -18,8 +18,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// configMapPeriod is how often a pod's copies of ConfigMaps are renewed. The period is longer than the preStop hook's
-// least time, so pods can come and go before the other pods see a new size.
+// configMapPeriod is how often the fake kubelet refreshes a pod's copies of ConfigMaps. It is longer than the minimum
+// duration of the preStop hook, so pods can start and stop before the other pods see a new cluster size.
 const configMapPeriod = 10 * time.Second
 
 // createSandbox gives the pod its network namespace, its environment, and a read-only root directory with its volumes.
@@ -58,7 +58,8 @@ func (p *pod) removeSandbox() error {
 		configureNetwork("link delete %[1]s\nnetns delete %[1]s", p.ip))
 }
 
-// inside calls f on a thread that has the pod's network and host name, which the processes that f starts inherit.
+// inside calls f on a thread that is in the pod's network namespace and has the pod's host name. Processes that f
+// starts inherit both.
 func (p *pod) inside(f func() error) error {
 	space, err := os.Open("/run/netns/" + p.ip.String())
 	if err != nil {
@@ -133,7 +134,8 @@ func (p *pod) mountVolumes() error {
 	return nil
 }
 
-// claimDir returns the volume of a claim. A new claim gets a new volume, which has lost+found, as ext4 does.
+// claimDir returns the directory that serves as the volume of a PersistentVolumeClaim. A new claim gets a new directory
+// that contains lost+found, like a new ext4 file system.
 func (s *site) claimDir(name string) (string, error) {
 	var claim struct{ Metadata metadata }
 	if err := s.get("persistentvolumeclaims/"+name, &claim); err != nil {
@@ -171,7 +173,8 @@ func (p *pod) prepareVolume(v volumeSpec) (dir string, err error) {
 	return dir, err
 }
 
-// refreshConfigMaps renews the pod's copies until the pod terminates. A deleted ConfigMap leaves the copy as it is.
+// refreshConfigMaps periodically updates the pod's copies of its ConfigMaps until the pod terminates. If a ConfigMap is
+// deleted, its copy stays unchanged.
 func (p *pod) refreshConfigMaps() {
 	for pause(p.wanted, configMapPeriod) {
 		for _, v := range p.Spec.Volumes {

@@ -15,15 +15,15 @@ import (
 )
 
 const (
-	// dnsDelay is the time after which DNS knows a change of the endpoints.
+	// dnsDelay is how long the fake DNS server takes to learn of a change of the endpoints.
 	dnsDelay = 2 * time.Second
-	// dnsCacheTime is how long a pod gets the same answer again, including the answer that a name does not exist.
+	// dnsCacheTime is how long a pod's DNS answers are cached, including negative answers.
 	dnsCacheTime = 4 * time.Second
-	// proxyDelay is the time after which the Service follows a change of the endpoints.
+	// proxyDelay is how long the fake kube-proxy takes to learn of a change of the endpoints.
 	proxyDelay = 500 * time.Millisecond
 )
 
-// records has the addresses of the ready endpoints at one time, by SERVICE and by POD.SERVICE.
+// records is a snapshot of the addresses of the ready endpoints, keyed by the names SERVICE and POD.SERVICE.
 type records struct {
 	at        time.Time
 	addresses map[string][]netip.Addr
@@ -44,7 +44,7 @@ func (s *site) syncEndpoints(all []endpointSlice) {
 	s.records = append(s.records, records{time.Now(), addresses})
 }
 
-// endpoints returns the addresses that a name had some time ago.
+// endpoints returns the addresses that a DNS name had at the time ago before now.
 func (s *site) endpoints(name string, ago time.Duration) []netip.Addr {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -58,7 +58,8 @@ func (s *site) endpoints(name string, ago time.Duration) []netip.Addr {
 
 func (s *site) domain() string { return s.namespace + ".svc.cluster.local" }
 
-// startDNS stands in for the cluster's DNS. Each pod has a cache of its own, so the pods get different answers.
+// startDNS starts a fake cluster DNS server. It caches answers separately for each pod, so pods can get different
+// answers.
 func (s *site) startDNS() {
 	socket, err := net.ListenPacket("udp", s.gateway.String()+":53")
 	must(s.t, err)
@@ -85,7 +86,7 @@ func (s *site) startDNS() {
 
 func (s *site) serviceAddr() string { return s.gateway.String() + ":6379" }
 
-// startServiceProxy stands in for kube-proxy: each connection goes to one ready pod, without a second attempt.
+// startServiceProxy starts a fake kube-proxy, which forwards each connection to one ready pod and does not retry.
 func (s *site) startServiceProxy() {
 	listener, err := net.Listen("tcp", s.serviceAddr())
 	must(s.t, err)
@@ -106,7 +107,8 @@ func (s *site) startServiceProxy() {
 	})
 }
 
-// forward connects a client with an address until either side closes. The client sees an error as a closed connection.
+// forward proxies a client's connection to addr until either side closes. After an error, the client only sees a closed
+// connection.
 func forward(conn net.Conn, addr string) {
 	backend, err := net.DialTimeout("tcp", addr, kubeWaitMax)
 	if err != nil {

@@ -17,8 +17,8 @@ import (
 	"time"
 )
 
-// site is one Kubernetes namespace with stand-ins of its own for the kubelet, the network, DNS and kube-proxy, so that
-// scenarios share only the control plane.
+// site is one Kubernetes namespace with its own fake kubelet, network, DNS server and kube-proxy, so that scenarios
+// share only the control plane.
 type site struct {
 	*controlPlane
 	t         *testing.T
@@ -45,7 +45,7 @@ func newSite(t *testing.T, k *controlPlane, images map[string]*container) *site 
 	s := &site{controlPlane: k, t: t, images: images, namespace: fmt.Sprint("site", number), dir: t.TempDir(),
 		gateway: netip.AddrFrom4([4]byte{198, 18, byte(number), 1}), pods: map[string]*pod{}, held: map[string]bool{}}
 	s.lastIP = s.gateway
-	// A bridge without a MAC address of its own changes that address when pods come and go.
+	// Give the bridge a fixed MAC address. Otherwise Linux changes that address when pods are added and removed.
 	must(t, configureNetwork(`link add name %[1]s address 02:00:00:00:00:01 up type bridge
 		address add %[2]s/24 dev %[1]s`, s.namespace, s.gateway))
 	must(t, k.call("POST", "/api/v1/namespaces", object{"metadata": object{"name": s.namespace,
@@ -137,7 +137,7 @@ func (s *site) note(source string, event any) {
 	fmt.Fprintf(&s.journal, "%s %s: %v\n", time.Now().Format("04:05.000"), source, event)
 }
 
-// check fails the scenario after an error of a stand-in. Any goroutine may call check.
+// check fails the scenario if err is not nil, and reports whether err is nil. Any goroutine may call check.
 func (s *site) check(err error) (ok bool) {
 	s.t.Helper()
 	if err != nil {
@@ -146,7 +146,7 @@ func (s *site) check(err error) (ok bool) {
 	return err == nil
 }
 
-// configureNetwork runs lines of commands of the program ip.
+// configureNetwork runs the formatted lines as commands of `ip -batch`.
 func configureNetwork(format string, args ...any) error {
 	cmd := exec.Command("ip", "-batch", "-")
 	cmd.Stdin = strings.NewReader(fmt.Sprintf(format, args...) + "\n")

@@ -59,7 +59,7 @@ func logIn(addr string) (*process.Conn, error) {
 	return conn, nil
 }
 
-// writeUntilError writes over one connection.
+// writeUntilError opens one connection, and writes keys through it until an error occurs or the scenario ends.
 func (w *writer) writeUntilError(session int) error {
 	conn, err := logIn(w.site.serviceAddr())
 	if err != nil {
@@ -92,7 +92,7 @@ func (w *writer) waitForWrites() []string {
 	return w.keys()
 }
 
-// allowOutage runs steps during which the client need not be served.
+// allowOutage runs steps, and does not count an interruption of the writes during that time as a failure.
 func (w *writer) allowOutage(steps func()) {
 	w.waitForWrites()
 	w.mu.Lock()
@@ -105,7 +105,7 @@ func (w *writer) allowOutage(steps func()) {
 	w.longestPause = before
 }
 
-// keepOnly accepts the loss of all other writes so far.
+// keepOnly forgets all acknowledged writes except keys, for scenarios in which the others may legitimately be lost.
 func (w *writer) keepOnly(keys []string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

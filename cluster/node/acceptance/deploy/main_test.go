@@ -13,13 +13,13 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
 
-// module is the directory of the module, and files that of what is tested.
+// module is the root directory of the module, and files is the directory with the deployment files under test.
 const (
 	module = "../../../.."
 	files  = module + "/cluster/deploy/"
 )
 
-// scratch is a directory for what several tests share.
+// scratch is a temporary directory for build results that several tests share.
 var scratch string
 
 func TestMain(m *testing.M) {
@@ -28,7 +28,7 @@ func TestMain(m *testing.M) {
 		panic(err)
 	}
 	defer os.RemoveAll(scratch)
-	harness.Main(m) // its result is the exit code
+	harness.Main(m) // When TestMain returns, package testing exits with the result of m.Run.
 }
 
 func must(t *testing.T, err error) {
@@ -56,7 +56,7 @@ func readYAML(t *testing.T, path string, to any) {
 	must(t, yaml.Unmarshal([]byte(read(t, path)), to))
 }
 
-// need skips a test unless all programs are there.
+// need skips the test unless all of the programs are installed.
 func need(t *testing.T, programs ...string) {
 	t.Helper()
 	for _, name := range programs {

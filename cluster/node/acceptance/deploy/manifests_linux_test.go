@@ -50,8 +50,8 @@ func TestComposeMakesACluster(t *testing.T) {
 	succeeds(t, "fox3", func() *exec.Cmd { return nodes[0].command("foxtail", "status") })
 }
 
-// page returns a condition: a page is there, and has a text.
-// Like the kubelet, page neither verifies nor presents a certificate.
+// page returns a function that fetches url, and returns an error unless the response is successful and contains
+// mention. Like the kubelet, it neither verifies nor presents a certificate.
 func page(url, mention string, timeout time.Duration) func() error {
 	transport := &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
 	return func() error {
@@ -99,7 +99,8 @@ func TestNodesAreScraped(t *testing.T) {
 	dir := t.TempDir()
 	write(t, dir+"/foxtail-password", "secret")
 	write(t, dir+"/alerts.yaml", read(t, files+"alerts.yaml"))
-	// These nodes have neither TLS nor users. The tests of the manual use the file unchanged.
+	// These nodes use neither TLS nor ACL users, so the test edits prometheus.yaml. The tests of the manual cover the
+	// unchanged file.
 	quick := strings.NewReplacer("/etc/prometheus", dir, "15s", "1s",
 		"scheme:", "# scheme:", "tls_config:", "# tls_config:", "username: prometheus", "username: default")
 	write(t, dir+"/prometheus.yaml", quick.Replace(read(t, files+"prometheus.yaml")))
@@ -109,7 +110,7 @@ func TestNodesAreScraped(t *testing.T) {
 		at := "http://127.0.0.1:9090/api/v1/query?query=" + url.QueryEscape(expression)
 		harness.Within(t, harness.WaitMax, expression, page(at, mention, harness.WaitMax))
 	}
-	// The good day that the alerts are tested with has the names and the labels of real nodes.
+	// The alert tests use the made-up series in goodDay, so check that real nodes export the same metrics and labels.
 	for name := range goodDay {
 		metric, _, _ := strings.Cut(strings.Fields(name)[1], "{")
 		query(`count(`+metric+`{job="foxtail"}) > bool 0`, `"1"]`)

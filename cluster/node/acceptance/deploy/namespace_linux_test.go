@@ -16,12 +16,13 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// stagesVariable tells the test binary that it runs in namespaces, and where the stages of the image are.
+// stagesVariable is the environment variable with the directory of the image's build stages. It is set only in the
+// child process that runs a test in its own namespaces.
 const stagesVariable = "TEST_DEPLOY_STAGES"
 
-// isIsolated reports whether the test runs in namespaces of its own. Its network has nothing but loopback, so that all
-// ports are free, and its mounts and processes end with it. Otherwise isIsolated runs the test there, and the caller
-// returns. The preparations run before that, outside the namespaces.
+// isIsolated reports whether the test already runs in its own Linux namespaces, where the network has only loopback,
+// all ports are free, and mounts and processes end with the test. If not, isIsolated runs the preparations, runs the
+// test again in such namespaces, and returns false. The caller must then return.
 func isIsolated(t *testing.T, preparations ...func(*testing.T)) bool {
 	if os.Getenv(stagesVariable) != "" {
 		run(t, "ip", "link", "set", "lo", "up")
@@ -55,7 +56,7 @@ func isIsolated(t *testing.T, preparations ...func(*testing.T)) bool {
 // instruction is a line of the Dockerfile.
 type instruction struct{ stage, name, rest string }
 
-// dockerfile returns the instructions. The last stage has no name.
+// dockerfile returns the instructions of the Dockerfile. The instructions of the last stage have an empty stage name.
 func dockerfile() (all []instruction, err error) {
 	text, err := os.ReadFile(files + "Dockerfile")
 	stage := ""
@@ -71,14 +72,14 @@ func dockerfile() (all []instruction, err error) {
 	return all, err
 }
 
-// buildStages runs the Dockerfile's commands on this machine, with a directory for each stage in the place of /out.
+// buildStages runs the Dockerfile's RUN commands without Docker, and replaces /out with a directory for each stage.
 var buildStages = sync.OnceValue(func() error {
 	all, err := dockerfile()
 	for _, in := range all {
 		if in.name != "RUN" || !strings.Contains(in.rest, "/out/") {
 			continue
 		}
-		// GOFLAGS decides about -trimpath, so that the build uses the packages that the other tests have compiled.
+		// Leave -trimpath to GOFLAGS, so that the build can reuse the packages that other tests have compiled.
 		script := strings.NewReplacer("/out/", filepath.Join(scratch, in.stage, "out")+"/", " -trimpath", "")
 		cmd := child.Command("sh", "-c", script.Replace(in.rest))
 		cmd.Dir = module
@@ -89,14 +90,14 @@ var buildStages = sync.OnceValue(func() error {
 	return err
 })
 
-// mount mounts something until the test ends.
+// mount mounts a file system, and unmounts it when the test ends.
 func mount(t *testing.T, from, to, kind string, flags uintptr) {
 	t.Helper()
 	must(t, syscall.Mount(from, to, kind, flags, ""))
 	t.Cleanup(func() { must(t, syscall.Unmount(to, syscall.MNT_DETACH)) })
 }
 
-// start starts a process that runs until the test ends, and shows its output if that fails.
+// start starts a process that runs until the test ends. If the test fails, the process's output is logged.
 func start(t *testing.T, cmd *exec.Cmd) {
 	t.Helper()
 	var log strings.Builder
@@ -111,7 +112,7 @@ func start(t *testing.T, cmd *exec.Cmd) {
 	})
 }
 
-// succeeds waits until a command succeeds, and its output has a text.
+// succeeds repeats a command until it succeeds and its output contains mention.
 func succeeds(t *testing.T, mention string, command func() *exec.Cmd) {
 	t.Helper()
 	harness.Within(t, harness.WaitMax, command().String(), func() error {

@@ -33,11 +33,12 @@ func TestPackagesNameWhatTheyNeed(t *testing.T) {
 		}
 	}
 	for _, path := range p.Scripts {
-		run(t, "sh", "-n", "-c", read(t, filepath.Join(module, path))) // the test cache sees only files read here
+		// Read the script in this process, because the test cache tracks only the files that the test itself opens.
+		run(t, "sh", "-n", "-c", read(t, filepath.Join(module, path)))
 	}
 }
 
-// fakeGo notes how it is called, and makes empty programs.
+// fakeGo is a script that replaces the go command. It records its calls, and creates empty binaries.
 const fakeGo = `#!/bin/sh
 echo "$1 ${GOOS:-}/${GOARCH:-}" >>calls
 [ "$1" != install ] || { echo '#!/bin/sh' >"$GOBIN/nfpm"; chmod +x "$GOBIN/nfpm"; }
@@ -65,7 +66,7 @@ func TestReleaseCompilesEachTargetOnce(t *testing.T) {
 	if got := read(t, dir+"/calls"); got != want {
 		t.Errorf("go is called for:\n%swant:\n%s", got, want)
 	}
-	// The image takes these binaries, too.
+	// The workflow must build the container image from the same binaries, instead of compiling again.
 	context := regexp.MustCompile(`--build-context (\w+)=(\S+)`).
 		FindStringSubmatch(read(t, module+"/.github/workflows/release.yml"))
 	if context == nil {
@@ -93,7 +94,7 @@ func releaseFile(t *testing.T, pattern string) string {
 }
 
 func TestWorkflowsUseActionsThatStillRun(t *testing.T) {
-	// The first versions that are not made for Node 20.
+	// oldest is the first major version of each GitHub action that no longer runs on Node.js 20.
 	oldest := map[string]int{
 		"actions/checkout": 5, "actions/setup-go": 6, "docker/setup-qemu-action": 4, "docker/setup-buildx-action": 4,
 		"actions/upload-artifact": 6, "actions/download-artifact": 7,
@@ -102,7 +103,8 @@ func TestWorkflowsUseActionsThatStillRun(t *testing.T) {
 	must(t, err)
 	for _, path := range paths {
 		for _, m := range regexp.MustCompile(`uses: (\S+)@v(\d+)`).FindAllStringSubmatch(read(t, path), -1) {
-			if version, _ := strconv.Atoi(m[2]); oldest[m[1]] == 0 || version < oldest[m[1]] { // these are digits
+			// The pattern matches only digits, so Atoi cannot fail.
+			if version, _ := strconv.Atoi(m[2]); oldest[m[1]] == 0 || version < oldest[m[1]] {
 				t.Errorf("%s: %s is too old, or unknown", path, m[0])
 			}
 		}
@@ -120,7 +122,8 @@ func TestToolsTakeTheirFiles(t *testing.T) {
 			need(t, args[0])
 			for _, arg := range args {
 				if strings.Contains(arg, "/") {
-					read(t, filepath.Join(module, arg)) // the test cache does not see what the tool reads
+					// Read the file here, because the test cache does not track the files that the tool reads.
+					read(t, filepath.Join(module, arg))
 				}
 			}
 			cmd := child.Command(args[0], args[1:]...)

@@ -11,7 +11,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/internal/machine"
 )
 
-// server is a machine that has the network of the test.
+// server is a simulated machine with systemd that shares the test's network.
 type server struct {
 	*machine.Machine
 	t *testing.T
@@ -43,7 +43,8 @@ func TestUnitUnderSystemd(t *testing.T) {
 	}
 	m := boot(t)
 	m.put(releaseFile(t, "*.deb"), "/tmp/foxtail.deb", 0o644)
-	m.do("touch /var/lib/dpkg/status; dpkg --force-depends -i /tmp/foxtail.deb") // dpkg knows of no package here
+	// The machine's dpkg database is empty, so dpkg must ignore dependencies.
+	m.do("touch /var/lib/dpkg/status; dpkg --force-depends -i /tmp/foxtail.deb")
 	if out := m.do("systemd-analyze verify foxtail.service"); out != "" {
 		t.Error(out)
 	}
