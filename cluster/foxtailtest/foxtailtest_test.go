@@ -20,7 +20,7 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// do sends one command, and returns its reply about as redis-cli prints it.
+// do sends one command, and returns the reply formatted roughly as redis-cli prints it.
 func do(t *testing.T, addr string, args ...string) string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -72,7 +72,7 @@ func expect(t *testing.T, addr, want string, args ...string) {
 	}
 }
 
-// eventually waits for what happens by itself.
+// eventually polls until missing returns "". After 30 seconds, it fails the test with the text that missing returns.
 func eventually(t *testing.T, missing func() string) {
 	t.Helper()
 	for end := time.Now().Add(30 * time.Second); missing() != ""; time.Sleep(time.Millisecond) {
@@ -82,7 +82,7 @@ func eventually(t *testing.T, missing func() string) {
 	}
 }
 
-// fakeTest is a test that the real one ends and looks at.
+// fakeTest implements foxtailtest.T, so that a real test can run its cleanups and inspect its output.
 type fakeTest struct {
 	cleanups []func()
 	said     strings.Builder
@@ -96,7 +96,7 @@ func (f *fakeTest) Logf(format string, a ...any)   { fmt.Fprintf(&f.said, format
 func (f *fakeTest) Errorf(format string, a ...any) { f.failed = true; f.Logf(format, a...) }
 func (f *fakeTest) Fatalf(format string, a ...any) { f.Errorf(format, a...); runtime.Goexit() }
 
-// fake runs a test to its end, and returns what it has printed.
+// fake runs test with a fakeTest, and then its cleanups. It returns the output, and whether the fake test failed.
 func fake(test func(f *fakeTest)) (said string, failed bool) {
 	f, ended := &fakeTest{}, make(chan struct{})
 	go func() {
@@ -135,7 +135,7 @@ func TestFastForwardExpiresKeysAndTimeouts(t *testing.T) {
 	eachKind(t, func(t *testing.T, srv *foxtailtest.Server) {
 		addrs := srv.Addrs()
 		first, last := addrs[0], addrs[len(addrs)-1]
-		// More keys than one entry removes.
+		// Set more keys than a single log entry can expire.
 		expect(t, first, "nil", "EVAL", "for i = 1, 3000 do redis.call('SET', i, i, 'EX', 3600) end", "0")
 		expect(t, first, "OK", "SET", "stays", "1", "EX", "10800")
 		expect(t, first, "1", "HSETEX", "hash", "EX", "3600", "FIELDS", "1", "a", "1")
@@ -152,7 +152,8 @@ func TestFastForwardExpiresKeysAndTimeouts(t *testing.T) {
 		srv.FastForward(30 * time.Minute)
 		expect(t, last, "(integer) 3003", "DBSIZE")
 		srv.FastForward(30 * time.Minute)
-		for _, addr := range addrs { // INFO shows a node as it is, and waits for nothing
+		// INFO does not wait for pending expirations, so it shows that FastForward has completed them on every node.
+		for _, addr := range addrs {
 			expect(t, addr, "db0:keys=1,", "INFO", "keyspace")
 			expect(t, addr, "blocked_clients:0", "INFO", "clients")
 		}
@@ -181,11 +182,13 @@ func TestFastForwardExpiresKeysAndTimeouts(t *testing.T) {
 	})
 }
 
-// A node that took its turned clock for a wrong one would stamp entries with the old time, and give leadership away.
+// A node that mistook its fast-forwarded clock for a wrong clock would stamp entries with the old time, and give up its
+// leadership.
 func TestFastForwardIsNotTreatedAsClockSkew(t *testing.T) {
 	t.Parallel()
 	said, _ := fake(func(f *fakeTest) {
-		srv := foxtailtest.StartCluster(f, 3, "--cluster-node-timeout", "60000") // no ping tells the new time
+		// The long timeout makes pings so rare that none tells the peers the new time.
+		srv := foxtailtest.StartCluster(f, 3, "--cluster-node-timeout", "60000")
 		leader := srv.Leader()
 		for range 20 {
 			expect(t, leader.Addr(), "OK", "SET", "a", "1", "EX", "3600")
@@ -301,26 +304,26 @@ func TestStartupProblemsAreReportedToTheTest(t *testing.T) {
 	}
 }
 
-// No test runs beside this one.
+// This test counts the descriptors and goroutines of the whole process, so it must not run in parallel with others.
 func TestCleanupLeaksNoResources(t *testing.T) {
 	tmp := t.TempDir()
 	t.Setenv("TMPDIR", tmp)
-	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // the collector would close what is forgotten
+	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // Finalizers would close leaked descriptors.
 	process := func() (descriptors, goroutines int, rest string) {
 		files, err := os.ReadDir("/dev/fd")
 		if err != nil {
 			t.Fatal(err)
 		}
-		left, _ := filepath.Glob(tmp + "/*") // the pattern is right
+		left, _ := filepath.Glob(tmp + "/*") // Glob fails only for a malformed pattern.
 		return len(files), runtime.NumGoroutine(), fmt.Sprintf("files %v, GC %d %d, profile %d",
 			left, debug.SetGCPercent(-1), debug.SetMemoryLimit(-1), runtime.MemProfileRate)
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0") // the runtime opens its poller
+	l, err := net.Listen("tcp", "127.0.0.1:0") // Make the runtime open its network poller now.
 	if err != nil {
 		t.Fatal(err)
 	}
 	l.Close()
-	descriptors, goroutines, before := process() // the last of those of an earlier test may still be ending
+	descriptors, goroutines, before := process() // These counts may include leftovers of earlier tests.
 	for _, durable := range []string{"no", "yes"} {
 		var conns []net.Conn
 		said, _ := fake(func(f *fakeTest) {
@@ -346,7 +349,8 @@ func TestCleanupLeaksNoResources(t *testing.T) {
 			c.Close()
 		}
 	}
-	eventually(t, func() string { // a goroutine counts for a moment after its last statement
+	// Poll, because a goroutine is still counted for a moment after its last statement.
+	eventually(t, func() string {
 		if d, g, after := process(); d > descriptors || g > goroutines || after != before {
 			stacks := make([]byte, 1<<16)
 			return fmt.Sprintf("%d more descriptors, %d more goroutines\nbefore: %s\nafter: %s\n%s",
@@ -356,7 +360,7 @@ func TestCleanupLeaksNoResources(t *testing.T) {
 	})
 }
 
-// Nodes in one process share no state, as the race detector shows.
+// Sixteen servers run concurrently in one process. With -race, any state that they share is reported.
 func TestNodesInOneProcessShareNoState(t *testing.T) {
 	t.Parallel()
 	ended := make(chan string)
@@ -393,7 +397,7 @@ func TestStopDoesNotWaitForStoppedNodes(t *testing.T) {
 		expect(t, srv.Addr(), "OK", "SET", "k", "kept")
 
 		for i, n := range srv.Nodes() {
-			if durable == "no" && i == 2 { // The second node has handed over its vote.
+			if durable == "no" && i == 2 { // The second node handed its vote to this node before it stopped.
 				expect(t, n.Addr(), "kept", "GET", "k")
 			}
 

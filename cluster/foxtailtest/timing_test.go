@@ -13,6 +13,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
+// This test measures how long a test server takes to start, fast-forward and stop. To see the times, run:
+//
 // TEST_LONG=1 go test -tags integration ./cluster/foxtailtest -run TestHowLong -v
 //
 //ci:quiet

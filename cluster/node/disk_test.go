@@ -9,8 +9,8 @@ import (
 
 const slowSync = 2 * time.Millisecond
 
-// Syncs of the log are measured, and reported if they are slow and the threshold is set.
-// Those of snapshots, which delay no turn, are not.
+// timedFS measures the fsyncs of the log, and reports those that exceed the latency threshold, if one is set. It
+// ignores the fsyncs of snapshots, because they do not delay the event loop.
 func TestSyncsAreTimed(t *testing.T) {
 	told := 0
 	disk := &timedFS{FS: delaySyncs(wal.NewMemFS(), slowSync), tell: func(event string, d time.Duration) {

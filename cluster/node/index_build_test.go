@@ -13,7 +13,7 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// loneClient is a client of a lone node, and the node's socket for that client.
+// loneClient is a client of a single test node. It also serves as the node's socket for that client.
 type loneClient struct {
 	resp.Socket
 	l        *lone
@@ -53,7 +53,8 @@ func (c *loneClient) want(reply string, words ...string) {
 	}
 }
 
-// newSuspending returns a node that suspends its work at every opportunity, and a client.
+// newSuspending returns a node that interrupts the applying of an entry at every opportunity, and a client of that
+// node.
 func newSuspending(t *testing.T) (*lone, *loneClient) {
 	l := newLoneIn(t, 0, "--busy-reply-threshold", "0")
 	l.machine.mustStop = func() bool { return true }
@@ -67,7 +68,8 @@ func newSuspending(t *testing.T) (*lone, *loneClient) {
 
 const slowDocuments = 8
 
-// createSlowIndex stores documents of which each takes a slice of its own, and creates an index of them.
+// createSlowIndex stores documents that are each large enough to take a whole time slice of the index build, and then
+// creates an index on them.
 func (c *loneClient) createSlowIndex(document, path string) {
 	for i := range slowDocuments {
 		c.want("+OK", "JSON.SET", fmt.Sprint("d", i), "$", document)
@@ -116,7 +118,7 @@ func TestIndexBuildRestsAfterASuspendedSlice(t *testing.T) {
 		return wake - l.now.Mono
 	}
 
-	// The slice takes 800 µs.
+	// The time slice takes 800 µs, so the build must then rest for 100 µs.
 	left := l.State().Builds.KeysLeft()
 	turnAfter(800 * time.Microsecond)
 	for l.IsBehind() {

@@ -42,7 +42,7 @@ func TestUnlinkedLogFilesAreDetected(t *testing.T) {
 			}
 			defer log.Close()
 			next := uint64(1)
-			for ; next <= 20; next++ { // several files
+			for ; next <= 20; next++ { // Write enough entries for several segment files.
 				if err := errors.Join(log.Append(entry(next)), log.Sync()); err != nil {
 					t.Fatal(err)
 				}
@@ -71,13 +71,13 @@ func TestUnlinkedLogFilesAreDetected(t *testing.T) {
 	}
 }
 
-// replaceByCopy puts a copy in the place of a directory, as a restore of a backup does.
+// replaceByCopy replaces a directory with a copy of itself, as a restore from a file-level backup does.
 func replaceByCopy(dir string) error {
 	return errors.Join(os.Rename(dir, dir+"-old"), os.CopyFS(dir, os.DirFS(dir+"-old")))
 }
 
-// A log whose directory is gone takes entries until it needs a new file, and then acts as with a full disk. It must not
-// fail: its process may have the only copy of the data.
+// A log whose directory was deleted accepts entries until it needs a new file, and then reports a full disk. The error
+// must not be fatal, because the process may have the only copy of the data.
 func TestLogOutlivesItsDirectory(t *testing.T) {
 	disk, dir := &timedFS{FS: wal.OS}, filepath.Join(t.TempDir(), "data")
 	log, _, err := wal.Open(disk, dir, wal.Options{SegmentBytes: 32 << 10, ExtendBytes: 4 << 10, ReserveBytes: 4 << 10})

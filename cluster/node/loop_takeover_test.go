@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// Each stall ends only after the next goroutine has begun to run the loop.
+// When a call on the event loop stalls, another goroutine must take over the loop. Each stall here ends only after that
+// takeover, so the test would hang without it.
 func TestLoopContinuesWhileACallStalls(t *testing.T) {
 	const stalls = 3
 	var others sync.WaitGroup

@@ -24,8 +24,8 @@ func TestRoomForTwoStates(t *testing.T) {
 		{"yes", "100mb", 0, 40e6, true},
 		{"no", "100mb", 0, 90e6, false},
 		{"no", "42mb", 0, 40e6, false},
-		{"no", "42mb", 0, 9e6, false},       // the same data may have a compact encoding
-		{"yes", "0", 253 << 20, 40e6, true}, // the container limits the data to 100 MiB
+		{"no", "42mb", 0, 9e6, false},       // A small snapshot may hold the same 40 MB in a compact encoding.
+		{"yes", "0", 253 << 20, 40e6, true}, // The container limits the data to 100 MiB.
 		{"no", "0", 253 << 20, 90e6, false},
 	} {
 		l := newLoneIn(t, test.container, "--appendonly", test.appendonly, "--maxmemory", test.maxmemory)

@@ -11,7 +11,7 @@ import (
 	"github.com/laurocaetano/foxtail/resp/config"
 )
 
-// lone is a node that leads the first shard. Another shard has a node that does not run.
+// lone is a single test node that leads the first shard. The cluster has a second shard, whose only node never runs.
 type lone struct {
 	*Core
 	t   *testing.T
@@ -20,7 +20,7 @@ type lone struct {
 
 func newLone(t *testing.T) *lone { return newLoneIn(t, 0) }
 
-// newLoneIn starts the node with the given flags, in a container of so many bytes, or without a container for 0.
+// newLoneIn starts a lone node with the given flags. container is the container's memory limit in bytes, or 0 for none.
 func newLoneIn(t *testing.T, container int64, flags ...string) *lone {
 	conf, err := config.Load(flags, nil)
 	if err != nil {
@@ -61,7 +61,7 @@ func (l *lone) until(what string, limit time.Duration, ok func() bool) {
 	}
 }
 
-// leave has database 3 leave the shard by the next move.
+// leave starts a move of database 3 to shard 2, and waits until the first shard has given up the database.
 func (l *lone) leave() {
 	l.t.Helper()
 	l.node.Places().WantMove(3, 2, func(v cluster.Move, err error) {
@@ -73,21 +73,21 @@ func (l *lone) leave() {
 	l.until("the database has left", time.Second, func() bool { return !l.State().IsHere(3) })
 }
 
-// A database has left its shard, and never arrives. The shard wants it back after some time, also if it is always in
-// the middle of an entry when its leader looks.
+// A database has left its shard, and never arrives at the target. The source shard must cancel the move after leftMax,
+// even if the shard is in the middle of applying an entry whenever its leader checks.
 func TestBusyShardReclaimsDatabaseAfterStalledMove(t *testing.T) {
 	l := newLone(t)
 	l.leave()
 	l.until("it is wanted back", leftMax+time.Second, func() bool {
-		l.machine.running = true // as while a long command is suspended
+		l.machine.running = true // as if a long command were suspended
 		l.reconciler.turn(l.now.Mono)
 		l.machine.running = false
 		return l.node.Places().Moves()[0].Cancelled
 	})
 }
 
-// A database is to leave again as soon as it is to return. Its shard takes it first, as the other one gets it from
-// there.
+// A failed move returns a database, and the next move of that database is requested at once. The source shard must
+// first take the database back, because the target shard copies it from there.
 func TestDatabaseReturnsBeforeItLeavesAgain(t *testing.T) {
 	l := newLone(t)
 	l.leave()

@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// Group 0 wakes the partitioner, and so does the end of each step.
+// Partitioning database 0 takes several steps. The metadata change and the end of each step must wake the partitioner,
+// or it would not finish within a second.
 func TestPartitionerWakesOnMetadataAndCompletedSteps(t *testing.T) {
 	l := newLone(t)
 	l.node.Places().WantCut(func(err error) {

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// A node may have closed a pipe when it lost the link, while the other end has seen a new link only. It must learn that
-// nobody replies.
+// One node has closed a pipe because its link broke, while the other node has noticed only a new link. Data for the
+// closed pipe must get a reply that closes the sender's end too.
 func TestDataForClosedPipeNotifiesSender(t *testing.T) {
 	here, there := pipes{all: map[pipeID]*pipe{}}, pipes{all: map[pipeID]*pipe{}}
 	s := here.add(pipeID{peer: 4, here: true, number: 7})
@@ -27,8 +27,8 @@ func (o *owner) Readable() {}
 func (o *owner) Writable() {}
 func (o *owner) Closed()   { o.closed = true }
 
-// A node may have opened a pipe after it saw the link close, and before the other one did. It must learn that this one
-// has cut it.
+// One node opens a pipe after it has seen the link close, but before its peer has. The peer then closes all pipes of
+// that node, and must tell the node so.
 func TestPeerIsNotifiedOfClosedPipe(t *testing.T) {
 	here, there := pipes{all: map[pipeID]*pipe{}}, pipes{all: map[pipeID]*pipe{}}
 	s, o := here.add(pipeID{peer: 4, here: true, number: 7}), &owner{}

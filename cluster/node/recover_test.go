@@ -9,8 +9,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// A stopped node knows what became of long scripts: a killed one leaves nothing, and another one all that it has
-// written.
+// The recovery of a stopped node replays a long script according to the verdict that follows in the log. A killed
+// script leaves no writes, and a kept or undecided script leaves all its writes.
 func TestRecoveryHonorsLongScriptVerdicts(t *testing.T) {
 	for _, c := range []struct {
 		verdict engine.Verdict
@@ -49,8 +49,8 @@ func TestRecoveryHonorsLongScriptVerdicts(t *testing.T) {
 	}
 }
 
-// A node that has just become reachable misses the first connection. It must still be asked, or an empty replacement
-// would count as a member that hangs, and prevent the recovery.
+// A node that has just become reachable drops the first connection. askWho must still get its reply, or an empty
+// replacement would count as a hanging member, and prevent the recovery.
 func TestProbeAsksAfterTheAddressAcceptsConnections(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -63,7 +63,7 @@ func TestProbeAsksAfterTheAddressAcceptsConnections(t *testing.T) {
 			if err != nil {
 				return
 			}
-			if !isFirst { // askWho reports a failure of these calls
+			if !isFirst { // If these calls fail, askWho returns an error, which fails the test.
 				_, _ = io.WriteString(conn, "$2\r\n{}\r\n")
 				_, _ = io.Copy(io.Discard, conn)
 			}

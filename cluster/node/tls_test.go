@@ -62,7 +62,7 @@ func TestChangedCertificatesAreNoticed(t *testing.T) {
 		close(ended)
 	}()
 	ticks <- time.Time{}
-	ticks <- time.Time{} // the first one is dealt with
+	ticks <- time.Time{} // The second send returns only after the first tick was handled.
 	if changes.Load() != 0 {
 		t.Error("nothing has changed, and it says so")
 	}

@@ -19,7 +19,7 @@ func entryOf(index uint64, lines ...string) *cluster.Entry {
 	return &cluster.Entry{Index: index, UnixMs: int64(index) * 1000, Data: b.Bytes()}
 }
 
-// manualWatchdog returns a watchdog without its goroutine, and a function that takes what it has logged.
+// manualWatchdog returns a watchdog without its goroutine, and a function that returns and clears its log output.
 func manualWatchdog(t *testing.T, dir string) (w *watchdog, logged func() string) {
 	var out bytes.Buffer
 	log := slog.New(slog.NewTextHandler(&out, nil))
@@ -113,7 +113,8 @@ func TestPanicNamesItsEntry(t *testing.T) {
 	t.Error("no panic:", m.Apply([]cluster.Entry{*entryOf(7, "SET hidden hidden")}))
 }
 
-// The clock is read twice for each slice, however many commands it has.
+// Apply reads the clock only at the start and the end of a time slice, however many commands the slice has. Each
+// reading advances this test's clock by a second.
 func TestApplyReadsClockTwicePerSlice(t *testing.T) {
 	now := time.Duration(0)
 	read := func() time.Duration { now += time.Second; return now }

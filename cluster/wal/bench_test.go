@@ -42,7 +42,7 @@ func benchAppend(b *testing.B, l *Log, size int, sync bool) {
 	}
 }
 
-// An entry and a hard state per append: what one turn of one group writes.
+// Each append writes one entry and a hard state, as one group does in one iteration of the event loop.
 func BenchmarkAppend(b *testing.B) {
 	for _, size := range []int{100, 64 << 10} {
 		for _, sync := range []bool{true, false} {
@@ -58,7 +58,7 @@ func BenchmarkAppend(b *testing.B) {
 	}
 }
 
-// Entries read back from the segments, 64 KiB at a time.
+// BenchmarkReadBack reads entries from the segment files, 64 KiB at a time.
 func BenchmarkReadBack(b *testing.B) {
 	l, _, err := Open(OS, b.TempDir(), Options{TailBytes: 1})
 	if err != nil {
@@ -87,7 +87,7 @@ func BenchmarkReadBack(b *testing.B) {
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(entries), "ns/entry")
 }
 
-// Opening a log of 200,000 entries of 200 bytes.
+// BenchmarkOpen opens a log that has 200,000 entries of 200 bytes.
 func BenchmarkOpen(b *testing.B) {
 	dir := b.TempDir()
 	l, _, err := Open(OS, dir, Options{})

@@ -17,8 +17,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// flipStep is how far the flipped bytes of a short run lie apart. It is prime,
-// so that every field of a record is met.
+// flipStep is the distance between flipped bytes in a short run. It is prime, so that the flips hit every field of a
+// record.
 const flipStep = 1009
 
 func stepOfFlips() int64 {
@@ -28,8 +28,8 @@ func stepOfFlips() int64 {
 	return tier.Sample[int64](3001, flipStep) // 3001 is also prime.
 }
 
-// bigLog is a log of 1 MiB in 16 segments that ends with a kill, and where its
-// last append begins.
+// bigLog writes a log of 1 MiB in 16 segments, and kills its process. It returns the disk, the names and used sizes of
+// the segments, and the offset at which the last append begins.
 func bigLog(t *testing.T, mark bool) (m *MemFS, names []string, used map[string]int64, last int64) {
 	t.Helper()
 	m = NewMemFS()
@@ -44,7 +44,7 @@ func bigLog(t *testing.T, mark bool) (m *MemFS, names []string, used map[string]
 	}
 	if mark {
 		must(t, l.Mark())
-		must(t, l.Mark()) // once is enough
+		must(t, l.Mark()) // A second call must be harmless.
 	}
 	used = map[string]int64{}
 	for _, s := range l.segs {
@@ -54,7 +54,7 @@ func bigLog(t *testing.T, mark bool) (m *MemFS, names []string, used map[string]
 	return m, names, used, last
 }
 
-// replayed recovers the log of a directory without repairing anything.
+// replayed replays the log in m without repairing anything, and returns the log's contents.
 func replayed(m *MemFS) (string, error) {
 	l := &Log{fs: m, dir: "d", groups: map[uint32]*group{}}
 	l.opt.setDefaults()
@@ -64,9 +64,8 @@ func replayed(m *MemFS) (string, error) {
 	return observe(l)
 }
 
-// replayedSegment is the part of a recovery that reads the oldest segment there
-// is, in a log whose older ones are left out. It gives the state after its last
-// record.
+// replayedSegment replays only the oldest segment in m, which may lack the earlier segments of its log. It returns the
+// encoded state after the segment's last record.
 func replayedSegment(m *MemFS) (string, error) {
 	l := &Log{fs: m, dir: "d", groups: map[uint32]*group{}}
 	l.opt.setDefaults()
@@ -80,12 +79,11 @@ func replayedSegment(m *MemFS) (string, error) {
 	return string(l.encodeCheckpoint()), nil
 }
 
-// flips counts what became of flipped bytes.
+// flips counts the flipped bytes by their effect: reported as corruption, harmless, or truncating the log.
 type flips struct{ damaged, same, cut int }
 
-// flip flips bytes of a file from a first one on, a step apart, and lets
-// recover judge each. Only within the last append, where lost is true, may the
-// log come back with something else.
+// flip flips every step-th byte of a file from first to end, one at a time, and calls recover after each flip. recover
+// must report corruption or return the original contents, except at offsets for which lost returns true.
 func (f *flips) flip(t *testing.T, m *MemFS, name string, first, end, step int64, recover func(*MemFS) (string, error), lost func(off int64) bool) {
 	want, err := recover(m)
 	if err != nil {
@@ -110,12 +108,9 @@ func (f *flips) flip(t *testing.T, m *MemFS, name string, first, end, step int64
 	}
 }
 
-// TestByteFlipsInLargeLogAreDetectedOrHarmless flips the bytes of a log of 1 MiB in turn. Each is
-// named as damage or has no effect. Without a mark after the last append, a
-// flip in that append alone looks like a torn one. In a soak run, of 1,026,835 bytes
-// 1,024,755 were named and 2,080 had no effect; without a mark 1,676 bytes of the
-// last append cut it. Each byte is judged by the
-// recovery of its segment, some by that of the whole log.
+// The bytes of a 1 MiB log are flipped in turn. Each flip must be reported as corruption or have no effect. The
+// exception is the last append if Mark was not called after it, because a flip there looks like a torn write. To save
+// time, most flips are checked by replaying only their segment, and a sample by replaying the whole log.
 func TestByteFlipsInLargeLogAreDetectedOrHarmless(t *testing.T) {
 	for _, mark := range []bool{true, false} {
 		m, names, used, last := bigLog(t, mark)
@@ -167,8 +162,8 @@ func inParallel(f func(worker, workers int64)) {
 	wg.Wait()
 }
 
-// TestByteFlipsInLargeSnapshotAreDetected flips the bytes of a snapshot of 1 MB in turn: a
-// reader gives a prefix of what was written and then names the damage.
+// The bytes of a 1 MiB snapshot are flipped in turn. A reader may return a correct prefix of the data, and must then
+// report the corruption.
 func TestByteFlipsInLargeSnapshotAreDetected(t *testing.T) {
 	m := NewMemFS()
 	st, _, err := OpenSnaps(m, "s", counter())
@@ -215,8 +210,7 @@ func readPrefix(st *SnapStore, info SnapInfo, data, buf []byte) error {
 	}
 }
 
-// Files of the first version are read with the
-// same care.
+// Flipped bytes must also be detected in the files that the first version of the format wrote (testdata/v1).
 func TestByteFlipsInGoldenFilesAreDetectedOrHarmless(t *testing.T) {
 	m := NewMemFS()
 	must(t, m.MkdirAll("d"))

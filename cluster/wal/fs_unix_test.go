@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// A child process has copies of all descriptors until it runs its program.
+// A child process has copies of all descriptors between fork and exec. Closing the lock must release it even while such
+// a copy exists.
 func TestLockIsReleasedDespiteDuplicatedDescriptor(t *testing.T) {
 	dir := t.TempDir()
 	for range 2 {

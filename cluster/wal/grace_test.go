@@ -93,7 +93,8 @@ func TestGraceTakesEntriesOnAFullDisk(t *testing.T) {
 	}
 }
 
-// The log shows its old state until Finish, and another change waits for the Write.
+// While a Write runs in the background, the log shows its old state until Finish, and any other change waits for the
+// Write.
 func TestBackgroundWriteIsInvisibleUntilFinish(t *testing.T) {
 	opt := Options{SegmentBytes: 16 << 10, ExtendBytes: 4 << 10, ReserveBytes: 1, TailBytes: 1}
 	l, _, err := Open(NewMemFS(), "d", opt)

@@ -13,8 +13,8 @@ import (
 	"time"
 )
 
-// TestMemFSLosesOnlyWhatWasNotSynced crashes a file with synced and unsynced
-// sectors many times, and wants each outcome at least once.
+// A disk with synced and unsynced sectors crashes with many seeds. Synced sectors must always survive, and each listed
+// combination of unsynced changes must occur at least once.
 func TestMemFSLosesOnlyWhatWasNotSynced(t *testing.T) {
 	seen := map[string]bool{}
 	for seed := range uint64(400) {
@@ -64,8 +64,7 @@ func write(f File, off int64, c byte, n int) error {
 	return err
 }
 
-// A sync after a failed one succeeds, and the
-// bytes are still not on the disk.
+// As on Linux, an fsync that follows a failed one succeeds, although the data is still not on the disk.
 func TestMemFSFailedSyncLosesForGood(t *testing.T) {
 	m := NewMemFS()
 	must(t, m.MkdirAll("d"))
@@ -101,7 +100,7 @@ func TestMemFSCountsSyncs(t *testing.T) {
 	}
 }
 
-// TestLockAgainstAnotherProcess starts this test binary again as the other one.
+// The test starts its own binary again as the second process.
 func TestLockAgainstAnotherProcess(t *testing.T) {
 	if dir := os.Getenv("WAL_TEST_LOCK_DIR"); dir != "" {
 		_, err := OS.Lock(dir)

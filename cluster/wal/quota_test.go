@@ -8,8 +8,8 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// A directory with a quota is a disk that is full, and heals when the quota
-// grows. What was there before counts.
+// A directory that has reached its quota behaves like a full disk, and accepts writes again when the quota grows. Files
+// that existed before NewQuota count toward the quota.
 func TestExceededQuotaActsLikeFullDisk(t *testing.T) {
 	opt := Options{SegmentBytes: 64 << 10, ExtendBytes: 8 << 10, ReserveBytes: 4 << 10}
 	disk := NewMemFS()
@@ -36,7 +36,7 @@ func TestExceededQuotaActsLikeFullDisk(t *testing.T) {
 	if used := disk.UsedBytes(); q.Used() != used {
 		t.Errorf("the quota counts %d bytes, the disk %d", q.Used(), used)
 	}
-	must(t, l.Append([]Update{{Group: 1, HardState: hard(2, 1, 1)}})) // votes go on, into the reserve
+	must(t, l.Append([]Update{{Group: 1, HardState: hard(2, 1, 1)}})) // Votes still fit into the reserved space.
 	first := n
 	q.SetMax(384 << 10)
 	fill()

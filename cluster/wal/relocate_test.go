@@ -42,7 +42,8 @@ func (q *quietLog) appendEntry(index, term uint64) {
 	must(q.t, q.Sync())
 }
 
-// interruptMove relocates the entries, and restarts from a power loss that only the copies up to last have survived.
+// interruptMove copies the entries to the active segment, and then restarts the log after a power loss in which only
+// the copies up to the index last survive.
 func (q *quietLog) interruptMove(last uint64) {
 	must(q.t, q.moveForward())
 	g := q.groups[0]
@@ -57,7 +58,8 @@ func (q *quietLog) cut(index uint64) {
 	must(q.t, q.StartMove().Finish())
 }
 
-// The first segment is deleted in each case, so the replay finds the older entries only as copies.
+// In each case, the segment with the original entries ends up deleted, so the replay finds those entries only as
+// relocated copies.
 func TestEntriesOfAnInterruptedRelocationAreReplayed(t *testing.T) {
 	for name, proceed := range map[string]func(q *quietLog){
 		"the relocation is repeated": func(q *quietLog) { must(q.t, q.StartMove().Finish()) },

@@ -9,7 +9,8 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// The sizes end before, at and after the borders of blocks and of aligned pieces.
+// The sizes lie just before, at and just after the boundaries of snapshot blocks and of the aligned pieces of direct
+// I/O.
 func TestSnapshotsOnTheRealDisk(t *testing.T) {
 	st, _, err := OpenSnaps(OS, t.TempDir(), nil)
 	if err != nil {
@@ -17,7 +18,7 @@ func TestSnapshotsOnTheRealDisk(t *testing.T) {
 	}
 	conf := &raftpb.ConfState{Voters: []uint64{1, 2, 3}}
 	data := make([]byte, 3*directPiece+1)
-	_, _ = rand.NewChaCha8([32]byte{}).Read(data) // it never fails
+	_, _ = rand.NewChaCha8([32]byte{}).Read(data) // ChaCha8.Read never fails.
 	twoPieces := 2*directPiece - int(SnapFileBytes(conf, 2*directPiece)-2*directPiece)
 	for i, size := range []int{0, snapBlock, twoPieces - 1, twoPieces, twoPieces + 1, len(data)} {
 		w, err := st.Create(1, 1, uint64(i+1), conf)

@@ -14,7 +14,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// writeSnap writes a snapshot of n bytes and returns them.
+// writeSnap writes a snapshot of n random bytes, and returns its SnapInfo and those bytes.
 func writeSnap(t *testing.T, st *SnapStore, group uint32, term, index uint64, n int) (SnapInfo, []byte) {
 	t.Helper()
 	data := make([]byte, n)
@@ -32,7 +32,7 @@ func writeSnap(t *testing.T, st *SnapStore, group uint32, term, index uint64, n 
 	}
 	info, err := w.Finish()
 	must(t, err)
-	must(t, w.Abort()) // does nothing now
+	must(t, w.Abort()) // Abort after Finish must do nothing.
 	return info, data
 }
 
@@ -81,7 +81,8 @@ func TestSnapshotRoundTrip(t *testing.T) {
 	}
 }
 
-// TestSnapshotDamageIsNeverServed flips every byte and cuts at every length.
+// Each byte of a snapshot is flipped in turn, and the file is truncated to every length. A reader must report
+// corruption, and must never return wrong bytes.
 func TestSnapshotDamageIsNeverServed(t *testing.T) {
 	m := NewMemFS()
 	st, _, err := OpenSnaps(m, "s", counter())
@@ -153,7 +154,8 @@ func TestSnapshotsAreKeptAndPruned(t *testing.T) {
 	}
 }
 
-// TestSnapshotIsAtomic crashes at every write of a snapshot.
+// The machine crashes at each write and fsync of a snapshot in turn. The older snapshot must stay intact, and the new
+// one must be complete or absent.
 func TestSnapshotIsAtomic(t *testing.T) {
 	stopped := errors.New("stop")
 	finished := false
@@ -311,7 +313,7 @@ func FuzzSnapshot(f *testing.F) {
 	f.Add(raw[:len(raw)-1], true)
 	f.Fuzz(func(t *testing.T, b []byte, resign bool) {
 		if resign && len(b) >= snapHeader {
-			// Make the header's checksum right, so that the rest is reached.
+			// Correct the header's checksum, so that the input reaches the code after that check.
 			b = bytes.Clone(b)
 			n := int64(binary.LittleEndian.Uint32(b[20:]))
 			if snapHeader+n <= int64(len(b)) {

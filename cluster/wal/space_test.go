@@ -13,7 +13,6 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// TestFullDiskRefusesEntriesTakesVotesAndHeals fills the disk.
 func TestFullDiskRefusesEntriesTakesVotesAndHeals(t *testing.T) {
 	m := NewMemFS()
 	opt := Options{SegmentBytes: 64 << 10, ExtendBytes: 8 << 10, ReserveBytes: 4 << 10, Rand: counter()}
@@ -55,7 +54,7 @@ func TestFullDiskRefusesEntriesTakesVotesAndHeals(t *testing.T) {
 	if got, err := observe(l); err != nil || got != before {
 		t.Fatalf("the refused entries left traces: %v\n%s", err, got)
 	}
-	// Votes go on, into the reserve.
+	// Votes still fit into the reserved space.
 	for term := uint64(2); term < 20; term++ {
 		must(t, l.Append([]Update{{Group: 1, HardState: hard(term, 3, 1)}}))
 		must(t, l.Sync())
@@ -68,7 +67,7 @@ func TestFullDiskRefusesEntriesTakesVotesAndHeals(t *testing.T) {
 	if got, err := observe(l2); err != nil || got != want {
 		t.Fatalf("reopened on a full disk: %v\n%swant\n%s", err, got, want)
 	}
-	// Space returns: the same log goes on.
+	// When space is available again, the log accepts entries without being reopened.
 	m.SetQuota(0)
 	must(t, l.Append([]Update{{Group: 1, Entries: []*raftpb.Entry{entry(n+1, 20, strings.Repeat("w", 40000))}}}))
 	must(t, l.Sync())
@@ -81,9 +80,8 @@ func TestFullDiskRefusesEntriesTakesVotesAndHeals(t *testing.T) {
 	}
 }
 
-// After a failed sync the page cache holds records that the disk lacks, and
-// counts them as clean. What a new process finds there and serves must survive
-// the next power cut.
+// After a failed fsync, the page cache holds records that are not on the disk, and marks them as clean. If a new
+// process reads and serves those records, they must survive the next power loss.
 func TestRecordsOfAFailedSyncAreDurableOnceServed(t *testing.T) {
 	for seed := range uint64(50) {
 		m := NewMemFS()
@@ -168,8 +166,8 @@ func TestFailedWriteIsFinal(t *testing.T) {
 	}
 }
 
-// A group with a few old entries does not keep the
-// segments that a busy one has left, and keeps its entries.
+// An idle group with a few old entries must not keep old segments from being deleted after a busy group has compacted
+// its log. The idle group's entries are copied forward instead.
 func TestIdleGroupDoesNotPinOldSegments(t *testing.T) {
 	m := NewMemFS()
 	opt := Options{SegmentBytes: 32 << 10, ExtendBytes: 8 << 10, TailBytes: 1, Rand: counter()}
@@ -245,7 +243,7 @@ func TestLargeEntriesRoundTrip(t *testing.T) {
 	must(t, l.Close())
 }
 
-// TestInMemoryLogMatchesDiskLog runs the calls of a small log without files.
+// The same calls are made on a log with files and on an in-memory log, and their contents are compared after each call.
 func TestInMemoryLogMatchesDiskLog(t *testing.T) {
 	disk, _, err := Open(NewMemFS(), "d", smallOptions())
 	must(t, err)
@@ -276,7 +274,7 @@ func TestInMemoryLogMatchesDiskLog(t *testing.T) {
 	}
 	both(add(1, 40, 1))
 	both(add(41, 5, 2))
-	both(add(43, 9, 3)) // over a suffix
+	both(add(43, 9, 3)) // This append overwrites a suffix of the log.
 	both(func(l *Log) error { return l.SetSnapshot(1, snapAt(42, 2, 1, 2)) })
 	both(func(l *Log) error { return l.Compact(1, 30) })
 	both(func(l *Log) error { return l.Compact(1, 42) })
@@ -292,7 +290,8 @@ func TestInMemoryLogMatchesDiskLog(t *testing.T) {
 	}
 }
 
-// There is a rotation in the middle of a move, and a crash.
+// The segments are so small that one fills up while the entries of an idle group are being copied forward. A copy of
+// the disk must open with the same contents at any time.
 func TestMoveAcrossSegments(t *testing.T) {
 	m := NewMemFS()
 	opt := Options{SegmentBytes: 16 << 10, ExtendBytes: 4 << 10, ReserveBytes: 512, TailBytes: 1, Rand: counter()}
@@ -358,7 +357,8 @@ func TestAppendAllocationsAreBounded(t *testing.T) {
 	}
 }
 
-// The same, without a rotation in between.
+// A write fails for lack of space in the middle of an append. The log must give back the space that the append has
+// used.
 func TestSpaceOfRejectedWriteIsReclaimed(t *testing.T) {
 	m := NewMemFS()
 	l, _, err := Open(m, "d", Options{SegmentBytes: 1 << 20, ExtendBytes: 8 << 10, ReserveBytes: 4 << 10, Rand: counter()})
@@ -387,8 +387,8 @@ func TestSpaceOfRejectedWriteIsReclaimed(t *testing.T) {
 	}
 }
 
-// TestResidueOfATornBatchIsNotRead lays the next append exactly over the first
-// record of a torn batch, so that the second one stands where a record would.
+// After a torn append, the next append exactly overwrites the first torn record, so the second torn record lies where
+// the next record would begin. The replay must not take that stale record for a valid one.
 func TestResidueOfATornBatchIsNotRead(t *testing.T) {
 	m := NewMemFS()
 	l, _, err := Open(m, "d", smallOptions())
@@ -420,8 +420,8 @@ func TestResidueOfATornBatchIsNotRead(t *testing.T) {
 	}
 }
 
-// What was appended after StartSync is not durable, and
-// nothing is given up because of it.
+// Records that were appended after StartSync are not durable when that sync ends. The log must not delete segments
+// because of a compaction among those records.
 func TestBackgroundSyncDoesNotCoverLaterAppends(t *testing.T) {
 	m := NewMemFS()
 	opt := smallOptions()
@@ -443,7 +443,7 @@ func TestBackgroundSyncDoesNotCoverLaterAppends(t *testing.T) {
 	if !l.Unsynced() || l.Stats().Segments != segments || segments < 3 {
 		t.Fatalf("unsynced %v, %d segments of %d", l.Unsynced(), l.Stats().Segments, segments)
 	}
-	c := m.Clone() // a disk that lost what came after the sync
+	c := m.Clone() // Simulate a disk that has lost everything after the sync.
 	s := l.active()
 	f, err := c.Open(s.name)
 	must(t, err)
@@ -460,8 +460,8 @@ func TestBackgroundSyncDoesNotCoverLaterAppends(t *testing.T) {
 	}
 }
 
-// The system tells one sync only that a write has failed. If that is the one in the background,
-// a vote that is synced meanwhile must not count as durable.
+// The kernel reports a write-back error to only one fsync. If a background fsync gets the error, a vote that is synced
+// before that result is processed must not count as durable.
 func TestVoteIsNotDurableAfterFailedBackgroundSync(t *testing.T) {
 	m := NewMemFS()
 	l, _, err := Open(m, "d", smallOptions())
@@ -486,8 +486,8 @@ func TestVoteIsNotDurableAfterFailedBackgroundSync(t *testing.T) {
 	}
 }
 
-// A rotation succeeds, the append after it
-// does not, and nothing in the old segment is an entry that is needed.
+// The log rotates to a new segment, and the first append to it fails on a full disk. The old segment has no needed
+// entry, but must not be deleted yet, because it has the only record of the groups' state.
 func TestStateOutlivesAnEmptySegment(t *testing.T) {
 	m := NewMemFS()
 	opt := smallOptions()
@@ -516,8 +516,7 @@ func TestStateOutlivesAnEmptySegment(t *testing.T) {
 	}
 }
 
-// A killed process leaves records that only the system's
-// memory holds; Open must not serve them before they are on the disk.
+// A killed process leaves records that are only in the page cache. Open must sync them before it serves them.
 func TestOpenSyncsRecoveredRecords(t *testing.T) {
 	for seed := range uint64(20) {
 		m := NewMemFS()
@@ -538,8 +537,8 @@ func TestOpenSyncsRecoveredRecords(t *testing.T) {
 	}
 }
 
-// TestLogSurvivesPowerLossDuringRotation cuts the power at each change of rotations that make segments and
-// remove old ones.
+// The power fails at each disk operation in turn, while the log creates new segments and deletes old ones. No synced
+// entry may be lost.
 func TestLogSurvivesPowerLossDuringRotation(t *testing.T) {
 	for n := 0; ; n++ {
 		done := false
@@ -559,7 +558,7 @@ func TestLogSurvivesPowerLossDuringRotation(t *testing.T) {
 			m.CutPowerAfter(n)
 			last := uint64(12)
 			err = func() error {
-				if err := l.Sync(); err != nil { // gives up segments
+				if err := l.Sync(); err != nil { // This sync deletes the compacted segments.
 					return err
 				}
 				for i := uint64(13); i <= 24; i++ {

@@ -66,7 +66,8 @@ func TestReadersReportALostEndWithItsRemedy(t *testing.T) {
 	must(t, err)
 }
 
-// An older version leaves the file unchanged while it extends or replaces the log.
+// An older version does not update the file with the synced position when it extends or replaces the log. Open must
+// therefore replace an outdated or invalid file, instead of reporting a lost end.
 func TestUnusableSyncedFileIsReplaced(t *testing.T) {
 	m := NewMemFS()
 	l, _ := smallLog(t, m, false)

@@ -10,7 +10,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// payloads are of entries, some with sectors of zeros.
+// payloads lists data for entries. Some of them contain whole sectors of zeros, which look like unwritten sectors.
 var payloads = []string{
 	"short",
 	strings.Repeat("value ", 150),
@@ -19,9 +19,9 @@ var payloads = []string{
 	strings.Repeat("\x00", 700) + "\x01",
 }
 
-// lastAppend writes a log of two appends. The second one has several records, and begins at any
-// of the 64 places in a sector. It returns the disk after and before the second append, and where
-// that lies.
+// lastAppend writes a log of two appends. The second append has several records, and place (0 to 63) selects its
+// position within a sector. The results are the disk after and before the second append, and that append's file and
+// byte range.
 func lastAppend(t *testing.T, place int, payload string) (m, before *MemFS, name string, from, to int64) {
 	t.Helper()
 	m = NewMemFS()
@@ -41,15 +41,15 @@ func lastAppend(t *testing.T, place int, payload string) (m, before *MemFS, name
 	return m, before, l.active().name, from, l.active().used
 }
 
-// replayOf is what a recovery finds before it repairs anything.
+// replayOf replays the log in m without repairing anything.
 func replayOf(m *MemFS) (*replay, error) {
 	rp := &replay{l: &Log{fs: m, dir: "d", groups: map[uint32]*group{}}, open: m.OpenRead}
 	rp.l.opt.setDefaults()
 	return rp, rp.run()
 }
 
-// The power goes in the middle of an append, when any of its sectors are on the disk. Nothing that
-// was acknowledged is lost, and the log knows it, unless zeros were written.
+// The power fails during an append, with every possible subset of its sectors on the disk. The append was never
+// acknowledged, so the log must not report a possible loss, unless the payload itself has a sector of zeros.
 func TestUnfinishedAppendLosesNothing(t *testing.T) {
 	unclear := 0
 	for place := range 64 {
@@ -85,7 +85,8 @@ func TestUnfinishedAppendLosesNothing(t *testing.T) {
 	}
 }
 
-// A byte of the last append changes after it was synced. The log knows what it may lack.
+// A byte of the last append is corrupted. The append may have been synced and acknowledged, so Recovered.Torn must
+// cover every entry and term that the log has lost.
 func TestDamagedLastAppendIsLost(t *testing.T) {
 	step := tier.Sample[int64](47, 11)
 	if testmain.IsLong() {
@@ -115,7 +116,8 @@ func TestDamagedLastAppendIsLost(t *testing.T) {
 	}
 }
 
-// Each start says what the log may lack, until the first sync: by then the node has noted it.
+// Every Open reports the possible loss until the next sync, because only then has the node stored its own record of the
+// loss.
 func TestCorruptLastAppendIsReportedUntilNextSync(t *testing.T) {
 	m, _, name, from, _ := lastAppend(t, 5, payloads[1])
 	must(t, m.Corrupt(name, from+100, 1))

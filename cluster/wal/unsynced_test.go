@@ -7,8 +7,8 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// What was synced is on the disk when the process dies; what was not may be
-// missing, and is never read as something else.
+// With NewUnsynced, killing the process acts like a power loss. Synced entries must survive, and unsynced entries must
+// sometimes be lost.
 func TestUnsyncedLosesWhatWasNotSynced(t *testing.T) {
 	lost := 0
 	for range 30 {
@@ -45,7 +45,8 @@ func TestUnsyncedLosesWhatWasNotSynced(t *testing.T) {
 	}
 }
 
-// A file reads as it was written, whatever is synced and whatever goes early.
+// Reads must return the latest written data, whether that data is still buffered, was passed to the disk early, or was
+// synced.
 func TestUnsyncedFileReadsReturnWrittenData(t *testing.T) {
 	u := NewUnsynced(NewMemFS())
 	must(t, u.MkdirAll("d"))
@@ -77,7 +78,7 @@ func TestUnsyncedFileReadsReturnWrittenData(t *testing.T) {
 }
 
 // A large payload and its header are two writes that share a sector. If the payload reached the disk without the
-// header, the log would find no unwritten sector (W8), and would report a possible loss.
+// header, the log would find no unwritten sector (invariant W8 in doc.go), and would report a possible loss.
 func TestUnsyncedKeepsSectorsWhole(t *testing.T) {
 	const kills = 60
 	alarms := 0

@@ -40,13 +40,14 @@ func checkDecode(t *testing.T, b []byte) {
 	want, input := &pb.Message{}, bytes.Clone(b)
 	wantErr := proto.Unmarshal(b, want)
 	got, err := Decode(input)
-	clear(input) // a link reuses its buffer
+	clear(input) // The result must not alias the input, because a link reuses its buffer.
 	if (err == nil) != (wantErr == nil) || err == nil && !proto.Equal(got, want) {
 		t.Fatalf("Decode(%x) = %v, %v; want %v, %v", b, got, err, want, wantErr)
 	}
 }
 
-// Released versions encode and decode with the protobuf library.
+// Released versions encode and decode Raft messages with the protobuf library, so this codec must give the same
+// results, also for truncated and corrupted input.
 func TestCodecAgreesWithProtobuf(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 1))
 	for range 10_000 {

@@ -28,7 +28,7 @@ func keysOf(t *testing.T, data *state) string {
 	return strings.Join(keys, " ")
 }
 
-// keysAt returns the keys that a backup has at a moment.
+// keysAt returns the keys that the backup has at the given point in time.
 func keysAt(t *testing.T, from Store, at pointInTime) (keys string, err error) {
 	t.Helper()
 	stored, err := from.List(t.Context())
@@ -44,7 +44,7 @@ func keysAt(t *testing.T, from Store, at pointInTime) (keys string, err error) {
 	return keysOf(t, data), err
 }
 
-// restoreTo restores into a directory, and returns all that the user is told.
+// restoreTo restores a backup into dir, and returns the notes and messages that the user would see.
 func restoreTo(t *testing.T, from Store, w selection, dir string) (said string, err error) {
 	p, err := w.plan(t.Context(), from)
 	if err != nil {
@@ -105,7 +105,7 @@ func TestBackupsAreIncrementalAndRestorable(t *testing.T) {
 	}
 }
 
-// Backups of several shards have one place, and each goes on where it was.
+// The backups of two shards share one store. Each backup must continue from its own last file, without a new snapshot.
 func TestShardBackupsResumeIndependently(t *testing.T) {
 	first, second, to := newTestNode(t, 1, nil), newTestNode(t, 1, nil), dirStore{t.TempDir()}
 	second.shard = 12
@@ -140,7 +140,8 @@ func TestShardBackupsResumeIndependently(t *testing.T) {
 	}
 }
 
-// The node has dropped entries that the backup lacks: that time can't be restored, and is named.
+// The node has compacted entries that the backup lacks. A restore to a time in that gap must fail with an explanation,
+// and a restore to a later time must work.
 func TestRestoreInsideLogGapIsRefused(t *testing.T) {
 	d, to := newTestNode(t, 2, func(cfg *cluster.Config) { cfg.TailEntries = 1 }), dirStore{t.TempDir()}
 	d.write("SET", "a", "1")
@@ -162,13 +163,15 @@ func TestRestoreInsideLogGapIsRefused(t *testing.T) {
 	}
 }
 
-// A large log is several files, each entry is there once, and a new snapshot comes with the moments before it.
+// A backup with a retention period takes a new snapshot when its last one is old. The backup must also copy the log up
+// to the new snapshot, so that earlier points in time stay restorable.
 func TestKeepAsksForAnotherSnapshot(t *testing.T) {
 	d, to := newTestNode(t, 3, nil), dirStore{t.TempDir()}
 	d.write("SET", "a", "1")
 	copyAll(t, &copier{node: d, to: to, keep: time.Hour})
 	index, _ := d.write("SET", "b", "1")
-	h := copyAll(t, &copier{node: d, to: to, keep: time.Hour}) // by the node's clock, both are old
+	// The node's clock is in the past, so the snapshot is old.
+	h := copyAll(t, &copier{node: d, to: to, keep: time.Hour})
 	if len(h.snapshots) != 2 || len(h.spans()) != 1 {
 		t.Errorf("%d snapshots, %d spans, want 2 and 1", len(h.snapshots), len(h.spans()))
 	}
@@ -177,7 +180,8 @@ func TestKeepAsksForAnotherSnapshot(t *testing.T) {
 	}
 }
 
-// Whatever breaks, no file has a part only, no older state can be restored, and the next attempt completes the backup.
+// Each request of a backup fails in turn. The failed backup must leave no partial file and nothing that could be
+// restored as an outdated state, and the next attempt must complete the backup.
 func TestInterruptedBackupCompletesOnRetry(t *testing.T) {
 	for k := 1; ; k++ {
 		d, to := newTestNode(t, 4, func(cfg *cluster.Config) { cfg.TailEntries = 1 }), dirStore{t.TempDir()}
@@ -209,7 +213,8 @@ func TestInterruptedBackupCompletesOnRetry(t *testing.T) {
 	}
 }
 
-// Each byte of a backup matters.
+// Each byte of each backup file is flipped in turn, and each file is truncated. The restore must fail with an error
+// that names the file.
 func TestCorruptionOfAnyByteIsDetected(t *testing.T) {
 	d, to := newTestNode(t, 5, nil), dirStore{t.TempDir()}
 	d.write("SET", "a", "1")
@@ -252,14 +257,16 @@ func TestCorruptionOfAnyByteIsDetected(t *testing.T) {
 	}
 }
 
-// What no moment since a time needs goes, and all moments since then stay.
+// Pruning removes the files that only earlier points in time need. Every point in time from the cutoff on must stay
+// restorable, and the last snapshot is always kept.
 func TestPruningKeepsRetentionPeriodRestorable(t *testing.T) {
 	d, to := newTestNode(t, 7, nil), dirStore{t.TempDir()}
 	var times []int64
 	for i := range 6 {
 		_, ms := d.write("SET", fmt.Sprint(i), "1")
 		times = append(times, ms)
-		copyAll(t, &copier{node: d, to: to, keep: time.Hour}) // a snapshot each time, as the node's clock is old
+		// The node's clock is in the past, so each backup takes a new snapshot.
+		copyAll(t, &copier{node: d, to: to, keep: time.Hour})
 	}
 	count := func() int {
 		stored, err := to.List(t.Context())
@@ -321,7 +328,8 @@ func TestLogIsPrinted(t *testing.T) {
 	}
 }
 
-// The snapshot with which a backup begins falls between two parts of a batch.
+// The backup's first snapshot falls between two fragments of a large batch. foxtail log must print the whole batch if
+// it has the snapshot, and a placeholder otherwise.
 func TestLogHasLargeBatches(t *testing.T) {
 	d, to := newTestNode(t, 12, func(cfg *cluster.Config) { cfg.PartBytes = 100 }), dirStore{t.TempDir()}
 	var b engine.BatchWriter
@@ -355,7 +363,8 @@ func TestLogHasLargeBatches(t *testing.T) {
 	}
 }
 
-// A restored cluster does not follow the server that the old one followed: it would get the data of that one.
+// The backed-up cluster replicated from a Redis primary. The restored cluster must not resume that replication, because
+// the primary's data would overwrite the restored data.
 func TestRestoreClearsReplicationSource(t *testing.T) {
 	for _, fault := range []string{"", "the source is too new"} {
 		d, to, dir := newTestNode(t, 10, nil), dirStore{t.TempDir()}, t.TempDir()
@@ -387,7 +396,7 @@ func TestRestoreClearsReplicationSource(t *testing.T) {
 	}
 }
 
-// A restored cluster has one shard, and its database 0 is whole again, with the parts that the shard had.
+// A restored cluster has one shard, so its database 0 is no longer partitioned, and has the keys of all slot ranges.
 func TestRestoreMergesSplitDatabase(t *testing.T) {
 	d, to, dir := newTestNode(t, 1, nil), dirStore{t.TempDir()}, t.TempDir()
 	for _, key := range []string{"a", "b", "c", "d"} {
@@ -414,7 +423,8 @@ func TestRestoreMergesSplitDatabase(t *testing.T) {
 	}
 }
 
-// What a killed process has left is no file of the backup, and goes after a day.
+// An unfinished file that a killed process has left is not listed as part of the backup. A later backup deletes the
+// file once it is a day old.
 func TestPartialFilesAreIgnoredAndRemovedAfterADay(t *testing.T) {
 	to := dirStore{t.TempDir()}
 	for name, age := range map[string]time.Duration{"old": 25 * time.Hour, "new": time.Minute} {
@@ -448,7 +458,7 @@ func TestDirectoryWithUnrelatedFilesIsRejected(t *testing.T) {
 	}
 }
 
-// A busy node gets more time for its clients, until it is idle again.
+// A backup pauses between pieces while the node's CPU usage is high, and stops pausing when the node is idle again.
 func TestBackupSlowsDownWhileNodeIsBusy(t *testing.T) {
 	d := &testNode{t: t}
 	var p pace
@@ -461,10 +471,10 @@ func TestBackupSlowsDownWhileNodeIsBusy(t *testing.T) {
 	}{
 		{0, 0, 3, 0},
 		{200 * ms, 180 * ms, 33, 20 * ms},
-		{25 * ms, 0, 3, 15 * ms}, // the piece has taken 5 ms
-		{65 * ms, 0, 3, 0},       // 30 ms late
+		{25 * ms, 0, 3, 15 * ms}, // Copying the piece took 5 ms, which shortens the pause.
+		{65 * ms, 0, 3, 0},       // The backup is 30 ms behind its schedule.
 		{0, 0, 6, 10 * ms},
-		{time.Minute, time.Minute, 153, 20 * ms}, // only a second is made up for
+		{time.Minute, time.Minute, 153, 20 * ms}, // The backup makes up for at most one second of delay.
 		{time.Second, 100 * ms, 300, 0},
 	} {
 		now, d.cpu = now.Add(test.took), d.cpu+test.cpu

@@ -18,7 +18,7 @@ func expectVerdict(t *testing.T, from Store, o CheckOptions, want verdict, text 
 	}
 }
 
-// markAt backs a node up, and marks that as done at a time.
+// markAt backs up a node, and writes a marker file which says that the backup was complete at the given time.
 func markAt(t *testing.T, d *testNode, to Store, at time.Time) *history {
 	t.Helper()
 	h := copyAll(t, &copier{node: d, to: to})
@@ -42,7 +42,7 @@ func TestCheckDetectsMissingFiles(t *testing.T) {
 	}
 	expectVerdict(t, to, CheckOptions{}, good, "3 keys at the end")
 	expectVerdict(t, to, CheckOptions{}, good, "copied from fox-1:6379")
-	for _, f := range append(h.logs, h.snapshots...) { // each file is missed, also the last one
+	for _, f := range append(h.logs, h.snapshots...) { // The check must notice the absence of any file, even the last.
 		name, aside := filepath.Join(to.dir, f.Name), filepath.Join(t.TempDir(), "aside")
 		if err := os.Rename(name, aside); err != nil {
 			t.Fatal(err)
@@ -65,12 +65,13 @@ func TestCheckDetectsMissingFiles(t *testing.T) {
 	expectVerdict(t, to, CheckOptions{}, damaged, "DAMAGED "+h.logs[0].Name)
 }
 
-// The age is that of the last backup, not that of the last write.
+// The age of a backup counts from the time when it was taken, and not from the last write that it contains.
 func TestMaxAgeUsesLastBackupTime(t *testing.T) {
 	d, to, o := newTestNode(t, 9, nil), dirStore{t.TempDir()}, CheckOptions{MaxAge: 26 * time.Hour}
 	d.now.UnixMs = time.Now().Add(-10 * day).UnixMilli()
 	d.write("SET", "a", "1")
-	copyAll(t, &copier{node: withoutBase{d}, to: to}) // as by a version without marks
+	// Write no marker file, like an older version, so that only the time of the last write is known.
+	copyAll(t, &copier{node: withoutBase{d}, to: to})
 	expectVerdict(t, to, o, tooOld, "9d23h ago")
 	markAt(t, d, to, time.Now().Add(-27*time.Hour))
 	expectVerdict(t, to, o, tooOld, "27h0m")

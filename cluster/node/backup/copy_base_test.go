@@ -18,7 +18,7 @@ func TestFirstBackupHasTheHistoryOfTheNode(t *testing.T) {
 		d.write("FLUSHALL")
 		backup, archive := dirStore{t.TempDir()}, newTestArchive(t, d, t.TempDir())
 		copyAll(t, &copier{node: d, to: backup})
-		archive.steps() // finds the history too, because the backup has not compacted the log
+		archive.steps() // The archive finds the same history, because the backup has not compacted the log.
 		for _, from := range []Store{backup, archive.to} {
 			expectKeys(t, from, atTime(first), "a b")
 			expectKeys(t, from, atTime(beforeMistake), "a b c")

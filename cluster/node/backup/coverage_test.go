@@ -25,12 +25,12 @@ func backUpAt(t *testing.T, d *testNode, to Store, unixMs int64) {
 func TestRestoreAfterTheEndOfTheBackupIsRefused(t *testing.T) {
 	d, to := newTestNode(t, 1, nil), dirStore{t.TempDir()}
 	_, written := d.write("SET", "night", "1")
-	copyAll(t, &copier{node: d, to: to}) // versions before 0.4 wrote no marks
+	copyAll(t, &copier{node: d, to: to}) // Write no marker file, like versions before 0.4.
 	expectKeys(t, to, atTime(written), "night")
 	expectRefusal(t, to, atTime(written+1), "does not record when it was taken")
 
 	backedUp := written + time.Hour.Milliseconds()
-	backUpAt(t, d, to, backedUp) // the cluster was idle for an hour
+	backUpAt(t, d, to, backedUp) // The cluster was idle for an hour.
 	expectKeys(t, to, atTime(backedUp), "night")
 	expectRefusal(t, to, atTime(backedUp+1), "to "+showTime(backedUp))
 	expectVerdict(t, to, CheckOptions{}, good, "to "+showTime(backedUp))
@@ -62,7 +62,8 @@ func TestEveryShardWithDatabasesMustCoverTheTime(t *testing.T) {
 	now := first.now.UnixMs
 	backUpAt(t, second, to, now)
 	backUpAt(t, first, to, now+500)
-	expectKeys(t, to, atTime(now+500), "a") // the second shard has no database, and may have been removed
+	// The backup of shard 2 ends earlier, but that shard owns no database and may have been removed.
+	expectKeys(t, to, atTime(now+500), "a")
 
 	s.step(1, func(b *batch, _ uint64) { b.Receive(1, 3) })
 	s.step(1, func(b *batch, began uint64) { b.BeginCopy(began) })
@@ -72,7 +73,7 @@ func TestEveryShardWithDatabasesMustCoverTheTime(t *testing.T) {
 	s.step(1, func(b *batch, began uint64) { b.Arrive(began, 10, 0) })
 	now = second.now.UnixMs
 	backUpAt(t, first, to, now+500)
-	expectRefusal(t, to, atTime(now), "shard 2: the backup ends before") // database 3 has moved there
+	expectRefusal(t, to, atTime(now), "shard 2: the backup ends before") // Shard 2 now owns database 3.
 	backUpAt(t, second, to, now+100)
 	expectKeys(t, to, atTime(now+100), "a")
 	expectRefusal(t, to, atTime(now+101), "shard 2: the backup ends before")

@@ -11,7 +11,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// A restore honours the first decision on a long script, although that comes after the restored entry.
+// A restore must honour the first verdict (keep or kill) on a long script, although the verdict comes later in the log
+// than the entry at which the restore stops.
 func TestRestoreHonorsLaterScriptVerdict(t *testing.T) {
 	const script = "redis.call('SET', 'a', 1) for _ = 1, 11e6 do end redis.call('SET', 'b', 1)"
 	for _, c := range []struct {
@@ -25,7 +26,7 @@ func TestRestoreHonorsLaterScriptVerdict(t *testing.T) {
 		}
 		readLog := func(each func(*pb.Entry) error) error {
 			for i := range batches {
-				header := []byte{1} // the version, then origin, number, time and seed
+				header := []byte{1} // The entry header has a version, and then origin, sequence number, time and seed.
 				for range 4 {
 					header = binary.LittleEndian.AppendUint64(header, 1)
 				}

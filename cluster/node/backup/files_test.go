@@ -10,8 +10,9 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
-// oldArchive lists log files of one entry each, with a marker file for each log file. After every perSpan log files, an
-// entry is missing and a snapshot follows. One long log file of an earlier term precedes the last span, and overlaps it.
+// oldArchive returns the file listing of a large archive: log files of one entry each, with a marker file for each.
+// After every perSpan log files, an entry is missing and a snapshot follows. One long log file of an earlier term
+// precedes the last span, and overlaps it.
 func oldArchive(spans, perSpan int) (stored []Stored) {
 	add := func(f file) {
 		f.cluster = "0123456789ab"
@@ -43,7 +44,8 @@ func userTime(t *testing.T) time.Duration {
 	return time.Duration(usage.Utime.Nano())
 }
 
-// Parsing the names takes time in proportion to their number, and so provides a limit that suits any machine.
+// Planning a restore must take linear time. The limit is relative to the time for parsing the file names, which is
+// linear, so that the test suits any machine.
 func TestPlanningTakesTimeInProportionToTheFiles(t *testing.T) {
 	tier.Medium(t)
 	for _, shape := range []struct{ spans, perSpan int }{{1, 40_000}, {10_000, 4}} {
@@ -77,7 +79,8 @@ func (s *lockedStore) Remove(context.Context, string) error {
 	return errKept
 }
 
-// A new leader archives nothing while it removes the marker files of its predecessors.
+// The archive of a new leader copies nothing while it removes the marker files of earlier leaders. If the store refuses
+// removals, the archive must therefore give up after the first refusal.
 func TestProtectedMarkerFilesCostOneRequest(t *testing.T) {
 	h := histories(oldArchive(1, 100))[0]
 	to := &lockedStore{Store: dirStore{t.TempDir()}}

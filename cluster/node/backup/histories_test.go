@@ -22,7 +22,7 @@ var (
 	historySeeds = flag.Uint64("seeds", 0, "number of histories in TestRandomHistories; 0: the tier decides")
 )
 
-// world is a cluster with a backup, and a model of both that shares no code with them.
+// world is a cluster with a backup, together with an independent model that predicts the result of each restore.
 type world struct {
 	t       *testing.T
 	rand    *rand.Rand
@@ -31,13 +31,13 @@ type world struct {
 	archive *testArchive
 
 	states   []modelState // oldest first
-	nodeFrom int64        // the node has at least the history from this time on
-	backedUp [][2]int64   // the store has at least these periods
-	keptFrom int64        // retention may have removed the times before this one
+	nodeFrom int64        // the node can restore every point in time from this one on
+	backedUp [][2]int64   // the periods that the store is known to cover, as start and end
+	keptFrom int64        // pruning may have removed the points in time before this one
 	results  map[string]int
 }
 
-// modelState is the data from a time on.
+// modelState is the expected data from the time fromMs until the next write.
 type modelState struct {
 	fromMs int64
 	values map[string]string
@@ -93,7 +93,7 @@ func (w *world) backUp() {
 	case 0:
 		w.node.failAt = w.node.calls + 1 + w.rand.IntN(8)
 	case 1:
-		c.keep, w.nodeFrom = time.Hour, w.latest().fromMs // by the node's clock, the last snapshot is old
+		c.keep, w.nodeFrom = time.Hour, w.latest().fromMs // The node's clock is in the past, so this takes a snapshot.
 	}
 	if err := w.copyTo(c); err == nil {
 		w.backedUp = append(w.backedUp, [2]int64{from, w.node.now.UnixMs})
@@ -104,7 +104,8 @@ func (w *world) backUp() {
 }
 
 func (w *world) archiveOnce() {
-	w.archive.next, w.archive.markAt = nil, time.Now().Add(time.Hour) // a mark would have the time of the real clock
+	// Write no marker file, because it would have the time of the real clock.
+	w.archive.next, w.archive.markAt = nil, time.Now().Add(time.Hour)
 	w.archive.steps()
 	w.backedUp = append(w.backedUp, [2]int64{w.nodeFrom, w.latest().fromMs})
 }
@@ -122,7 +123,7 @@ func (w *world) prune() {
 func (w *world) replaceCluster() {
 	at, dir := w.randomTime(), filepath.Join(w.t.TempDir(), "data")
 	if _, err := restoreTo(w.t, w.store, atTime(at), dir); err != nil {
-		return // request checks the refusals
+		return // Refused restores are checked by w.request.
 	}
 	values, _ := w.stateAt(at)
 	w.nodeFrom = w.node.now.UnixMs + 5000
@@ -148,7 +149,8 @@ func (w *world) randomTime() int64 {
 	return times[w.rand.IntN(len(times))] + w.rand.Int64N(3) - 1
 }
 
-// sourceFor returns the store from which a request reads, as planOfCluster prepares it.
+// sourceFor returns the store from which a restore reads: the backup, the running node, or both layered as in
+// planOfCluster.
 func (w *world) sourceFor(at pointInTime, usesBackup, usesNode bool) (Store, error) {
 	if !usesNode {
 		return w.store, nil
@@ -210,8 +212,8 @@ func (w *world) valuesOf(data *state) map[string]string {
 	return values
 }
 
-// Writes, mistakes, backups, archiving, log compaction, retention and restores into new clusters happen in a random
-// order. Each restore gives exactly the state of the requested time, or a refusal that names the cause.
+// Writes, accidental deletions, backups, archiving, log compaction, pruning and restores into new clusters happen in a
+// random order. Each restore must give exactly the state of the requested time, or a refusal that names the cause.
 func TestRandomHistories(t *testing.T) {
 	results := map[string]int{}
 	count := cmp.Or(*historySeeds, tier.Sample[uint64](1, 12))
@@ -231,7 +233,7 @@ func TestRandomHistories(t *testing.T) {
 			}
 		})
 	}
-	// Three kinds of sources, five causes of refusals, and new clusters.
+	// The nine kinds of results are restores from three kinds of sources, five causes of refusals, and new clusters.
 	t.Log(results)
 	if count >= 12 && len(results) != 9 {
 		t.Errorf("the histories have not led to all 9 kinds of results: %v", results)

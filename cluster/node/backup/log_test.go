@@ -10,7 +10,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// Who looks for the FLUSHALL that has taken his data must not find one for each database that has moved.
+// A full copy of a database, as in a move between shards, begins by emptying the target. foxtail log must not show that
+// as FLUSHALL, which would mislead a user who is looking for an accidental FLUSHALL.
 func TestLogShowsNoFlushForACopy(t *testing.T) {
 	var batch engine.BatchWriter
 	batch.BeginCopy(7)
@@ -22,7 +23,7 @@ func TestLogShowsNoFlushForACopy(t *testing.T) {
 	}
 }
 
-// Who looks for what has happened to a key finds the commands that delete it without naming it, and those in ONCE.
+// The key filter of foxtail log must also match commands that delete a key without naming it, and commands inside ONCE.
 func TestLogKeyFilterIncludesIndirectCommands(t *testing.T) {
 	for line, want := range map[string]bool{
 		"FT.DROPINDEX i DD": true, "FT.DROP i": true, "FT._DROPINDEXIFX i dd": true,

@@ -14,9 +14,9 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// testNode is a node without connections, whose clock goes on by a second with each write. It implements Node.
+// testNode implements Node with a single cluster.Node and no network. Its clock advances by a second with each write.
 type testNode struct {
-	shard uint32 // 0: the first one
+	shard uint32 // 0 means the first shard
 	cpu   time.Duration
 	t     testing.TB
 	n     *cluster.Node
@@ -24,7 +24,7 @@ type testNode struct {
 	now   cluster.Instant
 	posts []func()
 
-	calls, failAt int // the call that fails; 0: none
+	calls, failAt int // the number of calls so far, and the call that will fail (0: none)
 	mu            sync.Mutex
 }
 
@@ -36,12 +36,12 @@ func newTestNode(t testing.TB, seed uint64, edit func(*cluster.Config)) *testNod
 	return newTestNodeAt(t, seed, firstMs-1000, edit)
 }
 
-// gappedState makes a restored node begin its log as a real node does.
+// gappedState supplies the gap entry with which a real node begins its log after a restore.
 type gappedState struct{ *state }
 
 func (gappedState) GapEntry() []byte { return engine.GapBatch() }
 
-// newTestNodeAt returns a node that starts at a time.
+// newTestNodeAt returns a node whose clock starts at unixMs.
 func newTestNodeAt(t testing.TB, seed uint64, unixMs int64, edit func(*cluster.Config)) *testNode {
 	t.Helper()
 	d := &testNode{t: t, data: newState(), now: cluster.Instant{Mono: time.Second, UnixMs: unixMs}}
@@ -61,7 +61,7 @@ func newTestNodeAt(t testing.TB, seed uint64, unixMs int64, edit func(*cluster.C
 	return d
 }
 
-// until lets the node work until something has happened.
+// until runs the node until ok returns true, and fails the test if that takes too long.
 func (d *testNode) until(what string, ok func() bool) {
 	d.t.Helper()
 	for range 10_000 {
@@ -89,7 +89,7 @@ func (d *testNode) applied() uint64 {
 // Failed implements cluster.Proposer.
 func (d *testNode) Failed(err error) { d.t.Errorf("a write failed: %v", err) }
 
-// write writes, a second after the write before, and returns the moment after it.
+// write applies a command one second after the previous write, and returns the index and the time of its log entry.
 func (d *testNode) write(args ...string) (index uint64, unixMs int64) {
 	d.t.Helper()
 	var b engine.BatchWriter
@@ -112,14 +112,15 @@ func (d *testNode) propose(b *engine.BatchWriter) (index uint64, unixMs int64) {
 	return d.applied(), d.now.UnixMs
 }
 
-// wait waits for what f has begun.
+// wait calls f, and runs the node until f's operation has called done.
 func (d *testNode) wait(what string, f func(done func())) {
 	ended := false
 	f(func() { ended = true })
 	d.until(what, func() bool { return ended })
 }
 
-// compact writes a snapshot and compacts the log, after so long a time that the node keeps nothing for a backup.
+// compact takes a snapshot and compacts the log. It first lets an hour pass, so that the node keeps no entries for a
+// backup.
 func (d *testNode) compact() {
 	d.t.Helper()
 	d.now.Mono += time.Hour
@@ -133,7 +134,7 @@ func (d *testNode) compact() {
 	})
 }
 
-// call counts a call, which may have to fail.
+// call counts a call of a Node method, and returns an error if this is call number failAt.
 func (d *testNode) call() error {
 	d.calls++
 	if d.calls == d.failAt {

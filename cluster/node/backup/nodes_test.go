@@ -13,8 +13,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// finderWithStatus returns a finder of a mock node with the ID "near". The node replies to each RAFT STATUS with the
-// next status, and repeats the last one. A status has a line of names and values for each member.
+// finderWithStatus returns a finder that is connected to a mock node with the ID "near". The mock replies to each RAFT
+// STATUS with the next of statuses, and repeats the last one. A status has a line of names and values for each member.
 func finderWithStatus(t *testing.T, statuses ...string) *finder {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -25,7 +25,7 @@ func finderWithStatus(t *testing.T, statuses ...string) *finder {
 		switch subcommand {
 		case "INFO":
 			return client.AppendCommand(nil, "raft_node_id", "near")
-		case "BACKUP": // the CPU time of another shard's node
+		case "BACKUP": // The finder asks the node of another shard for its CPU time.
 			return []byte(":0\r\n")
 		}
 		mu.Lock()
@@ -82,7 +82,7 @@ func TestBackupWaitsForTheLeaderOfAShard(t *testing.T) {
 		statuses []string
 		wait     time.Duration
 		failure  string // a part of the error, or empty for success
-		goal     uint64 // of the last shard that is found
+		goal     uint64 // the index at which the backup of the last shard found would end
 	}{
 		{"busy leader", []string{both + "state silent role leader", leads}, unlimited, "", 7},
 		{"election", []string{electing, electing, leads}, unlimited, "", 7},

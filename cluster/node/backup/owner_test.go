@@ -10,7 +10,8 @@ import (
 	"testing"
 )
 
-// What root restores belongs to the user who has the place, with the directories on the way there.
+// When root restores into another user's directory, the restored files and all new directories must belong to that
+// user.
 func TestRootRestoresForAnotherUser(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("only root can give files away")

@@ -14,7 +14,7 @@ import (
 func TestDryRunPrintsThePlanAndCreatesNothing(t *testing.T) {
 	d, to, dir := newTestNode(t, 1, nil), dirStore{t.TempDir()}, filepath.Join(t.TempDir(), "data")
 	_, first := d.write("SET", "a", "1")
-	d.write("SET", "short", "1", "EX", "100") // the node's clock is in the past
+	d.write("SET", "short", "1", "EX", "100") // The node's clock is in the past, so this key has expired.
 	d.write("FT.CREATE", "people", "SCHEMA", "name", "TAG")
 	_, last := d.write("FUNCTION", "LOAD", "#!lua name=tools\nredis.register_function('f', function() end)")
 	backUpAt(t, d, to, last+500)

@@ -13,7 +13,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// The fake node answers two probes, each of which follows a timeout. It then finishes its snapshot, and freezes.
+// A snapshot takes longer than the timeout, so the client probes the node with PING after each timeout. The fake node
+// answers two probes, finishes its snapshot, and then freezes.
 func TestSnapshotIsAwaitedWhileTheNodeReplies(t *testing.T) {
 	tier.Medium(t)
 	t.Parallel()

@@ -15,7 +15,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// startLogins starts what gives logins: an agent of containers, metadata and STS. Their keys name them.
+// startLogins starts a local server that imitates three sources of AWS credentials: a container agent, the instance
+// metadata service and STS. Each access key that it returns names its source.
 func startLogins(t *testing.T) (url string) {
 	const sts = `<%[1]sResponse xmlns="https://sts.amazonaws.com/doc/2011-06-15/"><%[1]sResult><Credentials>
 		<AccessKeyId>%s</AccessKeyId><SecretAccessKey>secret</SecretAccessKey>
@@ -137,7 +138,7 @@ func TestS3WithoutALoginWhereNoneIsNeeded(t *testing.T) {
 	useS3(t, mustOpenS3(t), 100)
 }
 
-// An archive runs for months, and a login holds for an hour.
+// An archive runs for months, but temporary credentials are valid for only an hour.
 func TestS3RefreshesExpiringCredentials(t *testing.T) {
 	var valid atomic.Value
 	storeBehind(t, func(w http.ResponseWriter, r *http.Request, s3 http.Handler) {
@@ -168,17 +169,18 @@ func TestS3RefreshesExpiringCredentials(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.login.renewAt = time.Now()
-	useS3(t, s, 100) // with the old one, which still holds
+	useS3(t, s, 100) // The refresh fails, so the store must use the old credentials, which are still valid.
 }
 
-// A lookup that outlived its request would read the environment of a later time, and contact the address found there.
+// A lookup of credentials that outlived its request would read environment variables at a later time, and contact
+// whichever address they then name.
 func TestS3LookupEndsWithItsRequest(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	agent := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		cancel()
 		<-r.Context().Done()
 	}))
-	defer agent.Close() // waits until the lookup has closed its connection
+	defer agent.Close() // Close waits until the lookup has closed its connection.
 	setAWS(t, "AWS_ACCESS_KEY_ID", "", "AWS_SECRET_ACCESS_KEY", "", "AWS_REGION", "r", "AWS_ENDPOINT_URL", agent.URL,
 		"AWS_EC2_METADATA_DISABLED", "false", "AWS_EC2_METADATA_SERVICE_ENDPOINT", agent.URL)
 	s := mustOpenS3(t)

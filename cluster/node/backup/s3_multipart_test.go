@@ -20,11 +20,11 @@ import (
 func TestS3AbortsOnlyItsAbandonedUploads(t *testing.T) {
 	clock := gofakes3.FixedTimeSource(time.Now().Add(-30 * time.Hour))
 	s := storeBehind(t, func(w http.ResponseWriter, r *http.Request, s3 http.Handler) {
-		if r.Method == http.MethodGet && strings.Contains(r.URL.Path, "-000000000004-") { // it has no parts
+		if r.Method == http.MethodGet && strings.Contains(r.URL.Path, "-000000000004-") { // This upload has no parts.
 			w.WriteHeader(http.StatusNoContent)
 			return
 		}
-		if r.Method == http.MethodGet { // in short pages, and with what is below the prefix
+		if r.Method == http.MethodGet { // List uploads in short pages, and include those in subdirectories.
 			q := r.URL.Query()
 			q.Set("max-uploads", "2")
 			q.Del("delimiter")
@@ -76,7 +76,8 @@ func TestS3AbortsOnlyItsAbandonedUploads(t *testing.T) {
 	}
 }
 
-// A bucket demands checksums, keeps what it has, and shows no uploads.
+// The bucket has an object lock: it requires checksums, refuses to overwrite or delete objects, and does not allow
+// listing uploads. Writes must still succeed, with one warning for each restriction.
 func TestS3WithARetention(t *testing.T) {
 	tier.Medium(t)
 	var has sync.Map

@@ -62,7 +62,7 @@ func TestEachRequestToS3IsTriedAgain(t *testing.T) {
 		})
 		for _, size := range []int{100, s3WholeMost + 1} {
 			if size > s3WholeMost && (name == "a proxy" || name == "half a reply") {
-				continue // parts fail as with the others, and take time
+				continue // Multipart uploads are slow, and the other faults already cover their retries.
 			}
 			s := mustOpenS3(t)
 			s.prefix = fmt.Sprint(size, "/")
@@ -98,7 +98,8 @@ func TestS3GivesUp(t *testing.T) {
 	}
 }
 
-// A snapshot may turn out to be damaged after its last byte.
+// A snapshot may turn out to be corrupted only after its last byte was read, and the upload must then leave nothing
+// behind.
 func TestS3DiscardsUploadWhenSourceFails(t *testing.T) {
 	s := storeBehind(t, handOn)
 	damage := errors.New("damaged")
@@ -125,7 +126,7 @@ func TestS3DiscardsUploadWhenSourceFails(t *testing.T) {
 	}
 }
 
-// A server that stops in the middle of a reply, and keeps the connection open, is asked again.
+// If the server stalls in the middle of a reply and keeps the connection open, the store must repeat the request.
 func TestS3GivesUpASilentConnection(t *testing.T) {
 	tier.Medium(t)
 	var stalled atomic.Bool

@@ -18,7 +18,8 @@ import (
 	"github.com/johannesboyne/gofakes3/backend/s3mem"
 )
 
-// No mistake of a test, or of what it tests, reaches AWS or a machine's metadata.
+// init restricts S3 connections to loopback addresses, so that no bug in a test or in the code can reach AWS or an
+// instance metadata service.
 func init() {
 	dial := s3Dial
 	s3Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
@@ -29,9 +30,10 @@ func init() {
 	}
 }
 
-// setAWS leaves of AWS' variables and files only these pairs of names and values, and a login.
+// setAWS clears all AWS environment variables and hides the AWS configuration files. It then sets test credentials, and
+// the given pairs of names and values.
 func setAWS(t *testing.T, pairs ...string) {
-	t.Setenv("AWS_EC2_METADATA_DISABLED", "true") // at no moment may a concurrent lookup find the metadata enabled
+	t.Setenv("AWS_EC2_METADATA_DISABLED", "true") // A concurrent lookup must never find the metadata service enabled.
 	for _, pair := range os.Environ() {
 		name, _, _ := strings.Cut(pair, "=")
 		if strings.HasPrefix(name, "AWS_") && name != "AWS_EC2_METADATA_DISABLED" {
@@ -46,10 +48,10 @@ func setAWS(t *testing.T, pairs ...string) {
 	}
 }
 
-// s3Front gets the requests to a server of S3, and may hand them on.
+// s3Front intercepts the requests to a fake S3 server, and may pass them on to s3.
 type s3Front func(w http.ResponseWriter, r *http.Request, s3 http.Handler)
 
-// newBucket returns a server, not started yet, with the bucket "bucket".
+// newBucket returns an unstarted fake S3 server that has a bucket named "bucket".
 func newBucket(t *testing.T, front s3Front, options ...gofakes3.Option) *httptest.Server {
 	backend := s3mem.New()
 	if err := backend.CreateBucket("bucket"); err != nil {
@@ -61,7 +63,7 @@ func newBucket(t *testing.T, front s3Front, options ...gofakes3.Option) *httptes
 	return s
 }
 
-// storeBehind returns s3://bucket/x of a new server.
+// storeBehind starts a fake S3 server whose requests pass through front, and returns the store s3://bucket/x on it.
 func storeBehind(t *testing.T, front s3Front, options ...gofakes3.Option) *s3Store {
 	server := newBucket(t, front, options...)
 	server.Start()
@@ -110,7 +112,7 @@ func useS3(t *testing.T, s *s3Store, size int) {
 
 func handOn(w http.ResponseWriter, r *http.Request, s3 http.Handler) { s3.ServeHTTP(w, r) }
 
-// textFile returns the path of a new file.
+// textFile writes text to a new temporary file, and returns the file's path.
 func textFile(t *testing.T, text string) string {
 	path := filepath.Join(t.TempDir(), "file")
 	if err := os.WriteFile(path, []byte(text), 0o700); err != nil {

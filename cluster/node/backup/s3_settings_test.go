@@ -89,7 +89,8 @@ func TestAWSSettings(t *testing.T) {
 
 var authorization = regexp.MustCompile(`Credential=(.*?)/(.*), ?SignedHeaders=(.*), ?Signature=(.*)`)
 
-// signedBy returns the key and the region of a request whose signature is right, as AWS documents it.
+// signedBy verifies the AWS Signature Version 4 of a request. It returns the access key and the region, or empty
+// strings if the signature is wrong.
 func signedBy(r *http.Request, secret string) (key, region string) {
 	m := authorization.FindStringSubmatch(r.Header.Get("Authorization"))
 	if m == nil {
@@ -133,7 +134,7 @@ func TestS3SupportsEndpointPathAndCustomCA(t *testing.T) {
 		t.Errorf("with another file: %v", err)
 	}
 	bundle := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
-	t.Setenv("AWS_CA_BUNDLE", textFile(t, "\ufeff"+string(bundle))) // as saved on Windows
+	t.Setenv("AWS_CA_BUNDLE", textFile(t, "\ufeff"+string(bundle))) // with a byte order mark, as saved on Windows
 	s := mustOpenS3(t)
 	s.prefix = "a b+ü/"
 	useS3(t, s, 100)
@@ -164,7 +165,8 @@ func TestS3TrustsSSLCertFileWithByteOrderMark(t *testing.T) {
 	}
 }
 
-// The region of a profile is that of most buckets, not of all.
+// A bucket can be in another region than the AWS profile names. The store must follow the redirect, and remember the
+// region.
 func TestS3FollowsTheBucketsRegion(t *testing.T) {
 	var wrong atomic.Int32
 	storeBehind(t, func(w http.ResponseWriter, r *http.Request, s3 http.Handler) {

@@ -14,7 +14,8 @@ import (
 	"github.com/johannesboyne/gofakes3/backend/s3mem"
 )
 
-// startS3 starts a server of S3 with a bucket. Every other long reply breaks off.
+// startS3 starts a fake S3 server with a bucket. The reply to every second request is cut off after 10,000 bytes if the
+// request is a GET.
 func startS3(t *testing.T) {
 	t.Helper()
 	backend := s3mem.New()
@@ -32,7 +33,7 @@ func startS3(t *testing.T) {
 	setAWS(t, "AWS_ENDPOINT_URL", s.URL, "AWS_REGION", "us-east-1")
 }
 
-// breaking is a reply that breaks off after some bytes.
+// breaking is an http.ResponseWriter that aborts the reply after left bytes.
 type breaking struct {
 	http.ResponseWriter
 	left int
@@ -78,7 +79,6 @@ func TestBackupInS3(t *testing.T) {
 	}
 }
 
-// What breaks off leaves no object.
 func TestInterruptedS3UploadLeavesNoObject(t *testing.T) {
 	startS3(t)
 	to, err := openStore("s3://bucket")

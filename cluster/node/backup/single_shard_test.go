@@ -20,8 +20,8 @@ func (s *twoShards) backUp(to Store) {
 	}
 }
 
-// move takes a database or slot range to the second shard, where the given commands stand for the copy. The first shard
-// keeps its old keys.
+// move moves a database or slot range to the second shard. The commands in copied stand in for the copied data. The
+// first shard keeps its old keys.
 func (s *twoShards) move(number int, copied ...string) {
 	db := number
 	if number >= engine.PartsFrom {
@@ -64,7 +64,8 @@ func TestRestoreOfOneShardLacksTheCopyOfMovedData(t *testing.T) {
 
 var advisedMoments = regexp.MustCompile(`--at "(.*)" or --at (\d+) restores`)
 
-// Two handovers overlap, so the moment before the remaining one would be refused too.
+// A restore of one shard is refused during a database handover, and the error suggests an earlier time. Two handovers
+// overlap here, so the suggested time must precede both.
 func TestRestoreOfOneShardDuringAHandoverNamesATimeThatWorks(t *testing.T) {
 	for _, hasSnapshotInside := range []bool{false, true} {
 		s, to := newTwoShards(t), dirStore{t.TempDir()}
@@ -124,7 +125,8 @@ func TestRestoreOfSeveralShardsEvictsNothing(t *testing.T) {
 	for i := range 200 {
 		documents = append(documents, fmt.Sprintf("HSET doc%d f a%[1]d,b%[1]d,c%[1]d,d%[1]d,e%[1]d,f%[1]d", i))
 	}
-	// restore returns the state of a cluster whose second shard, if isSharded, has the documents and an index.
+	// restore backs up and restores a cluster, and returns the restored state and the printed plan. If isSharded is
+	// set, the second shard has the documents, and with hasIndex also an index on them.
 	restore := func(limit int, policy string, isSharded, hasIndex bool) (*engine.Engine, string) {
 		s, to := newTwoShards(t), dirStore{t.TempDir()}
 		s.step(0, func(b *engine.BatchWriter, _ uint64) {
@@ -154,7 +156,7 @@ func TestRestoreOfSeveralShardsEvictsNothing(t *testing.T) {
 		limit               int
 		policy              string
 		isSharded, hasIndex bool
-		reason              string // empty if the policy stays
+		reason              string // why the restore turns off eviction; empty if it keeps the policy
 	}{
 		"above the limit":    {keyBytes - 1, "volatile-lru", true, false, "exceeds the maxmemory"},
 		"below the limit":    {keyBytes + 8<<10, "allkeys-lru", true, false, ""},

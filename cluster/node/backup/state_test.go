@@ -9,7 +9,7 @@ import (
 	"github.com/laurocaetano/foxtail/resp/wire"
 )
 
-// ask runs a command that reads, and returns its reply.
+// ask runs a read-only command, and returns its reply.
 func (s *state) ask(db int, words ...string) (v client.Value, err error) {
 	v, err = client.ReadReply(bufio.NewReader(bytes.NewReader(wire.Ask(s.engine, db, words...))), replyMax)
 	if err == nil && v.IsError() {

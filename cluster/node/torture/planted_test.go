@@ -10,8 +10,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/sim/planted"
 )
 
-// visible are the planted mistakes that clients can see, and what a run says of
-// them. The simulator finds the others.
+// visible lists the planted mistakes (deliberate bugs) that clients can observe, each with a pattern for the failure
+// that a torture run must print. The simulator finds the other mistakes.
 var visible = []struct {
 	mistake string
 	says    string
@@ -38,21 +38,21 @@ var visible = []struct {
 	{"disaster-audit-revives-old-cluster", `A4: `, "--mode always --faults old-member"},
 }
 
-// quicklyVisible has the mistakes of the slow tier, each with the duration of its run. A failed audit ends a run early.
-// The other mistakes depend on timing or take a minute each, so only a soak run looks for them.
+// quicklyVisible lists the mistakes that the slow tier looks for, each with the duration of its run. A failed audit
+// ends a run early. The other mistakes depend on timing or take a minute each, so only a soak run looks for them.
 var quicklyVisible = map[string]string{
 	"follower-read": "15s", "audit-readyz-always": "60s", "audit-verdict-ignores-followers": "60s",
 	"audit-useless-first-step": "60s", "handover-is-unreported": "1s",
 }
 
-// Each mistake made in the nodes is found, by a check that is there for it.
+// The nodes are built with deliberate bugs. foxtail torture must detect each bug, with the check that is meant for it.
 //
 //ci:all
 func TestPlanted(t *testing.T) {
 	tier.Slow(t)
 	bin := planted.Build(t, ".", "build")
 	for _, p := range visible {
-		// In mode always, the nodes of these seeds lose their unsynced writes at kill -9.
+		// With these seeds and appendfsync always, the run makes kill -9 discard the nodes' unsynced writes.
 		seeds, duration := []uint64{1, 4, 5}, "60s"
 		if !tier.IsSoak() {
 			seeds, duration = seeds[:1], quicklyVisible[p.mistake]

@@ -13,13 +13,14 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	if testmain.IsLong() { // each run keeps a core busy, and a starved node fails the audits
+	// Limit the parallel runs, because each keeps a core busy, and a node that is starved of CPU time fails the audits.
+	if testmain.IsLong() {
 		os.Exit(testmain.Run(m))
 	}
 	os.Exit(testmain.RunWaiting(m, 4))
 }
 
-// torture runs the command of the binary bin and returns what it printed.
+// torture runs "foxtail torture" with the binary bin, and returns the output.
 func torture(t *testing.T, bin string, args ...string) (string, error) {
 	t.Helper()
 	cmd := child.Command(bin, append([]string{"torture", "--dir", t.TempDir() + "/data"}, args...)...)
@@ -27,7 +28,7 @@ func torture(t *testing.T, bin string, args ...string) (string, error) {
 	return string(out), err
 }
 
-// A cluster that keeps its promises passes.
+// Without planted bugs, foxtail torture must report no failure under any of these faults.
 func TestCorrectClusterPassesShortRun(t *testing.T) {
 	tier.Medium(t)
 	t.Parallel()
@@ -63,7 +64,7 @@ func TestCorrectClusterPassesShortRun(t *testing.T) {
 	}
 }
 
-// The same in network namespaces, for whom may make them.
+// This test runs foxtail torture with the nodes in network namespaces. It is skipped if the user may not create them.
 func TestNamespaces(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()

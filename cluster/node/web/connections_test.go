@@ -23,7 +23,7 @@ func TestProbesAreAnsweredBesideManyConnections(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := httptest.NewUnstartedServer(nil)
 			s.Config = NewServer(&fakeNode{}, slog.New(slog.DiscardHandler), nil)
-			s.Config.ReadTimeout = 0 // Only an eviction makes room.
+			s.Config.ReadTimeout = 0 // Without timeouts, only evicting a connection makes room.
 			s.Start()
 			defer s.Close()
 			for range connsMax + 16 {
@@ -64,7 +64,8 @@ func TestProbePassesAFullBacklogInTime(t *testing.T) {
 		t.Skipf("the limit of open files is %d (%v), which is lower than in a container", files.Cur, err)
 	}
 	synctest.Test(t, func(t *testing.T) {
-		const backlog, probeTimeout = 4096, 2 * time.Second // of Linux, and of the chart
+		// These are the listen backlog of Linux, and the timeout of the probes in the Helm chart.
+		const backlog, probeTimeout = 4096, 2 * time.Second
 		var cs connections
 		began := time.Now()
 		for i := range connsMax + backlog {

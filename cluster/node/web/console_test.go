@@ -15,13 +15,13 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// scripted is a node that replies to commands by their first words. It has the user ann with the password pw,
-// and the user default unless secured is true.
+// scripted is a fake node that looks up its reply by the first words of a command. It has the user ann with the
+// password pw, and also the user default unless secured is true.
 type scripted struct {
 	secured bool
 	ready   error
 	replies map[string]string
-	ran     []string // commands after the login
+	ran     []string // the commands that were run after the login
 }
 
 func (n *scripted) Ready(context.Context) error { return n.ready }
@@ -71,7 +71,7 @@ func healthy() *scripted {
 	}}
 }
 
-// browser keeps cookies and the token as the page does.
+// browser is a fake browser that keeps cookies and the CSRF token, as the console's page does.
 type browser struct {
 	t       *testing.T
 	handler http.Handler
@@ -172,7 +172,7 @@ func TestConsoleExplainsUnavailableNode(t *testing.T) {
 func TestConsoleActions(t *testing.T) {
 	n := healthy()
 	b := newBrowser(t, n)
-	b.expect(403, "Reload the page", "POST", "/console/transfer node=n2", nil) // without the token
+	b.expect(403, "Reload the page", "POST", "/console/transfer node=n2", nil) // The browser has no token yet.
 	b.do("GET", "/console.json", nil)
 	n.ran = nil
 	b.expect(200, "", "POST", "/console/transfer node=n2", nil)
@@ -211,11 +211,12 @@ func TestConsoleLogin(t *testing.T) {
 		t.Errorf("got %v", got)
 	}
 	b.expect(200, "", "POST", "/console/logout", nil)
-	b.cookies = b.cookies[:1] // as if somebody had copied it
+	b.cookies = b.cookies[:1] // Reuse the cookie after the logout, as a thief would.
 	b.expect(401, "NOAUTH", "GET", "/console.json", nil)
 }
 
-// The page works without the rest of the world, and its policy lets nothing else run.
+// The console's page must load nothing from other hosts, and its content security policy must allow only its own script
+// and style.
 func TestConsolePageIsSelfContained(t *testing.T) {
 	w := get(healthy(), "/", nil)
 	policy, text := w.Header().Get("Content-Security-Policy"), w.Body.String()

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// The alerts and the dashboard that go with a node must not ask for metrics that it lacks.
+// The shipped alert rules and dashboard must use only metrics that a node exports.
 func TestAlertsAndDashboardUseOnlyExistingMetrics(t *testing.T) {
 	read := func(path string) string {
 		text, err := os.ReadFile(path)

@@ -31,11 +31,11 @@ func TestMetricDefinitionsAreCompleteAndUnique(t *testing.T) {
 	}
 }
 
-// fakeNode replies as a node would, or with an error.
+// fakeNode returns canned replies to the commands of a scrape, or the error err.
 type fakeNode struct {
 	err       error
 	isUnready bool
-	refusal   string // to the first command
+	refusal   string // the error reply to the first command, if any
 	from      string
 	asked     [][]string
 }
@@ -120,7 +120,7 @@ raft_peer0:id=cc,addr=10.0.0.2:6379,role=follower,active=1,match=5,lag=3,fsync_m
 raft_peer1:id=dd,addr=10.0.0.3:6379,role=follower,active=0,match=0,lag=unknown,fsync_mean_usec=1,level=2,memory=0
 `
 
-// metrics are all lines that the replies of fakeNode become.
+// metrics is the complete output that a scrape of fakeNode must produce.
 const metrics = `
 foxtail_build_info{go_version="",version=""} 1
 foxtail_disk_size_bytes 4096
@@ -235,7 +235,7 @@ func TestRepliesAreConvertedToMetrics(t *testing.T) {
 	}
 }
 
-// Each reply may be an error, or what no version has sent yet.
+// A scrape must not fail if a command returns an error, or a reply of an unexpected type or format.
 func TestMetricsTolerateUnexpectedReplies(t *testing.T) {
 	for _, odd := range []client.Value{
 		{}, {Kind: client.ErrorKind, Str: "NOPERM no"}, {Kind: client.Integer, Int: 1}, {Elems: []client.Value{{}}}, {Elems: make([]client.Value, 2)},

@@ -14,7 +14,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// ops makes operations for tables: "a:1" appends 1 to a, and "a=1,2" reads it.
+// ops parses a compact notation for operations: "a:1" appends 1 to the list a, and "a=1,2" reads a and gets 1 and 2.
 func ops(text string) (ops []Op) {
 	for word := range strings.FieldsSeq(text) {
 		if key, element, ok := strings.Cut(word, ":"); ok {
@@ -41,7 +41,7 @@ func TestCheck(t *testing.T) {
 	piped := func(t *Transaction) { t.Line = 1 }
 	first := func(n int) func(*Transaction) { return func(t *Transaction) { t.Ops[0].Len = n } }
 	for _, c := range []struct {
-		says string // "": nothing is wrong
+		says string // a part of the expected error; empty if the history is valid
 		all  []*Transaction
 	}{
 		{"", []*Transaction{at(1, 2, "a:1 b:1b"), at(3, 4, "a=1 b=1b"), at(3, 9, "a:2"), at(3, 9, "a=1,2")}},
@@ -82,7 +82,7 @@ func TestCheck(t *testing.T) {
 	}
 }
 
-// model is a database that executes one transaction after the other.
+// model is a database that executes transactions serially.
 type model map[string][]string
 
 func (m model) apply(t *Transaction) {
@@ -104,8 +104,8 @@ func (m model) clone() model {
 	return m
 }
 
-// random returns what the model replies to n transactions of some clients, and a last read of all keys. The first one
-// in the second half that a mistake concerns is executed by that.
+// random returns a shuffled history of n random transactions that the model has executed, and a final read of all keys.
+// If mistake is not nil, it executes the first suitable transaction of the second half in place of the model.
 func random(r *rand.Rand, n, clients int, mistake func(model, *Transaction) (made bool)) []*Transaction {
 	m, keys := model{}, []string{"a", "b", "c", "d", "e"}[:1+r.IntN(5)]
 	var all []*Transaction
@@ -158,7 +158,8 @@ func TestSerialHistoriesPass(t *testing.T) {
 	}
 }
 
-// mistakes are those of a database that executes a transaction. Each returns false if it can't be made with this one.
+// mistakes lists faulty ways to execute a transaction. Each function returns false if its bug does not apply to the
+// given transaction.
 var mistakes = map[string]func(m model, t *Transaction) bool{
 	"forgotten": func(m model, t *Transaction) bool {
 		m.clone().apply(t)
@@ -217,7 +218,7 @@ func TestMistakesAreFound(t *testing.T) {
 	}
 }
 
-// spoil makes one reply or time another one, as a faulty database would.
+// spoil changes one random reply or timestamp in a history, as a faulty database might.
 func spoil(r *rand.Rand, all []*Transaction) {
 	t := all[r.IntN(len(all))]
 	if r.IntN(4) == 0 {
@@ -244,7 +245,7 @@ func spoil(r *rand.Rand, all []*Transaction) {
 	}
 }
 
-// legal looks for an order by trying them, as package history does for one key.
+// legal reports whether a history is strictly serializable, by an exhaustive search for a valid order.
 func legal(all []*Transaction) bool {
 	var calls []porcupine.Operation
 	for i, t := range all {
@@ -268,7 +269,7 @@ func legal(all []*Transaction) bool {
 	}, calls)
 }
 
-// Whatever is wrong with a small history, a search for an order says the same.
+// For small random histories, some with wrong replies, Check must give the same verdict as an exhaustive search.
 func TestCheckerAgreesWithExhaustiveSearch(t *testing.T) {
 	verdicts := map[bool]int{}
 	for seed := range uint64(3000) {
@@ -294,7 +295,7 @@ func TestCheckerAgreesWithExhaustiveSearch(t *testing.T) {
 func BenchmarkCheck(b *testing.B) {
 	r := rand.New(rand.NewPCG(1, 2))
 	var all []*Transaction
-	for set := range 500 { // keys are given up when their lists are long
+	for set := range 500 { // Use many sets of keys, because a real run abandons a key when its list gets long.
 		for _, t := range random(r, 100, 20, nil) {
 			t.Begin, t.End = t.Begin+time.Duration(set*1000), min(t.End, Never-time.Duration(set*1000)-1)+time.Duration(set*1000)
 			for k := range t.Ops {

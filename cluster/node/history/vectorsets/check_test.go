@@ -8,7 +8,8 @@ import (
 	respclient "github.com/laurocaetano/foxtail/resp/client"
 )
 
-// Two elements are stored. The first is replaced from 10 to 20, and the second removed from 30 to 40.
+// Two elements are stored. The first is replaced between the times 10 and 20, and the second is removed between the
+// times 30 and 40. Each case is a VSIM reply at some time, which the checker must accept or reject.
 func TestCheck(t *testing.T) {
 	writes := []write{
 		{place{0, 0}, vector{1}, 1, 2, false}, {place{0, 1}, vector{1, 1}, 3, 4, false},

@@ -11,8 +11,8 @@ func TestOnlyNormalServicePasses(t *testing.T) {
 	const ms = time.Millisecond
 	for _, c := range []struct {
 		usual, fifth time.Duration // the latency of most requests, and of every fifth request
-		err          error         // of every fifth request
-		want         string        // "": the service is normal
+		err          error         // the result of every fifth request
+		want         string        // a part of the expected error; empty if the service is normal
 	}{
 		{10 * ms, 90 * ms, nil, ""},
 		{60 * ms, 60 * ms, nil, "on average"},

@@ -11,7 +11,8 @@ import (
 
 // observe returns a function that reports the size of a file, also after its removal.
 func observe(t *testing.T, name string) (size func() int64) {
-	observer, err := unix.Open(name, unix.O_PATH, 0) // Such a descriptor cannot read, and prevents no lease.
+	// An O_PATH descriptor cannot read, so it does not prevent a file lease.
+	observer, err := unix.Open(name, unix.O_PATH, 0)
 	must(t, err)
 	t.Cleanup(func() { unix.Close(observer) })
 	if !isLocal(observer) {

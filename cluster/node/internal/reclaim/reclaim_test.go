@@ -16,7 +16,7 @@ const fileBytes = 3*stepBytes + 1
 // testDisk is the real file system, except for its free space and the result of syncing a directory.
 type testDisk struct {
 	wal.FS
-	free    func() int64 // called before each step
+	free    func() int64 // returns the free bytes; called before each step of shrinking a file
 	syncErr error
 }
 
@@ -30,7 +30,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// withLargeFile returns a file system with enough free space, and the name of a file that takes four steps.
+// withLargeFile returns a file system with enough free space, and the name of a file that is freed in four steps.
 func withLargeFile(t *testing.T) (fs *FS, disk *testDisk, name string) {
 	name = wal.SnapFile(t.TempDir(), 1, 1, 1)
 	must(t, os.WriteFile(name, nil, 0o600))
@@ -140,7 +140,7 @@ func TestHeldFileThatKeepsItsNameKeepsItsData(t *testing.T) {
 	}
 }
 
-// slowClosing is a file system whose readers cannot be closed until somebody receives the result.
+// slowClosing is a file system on which closing a reader blocks until the test receives the result from closed.
 type slowClosing struct {
 	wal.FS
 	closed chan error

@@ -17,7 +17,7 @@ type stallTest struct {
 	received int64
 }
 
-// spend stays in a stage, and receives bytes each second.
+// spend simulates the given number of seconds in one stage of a copy, with the given bytes received per second.
 func (s *stallTest) spend(seconds int, stage copyStage, bytes int64) {
 	for range seconds {
 		s.received += bytes

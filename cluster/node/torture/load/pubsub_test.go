@@ -29,7 +29,7 @@ func TestOrderCheckRejectsDuplicateAndReorderedMessages(t *testing.T) {
 }
 
 func TestSubscriberEndsWithTheLoad(t *testing.T) {
-	silent, err := net.Listen("tcp", "127.0.0.1:0") // accepts in the kernel, and sends nothing
+	silent, err := net.Listen("tcp", "127.0.0.1:0") // The kernel accepts connections, and nothing is ever sent.
 	if err != nil {
 		t.Fatal(err)
 	}

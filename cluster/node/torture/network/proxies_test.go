@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// hello is what a node with this announced cluster port sends first when it dials.
+// hello returns the handshake that a node with the given announced cluster port sends when it dials a peer.
 func hello(port int) []byte {
 	frame := func(kind byte, payload []byte) []byte {
 		b := binary.LittleEndian.AppendUint32(nil, uint32(2+len(payload)))
@@ -20,7 +20,7 @@ func hello(port int) []byte {
 	return append(frame(1, make([]byte, 16)), frame(authType, auth)...)
 }
 
-// pair is two nodes, of which node 0 has dialled node 1 through its proxy.
+// pair returns the proxies of two nodes, and both ends of a connection from node 0 to node 1 through its proxy.
 func pair(t *testing.T) (n *Proxies, dialler, acceptor net.Conn) {
 	t.Helper()
 	node, err := net.Listen("tcp", "127.0.0.1:0")
@@ -42,7 +42,8 @@ func pair(t *testing.T) (n *Proxies, dialler, acceptor net.Conn) {
 	return n, dialler, acceptor
 }
 
-// Nodes that have moved are reached at their new ports, and known by their old ones as well.
+// After Move, a node is reached at its new port. The proxy must still recognize a dialling node that announces its old
+// port.
 func TestMovedNodesAreReachableAtNewPorts(t *testing.T) {
 	n, _, _ := pair(t)
 	old := n.Port(0)
@@ -113,7 +114,7 @@ func wantNothing(t *testing.T, c net.Conn) {
 	}
 }
 
-// Only one direction is cut, and what it holds back arrives when the link is healed.
+// A cut blocks only one direction, and the blocked data arrives when the link is healed.
 func TestOneWayCutHoldsBack(t *testing.T) {
 	n, dialler, acceptor := pair(t)
 	n.Set(0, 1, Condition{Cut: true})
@@ -156,7 +157,6 @@ func TestBreakEndsConnections(t *testing.T) {
 	}
 }
 
-// A dialler sees the end of the node behind the proxy.
 func TestProxyClosesConnectionWhenNodeExits(t *testing.T) {
 	_, dialler, acceptor := pair(t)
 	acceptor.Close()

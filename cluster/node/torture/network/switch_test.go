@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// wire is a device whose other end is a test.
+// wire is a fake network device whose packets the test writes and reads through channels.
 type wire struct {
 	in, out chan []byte
 	done    chan struct{}
@@ -44,7 +44,7 @@ func wires(t *testing.T, ends int) (*Switch, []wire) {
 	return n, ws
 }
 
-// packet is a TCP segment from one end to another.
+// packet returns an IPv4 packet with a TCP segment between two of the switch's endpoints.
 func packet(from, to int, flags byte, data string) []byte {
 	b := make([]byte, ipMin+tcpMin, ipMin+tcpMin+len(data))
 	b[0], b[ipProto] = 4<<4|ipMin/4, protoTCP
@@ -72,7 +72,8 @@ func receive(t *testing.T, w wire) []byte {
 	}
 }
 
-// A marker sent after other packets comes after what came of them.
+// The switch keeps the order of a sender's packets. If the packet "after" is the first to arrive at node 1, then the
+// packet that was sent during the partition was dropped.
 func TestPartitionIsUnidirectional(t *testing.T) {
 	n, w := wires(t, 3)
 	n.Set(0, 1, Condition{Cut: true})
@@ -92,13 +93,13 @@ func TestPartitionIsUnidirectional(t *testing.T) {
 	}
 }
 
-// Of many packets about as many meet their fate as its chance says.
+// The share of packets that are lost, duplicated or corrupted must roughly match the configured probability.
 func TestPacketFaultRatesMatchProbabilities(t *testing.T) {
 	const sent = 400
 	for _, c := range []struct {
 		name     string
 		cond     Condition
-		min, max int // that come
+		min, max int // the bounds on the number of packets that arrive
 		corrupt  bool
 	}{
 		{"good", Condition{}, sent, sent, false},
@@ -125,7 +126,6 @@ func TestPacketFaultRatesMatchProbabilities(t *testing.T) {
 	}
 }
 
-// A delay keeps the order of packets, jitter does not.
 func TestDelayKeepsPacketOrderAndJitterDoesNot(t *testing.T) {
 	const sent = 100
 	send := func(c Condition) (order []byte) {
@@ -155,7 +155,7 @@ func TestDelayKeepsPacketOrderAndJitterDoesNot(t *testing.T) {
 	}
 }
 
-// What waits too long for a slow link is lost; the rest comes at its rate.
+// A link with a rate limit delivers packets at that rate, and drops those that would wait too long in its queue.
 func TestRateLimitPacesAndDropsPackets(t *testing.T) {
 	n, w := wires(t, 3)
 	n.Set(0, 1, Condition{Rate: 10_000})
@@ -176,7 +176,8 @@ func TestRateLimitPacesAndDropsPackets(t *testing.T) {
 	}
 }
 
-// Each connection is reset once, by a packet with a good checksum; a new one is not.
+// Break resets each existing connection once, with an RST packet that has a valid checksum. New connections are not
+// reset.
 func TestBreakResetsExistingConnectionsOnce(t *testing.T) {
 	n, w := wires(t, 2)
 	send := func(flags byte) []byte {

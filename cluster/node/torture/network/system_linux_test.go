@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// namespaces is two nodes, or skips the test.
+// namespaces returns a switch with two nodes in network namespaces, or skips the test if namespaces cannot be created.
 func namespaces(t *testing.T) *Switch {
 	n, err := NewSwitch(2, 1)
 	if errors.Is(err, os.ErrPermission) || errors.Is(err, os.ErrNotExist) {
@@ -27,7 +27,7 @@ func namespaces(t *testing.T) *Switch {
 	return n
 }
 
-// connected is a connection from the clients' end to node 0.
+// connected returns both ends of a TCP connection from the clients' endpoint to node 0.
 func connected(t *testing.T, n *Switch) (client, server net.Conn) {
 	t.Helper()
 	var l net.Listener
@@ -54,7 +54,6 @@ func connected(t *testing.T, n *Switch) (client, server net.Conn) {
 	return client, server
 }
 
-// TCP delivers everything though packets are lost, duplicated, delayed and corrupted.
 func TestTCPStreamSurvivesPacketFaults(t *testing.T) {
 	n := namespaces(t)
 	client, server := connected(t, n)
@@ -77,7 +76,7 @@ func TestTCPStreamSurvivesPacketFaults(t *testing.T) {
 	}
 }
 
-// One end sees the reset at once, the other when it sends again.
+// After Break, the receiver of the next packet sees the reset at once. The sender sees it only when it sends again.
 func TestHalfOpenConnectionResetsOnNextSend(t *testing.T) {
 	n := namespaces(t)
 	client, server := connected(t, n)
@@ -105,7 +104,8 @@ func TestHalfOpenConnectionResetsOnNextSend(t *testing.T) {
 	}
 }
 
-// A process that is started in a namespace sees that only, and Close leaves no device.
+// A process that is started in a node's namespace sees only the network devices of that namespace, and Close removes
+// the devices that the switch has created.
 func TestNamespaceIsolatesProcessAndCloseRemovesDevices(t *testing.T) {
 	n := namespaces(t)
 	cmd := exec.Command("cat", "/proc/net/dev")
