@@ -17,10 +17,9 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// What redis-server 7.0 answers to the same commands in the same order, where
-// it is installed, and what it answered where it is not. Rules are shown in the
-// order they were given, as 7.2 does; 7.0 makes up its own, so the steps have
-// none that it would turn round.
+// The replies are compared with those of redis-server 7.0 if it is installed, and otherwise with recorded replies.
+// Foxtail lists the rules of a user in the order in which they were given, as Redis 7.2 does. Redis 7.0 reorders rules,
+// so the steps use only rules whose order it keeps.
 func TestACLRepliesMatchRedis(t *testing.T) {
 	steps := []struct {
 		line, want string
@@ -99,17 +98,18 @@ func TestACLRepliesMatchRedis(t *testing.T) {
 	})
 }
 
-// sameDenials makes 7.0's words and 7.2's for what a user may not do the same.
+// sameDenials normalizes a reply, so that the differently worded permission errors of Redis 7.0 and 7.2 compare equal.
 func sameDenials(reply string) string {
 	return sizes.ReplaceAllString(denials.ReplaceAllString(reply, "denied"), "")
 }
 
-// sizes: 7.0 does not show sanitize-payload.
+// sizes matches the flag sanitize-payload, which Redis 7.0 does not list, and the RESP lengths that the flag changes.
 var sizes = regexp.MustCompile(`\$\d+\r\n|flags\r\n\*\d+|sanitize-payload(?: |\r\n)`)
 
 var denials = regexp.MustCompile(`(?:\$\d+\r\n)?(?:(?:User \S+|[Tt]his user) has no permissions|No permissions to access a (?:key|channel)|ACL failure in script: (?:User \S+ has no permissions to run the '\S+' command|No permissions to access a (?:key|channel)))(?: to access one of the (?:key|channel)s used as arguments)?|The user executing the script can't (?:run this command or subcommand|access at least one of the keys mentioned in the command arguments|publish to the channel mentioned in the command)`)
 
-// All connections of a user end with it, however many: the list of connections is swept meanwhile.
+// Closing a connection can compact the server's list of connections while ACL DELUSER iterates over that list. The test
+// opens 200 connections to check that none is skipped.
 func TestDeletingUserClosesAllItsConnections(t *testing.T) {
 	h := newHarness(t)
 	admin := h.dial()
@@ -131,7 +131,7 @@ func TestDeletingUserClosesAllItsConnections(t *testing.T) {
 	}
 }
 
-// A user's connections are judged by what the user may do now, and end with it.
+// An open connection is checked against the current permissions of its user, and is closed when the user is deleted.
 func TestACLChangesApplyToExistingConnections(t *testing.T) {
 	h := newHarness(t)
 	a, b := h.dial(), h.dial()
@@ -155,7 +155,8 @@ func TestACLChangesApplyToExistingConnections(t *testing.T) {
 	if !b.sock.closed {
 		t.Error("the connection of a deleted user is open")
 	}
-	// What a user may not hear or take any more, its connections don't.
+	// When a user loses the permission for a channel, its subscribed connections are closed. When the user loses the
+	// permission for a key or command, its blocked calls fail with NOPERM.
 	expect(a, "+OK\r\n", "ACL", "SETUSER", "u", "on", "nopass", "~*", "+@all", "&a", "&b*")
 	login := func() *testConn {
 		b := h.dial()
@@ -194,7 +195,7 @@ func TestACLChangesApplyToExistingConnections(t *testing.T) {
 	expect(c, "$-1\r\n", "GET", "x")
 }
 
-// What a script calls is judged by its user's rights, as in Redis.
+// The commands that a script calls are checked against the permissions of the user who runs the script, as in Redis.
 func TestScriptACLChecksMatchRedis(t *testing.T) {
 	for _, proto := range []int{2, 3} {
 		compareTranscript(t, startOracle(t), proto, `
@@ -238,7 +239,6 @@ func TestScriptACLChecksMatchRedis(t *testing.T) {
 	}
 }
 
-// CLIENT KILL USER closes the connections of that user, and no others.
 func TestClientKillUser(t *testing.T) {
 	h := newHarness(t)
 	c, u := h.dial(), h.dial()
@@ -254,8 +254,8 @@ func TestClientKillUser(t *testing.T) {
 // usersChange is a change of users, with the user and the password that the client presents.
 type usersChange struct {
 	name           string
-	before         string // further rules of the user app before the change
-	user, password string // An empty user presents no password.
+	before         string // additional ACL rules of the user "app" before the change
+	user, password string // the client's credentials; with an empty user, the client does not log in
 	apply          func(b *engine.BatchWriter)
 }
 
@@ -284,28 +284,29 @@ var usersChanges = []usersChange{
 
 var requestPaths = []string{"alone", "series", "multi", "script", "once", "http", "forwarded", "cluster"}
 
-// The states of the node when the request is sent. In all of them, the node has not applied the change yet. A learner
-// and a follower do not differ for this package.
+// nodeStates lists the states in which a lagging node can receive the request. In all of them, the node has not yet
+// applied the change of users. Learners need no state of their own, because this package treats them as followers.
 var nodeStates = []string{
 	"behind",     // The client logged in before the change.
 	"connecting", // The client connects after the change.
 	"restarted",  // The client connects and logs in while the node loads, and sends the request afterwards.
 }
 
-// permissionCell is one request under one change of users.
+// permissionCell is one case of the test matrix: a request, the path by which it arrives, the state of the node, and a
+// change of users.
 type permissionCell struct {
 	words       []string
 	path, state string
 	change      usersChange
 }
 
-// permissionOutcome is what a client and an operator can see of a request.
+// permissionOutcome is the visible result of a request: the reply to the client, and the state of the node afterwards.
 type permissionOutcome struct {
 	reply string // the code of the last reply if that is an error, else "ok"; "closed" if the session has ended
 	state string
 }
 
-// lateNode is a node whose log may be held back.
+// lateNode is a test node that can lag: the test can keep it from applying log entries and completing reads.
 type lateNode struct {
 	*harness
 	cell  permissionCell
@@ -317,7 +318,7 @@ func (n *lateNode) applyForeign(add func(b *engine.BatchWriter)) {
 	(&shardPair{t: n.t}).apply(n.harness, add)
 }
 
-// run makes turns. A node that is not held back applies its batches, and completes its reads.
+// run runs 12 turns of the event loop. Unless isHeldBack is set, the node applies its batches and completes its reads.
 func (n *lateNode) run(isHeldBack bool) {
 	for range 12 {
 		n.srv.Begin(n.now)
@@ -336,7 +337,8 @@ func (n *lateNode) run(isHeldBack bool) {
 	}
 }
 
-// connect opens the connection, and sends the login. born is that of the user app at the node that forwards.
+// connect opens the connection and sends the login. For a forwarded session, born is the revision at which the user
+// "app" was created, as the forwarding node knows it.
 func (n *lateNode) connect(born uint64) {
 	change := n.cell.change
 	n.sock = newSocket()
@@ -381,7 +383,8 @@ func (n *lateNode) request(session string) {
 	}
 }
 
-// play runs the cell on a node that gets the change first, or on one that gets it only after the request has arrived.
+// play sends the request of the cell to a new node and returns the outcome. If isLate is set, the node applies the
+// change of users only after the request has arrived. Otherwise the node applies the change first.
 func (cell permissionCell) play(t *testing.T, dir string, isLate bool) permissionOutcome {
 	n := &lateNode{harness: newHarness(t, "--dir", dir), cell: cell}
 	admin := n.dial()
@@ -446,7 +449,8 @@ func (n *lateNode) lastReply() (code string) {
 		if first[0] == '-' {
 			line, _ := in.ReadString('\n')
 			code = strings.Fields(line)[0]
-		} else if _, err := client.ReadReply(in, 0); err != nil { // the replication stream of SYNC
+			// SYNC replies with a replication stream, which is not RESP.
+		} else if _, err := client.ReadReply(in, 0); err != nil {
 			break
 		}
 	}
@@ -457,27 +461,29 @@ func (n *lateNode) lastReply() (code string) {
 	return code
 }
 
-// check compares the late node with the single node.
+// check compares the outcome of the request at a lagging node with its outcome at a node that is up to date.
 func (cell permissionCell) check(t *testing.T, dir string, cmd *command) {
 	isOwnAffair := cmd.kind == kindSession && cmd.clearance.skipsRead
 	switch {
 	case cell.path == "forwarded" && (cell.change.user == "" || strings.HasPrefix(cell.change.name, "password")):
-		return // The node of the client has checked the password.
+		return // The forwarding node checks the password, not the node under test.
 	case isOwnAffair && (cell.state == "behind" || cell.path == "forwarded"),
 		cmd.setsUpForwarding() && cell.path == "forwarded":
-		return // These are the exceptions in clearanceGroups.
+		return // clearanceGroups exempts these commands from waiting for the current users.
 	case cell.state == "restarted" && (cmd.name == "quit" || cmd.name == "foxtail|who"):
-		return // These need no login, and the late node closes the connection for the login that precedes them.
+		// These commands need no login, but the lagging node closes the connection because of the login before them.
+		return
 	case cell.path == "cluster" && cmd.name == "move":
-		return // The cluster port refuses MOVE to every user, without a read.
+		return // The cluster port refuses MOVE for every user, so permissions do not matter.
 	case cell.path == "once" && !cmd.mayRunOnce():
 		return
 	case cell.change.name == "password added" && cell.state != "connecting":
-		return // The login would come before the change, or at a node that cannot judge it.
+		return // The client would log in with the new password before the node can know that password.
 	}
 	want, got := cell.play(t, dir, false), cell.play(t, dir, true)
-	// A deleted user loses its connection, but may get a refusal first. An unconfirmed login is closed instead of
-	// refused. A request with many arguments closes the connection only at a node that already demands a password.
+	// The two nodes may reject a client in different ways, which count as equal. A deleted user loses its connection,
+	// but may get an error first. A login that cannot be confirmed is closed instead of refused. A request with many
+	// arguments closes the connection only at a node that already requires a password.
 	isShutOut := func(reply string) bool {
 		return slices.Contains([]string{"closed", "-NOAUTH", "401", "no"}, reply)
 	}
@@ -501,9 +507,9 @@ func wordsOf(cmd *command) []string {
 	return words
 }
 
-// A request that is sent after a change of users gets the same reply, and has the same effect, at a node that lags as
-// at a node that received the change first. A few commands meet every combination of path, state and change. Every
-// command of the table meets one combination, and in the slow tier every path and change, with the states in rotation.
+// A request that is sent after a change of users must have the same reply and effect at a lagging node as at a node
+// that has already applied the change. A few commands are tested with every combination of path, node state and change.
+// Each other command is tested with one combination, or in the slow tier with every path and change.
 func TestLaggingNodeAuthorizesLikeCurrentNode(t *testing.T) {
 	everywhere := tier.Sample([]string{"get"}, []string{"get", "set", "config|get"})
 	if testmain.IsLong() {
@@ -556,7 +562,7 @@ func newCutOffNode(t *testing.T) *observedNode {
 	return n
 }
 
-// ask sends a command, fails the node's reads, and returns the beginning of the reply.
+// ask sends a command, makes the node's pending linearizable reads fail, and returns the beginning of the reply.
 func (n *observedNode) ask(c *testConn, line string) string {
 	c.send(strings.Fields(line)...)
 	n.pass(20 * time.Millisecond)
@@ -616,7 +622,8 @@ func TestUnconfirmedSessionIsJudgedAgainWhenTheNodeServes(t *testing.T) {
 	}
 }
 
-// A pool connects, logs in and reads in one packet, and an HTTP request has its login in a header.
+// A connection pool sends its login and its first read in one packet, and an HTTP request has its login in a header.
+// One ReadIndex round must confirm both the login and the read.
 func TestLoginAndReadShareOneRound(t *testing.T) {
 	h := newHarness(t, "--requirepass", "p")
 	h.rep.atOnce, h.withholdsProofs = false, true
@@ -637,7 +644,8 @@ func TestLoginAndReadShareOneRound(t *testing.T) {
 	}
 }
 
-// An operator needs to log in to end a script, behind which every read waits.
+// Every read waits for a running script, including the read that confirms a login. An operator must still be able to
+// log in, in order to send SCRIPT KILL.
 func TestLoginDoesNotWaitForALongScript(t *testing.T) {
 	n := newServingNode(t, "--requirepass", "p")
 	n.rep.works = false
@@ -675,7 +683,8 @@ func TestHealthyShardServesThroughANodeWithoutQuorum(t *testing.T) {
 	}
 }
 
-// A node that is behind admits a request by outdated users. The change of users then comes first in the log.
+// A lagging node admits a write according to outdated permissions. The change of the user precedes the write in the
+// log, so the write must be refused when it is applied.
 func TestWriteAtLaggingNodeIsCheckedAgainstCurrentACL(t *testing.T) {
 	large := strings.Repeat("x", 2*batchMaxDefault)
 	for name, test := range map[string]struct {

@@ -74,7 +74,7 @@ func TestOtherOutputStaysOutsideALargeReplyToABlockedCall(t *testing.T) {
 func TestBufferedReplyEqualsTheReplyWithoutWaiting(t *testing.T) {
 	for _, proto := range []string{"2", "3"} {
 		h := newHarness(t)
-		for range 30 { // A few large entries need the buffer too.
+		for range 30 { // A reply with a few large stream entries must be buffered too.
 			h.foreign(7, "XADD", "from", "*", "f", strings.Repeat("v", 50_000))
 		}
 		a := h.dial()

@@ -10,7 +10,7 @@ import (
 
 const popped = "*2\r\n$1\r\nq\r\n$1\r\nx\r\n"
 
-// block sends a command that must wait.
+// block sends a command, and fails the test unless the command blocks.
 func (c *testConn) block(words ...string) {
 	c.h.t.Helper()
 	c.expect("", words...)
@@ -41,7 +41,7 @@ func TestBlockedClientIsServed(t *testing.T) {
 	h := newHarness(t)
 	a, b := h.dial(), h.dial()
 	a.block("BLPOP", "q", "0")
-	// What is behind the call waits, in the client's order.
+	// Requests that are pipelined behind the blocked BLPOP wait for it, and then run in order.
 	a.send("SET", "k", "v")
 	a.send("GET", "k")
 	h.rest(a)
@@ -57,7 +57,7 @@ func TestBlockedClientIsServed(t *testing.T) {
 	if got, want := a.got(), popped+"+OK\r\n$1\r\nv\r\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	// An entry of another node serves as well, and RESP3 has one null.
+	// A push from another node also serves the blocked client. In RESP3, a timeout replies with the RESP3 null.
 	a.do("HELLO", "3")
 	a.block("BLPOP", "q", "0")
 	h.foreign(7, "RPUSH", "q", "x")
@@ -74,7 +74,7 @@ func TestBlockedClientIsServed(t *testing.T) {
 	}
 }
 
-// The element stays, whatever way the client leaves.
+// However a blocked client disconnects, an element that is pushed afterwards stays in the list.
 func TestDisconnectedBlockedClientPopsNothing(t *testing.T) {
 	for name, leave := range map[string]func(h *harness, a, b *testConn){
 		"end of stream": func(h *harness, a, _ *testConn) { a.sock.eof = true; h.turn(a) },
@@ -102,7 +102,7 @@ func TestDisconnectedBlockedClientPopsNothing(t *testing.T) {
 	}
 }
 
-// A client that is gone before its call is applied must not wait at all.
+// If a client disconnects before its BLPOP is applied, the call must not stay blocked in the engine.
 func TestClientDisconnectedBeforeApplyDoesNotBlock(t *testing.T) {
 	h := newHarness(t)
 	h.rep.atOnce = false
@@ -120,7 +120,7 @@ func TestClientDisconnectedBeforeApplyDoesNotBlock(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		h.turn() // answers leave in the turn in which they came
+		h.turn() // Replies are sent in the turn in which their entry is applied.
 		h.turn(b)
 	}
 	if got := b.got(); h.rep.eng.Blocked() != 0 || !b.sock.closed || got != "+OK\r\n" {
@@ -128,7 +128,8 @@ func TestClientDisconnectedBeforeApplyDoesNotBlock(t *testing.T) {
 	}
 }
 
-// What ends the call of a client that has gone is tried until it is in the log.
+// When a blocked client disconnects, the node proposes an operation that cancels the call. If the proposal is dropped,
+// the node repeats it after retryPause.
 func TestUnblockIsRetriedUntilLogged(t *testing.T) {
 	h := newHarness(t)
 	a := h.dial()
@@ -171,7 +172,7 @@ func TestClientUnblock(t *testing.T) {
 	}
 	b.expect(":0\r\n", "CLIENT", "UNBLOCK", id)
 	b.expect("-ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR\r\n", "CLIENT", "UNBLOCK", id, "never")
-	// In a transaction, too.
+	// CLIENT UNBLOCK also works inside a transaction.
 	a.block("BLPOP", "q", "0")
 	b.do("MULTI")
 	b.do("CLIENT", "UNBLOCK", id)
@@ -181,7 +182,7 @@ func TestClientUnblock(t *testing.T) {
 	if got := a.got(); got != "*-1\r\n" {
 		t.Errorf("unblocked in a transaction: %q", got)
 	}
-	// The log decides who was first: the element was.
+	// The push precedes CLIENT UNBLOCK in the log, so the blocked client gets the element.
 	a.block("BLPOP", "q", "0")
 	h.rep.atOnce = false
 	b.send("CLIENT", "UNBLOCK", id)
@@ -194,7 +195,8 @@ func TestClientUnblock(t *testing.T) {
 	}
 }
 
-// After an election a process whose clients wait shows that it lives, once.
+// After an election, a node with blocked clients proposes one empty entry to prove that its process is still alive. The
+// node repeats the proposal only if it fails.
 func TestNodeWithBlockedClientsProvesLivenessAfterElection(t *testing.T) {
 	h := newHarness(t)
 	h.rep.origin = 5
@@ -226,7 +228,7 @@ func TestNodeWithBlockedClientsProvesLivenessAfterElection(t *testing.T) {
 	}
 }
 
-// The leader doubts a process once, until the log has it.
+// While the entry that marks a process as absent is in flight, further calls of MarkAbsent propose nothing.
 func TestLeaderProposesLivenessDoubtOnce(t *testing.T) {
 	h := newHarness(t)
 	h.rep.atOnce = false
@@ -245,7 +247,8 @@ func TestLeaderProposesLivenessDoubtOnce(t *testing.T) {
 	}
 }
 
-// A snapshot may come in place of the entry that ended a call.
+// A restored snapshot may replace the entry that ended a blocked call. The node then cannot know the reply, so the
+// client gets UNCERTAIN.
 func TestBlockedCallEndsWhenSnapshotSkipsItsReply(t *testing.T) {
 	h := newHarness(t, "--close-clients-when-unavailable", "no")
 	a, b := h.dial(), h.dial()
@@ -260,7 +263,8 @@ func TestBlockedCallEndsWhenSnapshotSkipsItsReply(t *testing.T) {
 	a.expect("+PONG\r\n", "PING")
 }
 
-// An entry of ours that nobody waits for any more blocks nobody.
+// The node applies its own BLPOP entry after it has given up on the batch. No client waits for the reply, so the call
+// must not stay blocked in the engine.
 func TestOrphanedBlockingCallStopsWaiting(t *testing.T) {
 	h := newHarness(t)
 	var b engine.BatchWriter
@@ -275,7 +279,8 @@ func TestOrphanedBlockingCallStopsWaiting(t *testing.T) {
 	}
 }
 
-// A client that waits may not use more memory than the data leaves free, and gets no element once it is not read.
+// A blocked client keeps sending requests. Its input buffer must not exceed the memory that is free under maxmemory, so
+// the server closes the connection and cancels the blocked call.
 func TestBlockedClientInputIsBoundedByFreeMemory(t *testing.T) {
 	h := newHarness(t, "--maxmemory", "1mb")
 	a := h.dial()

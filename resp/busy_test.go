@@ -8,7 +8,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// suspended calls f in the middle of the next entry, each time that it can be suspended.
+// suspended makes the engine call f at each point in the middle of an entry where the entry can be suspended.
 func (h *harness) suspended(f func()) {
 	h.rep.eng.OnPause(1, func(between bool) {
 		h.srv.Suspend(h.rep.applying, between)
@@ -71,7 +71,8 @@ func TestBusyErrorStartsAfterThreshold(t *testing.T) {
 	late.expect("$-1\r\n", "GET", "k")
 }
 
-// FUNCTION STATS shows the running script, and what ends a script says so of the other kind.
+// FUNCTION STATS shows the running function. SCRIPT KILL does not kill a function, and replies with the BUSY error for
+// functions.
 func TestFunctionStatsAndKillIdentifyRunningScript(t *testing.T) {
 	h := newHarness(t)
 	c, other := h.dial(), h.dial()
@@ -99,7 +100,8 @@ func TestFunctionStatsAndKillIdentifyRunningScript(t *testing.T) {
 	other.expect(idle, "FUNCTION", "STATS")
 }
 
-// A script of a read that takes long runs again through the log, between the requests that it was between.
+// A read-only script that runs too long is aborted and runs again through the log. The script must keep its position
+// among the other requests of its connection.
 func TestLongReadOnlyScriptRerunsThroughLogInOrder(t *testing.T) {
 	const long = "if redis.call('GET', KEYS[1]) ~= 'w' then for i = 1, 1000 do end end return redis.call('GET', KEYS[1])"
 	for _, atOnce := range []bool{true, false} {
@@ -113,7 +115,7 @@ func TestLongReadOnlyScriptRerunsThroughLogInOrder(t *testing.T) {
 		})
 		c := h.dial()
 		c.expect("+OK\r\n", "SET", "k", "w")
-		c.expect("$1\r\nw\r\n", "EVAL_RO", long, "1", "k") // the node knows it from now on
+		c.expect("$1\r\nw\r\n", "EVAL_RO", long, "1", "k") // This first call caches the script.
 		c.expect("$1\r\nw\r\n", "EVAL_RO", long, "1", "k")
 		c.expect("+OK\r\n", "SET", "k", "v")
 		h.rep.atOnce = atOnce
@@ -144,7 +146,7 @@ func TestLongReadOnlyScriptRerunsThroughLogInOrder(t *testing.T) {
 	}
 }
 
-// A read must not see a half-applied entry (B1).
+// A read must not see a half-applied entry (rule B1 in busy.go).
 func TestReadThatIsConfirmedDuringAnEntryWaitsForItsEnd(t *testing.T) {
 	h := newHarness(t)
 	writer, reader := h.dial(), h.dial()

@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// newCluster returns a harness for clients of Redis Cluster, at a follower of node 1 until follows is false.
+// newCluster returns a harness for cluster-mode clients. The node is a follower of node 1, until a test clears
+// h.rep.follows.
 func newCluster(t *testing.T) *harness {
 	h := newHarness(t, "--bind", "10.0.0.2", "--cluster-client-port", "7001")
 	h.face = Cluster
@@ -15,7 +16,8 @@ func newCluster(t *testing.T) *harness {
 		{ID: here, Number: 2, Host: "10.0.0.2", Port: 6379, BusPort: 16379, Active: true},
 		{ID: leader, Number: 1, Host: "10.0.0.1", Port: 6379, BusPort: 16379, ClusterPort: 7000, Active: true, Serves: true},
 		{ID: strings.Repeat("d", 40), Number: 3, Host: "10.0.0.3", Port: 6379, BusPort: 16379, ClusterPort: 7000},
-		{ID: strings.Repeat("e", 40), Number: 4, Host: "10.0.0.4", Port: 6379, BusPort: 16379, Active: true}, // without such a port
+		// This node has no port for cluster-mode clients.
+		{ID: strings.Repeat("e", 40), Number: 4, Host: "10.0.0.4", Port: 6379, BusPort: 16379, Active: true},
 	}}}}
 	return h
 }
@@ -44,12 +46,12 @@ func TestClusterClientIsSentToTheLeader(t *testing.T) {
 	c.expect("-EXECABORT Transaction discarded because of previous errors.\r\n", "EXEC")
 
 	h.rep.follows = false
-	c.expect("+OK\r\n", "MSET", "a", "1", "b", "2") // of two slots
+	c.expect("+OK\r\n", "MSET", "a", "1", "b", "2") // The keys may be in different hash slots.
 	c.expect("-ERR Copying to another database is not allowed in cluster mode\r\n", "COPY", "a", "c", "REPLACE", "DB", "1")
 	c.expect(":1\r\n", "COPY", "a", "c", "DB", "0")
 }
 
-// The forms are those of Redis 7.0, with a master and its replicas.
+// The expected replies have the format of Redis 7.0. The leader appears as a master, and the followers as its replicas.
 func TestClusterTopologyRepliesMatchRedis(t *testing.T) {
 	h := newCluster(t)
 	c := h.dial()
@@ -90,7 +92,7 @@ func TestClusterTopologyRepliesMatchRedis(t *testing.T) {
 	plain.expect("+OK\r\n", "SET", "a", "1")
 }
 
-// fixedShards are those that a test gives.
+// fixedShards is a stub topology whose list of shards the test sets.
 type fixedShards struct {
 	*stubShards
 	list []Shard
@@ -98,7 +100,8 @@ type fixedShards struct {
 
 func (s fixedShards) All() []Shard { return s.list }
 
-// Database 0 is on one shard, which has all slots. The others are masters without any.
+// An unpartitioned database 0 is on one shard, which owns all hash slots. The other shards appear as masters without
+// slots.
 func TestShardOfDatabase0OwnsAllSlots(t *testing.T) {
 	h := newCluster(t)
 	id := func(digit string) string { return strings.Repeat(digit, 40) }
@@ -108,18 +111,19 @@ func TestShardOfDatabase0OwnsAllSlots(t *testing.T) {
 	h.srv.topology.shards = fixedShards{&stubShards{}, []Shard{{Number: 1, Members: []MemberStatus{
 		{ID: id("1"), Number: 11, Host: "10.0.1.1", ClusterPort: 7000, BusPort: 16379, Active: true, Serves: true},
 		{ID: id("2"), Number: 12, Host: "10.0.1.2", ClusterPort: 7000, BusPort: 16379, Active: true, Serves: true, Leads: true},
-		{ID: id("3"), Number: 13, Host: "10.0.1.3", ClusterPort: 7000, BusPort: 16379, Leads: true}, // it has died
+		// This former leader has failed.
+		{ID: id("3"), Number: 13, Host: "10.0.1.3", ClusterPort: 7000, BusPort: 16379, Leads: true},
 	}}, {Number: 2, Members: here}}}
 	c := h.dial()
 	c.expect("-MOVED 15495 10.0.1.2:7000\r\n", "GET", "a")
 	c.expect("+OK\r\n", "READONLY")
-	c.expect("-MOVED 15495 10.0.1.2:7000\r\n", "GET", "a") // no replica is here
+	c.expect("-MOVED 15495 10.0.1.2:7000\r\n", "GET", "a") // This node's shard has no copy of the key.
 	leader := &h.srv.topology.shards.All()[0].Members[1]
 	leader.Leads = false
-	c.expect("$-1\r\n", "GET", "a") // it waits here for the next leader
+	c.expect("$-1\r\n", "GET", "a") // Without a leader to redirect to, this node handles the request.
 	leader.Leads = true
 	h.rep.places.Moving[0] = true
-	c.expect("$-1\r\n", "GET", "a") // other nodes may not know yet where it is
+	c.expect("$-1\r\n", "GET", "a") // Other nodes may not know the new owner yet, so there is no redirect.
 	h.rep.places.Moving[0] = false
 	words := func(ask string) string { return strings.ReplaceAll(c.do(strings.Fields(ask)...), "\r\n", " ") }
 	if got := words("CLUSTER SLOTS"); !strings.HasPrefix(got, "*1 *4 :0 :16383 *4 $8 10.0.1.2 :7000 ") || strings.Contains(got, "10.0.0.") {
@@ -142,7 +146,7 @@ func TestShardOfDatabase0OwnsAllSlots(t *testing.T) {
 	}
 	c.expect("$40\r\n"+id("c")[:36]+"cccd\r\n", "CLUSTER", "MYSHARDID")
 	h.rep.places.Of[0] = 2
-	c.expect(":0\r\n", "DEL", "a") // the leader is a new one
+	c.expect(":0\r\n", "DEL", "a") // The leader has only just changed, so there is no redirect yet.
 	h.now.Mono += leaderSettles
 	c.expect("-MOVED 15495 10.0.0.1:7000\r\n", "SET", "a", "1")
 	c.expect("$-1\r\n", "GET", "a")
@@ -151,7 +155,8 @@ func TestShardOfDatabase0OwnsAllSlots(t *testing.T) {
 	}
 }
 
-// While no leader is known, every node takes every command, and a client waits and tries again when that fails.
+// While no leader is known, every node accepts every command instead of redirecting it. A dropped write gets
+// CLUSTERDOWN, after which cluster-mode clients wait and retry.
 func TestClusterDoesNotRedirectWithoutLeader(t *testing.T) {
 	h := newCluster(t)
 	h.rep.status.Groups[0].Leader = 0
@@ -168,26 +173,27 @@ func TestClusterDoesNotRedirectWithoutLeader(t *testing.T) {
 	}
 }
 
-// Libraries give up after a few redirects, which are soon over where the leader has died.
+// Client libraries give up after a few redirects, and redirects to a failed leader would use them up quickly. The node
+// therefore handles the write itself while the leader is unreachable.
 func TestClusterWaitsForTheNextLeader(t *testing.T) {
 	h := newCluster(t)
 	h.rep.status.Groups[0].Members[1].Active = false
 	h.dial().expect("+OK\r\n", "SET", "a", "1")
 }
 
-// Clients take all up to the last colon for the host, and don't know brackets.
+// Cluster-mode clients parse everything before the last colon as the host, and do not understand brackets.
 func TestMovedOmitsIPv6Brackets(t *testing.T) {
 	h := newCluster(t)
 	h.rep.status.Groups[0].Members[1].Host = "fd00::1"
 	h.dial().expect("-MOVED 15495 fd00::1:7000\r\n", "SET", "a", "1")
 }
 
-// Nodes on one machine have different ports. Who comes with TLS is sent to a port with TLS, and who comes without, to
-// one without.
+// A client that connects with TLS is redirected to a TLS port, and a plaintext client to a plaintext port. The two
+// nodes use different port numbers, as nodes on one machine do.
 func TestAdvertisedPortMatchesClientTLSMode(t *testing.T) {
 	for _, test := range []struct {
 		peersTLS, local, moved string
-		leader                 int // what the others know of it
+		leader                 int // the port that the leader announces to the other nodes
 		face                   ListenerMode
 	}{
 		{"no", "10.0.0.2:7002", "7001", 7001, Cluster},
@@ -202,7 +208,8 @@ func TestAdvertisedPortMatchesClientTLSMode(t *testing.T) {
 		h.rep.follows = true
 		h.rep.status = Status{NodeID: strings.Repeat("b", 40), Number: 2, Groups: []GroupStatus{{Group: 1, Leader: 1, Members: []MemberStatus{
 			{ID: strings.Repeat("a", 40), Number: 1, Host: "10.0.0.1", Port: test.leader, ClusterPort: test.leader, Active: true},
-			{ID: strings.Repeat("c", 40), Number: 3, Host: "10.0.0.3", Port: 7003, Active: true}, // not for clients of Redis Cluster
+			// This node has no port for cluster-mode clients.
+			{ID: strings.Repeat("c", 40), Number: 3, Host: "10.0.0.3", Port: 7003, Active: true},
 		}}}}
 		c := h.dial()
 		c.sock.local = test.local

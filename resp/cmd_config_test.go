@@ -35,7 +35,7 @@ func TestDbfilenameIsProtected(t *testing.T) {
 	} {
 		c := newHarness(t, "--enable-protected-configs", mode).dial()
 		c.expect(want[0], "CONFIG", "SET", "DBfilename", "other.rdb")
-		c.sock.remote = "192.0.2.1:5000" // only a label of the stub socket
+		c.sock.remote = "192.0.2.1:5000" // The stub socket only reports this address; nothing connects to it.
 		c.expect(want[1], "CONFIG", "SET", "timeout", "0", "DBfilename", "third.rdb")
 	}
 }
@@ -64,7 +64,8 @@ func TestDbfilenameRejectsPathsAndReservedFiles(t *testing.T) {
 	}
 }
 
-// CONFIG REWRITE of version 0.4.0 stored any dbfilename.
+// CONFIG REWRITE of version 0.4.0 stored dbfilename without validation, so a configuration file may hold an unsafe
+// name.
 func TestStoredDbfilenameIsChecked(t *testing.T) {
 	dir := t.TempDir()
 	for _, name := range []string{"../x", "wal-0000000000000001.seg"} {

@@ -21,7 +21,7 @@ func fillForCursors(c *testConn) {
 	}
 }
 
-// pageOf returns the cursor of a page that must have one key.
+// pageOf checks that a reply is a cursor page with exactly the given key, and returns the ID of the cursor.
 func pageOf(t *testing.T, reply, key string) (id string) {
 	t.Helper()
 	id = strings.TrimSpace(reply[strings.LastIndex(reply, ":")+1:])
@@ -47,7 +47,7 @@ func TestCursorIsReadableFromAnyNode(t *testing.T) {
 		a.do("HELLO", proto)
 		b.do("HELLO", proto)
 		id := pageOf(t, a.do(strings.Fields(openCursor)...), "d:1")
-		a.expect(":1\r\n", "DEL", "d:2") // a cursor is a snapshot
+		a.expect(":1\r\n", "DEL", "d:2") // The cursor reads from a snapshot, so it still returns d:2.
 		id = pageOf(t, l.ask(b, "FT.CURSOR", "READ", "i", id), "d:2")
 		id = pageOf(t, a.do("FT.CURSOR", "READ", "i", id), "d:3")
 		l.expect(b, "+OK\r\n", "FT.CURSOR", "DEL", "i", id)
@@ -123,8 +123,8 @@ func TestTransactionsAndScriptsGetAllRows(t *testing.T) {
 	expectPart(t, c.do("ONCE", session, "2", "FT.CURSOR", "READ", "i", "1"), "-NOONCE")
 }
 
-// cursorClient reads cursors over 3,000 documents, which are too many for the event loop. Its cursors keep
-// views, unless the test raises StoredMax.
+// cursorClient reads cursors over 3,000 documents, which is enough to make the queries run in the background. The
+// cursors keep a frozen view of the data instead of storing their rows, unless the test raises StoredMax.
 type cursorClient struct {
 	*testConn
 	jobs *backgrounds
@@ -173,7 +173,7 @@ func (c cursorClient) readAll(page wire.Value) (rows []wire.Value) {
 
 func TestCursorPagesAddUpToTheWholeResult(t *testing.T) {
 	c := newCursorClient(newHarness(t))
-	c.h.srv.cursors.Room = func() int { return 1 << 20 } // so that a window cannot hold all rows
+	c.h.srv.cursors.Room = func() int { return 1 << 20 } // too little memory to prefetch all rows
 	for i, query := range []string{
 		"* LOAD *",
 		"* LOAD 1 __key SORTBY 4 @t DESC @n ASC LIMIT 0 5000",
@@ -297,7 +297,8 @@ func TestCursorOfASmallResultKeepsNoView(t *testing.T) {
 		{sorted, "PING", cursorStoredMax, false},
 		{"* GROUPBY 1 @n REDUCE COUNT 0 AS c", "PING", cursorStoredMax, false},
 		{sorted, "PING", 50_000, true},
-		{sorted, "HSET d:100 t " + strings.Repeat("x", 1<<20), 500_000, true}, // The first page hides the size.
+		// The large document is not on the first page, so the result seems small at first.
+		{sorted, "HSET d:100 t " + strings.Repeat("x", 1<<20), 500_000, true},
 	} {
 		c := newCursorClient(newHarness(t))
 		c.h.srv.cursors.StoredMax = test.storedMax

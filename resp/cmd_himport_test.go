@@ -8,7 +8,7 @@ import (
 
 const noFieldset = "-ERR no such fieldset\r\n"
 
-// Database 3 is at another shard.
+// The test runs in database 0, which is local, and in database 3, whose commands are forwarded to another shard.
 func TestHimport(t *testing.T) {
 	const ok, queued = "+OK\r\n", "+QUEUED\r\n"
 	for _, db := range []string{"0", "3"} {
@@ -20,7 +20,8 @@ func TestHimport(t *testing.T) {
 		s.expect(other, ok+noFieldset, "SELECT "+db, "HIMPORT SET h u 3")
 		s.expect(c, "-"+string(errFieldTwice)+"\r\n"+ok, "HIMPORT PREPARE u a b a", "HIMPORT SET h u 4")
 
-		// In a transaction, fieldsets change in their turn, and only if it runs.
+		// In a transaction, a change of a fieldset takes effect at its position among the commands, and only if EXEC
+		// runs.
 		s.expect(c, ok+queued+queued+queued+"*3\r\n"+noFieldset+ok+ok+ok,
 			"MULTI", "HIMPORT SET h v 1", "HIMPORT PREPARE v x", "HIMPORT SET h v 1", "EXEC", "HIMPORT SET h v 2")
 		s.expect(c, ok+queued+ok+ok, "MULTI", "HIMPORT DISCARDALL", "DISCARD", "HIMPORT SET h v 3")
@@ -31,7 +32,7 @@ func TestHimport(t *testing.T) {
 	}
 }
 
-// No subcommand waits for the commit of a write before it.
+// No HIMPORT subcommand waits for an earlier write to commit, so the whole pipeline becomes one log entry.
 func TestHimportDoesNotWaitForEarlierCommits(t *testing.T) {
 	h := newHarness(t)
 	c := h.dial()

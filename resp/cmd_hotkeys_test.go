@@ -42,9 +42,9 @@ func TestHotKeysReportsUsagePerKey(t *testing.T) {
 	c.expect("+OK\r\n", "HOTKEYS", "START", "METRICS", "2", "CPU", "NET", "COUNT", "2", "DURATION", "5")
 	c.expect("-ERR hotkey tracking session already in progress\r\n", "HOTKEYS", "START", "METRICS", "1", "CPU")
 	c.expect("-ERR hotkey tracking session in progress, stop tracking first\r\n", "HOTKEYS", "RESET")
-	c.do("SET", "large", strings.Repeat("x", 1000)) // 1033 bytes, and 5
+	c.do("SET", "large", strings.Repeat("x", 1000)) // The request has 1033 bytes, and the reply has 5.
 	for range 10 {
-		c.do("GET", "often") // 24 bytes, and 5
+		c.do("GET", "often") // The request has 24 bytes, and the reply has 5.
 	}
 	c.do("MGET", "a", "b")
 	h.now.Mono += 6 * time.Second
@@ -72,7 +72,7 @@ func TestHotKeysFiltersBySlot(t *testing.T) {
 	c := h.dial()
 	c.expect("+OK\r\n", strings.Fields("HOTKEYS START METRICS 1 NET SAMPLE 4 SLOTS 3 15495 6 5")...)
 	for range 1000 {
-		c.do("GET", "a") // of slot 15495: 20 bytes, and 5
+		c.do("GET", "a") // The key is in slot 15495. The request has 20 bytes, and the reply has 5.
 		c.do("GET", "b")
 	}
 	c.expect("+OK\r\n", "HOTKEYS", "STOP")

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// TestMonitorLikeRedis compares the lines but for time and address. Those
-// of a transaction are shown before EXEC, as there.
+// The MONITOR lines are compared with those of Redis, except for the time and the address. As in Redis, the commands of
+// a transaction appear before EXEC.
 func TestMonitorLikeRedis(t *testing.T) {
 	redis := startOracle(t)
 	h := newHarness(t)

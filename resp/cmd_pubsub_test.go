@@ -14,8 +14,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/pubsub"
 )
 
-// TestPubsubLikeRedis leaves out where several patterns match one message, as
-// Redis delivers those in the order of a hash table.
+// The transcript has no message that matches several patterns, because Redis delivers such a message in the order of
+// its hash table.
 func TestPubsubLikeRedis(t *testing.T) {
 	compareTranscript(t, startOracle(t), 2, `
 		A> SUBSCRIBE a
@@ -127,8 +127,8 @@ func TestPubsubLikeRedisRESP3(t *testing.T) {
 	`)
 }
 
-// A subscriber hears its own message behind the answer to PUBLISH, and never
-// inside of an answer (P1).
+// A subscriber receives its own message after the reply to PUBLISH, and never in the middle of a reply (rule P1 in
+// pushes.go).
 func TestOwnMessageArrivesAfterPublishReply(t *testing.T) {
 	h := newHarness(t)
 	c := h.dial()
@@ -161,7 +161,7 @@ func TestSubscriptionsSurviveReplyOff(t *testing.T) {
 	}
 }
 
-// What is published behind a write whose answer is still due comes after it.
+// A PUBLISH that is pipelined behind a write delivers its message only after the write has been applied.
 func TestPublishWaitsForTheWriteBeforeIt(t *testing.T) {
 	h := newHarness(t)
 	h.rep.atOnce = false
@@ -185,7 +185,7 @@ func TestPublishWaitsForTheWriteBeforeIt(t *testing.T) {
 	}
 }
 
-// maxmemory-clients counts what subscriptions take besides their names.
+// A subscription uses more memory than the name of its channel, and maxmemory-clients must count that overhead.
 func TestSubscriptionOverheadCountsAsClientMemory(t *testing.T) {
 	h := newHarness(t)
 	c := h.dial()
@@ -198,7 +198,8 @@ func TestSubscriptionOverheadCountsAsClientMemory(t *testing.T) {
 	}
 }
 
-// A transaction that was proposed is published though its client has gone.
+// Once a transaction has been proposed, its PUBLISH takes effect even if the client disconnects. Its SUBSCRIBE does
+// not.
 func TestTransactionOfADeadClientIsPublished(t *testing.T) {
 	h := newHarness(t)
 	h.rep.atOnce = false
@@ -297,8 +298,8 @@ func TestPublishedMessagesReachOtherNodes(t *testing.T) {
 	}
 }
 
-// A message above the output limit of subscribers can reach none: it disconnects them, here and on
-// other nodes, without being copied.
+// A message that exceeds the output buffer limit of subscribers cannot be delivered. The subscribers of the channel are
+// disconnected on every node, and the message is neither copied nor sent to other nodes.
 func TestOversizedMessageDisconnectsSubscribers(t *testing.T) {
 	h, other := newHarness(t), newHarness(t)
 	h.srv.peers.cast = func(b []byte) {
@@ -324,7 +325,7 @@ func TestOversizedMessageDisconnectsSubscribers(t *testing.T) {
 	pub.expect(":0\r\n", "PUBLISH", "a", "x")
 }
 
-// Each node knows the subscribers of all.
+// PUBSUB and PUBLISH count the subscribers on all nodes, not only the local ones.
 func TestSubscriptionsPropagateToAllNodes(t *testing.T) {
 	h, other := newHarness(t), newHarness(t)
 	other.rep.status.Number = 2
@@ -350,7 +351,7 @@ func TestSubscriptionsPropagateToAllNodes(t *testing.T) {
 	other.srv.Reached()
 	other.dial().do("PING")
 	count("2", "0")
-	other.srv.peers.cast = func([]byte) {} // this is lost
+	other.srv.peers.cast = func([]byte) {} // The other node's next update is lost.
 	there.do("UNSUBSCRIBE", "a")
 	count("2", "0")
 	other.srv.peers.cast = h.srv.Deliver
@@ -379,7 +380,7 @@ func (r *lossRecorder) Deliver(message []byte) {
 	r.hasLoss = r.hasLoss || isLossNotice(append([]byte{castVersion}, message...), r.channel)
 }
 
-// relaysLoss reports whether data is a relay frame by which the channel's subscribers have missed a message.
+// relaysLoss reports whether data is a relay frame that makes the subscribers of the channel miss a message.
 func relaysLoss(host relay.Host, data []byte, channel string) bool {
 	frame, isFrame := bytes.CutPrefix(data, []byte{castVersion, castRelay})
 	if !isFrame {
@@ -392,12 +393,14 @@ func relaysLoss(host relay.Host, data []byte, channel string) bool {
 	return err == nil && recorder.hasLoss
 }
 
-// resendWithGap returns a relay frame that skips positions 1 to 5, which had needed messages of the class lost.
+// resendWithGap returns a relay frame that reports positions 1 to 5 of the stream as lost. The parameter lost is the
+// class of the messages in that gap.
 func resendWithGap(lost relay.Class) []byte {
 	return []byte{castVersion, castRelay, 0, 2, 9, 0, 9, 5, 5, 5, 0, 1, byte(lost), 0, 0}
 }
 
-// FuzzDeliver takes its expectation from package relay, so this test states the outcomes independently.
+// FuzzDeliver computes its expected result with package relay itself, so this test checks the same outcomes against
+// fixed values.
 func TestRelayedGapDisconnectsOnlyAffectedSubscribers(t *testing.T) {
 	const unknown = relay.Any + 1
 	for lost, want := range map[relay.Class]bool{relay.None: false, relay.Events: false, relay.Any: true, unknown: true} {

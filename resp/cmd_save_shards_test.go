@@ -10,8 +10,9 @@ import (
 	"github.com/laurocaetano/foxtail/resp/balance"
 )
 
-// handingOver returns two shards, of which the first has saved the key "first", has written the key "second", and is
-// handing database 2 over. The arguments are the directives of the first shard.
+// handingOver returns two shards, of which the first is in the middle of moving database 2 to the second. The first
+// shard has saved an RDB file with the key "first", and has then written the key "second". args are the directives of
+// the first shard.
 func handingOver(t *testing.T, args ...string) *shardPair {
 	s := &shardPair{t: t, here: newHarness(t, args...), far: newHarness(t)}
 	s.place(3, 2)
@@ -52,12 +53,13 @@ func TestOnlyShutdownSaveInMemoryFailsDuringAHandover(t *testing.T) {
 		{"no", "SHUTDOWN SAVE FORCE", false},
 		{"no", "SHUTDOWN", false},
 		{"no", "SHUTDOWN NOSAVE", false},
-		{"no", "", false}, // SIGTERM
+		{"no", "", false}, // An empty command stands for SIGTERM.
 		{"yes", "SHUTDOWN SAVE", false},
 		{"yes", "SHUTDOWN", false},
 	} {
 		h := handingOver(t, "--appendonly", test.appendOnly).here
-		h.dial().expect("+OK\r\n", "CONFIG", "SET", "save", "3600 1") // at the start, save points would enable the log
+		// Save points are set at run time, because at startup they would enable the log.
+		h.dial().expect("+OK\r\n", "CONFIG", "SET", "save", "3600 1")
 		reply, calls := "", []string{"shutdown false"}
 		if test.fails {
 			reply, calls = "-"+string(errShutdown)+"\r\n", nil

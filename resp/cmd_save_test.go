@@ -32,7 +32,7 @@ func TestSaveWritesAnRDBFile(t *testing.T) {
 		t.Errorf("the file begins with %q, %v", r.Key, err)
 	}
 
-	// A file that can't be written leaves the last one as it is.
+	// A SAVE that cannot write its file leaves the previous RDB file unchanged.
 	if err := h.cfg.Set([]config.Pair{{Name: "dbfilename", Value: nameTooLong}}); err != nil {
 		t.Fatal(err)
 	}
@@ -66,7 +66,7 @@ func TestOnlyAFileOfRedisCountsAsAReplacement(t *testing.T) {
 	}
 }
 
-// savedHas reports whether the RDB file is there, and has a text.
+// savedHas reports whether the RDB file exists and contains the text.
 func savedHas(h *harness, text string) bool {
 	data, _ := os.ReadFile(h.cfg.RDBFile())
 	return strings.Contains(string(data), text)
@@ -124,7 +124,8 @@ func TestSavePointsWriteRDBFile(t *testing.T) {
 	step(9*time.Second, "second", false, "since_last_save:3\r")
 	step(time.Second, "second", true, "bgsave_status:ok")
 
-	// A disk without room, or a log that can't be synced, leaves the last file. Writes go on, and so do the tries.
+	// If the disk is full or the log cannot be synced, the previous RDB file stays. The node keeps accepting writes,
+	// and keeps retrying the save.
 	c.expect("+OK\r\n", "SET", "a", "third")
 	h.rep.status.DiskFree = 1000
 	step(time.Hour, "second", true, "bgsave_status:err")

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// The forms are those of Redis Sentinel 7.0.
+// The expected replies have the format of Redis Sentinel 7.0.
 func TestSentinelRepliesMatchRedisFormat(t *testing.T) {
 	h := newHarness(t, "--bind", "10.0.0.2", "--sentinel-port", "26380", "--sentinel-master-name", "shop")
 	a, b := strings.Repeat("a", 40), strings.Repeat("b", 40)
@@ -54,7 +54,8 @@ func TestSentinelRepliesMatchRedisFormat(t *testing.T) {
 	plain.expect("*0\r\n", "PUBSUB", "CHANNELS")
 }
 
-// fred keeps only the Sentinels of the last reply, so it must also learn of those that will return.
+// The Rust client fred remembers only the Sentinels in the latest reply, so the reply must include Sentinels that are
+// temporarily down.
 func TestSentinelListsSentinelsThatAreDownLast(t *testing.T) {
 	h := newHarness(t, "--bind", "10.0.0.2", "--sentinel-port", "26379")
 	h.rep.status = Status{NodeID: "b", Number: 2, Groups: []GroupStatus{{Group: 1, Leader: 2, Members: []MemberStatus{
@@ -81,7 +82,7 @@ func TestSentinelListsSentinelsThatAreDownLast(t *testing.T) {
 	}
 }
 
-// Predis reads from a listed replica, and first checks its ROLE.
+// The PHP client Predis checks the ROLE of a replica that Sentinel lists before it reads from that replica.
 func TestRoleAgreesWithSentinel(t *testing.T) {
 	for _, test := range []struct {
 		leader       uint64
@@ -111,7 +112,7 @@ func TestRoleAgreesWithSentinel(t *testing.T) {
 	}
 }
 
-// Most Sentinels have no password, so that clients know only the one for Redis.
+// Most Redis Sentinel deployments have no password, so clients send credentials only to the data port.
 func TestSentinelNeedsNoPassword(t *testing.T) {
 	h := newHarness(t, "--sentinel-port", "26379", "--requirepass", "secret")
 	h.face = Sentinel
@@ -146,7 +147,8 @@ func TestSentinelNeedsNoPassword(t *testing.T) {
 	h.dial().expect("-"+string(errNoAuth)+"\r\n", "SUBSCRIBE", "a")
 }
 
-// A client needs no password to subscribe there, and may do so for ever.
+// A client can subscribe on the Sentinel port without a password. If the names of old channels were kept, such a client
+// could use unbounded memory.
 func TestSentinelForgetsSubscriptionsThatHaveEnded(t *testing.T) {
 	h := newHarness(t)
 	h.face = Sentinel

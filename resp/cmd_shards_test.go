@@ -35,7 +35,7 @@ func TestShardCommands(t *testing.T) {
 	}
 	shards.put(4, 2)
 	for i, h := range l.nodes {
-		h.rep.places.Shards = false // the data goes where this says, and not through the cluster
+		h.rep.places.Shards = false // With sharding off, the writes stay on this node instead of being forwarded.
 		c := h.dial()
 		for db, size := range map[string]int{"1": 1000, "2": 1000, "4": 1000} {
 			if (db == "4") == (i == 1) && i < 2 {
@@ -44,7 +44,7 @@ func TestShardCommands(t *testing.T) {
 			}
 		}
 		c.do("SELECT", "4")
-		c.do("SET", "copy", "of what is moving") // counts on shard 2 only
+		c.do("SET", "copy", "of what is moving") // Every node gets this key, but only shard 2 owns database 4.
 		h.rep.places.Shards = true
 	}
 	c := l.nodes[2].dial()
@@ -68,7 +68,7 @@ func TestShardCommands(t *testing.T) {
 		{"FOXTAIL MOVE DB 1 TO 9", "ERR no such shard"},
 		{"FOXTAIL MOVE DB 1 AT 2", string(errShardsSyntax)},
 		{"FOXTAIL BALANCE", "database 2 from shard 1 to 3"},
-		{"FOXTAIL BALANCE", "[]"}, // it is under way
+		{"FOXTAIL BALANCE", "[]"}, // The first move is still in progress, so nothing more is planned.
 		{"FOXTAIL DRAIN SHARD 2", "database 4 from shard 2 to 1"},
 		{"FOXTAIL MOVE DB 1 TO 2", "OK"},
 		{"FOXTAIL DRAIN SHARD 2", "ERR database 1 is moving to shard 2: try again when the move is complete"},
@@ -129,7 +129,7 @@ func TestMoveIgnoresMetadataOfAMoveWithALongerNumber(t *testing.T) {
 func TestMovesNeedRoom(t *testing.T) {
 	for _, test := range []struct {
 		name             string
-		sizesKB          map[int]int // by database; shard 2 has database 2, and shard 1 has the others
+		sizesKB          map[int]int // the size of each database; database 2 is on shard 2, and the others on shard 1
 		earlier, command string
 	}{
 		{"drain", map[int]int{1: 60, 2: 60}, "PING", "FOXTAIL DRAIN SHARD 2"},

@@ -180,7 +180,8 @@ func TestTrackingWithNoLoopKeepsAKeyThatIsReadAfterItsWrite(t *testing.T) {
 	}
 }
 
-// A broadcast makes every write an event for the table, which must still hold only keys that were read.
+// A client in BCAST mode makes every write reach the tracking table. The table must still store only keys that a client
+// has read.
 func TestTrackingWithNoLoopAddsNoKeyThatIsOnlyWritten(t *testing.T) {
 	ours := newTalk(t)
 	ours.step("B", []string{"HELLO", "3"})
@@ -194,7 +195,8 @@ func TestTrackingWithNoLoopAddsNoKeyThatIsOnlyWritten(t *testing.T) {
 	}
 }
 
-// TestTrackingRedirectLikeRedis: to a RESP2 connection, and to one that goes.
+// Invalidations are redirected to a RESP2 connection, which later unsubscribes and disconnects. Every reply must match
+// Redis.
 func TestTrackingRedirectLikeRedis(t *testing.T) {
 	redis := startOracle(t)
 	theirs := &oracleTalk{o: redis, conns: map[string]*oracleConn{}}
@@ -223,7 +225,8 @@ func TestTrackingRedirectLikeRedis(t *testing.T) {
 	both("B", "SET", "a", "2")
 	both("A", "GET", "a")
 	both("R", "QUIT")
-	// redis-server frees the connection when its answer has left: PINGs below come later.
+	// redis-server frees the connection as soon as it has sent the reply to QUIT, so the following steps already find
+	// the redirect target gone.
 	delete(theirs.conns, "R")
 	delete(ours.conns, "R")
 	both("B", "SET", "a", "3")
@@ -249,14 +252,14 @@ func TestTrackingInvalidatesExpiredKeys(t *testing.T) {
 	c.do("GET", "a")
 	h.rep.unixMs += 200
 	other := h.dial()
-	other.do("SET", "b", "1") // the entry that lets time pass
+	other.do("SET", "b", "1") // This entry advances the engine's clock, so the tracked key expires.
 	h.rest(c)
 	if got := c.got(); got != invalidated("a") {
 		t.Errorf("got %q", got)
 	}
 }
 
-// What changed while the state came from a snapshot nobody saw.
+// A node does not know which keys a restored snapshot has changed, so it invalidates all keys of tracking clients.
 func TestSnapshotRestoreInvalidatesTrackedKeys(t *testing.T) {
 	h := newHarness(t)
 	c := h.dial()
@@ -270,7 +273,8 @@ func TestSnapshotRestoreInvalidatesTrackedKeys(t *testing.T) {
 	}
 }
 
-// A read that waits for its ticket is noted at the state it saw.
+// A read that waits for its ReadIndex round is tracked when it runs, so a write that is applied afterwards invalidates
+// the key.
 func TestDelayedReadIsTrackedWhenItRuns(t *testing.T) {
 	h := newHarness(t)
 	c, w := h.dial(), h.dial()
@@ -316,7 +320,7 @@ func TestTrackingTableIsBounded(t *testing.T) {
 	}
 }
 
-// Clients that come, read one key and go leave nothing behind that grows.
+// 1,000 clients read the same key and disconnect. The tracking table must not keep an item for each of them.
 func TestTrackingForgetsDisconnectedClients(t *testing.T) {
 	h := newHarness(t)
 	stays := h.dial()
@@ -342,8 +346,8 @@ func TestTrackingForgetsDisconnectedClients(t *testing.T) {
 	}
 }
 
-// A client that takes nothing costs a bounded amount, and learns when it reads
-// on that what it has is not to be trusted.
+// The server buffers a bounded number of invalidations for a client that does not read. When the client reads again, it
+// gets one invalidation of all keys in place of the dropped ones.
 func TestSlowTrackingClientGetsFullInvalidation(t *testing.T) {
 	h := newHarness(t)
 	c, w := h.dial(), h.dial()
@@ -394,12 +398,12 @@ func TestTrackingBroadcastOfOneTurn(t *testing.T) {
 	}
 }
 
-// What a script reads is tracked, not what it declares, as Redis does since 7.2.
+// The server tracks the keys that a script reads, not the keys that it declares, as Redis does since 7.2.
 func TestTrackingCoversKeysReadByScripts(t *testing.T) {
 	k := newTalk(t)
 	k.step("A", []string{"HELLO", "3"})
 	k.step("A", []string{"CLIENT", "TRACKING", "on"})
-	for _, command := range []string{"EVAL", "EVAL_RO"} { // the second runs outside the log
+	for _, command := range []string{"EVAL", "EVAL_RO"} { // EVAL_RO runs as a read, without a log entry.
 		k.step("A", []string{command, "return redis.call('get', 'read')", "1", "declared"})
 		if got := k.step("B", []string{"SET", "declared", "1"})["A"]; got != "" {
 			t.Errorf("%s: got %q for a key that was not read", command, got)

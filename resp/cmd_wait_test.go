@@ -9,7 +9,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// wait begins a call that is not answered at once.
+// wait sends a command, and fails the test if the server replies immediately.
 func (c *testConn) wait(words ...string) {
 	c.h.t.Helper()
 	if got := c.do(words...); got != "" {
@@ -17,7 +17,8 @@ func (c *testConn) wait(words ...string) {
 	}
 }
 
-// threeNodes makes the harness one of three, whose own log holds everything.
+// threeNodes makes the harness a member of a three-node cluster, with every entry synced to its own log. The result
+// collects the messages that the node sends to the other nodes.
 func threeNodes(h *harness) (told *[][]byte) {
 	g := &h.rep.status.Groups[0]
 	g.LastIndex, g.LastTerm, g.Durable = 1000, 3, 1000
@@ -43,18 +44,18 @@ func TestWaitQueriesReplicasAndCountsAcks(t *testing.T) {
 	told := threeNodes(h)
 	c := h.dial()
 	c.expect("+OK\r\n", "SET", "a", "1")
-	c.expect(":1\r\n", "WAIT", "1", "0") // the majority's
+	c.expect(":1\r\n", "WAIT", "1", "0") // A committed write is on a majority, which includes one follower.
 	c.wait("WAIT", "2", "0")
 	if len(*told) == 0 || (*told)[0][1] != castAsk {
 		t.Fatalf("asked %v", *told)
 	}
 	at := h.rep.eng.Applied()
 	for _, answer := range [][]byte{
-		held(1, 2, at, 2, at),     // of an earlier term: may be another entry
-		held(1, 2, at-1, 3, at-1), // not there yet
-		held(9, 2, at, 3, at),     // for somebody else
-		held(1, 7, at, 3, at),     // not a member
-		held(1, 2, at, 3, at),     // one of two
+		held(1, 2, at, 2, at),     // an earlier term, so the entry may be a different one
+		held(1, 2, at-1, 3, at-1), // an index before the write
+		held(9, 2, at, 3, at),     // addressed to another node
+		held(1, 7, at, 3, at),     // sent by a node that is not a member
+		held(1, 2, at, 3, at),     // valid, but only one of the two required followers
 	} {
 		h.srv.Deliver(answer)
 		h.turn()
@@ -62,7 +63,7 @@ func TestWaitQueriesReplicasAndCountsAcks(t *testing.T) {
 			t.Fatalf("answered %q after %v", got, answer)
 		}
 	}
-	h.srv.Deliver(held(1, 3, at, 3, at-1)) // written, not synced
+	h.srv.Deliver(held(1, 3, at, 3, at-1)) // Node 3 has written the entry, but has not synced it.
 	h.turn()
 	if got := c.got(); got != ":2\r\n" {
 		t.Fatalf("got %q", got)

@@ -12,13 +12,13 @@ import (
 func TestLatencyMonitorKeepsWorstSamplePerSecond(t *testing.T) {
 	h := newHarness(t)
 	c := h.dial()
-	h.srv.RecordLatency("aof-fsync-always", time.Second) // off: not noted
+	h.srv.RecordLatency("aof-fsync-always", time.Second) // The monitor is off, so this sample is ignored.
 	c.expect("*0\r\n", "LATENCY", "LATEST")
 	c.expect("+OK\r\n", "CONFIG", "SET", "latency-monitor-threshold", "100")
 	h.srv.now.UnixMs = 1_700_000_000_500
 	h.srv.RecordLatency("aof-fsync-always", 99*time.Millisecond)
 	h.srv.RecordLatency("aof-fsync-always", 150*time.Millisecond)
-	h.srv.RecordLatency("aof-fsync-always", 300*time.Millisecond) // the same second: the worse one is kept
+	h.srv.RecordLatency("aof-fsync-always", 300*time.Millisecond) // the worst sample of this second
 	h.srv.RecordLatency("aof-fsync-always", 200*time.Millisecond)
 	h.srv.meter.recordCall(h.srv.table.find([]byte("keys")), int64(time.Second), nil, nil)
 	h.srv.meter.recordCall(h.srv.table.find([]byte("get")), int64(time.Second), nil, nil)
@@ -31,7 +31,7 @@ func TestLatencyMonitorKeepsWorstSamplePerSecond(t *testing.T) {
 	c.expect(":2\r\n", "LATENCY", "RESET")
 }
 
-// What the slow log shows of commands with passwords, as Redis does.
+// The slow log replaces passwords and other secret arguments with "(redacted)", as Redis does.
 func TestSlowlogRedacts(t *testing.T) {
 	h := newHarness(t)
 	for name, line := range map[string][2]string{
@@ -54,13 +54,14 @@ func TestSlowlogRedacts(t *testing.T) {
 	}
 }
 
-// A call fails once, and neither EXEC nor a command that serves it fails with it.
+// INFO commandstats counts a failure only for the command that failed. The enclosing EXEC does not count as failed, and
+// neither does the command that ended a blocked call with an error.
 func TestFailedCallIsCountedOnce(t *testing.T) {
 	h := newHarness(t)
 	c, b := h.dial(), h.dial()
 	c.do("SET", "s", "x")
 	for _, line := range []string{"INCR s", "GET s", "LPUSH s 1", "INCR s"} {
-		for _, session := range []bool{true, false} { // a transaction with a session command has its own way
+		for _, session := range []bool{true, false} { // Transactions with a session command use another code path.
 			c.do("MULTI")
 			if session {
 				c.do("CLIENT", "UNBLOCK", "x")

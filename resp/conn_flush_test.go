@@ -34,7 +34,7 @@ func TestUnauthenticatedClientThatNeverReadsIsClosed(t *testing.T) {
 	}
 }
 
-// The time of a soft limit, in nanoseconds, may be more than an integer holds.
+// The duration of this soft limit, 10 billion seconds, overflows an int64 of nanoseconds.
 func TestHugeSoftLimitDurationDoesNotOverflow(t *testing.T) {
 	h := newHarness(t, "--client-output-buffer-limit", "normal", "0", "1", "10000000000")
 	c := h.dial()
@@ -49,7 +49,8 @@ func TestHugeSoftLimitDurationDoesNotOverflow(t *testing.T) {
 	}
 }
 
-// A pipeline of barriers gets its replies in one write while commits are immediate, and never waits for a later one.
+// Each BLPOP in a pipeline waits for the previous one, so the calls take one turn each. While commits are immediate,
+// the server gathers their replies into one write. It never delays a reply for a call that has to wait.
 func TestPipelinedBarrierRepliesAreCoalesced(t *testing.T) {
 	const reply = "*2\r\n$1\r\nl\r\n$1\r\nx\r\n"
 	h := newHarness(t)
@@ -75,11 +76,11 @@ func TestPipelinedBarrierRepliesAreCoalesced(t *testing.T) {
 	pop(9)
 	turn(0)
 	h.now.Mono += gatherTimeMax
-	turn(2) // the time is over
+	turn(2) // gatherTimeMax has passed.
 	turn(0)
 	h.rep.atOnce = false
-	turn(1) // the next write is proposed, but not applied
+	turn(1) // The next BLPOP is proposed but not applied, so the reply is sent.
 	h.rep.atOnce = true
 	turn(0)
-	turn(1) // the next call blocks
+	turn(1) // The next BLPOP blocks, so the reply is sent.
 }

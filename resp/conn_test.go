@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// TestFailedBatchDistinguishesDroppedFromUncertain: a dropped write is surely not applied, an unknown one says so,
-// and reads that rode on it are not answered from a state they must not see.
+// A dropped write gets MASTERDOWN, because it was certainly not applied. A write with an unknown outcome gets
+// UNCERTAIN. The reads that waited for the failed batch fail too, instead of returning possibly stale data.
 func TestFailedBatchDistinguishesDroppedFromUncertain(t *testing.T) {
 	for _, tc := range []struct {
 		err  error
@@ -40,7 +40,8 @@ func TestFailedBatchDistinguishesDroppedFromUncertain(t *testing.T) {
 	}
 }
 
-// A full disk holds an earlier write up and refuses a later one.
+// On a full disk, an earlier batch can still be in flight when a later batch is refused. The replies of a connection
+// must keep their order.
 func TestLaterBatchFailsFirst(t *testing.T) {
 	h := newHarness(t)
 	h.rep.atOnce = false
@@ -61,7 +62,7 @@ func TestLaterBatchFailsFirst(t *testing.T) {
 	if got := c.got(); got != "" {
 		t.Fatalf("answered before the earlier write is settled: %q", got)
 	}
-	c.send("GET", "a") // it must not ride on the batch that is used again
+	c.send("GET", "a") // This read must not attach itself to the failed batch, whose object is reused.
 	h.turn(c)
 	if err := h.rep.applyOne(); err != nil {
 		t.Fatal(err)
@@ -85,7 +86,7 @@ func TestFailedReadDoesNotBlockLaterWrite(t *testing.T) {
 	c := h.dial()
 	c.send("GET", "a")
 	c.send("PING")
-	c.send("SET", "a", "1") // waits behind the read
+	c.send("SET", "a", "1") // This write is pipelined behind the read.
 	h.turn(c)
 	h.srv.ReadsFailed(1)
 	h.turn(c)
@@ -105,7 +106,8 @@ func TestFailedReadDoesNotBlockLaterWrite(t *testing.T) {
 	}
 }
 
-// TestReadAfterProposedWriteNeedsOwnConfirmation: such a read must not ride.
+// A read that arrives after its connection's write was proposed cannot run with that write's entry, because the entry
+// may be older than other acknowledged writes. The read needs its own ReadIndex round.
 func TestReadAfterProposedWriteNeedsOwnConfirmation(t *testing.T) {
 	h := newHarness(t)
 	h.rep.atOnce = false
@@ -128,8 +130,7 @@ func TestReadAfterProposedWriteNeedsOwnConfirmation(t *testing.T) {
 	}
 }
 
-// TestReplyToKilledClientIsDiscarded: the answer of a dead client goes nowhere, and not to the
-// one that has its descriptor now.
+// The reply to a disconnected client is discarded. It must not reach a new client that reuses the file descriptor.
 func TestReplyToKilledClientIsDiscarded(t *testing.T) {
 	h := newHarness(t)
 	h.rep.atOnce = false
@@ -155,7 +156,6 @@ func TestReplyToKilledClientIsDiscarded(t *testing.T) {
 	}
 }
 
-// TestHalfClosedClientStillGetsReplies: a client that shut its sending side down is still answered.
 func TestHalfClosedClientStillGetsReplies(t *testing.T) {
 	h := newHarness(t)
 	h.rep.atOnce = false
@@ -177,8 +177,8 @@ func TestHalfClosedClientStillGetsReplies(t *testing.T) {
 	}
 }
 
-// TestSlowReaderGetsBackpressureAndAllReplies: answers pile up to a bound, the socket is not polled meanwhile,
-// and all answers arrive once the client reads.
+// For a client that does not read, the server buffers a bounded amount of replies and stops reading the socket. All
+// replies arrive once the client reads again.
 func TestSlowReaderGetsBackpressureAndAllReplies(t *testing.T) {
 	h := newHarness(t)
 	c := h.dial()
@@ -218,7 +218,7 @@ func TestSmallSoftLimit(t *testing.T) {
 	reader.sock.room = 0
 	writer.expect(":1\r\n", "PUBLISH", "c", strings.Repeat("x", 120<<10))
 	h.turn(reader)
-	for _, closed := range []bool{false, true} { // without any traffic
+	for _, closed := range []bool{false, true} { // The soft limit must expire even without any traffic.
 		h.now.Mono += 2 * time.Second
 		h.turn()
 		if reader.sock.closed != closed {
@@ -255,8 +255,8 @@ func TestOutputBufferLimitsCloseSlowClients(t *testing.T) {
 	}
 }
 
-// TestPendingBatchPausesClientInputWithoutSpinning: a batch that nobody takes stops the reading of clients, without
-// spinning, and they go on once it is taken.
+// While the replica has no room for the next batch, the server stops polling the sockets of writers, so the event loop
+// does not spin. The clients continue once the batch has been proposed.
 func TestPendingBatchPausesClientInputWithoutSpinning(t *testing.T) {
 	h := newHarness(t)
 	h.rep.atOnce = false
@@ -368,7 +368,7 @@ func TestIdleTimeoutSparesSubscribersAndMonitors(t *testing.T) {
 	monitor.do("MONITOR")
 	for range 12 {
 		h.now.Mono += time.Second
-		d.do("CONFIG", "GET", "timeout") // which no monitor is shown
+		d.do("CONFIG", "GET", "timeout") // MONITOR does not show CONFIG, so the monitor stays idle.
 	}
 	if !c.sock.closed || d.sock.closed {
 		t.Errorf("idle closed: %v, busy closed: %v", c.sock.closed, d.sock.closed)
@@ -476,7 +476,7 @@ func TestClient(t *testing.T) {
 	}
 }
 
-// An operator's command reaches the cluster as what it means, and is replied to when that is done.
+// Each administrative command calls the matching method of Operator, and gets its reply only when that call completes.
 func TestAdminCommandsReplyAfterClusterCompletesThem(t *testing.T) {
 	h := newHarness(t, "--enable-debug-command", "yes")
 	c := h.dial()
@@ -620,7 +620,7 @@ func TestCommandsAppearInSlowLogAndStatistics(t *testing.T) {
 	if got := c.do("LATENCY", "HISTOGRAM", "slowlog"); !strings.HasPrefix(got, "*2\r\n$11\r\nslowlog|get\r\n") {
 		t.Errorf("LATENCY HISTOGRAM of a container: %q", got)
 	}
-	// At a threshold of 0 everything is logged, blocked calls and sleeps when they are over.
+	// With a threshold of 0, the slow log records every command. Blocked calls and sleeps are recorded when they end.
 	c.do("CONFIG", "SET", "slowlog-log-slower-than", "0")
 	c.do("SLOWLOG", "RESET")
 	h.srv.lim.debug = "yes"
@@ -653,7 +653,7 @@ func TestCommandsAppearInSlowLogAndStatistics(t *testing.T) {
 	if !h.srv.table.named([]byte("get")).stats.Cheap || h.srv.table.named([]byte("keys")).stats.Cheap {
 		t.Error("what is cheap is forgotten")
 	}
-	// What scripts call counts.
+	// The commands that a script calls also count in INFO commandstats.
 	c.do("CONFIG", "RESETSTAT")
 	c.do("EVAL", "redis.call('INCR', 'n') redis.pcall('INCR', 'a b') redis.call('SET', 'a b', 'x') redis.pcall('INCR', 'a b') redis.pcall('INCR') redis.call('XINFO', 'HELP') redis.call('PING') return redis.call('GET', 'n')", "0")
 	c.do("GET", "n")

@@ -11,14 +11,15 @@ import (
 	"github.com/laurocaetano/foxtail/resp"
 )
 
-// A program for version 0.1 compiles, and works.
+// A program that uses the client API of version 0.1 must still compile and work.
 func TestDeprecatedClientAPIStillWorks(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	go func() { // replies to CLIENT SETINFO and PING, and to the second GET with an error
+	// This stub server answers CLIENT SETINFO, PING and the first GET normally, and the second GET with an error.
+	go func() {
 		conn, err := l.Accept()
 		if err != nil {
 			return

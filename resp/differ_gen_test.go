@@ -18,39 +18,39 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// move is one command of one client.
+// move is one step of a differential test: a command that one client sends to both servers.
 type move struct {
 	client int
 	words  []string
-	pause  bool // the key that it names is over at the next one
-	more   bool // the client's next command is sent with it
-	blind  bool // and what is sent together is made without a look at the answers
+	pause  bool // The test pauses after this step, so that the command's key expires.
+	more   bool // The client's next command is pipelined with this one.
+	blind  bool // The pipeline is generated in advance, without looking at its replies.
 }
 
-// gen makes random steps from the command table: arguments by the syntax that
-// COMMAND DOCS shows, values by the argument's name, keys by the type that they
-// hold at the moment.
+// gen generates random commands from the command table. It follows the syntax in COMMAND DOCS, chooses values by the
+// name of each argument, and chooses keys by the type that they currently hold.
 type gen struct {
 	r      *rand.Rand
 	server *product
-	// typeOf tells what a key of a database holds.
+	// typeOf returns the current type of a key in a database.
 	typeOf   func(db int, key string) string
 	commands []*engine.Command
-	// blocked tells whether a client waits for its answer.
+	// blocked reports whether a client is waiting in a blocking command.
 	blocked func(client int) bool
-	dbOf    func(client int) int // the database of its session
+	dbOf    func(client int) int // returns the database that the client has selected
 	multi   [differClients]bool
 	watches [differClients]bool
 	db      [differClients]int
-	queue   []move // steps that follow
-	lastID  int    // in the stream of consume
+	queue   []move // steps that are already generated and run next
+	lastID  int    // the last entry ID that consume has used in its stream
 
-	client int // whose burst it is
-	burst  int // how many more commands it has
+	client int // the client that is sending the current pipeline
+	burst  int // the number of commands left in that pipeline
 	blind  bool
 }
 
-// Clients: the protocol each speaks; those from mayBlock on may wait.
+// differProtos is the RESP version of each client. Only the clients from index mayBlock on may send commands that
+// block.
 var differProtos = [differClients]int{2, 3, 2, 3, 2}
 
 const (
@@ -59,7 +59,7 @@ const (
 	differDBs     = 3
 )
 
-// notCompared are commands with no answer that two servers could share, and why.
+// notCompared lists the commands whose replies legitimately differ between two servers, with the reason for each.
 var notCompared = map[string]string{
 	"randomkey": "a random key", "restore-asking": "part of Redis Cluster", "memory|usage": "tells how memory is laid out",
 	"object|idletime": "counts from the last read there", "object|freq": "counts by chance",
@@ -80,11 +80,11 @@ func newGen(r *rand.Rand, server *product) *gen {
 	return g
 }
 
-// pools of keys that stay apart: the head of a HyperLogLog caches a count in
-// Redis, and the geo commands read any score as a position.
+// pools gives two command groups their own key prefixes, so that other commands do not touch their keys. Redis caches a
+// count in the header of a HyperLogLog, and the geo commands interpret any score as a position.
 var pools = map[string]string{"hyperloglog": "p", "geo": "g"}
 
-// rare commands would leave nothing to work on.
+// rare lists the commands that are generated seldom, because they delete the data that other commands work on.
 var rare = map[string]bool{"flushall": true, "flushdb": true, "swapdb": true, "del": true, "unlink": true, "script|flush": true, "function|flush": true, "function|delete": true}
 
 func (g *gen) add(c *engine.Command) {
@@ -106,7 +106,7 @@ func (g *gen) add(c *engine.Command) {
 func (g *gen) pick(s ...string) string { return s[g.r.IntN(len(s))] }
 func (g *gen) chance(n int) bool       { return g.r.IntN(n) == 0 }
 
-// next makes the next step.
+// next returns the next step, which is either queued or newly generated.
 func (g *gen) next() move {
 	var s move
 	if len(g.queue) > 0 {
@@ -140,14 +140,14 @@ func (g *gen) next() move {
 	return s
 }
 
-// watched makes a command, and has another client find out by WATCH whether it
-// changed a key that it names; no words if there is nobody to do that.
+// watched generates a command, together with a WATCH and a transaction of another client that reveal whether the
+// command modified one of its keys. The result has no words if no other client can do the watching.
 func (g *gen) watched(client int) move {
 	watcher := g.r.IntN(differClients)
 	if g.multi[client] || watcher == client || g.multi[watcher] || g.watches[watcher] || g.blocked(watcher) {
 		return move{}
 	}
-	g.watches[watcher] = true // for unfit
+	g.watches[watcher] = true // This makes unfit reject commands that differ under WATCH.
 	s := g.step(client)
 	g.watches[watcher] = false
 	var args [][]byte
@@ -172,7 +172,7 @@ func (g *gen) watched(client int) move {
 	}
 	once := append([]move{s}, g.queue...)
 	steps = slices.Insert(steps, 2, once...)
-	if g.chance(2) && !s.pause { // again, which often changes nothing
+	if g.chance(2) && !s.pause { // Repeat the command, because the second run often modifies nothing.
 		steps = append(once, steps...)
 	}
 	g.queue = steps[1:]
@@ -195,7 +195,7 @@ func (g *gen) step(client int) move {
 		g.multi[client] = true
 		return do("MULTI")
 	case n < 9:
-		if g.multi[client] && n > 6 { // refused: the transaction will abort
+		if g.multi[client] && n > 6 { // WATCH inside MULTI is an error, so it is generated less often there.
 			break
 		}
 		g.watches[client] = true
@@ -248,7 +248,7 @@ func (g *gen) anyBlocked() int {
 	return -1
 }
 
-// shortLife makes a key that is past its deadline at the next step.
+// shortLife returns a step that makes a key expire before the following step.
 func (g *gen) shortLife(client int) move {
 	key := g.key(client, "")
 	expire := move{client: client, words: []string{"PEXPIRE", key, "1"}}
@@ -259,7 +259,7 @@ func (g *gen) shortLife(client int) move {
 	return expire
 }
 
-// fill adds so much at once that encodings change.
+// fill returns a command that adds many elements to one key, so that the key changes its encoding.
 func (g *gen) fill(client int) []string {
 	n := 1 + g.r.IntN(20)
 	if g.chance(2) {
@@ -288,7 +288,8 @@ func (g *gen) fill(client int) []string {
 	return words
 }
 
-// consume makes a step in the life of a capped stream with a group, which single commands rarely get as far as.
+// consume returns a command for a capped stream with a consumer group. Independent random commands would rarely build
+// such a stream.
 func (g *gen) consume(client int) []string {
 	if g.server.isRedisFrom(808) && !g.server.foxtail && !g.anyWatch() && g.chance(2) {
 		return g.consumeWithReferences(client)
@@ -307,10 +308,12 @@ func (g *gen) consume(client int) []string {
 	}
 	read := []string{"XREADGROUP", "GROUP", "g", "alice", "COUNT", g.pick("1", "2", "9"), "STREAMS", "s0", ">"}
 	g.queue = append(g.queue, move{client: client, words: read})
-	return []string{"XGROUP", "CREATECONSUMER", "s0", "g", "alice"} // see beforeIt
+	// BeforeIt explains why the consumer is created first.
+	return []string{"XGROUP", "CREATECONSUMER", "s0", "g", "alice"}
 }
 
-// polygon adds places, and queues a search among them. The syntax alone rarely makes one that finds any.
+// polygon returns a GEOADD, and queues a polygon search around the added points. A search with purely random arguments
+// would rarely find a point.
 func (g *gen) polygon(client int) []string {
 	points := func(words []string, n int, named bool) []string {
 		for range n {
@@ -333,7 +336,7 @@ func (g *gen) pubsub(client int) []string {
 	switch g.r.IntN(10) {
 	case 0:
 		if differProtos[client] == 3 && client < mayBlock {
-			if g.multi[client] { // two answers in the place of one break the frame of EXEC's
+			if g.multi[client] { // In a transaction, a second reply would break the array of EXEC.
 				return []string{"SUBSCRIBE", channel()}
 			}
 			return []string{g.pick("SUBSCRIBE", "SSUBSCRIBE"), channel(), channel()}
@@ -343,7 +346,7 @@ func (g *gen) pubsub(client int) []string {
 			return []string{"PSUBSCRIBE", g.pick("c*", "c[01]", "?1")}
 		}
 	case 2:
-		if g.multi[client] { // several answers would come in the order of a hash table
+		if g.multi[client] { // Name one channel, because Redis replies to several in hash table order.
 			return strings.Fields(g.pick("UNSUBSCRIBE c0", "PUNSUBSCRIBE c*", "SUNSUBSCRIBE c0"))
 		}
 		return []string{g.pick("UNSUBSCRIBE", "PUNSUBSCRIBE", "SUNSUBSCRIBE")}
@@ -352,23 +355,24 @@ func (g *gen) pubsub(client int) []string {
 	case 4:
 		return []string{"PUBSUB", "NUMPAT"}
 	}
-	if client < mayBlock { // 7.0 writes a message to the publisher itself before its answer, 7.2 after
+	// Redis 7.0 sends a publisher its own message before the reply, and 7.2 after it, so this client does not publish.
+	if client < mayBlock {
 		return []string{"PUBSUB", "CHANNELS"}
 	}
 	return []string{g.pick("PUBLISH", "SPUBLISH"), channel(), g.value()}
 }
 
-// session makes a command of the session's own.
+// session returns a random command that the session handles without the engine. Some of these commands are invalid.
 func (g *gen) session() []string {
 	return strings.Fields(g.pick("PING", "PING x", "ECHO x", "ECHO", "CLIENT SETNAME n", "CLIENT GETNAME", "CLIENT NO-EVICT on", "SELECT 99", "SELECT x", "EXEC x", "DISCARD x",
 		"NOSUCH a b", "COMMAND GETKEYS MSET a 1 b 2", "COMMAND GETKEYS EVAL x 1 k", "COMMAND COUNT x", "GET", "CLIENT TRACKINGINFO", "READONLY x", "ASKING x", "WAIT x 0", "OBJECT NOSUCH k", "XGROUP"))
 }
 
-// command makes a command of the table; only, if not nil, says which may be.
+// command returns a random command from the engine's table. If only is not nil, the command must satisfy it.
 func (g *gen) command(client int, only func(*engine.Command) bool) []string {
 	for {
 		c := g.commands[g.r.IntN(len(g.commands))]
-		blocks := c.Flags&engine.Blocking != 0 && c.Doc().Group != "stream" // XREAD blocks if asked to
+		blocks := c.Flags&engine.Blocking != 0 && c.Doc().Group != "stream" // XREAD blocks only with BLOCK.
 		if blocks && (g.blind || client < mayBlock && !g.multi[client]) || only != nil && !only(c) {
 			continue
 		}
@@ -383,7 +387,7 @@ func (g *gen) command(client int, only func(*engine.Command) bool) []string {
 			b.out[0] = strings.ToUpper(b.out[0])
 		}
 		g.beforeIt(client, b.out)
-		if len(g.queue) > 0 && only == nil { // something must go first
+		if len(g.queue) > 0 && only == nil { // beforeIt has queued commands that must run first.
 			g.queue = append(g.queue, move{client: client, words: b.out})
 			b.out = g.queue[0].words
 			g.queue = g.queue[1:]
@@ -392,8 +396,8 @@ func (g *gen) command(client int, only func(*engine.Command) bool) []string {
 	}
 }
 
-// beforeIt queues what Redis 7.0 needs first: a consumer that a command names is
-// made by 7.2 even if there is nothing for it, by 7.0 not.
+// beforeIt queues the commands that must precede w for both servers to agree. SORT needs calmErrno. A stream command
+// needs XGROUP CREATECONSUMER on Redis 7.0, which unlike 7.2 does not create a consumer that receives no entries.
 func (g *gen) beforeIt(client int, w []string) {
 	create := func(key, group, consumer string) {
 		g.queue = append(g.queue, move{client: client, words: []string{"XGROUP", "CREATECONSUMER", key, group, consumer}})
@@ -416,11 +420,11 @@ func (g *gen) beforeIt(client int, w []string) {
 	}
 }
 
-// calmErrno goes before a SORT: in Redis one by numbers is refused if some earlier
-// number, of Lua even, was out of range, and errno has not been touched since.
+// calmErrno is a command that resets errno in Redis, and is sent before each SORT. Redis refuses a numeric SORT if
+// errno still says that an earlier number, even one in a Lua script, was out of range.
 var calmErrno = []string{"GEORADIUS_RO", "nokey", "0", "0", "1", "m"}
 
-// mutate breaks a command now and then.
+// mutate occasionally makes a command invalid, to compare error replies.
 func (g *gen) mutate(w []string) []string {
 	if broken := g.broken(w); !g.server.disagreesOn(broken) {
 		return broken
@@ -430,7 +434,8 @@ func (g *gen) mutate(w []string) []string {
 
 func (g *gen) broken(w []string) []string {
 	name := strings.ToLower(w[0])
-	if !g.chance(40) || len(w) < 2 || name == "spop" || name == "xgroup" || g.pooled(w) || strings.HasSuffix(name, "rank") || strings.HasSuffix(name, "scan") { // of which 7.2 takes more arguments
+	// Some commands stay intact, among them those that accept more arguments in Redis 7.2 than in 7.0.
+	if !g.chance(40) || len(w) < 2 || name == "spop" || name == "xgroup" || g.pooled(w) || strings.HasSuffix(name, "rank") || strings.HasSuffix(name, "scan") {
 
 		return w
 	}
@@ -443,12 +448,13 @@ func (g *gen) broken(w []string) []string {
 		return append(w, g.pick("extra", "1", "COUNT", "WITHSCORES", "LIMIT", "GET"))
 	case 2:
 		w[i] = g.pick("", "nan", "-1", "0", "abc", "inf", "9223372036854775808", "-9223372036854775808", "9223372036854775807", "1.5x", "-0", "+1", " 1", "1e3", "0x10")
-		if (strings.HasPrefix(name, "xread") || name == "lpos") && len(w[i]) > 18 { // a BLOCK or a RANK that 7.0 takes and 7.2 refuses
+		// Redis 7.0 accepts such a large BLOCK or RANK value, but 7.2 refuses it.
+		if (strings.HasPrefix(name, "xread") || name == "lpos") && len(w[i]) > 18 {
 			w[i] = "x"
 		}
 	case 3:
 		key := g.key(g.r.IntN(differClients), "")
-		if !strings.HasPrefix(w[i], "x") { // see lexical
+		if !strings.HasPrefix(w[i], "x") { // Keep the keys with equal scores that lexical has chosen.
 			w[i] = key
 		}
 	}
@@ -460,7 +466,7 @@ func (g *gen) pooled(w []string) bool {
 	return c == nil || pools[c.Doc().Group] != ""
 }
 
-// key chooses a key, mostly one that holds the type.
+// key returns a random key, usually one that currently holds a value of the type kind.
 func (g *gen) key(client int, kind string) string {
 	if p := pools[kind]; p != "" {
 		return p + strconv.Itoa(g.r.IntN(3))
@@ -497,14 +503,14 @@ func (g *gen) value() string {
 	return "f" + strconv.Itoa(g.r.IntN(15))
 }
 
-// builder makes one command's arguments.
+// builder generates the arguments of one command.
 type builder struct {
 	*gen
 	client  int
 	cmd     *engine.Command
 	out     []string
-	numkeys int // where the number of the next keys or fields stands; -1: nowhere
-	keys    int // how many keys the last block of keys had
+	numkeys int // the index in out of a count argument such as numkeys, or -1
+	keys    int // the number of keys in the last list of keys
 }
 
 func (b *builder) args(as []engine.Arg) {
@@ -520,7 +526,8 @@ func (b *builder) arg(a *engine.Arg) {
 	times := 1
 	switch {
 	case !a.Multiple:
-	case (a.Name == "id" || a.Name == "weight") && b.keys > 0 && !b.chance(30): // as many as keys
+	// Generate one ID or weight for each key.
+	case (a.Name == "id" || a.Name == "weight") && b.keys > 0 && !b.chance(30):
 		times = b.keys
 	case b.chance(3):
 		times += b.r.IntN(3)
@@ -570,8 +577,8 @@ func isCount(a *engine.Arg) bool { return strings.HasPrefix(a.Name, "num") && a.
 
 var typeOfGroup = map[string]string{"string": "string", "bitmap": "string", "list": "list", "hash": "hash", "set": "set", "sorted-set": "zset", "stream": "stream"}
 
-// lexical gives a command that goes by members a key with equal scores: in any
-// other the answer is undefined.
+// lexical makes a BYLEX command use a sorted set whose scores are all equal, because the reply is undefined for any
+// other.
 func (b *builder) lexical() {
 	switch name := b.cmd.Name; {
 	case strings.HasSuffix(name, "bylex") || name == "zlexcount":
@@ -585,7 +592,8 @@ func (b *builder) lexical() {
 	}
 }
 
-// unfit tells what would differ by chance or by design.
+// unfit reports whether the generated command must be skipped, because its result may differ between the servers,
+// either randomly or by design.
 func (b *builder) unfit() bool {
 	has := func(word string) bool {
 		return bytes.Contains(bytes.ToUpper([]byte(" "+strings.Join(b.out, " ")+" ")), []byte(" "+word+" "))
@@ -595,52 +603,56 @@ func (b *builder) unfit() bool {
 	}
 	if b.cmd.Flags&engine.Blocking != 0 && b.keys > 1 && !b.server.is70() && !b.multi[b.client] &&
 		(b.cmd.Doc().Group != "stream" || has("BLOCK")) {
-		return true // from 7.2 on, a call that is served looks at all its keys again; here at the one that serves it
+		// Since 7.2, Redis checks all keys of a blocked call again when it wakes the call. Foxtail checks only the key
+		// that woke the call.
+		return true
 	}
 	switch b.cmd.Name {
-	case "xinfo|consumers": // 7.2 has other fields
+	case "xinfo|consumers": // The reply has different fields since Redis 7.2.
 		return b.server.is70()
-	case "ltrim": // one that removes nothing is a change in Redis, and none in Valkey
+	case "ltrim": // An LTRIM that removes nothing aborts a WATCH in Redis, but not in Valkey.
 		return b.server.valkey && b.anyWatch()
-	case "hsetex": // servers disagree on whether it changes a key if the time is over
+	case "hsetex": // The servers disagree on whether an expiry time in the past modifies the key.
 		return b.anyWatch() && !b.server.isRedisFrom(808)
 	case "vadd", "vrem", "vsetattr": // in Redis, a module's write aborts a WATCH even if it changes nothing
 		return b.anyWatch()
 	case "copy":
 		return b.overwrites(b.out[2])
-	case "expire", "pexpire": // a millisecond may pass on one side only
+	case "expire", "pexpire": // GT and LT compare times, and the servers' clocks may differ by a millisecond.
 		return has("GT") || has("LT")
-	case "sort", "sort_ro": // a set has no order to keep, nor have equal texts as weights
+	case "sort", "sort_ro": // The order is undefined for a set, and for equal strings as weights.
 		kind := b.typeOf(b.db[b.client], b.out[1])
 		return has("BY") && (has("ALPHA") || b.blind || b.multi[b.client] || kind == "set" || kind == "zset" && has("ALPHA")) || has("STORE") && b.overwrites(b.out[len(b.out)-1])
-	case "spop": // without a big count it picks by chance
+	case "spop": // Without a large count, SPOP removes random members.
 		return len(b.out) < 3
-	case "scan", "sscan", "hscan", "zscan": // in one go
+	case "scan", "sscan", "hscan", "zscan": // Only a scan that completes in one call is comparable.
 		return !has("COUNT")
-	case "swapdb": // it aborts every WATCH of the databases: docs/reference/compatibility.md
+	case "swapdb": // In Foxtail, SWAPDB aborts every WATCH in both databases (docs/reference/compatibility.md).
 		return b.anyWatch()
-	case "xackdel", "xnack", "xcfgset", "xdelex", "xidmprecord": // as the next ones
+	case "xackdel", "xnack", "xcfgset", "xdelex", "xidmprecord": // Redis does not report these commands to WATCH.
 		return b.anyWatch()
 	case "xsetid", "xack", "xclaim", "xautoclaim", "xgroup|create", "xgroup|setid", "xgroup|destroy",
 		"xgroup|createconsumer", "xgroup|delconsumer":
 		// Redis does not report these commands to WATCH: docs/reference/compatibility.md.
 		return b.anyWatch()
-	case "bitfield": // a write that fails still makes the string longer, which is not told to WATCH there
+	case "bitfield": // In Redis, a failed write still extends the string, but does not abort a WATCH.
 		return has("FAIL") && b.anyWatch()
-	case "xadd": // an automatic ID is the time; 7.0 serves an entry that is trimmed at once as an empty list
+	// An automatic ID depends on the clock. If the new entry is trimmed immediately, Redis 7.0 sends a blocked client
+	// an empty list.
+	case "xadd":
 		return has("*") || b.anyBlocked() >= 0 && (has("MINID") || has("MAXLEN"))
 	case "xread", "xreadgroup":
 		return has("BLOCK") && (b.blind || b.client < mayBlock) || has("GROUP") && b.anyWatch()
-	case "xinfo|stream": // XINFO STREAM FULL: 7.2 has other fields
+	case "xinfo|stream": // The reply to FULL has different fields since Redis 7.2.
 		return has("FULL")
 	case "georadius", "georadiusbymember", "geosearch", "geosearchstore", "georadius_ro", "georadiusbymember_ro":
-		return has("ANY") // any of them
+		return has("ANY") // With ANY, each server may return different matches.
 	}
 	return false
 }
 
-// overwrites tells whether somebody may wait for a key that is there: in Redis a
-// value that replaces another wakes nobody up.
+// overwrites reports whether a command may overwrite an existing key while a client is blocked. Redis does not wake a
+// blocked client when a value replaces another one.
 func (b *builder) overwrites(key string) bool {
 	return b.anyBlocked() >= 0 && (b.blind || b.multi[b.client] || b.typeOf(b.db[b.client], key) != "none")
 }
@@ -677,16 +689,17 @@ func (b *builder) word(a *engine.Arg) string {
 	return b.value()
 }
 
-// far are times that no test lives to see, near ones that are over.
+// farMs and farSec are a Unix time in the distant future, so keys with this expiry time never expire during a test.
 var (
 	farMs  = strconv.FormatInt(4_000_000_000_000, 10)
 	farSec = strconv.FormatInt(4_000_000_000, 10)
 )
 
-// argWords are the values of arguments, by "command:argument", "group:argument"
-// or "argument".
+// argWords lists the values that the generator uses for an argument. The map key is "command:argument",
+// "group:argument" or "argument", tried in that order.
 var argWords = map[string][]string{
-	// No time in the past: WATCH would notice later that the key is removed (docs/reference/compatibility.md).
+	// SET gets no valid time in the past, because WATCH would notice the removal of the key later than in Redis
+	// (docs/reference/compatibility.md).
 	"set:unix-time-seconds":      {farSec, "4000000001", "0", "-5"},
 	"set:unix-time-milliseconds": {farMs, "4000000000001", "0", "-5"},
 
@@ -762,7 +775,8 @@ var argWords = map[string][]string{
 	"consumername":             {"alice", "bob", "carol"},
 	"xclaim:min-idle-time":     {"0", "0", "100000", "x", "-1"},
 	"xautoclaim:min-idle-time": {"0", "0", "100000", "x"},
-	"xreadgroup:min-idle-time": {"100000", "100000", "-1", "x"}, // see consumeWithReferences
+	// These idle times claim nothing, because the order of claimed entries depends on the clock.
+	"xreadgroup:min-idle-time": {"100000", "100000", "-1", "x"},
 	"xpending:min-idle-time":   {"0", "100000"},
 	"ms":                       {"0", "100000"},
 	"last-id":                  {"50-0", "50-1", "x"},
@@ -803,14 +817,15 @@ var argWords = map[string][]string{
 	},
 }
 
-// largeGen makes commands for a comparison with another Foxtail binary. It excludes nothing for being random or
-// unordered, and it also works on values beyond the packed encodings.
+// largeGen generates commands for a comparison with another Foxtail binary. Unlike gen, it includes commands with
+// random or unordered replies, and builds values that are too large for the compact encodings.
 type largeGen struct {
 	*gen
 	node *oracle
 }
 
-// ofTheNode lists the commands of the engine whose replies describe a process, and those that only nodes may send.
+// ofTheNode lists the engine commands that largeGen skips: those whose replies describe the server process, and those
+// that only nodes may send.
 var ofTheNode = []string{
 	"function|stats", "function|kill", "script|kill", "script|debug", "ft.info", "vinfo", "ft._relay", "ft._relaywrite",
 }
@@ -818,7 +833,7 @@ var ofTheNode = []string{
 func newLargeGen(r *rand.Rand, node *oracle) *largeGen {
 	g := &gen{r: r, server: node.product, blocked: func(int) bool { return false }}
 	g.typeOf = func(_ int, key string) string { return strings.Trim(node.do("TYPE", key), "+\r\n") }
-	g.multi[0] = true // so that it makes blocking commands
+	g.multi[0] = true // gen generates blocking commands for client 0 only inside MULTI.
 	for _, c := range engine.Commands() {
 		if c.Do == nil || c.Flags&engine.Admin != 0 || slices.Contains(ofTheNode, c.Name) ||
 			strings.HasSuffix(c.Name, "|help") || !node.documents(c, c.Name) {
@@ -832,15 +847,15 @@ func newLargeGen(r *rand.Rand, node *oracle) *largeGen {
 	return &largeGen{g, node}
 }
 
-// largeKeys has the placeholders of the keys with large values, by command group.
+// largeKeys maps each command group to the placeholder (see largeGen.word) for keys with large values of that type.
 var largeKeys = map[string]string{
 	"string": "B", "bitmap": "B", "hyperloglog": "P", "hash": "H", "list": "L", "set": "S", "sorted-set": "Z",
 	"geo": "G", "stream": "X", "generic": "A",
 }
 
-// largeCommands are well-formed commands with much work. A word of one letter is a placeholder (see word), a word with
-// bars is a choice, and the words after * are repeated up to 3000 times. Ranges by member have a key with equal
-// scores, because their result is undefined for any other.
+// largeCommands has templates of valid commands that work on large values. A one-letter word is a placeholder (see
+// largeGen.word), "a|b" is a random choice, and the words after * are repeated up to 3000 times. BYLEX ranges use a key
+// with equal scores, because their result is undefined for any other.
 var largeCommands = []string{
 	"SET B b", "APPEND B b", "SETRANGE B o b", "SETBIT B o 0|1", "BITCOUNT B i i BYTE|BIT", "BITCOUNT B",
 	"BITPOS B 0|1 i i BYTE|BIT", "BITPOS B 0|1", "BITOP AND|OR|XOR|DIFF|DIFF1|ANDOR|ONE B B B", "BITOP NOT B B",
@@ -881,7 +896,7 @@ var largeScripts = map[string]string{
 		elseif i % 3 == 0 then redis.call('XACK', KEYS[1], 'g', e[1]) end end`,
 }
 
-// words makes the next command.
+// words returns the next random command.
 func (g *largeGen) words() []string {
 	defer func() { g.queue = nil }()
 	switch n := g.r.IntN(20); {
@@ -897,7 +912,7 @@ func (g *largeGen) words() []string {
 	return g.mutate(g.command(0, func(*engine.Command) bool { return true }))
 }
 
-// enlarge redirects a command with random options to the large values.
+// enlarge replaces the keys of a generated command with keys that hold large values.
 func (g *largeGen) enlarge(words []string) []string {
 	kind := largeKeys[rowOf(words).Doc().Group]
 	for i, w := range words {
@@ -924,7 +939,7 @@ func (g *largeGen) amount(limit int) int {
 	return g.r.IntN(1 + limit>>g.r.IntN(8))
 }
 
-// word fills in a placeholder.
+// word returns a random value for a placeholder of largeCommands. Any other word is returned unchanged.
 func (g *largeGen) word(w string) string {
 	switch w {
 	case "A":
@@ -979,7 +994,8 @@ func (g *largeGen) bitmap() string {
 var differServer = flag.String("differ-server", "",
 	"the Redis or Valkey that random commands are compared with; default: redis-server or valkey-server on PATH")
 
-// startDifferServer starts the server that the flag names, or skips the test if there is none at all.
+// startDifferServer starts the server that -differ-server names, or else the redis-server or valkey-server on PATH. It
+// skips the test if neither is installed.
 func startDifferServer(t *testing.T) *oracle {
 	t.Helper()
 	if *differServer != "" {
@@ -994,10 +1010,11 @@ func startDifferServer(t *testing.T) *oracle {
 	return nil
 }
 
-// product is which server an oracle is, and so which commands and options it can be asked for.
+// product describes the kind and version of the reference server, which determine the commands and options that a test
+// can send to it.
 type product struct {
 	valkey  bool
-	foxtail bool // it must agree on every command
+	foxtail bool // The reference is another Foxtail binary, so every reply must match.
 	version int  // 704 for 7.4
 	oracle  *oracle
 	docs    map[string]string // replies of COMMAND DOCS, in upper case
@@ -1008,8 +1025,9 @@ var productVersion = regexp.MustCompile(`(redis|valkey)_version:(\d+)\.(\d+)`)
 
 func productOf(o *oracle) *product {
 	p := &product{oracle: o, docs: map[string]string{}, arities: map[string]int{}}
-	for _, m := range productVersion.FindAllStringSubmatch(o.do("INFO", "server"), -1) { // Valkey has both
-		major, _ := strconv.Atoi(m[2]) // the pattern has digits only
+	// Valkey reports redis_version and then valkey_version, so the last match wins.
+	for _, m := range productVersion.FindAllStringSubmatch(o.do("INFO", "server"), -1) {
+		major, _ := strconv.Atoi(m[2]) // The pattern matches only digits, so Atoi cannot fail.
 		minor, _ := strconv.Atoi(m[3])
 		p.valkey = m[1] == "valkey"
 		p.version = major*100 + minor
@@ -1017,16 +1035,17 @@ func productOf(o *oracle) *product {
 	return p
 }
 
-// is70 reports whether it is a Redis before 7.2, whose replies differ most.
+// is70 reports whether the server is older than Redis 7.2. The replies of such a server differ most from Foxtail's.
 func (p *product) is70() bool { return p.version < 702 }
 
-// countsTrimmed reports whether its groups count the entries that were trimmed before they were read.
+// countsTrimmed reports whether the server's consumer groups count stream entries that were trimmed before they were
+// read.
 func (p *product) countsTrimmed() bool { return p.isRedisFrom(800) }
 
-// isRedisFrom reports whether it is a Redis of a version, or of a later one.
+// isRedisFrom reports whether the server is Redis, not Valkey, in the given version or a later one.
 func (p *product) isRedisFrom(version int) bool { return !p.valkey && p.version >= version }
 
-// documents reports whether COMMAND DOCS of a command has a word.
+// documents reports whether the server's COMMAND DOCS reply for c contains the word.
 func (p *product) documents(c *engine.Command, word string) bool {
 	if _, asked := p.docs[c.Name]; !asked {
 		p.docs[c.Name] = strings.ToUpper(p.oracle.do("COMMAND", "DOCS", c.Name))
@@ -1034,10 +1053,11 @@ func (p *product) documents(c *engine.Command, word string) bool {
 	return strings.Contains(p.docs[c.Name], "\n"+strings.ToUpper(word)+"\r")
 }
 
-// has reports whether the server has a command. Those from before 1.0 are Foxtail's own.
+// has reports whether the server supports a command. A "since" version below 1.0 marks a command of Foxtail's own.
 func (p *product) has(c *engine.Command) bool { return c.Doc().Since >= "1" && p.documents(c, c.Name) }
 
-// takes reports whether the server has an argument of a command. A choice needs one that it has.
+// takes reports whether the server supports an argument of a command. For a choice, one supported alternative is
+// enough.
 func (p *product) takes(c *engine.Command, a engine.Arg) bool {
 	switch {
 	case a.Token != "":
@@ -1050,7 +1070,7 @@ func (p *product) takes(c *engine.Command, a engine.Arg) bool {
 	return true
 }
 
-// restores reports whether the server reads the version of a payload of Foxtail's DUMP.
+// restores reports whether the server's RESTORE accepts the RDB version of a payload from Foxtail's DUMP.
 func (p *product) restores(payload string) bool {
 	switch payload[len(payload)-10] {
 	case 11:
@@ -1061,17 +1081,17 @@ func (p *product) restores(payload string) bool {
 	return true
 }
 
-// hasAny reports whether one of some options is among words.
+// hasAny reports whether words contains any of the options, ignoring case.
 func hasAny(words []string, options ...string) bool {
 	return slices.ContainsFunc(options, func(option string) bool { return after(words, option) > 0 })
 }
 
-// after returns the position after a word in any case; 0 if it is not there.
+// after returns the index that follows word in words, ignoring case, or 0 if the word is absent.
 func after(words []string, word string) int {
 	return 1 + slices.IndexFunc(words, func(w string) bool { return strings.EqualFold(w, word) })
 }
 
-// rowOf returns the row of a command or a subcommand, or nil.
+// rowOf returns the entry of the command table for a command or subcommand, or nil.
 func rowOf(words []string) *engine.Command {
 	c := engine.Lookup([]byte(words[0]))
 	if c != nil && c.Sub != nil && len(words) > 1 {
@@ -1085,58 +1105,67 @@ func fitsArity(words []string) bool {
 	return c != nil && c.ArityOK(len(words))
 }
 
-// takesNumberOf reports whether the server's arity of a command allows so many words.
+// takesNumberOf reports whether the server's arity for a command allows the given number of words.
 func (p *product) takesNumberOf(c *engine.Command, words int) bool {
 	if _, asked := p.arities[c.Name]; !asked {
 		if info, _ := parseReply(p.oracle.do("COMMAND", "INFO", c.Name)); len(info.sub[0].sub) > 1 {
-			p.arities[c.Name], _ = strconv.Atoi(info.sub[0].sub[1].text) // it is an integer reply
+			// The text is an integer reply, so Atoi cannot fail.
+			p.arities[c.Name], _ = strconv.Atoi(info.sub[0].sub[1].text)
 		}
 	}
 	return (&engine.Command{Arity: p.arities[c.Name]}).ArityOK(words)
 }
 
-// disagreesOn reports whether servers answer a command differently, and Foxtail follows another one than this.
+// disagreesOn reports whether Redis versions and Valkey reply differently to a command, and Foxtail follows a server
+// other than this one.
 func (p *product) disagreesOn(w []string) bool {
 	c := rowOf(w)
 	if c == nil || p.foxtail {
 		return false
 	}
-	if p.takesNumberOf(c, len(w)) != c.ArityOK(len(w)) { // for an option that only one of the two has
+	// The arities differ if only one of the two servers has an option.
+	if p.takesNumberOf(c, len(w)) != c.ArityOK(len(w)) {
 		return true
 	}
-	word := func(name string) string { // the value of an option
+	word := func(name string) string { // word returns the value that follows an option.
 		if at := after(w, name); at > 0 && at < len(w) {
 			return w[at]
 		}
 		return ""
 	}
 	switch name := c.Name; {
-	case hasAny(w, "0x10", " 1") && c.Doc().Group == "sorted-set": // no scores in 8.0, nor in Valkey 8
+	// Redis 8.0 and Valkey 8 do not accept these strings as scores.
+	case hasAny(w, "0x10", " 1") && c.Doc().Group == "sorted-set":
 		return p.version >= 800 && !p.isRedisFrom(808)
 	case slices.Contains(w, "9223372036854775807") && c.Doc().Group == "hash" && errorsDiffer(c):
-		return p.valkey // its fields live longer
-	case hasAny(w, "ENTRIESREAD", "ENTRIESADDED"): // 8.0 does not lower entries-read to entries-added
+		return p.valkey // Valkey allows later expiry times for hash fields.
+	case hasAny(w, "ENTRIESREAD", "ENTRIESADDED"): // Redis 8.0 does not cap entries-read at entries-added.
 		return p.countsTrimmed() && !p.isRedisFrom(802)
-	case name == "bitcount" && len(w) == 3: // without an end, as Valkey has it
+	case name == "bitcount" && len(w) == 3: // Foxtail, like Valkey, accepts a start without an end.
 		return !p.valkey
-	case name == "bitcount" && len(w) > 3: // 7.0 looks at the key before the range
+	case name == "bitcount" && len(w) > 3: // Redis 7.0 checks the key before the range.
 		return p.is70() && !bitRange.MatchString(strings.Join(w[2:], " "))
 	case name == "bitpos" && len(w) > 3:
 		return p.is70() && !bitRange.MatchString(strings.Join(w[3:], " "))
-	case strings.HasPrefix(name, "zr") && strings.HasPrefix(word("LIMIT"), "-"): // 7.4 counts it from the end
+	// Redis 7.4 counts a negative offset from the end.
+	case strings.HasPrefix(name, "zr") && strings.HasPrefix(word("LIMIT"), "-"):
 		return !p.is70() && !p.isRedisFrom(808)
-	case name == "lrem" && hasAny(w, "-9223372036854775808"): // later ones refuse it
+	case name == "lrem" && hasAny(w, "-9223372036854775808"): // Redis 8.2 and later refuse this count.
 		return p.isRedisFrom(802)
-	case name == "vadd" && hasAny(w, "FP32"): // Redis stores an infinite norm, and such a DUMP is refused here
+	// Redis stores an infinite norm, and Foxtail refuses the DUMP of such a vector.
+	case name == "vadd" && hasAny(w, "FP32"):
 		return overflowsNorm(word("FP32"))
 	case name == "scan": // Valkey refuses an unknown type, where Redis finds no key
 		return p.valkey && word("TYPE") == "x"
-	case name == "getex" || name == "hsetex": // which comes first, the time or the key?
+	// The servers disagree on whether they check the expiry time or the key first.
+	case name == "getex" || name == "hsetex":
 		time := cmp.Or(word("EX"), word("PX"), word("EXAT"), word("PXAT"))
 		return p.valkey && hasAny(w, "EX", "PX", "EXAT", "PXAT") && !saneTime.MatchString(time)
-	case name == "sort" || name == "sort_ro": // an empty element is 0 here, and no number for the newest servers
+	// Foxtail sorts an empty element as 0, but the newest servers refuse it as not a number.
+	case name == "sort" || name == "sort_ro":
 		return p.version > 800 && !hasAny(w[min(2, len(w)):], "ALPHA")
-	case hasAny(w, "IFDEQ", "IFDNE"): // and before the digest
+	// The servers disagree on whether they check the digest or the key first.
+	case hasAny(w, "IFDEQ", "IFDNE"):
 		return len(cmp.Or(word("IFDEQ"), word("IFDNE"))) != 16
 	}
 	return false
@@ -1157,15 +1186,15 @@ var (
 	saneTime = regexp.MustCompile(`^[1-9]\d{0,14}$`)
 )
 
-// testLibrary is loaded by FUNCTION LOAD.
+// testLibrary is the Lua library that the generated commands load with FUNCTION LOAD and call with FCALL.
 const testLibrary = `#!lua name=lib
 redis.register_function('count', function(keys, args) return redis.call('INCR', keys[1] or 'none') end)
 redis.register_function{function_name='peek', callback=function(keys, args) return {redis.call('TYPE', keys[1] or 'none'), args} end, flags={'no-writes'}, description='looks'}
 redis.register_function('fail', function(keys, args) return redis.error_reply('MINE failed ' .. #keys) end)
 `
 
-// inScript tells whether a command's answer in a script is the same on both
-// servers without putting it in order.
+// inScript reports whether a generated script may call a command. Replies inside a script cannot be normalized, so the
+// command's reply must be identical on both servers.
 func (p *product) inScript(c *engine.Command) bool {
 	if p.foxtail {
 		return true
@@ -1174,16 +1203,18 @@ func (p *product) inScript(c *engine.Command) bool {
 	if _, ok := rules[name]; ok || c.Flags&(engine.NoScript|engine.Log) != 0 || c.Name == "spop" || c.Name == "xclaim" || c.Name == "xautoclaim" || c.Name == "xreadgroup" || strings.HasPrefix(c.Name, "xinfo|") || strings.HasPrefix(c.Name, "flush") || c.Name == "swapdb" {
 		return false
 	}
-	if errorsDiffer(c) || p.valkey && name == "lcs" { // Valkey's Lua has the fields of IDX in another order
+	// Valkey's Lua returns the fields of LCS IDX in another order.
+	if errorsDiffer(c) || p.valkey && name == "lcs" {
 		return false
 	}
-	if c.Flags&engine.Blocking != 0 && (p.is70() || name == "xread") { // 7.0 refuses it; XREAD has a map
+	// Redis 7.0 refuses blocking commands in scripts, and XREAD replies with a map.
+	if c.Flags&engine.Blocking != 0 && (p.is70() || name == "xread") {
 		return false
 	}
 	return c.Doc().Group != "scripting" && c.Doc().Group != "geo" && c.Doc().Group != "hyperloglog"
 }
 
-// luaString is a literal of Lua.
+// luaString returns s as a Lua string literal.
 func luaString(s string) string {
 	var b strings.Builder
 	b.WriteByte('"')
@@ -1198,7 +1229,7 @@ func luaString(s string) string {
 	return b.String()
 }
 
-// script makes an EVAL that calls random commands and uses Lua's libraries.
+// script returns an EVAL whose script calls random commands and uses Lua's libraries.
 func (g *gen) script(client int) []string {
 	var b strings.Builder
 	if g.chance(10) {
@@ -1211,10 +1242,11 @@ func (g *gen) script(client int) []string {
 	calls := g.r.IntN(4)
 	for i := range calls {
 		words := g.command(client, g.server.inScript)
-		if broken := g.mutate(words); !g.server.valkey || fitsArity(broken) { // it words that error differently
+		// Valkey words the error for a wrong number of arguments differently.
+		if broken := g.mutate(words); !g.server.valkey || fitsArity(broken) {
 			words = broken
 		}
-		g.queue = g.queue[:0] // nothing goes before it
+		g.queue = g.queue[:0] // Drop the preparatory commands that beforeIt has queued.
 		if strings.HasPrefix(strings.ToLower(words[0]), "sort") {
 			fmt.Fprintf(&b, "redis.pcall('%s')\n", strings.Join(calmErrno, "', '"))
 		}
@@ -1252,10 +1284,11 @@ func (g *gen) script(client int) []string {
 	}
 	name := g.pick("EVAL", "EVAL", "EVAL", "eval", "EVAL_RO")
 	words := []string{name, b.String(), strconv.Itoa(g.r.IntN(2))}
-	return append(words, g.key(client, ""), strings.Replace(g.value(), "nan", "na", 1)) // see negativeNaN
+	// Avoid "nan", whose sign depends on the CPU (see negativeNaN).
+	return append(words, g.key(client, ""), strings.Replace(g.value(), "nan", "na", 1))
 }
 
-// lua makes an expression.
+// lua returns a random Lua expression, nested up to depth levels.
 func (g *gen) lua(depth int) string {
 	if depth == 0 || g.chance(5) {
 		return g.pick("1", "2", "-3", "0.1", "1e15", "1e16", "123456789", "3.7", "'abc'", "'10'", "'0x1f'", "nil", "true", "KEYS[1]", "ARGV[1]", "1/0", "-1/0", "2^53", "'a,b,,c'", "'%d+'", "#ARGV", "{}")
@@ -1292,7 +1325,7 @@ func (g *gen) lua(depth int) string {
 	return g.pick("type", "select", "unpack", "next", "cjson.encode", "cmsgpack.pack", "redis.sha1hex", "rawlen", "assert", "error") + "(" + x() + ")"
 }
 
-// json makes a text that is mostly JSON.
+// json returns a random JSON text, which is sometimes invalid.
 func (g *gen) json(depth int) string {
 	if depth == 0 || g.chance(3) {
 		return g.pick("1", "-0", "1.5", "1e3", "true", "false", "null", `"abc"`, `"\u00e9\n\"\\"`, `"\ud83d\ude00"`, "12345678901234567890", "0.1", `""`, "[]", "{}", "nul", "01", `"\x"`, `"tab	"`, "1e400", " 2 ", `"\u0000"`)
@@ -1306,7 +1339,7 @@ func (g *gen) json(depth int) string {
 	}
 	for i := range parts[min(len(parts), 1):] {
 		parts = parts[:i+1]
-		break // one pair: the order of more is that of a hash table, compared elsewhere
+		break // Keep one pair, because several pairs would come back in hash table order.
 	}
 	for i := range parts {
 		parts[i] = `"` + g.pick("a", "b", "1", "é") + `":` + parts[i]
@@ -1314,17 +1347,18 @@ func (g *gen) json(depth int) string {
 	return "{" + strings.Join(parts, ", ") + "}"
 }
 
-// packed makes bytes that are mostly MessagePack.
+// packed returns a random MessagePack encoding, which is sometimes invalid.
 func (g *gen) packed() string {
 	return g.pick("\x01", "\xff", "\xc0", "\xc2", "\xc3", "\xcb\x3f\xf8\x00\x00\x00\x00\x00\x00", "\xca\x3f\xc0\x00\x00", "\xcd\x01\x00", "\xd3\xff\xff\xff\xff\xff\xff\xff\xfe", "\xcf\xff\xff\xff\xff\xff\xff\xff\xff",
 		"\xa3abc", "\xd9\x02hi", "\x93\x01\x02\x03", "\x81\xa1a\x01", "\x91\x91\x91\xc0", "\xc1", "\xd9", "", "\x92\x01", "\xdc\x00\x02\x01\x02", "\xde\x00\x01\x01\x02", "\xc4\x02ab", "\xd0\x80", "\xd1\x80\x00", "\x01\x02", "\xda\x00\x01x")
 }
 
-// futureID begins the IDs of the stream s1. Its time lies in the future, so that "*" gives the same ID on both servers.
+// futureID is the prefix of the entry IDs in the stream s1. Its time is in the future, so that XADD with "*" generates
+// the same ID on both servers.
 const futureID = "9000000000000-"
 
-// consumeWithReferences makes several steps on a stream with two groups, by the commands and options of Redis 8.2 to
-// 8.8. Only released entries are claimed by XREADGROUP, because the order of the others depends on the clock.
+// consumeWithReferences generates several steps on a stream with two consumer groups, using the commands and options of
+// Redis 8.2 to 8.8. XREADGROUP claims only released entries, because the order of other entries depends on the clock.
 func (g *gen) consumeWithReferences(client int) []string {
 	add := func(words ...string) {
 		g.queue = append(g.queue, move{client: client, words: strings.Fields(strings.Join(words, " "))})

@@ -50,7 +50,7 @@ func TestDifferFoxtail(t *testing.T) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			dir, conn, stop := startFoxtailAt(t, binary)
 			replay := &logReplay{t: t, engine: engine.New(engine.DefaultOptions()), proto: 2 + int(seed%2)}
-			conn.do("DEL", "none") // This write follows the entries of the node's start.
+			conn.do("DEL", "none") // This write commits after all entries that the node writes at startup.
 			replay.startedAt = appliedAt(conn)
 			replay.left = recordSession(conn, seed, replay.proto, min(left, sessionLength))
 			stop()
@@ -105,25 +105,27 @@ func startFoxtailAt(t *testing.T, binary string) (dir string, o *oracle, stop fu
 	return node.Dir, o, stop
 }
 
-// recorded is a command, and what the other binary did with it.
+// recorded is a command with the reply that the reference binary gave.
 type recorded struct {
 	words   []string
 	reply   string
-	applied uint64 // the node's index after the reply
+	applied uint64 // the node's applied index after the reply
 }
 
 var appliedIndex = regexp.MustCompile(`raft_applied_index:(\d+)`)
 
 // appliedAt returns the index of the last entry that a node has applied.
 func appliedAt(node *oracle) uint64 {
-	index, _ := strconv.ParseUint(appliedIndex.FindStringSubmatch(node.do("INFO", "raft"))[1], 10, 64) // digits
+	// The pattern matches only digits, so ParseUint cannot fail.
+	index, _ := strconv.ParseUint(appliedIndex.FindStringSubmatch(node.do("INFO", "raft"))[1], 10, 64)
 	return index
 }
 
-// needsLog matches the reads that use the node's own clock or random numbers, unless they are in the log.
+// needsLog matches the read commands that depend on the clock or on random numbers. Their replies can be reproduced
+// only if the commands run through the log.
 var needsLog = regexp.MustCompile(`rand|ttl$|^(xinfo|xpending|getmeta|object\|idletime)`)
 
-// recordSession sends random commands to a node.
+// recordSession sends random commands to a node, and returns the commands with their replies.
 func recordSession(node *oracle, seed uint64, proto, length int) (record []recorded) {
 	node.do("HELLO", strconv.Itoa(proto))
 	g := newLargeGen(rand.New(rand.NewPCG(seed, 1)), node)
@@ -131,7 +133,7 @@ func recordSession(node *oracle, seed uint64, proto, length int) (record []recor
 		x := recorded{words: words}
 		if c := rowOf(words); fitsArity(words) &&
 			(c.Flags&engine.Blocking != 0 || needsLog.MatchString(c.Name) || g.chance(8)) {
-			node.do("MULTI") // in which no command blocks
+			node.do("MULTI") // A transaction with a write goes through the log, and never blocks.
 			node.do("DEL", "none")
 			node.do(words...)
 			words = []string{"EXEC"}
@@ -154,7 +156,8 @@ func recordSession(node *oracle, seed uint64, proto, length int) (record []recor
 	return record
 }
 
-// logReplay is a state machine that compares its replies with recorded ones.
+// logReplay is a state machine that replays the reference node's log, and compares its own replies with the recorded
+// ones.
 type logReplay struct {
 	nobody
 	t      *testing.T
@@ -163,11 +166,11 @@ type logReplay struct {
 	out    wire.Writer
 	left   []recorded
 
-	startedAt uint64 // the last entry before the session
+	startedAt uint64 // the index of the last entry before the recorded commands
 
-	matched                   bool // left[0] is a read that had the recorded reply before the last entry
+	matched                   bool // left[0] is a read whose reply already matched before the last entry
 	equal, refused, different int
-	errors                    int // among the equal replies
+	errors                    int // how many of the equal replies are errors
 }
 
 func (r *logReplay) run(dir string) {
@@ -176,7 +179,8 @@ func (r *logReplay) run(dir string) {
 		r.t.Fatal(err)
 	}
 	r.out = wire.NewWriter(wire.NewScratch(wire.DefaultLimits), r.proto)
-	r.engine.OnLong(0, func(engine.LongScript, bool) engine.Verdict { return engine.Keep }) // no script was killed
+	// The reference node killed no script, so the replay must not kill one either.
+	r.engine.OnLong(0, func(engine.LongScript, bool) engine.Verdict { return engine.Keep })
 	replay := cluster.NewReplay(r, wal.End{})
 	if err = log.LoadSnapshot(replay); err == nil {
 		first, _ := replay.End()
@@ -193,7 +197,7 @@ func (r *logReplay) run(dir string) {
 		r.equal, r.errors, r.refused, r.different)
 }
 
-// compareUpTo compares the commands that had been answered when the node was at an index.
+// compareUpTo compares the replies of all commands that the reference node had answered by the given log index.
 func (r *logReplay) compareUpTo(index uint64) {
 	if index <= r.startedAt {
 		r.take() // The node's own entries, such as its configuration, have replies too.
@@ -218,14 +222,15 @@ func (r *logReplay) compareUpTo(index uint64) {
 			r.refused++
 		default:
 			r.different++
-			if r.different <= 3 || *differSurvey { // later ones may be consequences
+			if r.different <= 3 || *differSurvey { // Later differences may follow from the first ones.
 				r.t.Errorf("entry %d: %s", index, difference(x.words, got, x.reply))
 			}
 		}
 		r.left = r.left[1:]
 		r.matched = false
 	}
-	// An entry that removes expired keys may come between a read and the question for the index.
+	// The reference node may have applied an entry that expires keys between a read and the INFO that recorded its
+	// index. The read therefore also counts as equal if it matches before that entry.
 	if len(r.left) > 0 && !r.matched && r.out.Len() == 0 {
 		r.matched = r.view(r.left[0].words) == r.left[0].reply
 	}
@@ -248,7 +253,7 @@ func (r *logReplay) view(words []string) string {
 func (r *logReplay) take() string {
 	var b strings.Builder
 	for r.out.Len() > 0 {
-		n, _ := b.Write(r.out.Pending()) // it never fails
+		n, _ := b.Write(r.out.Pending()) // A strings.Builder never returns an error.
 		r.out.Sent(n)
 	}
 	return b.String()

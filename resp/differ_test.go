@@ -21,23 +21,22 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// Random commands of several clients go to Foxtail's sessions and to a
-// redis-server, and everything that any client receives is compared. A
-// difference is shrunk to a short list of commands:
+// The differential tests send random commands of several clients to Foxtail and to a redis-server, and compare
+// everything that each client receives. A difference is shrunk to a short list of commands. To run more commands:
 //
 //	go test ./resp -run Differ -differ-commands 2000000 -differ-seed 7 -timeout 0
 //
-// -differ-server names another server than that on PATH: Redis from 7.0 on, or Valkey. It gets the commands and options
-// that both have. What may differ, and why, is in the comparison of replies below, and in notCompared, unfit,
-// disagreesOn and calmErrno.
+// -differ-server selects a server other than the one on PATH: Redis 7.0 or later, or Valkey. The tests use only the
+// commands and options that both servers have. The permitted differences and their reasons are in the comparison of
+// replies below, and in notCompared, unfit, disagreesOn and calmErrno.
 var (
 	differCommands = flag.Int("differ-commands", 2500, "random commands that are compared with the other server")
 	differSurvey   = flag.Bool("differ-survey", false, "list all differences, and shrink none")
 	differSeed     = flag.Uint64("differ-seed", 1, "their seed")
 )
 
-// TestDiffer runs sessions, each from a seed of its own and an empty state, on
-// as many pairs of servers as there are processors.
+// TestDiffer runs sessions of random commands, each with its own seed and an empty database. It uses one pair of
+// servers for each CPU.
 //
 //ci:redis8
 func TestDiffer(t *testing.T) {
@@ -45,7 +44,7 @@ func TestDiffer(t *testing.T) {
 	left := *differCommands
 	seed := *differSeed
 	faults := 0
-	deal := func() (int, uint64) { // the next session
+	deal := func() (int, uint64) { // deal returns the length and the seed of the next session.
 		mu.Lock()
 		defer mu.Unlock()
 		length := 600
@@ -53,7 +52,7 @@ func TestDiffer(t *testing.T) {
 			length = 4000
 		}
 		length = min(length, left)
-		if faults == 10 && !*differSurvey { // enough to look at
+		if faults == 10 && !*differSurvey { // Stop after ten failed sessions.
 			length = 0
 		}
 		left -= length
@@ -76,7 +75,7 @@ func TestDiffer(t *testing.T) {
 	}
 }
 
-// differSession runs commands that go to one state; if they differ, it says how.
+// differSession runs one session of random commands on both servers. If the servers differ, it reports how.
 func differSession(t *testing.T, redis *oracle, length int, seed uint64) bool {
 	d := newDiffer(t, redis)
 	r := rand.New(rand.NewPCG(seed, 1))
@@ -114,7 +113,7 @@ func differSession(t *testing.T, redis *oracle, length int, seed uint64) bool {
 	return false
 }
 
-// String is the command as redis-cli takes it.
+// String formats the step for a failure message, with the command quoted as for redis-cli.
 func (s move) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d>", s.client)
@@ -129,30 +128,30 @@ func (s move) String() string {
 	return b.String()
 }
 
-// differ is a conversation of several clients with both servers.
+// differ sends the same commands from several clients to Foxtail and to redis-server, and compares the replies.
 type differ struct {
 	t       *testing.T
 	ours    *harness
 	clients [differClients]*testConn
-	look    *testConn // sees how things are
+	look    *testConn // an extra connection that inspects Foxtail's keys
 
 	redis  *oracle
 	theirs [differClients]*rawConn
 
-	burst  []move                  // of one client, not yet sent to redis-server
-	toSend [2][]byte               // as the two receive it
-	heard  [differClients][]answer // what Foxtail's clients have received since
+	burst  []move                  // one client's pipeline, not yet sent to redis-server
+	toSend [2][]byte               // the encoded pipeline for Foxtail and for redis-server
+	heard  [differClients][]answer // what Foxtail's clients received since the last comparison
 
-	queued  [differClients][][]string // of the open transaction
-	waiting [differClients][]string   // the command that waits for its answer
+	queued  [differClients][][]string // the commands of each client's open transaction
+	waiting [differClients][]string   // the command in which each client is blocked
 	ids     [2][differClients]string
 	lookDB  int
 }
 
 // answer is what one client received while a command ran.
 type answer struct {
-	words  []string   // its own command; nil: it had none
-	queued [][]string // its open transaction
+	words  []string   // the client's own command, or nil if it sent none
+	queued [][]string // the commands of the client's open transaction
 	got    string
 }
 
@@ -168,7 +167,7 @@ func newDiffer(t *testing.T, redis *oracle) *differ {
 		}
 	}
 	d.look = d.ours.dial()
-	d.look.do("FLUSHALL") // the first write raises the level
+	d.look.do("FLUSHALL") // The first write raises the cluster feature level.
 	for i, proto := range differProtos {
 		d.clients[i] = d.ours.dial()
 		d.theirs[i] = dialRaw(t, redis.conn.RemoteAddr().String())
@@ -188,7 +187,7 @@ func (d *differ) close() {
 	d.fence()
 }
 
-// tick moves Foxtail's clock to the present, by which redis-server goes.
+// tick sets Foxtail's simulated clock to the real time, which redis-server uses.
 func (d *differ) tick() {
 	now := time.Now().UnixMilli()
 	d.ours.now = Instant{Mono: d.ours.now.Mono + time.Millisecond, UnixMs: now}
@@ -203,15 +202,15 @@ func (d *differ) typeOf(db int, key string) string {
 	return strings.Trim(d.look.do("TYPE", key), "+\r\n")
 }
 
-// do takes a step, and tells how the two differ, "" if they don't. Foxtail
-// answers it at once, unless it is a blind one; redis-server receives a burst.
+// do runs one step, and returns a description of any difference between the servers, or "". Foxtail runs the step
+// immediately unless the step is blind. redis-server receives the steps of a pipeline together.
 func (d *differ) do(s move) string {
 	if len(d.burst) > 0 && (d.burst[0].client != s.client || d.burst[0].blind != s.blind) {
 		if fault := d.flush(); fault != "" {
 			return fault
 		}
 	}
-	if d.waiting[s.client] != nil { // a shrunk list may not have served it
+	if d.waiting[s.client] != nil { // After shrinking, the step that unblocks this client may be missing.
 		return ""
 	}
 	ours, theirs := s.words, s.words
@@ -232,17 +231,19 @@ func (d *differ) do(s move) string {
 	if fault != "" || !s.pause {
 		return fault
 	}
-	// The deadline is found by a command: Redis' own cycle may or may not have been there.
+	// Let the key expire, and access it with a command, because Redis' background expiry may or may not have removed it
+	// yet.
 	time.Sleep(3 * time.Millisecond)
 	d.tick()
 	d.ours.rep.index++
-	if err := d.ours.rep.eng.Apply(d.ours.rep.entry(nil), nobody{}); err != nil { // as a node does at a deadline
+	// A real node also applies an empty entry when a key expires.
+	if err := d.ours.rep.eng.Apply(d.ours.rep.entry(nil), nobody{}); err != nil {
 		return err.Error()
 	}
 	return d.do(move{client: s.client, words: []string{"EXISTS", s.words[1]}})
 }
 
-// ask has Foxtail answer what it was not yet sent.
+// ask sends the pending commands to Foxtail, and records what each client receives.
 func (d *differ) ask() {
 	own := d.burst[0].client
 	d.tick()
@@ -252,7 +253,7 @@ func (d *differ) ask() {
 	for i := range d.clients {
 		got := d.clients[i].got()
 		steps := d.burst[len(d.burst)-1:]
-		if i == own && d.burst[0].blind { // one answer for each
+		if i == own && d.burst[0].blind { // Split the output into one reply for each step.
 			steps = d.burst
 		}
 		for n, s := range steps {
@@ -272,7 +273,8 @@ func (d *differ) ask() {
 	}
 }
 
-// follow notes what became of a client.
+// follow updates the recorded state of client i after it has received got: whether it is blocked, and its open
+// transaction.
 func (d *differ) follow(i int, words []string, got string) {
 	d.waiting[i] = nil
 	switch {
@@ -288,7 +290,7 @@ func (d *differ) follow(i int, words []string, got string) {
 	}
 }
 
-// flush has redis-server answer the burst, and compares.
+// flush sends the pending pipeline to redis-server, and returns a description of any difference from Foxtail's replies.
 func (d *differ) flush() (fault string) {
 	if len(d.burst) == 0 {
 		return ""
@@ -314,8 +316,8 @@ func (d *differ) flush() (fault string) {
 	return fault
 }
 
-// compare tells how what a client of redis-server received differs from what
-// Foxtail's received.
+// compare returns a description of how the output of Foxtail's client i differs from want, which is the output of the
+// same client of redis-server.
 func (d *differ) compare(i int, want string) string {
 	for _, a := range d.heard[i] {
 		if strings.HasPrefix(want, a.got) {
@@ -344,7 +346,8 @@ func (d *differ) compare(i int, want string) string {
 	return ""
 }
 
-// narrowed is difference, and of a transaction that of the first command whose replies differ.
+// narrowed describes the difference between two replies. For EXEC, it describes only the first queued command whose
+// replies differ.
 func (d *differ) narrowed(a answer, want string) string {
 	g, _ := parseReply(a.got)
 	w, _ := parseReply(want)
@@ -358,7 +361,7 @@ func (d *differ) narrowed(a answer, want string) string {
 	return difference(a.words, a.got, want)
 }
 
-// difference shows two texts from shortly before they part.
+// difference formats two replies for a failure message, starting shortly before the first byte that differs.
 func difference(words []string, got, want string) string {
 	same := 0
 	for same < min(len(got), len(want)) && got[same] == want[same] {
@@ -368,12 +371,12 @@ func difference(words []string, got, want string) string {
 	return fmt.Sprintf("%.300q (from byte %d of %d and %d)\ngot  %.400q\nwant %.400q", words, from, len(got), len(want), got[from:], want[from:])
 }
 
-// end compares what there is after the last step.
+// end compares the final state of the two servers, after the last step.
 func (d *differ) end(r *rand.Rand) string {
 	if fault := d.flush(); fault != "" {
 		return fault
 	}
-	for i := range d.waiting { // nobody changes anything any more
+	for i := range d.waiting { // Unblock all clients first, so that the data no longer changes.
 		if d.waiting[i] != nil {
 			if fault := d.all([]string{"RESET"}, []string{"CLIENT", "UNBLOCK", fmt.Sprintf("id-of-%d", i)}); fault != "" {
 				return fault
@@ -388,7 +391,7 @@ func (d *differ) end(r *rand.Rand) string {
 	return sameWhenRestored(r, d.ours.rep)
 }
 
-// all runs commands of the first client.
+// all runs commands as one pipeline of client 0, and returns the first difference.
 func (d *differ) all(commands ...[]string) string {
 	for i, words := range commands {
 		if fault := d.do(move{words: words, more: i+1 < len(commands)}); fault != "" {
@@ -398,8 +401,8 @@ func (d *differ) all(commands ...[]string) string {
 	return ""
 }
 
-// state compares what the keys of a database hold, and takes each key to the
-// other server: what it makes of it is the same.
+// state compares all keys of a database. It also copies each key to the other server with DUMP and RESTORE, and
+// compares the copies.
 func (d *differ) state(db int) string {
 	if fault := d.all([]string{"RESET"}, []string{"SELECT", strconv.Itoa(db)}, []string{"KEYS", "*"}); fault != "" {
 		return fault
@@ -422,14 +425,15 @@ func (d *differ) state(db int) string {
 		if want := d.redis.do("RESTORE", to, "0", ours.text, "REPLACE"); want != "+OK\r\n" {
 			return fmt.Sprintf("redis-server restores the DUMP %.200q: %q", ours.text, want)
 		}
-		if !strings.HasPrefix(key.text, "p") { // the other's PFCOUNT reads a register that Redis may have cached
+		// Skip HyperLogLogs, because PFCOUNT of the copy may use a count that Redis has cached.
+		if !strings.HasPrefix(key.text, "p") {
 			there = append(there, lookAt(kind, to)...)
 		}
 	}
 	return d.all(append(here, there...)...)
 }
 
-// lookAt are the commands that show all of a key.
+// lookAt returns the commands that read the complete value and the expiry time of a key.
 func lookAt(kind, key string) [][]string {
 	ttl := []string{"PEXPIRETIME", key}
 	switch kind {
@@ -452,8 +456,8 @@ func lookAt(kind, key string) [][]string {
 	return nil
 }
 
-// replay runs steps on fresh servers; it returns the first that differs, or
-// their number if only the end does, and how; -1: nothing differs.
+// replay runs steps on empty servers, and returns the index of the first step that differs, with a description. The
+// index is len(steps) if only the final state differs, and -1 if nothing differs.
 func replay(t *testing.T, redis *oracle, steps []move) (int, string) {
 	d := newDiffer(t, redis)
 	defer d.close()
@@ -468,7 +472,7 @@ func replay(t *testing.T, redis *oracle, steps []move) (int, string) {
 	return -1, ""
 }
 
-// shrink drops steps, in ever smaller pieces, as long as the rest differs.
+// shrink minimizes a failing list of steps. It removes ever smaller ranges of steps, as long as the rest still fails.
 func shrink(steps []move, fault string, fails func([]move) (int, string)) ([]move, string) {
 	deadline := time.Now().Add(30 * time.Second)
 	for size := len(steps) / 2; size > 0 && time.Now().Before(deadline); {
@@ -490,15 +494,15 @@ func shrink(steps []move, fault string, fails func([]move) (int, string)) ([]mov
 	return steps, fault
 }
 
-// subject is the command that a fault is about.
+// subject returns the name of the command in the description of a difference.
 func subject(fault string) string {
 	_, name, _ := strings.Cut(fault, `["`)
 	name, _, _ = strings.Cut(name, `"`)
 	return strings.ToLower(name)
 }
 
-// sameWhenRestored feeds the log to a replica that is restored from its own
-// snapshot at random entries; in the end the two have the same snapshot.
+// sameWhenRestored applies the log to a second engine, which is restored from its own snapshot at random entries. It
+// returns a description of the difference if the final snapshots of the two engines are not equal.
 func sameWhenRestored(r *rand.Rand, rep *stubReplica) string {
 	replica := newMixingEngine()
 	every := 1 + len(rep.log)/4
@@ -530,7 +534,7 @@ func snapshotOf(e *engine.Engine) []byte {
 	return b.Bytes()
 }
 
-// nobody hears what a replica answers.
+// nobody discards the replies of an engine.
 type nobody struct{}
 
 func (nobody) Reply(int) engine.Reply      { return engine.Discard }
@@ -538,8 +542,8 @@ func (nobody) Done()                       {}
 func (nobody) Blocked(int, uint64)         {}
 func (nobody) Unblock(uint64) engine.Reply { return engine.Discard }
 
-// newMixingEngine is newEngine with a seed as nodes have it. With one of small numbers, the hashes of short keys are
-// neighbours, and WATCH takes the deletion of one for that of another.
+// newMixingEngine returns an engine with a random-looking hash seed, as real nodes have. With the small seed of
+// newEngine, short keys have similar hashes, and WATCH mistakes the deletion of one key for the deletion of another.
 func newMixingEngine() *engine.Engine {
 	r := rand.New(rand.NewPCG(1, 1))
 	return engine.New(engine.Options{HashSeed: [4]uint64{r.Uint64(), r.Uint64(), r.Uint64(), r.Uint64()}})
@@ -565,7 +569,7 @@ func dialRaw(t *testing.T, addr string) *rawConn {
 	return &rawConn{Conn: conn, raw: raw}
 }
 
-// encode appends a command.
+// encode appends the RESP encoding of a command to b.
 func encode(b []byte, words []string) []byte {
 	head := func(kind byte, n int) {
 		b = append(strconv.AppendInt(append(b, kind), int64(n), 10), "\r\n"...)
@@ -584,7 +588,7 @@ func (c *rawConn) send(t *testing.T, b []byte) {
 	}
 }
 
-// arrived takes in what has arrived.
+// arrived appends the bytes that are available on the socket to c.buf, without blocking.
 func (c *rawConn) arrived(t *testing.T) {
 	t.Helper()
 	var n int
@@ -608,19 +612,20 @@ func (c *rawConn) arrived(t *testing.T) {
 	}
 }
 
-// fence returns when redis-server has worked off all that was sent to it before
-// and has written every answer, up to 64 KB: what comes with the second PING was
-// ready before the first was read.
+// fence waits until redis-server has run all commands sent so far, and has written up to 64 KB of replies to each
+// client. It sends two PINGs, because Redis reads the second only after it has finished the event loop iteration of the
+// first.
 func (d *differ) fence() {
-	if err := d.redis.conn.SetDeadline(time.Now().Add(10 * time.Minute)); err != nil { // the machine may stop us for others
+	// The deadline is long, because a busy machine may pause this process.
+	if err := d.redis.conn.SetDeadline(time.Now().Add(10 * time.Minute)); err != nil {
 		d.t.Fatal(err)
 	}
 	d.redis.do("PING")
 	d.redis.do("PING")
 }
 
-// received is what a client of redis-server has received; as many replies as
-// were expected are waited for, with patience for long ones.
+// received returns the output of client i of redis-server. It waits until the expected number of complete replies has
+// arrived.
 func (d *differ) received(i, expected int) string {
 	c := d.theirs[i]
 	for range 1000 {
@@ -635,7 +640,7 @@ func (d *differ) received(i, expected int) string {
 	return got
 }
 
-// replies counts replies, and tells whether the last is not cut off.
+// replies counts the replies in b, and reports whether the last one is complete.
 func replies(b []byte) (n int, whole bool) {
 	for len(b) > 0 {
 		k := replyLen(b)
@@ -653,20 +658,20 @@ func countReplies(s string) int {
 	return n
 }
 
-// What may differ between the replies of Foxtail and the other server. All
-// else is compared byte for byte.
+// These rules say how a reply may differ between Foxtail and the other server. Replies without a rule are compared byte
+// for byte.
 const (
-	sorted  = iota + 1 // elements in the order of a hash table
-	pairs              // the same, in groups of two
-	scanned            // the same, behind a cursor
+	sorted  = iota + 1 // The elements may be in any order.
+	pairs              // The pairs of elements may be in any order.
+	scanned            // The elements after the cursor may be in any order.
 	scannedPairs
-	shape  // elements chosen by chance: only how many, and of what kind
-	near   // a time that passes, or an absolute one made of it
-	number // doubles: 7.2 shows the shortest digits that read back as the number
-	idle   // XPENDING and XREADGROUP CLAIM: how long an entry has been idle
-	rough  // a distance: its last bits are those of a sine in one library or another
-	deep   // as sorted, at every level
-	places // as sorted, with distances and coordinates
+	shape  // The elements are random, so only their number and types are compared.
+	near   // The value is a TTL or an expiry time, which depends on the clock.
+	number // Doubles are compared by value, because Redis 7.0 and 7.2 print them differently.
+	idle   // The idle times in XPENDING and XREADGROUP CLAIM are ignored.
+	rough  // The last digits of a distance may differ, because they depend on the math library.
+	deep   // The elements may be in any order, at every level of nesting.
+	places // Geo results may be in any order, and their distances and coordinates are rounded.
 )
 
 var rules = map[string]int{
@@ -684,18 +689,18 @@ var rules = map[string]int{
 	"zunion": number, "zinter": number, "zdiff": number, "geodist": number, "geopos": number,
 }
 
-// negativeNaN: the sign of what is not a number is the processor's in C; here it
-// is always "-nan". (MessagePack has the length in front.)
+// negativeNaN removes the sign of a NaN. In Redis the sign depends on the CPU, while Foxtail always prints "-nan". The
+// first pair handles MessagePack, where the length precedes the string.
 var negativeNaN = strings.NewReplacer("\xa4-nan", "\xa3nan", "-nan", "nan")
 
-// address is where Lua keeps a value; ours counts.
+// address matches the memory address that Lua prints for a table or function. Foxtail prints a counter instead.
 var address = regexp.MustCompile(`(table|function): 0x[0-9a-f]{12}`)
 
-// reworded are errors that another server words differently, and what Foxtail says instead.
+// reworded pairs the error messages that another server words differently with Foxtail's messages.
 var reworded = []struct{ theirs, ours *regexp.Regexp }{
 	rewording("ERR Unbalanced (XREAD|'xread') list", "ERR Unbalanced 'xread(group)?' list"),
 	rewording("ERR timeout is negative", "ERR timeout is out of range"),
-	// Valkey:
+	// The remaining messages are Valkey's.
 	rewording("NOSCRIPT No matching script.$", "NOSCRIPT No matching script. Please"),
 	rewording("(?s)ERR member .* does not exist", "ERR could not decode requested zset member"),
 	rewording("ERR Command arguments must be", "ERR Lua redis lib command arguments must be"),
@@ -707,10 +712,10 @@ func rewording(theirs, ours string) (r struct{ theirs, ours *regexp.Regexp }) {
 	return r
 }
 
-// scriptName is what an error says of its script. Valkey leaves it out.
+// scriptName matches the name of the script in an error message. Valkey omits the name.
 var scriptName = regexp.MustCompile(`script: \w+, on @`)
 
-// reply is a parsed reply.
+// reply is a parsed RESP value.
 type reply struct {
 	kind byte
 	text string
@@ -746,7 +751,7 @@ func parseReply(s string) (reply, string) {
 	return v, rest
 }
 
-// canonical renders a reply with what may differ taken out.
+// canonical formats a reply for comparison, without the parts that the rule allows to differ.
 func (v reply) canonical(rule int) string {
 	if v.sub == nil {
 		switch {
@@ -800,7 +805,7 @@ func (v reply) canonical(rule int) string {
 	return string(v.kind) + "[" + strings.Join(parts, " ") + "]"
 }
 
-// commandName is how rules name a command.
+// commandName returns the key of a command in the map rules.
 func commandName(words []string) string {
 	name := strings.ToLower(words[0])
 	if len(words) > 1 && (name == "object" || name == "pubsub" || name == "function") {
@@ -809,8 +814,8 @@ func commandName(words []string) string {
 	return name
 }
 
-// sameReply compares the answers to a command; queued are the commands of the
-// transaction that it ends.
+// sameReply reports whether two replies to a command are equivalent. For EXEC, queued has the commands of the
+// transaction.
 func (p *product) sameReply(words []string, queued [][]string, got, want string) bool {
 	if got == want {
 		return true
@@ -819,7 +824,8 @@ func (p *product) sameReply(words []string, queued [][]string, got, want string)
 	if got == want {
 		return true
 	}
-	if strings.HasSuffix(strings.ToLower(words[0]), "unsubscribe") { // of all, in the order of a hash table
+	// Without arguments, Redis unsubscribes from the channels in hash table order.
+	if strings.HasSuffix(strings.ToLower(words[0]), "unsubscribe") {
 		return slices.Equal(unsubscribed(got), unsubscribed(want))
 	}
 	g, gotRest := parseReply(got)
@@ -841,8 +847,8 @@ func (p *product) sameReply(words []string, queued [][]string, got, want string)
 	return p.same(words, g, w)
 }
 
-// unsubscribed are the channels that a client left, in order, then how many
-// remained each time.
+// unsubscribed parses UNSUBSCRIBE replies. It returns the sorted channels, followed by the remaining subscription count
+// of each reply.
 func unsubscribed(s string) (channels []string) {
 	var counts []string
 	for s != "" {
@@ -856,8 +862,8 @@ func unsubscribed(s string) (channels []string) {
 	return append(channels, counts...)
 }
 
-// pushesIn are what a client received beside or instead of one answer, in an order
-// that does not depend on that of the patterns that a channel matches.
+// pushesIn returns the replies and push messages in s, sorted, because the order of messages is undefined if several
+// patterns match a channel.
 func pushesIn(s string) (all []string) {
 	for s != "" {
 		var v reply
@@ -873,7 +879,8 @@ func (p *product) same(words []string, g, w reply) bool {
 		return true
 	}
 	if strings.EqualFold(words[0], "xinfo") {
-		if len(w.sub) == len(g.sub)+12 && w.sub[14].text == "idmp-duration" { // here only if there are producers
+		// Foxtail lists the IDMP fields only if the stream has producers.
+		if len(w.sub) == len(g.sub)+12 && w.sub[14].text == "idmp-duration" {
 			w.sub = slices.Delete(w.sub, 14, 26)
 		}
 		for _, v := range []reply{g, w} {
@@ -894,11 +901,11 @@ func (p *product) same(words []string, g, w reply) bool {
 	return g.reword(w).canonical(rule) == w.canonical(rule)
 }
 
-// errorsDiffer reports whether only the fact of an error is compared. For commands from 7.4 on, servers and their
-// versions disagree on the words, and on which of two errors comes first.
+// errorsDiffer reports whether the text of a command's errors is ignored. For commands added in Redis 7.4 or later,
+// servers and versions disagree on the wording, and on which of two errors comes first.
 func errorsDiffer(c *engine.Command) bool { return c != nil && c.Doc().Since >= "7.4" }
 
-// withoutFields replaces the values of some fields at all levels of a reply.
+// withoutFields sets the values of the named fields to null, at all levels of a reply.
 func (v reply) withoutFields(names ...string) {
 	for i := range v.sub {
 		if i%2 == 1 && slices.Contains(names, v.sub[i-1].text) {
@@ -908,7 +915,8 @@ func (v reply) withoutFields(names ...string) {
 	}
 }
 
-// reword is the reply with the words of the other server where they may differ.
+// reword returns v with each error replaced by the other server's error in w, if the two are known to differ only in
+// wording.
 func (v reply) reword(w reply) reply {
 	for _, r := range reworded {
 		if w.kind == '-' && v.kind == '-' && r.theirs.MatchString(w.text) && r.ours.MatchString(v.text) {

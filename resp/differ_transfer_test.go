@@ -19,8 +19,8 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(nodes.Main(m)) }
 
-// Random databases go from a redis-server to Foxtail and on to another redis-server, as files and as replication
-// streams, and are the same there. A soak run takes a thousand, from -differ-seed on.
+// Random databases are copied from a redis-server through Foxtail to another redis-server, both as RDB files and by
+// replication, and must arrive unchanged. A soak run uses 1,000 databases, starting at -differ-seed.
 func TestRandomDatabasesRoundTripThroughRedis(t *testing.T) {
 	tier.Medium(t)
 	count := tier.Size(3, 20, 1000)
@@ -60,7 +60,7 @@ func TestRandomDatabasesRoundTripThroughRedis(t *testing.T) {
 	}
 }
 
-// dataServer is a server that data is moved from or to.
+// dataServer is a connection to a server that is the source or the destination of a transfer.
 type dataServer struct {
 	t *testing.T
 	*nodes.Conn
@@ -90,7 +90,7 @@ func (s *dataServer) ask(args ...string) client.Value {
 	return v
 }
 
-// waitFor asks until the reply has a text.
+// waitFor repeats a command until its reply contains the text.
 func (s *dataServer) waitFor(what, command, arg, text string) {
 	s.t.Helper()
 	nodes.Within(s.t, nodes.WaitMax, what, func() error {
@@ -109,7 +109,7 @@ func (s *dataServer) follow(source *nodes.Conn) {
 	s.waitFor("the copy", "INFO", "replication", "master_link_status:up")
 }
 
-// fill makes a database by random commands of one client.
+// fill replaces the server's data with the result of random commands.
 func (s *dataServer) fill(seed uint64) {
 	s.t.Helper()
 	db := 0
@@ -132,7 +132,7 @@ func (s *dataServer) fill(seed uint64) {
 		if cmd != nil && cmd.Flags&engine.Blocking != 0 || strings.Contains(name, "subscribe") || name == "client" {
 			continue
 		}
-		// It makes a string longer, and Redis does not tell its replicas.
+		// A BITFIELD that fails can still extend the string, and Redis does not replicate that change.
 		text := strings.ToLower(strings.Join(m.words, " "))
 		if strings.Contains(text, "bitfield") && strings.Contains(text, "fail") {
 			continue
@@ -150,16 +150,17 @@ func (s *dataServer) fill(seed uint64) {
 		case name == "exec" || name == "discard":
 			multi = false
 		case name == "select" && !multi:
-			db, _ = strconv.Atoi(m.words[1]) // it was accepted
+			db, _ = strconv.Atoi(m.words[1]) // SELECT succeeded, so the argument is a number.
 		}
 	}
-	if _, err := s.Do("DISCARD"); err != nil { // there may be no transaction
+	if _, err := s.Do("DISCARD"); err != nil { // An error reply is fine, because there may be no open transaction.
 		s.t.Fatal(err)
 	}
 	s.ask("SELECT", "0")
 }
 
-// load takes the other's RDB file through Foxtail.
+// load copies the data of the server from to s through RDB files: a Foxtail node loads the source's file, and exports
+// another one for s.
 func (s *dataServer) load(from *dataServer) {
 	s.t.Helper()
 	from.ask("SAVE")
@@ -176,19 +177,21 @@ func (s *dataServer) load(from *dataServer) {
 	s.ask("DEBUG", "RELOAD", "NOSAVE")
 }
 
-// contents returns a line for each key: the digest of its value and its deadline.
+// contents returns one line for each key, with the digest of its value and its expiry time.
 func (s *dataServer) contents() (lines []string) {
 	s.t.Helper()
 	for db := range differDBs {
 		s.ask("SELECT", strconv.Itoa(db))
 		for _, k := range s.ask("KEYS", "*").Elems {
 			digest := ""
-			if v, err := s.Do("PFCOUNT", k.Str); err == nil && !v.IsError() { // its head may have the count
+			// A HyperLogLog is compared by its count, because its header may or may not cache that count.
+			if v, err := s.Do("PFCOUNT", k.Str); err == nil && !v.IsError() {
 				digest = fmt.Sprint(v.Int)
 			} else {
 				digest = s.ask("DEBUG", "DIGEST-VALUE", k.Str).Elems[0].Str
 			}
-			if ms := s.ask("PTTL", k.Str).Int; ms == -1 || ms > 60_000 { // it may go in the middle of this
+			// Skip keys that may expire during the comparison.
+			if ms := s.ask("PTTL", k.Str).Int; ms == -1 || ms > 60_000 {
 				lines = append(lines,
 					fmt.Sprintf("%d %q %s until %d", db, k.Str, digest, s.ask("PEXPIRETIME", k.Str).Int))
 			}

@@ -9,7 +9,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// A series gets the replies that its requests would get one by one, and is counted alike, whatever the session is.
+// The server has a fast path for a series of pipelined requests with the same command. In every state of the session,
+// the series must produce the same replies and statistics as the requests sent one by one.
 func TestCommandSeriesMatchesIndividualRequests(t *testing.T) {
 	tier.Medium(t)
 	var requests [][]string
@@ -48,7 +49,8 @@ func firstDifference(a, b string) int {
 	return -1
 }
 
-// runRequests sends so many requests at once. It returns the replies, what a subscriber gets, and what is counted.
+// runRequests sends the requests in pipelines of the given depth. It returns the replies, the messages that a
+// subscriber received, and the command statistics.
 func runRequests(t *testing.T, session string, requests [][]string, depth int) [3]string {
 	h, beside := newBackgroundHarness(t)
 	c, other, listener := h.dial(), h.dial(), h.dial()
@@ -79,14 +81,14 @@ func runRequests(t *testing.T, session string, requests [][]string, depth int) [
 	h.rep.atOnce = true
 	counts := regexp.MustCompile(`(cmdstat_\S+?|rejected_|failed_)calls=\d+|errorstat\S+|(total_commands|keyspace_)\S+`)
 	counted := counts.FindAllString(other.do("INFO", "everything"), -1)
-	if !c.replyOff { // replies that nobody gets are not always counted
+	if !c.replyOff { // With CLIENT REPLY OFF, the suppressed replies are not always counted.
 		counted = append(counted, fmt.Sprint(h.srv.meter.waits.Total))
 	}
 	return [3]string{c.got(), listener.got(), fmt.Sprint(counted)}
 }
 
-// Requests inside ONCE form a series only as far as session and command are the same. Transactions share memory only
-// after their replies.
+// Pipelined ONCE requests take the fast path for a series only while their session and command stay the same. Pipelined
+// transactions reuse each other's memory only after their replies. Both must give the same results as single requests.
 func TestPipelineOfOnceAndTransactions(t *testing.T) {
 	h, _ := newBackgroundHarness(t)
 	id := h.dial().newSession()

@@ -8,9 +8,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// TestKeyspaceEventsLikeRedis compares the events, their classes and their order. Left out
-// is the keymiss of a key that a write would have read, such as a source of
-// SUNIONSTORE: only reads tell of it here.
+// The keyspace events, their classes and their order are compared with Redis. The transcript omits the keymiss event
+// for a key that a write reads, such as a source of SUNIONSTORE, because Foxtail emits keymiss only for read commands.
 func TestKeyspaceEventsLikeRedis(t *testing.T) {
 	redis := startOracle(t)
 	if got := redis.do("CONFIG", "SET", "notify-keyspace-events", "KEAmn"); got != "+OK\r\n" {
@@ -148,7 +147,7 @@ func TestKeyspaceEventsAreFilteredByClass(t *testing.T) {
 	}
 }
 
-// Nobody who listens does not cost anything: the engine has no listener.
+// While keyspace notifications are off, writes must not queue any event, even if a client subscribes to other channels.
 func TestNoListenerWithoutEvents(t *testing.T) {
 	h := newHarness(t)
 	c := h.dial()
@@ -162,7 +161,8 @@ func TestNoListenerWithoutEvents(t *testing.T) {
 	}
 }
 
-// A node that is behind applies a change of the setting and the writes around it in one turn.
+// A lagging node applies several changes of notify-keyspace-events, and the writes between them, in one turn. Each
+// write must follow the setting at its own position in the log.
 func TestEventsBeginAndEndWithTheirSetting(t *testing.T) {
 	h := newHarness(t)
 	c := h.dial()
@@ -231,7 +231,7 @@ func TestEventsOfOverwrittenKeys(t *testing.T) {
 	}
 }
 
-// An older node would not know the classes, and would keep its previous ones.
+// A node below feature level 5 does not know the event class "o", and would keep its previous setting.
 func TestClassesOfOverwrittenKeysNeedLevel5(t *testing.T) {
 	h := newHarness(t)
 	h.rep.status.Level = 4
@@ -241,7 +241,8 @@ func TestClassesOfOverwrittenKeysNeedLevel5(t *testing.T) {
 }
 
 const (
-	// eventSources are the keys that eventCommands read, and eventTargets what they find at the key k.
+	// eventSources creates the keys that eventCommands read. eventTargets lists the initial states of the key k, on
+	// which eventCommands work.
 	eventSources = "FLUSHALL, SET s 5, RPUSH l 1 2, SADD t a b, ZADD z 1 a 2 b, GEOADD g 1 1 a, PFADD p q, SADD t1 a"
 	eventTargets = `PING; SET k 1; SET k 1 EX 999; RPUSH k a; RPUSH k a b; SADD k a; SADD k a b; HSET k a 1; PFADD k a;
 		HSETEX k EX 999 FIELDS 2 a 1 b 2; ZADD k 1 a; ZADD k 1 a 2 b`

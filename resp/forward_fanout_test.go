@@ -7,9 +7,9 @@ import (
 	"testing"
 )
 
-// RANGE shows a user those keys only that it may read, wherever it runs.
+// RANGE returns only the keys that the user may read, also in scripts, transactions and background reads.
 func TestRangeFollowsACL(t *testing.T) {
-	h, background := newBackgroundHarness(t) // with the keys from key:00000 to key:04999
+	h, background := newBackgroundHarness(t) // The harness has the keys key:00000 to key:04999.
 	admin, c := h.dial(), h.dial()
 	admin.expect("+OK\r\n", "MSET", "a1", "1", "a2", "2", "b1", "3", "c1", "4", "c2", "5")
 	admin.expect("+OK\r\n", "ACL", "SETUSER", "u", "on", "nopass", "~a*", "%W~b*", "+@all", "(%R~c* +range)", "(~key* +get)")
@@ -25,7 +25,7 @@ func TestRangeFollowsACL(t *testing.T) {
 	c.expect("*1\r\n"+all, "EXEC")
 	admin.expect(unfiltered, "EVAL_RO", "return redis.call('RANGE', '-', '[d')", "0")
 
-	c.send("SET", "a1", "x") // the read comes in the same batch
+	c.send("SET", "a1", "x") // The following RANGE runs in the batch of this write.
 	c.send("RANGE", "-", "(b", "VALUES")
 	h.rest(c)
 	if got := c.got(); got != "+OK\r\n*4\r\n$2\r\na1\r\n$1\r\nx\r\n$2\r\na2\r\n$1\r\n2\r\n" {
@@ -44,7 +44,8 @@ func TestRangeFollowsACL(t *testing.T) {
 	}
 }
 
-// Once database 0 is cut, RANGE has the keys of all shards in their order, and no more than it was asked for.
+// When database 0 is partitioned, RANGE merges the keys of all shards in order, and applies its limit to the merged
+// result.
 func TestRangeMergesKeysAcrossShards(t *testing.T) {
 	s := newShardPair(t)
 	s.cut()
@@ -55,7 +56,7 @@ func TestRangeMergesKeysAcrossShards(t *testing.T) {
 		s.expect(c, "+OK\r\n", "SET "+keys[i]+" "+fmt.Sprint(i))
 	}
 	s.expect(c, ":1\r\n", "RPUSH key0500 x")
-	keys = slices.Insert(keys, 51, "key0500") // after key050
+	keys = slices.Insert(keys, 51, "key0500") // This key sorts directly after key050.
 	reply := func(keys []string, values bool) string {
 		out := ""
 		n := 0
@@ -92,6 +93,6 @@ func TestRangeMergesKeysAcrossShards(t *testing.T) {
 		s.expect(c, reply(want, test.val), "RANGE "+test.args)
 	}
 	s.expect(c, "*0\r\n", "RANGE [x +")
-	c.mode = Cluster // such a client gets no less, as it would not merge replies
+	c.mode = Cluster // A cluster-mode client also gets all keys, because it would not merge replies itself.
 	s.expect(c, reply(keys, false), "RANGE - +")
 }

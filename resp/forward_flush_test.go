@@ -11,7 +11,8 @@ var partOfA = engine.PartOf(engine.SlotOf([]byte("a")))
 
 const uncertainLine = "-" + string(errUncertain) + "\r\n"
 
-// eachFlush runs a test with both commands. Database 0 is partitioned, and has the key "b" on the first shard.
+// eachFlush runs a test once with FLUSHDB and once with FLUSHALL. Database 0 is partitioned, and has the key "b" on the
+// first shard.
 func eachFlush(t *testing.T, test func(s *shardPair, c *testConn, flush string)) {
 	for _, flush := range []string{"FLUSHDB", "FLUSHALL"} {
 		t.Run(flush, func(t *testing.T) {
@@ -22,14 +23,15 @@ func eachFlush(t *testing.T, test func(s *shardPair, c *testConn, flush string))
 	}
 }
 
-// insideOnce wraps a command in the first call of a new session.
+// insideOnce creates a ONCE session, and returns the command line wrapped as the first request of that session.
 func (s *shardPair) insideOnce(c *testConn, line string) string {
 	c.send("ONCE", "NEW")
 	s.rest(c)
 	return "ONCE " + strings.Fields(c.got())[1] + " 1 " + line
 }
 
-// handOver moves a slot range to another shard, where the range then has the given keys. The placement stays as it is.
+// handOver moves a slot range to another shard, and creates the given keys there. It does not update the placement, so
+// the nodes still route to the old shard.
 func (s *shardPair) handOver(part int, from, to *harness, keys ...string) {
 	s.apply(from, func(b *engine.BatchWriter) {
 		b.Leave(3, part)
@@ -43,7 +45,7 @@ func (s *shardPair) handOver(part int, from, to *harness, keys ...string) {
 	})
 }
 
-// drainSecond gives all slots to the first shard.
+// drainSecond moves all slots of the second shard to the first shard.
 func (s *shardPair) drainSecond() {
 	for part := engine.PartsFrom + engine.Parts/2; part < engine.Numbers; part++ {
 		s.handOver(part, s.far, s.here)
@@ -86,7 +88,8 @@ func TestFlushIsRepeatedIfAMoveEndsMeanwhile(t *testing.T) {
 	}
 }
 
-// The placement gives all data to the first shard.
+// The outdated placement assigns all slots to the first shard, although one slot range has moved to the second. The
+// flush must wait for the new placement, and then flush that range too.
 func TestFlushAwaitsANewPlacement(t *testing.T) {
 	for _, isOnce := range []bool{false, true} {
 		eachFlush(t, func(s *shardPair, c *testConn, flush string) {
@@ -97,7 +100,7 @@ func TestFlushAwaitsANewPlacement(t *testing.T) {
 			s.handOver(partOfB, s.here, s.far, "b")
 			s.expect(c, "", flush)
 
-			// The first shard is not flushed again.
+			// The retry must not flush the first shard again, so this key survives.
 			s.expect(s.here.dial(), "+OK\r\n", "SET c 1")
 			s.place(partOfB, 2)
 			s.expect(c, "+OK\r\n*1\r\n$1\r\nc\r\n", "KEYS *")
@@ -146,7 +149,8 @@ func TestFlushInsideOnceReportsMissedData(t *testing.T) {
 	})
 }
 
-// The stored reply of the first shard moves with slot 0, so the second shard's OK proves nothing.
+// ONCE stores the first shard's reply with slot 0, which then moves to the second shard. The second shard would repeat
+// that stored OK without flushing, so the outcome must be reported as unknown.
 func TestFlushInsideOnceDistrustsAMovedReply(t *testing.T) {
 	eachFlush(t, func(s *shardPair, c *testConn, flush string) {
 		s.flushAround(c, s.insideOnce(c, flush), func() { s.handOver(engine.PartOf(0), s.here, s.far) })

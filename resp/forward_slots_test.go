@@ -10,10 +10,11 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// In a shardPair with a partitioned database 0, the keys "b" and "c" are on the first shard, and "a" on the second.
+// partOfB is the slot range of the key "b". In a shardPair with a partitioned database 0, the keys "b" and "c" are on
+// the first shard, and "a" is on the second.
 var partOfB = engine.PartOf(engine.SlotOf([]byte("b")))
 
-// wholeReads has the reads of all slots, and their replies if only the key "b" exists.
+// wholeReads lists the commands that read all hash slots, with their replies if only the key "b" exists.
 var wholeReads = []struct{ line, want string }{
 	{"DBSIZE", ":1\r\n"},
 	{"KEYS *", "*1\r\n$1\r\nb\r\n"},
@@ -22,7 +23,7 @@ var wholeReads = []struct{ line, want string }{
 	{"RANDOMKEY", "$1\r\nb\r\n"},
 }
 
-// arrive makes the second shard the owner of partOfB, with one key. The placement stays as it is.
+// arrive makes the second shard take over partOfB, and creates the key there. It does not update the placement.
 func (s *shardPair) arrive(key string) {
 	s.t.Helper()
 	s.apply(s.far, func(b *engine.BatchWriter) {
@@ -51,7 +52,8 @@ func TestWholeReadWaitsForSlotsThatNoShardOwns(t *testing.T) {
 	}
 }
 
-// The test gives both shards the key. A read sees that state if the key moves between its visits to the shards.
+// Both shards hold the key "b". A read of all slots sees that state if the key moves after the read has visited the
+// first shard, and before it visits the second.
 func TestWholeReadCountsMovedSlotsOnce(t *testing.T) {
 	for _, read := range wholeReads {
 		s, c := newPairWithKey(t)
@@ -60,7 +62,8 @@ func TestWholeReadCountsMovedSlotsOnce(t *testing.T) {
 	}
 }
 
-// Both shards' replies are merged, and their sessions then carry refusals until the missing slots have an owner.
+// One slot range has no owner, so the read keeps asking for it and is refused. Those later messages must not corrupt
+// the replies that the read has already merged.
 func TestMergedReplySurvivesLaterMessages(t *testing.T) {
 	for _, owner := range []uint32{1, 2} {
 		s := newShardPair(t)
@@ -102,7 +105,7 @@ func TestWholeReadInsideOnceWaitsForSlotsToo(t *testing.T) {
 	s.expect(c, ":1\r\n")
 }
 
-// gather gives all slots to the first shard.
+// gather moves all slots of the second shard to the first shard.
 func (s *shardPair) gather() {
 	for part := engine.PartsFrom + engine.Parts/2; part < engine.Numbers; part++ {
 		s.apply(s.far, func(b *engine.BatchWriter) { b.Leave(2, part) })
@@ -111,7 +114,8 @@ func (s *shardPair) gather() {
 	}
 }
 
-// The placement names a single shard, which has given slots away meanwhile.
+// The placement assigns all slots to one shard, which has since given a slot range away. The first DBSIZE has to wait
+// for that range, and must still not count the SET that is pipelined behind it.
 func TestWholeReadSeesNoLaterWriteOfItsConnection(t *testing.T) {
 	s, c := newPairWithKey(t)
 	s.gather()
@@ -123,7 +127,8 @@ func TestWholeReadSeesNoLaterWriteOfItsConnection(t *testing.T) {
 	s.expect(c, ":1\r\n+OK\r\n:2\r\n")
 }
 
-// A node whose metadata lags does not know that database 0 is partitioned, so it starts the later requests at once.
+// A node with outdated cluster metadata does not know that database 0 is partitioned, so it starts the requests behind
+// a read of all slots without waiting for that read.
 func TestWholeReadAtNodeWithOutdatedPlacement(t *testing.T) {
 	for _, shard := range []uint32{1, 2} {
 		s, c := newPairWithKey(t)
@@ -139,7 +144,8 @@ func TestWholeReadAtNodeWithOutdatedPlacement(t *testing.T) {
 		s.here.rep.places = current
 		s.expect(c, ":2\r\n")
 
-		// The write belongs to the slots that the read lacks, or to the others.
+		// The pipelined write goes either to the slots that the read still has to visit, or to those that it has
+		// visited.
 		for _, key := range []string{"{a}new", "{b}new"} {
 			s.expect(c, ":0\r\n", "DEL {a}none")
 			s.here.rep.places = outdated
@@ -172,7 +178,8 @@ func TestClientsCannotSkipSlots(t *testing.T) {
 	}
 }
 
-// olderSocket makes a session behave like that of version 0.9.0, which sends no mark, and does not know the command.
+// olderSocket makes a forwarded session behave as if the remote node ran version 0.9.0, which does not know
+// skipSlotsCommand and does not send the "+slots" and "+flushed" markers.
 type olderSocket struct{ *memoryPipe }
 
 func (s olderSocket) Write(b []byte) (int, error) {
@@ -187,7 +194,7 @@ func (s olderSocket) Read(b []byte) (int, error) {
 	return s.memoryPipe.Read(b)
 }
 
-// makeOlder puts an olderSocket into the new sessions at a shard.
+// makeOlder makes all new sessions to the given shard use an olderSocket.
 func (s *shardPair) makeOlder(older uint32) {
 	open := s.here.rep.open
 	s.here.rep.open = func(shard uint32, greeting []byte, owner SocketOwner) ForwardSocket {
@@ -213,7 +220,8 @@ func TestWholeReadIsAnsweredByShardsOfMixedVersions(t *testing.T) {
 	}
 }
 
-// A long read takes its view only when it starts, and slots can leave until then.
+// A background read freezes its view of the data only when it starts. Slots can move to another shard while the read is
+// still waiting to start.
 func TestWaitingBackgroundReadNoticesMovedSlots(t *testing.T) {
 	for _, test := range []struct{ lines, want string }{
 		{"KEYS *zzz", "*1\r\n$6\r\n{b}zzz\r\n"},

@@ -10,8 +10,7 @@ import (
 	"github.com/laurocaetano/foxtail/resp/internal/flow"
 )
 
-// FuzzSession: whatever a client sends, in whatever pieces, the server goes on
-// and others are served.
+// Whatever bytes a client sends, and however they are split, the server must keep running and serve other clients.
 func FuzzSession(f *testing.F) {
 	for _, s := range []string{
 		"PING\r\n", "*1\r\n$4\r\nPING\r\n", "*2000000000\r\n", "*1\r\n$9223372036854775807\r\n", "*0\r\n*-1\r\n\r\n",
@@ -41,7 +40,7 @@ func FuzzSession(f *testing.F) {
 		other := newSocket()
 		o := h.srv.Accept(other, Standalone)
 		if o == nil {
-			return // the client lowered maxclients
+			return // The fuzzed input has lowered maxclients.
 		}
 		if h.srv.gate.Has(flow.WritesPaused) {
 			h.srv.pause.end()
@@ -54,7 +53,6 @@ func FuzzSession(f *testing.F) {
 	})
 }
 
-// TestConfigRewritePreservesComments: CONFIG REWRITE through the session keeps the comments.
 func TestConfigRewritePreservesComments(t *testing.T) {
 	path := t.TempDir() + "/f.conf"
 	if err := os.WriteFile(path, []byte("# mine\nmaxclients 100\n"), 0o600); err != nil {
@@ -72,11 +70,12 @@ func TestConfigRewritePreservesComments(t *testing.T) {
 	}
 }
 
-// TestHelpRepliesAndSessionCommandsHaveHandlers: every HELP answers lines, and no session command is without handler.
+// The HELP of each command must list exactly the subcommands that are meant for users. The test also checks that
+// several informational commands give a well-formed reply.
 func TestHelpRepliesAndSessionCommandsHaveHandlers(t *testing.T) {
 	h := newHarness(t, "--enable-debug-command", "yes")
 	c := h.dial()
-	c.do("SET", "k", "v") // raises the feature level, on which the texts depend
+	c.do("SET", "k", "v") // The first write raises the feature level, on which the help texts depend.
 	h.srv.table.each(func(cmd *command) {
 		if (cmd.subs == nil || cmd.name == "cluster") && cmd.name != "debug" {
 			return
@@ -119,7 +118,8 @@ func TestHelpRepliesAndSessionCommandsHaveHandlers(t *testing.T) {
 	}
 }
 
-// TestCommandMixesEngineAndSessionSubcommands: a command may have subcommands of the engine and of sessions.
+// MEMORY has subcommands that the engine runs (USAGE) and subcommands that the session runs (STATS). The command table
+// must merge both kinds.
 func TestCommandMixesEngineAndSessionSubcommands(t *testing.T) {
 	tab, err := newTable()
 	if err != nil {

@@ -17,19 +17,19 @@ import (
 	"github.com/laurocaetano/foxtail/resp/internal/flow"
 )
 
-// stubSocket is a client's end in memory.
+// stubSocket is an in-memory client socket. The server reads from in, and writes to out.
 type stubSocket struct {
 	in        []byte
 	eof       bool
 	out       bytes.Buffer
-	room      int // how much Write takes; negative: all
+	room      int // the number of bytes that Write still accepts; negative means unlimited
 	readOn    bool
 	writeOn   bool
 	corked    bool
 	ended     bool // CloseWrite was called
 	closed    bool
 	remote    string
-	local     string // "": 127.0.0.1:6379
+	local     string // the local address; empty means 127.0.0.1:6379
 	keepAlive int
 }
 
@@ -72,9 +72,10 @@ func (s *stubSocket) RemoteAddr() string         { return s.remote }
 func (s *stubSocket) LocalAddr() string          { return cmp.Or(s.local, "127.0.0.1:6379") }
 func (s *stubSocket) SetKeepAlive(sec int) error { s.keepAlive = sec; return nil }
 
-// stubReplica applies batches to one engine when it is told to, or at once.
+// stubReplica replaces Raft in tests. It applies proposed batches to one engine, either in the same turn or when the
+// test calls applyOne.
 type stubReplica struct {
-	levelsBehind int // how far the level of the entries is below engine.Level
+	levelsBehind int // how many feature levels the entries are below engine.Level
 
 	eng      *engine.Engine
 	srv      *Server
@@ -84,20 +85,20 @@ type stubReplica struct {
 	unixMs   int64
 	queue    []*Batch
 	ticket   uint64
-	atOnce   bool // one voter: nothing waits
-	bare     bool // answers every write with OK and leaves the engine alone
+	atOnce   bool // Writes and reads complete immediately, as on a single node.
+	bare     bool // Every write gets OK without reaching the engine.
 	status   Status
 	operator stubOperator
 	stopping bool // Shutdown was called
 	cutOff   bool
 	follows  bool
 	applying *Batch
-	data     []byte // of the last entry
+	data     []byte // the buffer of the last entry, which the next entry reuses
 	places   *Placement
 	open     func(shard uint32, greeting []byte, owner SocketOwner) ForwardSocket
 
 	keepLog bool
-	log     []engine.Entry // what was applied, if it is kept
+	log     []engine.Entry // the applied entries, if keepLog is set
 }
 
 func (r *stubReplica) Propose(b *Batch) { r.queue = append(r.queue, b) }
@@ -112,7 +113,7 @@ func (r *stubReplica) Places() *Placement { return cmp.Or(r.places, noPlaces) }
 
 func (r *stubReplica) OpenSession(shard uint32, greeting []byte, owner SocketOwner) ForwardSocket {
 	if r.open == nil {
-		return nil // none can be reached
+		return nil // No other shard is reachable.
 	}
 	return r.open(shard, greeting, owner)
 }
@@ -142,7 +143,7 @@ func (r *stubReplica) AbortShutdown() error {
 	return nil
 }
 
-// stubOperator notes what it is to do, and leaves it to the test to end that.
+// stubOperator records the administrative calls that it receives. The test completes each call through done.
 type stubOperator struct {
 	calls []string
 	done  []func(error)
@@ -202,16 +203,16 @@ func (r *stubReplica) applyOne() error {
 	}
 	r.data = append(r.data[:0], b.Bytes(engine.Level-r.levelsBehind)...)
 	data := r.data
-	r.data = nil // an entry that is suspended keeps it
+	r.data = nil // A nested applyOne must not reuse the buffer while this entry is suspended.
 	err := r.eng.Apply(r.entry(data), b)
 	for i := range data {
-		data[i] = '!' // as a lone node in memory does
+		data[i] = '!' // A single in-memory node reuses the buffer, so the engine must not keep it.
 	}
 	r.data = data
 	return err
 }
 
-// entry makes the next entry of the log.
+// entry returns a log entry with the current index, term and time, and records it if keepLog is set.
 func (r *stubReplica) entry(data []byte) engine.Entry {
 	entry := engine.Entry{Index: r.index, Term: 1 + r.term, UnixMs: r.unixMs, Seed: r.index * 77, Origin: r.origin, Data: data}
 	if r.keepLog {
@@ -230,13 +231,13 @@ func (r *stubReplica) fail(i int, err error) {
 	b.Failed(err)
 }
 
-// readsReady ends the round of reads that is being gathered.
+// readsReady completes the current ReadIndex round, so that the waiting reads can run.
 func (r *stubReplica) readsReady() {
 	r.ticket++
 	r.srv.ReadsReady(r.ticket)
 }
 
-// harness is a server with its stub.
+// harness is a Server with a stub replica and a simulated clock. The test runs the turns of its event loop.
 type harness struct {
 	face ListenerMode
 	t    testing.TB
@@ -245,17 +246,18 @@ type harness struct {
 	now  Instant
 	cfg  *config.Config
 
-	// withholdsProofs leaves it to the test to complete the reads that logins and administrative commands wait for.
+	// withholdsProofs stops turn from completing the ReadIndex rounds that logins and administrative commands wait for.
+	// The test must then complete them itself.
 	withholdsProofs bool
 }
 
-// newEngine returns an engine as it is after a first entry, which chooses the seed.
+// newEngine returns an engine with a fixed hash seed. A real engine gets its seed from the first log entry.
 func newEngine() *engine.Engine { return engine.New(engine.Options{HashSeed: [4]uint64{1, 2, 3, 4}}) }
 
 func newHarness(t testing.TB, flags ...string) *harness {
 	t.Helper()
 	if !slices.Contains(flags, "--dir") {
-		flags = append(slices.Clone(flags), "--dir", t.TempDir()) // for SAVE
+		flags = append(slices.Clone(flags), "--dir", t.TempDir()) // SAVE writes its file there.
 	}
 	cfg, err := config.Load(flags, nil)
 	if err != nil {
@@ -277,7 +279,7 @@ func newHarness(t testing.TB, flags ...string) *harness {
 	return h
 }
 
-// turn runs one turn for the connections that have something to read.
+// turn runs one iteration of the event loop, in which the given connections are polled for input and output.
 func (h *harness) turn(conns ...*testConn) {
 	h.t.Helper()
 	h.srv.Begin(h.now)
@@ -315,7 +317,7 @@ func (h *harness) dial() *testConn {
 	h.t.Helper()
 	sock := newSocket()
 	atOnce := h.rep.atOnce
-	h.rep.atOnce = true // The read that confirms the session is not what most tests are about.
+	h.rep.atOnce = true // Most tests should not wait for the read that confirms a new session.
 	c := h.srv.Accept(sock, h.face)
 	h.rep.atOnce = atOnce
 	if c == nil {
@@ -324,7 +326,7 @@ func (h *harness) dial() *testConn {
 	return &testConn{Conn: c, h: h, sock: sock}
 }
 
-// send encodes one command given as words.
+// send appends a command to the connection's input, without running the server.
 func (c *testConn) send(words ...string) {
 	var b strings.Builder
 	fmt.Fprintf(&b, "*%d\r\n", len(words))
@@ -334,14 +336,14 @@ func (c *testConn) send(words ...string) {
 	c.sock.in = append(c.sock.in, b.String()...)
 }
 
-// got takes what was answered so far.
+// got returns and clears the output that the client has received so far.
 func (c *testConn) got() string {
 	s := c.sock.out.String()
 	c.sock.out.Reset()
 	return s
 }
 
-// do sends one command and runs turns until the server rests.
+// do sends one command, runs turns until the server is idle, and returns the output.
 func (c *testConn) do(words ...string) string {
 	c.h.t.Helper()
 	c.send(words...)
@@ -373,9 +375,9 @@ func (c *testConn) expect(want string, words ...string) {
 	}
 }
 
-// A transcript is a conversation of several connections, "A> COMMAND words", of
-// which everything that any of them receives is compared with Redis, pushes and
-// all. Each step is over on all connections before the next one begins.
+// compareTranscript runs a conversation on Foxtail and on Redis, and compares everything that each connection receives,
+// including push messages. A line "A> COMMAND args" sends a command on connection A. Each step completes on all
+// connections before the next one begins.
 func compareTranscript(t *testing.T, redis *oracle, proto int, lines string, flags ...string) {
 	t.Helper()
 	theirs := &oracleTalk{o: redis, conns: map[string]*oracleConn{}}
@@ -385,9 +387,9 @@ func compareTranscript(t *testing.T, redis *oracle, proto int, lines string, fla
 	for _, line := range strings.Split(strings.TrimSpace(lines), "\n") {
 		name, command, ok := strings.Cut(strings.TrimSpace(line), "> ")
 		if !ok {
-			continue // an empty line, a comment
+			continue // Skip empty lines and comments.
 		}
-		if proto == 3 && ours.conns[name] == nil { // what HELLO answers is not compared: it shows versions
+		if proto == 3 && ours.conns[name] == nil { // The reply to HELLO is not compared, because it has the version.
 			theirs.step(name, []string{"HELLO", "3"})
 			ours.step(name, []string{"HELLO", "3"})
 		}
@@ -406,7 +408,7 @@ func compareTranscript(t *testing.T, redis *oracle, proto int, lines string, fla
 	}
 }
 
-// talk is a conversation with our server.
+// talk runs the steps of a transcript on Foxtail, with one connection for each name.
 type talk struct {
 	h     *harness
 	conns map[string]*testConn
@@ -434,7 +436,7 @@ func (k *talk) step(name string, words []string) map[string]string {
 	return got
 }
 
-// oracleTalk is the same with redis-server.
+// oracleTalk runs the steps of a transcript on redis-server, with one connection for each name.
 type oracleTalk struct {
 	o     *oracle
 	conns map[string]*oracleConn
@@ -490,11 +492,12 @@ func (k *oracleTalk) step(name string, words []string) map[string]string {
 	}
 	got := map[string]string{}
 	if answer == "" && strings.EqualFold(words[0], "client") && len(words) > 1 && (strings.EqualFold(words[1], "caching") || strings.EqualFold(words[1], "trackinginfo")) {
-		// A PING would end what CLIENT CACHING began.
+		// CLIENT CACHING applies only to the next command, so the PING of fenced must not follow it.
 		got[name] = k.oneReply(c)
 		return got
 	}
-	// The one that acted comes first: when its fence is answered, all has happened.
+	// Read the sending connection first: once Redis has answered its PING, the command has had all its effects on the
+	// other connections.
 	got[name] = answer + k.fenced(c)
 	for n, other := range k.conns {
 		if other != c {
@@ -504,7 +507,7 @@ func (k *oracleTalk) step(name string, words []string) map[string]string {
 	return got
 }
 
-// fenced is what arrives before the answer to a PING.
+// fenced sends a PING, and returns everything that the connection receives before the reply to that PING.
 func (k *oracleTalk) fenced(c *oracleConn) string {
 	if c.multi || c.closed {
 		return ""

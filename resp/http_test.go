@@ -19,12 +19,12 @@ import (
 	"github.com/laurocaetano/foxtail/resp/rest"
 )
 
-// webClient is a client of rest-port.
+// webClient is an HTTP client of the rest-port listener.
 type webClient struct {
 	h     *harness
 	front *rest.Front
 	sock  *stubSocket
-	slow  int // bytes that it takes in a turn; 0: all
+	slow  int // the bytes that the client reads in each turn; 0 means unlimited
 }
 
 func (h *harness) dialHTTP() *webClient {
@@ -32,7 +32,7 @@ func (h *harness) dialHTTP() *webClient {
 	return &webClient{h: h, front: AcceptHTTP(h.srv, sock), sock: sock}
 }
 
-// turn is one turn of the loop, and reports whether there is more to do.
+// turn runs one iteration of the event loop, and reports whether work remains.
 func (c *webClient) turn() (busy bool) {
 	h := c.h
 	s := c.sock
@@ -63,7 +63,7 @@ func (c *webClient) send(text string) {
 	}
 }
 
-// webRequest makes a request of "METHOD TARGET", fields, and a body.
+// webRequest returns an HTTP request with the request line "METHOD TARGET", the body and the header fields.
 func webRequest(line, body string, fields ...string) string {
 	if body != "" {
 		fields = append(fields, fmt.Sprint("Content-Length: ", len(body)))
@@ -71,7 +71,7 @@ func webRequest(line, body string, fields ...string) string {
 	return line + " HTTP/1.1\r\nHost: localhost\r\n" + strings.Join(append(fields, ""), "\r\n") + "\r\n" + body
 }
 
-// response takes the next one as package http reads it, and returns its status, its body and some of its fields.
+// response parses the next HTTP response, and returns its status, its body and selected header fields as one string.
 func (c *webClient) response(method string) string {
 	c.h.t.Helper()
 	in := bufio.NewReader(&c.sock.out)
@@ -103,7 +103,7 @@ func (c *webClient) do(line, body string, fields ...string) string {
 	return c.response(strings.Fields(line)[0])
 }
 
-// expect compares a response with want, in which ... stands for any text.
+// expect sends a request and compares the response with want, in which "..." matches any text.
 func (c *webClient) expect(want, line, body string, fields ...string) {
 	c.h.t.Helper()
 	if got := c.do(line, body, fields...); !fitsDots(got, want) {
@@ -156,7 +156,8 @@ func TestHTTPServesUpstashProtocol(t *testing.T) {
 	c.expect(`200 {"result":"3"}`, "GET /get/n", "")
 }
 
-// A platform may send the requests of several users over one connection.
+// A proxy or serverless platform may send the requests of several users over one connection, so no request may leave
+// session state behind.
 func TestHTTPRequestsShareNoSessionState(t *testing.T) {
 	h := newHarness(t)
 	c := h.dialHTTP()
@@ -268,13 +269,13 @@ func TestHTTPAuthenticatesEachRequest(t *testing.T) {
 	c.expect(`200 {"result":"1"}`, "GET /get/a?_token="+token, "")
 	c.expect(`400 ...`, "GET /get/a?_token="+token, "", root)
 
-	// Without the right to MULTI, the commands must not run one by one.
+	// If the user may not run MULTI, the request must fail instead of running its commands without a transaction.
 	c.expect(`403 ...'multi' command"}`, "POST /multi-exec", `[["INCR","a"]]`, basic("bob:pw"))
 	c.expect(`200 {"result":"1"}`, "GET /get/a", "", ann)
 	h.dialHTTP().expect(`200 ...`, "POST /acl/setuser/ann/resetpass/>new", "", root)
 	c.expect(`401 ...`, "GET /get/a", "", ann)
 
-	// A stranger's body is not kept, and a large one not waited for.
+	// The server does not buffer the body of an unauthenticated request, and does not wait for a large one.
 	c.send("PUT /kv/a HTTP/1.1\r\nHost: x\r\nContent-Length: 60000\r\n\r\n" + strings.Repeat("x", 59999))
 	if held := h.srv.clients.memory(); held > 10_000 {
 		t.Errorf("clients hold %d bytes", held)
@@ -317,7 +318,7 @@ func TestHTTPRejectsRequestsFromForeignWebPages(t *testing.T) {
 	}
 }
 
-// Where a certificate is all that keeps clients out, rest-port is no way around it.
+// If client certificates are the only access control, the HTTP port must not accept clients without one.
 func TestHTTPDoesNotBypassClientCertificates(t *testing.T) {
 	h := newHarness(t, "--port", "0", "--tls-port", "6379", "--tls-cert-file", "c", "--tls-key-file", "k")
 	h.dialHTTP().expect(`401 ...`, "GET /ping", "", "Authorization: Bearer any")
@@ -363,7 +364,7 @@ func TestMalformedRequestsEndTheConnection(t *testing.T) {
 	h.dial().expect(":0\r\n", "DBSIZE")
 }
 
-// However requests are cut into packets, and however slowly the client reads, the responses are the same.
+// The responses are the same however the requests are split into packets, and however slowly the client reads.
 func TestHTTPResponsesAreIndependentOfFragmentation(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	text := strings.Repeat("fox 🦊 \"\n\x01", 60_000)
@@ -409,7 +410,7 @@ func TestHTTPResponsesAreIndependentOfFragmentation(t *testing.T) {
 	}
 }
 
-// What a client does not read, and what it has sent, is bounded as for any other.
+// The memory limits for unread replies and for unprocessed input apply to HTTP clients as they do to RESP clients.
 func TestHTTPMemoryIsBounded(t *testing.T) {
 	h := newHarness(t, "--maxmemory-clients", "8mb")
 	h.dial().expect("+OK\r\n", "SET", "k", strings.Repeat("v", 100_000))
@@ -426,7 +427,8 @@ func TestHTTPMemoryIsBounded(t *testing.T) {
 	}
 }
 
-// Libraries send a request again when its connection breaks, and not after a status.
+// HTTP libraries retry a request when its connection breaks, but not after an error status. A write with an unknown
+// outcome must therefore get status 504 instead of a closed connection.
 func TestUnknownOutcomeReturnsHTTPStatus(t *testing.T) {
 	h := newHarness(t)
 	h.rep.atOnce = false
@@ -468,7 +470,7 @@ func TestShutdownDrainsHTTPConnections(t *testing.T) {
 	}
 }
 
-// An element is not popped for a client that has gone.
+// If an HTTP client disconnects during BLPOP, a later element goes to the client that is still waiting.
 func TestDisconnectedHTTPClientPopsNothing(t *testing.T) {
 	h := newHarness(t)
 	for _, next := range []string{"", webRequest("GET /ping", "")} {
@@ -547,12 +549,12 @@ func TestHTTPDoesNotAllocate(t *testing.T) {
 	}
 }
 
-// Every pair of If-Match and If-None-Match has the outcome of RFC 9110, 13.2.2.
+// Every combination of If-Match and If-None-Match must have the outcome that RFC 9110, section 13.2.2, specifies.
 func TestKeyPreconditionsFollowRFC9110(t *testing.T) {
 	const tag, other = `"b6acb9d84a38ff74"`, `"0000000000000000"`
 	fields := []struct {
 		lines        []string
-		strong, weak bool // whether the field matches an existing key in each comparison
+		strong, weak bool // whether the field matches an existing key in strong and in weak comparison
 	}{
 		{}, {[]string{"*"}, true, true}, {[]string{tag}, true, true}, {[]string{other}, false, false},
 		{[]string{"W/" + tag}, false, true}, {[]string{other + `, "a,b",,` + tag}, true, true},

@@ -17,15 +17,16 @@ import (
 	"github.com/laurocaetano/foxtail/resp/internal/flow"
 )
 
-// waitCase brings a request into one wait, and says how the request must end. The expected replies are written down
-// here, and are not derived from the table of package flow, so that a wrong cell of that table is noticed.
+// waitCase describes how to make a request wait for one reason (a flow.Wait), and how the request must end. The
+// expected replies are written out here instead of derived from the table in package flow, so that the test detects a
+// wrong entry in that table.
 type waitCase struct {
-	stall   func(w *waitWorld) // makes the request wait
-	lines   []string           // the request is the last of them
-	release func(w *waitWorld) // ends the wait in the ordinary way
-	reply   string             // after release
-	// early has the reply for the events that end the wait before release. The reply "dropped" is none, and "closed" is
-	// none either, but the request still takes effect.
+	stall   func(w *waitWorld) // creates the condition that the request waits for
+	lines   []string           // the commands to send; the last one is the request under test
+	release func(w *waitWorld) // ends the wait normally
+	reply   string             // the expected reply after release
+	// early has the expected reply for each event that ends the wait before release. "dropped" means that the request
+	// gets no reply. "closed" means that it gets no reply, but still takes effect.
 	early    map[flow.Event]string
 	isRemote bool       // Database 0 is on the other shard.
 	not      []waitPath // the paths on which the wait cannot occur
@@ -56,7 +57,8 @@ func stallReads(w *waitWorld) { w.stallsReads = true }
 func stallFar(w *waitWorld)   { w.stallsFar = true }
 func suspend(w *waitWorld)    { w.here.srv.Suspend(nil, true) }
 
-// outlastWait lets the timeout of WAIT pass in one step, which the node does not take for a pause of its process.
+// outlastWait advances the clock past the timeout of WAIT in one step, and keeps the node from interpreting the jump as
+// a pause of its process.
 func outlastWait(w *waitWorld) {
 	w.here.now.Mono += 9 * time.Second
 	w.here.srv.resumption.awakeAt = w.here.now.Mono
@@ -124,7 +126,8 @@ var waitCases = map[flow.Wait]waitCase{
 		early: ends{flow.Outage: "hi", flow.OutageLate: "hi"}},
 }
 
-// claimKey gives another node a claim on the key "hot" that lasts for the whole test.
+// claimKey gives another node priority on the contended key "hot" for the whole test, so that a local WATCH of that key
+// has to wait.
 func claimKey(w *waitWorld) {
 	n := &w.here.srv.contention
 	n.keys[watchHash(0, []byte("hot"))] = []claim{
@@ -132,14 +135,14 @@ func claimKey(w *waitWorld) {
 	}
 }
 
-// fillBatch has the replica hold back writes, and another client fill the batch.
+// fillBatch makes the replica hold back writes, and fills the current batch, so that the next write has no room.
 func fillBatch(w *waitWorld) {
 	w.memory.isHeld = true
 	w.here.srv.writes.batch.enc.Command(0, [][]byte{[]byte("SET"), []byte("filler"), []byte(largeValue[:900<<10])})
 	w.here.srv.writes.own(nil)
 }
 
-// fillCache makes the node a full cache that evicts nothing.
+// fillCache fills the node up to maxmemory under an eviction policy. No eviction runs, so writes that need memory wait.
 func fillCache(w *waitWorld) {
 	w.write(w.here, "BF.RESERVE", "filler", "0.01", "47000000")
 	w.operate("CONFIG SET maxmemory 64mb maxmemory-policy allkeys-random")
@@ -150,11 +153,11 @@ func addLargeSet(w *waitWorld) {
 	w.write(w.here, append([]string{"SADD", "set"}, numbers(5000)...)...)
 }
 
-// trigger is one way to cause an event.
+// trigger is one way to cause a flow.Event, such as a disconnect or a shutdown.
 type trigger struct {
 	name  string
 	cause func(w *waitWorld)
-	takes time.Duration // until the event has occurred
+	takes time.Duration // the time from the cause until the event occurs
 }
 
 func endInput(w *waitWorld) { w.sock.eof = true }
@@ -196,8 +199,8 @@ var triggers = map[flow.Event][]trigger{
 	flow.UnblockError: {{cause: func(w *waitWorld) { w.operate("CLIENT UNBLOCK %d ERROR", w.conn.id) }}},
 }
 
-// Every wait meets every event on every path. The test iterates over the enumerations of package flow, so a new wait
-// or event fails it until it has a case here.
+// The test combines every reason to wait with every event that can interrupt a wait, on every path of a request. It
+// iterates over the enumerations of package flow, so it fails if a new wait or event has no case here.
 func TestEveryWaitEndsAtEveryEventAsDefined(t *testing.T) {
 	for wait := range flow.Waits {
 		c, hasCase := waitCases[wait]
@@ -213,7 +216,8 @@ func TestEveryWaitEndsAtEveryEventAsDefined(t *testing.T) {
 			// The default tier tries one path for each pair of a wait and an event.
 			for _, path := range tier.Sample([]waitPath{paths[(int(wait)+int(event))%len(paths)]}, paths) {
 				for _, by := range triggers[event] {
-					// A forwarded session is never forwarded again, and only the node of its client can kill it.
+					// A forwarded session is never forwarded again, and CLIENT KILL works only at the node of the
+					// client.
 					if slices.Contains(c.not, path) || path == pathForwarded && (c.isRemote || by.name == "kill") {
 						continue
 					}
@@ -227,7 +231,7 @@ func TestEveryWaitEndsAtEveryEventAsDefined(t *testing.T) {
 	}
 }
 
-// begin sends the request, and returns the number of replies that come before its own.
+// begin sends the request, checks that it waits, and returns the number of replies that precede its reply.
 func (c waitCase) begin(w *waitWorld, wait flow.Wait) (before int) {
 	lines := c.lines
 	if c.isRemote {
@@ -239,7 +243,8 @@ func (c waitCase) begin(w *waitWorld, wait flow.Wait) (before int) {
 	w.send(lines...)
 	request := w.sock.in
 	w.sock.in = nil
-	if w.path == pathHTTP && wait != flow.Users { // The head logs in before anything stands still.
+	// Hold back the last byte, so that the HTTP headers log in before the node is stalled.
+	if w.path == pathHTTP && wait != flow.Users {
 		w.sock.in, request = request[:len(request)-1], request[len(request)-1:]
 	}
 	w.pass(10 * time.Millisecond)
@@ -253,7 +258,7 @@ func (c waitCase) begin(w *waitWorld, wait flow.Wait) (before int) {
 	if w.conn.queue.Empty() || w.conn.queue.Back().Wait() != wait {
 		w.t.Fatalf("the request does not wait for %v, and the replies are %q", wait, w.replies())
 	}
-	w.conn.watches.delayedUntil = time.Hour // Otherwise WATCH stops waiting before the late events.
+	w.conn.watches.delayedUntil = time.Hour // Otherwise the delay of WATCH would end before the slower events occur.
 	isBlocked := slices.Contains([]flow.Wait{flow.Pause, flow.Element, flow.Acks, flow.Stop, flow.RemoteElement,
 		flow.RemoteAcks}, wait)
 	if flags, n := w.conn.flags(), w.here.srv.clients.blocked(); strings.Contains(flags, "b") != isBlocked ||
@@ -271,27 +276,30 @@ func (c waitCase) run(w *waitWorld, wait flow.Wait, event flow.Event, by trigger
 	}
 	want, isEarly := c.early[event]
 	if wait == flow.RemoteRead && event == flow.Silence && w.path == pathBehind {
-		want, isEarly = "", false // The read shares its session with the write before it, which must not be lost.
+		// The read shares its forwarded session with the earlier write, so the session must stay open.
+		want, isEarly = "", false
 	}
 	isStopped := (wait == flow.Element || wait == flow.RemoteElement) &&
 		(event == flow.Shutdown || event == flow.ShutdownLate)
 	switch {
 	case isStopped && w.path == pathLocal:
-		want = "dropped" // The call has no timeout, so its program expects no nil.
+		want = "dropped" // The call has no timeout, so the application does not expect a nil reply.
 	case wait == flow.Users && w.path == pathHTTP && want == "MASTERDOWN":
-		want = "dropped" // The front still has the request, and responds that it was not applied.
+		want = "dropped" // The HTTP front end itself responds that the request was not applied.
 	case wait == flow.Element && w.path == pathLocal && want == "UNCERTAIN":
-		want = "dropped" // The close takes the place of the error, because no write precedes the call.
+		want = "dropped" // The server closes instead of replying, because no write precedes the call.
 	case by.name == "deluser" && wait == flow.Users && w.path == pathHTTP:
 		want = "HTTP" // The session has no user yet, and the request gets the status 401.
 	case by.name == "deluser" && wait == flow.Element && w.path != pathBehind:
-		want, isEarly = "NOPERM", true // The entry that deletes the user ends the call, before the connection ends.
+		// The entry that deletes the user fails the blocked call before the connection closes.
+		want, isEarly = "NOPERM", true
 	case by.name == "deluser" && wait == flow.Entry:
-		want = "dropped" // The log refuses the write, because the deletion comes first there.
+		want = "dropped" // The deletion of the user precedes the write in the log, so the write is refused.
 	case event == flow.Close && !isEarly:
 		want, isEarly = "dropped", true
 	}
-	want, isLater := strings.CutPrefix(cmp.Or(want, c.reply), "later ") // The reply comes when the read next pauses.
+	// The prefix "later" marks a reply that arrives only when the background read next pauses.
+	want, isLater := strings.CutPrefix(cmp.Or(want, c.reply), "later ")
 	isSilent := want == "dropped" || want == "closed"
 
 	by.cause(w)
@@ -314,7 +322,8 @@ func (c waitCase) run(w *waitWorld, wait flow.Wait, event flow.Event, by trigger
 		t.Errorf("the replies are %q, want %d before %q", got, before, want)
 	}
 	c.checkData(w, want)
-	if wait == flow.Contention && event == flow.Shutdown { // The transaction gets time to reach its EXEC.
+	// A shutdown gives the transaction time to reach its EXEC.
+	if wait == flow.Contention && event == flow.Shutdown {
 		w.pass(leaveMax)
 	}
 	isSpared := (wait == flow.Stop || wait == flow.Operation) && (event == flow.Outage || event == flow.OutageLate)
@@ -330,7 +339,7 @@ func (c waitCase) run(w *waitWorld, wait flow.Wait, event flow.Event, by trigger
 	}
 }
 
-// end lets everything continue that the case or the event has stopped.
+// end resumes everything that the case or the event has stalled.
 func (c waitCase) end(w *waitWorld) {
 	w.stallsLog, w.stallsReads, w.stallsJobs, w.stallsFar, w.memory.isHeld = false, false, false, false, false
 	w.here.srv.SetLoading(false)
@@ -340,11 +349,12 @@ func (c waitCase) end(w *waitWorld) {
 		c.release(w)
 	}
 	w.pass(500 * time.Millisecond)
-	w.sock.eof = w.sock.eof || w.sock.ended // A client closes its side when it sees the end.
+	w.sock.eof = w.sock.eof || w.sock.ended // A client closes its side after the server has closed its own.
 	w.pass(20 * time.Millisecond)
 }
 
-// checkData checks that a write has taken effect, and that a job was taken, exactly if the reply says so.
+// checkData checks that the request has written its key, or popped an element of the list "jobs", if and only if the
+// reply says that the request ran.
 func (c waitCase) checkData(w *waitWorld, reply string) {
 	at := w.here
 	request := strings.Fields(c.lines[len(c.lines)-1])
@@ -360,7 +370,8 @@ func (c waitCase) checkData(w *waitWorld, reply string) {
 	}
 }
 
-// A client sends a file and closes its side, as nc does. However long flow control holds a request, all are applied.
+// A client sends a file of commands and half-closes the connection, as nc does. All commands must be applied, however
+// long flow control holds one of them.
 func TestBulkLoadSurvivesEveryWaitForFlowControl(t *testing.T) {
 	const writes = 20_000
 	for _, wait := range []flow.Wait{flow.Order, flow.LongEntry, flow.Contention, flow.Memory, flow.Upload, flow.Turn,
@@ -384,8 +395,8 @@ func TestBulkLoadSurvivesEveryWaitForFlowControl(t *testing.T) {
 	}
 }
 
-// A blocked or paused client is read on, so its end is seen behind any amount of input. If the client stays, the input
-// runs afterwards, although its buffer has grown in the background meanwhile.
+// The server keeps reading from a blocked or paused client, so that it notices a disconnect behind any amount of input.
+// If the client stays connected, all of that input runs after the wait.
 func TestInputBehindAnUnboundedWaitIsReadAhead(t *testing.T) {
 	const writes = 3000
 	for _, wait := range []flow.Wait{flow.Pause, flow.Element, flow.Acks, flow.RemoteElement, flow.RemoteAcks} {
@@ -412,7 +423,7 @@ func TestInputBehindAnUnboundedWaitIsReadAhead(t *testing.T) {
 	}
 }
 
-// The wait ends while a larger input buffer is being made from a copy of the input. No request may run twice.
+// The wait ends while a background job copies the input into a larger buffer. No request may run twice.
 func TestWaitEndsWhileTheInputBufferGrows(t *testing.T) {
 	const writes = 3000
 	w := newWaitWorld(newShardPair(t), pathLocal)
@@ -433,7 +444,7 @@ func TestWaitEndsWhileTheInputBufferGrows(t *testing.T) {
 	}
 }
 
-// The arguments of a large held request stay in the input buffer, and must survive what is read behind them.
+// The arguments of a large paused request point into the input buffer. Reading further input must not overwrite them.
 func TestHeldArgumentsSurviveTheInputBehindThem(t *testing.T) {
 	h := newHarness(t)
 	admin, c := h.dial(), h.dial()
@@ -489,7 +500,8 @@ func TestDisconnectedPipeliningHTTPClientPopsNothing(t *testing.T) {
 	c.checkData(w, "dropped")
 }
 
-// Only the other shard knows whether a call waits there. A call that finds an element must reach a half-closed client.
+// A half-closed client pipelines BLPOPs for another shard, and only that shard knows whether a call blocks. The calls
+// that find an element must still get their replies.
 func TestHalfClosedClientGetsTheElementsThatAnotherShardHas(t *testing.T) {
 	w := newWaitWorld(newShardPair(t), pathLocal)
 	w.place(0, 2)
@@ -502,7 +514,8 @@ func TestHalfClosedClientGetsTheElementsThatAnotherShardHas(t *testing.T) {
 	}
 }
 
-// Input that was read ahead must not hold the loop when its wait is over, even if it causes no replies.
+// When a wait ends, the server parses the buffered input over several turns, so that the event loop stays responsive.
+// This must hold even if the requests cause no replies.
 func TestInputThatWasReadAheadIsParsedOverSeveralTurns(t *testing.T) {
 	h := newHarness(t)
 	admin, c := h.dial(), h.dial()
@@ -521,7 +534,8 @@ func TestInputThatWasReadAheadIsParsedOverSeveralTurns(t *testing.T) {
 	}
 }
 
-// A reader at a follower sends its next requests before the earlier ones have their replies.
+// A client of a follower always sends new reads before the earlier ones are answered, so its queue never empties. The
+// memory of the completed requests must still be released.
 func TestHeapStaysFlatWhileTheQueueIsNeverEmpty(t *testing.T) {
 	const rounds, reads = 10_000, 100
 	h := newHarness(t)
@@ -557,7 +571,8 @@ func TestHeapStaysFlatWhileTheQueueIsNeverEmpty(t *testing.T) {
 	runtime.KeepAlive(c)
 }
 
-// The time until Silence begins when the input ends, however long the request has waited before.
+// A half-closed client gets silenceMax to receive its reply. That time starts when its input ends, however long the
+// request has already waited.
 func TestSilenceTimeoutStartsAtEndOfInput(t *testing.T) {
 	for _, wait := range []flow.Wait{flow.Pause, flow.Acks, flow.RemoteRead, flow.RemoteAcks} {
 		t.Run(wait.String(), func(t *testing.T) {
@@ -575,7 +590,8 @@ func TestSilenceTimeoutStartsAtEndOfInput(t *testing.T) {
 	}
 }
 
-// The client has left, so the requests behind its call must not run, even if the other shard never confirms the end.
+// The client has disconnected, so the requests behind its blocked call must not run, even if the other shard never
+// confirms that the call has ended.
 func TestRequestsBehindAnAbandonedCallAtAnotherShardNeverRun(t *testing.T) {
 	for _, isStalled := range []bool{false, true} {
 		t.Run(fmt.Sprint(isStalled), func(t *testing.T) {
@@ -594,9 +610,10 @@ func TestRequestsBehindAnAbandonedCallAtAnotherShardNeverRun(t *testing.T) {
 	}
 }
 
-// A large write that is paused keeps its memory, so the next one must not be received meanwhile.
+// A large write that is held by CLIENT PAUSE keeps its memory, so the server must not receive a second large request
+// meanwhile.
 func TestPausedUploadKeepsItsTurn(t *testing.T) {
-	const size = 17 << 20 // Two exceed the free memory.
+	const size = 17 << 20 // Two requests of this size exceed the free memory.
 	h := newHarness(t, "--maxmemory", "1mb")
 	admin, first, second := h.dial(), h.dial(), h.dial()
 	admin.expect("+OK\r\n", "CLIENT", "PAUSE", "100000", "WRITE")
@@ -614,9 +631,10 @@ func TestPausedUploadKeepsItsTurn(t *testing.T) {
 	}
 }
 
-// Input that was read ahead takes the same memory as uploads do.
+// The input that the server has read ahead for a blocked client counts against the same budget as large requests.
 func TestUploadsLeaveRoomForInputThatWasReadAhead(t *testing.T) {
-	const size = 7_800_000 // Two fit into the budget, but not beside the input of the blocked client.
+	// Two requests of this size fit into the budget, but not together with the blocked client's input.
+	const size = 7_800_000
 	h := newHarness(t, "--maxmemory", "1mb")
 	blocked, first, second := h.dial(), h.dial(), h.dial()
 	blocked.block("BLPOP", "jobs", "0")
@@ -636,7 +654,7 @@ func TestUploadsLeaveRoomForInputThatWasReadAhead(t *testing.T) {
 	}
 }
 
-// A large argument of a held request stays in the input, and must count only once against maxmemory-clients.
+// A large argument of a paused request stays in the input buffer, and must count only once against maxmemory-clients.
 func TestHeldArgumentCountsOnce(t *testing.T) {
 	h := newHarness(t, "--maxmemory-clients", "6mb")
 	admin, c := h.dial(), h.dial()
@@ -648,7 +666,7 @@ func TestHeldArgumentCountsOnce(t *testing.T) {
 	}
 }
 
-// A short pause must not cost a half-closed HTTP client the requests that it has pipelined behind the paused one.
+// A half-closed HTTP client has pipelined requests behind a paused one. If the pause is short, all of them must run.
 func TestHalfClosedHTTPPipelineSurvivesAShortPause(t *testing.T) {
 	const requests = 50
 	w := newWaitWorld(newShardPair(t), pathHTTP)
@@ -676,15 +694,15 @@ const (
 	pathHTTP      waitPath = "http"
 )
 
-// waitWorld is a node with one client under test, and a second shard that has database 3. Whatever a request can wait
-// for stands still while the test says so.
+// waitWorld is a node with one client under test, and a second shard that owns database 3. The test can stall each
+// thing that a request may wait for, such as the log, reads or the other shard.
 type waitWorld struct {
 	*shardPair
 	path   waitPath
 	admin  *testConn
 	conn   *Conn
 	sock   *stubSocket
-	owner  SocketOwner // of sock
+	owner  SocketOwner // receives the events of sock
 	jobs   backgrounds
 	memory *heldReplica
 
@@ -695,7 +713,8 @@ func newWaitWorld(s *shardPair, path waitPath) *waitWorld {
 	w := &waitWorld{shardPair: s, path: path, sock: newSocket()}
 	h := s.here
 	w.admin = h.dial()
-	w.admin.recency = recency{isProven: true, hasFront: true} // Its commands must work while reads stand still.
+	// The administrator's commands must work while reads are stalled.
+	w.admin.recency = recency{isProven: true, hasFront: true}
 	w.admin.expect("+OK\r\n", "ACL", "SETUSER", "app", "on", ">p", "~*", "&*", "+@all")
 	s.apply(s.far, func(b *engine.BatchWriter) { b.LoadUsers([]string{"user app on nopass ~* &* +@all"}) })
 	switch path {
@@ -741,7 +760,7 @@ func (w *waitWorld) send(lines ...string) {
 		"Authorization: Basic YXBwOnA=", "Upstash-Response-Format: resp2")...)
 }
 
-// pass lets time pass, in steps of 10 ms.
+// pass advances the simulated clock by d in steps of 10 ms, and runs turns at each step.
 func (w *waitWorld) pass(d time.Duration) {
 	for ; d > 0; d -= 10 * time.Millisecond {
 		for range 3 {
@@ -782,7 +801,7 @@ func (w *waitWorld) turn() {
 	w.far.turn()
 }
 
-// operate has the administrator send a command.
+// operate sends a command on the administrator's connection, and lets the command run.
 func (w *waitWorld) operate(format string, args ...any) {
 	w.admin.send(strings.Fields(fmt.Sprintf(format, args...))...)
 	w.pass(10 * time.Millisecond)
@@ -842,7 +861,7 @@ func (w *waitWorld) exists(at *harness, key string) bool {
 	return string(reply.Pending()) == ":1\r\n"
 }
 
-// givingUp has the one method of Observer that an outage needs.
+// givingUp is a stub Observer that implements only GiveUp, which the node calls in an outage.
 type givingUp struct {
 	Observer
 	rep *stubReplica
@@ -854,7 +873,8 @@ func (g givingUp) GiveUp() {
 	}
 }
 
-// leftovers names the lists and sums of a server that still hold something although its clients have left.
+// leftovers returns the names of the server's collections and counters that are not empty. After all clients have
+// disconnected, each of them is a leak.
 func leftovers(h *harness) (names []string) {
 	s := h.srv
 	sizes := map[string]int{

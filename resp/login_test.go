@@ -9,7 +9,9 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// The log checks a user's rights again, but not the password, so a session that is unconfirmed must propose nothing.
+// When an entry is applied, the user's permissions are checked again, but the password is not. A session whose login
+// the quorum has not confirmed must therefore propose nothing, even in a CONFIG SET that also has node-local
+// directives.
 func TestUnconfirmedSessionCannotHideAChangeAmongOwnDirectives(t *testing.T) {
 	n := newCutOffNode(t)
 	c := n.client(Standalone)
@@ -30,7 +32,7 @@ func TestUnconfirmedSessionCannotHideAChangeAmongOwnDirectives(t *testing.T) {
 func TestNewPasswordEndsPasswordlessReplicationStream(t *testing.T) {
 	n := newServingNode(t, "--close-clients-when-unavailable", "no")
 	n.rep.status.Level = engine.Level
-	n.srv.background = func(_, _ func()) {} // The full sync stays under way.
+	n.srv.background = func(_, _ func()) {} // The full synchronization never finishes.
 	n.cutOff()
 	n.pass(3 * time.Second)
 	replica, idle := n.client(Standalone), n.client(Standalone)
@@ -47,7 +49,8 @@ func TestNewPasswordEndsPasswordlessReplicationStream(t *testing.T) {
 	}
 }
 
-// A session at another shard was confirmed for an earlier request, and says nothing about the password of this one.
+// HTTP requests on one connection can have different credentials. The other shard must check the password of each
+// request, and must not reuse the session that it confirmed for an earlier one.
 func TestEachUnconfirmedHTTPRequestLogsInAtTheOtherShard(t *testing.T) {
 	s := newShardPair(t)
 	s.place(0, 2)
@@ -80,7 +83,8 @@ func TestEachUnconfirmedHTTPRequestLogsInAtTheOtherShard(t *testing.T) {
 	expect("kept", "200")
 }
 
-// A node that is loading or behind still reaches the other nodes, which know that a password was revoked.
+// A lagging node accepts a revoked password, but can still query the other nodes. Those nodes know that the password
+// was revoked, and must check the credentials themselves.
 func TestPeersAuthorizeQueriesOfUnconfirmedSession(t *testing.T) {
 	l := newLinked(t, 2)
 	late := l.nodes[0]
@@ -109,8 +113,8 @@ func TestPeersAuthorizeQueriesOfUnconfirmedSession(t *testing.T) {
 	other.expect("+OK\r\n", "SET", "k", "1")
 }
 
-// A forwarded request may change this shard through another node, as FLUSHALL and FUNCTION LOAD do. The round of a
-// login is older than that change, so it cannot serve the reads behind the request.
+// A forwarded request may change the local shard through another node, as FLUSHALL and FUNCTION LOAD do. The ReadIndex
+// round of the login precedes that change, so the reads behind the request need a new round.
 func TestReadAfterForwardedRequestNeedsNewReadRound(t *testing.T) {
 	s := newShardPair(t)
 	c := s.here.dial()
@@ -127,7 +131,8 @@ func TestReadAfterForwardedRequestNeedsNewReadRound(t *testing.T) {
 	s.expect(c, "$1\r\n1\r\n")
 }
 
-// The status needs to know that an empty node asks to join, but an unconfirmed session must not get a ticket.
+// A node without quorum records that an empty node has asked to join, so that the status can report the request. The
+// node must not hand out join credentials, because it cannot confirm the login.
 func TestJoinAtANodeWithoutQuorumIsOnlyNoted(t *testing.T) {
 	n := newCutOffNode(t)
 	c := n.client(Standalone)

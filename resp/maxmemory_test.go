@@ -11,8 +11,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/internal/memory"
 )
 
-// Over maxmemory, commands that need more of it are refused before they reach
-// the log; those that free it, and reads, are not.
+// Above maxmemory, commands that may need more memory are refused before they reach the log. Reads, and commands that
+// free memory, still run.
 func TestMaxMemoryRejectsOnlyCommandsThatNeedMemory(t *testing.T) {
 	h := newHarness(t, "--maxmemory", "10kb")
 	c := h.dial()
@@ -29,7 +29,8 @@ func TestMaxMemoryRejectsOnlyCommandsThatNeedMemory(t *testing.T) {
 	c.expect("+OK\r\n", "SET", "b", "1")
 }
 
-// A cache refuses writes if the leader evicts nothing, for whatever reason, and takes them again as soon as it does.
+// Under an eviction policy, writes get OOM if the leader has evicted nothing for some time while memory is over the
+// limit. Writes are accepted again as soon as eviction resumes.
 func TestWritesAreRefusedWhileEvictionStalls(t *testing.T) {
 	h := newHarness(t, "--maxmemory", "1mb", "--maxmemory-policy", "allkeys-lru")
 	c := h.dial()
@@ -58,7 +59,7 @@ func TestEvictionBeginsOneByteAboveMaxmemory(t *testing.T) {
 	}
 }
 
-// Without maxmemory, the smallest container of all nodes limits the data.
+// If maxmemory is not set, the lowest container memory limit among the nodes determines the limit for the data.
 func TestSmallestContainerSetsDefaultMemoryLimit(t *testing.T) {
 	h := newHarness(t)
 	members := &h.rep.status.Groups[0].Members
@@ -98,7 +99,7 @@ func TestTinyMaxmemoryRejectsFirstWrite(t *testing.T) {
 	newHarness(t, "--maxmemory", "1").dial().expect("-OOM command not allowed when used memory > 'maxmemory'.\r\n", "SET", "a", "1")
 }
 
-// What counts for maxmemory can be told from INFO as with Redis.
+// As in Redis, used_memory minus mem_not_counted_for_evict is the figure that is compared with maxmemory.
 func TestInfoReportsMemoryCountedForMaxMemory(t *testing.T) {
 	h := newHarness(t)
 	c := h.dial()
@@ -123,7 +124,8 @@ func TestInfoReportsMemoryCountedForMaxMemory(t *testing.T) {
 	c.expect(":0\r\n", "DBSIZE")
 }
 
-// On a full node, these reads visit their input several times instead of building their results.
+// On a node without free memory, these reads make several passes over their input instead of building the whole result.
+// Their replies must not change.
 func TestReadsOnAFullNodeReplyAsWithFreeMemory(t *testing.T) {
 	tier.Medium(t)
 	for _, kind := range []struct {
@@ -209,7 +211,7 @@ func TestWriteWithoutItsOptionalDestinationBypassesTheLogUnderAMemoryLimit(t *te
 	for _, read := range []string{"SORT g BY store", "GEORADIUS g 1 1 5 km", "GEORADIUSBYMEMBER g store 5 km"} {
 		c.expect(":1\r\n", strings.Fields(read+" STORE copy")...)
 		admin.expect("+OK\r\n", "CLIENT", "PAUSE", "100000", "WRITE")
-		c.expect("", strings.Fields(read)...) // As in Redis, the flag of the command decides.
+		c.expect("", strings.Fields(read)...) // As in Redis, CLIENT PAUSE WRITE holds any command with the write flag.
 		admin.expect("+OK\r\n", "CLIENT", "UNPAUSE")
 		h.rest(c)
 		if c.got() != member {

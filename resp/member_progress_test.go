@@ -9,8 +9,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/health"
 )
 
-// A leader sees each second how far the others are. One that is always a little behind follows, one that stands still
-// does not.
+// The leader samples the progress of its followers every second. A follower that is always slightly behind is healthy,
+// but one whose log does not advance is reported as behind.
 func TestLeaderDetectsStalledFollower(t *testing.T) {
 	l := newLinked(t, 3)
 	l.cluster(1, false)
@@ -37,7 +37,7 @@ func TestLeaderDetectsStalledFollower(t *testing.T) {
 	if r := health.Judge(l.status(c)); r.MayFail != 1 || len(r.Troubles) > 0 {
 		t.Errorf("it has caught up: %+v", r)
 	}
-	leader.Term = 4 // another leader has just begun to look
+	leader.Term = 4 // A new leader has no history of the followers' progress.
 	leader.Members[2].Match = 0
 	if r := health.Judge(l.status(c)); r.MayFail != -1 || !r.IsPassing {
 		t.Errorf("a new leader: %+v", r)
@@ -59,7 +59,7 @@ func TestGroupRecordsWhenItLostItsLeader(t *testing.T) {
 	}
 }
 
-// A follower that stays far behind keeps reaching old commit indexes, and must never appear to have caught up.
+// A follower with a constant, large lag keeps reaching old commit indexes. That must never make it appear caught up.
 func TestSteadyLagIsAlwaysReported(t *testing.T) {
 	for lag, least := range map[int64]int64{9: 8, 300: 100} { // A lag of minutes is measured less precisely.
 		h := memberProgress{}

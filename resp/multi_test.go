@@ -2,7 +2,8 @@ package resp
 
 import "testing"
 
-// Connections hand the memory of watched keys and of discarded transactions to each other, never their content.
+// Connections reuse each other's buffers for watched keys and finished transactions. The old content of a buffer must
+// not affect its next user.
 func TestReusedTransactionMemoryKeepsConnectionsApart(t *testing.T) {
 	h := newHarness(t)
 	a, b := h.dial(), h.dial()

@@ -9,7 +9,7 @@ import (
 	"github.com/laurocaetano/foxtail/resp/internal/flow"
 )
 
-// newSession begins a session of ONCE.
+// newSession creates a ONCE session and returns its ID.
 func (c *testConn) newSession() string {
 	c.h.t.Helper()
 	reply := strings.Split(c.do("ONCE", "NEW"), "\r\n")
@@ -84,21 +84,24 @@ func TestOnceDeduplicatesTransactions(t *testing.T) {
 	transaction("*2\r\n+OK\r\n:6\r\n", "ONCE "+id+" 2", "INCR a")
 	c.do("WATCH", "a")
 	h.dial().do("SET", "a", "7")
-	transaction("*2\r\n+OK\r\n:6\r\n", "ONCE "+id+" 2", "INCR a") // it was the same before the key has changed
+	// The retry gets the stored reply, although the watched key has changed since.
+	transaction("*2\r\n+OK\r\n:6\r\n", "ONCE "+id+" 2", "INCR a")
 	c.do("MULTI")
 	c.do("ONCE", id, "2")
 	c.do("INCR", "a")
-	h.dial().expect("+OK\r\n", "CONFIG", "SET", "maxmemory", "1") // what has run has a reply
+	// A retry gets the stored reply even if the node is now out of memory.
+	h.dial().expect("+OK\r\n", "CONFIG", "SET", "maxmemory", "1")
 	c.expect("*2\r\n+OK\r\n:6\r\n", "EXEC")
 	c.expect("+OK\r\n", "CONFIG", "SET", "maxmemory", "0")
 	const aborted = "-EXECABORT Transaction discarded because of previous errors.\r\n"
-	transaction(aborted, "ONCE "+id+" 3", "PUBLISH a b") // a retry would send the message again
+	// PUBLISH is refused, because a retry would send the message again.
+	transaction(aborted, "ONCE "+id+" 3", "PUBLISH a b")
 	transaction(aborted, "INCR a", "ONCE "+id+" 3")
 	transaction(aborted, "ONCE "+id+" 3 INCR a")
 	c.expect("$1\r\n7\r\n", "GET", "a")
 }
 
-// A user may run inside ONCE what it may run without, and no other user gets the replies.
+// A command inside ONCE needs the same permissions as without ONCE, and no other user can get its stored reply.
 func TestOnceAppliesACLToWrappedCommand(t *testing.T) {
 	h := newHarness(t)
 	admin, c := h.dial(), h.dial()
@@ -117,7 +120,8 @@ func TestOnceAppliesACLToWrappedCommand(t *testing.T) {
 	c.expect("-NOPERM User u has no permissions to run the 'once' command\r\n", "ONCE", id, "2", "INCR", "a")
 }
 
-// What has run at another shard is found there, though the connection to it broke before the reply.
+// The other shard runs a ONCE write, but the connection breaks before the reply arrives. The resent write gets the
+// stored reply, and does not run twice.
 func TestOnceDeduplicatesAfterShardConnectionBreaks(t *testing.T) {
 	s := newShardPair(t)
 	c := s.here.dial()
@@ -128,7 +132,7 @@ func TestOnceDeduplicatesAfterShardConnectionBreaks(t *testing.T) {
 	s.here.turn(c)
 	near, there := s.pipes[0], s.pipes[1]
 	there.owner.Readable()
-	s.far.turn() // it has run
+	s.far.turn() // The other shard applies the write.
 	near.in = nil
 	near.closed = true
 	near.owner.Closed()
@@ -136,7 +140,7 @@ func TestOnceDeduplicatesAfterShardConnectionBreaks(t *testing.T) {
 	s.expect(c, "+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n+OK\r\n:3\r\n", "MULTI", "ONCE "+id+" 3", "INCR a", "EXEC")
 	s.expect(c, "+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n+OK\r\n:3\r\n", "MULTI", "ONCE "+id+" 3", "INCR a", "EXEC")
 
-	// When it can't be asked again, the outcome is unknown.
+	// If the other shard is unreachable for the retry, the outcome is unknown.
 	open := s.here.rep.open
 	s.here.rep.open = func(uint32, []byte, SocketOwner) ForwardSocket { return nil }
 	c.send("ONCE", id, "9", "INCR", "b")
@@ -147,7 +151,7 @@ func TestOnceDeduplicatesAfterShardConnectionBreaks(t *testing.T) {
 	s.expect(c, "-"+string(errUncertain)+"\r\n")
 	s.here.rep.open = open
 
-	// A write that comes just as the database leaves follows it.
+	// A write that arrives just as its database moves is sent to the new shard.
 	s.expect(c, "+OK\r\n", "SELECT 5")
 	c.send("ONCE", id, "4", "INCR", "a")
 	s.leave(s.here, 5)
@@ -157,8 +161,8 @@ func TestOnceDeduplicatesAfterShardConnectionBreaks(t *testing.T) {
 	s.expect(c, ":1\r\n", "ONCE "+id+" 4 INCR a")
 }
 
-// The connection to another shard breaks before the reply to a write. It is sent again, and refused: that says nothing
-// of the first attempt.
+// The connection to another shard breaks before the reply to a write, and the retry is refused. The first attempt may
+// still have been applied, so the outcome is unknown.
 func TestRefusedOnceRetryLeavesOutcomeUnknown(t *testing.T) {
 	s := newShardPair(t)
 	c := s.here.dial()
@@ -168,11 +172,11 @@ func TestRefusedOnceRetryLeavesOutcomeUnknown(t *testing.T) {
 	s.here.turn(c)
 	near, there := s.pipes[0], s.pipes[1]
 	there.owner.Readable()
-	s.far.turn() // it has run
+	s.far.turn() // The other shard applies the write.
 	near.in = nil
 	near.closed = true
 	near.owner.Closed()
-	for range 20 { // until it is sent again
+	for range 20 { // Advance the clock until the write is resent.
 		s.here.now.Mono += time.Millisecond
 		s.here.turn(c)
 	}
@@ -181,7 +185,7 @@ func TestRefusedOnceRetryLeavesOutcomeUnknown(t *testing.T) {
 		t.Fatal("it is not sent again")
 	}
 	next.in = []byte("+OK\r\n-NOSPACE the disk is full: the write was not applied, " +
-		"reads still work\r\n") // to SELECT, and to the write
+		"reads still work\r\n") // the replies to SELECT and to the write
 	next.owner.Readable()
 	s.here.turn(c)
 	if got, want := c.got(), "-"+string(errUncertain)+"\r\n"; got != want {

@@ -19,7 +19,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine/transcript"
 )
 
-// oracle is a redis-server of its own; the test is skipped without one.
+// oracle is a connection to a redis-server that the test has started as a reference. Tests that need an oracle are
+// skipped if redis-server is not installed.
 type oracle struct {
 	t    *testing.T
 	conn net.Conn
@@ -38,7 +39,7 @@ func startOracle(t *testing.T, directives ...string) *oracle {
 	return startOracleAt(t, path, directives...)
 }
 
-// startOracleAt starts a Redis or a Valkey.
+// startOracleAt starts the Redis or Valkey binary at path, and connects to it.
 func startOracleAt(t *testing.T, path string, directives ...string) *oracle {
 	t.Helper()
 	port := nodes.FreePort(t)
@@ -55,7 +56,7 @@ func startOracleAt(t *testing.T, path string, directives ...string) *oracle {
 		if err := cmd.Process.Kill(); err != nil {
 			t.Error(err)
 		}
-		_ = cmd.Wait() // killed: the error says so
+		_ = cmd.Wait() // The error only says that the process was killed.
 	})
 	lines := bufio.NewScanner(out)
 	for lines.Scan() {
@@ -64,7 +65,7 @@ func startOracleAt(t *testing.T, path string, directives ...string) *oracle {
 		}
 	}
 	go func() {
-		for lines.Scan() { // keep the pipe empty
+		for lines.Scan() { // Drain the pipe, so that the server never blocks on its log.
 		}
 	}()
 	conn, err := net.Dial("tcp", fmt.Sprintf("127.0.0.1:%d", port))
@@ -80,7 +81,7 @@ func startOracleAt(t *testing.T, path string, directives ...string) *oracle {
 	return o
 }
 
-// do sends one command and returns the whole reply as it came.
+// do sends one command and returns the raw RESP reply.
 func (o *oracle) do(words ...string) string {
 	o.t.Helper()
 	var b strings.Builder
@@ -106,8 +107,7 @@ func (o *oracle) do(words ...string) string {
 	}
 }
 
-// TestCommandRepliesMatchRedis compares COMMAND's answers about every command that both
-// servers know, in both protocols.
+// COMMAND INFO and COMMAND DOCS are compared for every command that both servers know, in RESP2 and RESP3.
 func TestCommandRepliesMatchRedis(t *testing.T) {
 	redis := startOracle(t)
 	h := newHarness(t)
@@ -118,7 +118,7 @@ func TestCommandRepliesMatchRedis(t *testing.T) {
 		c.do("HELLO", proto)
 		h.srv.table.each(func(cmd *command) {
 			if cmd.row.Sub != nil || isNewer(cmd.row) {
-				return // the sets of subcommands differ
+				return // The two servers have different sets of subcommands.
 			}
 			for _, what := range []string{"INFO", "DOCS"} {
 				want := redis.do("COMMAND", what, cmd.name)
@@ -138,8 +138,8 @@ func TestCommandRepliesMatchRedis(t *testing.T) {
 	}
 }
 
-// withoutProse leaves out of a reply of COMMAND what each server says in its own
-// words, and how often it does for the same version.
+// withoutProse removes the descriptions from a COMMAND reply, because each server words them differently. It also
+// merges the history entries of the same version.
 func withoutProse(reply string) string {
 	reply = prose.ReplaceAllString(reply, "$1...")
 	return changes.ReplaceAllStringFunc(reply, func(history string) string {
@@ -154,10 +154,11 @@ var (
 	change  = regexp.MustCompile(`\d+\.\d+\.\d+`)
 )
 
-// inScripts72 are commands that 7.2 lets scripts call, as they don't block there.
+// inScripts72 lists the blocking commands that scripts may call since Redis 7.2. In a script, they do not block.
 var inScripts72 = map[string]bool{"blmove": true, "blpop": true, "brpop": true, "brpoplpush": true, "bzpopmax": true, "bzpopmin": true, "wait": true}
 
-// isNewer: the row is that of 7.2 or later, or has an option of Foxtail, and the oracle may be a 7.0.
+// isNewer reports whether a command was added or changed in Redis 7.2 or later, or has an option of Foxtail's own. The
+// reference server may be Redis 7.0, which describes such a command differently.
 func isNewer(row *engine.Command) bool {
 	newer := row.Doc().Since >= "7.2" || row.Doc().Since < "1" || inScripts72[row.Name]
 	for _, h := range row.Doc().History {
@@ -166,7 +167,7 @@ func isNewer(row *engine.Command) bool {
 	return newer
 }
 
-// TestSessionCommandErrorsMatchRedis: session commands refuse what Redis refuses, in its words.
+// Session commands must refuse the same invalid requests as Redis, with the same error messages.
 func TestSessionCommandErrorsMatchRedis(t *testing.T) {
 	redis := startOracle(t)
 	h := newHarness(t)
@@ -204,8 +205,8 @@ func TestSessionCommandErrorsMatchRedis(t *testing.T) {
 	}
 }
 
-// What redis-server answers is what the session scripts of connections say,
-// where it is installed. Foxtail's nodes run them in the tests of the root.
+// This test checks the expected replies in testdata/*.txt against redis-server, if it is installed. The acceptance
+// tests run the same scripts against Foxtail nodes.
 func TestSessionScriptsOnRedis(t *testing.T) {
 	paths, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(paths) == 0 {

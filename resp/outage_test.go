@@ -11,8 +11,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// outcome returns the first word of each reply that the client has got, followed by "end" if the connection has ended.
-// It suits only replies of one line.
+// outcome returns the first word of each reply that the client has received, followed by "end" if the connection has
+// ended. It works only for single-line replies.
 func (c *testConn) outcome() string {
 	var words []string
 	for line := range strings.Lines(c.got()) {
@@ -58,11 +58,12 @@ func (n *observedNode) heal() {
 	n.pass(5 * time.Second)
 }
 
-// A command that changes the session, and is not marked, would leave the requests behind it without that change.
+// In an outage, the server must not run later requests after it has refused a command that changes the session, such as
+// SELECT. Every such command must therefore have the flag setsUp.
 func TestCommandsThatOutlastARequestSetUpTheConnection(t *testing.T) {
 	newHarness(t).srv.table.each(func(cmd *command) {
 		lasts := cmd.lasts || cmd.row.Flags&(repliesByPush|selectsDB) != 0 || cmd.row.Flags&engine.NoAuth != 0
-		// No request follows QUIT or a refused SYNC, and FOXTAIL WHO only needs no login.
+		// No request follows QUIT or a refused SYNC. FOXTAIL WHO has the flag NoAuth, but does not change the session.
 		if lasts && !cmd.setsUp && !slices.Contains([]string{"quit", "sync", "psync", "foxtail|who"}, cmd.name) {
 			t.Errorf("%s is not marked as setting up its connection", cmd.name)
 		}
@@ -106,7 +107,8 @@ func TestRefusedSetupEndsTheConnectionAtTheClusterPort(t *testing.T) {
 	c.expectOutcome("-CLUSTERDOWN end")
 }
 
-// The client would repeat the whole pipeline if a reply were missing.
+// SUBSCRIBE is refused behind a write that may have been applied. Every request must get a reply before the connection
+// closes, because a client that misses a reply would repeat the whole pipeline.
 func TestRefusedSetupBehindAWriteAnswersTheWholePipeline(t *testing.T) {
 	n := newServingNode(t)
 	c := n.client(Standalone)
@@ -145,7 +147,8 @@ func TestRequestsBehindARefusedSetupAreRefusedUntilItIsRepeated(t *testing.T) {
 	}
 }
 
-// The users, and so the password, may be in the part of the log that the node has not applied yet.
+// A loading node must not tell a client that no password is set, because the password may be in the part of the log
+// that the node has not applied yet.
 func TestLoadingNodeDoesNotClaimToHaveNoPassword(t *testing.T) {
 	for _, row := range []struct {
 		state         string
@@ -208,7 +211,8 @@ func TestCloseTakesThePlaceOfAnErrorOnlyIfARetryIsSafe(t *testing.T) {
 		for kind, closes := range map[string]string{"library": "yes", "other": "yes", "directive": "no"} {
 			t.Run(fmt.Sprintf("%s/%v/%s", row.pipeline, row.fails, kind), func(t *testing.T) {
 				n := newServingNode(t, "--close-clients-when-unavailable", closes)
-				(&shardPair{t: t}).apply(n.harness, func(*engine.BatchWriter) {}) // The engine learns the level.
+				// An empty entry tells the engine the feature level.
+				(&shardPair{t: t}).apply(n.harness, func(*engine.BatchWriter) {})
 				c := n.library(Standalone)
 				want := row.library
 				if kind != "library" {
@@ -269,8 +273,8 @@ func TestLongPipelineInPartsCountsAsOne(t *testing.T) {
 	}
 }
 
-// redis-py fails the transaction after a close, and RQ then repeats the transaction instead of exiting. Its fork
-// valkey-py does the same.
+// After a closed connection, redis-py fails the watched transaction, and the job queue RQ then retries instead of
+// exiting. The fork valkey-py behaves the same way.
 func TestRedisPyThatWatchesKeysGetsTheClose(t *testing.T) {
 	for _, library := range []string{"redis-py", "valkey-py", "valkey-py(django-valkey_v1)"} {
 		t.Run(library, func(t *testing.T) {
@@ -289,7 +293,8 @@ func TestRedisPyThatWatchesKeysGetsTheClose(t *testing.T) {
 	}
 }
 
-// After a close, ioredis repeats the read on a connection without the WATCH, and its transaction can lose an update.
+// If the server closed the connection, ioredis would repeat the read on a new connection without the WATCH, and its
+// transaction could lose an update.
 func TestLibraryThatWatchesKeysGetsTheError(t *testing.T) {
 	n := newServingNode(t)
 	c := n.client(Standalone)
@@ -368,7 +373,7 @@ func TestCallOfAnAbsentNodeEndsItsConnection(t *testing.T) {
 	worker.expectOutcome("end")
 }
 
-// listedShards lists the shards of a cluster.
+// listedShards is a stub of Shards that returns a fixed list of shards.
 type listedShards struct {
 	Shards
 	all []Shard

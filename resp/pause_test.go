@@ -2,8 +2,8 @@ package resp
 
 import "testing"
 
-// CLIENT PAUSE WRITE holds up whatever Redis would tell its replicas, which is
-// more than what writes; the rest goes on.
+// CLIENT PAUSE WRITE holds every command that Redis would replicate, which includes PFCOUNT, PUBLISH and EVAL. Other
+// commands keep running.
 func TestPauseWriteBlocksAllReplicatedCommands(t *testing.T) {
 	h := newHarness(t)
 	admin := h.dial()

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// These are the bytes that released versions send and read.
+// Released versions send and read exactly these bytes, so the encoding must not change.
 func TestPeerRecordEncodingIsStable(t *testing.T) {
 	for text, want := range map[string]record{
 		"\x013\x012\x011\x0240\x0250\x011": &nodeRecord{number: 3, shard: 2, leads: true, ops: 40, uptimeSec: 50, cut: 1},

@@ -7,7 +7,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// behindProposedWrite sends commands on a connection whose INCR n has been proposed. No read round has ended yet.
+// behindProposedWrite returns a connection on which the commands are pipelined behind an INCR n that is proposed but
+// not applied. No ReadIndex round has completed.
 func (h *harness) behindProposedWrite(commands string) *testConn {
 	h.rep.atOnce = false
 	c := h.dial()
@@ -18,7 +19,7 @@ func (h *harness) behindProposedWrite(commands string) *testConn {
 	return c
 }
 
-// applyProposed applies the batches in flight, of which there must be want, and ends no read round.
+// applyProposed checks that want batches are in flight, and applies them without completing a ReadIndex round.
 func (h *harness) applyProposed(want int) {
 	h.t.Helper()
 	if got := len(h.rep.queue); got != want {
@@ -42,7 +43,7 @@ func (h *harness) applyUnnoticed() {
 	}
 }
 
-// expectReplies compares the new replies with want, in which spaces stand for the ends of lines.
+// expectReplies compares the new replies with want, in which each CRLF is written as a space.
 func (c *testConn) expectReplies(want string) {
 	c.h.t.Helper()
 	c.h.rest(c)
@@ -126,7 +127,8 @@ func TestWriteBehindAFailedReadGetsItsReply(t *testing.T) {
 	c.expectReplies(":1 +OK -" + string(errMasterDown) + " :2")
 }
 
-// The snapshot replaces a slow entry. The node releases the reads that waited for that entry before it fails the write.
+// A snapshot replaces a slow entry, and includes the connection's later write. The node releases the reads that waited
+// for the slow entry before it fails that write, and the read must still not see the write.
 func TestReadDoesNotSeeALaterWriteInASnapshot(t *testing.T) {
 	h := newHarness(t)
 	c := h.behindProposedWrite("GET n|INCR n")
@@ -144,7 +146,8 @@ func TestReadDoesNotSeeALaterWriteInASnapshot(t *testing.T) {
 	c.expectReplies(string(":1 -" + errMasterDown + " -" + errUncertain))
 }
 
-// GET joins the batch of the first write, but is still queued after that batch has been applied.
+// GET joins the batch of the first write, but stays queued behind the slow SINTERCARD after that batch has been
+// applied. It must not see the second write, whose outcome becomes unknown.
 func TestReadBehindALongReadDoesNotSeeALaterUncertainWrite(t *testing.T) {
 	h, background := newBackgroundHarness(t)
 	h.rep.atOnce = false

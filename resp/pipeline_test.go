@@ -13,7 +13,8 @@ func (c *testConn) sendAll(commands string) {
 	}
 }
 
-// commitAll runs turns, commits and rounds of reads until nothing is left, and returns the number of entries.
+// commitAll runs turns, applies batches and completes ReadIndex rounds until nothing is pending. It returns the number
+// of applied entries.
 func (h *harness) commitAll(conns ...*testConn) (entries int) {
 	h.t.Helper()
 	for idle := 0; idle < 3; idle++ {
@@ -32,7 +33,8 @@ func (h *harness) commitAll(conns ...*testConn) (entries int) {
 	return entries
 }
 
-// Each of these stands between writes. The replies are those of a server that runs one command after the other.
+// Each of these commands is pipelined between writes, and must not split the pipeline into several log entries. The
+// replies must equal those of a server that runs one command at a time.
 func TestPipelineTakesOneEntry(t *testing.T) {
 	for _, between := range []string{
 		"MULTI|INCR a|GET a|EXEC", "MULTI|GET n|EXEC", "MULTI|PING|EXEC", "MULTI|INCR a|PUBLISH c m|WAIT 0 0|EXEC",
@@ -66,14 +68,14 @@ func TestPipelineTakesOneEntry(t *testing.T) {
 	}
 }
 
-// What these do depends on the requests before them, or decides about those behind them.
+// These commands depend on the result of earlier requests, or affect later ones, so the pipeline must wait for them.
 func TestOrderDependentCommandsPausePipeline(t *testing.T) {
 	for _, x := range [][2]string{
 		{"MULTI|SELECT 1|EXEC", "+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n:1\r\n"},
 		{"MULTI|CLIENT SETNAME x|EXEC|CLIENT GETNAME", "+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n$1\r\nx\r\n:2\r\n"},
 		{"MULTI|CLIENT GETNAME|EXEC|CLIENT SETNAME x", "+OK\r\n+QUEUED\r\n*1\r\n$-1\r\n+OK\r\n:2\r\n"},
 		{"WATCH n|MULTI|GET n|EXEC", "+OK\r\n+OK\r\n+QUEUED\r\n*1\r\n$1\r\n1\r\n:2\r\n"},
-		// These wait for ever, and so does the write behind them.
+		// These commands block forever, so the write behind them never runs.
 		{"WAIT 1 0", ""},
 		{"LOCK n 1000 BLOCK 0", ""},
 		{"XGROUP CREATE s streams $ MKSTREAM|XREADGROUP GROUP streams c BLOCK 0 STREAMS s >", "+OK\r\n"},
@@ -90,7 +92,7 @@ func TestOrderDependentCommandsPausePipeline(t *testing.T) {
 	}
 }
 
-// A transaction that writes does not overtake a read that waits for its round (S3).
+// A transaction that writes must not overtake an earlier read that waits for its ReadIndex round (rule S3 in doc.go).
 func TestTransactionDoesNotOvertakePendingRead(t *testing.T) {
 	h := newHarness(t)
 	h.rep.atOnce = false
@@ -106,7 +108,7 @@ func TestTransactionDoesNotOvertakePendingRead(t *testing.T) {
 	}
 }
 
-// messages returns the texts of those that a subscriber has got.
+// messages returns the payloads of the pub/sub messages that a subscriber has received.
 func messages(c *testConn) (texts []string) {
 	for message := range strings.SplitSeq(c.got(), "*3\r\n$7\r\nmessage\r\n") {
 		if lines := strings.Fields(message); len(lines) > 0 {
@@ -116,8 +118,8 @@ func messages(c *testConn) (texts []string) {
 	return texts
 }
 
-// Who gets a message and reads a key sees the writes before it. Messages keep their order among those of transactions
-// and the events of writes, also if their sender has gone.
+// A subscriber that receives a message must be able to see the writes pipelined before the PUBLISH. Messages, including
+// those of transactions and keyspace events, keep their order even if the sender disconnects.
 func TestPublishKeepsOrderWithPipelinedWrites(t *testing.T) {
 	for _, goes := range []bool{false, true} {
 		h := newHarness(t, "--notify-keyspace-events", "E$")
@@ -161,7 +163,7 @@ func TestPublishIsDeliveredBetweenFailedWrites(t *testing.T) {
 	}
 }
 
-// WAIT in the middle of an entry counts those who have that entry, not the one before.
+// A WAIT that is pipelined between writes of one entry counts the followers that have this entry, not the previous one.
 func TestPipelinedWaitCountsAcksForItsOwnEntry(t *testing.T) {
 	h := newHarness(t)
 	c := h.dial()
@@ -195,7 +197,8 @@ func TestForwardedPipelinedTransactionsAreBatched(t *testing.T) {
 	}
 }
 
-// A read that is sent again is tracked if the client had asked for that, whatever it has sent since.
+// A forwarded read is resent after its session breaks. The CLIENT CACHING YES before the read must still apply,
+// although the client has sent other commands since.
 func TestClientCachingAppliesToRetriedRead(t *testing.T) {
 	s := newShardPair(t)
 	c, writer := s.here.dial(), s.far.dial()
