@@ -26,8 +26,7 @@ func isSoak() bool { return os.Getenv("TEST_LONG") == "soak" }
 
 func TestMain(m *testing.M) { os.Exit(harness.Main(m)) }
 
-// The session scripts: those of the engine, and those that need a connection
-// which lasts.
+// These directories have the session scripts: those that test the engine, and those that need a persistent connection.
 const engineScripts, connectionScripts = "engine/testdata", "resp/testdata"
 
 func sessions(t *testing.T, dirs ...string) []*transcript.File {
@@ -56,26 +55,26 @@ func sessions(t *testing.T, dirs ...string) []*transcript.File {
 	return files
 }
 
-// which scripts runSessions runs.
+// which selects the scripts that runSessions runs.
 type which bool
 
 const (
 	every which = true
-	quick which = false // and those that wait for real time in a soak run only: others run them
+	quick which = false // Except in a soak run, skip the scripts that sleep. Other tests run them.
 )
 
-// runSessions runs scripts on an emptied server. between, if not nil,
-// makes what is called between steps.
+// runSessions runs the session scripts, and flushes the server before each one. If between is not nil, it returns the
+// function that is called between the steps of a script.
 func runSessions(t *testing.T, s transcript.Server, run which, between func(*transcript.Remote) func() error) {
 	t.Helper()
 	dirs := []string{engineScripts, connectionScripts}
-	if between != nil { // which may close the connections
+	if between != nil { // Skip the scripts that need a persistent connection, because between may close connections.
 		dirs = dirs[:1]
 	}
 	runFiles(t, sessions(t, dirs...), s, run, between)
 }
 
-// runFiles is runSessions for some of the scripts.
+// runFiles is like runSessions, but runs only the given scripts.
 func runFiles(t *testing.T, files []*transcript.File, s transcript.Server, run which,
 	between func(*transcript.Remote) func() error) {
 	t.Helper()
@@ -105,8 +104,7 @@ func runFiles(t *testing.T, files []*transcript.File, s transcript.Server, run w
 	}
 }
 
-// server is one node of a running cluster as a script's server; connections go
-// to pick's choice.
+// server adapts a running cluster for session scripts. pick chooses the node for each named connection.
 func server(c *harness.Cluster, proto int, pick func(conn string) *harness.Node) transcript.Server {
 	restart := func(n *harness.Node) error {
 		n.Kill()
@@ -133,7 +131,8 @@ func TestSessionsOnOneNode(t *testing.T) {
 	c := harness.Start(t, 1)
 	node := func(string) *harness.Node { return c.Nodes[0] }
 	t.Run("RESP3", func(t *testing.T) { runSessions(t, server(c, 3, node), quick, nil) })
-	if !testmain.IsLong() { // TestSessionScriptsSurviveKillAndRestart speaks RESP2, and takes snapshots
+	// In the default tier, TestSessionScriptsSurviveKillAndRestart covers RESP2 and snapshots.
+	if !testmain.IsLong() {
 		return
 	}
 	t.Run("RESP2", func(t *testing.T) { runSessions(t, server(c, 2, node), every, nil) })
@@ -143,7 +142,7 @@ func TestSessionsOnOneNode(t *testing.T) {
 	})
 }
 
-// eachOf calls f at each n-th call.
+// eachOf returns a function that calls f on every n-th call.
 func eachOf(n int, f func() error) func() error {
 	calls := 0
 	return func() error {
@@ -155,8 +154,8 @@ func eachOf(n int, f func() error) func() error {
 	}
 }
 
-// kill -9 in the middle of a script, with a snapshot before every other one:
-// what was acknowledged is there, deadlines and versions included.
+// The node is killed with SIGKILL in the middle of the scripts, and takes a snapshot before every second kill. Every
+// acknowledged write must survive, including its expiry time and its version for WATCH.
 func TestSessionScriptsSurviveKillAndRestart(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, 1)
@@ -185,8 +184,9 @@ func TestSessionScriptsSurviveKillAndRestart(t *testing.T) {
 	})
 }
 
-// Each named connection is at another node, and the unnamed one at a follower: all must see one database.
-// Several clusters share the scripts, because the scripts spend most of their time waiting for deadlines.
+// The named connections of a script go to different nodes, and the unnamed one goes to a follower. All must see the
+// same data. The scripts are spread over several clusters, because they spend most of their time waiting for keys to
+// expire.
 func TestSessionsOnThreeNodes(t *testing.T) {
 	t.Parallel()
 	const clusters = 3
@@ -231,7 +231,6 @@ func TestPartitionOfTheLeaderPreservesLinearizability(t *testing.T) {
 	}
 }
 
-// The Go client against real nodes, one of which dies.
 func TestGoClientSurvivesNodeFailure(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, 3)
@@ -269,8 +268,8 @@ func TestGoClientSurvivesNodeFailure(t *testing.T) {
 	}
 }
 
-// COMMAND COUNT, COMMAND LIST (with subcommands as "config|get") and COMMAND
-// agree: clients build tables from them. COMMAND LIST omits only internal and unsupported commands.
+// COMMAND COUNT, COMMAND LIST and COMMAND must agree, because clients build their command tables from them. COMMAND
+// LIST names subcommands like "config|get", and omits only internal and unsupported commands.
 func TestCommandCountListAndTableAgree(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, 1)
@@ -306,7 +305,7 @@ func TestProgramIsSkippedAsFirstArgument(t *testing.T) {
 	t.Parallel()
 	const isVersion = "foxtail " + version + "\n"
 	for name, test := range map[string]struct {
-		mode os.FileMode // of the file foxtail in the current directory; 0: there is none
+		mode os.FileMode // mode of the file "foxtail" in the current directory, or 0 for no file
 		args string
 		want string
 	}{
@@ -335,7 +334,7 @@ func TestVersionMatchesFeatureLevel(t *testing.T) {
 	}
 }
 
-// The manual's examples of searches are session scripts, and so are tested as those are.
+// The search examples in the manual must be copies of session scripts, so that the tests of those scripts cover them.
 func TestManualSearchExamplesMatchSessionScripts(t *testing.T) {
 	for _, name := range []string{"search", "vectors"} {
 		page := "docs/develop/" + name + ".md"

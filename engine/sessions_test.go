@@ -18,7 +18,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine/transcript"
 )
 
-// The scripts in testdata say how commands behave. The tests of the whole server run the same files over the network.
+// The session scripts in testdata specify how commands behave. The server's tests run the same files over the network.
 
 var (
 	rewrite = flag.Bool("rewrite", false, "write what the bare engine answers into testdata/*.txt")
@@ -42,8 +42,8 @@ func TestSessions(t *testing.T) {
 	}
 }
 
-// A snapshot and a restore between every two commands change nothing: all that
-// matters is in the snapshot. Nor may they change the snapshot itself.
+// The engine is restored from a snapshot after every command. No reply may change, which shows that snapshots contain
+// all state. The restored engine must also write the same snapshot.
 func TestSessionsRestoredBetweenCommands(t *testing.T) {
 	t.Parallel()
 	for _, f := range sessiontest.Files(t, "testdata") {
@@ -61,7 +61,8 @@ func TestSessionsRestoredBetweenCommands(t *testing.T) {
 	}
 }
 
-// Defragmentation moves every value of one engine between every two commands. The replies and the state stay the same.
+// Between the commands, defragmentation relocates every value of one of two engines. Their replies and states must stay
+// equal.
 func TestSessionsDefragmentedBetweenCommands(t *testing.T) {
 	t.Parallel()
 	for _, f := range sessiontest.Files(t, "testdata") {
@@ -91,9 +92,8 @@ func TestSessionsDefragmentedBetweenCommands(t *testing.T) {
 	}
 }
 
-// Two engines that get the same entries give the same replies (Bare sees to
-// that) and end in the same state, although one of them was restored from
-// snapshots on the way.
+// Two engines that apply the same entries must give the same replies, which Bare checks, and must end in the same
+// state. One of the engines is restored from snapshots in between.
 func TestSessionScriptsGiveSameStateOnTwoEngines(t *testing.T) {
 	for _, f := range sessiontest.Files(t, "testdata") {
 		t.Run(filepath.Base(f.Name), func(t *testing.T) {
@@ -118,10 +118,10 @@ func TestSessionScriptsGiveSameStateOnTwoEngines(t *testing.T) {
 	}
 }
 
-// What redis-server answers is what the scripts say, where it is installed.
+// If redis-server is installed, its replies must match those in the session scripts.
 func TestSessionScriptsMatchRedis(t *testing.T) {
 	tier.Medium(t)
-	t.Parallel() // it waits for real time to pass
+	t.Parallel() // The scripts wait for real time to pass.
 	if *rewrite {
 		t.Skip("rewriting")
 	}
@@ -130,7 +130,7 @@ func TestSessionScriptsMatchRedis(t *testing.T) {
 		t.Run(filepath.Base(f.Name), func(t *testing.T) {
 			b := transcript.NewRemote(transcript.Server{
 				Dial:    func(string) (transcript.Stream, error) { return dial() },
-				Restart: func() error { return nil }, // it keeps what it has
+				Restart: func() error { return nil }, // Redis keeps running, and so keeps its data.
 			})
 			defer b.Close()
 			if v, _, err := b.Do("", [][]byte{[]byte("FLUSHALL")}); err != nil || v.String() != "OK\n" {
@@ -142,7 +142,8 @@ func TestSessionScriptsMatchRedis(t *testing.T) {
 	}
 }
 
-// The scripts say how each command behaves, but for HELP: each server has its own words there.
+// Every command must appear in a session script. HELP subcommands are exempt, because their texts differ between
+// servers.
 func TestEveryCommandIsInASession(t *testing.T) {
 	used := map[string]bool{}
 	for _, f := range sessiontest.Files(t, "testdata") {
@@ -155,7 +156,8 @@ func TestEveryCommandIsInASession(t *testing.T) {
 		}
 	}
 	for _, c := range engine.Commands() {
-		if !used[c.Name] && !strings.HasSuffix(c.Name, "|help") && !c.Has(engine.Relays) { // no client sends those
+		// Only shards send the relay commands, so they are exempt too.
+		if !used[c.Name] && !strings.HasSuffix(c.Name, "|help") && !c.Has(engine.Relays) {
 			t.Errorf("%s is in no script of testdata", c.Name)
 		}
 	}

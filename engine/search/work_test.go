@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// Each of these requests has one part that is long. That part must report its work while it runs, so that an error of
-// Env.Work ends it: a single report before it would not.
+// Each query has one step that takes long. That step must call Env.Work repeatedly while it runs, so that an error from
+// Env.Work can abort it.
 func TestLongPartsOfQueriesReportWork(t *testing.T) {
 	long := strings.Repeat("a", 1<<18)
 	content := fmt.Sprintf(`{"t":"%s %s","g":"%s"}`, long, strings.Repeat("x y ", 20_000), long)

@@ -33,7 +33,7 @@ func TestFillMakesTheSameIndex(t *testing.T) {
 	}
 }
 
-// Tags come and go, so that their numbers are used again for other values; one of them is empty.
+// Tags are added and removed, so that their IDs are reused for other values. One of the values is empty.
 func TestTagLookupHandlesReusedIDs(t *testing.T) {
 	x, r := newTagIndex(), rand.New(rand.NewPCG(1, 2))
 	values := make([]string, 2*guessesFrom)

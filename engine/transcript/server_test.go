@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// serveReplies answers the command "7" with the wire form of renderings[7],
-// and HELLO with an empty map. It returns the port.
+// serveReplies starts a server that answers a command such as "7" with the RESP bytes of renderings[7], and HELLO with
+// an empty map. It returns the server's port.
 func serveReplies(t *testing.T) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")

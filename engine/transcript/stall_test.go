@@ -13,11 +13,11 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// stalling is a bare engine that is slow as a server on a busy machine is: time passes before some commands.
+// stalling is an engine that imitates a server on a busy machine: time passes before some of the commands.
 type stalling struct {
 	*Bare
-	commands int // so far
-	before   int // the number of the command that is late; 0: all are
+	commands int // number of commands so far
+	before   int // number of the command to delay, or 0 to delay all
 }
 
 const stall = (slowMax - 1) * time.Second
@@ -39,7 +39,7 @@ func (b *stalling) Sleep(d time.Duration) error {
 	return b.Bare.Sleep(d)
 }
 
-// checkStalls returns how a script fails if any one of its commands is late.
+// checkStalls returns an error if a session script fails when any one of its commands is delayed.
 func checkStalls(f *File) error {
 	f.Steps = slices.DeleteFunc(f.Steps, func(s Step) bool { return s.Server != "" })
 	run := func(before int) error {
@@ -50,7 +50,7 @@ func checkStalls(f *File) error {
 		}
 		return err
 	}
-	if run(0) == nil { // most scripts have nothing to do with time
+	if run(0) == nil { // A script that passes with all commands delayed does not depend on timing.
 		return nil
 	}
 	for i := range f.Steps {
@@ -61,7 +61,8 @@ func checkStalls(f *File) error {
 	return nil
 }
 
-// A script that would fail now and then on a busy machine fails here each time.
+// The test delays each command of each session script in turn, so a script that would be flaky on a busy machine always
+// fails here.
 func TestScriptsBearAStall(t *testing.T) {
 	tier.Medium(t)
 	if checkStalls(parse(t, "> SET k v PX 100\nOK\n> EXISTS k\n(integer) 1\n")) == nil {
@@ -86,11 +87,11 @@ func TestScriptsBearAStall(t *testing.T) {
 	}
 }
 
-// unseen is a server at which a command has timed out before it is seen to block.
+// unseen is a Backend whose blocking command times out before the runner can observe that it blocks.
 type unseen struct{ Backend }
 
 func (unseen) Do(string, [][]byte) (Value, bool, error) {
-	time.Sleep(timeoutMin) // the timeout itself
+	time.Sleep(timeoutMin) // Simulate the command's timeout.
 	return Value{Kind: Null}, false, nil
 }
 

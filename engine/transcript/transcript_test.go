@@ -14,7 +14,7 @@ import (
 func TestSplitArgs(t *testing.T) {
 	for _, c := range []struct {
 		line string
-		want []string // nil: an error
+		want []string // nil if an error is expected
 	}{
 		{`SET a 1`, []string{"SET", "a", "1"}},
 		{`  SET   a	1 `, []string{"SET", "a", "1"}},
@@ -52,8 +52,8 @@ func TestSplitArgs(t *testing.T) {
 	}
 }
 
-// renderings are replies as they stand on the wire and as redis-cli prints
-// them; TestRenderingMatchesRedisCli holds the second column to the program.
+// renderings pairs RESP replies with the text that redis-cli prints for them. TestRenderingMatchesRedisCli checks the
+// texts against the real redis-cli.
 var renderings = []struct{ wire, want string }{
 	{"+OK\r\n", "OK\n"},
 	{"-ERR no\r\n", "(error) ERR no\n"},
@@ -99,8 +99,7 @@ func TestRendering(t *testing.T) {
 	}
 }
 
-// redis-cli prints what the table says. It reads the replies from a server
-// that is only a table as well.
+// The real redis-cli gets each reply in renderings from a fake server, and must print the expected text.
 func TestRenderingMatchesRedisCli(t *testing.T) {
 	cli, err := exec.LookPath("redis-cli")
 	if err != nil {
@@ -115,7 +114,7 @@ func TestRenderingMatchesRedisCli(t *testing.T) {
 			t.Errorf("%q: redis-cli: %v\n%s", c.wire, err, out)
 			continue
 		}
-		// redis-cli puts an empty line behind an error.
+		// redis-cli prints an empty line after an error.
 		if got := strings.TrimRight(string(out), "\n"); got != strings.TrimRight(c.want, "\n") {
 			t.Errorf("%q: redis-cli prints:\n%s\nthe table says:\n%s", c.wire, got, c.want)
 		}
@@ -243,7 +242,7 @@ func TestJudge(t *testing.T) {
 	}
 }
 
-// fake answers each command with its words, and keeps what it was told.
+// fake is a Backend that answers each command with its arguments, and logs the calls that it receives.
 type fake struct {
 	log  []string
 	wait map[string]Value
@@ -318,7 +317,7 @@ x
 	if want := ">MAP|proto|>MAP|A>BLOCK|>X|kill"; strings.Join(b.log, "|") != want {
 		t.Errorf("the backend saw %q, want %q", strings.Join(b.log, "|"), want)
 	}
-	if between != 5 { // not while A is blocked
+	if between != 5 { // Between is not called while connection A is blocked.
 		t.Errorf("Between was called %d times, want 5", between)
 	}
 }

@@ -11,7 +11,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 )
 
-// Snapshots and accounted memory show the deadlines as a sorted set, whatever form they have in memory.
+// In snapshots and in accounted memory, the expiry times of fields must look like a sorted set, however they are stored
+// in memory.
 func TestDeadlinesEqualSortedSet(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	for round := range tier.Sample(8, 24) {
@@ -82,7 +83,8 @@ func changeDeadlines(t *testing.T, r *rand.Rand, typ Type, timed *timedValue, pl
 	}
 }
 
-// allFacts returns the snapshot form and the result of looking up each deadline, which the snapshot does not show.
+// allFacts returns the snapshot encoding of a value, followed by the result of looking up each name's expiry time. The
+// snapshot alone would not reveal a wrong lookup.
 func allFacts(timed *timedValue, names [][]byte) string {
 	b := encodeObject(nil, timed)
 	for _, name := range names {
@@ -91,7 +93,8 @@ func allFacts(timed *timedValue, names [][]byte) string {
 	return string(b)
 }
 
-// checkDeadlines compares a value with one whose deadlines are the sorted set plain, and returns the snapshot form.
+// checkDeadlines checks that timed encodes like a value that keeps its expiry times in the sorted set plain. It returns
+// the snapshot encoding.
 func checkDeadlines(t *testing.T, timed *timedValue, plain *Zset, nowMs int64) []byte {
 	t.Helper()
 	parts, firstMs := [4][]byte{0: timed.open(nil), 2: plain.pack}, int64(0)
@@ -118,7 +121,8 @@ func checkDeadlines(t *testing.T, timed *timedValue, plain *Zset, nowMs int64) [
 	return encoded
 }
 
-// Segments with and without deadlines split, are rewritten and join, down to a table that could be flat.
+// Each field must keep its expiry time while the segments of the hash table split, are rewritten, and merge again until
+// the hash is empty.
 func TestDeadlinesFollowTheirEntries(t *testing.T) {
 	for _, every := range []int{1, 90} {
 		r, w := rand.New(rand.NewPCG(3, 4)), &Workspace{Config: &Config{Limits: DefaultLimits()}}

@@ -13,7 +13,8 @@ func TestStagedTableEqualsPlainTable(t *testing.T) {
 	for i := range stagedEntriesMax + 100 {
 		names = append(names, []byte(strconv.Itoa(i)))
 	}
-	inHashOrder := slices.Clone(names) // as from a large set; this order makes segments that must not split yet
+	// Copying a large set adds names in hash order, which produces full segments that must not split yet.
+	inHashOrder := slices.Clone(names)
 	slices.SortFunc(inHashOrder, func(a, b []byte) int {
 		return int(hashField(&w.Config.Seed, a)>>1) - int(hashField(&w.Config.Seed, b)>>1)
 	})

@@ -36,7 +36,7 @@ func TestFlatTableEqualsOneSegment(t *testing.T) {
 			field := bytes.Repeat([]byte{byte(r.IntN(1 + round%3))}, lengths[r.IntN(8)])
 			value := bytes.Repeat([]byte{byte(step)}, lengths[r.IntN(len(lengths)-round%2)])
 			clone, before := got.clone, observed(got, step)
-			if got.staged { // a staged table has no clones
+			if got.staged { // A table that is still being built in bulk cannot be cloned.
 				clone = want.clone
 			}
 			frozen := clone()
@@ -63,7 +63,8 @@ func TestFlatTableEqualsOneSegment(t *testing.T) {
 	}
 }
 
-// The members of a sorted set were once kept in a fieldTable, whose order and cursors scripts in old logs have seen.
+// Earlier versions kept the members of a sorted set in a fieldTable. Scripts in old logs have seen that table's scan
+// order and cursors, so both must stay the same.
 func TestZsetScansLikeTable(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	seed := testSeed(r)

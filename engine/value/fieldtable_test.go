@@ -60,8 +60,7 @@ func checkTable(t *testing.T, what string, table *fieldTable, want map[string]st
 	checkCodec(t, what, table, encodeObject, codecFor(decodeTable).Decode)
 }
 
-// checkCodec restores a value twice: what it writes again must be the same
-// bytes, and no cut of them may be accepted.
+// checkCodec checks that a decoded value encodes to the same bytes again, and that decode rejects a truncated encoding.
 func checkCodec(t *testing.T, what string, obj keyspace.Object, encode func([]byte, keyspace.Object) []byte, decode func([]byte) (keyspace.Object, error)) {
 	t.Helper()
 	b := encode(nil, obj)
@@ -136,7 +135,7 @@ func tableModel(t *testing.T, seed uint64) {
 	}
 }
 
-// What is there during a whole scan is seen, once, whatever else comes and goes.
+// A field that exists during a whole scan must be returned exactly once, however other fields are added and removed.
 func TestFieldTableScanReturnsStableFieldsOnce(t *testing.T) {
 	r := rand.New(rand.NewPCG(5, 5))
 	table := newFieldTable(testSeed(r))
@@ -350,7 +349,7 @@ func FuzzDecodeValue(f *testing.F) {
 	f.Add(encodeObject(nil, z))
 	w := Workspace{Config: &Config{Limits: DefaultLimits()}}
 	h := w.Hash(keyspace.Record{}, false, nil)
-	for i := range 600 { // packed, then a table; and so are the deadlines
+	for i := range 600 { // Both the fields and their expiry times grow from a listpack into a table.
 		field := fmt.Append(nil, i)
 		h.Set(field, field)
 		h.SetDeadline(field, int64(1000-i))

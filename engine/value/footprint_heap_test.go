@@ -12,7 +12,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 )
 
-// change is the state in which a command adds one element to a key.
+// change holds what a command needs to add one element to a key.
 type change struct {
 	w     *Workspace
 	rec   keyspace.Record
@@ -23,8 +23,9 @@ type change struct {
 	score float64
 }
 
-// heapShapes have a bound on the heap: so many bytes for the key and for each element, besides 1.4 times the text.
-// That factor is reached right after a buffer has grown by a quarter and the allocator has rounded it up by an eighth.
+// heapShapes lists collection types with a bound on their heap usage: perKey bytes, plus perElement bytes for each
+// element, plus 1.4 times the elements' text. That factor is reached right after a buffer has grown by a quarter and
+// the allocator has rounded it up by an eighth.
 var heapShapes = []struct {
 	name               string
 	perKey, perElement int
@@ -74,13 +75,13 @@ var heapShapes = []struct {
 func liveHeap() int {
 	var m runtime.MemStats
 	runtime.GC()
-	runtime.GC() // empties the pools
+	runtime.GC() // The second collection empties the sync.Pools.
 	runtime.ReadMemStats(&m)
 	return int(m.HeapAlloc)
 }
 
-// startSpareThreads leaves idle threads to the runtime. On a busy machine, the runtime would otherwise start a thread
-// during a measurement, which takes 5 kB of the heap.
+// startSpareThreads makes the runtime start extra threads, which then stay idle. On a busy machine, the runtime would
+// otherwise start a thread during a measurement, which takes 5 kB of the heap.
 var startSpareThreads = sync.OnceFunc(func() {
 	threads := 4 * runtime.GOMAXPROCS(0)
 	var locked, ended sync.WaitGroup
@@ -96,14 +97,14 @@ var startSpareThreads = sync.OnceFunc(func() {
 	ended.Wait()
 })
 
-// heapPerKey builds collections element by element. It returns the heap of one with its key, and the last object.
+// heapPerKey builds collections element by element. It returns the average heap bytes per key, and the last collection.
 func heapPerKey(add func(change) Stored, count, length, totalBytes int) (int, keyspace.Object) {
 	startSpareThreads()
 	c, r := change{w: &Workspace{Config: &Config{Limits: DefaultLimits()}}}, rand.New(rand.NewPCG(1, 2))
 	keys, space := 1+totalBytes/(count*(length+50)+100), keyspace.New([4]uint64{})
 	before, padding := 0, strings.Repeat("x", length-10)
 	for k := range 1 + keys {
-		if k == 1 { // the first key has filled the buffers that all keys use
+		if k == 1 { // Start measuring after the first key, which has allocated the buffers that all keys share.
 			before = liveHeap()
 		}
 		key := fmt.Appendf(nil, "key:%012d", k)

@@ -69,16 +69,17 @@ func (k hashKey) observed(seed uint64, field []byte) []byte {
 }
 
 func TestInlinedHashEqualsTable(t *testing.T) {
-	r, w := rand.New(rand.NewPCG(1, 2)), &Workspace{Config: &Config{}} // no hash is a listpack at these limits
+	// With all limits at zero, no hash is a listpack.
+	r, w := rand.New(rand.NewPCG(1, 2)), &Workspace{Config: &Config{}}
 	lengths := []int{0, 1, 5, 5, 20, 126, 127, 128, entryInlineMax + 1, flatBytesMax}
-	changes := map[[2]bool]int{} // by whether the hash was inlined before and after a step
+	changes := map[[2]bool]int{} // number of steps, by whether the hash was inlined before and after
 	for round := range tier.Sample(60, 200) {
 		key := bytes.Repeat([]byte{'k'}, []int{1, 300, 5000}[round%3])
 		got, want := hashKey{keyspace.New([4]uint64{}), key}, hashKey{keyspace.New([4]uint64{}), key}
 		w.Config = &Config{Seed: *testSeed(r)}
 		table := newFieldTable(&w.Config.Seed)
 		got.edit(w, (*Hash).StartAsTable)
-		if round%2 == 0 { // the key moves to an engine with another seed
+		if round%2 == 0 { // Simulate a move of the key to an engine with another hash seed.
 			w.Config = &Config{Seed: *testSeed(r)}
 		}
 		var field []byte
@@ -106,7 +107,7 @@ func TestInlinedHashEqualsTable(t *testing.T) {
 			if ok != (table.fitsFlat() && table.bytes <= inlinedBytesMax && table.len() > 0) {
 				t.Fatalf("round %d, step %d: a snapshot of %d fields is inlined: %v", round, step, table.len(), ok)
 			}
-			if ok && r.IntN(4) == 0 { // a restart
+			if ok && r.IntN(4) == 0 { // Simulate a restart from a snapshot.
 				got.space.Set(key, inlined, keyspace.SetOptions{Type: uint8(TypeHash), Encoding: keyspace.Inlined})
 			}
 		}

@@ -8,7 +8,8 @@ import (
 	"testing"
 )
 
-// RemoveEqual must leave the same blocks as Remove, because snapshots and MEMORY USAGE of older logs show them.
+// RemoveEqual must split the list into the same blocks as Remove does, because snapshots and MEMORY USAGE expose the
+// blocks, and old logs must replay unchanged.
 func TestRemoveEqualLeavesTheSameBlocksAsRemove(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	texts := []string{"1", "1", "1", "22", "abc", strings.Repeat("x", 70), strings.Repeat("y", 5000)}

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// randomString is a short string, a number of any width, or a long string.
+// randomString returns a short string, an integer of any width, or a long string.
 func randomString(r *rand.Rand) string {
 	switch r.IntN(10) {
 	case 0, 1, 2:
@@ -29,7 +29,7 @@ func randomString(r *rand.Rand) string {
 	return fmt.Sprintf("v%d", r.IntN(100))
 }
 
-// packCheck reports whether p is a well-formed blob of a multiple of step elements.
+// packCheck reports whether p is a well-formed listpack whose number of elements is a multiple of step.
 func packCheck(p []byte, step int) bool {
 	if len(p) < packHead {
 		return false
@@ -93,7 +93,7 @@ func TestDamagedBlobsAreRefused(t *testing.T) {
 		q := slices.Clone(p)
 		q[r.IntN(len(q))] = byte(r.IntN(256))
 		if packCheck(q, 1) {
-			for pos := packHead; pos < len(q); { // must be readable
+			for pos := packHead; pos < len(q); { // Reading an accepted listpack must not panic.
 				_, pos = elementAt(q, pos)
 			}
 		}
@@ -205,7 +205,7 @@ func listModel(t *testing.T, seed uint64) {
 	}
 }
 
-// A queue that never holds much must not grow its buffer with the traffic.
+// A list that is used as a short queue must not grow its buffer, however many elements pass through it.
 func TestListAsQueueStaysSmall(t *testing.T) {
 	for _, front := range []bool{true, false} {
 		l := newList(listLimitsOf(-2))

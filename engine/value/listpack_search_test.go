@@ -19,7 +19,8 @@ func manyNames(n int) [][]byte {
 	return all
 }
 
-// The plain hash and set forget their searches before each step, so they always scan from the first element.
+// A hash or set remembers where its last search ended. The reference copies forget that before each step, so they
+// always scan from the first element.
 func TestRepeatedSearchesEqualScans(t *testing.T) {
 	r, names, config := rand.New(rand.NewPCG(1, 2)), manyNames(150), &Config{Limits: DefaultLimits()}
 	config.Limits.SetMaxListpackEntries = 512

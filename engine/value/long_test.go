@@ -2,7 +2,7 @@ package value
 
 import "github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
 
-// repeats returns how often a test repeats itself: many times in the slow tier.
+// repeats returns the number of iterations for a test: many with TEST_LONG=1, and few otherwise.
 func repeats(few, many int) int {
 	if testmain.IsLong() {
 		return many

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// Whatever is compressed comes back, and is shorter by the four bytes that make
-// it worth the trouble.
+// A compressed string must decompress to the original. It must also be at least four bytes shorter, or it is not
+// compressed at all.
 func TestCompressedStringsRoundTrip(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 7))
 	z := lzfPool.New().(*compressor)
@@ -17,7 +17,7 @@ func TestCompressedStringsRoundTrip(t *testing.T) {
 		letters := 1 + r.IntN(1+r.IntN(256))
 		for i := range in {
 			if i > 300 && r.IntN(50) > 0 {
-				in[i] = in[i-1-r.IntN(300)] // repeats
+				in[i] = in[i-1-r.IntN(300)] // Repeat an earlier byte.
 			} else {
 				in[i] = byte(r.IntN(letters))
 			}

@@ -23,7 +23,8 @@ func filledBloom(t testing.TB, capacity int64, items int) *bloom.Filter {
 	return f
 }
 
-// readBloom reads a value in pieces of a size, and returns nil if the value is malformed.
+// readBloom decodes the payload p in pieces of pieceSize bytes. It returns nil if the payload is not a valid Bloom
+// filter.
 func readBloom(p []byte, pieceSize int, meter RDBMeter) *bloom.Filter {
 	pieces := RDBPieces(slices.Collect(slices.Chunk(p, pieceSize)))
 	v, ok := meter.ReadPieces(&Workspace{Config: &Config{}}, pieces, RDBVersionMin, 1<<20)
@@ -38,7 +39,8 @@ func isSameBloom(a, b *bloom.Filter) bool {
 }
 
 func TestBloomRoundTrips(t *testing.T) {
-	// The sizes give layers that are stored plain, compressed, compressed beyond one piece, and in pieces.
+	// These sizes cover each way to store a layer: uncompressed, compressed, compressed to more than one piece, and
+	// split into pieces.
 	for _, size := range [][2]int{{10, 100}, {1000, 3}, {500_000, 2000}, {2_000_000, 2000}} {
 		f := filledBloom(t, int64(size[0]), size[1])
 		var streamed []byte
@@ -63,7 +65,8 @@ func TestBloomRoundTrips(t *testing.T) {
 	}
 }
 
-// oldBloom returns a value of an encoding with one layer. bits is the stored string.
+// oldBloom returns the payload of a Bloom filter with one layer, in the given RedisBloom encoding version. bits is the
+// layer's bit array.
 func oldBloom(encoding uint64, l bloom.Layer, bits []byte) []byte {
 	p := binary.BigEndian.AppendUint64([]byte{rdbModule, rdbLen64}, rdbmodule.ID(moduleBloom, encoding))
 	p = appendModuleNumbers(p, l.Count, 1)

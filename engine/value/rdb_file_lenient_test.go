@@ -9,7 +9,8 @@ import (
 	"testing"
 )
 
-// fileWith returns a file with a key "odd" of a value, and a string after it. before comes before the key.
+// fileWith returns an RDB file with the key "odd", which has the given value, followed by the string key "after". The
+// bytes in before precede the first key.
 func fileWith(version, before string, value []byte) []byte {
 	b := append(append([]byte(version+before), value[0], 3), "odd"...)
 	b = append(append(b, value[1:]...), "\x00\x05after\x011\xff"...)
@@ -19,7 +20,8 @@ func fileWith(version, before string, value []byte) []byte {
 	return binary.LittleEndian.AppendUint64(b, rdbChecksum(b))
 }
 
-// keysOf tells what becomes of the keys of a file. Each value must be one that RESTORE takes.
+// keysOf describes the result of reading each key of an RDB file. It checks that RESTORE would accept each value that
+// was read.
 func keysOf(t *testing.T, data []byte) string {
 	t.Helper()
 	f, err := NewRDBFile(data)
@@ -47,14 +49,14 @@ func keysOf(t *testing.T, data []byte) string {
 	}
 }
 
-// oneEntry is a stream of Redis 5 with the entry 1-1: a node that counts its live entries, the length, and the last ID.
+// oneEntry returns a stream in the RDB format of Redis 5 with the single entry 1-1. The arguments set the node's count
+// of live entries, the stream's length, and the time of its last ID.
 func oneEntry(live, length, lastMs byte) []byte {
 	pack := []byte{live, 1, 0, 1, 1, 1, 0x81, 'f', 2, 0, 1, flagSameFields, 1, 0, 1, 0, 1, 0x81, 'v', 2, 4, 1}
 	b := appendRDBString([]byte{rdbStream, 1}, appendRawStreamID(nil, StreamID{1, 1}))
 	return append(appendRDBPack(b, pack, 10), length, lastMs, 1, 0)
 }
 
-// One odd key keeps no other out.
 func TestMalformedKeyDoesNotBlockOtherKeys(t *testing.T) {
 	const after, mended = "after true 1", "odd true 1 " + noteMended + "; after true 1"
 	removed := oneEntry(1, 1, 1)
@@ -87,7 +89,8 @@ func TestMalformedKeyDoesNotBlockOtherKeys(t *testing.T) {
 	}
 }
 
-// What is malformed in a file whose checksum is wrong is damage, and nobody is told to go on without it.
+// If the file's checksum is wrong, a malformed key must be reported as corruption of the file, and not as a key that
+// the user could skip.
 func TestMalformedKeyWithBadChecksumIsCorruption(t *testing.T) {
 	file := bytes.Replace(fileWith("REDIS0009", "", []byte("\x02\x02\x01a\x01b")), []byte("\x01b"), []byte("\x01a"), 1)
 	if got := keysOf(t, file); !strings.HasSuffix(got, "the file is corrupted or truncated") {
@@ -95,7 +98,8 @@ func TestMalformedKeyWithBadChecksumIsCorruption(t *testing.T) {
 	}
 }
 
-// A server keeps wrong counters, so that DUMP has them, too. RESTORE takes them only when they are mended.
+// A Redis server can have a stream with wrong counters, which then appear in its DUMP payload. RESTORE accepts the
+// payload only after Inspect has repaired them.
 func TestInspectRepairsWrongCounters(t *testing.T) {
 	r := RDBRecord{Value: appendRDBFooter(oneEntry(1, 3, 1), 0, nil)}
 	restores := func() bool {
@@ -110,7 +114,6 @@ func TestInspectRepairsWrongCounters(t *testing.T) {
 	}
 }
 
-// Passing over a stream ends where reading it does, in each form.
 func TestSkippingStreamConsumesSameBytesAsReading(t *testing.T) {
 	s, _ := (&rdbReader{decoder: decoderIn(oneEntry(1, 1, 1)[1:])}).stream(rdbStream)
 	g := s.AddGroup([]byte("g"), StreamID{}, 0)

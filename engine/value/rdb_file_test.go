@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// testRDBFile has a record of each kind.
+// testRDBFile returns an RDB file with one record of each kind.
 func testRDBFile() []byte {
 	b := []byte("REDIS0011")
 	text := func(s string) { b = append(append(b, byte(len(s))), s...) }
@@ -72,7 +72,7 @@ func TestRDBFile(t *testing.T) {
 	}
 }
 
-// Whatever a file has lost or changed, it is not read to its end.
+// A file that is truncated at any byte, or has any bit flipped, must give an error instead of a normal end of file.
 func TestCorruptRDBFileIsRejected(t *testing.T) {
 	whole := testRDBFile()
 	for n := range whole {
@@ -92,7 +92,7 @@ func TestCorruptRDBFileIsRejected(t *testing.T) {
 	}
 }
 
-// A file with many large values does not fill the memory.
+// The reader parses values ahead of its consumer. With many large values, it must limit how many bytes it holds.
 func TestReadAheadIsBounded(t *testing.T) {
 	const size, n = parsedBytesMax / 4, 64
 	b := []byte("REDIS0011")

@@ -10,9 +10,11 @@ import (
 	"github.com/laurocaetano/foxtail/engine/jsondoc"
 )
 
-// moduleValue returns the value of a document of an encoding: one string, what else is given, and the end.
+// moduleValue returns a RedisJSON value in the given encoding version: the JSON text, the bytes in more, and the end
+// marker.
 func moduleValue(encoding byte, text string, more ...byte) []byte {
-	p := []byte{7, 0x81, 0x45, 0xe2, 0x52, 0x38, 0xdf, 0x91, 0x2c, encoding, 5} // ReJSON-RL
+	// These bytes encode the module type ReJSON-RL.
+	p := []byte{7, 0x81, 0x45, 0xe2, 0x52, 0x38, 0xdf, 0x91, 0x2c, encoding, 5}
 	return append(append(appendRDBRaw(p, []byte(text)), more...), 0)
 }
 
@@ -40,10 +42,10 @@ func TestRedisJSONPayloadsAreDecoded(t *testing.T) {
 	cbor := func(text string) []byte { return moduleValue(4, unhex(text)) }
 	for _, tc := range []struct {
 		value []byte
-		want  string // "": it is refused
+		want  string // empty if the value must be rejected
 	}{
 		{moduleValue(3, `{"a":[1,2.5]}`), `{"a":[1,2.5]}`},
-		{append(moduleValue(3, "")[:11], 0xc0, 42, 0), "42"}, // a string that is a number has a form of its own
+		{append(moduleValue(3, "")[:11], 0xc0, 42, 0), "42"}, // RDB stores a numeric string as an integer.
 		{moduleValue(2, "[]", 2, 0), "[]"},
 		{moduleValue(2, "[]", 2, 1, 5, 1, 'i', 5, 1, 'f'), "[]"},
 		{moduleValue(3, `{"a":`), ""},
@@ -80,7 +82,8 @@ func TestFileWithDocuments(t *testing.T) {
 	key := func(b []byte, name string, value []byte) []byte {
 		return append(appendRDBRaw(append(b, value[0]), []byte(name)), value[1:]...)
 	}
-	b := binary.BigEndian.AppendUint64([]byte("REDIS0012\xf7\x81"), 0x7edfe29dd7b1d018) // ft_index0
+	// This is the ID of the module type ft_index0.
+	b := binary.BigEndian.AppendUint64([]byte("REDIS0012\xf7\x81"), 0x7edfe29dd7b1d018)
 	b = append(b, 2, 1, 2, 3, 5, 1, 'i', 0)
 	b = key(key(key(b, "good", moduleValue(3, "[1]")), "bad", moduleValue(3, "[")), "new", moduleValue(9, "?"))
 	b = append(b, rdbEnd)

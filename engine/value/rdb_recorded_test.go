@@ -15,7 +15,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine/internal/intset"
 )
 
-// The digests in this file were recorded with code that reads and compresses one element or byte at a time.
+// The expected digests in this file were recorded with an unoptimized implementation, which read and compressed one
+// element or byte at a time.
 
 func checkDigest(t *testing.T, want string, run func(out io.Writer)) {
 	t.Helper()
@@ -26,7 +27,7 @@ func checkDigest(t *testing.T, want string, run func(out io.Writer)) {
 	}
 }
 
-// payloadMaker makes values of payloads. One in odd elements is unusual, and may be invalid.
+// payloadMaker generates random RDB values. On average, one in every odd elements is unusual, and may be invalid.
 type payloadMaker struct {
 	*rand.Rand
 	odd  int
@@ -58,7 +59,7 @@ func (m *payloadMaker) score(i int) []byte {
 	return strconv.AppendFloat(nil, float64(i/2-4)/4, 'f', -1, 64)
 }
 
-// pack appends a listpack with n entries, each of the given parts.
+// pack appends a listpack of n entries to p. Each entry has one element from each of the generators in parts.
 func (m *payloadMaker) pack(p []byte, n int, parts ...func(int) []byte) []byte {
 	var elements []byte
 	for i := range n * len(parts) {
@@ -123,7 +124,8 @@ func (m *payloadMaker) value(kind byte, n int) []byte {
 	return p
 }
 
-// Valid, unusual and corrupt payloads give the recorded values, and the recorded calls of the meter.
+// Decoding valid, unusual and corrupt payloads must give the same values, and report the same work to the meter, as
+// when the digest was recorded.
 func TestPayloadsAreReadAsRecorded(t *testing.T) {
 	kinds := []byte{rdbHashListpack, rdbZsetListpack, rdbSetListpack, rdbListQuick2, rdbSetIntset, rdbStream2,
 		rdbHash, rdbSet, rdbZset, rdbZset2}
@@ -190,7 +192,8 @@ func TestCompressionIsAsRecorded(t *testing.T) {
 	})
 }
 
-// Additions, unions and counts give the recorded bytes and numbers, also for corrupt HyperLogLogs.
+// Adding, merging and counting must give the same bytes and results as when the digest was recorded, even for corrupt
+// HyperLogLogs.
 func TestHyperLogLogIsAsRecorded(t *testing.T) {
 	r := rand.New(rand.NewPCG(3, 1))
 	checkDigest(t, "0112bb0c3f608ecb", func(out io.Writer) {
@@ -229,7 +232,7 @@ func TestHyperLogLogIsAsRecorded(t *testing.T) {
 	})
 }
 
-// Nodes with one changed byte are accepted, refused and metered as recorded.
+// Stream nodes with one corrupted byte must be accepted, rejected and metered exactly as when the digest was recorded.
 func TestStreamNodesAreReadAsRecorded(t *testing.T) {
 	r := rand.New(rand.NewPCG(5, 6))
 	checkDigest(t, "aef4d33673837c1d", func(out io.Writer) {

@@ -17,7 +17,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine/vectors"
 )
 
-// setsOfRedis are what DUMP replies in Redis 8.0 and 8.8, without the footer, and what they hold.
+// setsOfRedis has DUMP payloads of vector sets from Redis 8.0 and 8.8, in hexadecimal and without the footer, with
+// their expected contents.
 var setsOfRedis = []struct{ data, want string }{
 	{"0781bde72da2bb1eb40002020202025001020205c0070500050200000207020202800100000002010220020102813f8000000000" +
 		"000002803f80000005016105077b226e223a317d05025f81020a020102800100000102010220020202813f800000000000000200" +
@@ -94,7 +95,8 @@ func randomVectorSet(t testing.TB, n int, form vectors.Form, p *vectors.Projecti
 	return s
 }
 
-// Between nodes not a digit is lost, and neither are options and a matrix that Redis has drawn.
+// The format that nodes use among themselves must preserve every digit of the vectors, the options, and a projection
+// matrix that Redis has generated.
 func TestVectorSetWithoutLinksIsExact(t *testing.T) {
 	p, _ := vectors.NewProjection(2, 3, []float32{1, 2, 3, 4, 5, 6.5})
 	for _, form := range vectorForms {
@@ -109,7 +111,7 @@ func TestVectorSetWithoutLinksIsExact(t *testing.T) {
 	}
 }
 
-// vectorPayload makes a value of numbers and strings.
+// vectorPayload returns the RDB value of a vector set that consists of the given numbers and strings.
 func vectorPayload(parts ...any) []byte {
 	p := binary.BigEndian.AppendUint64([]byte{rdbModule, rdbLen64}, rdbmodule.ID(moduleVectorSet, 0))
 	for _, part := range parts {
@@ -160,7 +162,7 @@ func TestMalformedVectorSetsAreRejected(t *testing.T) {
 	}
 }
 
-// An empty set is no key, and a malformed one does not keep the others out.
+// An empty vector set in an RDB file creates no key, and a malformed one does not prevent later keys from loading.
 func TestEmptyOrMalformedVectorSetsBlockNoOtherKeys(t *testing.T) {
 	good, _ := hex.DecodeString(setsOfRedis[0].data)
 	file := []byte("REDIS0012")

@@ -11,7 +11,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// sharedTestValues are short, empty and long elements. The long ones are all shared, and lie in one guarded buffer.
+// sharedTestValues returns short, empty and long elements. The long ones are large enough to be stored without a copy,
+// and lie in one buffer that must be unchanged when the test ends.
 func sharedTestValues(t *testing.T) [][]byte {
 	long := make([]byte, sharedMin+50)
 	rand.NewChaCha8([32]byte{}).Read(long)

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// The stream has removed entries, among them some with greater IDs than later entries, as after XSETID.
+// The stream has deleted entries, some of which have greater IDs than later entries, as is possible after XSETID.
 func TestStreamSeekEqualsScan(t *testing.T) {
 	r := rand.New(rand.NewPCG(9, 9))
 	limits := DefaultLimits()

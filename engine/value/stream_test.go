@@ -12,7 +12,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// streamModel is a stream as plain as can be.
+// streamModel is a simple reference model of a stream.
 type streamModel struct {
 	entries []modelEntry
 	groups  map[string]map[StreamID]string // pending entries with their consumers
@@ -228,7 +228,7 @@ func FuzzDecodeStream(f *testing.F) {
 	})
 }
 
-// A damaged stream is refused or readable, never more.
+// A corrupted stream must either be rejected, or be readable without a panic.
 func TestDamagedStreamsAreRefused(t *testing.T) {
 	s := NewStream()
 	limits := Limits{StreamNodeMaxEntries: 3}

@@ -6,8 +6,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 )
 
-// keyspace.Space.Mutate makes the record invalid from which the key was found: what is in it must
-// not be read any more. Changed in place, the key has the object already.
+// keyspace.Space.Mutate invalidates the key's record, so code that edits the object must not read that record. An
+// object that was changed in place also need not be stored again.
 func TestMutatedObjectsDoNotNeedTheirRecord(t *testing.T) {
 	w := Workspace{Config: &Config{Limits: DefaultLimits()}}
 	seed := new([4]uint64)

@@ -13,7 +13,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 )
 
-// someScored returns n different members in no order, with ties, both zeros, and names that are numbers.
+// someScored returns n distinct members in random order. They include equal scores, the scores +0 and -0, and numeric
+// names.
 func someScored(r *rand.Rand, n int, long bool) []Scored {
 	members := make([]Scored, n)
 	for i := range members {

@@ -25,7 +25,7 @@ func mustDecode(t testing.TB, x *Index) *Index {
 	return decoded
 }
 
-// The set grows and shrinks, so that it gets links and loses them, while edits are chosen on another goroutine.
+// The set grows and shrinks, so that it builds and drops its graph, while another goroutine computes the graph edits.
 //
 //ci:race
 func TestReplicasStayEqual(t *testing.T) {
@@ -94,7 +94,7 @@ func TestEditsOfAFormerLeaderAreStale(t *testing.T) {
 	}
 }
 
-// compactingIndex returns a small index with vectors in all states.
+// compactingIndex returns a small index in the middle of a compaction, with vectors in every possible state.
 func compactingIndex(t testing.TB) *Index {
 	g := newGroups(10, 2, 3, 1)
 	x := NewIndex(IndexOptions{StoreOptions: StoreOptions{Dim: 3}, M: 2, LinkFrom: 4})
@@ -112,7 +112,8 @@ func compactingIndex(t testing.TB) *Index {
 	return x
 }
 
-// wantUsable checks that an index which bad bytes have made serves searches and work, and survives a snapshot.
+// wantUsable checks that an index that was decoded from corrupted bytes can be searched, can build its graph, and
+// survives a snapshot.
 func wantUsable(t testing.TB, x *Index) {
 	v := make([]float32, x.Options().Dim)
 	v[0] = 1

@@ -13,7 +13,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// groups makes vectors that lie around centres.
+// groups generates random vectors that are clustered around centres.
 type groups struct {
 	*rand.Rand
 	centres [][]float32
@@ -61,7 +61,7 @@ func (g *groups) fill(t testing.TB, x *Index, n int) *Index {
 
 func liveSlots(x *Index) []uint32 { return slices.Collect(slotsIn(0, x.slots, x.live.word)) }
 
-// settle does all work that x needs, as a leader does.
+// settle computes and applies graph edits until x needs no more work, as a leader does.
 func settle(t testing.TB, x *Index) *Index {
 	t.Helper()
 	clone := x.Clone()
@@ -96,7 +96,8 @@ func searchFor(t testing.TB, x *Index, v []float32, s Search) (found []Found, wo
 	return found, work
 }
 
-// wantRecall checks that searches find 99 % of what exact ones find, and returns their share of the work of those.
+// wantRecall checks that approximate searches find 99 % of the exact results. It returns their work as a fraction of
+// the work of exact searches.
 func wantRecall(t *testing.T, x *Index, query func() []float32, s Search) (share float64) {
 	t.Helper()
 	var hits, all, work, exactWork int
@@ -121,7 +122,7 @@ func wantRecall(t *testing.T, x *Index, query func() []float32, s Search) (share
 	return float64(work) / float64(exactWork)
 }
 
-// wantAllReached checks that links alone lead to each vector from a query that is equal to it.
+// wantAllReached checks that a graph search for each stored vector finds that vector.
 func wantAllReached(t *testing.T, x *Index) {
 	t.Helper()
 	var q Query
@@ -133,7 +134,7 @@ func wantAllReached(t *testing.T, x *Index) {
 			missed++
 		}
 	}
-	if missed > len(slots)/500 { // one that lies alone between groups may be missed
+	if missed > len(slots)/500 { // A search may miss an isolated vector between the clusters.
 		t.Errorf("%d of %d vectors are not found by themselves", missed, len(slots))
 	}
 }
@@ -180,7 +181,7 @@ func TestGraphSearchFindsNearestNeighbors(t *testing.T) {
 			x := settle(t, c.fill(t, c.index(c.form, 8), 2000))
 			wantAllReached(t, x)
 			wantRecall(t, x, c.next, usual)
-			wantRecall(t, c.fill(t, x, 300), c.next, usual) // these wait
+			wantRecall(t, c.fill(t, x, 300), c.next, usual) // The 300 new vectors are not in the graph yet.
 			if found, _ := searchFor(t, x, c.next(), Search{Count: 1 << 30}); len(found) != x.Len() {
 				t.Errorf("found %d of %d", len(found), x.Len())
 			}
@@ -197,7 +198,7 @@ func TestLargeIndex(t *testing.T) {
 	t.Run("filters", func(t *testing.T) {
 		byNearness, _ := x.Search(&q, Search{Count: x.Len(), Exact: true}, nil)
 		first := x.Store().Vector(nil, 0)
-		eager := x.Clone() // walks, as a much larger index does
+		eager := x.Clone() // This clone always searches the graph, as a much larger index does.
 		eager.options.LinkFrom = 8
 		for _, part := range []int{2, 10, 100, 1000} {
 			var random, near, far Bitmap
@@ -222,7 +223,7 @@ func TestLargeIndex(t *testing.T) {
 		cut, own := x.Clone(), uint32(slices.IndexFunc(liveSlots(x), func(s uint32) bool { return levelOf(s) == 0 }))
 		x.Store().PrepareSlot(&q, own)
 		isOwn := func(slot uint32) bool { return slot == own }
-		for _, slot := range liveSlots(cut) { // no link leads to it
+		for _, slot := range liveSlots(cut) { // Remove every link to the slot own.
 			cut.layers[0].set(slot, 0, slices.DeleteFunc(slices.Clone(x.layers[0].of(slot)), isOwn))
 		}
 		for _, known := range [][]uint32{nil, {own}} {
@@ -288,7 +289,8 @@ func TestReplacingAllVectorsReusesSlots(t *testing.T) {
 func TestManyRemoved(t *testing.T) {
 	g := newGroups(6, 8, 16, 0.3)
 	full := g.index(Bytes, 16)
-	full.SetEffort(defaultEffort) // queries in a group that is gone are far from all that is left
+	// A query in a removed cluster is far from all remaining vectors, and needs more effort.
+	full.SetEffort(defaultEffort)
 	for i := range 1600 {
 		mustAdd(t, full, g.around(g.centres[i%8], g.spread))
 	}
@@ -337,10 +339,11 @@ func TestDuplicateVectorsStayReachable(t *testing.T) {
 	for range 4 {
 		mustAdd(t, x, g.centres[2])
 	}
-	waiting := g.around(g.centres[2], 0.1) // takes a place before these four
+	// This vector is not in the graph yet, and must rank before the four duplicates.
+	waiting := g.around(g.centres[2], 0.1)
 	mustAdd(t, settle(t, x), waiting)
 	wantRecall(t, x, func() []float32 { return waiting }, Search{Count: 30})
-	for slot := range uint32(900) { // with those on which the others hang
+	for slot := range uint32(900) { // This also removes the graph nodes to which the duplicates are attached.
 		x.Remove(slot)
 	}
 	for clone := x.Clone(); x.NeedsWork(); {
@@ -369,8 +372,9 @@ func medianAllocated(f func()) uint64 {
 	return sizes[len(sizes)/2]
 }
 
-// A script may store what it has found, so the sum of the results may change only together with that of the graph,
-// which is the leader's choice.
+// A script can store search results, so the same graph must give the same results on every processor and in every
+// version. The checksum of the results may change only together with that of the graph, which the leader alone
+// computes.
 //
 //ci:arm
 func TestSearchResultsMatchRecordedChecksum(t *testing.T) {
@@ -403,7 +407,7 @@ func TestSearchResultsMatchRecordedChecksum(t *testing.T) {
 	}
 }
 
-// BenchmarkIndex shows from which size on links pay, and what they cost.
+// BenchmarkIndex shows from which size a graph search is faster than a scan, and how long building the graph takes.
 func BenchmarkIndex(b *testing.B) {
 	for _, dim := range []int{128, 768} {
 		for _, n := range []int{2048, 8192, 32768} {

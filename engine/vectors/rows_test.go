@@ -18,7 +18,7 @@ func (r *rows) storedBytes() (n int) {
 	return n
 }
 
-// sameAsFresh compares a Store with one that was made of the same vectors, in the lowest slots.
+// sameAsFresh compares s with a new Store that has the same vectors in its lowest slots.
 func sameAsFresh(t *testing.T, r *rand.Rand, s *Store, want map[uint32][]float32) {
 	t.Helper()
 	slots := slices.Sorted(maps.Keys(want))
@@ -54,7 +54,7 @@ func sameAsFresh(t *testing.T, r *rand.Rand, s *Store, want map[uint32][]float32
 	}
 }
 
-// Blocks are packed and unpacked as a Store shrinks and grows. No search and no clone notices.
+// A Store packs and unpacks its blocks as it shrinks and grows. Search results and existing clones must not change.
 func TestStoreReturnsMemory(t *testing.T) {
 	r := rand.New(rand.NewPCG(5, 5))
 	for _, o := range []StoreOptions{{Dim: 3, Form: Bits}, {Dim: 100, Form: Floats, Metric: L2}, {Dim: 300}} {

@@ -28,7 +28,8 @@ func trueDistance(m Metric, a, b []float32) float64 {
 	return 1 - ab/math.Sqrt(aa*bb)
 }
 
-// vectorShapes change component i of a vector into what is hard for signs or for steps. u is drawn for each vector.
+// vectorShapes lists distortions that make vectors hard for binary or 8-bit quantization. Each function changes the
+// component f at position i. u is a random number that is drawn once per vector.
 var vectorShapes = []struct {
 	name   string
 	change func(f float32, i int, u float32) float32
@@ -42,7 +43,7 @@ var vectorShapes = []struct {
 	{"limits", func(f float32, _ int, u float32) float32 { return f * []float32{0, 1e-43, 1, 3e37}[int(4*u)] }},
 }
 
-// shapedVectors returns n vectors in 20 groups.
+// shapedVectors returns n vectors in 20 clusters, distorted by vectorShapes[shape].
 func shapedVectors(n, dim, shape int) [][]float32 {
 	r := rand.New(rand.NewPCG(uint64(dim), uint64(shape)))
 	all, centres := make([][]float32, n), normalVector(r, 20*dim)
@@ -117,7 +118,8 @@ func TestBitsTie(t *testing.T) {
 	}
 }
 
-// The second store has the same vectors in other slots, with holes, and once had others of extreme lengths.
+// Results must not depend on a Store's layout or history. The second Store has the same vectors in other slots, with
+// gaps, and once held vectors of extreme lengths.
 func TestSignsFindTheNearestInAnySlots(t *testing.T) {
 	tier.Medium(t)
 	const n, queries, dim, count = 2000, 12, 64, 10
@@ -194,7 +196,7 @@ func TestSearchesEndWhenToldAndDoNotAllocate(t *testing.T) {
 		}
 		var found []Found
 		if n := testing.AllocsPerRun(3, func() {
-			_ = s.Prepare(q, all[1]) // it was stored
+			_ = s.Prepare(q, all[1]) // Prepare cannot fail for a vector that the Store has accepted.
 			found, _ = search(q, Wanted{Count: 3}, found[:0])
 			found, _ = s.Refine(q, found, 3, nil)
 			s.Distances(q, []uint32{1, 2}, make([]float32, 2))
@@ -204,7 +206,7 @@ func TestSearchesEndWhenToldAndDoNotAllocate(t *testing.T) {
 	}
 }
 
-// A script can store what a search finds. So all digits are the same on all processors, and in all versions.
+// A script can store search results, so every digit must be the same on all processors and in all versions.
 //
 //ci:arm
 func TestStoreSearchesMatchRecordedResults(t *testing.T) {

@@ -36,7 +36,7 @@ func TestClonesOfAStoreKeepTheirVectors(t *testing.T) {
 		store *Store
 		want  map[uint32]float32
 	}
-	const dim = 4100 // a block has one vector of floats, so there are several pages
+	const dim = 4100 // At this dimension, a block holds only one float vector, so the Store needs several pages.
 	r, v := rand.New(rand.NewPCG(1, 1)), make([]float32, dim)
 	versions := []version{{NewStore(StoreOptions{dim, Floats, L2}), map[uint32]float32{}}}
 	for i := range 500 {

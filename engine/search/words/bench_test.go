@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// corpus returns documents of 50 words from 50,000, of which few are frequent, as in a language.
+// corpus returns n documents of 50 words each from a vocabulary of 50,000. As in natural language, few words are
+// frequent.
 func corpus(n int) [][]Text {
 	zipf := rand.NewZipf(rand.New(rand.NewPCG(1, 1)), 1.1, 2, 50_000)
 	docs := make([][]Text, n)

@@ -13,11 +13,12 @@ import (
 	"github.com/laurocaetano/foxtail/engine/search/query"
 )
 
-// edgeFields lie on both sides of the last field that has its own bit in a posting, and of each word of a mask.
+// edgeFields lists field numbers on both sides of two limits: the last field that has its own bit in a posting, and the
+// word boundaries of a field mask.
 var edgeFields = []int{0, 1, 2, 22, 23, 24, 31, 32, 63, 64, 70}
 
-// editedIndex returns an index after many replacements, appends, removals and moves. Its common words have several
-// runs of postings, and counts on both sides of the greatest count of a posting.
+// editedIndex returns an index after many replacements, appends, removals and moves. Its common words have several runs
+// of postings, and term frequencies both below and above the maximum that a posting can store.
 func editedIndex() *Index {
 	const documents = 3 * maxRun
 	r, x := rand.New(rand.NewPCG(9, 10)), New()
@@ -57,7 +58,8 @@ func edgeMasks() []query.Mask {
 	return masks
 }
 
-// The hash is that of version 0.10.0, which reads every count from a record.
+// The expected hash of the scores was recorded with version 0.10.0, which reads every term frequency from the
+// document's record instead of from the posting.
 func TestScoresAtTheLimitsOfPostingsAreAsReleased(t *testing.T) {
 	x, bits := editedIndex(), fnv.New64a()
 	fmt.Fprint(bits, x.Stats(), x.Bytes(), x.Memory())

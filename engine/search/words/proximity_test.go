@@ -7,7 +7,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine/search/query"
 )
 
-// matchNested runs a phrase of so many levels on the document "red fox", and returns its matches and steps.
+// matchNested runs a phrase query that is nested levels deep on the document "red fox", and returns the number of
+// matches and of steps.
 func matchNested(t *testing.T, levels int, oldLimits bool) (matches uint64, steps int, err error) {
 	x, schema, text := New(), &Schema{Fields: []Field{{Weight: 1}}}, "fox"
 	x.Put(0, schema, 0, []Text{{0, []byte("red fox")}})

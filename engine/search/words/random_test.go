@@ -42,7 +42,7 @@ func randomQuery(r *rand.Rand, depth int) string {
 	return "(" + pick(r, a+b, a+"|"+b, a+"|"+b, a+"-"+b, a+"~"+b, near, near, a+"=>{$weight: 0.3}") + ")"
 }
 
-// occurrence is a word of a document for the plain scan.
+// occurrence is one word of a document, as the reference implementation scan sees it.
 type occurrence struct {
 	word, stem      string
 	field, position int
@@ -69,7 +69,8 @@ func occurrencesOf(doc string) (list []occurrence) {
 	return list
 }
 
-// scan decides without an index whether a document matches n, and by which positions.
+// scan is the reference implementation of matching. Without an index, it reports whether a document matches n, and at
+// which word positions.
 func scan(n *query.Node, number uint32, doc []occurrence, isVerbatim bool) (positions []int, matches bool) {
 	if n.Kind.IsText() {
 		return scanWords(n, doc, isVerbatim || n.Verbatim)
@@ -127,7 +128,7 @@ func scanWords(n *query.Node, doc []occurrence, isVerbatim bool) (positions []in
 	return slices.Compact(positions), positions != nil
 }
 
-// tryAll tries each choice of one position from each list.
+// tryAll reports whether any choice of one position from each list satisfies slop and inOrder.
 func tryAll(lists [][]int, chosen []int, slop int, inOrder bool) bool {
 	if len(chosen) < len(lists) {
 		return slices.ContainsFunc(lists[len(chosen)], func(p int) bool {
@@ -165,7 +166,7 @@ func TestQueriesEqualAScan(t *testing.T) {
 			root, got := parse(t, text), find(t, x, text, plain)
 			for number, doc := range scanned {
 				_, want := scan(root, number, doc, false)
-				// Redis passes over some choices once one word serves two children.
+				// Like Redis, the index may miss a match if the same word matches two terms of the query.
 				isFound := slices.Contains(got, number)
 				if isFound != want && (isFound || !sharesWords(root, number, doc)) {
 					t.Fatalf("%s in %q: got %t", text, docs[number], isFound)
@@ -175,7 +176,7 @@ func TestQueriesEqualAScan(t *testing.T) {
 	}
 }
 
-// sharesWords reports whether two children of an And with a slop match by one position.
+// sharesWords reports whether two children of an And node with a slop match at the same position of the document.
 func sharesWords(root *query.Node, number uint32, doc []occurrence) (shares bool) {
 	root.Walk(func(n *query.Node) bool {
 		if n.Kind == query.And && n.Slop >= 0 {
@@ -188,9 +189,8 @@ func sharesWords(root *query.Node, number uint32, doc []occurrence) (shares bool
 	return shares
 }
 
-// TestScoresAreIndependentOfHistoryAndSharding compares an index with a history, one made anew, and the same documents
-// in three shards.
-// The hash holds the bits of all scores, on every processor.
+// An index after many changes, a freshly built index, and the same documents in three shards must give equal scores.
+// The recorded hash covers the exact bits of all scores, which must be the same on every processor.
 func TestScoresAreIndependentOfHistoryAndSharding(t *testing.T) {
 	r := rand.New(rand.NewPCG(3, 4))
 	x, docs, bits := New(), map[uint32]string{}, fnv.New64a()

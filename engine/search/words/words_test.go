@@ -13,7 +13,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine/search/query"
 )
 
-// The tests have the text fields a, b, c (without stems) and d (far behind). Each tag has the even documents.
+// The test schema has the text fields a, b, c (without stemming) and d (with a high field number). Every tag query
+// matches the documents with even numbers.
 var (
 	schema = func() *Schema {
 		s := &Schema{Fields: make([]Field, 71), StopWords: query.DefaultStopWords}
@@ -37,7 +38,7 @@ func parse(t testing.TB, text string) *query.Node {
 	return root
 }
 
-// texts reads a document: "|" stands between its fields, and "/" between the values of one.
+// texts parses a test document, in which "|" separates fields, and "/" separates the values of one field.
 func texts(doc string) (list []Text) {
 	for i, field := range strings.Split(doc, "|") {
 		for value := range strings.SplitSeq(field, "/") {
@@ -55,7 +56,7 @@ func indexOf(docs ...string) *Index {
 	return x
 }
 
-// searchIn does the part of package search. It returns the search and the documents of the whole query.
+// searchIn evaluates a query on one index, as package search does. It returns the Search and the matching documents.
 func searchIn(q *Query, x *Index) (*Search, *roaring.Bitmap, error) {
 	var s *Search
 	var match func(n *query.Node) (*roaring.Bitmap, error)
@@ -88,7 +89,7 @@ func searchIn(q *Query, x *Index) (*Search, *roaring.Bitmap, error) {
 	return s, docs, err
 }
 
-// scores returns those of the documents that match. Counts take the way that they take between shards.
+// scores returns the score of each matching document. It combines the term counts of the shards as a cluster does.
 func scores(root *query.Node, o Options, scoring Scoring, shards ...*Index) (map[uint32]float64, error) {
 	var sum Counts
 	var searches []*Search
@@ -238,7 +239,8 @@ func FuzzStem(f *testing.F) {
 	})
 }
 
-// The limit of level 4 counts the words that exist now, in the fields of the query, in all parts and shards together.
+// At feature level 4, a prefix may expand to a limited number of words. The limit counts only words that currently
+// exist in the queried fields, summed over all shards.
 func TestExpansionLimitCountsLiveTermsAcrossShards(t *testing.T) {
 	parts := []*Index{New(), New()}
 	for i := range uint32(query.MaxExpansions + 1) {
@@ -290,7 +292,7 @@ func TestWorkCallbackCanAbortQuery(t *testing.T) {
 
 func TestScores(t *testing.T) {
 	x := indexOf("cat cat dog", "cat one two three dog", "owl|cat", "owl")
-	// The lengths are 3, 5, 6 and 1. Three documents have "cat", two "dog".
+	// The documents have 3, 5, 6 and 1 words. Three documents contain "cat", and two contain "dog".
 	bm25 := func(having, count, length float64) float64 {
 		return math.Log(1+(4-having+0.5)/(having+0.5)) * count * 2.2 / (count + 1.2*(0.25+0.75*length/3.75))
 	}

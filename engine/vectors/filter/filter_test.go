@@ -21,7 +21,7 @@ func mustParse(t testing.TB, text string) *Expr {
 	return e
 }
 
-// matchesAlone is the model: it uses no columns.
+// matchesAlone is the reference implementation: it evaluates the filter on the JSON text, without using columns.
 func matchesAlone(e *Expr, json string) bool {
 	m := matcher{expr: e, found: make([]foundField, len(e.names))}
 	return json != "" && m.matchesText(json)
@@ -153,7 +153,7 @@ func randomJSONValue(r *rand.Rand) string {
 	return scalar()
 }
 
-// damaged now and then leaves out a byte or puts one in.
+// damaged usually returns s unchanged, but sometimes deletes a byte or inserts one from bytes.
 func damaged(r *rand.Rand, s, bytes string) string {
 	switch at := r.IntN(len(s)); r.IntN(20) {
 	case 0:
@@ -195,7 +195,8 @@ func randomExpression(r *rand.Rand, depth int) string {
 		"==", "!=", "in", "in", "in", "and", "&&", "or", "||") + " " + randomExpression(r, r.IntN(depth))
 }
 
-// Columns after many writes, and their clones, must answer as their texts do, and be like columns made at once.
+// After many writes, the columns and their clones must give the same filter results as the JSON attributes, and must
+// equal freshly built columns.
 func TestColumnsMatchAttributesAfterWrites(t *testing.T) {
 	type state struct {
 		columns Columns

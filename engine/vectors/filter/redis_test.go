@@ -14,7 +14,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine/internal/testhelp/redistest"
 )
 
-// onPurpose finds what is a mistake in Redis: two negations in a row, null before a sign, escapes in an expression.
+// onPurpose matches expressions that Redis handles wrongly, and for which this package deliberately differs: two
+// negations in a row, null before an operator, and escapes.
 var onPurpose = regexp.MustCompile(`(!|not) *(!|not)|null[-+*%/!()<>=|&]|\\`)
 
 //ci:redis8

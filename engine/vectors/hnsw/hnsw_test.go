@@ -10,7 +10,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine/vectors"
 )
 
-// source has vectors in groups, at every other slot. With a spread of 0 those of a group are equal.
+// source returns n clustered vectors, stored in every second slot. With a spread of 0, the vectors of a cluster are
+// equal.
 func source(t testing.TB, n, m int, spread float32) Source {
 	const dim, groups = 24, 20
 	r := rand.New(rand.NewPCG(1, 2))
@@ -32,7 +33,7 @@ func source(t testing.TB, n, m int, spread float32) Source {
 	return s
 }
 
-// nearest returns the slots that are nearest to one, without itself.
+// nearest returns the count slots whose vectors are nearest to the one in slot, excluding slot itself.
 func nearest(s Source, slot uint32, count int) []uint32 {
 	distances := make([]float32, len(s.Slots))
 	s.Store.SlotDistances(slot, s.Slots, distances)
@@ -48,7 +49,7 @@ func nearest(s Source, slot uint32, count int) []uint32 {
 	return best
 }
 
-// check holds what Redis checks as it loads a graph, and that all can be reached.
+// check verifies the conditions that Redis checks when it loads a graph, and that every node is reachable.
 func check(t *testing.T, s Source, g *Graph) {
 	t.Helper()
 	if !slices.Equal(slices.Sorted(slices.Values(g.slots)), s.Slots) {
@@ -84,7 +85,8 @@ func check(t *testing.T, s Source, g *Graph) {
 	}
 }
 
-// recall searches as Redis does: one node on each upper layer, then a beam.
+// recall returns the share of true neighbours that a search finds. Like Redis, it keeps one candidate on each upper
+// layer, and does a beam search on the lowest layer.
 func recall(s Source, g *Graph) float64 {
 	b := builder{Source: s, Graph: *g, seenBy: make([]uint32, len(g.slots))}
 	found, queries := 0, 0
@@ -132,7 +134,7 @@ func TestKnownLinksSpareSearches(t *testing.T) {
 			t.Errorf("with known links %v, recall is %.3f", s.Links != nil, recall(s, g))
 		}
 		s.Links = func(slot uint32, links []uint32) []uint32 {
-			if slot%10 == 0 { // it waits
+			if slot%10 == 0 { // Every tenth vector has no known links yet.
 				return links
 			}
 			return append(links, nearest(s, slot, 12)...)

@@ -12,7 +12,8 @@ import (
 	"unsafe"
 )
 
-// agree returns what plain Go gives, and fails if another choice of this processor gives something else.
+// agree returns the result of f with the portable Go implementation. It fails the test if any assembly implementation
+// that this processor supports gives a different result.
 func agree[T any](t *testing.T, what string, f func() T) T {
 	t.Helper()
 	defer func() { chosen = best }()
@@ -38,7 +39,7 @@ func randomSteps(r *rand.Rand, n int) []int8 {
 	return filled(n, func() int8 { return int8(r.IntN(2*MaxStep+1) - MaxStep) })
 }
 
-// anyFloat returns any finite float, also one that is not normal.
+// anyFloat returns a random finite float, which may be subnormal.
 func anyFloat(r *rand.Rand) float32 {
 	return math.Float32frombits(r.Uint32N(0x7f800000) | r.Uint32()<<31)
 }
@@ -57,7 +58,8 @@ func TestDots(t *testing.T) {
 		high, low := slices.Repeat([]int8{MaxStep}, n), slices.Repeat([]int8{-MaxStep}, n)
 		all := [][]int8{high, low, make([]int8, n)}
 		for len(all) < 9 {
-			all = append(all, randomSteps(r, n+70)[len(all):][:n]) // not aligned, and with other steps around
+			// The slice is unaligned, and has other values before and after it.
+			all = append(all, randomSteps(r, n+70)[len(all):][:n])
 		}
 		var at []unsafe.Pointer
 		for _, v := range all {
@@ -145,7 +147,7 @@ func TestRound(t *testing.T) {
 		for _, f := range []func() float32{
 			func() float32 { return r.Float32() - 0.5 },
 			func() float32 { return anyFloat(r) },
-			func() float32 { return float32(r.IntN(4*MaxStep+1))/2 - MaxStep }, // ties
+			func() float32 { return float32(r.IntN(4*MaxStep+1))/2 - MaxStep }, // halves, which are rounding ties
 		} {
 			v := filled(n, f)
 			v[0] = max(v[0], MaxStep*float32(n%2), 0x1p-90)
@@ -177,7 +179,7 @@ func TestLevels(t *testing.T) {
 			v := filled(words, r.Uint64)
 			for j := range v {
 				if i%9 == 0 {
-					v[j] = q[j] ^ -uint64(i%2) // none differs, or all
+					v[j] = q[j] ^ -uint64(i%2) // Either no bit differs, or all bits do.
 				}
 				groups[(i/Group*words+j)*Group+i%Group] = v[j]
 				want[i] += uint16(bits.OnesCount64(v[j] ^ q[j]))
@@ -217,7 +219,7 @@ func signsOf(steps []int8) []uint64 {
 	return out
 }
 
-// Searches depend on the rotation, so it is the same on all processors and in all versions.
+// Search results depend on the rotation of vectors, so it must be the same on all processors and in all versions.
 func TestRotationIsFixed(t *testing.T) {
 	r, h := rand.New(rand.NewPCG(6, 6)), fnv.New64a()
 	for _, n := range append(lengths(Width, 400), 2064) {
@@ -230,7 +232,8 @@ func TestRotationIsFixed(t *testing.T) {
 	}
 }
 
-// Signs differ as if each was drawn with a probability of angle / pi, or more evenly, whatever the vectors look like.
+// After the rotation, each sign bit of two vectors should differ with the probability angle / pi. The number of
+// differing bits must have that mean, and at most about the binomial variance, even for sparse vectors.
 func TestSignDifferencesEstimateAngles(t *testing.T) {
 	r := rand.New(rand.NewPCG(7, 7))
 	for _, n := range []int{48, 128, 320, 768, 3072} {
