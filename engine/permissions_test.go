@@ -35,7 +35,7 @@ func TestCommandsAccessOnlyACLCheckedKeysAndDatabases(t *testing.T) {
 
 // This test checks the probe itself: the probe must detect a command table entry that hides a key or a database from
 // the ACL check.
-func TestProbeFindsIncompleteRows(t *testing.T) {
+func TestProbeFindsIncompleteCommandTableEntries(t *testing.T) {
 	b := transcript.NewBare(1, sessiontest.Reopen)
 	for _, line := range []string{"SET a 1", "SET b 2", "FT.CREATE docs SCHEMA t TEXT"} {
 		if _, _, err := b.Do("", bytes.Fields([]byte(line))); err != nil {

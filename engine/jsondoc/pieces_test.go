@@ -21,7 +21,7 @@ func textsInPieces() map[string]string {
 	}
 }
 
-func TestTextInPieces(t *testing.T) {
+func TestStreamedParsingAndPrintingMatchOneShot(t *testing.T) {
 	defer func(old int) { slotsAtOnce = old }(slotsAtOnce)
 	slotsAtOnce = 100
 	for name, text := range textsInPieces() {

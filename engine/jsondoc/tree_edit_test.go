@@ -15,7 +15,7 @@ func (n *node) nodes() int {
 }
 
 // An object that loses most of its members also loses most of its nodes, and still finds the other members.
-func TestThinnedTreeJoinsItsNodes(t *testing.T) {
+func TestTreeMergesNodesAfterDeletions(t *testing.T) {
 	smallTrees(t, 256, 8)
 	r, owner := rand.New(rand.NewPCG(1, 1)), new(token)
 	stepOf := func(i int) step { return step{name: packName(nil, []byte(strconv.Itoa(i)))} }

@@ -7,7 +7,7 @@ import (
 
 // findPaths only speeds up later changes of the tree. A wrong path would cost time but give correct results, so no
 // other test would notice.
-func TestFoundPathsLeadToTheItems(t *testing.T) {
+func TestFindPathsLocatesQueuedDeadlines(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	var d deadlines
 	for h := range handle(5000) { // 5,000 items give the tree three levels.

@@ -67,7 +67,7 @@ func TestDeadlineTreeMatchesSortedList(t *testing.T) {
 
 // Keys with the same expiry time and the same hash must be ordered by their bytes, and not by their handles, which
 // differ between nodes (invariant K8).
-func TestTiedDeadlinesComeByKey(t *testing.T) {
+func TestTiedDeadlinesAreOrderedByKey(t *testing.T) {
 	s := New([4]uint64{}) // with this seed, all short keys have the same hash
 	var want [][]byte
 	for i := range 300 {

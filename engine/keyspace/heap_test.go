@@ -11,7 +11,7 @@ import (
 
 // A process's resident memory includes the free parts of the Go allocator's spans, so the test bounds the spans in use
 // as well as the live heap.
-func TestHeapFollowsTheChargeWhileLargeValuesReplaceTinyKeys(t *testing.T) {
+func TestHeapFollowsAccountedMemoryWhileLargeValuesReplaceTinyKeys(t *testing.T) {
 	tier.Slow(t)
 	const keys = 1_000_000
 	heap := func() (live, spans int) {

@@ -15,7 +15,7 @@ func (c *chore) NeedsWork() bool { return c.isLeft }
 
 // After any sequence of changes, the Space must know exactly which keys hold objects with unfinished background work
 // (invariant K9), whether it is asked often or only at the end.
-func TestUnfinishedAreKnown(t *testing.T) {
+func TestKeysWithUnfinishedWorkAreTracked(t *testing.T) {
 	for _, askEvery := range []int{7, 5000} {
 		r, s := rand.New(rand.NewPCG(1, 2)), New([4]uint64{1})
 		key := func() []byte { return []byte(strconv.Itoa(r.IntN(1000))) }

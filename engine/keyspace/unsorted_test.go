@@ -84,7 +84,7 @@ func TestKeySortingIsDeferredUntilIdle(t *testing.T) {
 	check(t, s)
 }
 
-func TestAscendingKeysEnterLeaves(t *testing.T) {
+func TestAscendingKeysAreSortedWithoutBacklog(t *testing.T) {
 	s := New(testSeed)
 	for i := range uint64(5 * bucketMax) {
 		s.Set(numbered(nil, i), nil, SetOptions{Version: 1})

@@ -120,7 +120,7 @@ func TestWarmRunsDoNotAllocate(t *testing.T) {
 	}
 }
 
-func TestImagesAreBounded(t *testing.T) {
+func TestMemoryOfCachedLibrariesIsBounded(t *testing.T) {
 	vm, before := New(), liveHeap()
 	for _, size := range []int{3 << 20, 5 << 20, 20 << 20, 7 << 20, 7 << 20, 7 << 20, 7 << 20} {
 		const library = "local s = ('x'):rep(%d) redis.register_function('f', function() return #s end)"

@@ -116,7 +116,7 @@ func TestLongChainsOfAssignments(t *testing.T) {
 	}
 }
 
-func TestKeysThatShareAnAddress(t *testing.T) {
+func TestEmptyStringKeyDiffersFromFalseAndZero(t *testing.T) {
 	src := `local t = {[false] = 1} local u = {[0] = 1} return {t[''] or 5, u[''] or 6}`
 	if got := eval(New(), src); got != "*2 5 6" {
 		t.Error(got)

@@ -7,7 +7,7 @@ import (
 
 // A table that is built by a fast path must have the same layout and cost as one that a script fills element by
 // element. Otherwise the order of pairs, and the point at which a script is aborted, would differ between versions.
-func TestShortCutsBuildTheSameTables(t *testing.T) {
+func TestFastPathsBuildTheSameTables(t *testing.T) {
 	same := func(what string, quick, usual func(vm *VM) *Table) {
 		t.Helper()
 		a, b := New(), New()

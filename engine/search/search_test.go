@@ -100,7 +100,7 @@ func TestInvalidDocumentsLeaveNoIndexEntries(t *testing.T) {
 	}
 }
 
-func TestManyFieldsOverALargeValue(t *testing.T) {
+func TestDocumentThatNeedsTooMuchReadingIsNotIndexed(t *testing.T) {
 	var schema string
 	for i := range 200 {
 		schema += fmt.Sprintf(" s AS f%d GEOSHAPE", i)

@@ -8,7 +8,7 @@ import (
 
 // When most vectors are removed, the rest move to the lowest slots. The index must then equal one that never had the
 // removed vectors.
-func TestThinnedVectorFieldUsesLowSlots(t *testing.T) {
+func TestVectorFieldIsCompactedAfterRemovals(t *testing.T) {
 	const count = 2000
 	e := madeUp(count, 64, 0, 1)
 	var all, kept []int

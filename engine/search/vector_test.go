@@ -249,7 +249,7 @@ func TestApproximateSearchIsAccurateAndDeterministic(t *testing.T) {
 	}
 }
 
-func TestLongVectorQueryIsForeseen(t *testing.T) {
+func TestLongVectorQueryAnnouncesItsWorkInAdvance(t *testing.T) {
 	e, errLong := madeUp(2000, 256, 0, 1), errors.New("long")
 	parts := e.index(t, "FLAT", "L2", rand.Perm(2000), 1)
 	for _, query := range []string{"*=>[KNN 10 @v $b]", "@v:[VECTOR_RANGE 1 $b]"} {

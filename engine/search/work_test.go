@@ -72,7 +72,7 @@ func TestQueriesHaveBoundedMemory(t *testing.T) {
 	}
 }
 
-func TestLongRankingIsForeseen(t *testing.T) {
+func TestLongRankingAnnouncesItsWorkInAdvance(t *testing.T) {
 	s := newStore(t, "i SCHEMA t TEXT g TAG")
 	for i := range 4000 {
 		s.put(fmt.Sprint(i), object{"t": "fox" + strings.Repeat(" owl", i%7), "g": "x"})

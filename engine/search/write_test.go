@@ -48,7 +48,7 @@ func TestTagLookupHandlesReusedIDs(t *testing.T) {
 	}
 }
 
-func TestPlaceInAList(t *testing.T) {
+func TestPlaceMatchesBinarySearch(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	for _, spread := range []int{1, 10, 3000, blockSize} {
 		few := make([]uint16, 1+r.IntN(maxFew))

@@ -51,7 +51,7 @@
 // ten seconds there, and so may idle times that are marked with @approx. A script may rely on time having passed, but
 // never on time not having passed. A command that must see a short-lived key belongs in the same MULTI, or after a
 // sleep that ends the script on servers.
-// TestScriptsBearAStall checks this rule for the engine's scripts.
+// TestSessionScriptsTolerateADelayedCommand checks this rule for the engine's scripts.
 //
 // The package starts no goroutines, and opens no connections or files itself. The caller supplies a Backend.
 package transcript

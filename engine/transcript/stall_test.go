@@ -63,7 +63,7 @@ func checkStalls(f *File) error {
 
 // The test delays each command of each session script in turn, so a script that would be flaky on a busy machine always
 // fails here.
-func TestScriptsBearAStall(t *testing.T) {
+func TestSessionScriptsTolerateADelayedCommand(t *testing.T) {
 	tier.Medium(t)
 	if checkStalls(parse(t, "> SET k v PX 100\nOK\n> EXISTS k\n(integer) 1\n")) == nil {
 		t.Error("a script that needs a fast machine passes")
@@ -95,7 +95,7 @@ func (unseen) Do(string, [][]byte) (Value, bool, error) {
 	return Value{Kind: Null}, false, nil
 }
 
-func TestTimeoutThatPassesUnseen(t *testing.T) {
+func TestCommandMayTimeOutBeforeItIsSeenToBlock(t *testing.T) {
 	for want, mismatches := range map[string]int{"(nil)": 0, `"v"`: 1} {
 		rep, err := parse(t, "A> BLPOP k 0.05\nA<\n"+want).Run(unseen{}, Options{})
 		if err != nil || len(rep.Mismatches) != mismatches {

@@ -286,7 +286,7 @@ func TestReplacingAllVectorsReusesSlots(t *testing.T) {
 	wantAllReached(t, x)
 }
 
-func TestManyRemoved(t *testing.T) {
+func TestSearchAfterRemovingManyVectors(t *testing.T) {
 	g := newGroups(6, 8, 16, 0.3)
 	full := g.index(Bytes, 16)
 	// A query in a removed cluster is far from all remaining vectors, and needs more effort.

@@ -108,7 +108,7 @@ func TestScanKeepsAllThatMayBeNearest(t *testing.T) {
 	}
 }
 
-func TestBitsTie(t *testing.T) {
+func TestBinaryQuantizedSearchKeepsTiedResults(t *testing.T) {
 	all := [][]float32{{1, 1, -1, -1}, {1, 0, 1, 1}, {5, 1, 2, 1}, {1, 1, 1, -3}}
 	s := storeOf(t, StoreOptions{Dim: 4, Form: Bits}, all)
 	q := queryOf(t, s, []float32{1, 2, 3, 4})
@@ -120,7 +120,7 @@ func TestBitsTie(t *testing.T) {
 
 // Results must not depend on a Store's layout or history. The second Store has the same vectors in other slots, with
 // gaps, and once held vectors of extreme lengths.
-func TestSignsFindTheNearestInAnySlots(t *testing.T) {
+func TestSignSearchFindsNearestVectorsInAnySlotLayout(t *testing.T) {
 	tier.Medium(t)
 	const n, queries, dim, count = 2000, 12, 64, 10
 	place := rand.New(rand.NewPCG(4, 4)).Perm(n)
@@ -180,7 +180,7 @@ func TestSignsFindTheNearestInAnySlots(t *testing.T) {
 	}
 }
 
-func TestSearchesEndWhenToldAndDoNotAllocate(t *testing.T) {
+func TestSearchesCanBeAbortedAndDoNotAllocate(t *testing.T) {
 	all := shapedVectors(2000, 64, 0)
 	s := storeOf(t, StoreOptions{Dim: 64}, all)
 	q := queryOf(t, s, all[0])

@@ -148,7 +148,7 @@ func TestClonesAreIndependent(t *testing.T) {
 	}
 }
 
-func TestGrowthEnds(t *testing.T) {
+func TestFilterThatCannotGrowReturnsErrorAndStaysValid(t *testing.T) {
 	for want, o := range map[error]Options{
 		ErrFull:       {ErrorRate: 0.01, Capacity: 5, NonScaling: true},
 		ErrParameters: {ErrorRate: 1e-320, Capacity: 1, Expansion: 1},

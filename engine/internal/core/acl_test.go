@@ -115,7 +115,7 @@ func TestLastMatchingCommandRuleWins(t *testing.T) {
 	}
 }
 
-func TestUserWithoutOperation(t *testing.T) {
+func TestBatchThatEndsAfterAUserNameIsRejected(t *testing.T) {
 	b := &BatchWriter{}
 	b.AsUser("u")
 	e := New(DefaultOptions())

@@ -111,7 +111,7 @@ func TestBlockedClientsOfAbsentNodeAreNotServed(t *testing.T) {
 	}
 }
 
-func TestReturningNodeCancelsCallsBeforeItsOthersAreServed(t *testing.T) {
+func TestReturningNodeCancelsBlockedCallsBeforeAnyIsServed(t *testing.T) {
 	for level, replies := range map[int][2]string{6: {pop("q", "a"), ""}, 7: {"*-1 ", pop("q", "a")}} {
 		c := newCrowd(t)
 		apply := func(origin uint64) {
@@ -132,7 +132,7 @@ func TestReturningNodeCancelsCallsBeforeItsOthersAreServed(t *testing.T) {
 	}
 }
 
-func TestOverdueReadIsServedByTheEntryThatEndsIt(t *testing.T) {
+func TestBlockedXreadGetsDataFromTheEntryThatTimesItOut(t *testing.T) {
 	const timedOut = "*-1 "
 	const served = "*1 *2 $1 s *1 *2 $3 1-1 *2 $1 f $1 v "
 
@@ -178,7 +178,7 @@ func TestOverdueReadIsServedByTheEntryThatEndsIt(t *testing.T) {
 	}
 }
 
-func TestSparingOverdueReadsDoesNotAllocate(t *testing.T) {
+func TestPostponingTimeoutsOfBlockedReadsDoesNotAllocate(t *testing.T) {
 	c := newCrowd(t)
 	for range 100 {
 		c.block(1, "XREAD BLOCK 1 STREAMS s $")

@@ -293,7 +293,7 @@ func TestChangeStreamRequiresReadPermission(t *testing.T) {
 }
 
 // Database 0 cannot be partitioned while it has a change stream, and cannot get a change stream once it is partitioned.
-func TestChangeStreamAndSplitAreMutuallyExclusive(t *testing.T) {
+func TestChangeStreamAndPartitioningAreMutuallyExclusive(t *testing.T) {
 	n := newNode(t)
 	n.consumer(t)
 	n.batch.Cut()
@@ -339,7 +339,7 @@ func TestChangeStreamRecordsReplicatedWrites(t *testing.T) {
 
 // A key that is written with an expiry time in the past expires when a blocked call examines it. The same operation
 // must append the expiry to the change stream, because a snapshot does not contain pending changes.
-func TestExpiryBesideBlockedCallIsRecorded(t *testing.T) {
+func TestExpiryFoundByBlockedCallIsRecorded(t *testing.T) {
 	n := newNode(t)
 	f := n.consumer(t)
 	n.in(0, "BLPOP k 0")

@@ -68,7 +68,7 @@ func TestOverwritingExpiredKeyClearsBlessFlag(t *testing.T) {
 	n.want("BLESS GET k", "*0")
 }
 
-func TestChangeStreamKeepsItsBlessing(t *testing.T) {
+func TestChangeStreamKeepsItsNoEvictFlag(t *testing.T) {
 	n := newNode(t)
 	n.want("DEL c", ":0") // The first batch raises the feature level.
 	for _, line := range []string{"FOXTAIL CHANGES c MATCH x", "BLESS SET c NO-EVICT", "SWAPDB 0 1", "FLUSHDB"} {
@@ -78,7 +78,7 @@ func TestChangeStreamKeepsItsBlessing(t *testing.T) {
 }
 
 // BLESS SCAN must find every blessed key both while database 0 is being partitioned and afterwards.
-func TestBlessScanFindsAllKeysDuringSplit(t *testing.T) {
+func TestBlessScanFindsAllKeysDuringPartitioning(t *testing.T) {
 	n := newNode(t)
 	for i := range 300 {
 		n.do(args(fmt.Sprintf("SET k%d v", i)))

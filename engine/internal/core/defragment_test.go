@@ -152,7 +152,7 @@ func TestDefragmentWaitsForAllReaders(t *testing.T) {
 	}
 }
 
-func TestWaitingPassKeepsNoDeletedValues(t *testing.T) {
+func TestPausedDefragmentationRetainsNoDeletedValues(t *testing.T) {
 	tier.Medium(t)
 	n := newSearchNode(t)
 	s := shape{keys: 16_000, items: 1, add: "HSET K I V", valueBytes: 1500}

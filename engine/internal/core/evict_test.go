@@ -478,7 +478,7 @@ func TestEvictionKeepsUpWithScripts(t *testing.T) {
 
 // LRU eviction removes the least recently used keys across all databases and types, and only as many as their sizes
 // require.
-func TestEvictionGoesBySizeAndUse(t *testing.T) {
+func TestEvictionChoosesKeysBySizeAndRecency(t *testing.T) {
 	c := newLimitedCache(t, Eviction{By: EvictLRU}, 1<<30)
 	for i := range 4 {
 		c.add(1, "SET large:%d %s", i, strings.Repeat("x", 100_000))

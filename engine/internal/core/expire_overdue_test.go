@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestOverdueKeysAreRefused(t *testing.T) {
+func TestReadsOfKeysWithOverdueExpiryAreRefused(t *testing.T) {
 	n := newNode(t)
 	for _, line := range []string{
 		"SET due secret PX 1000", "SET later 1 PX 5000", "SET plain 1", "RPUSH names due",
@@ -37,7 +37,7 @@ func TestOverdueKeysAreRefused(t *testing.T) {
 	n.want("HGETALL hash", "*0")
 }
 
-func TestOverdueKeysOnReadView(t *testing.T) {
+func TestKeysWithOverdueExpiryOnReadView(t *testing.T) {
 	n := newSearchNode(t)
 	for _, line := range []string{
 		"FT.CREATE idx SCHEMA f TEXT", "HSET due f secret", "PEXPIRE due 1000", "RPUSH names due",

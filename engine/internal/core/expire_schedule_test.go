@@ -70,7 +70,7 @@ func newBacklog(t *testing.T, keys int, lines string) *node {
 	return n
 }
 
-func TestBacklogDoesNotChangeWhatWritesDo(t *testing.T) {
+func TestExpiryBacklogDoesNotAffectWrites(t *testing.T) {
 	tier.Medium(t)
 	const others = ";SET s 1;SADD set 1;RPUSH list 1;ZADD z 1 a;PFADD hll a;GEOADD geo 1 1 a"
 	for _, line := range []string{
@@ -94,7 +94,7 @@ func TestBacklogDoesNotChangeWhatWritesDo(t *testing.T) {
 	}
 }
 
-func TestBacklogAbortsAWatchingTransactionOnlyOnce(t *testing.T) {
+func TestExpiryBacklogAbortsAWatchingTransactionOnlyOnce(t *testing.T) {
 	for _, setup := range []string{"SET k v PX 20", "HSET k f v g w;HPEXPIRE k 20 FIELDS 1 f"} {
 		// In database 0, the removal of another key with a similar hash could abort the retry.
 		n := newBacklog(t, 4*dueStep, setup+";MOVE k 1")
@@ -105,7 +105,7 @@ func TestBacklogAbortsAWatchingTransactionOnlyOnce(t *testing.T) {
 	}
 }
 
-func TestBacklogIsEvictedBeforeLiveKeys(t *testing.T) {
+func TestExpiryBacklogIsEvictedBeforeLiveKeys(t *testing.T) {
 	n := newBacklog(t, 8*dueStep, "MSET a 1 b 1 c 1 d 1 e 1 f 1 g 1 h 1 i 1 j 1 k 1 l 1")
 	before := n.e.MemoryUsed()
 	n.e.Evict(&n.batch, Eviction{By: EvictRandom}, before/4, 1, n.nowMs)
@@ -116,7 +116,7 @@ func TestBacklogIsEvictedBeforeLiveKeys(t *testing.T) {
 	}
 }
 
-func TestBacklogDoesNotHideLiveKeysFromRandomkey(t *testing.T) {
+func TestExpiryBacklogDoesNotHideLiveKeysFromRandomkey(t *testing.T) {
 	n := newBacklog(t, 20*dueStep, "SET k v")
 	for range 10 {
 		n.want("RANDOMKEY", "$1 k")

@@ -107,7 +107,7 @@ func TestPrimaryAddsToAFullBloomFilter(t *testing.T) {
 	n.want("GET after", "$1 1")
 }
 
-func TestFilterThatIsFullOnlyHereStopsReplication(t *testing.T) {
+func TestBloomFilterThatIsFullOnlyOnTheReplicaStopsReplication(t *testing.T) {
 	type settings = map[string]string
 	const add, insert = "BF.MADD k a b c", "BF.INSERT k NONSCALING ITEMS a b c"
 	reported := settings{"primary:bf-initial-size": "1", "primary:bf-expansion-factor": "0"}

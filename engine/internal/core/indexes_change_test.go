@@ -191,7 +191,7 @@ func TestPrefixTableFindsAllDefinitions(t *testing.T) {
 	}
 }
 
-func TestIndexMaintenanceIsSuspended(t *testing.T) {
+func TestIndexMaintenanceYields(t *testing.T) {
 	n := indexedNode(t, "SCHEMA t TEXT g TAG", "ON JSON SCHEMA $.n[*] AS n NUMERIC")
 	n.do(args("HSET other t fox"))
 	pauses, text := 0, manyWords(5000, ",")

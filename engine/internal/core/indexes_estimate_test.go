@@ -143,7 +143,7 @@ func TestLeaderReportsIndexSizeOnlyIfNecessary(t *testing.T) {
 
 // The worst-case index growth of these writes adds up to many times the memory limit. A restarted leader must still
 // accept them without building its whole index first.
-func TestBuildingLeaderKeepsRoomForWrites(t *testing.T) {
+func TestLeaderAcceptsWritesWhileBuildingIndexes(t *testing.T) {
 	t.Parallel()
 	n := restored(t, newEstimated(t))
 	for i := range 2000 {
@@ -159,7 +159,7 @@ func TestBuildingLeaderKeepsRoomForWrites(t *testing.T) {
 
 // The overwrites do not enlarge the partly built index. But the old tags remain in copied keys that the build has not
 // reached yet, so the size estimate must still include them.
-func TestBuildingLeaderCountsOverwrittenWords(t *testing.T) {
+func TestIndexEstimateCountsOverwrittenWordsDuringBuild(t *testing.T) {
 	t.Parallel()
 	n := newEstimated(t)
 	for i := range 50 {
@@ -181,7 +181,7 @@ func TestBuildingLeaderCountsOverwrittenWords(t *testing.T) {
 }
 
 // The index build has not reached the last document yet, which shares the word "rare" with the first document.
-func TestBuildingLeaderProjectsOnlyTheRealGrowthOfOverwrites(t *testing.T) {
+func TestIndexEstimateCountsOnlyRealGrowthOfOverwritesDuringBuild(t *testing.T) {
 	t.Parallel()
 	n := newNode(t)
 	n.limited(estimateLimit, pipelineOf("FT.CREATE i SCHEMA t TEXT NOSTEM", "HSET a t rare", "HSET z t rare"))

@@ -152,7 +152,7 @@ func TestPendingIndexesStayBounded(t *testing.T) {
 }
 
 // After a restart, an accepted index is not built yet. Dropping the index must not build it first.
-func TestIndexIsDroppedAtStartup(t *testing.T) {
+func TestUnbuiltIndexIsDroppedWithoutBuildingIt(t *testing.T) {
 	t.Parallel()
 	roomy := MemoryLimit{Bytes: 64 << 20}
 	n := newTagged(t, roomy)

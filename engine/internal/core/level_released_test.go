@@ -21,7 +21,7 @@ const releasedLevelsFile = "testdata/released_levels.txt"
 // A node of a released version cannot apply a command or a behaviour that was added to its feature level later, so it
 // would diverge from upgraded nodes. releasedLevelsFile lists the contents of each released level, which must never
 // change.
-func TestReleasedLevelsAreClosed(t *testing.T) {
+func TestReleasedFeatureLevelsNeverChange(t *testing.T) {
 	today := levelContents(t)
 	text, err := os.ReadFile(releasedLevelsFile)
 	if err != nil {

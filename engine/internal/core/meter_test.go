@@ -191,7 +191,7 @@ func TestLargeReplyWaitsForVerdictAndIsComplete(t *testing.T) {
 
 // A long command's reply is buffered until the verdict. The entry must also yield while it copies that buffer to the
 // client.
-func TestHeldReplyYields(t *testing.T) {
+func TestSendingABufferedReplyYields(t *testing.T) {
 	t.Parallel()
 	n := newJudged(t, 1<<30, always(Keep))
 	fillForMeter(n.node)

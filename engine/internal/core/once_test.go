@@ -387,7 +387,7 @@ func TestOnceCallsAreStoredAsAKeyspace(t *testing.T) {
 
 // ONCE remembers for each session which replies it has dropped. A snapshot must include the latest drops, which are not
 // yet stored with the others.
-func TestOnceLossesSurviveASnapshot(t *testing.T) {
+func TestDroppedOnceRepliesAreRememberedInSnapshots(t *testing.T) {
 	n := newNode(t)
 	a, b := n.newSession(), n.newSession()
 	n.e.opt.onceWindow.calls = 1

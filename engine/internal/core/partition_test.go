@@ -43,7 +43,7 @@ func (n *node) leavesPart(key string) (part int) {
 
 // A command whose keys share a hash slot must behave the same in a partitioned database as in an unpartitioned one,
 // whether or not the keys have been moved into their slot ranges yet.
-func TestSplitDatabaseBehavesLikeUnsplitDatabase(t *testing.T) {
+func TestPartitionedDatabaseBehavesLikeUnpartitionedDatabase(t *testing.T) {
 	rnd, key := testRand(t), regexp.MustCompile(`^k\d$`)
 	var all []*Command
 	for _, c := range Commands() {

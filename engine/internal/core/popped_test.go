@@ -52,7 +52,7 @@ func (c *queueCrowd) hasCopies(want int) {
 	}
 }
 
-func TestPopReturnsUnlessItIsConfirmed(t *testing.T) {
+func TestPoppedElementIsRequeuedUnlessConfirmed(t *testing.T) {
 	const list, zset = "RPUSH q a 7 c", "ZADD q -inf a 0.1 7 inf c"
 	const readList, readZset = "LRANGE q 0 -1", "ZRANGE q 0 -1 WITHSCORES"
 	for _, k := range []struct{ fill, pop, read, whole, rest string }{
@@ -108,7 +108,7 @@ func TestPopReturnsUnlessItIsConfirmed(t *testing.T) {
 	}
 }
 
-func TestOtherPopsKeepNoCopy(t *testing.T) {
+func TestOnlyAtLeastOnceBlockingPopsKeepACopy(t *testing.T) {
 	c := newQueueCrowd(t)
 	c.do(1, "RPUSH q a b c d e f g h")
 	for _, line := range []string{"LPOP q", "LMPOP 1 q LEFT", "BLMOVE q r LEFT LEFT 0",
@@ -133,7 +133,7 @@ func TestOtherPopsKeepNoCopy(t *testing.T) {
 	}
 }
 
-func TestReturnsRestoreTheOrderAndServeWaiters(t *testing.T) {
+func TestRequeuedElementsKeepTheirOrderAndServeWaiters(t *testing.T) {
 	c := newQueueCrowd(t)
 	c.do(1, "RPUSH q a b c d")
 	for range 4 {
@@ -147,7 +147,7 @@ func TestReturnsRestoreTheOrderAndServeWaiters(t *testing.T) {
 	c.hasCopies(1)
 }
 
-func TestCancellationsBehindReceiptsComeFirst(t *testing.T) {
+func TestCancellationAfterPopReceiptsPrecedesServing(t *testing.T) {
 	c := newQueueCrowd(t)
 	departed := c.block(2, "BLMOVE q r LEFT LEFT 0")
 	c.batch.Absent(2)
@@ -158,7 +158,7 @@ func TestCancellationsBehindReceiptsComeFirst(t *testing.T) {
 	c.holds("LRANGE q 0 -1", "a")
 }
 
-func TestLargePopReturnsInBoundedSteps(t *testing.T) {
+func TestLargePopIsRequeuedInBoundedSteps(t *testing.T) {
 	c := newQueueCrowd(t)
 	var all []string
 	for i := range 5 * returnsMax {
@@ -180,7 +180,7 @@ func TestLargePopReturnsInBoundedSteps(t *testing.T) {
 	c.hasCopies(0)
 }
 
-func TestCopiesFollowTheirDatabase(t *testing.T) {
+func TestUnconfirmedPopsFollowTheirDatabase(t *testing.T) {
 	for _, k := range []struct{ change, read, want string }{
 		{"FLUSHDB", "LRANGE q 0 -1", ""},
 		{"FLUSHALL", "LRANGE q 0 -1", ""},
@@ -204,7 +204,7 @@ func TestCopiesFollowTheirDatabase(t *testing.T) {
 	}
 }
 
-func TestUndoneFlushKeepsCopies(t *testing.T) {
+func TestRolledBackFlushKeepsUnconfirmedPops(t *testing.T) {
 	c := newQueueCrowd(t)
 	c.do(1, "RPUSH q a")
 	c.do(1, "BLPOP q 0")
@@ -214,7 +214,7 @@ func TestUndoneFlushKeepsCopies(t *testing.T) {
 	c.holds("LRANGE q 0 -1", "a")
 }
 
-func TestCopiesCountAsMemoryAndReturnAboveTheLimit(t *testing.T) {
+func TestUnconfirmedPopsCountAsMemoryAndAreRequeuedAboveTheLimit(t *testing.T) {
 	c := newQueueCrowd(t)
 	job := strings.Repeat("x", 100_000)
 	c.do(1, "RPUSH q "+job)
@@ -231,7 +231,7 @@ func TestCopiesCountAsMemoryAndReturnAboveTheLimit(t *testing.T) {
 	c.holds("LRANGE q 0 -1", job)
 }
 
-func TestReturnReachesReplicasAndChangeStreams(t *testing.T) {
+func TestRequeuedPopReachesReplicasAndChangeStreams(t *testing.T) {
 	c := newQueueCrowd(t)
 	c.batch.Feed(FeedOn)
 	c.do(1, "RPUSH q a")
@@ -248,7 +248,7 @@ func TestReturnReachesReplicasAndChangeStreams(t *testing.T) {
 	}
 }
 
-func TestCopiesSurviveASnapshot(t *testing.T) {
+func TestUnconfirmedPopsSurviveASnapshot(t *testing.T) {
 	c := newQueueCrowd(t)
 	large := strings.Repeat("x", 2*blockBytesAim)
 	for _, line := range []string{"RPUSH q a " + large + " c", "ZADD z 1.5 m", "BLPOP q 0", "BLPOP q 0", "BRPOP q 0",
@@ -275,7 +275,7 @@ func TestCopiesSurviveASnapshot(t *testing.T) {
 	c.hasCopies(1)
 }
 
-func TestReturnIsOnTimeAfterTheClockWasSetBack(t *testing.T) {
+func TestPopIsRequeuedOnTimeAfterTheClockWasSetBack(t *testing.T) {
 	c := newQueueCrowd(t)
 	c.do(1, "RPUSH q a")
 	c.do(1, "BLPOP q 0")
@@ -300,7 +300,7 @@ func TestRestoreOfSeveralShardsKeepsUnconfirmedPops(t *testing.T) {
 	into.holds("LRANGE q 0 -1", "a b")
 }
 
-func TestOnlyThePartThatLeavesReturnsItsPops(t *testing.T) {
+func TestOnlyTheMovedSlotRangeRequeuesItsPops(t *testing.T) {
 	c := newQueueCrowd(t)
 	for _, line := range []string{"RPUSH q a", "RPUSH r b", "BLPOP q 0", "BLPOP r 0"} {
 		c.do(1, line)

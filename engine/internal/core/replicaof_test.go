@@ -81,7 +81,7 @@ func TestReplicaRejectsClientWrites(t *testing.T) {
 
 // An entry from the previous connection can advance the offset after the primary has announced a new replication ID for
 // an earlier offset. The new ID must then be ignored.
-func TestNewIDIsForOneOffset(t *testing.T) {
+func TestNewReplicationIDAppliesOnlyAtItsOffset(t *testing.T) {
 	n := newNode(t)
 	n.follow("SET a 0")
 	n.source(1000, 1100, "INCR a")
@@ -142,7 +142,7 @@ func TestDuplicateAndStaleReplicationEntriesAreIgnored(t *testing.T) {
 
 // A Valkey primary allows later expiry times for hash fields than Foxtail can store, so the replica caps them at 2^46-1
 // ms.
-func TestLateDeadlinesOfFields(t *testing.T) {
+func TestReplicaCapsHashFieldExpiryTimes(t *testing.T) {
 	n := newNode(t)
 	n.follow("HSET h a 1 b 2 c 3", "HPEXPIREAT h 9223372036854775807 FIELDS 1 a",
 		"HSETEX h PXAT 70368744177664 FIELDS 1 b 4")
@@ -292,7 +292,7 @@ func TestDetachedReplicaAcceptsWrites(t *testing.T) {
 
 // A power failure must not undo a REPLICAOF or a step of a database move, so those entries are fsynced whatever
 // appendfsync says.
-func TestSourceChangesAndMoveStepsForceFsync(t *testing.T) {
+func TestReplicaofAndMoveStepsForceFsync(t *testing.T) {
 	for name, c := range map[string]struct {
 		fill func(b *BatchWriter)
 		must bool
@@ -336,7 +336,7 @@ func TestInternalRedisIndexCommandsAreTranslated(t *testing.T) {
 
 // The primary may have search indexes that the full synchronization did not transfer. Commands on such an index must
 // not stop replication.
-func TestSourceChangesUnknownIndex(t *testing.T) {
+func TestReplicaIgnoresChangesOfUnknownIndex(t *testing.T) {
 	n := newNode(t)
 	n.follow("SET a 1")
 	n.source(1000, 1100, "FT.DROPINDEX old", "SET a 2")

@@ -67,7 +67,7 @@ func TestFeedFlagsCommandsThatNeedVectorSets(t *testing.T) {
 
 // A vector set in the replication stream needs its graph only for Redis replicas. A stream that only moves data to
 // another shard omits the graph, which is expensive to build.
-func TestOnlyFeedsForRedisHaveLinks(t *testing.T) {
+func TestOnlyRedisReplicasReceiveVectorGraphs(t *testing.T) {
 	for wish, links := range map[FeedWish]bool{FeedOn: true, FeedMove: false} {
 		n := newNode(t)
 		n.batch.Feed(wish)

@@ -416,7 +416,7 @@ func TestFeedReportsRequiredRedisVersion(t *testing.T) {
 
 // Redis versions disagree on the listpack encoding of an element of 16,378 bytes. So DUMP must write that element
 // outside a listpack, even if it shares its list node with other elements.
-func TestElementWithTwoEncodingsInALargeNode(t *testing.T) {
+func TestDumpKeepsAmbiguousElementOutOfListpacks(t *testing.T) {
 	random := make([]byte, 16378)
 	if _, err := rand.NewChaCha8([32]byte{}).Read(random); err != nil {
 		t.Fatal(err)

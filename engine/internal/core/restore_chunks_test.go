@@ -133,7 +133,7 @@ func TestInvalidRestoreChunksAreRejected(t *testing.T) {
 	}
 }
 
-func TestAbandonedTransfersEnd(t *testing.T) {
+func TestAbandonedChunkedRestoreIsDiscarded(t *testing.T) {
 	n, pieces := newNode(t), smallPieces(t)
 	wantEnd := func(what string, atMs int64) {
 		t.Helper()
@@ -164,7 +164,7 @@ func TestAbandonedTransfersEnd(t *testing.T) {
 
 // Nodes learn at different times that the last chunk of a RESTORE was killed. All of them must discard the earlier
 // chunks, and reach the same state.
-func TestKilledPieceEndsItsTransfer(t *testing.T) {
+func TestKilledRestoreChunkDiscardsEarlierChunks(t *testing.T) {
 	pieces := piecesOf(value.AppendRDB(nil, keysOfEachType[1].build(t).record("k")), largeKeyBytes()/8)
 	var states [][]byte
 	for _, asks := range []int{0, 3, 1 << 30} {
@@ -182,7 +182,7 @@ func TestKilledPieceEndsItsTransfer(t *testing.T) {
 	}
 }
 
-func TestLongPayloadsOfAFile(t *testing.T) {
+func TestLargeRDBValuesAreRestoredInChunks(t *testing.T) {
 	from := keysOfEachType[1].build(t)
 	from.do(argsOf("SET", "s", noise(1, 2<<20)))
 	from.do(args("BLESS SET s NO-EVICT"))

@@ -365,7 +365,7 @@ func TestShardsWithPartsOfAnIndex(t *testing.T) {
 
 // A change of index definitions sends a shard only that change and any changes that the shard has missed, however many
 // indexes exist.
-func TestCopiesOfDefinitionsAreSmall(t *testing.T) {
+func TestIndexDefinitionUpdatesBetweenShardsAreSmall(t *testing.T) {
 	s := newSearching(t)
 	a, b := s.all[0], s.all[1]
 	s.apply(a, (*engine.BatchWriter).Cut)

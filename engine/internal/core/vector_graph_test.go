@@ -66,7 +66,7 @@ func (n *node) run(lines string) {
 
 // The leader computes graph edits on a clone of a vector set. Each case runs commands between the cloning and the
 // edits, which may apply only if the key still holds the same set (invariants H1 and H3).
-func TestEditsApplyToTheirOwnSet(t *testing.T) {
+func TestGraphEditsApplyOnlyToTheirOwnVectorSet(t *testing.T) {
 	for between, want := range map[string]struct{ applies, workIsLeft bool }{
 		"VREM v e0; VREM v e1; VADD v VALUES 3 1 1 1 e2; VADD v VALUES 3 1 2 1 new": {true, true},
 

@@ -2,7 +2,7 @@ package eviction
 
 import "testing"
 
-func TestDemandsBehindARetriedWriteDoNotLapse(t *testing.T) {
+func TestMemoryDemandsQueuedBehindARetriedWriteDoNotExpire(t *testing.T) {
 	const limit, usedMax, writes = 100, 40, 5
 	operation := []byte("the same script")
 	var ds Demands

@@ -34,7 +34,7 @@ func TestOutputNeverChanges(t *testing.T) {
 
 // Positions in the compressor's hash table have 32 bits and count the bytes of all earlier inputs, so they must
 // eventually be reset. The reset must not change the output.
-func TestOutputIsTheSameWhenPositionsStartAgain(t *testing.T) {
+func TestOutputIsUnchangedWhenPositionsAreReset(t *testing.T) {
 	in := bytes.Repeat([]byte("some text, some more text"), 20)
 	want := new(Compressor).Compress(in)
 

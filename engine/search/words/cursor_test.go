@@ -60,7 +60,7 @@ func edgeMasks() []query.Mask {
 
 // The expected hash of the scores was recorded with version 0.10.0, which reads every term frequency from the
 // document's record instead of from the posting.
-func TestScoresAtTheLimitsOfPostingsAreAsReleased(t *testing.T) {
+func TestScoresAtPostingLimitsMatchReleasedVersion(t *testing.T) {
 	x, bits := editedIndex(), fnv.New64a()
 	fmt.Fprint(bits, x.Stats(), x.Bytes(), x.Memory())
 

@@ -122,7 +122,7 @@ func TestGraphsAreWhatRedisLoads(t *testing.T) {
 	}
 }
 
-func TestKnownLinksSpareSearches(t *testing.T) {
+func TestKnownLinksReduceComparisonsOfBuild(t *testing.T) {
 	s := source(t, 1000, 16, 0.5)
 	var compared [2]int
 	for i := range compared {

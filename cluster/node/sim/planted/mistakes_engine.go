@@ -55,7 +55,7 @@ var inEngine = []row{
 	// Deliberate bugs in replication from a Redis primary (REPLICAOF).
 	{"source-applied-again", []change{
 		{core, "Following.isAt", `offset == f.Offset &&`, ``},
-	}, test(core, "TestNewIDIsForOneOffset", "after a new ID for offset")},
+	}, test(core, "TestNewReplicationIDAppliesOnlyAtItsOffset", "after a new ID for offset")},
 
 	// Deliberate bugs in change streams.
 	{"expiry-unrecorded", []change{

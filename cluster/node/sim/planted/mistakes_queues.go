@@ -4,16 +4,16 @@ package planted
 var inQueues = []row{
 	{"overdue-pop-is-forgotten", []change{
 		{core, "poppedCopies.returnOverdue", `left -= p.giveBack(db, c) +`, `p.remove(db, c.Pop, c.Part); left -=`},
-	}, test(core, "TestPopReturnsUnlessItIsConfirmed", `got "7 c", want "a 7 c"`)},
+	}, test(core, "TestPoppedElementIsRequeuedUnlessConfirmed", `got "7 c", want "a 7 c"`)},
 	{"pop-of-a-sorted-set-keeps-no-copy", []change{
 		{core, "BeginPop", `c.inExec ||`, `c.inExec || from == blocking.SortedSet ||`},
-	}, test(core, "TestPopReturnsUnlessItIsConfirmed", `BZPOPMIN.*\n.*the engine announced \[\]`)},
+	}, test(core, "TestPoppedElementIsRequeuedUnlessConfirmed", `BZPOPMIN.*\n.*the engine announced \[\]`)},
 	{"move-forgets-unconfirmed-pops", []change{
 		{core, "shardMoves.leave", `m.data.popped.returnAllIn(db)`, `m.data.popped.flush(db)`},
-	}, test(core, "TestOnlyThePartThatLeavesReturnsItsPops", `got "", want "a"`)},
+	}, test(core, "TestOnlyTheMovedSlotRangeRequeuesItsPops", `got "", want "a"`)},
 	{"snapshot-omits-popped-copies", []change{
 		{core, "Engine.Snapshot", `e.data.popped.clone()`, `poppedState{last: e.data.popped.last}`},
-	}, test(core, "TestCopiesSurviveASnapshot", "the restored state differs")},
+	}, test(core, "TestUnconfirmedPopsSurviveASnapshot", "the restored state differs")},
 	{"receipt-before-the-last-byte", []change{
 		{"resp", "receipts.collect", `r.conn.bytesOut >= r.end &&`, ``},
 	}, test("resp", "TestReceiptWaitsForTheLastByte", "0 copies and 0 returns, want 1")},
