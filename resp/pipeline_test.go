@@ -221,7 +221,7 @@ func TestHugeTimeoutsDoNotOverflow(t *testing.T) {
 	c.expect("", "SET", "a", "1")
 }
 
-// A read that waits for its round must not see a later write of its connection (S3).
+// A read that waits for its ReadIndex round must not see a later write of its connection (rule S3 in doc.go).
 func TestWriteDoesNotOvertakePendingRead(t *testing.T) {
 	h := newHarness(t)
 	h.rep.atOnce = false

@@ -10,8 +10,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/balance"
 )
 
-// cut cuts database 0: the first shard has the slots up to 8191, with b and c, and the second one the others, with a
-// and d.
+// cut partitions database 0. The first shard gets the slots up to 8191, which hold the keys "b" and "c". The second
+// shard gets the other slots, which hold "a" and "d".
 func (s *shardPair) cut() {
 	s.t.Helper()
 	for i, h := range []*harness{s.here, s.far} {
@@ -34,7 +34,7 @@ func (s *shardPair) cut() {
 	}
 }
 
-// A client uses a database that is cut as if it were one, with keys of one slot in each command.
+// A client uses a partitioned database like any other, as long as all keys of each command are in one hash slot.
 func TestSplitDatabaseServesSingleSlotCommands(t *testing.T) {
 	s := newShardPair(t)
 	s.cut()
@@ -62,7 +62,7 @@ func TestTransactionInCutDatabase(t *testing.T) {
 		{"MULTI;INCR a;INCR {a}x;EXEC", "*2\r\n:1\r\n:1\r\n"},
 		{"MULTI;INCR b;EVAL return{1} 0;EXEC", "*2\r\n:1\r\n*1\r\n:1\r\n"},
 		{"MULTI;INCR a;INCR b;EXEC", crossSlot},
-		{"MULTI;INCR b;INCR c;EXEC", crossSlot}, // on one shard
+		{"MULTI;INCR b;INCR c;EXEC", crossSlot}, // different slots, although on the same shard
 		{"WATCH a;MULTI;INCR {a}x;EXEC", "*1\r\n:2\r\n"},
 		{"WATCH a;INCR a;MULTI;INCR a;EXEC", "*-1\r\n"},
 		{"WATCH a;MULTI;INCR b;EXEC", crossSlot},
@@ -83,7 +83,8 @@ func TestTransactionInCutDatabase(t *testing.T) {
 	s.expect(c, "$1\r\n2\r\n$1\r\n2\r\n", "GET {a}x", "GET a")
 }
 
-// What speaks for the whole database is asked of all shards that have parts of it.
+// A command that covers the whole database, such as KEYS or FLUSHDB, is sent to every shard that owns some of its
+// slots.
 func TestDatabaseWideCommandsFanOutToAllShards(t *testing.T) {
 	s := newShardPair(t)
 	s.cut()
@@ -127,7 +128,8 @@ func TestDatabaseWideCommandsFanOutToAllShards(t *testing.T) {
 	}
 }
 
-// Before database 0 is cut, nodes note who needs several slots.
+// Before database 0 is partitioned, each node records the commands and clients that use keys of several slots, because
+// partitioning would break them.
 func TestCrossSlotUseIsRecordedBeforeSplit(t *testing.T) {
 	h := newHarness(t)
 	c := h.dial()
@@ -151,7 +153,7 @@ func TestCrossSlotUseIsRecordedBeforeSplit(t *testing.T) {
 	}
 }
 
-// Clients of Redis Cluster find each slot at the leader of its shard.
+// Cluster-mode clients are redirected to the leader of the shard that owns the slot.
 func TestClusterSlotsMapToShardLeaders(t *testing.T) {
 	h := newCluster(t)
 	id := func(digit string) string { return strings.Repeat(digit, 40) }
@@ -160,7 +162,7 @@ func TestClusterSlotsMapToShardLeaders(t *testing.T) {
 	for i := range h.rep.places.Of {
 		h.rep.places.Of[i] = 1 + uint32(i%2)
 	}
-	for _, slot := range []int{3300, 7365, 15495} { // of b, c and a
+	for _, slot := range []int{3300, 7365, 15495} { // the slots of the keys b, c and a
 		h.rep.places.Of[engine.PartOf(slot)] = map[int]uint32{3300: 1, 7365: 2, 15495: 2}[slot]
 	}
 	for part := engine.PartsFrom; part < engine.PartsFrom+10; part++ {
@@ -273,7 +275,8 @@ func TestShardCommandsWithParts(t *testing.T) {
 	expect("FOXTAIL SHARDS", "slots 0-511 from shard 1 to 2")
 }
 
-// A script may use keys that its call does not name, until database 0 is cut.
+// A script may use undeclared keys only until database 0 is partitioned, so the node records each script that uses such
+// a key in another slot.
 func TestScriptUsingUndeclaredKeysIsRecorded(t *testing.T) {
 	h := newHarness(t)
 	c := h.dial()
@@ -291,7 +294,8 @@ func TestScriptUsingUndeclaredKeysIsRecorded(t *testing.T) {
 	}
 }
 
-// Parts with about as many keys move next to each other, so that each shard has few ranges of slots.
+// When slot ranges have similar sizes, rebalancing moves adjacent ranges together, so that each shard ends up with few
+// contiguous ranges.
 func TestBalanceKeepsSlotsTogether(t *testing.T) {
 	h := newHarness(t)
 	h.srv.topology.places = &Placement{Own: 1, Shards: true, Cut: true}
@@ -309,7 +313,7 @@ func TestBalanceKeepsSlotsTogether(t *testing.T) {
 	}
 }
 
-// FOXTAIL SHARDS shows how far a move is, and how fast.
+// FOXTAIL SHARDS shows how many keys a move has copied, and at what rate.
 func TestShardsCommandReportsMoveProgress(t *testing.T) {
 	from := &shardView{dbs: []engine.DBStats{{DB: 3, Keys: 100}}}
 	g := groupMoves([]balance.Move{{DB: 3, From: 1, To: 2}})[0]

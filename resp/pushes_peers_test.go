@@ -14,7 +14,7 @@ func TestSnapshotDisconnectsSubscribers(t *testing.T) {
 	sub, caching := h.dial(), h.dial()
 	sub.do("PSUBSCRIBE", "a*")
 	caching.do("SUBSCRIBE", "__redis__:invalidate")
-	h.srv.Restored() // as after DEBUG RELOAD, which skips no entry
+	h.srv.Restored() // This restore skips no entry, as after DEBUG RELOAD.
 	h.rest(sub)
 	if sub.sock.closed {
 		t.Fatal("the subscriber is disconnected without a gap")
@@ -52,7 +52,8 @@ func TestOlderNodeGetsPlainMessages(t *testing.T) {
 	modern.srv.peers.cast = h.srv.Deliver
 	modern.srv.Reached()
 	modern.turn()
-	h.srv.Deliver([]byte{castVersion, castRelays, 3, 0, 0, 0, 0, 0, 0, 0}) // node 3 greets, and is then downgraded
+	// Node 3 announces that it relays messages, and is then downgraded.
+	h.srv.Deliver([]byte{castVersion, castRelays, 3, 0, 0, 0, 0, 0, 0, 0})
 	h.srv.Lost(3)
 	new(pubsub.Hub).News(3, true, func(news []byte) {
 		h.srv.Deliver(append([]byte{castVersion, castSubscriptions}, news...))

@@ -100,8 +100,8 @@ func TestLossesReachAnotherShard(t *testing.T) {
 	}
 }
 
-// A node says that its clients listen as long as one does, whatever for: else the
-// leader makes it wait for what others write.
+// The node must report waiting clients as long as any client is blocked, subscribed, tracking or monitoring. Otherwise
+// the leader would delay telling the node about the writes of other nodes.
 func TestNodeReportsWhetherClientsAreListening(t *testing.T) {
 	for _, words := range [][]string{
 		{"BLPOP", "q", "0"}, {"SUBSCRIBE", "c"}, {"PSUBSCRIBE", "c*"}, {"SSUBSCRIBE", "c"}, {"CLIENT", "TRACKING", "ON", "BCAST"}, {"MONITOR"},

@@ -12,7 +12,7 @@ import (
 	"github.com/laurocaetano/foxtail/resp/internal/stream"
 )
 
-// backgrounds keeps what is to run beside the loop until a test lets it.
+// backgrounds queues the server's background jobs until the test runs them.
 type backgrounds []func()
 
 func newBackgroundHarness(t *testing.T) (*harness, *backgrounds) {
@@ -25,7 +25,8 @@ func newBackgroundHarness(t *testing.T) (*harness, *backgrounds) {
 	}
 	c := h.dial()
 	c.expect("+OK\r\n", append([]string{"MSET"}, mset...)...)
-	c.expect(":10000\r\n", append([]string{"SADD", "set"}, append(mset, numbers(5000)...)...)...) // 5000 keys, "v" and numbers, less one
+	// The set has the 5000 key names, "v" and 4999 numbers.
+	c.expect(":10000\r\n", append([]string{"SADD", "set"}, append(mset, numbers(5000)...)...)...)
 	return h, b
 }
 
@@ -36,8 +37,8 @@ func numbers(n int) (words []string) {
 	return words
 }
 
-// A read that takes long sees the state of its place in the order, holds up
-// nobody but its own connection, and is answered in its turn.
+// A long read runs in the background on the data as of its position in the pipeline. It delays only its own connection,
+// and its reply keeps its place in the order.
 func TestBackgroundReadKeepsOrderAndBlocksNoOtherClient(t *testing.T) {
 	h, b := newBackgroundHarness(t)
 	c, other := h.dial(), h.dial()
@@ -70,7 +71,7 @@ func TestBackgroundReadKeepsOrderAndBlocksNoOtherClient(t *testing.T) {
 	}
 }
 
-// A connection that is gone, or whose answer is not wanted, costs no reader.
+// A background read whose client has disconnected or turned replies off must leave no running or waiting job behind.
 func TestAbandonedBackgroundReadUsesNoReader(t *testing.T) {
 	h, b := newBackgroundHarness(t)
 	c := h.dial()
@@ -97,7 +98,7 @@ func TestAbandonedBackgroundReadUsesNoReader(t *testing.T) {
 	c.expect("$1\r\nv\r\n", "GET", "key:00001")
 }
 
-// MGET is long by what its keys hold, not only by their number.
+// Whether MGET runs in the background depends on the size of the values, not only on the number of keys.
 func TestMgetWithLargeValuesRunsInBackground(t *testing.T) {
 	h, b := newBackgroundHarness(t)
 	c := h.dial()
@@ -116,7 +117,7 @@ func TestMgetWithLargeValuesRunsInBackground(t *testing.T) {
 	(*b)[0]()
 	h.turn(c)
 	got := c.got()
-	for part := got; part != ""; got += part { // half a megabyte at a time
+	for part := got; part != ""; got += part { // Each write sends about half a megabyte.
 		c.Writable()
 		part = c.got()
 	}
@@ -125,7 +126,7 @@ func TestMgetWithLargeValuesRunsInBackground(t *testing.T) {
 	}
 }
 
-// A transaction of reads that takes long runs beside as a whole, at one state.
+// A long read-only transaction runs in the background as a whole, on one consistent view of the data.
 func TestLongReadOnlyTransactionRunsInBackground(t *testing.T) {
 	h, b := newBackgroundHarness(t)
 	c, other := h.dial(), h.dial()
@@ -154,7 +155,7 @@ func TestLongReadOnlyTransactionRunsInBackground(t *testing.T) {
 	}
 }
 
-// WATCH waits for its turn like a read, and is none that could take long.
+// WATCH waits for a ReadIndex round like any read, but never runs in the background.
 func TestWatchWaitsForTheLeader(t *testing.T) {
 	h, _ := newBackgroundHarness(t)
 	c := h.dial()
@@ -306,7 +307,7 @@ func TestNewReadPreemptsALongOne(t *testing.T) {
 	}
 	h.now.Mono += readsCheckPeriod
 	h.rest()
-	(*b)[readsProtectedMax]() // returns at once, as it is stopped
+	(*b)[readsProtectedMax]() // This job has been preempted, so it returns immediately.
 	(*b)[readsProtectedMax] = func() {}
 	newest := reads.running[len(reads.running)-1]
 	if newest.conn != conns[readsRunningMax].Conn || len(reads.waiting) != 1 {
@@ -347,9 +348,10 @@ func TestLongScansTakeTurnsUnderAMemoryLimit(t *testing.T) {
 	wantNoJobs(t, h)
 }
 
-// Each reading of this clock takes a millisecond.
+// The clock advances by a millisecond each time the server reads it, so one turn has time for only a few reads.
 func TestPipelineOfReadsYields(t *testing.T) {
-	for _, first := range []string{"PING", "SET k v"} { // the reads run at once, or from the queue
+	// After SET, the reads run from the queue instead of immediately.
+	for _, first := range []string{"PING", "SET k v"} {
 		h := newHarness(t)
 		now := time.Duration(0)
 		h.srv.clock = func() time.Duration { now += time.Millisecond; return now }
@@ -370,7 +372,8 @@ func TestPipelineOfReadsYields(t *testing.T) {
 	}
 }
 
-// Each reading of this clock takes a millisecond, so one read of each client would delay the heartbeats for 200 ms.
+// The clock advances by a millisecond each time the server reads it. Running one read for each of the 200 clients in a
+// single turn would therefore delay the Raft heartbeats by 200 ms.
 func TestReadsOfManyClientsTakeTurns(t *testing.T) {
 	const clients, each = 200, 20
 	const perTurnMax = 2 * (int(roundSliceMax/time.Millisecond) + 2)
@@ -390,7 +393,7 @@ func TestReadsOfManyClientsTakeTurns(t *testing.T) {
 			var conns []*testConn
 			for range clients {
 				c := h.dial()
-				c.do("BITCOUNT", "none") // a series continues the connection's last command
+				c.do("BITCOUNT", "none") // The fast path for a series needs the same command before it.
 				c.sendLines(slices.Repeat(test.lines, each)...)
 				conns = append(conns, c)
 			}
@@ -441,7 +444,7 @@ func streamOn(h *harness) *streamingNode {
 	return n
 }
 
-// stall sends requests for a client that does not read, and waits until a stream is suspended.
+// stall sends requests from a client that does not read, and checks that the server has suspended a streamed reply.
 func (n *streamingNode) stall(t *testing.T, c *testConn, lines ...string) {
 	t.Helper()
 	c.sock.room = 0
@@ -452,7 +455,7 @@ func (n *streamingNode) stall(t *testing.T, c *testConn, lines ...string) {
 	}
 }
 
-// readAll lets the client read, and returns all that it gets.
+// readAll lets the client read without limit, and returns all output.
 func (n *streamingNode) readAll(c *testConn) string {
 	c.sock.room = -1
 	for c.Writable(); !c.sock.closed && (!c.queue.Empty() || c.out.Len() > 0 || c.unparsed); c.Writable() {
@@ -470,7 +473,7 @@ func mgetReply(n int) string {
 func TestStreamedReplyEqualsBufferedReply(t *testing.T) {
 	tier.Medium(t)
 	for _, kind := range []struct {
-		first, add string // add has a number and a long text
+		first, add string // add is a format string for a number and a long text
 		reads      []string
 	}{
 		{"PING", "HSET k %d %s", []string{"HGETALL k", "DUMP k", "MULTI;HLEN k;PING;HVALS k;ECHO a;HLEN k;EXEC"}},
@@ -485,7 +488,7 @@ func TestStreamedReplyEqualsBufferedReply(t *testing.T) {
 		c := h.dial()
 		c.sendLines(kind.first)
 		for i := range 75 {
-			var text strings.Builder // It must not be compressible, for DUMP.
+			var text strings.Builder // The text must be incompressible, or DUMP would be short.
 			for text.Len() < 60_000 {
 				fmt.Fprintf(&text, "%xx", h.srv.rand.Uint64())
 			}

@@ -7,7 +7,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// keepPops switches "pop-delivery at-least-once" on, and gives the server an origin that no foreign entry has.
+// keepPops enables "pop-delivery at-least-once", and gives the server an origin that differs from that of other nodes'
+// entries.
 func (h *harness) keepPops() *harness {
 	h.rep.origin = 77
 	h.srv.SetOrigin(h.rep.origin)
@@ -17,7 +18,7 @@ func (h *harness) keepPops() *harness {
 	return h
 }
 
-// awaitReports lets the time pass for which reports wait for a batch.
+// awaitReports advances the clock by receiptDelay, after which the node proposes its pending delivery receipts.
 func (h *harness) awaitReports(conns ...*testConn) {
 	h.now.Mono += receiptDelay
 	h.rest(conns...)
@@ -30,7 +31,8 @@ func (h *harness) hasPops(copies int, returned uint64) {
 	}
 }
 
-// bufferedSocket is a socket that can hold written bytes back.
+// bufferedSocket is a stub socket that can report written bytes as still buffered, or as not yet acknowledged by the
+// peer.
 type bufferedSocket struct {
 	*stubSocket
 	holds bool

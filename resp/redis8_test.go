@@ -17,7 +17,7 @@ func TestObjectFreqCountsUses(t *testing.T) {
 		c.do("GET", "k")
 	}
 	c.expect(":15\r\n", "OBJECT", "FREQ", "k")
-	c.expect(":15\r\n", "OBJECT", "FREQ", "k") // the question is no use of the key
+	c.expect(":15\r\n", "OBJECT", "FREQ", "k") // OBJECT FREQ does not count as an access.
 	c.expect("$-1\r\n", "OBJECT", "FREQ", "none")
 }
 
@@ -82,7 +82,7 @@ func TestReportedVersionFollowsTheLevel(t *testing.T) {
 	}
 }
 
-// HELLO names Redis 7.4, so what that has added is there.
+// HELLO reports Redis 7.4, so the INFO fields and CLIENT KILL options that Redis added in 7.4 must exist.
 func TestRepliesIncludeRedis74Fields(t *testing.T) {
 	h := newHarness(t)
 	c := h.dial()

@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// Each step in the background takes a second here, as a scan of many keys does.
+// Each background step takes a second here, as a scan of many keys would. The server must send newlines meanwhile, so
+// that the replica does not time out.
 func TestReplicaGetsNewlinesUntilItsCopyBegins(t *testing.T) {
 	h := newHarness(t)
 	h.rep.status.Level = 2

@@ -9,7 +9,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// A replica gets all data, and what follows once it has loaded them. Another connection can go on from there.
+// A Redis replica gets a full synchronization, and then the stream of later writes. A new connection can resume that
+// stream at its offset.
 func TestReplicaGetsFullSyncThenResumableStream(t *testing.T) {
 	h := newHarness(t, "--timeout", "2")
 	h.rep.status.Level = 2
@@ -35,7 +36,7 @@ func TestReplicaGetsFullSyncThenResumableStream(t *testing.T) {
 	const library = "#!lua name=l\nredis.register_function('f', function() end)"
 	client.do("FUNCTION", "LOAD", library)
 	client.do("SET", "secret", "1")
-	tool = h.dial() // redis-cli --functions-rdb
+	tool = h.dial() // This client acts like redis-cli --functions-rdb.
 	tool.expect("-ERR Unsupported rdb-filter-only option: keys\r\n", "REPLCONF", "rdb-filter-only", "keys")
 	tool.expect("+OK\r\n", "REPLCONF", "rdb-only", "1", "rdb-filter-only", "functions")
 	for file = tool.do("SYNC"); !tool.sock.closed; file += tool.got() {
@@ -85,7 +86,7 @@ func TestReplicaGetsFullSyncThenResumableStream(t *testing.T) {
 	}
 }
 
-// Only a node may say that it takes a database over: another's word would leave it without an owner.
+// Only another node may take over a database. If an ordinary client could, the database would be left without an owner.
 func TestClientCannotTakeADatabase(t *testing.T) {
 	client := newHarness(t).dial()
 	client.expect("-ERR DB index is out of range\r\n", "REPLCONF", "database", "3")
@@ -93,7 +94,8 @@ func TestClientCannotTakeADatabase(t *testing.T) {
 	client.expect("+OK\r\n", "REPLCONF", "capa", "eof")
 }
 
-// A shard gets no copy of a database from a node that may have missed something, as it is cut off from its own shard.
+// A node that is cut off from its own shard may have missed writes, so it must not send another shard a copy of a
+// database.
 func TestPartitionedNodeServesNoStaleDatabaseCopy(t *testing.T) {
 	for _, isCutOff := range []bool{false, true} {
 		h := newHarness(t)
@@ -105,7 +107,7 @@ func TestPartitionedNodeServesNoStaleDatabaseCopy(t *testing.T) {
 		node.expect("+OK\r\n", "REPLCONF", "capa", "eof", "capa", "psync2", "database", "3")
 		node.expect("", "PSYNC", "?", "-1")
 		h.turn(node)
-		if err := h.rep.applyOne(); err != nil { // the stream begins
+		if err := h.rep.applyOne(); err != nil { // This entry starts the replication stream.
 			t.Fatal(err)
 		}
 		h.rest(node)
@@ -187,7 +189,7 @@ func TestExportIsRefusedWhileASlotRangeIsBetweenShards(t *testing.T) {
 	}
 }
 
-// resumedShard returns the connection of a shard that asks for the stream of database 0 after an offset.
+// resumedShard connects as another shard, and asks to resume the replication stream of database 0 after the offset.
 func resumedShard(h *harness, offset int64) *testConn {
 	sock := newSocket()
 	node := &testConn{Conn: h.srv.AcceptFar(sock, []byte(`{"proto":2}`)), h: h, sock: sock}
@@ -198,7 +200,7 @@ func resumedShard(h *harness, offset int64) *testConn {
 	return node
 }
 
-// feedingHarness returns a server whose feed has a write, and a client.
+// feedingHarness returns a server whose replication stream contains one write, and a client of that server.
 func feedingHarness(t *testing.T) (*harness, *testConn) {
 	h := newHarness(t)
 	t.Cleanup(h.srv.Close)
@@ -210,7 +212,8 @@ func feedingHarness(t *testing.T) (*harness, *testConn) {
 	return h, client
 }
 
-// An offset inside a command belongs to another stream, so the shard gets a full copy.
+// An offset in the middle of a command must come from a different stream, so the shard gets a full synchronization
+// instead of a continuation.
 func TestShardDoesNotResumeInsideACommand(t *testing.T) {
 	h, _ := feedingHarness(t)
 	if got := resumedShard(h, 0).got(); !strings.HasPrefix(got, "+CONTINUE") {
@@ -224,7 +227,8 @@ func TestShardDoesNotResumeInsideACommand(t *testing.T) {
 	}
 }
 
-// While the state is loading, no turn closes the connections of a stream that has ended.
+// While the node is loading, it does not close the connections of a replication stream that has ended. Those
+// connections must not receive the bytes of the next stream.
 func TestNewStreamIsNotSentUnderTheOldID(t *testing.T) {
 	h, _ := feedingHarness(t)
 	node := resumedShard(h, 0)

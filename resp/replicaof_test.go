@@ -10,7 +10,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/balance"
 )
 
-// newReplica returns a server that has a full copy of a source. step proposes what the link to the source would.
+// newReplica returns a client of a server that has completed a full synchronization from a Redis primary. step proposes
+// an entry as the replication link would.
 func newReplica(t *testing.T) (c *testConn, step func(func(b *engine.BatchWriter, began uint64))) {
 	h := newHarness(t)
 	h.rep.status.Level = engine.Level
@@ -50,7 +51,8 @@ func TestCutOverAfterAFault(t *testing.T) {
 	}
 }
 
-// A source that refuses the connection is alive, and may have accepted writes since.
+// A primary that refuses the login is alive, and may have accepted writes that this node lacks. REPLICAOF NO ONE must
+// therefore fail, unless the primary is down.
 func TestCutOverWhileTheSourceRefuses(t *testing.T) {
 	c, _ := newReplica(t)
 	h := c.h
@@ -113,7 +115,7 @@ func TestNoCopyLeavesWhileRedisDelaysTheFirstSynchronization(t *testing.T) {
 	}
 }
 
-// wantedMoves are Shards that know only their moves.
+// wantedMoves is a stub of Shards that returns a fixed list of moves.
 type wantedMoves struct {
 	Shards
 	moves []balance.Move

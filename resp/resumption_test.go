@@ -17,7 +17,7 @@ func newNodeWithPeer(t *testing.T) *observedNode {
 	return n
 }
 
-// expectCount checks how many INCR commands have been applied to the key n.
+// expectCount checks the value of the counter n, which shows which increments have been applied.
 func (n *observedNode) expectCount(want string) {
 	n.t.Helper()
 	c := n.client(Standalone)
@@ -46,8 +46,9 @@ func TestResumedNodeRunsNothingForClientsThatHaveLeft(t *testing.T) {
 	n.now.Mono += 3 * time.Second
 	n.pass(10 * time.Millisecond)
 	web.front.Readable()
-	forwarded.sendAndLeave("INCRBY n 1000") // The end of a session arrives with the input of its peer link.
-	for range 20 {                          // These connections have waited in the listener's backlog.
+	// A forwarded session learns of its close only when the peer connection is read.
+	forwarded.sendAndLeave("INCRBY n 1000")
+	for range 20 { // These connections have waited in the listener's backlog.
 		n.client(Standalone).sendAndLeave("INCRBY n 10000")
 		n.pass(10 * time.Millisecond)
 	}
@@ -84,7 +85,8 @@ func TestHalfClosedPipelineRunsUnlessANodeWithPeersPauses(t *testing.T) {
 	}
 }
 
-// The node's first entry after its absence lets the engine serve its calls again.
+// The cancellation of a disconnected client's BRPOP is dropped, and the leader marks the node as absent. The node's
+// next entry makes the engine serve its blocked calls again, so the cancellation must come first.
 func TestNoEntryOvertakesAFailedCancellation(t *testing.T) {
 	for _, next := range []string{"a write", "another cancellation"} {
 		t.Run(next, func(t *testing.T) {

@@ -18,7 +18,7 @@ func TestScriptAfterScriptDebugIsRefused(t *testing.T) {
 		aborted = "-" + string(errExecAbort) + "\r\n"
 		ok      = "+OK\r\n"
 		queued  = "+QUEUED\r\n"
-		first   = ":1\r\n" // the reply to write, if no earlier one has run
+		first   = ":1\r\n" // the reply to the script write, if it has not run before
 	)
 	sha := fmt.Sprintf("%x", sha1.Sum([]byte(read)))
 
@@ -41,7 +41,7 @@ func TestScriptAfterScriptDebugIsRefused(t *testing.T) {
 			t.Run(place+": "+requests, func(t *testing.T) {
 				s := newShardPair(t)
 				s.place(0, shard)
-				s.apply(s.here, (*engine.BatchWriter).Sync) // raises the feature level
+				s.apply(s.here, (*engine.BatchWriter).Sync) // This entry raises the feature level.
 				c := s.here.dial()
 				s.expect(c, ":7\r\n", "EVAL "+read+" 0")
 
@@ -62,7 +62,8 @@ func TestScriptDebugAffectsOnlyItsConnection(t *testing.T) {
 	c.expect(":7\r\n", "EVAL", "return 7", "0")
 }
 
-// redis-cli ignores every refusal of SCRIPT DEBUG, and not only the engine's.
+// redis-cli ignores any error from SCRIPT DEBUG, including LOADING, and sends the script anyway. That script must not
+// run.
 func TestScriptAfterScriptDebugAtALoadingNodeIsRefused(t *testing.T) {
 	h := newHarness(t)
 	c := h.dial()

@@ -43,7 +43,7 @@ func TestScriptErrorIsNotReportedAsRejection(t *testing.T) {
 func TestErrorOfAScriptAtAnotherShard(t *testing.T) {
 	s := newShardPair(t)
 	s.place(0, 2)
-	s.apply(s.here, (*engine.BatchWriter).Sync) // raises the feature level
+	s.apply(s.here, (*engine.BatchWriter).Sync) // This entry raises the feature level.
 	web := s.here.dialHTTP()
 	status := func(body string) string {
 		web.send(webRequest("POST /", body))
@@ -76,8 +76,8 @@ func TestRefusalByTheSecondShardIsUncertain(t *testing.T) {
 	s.expect(c, "$-1\r\n", "GET a")
 }
 
-// A background read can tell its client at any time that the database has moved. That error must not make the next
-// write of another client count as misplaced, because the write would be forwarded and run a second time.
+// A background read can reply at any time that its database has moved. That error must not be attributed to another
+// client's next write, because the write would then be forwarded and run a second time.
 func TestAnotherClientsMisplacedReadRepeatsNoWrite(t *testing.T) {
 	s := newShardPair(t)
 	writer, reader := s.here.dial(), s.here.dial()
@@ -109,11 +109,12 @@ func TestScriptCountsSubscribersOfAllNodes(t *testing.T) {
 	expectPart(t, c.do("FCALL", "f", "0", "night"), "channel")
 }
 
-// The arguments of a script are no messages, so matching them must not use up the budget that protects subscribers.
+// The server matches the arguments of a script against subscribed patterns, because the script may publish to them.
+// That matching must not use up the CPU budget for patterns, which would disconnect the subscriber.
 func TestScriptArgumentsDisconnectNoSubscriber(t *testing.T) {
 	h := newHarness(t)
 	c, listener := h.dial(), h.dial()
-	c.do("DEL", "k") // raises the feature level
+	c.do("DEL", "k") // The first write raises the feature level.
 	listener.do("PSUBSCRIBE", "*"+strings.Repeat("a", 500)+"b")
 	listener.do("SUBSCRIBE", "news")
 	words := []string{"EVAL", publishToLast, "0"}

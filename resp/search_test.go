@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// newSearchHarness has 3000 hashes, and an index over them that is not built yet.
+// newSearchHarness returns a server with 3000 hashes, and an index over them that is not built yet.
 func newSearchHarness(t *testing.T) (*harness, *backgrounds) {
 	h, b := newBackgroundHarness(t)
 	c := h.dial()
@@ -15,7 +15,7 @@ func newSearchHarness(t *testing.T) (*harness, *backgrounds) {
 	return h, b
 }
 
-// A query waits for its index, also in a pipeline and in a transaction, and no other client does.
+// A query waits until its index is built, also in a pipeline or a transaction. Other clients do not wait.
 func TestQueryWaitsForIndex(t *testing.T) {
 	h, b := newSearchHarness(t)
 	c, multi, other := h.dial(), h.dial(), h.dial()
@@ -62,7 +62,8 @@ func TestQueryStopsWaitingForIndex(t *testing.T) {
 	}
 }
 
-// A user must be allowed all keys of an index, wherever the command runs.
+// A user needs permission for all key prefixes of an index, whether the command runs directly, in a script or in a
+// transaction.
 func TestSearchFollowsACL(t *testing.T) {
 	h := newHarness(t)
 	admin, c := h.dial(), h.dial()
@@ -128,7 +129,7 @@ func TestJSONAndSearchACLCategoriesAreEnforced(t *testing.T) {
 
 func TestSearchConfigAppliesToAllNodes(t *testing.T) {
 	h := newHarness(t)
-	h.rep.status.Level = 2 // settings are those of all nodes
+	h.rep.status.Level = 2 // From level 2 on, settings are replicated to all nodes.
 	c := h.dial()
 	c.expect("+OK\r\n", strings.Fields("FT.CREATE i ON JSON SCHEMA $.n AS n NUMERIC")...)
 	c.expect("+OK\r\n", "JSON.SET", "k", "$", `{"n":1}`)
@@ -149,12 +150,12 @@ func TestSearchConfigAppliesToAllNodes(t *testing.T) {
 
 func TestSearchMinPrefix(t *testing.T) {
 	h := newHarness(t)
-	h.rep.status.Level = 2 // settings are those of all nodes
+	h.rep.status.Level = 2 // From level 2 on, settings are replicated to all nodes.
 	c := h.dial()
 	c.expect("+OK\r\n", strings.Fields("FT.CREATE i SCHEMA w TEXT t TAG")...)
 	c.expect(":2\r\n", "HSET", "k", "w", "fox", "t", "red")
 	for _, least := range []int{2, 3, 1} {
-		if least != 2 { // the default comes first
+		if least != 2 { // The first round tests the default of 2.
 			c.expect("+OK\r\n", "FT.CONFIG", "SET", "MINPREFIX", fmt.Sprint(least))
 		}
 		c.expect(fmt.Sprintf("*1\r\n*2\r\n+MINPREFIX\r\n$1\r\n%d\r\n", least), "FT.CONFIG", "GET", "MINPREFIX")

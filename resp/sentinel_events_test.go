@@ -10,7 +10,7 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// sentinelListener is a subscriber to all events at the second of three nodes.
+// sentinelListener is a client that subscribes to all Sentinel events at the second of three nodes.
 type sentinelListener struct {
 	*testConn
 	group *GroupStatus
@@ -32,7 +32,7 @@ func listenToSentinel(t *testing.T, leader uint64) sentinelListener {
 	return l
 }
 
-// hears lets time pass, and compares the events of that time.
+// hears advances the clock by within, and checks that the listener received exactly the wanted events.
 func (l sentinelListener) hears(within time.Duration, want ...string) {
 	l.h.t.Helper()
 	for range within / samplePeriod {

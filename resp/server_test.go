@@ -23,7 +23,6 @@ func TestBasicCommandsReplyCorrectly(t *testing.T) {
 	c.expect("-ERR DB index is out of range\r\n", "SELECT", "16")
 }
 
-// TestPipelineRepliesInOrderAndReadsOwnWrites: answers come in order, and a read behind an own write sees it.
 func TestPipelineRepliesInOrderAndReadsOwnWrites(t *testing.T) {
 	h := newHarness(t)
 	c := h.dial()
@@ -37,8 +36,6 @@ func TestPipelineRepliesInOrderAndReadsOwnWrites(t *testing.T) {
 	}
 }
 
-// TestGetAndSetDoNotAllocateInSessionLayer: GET and SET on a single node allocate nothing
-// in the session layer.
 func TestGetAndSetDoNotAllocateInSessionLayer(t *testing.T) {
 	h := newHarness(t)
 	c := h.dial()
@@ -49,7 +46,7 @@ func TestGetAndSetDoNotAllocateInSessionLayer(t *testing.T) {
 	c.send("GET", "key")
 	get := c.sock.in
 	c.sock.in = nil
-	h.rep.bare = true // what the engine allocates is its own tests' matter
+	h.rep.bare = true // Bypass the engine, whose allocations have their own tests.
 	for name, in := range map[string][]byte{"SET": set, "GET": get} {
 		run := func() {
 			c.sock.in = in
@@ -65,8 +62,8 @@ func TestGetAndSetDoNotAllocateInSessionLayer(t *testing.T) {
 	}
 }
 
-// Parser, session, batch, entry, engine and reply: a pipeline of the usual
-// commands on keys that are there allocates nothing.
+// A pipeline of common commands on existing keys must not allocate anywhere on its path: in the parser, session, batch,
+// engine or reply.
 func TestPipelinesDoNotAllocate(t *testing.T) {
 	value := strings.Repeat("v", 64)
 	for _, words := range [][]string{
@@ -97,8 +94,8 @@ func TestPipelinesDoNotAllocate(t *testing.T) {
 	}
 }
 
-// BenchmarkPipeline measures the session layer and the engine with 16 commands a
-// turn, without sockets: ns/op is per command.
+// BenchmarkPipeline measures the session layer and the engine without sockets, with 16 commands in each turn. ns/op is
+// the time per command.
 func BenchmarkPipeline(b *testing.B) {
 	for _, words := range [][]string{
 		{"PING"}, {"GET", "key"}, {"SET", "key", "value"}, {"EVAL", "return redis.call('SET', KEYS[1], 1)", "1", "key"},

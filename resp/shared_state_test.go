@@ -15,16 +15,16 @@ import (
 	"github.com/laurocaetano/foxtail/resp/internal/flow"
 )
 
-// stubShards are shards of one node each.
+// stubShards is a stub topology in which each shard has one node.
 type stubShards struct {
 	nodes []*harness
 	moves []balance.Move
 	lost  []uint32
 
-	followers []MemberStatus // further members of the last shard
+	followers []MemberStatus // additional members of the last shard
 }
 
-// put has all nodes know that a shard has a database.
+// put records in the placement of every node that a database is on the given shard.
 func (s *stubShards) put(db int, shard uint32) {
 	for _, h := range s.nodes {
 		h.rep.places.Of[db] = shard
@@ -61,7 +61,7 @@ func (s *stubShards) All() (list []Shard) {
 	return list
 }
 
-// newSharded returns a node of each shard. They hear each other with deliver.
+// newSharded returns n shards with one node each. Messages between the nodes arrive when the test calls deliver.
 func newSharded(t *testing.T, n int) *linked {
 	l := newLinked(t, n)
 	shards := &stubShards{nodes: l.nodes}
@@ -69,7 +69,7 @@ func newSharded(t *testing.T, n int) *linked {
 		h.srv.topology.shards = shards
 		h.rep.places = &Placement{Own: uint32(i + 1), Shards: true}
 		for db := range h.rep.places.Of {
-			h.rep.places.Of[db] = uint32(i + 1) // each node runs all commands itself
+			h.rep.places.Of[db] = uint32(i + 1) // Each node owns every database, so nothing is forwarded.
 		}
 		h.turn()
 		h.rep.status.Level = engine.Level
@@ -80,7 +80,7 @@ func newSharded(t *testing.T, n int) *linked {
 	return l
 }
 
-// settle has all nodes say what they have to. Time goes by.
+// settle advances the clock of every node by d in ten steps, and delivers all messages after each step.
 func (l *linked) settle(d time.Duration) {
 	for range 10 {
 		for _, h := range l.nodes {
@@ -90,11 +90,12 @@ func (l *linked) settle(d time.Duration) {
 	}
 }
 
-// A change on the first shard is replied to when the others have it. A user who was removed gets in nowhere.
+// A change of users is acknowledged only when every shard has applied it, so a deleted user can no longer log in at any
+// shard.
 func TestSharedChangeIsAcknowledgedAfterAllShardsApply(t *testing.T) {
 	l := newSharded(t, 3)
 	first, other := l.nodes[0].dial(), l.nodes[2].dial()
-	other.expect("-"+string(errLoading)+"\r\n", "GET", "x") // it has no users yet
+	other.expect("-"+string(errLoading)+"\r\n", "GET", "x") // This shard has not received the users yet.
 	l.settle(time.Second)
 	other.expect("$-1\r\n", "GET", "x")
 
@@ -134,7 +135,8 @@ func shaOf(t *testing.T, script string) string {
 	return strings.TrimSpace(strings.TrimPrefix(newHarness(t).dial().do("SCRIPT", "LOAD", script), "$40\r\n"))
 }
 
-// The reply names the shards that can't be reached. They get the change later.
+// If a shard is unreachable, a change of users gets UNCERTAIN, and the error names that shard. The shard receives the
+// change later.
 func TestSharedChangeReportsUnreachableShards(t *testing.T) {
 	l := newSharded(t, 3)
 	l.settle(time.Second)
@@ -151,13 +153,15 @@ func TestSharedChangeReportsUnreachableShards(t *testing.T) {
 		t.Errorf("%q", got)
 	}
 	other.expect("-"+string(errWrongPass)+"\r\n", "AUTH", "bob", "p")
-	// The first node was heard all the time, and has no reason to tell its version again.
+	// The first node has no reason to announce its version again, because its own messages always arrived. The second
+	// node must catch up by itself.
 	l.nodes[1].srv.peers.sendTo = send
 	l.settle(time.Second)
 	other.expect("+OK\r\n", "AUTH", "bob", "p")
 }
 
-// A restarted follower accepts logins before it announces that it serves, so a change of the users waits for it.
+// A restarted follower accepts logins before it announces that it serves, so a change of users must wait for that
+// follower too.
 func TestSharedChangeWaitsForARestartedFollower(t *testing.T) {
 	l := newSharded(t, 2)
 	l.settle(time.Second)
@@ -202,7 +206,7 @@ func TestSharedChangeWaitsForARestartedFollower(t *testing.T) {
 	expectAfter(time.Second, "+OK\r\n", "the follower is frozen")
 }
 
-// changesShared is how sessions tell which commands go to the first shard.
+// changesShared decides which commands change the cluster metadata. Sessions forward those commands to the first shard.
 func TestChangesSharedSelectsCommandsForFirstShard(t *testing.T) {
 	l := newSharded(t, 2)
 	l.settle(time.Second)
@@ -237,7 +241,8 @@ func TestChangesSharedSelectsCommandsForFirstShard(t *testing.T) {
 	}
 }
 
-// A node whose engine is in the middle of an entry still hears of a newer version.
+// A node that is in the middle of a long entry still learns that the cluster metadata has a newer version, and applies
+// that version afterwards.
 func TestSharedStateUpdateArrivesDuringLongScript(t *testing.T) {
 	l := newSharded(t, 2)
 	l.settle(time.Second)
@@ -253,8 +258,8 @@ func TestSharedStateUpdateArrivesDuringLongScript(t *testing.T) {
 	other.expect("+OK\r\n", "AUTH", "bob", "p")
 }
 
-// Messages get lost, and nodes can't be reached for a while. What is replied to with OK is there at all nodes, and in
-// the end all have the same.
+// Messages are lost at random, and nodes are temporarily unreachable. Every change that got OK must be present at all
+// nodes, and in the end all nodes must have the same users.
 func TestSharedStateConvergesDespiteMessageLoss(t *testing.T) {
 	seed := rand.Uint64()
 	r := rand.New(rand.NewPCG(seed, 1))

@@ -60,7 +60,8 @@ func TestClientOfShutdownOutlastsTheOthers(t *testing.T) {
 	}
 }
 
-// SHUTDOWN SAVE leaves a file where there is nothing else, or the node goes on.
+// On an in-memory node, SHUTDOWN SAVE writes an RDB file. If that fails, the node keeps running, because the data would
+// otherwise be lost.
 func TestShutdownInMemorySaves(t *testing.T) {
 	h := newHarness(t, "--appendonly", "no")
 	c := h.dial()
@@ -77,14 +78,14 @@ func TestShutdownInMemorySaves(t *testing.T) {
 	}
 }
 
-// leaveFor lets some time pass at a server that shuts down.
+// leaveFor advances the clock by d during a shutdown, and runs turns until the server is idle.
 func (h *harness) leaveFor(d time.Duration, conns ...*testConn) {
 	h.now.Mono += d
 	h.rest(conns...)
 }
 
-// Connections end with a reply, or when nothing was sent for a while, and never in the middle of a pipeline or of
-// a transaction.
+// During a shutdown, a connection is closed right after a reply, or after it has been idle for a while. It is never
+// closed in the middle of a pipeline or a transaction.
 func TestShutdownEndsConnectionsBetweenRequests(t *testing.T) {
 	h := newHarness(t)
 	idle, busy, half, multi, watch := h.dial(), h.dial(), h.dial(), h.dial(), h.dial()
@@ -142,7 +143,7 @@ func TestShutdownEndsConnectionsBetweenRequests(t *testing.T) {
 	}
 }
 
-// A client that always has a request under way can't keep the server.
+// A client that always has a request in flight cannot delay a shutdown beyond leaveMax.
 func TestContinuousPipelineDoesNotBlockShutdown(t *testing.T) {
 	h := newHarness(t)
 	c := h.dial()
@@ -189,7 +190,8 @@ func TestShutdownEndsBlockedCallsAndSubscriptions(t *testing.T) {
 	}
 }
 
-// Clients that asked for it are told where to go, and may take their time for it.
+// Clients that enabled maintenance notifications get a MOVING message that names another node, and get time to
+// reconnect.
 func TestShutdownSendsMovingNotification(t *testing.T) {
 	h := newHarness(t)
 	h.rep.status.Number = 1
@@ -246,7 +248,7 @@ func TestShutdownSendsMovingNotification(t *testing.T) {
 func TestMovingEndpointChoosesWhoIsRedirected(t *testing.T) {
 	for _, test := range []struct {
 		endpoint, lib, db string
-		want              string // the end of the message
+		want              string // the expected suffix of the MOVING message
 	}{
 		{"fox.shop.svc:6379", "redis-py", "1", "fox.shop.svc:6379\r\n"},
 		{"fox.shop.svc:6379", "node-redis", "0", "fox.shop.svc:6379\r\n"},
@@ -272,7 +274,8 @@ func TestMovingEndpointChoosesWhoIsRedirected(t *testing.T) {
 	}
 }
 
-// A node without others waits for no idle client, and still ends a connection at work with a reply.
+// A single node has nowhere to redirect clients, so its shutdown closes idle connections immediately. An active
+// connection is still closed only after a reply.
 func TestSingleNodeShutdownDrainsOnlyActiveClients(t *testing.T) {
 	h := newHarness(t)
 	h.rep.status.Number = 1
@@ -294,7 +297,8 @@ func TestSingleNodeShutdownDrainsOnlyActiveClients(t *testing.T) {
 	}
 }
 
-// go-redis sends UNWATCH after EXEC. A client that does not is closed with its next transaction.
+// go-redis sends UNWATCH after EXEC, so a shutdown keeps the connection open for that command. A client that sends no
+// UNWATCH is closed after its next transaction, or when idle.
 func TestShutdownWaitsForUnwatch(t *testing.T) {
 	h := newHarness(t)
 	unwatches, repeats, stops := h.dial(), h.dial(), h.dial()
@@ -324,7 +328,8 @@ func TestShutdownWaitsForUnwatch(t *testing.T) {
 	}
 }
 
-// The shutdown begins while EXEC waits for its entry, when the connection watches no keys any more.
+// The shutdown begins while EXEC waits for its entry, when the connection no longer watches any keys. The server must
+// still wait for the UNWATCH that go-redis sends next.
 func TestShutdownDuringExecWaitsForUnwatch(t *testing.T) {
 	h := newHarness(t)
 	c := h.dial()

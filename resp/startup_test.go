@@ -16,8 +16,9 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// requirepass and the rules of the default user change the same passwords, in any order, as in redis-server. But that
-// does nothing if requirepass has the value already, though the user may have other passwords by now.
+// CONFIG SET requirepass and ACL SETUSER default change the same passwords, and any sequence of them must have the same
+// result as in Redis. The test never sets requirepass to its current value, because Redis ignores that even if the user
+// has other passwords by then.
 func TestRequirepassAndACLAsRedis(t *testing.T) {
 	o := startOracle(t)
 	c := newHarness(t).dial()
@@ -67,7 +68,7 @@ func TestRequirepassDirectiveFollowsTheLog(t *testing.T) {
 	c.expect("+OK\r\n*2\r\n$11\r\nrequirepass\r\n$3\r\nnew\r\n", "CONFIG", "GET", "requirepass")
 }
 
-// While nothing can be proposed, the password of a start waits without asking for turns.
+// While no batch can be proposed, the new password from the configuration waits without making the event loop spin.
 func TestPendingStartupPasswordDoesNotSpin(t *testing.T) {
 	h := newHarness(t, "--requirepass", "new")
 	h.srv.loading.upToDate = true
@@ -84,11 +85,11 @@ func TestPendingStartupPasswordDoesNotSpin(t *testing.T) {
 	}
 }
 
-// A setting that all nodes share goes through the log, and a start with another value changes it.
+// A cluster-wide setting is replicated through the log. Restarting a node with a different value changes the setting.
 func TestSharedSettingsAreReplicatedThroughLog(t *testing.T) {
 	h := newHarness(t, "--maxmemory", "1gb")
 	h.rep.status.Level = 2
-	h.dial().expect(":0\r\n", "DEL", "k") // raises the level of the log
+	h.dial().expect(":0\r\n", "DEL", "k") // The first write raises the feature level of the log.
 	saved := ""
 	before := engine.HashPassword(nil) + "\nmaxmemory 0\nmaxmemory-policy noeviction"
 	h.srv.SetStart(before, func(given string) { saved = given })
@@ -115,15 +116,15 @@ func TestSharedSettingsAreReplicatedThroughLog(t *testing.T) {
 	}
 }
 
-// fileCluster is a passwordCluster whose nodes keep running, have files, and exchange messages.
+// fileCluster is a passwordCluster whose nodes keep running, have configuration files, and exchange messages.
 type fileCluster struct {
 	*passwordCluster
 	running  map[int]*harness
 	messages []func()
-	common   string         // lines of every configuration file
-	replaced map[int]uint64 // by node: what replacements have added to its number, in steps of 10
+	common   string         // lines that every node's configuration file has
+	replaced map[int]uint64 // added to a node's number: 10 for each time it was replaced
 
-	hasUserLines bool // the users are lines of the configuration file, and not of an aclfile
+	hasUserLines bool // Users are defined in the configuration file instead of an aclfile.
 }
 
 func newFileCluster(t *testing.T) *fileCluster {
@@ -190,7 +191,7 @@ func (c *fileCluster) announceMembers() {
 	}
 }
 
-// run gives all nodes enough turns and time for every step of a start.
+// run runs enough turns, and advances the clock far enough, for all nodes to complete their startup.
 func (c *fileCluster) run() {
 	for range 24 {
 		for _, node := range slices.Sorted(maps.Keys(c.running)) {
@@ -247,7 +248,7 @@ func (c *fileCluster) do(steps string) {
 	}
 }
 
-// reporting returns the nodes whose status has a field.
+// reporting returns the numbers of the nodes whose status has the field, concatenated into one string.
 func (c *fileCluster) reporting(field string) (nodes string) {
 	for _, node := range slices.Sorted(maps.Keys(c.running)) {
 		if valueOf(c.running[node].srv.NodeStatus(), field) != "" {
@@ -387,14 +388,16 @@ func TestInfoCountsDifferencesFromTheCurrentFiles(t *testing.T) {
 	if err := os.Truncate(path, 0); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Chtimes(path, time.Time{}, time.Now().Add(time.Minute)); err != nil { // File times are coarse.
+	// File times are coarse, so move the time forward to make the change visible.
+	if err := os.Chtimes(path, time.Time{}, time.Now().Add(time.Minute)); err != nil {
 		t.Fatal(err)
 	}
 	c.run()
 	want("2")
 }
 
-// The bootstrap node leads before the other founding nodes have joined.
+// The bootstrap node becomes leader before the other initial nodes have joined. It must not evict keys until they have
+// confirmed its memory limit and eviction policy.
 func TestNoEvictionBeforeAllFoundersAreHeard(t *testing.T) {
 	c := newFileCluster(t)
 	const cache = " maxmemory=1000 maxmemory-policy=allkeys-lru"
@@ -414,7 +417,8 @@ func TestNoEvictionBeforeAllFoundersAreHeard(t *testing.T) {
 	}
 }
 
-// A command that is applied between a node's choice of its lines and their entry must not be undone.
+// A restarted node proposes a changed directive from its file, but a CONFIG SET of that directive is applied first. The
+// node's entry must not undo that command.
 func TestStartDoesNotOvertakeACommand(t *testing.T) {
 	c := newFileCluster(t)
 	c.do("0 maxmemory=1; 1 maxmemory=1")
@@ -435,7 +439,8 @@ func TestStartDoesNotOvertakeACommand(t *testing.T) {
 	}
 }
 
-// Connection pools reconnect at once, so the old password of an edited user must not work even for a moment.
+// After a restart with an edited user, the node must keep loading until the edit is applied. Connection pools reconnect
+// immediately, and the old password must never work.
 func TestSingleNodeLoadsUntilItsEditedUsersAreApplied(t *testing.T) {
 	c := newFileCluster(t)
 	c.do("0 a:>p")

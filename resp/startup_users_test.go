@@ -15,20 +15,22 @@ import (
 	"github.com/laurocaetano/foxtail/resp/config"
 )
 
-// Two special values of requirepass in these tests. noPassword also stands for a user that needs no password.
+// noLine and noPassword are special values of requirepass in these tests: an absent directive, and an empty one.
+// noPassword also stands for a user that needs no password.
 const (
 	noLine     = "(no line)"
 	noPassword = ""
 )
 
-// passwordCluster is a cluster whose nodes are real servers that apply their entries to one engine.
+// passwordCluster simulates a cluster with one Server for each node. All servers apply their entries to one shared
+// engine.
 type passwordCluster struct {
 	t       *testing.T
 	dir     string
 	state   *engine.Engine
 	members int
 	epoch   int            // counts the restores, each of which gives the nodes new IDs
-	records map[int]string // by node: the record of the previous start
+	records map[int]string // by node: the directives that the node saved at its previous start
 }
 
 func newPasswordCluster(t *testing.T) *passwordCluster {
@@ -48,7 +50,7 @@ func (h *harness) setLevel(level int) {
 	h.rep.status.Level, h.rep.levelsBehind = level, engine.Level-level
 }
 
-// server returns a server for a node, which has not been started.
+// server returns a new server for a node, without running its startup.
 func (c *passwordCluster) server(node int, flags ...string) *harness {
 	h := newHarness(c.t, append(flags, "--dir", c.dir)...)
 	h.rep.eng, h.rep.index = c.state, c.state.Applied()
@@ -62,7 +64,7 @@ func (c *passwordCluster) server(node int, flags ...string) *harness {
 	return h
 }
 
-// begin starts a node, and returns before its first turn.
+// begin starts a node with the given requirepass, and returns before the node's first turn.
 func (c *passwordCluster) begin(node int, requirepass string, flags ...string) *harness {
 	if requirepass != noLine {
 		flags = append(flags, "--requirepass", requirepass)
@@ -75,7 +77,7 @@ func (c *passwordCluster) begin(node int, requirepass string, flags ...string) *
 	return h
 }
 
-// start starts a node, and runs it until it has nothing more to propose. A node with a new number joins.
+// start starts a node, and runs it until it has nothing more to propose. A node with a new number joins the cluster.
 func (c *passwordCluster) start(node int, requirepass string, flags ...string) *harness {
 	h := c.begin(node, requirepass, flags...)
 	for range 8 {
@@ -84,7 +86,7 @@ func (c *passwordCluster) start(node int, requirepass string, flags ...string) *
 	return h
 }
 
-// command runs a command at a node, logged in with a password.
+// command logs in as the default user with the password, and runs a command that must reply OK.
 func (c *passwordCluster) command(password string, words ...string) {
 	c.t.Helper()
 	conn := c.server(0).dial()
@@ -106,7 +108,7 @@ func (c *passwordCluster) reload() {
 	}
 }
 
-// restore makes the state that of a new cluster of one node, as foxtail restore does.
+// restore turns the current state into a new cluster of one node, as foxtail restore does.
 func (c *passwordCluster) restore() {
 	c.reload()
 	c.epoch++
@@ -114,7 +116,7 @@ func (c *passwordCluster) restore() {
 	c.records = map[int]string{0: "restored"}
 }
 
-// valid returns the candidates with which a client logs in, or only noPassword if any password works.
+// valid returns the candidate passwords with which a client can log in, or only noPassword if any password works.
 func (c *passwordCluster) valid(candidates ...string) (valid []string) {
 	conn := c.server(0).dial()
 	if conn.do("AUTH", "default", "a password that was never set") == "+OK\r\n" {
@@ -175,7 +177,8 @@ func TestRequirepassAtStart(t *testing.T) {
 	}
 }
 
-// A node that joins with join-password has not shown that its requirepass is the cluster's.
+// A node that joins with join-password has not proved that its requirepass is the cluster's password, so it must not
+// set that password.
 func TestJoiningNodeSetsNoPassword(t *testing.T) {
 	c := newPasswordCluster(t)
 	c.start(0, noLine)
@@ -187,13 +190,14 @@ func TestJoiningNodeSetsNoPassword(t *testing.T) {
 	}
 }
 
-// Connection pools reconnect at once, so the old password must not work even for a moment.
+// After a restart with a changed requirepass, the node must keep loading until the change is applied. Connection pools
+// reconnect immediately, and the old password must never work.
 func TestSingleNodeLoadsUntilItsNewPasswordIsApplied(t *testing.T) {
 	for _, line := range []string{"new", noLine} {
 		c := newPasswordCluster(t)
 		c.start(0, "old")
 		replayed := c.state
-		c.state = newEngine() // a node replays the end of its log after it has loaded its snapshot
+		c.state = newEngine() // The node has loaded its snapshot, but has not yet replayed its log.
 		h := c.begin(0, line)
 		c.state, h.rep.eng, h.rep.index = replayed, replayed, replayed.Applied()
 		for turns := 0; h.srv.loading.lacksUsers; turns++ {
@@ -208,7 +212,8 @@ func TestSingleNodeLoadsUntilItsNewPasswordIsApplied(t *testing.T) {
 	}
 }
 
-// Version 0.5 keeps a password that no command has changed outside the log. The log takes it when the level rises.
+// Version 0.5 keeps the password outside the log unless a command has changed it. When the feature level rises to 6, a
+// node writes that password to the log.
 func TestUpgradeMovesThePasswordIntoTheLog(t *testing.T) {
 	c := newPasswordCluster(t)
 	c.state = newEngine()
@@ -231,7 +236,8 @@ func TestUpgradeMovesThePasswordIntoTheLog(t *testing.T) {
 	}
 }
 
-// Version 0.5 has kept no former passwords, so a file that lags behind its rotations cannot be told from a new value.
+// Version 0.5 kept no history of passwords, so an outdated configuration file looks like a new value. After an upgrade,
+// a changed file therefore applies only if its previous value was the cluster's password.
 func TestUpgradeRevivesNoPassword(t *testing.T) {
 	for previous, want := range map[string]string{"a": "c", "c": "b"} {
 		c := newPasswordCluster(t)
@@ -251,7 +257,8 @@ func TestACLFileAndRequirepass(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			c := newPasswordCluster(t)
-			c.start(0, "a") // a proposal of requirepass does not keep the file from being applied later
+			// An earlier start with only requirepass must not prevent the import of the ACL file.
+			c.start(0, "a")
 			path := filepath.Join(c.dir, "users.acl")
 			if err := os.WriteFile(path, []byte(test.file), 0o600); err != nil {
 				t.Fatal(err)
@@ -265,19 +272,20 @@ func TestACLFileAndRequirepass(t *testing.T) {
 	}
 }
 
-// passwordModel has the rules of the manual. Time is the number of the step.
+// passwordModel implements the documented rules for requirepass, as a reference for the server. Its times are step
+// numbers.
 type passwordModel struct {
-	valid     []string        // sorted
+	valid     []string        // the passwords that currently work, sorted
 	lostAt    map[string]int  // when each password was last removed
-	revoked   map[string]bool // a command removed the password
-	source    int             // the node whose file set the password; -1: none
+	revoked   map[string]bool // the passwords that a command has removed
+	source    int             // the node whose file set the password, or -1
 	nodes     []modelNode
 	isRestore bool // the next start is the first after a restore
 }
 
 type modelNode struct {
-	value   string // the last requirepass that counts
-	since   int    // the step of the start that first had the value
+	value   string // the node's last effective requirepass
+	since   int    // the step in which the node first started with that value
 	hadLine bool
 }
 
@@ -298,7 +306,8 @@ func (m *passwordModel) change(now int, to []string, source int) {
 func (m *passwordModel) start(now, node int, line string) {
 	hasLine := line != noLine
 	value := strings.TrimPrefix(line, noLine)
-	if node == len(m.nodes) { // the first start, at which only a new or restored cluster takes the value
+	// At a node's first start, its value applies only if the cluster is new or restored.
+	if node == len(m.nodes) {
 		m.nodes = append(m.nodes, modelNode{value, now, hasLine})
 		if node == 0 && hasLine {
 			m.change(now, []string{value}, 0)
@@ -322,7 +331,8 @@ func (m *passwordModel) start(now, node int, line string) {
 	n.hadLine = hasLine
 }
 
-// Random sequences of rotations, file edits, restarts, joins and restores leave the passwords that the model has.
+// After random password rotations, file edits, restarts, joins and restores, the cluster must accept the same passwords
+// as the model.
 func TestPasswordsAgreeWithModel(t *testing.T) {
 	passwords := []string{noPassword, "a", "b", "c", "d"}
 	for seed := range tier.Sample[uint64](3, 12) {
@@ -349,7 +359,7 @@ func TestPasswordsAgreeWithModel(t *testing.T) {
 				m.nodes = nil
 				m.source = -1
 				start(0)
-			case kind == 1 && len(files) < 3: // a joining node needs a valid password
+			case kind == 1 && len(files) < 3: // A joining node needs a valid password.
 				files = append(files, m.valid[r.IntN(len(m.valid))])
 				start(len(files) - 1)
 			case kind <= 3:
@@ -377,8 +387,8 @@ func TestPasswordsAgreeWithModel(t *testing.T) {
 	}
 }
 
-// Whoever connects before the users are known is nobody: neither may he
-// administer the node, nor is he let in when they are.
+// A client that connects before the node has loaded its users is not authenticated. It cannot administer the node while
+// loading, and must still log in afterwards.
 func TestClientConnectedDuringLoadingIsNotAuthenticated(t *testing.T) {
 	h := newHarness(t)
 	admin := h.dial()
@@ -408,8 +418,8 @@ func TestClientConnectedDuringLoadingIsNotAuthenticated(t *testing.T) {
 	late.expect("$-1\r\n", "GET", "a")
 }
 
-// A node has missed that the default user got a password. A connection that was accepted before that change stays
-// logged in, as in Redis. A connection that was accepted afterwards must log in.
+// A lagging node has not yet applied a new password of the default user. A connection that was accepted before that
+// change stays logged in, as in Redis. A connection that was accepted afterwards must log in.
 func TestPasswordlessLoginIsDecidedAtAcceptTime(t *testing.T) {
 	h := newHarness(t)
 	h.rep.atOnce, h.withholdsProofs = false, true
@@ -433,8 +443,7 @@ func TestPasswordlessLoginIsDecidedAtAcceptTime(t *testing.T) {
 	before.expect(":0\r\n", "EXISTS", "intruder")
 }
 
-// aclfile is imported into a cluster without users, before anybody is served; one
-// that has users keeps them.
+// A cluster without users imports the aclfile before it serves any client. A cluster that already has users keeps them.
 func TestACLFileIsImportedOnce(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "users.acl")
 	write := func(text string) {
@@ -451,7 +460,7 @@ func TestACLFileIsImportedOnce(t *testing.T) {
 	if !h.srv.loading.lacksUsers {
 		t.Error("the node has stopped loading before the file is imported")
 	}
-	c.expect("-"+string(errNoAuth)+"\r\n", "GET", "a") // the file has turned default off
+	c.expect("-"+string(errNoAuth)+"\r\n", "GET", "a") // The file disables the default user.
 	h.turn()
 	h.turn()
 	c = h.dial()
@@ -469,7 +478,6 @@ func TestACLFileIsImportedOnce(t *testing.T) {
 	h.dial().expect("$-1\r\n", "GET", "a")
 }
 
-// A file that can't be read keeps the server from starting.
 func TestInvalidACLFilePreventsStartup(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "users.acl")
 	if err := os.WriteFile(path, []byte("user alice +nosuch\n"), 0o600); err != nil {
@@ -486,8 +494,8 @@ func TestInvalidACLFilePreventsStartup(t *testing.T) {
 	}
 }
 
-// The nodes of a new cluster log in to each other before there is a log. Such a login has the rights that the file
-// gives, and does not outlast the loading, because the file may be out of date.
+// The nodes of a new cluster log in to each other before a log exists. Such a session has the permissions from the ACL
+// file. It is closed when loading ends if the file turns out to be outdated.
 func TestACLFileUsersLogInWhileLoading(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "users.acl")
 	if err := os.WriteFile(path, []byte("user default off\nuser node on >old +foxtail|found\n"), 0o600); err != nil {

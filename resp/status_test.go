@@ -11,7 +11,7 @@ import (
 	"github.com/laurocaetano/foxtail/resp/health"
 )
 
-// cluster gives the nodes one view of their members, in which the last one is down if lastDown is true.
+// cluster gives all nodes the same member list and leader. If lastDown is true, the last member is marked as down.
 func (l *linked) cluster(leader uint64, lastDown bool) {
 	for i, h := range l.nodes {
 		st := &h.rep.status
@@ -35,7 +35,7 @@ func (l *linked) status(c *testConn) []health.Node {
 	c.h.t.Helper()
 	text := c.do("RAFT", "STATUS")
 	l.deliver()
-	if text == "" { // the others had to reply first
+	if text == "" { // The reply had to wait for the other nodes.
 		text = c.got()
 	}
 	v, err := client.ReadReply(bufio.NewReader(strings.NewReader(text)), 0)
@@ -65,7 +65,7 @@ func TestRaftStatusReportsHungAndDownNodes(t *testing.T) {
 		t.Errorf("got %+v", nodes)
 	}
 
-	// The last node hangs: its link stays for a while. Then it is gone.
+	// The last node hangs: its peer connection stays open, but it does not answer. Later the connection closes too.
 	c.wait("RAFT", "STATUS")
 	l.sent = l.sent[:1]
 	l.deliver()
@@ -81,14 +81,14 @@ func TestRaftStatusReportsHungAndDownNodes(t *testing.T) {
 		t.Errorf("one node is down: %+v", nodes)
 	}
 
-	// A node that others reach is up.
+	// A node that another node can still reach is reported as silent, not as down.
 	l.nodes[1].rep.status.Groups[0].Members[2].Active = true
 	if nodes = l.status(c); nodes[2].State != health.Silent {
 		t.Errorf("one link is down: %+v", nodes[2])
 	}
 }
 
-// A node that is starting has no members yet.
+// A starting node has no member list yet, but must still report its own status.
 func TestRaftStatusWithoutCluster(t *testing.T) {
 	l := newLinked(t, 1)
 	l.nodes[0].rep.status.Groups = nil
@@ -98,7 +98,7 @@ func TestRaftStatusWithoutCluster(t *testing.T) {
 	}
 }
 
-// history asks all nodes, and returns the samples and the events.
+// history sends RAFT HISTORY, which queries all nodes, and returns the samples and the events of the reply.
 func (l *linked) history(c *testConn, words ...string) (samples, events []client.Value) {
 	c.h.t.Helper()
 	v, err := client.ReadReply(bufio.NewReader(strings.NewReader(l.ask(c, append([]string{"RAFT", "HISTORY"}, words...)...))), 0)
@@ -108,7 +108,7 @@ func (l *linked) history(c *testConn, words ...string) (samples, events []client
 	return v.Elems[1].Elems, v.Elems[3].Elems
 }
 
-// pass lets time pass on all nodes, a second at a time.
+// pass advances the clocks of all nodes one second at a time, and delivers their messages.
 func (l *linked) pass(seconds int) {
 	for range seconds {
 		for _, h := range l.nodes {
@@ -143,7 +143,8 @@ func TestRaftHistoryRecordsSamplesAndEvents(t *testing.T) {
 		t.Errorf("since the last sample: %+v", got)
 	}
 
-	// Both living nodes notice that the third is gone, but it is one event. So it is when it is back.
+	// Both remaining nodes notice that the third is down, but the history must show one event. The same holds when the
+	// node returns.
 	l.cluster(2, true)
 	l.nodes[0].srv.Lost(3)
 	l.nodes[1].srv.Lost(3)
@@ -165,7 +166,8 @@ func TestRaftHistoryRecordsSamplesAndEvents(t *testing.T) {
 	a.expect("-ERR RAFT HISTORY takes a Unix time in seconds\r\n", "RAFT", "HISTORY", "x")
 }
 
-// The arguments of a request are in a buffer that other clients use while the request waits for the other nodes.
+// While RAFT HISTORY waits for the other nodes, other clients reuse the buffer that held its arguments. The reply must
+// not depend on that buffer.
 func TestRaftHistoryKeepsOwnSamplesWhileOthersSend(t *testing.T) {
 	l := newLinked(t, 3)
 	l.cluster(2, false)
@@ -185,7 +187,7 @@ func TestRaftHistoryKeepsOwnSamplesWhileOthersSend(t *testing.T) {
 
 func firstOf(samples, _ []client.Value) []client.Value { return samples }
 
-// What waits for the log is timed until its entry is applied, and CLIENT PAUSE counts as well.
+// The measured wait of a request includes the time until its entry is applied, and the time spent in CLIENT PAUSE.
 func TestWaitTimeIncludesCommitAndClientPause(t *testing.T) {
 	h := newHarness(t)
 	h.rep.atOnce = false

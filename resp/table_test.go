@@ -8,7 +8,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// What a row forgets to say, nothing else knows. So its facts are compared with what its other facts imply.
+// The command table is the only source of a command's properties, so a forgotten flag would go unnoticed. This test
+// checks each row's flags against what its other flags imply.
 func TestCommandTableFlagsAreConsistent(t *testing.T) {
 	const channels = engine.NamesChannel | engine.NamesChannels | engine.NamesPatterns
 	newHarness(t).srv.table.each(func(cmd *command) {
@@ -24,19 +25,20 @@ func TestCommandTableFlagsAreConsistent(t *testing.T) {
 			t.Errorf("%s has no reply for clients of Redis Cluster", cmd.name)
 		}
 		isJoined := cmd.isRelayed() || row.Has(engine.ByCursor)
-		// Sessions run FT.CURSOR themselves. The Spread of its row concerns only scripts.
+		// The session runs FT.CURSOR itself, and only scripts use the Spread field of its row.
 		if row.Spread != nil && cmd.name != cursorCommand &&
 			(!cmd.data || !isJoined && joinFuncs[row.Spread.Join] == nil) {
 			t.Errorf("%s: the replies of several shards can't become one", cmd.name)
 		}
 		if slices.ContainsFunc(row.Keys, func(k engine.KeySpec) bool { return k.Flags&engine.KeyNotKey == 0 }) &&
-			!cmd.data && row.Flags&engine.Write == 0 { // a session only refuses writes
+			// A write without the flag data is one that the session only refuses.
+			!cmd.data && row.Flags&engine.Write == 0 {
 			t.Errorf("%s has keys, and does not run where they are", cmd.name)
 		}
 	})
 }
 
-// Whoever reaches Sentinel's port has these, so a further one is a decision.
+// Anyone who can reach the Sentinel port can use these commands, so adding one must be a deliberate decision.
 func TestSentinelPortExposesOnlyListedCommands(t *testing.T) {
 	var there, open []string
 	newHarness(t).srv.sentinel.table.each(func(cmd *command) {
@@ -57,8 +59,7 @@ func TestSentinelPortExposesOnlyListedCommands(t *testing.T) {
 	}
 }
 
-// TestEveryCommandIsDocumented: commands.txt has an entry for each command, and
-// no other but those of DEBUG.
+// commands.txt must have an entry for every command, and no other entries except for the subcommands of DEBUG.
 func TestEveryCommandIsDocumented(t *testing.T) {
 	table, err := newTable()
 	if err != nil {
@@ -80,8 +81,8 @@ func TestEveryCommandIsDocumented(t *testing.T) {
 	}
 }
 
-// TestScriptsRejectSessionCommandsAsNotAllowed: the engine refuses in a script what a session
-// runs, rather than that it has never heard of it.
+// A script that calls a session command must get the error that the command is not allowed in scripts, not that the
+// command is unknown.
 func TestScriptsRejectSessionCommandsAsNotAllowed(t *testing.T) {
 	h := newHarness(t)
 	c := h.dial()

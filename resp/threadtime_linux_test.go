@@ -6,8 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// threadTime is the processor time that the calling thread has used: unlike the
-// wall clock, it does not depend on what else runs.
+// threadTime returns the CPU time that the calling thread has used. Unlike wall time, it does not depend on other
+// processes.
 func threadTime() time.Duration {
 	var u unix.Rusage
 	if err := unix.Getrusage(unix.RUSAGE_THREAD, &u); err != nil {

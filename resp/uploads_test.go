@@ -12,7 +12,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/internal/input"
 )
 
-// occupyBudget returns a client that holds the whole budget of a node with maxmemory 1mb, and has stopped sending.
+// occupyBudget returns a client that has sent only part of a large request. On a node with maxmemory 1mb, that request
+// reserves the whole memory budget for large requests.
 func occupyBudget(h *harness) *testConn {
 	c := h.dial()
 	c.sock.in = fmt.Appendf(nil, "*2\r\n$6\r\nEXISTS\r\n$%d\r\n%s", 17<<20, make([]byte, 256<<10))
@@ -62,7 +63,7 @@ func TestEveryLargeRequestWaitsForTheBudget(t *testing.T) {
 			if len(sock.in) < len(value)/2 || h.srv.gate.Holds(flow.Upload) != 1 {
 				t.Fatalf("only %d bytes are unread", len(sock.in))
 			}
-			h.dial().expect(":0\r\n", "EXISTS", value[:500_000]) // A medium request overtakes.
+			h.dial().expect(":0\r\n", "EXISTS", value[:500_000]) // A medium-sized request does not wait for the budget.
 			holder.Closed()
 			run()
 			if !strings.Contains(sock.out.String(), c.reply) {
@@ -119,7 +120,7 @@ func TestManyArgumentsAreAnnouncedAndSplitInTheBackground(t *testing.T) {
 	var extra time.Duration
 	h.srv.background = func(work, done func()) { jobs = append(jobs, work, done) }
 	h.srv.writes.uploads.Extend = func(d, _ time.Duration) { extra = d }
-	h.rep.atOnce = false // The read waits in the queue for its ticket.
+	h.rep.atOnce = false // The read stays queued until its ReadIndex round completes.
 	c.send(slices.Concat([]string{"EXISTS", large}, slices.Repeat([]string{"k"}, input.ManyArgs), []string{large})...)
 	for range 200 {
 		h.rep.readsReady()
@@ -132,7 +133,8 @@ func TestManyArgumentsAreAnnouncedAndSplitInTheBackground(t *testing.T) {
 	}
 }
 
-// writePipeline returns a client that writes so many ECHO commands of 10 kB and reads nothing, and their replies.
+// writePipeline returns a client that sends the given number of 10 kB ECHO commands without reading, and the expected
+// replies.
 func writePipeline(h *harness, commands int) (c *testConn, replies string) {
 	c, text := h.dial(), strings.Repeat("e", 10_000)
 	c.sock.in = []byte(strings.Repeat(string(client.AppendCommand(nil, "ECHO", text)), commands))
@@ -140,7 +142,8 @@ func writePipeline(h *harness, commands int) (c *testConn, replies string) {
 	return c, strings.Repeat("$10000\r\n"+text+"\r\n", commands)
 }
 
-// runPipelines lets time pass for clients that begin to read when they have written everything.
+// runPipelines advances the clock by d. Each client starts to read its replies only when it has sent its whole
+// pipeline.
 func runPipelines(h *harness, d time.Duration, conns ...*testConn) {
 	const tick = 5 * time.Millisecond
 	for range d / tick {
@@ -160,7 +163,7 @@ func TestPipelinesThatAreWrittenBeforeAnyReplyIsReadTakeTurns(t *testing.T) {
 	conns := make([]*testConn, 6)
 	want := ""
 	for i := range conns {
-		conns[i], want = writePipeline(h, 600) // Together they exceed the free memory.
+		conns[i], want = writePipeline(h, 600) // Together, the pipelines exceed the free memory.
 	}
 	for range 100 {
 		runPipelines(h, input.TurnPeriod, conns...)
@@ -211,7 +214,8 @@ const (
 	abortReply     = "-" + string(errExecAbort) + "\r\n"
 )
 
-// sendLarge sends a command whose last argument has so many MB. It returns the reply and the largest input buffer.
+// sendLarge sends a command whose last argument has mb megabytes. It returns the reply, and the largest size that the
+// input buffer reached.
 func sendLarge(c *testConn, name string, mb int) (reply string, buffer int) {
 	c.sock.in = fmt.Appendf(nil, "*3\r\n$%d\r\n%s\r\n$1\r\nk\r\n$%d\r\n", len(name), name, mb<<20)
 	c.h.rest(c)
@@ -258,7 +262,8 @@ func TestOversizedRequestIsNotBuffered(t *testing.T) {
 	}
 }
 
-// The ceiling of 1 MB is 33.125 MB. Large commands are refused by their headers, small ones when they are queued.
+// With maxmemory 1mb, a transaction may use at most 33.125 MB. A large command that exceeds this ceiling is refused as
+// soon as its header arrives, and a small one when it is queued.
 func TestOversizedTransactionIsFreed(t *testing.T) {
 	c := newHarness(t, "--maxmemory", "1mb").dial()
 	for _, step := range []struct{ size, fitting int }{{1 << 20, 33}, {32 << 10, 1053}} {

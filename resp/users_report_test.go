@@ -69,7 +69,8 @@ func TestStatusNamesUsersWithoutPassword(t *testing.T) {
 	}
 }
 
-// The warning ends when the file is corrected, without a restart.
+// The status warns while a configuration file differs from the cluster's users. The warning ends when the file is
+// corrected, without a restart.
 func TestStatusNamesAFileThatDiffers(t *testing.T) {
 	dir := t.TempDir()
 	write := func(name, text string) string {

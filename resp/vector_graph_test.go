@@ -8,14 +8,16 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// linking is a server whose background work waits for the test. Each step links one vector.
+// linking is a server that builds the graph of a vector set. The test runs the background steps, each of which adds one
+// vector to the graph.
 type linking struct {
 	*harness
 	c     *testConn
 	steps backgrounds
 }
 
-// newLinking has sets of so many vectors, at a node that has just become the leader.
+// newLinking returns a node that has just become the leader. Each of the keys is a vector set with the given number of
+// vectors.
 func newLinking(t *testing.T, vectors int, keys ...string) *linking {
 	l := &linking{harness: newHarness(t)}
 	l.rep.eng = engine.New(engine.Options{HashSeed: [4]uint64{1}, LinksFrom: 8, LinkSteps: 1})
@@ -39,14 +41,14 @@ func (l *linking) wantSteps(n int, when string) {
 	}
 }
 
-// step ends the oldest work in the background.
+// step runs the oldest background job.
 func (l *linking) step() {
 	run := l.steps[0]
 	l.steps = l.steps[1:]
 	run()
 }
 
-// finish goes on until nothing is left to do, and the server asks for no turn.
+// finish runs turns and background jobs until the graph is built and the server is idle.
 func (l *linking) finish() {
 	l.t.Helper()
 	for range 1000 {
@@ -120,7 +122,8 @@ func TestLinkerStops(t *testing.T) {
 	}
 }
 
-// Edits of a former leader come first.
+// Graph edits of a former leader are applied first, and make the new leader's edits obsolete. The new leader must start
+// a new job.
 func TestLinkerRestartsAfterFormerLeaderEdits(t *testing.T) {
 	l := newLinking(t, 20, "v")
 	var b engine.BatchWriter
@@ -157,7 +160,7 @@ func TestLinkerIsFairToSets(t *testing.T) {
 	l.finish()
 }
 
-// Long reads do not keep the graph builder's steps from starting, nor the steps the reads.
+// Long background reads and the steps of the graph builder must not starve each other.
 func TestLinkerRunsBesideLongReads(t *testing.T) {
 	l := newLinking(t, 20, "v")
 	l.c.do(append([]string{"SADD", "set"}, numbers(5000)...)...)

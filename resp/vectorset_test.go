@@ -19,7 +19,8 @@ func TestVectorSetACLCategoryIsEnforced(t *testing.T) {
 	}
 }
 
-// Each write reaches WATCH, client-side caching and change streams, and one that changes nothing reaches none.
+// A write that modifies a vector set aborts a WATCH, invalidates client-side caches and appears in change streams. A
+// write that modifies nothing does none of these.
 func TestVectorSetWritesNotifyWatchTrackingAndStreams(t *testing.T) {
 	h := newHarness(t)
 	writer, watcher, cache := h.dial(), h.dial(), h.dial()

@@ -8,7 +8,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// leadingReplica is a leader with 20 ms to its followers.
+// leadingReplica is a stub leader whose round trip to its followers takes 20 ms.
 type leadingReplica struct{ *stubReplica }
 
 func (leadingReplica) LeadsAndIsLevel() bool    { return true }
@@ -20,7 +20,7 @@ const (
 	watchAttempt = 80 * time.Millisecond
 )
 
-// contended is a leader with one client, which competes with the clients of other nodes.
+// contended is a leader with one client, whose WATCH transactions compete with those of other nodes' clients.
 type contended struct {
 	*harness
 	t *testing.T
@@ -40,7 +40,7 @@ func (n contended) pass(d time.Duration) {
 	n.rest(n.c)
 }
 
-// exec reports a transaction on the key "hot".
+// exec tells the server that a transaction of the node origin, which watched the key "hot", has committed or aborted.
 func (n contended) exec(origin uint64, commits bool) {
 	sink := n.srv.Foreign().(engine.WatchSink)
 	hot := engine.Watch{Key: []byte("hot")}
@@ -78,7 +78,7 @@ func (n contended) granted(when string, want bool) {
 
 func TestWatchWaitsOnlyForANodeThatKeepsFailing(t *testing.T) {
 	n := newContended(t)
-	n.rep.atOnce = false // read rounds never complete
+	n.rep.atOnce = false // ReadIndex rounds never complete.
 	n.exec(otherNode, false)
 	n.watch("hot")
 	n.granted("after one failure, and without a read round", true)
@@ -108,7 +108,7 @@ func TestWatchWaitsOnlyForANodeThatKeepsFailing(t *testing.T) {
 
 	n.starve(otherNode)
 	n.watch("hot")
-	for range 7 { // it fails because of writes without WATCH
+	for range 7 { // The other node keeps failing because of writes that use no WATCH.
 		n.pass(watchAttempt)
 		n.exec(otherNode, false)
 	}
@@ -135,7 +135,8 @@ func TestSlowClientGetsNoClaim(t *testing.T) {
 	}
 }
 
-// A client of another shard's node starves beside the relaying node's own client, on the last of its many keys.
+// A forwarded client watches many keys, and its transactions keep aborting because a local client changes one of them.
+// Only a WATCH of that changed key has to wait for the starving client.
 func TestRelayedClientClaimsOnlyChangedKeys(t *testing.T) {
 	n := newContended(t)
 	relayed := n.dial()

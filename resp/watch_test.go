@@ -8,7 +8,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/internal/flow"
 )
 
-// The transaction is pipelined behind WATCH, so its client can't react to the error.
+// The transaction is pipelined behind a WATCH that is refused, so the client cannot react to the error. EXEC must abort
+// instead of running without the WATCH.
 func TestExecAbortsAfterRefusedWatch(t *testing.T) {
 	for code, refuse := range map[string]func(h *harness, c *testConn){
 		"-MASTERDOWN": func(h *harness, c *testConn) {
@@ -81,8 +82,8 @@ func TestExecAbortsAfterRefusedWatchOverHTTP(t *testing.T) {
 	h.dial().expect("$-1\r\n", "GET", "n")
 }
 
-// What was watched at another shard is forgotten there when the session breaks, or when the database leaves. No
-// transaction runs without it.
+// Another shard forgets a client's watched keys when the forwarded session breaks, or when the database moves. EXEC
+// must then abort instead of running without the WATCH.
 func TestExecAbortsAfterForwardedWatchIsLost(t *testing.T) {
 	for _, c := range []struct {
 		name, want string
@@ -131,7 +132,8 @@ func TestExecAbortsAfterForwardedWatchIsLost(t *testing.T) {
 	}
 }
 
-// The watched key is still unchanged when EXEC is proposed, so only the log can decide.
+// A write to the watched key precedes EXEC in the log, but is not yet applied when EXEC is proposed. The conflict can
+// therefore be detected only when EXEC is applied.
 func TestExecAbortsBehindAnUnappliedWrite(t *testing.T) {
 	h := newHarness(t)
 	watcher, writer := h.dial(), h.dial()

@@ -10,20 +10,21 @@ import (
 	"github.com/laurocaetano/foxtail/resp/internal/memory"
 )
 
-// A full cache of 64 MB has 40 MB left below its ceiling, so a string of 48 MB needs eviction.
+// A full cache with maxmemory 64mb can still grow by 40 MB before it reaches its hard memory ceiling. These commands
+// create a string of 48 MB, so they must wait for eviction.
 const (
 	growLarge  = "SETRANGE big 50331647 x"
 	largeReply = ":50331648 "
 	callLarge  = "call('setrange','big',50331647,'x')"
 )
 
-// fullCache returns a node with 63 keys of 1 MB, of which so many expire. Bloom filters allocate their pages on demand,
-// which keeps the tests quick.
+// fullCache returns a node with maxmemory 64mb and 63 keys of 1 MB, of which the number expiring have a TTL. The keys
+// are Bloom filters, which allocate their pages on demand and so keep the tests quick.
 func fullCache(t *testing.T, policy string, expiring int) (*harness, *testConn) {
 	h := newHarness(t, "--maxmemory", "64mb", "--maxmemory-policy", policy)
 	h.rep.eng.OnLong(0, new(engine.Verdicts).Final) // Scripts then get savepoints, as on a real node.
 	c := h.dial()
-	c.expect(":0\r\n", "DEL", "big") // raises the level
+	c.expect(":0\r\n", "DEL", "big") // The first write raises the feature level.
 	for i := range 63 {
 		addMegabyte(c, fmt.Sprint("old:", i))
 		if i < expiring {
@@ -35,7 +36,7 @@ func fullCache(t *testing.T, policy string, expiring int) (*harness, *testConn) 
 
 func addMegabyte(c *testConn, key string) { c.expect("+OK\r\n", "BF.RESERVE", key, "0.01", "755000") }
 
-// lead runs some turns of a leader, and returns the replies to c in one line.
+// lead runs several turns with eviction, as a leader does, and returns the replies to c as one line.
 func (h *harness) lead(c *testConn) string {
 	for range 8 {
 		h.rest(c)
@@ -88,7 +89,8 @@ func TestWriteThatCannotFitEvictsNothing(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			h, c := fullCache(t, "volatile-lru", tt.expiring)
 			c.sendAll(tt.requests + "|DBSIZE")
-			c.sock.in = []byte(strings.ReplaceAll(string(c.sock.in), "\x00", " ")) // sendAll splits words at blanks
+			// NUL stands for a space inside an argument, because sendAll splits at spaces.
+			c.sock.in = []byte(strings.ReplaceAll(string(c.sock.in), "\x00", " "))
 			if got := h.lead(c); !strings.Contains(got, "OOM ") || !strings.HasSuffix(got, " :63 ") {
 				t.Errorf("got %q", got)
 			}
@@ -97,7 +99,8 @@ func TestWriteThatCannotFitEvictsNothing(t *testing.T) {
 	}
 }
 
-// Other clients are served during the wait, and cannot use up the room. Later writes of the same client wait.
+// While a large write waits for eviction, other clients are served, but cannot use up the memory that is freed for that
+// write. Later writes of the same client wait.
 func TestRoomIsKeptForAPostponedWrite(t *testing.T) {
 	h, c := fullCache(t, "allkeys-lrm", 0)
 	other := h.dial()
@@ -105,7 +108,7 @@ func TestRoomIsKeptForAPostponedWrite(t *testing.T) {
 	h.rest(c)
 	c.sendAll("DEL big")
 	h.rest(c)
-	h.srv.writes.isRetrying = true // stands for a slow follower
+	h.srv.writes.isRetrying = true // Delay the retry, as a slow follower would.
 	for i := range 60 {
 		addMegabyte(other, fmt.Sprint("new:", i))
 		h.lead(other)
@@ -192,7 +195,8 @@ func TestRequestsBehindAPostponedWriteEndWithTheirClient(t *testing.T) {
 	}
 }
 
-// A second batch is in flight when the first is postponed. Only the client whose write lacks room waits for eviction.
+// A second batch is already in flight when a write of the first is postponed. Only the client whose write lacks memory
+// waits for eviction, and its requests keep their order.
 func TestBatchesInFlightKeepTheirOrderBehindAPostponedWrite(t *testing.T) {
 	h, c := fullCache(t, "volatile-lru", 63)
 	other := h.dial()
@@ -215,7 +219,8 @@ func TestBatchesInFlightKeepTheirOrderBehindAPostponedWrite(t *testing.T) {
 	}
 }
 
-// A client library closes its connection after a timeout, and repeats the write on another connection.
+// A client library closes its connection after a timeout, and repeats the write on a new connection. The node must
+// evict keys for only one of the two attempts.
 func TestEvictionForAPostponedWriteEndsWithItsClient(t *testing.T) {
 	h, c := fullCache(t, "volatile-lru", 63)
 	c.expect("", strings.Fields(growLarge)...)
@@ -229,8 +234,8 @@ func TestEvictionForAPostponedWriteEndsWithItsClient(t *testing.T) {
 	}
 }
 
-// abandonedWrite returns a full cache with a postponed write that is neither retried nor withdrawn, as after the crash
-// of the write's node, and another client.
+// abandonedWrite returns a full cache with a postponed write that is never retried or withdrawn, as if the node of that
+// write had crashed. It also returns a new client.
 func abandonedWrite(t *testing.T) (*harness, *testConn) {
 	h, c := fullCache(t, "volatile-lru", 63)
 	c.expect("", strings.Fields(growLarge)...)
@@ -293,7 +298,8 @@ func TestPostponedCopiesDoNotProtectTheWholeCache(t *testing.T) {
 	}
 }
 
-// loseRoom postpones a write, lets another client take its room so many times, and returns the reply to the write.
+// loseRoom postpones a large write, and lets another client use up the freed memory the given number of times. It
+// returns the reply to the postponed write.
 func loseRoom(t *testing.T, times int) string {
 	h, c := fullCache(t, "allkeys-lru", 0)
 	other := h.dial()
@@ -332,8 +338,8 @@ func TestWriteWhoseRoomIsTakenManyTimesStillRuns(t *testing.T) {
 	}
 }
 
-// A result of about 2 MB outgrows the room of 1 MB while it is built. The cache must evict exactly if the whole result
-// fits within maxmemory beside the keys without a deadline.
+// A result of about 2 MB outgrows the free memory of 1 MB while it is built. The cache must evict keys if and only if
+// the whole result fits within maxmemory together with the keys that have no TTL.
 func TestCacheEvictsOnlyIfTheWholeResultFits(t *testing.T) {
 	for _, tt := range []struct{ name, add, write, count string }{
 		{"union", "'sadd','a',m", "SUNIONSTORE to a a", "SCARD"},
@@ -380,7 +386,7 @@ func TestCacheEvictsOnlyIfTheWholeResultFits(t *testing.T) {
 type appender struct {
 	*testConn
 	key   string
-	added []int // added has the growth of the key for each request, or -1 for a write that lacks room.
+	added []int // for each request, the bytes that it appends, or -1 if it lacks memory
 }
 
 func (a *appender) sendAny(rng *rand.Rand) {
@@ -466,7 +472,7 @@ func checkPostponedOrder(t *testing.T, rng *rand.Rand) {
 	}
 }
 
-// withTake defines the Lua function take, which writes a key of so many megabytes.
+// withTake defines the Lua function take(key, mb), which creates a key of mb megabytes.
 const withTake = "local function take(key, mb) return redis.call('bf.reserve', key, 0.01, mb * 755000) end "
 
 func TestScriptWithSeveralLargeWritesRunsOrEvictsNothing(t *testing.T) {
@@ -520,7 +526,8 @@ func TestScriptThatIsKilledInItsTrialRunChangesNothing(t *testing.T) {
 	c.expect(":63\r\n", "DBSIZE")
 }
 
-// A script that has been short in 16 runs starts without a savepoint, and could not wait after its first write.
+// After 16 short runs, a script normally starts without a savepoint, so it cannot be rolled back to wait for eviction.
+// A script that makes a large write must still be able to wait in later runs.
 func TestFrequentScriptWithALargeWriteCanStillWait(t *testing.T) {
 	h, c := fullCache(t, "volatile-lru", 63)
 	script := withTake + "local n = redis.call('incr', 'n') take(n, 60) redis.call('expire', n, 1000) return n"

@@ -50,7 +50,8 @@ func TestConnectionFailsOnlyWithoutProgress(t *testing.T) {
 		defer far.Close()
 		const parts = 10
 		conn := &watchedConn{Conn: near, addr: "fox:1", timeout: time.Minute}
-		go func() { // the node takes a request slowly, and then freezes
+		// The simulated node reads the request slowly, and then hangs.
+		go func() {
 			for range parts {
 				time.Sleep(50 * time.Second)
 				if _, err := far.Read(make([]byte, writeBytesMax)); err != nil {
@@ -78,7 +79,7 @@ func TestBufferedRequestsAreNoProgress(t *testing.T) {
 		near, far := net.Pipe()
 		defer far.Close()
 		conn := &watchedConn{Conn: near, timeout: time.Minute}
-		go io.Copy(io.Discard, far) // as the kernel does for a frozen node
+		go io.Copy(io.Discard, far) // The kernel of a hung node still accepts the requests.
 		go func() {
 			for range 100 {
 				if _, err := conn.Write([]byte("PING\r\n")); err != nil {
@@ -92,11 +93,12 @@ func TestBufferedRequestsAreNoProgress(t *testing.T) {
 		if time.Since(began) != time.Minute {
 			t.Errorf("the read ends after %v with %v, want a timeout after a minute", time.Since(began), err)
 		}
-		time.Sleep(time.Minute) // in virtual time, until the writer has ended
+		time.Sleep(time.Minute) // Wait in virtual time until the writer has ended.
 	})
 }
 
-// The port for other nodes closes the connection of a client, with or without TLS.
+// A node's peer port closes the connection of an ordinary client, so the error must suggest that the user chose that
+// port by mistake.
 func TestHangUpNamesThePortForOtherNodes(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

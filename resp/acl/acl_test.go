@@ -63,7 +63,8 @@ func TestDefaultUserIsConfiguredUntilItIsChanged(t *testing.T) {
 	}
 }
 
-// No password enters the log, and the default user starts from the configured one.
+// The rules that enter the log contain only password hashes. The rules for the default user start from the hash of the
+// configured password.
 func TestSetuserRulesContainNoPlaintextPassword(t *testing.T) {
 	u := newUsers(t, "secret")
 	base, rules, fault := u.SetuserRules("default", [][]byte{[]byte(">new"), []byte("+get")}, false, nil)
@@ -80,7 +81,7 @@ func TestSetuserRulesContainNoPlaintextPassword(t *testing.T) {
 	}
 }
 
-// Equal denials within a minute are one entry, which is the newest then.
+// Equal denials within a minute are merged into one entry, which then becomes the newest entry.
 func TestLogMergesEqualDenialsWithinAMinute(t *testing.T) {
 	var l Log
 	for i := range 4 {

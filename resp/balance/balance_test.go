@@ -11,11 +11,11 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// seed is fixed, as the bounds of these tests hold for nearly all loads and not for all: with 64 equal parts on ten
-// shards, one part more or less is a seventh of a shard's load.
+// seed is fixed, because the bounds in these tests hold for most random loads but not for all. With 64 equal slot
+// ranges on ten shards, one range is already a seventh of a shard's load.
 const seed = 1
 
-// after returns the databases once the moves have ended.
+// after returns the placement of the databases after the moves.
 func after(dbs []Database, moves []Move) []Database {
 	dbs = slices.Clone(dbs)
 	for _, m := range moves {
@@ -50,7 +50,7 @@ func newShards(n int) (list []Shard) {
 	return list
 }
 
-// check plans, and checks what holds for any plan.
+// check computes a plan, checks the invariants that every plan must satisfy, and returns its moves.
 func check(t *testing.T, shards []Shard, dbs []Database) (moves []Move) {
 	t.Helper()
 	moves = Plan(shards, dbs)
@@ -67,8 +67,8 @@ func check(t *testing.T, shards []Shard, dbs []Database) (moves []Move) {
 	return moves
 }
 
-// Clusters of 3 to 300 machines grow, lose shards, and their loads change. Databases of at most a tenth of a shard's
-// load permit even loads.
+// Clusters of 3 to 300 machines gain shards, lose shards and change their loads. No database exceeds a tenth of a
+// shard's load, so an even distribution always exists.
 func TestPlanBalancesClustersOfManySizes(t *testing.T) {
 	r := rand.New(rand.NewPCG(seed, 1))
 	for machines := 3; machines <= tier.Sample(90, 300); machines += 3 * (1 + machines/20) {
@@ -84,18 +84,19 @@ func TestPlanBalancesClustersOfManySizes(t *testing.T) {
 				t.Fatalf("seed %d: %d machines, round %d: loads %v, mean %d", seed, machines, round, list, mean)
 			}
 			switch next := uint32(len(shards) + 1); round {
-			case 0: // a shard joins: no more moves than it needs, if all have the smallest size
+			// A shard joins. Filling it must take no more moves than it would with the smallest databases.
+			case 0:
 				shards = append(shards, Shard{Number: next, Voters: 3})
 				joined := Plan(shards, dbs)
 				if _, mean := loads(shards, dbs); int64(len(joined)) > mean/50+int64(len(shards)) {
 					t.Errorf("seed %d: %d moves to a new shard", seed, len(joined))
 				}
-			case 1: // one is to go
+			case 1: // A shard is drained and removed.
 				if len(shards) > 1 {
 					shards[0].Leaves = true
 					dbs = after(dbs, Drain(shards, dbs))
 					shards = shards[1:]
-					loads(shards, dbs) // panics if something is left on it
+					loads(shards, dbs) // This panics if a database is still on the removed shard.
 				}
 			default:
 				for i := range dbs {
@@ -106,7 +107,7 @@ func TestPlanBalancesClustersOfManySizes(t *testing.T) {
 	}
 }
 
-// fewest returns the smallest number of moves that make the loads even, and -1 if none do.
+// fewest returns the smallest number of moves that makes the loads even, or -1 if that is impossible.
 func fewest(shards []Shard, dbs []Database) int {
 	best := -1
 	at := slices.Clone(dbs)
@@ -134,7 +135,8 @@ func fewest(shards []Shard, dbs []Database) int {
 	return best
 }
 
-// A few databases of any sizes: the plan is compared with the best of all.
+// For a few databases of random sizes, the plan must have as few moves as the best plan that an exhaustive search
+// finds.
 func TestPlanIsTheShortest(t *testing.T) {
 	r := rand.New(rand.NewPCG(seed, 2))
 	even := 0
@@ -182,13 +184,13 @@ func TestPlanBalancesDatabasesAcrossShards(t *testing.T) {
 	}
 }
 
-// Database 0 is cut into 64 parts, beside a few whole databases. Another shard joins again and again: each plan makes
-// the loads even, in some milliseconds and with few moves.
+// Database 0 is partitioned into 64 slot ranges, and 16 small databases are whole. Shards are added one at a time, and
+// each plan must make the loads even, quickly and with few moves.
 //
 //ci:quiet
 func TestPlanBalancesSplitDatabaseWithFewMoves(t *testing.T) {
 	r := rand.New(rand.NewPCG(seed, 3))
-	for _, spread := range []int64{1, 20, 60} { // by how much the parts differ, in percent
+	for _, spread := range []int64{1, 20, 60} { // how much the loads of the slot ranges differ, in percent
 		var dbs []Database
 		for i := range 80 {
 			load := 100 + r.Int64N(spread)
@@ -209,14 +211,15 @@ func TestPlanBalancesSplitDatabaseWithFewMoves(t *testing.T) {
 			if !isEven(shards, dbs) {
 				t.Errorf("seed %d: %d shards: loads %v, mean %d", seed, n, list, mean)
 			}
-			if int64(len(moves)) > mean/100+4 { // what the new shard gets, and some more between the others
+			// Allow the moves that fill the new shard, and a few between the other shards.
+			if int64(len(moves)) > mean/100+4 {
 				t.Errorf("seed %d: %d shards: %d moves, mean %d", seed, n, len(moves), mean)
 			}
 		}
 	}
 }
 
-// Parts that nobody has measured yet count the same, and stay next to each other.
+// Slot ranges that have not been measured yet have equal loads. Each shard must then get one contiguous run of them.
 func TestPlanKeepsNeighbours(t *testing.T) {
 	for n := 2; n <= 10; n++ {
 		var dbs []Database

@@ -13,14 +13,12 @@ import (
 	"time"
 )
 
-// peerNode is the far end of a Client: a handful of commands over one map, that
-// can fail in the ways that matter.
+// peerNode is a stub server for a Client. It implements a few commands on a map, and can inject failures.
 type peerNode struct {
 	l     net.Listener
 	store *peerStore
-	// fault, if set, is asked before each command: what it returns is sent
-	// instead of the reply; "close" closes the connection without one,
-	// "apply+close" does so after the command.
+	// fault, if set, is called before each command, and a non-empty result is sent instead of the reply. The result
+	// "close" closes the connection without running the command, and "apply+close" closes it after running the command.
 	fault func(name string) string
 	wg    sync.WaitGroup
 
@@ -33,7 +31,7 @@ type peerStore struct {
 	data     map[string]string
 	sets     int
 	sessions int
-	once     map[string]string // replies by session and number
+	once     map[string]string // the stored replies of ONCE, by session and sequence number
 }
 
 func startPeer(t testing.TB, store *peerStore, fault func(string) string) *peerNode {
@@ -122,7 +120,7 @@ func (s *peerStore) do(words []string) string {
 	}
 	if words[1] == "NEW" {
 		s.sessions++
-		s.once = map[string]string{fmt.Sprint(s.sessions): ""} // the one before has ended
+		s.once = map[string]string{fmt.Sprint(s.sessions): ""} // A new session ends the previous one.
 		return fmt.Sprintf("+%d\r\n", s.sessions)
 	}
 	if _, known := s.once[words[1]]; !known {
@@ -234,7 +232,7 @@ func TestClientFailsOverToAnotherNode(t *testing.T) {
 	}
 }
 
-// A write whose connection breaks is never sent again, applied or not.
+// If the connection breaks, the client cannot know whether its write was applied, so it must not send the write again.
 func TestClientDoesNotRetryWriteWithUnknownOutcome(t *testing.T) {
 	for _, fault := range []string{"close", "apply+close", "-UNCERTAIN the write may have been applied\r\n"} {
 		store := newPeerStore()
@@ -258,7 +256,7 @@ func TestClientDoesNotRetryWriteWithUnknownOutcome(t *testing.T) {
 	}
 }
 
-// With Options.Once, it is sent until there is a reply, and runs once.
+// With Options.Once, the client resends a write until it gets a reply, and the write runs only once.
 func TestClientRetriesWithOnceApplyExactlyOnce(t *testing.T) {
 	for _, fault := range []string{"close", "apply+close", "-UNCERTAIN the write may have been applied\r\n"} {
 		store := newPeerStore()
@@ -281,7 +279,7 @@ func TestClientRetriesWithOnceApplyExactlyOnce(t *testing.T) {
 		if v, err := c.Do(t.Context(), "PUBLISH", "a", "b"); err != nil || v.Int != 0 {
 			t.Errorf("PUBLISH: %v, %v", v, err)
 		}
-		store.endSessions() // which is no fault of the next write
+		store.endSessions() // An expired session must not fail the next write.
 		writes.Store(3)
 		if err := c.Put(t.Context(), "a", nil); err != nil {
 			t.Errorf("%q: after the end of the session: %v", fault, err)
@@ -289,7 +287,8 @@ func TestClientRetriesWithOnceApplyExactlyOnce(t *testing.T) {
 	}
 }
 
-// When the server has forgotten what it replied, only the caller can decide.
+// The ONCE session expires before the retry, so the server no longer knows whether the write ran. The client must
+// report an unknown outcome.
 func TestClientReportsAForgottenReply(t *testing.T) {
 	store := newPeerStore()
 	var writes atomic.Int32
@@ -344,7 +343,7 @@ func TestClientHonorsContextCancellation(t *testing.T) {
 		return ""
 	})
 	c := dialPeers(t, Options{}, silent)
-	connect := func() { // The time of a call must not run out during the greeting.
+	connect := func() { // Connect first, so that the short deadline of a call does not expire while connecting.
 		if _, err := c.Do(t.Context(), "PING"); err != nil {
 			t.Fatal(err)
 		}
@@ -453,7 +452,7 @@ func TestClientConcurrent(t *testing.T) {
 
 func ExampleClient() {
 	ctx := context.Background()
-	// Any node takes any command; name several, and one may die.
+	// Every node accepts every command. With several addresses, the client survives the failure of a node.
 	c, err := Dial(ctx, exampleNodes(), Options{})
 	if err != nil {
 		fmt.Println(err)
@@ -504,8 +503,7 @@ func ExampleClient_Pipeline() {
 
 var exampleStore = newPeerStore()
 
-// exampleNodes are two nodes over one store, which live as long as the test
-// binary.
+// exampleNodes returns the addresses of two stub nodes that share one store, and run until the test binary exits.
 func exampleNodes() []string {
 	var addrs []string
 	for range 2 {

@@ -66,7 +66,8 @@ func (f *fixture) startProxy() (addr string) {
 	return l.Addr().String()
 }
 
-// relay passes one request and one reply at a time, until either side fails or a reply is to be lost.
+// relay forwards one request and one reply at a time. It returns when either side fails, or when it has to drop a
+// reply.
 func (f *fixture) relay(near net.Conn) {
 	defer near.Close()
 	far, err := net.Dial("tcp", f.server.Addr())
@@ -252,7 +253,7 @@ func TestLockIsHeldUntilItExpires(t *testing.T) {
 func TestLockWithLostReplies(t *testing.T) {
 	withAndWithoutOnce(t, func(t *testing.T, f *fixture) {
 		f.lose.Store("LOCK")
-		f.lock(20 * time.Millisecond) // The second attempt waits for the lock of the first.
+		f.lock(20 * time.Millisecond) // The retry waits until the lock of the first attempt has expired.
 
 		lock := f.lock(time.Hour)
 		f.lose.Store("DELIFEQ")
@@ -296,7 +297,7 @@ func TestCancelledWaiterLeavesNoLock(t *testing.T) {
 		wantError(t, held.Extend(ctx, time.Hour), nil)
 		wantError(t, held.Release(ctx), nil)
 
-		for range 2 { // The second call needs the release of the first.
+		for range 2 { // The second call succeeds only if the first has released the lock.
 			wantError(t, db.WithLock(ctx, "lock", time.Hour, func(context.Context, int64) error { return nil }), nil)
 		}
 		if denied := f.do("ACL", "LOG").Elems; slices.ContainsFunc(denied, isNotOptional) {

@@ -63,7 +63,7 @@ func ExampleClient_CompareAndSet() {
 
 		isSet, err := db.CompareAndSet(ctx, "visits", old, []byte(strconv.Itoa(visits+1)))
 		if err != nil {
-			log.Fatal(err) // After an *UncertainError, another round could count the visit twice.
+			log.Fatal(err) // After an *UncertainError, a retry could count the visit twice.
 		}
 		if isSet {
 			fmt.Println("visit", visits+1)

@@ -14,7 +14,7 @@ import (
 type lockPeer struct {
 	*peerNode
 	t        *testing.T
-	requests map[string]chan chan<- string // by command; each element takes one reply
+	requests map[string]chan chan<- string // by command: each request arrives as a channel for its reply
 }
 
 func startLockPeer(t *testing.T, store *peerStore) *lockPeer {
@@ -51,7 +51,7 @@ func (p *lockPeer) next(name string) chan<- string {
 	}
 }
 
-// abandon returns the channel for the reply to a LOCK whose caller has given up.
+// abandon starts a Lock call and cancels it. It returns the channel on which the test can still reply to the LOCK.
 func (p *lockPeer) abandon(c *Client) chan<- string {
 	p.t.Helper()
 	ctx, cancel := context.WithCancel(p.t.Context())
@@ -106,7 +106,7 @@ func TestLateTokenIsReleasedBesideOtherCalls(t *testing.T) {
 		late := peer.abandon(c)
 		empty := peer.abandon(c)
 
-		// With one connection, this write gets the only slot, and keeps it while the release is sent.
+		// With a pool of one connection, this write occupies the pool while the client releases the late lock.
 		write := start(func() error { return c.Put(t.Context(), "k", nil) })
 		written := peer.next("SET")
 		empty <- notHeld
@@ -236,7 +236,7 @@ func TestImpatientLockersLeaveAPausedNode(t *testing.T) {
 	first, isPaused := startPausable(t, newPeerStore())
 	c := dialPeers(t, Options{Timeout: time.Hour, DialTimeout: testQuiet}, first, first)
 	c.quiet = time.Hour
-	c.pool.mu.idle[0].lastUsed = time.Now().Add(time.Hour) // The connection needs no test.
+	c.pool.mu.idle[0].lastUsed = time.Now().Add(time.Hour) // Skip the health check of the idle connection.
 	isPaused.Store(true)
 
 	ctx, cancel := context.WithCancel(t.Context())
@@ -293,7 +293,8 @@ func TestLongerExtensionAfterAStrayOneIsUncertain(t *testing.T) {
 			}
 		}
 
-		// A refusal leaves no copy behind, and ONCE keeps the copy of an answered call from being applied.
+		// A refused extension can never be applied later. With ONCE, an earlier attempt of an answered call cannot be
+		// applied later either.
 		if err := extend(time.Second, "-OOM full\r\n"); !hasCode(err, "OOM") {
 			t.Errorf("got %v, want OOM", err)
 		}

@@ -34,7 +34,7 @@ func answerSlowly(c net.Conn) {
 		return
 	}
 
-	const headerBytes, typeA = 12, "\x00\x01\x00\x01" // with the class IN
+	const headerBytes, typeA = 12, "\x00\x01\x00\x01" // type A, class IN
 	name, rest, _ := strings.Cut(string(query[headerBytes:]), "\x00")
 	answers, record := "\x00", ""
 	if rest[:4] == typeA {
@@ -44,7 +44,8 @@ func answerSlowly(c net.Conn) {
 	reply := header + name + "\x00" + rest[:4] + record
 
 	time.Sleep(lookupTime)
-	_, _ = c.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(reply))), reply...)) // if not, the lookup fails
+	// If this write fails, the lookup fails, which the test notices.
+	_, _ = c.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(reply))), reply...))
 }
 
 func TestLookupMayOutlastEveryAttempt(t *testing.T) {

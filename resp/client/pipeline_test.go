@@ -34,7 +34,7 @@ func outcomes(results []Result) string {
 	return strings.Join(words, " ")
 }
 
-// failsAt returns a fault for the nth command with a name.
+// failsAt returns a fault function for peerNode that injects the fault at the nth command with the given name.
 func failsAt(name string, n int32, fault string) func(string) string {
 	var count atomic.Int32
 	return func(got string) string {
@@ -107,7 +107,8 @@ func TestPipelineSendsNothingAfterAFailure(t *testing.T) {
 	}
 }
 
-// The peer reads no further command until its reply is taken, and both directions exceed the buffers of the sockets.
+// The peer reads the next command only after the client has read the previous reply, and both directions exceed the
+// socket buffers. The client would deadlock unless it reads while it writes.
 func TestLongPipelineOverTLS(t *testing.T) {
 	peer, roots := startTLSPeer(t, tls.NoClientCert)
 	db := dialPeers(t, Options{TLS: &tls.Config{RootCAs: roots}}, peer)

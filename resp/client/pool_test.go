@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// patient has limits that a busy machine does not reach.
+// patient has timeouts that are long enough even for a busy machine.
 var patient = Options{Timeout: time.Minute, DialTimeout: time.Minute}
 
 func eventually(t *testing.T, what string, isTrue func() bool) {
@@ -46,7 +46,8 @@ func startPausable(t *testing.T, store *peerStore) (*peerNode, *atomic.Bool) {
 	}), &isPaused
 }
 
-// settledNode returns the client's node after any check of that node has ended.
+// settledNode waits until the client's health check of its current node has ended, and returns the index of the node
+// that the client then uses.
 func settledNode(t *testing.T, c *Client) (node int) {
 	eventually(t, "the check has ended", func() bool {
 		c.pool.mu.Lock()

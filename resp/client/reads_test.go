@@ -36,7 +36,7 @@ func TestReadsFollowTheCommandTable(t *testing.T) {
 	for _, c := range engine.Commands() {
 		switch name, _, _ := strings.Cut(c.Name, "|"); {
 		case c.Flags&engine.ReadOnly == 0 || c.Flags.Logged():
-		case name == "ft.cursor": // reads no key, but advances the cursor
+		case name == "ft.cursor": // FT.CURSOR is read-only, but advances the cursor, so a retry is unsafe.
 		case writes[name]:
 			reads = append(reads, c.Name)
 			mixed = append(mixed, name)

@@ -16,14 +16,15 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// A test's client leaves a silent node after testQuiet, and gives up after testTimeout, which is less than testLong.
+// A test's client switches to another node after testQuiet without a reply, and fails a call after testTimeout.
+// testLong is longer than both.
 const (
 	testQuiet   = 250 * time.Millisecond
 	testTimeout = 750 * time.Millisecond
 	testLong    = time.Second
 )
 
-// dialImpatient returns a client that has not connected yet.
+// dialImpatient returns a client with the short timeouts testQuiet and testTimeout. The client has not connected yet.
 func dialImpatient(t *testing.T, once bool, addrs ...string) *Client {
 	c := newClient(addrs, Options{Timeout: testTimeout, Once: once})
 	c.quiet = testQuiet
@@ -87,12 +88,12 @@ func listen(t *testing.T, serve func(net.Conn)) (addr string) {
 	return l.Addr().String()
 }
 
-// listenGreeted is like listen, but first answers the command with which a client names its library.
+// listenGreeted is like listen, but first answers the CLIENT SETINFO that a client sends when it connects.
 func listenGreeted(t *testing.T, serve func(net.Conn, *bufio.Reader)) (addr string) {
 	return listen(t, func(c net.Conn) {
 		r := bufio.NewReader(c)
 		if v, err := ReadReply(r, 0); err != nil || v.Elems[0].Str != "CLIENT" {
-			_, _ = io.Copy(io.Discard, r) // A client's test of the node gets no reply.
+			_, _ = io.Copy(io.Discard, r) // Leave the client's health check unanswered.
 			return
 		}
 		if _, err := c.Write([]byte("+OK\r\n")); err == nil {
@@ -104,11 +105,12 @@ func listenGreeted(t *testing.T, serve func(net.Conn, *bufio.Reader)) (addr stri
 // stopsAfterGreeting returns the address of a node that lets clients connect, and answers none of their calls.
 func stopsAfterGreeting(t *testing.T) (addr string) {
 	return listenGreeted(t, func(_ net.Conn, r *bufio.Reader) {
-		_, _ = io.Copy(io.Discard, r) // it ends with the connection
+		_, _ = io.Copy(io.Discard, r) // Copy returns when the connection closes.
 	})
 }
 
-// slowLink passes bytes on in both directions, so many in testLong.
+// slowLink starts a proxy to the address that forwards the given number of bytes per testLong in each direction, and
+// returns the proxy's address.
 func slowLink(t *testing.T, to string, bytes int) (addr string) {
 	pass := func(to, from net.Conn) {
 		defer to.Close()
@@ -123,7 +125,7 @@ func slowLink(t *testing.T, to string, bytes int) (addr string) {
 	return listen(t, func(c net.Conn) {
 		far, err := net.Dial("tcp", to)
 		if err != nil {
-			return // the test has ended
+			return // The test has ended.
 		}
 		var back sync.WaitGroup
 		back.Go(func() { pass(c, far) })
@@ -132,7 +134,8 @@ func slowLink(t *testing.T, to string, bytes int) (addr string) {
 	})
 }
 
-// One value fits into the buffers of the system, and the other one does not.
+// A transfer that makes progress must not time out. The small value fits into the kernel's socket buffers, and the
+// large one does not.
 //
 //ci:quiet
 func TestClientWaitsForASlowLink(t *testing.T) {
@@ -156,8 +159,8 @@ func TestClientWaitsForASlowLink(t *testing.T) {
 	}
 }
 
-// A call that may be sent again leaves a node that has stopped, though silence would be in order. The next node gets
-// the rest of the time.
+// A blocking read is safe to resend, so the client leaves a hung node although the call is allowed to take long. The
+// next node gets the remaining BLOCK time.
 //
 //ci:quiet
 func TestClientLeavesAStoppedNodeWhileItWaits(t *testing.T) {
@@ -166,7 +169,7 @@ func TestClientLeavesAStoppedNodeWhileItWaits(t *testing.T) {
 	stopped := stopsAfterGreeting(t)
 	next := listenGreeted(t, func(c net.Conn, r *bufio.Reader) {
 		if v, err := ReadReply(r, 0); err == nil && len(v.Elems) > 2 {
-			_, _ = c.Write([]byte(":" + v.Elems[2].Str + "\r\n")) // if not, the call fails
+			_, _ = c.Write([]byte(":" + v.Elems[2].Str + "\r\n")) // If this write fails, the call fails.
 		}
 	})
 	v, err := dialImpatient(t, false, stopped, next).Do(t.Context(), "XREAD", "BLOCK", 600_000, "STREAMS", "a", "$")
@@ -175,7 +178,7 @@ func TestClientLeavesAStoppedNodeWhileItWaits(t *testing.T) {
 	}
 }
 
-// Without a reason to wait, Timeout ends a call.
+// Options.Timeout ends a call to a hung node, unless the command itself is allowed to block for longer.
 func TestClientTimesOutOnUnresponsiveNode(t *testing.T) {
 	tier.Medium(t)
 	t.Parallel()
@@ -199,7 +202,8 @@ func TestClientTimesOutOnUnresponsiveNode(t *testing.T) {
 	calls.Wait()
 }
 
-// A read that takes longer than a node may be silent gets more time at the next one.
+// A read takes longer than testQuiet, so the client retries it at the next node. The retry must get more time, or the
+// read could never complete.
 func TestClientWaitsForASlowRead(t *testing.T) {
 	tier.Medium(t)
 	t.Parallel()
@@ -216,7 +220,8 @@ func TestClientWaitsForASlowRead(t *testing.T) {
 	}
 }
 
-// An attempt that got no reply may still come, and find the script then.
+// The first attempt got no reply, and may still run later, when the script has been loaded. NOSCRIPT on the retry
+// therefore does not prove that the call failed.
 func TestNoScriptOnRetryLeavesOutcomeUnknown(t *testing.T) {
 	for _, reply := range []string{"-NOSCRIPT No matching script\r\n", "-ERR Function not found\r\n"} {
 		var calls atomic.Int32

@@ -12,13 +12,14 @@ import (
 
 var errWork = errors.New("the work has failed")
 
-// failWhenStopped is work that runs until its context ends.
+// failWhenStopped is a function for WithLock that runs until its context ends, and then returns errWork.
 func failWhenStopped(ctx context.Context, _ int64) error {
 	<-ctx.Done()
 	return errWork
 }
 
-// dueRenewal returns a renewal that must extend its lock now, and has time to spare on a busy machine.
+// dueRenewal returns a renewal that is due to extend its lock now. The lock has 30 minutes left, so it cannot expire on
+// a busy machine.
 func dueRenewal(c *Client) *renewal {
 	lock := c.newLock("lock", 7)
 	lock.slots = c.pool.renewing
@@ -113,7 +114,7 @@ func TestRenewalOutlastsFailuresAndItsCaller(t *testing.T) {
 		peer := startLockPeer(t, newPeerStore())
 		c := dialPeers(t, opt, peer.peerNode)
 		r := dueRenewal(c)
-		for range cap(c.pool.ordinary) { // The calls of the work use up the pool.
+		for range cap(c.pool.ordinary) { // Occupy the whole pool, as the lock holder's own calls could.
 			c.pool.ordinary <- struct{}{}
 		}
 
@@ -142,7 +143,7 @@ func TestRenewalOutlastsFailuresAndItsCaller(t *testing.T) {
 	})
 }
 
-// One at a time, the extensions of many locks would take longer than their time to live.
+// If the extensions of many locks ran one at a time, they could take longer than the locks' TTL.
 func TestRenewalsRunConcurrentlyDespiteConnsMax(t *testing.T) {
 	peer := startLockPeer(t, newPeerStore())
 	opt := patient
@@ -218,7 +219,8 @@ func TestWorkEndsBeforeTheLockExpires(t *testing.T) {
 		})
 	})
 
-	// The first try gets no reply. The second is applied, but its reply is slow, and is the last one.
+	// The first extension gets no reply. The second is applied, but its reply is slow, and no later extension is
+	// answered.
 	peer.next("LOCK") <- granted
 	peer.next("SET")
 	reply := peer.next("SET")

@@ -22,7 +22,7 @@ func TestOnlyLastingHolesNearTheLimitCountAsFragmentation(t *testing.T) {
 		var last cycle
 		last.next(5000 * mb)
 		last.next((5000 + c.allocated) * mb)
-		last.judge(c.limit*mb, c.live*mb, 0) // before the sweep
+		last.judge(c.limit*mb, c.live*mb, 0) // a sample before the garbage collector has swept
 		last.judge(c.limit*mb, c.live*mb, c.holes*mb)
 		last.judge(c.limit*mb, c.live*mb, c.holes*mb)
 		if got := Fragmented() - before; got != c.want {

@@ -73,7 +73,8 @@ func TestLoadErrorsNameThePlaceAndTheReason(t *testing.T) {
 	}
 }
 
-// Kubernetes describes a service called foxtail by variables that begin like directives.
+// For a service named foxtail, Kubernetes sets environment variables such as FOXTAIL_PORT=tcp://..., which look like
+// directives.
 func TestKubernetesServiceVariablesDoNotPreventStartup(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "log")
 	c, err := Load([]string{"--logfile", path}, []string{
@@ -312,7 +313,7 @@ func FuzzLoad(f *testing.F) {
 	f.Add("port 1\nsave 1 2\n# c\nrequirepass \"\\x00\"\n")
 	f.Fuzz(func(t *testing.T, text string) {
 		if strings.Contains(strings.ToLower(text), "include") {
-			return // reads other files
+			return // An include directive would read other files.
 		}
 		c, err := Load([]string{write(t, "f.conf", text)}, nil)
 		if err == nil && len(c.values) != len(table) {
@@ -389,7 +390,7 @@ func TestLogLinesAsJSON(t *testing.T) {
 	}
 }
 
-// The system's log gets each record with its priority, without what it adds itself.
+// Each record reaches syslog with its priority, but without a time or level in its text, because syslog adds those.
 func TestSyslog(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "log")
 	system, err := net.ListenPacket("unixgram", path)

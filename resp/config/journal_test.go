@@ -30,7 +30,7 @@ func TestJournalGetsPriorities(t *testing.T) {
 			t.Fatal(err)
 		}
 		if !c.isJournal {
-			st.Ino++ // of a parent process
+			st.Ino++ // JOURNAL_STREAM was inherited and describes another stream.
 		}
 		t.Setenv("JOURNAL_STREAM", fmt.Sprintf("%d:%d", st.Dev, st.Ino))
 		cfg, err := Load([]string{"--loglevel", "debug", "--log-format", c.format}, nil)

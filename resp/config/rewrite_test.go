@@ -38,7 +38,8 @@ func randomFile(r *rand.Rand) string {
 	return strings.Join(lines, pick(r, "\n", "\r\n"))
 }
 
-// usersOf describes the users of a new node with this configuration, after a CONFIG SET of requirepass if there was one.
+// usersOf describes the users that a new node would have with this configuration, including the effect of any CONFIG
+// SET requirepass.
 func usersOf(t *testing.T, c *Config) string {
 	others := ""
 	defaultLine := "user default on ~* &* +@all " + c.passwordRule()
@@ -72,7 +73,8 @@ func TestRewrittenFileGivesTheSameConfiguration(t *testing.T) {
 		for range 2 {
 			for _, d := range table {
 				if r.IntN(3) > 0 {
-					_ = c.Set([]Pair{{d.Name, randomValue(r, &d)}}) // A refused value must leave no trace either.
+					// A refused value must not affect the rewritten file either.
+					_ = c.Set([]Pair{{d.Name, randomValue(r, &d)}})
 				}
 			}
 			if err := c.Rewrite(); err != nil {

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// said returns the words of a report, as a reader gets them.
+// said returns the text of the health report for the given RAFT STATUS lines, as it is shown to the Reader rd.
 func said(t *testing.T, rd Reader, lines ...string) string {
 	t.Helper()
 	nodes, err := Read(reply(strings.Join(lines, "\n")))
@@ -32,7 +32,7 @@ func TestFindingsExplainWhyNodeIsAbsent(t *testing.T) {
 	recovered := because("it belongs to another cluster. If so, delete the directory /TLS of fox1")
 	for _, c := range []struct {
 		lines      []string
-		has, lacks string // parts between |
+		has, lacks string // expected and forbidden substrings, separated by |
 	}{
 		{[]string{up + service, up, because("connection refused")},
 			"fox3 is down|fox3 is not running|systemctl start foxtail|--join, and then remove fox3:|REMOVE",

@@ -2,7 +2,8 @@ package health
 
 import "testing"
 
-// The notice must not change the exit code, for which a rolling upgrade of a busy cache would wait forever.
+// An overdue consistency check is only a notice, and must not change the exit code of foxtail status. A rolling upgrade
+// waits for exit code 0, and would otherwise wait forever on a busy cache.
 func TestOverdueCheckIsANoticeAfterADay(t *testing.T) {
 	if r := judged(t, up+"raft_state_unfinished_seconds=86399", up, up); len(r.Troubles) != 0 {
 		t.Errorf("before a day has passed, the status reports %+v", r.Troubles)

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// The commands are those of the runbooks in docs/operate wherever the node has the directives for them.
+// The suggested repair commands are those of the runbooks in docs/operate, if the node is configured for them.
 func TestRepairsNameTheCommandOfTheRunbook(t *testing.T) {
 	const (
 		controlled = `"control":"control","awaits_refill":true} `
@@ -16,7 +16,7 @@ func TestRepairsNameTheCommandOfTheRunbook(t *testing.T) {
 	)
 	for _, c := range []struct {
 		lines      []string
-		has, lacks string // parts between |
+		has, lacks string // expected and forbidden substrings, separated by |
 	}{
 		{[]string{up + unit, down, down}, "as root on its machine| foxtail control recover --yes", "stop fox1"},
 		{[]string{up + unit + "aof_enabled=0", down, down}, " foxtail control recover --yes", "RAFT RECOVER"},

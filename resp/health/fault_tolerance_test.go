@@ -6,14 +6,15 @@ import (
 	"testing"
 )
 
-// What three nodes, of which the first leads, have seen; and how many may fail then.
+// Each case gives the status of three nodes, of which the first is the leader, and the number of failures that the
+// cluster then tolerates.
 func TestFaultToleranceReflectsNodeStates(t *testing.T) {
 	const follows = "term=2,leader=1,commit=114,voters="
 	const inStep = follows + "1:114:0+2:114:0+3:114:0"
 	for name, c := range map[string]struct {
-		group    string // what the leader tells of its data
-		others   string // fields that the second node has as well
-		common   string // what it tells of group 0; "": the same as of its data
+		group    string // the leader's report of the data group
+		others   string // additional fields of the second node
+		common   string // the leader's report of the metadata group; "" means the same as group
 		mayFail  int
 		headline string
 		mentions string
@@ -76,10 +77,11 @@ func TestFaultToleranceReflectsNodeStates(t *testing.T) {
 	}
 }
 
-// With a majority of voters that don't count, nothing may fail; and never more than the smaller half.
+// The tolerated failures must leave a quorum of healthy voters, in both configurations during a membership change. The
+// result is -1 if the quorum is already lost.
 func TestToleratedFailuresPreserveQuorum(t *testing.T) {
 	for _, c := range []struct {
-		voters, leaving string // a letter for each: . counts, x does not
+		voters, leaving string // one character for each voter: "." is healthy, "x" is behind
 		want            int
 	}{
 		{".", "", 0}, {"x", "", -1}, {"..", "", 0}, {".x", "", -1}, {"...", "", 1}, {"..x", "", 0}, {"....", "", 1},

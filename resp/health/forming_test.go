@@ -15,7 +15,7 @@ func TestNewClusterGetsOnlyTheTrueReason(t *testing.T) {
 	for name, c := range map[string]struct {
 		nodes   []string
 		kinds   []string
-		actions []Action // of the first problem
+		actions []Action // the suggested actions for the first problem
 	}{
 		"copying": {[]string{founder, learner, learner}, []string{"forming"}, []Action{Wait}},
 		"closed port": {

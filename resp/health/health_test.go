@@ -10,9 +10,9 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// reply makes a reply to RAFT STATUS from lines of fields: one line for each member. The first one that is up in each
-// shard leads it, and tells that all voters follow, unless its line has another view, or "old": it has an older version
-// then.
+// reply builds a RAFT STATUS reply from text, which has one line of fields for each member. In each shard, the first
+// member that is up is the leader, and reports that all voters are in sync. Its line can override that report, or
+// contain "old" to simulate an older version.
 func reply(text string) (v client.Value) {
 	lines := strings.Split(text, "\n")
 	for i, line := range lines {
@@ -38,7 +38,7 @@ func shardOf(line string) string {
 	return shard
 }
 
-// leads is what a leader tells if all is well.
+// leads returns the report of a leader whose voters are all in sync.
 func leads(number int, lines []string, shard string) string {
 	var voters []string
 	for i, line := range lines {
@@ -70,7 +70,7 @@ func TestFindingsHaveExpectedTextAndSteps(t *testing.T) {
 		status   string
 		level    Level
 		headline string
-		mentions string // in details, votes and steps; parts between |
+		mentions string // substrings of the details, votes and steps, separated by |
 	}{
 		"healthy":       {all(""), Well, available, "on the disks of a quorum|3 of 3 up, tolerates 1 failure"},
 		"five":          {lines(up, up, up, up, up), Well, available, "tolerates 2 failures"},

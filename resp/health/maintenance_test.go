@@ -18,7 +18,7 @@ func TestMaintenanceFindings(t *testing.T) {
 	for name, c := range map[string]struct {
 		lines    []string
 		kinds    string
-		mentions string // parts between |
+		mentions string // expected substrings, separated by |
 	}{
 		"valid certificate": {[]string{up + "tls_server_cert_expires_in_seconds=9000000"}, "", ""},
 		"certificates": {

@@ -36,7 +36,8 @@ func TestAdviceOnMemoryFitsEveryNode(t *testing.T) {
 	}
 }
 
-// The limits are the highest ones that the Helm chart accepts, and the one that a small container derives.
+// The limits are the highest that the Helm chart accepts for each container size, and the default that a node derives
+// in a small container.
 func TestMaxmemoryThatFitsIsNoFinding(t *testing.T) {
 	for container, limit := range map[int64]int64{2048: 1536, 256: 103, 128: 32} {
 		nodes, err := Read(reply(fmt.Sprintf("%s maxmemory=%d container_memory=%d", up, limit<<20, container<<20)))
@@ -49,7 +50,8 @@ func TestMaxmemoryThatFitsIsNoFinding(t *testing.T) {
 	}
 }
 
-// After a restore of several shards, the data exceeds the limit, and the nodes' files still have the old policy.
+// After a restore of several shards, the data can far exceed maxmemory while the nodes' files still have the old
+// policy. The report must not advise an eviction policy that would delete that data.
 func TestNoStepEvictsDataFarAboveTheLimit(t *testing.T) {
 	const differs = `directives_differ=[["maxmemory-policy","volatile-lru","noeviction"]] `
 	full := up + "memory_full=1 " + fails("ok", "memory-full") + " maxmemory=30000000 "

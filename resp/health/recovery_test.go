@@ -8,7 +8,7 @@ import (
 func TestLossesAndConflictsAreReported(t *testing.T) {
 	for _, c := range []struct {
 		lines []string
-		has   string // parts between |
+		has   string // expected substrings, separated by |
 	}{
 		{[]string{up, up + "losses=recovery:1:1700000000000~empty-restart:1:1700000060000", up},
 			"but the data was lost in an empty restart|At 2023-11-14 22:13:20 UTC, an operator recovered the cluster|" +
@@ -28,7 +28,8 @@ func TestLossesAndConflictsAreReported(t *testing.T) {
 	}
 }
 
-// The operator has stopped the recovered node in order to keep the old data. The old members' network has no fault.
+// The operator has stopped the recovered node in order to keep the old data, so the old members deliberately wait
+// without a leader. That must not be reported as a failed election.
 func TestWaitingOldMembersAreNoFailedElection(t *testing.T) {
 	waiting := map[string]string{"recovery_declined": "1", "leader_seconds": "60"}
 	v := newView([]Node{
@@ -41,7 +42,7 @@ func TestWaitingOldMembersAreNoFailedElection(t *testing.T) {
 	}
 }
 
-// After a recovery, the first node that returns gets its vote only together with the second one.
+// After a recovery, the first returning node is promoted to voter only together with the second one.
 func TestPromotionWaitsForALostMember(t *testing.T) {
 	v := newView([]Node{
 		{Name: "fox1", State: Up, Voter: true},

@@ -18,7 +18,7 @@ func commands(lines ...string) string {
 	return string(log)
 }
 
-// Directories as Redis, crashes and people leave them.
+// The cases are AOF directories as Redis leaves them normally, after a crash, and after manual changes.
 func TestImportHandlesRealWorldAOFDirectories(t *testing.T) {
 	type files = map[string]string
 	const manifest, base = "appendonlydir/appendonly.aof.manifest", "appendonlydir/base"
@@ -75,7 +75,7 @@ func TestImportHandlesRealWorldAOFDirectories(t *testing.T) {
 	}
 }
 
-// An image may have no place for temporary files.
+// A container image may have no directory for temporary files.
 func TestReplayNeedsNoFile(t *testing.T) {
 	t.Setenv("TMPDIR", filepath.Join(t.TempDir(), "none"))
 	file, err := source{{data: []byte(commands("SET a 1"))}}.replay(&report{log: func(string) {}})

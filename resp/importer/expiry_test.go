@@ -22,7 +22,7 @@ func replying(t *testing.T, replies string) *master {
 	return &master{conn: near, in: bufio.NewReader(strings.NewReader(replies))}
 }
 
-// deadlines is a reader that keeps the expiry time of each key.
+// deadlines is a reader that records the expiry time of each key.
 type deadlines struct {
 	reader
 	byKey map[string]int64

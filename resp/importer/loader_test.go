@@ -8,8 +8,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// TestLoadAcceptsRewrittenXtrim: Redis writes the result of XTRIM s MAXLEN ~ 1 LIMIT 5 in a form that it refuses from
-// clients.
+// Redis logs XTRIM s MAXLEN ~ 1 LIMIT 5 with "=" and LIMIT, a combination that it refuses from clients. The import must
+// accept that form.
 func TestLoadAcceptsRewrittenXtrim(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "appendonly.aof")
 	log := client.AppendCommand(nil, "XADD", "s", "1-0", "f", "v")

@@ -16,7 +16,7 @@ func TestOnlyCompleteFilesAndPipesAreRead(t *testing.T) {
 	)
 	for _, tc := range []struct {
 		name, data string
-		want       int // the number of keys and commands
+		want       int // the expected number of keys and commands
 	}{
 		{"dump.rdb", "", refused},
 		{"dump.rdb", rdb + strings.Repeat("a1", 20), 1},

@@ -8,7 +8,7 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// dump returns what DUMP replies of a key after some commands.
+// dump runs the commands on an empty engine, and returns the DUMP payload of the resulting key.
 func dump(t *testing.T, commands ...[]string) []byte {
 	t.Helper()
 	var aof []byte
@@ -36,7 +36,7 @@ func dump(t *testing.T, commands ...[]string) []byte {
 	return r.Value
 }
 
-// The same value may have another form, and a large one may differ in a byte.
+// Equal values may have different encodings, and two large values may differ in only one byte.
 func TestCompareIgnoresEncodingAndDetectsChangedBytes(t *testing.T) {
 	large := func(last string) []string {
 		return []string{"SET", "k", string(bytes.Repeat([]byte("x"), 1<<20)) + last}
@@ -78,7 +78,8 @@ func TestCompareIgnoresEncodingAndDetectsChangedBytes(t *testing.T) {
 	}
 }
 
-// A stream of Redis 5.0 is the same as one that has counted what was added and read.
+// A stream from Redis 5.0 has no counters of added and read entries. It must still compare equal to the same stream
+// with those counters.
 func TestCompareIgnoresCountersMissingInRedis5Streams(t *testing.T) {
 	old := []byte("\x0f\x01\x10\x00\x00\x00\x00\x00\x00\x00\x01\x00\x00\x00\x00\x00\x00\x00\x01\x1d\x1d\x00\x00\x00\n\x00\x01\x01\x00\x01\x01\x01\x81f\x02\x00\x01\x02\x01\x00\x01\x00\x01\x81v\x02\x04\x01\xff\x01\x01\x01\x01\x01g\x00\x00\x00\x00\t\x00\x1ck\xffud(\x86\xc8")
 	group := []string{"XGROUP", "CREATE", "x", "g", "0"}

@@ -17,7 +17,7 @@ func TestCommandsFitTheInstallation(t *testing.T) {
 		pid, ppid int
 		args, env string
 		files     map[string]string
-		want      [4]string // start, restart, look, log
+		want      [4]string // the commands to start, restart and inspect the node, and to show its log
 	}{
 		"service": {70, 1, "foxtail /etc/f.conf", "SYSTEMD_EXEC_PID=70", map[string]string{"proc/self/cgroup": service},
 			[4]string{"systemctl start foxtail", "systemctl restart foxtail", "systemctl status foxtail",

@@ -26,7 +26,7 @@ func retainedPair(t *testing.T) (*Conn, *net.TCPConn) {
 	return c, peer.(*net.TCPConn)
 }
 
-// fillSocket writes more than the peer's socket takes, and returns the number of bytes.
+// fillSocket writes until the socket accepts no more, and returns the number of bytes written.
 func fillSocket(t *testing.T, c *Conn) (written int64) {
 	piece := make([]byte, 1<<20)
 	for {
@@ -125,7 +125,7 @@ func TestFailedCloseAlertLeavesOutputFlushed(t *testing.T) {
 }
 
 func TestOutputCountsAsAcknowledgedWithoutSIOCOUTQ(t *testing.T) {
-	file, err := os.Open(os.DevNull) // This device refuses the call, as the sockets of gVisor do.
+	file, err := os.Open(os.DevNull) // This device refuses the SIOCOUTQ ioctl, as the sockets of gVisor do.
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,8 +13,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
 )
 
-// The clients of the benchmarks are a process of their own, so that the
-// processor time measured is the server's.
+// echoClientsEnv makes the test binary run the benchmark's clients. They run in a separate process, so that the
+// measured CPU time is only the server's.
 const echoClientsEnv = "REACTOR_ECHO_CLIENTS"
 
 func TestMain(m *testing.M) {
@@ -25,7 +25,7 @@ func TestMain(m *testing.M) {
 	os.Exit(testmain.Run(m))
 }
 
-// runEchoClients plays ping-pong count times over n connections.
+// runEchoClients makes a total of count round trips to the echo server at addr, over n connections.
 func runEchoClients(addr, count string, n int) {
 	total, _ := strconv.Atoi(count)
 	var wg sync.WaitGroup
@@ -50,7 +50,8 @@ func runEchoClients(addr, count string, n int) {
 	wg.Wait()
 }
 
-// benchmarkEcho runs the clients against addr; serve returns when they are gone.
+// benchmarkEcho starts the client process against addr, and calls serve, which must return when all clients have
+// disconnected.
 func benchmarkEcho(b *testing.B, clients int, addr string, serve func()) {
 	cmd := exec.Command(os.Args[0], addr, strconv.Itoa(max(b.N, clients)))
 	cmd.Env = append(os.Environ(), echoClientsEnv+"="+strconv.Itoa(clients))
@@ -103,7 +104,7 @@ func benchmarkReactor(b *testing.B, clients int, newReactor func() (*Reactor, er
 	})
 }
 
-// benchmarkNet is what Go programs usually do: a goroutine per connection.
+// benchmarkNet is the baseline: an echo server with package net and one goroutine per connection.
 func benchmarkNet(b *testing.B, clients int) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// After CloseWrite, the peer gets what was written and the end, and what it sends still arrives.
+// After CloseWrite, the peer receives the written data and then EOF, and can still send data in the other direction.
 func TestCloseWrite(t *testing.T) {
 	each(t, func(t *testing.T, r *Reactor) {
 		l := listen(t, r, "tcp", "127.0.0.1:0")

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// What short writes have accepted arrives, in order, also if the peers read only after we have closed the connection,
-// or our side of it.
+// All bytes that partial writes have accepted must arrive in order, even if the peers start to read only after Close or
+// CloseWrite.
 func TestShortWritesToSlowReaders(t *testing.T) {
 	each(t, func(t *testing.T, r *Reactor) {
 		l := listen(t, r, "tcp", "127.0.0.1:0")
@@ -37,7 +37,7 @@ func TestShortWritesToSlowReaders(t *testing.T) {
 				sent[i] = append(sent[i], p[:n]...)
 				full[i] = n < len(p)
 			}
-			if _, err := r.Wait(time.Now().Add(-1)); err != nil { // sends
+			if _, err := r.Wait(time.Now().Add(-1)); err != nil { // Wait sends the gathered writes.
 				t.Fatal(err)
 			}
 		}
@@ -63,7 +63,8 @@ func TestShortWritesToSlowReaders(t *testing.T) {
 	})
 }
 
-// What a connection does not read at once, another Wait reports again, and nothing is lost.
+// If the owner reads only part of a connection's input, the next Wait reports the connection again, and no input is
+// lost.
 func TestUnreadInputIsReportedAgain(t *testing.T) {
 	each(t, func(t *testing.T, r *Reactor) {
 		l := listen(t, r, "tcp", "127.0.0.1:0")
@@ -89,7 +90,7 @@ func TestUnreadInputIsReportedAgain(t *testing.T) {
 			if errors.Is(err, io.EOF) {
 				ended++
 				ev.Conn.Close()
-			} else if len(got[ev.Conn])%2100 == 0 { // one that reads nothing for a while
+			} else if len(got[ev.Conn])%2100 == 0 { // Sometimes stop reading for a while.
 				c := ev.Conn
 				c.WantRead(false)
 				r.Post(func() { c.WantRead(true) })
@@ -103,7 +104,6 @@ func TestUnreadInputIsReportedAgain(t *testing.T) {
 	})
 }
 
-// A peer that resets its connection ends that one alone.
 func TestPeerResetClosesOnlyItsConnection(t *testing.T) {
 	each(t, func(t *testing.T, r *Reactor) {
 		l := listen(t, r, "tcp", "127.0.0.1:0")

@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// expectHangUp has the peer send input that stays unread, and then close the connection.
+// expectHangUp makes the peer send input that stays unread, and then close the connection. HasPeerClosed must report
+// the close despite that input.
 func expectHangUp(t *testing.T, c *Conn, peer net.Conn) {
 	t.Helper()
 	if _, err := peer.Write([]byte("unread")); err != nil {

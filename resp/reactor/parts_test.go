@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// Parts arrive in order, behind an earlier write that waits to be gathered, however the socket cuts them.
+// The parts arrive in order, after an earlier write that is still being gathered, however the socket splits them.
 func TestWritePartsPreservesOrder(t *testing.T) {
 	each(t, func(t *testing.T, r *Reactor) {
 		peer := dial(t, listen(t, r, "tcp", "127.0.0.1:0"))

@@ -38,8 +38,8 @@ func openFiles(t testing.TB) int {
 	return len(dir)
 }
 
-// When the process may open no more files, waiting connections are refused
-// rather than reported for ever, and service goes on when files are closed.
+// When the process has no free file descriptors, the reactor rejects waiting connections instead of reporting them
+// forever. It accepts connections again once descriptors are free.
 func TestDescriptorExhaustionRejectsThenRecovers(t *testing.T) {
 	r, err := New()
 	if err != nil {
@@ -54,7 +54,7 @@ func TestDescriptorExhaustionRejectsThenRecovers(t *testing.T) {
 	const clients, spare = 8, 4
 	var peers []net.Conn
 	for range clients {
-		peers = append(peers, dial(t, l)) // the kernel accepts for us
+		peers = append(peers, dial(t, l)) // The kernel completes the connection before any accept.
 	}
 	low := old
 	low.Cur = uint64(openFiles(t) - 1 + spare)
@@ -117,7 +117,8 @@ func isReset(err error) bool {
 	return err != nil && strings.Contains(err.Error(), syscall.ECONNRESET.Error())
 }
 
-// Even without a spare file the loop does not spin, and tries again.
+// Without its reserve file descriptor, the reactor cannot reject waiting connections. It must retry later instead of
+// spinning.
 func TestDescriptorExhaustionWithoutSpareDoesNotSpin(t *testing.T) {
 	r, err := New()
 	if err != nil {
@@ -175,7 +176,7 @@ func TestIdleLoopDoesNotSpin(t *testing.T) {
 	})
 }
 
-// The heap that an idle connection costs.
+// The test measures the heap and stack memory that each idle connection uses.
 func TestIdleMemory(t *testing.T) {
 	tier.Medium(t)
 	const clients = 5000
@@ -201,7 +202,7 @@ func TestIdleMemory(t *testing.T) {
 	before := heap()
 	accepted := 0
 	for i := range clients {
-		// Bare descriptors: the clients' own memory must not count.
+		// The clients are raw file descriptors, so that they add no memory to the measurement.
 		fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 		if err != nil {
 			t.Fatal(err)
@@ -221,8 +222,8 @@ func TestIdleMemory(t *testing.T) {
 	}
 }
 
-// Where the peer has ended its side, the owner closes as soon as Write has taken all. So Write must not take more than
-// the socket does: a slow reader would lose the end.
+// After the peer has half-closed, the owner closes the connection as soon as Write has accepted everything. Write must
+// therefore not accept more than the socket does, or a slow reader would lose the last bytes.
 func TestWriteAfterHalfCloseReportsOnlyBytesSent(t *testing.T) {
 	r, err := newWithRing()
 	if errors.Is(err, errNoRingHere) {
@@ -256,7 +257,7 @@ func TestWriteAfterHalfCloseReportsOnlyBytesSent(t *testing.T) {
 	}
 }
 
-// The generation has 32 bits, and counts all connections since the start.
+// Each connection gets a generation number from a 32-bit counter, which wraps around in a long-running process.
 func TestConnectionsAreServedWhenTheGenerationWraps(t *testing.T) {
 	r, err := New()
 	if err != nil {

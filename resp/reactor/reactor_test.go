@@ -18,7 +18,7 @@ import (
 	"time"
 )
 
-// each runs a test on every kind of reactor this system has.
+// each runs a test on every kind of reactor that this system supports.
 func each(t *testing.T, f func(t *testing.T, r *Reactor)) {
 	for name, make := range map[string]func() (*Reactor, error){
 		"system": New, "portable": NewPortable, "ring": newWithRing,
@@ -48,7 +48,8 @@ func socketPath(t *testing.T) string {
 	return "socket"
 }
 
-// withSender adds a sender that takes even single writes, so that tests with one connection use it too.
+// withSender adds a sender goroutine to the reactors of create. The sender takes even single writes, so that tests with
+// one connection use it too.
 func withSender(create func() (*Reactor, error)) func() (*Reactor, error) {
 	return func() (*Reactor, error) {
 		r, err := create()
@@ -61,7 +62,7 @@ func withSender(create func() (*Reactor, error)) func() (*Reactor, error) {
 
 var errNoRingHere = errors.New("io_uring can't be used here")
 
-// newWithRing makes a reactor whose connections all gather.
+// newWithRing returns a reactor that gathers the writes of its connections in an io_uring.
 func newWithRing() (*Reactor, error) {
 	r, err := New()
 	if err == nil && r.UseRing() != nil {
@@ -89,7 +90,7 @@ func dial(t testing.TB, l *Listener) net.Conn {
 	return nc
 }
 
-// turn runs the loop until done says so, giving each event to handle.
+// turn runs the event loop until done returns true, and passes each event to handle.
 func turn(t testing.TB, r *Reactor, handle func(ev *Event), done func() bool) {
 	t.Helper()
 	deadline := time.Now().Add(20 * time.Second)
@@ -122,7 +123,7 @@ func accept(t testing.TB, r *Reactor) *Conn {
 	return c
 }
 
-// echoer answers what it gets and obeys back-pressure.
+// echoer is an echo server that stops reading a connection while it cannot write to it.
 type echoer struct {
 	buf    []byte
 	open   int
@@ -181,8 +182,8 @@ func TestEcho(t *testing.T) {
 	})
 }
 
-// echoClients sends more than any buffer holds, closes the sending side and
-// reads everything back, on several connections at once.
+// echoClients runs several clients at once. Each sends more than the socket buffers hold, half-closes its connection,
+// and reads everything back.
 func echoClients(t *testing.T, r *Reactor, network, addr string) {
 	t.Helper()
 	const clients, size = 8, 3 << 18
@@ -243,8 +244,7 @@ func TestLevelTriggered(t *testing.T) {
 	})
 }
 
-// A peer that does not read stops our writing, not the loop, and costs a bounded
-// buffer.
+// If a peer does not read, Write stops accepting bytes after a bounded amount, and the event loop keeps running.
 func TestSlowReaderDoesNotBlockLoop(t *testing.T) {
 	each(t, func(t *testing.T, r *Reactor) {
 		nc := dial(t, listen(t, r, "tcp", "127.0.0.1:0"))
@@ -273,7 +273,9 @@ func TestSlowReaderDoesNotBlockLoop(t *testing.T) {
 			if len(events) == 0 {
 				break
 			}
-			if fill() == 0 { // else the portable poller's writer has made room meanwhile
+			// An event is valid only if there is room again, which the portable poller's writer may have made
+			// meanwhile.
+			if fill() == 0 {
 				t.Fatalf("full, and yet %+v", events[0])
 			}
 		}
@@ -291,7 +293,7 @@ func TestSlowReaderDoesNotBlockLoop(t *testing.T) {
 	})
 }
 
-// Closing takes back events already returned (R3).
+// Closing a connection cancels its events that Wait has already returned (rule R3 in doc.go).
 func TestCloseCancelsPendingEvents(t *testing.T) {
 	each(t, func(t *testing.T, r *Reactor) {
 		l := listen(t, r, "tcp", "127.0.0.1:0")
@@ -306,7 +308,7 @@ func TestCloseCancelsPendingEvents(t *testing.T) {
 			nc.Write([]byte("x"))
 		}
 		var events []Event
-		for len(events) < 2 { // until two are ready at once
+		for len(events) < 2 { // Wait until at least two connections are ready at once.
 			var err error
 			if events, err = r.Wait(time.Now().Add(10 * time.Second)); err != nil {
 				t.Fatal(err)
@@ -324,7 +326,7 @@ func TestCloseCancelsPendingEvents(t *testing.T) {
 				t.Errorf("event of a closed connection: %+v", ev)
 			}
 		}
-		// Their numbers are used again at once.
+		// A new connection immediately reuses the descriptor of a closed one.
 		again := dial(t, l)
 		c := accept(t, r)
 		again.Write([]byte("y"))
@@ -378,7 +380,7 @@ func TestPeerResetIsReportedOnce(t *testing.T) {
 func TestPostsArriveInOrder(t *testing.T) {
 	each(t, func(t *testing.T, r *Reactor) {
 		const goroutines, posts = 8, 2000
-		next := make([]int, goroutines) // the loop's
+		next := make([]int, goroutines) // accessed only by the event loop
 		total := 0
 		for g := range goroutines {
 			go func() {
@@ -400,7 +402,7 @@ func TestPostsArriveInOrder(t *testing.T) {
 	})
 }
 
-// A post wakes a loop that sleeps without a timer, every time.
+// Every Post must wake an event loop that waits without a deadline.
 func TestPostWakes(t *testing.T) {
 	each(t, func(t *testing.T, r *Reactor) {
 		ping, pong := make(chan int), make(chan int)
@@ -430,7 +432,7 @@ func TestPostWakes(t *testing.T) {
 func TestWaitReturnsAtItsTimeout(t *testing.T) {
 	each(t, func(t *testing.T, r *Reactor) {
 		for _, wait := range []time.Duration{0, time.Millisecond, 3500 * time.Microsecond, 30 * time.Millisecond} {
-			// A sleep in the same moment shows how late the machine is.
+			// A concurrent sleep of the same length shows how much the machine delays timers.
 			start := time.Now()
 			control := make(chan time.Duration)
 			go func() {
@@ -485,8 +487,7 @@ func TestDial(t *testing.T) {
 	})
 }
 
-// A TLS connection carries what a plain one does; one that never shakes hands
-// keeps nobody waiting.
+// A TLS connection transfers data while another client never starts its handshake.
 func TestTLSCarriesDataDespiteStalledHandshake(t *testing.T) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -553,7 +554,7 @@ func TestTLSCarriesDataDespiteStalledHandshake(t *testing.T) {
 	})
 }
 
-// TLS and the like come as connections of their own kind, on any reactor.
+// Adopt lets any reactor serve an arbitrary net.Conn, such as a TLS connection or a pipe.
 func TestAdoptedConnectionsWorkOnEveryReactor(t *testing.T) {
 	each(t, func(t *testing.T, r *Reactor) {
 		near, far := net.Pipe()
@@ -598,7 +599,7 @@ func TestClosedReactor(t *testing.T) {
 		l := listen(t, r, "tcp", "127.0.0.1:0")
 		nc := dial(t, l)
 		accept(t, r)
-		dial(t, l) // never accepted
+		dial(t, l) // This connection is never accepted.
 		if err := r.Close(); err != nil {
 			t.Fatal(err)
 		}
@@ -638,7 +639,7 @@ func TestReactorLeaksNoGoroutines(t *testing.T) {
 	}
 }
 
-// A connection that its writer or TLS has just closed is closed without an error.
+// Closing a connection must not return an error if its writer goroutine or the TLS layer has just closed the socket.
 func TestEdgeConnClosedAlready(t *testing.T) {
 	for _, writing := range []bool{false, true} {
 		l, err := net.Listen("tcp", "127.0.0.1:0")

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// heldSender is a reactor whose sender gets no processor until start is called, and whose clock the test sets.
+// heldSender is a reactor whose sender goroutine does not run until the test calls start. The test also sets its clock.
 type heldSender struct {
 	*sender
 	t     *testing.T
@@ -44,7 +44,8 @@ func (h *heldSender) connect() (*Conn, net.Conn) {
 	return accept(h.t, h.r), peer
 }
 
-// reply writes text to the connections in one iteration of the loop, and checks how many batches are then away.
+// reply writes text to the connections in one iteration of the event loop, and checks that wantAway batches are then
+// with the sender.
 func (h *heldSender) reply(text string, wantAway int, conns ...*Conn) {
 	h.t.Helper()
 	for _, c := range conns {
@@ -106,7 +107,8 @@ func TestQueuedWriteNeverReachesAReusedDescriptor(t *testing.T) {
 	h := holdSender(t, 1)
 	old, oldPeer := h.connect()
 	h.reply("secret", 1, old)
-	newPeer := dial(t, h.l) // before Close, so that the accepted socket gets the freed number
+	// Dial before Close, so that the accepted socket gets the freed descriptor.
+	newPeer := dial(t, h.l)
 	old.Close()
 	h.reply("public", 1, accept(t, h.r))
 	h.start()
@@ -140,7 +142,7 @@ func TestLoopSendsWhenTheSendersQueueIsFull(t *testing.T) {
 	expectInput(t, peer, "direct")
 }
 
-// Clients come and go while others are served, so batches and descriptor numbers are reused all the time.
+// Clients connect and disconnect while others are served, so batches and file descriptors are constantly reused.
 func TestEachOfManyClientsGetsItsOwnReplies(t *testing.T) {
 	each(t, func(t *testing.T, r *Reactor) {
 		const clients, visits, requests = 3 * senderBatchSize, 3, 8

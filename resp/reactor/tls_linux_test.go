@@ -24,7 +24,8 @@ func (c *tlsConn) shrinkSendBuffer() {
 	_ = unix.SetsockoptInt(c.fd, unix.SOL_SOCKET, unix.SO_SNDBUF, 64<<10)
 }
 
-// eachPolled is each for the reactors that take TLS over.
+// eachPolled runs a test, with a TLS listener, on each kind of reactor that moves TLS connections to epoll after the
+// handshake.
 func eachPolled(t *testing.T, f func(t *testing.T, r *Reactor, l *Listener)) {
 	each(t, func(t *testing.T, r *Reactor) {
 		if r.poll != nil {
@@ -33,7 +34,8 @@ func eachPolled(t *testing.T, f func(t *testing.T, r *Reactor, l *Listener)) {
 	})
 }
 
-// After the handshake, neither end has a goroutine or a second file, and the owner's settings hold.
+// After the handshake, epoll serves a TLS connection. Neither end keeps a goroutine or a second file descriptor, and
+// the settings that the owner made earlier still apply.
 func TestTLSGoesToEpoll(t *testing.T) {
 	eachPolled(t, func(t *testing.T, r *Reactor, l *Listener) {
 		goroutines, files := runtime.NumGoroutine(), openFiles(t)
@@ -81,7 +83,7 @@ func TestTLSGoesToEpoll(t *testing.T) {
 	})
 }
 
-// A connection for which there is no file to go to epoll is served all the same.
+// Moving a TLS connection to epoll needs a free file descriptor. Without one, the connection must still be served.
 func TestTLSIsServedDespiteDescriptorExhaustion(t *testing.T) {
 	eachPolled(t, func(t *testing.T, r *Reactor, l *Listener) {
 		peer := tls.Client(dial(t, l), &tls.Config{InsecureSkipVerify: true})
@@ -102,7 +104,8 @@ func TestTLSIsServedDespiteDescriptorExhaustion(t *testing.T) {
 	})
 }
 
-// A slow reader costs one piece, and the owner hears of room only when there is some.
+// For a slow reader, the connection buffers at most one piece of encrypted output, and is reported as writable only
+// when Write can accept more.
 func TestTLSBackPressure(t *testing.T) {
 	eachPolled(t, func(t *testing.T, r *Reactor, l *Listener) {
 		p := connectTLS(t, r, l, &tls.Config{InsecureSkipVerify: true})
@@ -126,7 +129,7 @@ func TestTLSBackPressure(t *testing.T) {
 	})
 }
 
-// Cork keeps the last reply back until CloseWrite sends it with the end.
+// Cork holds back the last reply, so that CloseWrite sends the reply and the EOF together.
 func TestTLSCorkHoldsReplyUntilCloseWrite(t *testing.T) {
 	eachPolled(t, func(t *testing.T, r *Reactor, l *Listener) {
 		p := connectTLS(t, r, l, &tls.Config{InsecureSkipVerify: true})
@@ -148,7 +151,8 @@ func TestTLSCorkHoldsReplyUntilCloseWrite(t *testing.T) {
 	})
 }
 
-// A request allocates only what crypto/tls does when it asks for input: once for the record, once to find no other.
+// A request may allocate only twice, both times in crypto/tls: once to read the record, and once to find that no other
+// record follows.
 func TestTLSAllocations(t *testing.T) {
 	eachPolled(t, func(t *testing.T, r *Reactor, l *Listener) {
 		p := connectTLS(t, r, l, &tls.Config{InsecureSkipVerify: true})
@@ -162,7 +166,7 @@ func TestTLSAllocations(t *testing.T) {
 			p.Write(request)
 		}
 		allocs := math.Inf(1)
-		for range 100 { // the least, as sync.Pool drops buffers at random under the race detector
+		for range 100 { // Take the minimum, because sync.Pool drops buffers at random under the race detector.
 			allocs = min(allocs, testing.AllocsPerRun(1, exchange))
 		}
 		if allocs > 2 {
@@ -171,7 +175,8 @@ func TestTLSAllocations(t *testing.T) {
 	})
 }
 
-// sealer writes the records of a client of TLS 1.3 that crypto/tls has no way to ask for (RFC 8446, 5.2 and 7).
+// sealer encrypts TLS 1.3 client records by hand (RFC 8446, sections 5.2 and 7), so that tests can send records that
+// crypto/tls would never produce.
 type sealer struct {
 	secret []byte
 	number uint64
@@ -190,13 +195,13 @@ func connectSealer(t *testing.T, r *Reactor, l *Listener) (tlsPair, *sealer) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p.wire.hold = true // the keys of peer are out of date for writing
+	p.wire.hold = true // From now on only the sealer writes, so the peer's write keys become outdated.
 	return p, &sealer{secret: secret}
 }
 
 func (s *sealer) expand(label string, n int) []byte {
 	info := append([]byte{0, byte(n), byte(6 + len(label))}, "tls13 "+label+"\x00"...)
-	key, _ := hkdf.Expand(sha256.New, s.secret, string(info), n) // fails only for a length that is too great
+	key, _ := hkdf.Expand(sha256.New, s.secret, string(info), n) // Expand fails only if n is too large.
 	return key
 }
 
@@ -212,7 +217,7 @@ func (s *sealer) seal(kind byte, content string) {
 
 func (s *sealer) data(content string) { s.seal(23, content) }
 
-// renewKeys writes a KeyUpdate, in two records, that asks the server for one, too.
+// renewKeys writes a KeyUpdate message, split into two records, which asks the server to update its keys too.
 func (s *sealer) renewKeys() {
 	s.seal(22, "\x18\x00")
 	s.seal(22, "\x00\x01\x01")
@@ -227,7 +232,8 @@ func (s *sealer) flush(t *testing.T, p tlsPair) {
 	p.wire.flush(t, len(p.wire.held))
 }
 
-// New keys come into use in their order, also behind records that wait for room.
+// A key update must take effect at the right position in both directions, even while earlier records are waiting for
+// room in the socket.
 func TestTLSKeyUpdate(t *testing.T) {
 	eachPolled(t, func(t *testing.T, r *Reactor, l *Listener) {
 		p, s := connectSealer(t, r, l)
@@ -261,7 +267,8 @@ func TestTLSKeyUpdate(t *testing.T) {
 	})
 }
 
-// Records with little or no data get a bounded share of each turn, however often the owner reads.
+// A peer floods the connection with records that have little or no data. Each turn must process a bounded number of
+// them, however often the owner reads.
 func TestTLSRecordFloodTakesBoundedWorkPerTurn(t *testing.T) {
 	eachPolled(t, func(t *testing.T, r *Reactor, l *Listener) {
 		p, s := connectSealer(t, r, l)
@@ -292,13 +299,13 @@ func TestTLSRecordFloodTakesBoundedWorkPerTurn(t *testing.T) {
 	})
 }
 
-// The replies to KeyUpdate do not pile up for a peer that reads nothing.
+// A peer requests key updates but reads nothing. The connection must fail instead of buffering unlimited replies.
 func TestTLSKeyUpdateRepliesAreBounded(t *testing.T) {
 	eachPolled(t, func(t *testing.T, r *Reactor, l *Listener) {
 		p, s := connectSealer(t, r, l)
 		fill(t, p.Conn, make([]byte, 100_000))
 		h := &p.s.(*tlsConn).gathers
-		h.unsent = append(h.unsent, make([]byte, 8<<20)...) // as after very many
+		h.unsent = append(h.unsent, make([]byte, 8<<20)...) // Simulate the replies to many key updates.
 		s.renewKeys()
 		s.flush(t, p)
 		if _, err := readAll(t, r, p.Conn, 10, 1); err != errUnreadRecords {

@@ -16,7 +16,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// listenTLS listens with a certificate that no client checks.
+// listenTLS listens with a self-signed certificate, which the clients of these tests do not verify.
 func listenTLS(t *testing.T, r *Reactor) *Listener {
 	t.Helper()
 	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
@@ -33,7 +33,8 @@ func listenTLS(t *testing.T, r *Reactor) *Listener {
 	return l
 }
 
-// eachTLS runs a test on every kind of reactor with both versions of TLS. client is for the peers.
+// eachTLS runs a test on every kind of reactor, with TLS 1.2 and 1.3. The test gets the matching configuration for its
+// clients.
 func eachTLS(t *testing.T, f func(t *testing.T, r *Reactor, l *Listener, client *tls.Config)) {
 	for _, version := range []uint16{tls.VersionTLS12, tls.VersionTLS13} {
 		t.Run(tls.VersionName(version), func(t *testing.T) {
@@ -44,7 +45,7 @@ func eachTLS(t *testing.T, f func(t *testing.T, r *Reactor, l *Listener, client 
 	}
 }
 
-// beside runs the loop until peer, on a goroutine, has returned.
+// beside calls peer on a new goroutine, and runs the event loop until peer has returned.
 func beside(t *testing.T, r *Reactor, handle func(*Event), peer func() error) {
 	t.Helper()
 	var err error
@@ -62,7 +63,7 @@ func beside(t *testing.T, r *Reactor, handle func(*Event), peer func() error) {
 	}
 }
 
-// heldConn keeps what is written while hold is set, until flush.
+// heldConn is a connection that buffers its writes while hold is set, until the test calls flush.
 type heldConn struct {
 	net.Conn
 	hold bool
@@ -85,18 +86,18 @@ func (c *heldConn) flush(t *testing.T, n int) {
 	c.held = c.held[n:]
 }
 
-// tlsPair is both ends of a connection after the handshake.
+// tlsPair holds both ends of a TLS connection after the handshake.
 type tlsPair struct {
 	*Conn
 	peer *tls.Conn
-	wire *heldConn // under peer
+	wire *heldConn // the TCP connection that peer uses
 }
 
 func connectTLS(t *testing.T, r *Reactor, l *Listener, client *tls.Config) tlsPair {
 	t.Helper()
 	p := tlsPair{wire: &heldConn{Conn: dial(t, l)}}
 	p.Conn, p.peer = accept(t, r), tls.Client(p.wire, client)
-	// What is written before the handshake arrives after it.
+	// Data that is written before the handshake is delivered after the handshake.
 	if n, err := p.Write([]byte("hi")); n != 2 || err != nil {
 		t.Fatal(n, err)
 	}
@@ -107,7 +108,7 @@ func connectTLS(t *testing.T, r *Reactor, l *Listener, client *tls.Config) tlsPa
 	return p
 }
 
-// readAll reads pieces of a size, one for each event, until there are n bytes or an error.
+// readAll reads up to size bytes at each event, until it has n bytes or gets an error.
 func readAll(t *testing.T, r *Reactor, c *Conn, size, n int) (got []byte, err error) {
 	t.Helper()
 	buf := make([]byte, size)
@@ -134,7 +135,7 @@ func randomBytes(seed byte, n int) []byte {
 	return p
 }
 
-// Large values go both ways beside small ones, and close_notify ends each direction by itself.
+// Large and small streams are echoed concurrently, and close_notify ends each direction independently.
 func TestTLSEcho(t *testing.T) {
 	eachTLS(t, func(t *testing.T, r *Reactor, l *Listener, client *tls.Config) {
 		sizes := []int{tier.Sample(1<<20, 3<<20) + 1, 1, 5000, 100_000}
@@ -146,7 +147,7 @@ func TestTLSEcho(t *testing.T) {
 				rnd := rand.New(rand.NewPCG(uint64(i), 0))
 				for rest := want; len(rest) > 0; {
 					n := min(len(rest), 1+rnd.IntN(1<<rnd.IntN(19)))
-					peer.Write(rest[:n]) // the reader sees a failure
+					peer.Write(rest[:n]) // The reading goroutine reports any failure.
 					rest = rest[n:]
 				}
 				peer.CloseWrite()
@@ -171,7 +172,8 @@ func TestTLSEcho(t *testing.T) {
 
 func TestTLSRecordsCutAnywhere(t *testing.T) {
 	eachTLS(t, func(t *testing.T, r *Reactor, l *Listener, client *tls.Config) {
-		pairs := []tlsPair{connectTLS(t, r, l, client), connectTLS(t, r, l, client)} // two, so that they gather
+		// Use two connections, so that the reactor gathers their writes.
+		pairs := []tlsPair{connectTLS(t, r, l, client), connectTLS(t, r, l, client)}
 		for _, p := range pairs {
 			p.wire.hold = true
 			p.peer.Write([]byte("one"))
@@ -205,7 +207,8 @@ func TestTLSRecordsCutAnywhere(t *testing.T) {
 	})
 }
 
-// Plaintext, whole records and the end are reported although the socket is empty, but only while reading is on (R2).
+// Buffered plaintext, complete records and the EOF are reported as readable although the socket is empty, but only
+// while WantRead is on (rule R2 in doc.go).
 func TestTLSLevelTriggered(t *testing.T) {
 	tier.Medium(t)
 	eachTLS(t, func(t *testing.T, r *Reactor, l *Listener, client *tls.Config) {
@@ -228,7 +231,7 @@ func TestTLSLevelTriggered(t *testing.T) {
 		}
 		expectSilence(t, r)
 		p.wire.hold = false
-		p.peer.CloseWrite() // the socket stays open
+		p.peer.CloseWrite() // This sends close_notify, but leaves the socket open.
 		for range 2 {
 			if _, err := readAll(t, r, p.Conn, 1, 1); err != io.EOF {
 				t.Fatal(err)
@@ -239,12 +242,13 @@ func TestTLSLevelTriggered(t *testing.T) {
 	})
 }
 
-// A request that comes in one packet with the end of the handshake is not overlooked.
+// A request that arrives in the same packet as the end of the handshake must be reported as readable.
 func TestTLSDataWithTheHandshake(t *testing.T) {
 	each(t, func(t *testing.T, r *Reactor) {
 		wire := &heldConn{Conn: dial(t, listenTLS(t, r))}
 		c := accept(t, r)
-		hold := func(tls.ConnectionState) error { wire.hold = true; return nil } // before the last messages
+		// Hold back the client's last handshake messages, so that they are sent together with the request.
+		hold := func(tls.ConnectionState) error { wire.hold = true; return nil }
 		peer := tls.Client(wire, &tls.Config{InsecureSkipVerify: true, VerifyConnection: hold})
 		if _, err := peer.Write([]byte("early")); err != nil {
 			t.Fatal(err)
@@ -256,7 +260,8 @@ func TestTLSDataWithTheHandshake(t *testing.T) {
 	})
 }
 
-// What is written and ended before the handshake arrives, as the reply to one client too many must.
+// Data must arrive even if the server writes it and closes the connection before the handshake. The error reply to a
+// client beyond maxclients depends on that.
 func TestTLSEndBeforeTheHandshake(t *testing.T) {
 	eachTLS(t, func(t *testing.T, r *Reactor, l *Listener, client *tls.Config) {
 		for _, end := range []func(*Conn) error{(*Conn).Close, (*Conn).CloseWrite} {
@@ -274,7 +279,7 @@ func TestTLSEndBeforeTheHandshake(t *testing.T) {
 	})
 }
 
-// All that Write has taken reaches a peer that reads only after Close or CloseWrite.
+// All bytes that Write has accepted must reach a peer that starts to read only after Close or CloseWrite.
 func TestTLSSlowReaderGetsAllDataAfterClose(t *testing.T) {
 	each(t, func(t *testing.T, r *Reactor) {
 		l := listenTLS(t, r)
@@ -297,7 +302,7 @@ func TestTLSSlowReaderGetsAllDataAfterClose(t *testing.T) {
 	})
 }
 
-// fill writes p again and again until c takes nothing, and returns what it has taken.
+// fill writes p repeatedly until c accepts no more, and returns the bytes that c accepted.
 func fill(t *testing.T, c *Conn, p []byte) (sent []byte) {
 	t.Helper()
 	if small, ok := c.s.(interface{ shrinkSendBuffer() }); ok {
@@ -314,7 +319,7 @@ func fill(t *testing.T, c *Conn, p []byte) (sent []byte) {
 	}
 }
 
-// A record that is damaged, or ends too soon, is an error after all that came before it, and never the regular end.
+// After the data of the earlier records, a corrupted or truncated record must cause an error, never io.EOF.
 func TestTLSCorruptRecordIsErrorNotEOF(t *testing.T) {
 	eachTLS(t, func(t *testing.T, r *Reactor, l *Listener, client *tls.Config) {
 		for _, cut := range []bool{false, true} {

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// paced plays waits that each end with an event after gap. It returns, for the last second, the number of system calls
-// per wait and the longest time without a yield.
+// paced simulates waits of the event loop that each end with an event after gap. For the last simulated second, it
+// returns the number of system calls per wait, and the longest time without a yield to the Go scheduler.
 func paced(gap time.Duration) (callsPerWait float64, unyielded time.Duration) {
 	var p pace
 	now := time.Unix(1, 0)
@@ -52,7 +52,8 @@ func TestIdleLoopIsNotWoken(t *testing.T) {
 	}
 }
 
-// The short waits of a loop in steady use do not end Wait before its time, nor continue after the use has ended.
+// A busy event loop splits Wait into short waits. Wait must still last until its deadline, and the splitting must stop
+// once the loop is idle.
 func TestPacedWaitLastsUntilItsTime(t *testing.T) {
 	r, err := New()
 	if err != nil {

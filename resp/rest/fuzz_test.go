@@ -40,7 +40,8 @@ var roomy = Limits{Request: 1 << 20, Argument: 1 << 20}
 // a chunk extension, a size with over 16 digits, and empty elements in the list of transfer codings.
 var stricterInGo = regexp.MustCompile(`(?i)://[^/]*[%[]|\n[0-9a-f]+[ \t]+;|\n[0-9a-f]{17}|encoding:.*,`)
 
-// checkRequest holds that what is taken here means the same to package http, and ends at the same byte.
+// checkRequest checks that package http parses every request that this package accepts in the same way, and ends it at
+// the same byte.
 func checkRequest(t *testing.T, in []byte) {
 	var h head
 	size, f := headEnd(in, 0)
@@ -49,7 +50,7 @@ func checkRequest(t *testing.T, in []byte) {
 	}
 	rest := in[size:]
 	b := newBody(&h, roomy.Request)
-	for h.hasBody() && !b.isWhole() { // in pieces
+	for h.hasBody() && !b.isWhole() { // Feed the body in pieces of three bytes.
 		n := min(len(rest), 3)
 		left, f := b.take(rest[:n])
 		if n == 0 || f != "" {
@@ -110,7 +111,8 @@ func commandsOf(t *testing.T, c *commands) (commands [][]string) {
 	}
 }
 
-// checkCommand holds that a command is taken if package json takes it, unless it is no UTF-8, and has the same words.
+// checkCommand checks that a command in valid UTF-8 is accepted if package json accepts it, and that both find the same
+// arguments.
 func checkCommand(t *testing.T, in []byte) {
 	r := jsonReader{b: bytes.Clone(in), limits: roomy}
 	out := &commands{}
@@ -135,7 +137,8 @@ func checkCommand(t *testing.T, in []byte) {
 	}
 }
 
-// checkResult holds that a string comes back as package json and base64 have it, wherever its reply is cut.
+// checkResult checks that a string reply is encoded as packages json and base64 would encode it, wherever the reply is
+// split.
 func checkResult(t *testing.T, text []byte) {
 	reply := fmt.Appendf(nil, "*3\r\n*0\r\n:-7\r\n$%d\r\n%s\r\n", len(text), text)
 	for _, encodes := range []bool{false, true} {
@@ -168,7 +171,8 @@ func FuzzRequest(f *testing.F) { fuzz(f, someRequests, checkRequest) }
 func FuzzCommand(f *testing.F) { fuzz(f, someCommands, checkCommand) }
 func FuzzResult(f *testing.F)  { fuzz(f, someCommands, checkResult) }
 
-// The same checks, with what becomes of the seeds when pieces are cut out, doubled, or taken from another.
+// The checks of the fuzzers run on random mutations of their seeds, in which pieces are deleted, duplicated or copied
+// from another seed.
 func TestMutatedSeedsPassFuzzChecks(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	change := func(seeds []string) []byte {

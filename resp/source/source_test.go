@@ -14,7 +14,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// fakeSource replies to each command with what replies has for its name, and +OK else. After PSYNC, it sends no more.
+// fakeSource starts a stub primary. It answers each command with the entry for the command's name in replies, or with
+// +OK, and sends nothing more after the reply to PSYNC.
 func fakeSource(t *testing.T, replies map[string]string) (addr string, sent func() string) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -72,11 +73,13 @@ func dial(t *testing.T, addr, id string, offset int64) (*Link, error) {
 	return l, err
 }
 
-// TestFullSyncIsFollowedByCorrectStreamOffsets: both forms of a copy, and the offsets of the commands after it.
+// A primary sends its RDB file either with a length or with an EOF marker. The test covers both forms, and the
+// replication offsets of the commands after the file.
 func TestFullSyncIsFollowedByCorrectStreamOffsets(t *testing.T) {
 	const stream = "*1\r\n$4\r\nPING\r\n*3\r\n$3\r\nSET\r\n$1\r\na\r\n$1\r\nb\r\n"
 	mark := strings.Repeat("m", 40)
-	file := strings.Repeat("REDIS0011 "+mark[:39]+"x", 20000) // longer than a buffer, with what looks like the mark
+	// The file is longer than the read buffer, and contains near matches of the EOF marker.
+	file := strings.Repeat("REDIS0011 "+mark[:39]+"x", 20000)
 	for name, copied := range map[string]string{"size": "\n\n" + bulk(file)[:len(bulk(file))-2] + stream, "mark": "\n$EOF:" + mark + "\r\n" + file + mark} {
 		addr, sent := fakeSource(t, map[string]string{"PSYNC": "\n+FULLRESYNC new 100\r\n" + copied, "INFO": "-NOPERM no\r\n"})
 		l, err := dial(t, addr, "", 0)
@@ -115,8 +118,7 @@ func TestFullSyncIsFollowedByCorrectStreamOffsets(t *testing.T) {
 	}
 }
 
-// TestPartialResyncResumesAtNextByte: a partial resynchronisation begins with the next byte, and may name the stream
-// anew.
+// PSYNC asks for the byte after the last one received. The primary's +CONTINUE may include a new replication ID.
 func TestPartialResyncResumesAtNextByte(t *testing.T) {
 	for reply, id := range map[string]string{"+CONTINUE\r\n": "old", "+CONTINUE new\r\n": "new"} {
 		addr, sent := fakeSource(t, map[string]string{"PSYNC": reply, "INFO": bulk("# Server\r\nvalkey_version:9.1.2\r\n# Cluster\r\ncluster_enabled:0\r\n")})
@@ -138,7 +140,7 @@ func TestPartialResyncResumesAtNextByte(t *testing.T) {
 	}
 }
 
-// TestRefusedSources have an error that says why.
+// If replication from a server is impossible, the error must say why.
 func TestRefusedSources(t *testing.T) {
 	for _, c := range []struct {
 		name, reply string
@@ -157,8 +159,8 @@ func TestRefusedSources(t *testing.T) {
 	}
 }
 
-// TestSpoolBuffersUnreadStreamUpToLimit: what comes while nothing is read is kept, up to a limit, and is all there when
-// the source has gone.
+// The link spools the replication stream to a file of limited size while nobody reads the stream. All commands must
+// still be readable after the primary has disconnected.
 func TestSpoolBuffersUnreadStreamUpToLimit(t *testing.T) {
 	var stream []byte
 	const commands = 50_000

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// A key that becomes hot late, by small weights, is found among many that were there before.
+// A key that becomes hot late, through many small increments, must be found among the many keys that came before it.
 func TestHeavyHittersFindKeyThatBecomesHotLate(t *testing.T) {
 	var h Heaviest
 	for i := range 200_000 {

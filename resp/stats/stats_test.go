@@ -23,7 +23,7 @@ func TestHistogram(t *testing.T) {
 	}
 }
 
-// The first sample after a long idle time alone makes the rate.
+// After a long idle period, the rate depends only on the newest sample, not on the samples from before that period.
 func TestRateAfterIdlePeriodUsesOnlyNewSample(t *testing.T) {
 	var c Counters
 	now := time.Duration(0)
@@ -64,7 +64,7 @@ func TestErrorCodeCountersAreBounded(t *testing.T) {
 	}
 }
 
-// Spikes are bounded, and the graph has the form of Redis' (its own example).
+// The number of stored spikes is bounded, and the graph has the format of Redis' LATENCY GRAPH.
 func TestLatencyGraph(t *testing.T) {
 	l := Latency{Threshold: time.Millisecond}
 	for i := range spikesMax + 10 {

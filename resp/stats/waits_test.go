@@ -21,10 +21,11 @@ func TestWaits(t *testing.T) {
 		}
 	}
 	turn(10*ms, 10*ms+40*time.Microsecond, 0, 0, 0)
-	turn(20*ms, 22*ms, 0, 10*ms, 10*ms, 0)    // two took 12 ms, two 2 ms
-	turn(22*ms+10*time.Microsecond, 23*ms, 0) // was sent in the long turn before: 2 ms
-	turn(23*ms+500*time.Microsecond, 0)       // nothing
-	turn(30*ms, 20*time.Second, 0)            // longer than all steps
+	turn(20*ms, 22*ms, 0, 10*ms, 10*ms, 0) // Two replies took 12 ms, and two took 2 ms.
+	// This request arrived during the previous, long turn, so it took 2 ms.
+	turn(22*ms+10*time.Microsecond, 23*ms, 0)
+	turn(23*ms+500*time.Microsecond, 0) // This turn has no replies.
+	turn(30*ms, 20*time.Second, 0)      // This wait exceeds the largest bucket.
 	if w.Total != 9 || w.Sum != 20*time.Second+110*time.Microsecond {
 		t.Errorf("%d replies in %v", w.Total, w.Sum)
 	}
@@ -52,7 +53,7 @@ func TestWaits(t *testing.T) {
 	}
 }
 
-// Replies of many turns in one, as after a long wait for a leader.
+// One turn answers requests that arrived in many different turns, as after a long wait for a leader.
 func TestWaitsOfManyTurns(t *testing.T) {
 	var w Waits
 	w.Begin(time.Second)
@@ -95,7 +96,7 @@ func TestHistoryIsAnHour(t *testing.T) {
 	if got := h.Since(998); len(got) != 2 || got[0].Slot != 998 || len(h.Since(1000)) != 0 {
 		t.Errorf("since 998: %v", got)
 	}
-	h.Add(Sample{Slot: 700, Requests: 1}) // the clock was wrong
+	h.Add(Sample{Slot: 700, Requests: 1}) // The clock has jumped back.
 	if all := h.Since(0); len(all) != 62 || all[61].Requests != 1 {
 		t.Errorf("%d samples after the clock was set back", len(all))
 	}

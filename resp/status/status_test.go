@@ -15,7 +15,7 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// serve replies to commands as a node would, on a port of its own.
+// serve starts a stub node on a free port, which answers each command with the result of reply.
 func serve(t *testing.T, reply func(command string) string) (addr string) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -33,7 +33,7 @@ func serve(t *testing.T, reply func(command string) string) (addr string) {
 				defer c.Close()
 				in := bufio.NewReader(c)
 				for {
-					v, err := client.ReadReply(in, 0) // a request looks like a reply
+					v, err := client.ReadReply(in, 0) // A request is a RESP array, so ReadReply can parse it.
 					if err != nil {
 						return
 					}
@@ -51,7 +51,7 @@ func serve(t *testing.T, reply func(command string) string) (addr string) {
 	return l.Addr().String()
 }
 
-// members is a reply to RAFT STATUS: fields and values of each node.
+// members builds a RAFT STATUS reply. Each argument has the fields and values of one node.
 func members(nodes ...string) string {
 	b := []byte("*" + string(rune('0'+len(nodes))) + "\r\n")
 	for _, n := range nodes {
@@ -149,7 +149,7 @@ func TestCommandLine(t *testing.T) {
 	}{
 		{[]string{addr, "--ready"}, exitWell, "AUTH secret|PING"},
 		{[]string{"--ready", "--user", "fox", "--password-file", file, addr}, exitWell, "AUTH fox from a file|PING"},
-		{[]string{addr}, exitFailure, "AUTH secret|RAFT STATUS"}, // it says OK to that, which is no status
+		{[]string{addr}, exitFailure, "AUTH secret|RAFT STATUS"}, // The stub replies OK, which is not a valid status.
 		{[]string{"--ready", addr, "and", "more"}, exitUsage, ""},
 		{[]string{addr, "--password-file", file + "x"}, exitUsage, ""},
 		{[]string{addr, "--nosuch"}, exitUsage, ""},
@@ -201,7 +201,8 @@ func TestStoppingNodeFailsOnlyWhereItIsAsked(t *testing.T) {
 	}
 }
 
-// The asked node has heard that the other shard serves, but no node of that shard has answered the status request.
+// The queried node has heard that the other shard serves, but no node of that shard has answered the status request.
+// The command must therefore report that availability is unknown.
 func TestSilentShardLeavesTheVerdictOpen(t *testing.T) {
 	a := asker{node: &access.Node{Addr: serve(t, func(command string) string {
 		if command == "INFO raft" {

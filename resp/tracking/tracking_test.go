@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// told is a Receiver that keeps what it is told.
+// told is a Receiver that records the invalidations that it gets.
 type told []string
 
 func (*told) Proto() int                       { return 3 }

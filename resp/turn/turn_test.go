@@ -10,7 +10,7 @@ func TestPartGetsTheTurnsThatItAsksFor(t *testing.T) {
 	for name, c := range map[string]struct {
 		wake  Wake
 		due   time.Duration
-		turns []time.Duration // of those at 1, 2 and 3
+		turns []time.Duration // the times, out of 1, 2 and 3, at which the part must run
 	}{
 		"idle":    {Idle(), Never, []time.Duration{1}},
 		"at":      {At(3), 3, []time.Duration{1, 3}},
@@ -21,7 +21,7 @@ func TestPartGetsTheTurnsThatItAsksFor(t *testing.T) {
 	} {
 		var l List
 		var turns []time.Duration
-		l.Add(func(time.Duration) Wake { return Each(Never) }) // its turns are not the other's
+		l.Add(func(time.Duration) Wake { return Each(Never) }) // Another part's turns must not run the part under test.
 		l.Add(func(now time.Duration) Wake {
 			turns = append(turns, now)
 			return c.wake
@@ -35,7 +35,8 @@ func TestPartGetsTheTurnsThatItAsksFor(t *testing.T) {
 	}
 }
 
-// Part 1 rings during its turn: for the part before it, for itself, or for the one after it.
+// During its own turn, part 1 rings the bell of the part before it, its own bell, or that of the part after it. In each
+// case, the woken part must run once.
 func TestWakeupDuringTurnIsNotLost(t *testing.T) {
 	for rung, due := range []time.Duration{0, 0, Never} {
 		var l List

@@ -9,7 +9,7 @@ import (
 	"github.com/tidwall/redcon"
 )
 
-// pipeline is what redis-benchmark -t set -d 64 -r 1000000 sends.
+// pipeline returns depth commands like those that redis-benchmark -t set -d 64 -r 1000000 sends.
 func pipeline(depth int) []byte {
 	var b []byte
 	for i := range depth {
@@ -46,7 +46,8 @@ func BenchmarkNext(b *testing.B) {
 	})
 }
 
-// BenchmarkNextThenRedcon is the same with redcon cutting what Next has checked.
+// BenchmarkNextThenRedcon measures the extra cost of having package redcon split each command again after Next has
+// parsed it.
 func BenchmarkNextThenRedcon(b *testing.B) {
 	var slots [][]byte
 	benchmarkNext(b, func(in *Input, _ []byte) int {

@@ -9,8 +9,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// A big argument arrives whole, wherever reads cut the stream and however buffers
-// grow, and stays where it is; what follows it is not lost.
+// A large argument must arrive intact however the reads split the stream and the buffers grow. Later input must neither
+// overwrite the argument nor get lost.
 func TestLargeArgumentSurvivesSplitReads(t *testing.T) {
 	const seed = 3
 	t.Log("seed", seed)
@@ -58,8 +58,8 @@ func TestLargeArgumentSurvivesSplitReads(t *testing.T) {
 	}
 }
 
-// TestLentBytesKeepOrderAndCanBeRolledBack: lent bytes leave in their place, whatever pieces a socket takes, and
-// are taken back by Rollback.
+// BulkRef and RawRef reference the caller's bytes instead of copying them. Those bytes must be sent at the right
+// position however the socket splits the output, and Rollback must remove them.
 func TestLentBytesKeepOrderAndCanBeRolledBack(t *testing.T) {
 	r := rand.New(rand.NewPCG(4, 1))
 	big := bytes.Repeat([]byte("0123456789"), refMin/8)

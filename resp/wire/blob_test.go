@@ -10,8 +10,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// Commands arrive intact wherever reads cut the stream and whichever arguments get a Blob, also around a command that
-// is discarded in the middle of a Blob.
+// Commands must arrive intact however the reads split the stream, and whichever arguments are read into a Blob. The
+// same holds around a command that is discarded in the middle of a Blob.
 func TestBlobsArriveIntact(t *testing.T) {
 	for seed := range uint64(20) {
 		r := rand.New(rand.NewPCG(seed, 1))
@@ -51,7 +51,8 @@ func TestBlobsArriveIntact(t *testing.T) {
 	}
 }
 
-// expectCommands compares the complete commands with the first of want, in which nil is a discarded one.
+// expectCommands compares the complete commands in the input with the beginning of want, and returns the rest of want.
+// A nil element stands for a discarded command.
 func expectCommands(t *testing.T, in *Input, want [][]string) (rest [][]string) {
 	for ; ; want = want[1:] {
 		args, err := in.Next(true)

@@ -10,7 +10,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// A discarded command leaves its name and takes no buffer, wherever reads cut the stream. Its neighbors are intact.
+// Of a discarded command, only the name is kept, however the reads split the stream. The commands before and after it
+// stay intact.
 func TestDiscardedCommandIsNotBuffered(t *testing.T) {
 	long := strings.Repeat("x", 5000)
 	stream := client.AppendCommand(nil, "PING")
@@ -46,7 +47,8 @@ func TestDiscardedCommandIsNotBuffered(t *testing.T) {
 	}
 }
 
-// The buffers for a command add up to a small multiple of its size, and one large value gets a buffer that just fits.
+// All buffers that are allocated for a command add up to a small multiple of its size. For one large value, the last
+// buffer is barely larger than the command.
 func TestGrowthIsLinear(t *testing.T) {
 	for _, c := range []struct{ args, size, lastPercent int }{
 		{4000, 1000, 210}, {400000, 1, 210}, {40, 100000, 210}, {1, 5 << 20, 101},

@@ -10,7 +10,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// nearlyAlike returns frames that mostly repeat the one before, of which now and then a byte is wrong.
+// nearlyAlike returns RESP commands that mostly have the same shape as the previous one, with an occasional corrupted
+// byte.
 func nearlyAlike(r *rand.Rand) (input []byte) {
 	name := "GET"
 	n := 2
@@ -31,7 +32,8 @@ func nearlyAlike(r *rand.Rand) (input []byte) {
 	return input[:min(len(input), readSizeMax)]
 }
 
-// Whole frames, series and single bytes give the same commands and the same error.
+// The parser must return the same commands and the same error whether it gets the input all at once, byte by byte, or
+// through the fast path for a series.
 func TestShortFramesAreSplitAsAllOthers(t *testing.T) {
 	r := rand.New(rand.NewPCG(3, 3))
 	shared := NewScratch(DefaultLimits)

@@ -12,8 +12,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// feed gives input in pieces of at most size bytes and returns all commands in
-// a printable form, the last one being the error if there was one.
+// feed parses input in pieces of at most size bytes, and returns all commands in printable form. If parsing fails, the
+// last element is the error.
 func feed(t testing.TB, shared *Scratch, input []byte, size int, authenticated bool) []string {
 	t.Helper()
 	in := NewInput(shared)
@@ -129,8 +129,8 @@ func TestNextUnauthenticated(t *testing.T) {
 	}
 }
 
-// Many connections share one Scratch; none may see the bytes of another, in
-// whatever pieces and order these arrive.
+// Many connections share one Scratch buffer. No connection may see another's bytes, however the input is split and
+// interleaved.
 func TestInputsInterleaved(t *testing.T) {
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
@@ -173,8 +173,7 @@ func TestInputsInterleaved(t *testing.T) {
 				busy--
 			}
 		}
-		// Sometimes stop in mid-pipeline, as a stalled session does, and
-		// sometimes forget to park.
+		// Sometimes stop in the middle of a pipeline, as a stalled session does, and sometimes omit the call of Park.
 		for range 1 + rnd.IntN(5) {
 			args, err := c.in.Next(true)
 			if err != nil {
@@ -210,7 +209,6 @@ func TestInputsInterleaved(t *testing.T) {
 	}
 }
 
-// Memory follows the bytes that arrived, not those announced.
 func TestInputGrowsWithReceivedNotAnnouncedBytes(t *testing.T) {
 	shared := NewScratch(DefaultLimits)
 	in := NewInput(shared)
@@ -244,8 +242,7 @@ func TestInputGrowsWithReceivedNotAnnouncedBytes(t *testing.T) {
 	}
 }
 
-// A frame that comes byte by byte is moved a number of times that grows with the
-// logarithm of its size.
+// While a command arrives byte by byte, the number of buffer reallocations must be logarithmic in its size.
 func TestInputMovesSeldom(t *testing.T) {
 	in := NewInput(NewScratch(DefaultLimits))
 	frame := client.AppendCommand(nil, slices.Repeat([]string{"0123456789"}, 50_000)...)
@@ -273,7 +270,8 @@ func TestNextAllocs(t *testing.T) {
 	in := NewInput(shared)
 	frame := pipeline(16)
 	if n := testing.AllocsPerRun(100, func() {
-		// The cut leaves a tail to park, as most reads of a busy client do.
+		// The first part ends inside a command, so Park has to keep a remainder, as after most reads from a busy
+		// client.
 		for _, part := range [][]byte{frame[:len(frame)-20], frame[len(frame)-20:]} {
 			in.Filled(copy(in.Space(), part))
 			for {
@@ -305,8 +303,8 @@ func TestInlineAllocs(t *testing.T) {
 	}
 }
 
-// FuzzNext holds that no bytes panic, that the pieces they come in make no
-// difference, and that memory is bounded by what came.
+// FuzzNext checks that no input causes a panic, that the result does not depend on how the input is split, and that
+// memory is bounded by the size of the input.
 func FuzzNext(f *testing.F) {
 	for _, s := range []string{
 		"*1\r\n$9223372036854775807\r\n", "*2000000000\r\n",
@@ -340,7 +338,8 @@ func FuzzNext(f *testing.F) {
 	})
 }
 
-// PeekKeys tells the first arguments of what Next will give, consumes nothing, and stops at whatever it does not know.
+// PeekKeys returns the first argument of each command that Next will return, without consuming input. It stops at
+// anything that it cannot parse.
 func TestPeekKeys(t *testing.T) {
 	shared := NewScratch(DefaultLimits)
 	frames := [][]string{{"GET", "a"}, {"SET", "", "x"}, {"MGET", strings.Repeat("k", 300), "c"}, {"PING"}, {"GET", "d"}}
@@ -348,7 +347,7 @@ func TestPeekKeys(t *testing.T) {
 	for _, f := range frames {
 		whole = client.AppendCommand(whole, f...)
 	}
-	for size := range len(whole) + 1 { // the last frames are cut off
+	for size := range len(whole) + 1 { // Truncate the input at every possible length.
 		in := NewInput(shared)
 		in.Filled(copy(in.Space(), whole[:size]))
 		var want []string

@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// Short strings have a quicker way into the buffer, which gives the same bytes at every size and amount of room.
+// Bulk has a fast path for short strings, which must produce the same bytes for every length and every amount of free
+// buffer space.
 func TestBulkFastPathIsCorrectAtEverySize(t *testing.T) {
 	for _, sizes := range []int{12, 1100} {
 		w := NewWriter(nil, 2)

@@ -152,8 +152,8 @@ func TestWriterRollback(t *testing.T) {
 	}
 }
 
-// A long answer of a goroutine of its own is in pieces, in their order, which count
-// for the limit.
+// A long reply that a background goroutine writes is stored in several chunks. The chunks must keep their order, and
+// count toward the output limit.
 func TestBackgroundReplyIsChunkedInOrder(t *testing.T) {
 	fill := func(w *Writer) {
 		for i := range 40_000 {
@@ -179,7 +179,7 @@ func TestBackgroundReplyIsChunkedInOrder(t *testing.T) {
 		t.Errorf("%d bytes are not those of a writer that copies (%d)", len(got), len(want))
 	}
 	lends := NewWriter((&Scratch{Limits: Limits{UnsentMax: 1 << 20}}).Apart(), 2)
-	for range 40 { // what is lent is not held, and does not count
+	for range 40 { // Bytes that are only referenced do not count toward the limit.
 		lends.Bulk(bytes.Repeat([]byte{'x'}, sealMin/20))
 		lends.BulkRef(make([]byte, 1<<20))
 	}
@@ -226,7 +226,7 @@ func TestWriterAllocs(t *testing.T) {
 	}
 }
 
-// What the writer writes, the decoder reads.
+// client.ReadReply must decode everything that Writer encodes, in RESP2 and RESP3.
 func TestWriterRoundTrip(t *testing.T) {
 	for _, proto := range []int{2, 3} {
 		w := NewWriter(nil, proto)
@@ -252,13 +252,12 @@ func TestWriterRoundTrip(t *testing.T) {
 	}
 }
 
-// An answer that is too long for Short leaves nothing behind, and what was there
-// before it, and what comes after, is not touched.
+// Short must remove all of a reply that turns out to be too long, and must not affect the replies before and after it.
 func TestShortRollsBackOversizedReply(t *testing.T) {
 	piece, big := bytes.Repeat([]byte("p"), 1000), bytes.Repeat([]byte("b"), 2*refMin)
 	for _, c := range []struct {
 		name   string
-		before int // bytes
+		before int // the bytes of output before the reply
 		answer func(w *Writer)
 		long   bool
 	}{

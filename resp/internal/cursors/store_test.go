@@ -34,7 +34,7 @@ func newFixture(t *testing.T, proto int, seed uint64) *fixture {
 	return f
 }
 
-// page is a reply: its rows with a space between them, or its error.
+// page is a cursor reply. text has the rows, separated by spaces, or the error.
 type page struct {
 	text string
 	id   int64
@@ -74,7 +74,7 @@ func (f *fixture) open(options string, values ...string) page {
 	return f.parse(&w)
 }
 
-// run sends a command as another node does.
+// run sends an FT.CURSOR subcommand to the store as a query from another node, and returns the page.
 func (f *fixture) run(format string, id int64) page {
 	w := wire.NewWriter(nil, f.from.Proto)
 	question := Question(bytes.Fields(fmt.Appendf(nil, "FT.CURSOR "+format, id)), f.from)
@@ -132,7 +132,7 @@ func TestRetryNeverSkipsAPage(t *testing.T) {
 	f := newFixture(t, 2, 1)
 	first := f.expect(f.open("COUNT 1", "a", "b", "c", "d", "e"), "a", true)
 	f.expect(f.run("READ i %d", first), "b", true)
-	third := f.expect(f.run("READ i %d", first), "c", true) // a program that keeps the first ID
+	third := f.expect(f.run("READ i %d", first), "c", true) // The application keeps using the first cursor ID.
 	f.from.Connection = "2"
 	f.refuses(f.run("READ i %d", first), "already sent")
 	fourth := f.expect(f.run("READ i %d", third), "d", true)

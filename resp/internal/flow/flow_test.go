@@ -9,7 +9,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/stats"
 )
 
-// Package resp carries out an ending by the state of the request, so each state permits only some endings.
+// Package resp implements each Ending only for certain states of a request, so the table must not assign any other
+// Ending to a wait.
 func TestEveryWaitHasAnEndingThatItsStatePermits(t *testing.T) {
 	permitted := [stateCount][]Ending{
 		Held:      {Refuse, Drop},

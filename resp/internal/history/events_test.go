@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Released versions send and read exactly these bytes.
+// Released versions send and read exactly these bytes, so the encoding must not change.
 func TestEventsKeepTheirFormat(t *testing.T) {
 	const text = "e\x017\x04down\x01n\x00"
 	h := New(Env{Now: func() (time.Duration, int64) { return 0, 7 }})

@@ -25,7 +25,8 @@ var (
 	errDenied = &net.DNSError{Name: "fox", Err: "no such host", IsNotFound: true}
 )
 
-// world is a resolver and a network in virtual time. Its addresses are words that say how a dial ends.
+// world is a simulated resolver and network in virtual time. Its addresses are words that determine how a dial to them
+// ends.
 type world struct {
 	t     *testing.T
 	names *cache
@@ -46,7 +47,7 @@ func inWorld(t *testing.T, test func(w *world)) {
 			return reply()
 		})
 		test(w)
-		time.Sleep(time.Minute) // The last lookup ends.
+		time.Sleep(time.Minute) // Let the last lookup finish.
 	})
 }
 
@@ -75,7 +76,8 @@ func dialWord(ctx context.Context, _, addr string) (net.Conn, error) {
 	return connTo{addr: addr}, nil
 }
 
-// expect dials for at most a second, and checks the address that was reached, or else the error.
+// expect dials with a timeout of one second, and checks the elapsed time and the address that was reached, or else the
+// error.
 func (w *world) expect(fallback Fallback, want string, wantTime time.Duration) {
 	w.t.Helper()
 	ctx, cancel := context.WithTimeout(Allow(w.t.Context(), fallback), time.Second)
@@ -145,7 +147,8 @@ func TestDeniedNameLeadsOnlyToAuthenticatedHosts(t *testing.T) {
 	})
 }
 
-// The host may have returned since the denial, so a caller must not take it for absent.
+// DNS reports that the name does not exist, and a later lookup fails without an answer. The host may have returned
+// meanwhile, so the caller must no longer be told that it is absent.
 func TestFailedLookupOutdatesADenial(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.replyAfter(0, nil, "old")

@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// Requests of unknown size grow in a random order. All of them end, and they exceed the budget by at most one request.
+// Requests of unknown size grow in random order. All of them must complete, and together they may exceed the budget by
+// at most one request.
 func TestGrowingClaimsNeitherDeadlockNorExceedTheBudget(t *testing.T) {
 	const room, sizeMax, step = 16 << 20, 24 << 20, 256 << 10
 	for seed := range uint64(20) {

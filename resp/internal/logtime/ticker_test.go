@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// proposer is a Node that keeps the callback of the last proposal.
+// proposer is a stub Node that stores the callback of the last proposal.
 type proposer struct {
 	Node
 	done func(failed bool)

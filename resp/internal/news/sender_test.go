@@ -9,7 +9,7 @@ import (
 	"github.com/laurocaetano/foxtail/resp/pubsub"
 )
 
-// network has three nodes, of which node 0 has the subscriptions.
+// network simulates three nodes. Node 0 has the subscriptions, and announces them to the other two.
 type network struct {
 	t      *testing.T
 	nodes  []*node
@@ -75,7 +75,7 @@ func (w *network) run(turns int, period time.Duration) {
 	}
 }
 
-// subscribe subscribes to channels whose names fill one window each.
+// subscribe subscribes to the given number of channels. Each name is long enough to fill one flow-control window.
 func (w *network) subscribe(channels int) {
 	for i := range channels {
 		w.client.Subscribe(pubsub.Channel, fmt.Append(make([]byte, windowBytes), i))

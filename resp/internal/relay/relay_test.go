@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// network connects nodes by links that drop all frames while they are cut.
+// network simulates the links between nodes. A link drops all frames while it is cut.
 type network struct {
 	t       *testing.T
 	now     time.Duration
@@ -23,7 +23,7 @@ type node struct {
 	net    *network
 	born   time.Duration
 	since  time.Duration
-	drift  float64 // of the clock
+	drift  float64 // the drift of the node's clock
 	got    []string
 	missed Class
 }
@@ -36,7 +36,7 @@ func newNetwork(t *testing.T) *network {
 	return w
 }
 
-// start replaces a node by a new process, which has a subscriber at once.
+// start replaces a node with a new process, which immediately has a subscriber.
 func (w *network) start(number uint64) *node {
 	w.starts++
 	n := &node{net: w, born: w.now}
@@ -167,7 +167,7 @@ func TestRestartIsNoGap(t *testing.T) {
 	w.nodes[0].publish("old")
 	w.isolate(1, true)
 	w.run(2 * PatienceTicks)
-	w.start(1).publish("early") // before its links are up
+	w.start(1).publish("early") // The node publishes before its links are up.
 	w.isolate(1, false)
 	w.run(2 * PatienceTicks)
 	w.nodes[2].expect(None, "old", "early")
@@ -198,7 +198,7 @@ func TestShardStream(t *testing.T) {
 	apply(a, 5, "5a", "5b")
 	a.Shard.Follow()
 	apply(b, 5, "5a", "5b")
-	apply(b, 6, "6") // the previous leader never applied this entry
+	apply(b, 6, "6") // The previous leader never applied this entry.
 	b.Shard.Lead(2, 7)
 	w.run(0)
 	c.expect(None, "5a", "5b", "6")
@@ -221,7 +221,7 @@ func TestShardStream(t *testing.T) {
 	c.got = nil
 	c.missed = None
 	a.Shard.Follow()
-	b.Shard.Lead(4, 7) // the shard was recovered from this node
+	b.Shard.Lead(4, 7) // The shard is recovered from this node.
 	apply(b, 8, "8")
 	c.expect(Any, "8")
 }
@@ -251,7 +251,7 @@ func TestUnrecordedEntriesOfUnknownStream(t *testing.T) {
 		a.SetShard(2)
 		c.SetShard(1)
 		w.run(20)
-		a.Shard.Skip(20) // the only leader that node 3 hears of has started from a snapshot
+		a.Shard.Skip(20) // The only leader that node 3 knows has started from a snapshot.
 		w.run(20)
 		c.since = since
 		a.Shard.Lead(1, 21)
@@ -288,7 +288,7 @@ func FuzzReceive(f *testing.F) {
 		w := newNetwork(t)
 		a := w.nodes[0]
 		a.publish("1")
-		_ = a.Receive(data) // a bad frame may be refused, but must not disturb this node's own stream
+		_ = a.Receive(data) // A bad frame may be refused, but must not disturb this node's own stream.
 		w.pending = nil
 		a.publish("2")
 		w.nodes[1].expect(None, "1", "2")

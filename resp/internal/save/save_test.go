@@ -12,7 +12,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
-// The tests of package resp cover the commands and the save points.
+// An RDB file must not be written while an entry is half applied. The commands and the save points are tested in
+// package resp.
 func TestScheduledFileWaitsForALongEntry(t *testing.T) {
 	cfg, err := config.Load([]string{"--dir", t.TempDir()}, nil)
 	if err != nil {

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// The long jobs end only after the short one, so the test hangs if they keep the only CPU.
+// The long jobs are stopped only after the short job has run, so the test hangs unless they yield the only CPU.
 func TestShortJobPassesLongOnes(t *testing.T) {
 	cpus := New(1)
 	inside := 0

@@ -8,8 +8,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/internal/sizing"
 )
 
-// surveyOf reads shards that are separated by semicolons. Each member is "MAXMEMORY POLICY EVICTED_KEYS USED
-// [CONTAINER]" as version 0.6 reports it, or "down".
+// surveyOf builds a Survey from text, in which "; " separates shards and ", " separates members. A member is "down", or
+// "MAXMEMORY POLICY EVICTED_KEYS USED [CONTAINER]" as version 0.6 reports it.
 func surveyOf(text string) Survey {
 	names := []string{"maxmemory", "maxmemory_policy", "evicted_keys", "memory_counted", "container_memory"}
 	var replies [][]string
