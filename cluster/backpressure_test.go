@@ -25,7 +25,7 @@ func (c *testCluster) demandFor(span time.Duration, from *testNode, d demand, at
 	return held.Seconds() / span.Seconds()
 }
 
-func TestMemberSlowsWritesByAtMostHalfForAtMostAMinute(t *testing.T) {
+func TestThrottlingForAMemberCostsAtMostHalfForAMinute(t *testing.T) {
 	for _, isFast := range []bool{false, true} {
 		c := newPreferring(t, 821, 3, nil)
 		d := demand{cause: forSnapshot, isFast: isFast}
@@ -52,7 +52,7 @@ func TestMemberSlowsWritesByAtMostHalfForAtMostAMinute(t *testing.T) {
 	}
 }
 
-func TestFastCopiesAreFinishedThreeTimesPerHour(t *testing.T) {
+func TestThrottlingBeyondTheBudgetAllowsThreeFastCopiesPerHour(t *testing.T) {
 	c := newPreferring(t, 823, 3, nil)
 	g := c.leader().n.groups.all[1]
 	member := c.node(3).n.Number
@@ -80,7 +80,7 @@ func TestFastCopiesAreFinishedThreeTimesPerHour(t *testing.T) {
 	}
 }
 
-func TestLeaderPacesAFinishingCopyOfAFollower(t *testing.T) {
+func TestLeaderThrottlesBeyondTheBudgetUntilAFollowersCopyEnds(t *testing.T) {
 	c := newPreferring(t, 824, 3, nil)
 	b := &c.leader().n.groups.all[1].backpressure
 	b.accounts.charge(b.accountOf(c.node(3).n.Number), brakeTimePerHour, c.net.now)
@@ -90,7 +90,7 @@ func TestLeaderPacesAFinishingCopyOfAFollower(t *testing.T) {
 	}
 }
 
-func TestBrakeChargesExpireAfterAnHour(t *testing.T) {
+func TestSpentThrottlingBudgetIsRenewedAfterAnHour(t *testing.T) {
 	var a brakeAccounts
 	a.charge("a", time.Second, 30*time.Second)
 	a.charge("b", 4*time.Second, 30*time.Second)
@@ -136,7 +136,7 @@ func (c *testCluster) awaitSpare(follower *testNode) {
 	})
 }
 
-func TestModerateSpeedIsPacedOnlyForAMembersOwnCopy(t *testing.T) {
+func TestModerateSpeedIsFullyThrottledOnlyForTransfersAndSnapshots(t *testing.T) {
 	c := newPreferring(t, 825, 3, nil)
 	g := c.leader().n.groups.all[1]
 	b := &g.backpressure
@@ -160,7 +160,7 @@ func TestModerateSpeedIsPacedOnlyForAMembersOwnCopy(t *testing.T) {
 	}
 }
 
-func TestFastSnapshotNeedsNoAttemptOnlyAfterARest(t *testing.T) {
+func TestFastSnapshotIsExemptFromTheAttemptLimitOnlyAfterAPause(t *testing.T) {
 	c := newPreferring(t, 826, 3, nil)
 	views := &c.node(3).n.groups.all[1].views
 

@@ -108,7 +108,7 @@ func TestFollowerWithASlowClockKeepsWhatTheArchiveLacks(t *testing.T) {
 	}
 }
 
-func TestLogForADeadArchiveHasTheSizeOfTheData(t *testing.T) {
+func TestLogKeptForAFailedArchiveIsLimitedToTheSizeOfTheData(t *testing.T) {
 	c := newArchivingCluster(t, 1)
 	c.overwrite(2 * retainedDataCount)
 	c.snapshotAll()

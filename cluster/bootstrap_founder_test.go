@@ -2,7 +2,7 @@ package cluster
 
 import "testing"
 
-func TestEmptyRestartHasAFounderOfTheFirstShard(t *testing.T) {
+func TestEmptyRestartIsBootstrappedByTheFirstShard(t *testing.T) {
 	for otherLevel, want := range map[int]string{firstShardFoundsLevel: "c", firstShardFoundsLevel - 1: "a"} {
 		s := discovery{cfg: &Config{Level: firstShardFoundsLevel, Shard: 2}, id: &identity{NodeID: "a"}}
 		attempt := bootstrapAttempt{others: []probeResult{

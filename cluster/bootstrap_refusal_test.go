@@ -64,7 +64,7 @@ func (c *testCluster) requireOneCluster() {
 	c.requireEntries("write")
 }
 
-func TestFounderWaitsUntilARivalWithdraws(t *testing.T) {
+func TestBootstrapWaitsUntilACompetingNodeWithdraws(t *testing.T) {
 	for _, bound := range []int{1, 3} {
 		t.Run(fmt.Sprint("node ", bound), func(t *testing.T) {
 			c := newBallot(t)
@@ -84,7 +84,7 @@ func TestFounderWaitsUntilARivalWithdraws(t *testing.T) {
 
 // Node 1 has asked for consent to bootstrap. Before the replies arrive, node 1 itself consents to a competing node,
 // which has seen a different node at node 1's address. Node 1 must then abandon its own attempt.
-func TestFounderThatHasAgreedToARivalGivesUp(t *testing.T) {
+func TestBootstrapIsAbandonedAfterConsentToACompetingNode(t *testing.T) {
 	c := newBallot(t)
 	founder := c.node(1)
 	c.until("the others agree", time.Second, func() bool { return c.node(3).n.Agreed.Founder == founder.n.NodeID })
@@ -98,7 +98,7 @@ func TestFounderThatHasAgreedToARivalGivesUp(t *testing.T) {
 	}
 }
 
-func TestNodeWithItsOwnClusterRefusesAFounder(t *testing.T) {
+func TestNodeWithItsOwnClusterRefusesConsentToABootstrap(t *testing.T) {
 	for name, wait := range map[string]time.Duration{"bootstrapped": 0, "about to bootstrap": time.Second} {
 		t.Run(name, func(t *testing.T) {
 			c := newBallot(t)
@@ -174,7 +174,7 @@ func (d *testNode) requireClaim(mustBeDeleted bool) {
 	}
 }
 
-func TestFounderAtTheAddressOfAMemberStaysStopped(t *testing.T) {
+func TestNewClusterAtTheAddressOfAMemberStaysStopped(t *testing.T) {
 	c, d := startWithoutDisk(t, nil)
 	d.requireClaim(true)
 

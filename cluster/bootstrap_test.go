@@ -12,7 +12,7 @@ import (
 
 // An empty node consents to only one bootstrap node at a time. The node restarts after each request, so it must have
 // stored its consent.
-func TestEmptyNodeSupportsOneFounderAtATime(t *testing.T) {
+func TestEmptyNodeConsentsToOneBootstrapAtATime(t *testing.T) {
 	c := &testCluster{t: t, net: newTestNet(1), rand: newTestNet(1).rand}
 	d := c.addNode()
 	c.start(d, "somebody:1")
@@ -133,7 +133,7 @@ func TestBootstrapWithInitialDataIsAtomic(t *testing.T) {
 
 // The process is killed at each fsync of the bootstrap in turn. The next start must not mistake the leftover snapshot
 // of the initial data for a directory that has lost its log.
-func TestInterruptedBootstrapWithInitialDataIsNoDamage(t *testing.T) {
+func TestInterruptedBootstrapWithInitialDataIsNotCorruption(t *testing.T) {
 	killed := errors.New("killed")
 	for last := 1; ; last++ {
 		fs := wal.NewMemFS()

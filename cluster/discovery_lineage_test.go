@@ -78,7 +78,7 @@ func TestNodeJoinsAnotherClusterOnlyThroughJoin(t *testing.T) {
 	}
 }
 
-func TestEmptyRestartInheritsTheLineage(t *testing.T) {
+func TestEmptyRestartDerivesItsClusterIDFromTheFormerOne(t *testing.T) {
 	c := newCache(t)
 	first := c.node(1).n.ClusterID
 	second := c.restartEmpty(first, first, first)
@@ -93,7 +93,7 @@ func TestEmptyRestartInheritsTheLineage(t *testing.T) {
 
 // The node n1 has restarted empty, and its members file lists n2 and n3. From the reply of n2, it must decide whether
 // n2 may belong to its former cluster or to a successor of that cluster.
-func TestWhichNodesMayShareALineage(t *testing.T) {
+func TestRestartedNodeRecognizesPeersOfItsFormerCluster(t *testing.T) {
 	own, other := strings.Repeat("1", 40), strings.Repeat("2", 40)
 	for name, test := range map[string]struct {
 		saved               string // the cluster ID in n1's members file

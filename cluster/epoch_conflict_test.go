@@ -146,7 +146,7 @@ func TestRecoveryStopsAllOldMembers(t *testing.T) {
 
 // The old members have a leader, and entries that the recovered node lacks. None of those entries is a committed client
 // write, so the old leader gives up its data and rejoins without waiting for an operator.
-func TestOnlyCommittedClientWritesKeepOldMembersOut(t *testing.T) {
+func TestOldMembersWithoutClientWritesYieldToARecovery(t *testing.T) {
 	c := newTestCluster(t, 408, 3, func(cfg *Config) {
 		withEpochs(cfg)
 		cfg.IsClientWrite = func(data []byte) bool { return string(data) != "sweep" }

@@ -214,7 +214,7 @@ func TestSnapshotDropsIncompleteBatchesUnlessItIsWrittenAgain(t *testing.T) {
 
 // The leader may have received every fragment, and may still commit the batch. The follower must therefore report an
 // unknown outcome, and not a failure (invariant I3 in doc.go).
-func TestLargeBatchThatWasSentWhollyIsUncertain(t *testing.T) {
+func TestFullySentLargeBatchFailsWithAnUnknownOutcome(t *testing.T) {
 	c := newTestCluster(t, 27, 3, inFragments)
 	follower := c.node(c.leader().i%3 + 1)
 

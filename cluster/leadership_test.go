@@ -180,7 +180,7 @@ func TestLeaderThatStillAppliesOldEntriesHandsOver(t *testing.T) {
 }
 
 // The leader lags in applying entries of its own term. The load causes that lag, so another leader would not help.
-func TestLeaderThatLagsWithinItsTermStays(t *testing.T) {
+func TestLeaderThatLagsInItsOwnEntriesKeepsTheLeadership(t *testing.T) {
 	c := newPreferring(t, 810, 3, nil)
 	term := c.term()
 	c.lagBehind(1)

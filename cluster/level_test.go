@@ -163,7 +163,7 @@ func TestNewClusterHasTheNewestLevel(t *testing.T) {
 
 // A follower applies the removal of an older node before the leader does, which still replicates to that node. The
 // follower must not use the new feature level yet, or the older node would get an entry that it cannot read.
-func TestLevelWaitsForTheLeader(t *testing.T) {
+func TestFollowerUsesANewFeatureLevelOnlyAfterItsLeader(t *testing.T) {
 	for _, top := range []int{2, 3} {
 		t.Run(fmt.Sprint("to level ", top), func(t *testing.T) {
 			knows := map[string]int{"n1": top - 1, "n2": top - 1, "n3": top - 1}

@@ -96,7 +96,7 @@ func TestLegacyPeerIsDetectedOnIncomingConnection(t *testing.T) {
 	says("connection refused")
 }
 
-func TestJoiningFirstVersion(t *testing.T) {
+func TestJoinReportsThatThePeerRunsTheFirstVersion(t *testing.T) {
 	logs := map[string]*bytes.Buffer{}
 	c := newTestCluster(t, 333, 1, nil)
 	d := c.addNode()

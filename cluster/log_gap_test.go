@@ -54,7 +54,7 @@ func (c *testCluster) insist(data string) {
 
 // One node at a time is killed, restarted gracefully or loses power. No committed entry can be lost that way, so the
 // log must not get a gap entry, which marks a possible loss.
-func TestNoGapWithoutALoss(t *testing.T) {
+func TestNoGapEntryIsLoggedWithoutDataLoss(t *testing.T) {
 	c, boots := everySecCluster(t, 2400, 3)
 	restarts := map[string]func(d *testNode){
 		"a process is killed": func(d *testNode) { c.kill(d.i) },
@@ -144,7 +144,9 @@ func TestGapEntryIsLoggedFirstAfterDataLoss(t *testing.T) {
 
 // Two nodes lose power in different terms. The first one was down ever since, so it lacks the later entries too. When
 // the two form a quorum, entries may be lost, and the log must get a gap entry.
-func TestGapOfAnEarlierTerm(t *testing.T) { checkGapOfAnEarlierTerm(t, func(*testCluster) {}) }
+func TestPowerLossInAnEarlierTermCausesAGapEntry(t *testing.T) {
+	checkGapOfAnEarlierTerm(t, func(*testCluster) {})
+}
 
 // A node that lost power returns, and applies entries of a later term before the new leader can propose anything. The
 // election was possible only with that node's incomplete log, so the leader must still write a gap entry.

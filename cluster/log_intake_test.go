@@ -44,7 +44,7 @@ func TestFollowerThatAppliesSlowlyBoundsItsLog(t *testing.T) {
 
 // The followers' logs are full of unapplied entries while a long script waits for its verdict (keep or kill). The
 // verdict is itself a log entry, so the followers must accept further entries despite the limit.
-func TestFullLogsDoNotBlockTheEntryThatFollowersWaitFor(t *testing.T) {
+func TestFullFollowerLogsStillAcceptAScriptVerdict(t *testing.T) {
 	tier.Medium(t)
 	for name, losesLeader := range map[string]bool{"same leader": false, "new leader": true} {
 		t.Run(name, func(t *testing.T) {

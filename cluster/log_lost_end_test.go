@@ -117,7 +117,7 @@ func growAndCut(t *testing.T, from, to int) *testCluster {
 	return c
 }
 
-func TestVoterWithoutTheEndOfItsLogWaitsForTheOtherHolders(t *testing.T) {
+func TestVoterWithATruncatedLogWaitsForNodesThatHaveItsEntries(t *testing.T) {
 	for _, size := range []struct{ from, to int }{{3, 3}, {1, 3}, {3, 5}} {
 		c := growAndCut(t, size.from, size.to)
 		if dir := c.node(1).inspect(); !dir.Damaged() || !dir.CanCatchUp() {
@@ -167,7 +167,7 @@ func TestMemberCatchesUpWhereverItsLogEnds(t *testing.T) {
 	}
 }
 
-func TestLastSurvivorWithALostEndCanBeRecovered(t *testing.T) {
+func TestLastSurvivorWithATruncatedLogCanBeRecovered(t *testing.T) {
 	c := growAndCut(t, 1, 3)
 	d := c.node(1)
 	if _, _, err := OpenSurvivor(d.offlineConfig()); !wal.IsDamage(err) {
@@ -190,7 +190,7 @@ func TestLastSurvivorWithALostEndCanBeRecovered(t *testing.T) {
 	c.requireEntries("early")
 }
 
-func TestNodeWithoutReplicasRefusesALostEnd(t *testing.T) {
+func TestNodeWithoutReplicasRefusesATruncatedLog(t *testing.T) {
 	for _, members := range []int{1, 2} {
 		c := newTestCluster(t, 961, members, nil)
 		d := c.node(members)
@@ -210,7 +210,7 @@ func TestNodeWithoutReplicasRefusesALostEnd(t *testing.T) {
 // The truncated end of the log held the record of the newest snapshot, and the node has already deleted the older
 // snapshot that the rest of the log refers to. A member must catch up from its peers; a single node must refuse to
 // start.
-func TestLostEndWithTheRecordOfASnapshot(t *testing.T) {
+func TestTruncatedLogThatNamesADeletedSnapshotNeedsAPeer(t *testing.T) {
 	for _, members := range []int{1, 3} {
 		c := newTestCluster(t, 962, members, nil)
 		d := c.node(members)

@@ -40,7 +40,7 @@ func TestPromotionLetsWaitingNodesVote(t *testing.T) {
 
 // A voter is not demoted if the remaining quorum would need a node that has just died, although Raft considers that
 // node active until the next election timeout.
-func TestVoteIsNotTakenWhileAnotherNodeIsDead(t *testing.T) {
+func TestDemotionWaitsWhileAnotherVoterIsDead(t *testing.T) {
 	c := newTestCluster(t, 144, 3, nil)
 	lead := c.leader()
 	dead, demoted := c.node(lead.i%3+1), c.node((lead.i+1)%3+1)
@@ -90,7 +90,7 @@ func TestVotersAreSpreadAcrossZonesAndMachines(t *testing.T) {
 
 // With three or more shards, the voters of the metadata group are spread so that the group survives the loss of any one
 // shard. With two shards, the first shard has the majority.
-func TestVotesOfGroup0AreSpread(t *testing.T) {
+func TestMetadataVotersAreSpreadOverShards(t *testing.T) {
 	for _, test := range []struct {
 		max    int
 		shards []uint32 // the shard of each node, in the order of joining

@@ -247,7 +247,7 @@ func TestGrowingSourceShardDoesNotDelayMoveCleanup(t *testing.T) {
 
 // A database may move only to a shard that tolerates as many failures as its current shard. The fields from and to are
 // the numbers of voters.
-func TestShardThatSurvivesLess(t *testing.T) {
+func TestMoveToAShardWithLessFaultToleranceIsRefused(t *testing.T) {
 	for _, c := range []struct {
 		level, from, to int
 		fits            bool

@@ -100,7 +100,7 @@ func endScript(t *testing.T, c *testCluster, at *testNode) {
 
 // The leader dies while a long script runs. The script ends only when its verdict is committed, which needs a lagging
 // follower. The other follower must therefore send a snapshot while it is still in the script.
-func TestQuorumNeedsASnapshotDuringAnOpenEntry(t *testing.T) {
+func TestQuorumGetsASnapshotDuringALongScript(t *testing.T) {
 	for name, during := range map[string]func(c *testCluster, l *testNode){
 		"alone":        func(_ *testCluster, l *testNode) { l.propose("script") },
 		"in fragments": func(_ *testCluster, l *testNode) { l.propose("script" + strings.Repeat("x", 40<<10)) },
@@ -143,7 +143,7 @@ func TestQuorumNeedsASnapshotDuringAnOpenEntry(t *testing.T) {
 
 // A node joins while a long script runs, so it gets a snapshot from before the script. That snapshot is older than the
 // entry that adds the node, and the node must accept it nevertheless.
-func TestNodeJoinsDuringAnOpenEntry(t *testing.T) {
+func TestNodeJoinsDuringALongScript(t *testing.T) {
 	for _, inMemory := range []bool{false, true} {
 		c := newScriptCluster(t, 1, inMemory)
 		l := c.leader()
@@ -163,7 +163,7 @@ func TestNodeJoinsDuringAnOpenEntry(t *testing.T) {
 
 // While a long script runs, a snapshot that an operator requests ends before the script's entry. A backup must include
 // that entry, so the backup waits until the script has ended.
-func TestSnapshotAndBackupDuringAnOpenEntry(t *testing.T) {
+func TestSnapshotAndBackupDuringALongScript(t *testing.T) {
 	for _, inMemory := range []bool{false, true} {
 		c := newScriptCluster(t, 3, inMemory)
 		l := c.leader()
@@ -188,7 +188,7 @@ func TestSnapshotAndBackupDuringAnOpenEntry(t *testing.T) {
 	}
 }
 
-func TestCheckpointsAreRare(t *testing.T) {
+func TestCheckpointsAreTakenOnlyForScriptsWhileAMemberLags(t *testing.T) {
 	c := newScriptCluster(t, 3, true)
 	l := c.leader()
 	c.run(time.Second)

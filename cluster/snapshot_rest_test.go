@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-func TestSnapshotRestsOnlyForWritesAndWithMemoryToSpare(t *testing.T) {
+func TestSnapshotPausesOnlyUnderWritesAndWithSpareMemory(t *testing.T) {
 	const restingEntries = (reserveTest - reserveTest/4) / restShare >> 14 // each entry retains 16 KiB
 
 	for _, test := range []struct {
@@ -50,7 +50,7 @@ func TestSnapshotRestsOnlyForWritesAndWithMemoryToSpare(t *testing.T) {
 	}
 }
 
-func TestRestTakesHalfAsLongAsTheWorkBeforeIt(t *testing.T) {
+func TestSnapshotPauseTakesHalfAsLongAsTheWorkBeforeIt(t *testing.T) {
 	var now time.Duration
 	var slept []time.Duration
 	cfg := &Config{

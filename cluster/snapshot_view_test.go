@@ -42,7 +42,7 @@ func fullCache(inMemory bool) func(*Config) {
 	}
 }
 
-func TestTransferFromAViewSlowsWrites(t *testing.T) {
+func TestTransferFromAFrozenStateThrottlesWrites(t *testing.T) {
 	small := func(cfg *Config) { // The memory budgets are checked after each quarter of SnapshotBytes.
 		fullCache(true)(cfg)
 		cfg.SnapshotBytes = 64 << 10
@@ -62,7 +62,7 @@ func TestTransferFromAViewSlowsWrites(t *testing.T) {
 
 // A new member receives a snapshot of a full cache. The leader throttles writes for a transfer of at least moderate
 // speed, which is 256 KiB/s with this SnapshotBytes, but not for a slower transfer.
-func TestCopyToAFullCacheIsPacedFromAModerateSpeed(t *testing.T) {
+func TestTransferOfAFullCacheThrottlesWritesUnlessItIsSlow(t *testing.T) {
 	tier.Medium(t)
 	small := func(cfg *Config) {
 		fullCache(true)(cfg)
@@ -87,7 +87,7 @@ func TestCopyToAFullCacheIsPacedFromAModerateSpeed(t *testing.T) {
 
 // The new member's link carries less than half of the write load, so the member could never catch up. The leader must
 // not throttle writes for it, although the link is otherwise fast enough.
-func TestCopyThatIsSlowerThanTheLoadIsNotPaced(t *testing.T) {
+func TestTransferThatIsSlowerThanTheLoadThrottlesNoWrites(t *testing.T) {
 	tier.Medium(t)
 	small := func(cfg *Config) {
 		fullCache(true)(cfg)
@@ -164,7 +164,7 @@ func TestFollowerThatCatchesUpStaysWithinTheBudgetOfItsSnapshot(t *testing.T) {
 
 // A burst of writes uses up the memory budget of a follower's running snapshot. If the follower serves clients, the
 // cluster holds back writes. Otherwise only that follower pauses.
-func TestSpentSnapshotPausesOnlyAnUnavailableFollower(t *testing.T) {
+func TestSnapshotOverItsBudgetPausesOnlyAnUnavailableFollower(t *testing.T) {
 	for _, isUnavailable := range []bool{false, true} {
 		c := newPreferring(t, 77, 3, fullCache(false))
 		l, f := c.node(1), c.node(2)
@@ -242,7 +242,7 @@ func TestViewFileIsReadInAnyOrder(t *testing.T) {
 
 // A frozen state that the caller reads, such as for an RDB file for a Redis replica, has the same memory budget as a
 // snapshot. Writes are throttled while the reader makes progress, and the state is released when the reader stalls.
-func TestKeptViewSlowsWritesAndIsGivenUp(t *testing.T) {
+func TestFrozenStateOfACallerThrottlesWritesUntilItStalls(t *testing.T) {
 	c := newTestCluster(t, 75, 1, func(cfg *Config) {
 		fullCache(true)(cfg)
 		cfg.SnapshotBytes = 64 << 10

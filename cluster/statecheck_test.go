@@ -42,7 +42,7 @@ func quarantined(err error) bool {
 	return errors.As(err, &d)
 }
 
-func TestStatesAreCompared(t *testing.T) {
+func TestConsistencyCheckRunsOnlyAfterWrites(t *testing.T) {
 	c := checkedCluster(t, 101, 3)
 	for i := range 3 {
 		c.checks(fmt.Sprint("round ", i))
@@ -156,7 +156,7 @@ func TestDivergenceBetweenTwoVotersStopsService(t *testing.T) {
 	}
 }
 
-func TestCheckGivesUpInsteadOfHoldingWrites(t *testing.T) {
+func TestConsistencyCheckAbortsInsteadOfHoldingWrites(t *testing.T) {
 	c := newTestCluster(t, 105, 3, func(cfg *Config) {
 		fullCache(true)(cfg)
 		cfg.StateCheck = 500 * time.Millisecond

@@ -78,7 +78,7 @@ func TestDamagedNodeJoinsAgain(t *testing.T) {
 
 // The power fails at each step of moving corrupted files to a backup directory. The node must then refuse to start or
 // wait to join. It must never start with a partial log, or bootstrap a new cluster.
-func TestSettingAsideSurvivesACrash(t *testing.T) {
+func TestMovingCorruptedFilesAsideSurvivesACrash(t *testing.T) {
 	c := newTestCluster(t, 112, 3, func(cfg *Config) { cfg.WAL.SegmentBytes = 6 << 10 })
 	c.fill(60, strings.Repeat("x", 200))
 	d := c.node(3)
@@ -132,7 +132,7 @@ func TestMissingSnapshotIsReported(t *testing.T) {
 	}
 }
 
-func TestNodeAloneIsNotSetAside(t *testing.T) {
+func TestCorruptedFilesOfASingleNodeAreNotMovedAside(t *testing.T) {
 	c := newTestCluster(t, 114, 1, nil)
 	c.write("one")
 	c.kill(1)

@@ -10,7 +10,7 @@ import (
 
 // A new leader probes for the end of a follower's log, and repeats the probe at each reply to a heartbeat. When many
 // replies arrive at once after a stall, the leader must not queue the same entries for each of them.
-func TestProbesDoNotPileUpOnALink(t *testing.T) {
+func TestRepeatedAppendProbesAreNotQueuedOnALink(t *testing.T) {
 	c := newTestCluster(t, 63, 3, nil)
 	l := c.leader()
 	f, next := c.node(1+l.i%3), c.node(1+(l.i+1)%3)

@@ -115,7 +115,7 @@ func losesASecond(t *testing.T, seed uint64, nodes, hang, least int) (lost int) 
 
 // A node that was down receives entries whose writes were acknowledged long ago. Even with appendfsync everysec, it
 // must sync those entries before it confirms them, or a power loss could lose more than a second of writes.
-func TestCommittedEntriesAreSynced(t *testing.T) {
+func TestReturningNodeSyncsOldEntriesBeforeItConfirmsThem(t *testing.T) {
 	c := newTestCluster(t, 145, 3, func(cfg *Config) { cfg.Sync = EverySec })
 	l := c.leader()
 	away := c.node(l.i%3 + 1)

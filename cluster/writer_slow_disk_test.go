@@ -126,7 +126,7 @@ func TestBackgroundSyncErrorStopsNode(t *testing.T) {
 
 // A snapshot completes while an fsync runs in the background. The log compaction must be deferred until that fsync has
 // finished, because it would otherwise block the event loop.
-func TestSnapshotWaitsForSync(t *testing.T) {
+func TestLogCompactionWaitsForABackgroundSync(t *testing.T) {
 	c := newTestCluster(t, 133, 1, nil)
 	c.load(time.Second)
 	n := c.leader().n
@@ -372,7 +372,7 @@ func TestStalledLeaderHandsOverAndFailsItsWrites(t *testing.T) {
 	})
 }
 
-func TestWriteWithoutALeaderFailsAfterTheHold(t *testing.T) {
+func TestWriteWithoutALeaderFailsAfterItsTimeout(t *testing.T) {
 	eachSyncMode(t, func(t *testing.T, mode SyncMode) {
 		c := stallable(t, 205, 3, mode)
 		c.kill(2)

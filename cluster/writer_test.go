@@ -245,7 +245,7 @@ func TestBigValuesDoNotStopHeartbeats(t *testing.T) {
 	checkLogs(t, c)
 }
 
-func TestLiveMembersAddressIsNotGivenAway(t *testing.T) {
+func TestJoinAtTheAddressOfALiveMemberIsRefused(t *testing.T) {
 	c := newTestCluster(t, 11, 3, nil)
 	req := JoinRequest{NodeID: strings.Repeat("ab", 20), Addr: c.node(2).addr}
 	var got error
@@ -285,7 +285,7 @@ func TestLateRequestToJoinReplacesNoNode(t *testing.T) {
 	}
 }
 
-func TestRepeatedJoinReturnsSameNodeID(t *testing.T) {
+func TestRepeatedJoinReturnsTheSameRaftID(t *testing.T) {
 	c := newTestCluster(t, 12, 1, nil)
 	req := JoinRequest{NodeID: strings.Repeat("ab", 20), Addr: Addr{Host: "x", Port: 1, BusPort: 2}}
 	var numbers []uint64

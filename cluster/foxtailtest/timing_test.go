@@ -15,10 +15,10 @@ import (
 
 // This test measures how long a test server takes to start, fast-forward and stop. To see the times, run:
 //
-// TEST_LONG=1 go test -tags integration ./cluster/foxtailtest -run TestHowLong -v
+// TEST_LONG=1 go test -tags integration ./cluster/foxtailtest -run TestStartAndStopAreFast -v
 //
 //ci:quiet
-func TestHowLongItTakes(t *testing.T) {
+func TestStartAndStopAreFast(t *testing.T) {
 	tier.Slow(t)
 	for _, nodes := range []int{1, 3} {
 		for _, durable := range []string{"no", "yes"} {

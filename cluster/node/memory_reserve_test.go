@@ -7,7 +7,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-func TestRoomForTwoStates(t *testing.T) {
+func TestMemoryLimitDecidesWhetherASecondStateFits(t *testing.T) {
 	var b engine.BatchWriter
 	b.Command(0, [][]byte{[]byte("SETRANGE"), []byte("k"), []byte("40000000"), []byte("v")})
 	e := engine.New(engine.Options{})

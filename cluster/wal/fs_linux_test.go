@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestBlocksOfVirtiofs(t *testing.T) {
+func TestBlockSizeOfVirtiofsIsTheFragmentSize(t *testing.T) {
 	if got := blockBytes(&syscall.Statfs_t{Bsize: 1 << 20, Frsize: 4096}); got != 4096 {
 		t.Errorf("a block has %d bytes", got)
 	}

@@ -60,7 +60,7 @@ func TestLargeEntriesAreWrittenOnce(t *testing.T) {
 	}
 }
 
-func TestGraceTakesEntriesOnAFullDisk(t *testing.T) {
+func TestReservedSpaceAcceptsEntriesOnAFullDisk(t *testing.T) {
 	for name, fs := range map[string]FS{"allocated": OS, "zeros": NewMemFS()} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()

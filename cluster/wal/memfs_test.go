@@ -65,7 +65,7 @@ func write(f File, off int64, c byte, n int) error {
 }
 
 // As on Linux, an fsync that follows a failed one succeeds, although the data is still not on the disk.
-func TestMemFSFailedSyncLosesForGood(t *testing.T) {
+func TestMemFSLosesTheDataOfAFailedSync(t *testing.T) {
 	m := NewMemFS()
 	must(t, m.MkdirAll("d"))
 	f, err := m.Create("d/a")

@@ -63,7 +63,7 @@ func TestSegmentOfANewerVersionIsRefusedAndKept(t *testing.T) {
 
 // Two copies of a directory have the same log ID. Their entries differ only in the data here, so their checkpoints
 // agree too, and only the seal can tell that a segment continues the other copy.
-func TestSuccessorFromACopyOfTheLogIsDamage(t *testing.T) {
+func TestSegmentFromACopyOfTheLogIsReportedAsCorruption(t *testing.T) {
 	opt := smallOptions()
 	own := NewMemFS()
 	l, _, err := Open(own, "d", opt)

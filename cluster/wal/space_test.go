@@ -13,7 +13,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-func TestFullDiskRefusesEntriesTakesVotesAndHeals(t *testing.T) {
+func TestFullDiskRefusesEntriesAcceptsVotesAndRecovers(t *testing.T) {
 	m := NewMemFS()
 	opt := Options{SegmentBytes: 64 << 10, ExtendBytes: 8 << 10, ReserveBytes: 4 << 10, Rand: counter()}
 	l, _, err := Open(m, "d", opt)
@@ -292,7 +292,7 @@ func TestInMemoryLogMatchesDiskLog(t *testing.T) {
 
 // The segments are so small that one fills up while the entries of an idle group are being copied forward. A copy of
 // the disk must open with the same contents at any time.
-func TestMoveAcrossSegments(t *testing.T) {
+func TestRelocationOfEntriesSurvivesARotation(t *testing.T) {
 	m := NewMemFS()
 	opt := Options{SegmentBytes: 16 << 10, ExtendBytes: 4 << 10, ReserveBytes: 512, TailBytes: 1, Rand: counter()}
 	l, _, err := Open(m, "d", opt)
@@ -389,7 +389,7 @@ func TestSpaceOfRejectedWriteIsReclaimed(t *testing.T) {
 
 // After a torn append, the next append exactly overwrites the first torn record, so the second torn record lies where
 // the next record would begin. The replay must not take that stale record for a valid one.
-func TestResidueOfATornBatchIsNotRead(t *testing.T) {
+func TestStaleRecordOfATornAppendIsNotRead(t *testing.T) {
 	m := NewMemFS()
 	l, _, err := Open(m, "d", smallOptions())
 	must(t, err)

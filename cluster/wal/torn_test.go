@@ -87,7 +87,7 @@ func TestUnfinishedAppendLosesNothing(t *testing.T) {
 
 // A byte of the last append is corrupted. The append may have been synced and acknowledged, so Recovered.Torn must
 // cover every entry and term that the log has lost.
-func TestDamagedLastAppendIsLost(t *testing.T) {
+func TestCorruptedLastAppendIsReportedAsAPossibleLoss(t *testing.T) {
 	step := tier.Sample[int64](47, 11)
 	if testmain.IsLong() {
 		step = 1

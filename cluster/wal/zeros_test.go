@@ -13,7 +13,7 @@ func (f *largestWriteFile) WriteAt(p []byte, off int64) (int, error) {
 	return f.File.WriteAt(p, off)
 }
 
-func TestZerosAheadAreWrittenInSmallPieces(t *testing.T) {
+func TestPreallocatedZerosAreWrittenInSmallPieces(t *testing.T) {
 	l, _, err := Open(NewMemFS(), "d", Options{})
 	must(t, err)
 	s := l.active()

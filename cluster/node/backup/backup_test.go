@@ -165,7 +165,7 @@ func TestRestoreInsideLogGapIsRefused(t *testing.T) {
 
 // A backup with a retention period takes a new snapshot when its last one is old. The backup must also copy the log up
 // to the new snapshot, so that earlier points in time stay restorable.
-func TestKeepAsksForAnotherSnapshot(t *testing.T) {
+func TestRetentionPeriodCausesANewSnapshot(t *testing.T) {
 	d, to := newTestNode(t, 3, nil), dirStore{t.TempDir()}
 	d.write("SET", "a", "1")
 	copyAll(t, &copier{node: d, to: to, keep: time.Hour})
@@ -330,7 +330,7 @@ func TestLogIsPrinted(t *testing.T) {
 
 // The backup's first snapshot falls between two fragments of a large batch. foxtail log must print the whole batch if
 // it has the snapshot, and a placeholder otherwise.
-func TestLogHasLargeBatches(t *testing.T) {
+func TestPrintedLogReassemblesLargeBatches(t *testing.T) {
 	d, to := newTestNode(t, 12, func(cfg *cluster.Config) { cfg.PartBytes = 100 }), dirStore{t.TempDir()}
 	var b engine.BatchWriter
 	b.Command(0, [][]byte{[]byte("SET"), []byte("large"), make([]byte, 100_000)})
@@ -397,7 +397,7 @@ func TestRestoreClearsReplicationSource(t *testing.T) {
 }
 
 // A restored cluster has one shard, so its database 0 is no longer partitioned, and has the keys of all slot ranges.
-func TestRestoreMergesSplitDatabase(t *testing.T) {
+func TestRestoreMergesAPartitionedDatabase(t *testing.T) {
 	d, to, dir := newTestNode(t, 1, nil), dirStore{t.TempDir()}, t.TempDir()
 	for _, key := range []string{"a", "b", "c", "d"} {
 		d.write("SET", key, "1")

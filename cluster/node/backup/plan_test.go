@@ -41,7 +41,7 @@ func TestDryRunPrintsThePlanAndCreatesNothing(t *testing.T) {
 	}
 }
 
-func TestOtherDataNeedsAllowPartial(t *testing.T) {
+func TestRestoreOfIncompleteDataNeedsAllowPartial(t *testing.T) {
 	d, to := newTestNode(t, 1, nil), dirStore{t.TempDir()}
 	_, written := d.write("SET", "a", "1")
 	backUpAt(t, d, to, written)

@@ -131,7 +131,7 @@ aws_access_key_id = half`))
 	}
 }
 
-func TestS3WithoutALoginWhereNoneIsNeeded(t *testing.T) {
+func TestS3AllowsAnonymousAccess(t *testing.T) {
 	storeBehind(t, handOn)
 	t.Setenv("AWS_ACCESS_KEY_ID", "")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "")

@@ -78,7 +78,7 @@ func TestS3AbortsOnlyItsAbandonedUploads(t *testing.T) {
 
 // The bucket has an object lock: it requires checksums, refuses to overwrite or delete objects, and does not allow
 // listing uploads. Writes must still succeed, with one warning for each restriction.
-func TestS3WithARetention(t *testing.T) {
+func TestS3BucketWithObjectLockAcceptsBackups(t *testing.T) {
 	tier.Medium(t)
 	var has sync.Map
 	s := storeBehind(t, func(w http.ResponseWriter, r *http.Request, s3 http.Handler) {

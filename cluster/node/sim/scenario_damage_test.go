@@ -10,7 +10,7 @@ import (
 
 // Only the leader and one follower have an acknowledged write. Both crash, and that follower loses the end of its log.
 // No leader may be elected until the former leader returns, because the write would be lost.
-func TestOneOfTwoHoldersLosesTheEndOfItsLog(t *testing.T) {
+func TestWriteOnTwoNodesSurvivesOneTruncatedLog(t *testing.T) {
 	tier.Medium(t)
 	for _, how := range []damage{cutShort, zeroEnd} {
 		play(t, layout{mode: Always, nodes: 3}, func(s scenario) {

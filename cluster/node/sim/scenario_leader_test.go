@@ -42,7 +42,7 @@ func TestBusyLeaderKeepsTheLeadership(t *testing.T) {
 
 // A follower has the whole log, but needs many seconds to apply it. Only the leader proposes the expiry of keys, so
 // that follower must not lead, or no key would expire until it had caught up.
-func TestKeysExpireBesideANodeThatStillAppliesOldEntries(t *testing.T) {
+func TestKeysExpireWhileANodeStillAppliesOldEntries(t *testing.T) {
 	for name, replaceLeader := range map[string]func(s scenario, leader, behind *proc){
 		"it is elected": func(s scenario, leader, behind *proc) {
 			leader.post(func() { leader.node.Transfer(1, behind.stats.NodeID, func(error) {}) })

@@ -64,7 +64,7 @@ func TestStatusDuringAReplacement(t *testing.T) {
 
 // One follower cannot send to the other, so they could not elect a leader. The leader must therefore not stop, whether
 // an operator asks for permission or a signal arrives.
-func TestNoStopWithoutAConnectedRest(t *testing.T) {
+func TestNoStopUnlessTheOtherVotersAreConnected(t *testing.T) {
 	play(t, layout{mode: Always, nodes: 3}, func(s scenario) {
 		leader, a, b := s.voters(1)
 		s.faults.cutPaths(a, false, true, b)

@@ -33,7 +33,7 @@ func (x *podRun) keepFirst() (removed []*pod) {
 	return removed
 }
 
-func TestNamesakeDoesNotReplaceARunningPod(t *testing.T) {
+func TestPodWithTheSameNameDoesNotReplaceARunningPod(t *testing.T) {
 	playPods(t, (*podRun).startNamesake)
 }
 

@@ -57,7 +57,7 @@ func TestWriteRateSurvivesOneNode(t *testing.T) {
 
 // Under a memory limit, the leader throttles writes so that a slow member can catch up. The throttling is limited, so
 // the other nodes must keep at least half of their write rate.
-func TestSlowMemberCostsAtMostHalf(t *testing.T) {
+func TestSlowMemberCostsAtMostHalfOfTheWriteRate(t *testing.T) {
 	tier.Medium(t)
 	for role, nodes := range map[string]int{"follower": 3, "learner": 4} {
 		t.Run(role, func(t *testing.T) {
@@ -75,7 +75,7 @@ func TestSlowMemberCostsAtMostHalf(t *testing.T) {
 
 // A new member receives a snapshot for 100 seconds. There is little spare memory for the log, so the transfer succeeds
 // only if the leader throttles writes throughout, for much longer than a slow member's hourly budget would allow.
-func TestFastCopyIsPacedUntilItEnds(t *testing.T) {
+func TestWritesAreThrottledUntilAFastTransferEnds(t *testing.T) {
 	tier.Slow(t)
 	const bytesPerS, seconds = 700 << 10, 100 // With the small log of a scenario, 512 KiB/s counts as fast.
 	w := newScenarioWorld(layout{mode: Memory, nodes: 3})

@@ -180,7 +180,7 @@ func TestEarlierLossDoesNotHideTheAdviceOfOtherNodes(t *testing.T) {
 
 // Requests for another shard wait behind large writes on a low-bandwidth link, while that shard's status messages still
 // arrive. The status must not claim that the shard is available, and its advice must point to the link.
-func TestStatusDoesNotVouchForAShardBehindALongQueue(t *testing.T) {
+func TestStatusReportsAShardBehindACongestedLink(t *testing.T) {
 	w := newScenarioWorld(layout{mode: EverySec, nodes: 1, shards: true})
 	w.cfg.sendBuffer = 16 << 10
 	playIn(t, w, func(s scenario) {

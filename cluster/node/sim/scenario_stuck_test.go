@@ -292,7 +292,7 @@ func TestNodeWithoutALeaderReportsItsStalledDisk(t *testing.T) {
 
 // A command that changes the connection's state, such as SELECT, is waiting when the node loses quorum. The requests
 // after that command depend on it, so they must neither run nor get replies, and the node closes the connection.
-func TestOutageRunsNothingBehindAnEndedSetupCommand(t *testing.T) {
+func TestRequestsAfterAnAbortedSetupCommandDoNotRun(t *testing.T) {
 	play(t, layout{mode: Always, nodes: 3}, func(s scenario) {
 		_, isolated, _ := s.voters(1)
 		s.connect(isolated).expect(history.OK, "CLIENT", "PAUSE", "60000", "ALL")
@@ -316,7 +316,7 @@ func TestOutageRunsNothingBehindAnEndedSetupCommand(t *testing.T) {
 
 // A voter loses its disk while the other nodes are frozen. Their last status still says that the cluster tolerates one
 // failure. A frozen node could not report that status, so the simulator must not rely on it and kill a second voter.
-func TestFrozenNodesMakeNoClaimAboutALostDisk(t *testing.T) {
+func TestSimulatorIgnoresTheStatusOfFrozenNodes(t *testing.T) {
 	play(t, layout{mode: Always, nodes: 3}, func(s scenario) {
 		s.runFor(2 * time.Second) // The formation of the cluster no longer counts as a change of members.
 		leader, lost, other := s.voters(1)
@@ -337,7 +337,7 @@ func TestFrozenNodesMakeNoClaimAboutALostDisk(t *testing.T) {
 
 // A single node is frozen, and both its disk and its memory are full. The simulated operator follows the advice of the
 // status, and must need exactly one step for each of the three faults.
-func TestAdviceEndsThreeFaultsOfOneNode(t *testing.T) {
+func TestStatusAdviceRepairsThreeFaultsOfOneNode(t *testing.T) {
 	w := newScenarioWorld(layout{mode: Always, nodes: 1})
 	w.evicts = true
 	playIn(t, w, func(s scenario) {

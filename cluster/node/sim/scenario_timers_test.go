@@ -208,7 +208,7 @@ func TestTimersInvalidateCachesAheadOfABacklog(t *testing.T) {
 	})
 }
 
-func TestTimersAreLateByATenthAtMost(t *testing.T) {
+func TestTimeoutsAreLateByAtMostATenthOfTheirLength(t *testing.T) {
 	tier.Medium(t)
 	playTimers(t, engine.Level, 4*time.Second, func(s scenario) {
 		_, follower, _ := s.voters(1)

@@ -45,8 +45,8 @@
 //
 // Nodes make a mistake on purpose (package planted), and a run must find it:
 //
-//	TEST_LONG=soak go test ./cluster/node/torture -run TestPlanted/follower-read
-//	TEST_LONG=soak go test ./cluster/node/torture -run TestPlanted -timeout 1h
+//	TEST_LONG=soak go test ./cluster/node/torture -run TestTortureDetectsPlantedMistakes/follower-read
+//	TEST_LONG=soak go test ./cluster/node/torture -run TestTortureDetectsPlantedMistakes -timeout 1h
 //
 // # Structure
 //

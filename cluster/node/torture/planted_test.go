@@ -48,7 +48,7 @@ var quicklyVisible = map[string]string{
 // The nodes are built with deliberate bugs. foxtail torture must detect each bug, with the check that is meant for it.
 //
 //ci:all
-func TestPlanted(t *testing.T) {
+func TestTortureDetectsPlantedMistakes(t *testing.T) {
 	tier.Slow(t)
 	bin := planted.Build(t, ".", "build")
 	for _, p := range visible {

@@ -54,7 +54,7 @@ func TestReaderKeepsItsData(t *testing.T) {
 	must(t, err)
 }
 
-func TestOtherNameKeepsItsData(t *testing.T) {
+func TestRemovingALinkKeepsTheDataOfTheFile(t *testing.T) {
 	for kind, link := range map[string]func(string, string) error{"hard": os.Link, "symbolic": os.Symlink} {
 		fs, _, name := withLargeFile(t)
 		must(t, link(name, name+".link"))
@@ -70,7 +70,7 @@ func TestOtherNameKeepsItsData(t *testing.T) {
 	}
 }
 
-func TestNameIsGoneBeforeTheSpaceIsFree(t *testing.T) {
+func TestRemoveUnlinksAFileBeforeItFreesTheSpace(t *testing.T) {
 	fs, _, name := withLargeFile(t)
 	fs.freeing.Lock()
 	defer fs.freeing.Unlock()
@@ -108,7 +108,7 @@ func TestSlowDiskFreesALargeBacklogWithinTwoMinutes(t *testing.T) {
 	}
 }
 
-func TestStopEndsTheSteps(t *testing.T) {
+func TestStopEndsTheShrinkingOfAFile(t *testing.T) {
 	fs, disk, name := withLargeFile(t)
 	checks := 0
 	disk.free = func() int64 {
@@ -125,7 +125,7 @@ func TestStopEndsTheSteps(t *testing.T) {
 	}
 }
 
-func TestHeldFileThatKeepsItsNameKeepsItsData(t *testing.T) {
+func TestFailedRenameKeepsTheDataOfTheTarget(t *testing.T) {
 	fs, _, name := withLargeFile(t)
 
 	if err := fs.Rename(name+".missing", name); !errors.Is(err, os.ErrNotExist) {

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-func TestSourceBehindABrokenNetworkIsNotAbsent(t *testing.T) {
+func TestUnreachablePrimaryDoesNotCountAsGone(t *testing.T) {
 	for cause, want := range map[error]bool{
 		syscall.ECONNREFUSED:            true,
 		&net.DNSError{IsNotFound: true}: true,
@@ -29,7 +29,7 @@ type drainedConn struct{ SourceConn }
 func (drainedConn) HasMore() bool             { return false }
 func (drainedConn) SetPatience(time.Duration) {}
 
-func TestOverdueCutoverFailsIfTheSourceCannotFallSilent(t *testing.T) {
+func TestOverdueCutoverFailsIfThePrimaryKeepsSending(t *testing.T) {
 	for _, tc := range []struct {
 		command  string
 		quietFor time.Duration

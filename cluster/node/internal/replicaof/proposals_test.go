@@ -20,7 +20,7 @@ func TestMoveStopsPausingWhenWritesPileUp(t *testing.T) {
 	}
 }
 
-func TestEntriesOfAMoveAreCountedApart(t *testing.T) {
+func TestMoveInFlightCountsOnlyEntriesOfMoves(t *testing.T) {
 	for move, want := range []int{0, fullStretchMax} {
 		f := &Replicator{link: &sourceLink{inFlight: fullStretchMax}}
 		f.link.from.Move = uint64(move)

@@ -28,7 +28,7 @@ func TestSearchWritesOfAPrimaryAreSkippedUntilTheLevelRises(t *testing.T) {
 	}
 }
 
-func TestEachWriteReachesOneMovingPart(t *testing.T) {
+func TestEachWriteBelongsToOneMovingSlotRange(t *testing.T) {
 	write := bytes.Fields([]byte("SET key value"))
 	for _, inTransaction := range []bool{false, true} {
 		s := stream{link: new(sourceLink), inside: inTransaction}

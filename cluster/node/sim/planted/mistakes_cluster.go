@@ -86,7 +86,7 @@ var inCluster = []row{
 	}, test("cluster", "TestMalformedFragmentsAreDiscarded", `"ab\\x00d"`)},
 	{"parts-unknown-as-failed", []change{
 		{"cluster", "largeProposal.Failed", `if lacking &&`, `if (lacking || true) &&`},
-	}, test("cluster", "TestLargeBatchThatWasSentWhollyIsUncertain", "not applied.*want ErrUncertain")},
+	}, test("cluster", "TestFullySentLargeBatchFailsWithAnUnknownOutcome", "not applied.*want ErrUncertain")},
 	{"parts-not-in-snapshot", []change{
 		{"cluster", "groupSnapshot.WriteTo", `for _, u := range s.unfinished {`,
 			`for _, u := range s.unfinished { u.data = nil`},
@@ -103,7 +103,7 @@ var inCluster = []row{
 	{"two-founders", []change{
 		{"cluster", "discovery.mayBootstrap", `s.seen[0].err != nil || first != s.id.NodeID`, `false`},
 		{"cluster", "bootstrapper.agree", `case now.Founder == "":`, `case true:`},
-	}, test("cluster", "TestEmptyNodeSupportsOneFounderAtATime", "want agreement false")},
+	}, test("cluster", "TestEmptyNodeConsentsToOneBootstrapAtATime", "want agreement false")},
 	{"moved-unknown", []change{
 		{"cluster", "peers.learn", `p != nil &&`, `false &&`},
 	}, test("cluster", "TestMovedVotersFindEachOtherThroughALearner", "in vain: the moved voters elect")},

@@ -4,7 +4,7 @@ package planted
 var inLiveness = []row{
 	{"stall-slow-member-sets-the-rate", []change{
 		{"cluster", "backpressure.grantFor", `d.cause == forSnapshot && b.quorumNeeds(d.member)`, `true`},
-	}, scenario("TestSlowMemberCostsAtMostHalf/learner", "C28: ")},
+	}, scenario("TestSlowMemberCostsAtMostHalfOfTheWriteRate/learner", "C28: ")},
 	{"stall-leader-keeps-slow-link", []change{
 		{"cluster", "handicaps.when", `if condition {`, `if condition && h != slowNetwork {`},
 	}, scenario("TestWriteRateSurvivesOneNode/always-leader-slow-link", "C28: ")},
@@ -16,13 +16,13 @@ var inLiveness = []row{
 	}, scenario("TestBusyLeaderKeepsTheLeadership", "C31: ")},
 	{"stall-lagging-node-leads", []change{
 		{"cluster", "handicaps.when", `if condition {`, `if condition && h != longLag && h != unready {`},
-	}, scenario("TestKeysExpireBesideANodeThatStillAppliesOldEntries", "C30: ")},
+	}, scenario("TestKeysExpireWhileANodeStillAppliesOldEntries", "C30: ")},
 	{"stall-late-read-waits-for-timer", []change{
 		{"cluster", "Serving.NextReadAt", `g != nil &&`, `false && g != nil &&`},
 	}, scenario("TestFirstReadOfAConnectionWaitsForNoTimer", "C28: ")},
 	{"stall-long-copy-is-cut-off", []change{
 		{"cluster", "backpressure.hasAttemptFor", `< attemptsPerHour`, `< 0`},
-	}, test("cluster", "TestFastCopiesAreFinishedThreeTimesPerHour", "the grants are")},
+	}, test("cluster", "TestThrottlingBeyondTheBudgetAllowsThreeFastCopiesPerHour", "the grants are")},
 	{"stall-check-holds-writes", []change{
 		{"cluster", "frozenViews.openForCheck", `v.isCheck = true`, ``},
 	}, scenario("TestFullCacheServesDuringChecks", "C35: ")},
@@ -55,7 +55,7 @@ var inLiveness = []row{
 	}, scenario("TestTimersInvalidateCachesOnTime", "C30: ")},
 	{"stall-short-timeout-is-held", []change{
 		{core, "Call.Block", `want.DeadlineMs - c.nowMs`, `want.DeadlineMs`},
-	}, scenario("TestTimersAreLateByATenthAtMost", "C30: ")},
+	}, scenario("TestTimeoutsAreLateByAtMostATenthOfTheirLength", "C30: ")},
 	{"stall-expiry-held-in-upgrade", []change{
 		{core, "expiry.mayHold", `x.isPaced() && `, ``},
 	}, scenario("TestTimersAreNotHeldDuringAnUpgrade", "C30: ")},

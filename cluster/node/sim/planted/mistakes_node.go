@@ -10,7 +10,7 @@ var inNode = []row{
 	{"part-lacks-transactions", []change{
 		{"cluster/node/internal/replicaof", "stream.isForOthers", `from.Move != 0 && (`,
 			`from.Move != 0 && (from.Into >= engine.PartsFrom && s.inside || `},
-	}, test("cluster/node/internal/replicaof", "TestEachWriteReachesOneMovingPart", "reaches 0 parts")},
+	}, test("cluster/node/internal/replicaof", "TestEachWriteBelongsToOneMovingSlotRange", "reaches 0 parts")},
 
 	// Deliberate bugs in the replicated state machine.
 	{"restore-ignored", []change{

@@ -8,7 +8,7 @@ var inPods = []row{
 	}, test("cluster", "TestNameIdentifiesAMember", "the same name at another address")},
 	{"pods-running-member-is-replaced", []change{
 		{"cluster", "roster.checkReplacement", `old == nil ||`, `true ||`},
-	}, scenario("TestNamesakeDoesNotReplaceARunningPod", "wanted member .* was removed")},
+	}, scenario("TestPodWithTheSameNameDoesNotReplaceARunningPod", "wanted member .* was removed")},
 	{"pods-stale-size-wins", []change{
 		{"cluster/internal/ordinal", "Set.Next", `agreeing <= common/2`, `agreeing < 0`},
 	}, test("cluster/internal/ordinal", "TestNext", "a stale copy")},

@@ -11,7 +11,7 @@ var inRecovery = []row{
 	}, test("cluster", "TestIdleQuorumKeepsWritesThatTheRecoveredNodeLacks", "stopped: cluster: QUARANTINED")},
 	{"recovery-expiry-counts-as-write", []change{
 		{"cluster", "group.unrecovered", `h.fragment.total != 0 ||`, `true ||`},
-	}, test("cluster", "TestOnlyCommittedClientWritesKeepOldMembersOut", "in vain: the old leader gives up")},
+	}, test("cluster", "TestOldMembersWithoutClientWritesYieldToARecovery", "in vain: the old leader gives up")},
 	{"recovery-rival-keeps-serving", []change{
 		{"cluster", "epochs.isSuspended", `return es.id`, `return !es.id.hasDeclined() && es.id`},
 	}, test("cluster", "TestRecoveryStopsAllOldMembers", "serves: true, want false")},
@@ -35,10 +35,10 @@ var inRecovery = []row{
 	}, scenario("TestMetadataIsLostWithAShard/stopped", "two shards have the parts")},
 	{"lost-end-is-ignored", []change{
 		{"cluster", "lossDetector.recordLostEnd", `ls.note(id, wal.End{Term: lost.Term})`, `_ = id`},
-	}, scenario("TestOneOfTwoHoldersLosesTheEndOfItsLog", "leads without the acknowledged write")},
+	}, scenario("TestWriteOnTwoNodesSurvivesOneTruncatedLog", "leads without the acknowledged write")},
 	{"lost-end-trusts-old-voters", []change{
 		{"cluster", "lossDetector.recordLostEnd", `ls.id.LostVoters = note.Voters`, ``},
-	}, test("cluster", "TestVoterWithoutTheEndOfItsLogWaitsForTheOtherHolders", "leads without the write")},
+	}, test("cluster", "TestVoterWithATruncatedLogWaitsForNodesThatHaveItsEntries", "leads without the write")},
 	{"lost-snapshot-is-not-replaced", []change{
 		{"cluster", "snapshotWatch.tick", `g.snapshots.request()`, ``},
 	}, scenario("TestRunningNodesLoseTheirSnapshots", "does not start")},

@@ -11,5 +11,5 @@ var inStopPermission = []row{
 	}, test("cluster", "TestStopPermissionCountsAFrozenVoterAsDown", "may stop, want 0 of them")},
 	{"permission-ignores-broken-links", []change{
 		{"cluster", "stopPermission.reaches", `return r`, `return true || r`},
-	}, scenario("TestNoStopWithoutAConnectedRest", "C27: ")},
+	}, scenario("TestNoStopUnlessTheOtherVotersAreConnected", "C27: ")},
 }
