@@ -13,7 +13,7 @@ import (
 
 // Keys that BLESS protects from eviction keep that mark when their slots move to another shard. Both a plain client and
 // the clients of each shard's Redis Cluster port must find the marked keys.
-func TestBlessedKeysMove(t *testing.T) {
+func TestBlessMarksSurviveSlotMigration(t *testing.T) {
 	t.Parallel()
 	c, ctx := harness.Start(t, 0), t.Context()
 	var ofShards []*redis.Client

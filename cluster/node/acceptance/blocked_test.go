@@ -184,7 +184,7 @@ func TestElectionKeepsBlockedClients(t *testing.T) {
 
 // A follower with a blocked client is paused. An element that is pushed meanwhile must stay in the list, and the client
 // must receive that element when the follower resumes.
-func TestPausedNodeLosesNothing(t *testing.T) {
+func TestBlockedClientOfPausedNodeLosesNoElement(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 3)
@@ -202,7 +202,7 @@ func TestPausedNodeLosesNothing(t *testing.T) {
 
 // A node that shuts down gracefully first cancels the blocking commands of its clients, so no later element is popped
 // for them.
-func TestStoppingNodeLosesNothing(t *testing.T) {
+func TestBlockedClientsOfStoppedNodeConsumeNoElements(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 3)

@@ -18,7 +18,7 @@ import (
 // the bootstrap node and its disk.
 //
 //ci:race
-func TestFirstWriteSurvivesTheLeader(t *testing.T) {
+func TestFirstWriteSurvivesLossOfBootstrapNode(t *testing.T) {
 	t.Parallel()
 	for _, appendonly := range []string{"yes", "no"} {
 		for asked := range rounds(1, 3, 3) {

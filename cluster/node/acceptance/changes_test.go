@@ -27,9 +27,10 @@ const (
 	consumerNodes = "FOXTAIL_TEST_NODES"
 )
 
-// TestConsumer is not a test, but the child process that TestChangesArriveOnce starts and kills. It appends each change
-// and its ID to a file. After a restart, it resumes after the last ID in that file.
-func TestConsumer(t *testing.T) {
+// TestChangeConsumerHelperProcess is not a test, but the child process that
+// TestChangeStreamDeliversEachWriteExactlyOnce starts and kills. It appends each change and its ID to a file. After a
+// restart, it resumes after the last ID in that file.
+func TestChangeConsumerHelperProcess(t *testing.T) {
 	t.Parallel()
 	path := os.Getenv(consumerFile)
 	if path == "" {
@@ -79,7 +80,7 @@ func TestConsumer(t *testing.T) {
 
 // The test kills the consumer of a change stream, and the leader, while clients write. The consumer must receive every
 // write exactly once and in order.
-func TestChangesArriveOnce(t *testing.T) {
+func TestChangeStreamDeliversEachWriteExactlyOnce(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	const writers = 8
@@ -159,7 +160,7 @@ type consumerProcess struct{ *exec.Cmd }
 
 func startConsumer(t *testing.T, path string, c *harness.Cluster) consumerProcess {
 	t.Helper()
-	cmd := child.Command(os.Args[0], "-test.run=^TestConsumer$")
+	cmd := child.Command(os.Args[0], "-test.run=^TestChangeConsumerHelperProcess$")
 	cmd.Env = append(os.Environ(), consumerFile+"="+path, consumerNodes+"="+strings.Join(c.Addrs(), " "))
 	cmd.Stdout, cmd.Stderr = os.Stderr, os.Stderr
 	if err := cmd.Start(); err != nil {

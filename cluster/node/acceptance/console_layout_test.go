@@ -149,7 +149,7 @@ const cutOff = `(() => {
 const chartsAreFull = `[...document.querySelectorAll('.chart')].every(c =>
 	c.querySelector('.main').getBBox().width > .7 * c.querySelector('line').getBBox().width)`
 
-func TestNothingOfTheConsoleIsCutOff(t *testing.T) {
+func TestConsoleLayoutHasNoClippedOrOverlappingText(t *testing.T) {
 	t.Parallel()
 	b := newTab(t)
 	const (

@@ -117,7 +117,7 @@ func TestControlRecoversARunningSurvivor(t *testing.T) {
 
 // If the nodes require client certificates, the offline command foxtail recover cannot ask them whether they are empty
 // or still members. A running node has a certificate, so foxtail control recover must succeed.
-func TestControlRecoversBesideEmptyNodesWithTLS(t *testing.T) {
+func TestControlRecoverWorksWithEmptyTLSPeers(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	c, _ := startTLS(t, newAuthority(t))
@@ -160,7 +160,7 @@ func TestControlRefillsAWaitingNode(t *testing.T) {
 
 // Two nodes with corrupted files wait for foxtail control refill. They count as running members, so the survivor
 // refuses to recover until both have been told to refill, which needs no quorum.
-func TestControlRecoversBesideTwoCorruptedNodes(t *testing.T) {
+func TestControlRecoverWorksAfterRefillOfTwoCorruptedNodes(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	c := launchControlled(t, 3, "--await-refill", "yes")
@@ -211,7 +211,7 @@ func backupWithPassword(t *testing.T, password string) string {
 	return dest
 }
 
-func TestControlRestoresOnceThoughTheDirectiveStays(t *testing.T) {
+func TestAwaitRestoreNeverReplacesExistingData(t *testing.T) {
 	tier.Slow(t)
 	const advice = "run foxtail control restore"
 	inBothModes(t, func(t *testing.T, appendonly string) {

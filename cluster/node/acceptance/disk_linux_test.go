@@ -118,7 +118,7 @@ func TestExpiryOnAFullDisk(t *testing.T) {
 
 // A node whose directory has disappeared cannot log the expiry of a key. A read of an expired key must then return an
 // error instead of the old value.
-func TestOverdueKeyIsAnError(t *testing.T) {
+func TestReadOfExpiredKeyFailsIfExpiryCannotBeLogged(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	n := harness.NewNode(t, "node")

@@ -243,7 +243,7 @@ func dialGoClient(t *testing.T, addrs []string, opt client.Options) *client.Clie
 	return db
 }
 
-func TestGoClientCarriesAServiceThroughFaults(t *testing.T) {
+func TestGoClientKeepsApplicationCorrectThroughFaults(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 3)

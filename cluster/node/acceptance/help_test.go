@@ -51,7 +51,7 @@ func TestHelpHasEachSubcommand(t *testing.T) {
 	}
 }
 
-func TestWrongUsageHasOneExitCode(t *testing.T) {
+func TestUsageErrorsExitWithCode64(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	addr := fmt.Sprint("127.0.0.1:", harness.FreePort(t))
@@ -71,7 +71,7 @@ func TestWrongUsageHasOneExitCode(t *testing.T) {
 
 // A user of redis-cli may write -h HOST, but in foxtail -h asks for help. That mistake must not exit with 0, because a
 // script would take the command for successful.
-func TestHostFlagOfRedisCLIIsNoSuccess(t *testing.T) {
+func TestHelpFlagUsedAsHostFlagIsAUsageError(t *testing.T) {
 	t.Parallel()
 	for _, name := range strings.Fields("backup restore log check recover control import export status demo torture " +
 		"testserver serve refill") {

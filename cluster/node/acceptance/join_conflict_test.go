@@ -127,7 +127,7 @@ func TestNodesWithCopiesOfOneDirectoryWaitForAChoice(t *testing.T) {
 	wantValue(t, copied, original.Name)
 }
 
-func TestAddedJoinStopsOnlyTheSoleMember(t *testing.T) {
+func TestJoinAddressOfAnotherClusterStopsOnlyASingleNodeCluster(t *testing.T) {
 	tier.Medium(t)
 	t.Parallel()
 	sole, others := separateClusters(t, 1).Nodes[0], harness.Start(t, 2)
@@ -188,7 +188,7 @@ func TestStaleAddressInJoinStopsNoNode(t *testing.T) {
 
 // A node that was recovered with --new-cluster still lists its former members in --join, and those members are running
 // and still know its address. The node must serve nevertheless, also after a restart.
-func TestRecoveredNodeServesBesideItsFormerMembers(t *testing.T) {
+func TestNodeRecoveredAsNewClusterServesWhileFormerMembersRun(t *testing.T) {
 	tier.Medium(t)
 	t.Parallel()
 	c := alike(t, 3)

@@ -15,11 +15,11 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// doomedMark is the environment variable that enables TestDoomed in a child process.
+// doomedMark is the environment variable that enables TestKilledHelperProcess in a child process.
 const doomedMark = "FOXTAIL_TEST_DOOMED"
 
-// TestDoomed is not a test, but the child process that TestKilledTestLeavesNoProcess kills.
-func TestDoomed(t *testing.T) {
+// TestKilledHelperProcess is not a test, but the child process that TestKilledTestLeavesNoProcess kills.
+func TestKilledHelperProcess(t *testing.T) {
 	if os.Getenv(doomedMark) == "" {
 		t.Skip("another test runs it")
 	}
@@ -50,7 +50,7 @@ func TestKilledTestLeavesNoProcess(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer os.RemoveAll(dir)
-	doomed := child.Command(os.Args[0], "-test.run=^TestDoomed$")
+	doomed := child.Command(os.Args[0], "-test.run=^TestKilledHelperProcess$")
 	doomed.Env = append(os.Environ(), doomedMark+"=1", "TMPDIR="+dir)
 	_, inErr := doomed.StdinPipe() // The child blocks on this pipe until it is killed.
 	out, outErr := doomed.StdoutPipe()

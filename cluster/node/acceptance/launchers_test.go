@@ -109,7 +109,7 @@ func TestSingleNodeServesAsSoonAsItsPortIsOpen(t *testing.T) {
 
 // A new node that is not restricted to loopback IP addresses waits one second for an existing cluster to contact it.
 // The node must delay its first client during that wait, instead of replying -LOADING.
-func TestWaitForAnExistingClusterDoesNotEndTheHold(t *testing.T) {
+func TestFirstClientIsServedAfterWaitForExistingCluster(t *testing.T) {
 	tier.Medium(t)
 	t.Parallel()
 	n := harness.NewNode(t, "single", "--bind", "localhost", "--cluster-announce-ip", "127.0.0.1", "--appendonly", "no")
@@ -361,7 +361,7 @@ func TestOnlyTheFirstStartLogsAnEmptyCluster(t *testing.T) {
 	}
 }
 
-func TestOnlyANodeWithoutPasswordWarnsOfTheVariablesOfOtherImages(t *testing.T) {
+func TestIgnoredRedisImageVariablesWarnOnlyWithoutPassword(t *testing.T) {
 	t.Parallel()
 	n := harness.NewNode(t, "single")
 	changeCommand(n, func(cmd *exec.Cmd) {

@@ -109,7 +109,7 @@ func (l *locker) once() {
 
 // The test kills and pauses leaders while 50 clients compete for one lock. The change stream must show that two clients
 // never held the lock at the same time, and that the fencing tokens increased.
-func TestLocksHold(t *testing.T) {
+func TestLocksStayExclusiveDuringFailover(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 3)

@@ -85,7 +85,7 @@ func (n monitoredNode) expectErrors(after string, want ...string) {
 	n.do("ACL LOG RESET")
 }
 
-func TestMonitoringCountsNoErrorsOfClients(t *testing.T) {
+func TestMonitoringDoesNotRaiseErrorCounters(t *testing.T) {
 	t.Parallel()
 	n := startMonitoredNode(t)
 

@@ -70,7 +70,7 @@ func (r *retrier) leave() {
 
 // The test kills leaders while clients increment new keys with ONCE. A client that gets no reply retries at another
 // node. Every reply must be 1, which proves that no command ran twice.
-func TestRetriesRunOnce(t *testing.T) {
+func TestRetriesWithOnceExecuteExactlyOnce(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 3)

@@ -11,7 +11,7 @@ import (
 
 // The operator forces a recovery from a survivor that has missed the partitioning of database 0. The status must name
 // the unavailable slots, and the remedy that it suggests must bring all keys back.
-func TestStatusLeadsOutOfAMissedPartitioning(t *testing.T) {
+func TestStatusAdviceRepairsSurvivorThatMissedPartitioning(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	t.Run("shard 2 replies", func(t *testing.T) { missPartitioning(t, 1) })

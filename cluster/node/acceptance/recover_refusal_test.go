@@ -12,7 +12,7 @@ import (
 
 // foxtail recover must refuse while the other members may still have a quorum. That must hold although the command has
 // no password for them, and also while they are frozen and do not reply.
-func TestRecoverRefusesBesideAQuorum(t *testing.T) {
+func TestRecoverRefusesWhileQuorumExists(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 3)
@@ -51,7 +51,7 @@ func TestRecoverRefusesBesideAQuorum(t *testing.T) {
 
 // foxtail recover must detect the running members and refuse, although it has no client certificate for their TLS
 // ports.
-func TestRecoverRefusesBesideAQuorumWithTLS(t *testing.T) {
+func TestRecoverRefusesWhileQuorumExistsWithTLS(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	c, ports := startTLS(t, newAuthority(t))

@@ -9,7 +9,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-func TestSilentShardIsOverriddenInMemory(t *testing.T) {
+func TestInMemoryRecoveryNeedsIgnoreShardsIfAShardIsDown(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	c := launchControlled(t, 3, "--appendonly", "no")
@@ -40,7 +40,7 @@ func TestSilentShardIsOverriddenInMemory(t *testing.T) {
 	}
 }
 
-func TestShardWithClientCertificatesRepliesToARunningSurvivor(t *testing.T) {
+func TestControlRecoverReachesShardThatRequiresClientCertificates(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	ca := newAuthority(t)

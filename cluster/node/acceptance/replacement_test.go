@@ -38,7 +38,7 @@ func putDataFile(t *testing.T, n *harness.Node, name, content string) string {
 	return path
 }
 
-func TestConnectionOfShutdownClosesWhenTheNextServerCanStart(t *testing.T) {
+func TestShutdownReleasesPortsAndDirectoryBeforeClosingConnection(t *testing.T) {
 	t.Parallel()
 	n := harness.NewNode(t, "single", "--save", "3600 1", "--shutdown-timeout", "1")
 	n.Start()
@@ -162,7 +162,7 @@ func TestStandInWithoutSavePointsNoticesAReplacedRDBFile(t *testing.T) {
 	}
 }
 
-func TestWarningOfAForeignRDBFileFollowsTheRecordOfTheLastSave(t *testing.T) {
+func TestForeignRDBFileWarningDependsOnRecordedSave(t *testing.T) {
 	t.Parallel()
 	n := harness.NewNode(t, "single", "--save", "", "--appendonly", "yes")
 	n.Start()

@@ -159,7 +159,7 @@ func TestRESTReportsAccurateOutcomesDuringFailover(t *testing.T) {
 // receives the request belongs to a different shard than the key.
 //
 //ci:race
-func TestRESTByTLSAtAnotherShard(t *testing.T) {
+func TestRESTOverTLSReachesKeyOnAnotherShard(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	ca := newAuthority(t)

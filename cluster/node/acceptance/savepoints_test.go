@@ -61,7 +61,7 @@ func TestPackagedRedisConfigPersistsData(t *testing.T) {
 // writes.
 //
 //ci:race
-func TestSavePointsFollowADatabase(t *testing.T) {
+func TestDatabaseMoveTriggersSaveOnBothShards(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 1, "--save", "1 1")

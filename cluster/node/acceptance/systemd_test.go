@@ -11,7 +11,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-func TestSystemdIsTold(t *testing.T) {
+func TestNodeSendsSystemdNotifications(t *testing.T) {
 	tier.Medium(t)
 	path := filepath.Join(t.TempDir(), "notify")
 	socket, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})

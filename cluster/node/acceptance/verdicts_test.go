@@ -99,7 +99,7 @@ func killWhenBusy(t *testing.T, n *harness.Node) {
 // that replays the log after a restart must not get stuck in them again.
 //
 //ci:race
-func TestLongQueriesInTheLogEnd(t *testing.T) {
+func TestLongQueriesInTransactionsTimeOutOrCanBeKilled(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	// These settings avoid timeouts and BUSY errors on a busy machine.

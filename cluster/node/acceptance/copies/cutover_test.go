@@ -147,7 +147,7 @@ func wantResumedCutover(t *testing.T, n *harness.Node, from string) {
 	}
 }
 
-func TestCutoverThatTimesOutKeepsItsCopy(t *testing.T) {
+func TestTimedOutCutoverResumesWithoutFullSync(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	from := emptyRedis(t)
@@ -190,7 +190,7 @@ func TestCutoverFailsAtAReplicaWithoutItsPrimary(t *testing.T) {
 	}
 }
 
-func TestOverflowAtRedisNamesItsOutputBufferLimit(t *testing.T) {
+func TestLogNamesOutputBufferLimitWhenRedisDropsTheLink(t *testing.T) {
 	tier.Medium(t)
 	t.Parallel()
 	from, _ := redisServer(t, "--rdb-key-save-delay", "100000", "--repl-backlog-size", "16kb", "--appendonly", "no")

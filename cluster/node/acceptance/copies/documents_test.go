@@ -118,7 +118,7 @@ func wantKeys(t *testing.T, n *harness.Node, index, query, want string) {
 
 // An operator drops an index and its documents by mistake. foxtail log finds that entry in the backup, and a restore to
 // the previous entry must bring back everything, both from the backup's snapshot and from its log.
-func TestIndexesComeBackFromABackup(t *testing.T) {
+func TestDroppedIndexIsRestoredFromBackup(t *testing.T) {
 	t.Parallel()
 	n, restored, dest := startOne(t), harness.NewNode(t, "restored"), filepath.Join(t.TempDir(), "backup")
 	backUpAfter := func(lines ...string) {
@@ -180,7 +180,7 @@ func TestReplicaWithoutJSONModuleKeepsItsData(t *testing.T) {
 }
 
 // A replica that does not announce support for JSON receives documents if repl-json is set to yes.
-func TestReplicaGetsDocumentsByDirective(t *testing.T) {
+func TestReplJSONEnablesReplicationOfDocuments(t *testing.T) {
 	t.Parallel()
 	n := startOne(t)
 	do(t, n, "JSON.SET", "doc", "$", `{"n":1}`)
@@ -231,7 +231,7 @@ func mockRedis(t *testing.T, reply func(args []client.Value) string) (addr strin
 
 // A fake primary sends an RDB file and a replication stream like those of Redis 8. The file has JSON documents and one
 // search index, and the stream creates a second index.
-func TestFollowRedisWithDocuments(t *testing.T) {
+func TestDocumentsAndIndexesReplicateFromRedis(t *testing.T) {
 	t.Parallel()
 	const file = "REDIS0012" + "\xf7\x81\x7e\xdf\xe2\x9d\xd7\xb1\xd0\x18\x02\x01\x02\x01\x05\x03old\x00" +
 		"\x07\x03d:1\x81\x45\xe2\x52\x38\xdf\x91\x2c\x03\x05\x07{\"n\":1}\x00" +

@@ -18,10 +18,11 @@ import (
 )
 
 // keptFiles is a directory with RDB and AOF files that several versions of Redis and Valkey have written in
-// TestAllForms. Its listing.txt has a line for each value that one of those servers held.
+// TestAllRedisEncodingsAreCopiedUnchanged. Its listing.txt has a line for each value that one of those servers held.
 const keptFiles = "testdata/files"
 
-var keep = flag.String("keep", "", "where TestAllForms leaves the server's files, for "+keptFiles)
+var keep = flag.String("keep", "",
+	"where TestAllRedisEncodingsAreCopiedUnchanged leaves the server's files, for "+keptFiles)
 
 func keptListing(t *testing.T) []string {
 	t.Helper()
@@ -151,7 +152,7 @@ var smallForms = strings.Fields(`--hash-max-ziplist-entries 8 --zset-max-ziplist
 
 // A Redis server holds a value of each type in each internal encoding. The data must reach Foxtail unchanged through an
 // AOF, an RDB file and replication, and must replicate back to Redis.
-func TestAllForms(t *testing.T) {
+func TestAllRedisEncodingsAreCopiedUnchanged(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	addr, dir := redisServer(t, smallForms...)

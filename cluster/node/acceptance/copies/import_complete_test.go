@@ -12,7 +12,7 @@ import (
 
 // Each fake source server lists no databases in INFO, but has one key in database 1. The import must either copy that
 // key or fail with an explanation.
-func TestImportGetsTheDataOfAnUnusualServerOrFails(t *testing.T) {
+func TestImportFromUnusualServerIsCompleteOrFails(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	n := startInMemory(t)

@@ -79,7 +79,7 @@ func TestLargeKeyArrivesInPieces(t *testing.T) {
 	check("both", -1)
 }
 
-func TestKeyAboveTheArgumentLimitIsRestoredByName(t *testing.T) {
+func TestRestoreKeysHandlesValueAboveProtoMaxBulkLen(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	n := harness.Start(t, 1, "--appendonly", "no", "--proto-max-bulk-len", "2mb").Nodes[0]

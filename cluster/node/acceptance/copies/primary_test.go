@@ -14,7 +14,7 @@ import (
 // A redis-server replicates from one node while clients change data of all types, with commands whose effects depend on
 // the time. When that node is killed, the replica must resume at another node without a full synchronization, and end
 // with the same data.
-func TestRedisFollowsTheCluster(t *testing.T) {
+func TestRedisReplicaResumesAtAnotherNode(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	c := harness.Start(t, 3, "--appendonly", "no")

@@ -11,7 +11,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-func TestCommandsNameMissingTLS(t *testing.T) {
+func TestToolsSuggestTLSFlagAtATLSPort(t *testing.T) {
 	tier.Medium(t)
 	t.Parallel()
 	secure := httptest.NewUnstartedServer(nil) // No command gets past the handshake, so any TLS server will do.

@@ -118,7 +118,7 @@ func TestRestoreFindsTheNodeWithTheHistory(t *testing.T) {
 
 // An in-memory node has a log but no snapshot, and the backup ends before the requested time. The restore therefore
 // needs both the backup and the log of the running node.
-func TestLogOfTheClusterContinuesABackup(t *testing.T) {
+func TestRestoreCombinesBackupWithLogOfRunningCluster(t *testing.T) {
 	t.Parallel()
 	n, dest := harness.Start(t, 1, "--appendonly", "no").Nodes[0], filepath.Join(t.TempDir(), "backup")
 	doAll(t, n, "SET balance night", "RAFT SNAPSHOT NOW")
@@ -225,7 +225,7 @@ func TestURLInThePlaceOfAPathIsNotPrinted(t *testing.T) {
 
 // A cluster that was restored to an early entry reuses log indexes that also exist in the backup of its predecessor.
 // With --from, an index in --at must refer to the log of the running cluster.
-func TestEntryNumberIsThatOfTheRunningCluster(t *testing.T) {
+func TestRestoreAtIndexUsesLogOfRunningCluster(t *testing.T) {
 	t.Parallel()
 	applied := func(n *harness.Node) string { return field(do(t, n, "INFO", "raft"), "raft_applied_index") }
 	old, dest := startOne(t), filepath.Join(t.TempDir(), "backup")

@@ -146,7 +146,7 @@ func TestVectorSetsReplicateToRedis(t *testing.T) {
 }
 
 //ci:redis8
-func TestVectorSetsComeFromRedis(t *testing.T) {
+func TestVectorSetsAreCopiedFromRedis(t *testing.T) {
 	t.Parallel()
 	addr, dir := redis8(t)
 	addVectors(t, addr, 0, 300)

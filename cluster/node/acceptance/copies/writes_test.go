@@ -43,7 +43,7 @@ func valueOf(t *testing.T, c *harness.Conn, args ...string) client.Value {
 }
 
 //ci:redis8
-func TestEveryWriteGoesToRedis(t *testing.T) {
+func TestEveryWriteCommandReplicatesToRedis(t *testing.T) {
 	t.Parallel()
 	redis, _ := redis88(t, "--appendonly", "no", "--propagation-error-behavior", "panic")
 	n := startInMemory(t)
@@ -56,7 +56,7 @@ func TestEveryWriteGoesToRedis(t *testing.T) {
 // import of the AOF and of an RDB file.
 //
 //ci:redis8
-func TestEveryWriteComesFromRedis(t *testing.T) {
+func TestEveryWriteCommandReplicatesFromRedis(t *testing.T) {
 	t.Parallel()
 	redis, dir := redis88(t, "--appendfsync", "no", "--aof-use-rdb-preamble", "no")
 	n, imported, source := startInMemory(t), startInMemory(t), dial(t, redis)
@@ -206,7 +206,7 @@ func describeStream(v client.Value) string {
 // another.
 //
 //ci:redis8
-func TestNewRedisShowsItsVersionOnce(t *testing.T) {
+func TestDetectingReplicaVersionCostsOneFullSync(t *testing.T) {
 	t.Parallel()
 	redis, _ := redis88(t, "--appendonly", "no")
 	n := startInMemory(t)
@@ -226,7 +226,7 @@ func TestNewRedisShowsItsVersionOnce(t *testing.T) {
 
 // For stream commands that an older Redis lacks, Foxtail replicates equivalent older commands. If there is no
 // equivalent, as for XADD IDMP, Foxtail closes the replication link, and the replica keeps its data.
-func TestOldRedisIsToldThatItCannotFollow(t *testing.T) {
+func TestOldRedisReplicaIsDisconnectedAtUnsupportedCommand(t *testing.T) {
 	tier.Medium(t)
 	t.Parallel()
 	redis, _ := redisServer(t, "--appendonly", "no")
@@ -258,7 +258,7 @@ func TestOldRedisIsToldThatItCannotFollow(t *testing.T) {
 // Foxtail must send such an element in a form that both versions accept.
 //
 //ci:redis8
-func TestElementWithTwoEncodingsGoesToRedis(t *testing.T) {
+func TestElementWithVersionDependentEncodingReplicatesToRedis(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	redis, _ := redisServer(t, "--appendonly", "no")
@@ -290,7 +290,7 @@ func TestElementWithTwoEncodingsGoesToRedis(t *testing.T) {
 	compareData(t, primary, other)
 }
 
-func TestArraysAreSkipped(t *testing.T) {
+func TestImportSkipsArraysOnlyWithSkipUnknown(t *testing.T) {
 	tier.Medium(t)
 	t.Parallel()
 	// an array in RDB format, with four elements and the position of the next insertion

@@ -91,7 +91,7 @@ func TestImageRunsAsAnyUser(t *testing.T) {
 	}
 }
 
-func TestDirectoryOfAnotherUserNamesTheRemedy(t *testing.T) {
+func TestPermissionErrorInDataDirectorySuggestsFix(t *testing.T) {
 	if !isIsolated(t) {
 		return
 	}
@@ -147,7 +147,7 @@ func TestMountedFileOverridesTheImage(t *testing.T) {
 	}
 }
 
-func TestImageHasWhatCommandsNeed(t *testing.T) {
+func TestImageHasCACertificatesTimeZonesAndTempDirectory(t *testing.T) {
 	if !isIsolated(t) {
 		return
 	}

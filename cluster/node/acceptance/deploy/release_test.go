@@ -23,7 +23,7 @@ func readPackage(t *testing.T) (p packageFile) {
 	return p
 }
 
-func TestPackagesNameWhatTheyNeed(t *testing.T) {
+func TestPackagesDeclareTheirDependencies(t *testing.T) {
 	p := readPackage(t)
 	for format, useradd := range map[string]string{"deb": "passwd", "rpm": "shadow-utils"} {
 		for _, name := range []string{useradd, "ca-certificates"} {
@@ -111,7 +111,7 @@ func TestWorkflowsUseActionsThatStillRun(t *testing.T) {
 	}
 }
 
-func TestToolsTakeTheirFiles(t *testing.T) {
+func TestDeploymentFilesPassTheirLinters(t *testing.T) {
 	for _, args := range [][]string{
 		{"actionlint", ".github/workflows/ci.yml", ".github/workflows/release.yml"},
 		{"docker-compose", "-f", "cluster/deploy/compose.yaml", "config", "-q"},
