@@ -90,7 +90,7 @@ func TestBufferedReplyEqualsTheReplyWithoutWaiting(t *testing.T) {
 	}
 }
 
-func TestElementsReturnIfTheClientLeavesWhileItsReplyIsBuffered(t *testing.T) {
+func TestElementsAreRequeuedIfTheClientLeavesWhileItsReplyIsBuffered(t *testing.T) {
 	h := newHarness(t).keepPops()
 	a, other := h.dial(), h.dial()
 	a.block(popAll...)

@@ -229,7 +229,7 @@ func TestNodeWithBlockedClientsProvesLivenessAfterElection(t *testing.T) {
 }
 
 // While the entry that marks a process as absent is in flight, further calls of MarkAbsent propose nothing.
-func TestLeaderProposesLivenessDoubtOnce(t *testing.T) {
+func TestMarkAbsentProposesOnceWhileItsEntryIsInFlight(t *testing.T) {
 	h := newHarness(t)
 	h.rep.atOnce = false
 	h.srv.MarkAbsent(9)

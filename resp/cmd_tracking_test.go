@@ -377,7 +377,7 @@ func TestSlowTrackingClientGetsFullInvalidation(t *testing.T) {
 	}
 }
 
-func TestTrackingBroadcastOfOneTurn(t *testing.T) {
+func TestTrackingBroadcastMergesTheInvalidationsOfOneTurn(t *testing.T) {
 	h := newHarness(t)
 	c, quiet, w := h.dial(), h.dial(), h.dial()
 	for _, x := range []*testConn{c, quiet} {
@@ -429,7 +429,7 @@ func TestTrackingTableShrinksAtOnce(t *testing.T) {
 	}
 }
 
-func TestRedirectToAnotherNodeNamesTheCause(t *testing.T) {
+func TestTrackingRedirectToAnotherNodeExplainsTheError(t *testing.T) {
 	const missing = "-ERR The client ID you want redirect to does not exist"
 	c := newLinked(t, 2).nodes[0].dial()
 

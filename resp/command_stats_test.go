@@ -95,7 +95,7 @@ func TestFailedCallIsCountedOnce(t *testing.T) {
 	}
 }
 
-func TestOwnPagesAreNotInTheSlowLog(t *testing.T) {
+func TestSessionsOfTheNodesOwnHTTPPagesAreNotInTheSlowLog(t *testing.T) {
 	h := newLinked(t, 1).nodes[0]
 	page, other := h.dial(), h.dial()
 	page.ServePage()
@@ -107,7 +107,7 @@ func TestOwnPagesAreNotInTheSlowLog(t *testing.T) {
 	}
 }
 
-func TestResetOfErrorsIsNoFailedCall(t *testing.T) {
+func TestResetstatAfterAnErrorDoesNotCountAsFailedCall(t *testing.T) {
 	c := newHarness(t).dial()
 	c.expect("-ERR EXEC without MULTI\r\n", "EXEC")
 	c.expect("+OK\r\n", "CONFIG", "RESETSTAT")

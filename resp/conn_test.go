@@ -42,7 +42,7 @@ func TestFailedBatchDistinguishesDroppedFromUncertain(t *testing.T) {
 
 // On a full disk, an earlier batch can still be in flight when a later batch is refused. The replies of a connection
 // must keep their order.
-func TestLaterBatchFailsFirst(t *testing.T) {
+func TestRepliesKeepOrderWhenALaterBatchFailsFirst(t *testing.T) {
 	h := newHarness(t)
 	h.rep.atOnce = false
 	c, other := h.dial(), h.dial()
@@ -530,7 +530,7 @@ func TestAdminCommandsReplyAfterClusterCompletesThem(t *testing.T) {
 	c.expect("*1\r\n-ERR Command not allowed inside a transaction\r\n", "EXEC")
 }
 
-func TestStateCommands(t *testing.T) {
+func TestRaftLeaderRoleAndClusterRepliesOfASingleNode(t *testing.T) {
 	h := newHarness(t)
 	c := h.dial()
 	c.expect("$14\r\n127.0.0.1:6379\r\n", "RAFT", "LEADER")

@@ -151,7 +151,7 @@ func TestFlushInsideOnceReportsMissedData(t *testing.T) {
 
 // ONCE stores the first shard's reply with slot 0, which then moves to the second shard. The second shard would repeat
 // that stored OK without flushing, so the outcome must be reported as unknown.
-func TestFlushInsideOnceDistrustsAMovedReply(t *testing.T) {
+func TestFlushInsideOnceIsUncertainIfItsStoredReplyMoves(t *testing.T) {
 	eachFlush(t, func(s *shardPair, c *testConn, flush string) {
 		s.flushAround(c, s.insideOnce(c, flush), func() { s.handOver(engine.PartOf(0), s.here, s.far) })
 		s.expectTimeout(c)

@@ -40,7 +40,7 @@ func newPairWithKey(t *testing.T) (*shardPair, *testConn) {
 	return s, c
 }
 
-func TestWholeReadWaitsForSlotsThatNoShardOwns(t *testing.T) {
+func TestReadOfAllSlotsWaitsForSlotsThatNoShardOwns(t *testing.T) {
 	for _, read := range wholeReads {
 		s, c := newPairWithKey(t)
 		s.leave(s.here, partOfB)
@@ -54,7 +54,7 @@ func TestWholeReadWaitsForSlotsThatNoShardOwns(t *testing.T) {
 
 // Both shards hold the key "b". A read of all slots sees that state if the key moves after the read has visited the
 // first shard, and before it visits the second.
-func TestWholeReadCountsMovedSlotsOnce(t *testing.T) {
+func TestReadOfAllSlotsCountsMovedSlotsOnce(t *testing.T) {
 	for _, read := range wholeReads {
 		s, c := newPairWithKey(t)
 		s.arrive("b")
@@ -80,7 +80,7 @@ func TestMergedReplySurvivesLaterMessages(t *testing.T) {
 	}
 }
 
-func TestWholeReadFailsIfSlotsStayWithoutOwner(t *testing.T) {
+func TestReadOfAllSlotsFailsIfSlotsStayWithoutOwner(t *testing.T) {
 	s, c := newPairWithKey(t)
 	s.leave(s.here, partOfB)
 	s.expect(c, "", "DBSIZE")
@@ -92,7 +92,7 @@ func TestWholeReadFailsIfSlotsStayWithoutOwner(t *testing.T) {
 	}
 }
 
-func TestWholeReadInsideOnceWaitsForSlotsToo(t *testing.T) {
+func TestReadOfAllSlotsInsideOnceWaitsForSlotsToo(t *testing.T) {
 	s, c := newPairWithKey(t)
 	c.send("ONCE", "NEW")
 	s.rest(c)
@@ -116,7 +116,7 @@ func (s *shardPair) gather() {
 
 // The placement assigns all slots to one shard, which has since given a slot range away. The first DBSIZE has to wait
 // for that range, and must still not count the SET that is pipelined behind it.
-func TestWholeReadSeesNoLaterWriteOfItsConnection(t *testing.T) {
+func TestReadOfAllSlotsSeesNoLaterWriteOfItsConnection(t *testing.T) {
 	s, c := newPairWithKey(t)
 	s.gather()
 	s.leave(s.here, partOfB)
@@ -129,7 +129,7 @@ func TestWholeReadSeesNoLaterWriteOfItsConnection(t *testing.T) {
 
 // A node with outdated cluster metadata does not know that database 0 is partitioned, so it starts the requests behind
 // a read of all slots without waiting for that read.
-func TestWholeReadAtNodeWithOutdatedPlacement(t *testing.T) {
+func TestReadOfAllSlotsWithOutdatedPlacement(t *testing.T) {
 	for _, shard := range []uint32{1, 2} {
 		s, c := newPairWithKey(t)
 		s.expect(c, "+OK\r\n", "SET a 1")
@@ -206,7 +206,7 @@ func (s *shardPair) makeOlder(older uint32) {
 	}
 }
 
-func TestWholeReadIsAnsweredByShardsOfMixedVersions(t *testing.T) {
+func TestReadOfAllSlotsIsAnsweredByShardsOfMixedVersions(t *testing.T) {
 	for _, older := range []uint32{1, 2} {
 		s := newShardPair(t)
 		s.cut()

@@ -612,7 +612,7 @@ func TestRequestsBehindAnAbandonedCallAtAnotherShardNeverRun(t *testing.T) {
 
 // A large write that is held by CLIENT PAUSE keeps its memory, so the server must not receive a second large request
 // meanwhile.
-func TestPausedUploadKeepsItsTurn(t *testing.T) {
+func TestPausedUploadKeepsItsMemoryReservation(t *testing.T) {
 	const size = 17 << 20 // Two requests of this size exceed the free memory.
 	h := newHarness(t, "--maxmemory", "1mb")
 	admin, first, second := h.dial(), h.dial(), h.dial()

@@ -12,7 +12,7 @@ import (
 // When an entry is applied, the user's permissions are checked again, but the password is not. A session whose login
 // the quorum has not confirmed must therefore propose nothing, even in a CONFIG SET that also has node-local
 // directives.
-func TestUnconfirmedSessionCannotHideAChangeAmongOwnDirectives(t *testing.T) {
+func TestUnconfirmedSessionCannotMixSharedAndLocalDirectives(t *testing.T) {
 	n := newCutOffNode(t)
 	c := n.client(Standalone)
 	c.expect("+OK\r\n", "AUTH", "app", "old")
@@ -133,7 +133,7 @@ func TestReadAfterForwardedRequestNeedsNewReadRound(t *testing.T) {
 
 // A node without quorum records that an empty node has asked to join, so that the status can report the request. The
 // node must not hand out join credentials, because it cannot confirm the login.
-func TestJoinAtANodeWithoutQuorumIsOnlyNoted(t *testing.T) {
+func TestJoinAtANodeWithoutQuorumIsRecordedButNotGranted(t *testing.T) {
 	n := newCutOffNode(t)
 	c := n.client(Standalone)
 	c.expect("+OK\r\n", "AUTH", "app", "old")

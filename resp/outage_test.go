@@ -60,7 +60,7 @@ func (n *observedNode) heal() {
 
 // In an outage, the server must not run later requests after it has refused a command that changes the session, such as
 // SELECT. Every such command must therefore have the flag setsUp.
-func TestCommandsThatOutlastARequestSetUpTheConnection(t *testing.T) {
+func TestCommandsThatChangeTheSessionAreMarkedAsSetup(t *testing.T) {
 	newHarness(t).srv.table.each(func(cmd *command) {
 		lasts := cmd.lasts || cmd.row.Flags&(repliesByPush|selectsDB) != 0 || cmd.row.Flags&engine.NoAuth != 0
 		// No request follows QUIT or a refused SYNC. FOXTAIL WHO has the flag NoAuth, but does not change the session.
@@ -258,7 +258,7 @@ func TestAppliedWriteKeepsOnlyItsOwnPipelineOpen(t *testing.T) {
 	c.expectOutcome("end")
 }
 
-func TestLongPipelineInPartsCountsAsOne(t *testing.T) {
+func TestPipelineThatArrivesInPartsCountsAsOneInAnOutage(t *testing.T) {
 	for gap, want := range map[time.Duration]string{0: "-MASTERDOWN", time.Second: "end"} {
 		n := newServingNode(t)
 		c := n.library(Standalone)
@@ -275,7 +275,7 @@ func TestLongPipelineInPartsCountsAsOne(t *testing.T) {
 
 // After a closed connection, redis-py fails the watched transaction, and the job queue RQ then retries instead of
 // exiting. The fork valkey-py behaves the same way.
-func TestRedisPyThatWatchesKeysGetsTheClose(t *testing.T) {
+func TestOutageDisconnectsRedisPyThatWatchesKeys(t *testing.T) {
 	for _, library := range []string{"redis-py", "valkey-py", "valkey-py(django-valkey_v1)"} {
 		t.Run(library, func(t *testing.T) {
 			n := newServingNode(t)
@@ -295,7 +295,7 @@ func TestRedisPyThatWatchesKeysGetsTheClose(t *testing.T) {
 
 // If the server closed the connection, ioredis would repeat the read on a new connection without the WATCH, and its
 // transaction could lose an update.
-func TestLibraryThatWatchesKeysGetsTheError(t *testing.T) {
+func TestOutageSendsErrorToIoredisThatWatchesKeys(t *testing.T) {
 	n := newServingNode(t)
 	c := n.client(Standalone)
 	c.expect("+OK\r\n", "CLIENT", "SETINFO", "LIB-NAME", "ioredis")
@@ -311,7 +311,7 @@ func TestLibraryThatWatchesKeysGetsTheError(t *testing.T) {
 	c.expectOutcome("+OK end")
 }
 
-func TestOwnClientGetsTheErrors(t *testing.T) {
+func TestFoxtailClientGetsErrorsInsteadOfADisconnect(t *testing.T) {
 	n := newLongCutOffNode(t)
 	c := n.client(Standalone)
 	n.srv.authorizer.begin(c.Conn)
@@ -333,7 +333,7 @@ func TestWriteInFlightBehindARefusalKeepsTheConnectionOpen(t *testing.T) {
 	c.expectOutcome("-MASTERDOWN :1")
 }
 
-func TestLibraryCannotStayAtANodeThatIsCutOff(t *testing.T) {
+func TestNodeWithoutQuorumDisconnectsClientLibraries(t *testing.T) {
 	for _, row := range []struct {
 		line string
 		face ListenerMode
@@ -357,7 +357,7 @@ func TestLibraryCannotStayAtANodeThatIsCutOff(t *testing.T) {
 	}
 }
 
-func TestCallOfAnAbsentNodeEndsItsConnection(t *testing.T) {
+func TestBlockedClientIsDisconnectedWhenItsNodeIsMarkedAbsent(t *testing.T) {
 	n := newServingNode(t)
 	n.rep.origin = ownNode
 	worker := n.client(Standalone)
@@ -381,7 +381,7 @@ type listedShards struct {
 
 func (s listedShards) All() []Shard { return slices.Clone(s.all) }
 
-func TestWorkerMovesOnlyIfTheOtherShardStillServes(t *testing.T) {
+func TestBrokenSessionDisconnectsBlockedClientOnlyIfTheRemoteShardServes(t *testing.T) {
 	for serves, want := range map[bool]string{true: "end", false: "-UNCERTAIN"} {
 		s := newShardPair(t)
 		c := s.here.dial()

@@ -35,7 +35,7 @@ func (s *shardPair) cut() {
 }
 
 // A client uses a partitioned database like any other, as long as all keys of each command are in one hash slot.
-func TestSplitDatabaseServesSingleSlotCommands(t *testing.T) {
+func TestPartitionedDatabaseServesSingleSlotCommands(t *testing.T) {
 	s := newShardPair(t)
 	s.cut()
 	c := s.here.dial()
@@ -53,7 +53,7 @@ func TestSplitDatabaseServesSingleSlotCommands(t *testing.T) {
 	s.expect(c, "+OK\r\n:4\r\n+OK\r\n:5\r\n", "SET c 1", "DBSIZE", "SET d 1", "DBSIZE")
 }
 
-func TestTransactionInCutDatabase(t *testing.T) {
+func TestTransactionInPartitionedDatabase(t *testing.T) {
 	s := newShardPair(t)
 	s.cut()
 	c := s.here.dial()
@@ -130,7 +130,7 @@ func TestDatabaseWideCommandsFanOutToAllShards(t *testing.T) {
 
 // Before database 0 is partitioned, each node records the commands and clients that use keys of several slots, because
 // partitioning would break them.
-func TestCrossSlotUseIsRecordedBeforeSplit(t *testing.T) {
+func TestCrossSlotUseIsRecordedBeforePartitioning(t *testing.T) {
 	h := newHarness(t)
 	c := h.dial()
 	for _, line := range []string{
@@ -223,7 +223,7 @@ func TestClusterSlotsMapToShardLeaders(t *testing.T) {
 	}
 }
 
-func TestShardCommandsWithParts(t *testing.T) {
+func TestShardCommandsWithPartitionedDatabase(t *testing.T) {
 	l := newSharded(t, 2)
 	l.settle(time.Second)
 	shards := l.nodes[0].srv.topology.shards.(*stubShards)

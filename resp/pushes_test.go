@@ -80,7 +80,7 @@ func TestPendingPushesAreBounded(t *testing.T) {
 	}
 }
 
-func TestLossesReachAnotherShard(t *testing.T) {
+func TestLostMessageDisconnectsSubscribersOnAnotherShard(t *testing.T) {
 	h, other := newHarness(t), newHarness(t)
 	other.rep.status.Number = 2
 	other.srv.peers.cast = h.srv.Deliver

@@ -104,7 +104,7 @@ func TestReceiptWaitsForTheLastByte(t *testing.T) {
 	h.hasPops(0, 0)
 }
 
-func TestElementReturnsAtOnceIfItsClientHasLeft(t *testing.T) {
+func TestPoppedElementIsRequeuedAtOnceIfItsClientHasDisconnected(t *testing.T) {
 	for name, leave := range map[string]func(h *harness, a *testConn){
 		"before the commit":     func(_ *harness, a *testConn) { a.Closed() },
 		"unnoticed by the node": func(_ *harness, a *testConn) { a.sock.eof = true },
@@ -147,7 +147,7 @@ func TestFailedReceiptIsProposedAgain(t *testing.T) {
 	h.hasPops(0, 0)
 }
 
-func TestServerStopsFollowingAReplyThatIsNeverRead(t *testing.T) {
+func TestUnreadPopReplyIsNotTrackedAfterTheReceiptTimeout(t *testing.T) {
 	h := newHarness(t).keepPops()
 	a := h.dial()
 	h.foreign(7, "RPUSH", "q", "x")
@@ -227,7 +227,7 @@ func TestUnacknowledgedReplyGetsNoReceipt(t *testing.T) {
 	}
 }
 
-func TestHalfClosedClientGetsNoElementThatReturns(t *testing.T) {
+func TestHalfClosedClientGetsNoElementThatWillBeRequeued(t *testing.T) {
 	for _, db := range []string{"0", "3"} {
 		s := newShardPair(t)
 		s.far.rep.status.Number = 2

@@ -87,7 +87,7 @@ func TestReplicaGetsFullSyncThenResumableStream(t *testing.T) {
 }
 
 // Only another node may take over a database. If an ordinary client could, the database would be left without an owner.
-func TestClientCannotTakeADatabase(t *testing.T) {
+func TestOrdinaryClientCannotTakeOverADatabase(t *testing.T) {
 	client := newHarness(t).dial()
 	client.expect("-ERR DB index is out of range\r\n", "REPLCONF", "database", "3")
 	client.expect("-ERR DB index is out of range\r\n", "REPLCONF", "leave", "3")

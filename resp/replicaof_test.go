@@ -29,7 +29,7 @@ func newReplica(t *testing.T) (c *testConn, step func(func(b *engine.BatchWriter
 	return c, step
 }
 
-func TestCutOverAfterAFault(t *testing.T) {
+func TestReplicaofNoOneFailsAfterAReplicationError(t *testing.T) {
 	for _, when := range []string{"applied", "in flight", "while ending"} {
 		c, step := newReplica(t)
 		c.send("REPLICAOF", "NO", "ONE")
@@ -53,7 +53,7 @@ func TestCutOverAfterAFault(t *testing.T) {
 
 // A primary that refuses the login is alive, and may have accepted writes that this node lacks. REPLICAOF NO ONE must
 // therefore fail, unless the primary is down.
-func TestCutOverWhileTheSourceRefuses(t *testing.T) {
+func TestReplicaofNoOneFailsWhileThePrimaryRefusesTheLogin(t *testing.T) {
 	c, _ := newReplica(t)
 	h := c.h
 	began := c.h.rep.eng.Following().Began
@@ -72,7 +72,7 @@ func TestCutOverWhileTheSourceRefuses(t *testing.T) {
 	}
 }
 
-func TestNoWaitGivesUpOnASilentSource(t *testing.T) {
+func TestReplicaofNoWaitAbandonsAnUnresponsivePrimary(t *testing.T) {
 	c, _ := newReplica(t)
 	c.expect("", "REPLICAOF", "NO", "WAIT")
 	c.h.now.Mono += abandonPause
@@ -84,7 +84,7 @@ func TestNoWaitGivesUpOnASilentSource(t *testing.T) {
 	c.expect("+OK\r\n", "SET", "k", "v")
 }
 
-func TestNoCopyLeavesDuringAFullSynchronization(t *testing.T) {
+func TestSaveAndSyncAreRefusedDuringAFullSynchronization(t *testing.T) {
 	for _, isLoading := range []bool{false, true} {
 		c, step := newReplica(t)
 		h := c.h
@@ -102,7 +102,7 @@ func TestNoCopyLeavesDuringAFullSynchronization(t *testing.T) {
 	}
 }
 
-func TestNoCopyLeavesWhileRedisDelaysTheFirstSynchronization(t *testing.T) {
+func TestNoDataIsExportedWhileRedisDelaysTheFirstSynchronization(t *testing.T) {
 	h := newHarness(t)
 	h.rep.status.Level = engine.Level
 	h.srv.background = func(_, _ func()) { t.Error("a copy has begun") }
@@ -123,7 +123,7 @@ type wantedMoves struct {
 
 func (w wantedMoves) Moves() []balance.Move { return w.moves }
 
-func TestFailingMoveWaits(t *testing.T) {
+func TestFailingMoveIsReportedAsWaitingWithItsError(t *testing.T) {
 	var m failingMoves
 	moves := wantedMoves{moves: []balance.Move{{DB: 2, From: 1, To: 2}, {DB: 3, From: 1, To: 2}}}
 	waiting := func(now time.Duration) []WaitingMove {

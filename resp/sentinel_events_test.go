@@ -84,7 +84,7 @@ func TestSentinelAnnouncesTheLeaderAfterEachTimeWithoutOne(t *testing.T) {
 	l.hears(time.Second, "+switch-master shop 10.0.0.1 6379 10.0.0.1 6379", second, third)
 }
 
-func TestSentinelAnnouncesALastingSubstituteForTheLeader(t *testing.T) {
+func TestSentinelSwitchesMasterWhenTheLeaderStaysUnavailable(t *testing.T) {
 	l := listenToSentinel(t, 1)
 
 	l.group.Members[0].Serving.Unavailable = true

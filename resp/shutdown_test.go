@@ -39,7 +39,7 @@ func TestShutdownValidatesOptionsAndCanBeAborted(t *testing.T) {
 	}
 }
 
-func TestClientOfShutdownOutlastsTheOthers(t *testing.T) {
+func TestClientThatSentShutdownStaysConnectedWhileOthersDrain(t *testing.T) {
 	h := newHarness(t)
 	c, other := h.dial(), h.dial()
 	c.send("SET", "k", "1")

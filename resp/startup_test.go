@@ -398,7 +398,7 @@ func TestInfoCountsDifferencesFromTheCurrentFiles(t *testing.T) {
 
 // The bootstrap node becomes leader before the other initial nodes have joined. It must not evict keys until they have
 // confirmed its memory limit and eviction policy.
-func TestNoEvictionBeforeAllFoundersAreHeard(t *testing.T) {
+func TestNoEvictionUntilAllInitialNodesConfirmTheLimit(t *testing.T) {
 	c := newFileCluster(t)
 	const cache = " maxmemory=1000 maxmemory-policy=allkeys-lru"
 	c.do("founders 2; 0" + cache + "; SET k " + strings.Repeat("x", 2000))
@@ -419,7 +419,7 @@ func TestNoEvictionBeforeAllFoundersAreHeard(t *testing.T) {
 
 // A restarted node proposes a changed directive from its file, but a CONFIG SET of that directive is applied first. The
 // node's entry must not undo that command.
-func TestStartDoesNotOvertakeACommand(t *testing.T) {
+func TestStartupDirectiveDoesNotUndoAConcurrentConfigSet(t *testing.T) {
 	c := newFileCluster(t)
 	c.do("0 maxmemory=1; 1 maxmemory=1")
 	c.start(1, []string{"maxmemory=2"})

@@ -67,7 +67,7 @@ func (l *linking) finish() {
 	}
 }
 
-func TestLinkerContinuesWhileEditsAreInFlight(t *testing.T) {
+func TestGraphBuilderContinuesWhileEditsAreInFlight(t *testing.T) {
 	l := newLinking(t, 20, "v")
 	l.rep.atOnce = false
 	for range linkEditsMax {
@@ -87,7 +87,7 @@ func TestLinkerContinuesWhileEditsAreInFlight(t *testing.T) {
 	}
 }
 
-func TestLinkerPausesAfterARefusal(t *testing.T) {
+func TestGraphBuilderPausesAfterARefusal(t *testing.T) {
 	l := newLinking(t, 20, "v")
 	l.rep.atOnce = false
 	l.step()
@@ -107,7 +107,7 @@ func TestLinkerPausesAfterARefusal(t *testing.T) {
 	l.finish()
 }
 
-func TestLinkerStops(t *testing.T) {
+func TestGraphBuilderStopsWhenItCannotContinue(t *testing.T) {
 	for name, stop := range map[string]func(l *linking){
 		"another node leads": func(l *linking) { l.rep.follows = true },
 		"shutdown":           func(l *linking) { l.srv.BeginShutdown() },
@@ -124,7 +124,7 @@ func TestLinkerStops(t *testing.T) {
 
 // Graph edits of a former leader are applied first, and make the new leader's edits obsolete. The new leader must start
 // a new job.
-func TestLinkerRestartsAfterFormerLeaderEdits(t *testing.T) {
+func TestGraphBuilderRestartsAfterFormerLeaderEdits(t *testing.T) {
 	l := newLinking(t, 20, "v")
 	var b engine.BatchWriter
 	former := l.rep.eng.Links.NextJob()
@@ -146,7 +146,7 @@ func TestLinkerRestartsAfterFormerLeaderEdits(t *testing.T) {
 	l.finish()
 }
 
-func TestLinkerIsFairToSets(t *testing.T) {
+func TestGraphBuilderIsFairToVectorSets(t *testing.T) {
 	l := newLinking(t, 2*linkShare, "v", "w")
 	for range linkShare + 4 {
 		l.step()
@@ -161,7 +161,7 @@ func TestLinkerIsFairToSets(t *testing.T) {
 }
 
 // Long background reads and the steps of the graph builder must not starve each other.
-func TestLinkerRunsBesideLongReads(t *testing.T) {
+func TestGraphBuilderRunsConcurrentlyWithLongReads(t *testing.T) {
 	l := newLinking(t, 20, "v")
 	l.c.do(append([]string{"SADD", "set"}, numbers(5000)...)...)
 	readers := []*testConn{l.dial(), l.dial()}

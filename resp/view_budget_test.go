@@ -6,7 +6,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-func TestViewIsNotBlamedForDataThatGrewBeforeIt(t *testing.T) {
+func TestViewBudgetIgnoresDataThatGrewBeforeTheView(t *testing.T) {
 	began := viewMemory{engine: engine.New(engine.Options{}), data: 900 << 20, heap: 600 << 20, isLimited: true}
 	for heap, want := range map[int]bool{920 << 20: false, 1000 << 20: true} {
 		now := began

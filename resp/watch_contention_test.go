@@ -115,7 +115,7 @@ func TestWatchWaitsOnlyForANodeThatKeepsFailing(t *testing.T) {
 	n.granted("while the other node never commits", true)
 }
 
-func TestClaimOutlastsABurstOfFailures(t *testing.T) {
+func TestWatchPriorityOutlastsABurstOfAborts(t *testing.T) {
 	n := newContended(t)
 	for range 100 {
 		n.exec(otherNode, false)
@@ -125,7 +125,7 @@ func TestClaimOutlastsABurstOfFailures(t *testing.T) {
 	n.granted("during the next attempt of the other node's clients", false)
 }
 
-func TestSlowClientGetsNoClaim(t *testing.T) {
+func TestSlowWatchClientGetsNoPriority(t *testing.T) {
 	n := newContended(t)
 	for range 3 {
 		n.pass(700 * time.Millisecond)
@@ -137,7 +137,7 @@ func TestSlowClientGetsNoClaim(t *testing.T) {
 
 // A forwarded client watches many keys, and its transactions keep aborting because a local client changes one of them.
 // Only a WATCH of that changed key has to wait for the starving client.
-func TestRelayedClientClaimsOnlyChangedKeys(t *testing.T) {
+func TestForwardedClientGetsWatchPriorityOnlyForChangedKeys(t *testing.T) {
 	n := newContended(t)
 	relayed := n.dial()
 	watch := []string{"WATCH"}

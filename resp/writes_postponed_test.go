@@ -257,7 +257,7 @@ func TestRepeatOfAnAbandonedWriteDoesNotEmptyTheCache(t *testing.T) {
 	}
 }
 
-func TestRoomForAnAbandonedWriteIsSoonGivenUp(t *testing.T) {
+func TestMemoryReservedForAnAbandonedWriteIsSoonReleased(t *testing.T) {
 	h, other := abandonedWrite(t)
 	h.lead(other)
 	before := h.rep.eng.Stats().EvictedKeys

@@ -99,7 +99,7 @@ func TestBufferedRequestsAreNoProgress(t *testing.T) {
 
 // A node's peer port closes the connection of an ordinary client, so the error must suggest that the user chose that
 // port by mistake.
-func TestHangUpNamesThePortForOtherNodes(t *testing.T) {
+func TestClosedConnectionErrorMentionsThePeerPort(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

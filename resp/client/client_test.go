@@ -289,7 +289,7 @@ func TestClientRetriesWithOnceApplyExactlyOnce(t *testing.T) {
 
 // The ONCE session expires before the retry, so the server no longer knows whether the write ran. The client must
 // report an unknown outcome.
-func TestClientReportsAForgottenReply(t *testing.T) {
+func TestClientReportsUnknownOutcomeIfTheOnceSessionExpired(t *testing.T) {
 	store := newPeerStore()
 	var writes atomic.Int32
 	c := dialPeers(t, Options{Once: true}, startPeer(t, store, func(name string) string {

@@ -99,7 +99,7 @@ func forEachPool(t *testing.T, test func(*testing.T, Options)) {
 	}
 }
 
-func TestLateTokenIsReleasedBesideOtherCalls(t *testing.T) {
+func TestLockGrantedLateIsReleasedWhileOtherCallsRun(t *testing.T) {
 	forEachPool(t, func(t *testing.T, opt Options) {
 		peer := startLockPeer(t, newPeerStore())
 		c := dialPeers(t, opt, peer.peerNode)
@@ -126,7 +126,7 @@ func TestLateTokenIsReleasedBesideOtherCalls(t *testing.T) {
 	})
 }
 
-func TestTokenAfterTheDeadlineIsReleased(t *testing.T) {
+func TestLockGrantedAfterTheDeadlineIsReleased(t *testing.T) {
 	t.Parallel()
 	peer := startLockPeer(t, newPeerStore())
 	c := dialPeers(t, patient, peer.peerNode)
@@ -147,7 +147,7 @@ func TestTokenAfterTheDeadlineIsReleased(t *testing.T) {
 	awaitNoAbandoned(t, c)
 }
 
-func TestTokenAtTheCancellationHasOneOwner(t *testing.T) {
+func TestLockGrantedDuringCancellationIsReturnedOrReleased(t *testing.T) {
 	var cancel atomic.Value
 	var grants, releases atomic.Int32
 	peer := startPeer(t, newPeerStore(), func(name string) string {
@@ -231,7 +231,7 @@ func TestCloseEndsAbandonedAttempts(t *testing.T) {
 	awaitNoAbandoned(t, c)
 }
 
-func TestImpatientLockersLeaveAPausedNode(t *testing.T) {
+func TestLockCallsWithShortDeadlinesLeaveAPausedNode(t *testing.T) {
 	t.Parallel()
 	first, isPaused := startPausable(t, newPeerStore())
 	c := dialPeers(t, Options{Timeout: time.Hour, DialTimeout: testQuiet}, first, first)
@@ -275,7 +275,7 @@ func TestExtendAndReleaseLeaveAPausedNode(t *testing.T) {
 	}
 }
 
-func TestLongerExtensionAfterAStrayOneIsUncertain(t *testing.T) {
+func TestLongerExtensionAfterAnUnansweredOneIsUncertain(t *testing.T) {
 	forEachPool(t, func(t *testing.T, opt Options) {
 		peer := startLockPeer(t, newPeerStore())
 		lock := dialPeers(t, opt, peer.peerNode).newLock("lock", 7)

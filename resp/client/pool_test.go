@@ -173,7 +173,7 @@ func TestCancellationDoesNotAffectTheNextWrite(t *testing.T) {
 	}
 }
 
-func TestImpatientCallersLeaveAPausedNode(t *testing.T) {
+func TestCallsWithShortDeadlinesLeaveAPausedNode(t *testing.T) {
 	t.Parallel()
 	store := newPeerStore()
 	first, isPaused := startPausable(t, store)
@@ -208,7 +208,7 @@ func TestUnsentWriteLeavesAPausedNode(t *testing.T) {
 	}
 }
 
-func TestWritesAtASilentNodeKeepNoCallOut(t *testing.T) {
+func TestWritesStuckAtAHungNodeDoNotBlockLaterCalls(t *testing.T) {
 	t.Parallel()
 	first, held := startHolding(t, "INCR")
 	c := dialPeers(t, patient, first, first)
@@ -253,7 +253,7 @@ func TestUnsentWriteLeavesAFullNode(t *testing.T) {
 	}
 }
 
-func TestCallEndsBehindAnotherOnceNew(t *testing.T) {
+func TestCallTimesOutWhileWaitingForAnotherCallsOnceSession(t *testing.T) {
 	peer, held := startHolding(t, "ONCE")
 	c := dialPeers(t, Options{Once: true, Timeout: time.Minute}, peer)
 	first := make(chan error, 1)

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestDirOutsideTheVolumesIsLostSooner(t *testing.T) {
+func TestDirOutsideThePersistentVolumesIsDetected(t *testing.T) {
 	volumes := map[string]uint64{"/data": 1, "/ssd": 2}
 	device := func(path string) uint64 { return volumes[path] }
 	image := assignment{source: fromDefault, value: "/data"}

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestDefaultOfChannelsThatLinesIgnoreIsReported(t *testing.T) {
+func TestACLPubsubDefaultThatUserLinesIgnoreIsReported(t *testing.T) {
 	const (
 		allChannels = "acl-pubsub-default allchannels\n"
 		user        = "user ann on >secret ~* +@all\n"

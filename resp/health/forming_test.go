@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestNewClusterGetsOnlyTheTrueReason(t *testing.T) {
+func TestBootstrappingClusterReportsOnlyTheRootCause(t *testing.T) {
 	founder := up + "waiting_founder=fox1:6379 loading=1 " + fails("loading", "loading")
 	learner := founder + "voter=0 joins=1 "
 	const stopped = down + "trouble=connection~refused "

@@ -30,7 +30,7 @@ func TestLossesAndConflictsAreReported(t *testing.T) {
 
 // The operator has stopped the recovered node in order to keep the old data, so the old members deliberately wait
 // without a leader. That must not be reported as a failed election.
-func TestWaitingOldMembersAreNoFailedElection(t *testing.T) {
+func TestMembersWaitingAfterARecoveryAreNotAFailedElection(t *testing.T) {
 	waiting := map[string]string{"recovery_declined": "1", "leader_seconds": "60"}
 	v := newView([]Node{
 		{Name: "fox1", State: Down, Voter: true},

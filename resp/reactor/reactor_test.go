@@ -640,7 +640,7 @@ func TestReactorLeaksNoGoroutines(t *testing.T) {
 }
 
 // Closing a connection must not return an error if its writer goroutine or the TLS layer has just closed the socket.
-func TestEdgeConnClosedAlready(t *testing.T) {
+func TestClosingAnAlreadyClosedPortableConnSucceeds(t *testing.T) {
 	for _, writing := range []bool{false, true} {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {

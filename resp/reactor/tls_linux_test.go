@@ -36,7 +36,7 @@ func eachPolled(t *testing.T, f func(t *testing.T, r *Reactor, l *Listener)) {
 
 // After the handshake, epoll serves a TLS connection. Neither end keeps a goroutine or a second file descriptor, and
 // the settings that the owner made earlier still apply.
-func TestTLSGoesToEpoll(t *testing.T) {
+func TestTLSConnectionMovesToEpollAfterTheHandshake(t *testing.T) {
 	eachPolled(t, func(t *testing.T, r *Reactor, l *Listener) {
 		goroutines, files := runtime.NumGoroutine(), openFiles(t)
 		var conns []*Conn

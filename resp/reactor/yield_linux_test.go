@@ -54,7 +54,7 @@ func TestIdleLoopIsNotWoken(t *testing.T) {
 
 // A busy event loop splits Wait into short waits. Wait must still last until its deadline, and the splitting must stop
 // once the loop is idle.
-func TestPacedWaitLastsUntilItsTime(t *testing.T) {
+func TestPacedWaitLastsUntilItsDeadline(t *testing.T) {
 	r, err := New()
 	if err != nil {
 		t.Fatal(err)

@@ -73,7 +73,7 @@ func TestWaitsOfManyTurns(t *testing.T) {
 	}
 }
 
-func TestWaitCountsAreClose(t *testing.T) {
+func TestCompactWaitCountsAreAccurateWithinFourPercent(t *testing.T) {
 	for _, n := range []uint32{0, 1, 2, 3, 7, 100, 12345, 30_000_000} {
 		w := Waits{lately: [WaitSteps]uint32{n}}
 		counts := w.Take()
@@ -85,7 +85,7 @@ func TestWaitCountsAreClose(t *testing.T) {
 	}
 }
 
-func TestHistoryIsAnHour(t *testing.T) {
+func TestHistoryKeepsOneHour(t *testing.T) {
 	var h History
 	for i := range uint32(1000) {
 		h.Add(Sample{Slot: i})

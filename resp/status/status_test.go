@@ -73,7 +73,7 @@ const (
 	gone   = "id cc address 10.0.0.3:6379 number 3 state down voter 1 role follower"
 )
 
-func TestScreen(t *testing.T) {
+func TestStatusOutputAndExitCode(t *testing.T) {
 	for _, test := range []struct {
 		name  string
 		reply string

@@ -60,7 +60,7 @@ func TestLargeArgumentSurvivesSplitReads(t *testing.T) {
 
 // BulkRef and RawRef reference the caller's bytes instead of copying them. Those bytes must be sent at the right
 // position however the socket splits the output, and Rollback must remove them.
-func TestLentBytesKeepOrderAndCanBeRolledBack(t *testing.T) {
+func TestReferencedBytesKeepOrderAndCanBeRolledBack(t *testing.T) {
 	r := rand.New(rand.NewPCG(4, 1))
 	big := bytes.Repeat([]byte("0123456789"), refMin/8)
 	for range tier.Sample(40, 200) {

@@ -34,7 +34,7 @@ func nearlyAlike(r *rand.Rand) (input []byte) {
 
 // The parser must return the same commands and the same error whether it gets the input all at once, byte by byte, or
 // through the fast path for a series.
-func TestShortFramesAreSplitAsAllOthers(t *testing.T) {
+func TestFastPathsParseLikeTheGeneralParser(t *testing.T) {
 	r := rand.New(rand.NewPCG(3, 3))
 	shared := NewScratch(DefaultLimits)
 	inSeries := 0

@@ -243,7 +243,7 @@ func TestInputGrowsWithReceivedNotAnnouncedBytes(t *testing.T) {
 }
 
 // While a command arrives byte by byte, the number of buffer reallocations must be logarithmic in its size.
-func TestInputMovesSeldom(t *testing.T) {
+func TestInputBufferIsReallocatedLogarithmicallyOften(t *testing.T) {
 	in := NewInput(NewScratch(DefaultLimits))
 	frame := client.AppendCommand(nil, slices.Repeat([]string{"0123456789"}, 50_000)...)
 	moves := 0

@@ -39,7 +39,7 @@ func TestEveryWaitHasAnEndingThatItsStatePermits(t *testing.T) {
 	}
 }
 
-func TestSumsFollowFromTheRequests(t *testing.T) {
+func TestQueueTotalsMatchItsRequests(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	q := &Queue[string]{Times: &stats.Waits{}}
 	for step := range 50_000 {

@@ -149,7 +149,7 @@ func TestDeniedNameLeadsOnlyToAuthenticatedHosts(t *testing.T) {
 
 // DNS reports that the name does not exist, and a later lookup fails without an answer. The host may have returned
 // meanwhile, so the caller must no longer be told that it is absent.
-func TestFailedLookupOutdatesADenial(t *testing.T) {
+func TestFailedLookupSupersedesAnEarlierNotFound(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.replyAfter(0, nil, "old")
 		w.expect(WithoutAnswer, "old:1", 0)

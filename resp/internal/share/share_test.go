@@ -6,7 +6,7 @@ import (
 )
 
 // The long jobs are stopped only after the short job has run, so the test hangs unless they yield the only CPU.
-func TestShortJobPassesLongOnes(t *testing.T) {
+func TestShortJobOvertakesLongOnes(t *testing.T) {
 	cpus := New(1)
 	inside := 0
 	var long [3]Job
