@@ -19,7 +19,7 @@ import (
 )
 
 // The release from which the test upgrades.
-const oldVersion, oldCommit = "0.10.0", "4d78152a"
+const oldVersion, oldCommit = "0.11.0", "00f8392a"
 
 // TestKubernetes runs the procedures of docs/operate/kubernetes.md. Each scenario installs a release of its own, and
 // can run alone: -run TestKubernetes/scale-durable.
