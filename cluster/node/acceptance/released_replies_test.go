@@ -23,9 +23,9 @@ const (
 	differencesFile = "testdata/released/differences.txt"
 )
 
-// Today's program must answer a session exactly as each released version did, because programs compare replies and
-// error texts. The replies were recorded from the released programs, so the test does not need to build them. Every
-// difference must be listed with its reason. The two files explain their format.
+// The current version must answer a recorded session exactly as each released version did, because applications compare
+// replies and error texts. The replies were recorded from the released binaries, so the test does not need to build
+// them. Every difference must be listed with its reason. repliesFile and differencesFile each explain their own format.
 func TestReleasedReplies(t *testing.T) {
 	t.Parallel()
 	if *recordReplies {
@@ -43,19 +43,19 @@ func TestReleasedReplies(t *testing.T) {
 	}
 }
 
-// exchange is a request, and its reply by the feature level of each released version.
+// exchange is one request of the session, with the reply of each released version, keyed by feature level.
 type exchange struct {
 	line     int
 	comments string // the comments and blank lines before the request
-	request  string // with its mark
+	request  string // includes the leading mark, such as "~"
 	replies  map[int]string
 	reason   string // the last comment since the last blank line
 }
 
-// compareReplies replays the session of one released version, and returns the differences that are not permitted, and
-// the permissions that are not needed.
+// compareReplies replays the session of the release with the given level. It returns the differences that are not
+// listed, and the listed differences that no longer occur.
 func compareReplies(session, differences []*exchange, level int, today func(*exchange) string) (problems []string) {
-	isUsed := map[[2]string]bool{} // by request and today's reply
+	isUsed := map[[2]string]bool{} // The key is the request and the current version's reply.
 	for _, d := range differences {
 		if reply, ok := d.replies[level]; ok {
 			isUsed[[2]string{d.request, reply}] = false
@@ -68,7 +68,7 @@ func compareReplies(session, differences []*exchange, level int, today func(*exc
 			continue
 		}
 		if x.isNewerThan(level) {
-			continue // the command would change the data that later requests see
+			continue // The release lacked this command, so running it would change the data for later requests.
 		}
 		got := today(x)
 		if _, isPermitted := isUsed[[2]string{x.request, got}]; got != want && isPermitted {
@@ -91,7 +91,7 @@ func compareReplies(session, differences []*exchange, level int, today func(*exc
 	return problems
 }
 
-// isNewerThan reports whether a later release has added the command.
+// isNewerThan reports whether the request's command was added after the release with the given level.
 func (x *exchange) isNewerThan(level int) bool {
 	isUnknown := func(reply string) bool {
 		return strings.HasPrefix(reply, `-"ERR unknown command`) || strings.HasPrefix(reply, `-"ERR unknown subcommand`)
@@ -104,7 +104,7 @@ func startForSession(t *testing.T, n *harness.Node, level int) *harness.Conn {
 	t.Helper()
 	n.Start()
 	n.WaitReady()
-	if level > 1 { // version 0.1 does not report a level
+	if level > 1 { // Version 0.1 does not report a feature level.
 		n.WaitFor("the feature level", func() error { return uses(n, level) })
 	}
 	conn, err := harness.Dial(n.Addr())
@@ -116,10 +116,10 @@ func startForSession(t *testing.T, n *harness.Node, level int) *harness.Conn {
 	return conn
 }
 
-// varying matches IDs and numbers, which the mark "~" excludes from the comparison.
+// varying matches IDs and numbers, which are not compared in the replies to requests that are marked with "~".
 var varying = regexp.MustCompile(`[0-9a-f]{16,}|[0-9]+`)
 
-// send sends the request, and returns the reply in the notation of the files.
+// send sends the request, and returns the reply in the notation of repliesFile.
 func (x *exchange) send(t *testing.T, conn *harness.Conn) string {
 	t.Helper()
 	words, err := transcript.SplitArgs(x.request[2:])
@@ -184,7 +184,7 @@ func parseExchanges(text string) (list []*exchange, err error) {
 			comments = ""
 		case m != nil && len(list) > 0:
 			first, _ := strconv.Atoi(m[1])
-			last, _ := strconv.Atoi(m[2]) // 0 without a range
+			last, _ := strconv.Atoi(m[2]) // last is 0 if the line names one level instead of a range.
 			for level := first; level <= max(first, last); level++ {
 				list[len(list)-1].replies[level] = m[3]
 			}

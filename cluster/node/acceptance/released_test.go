@@ -16,12 +16,12 @@ import (
 
 var remake = flag.Bool("remake", false, "build the last released version, and write its testdata/released")
 
-// release is a version that users have. Its data open with all later ones, as long as there are users.
+// release is a released version. Every later version must be able to open its data, as long as the release has users.
 type release struct {
 	commit  string
 	level   int
-	patch   int  // the last number of the version
-	backups bool // it can make one
+	patch   int  // the patch number of the version
+	backups bool // whether the release has foxtail backup
 }
 
 var releases = []release{
@@ -33,8 +33,9 @@ var releases = []release{
 
 func (r release) version() string { return fmt.Sprintf("0.%d.%d", r.level, r.patch) }
 
-// testdata/released has the directory of a node of each released version, which was killed, and a backup of it. The
-// version had run write1.txt and so on up to its own. In read1.txt and so on are its replies after another start.
+// For each release, testdata/released has the data directory of a node that was killed, and a backup of that node. The
+// release had run the scripts writeN.txt for all levels up to its own. The current version must open the data, and give
+// the replies that the release gave after a restart, which are in readN.txt.
 func TestReleasedData(t *testing.T) {
 	t.Parallel()
 	for _, r := range releases {
@@ -57,7 +58,8 @@ func TestReleasedData(t *testing.T) {
 	}
 }
 
-// check starts a node, and compares all that is there.
+// check starts a node on the data of the release, and compares its replies with the recorded ones. It does so twice,
+// the second time from a snapshot that the current version has written.
 func (r release) check(t *testing.T, n *harness.Node) {
 	t.Helper()
 	for _, when := range []string{"at first", "written anew"} {
@@ -67,7 +69,7 @@ func (r release) check(t *testing.T, n *harness.Node) {
 		for _, m := range play(t, n, r.script(t, "read"), nil) {
 			t.Errorf("%s: %v", when, m)
 		}
-		if r.level >= 2 { // the write has run, and gets its reply again
+		if r.level >= 2 { // The release has already run this ONCE write, so a repeat must return the stored reply.
 			if got := do(t, n, "ONCE", do(t, n, "GET", "session"), "1", "INCRBYFLOAT", "once", "1.5"); got != "1.5" {
 				t.Errorf("%s: a write ran again: %q", when, got)
 			}
@@ -99,7 +101,8 @@ func (r release) script(t *testing.T, what string) *transcript.File {
 	return f
 }
 
-// play runs a script at a node, and returns what it replied otherwise. With record, it only notes the replies.
+// play runs a transcript against a node, and returns the replies that differ from it. If record is not nil, play stores
+// the replies there instead of comparing them.
 func play(t *testing.T, n *harness.Node, f *transcript.File, record map[int]string) []*transcript.Mismatch {
 	t.Helper()
 	b := transcript.NewRemote(transcript.Server{
@@ -118,7 +121,7 @@ func play(t *testing.T, n *harness.Node, f *transcript.File, record map[int]stri
 	return rep.Mismatches
 }
 
-// make writes the data of a released version, and its replies.
+// make builds the release, and uses it to regenerate its data directory, backup and replies in testdata/released.
 func (r release) make(t *testing.T) {
 	t.Helper()
 	n := harness.NewNode(t, "released version")
@@ -138,7 +141,8 @@ func (r release) make(t *testing.T) {
 		killScripts(t, n)
 		evictSomeKeys(t, n)
 	}
-	do(t, n, "SET", "large", strings.Repeat("hello, fox. ", 100_000)) // goes through the log in parts, or in one large entry
+	// Depending on the version, this value is split into several log entries or stored in one large entry.
+	do(t, n, "SET", "large", strings.Repeat("hello, fox. ", 100_000))
 	if r.level >= 2 {
 		session := do(t, n, "ONCE", "NEW")
 		do(t, n, "ONCE", session, "1", "INCRBYFLOAT", "once", "1.5")
@@ -160,9 +164,9 @@ func (r release) make(t *testing.T) {
 	}
 }
 
-// killScripts leaves two killed scripts in the log. The first one is undone completely. The second one has often ended
-// within its budget, so it keeps the writes that it made until the budget was spent. Its counter therefore records the
-// prices of the commands in its loop.
+// killScripts leaves two killed scripts in the log. The first one is rolled back completely. The second one has
+// completed within its execution budget 20 times before, so it keeps the writes that it made until the budget was
+// spent. Its counter therefore detects any change in the budget costs of the commands in its loop.
 func killScripts(t *testing.T, n *harness.Node) {
 	t.Helper()
 	const script = `for _ = 1, ARGV[1] do
@@ -193,7 +197,8 @@ func killScripts(t *testing.T, n *harness.Node) {
 	}
 }
 
-// evictSomeKeys leaves evictions in the log. They only hit the keys cache:*, which expire before all other keys.
+// evictSomeKeys leaves evictions in the log. Only the keys cache:* are evicted, because they expire before all other
+// keys.
 func evictSomeKeys(t *testing.T, n *harness.Node) {
 	t.Helper()
 	const fill = `for i = 1, 200 do

@@ -38,7 +38,8 @@ const lastRelease = "0.11"
 
 var (
 	positions = token.NewFileSet()
-	// dependencies has the packages of other modules, in today's versions. All versions of this module share them.
+	// dependencies imports the packages of other modules, in the versions that go.mod requires today. All loaded
+	// versions of this module share these packages.
 	dependencies = importer.ForCompiler(positions, "gc", func(importPath string) (io.ReadCloser, error) {
 		files, err := programExports()
 		if err == nil && files[importPath] == "" {
@@ -49,7 +50,8 @@ var (
 		}
 		return os.Open(files[importPath])
 	})
-	// programExports covers nearly all imports with two runs of go list, instead of one run for each package.
+	// programExports finds the export data of nearly all dependencies with two runs of go list, which is faster than
+	// one run for each package.
 	programExports = sync.OnceValues(func() (map[string]string, error) {
 		foreign, err := output("go", "list", "-deps", "-f",
 			"{{if not (and .Module .Module.Main)}}{{.ImportPath}}{{end}}", "./...")
@@ -101,7 +103,7 @@ func filesAt(t *testing.T, commit string) fs.FS {
 	return files
 }
 
-// version is the module at one commit. It implements types.Importer.
+// version is this module's source and type information at one commit. It implements types.Importer.
 type version struct {
 	files    fs.FS
 	packages map[string]*types.Package // by import path, including internal packages
@@ -135,7 +137,8 @@ func load(t *testing.T, files fs.FS) *version {
 	return v
 }
 
-// loadSources loads a module with one file in each directory. In an import path, "/ stands for the module's path.
+// loadSources loads a test module that has one file in each directory. In the sources, an import path that starts with
+// a slash is relative to the module's path.
 func loadSources(t *testing.T, sources map[string]string) *version {
 	t.Helper()
 	files := fstest.MapFS{}

@@ -18,14 +18,14 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/torture/process"
 )
 
-// The release from which the test upgrades.
+// TestKubernetes and TestDocker upgrade from this release.
 const oldVersion, oldCommit = "0.11.0", "00f8392a"
 
-// TestKubernetes runs the procedures of docs/operate/kubernetes.md. Each scenario installs a release of its own, and
+// TestKubernetes runs the procedures of docs/operate/kubernetes.md. Each scenario installs its own Helm release, and
 // can run alone: -run TestKubernetes/scale-durable.
 //
-// A client writes through the Service throughout. Outside the disasters, the test fails if an acknowledged write is
-// lost, if a pause exceeds outageMax, or if the members differ from the pods in the end.
+// A client writes through the Service throughout. Except in the disaster scenarios, the test fails if an acknowledged
+// write is lost, if a pause exceeds outageMax, or if the Raft members differ from the pods in the end.
 //
 // Only the control plane is real. All pods run on one machine, without image pulls, resource limits, seccomp or growing
 // restart delays. A volume is a directory in memory, without a size, an access mode or a time to attach. DNS has a
@@ -38,7 +38,7 @@ func TestKubernetes(t *testing.T) {
 	if !isIsolated(t, buildOldRelease) {
 		return
 	}
-	// All files are in memory, so that a busy disk causes no pause. The program ip keeps namespaces in /run.
+	// Keep all files in memory, so that a busy disk causes no pause. The command ip stores network namespaces in /run.
 	mount(t, "tmpfs", os.TempDir(), "tmpfs", 0)
 	mount(t, "tmpfs", "/run", "tmpfs", 0)
 	images := map[string]*container{node.Version: newContainer(t), oldVersion: newContainer(t)}
@@ -117,7 +117,8 @@ func rollOutWhilePodIsDown(r *helmRelease) {
 	r.upgrade("config.maxclients=999")
 	// With the policy Parallel, the StatefulSet controller deletes a pod although another pod is down.
 	eventually(r.t, "the rollout", func() error { return unless(first.wanted.Err() != nil, "no pod terminates") })
-	time.Sleep(3 * outageMax) // The duration is the fault, and exceeds the hook's least time by more than outageMax.
+	// Keep the fault active for more than outageMax beyond the minimum duration of the preStop hook.
+	time.Sleep(3 * outageMax)
 	if first.process.Load() == nil {
 		r.t.Errorf("%s has stopped although the quorum depended on it", podName(2))
 	}
@@ -168,8 +169,8 @@ func scaleUpAndDown(r *helmRelease) {
 	}
 }
 
-// loseVolumeAndDrain takes the volume of the pod that bootstraps clusters. The evictions follow as soon as that pod is
-// ready, so they cost the quorum unless the pod has replaced its former self by then.
+// loseVolumeAndDrain deletes the volume of the bootstrap pod, and evicts the other pods as soon as the new pod is
+// ready. The cluster loses its quorum unless the new pod has replaced its old member as a voter by then.
 func loseVolumeAndDrain(r *helmRelease) {
 	r.begin(chart)
 	r.loseVolumes(0)
@@ -180,7 +181,7 @@ func loseVolumeAndDrain(r *helmRelease) {
 func loseQuorumAndRecover(r *helmRelease) {
 	r.begin(chart)
 	kept := r.writer.keys()
-	r.verify(3) // The survivor has these keys.
+	r.verify(3) // Make sure that the future survivor has these keys.
 	r.writer.allowOutage(func() {
 		r.loseVolumes(0, 1)
 		r.expectNoCluster(0, 1)
@@ -199,7 +200,7 @@ func (r *helmRelease) expectNoCluster(ordinals ...int) {
 			return unless(slices.Contains(got, r.pod(i).ip), "the record has %v", got)
 		})
 	}
-	time.Sleep(outageMax) // No state shows that a bootstrap will not happen.
+	time.Sleep(outageMax) // There is no state to wait for, because the test checks that a bootstrap does not happen.
 	for _, i := range ordinals {
 		if r.pod(i).isReady.Load() {
 			r.t.Fatalf("%s is ready without the data", podName(i))
