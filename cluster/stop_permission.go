@@ -345,7 +345,7 @@ func (s *stopPermission) checkQuorum(g *group, usesLog bool) error {
 			// could be restarted with a larger disk.
 			present = append(present, number)
 		case p.disk.noSpace:
-			absent = append(absent, p.addr.Client()+" has a full disk")
+			absent = append(absent, p.addr.Client()+" has a disk that refuses writes")
 		case p.news.phase == starting || slices.Contains(p.news.learns, g.id) || !g.isNear(number),
 			g.id == 0 && p.news.phase != ready,
 			g.id != 0 && p.news.serving.Unavailable:

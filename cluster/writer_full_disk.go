@@ -142,7 +142,7 @@ func (w *writer) checkFiles() {
 
 // refusal says why this node takes no writes.
 func (w *writer) refusal() string {
-	return cmp.Or(w.lostFiles(), "the disk is full")
+	return cmp.Or(w.lostFiles(), "the disk refuses writes")
 }
 
 // Overdue returns the time up to which the data group's deadlines, such as key expiries, should count as passed while

@@ -107,7 +107,7 @@ func TestReadinessWithFullDisk(t *testing.T) {
 	do(t, n, "CONFIG", "SET", "dir-quota", "1")
 	within(t, harness.WaitMax, "the disk to be full", func() error {
 		do(t, c.Nodes[0], "SET", "a", value)
-		return ready(503, "disk is full")()
+		return ready(503, "disk refuses writes")()
 	})
 	do(t, n, "CONFIG", "SET", "dir-quota", "1gb")
 	within(t, harness.WaitMax, "readiness again", ready(200, "ok"))
