@@ -196,7 +196,7 @@ func cmdFoxtailMove(c *Conn, args [][]byte, r engine.Reply) {
 	case s.topology.shards == nil || to < 1 || to > engine.Slots, plansForUnknownShard:
 		r.Err(engine.Error(fmt.Sprintf("ERR there is no shard %d", to)))
 	case c.operator(r) != nil:
-		c.askShards(r, func(r engine.Reply, list []shardView) {
+		c.askSizes(r, func(r engine.Reply, list []shardView) {
 			var moves []balance.Move
 			for _, number := range numbers {
 				moves = append(moves, balance.Move{DB: number, From: s.topology.shardOf(number), To: uint32(to)})
@@ -328,6 +328,10 @@ type shardView struct {
 	ops    int64            // commands per second, of all its nodes
 	dbs    []engine.DBStats // dbs has the statistics of the shard's databases and slot ranges, ordered by number.
 
+	// indexBytes has the size of the search indexes for each number of dbs. It is empty if only nodes before version
+	// 0.12 have replied.
+	indexBytes map[int]int
+
 	// arriving describes the part of a database that has been moved to this shard so far. It has no keys if nothing
 	// has arrived.
 	arriving arrivingRecord
@@ -338,7 +342,7 @@ type shardView struct {
 	crossings []crossSlotUse // crossings lists the cross-slot commands that the nodes have seen.
 }
 
-// nodeRecord is the first record of a node's answer to FOXTAIL SHARDS. It is followed by a databaseRecord for each
+// nodeRecord is the first record of a node's answer to FOXTAIL SHARDS. It is followed by an indexedRecord for each
 // non-empty database, an arrivingRecord if a database is moving to the node's shard, and the cross-slot commands that
 // the node has seen.
 type nodeRecord struct {
@@ -357,6 +361,16 @@ type databaseRecord engine.DBStats
 
 func (d *databaseRecord) values() []any {
 	return []any{&d.DB, &d.Keys, &d.Bytes, &d.Expires, &d.AvgTTLMs, peerrecord.AddedInt{Value: &d.SubExpiry}}
+}
+
+// indexedRecord extends a databaseRecord by the size of the database's search indexes, which versions before 0.12 omit.
+type indexedRecord struct {
+	databaseRecord
+	indexBytes int
+}
+
+func (d *indexedRecord) values() []any {
+	return append(d.databaseRecord.values(), peerrecord.AddedInt{Value: &d.indexBytes})
 }
 
 // arrivingRecord reports the progress of a database that is moving to the sender's shard. It is encoded like a
@@ -378,7 +392,7 @@ func answerShards(s *Server, _ [][]byte) []string {
 		cut: b2i(s.engine().IsCut()),
 	})}
 	for _, db := range s.engine().Stats().DBs {
-		texts = append(texts, encodeRecord((*databaseRecord)(&db)))
+		texts = append(texts, encodeRecord(&indexedRecord{databaseRecord(db), s.engine().Builds.Size(db.DB)}))
 	}
 	if db, ms, ok := s.engine().Arriving(); ok {
 		texts = append(texts, encodeRecord(&arrivingRecord{db.DB, db.Keys, db.Bytes, db.Expires, ms}))
@@ -436,16 +450,19 @@ func (v *shardView) addNode(l *topology, node nodeRecord, records []string) {
 	}
 
 	for _, text := range records {
-		var db databaseRecord
+		db := indexedRecord{indexBytes: -1}
 		switch {
 		case !decodeRecord(text, &db):
 			if x := (crossSlotUse{}); decodeRecord(text, &x) {
 				v.crossings = append(v.crossings, x)
 			}
-		case !counts || db.DB < 0 || db.DB >= engine.Numbers:
+		case db.DB < 0 || db.DB >= engine.Numbers:
 		case l.shardOf(db.DB) == v.Number:
-			v.dbs = append(v.dbs, engine.DBStats(db))
-		default:
+			v.noteIndexes(db.DB, db.indexBytes)
+			if counts {
+				v.dbs = append(v.dbs, engine.DBStats(db.databaseRecord))
+			}
+		case counts:
 			// A database that belongs to another shard is taken as arriving here. Both kinds of record have the same
 			// form.
 			decodeRecord(text, &v.arriving)

@@ -25,7 +25,7 @@ func (l *topology) checkRoom(list []shardView, moves []balance.Move) (warnings [
 		arriving := l.sizeArriving(list, moves, to.Number)
 		there := l.sizeArriving(list, running, to.Number)
 		for _, db := range to.dbs {
-			there.add(l.sizeOf(db))
+			there.add(l.sizeOf(db, to.indexBytes[db.DB]))
 		}
 
 		switch excess := there.bytes + arriving.bytes - limit; {
@@ -66,7 +66,7 @@ func (l *topology) logEvictions(warnings []string) {
 	}
 }
 
-// dataSize is the memory that a set of keys takes.
+// dataSize is the memory that a set of keys takes, with their search indexes.
 type dataSize struct {
 	bytes       int
 	unevictable int // the part of bytes that maxmemory-policy cannot free
@@ -78,14 +78,14 @@ func (s *dataSize) add(other dataSize) {
 }
 
 // sizeOf returns the size of a database. It assumes that keys with and without a TTL have the same mean size.
-func (l *topology) sizeOf(db engine.DBStats) dataSize {
-	size := dataSize{bytes: db.Bytes}
+func (l *topology) sizeOf(db engine.DBStats, indexBytes int) dataSize {
+	size := dataSize{bytes: db.Bytes + indexBytes}
 	switch policy := l.lim.eviction; {
 	case policy.By == engine.EvictNone:
-		size.unevictable = db.Bytes
+		size.unevictable = size.bytes
 	case policy.Volatile && db.Keys > 0:
 		shareWithoutTTL := float64(db.Keys-db.Expires) / float64(db.Keys)
-		size.unevictable = int(shareWithoutTTL * float64(db.Bytes))
+		size.unevictable = int(shareWithoutTTL * float64(size.bytes))
 	}
 	return size
 }
@@ -97,7 +97,7 @@ func (l *topology) sizeArriving(list []shardView, moves []balance.Move, to uint3
 			continue
 		}
 		for _, db := range from.dbs {
-			size := l.sizeOf(db)
+			size := l.sizeOf(db, from.indexBytes[db.DB])
 			for _, m := range moves {
 				switch {
 				case m.To != to:

@@ -1,0 +1,100 @@
+package resp
+
+import (
+	"fmt"
+	"maps"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/laurocaetano/foxtail/engine"
+)
+
+// newIndexedShards returns two shards, each with an indexed database whose number is that of the shard.
+func newIndexedShards(t *testing.T) (home *harness, ask func(command string) string) {
+	l := newSharded(t, 2)
+	l.settle(time.Second)
+	for i, node := range l.nodes {
+		c := node.dial()
+		c.do("SELECT", strconv.Itoa(i+1))
+		c.expect("+OK\r\n", "FT.CREATE", "i", "SCHEMA", "u", "TEXT")
+		for key := range 20 {
+			var text strings.Builder
+			for word := range 100 {
+				fmt.Fprintf(&text, "w%dx%d ", key, word)
+			}
+			c.expect(":1\r\n", "HSET", strconv.Itoa(key), "u", text.String())
+		}
+		c.do("FT.SEARCH", "i", "w0x0")
+	}
+
+	home = l.nodes[0]
+	shards := home.srv.topology.shards.(*stubShards)
+	for db := range home.rep.places.Of {
+		shards.put(db, 1)
+	}
+	shards.put(2, 2)
+	c := home.dial()
+	return home, func(command string) string {
+		now := c.do(strings.Fields(command)...)
+		l.deliver()
+		return plain(now + c.got())
+	}
+}
+
+func TestMovesCountSearchIndexes(t *testing.T) {
+	const fits = "database 2 from shard 2 to 1"
+	for name, test := range map[string]struct {
+		percent  int // maxmemory, relative to the memory of both shards
+		eviction engine.Eviction
+		want     string
+	}{
+		"no room":      {90, engine.Eviction{}, "ERR shard 1 would get"},
+		"room":         {110, engine.Eviction{}, fits},
+		"without TTLs": {90, engine.Eviction{By: engine.EvictLRU, Volatile: true}, "ERR shard 1 would get"},
+		"eviction":     {90, engine.Eviction{By: engine.EvictLRU}, fits + " warning: shard 1 will evict"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			home, ask := newIndexedShards(t)
+			home.srv.lim.maxMemory = 2 * home.srv.engine().MemoryUsed() * test.percent / 100
+			home.srv.lim.eviction = test.eviction
+			for _, command := range []string{"FOXTAIL MOVE DB 2 TO 1 DRYRUN", "FOXTAIL DRAIN SHARD 2 DRYRUN"} {
+				if got := ask(command); !strings.HasPrefix(got, test.want) {
+					t.Errorf("%s: got %q, want %q", command, got, test.want)
+				}
+			}
+		})
+	}
+}
+
+func TestIndexSizesOfOlderNodes(t *testing.T) {
+	l := &topology{places: &Placement{}}
+	older := []string{
+		encodeRecord(&databaseRecord{DB: 1, Keys: 1, Bytes: 100}),
+		encodeRecord(&databaseRecord{DB: 2, Keys: 1, Bytes: 300}),
+	}
+	v := shardView{Shard: Shard{Number: homeShard, Members: []MemberStatus{{ID: "a"}}}}
+	v.addNode(l, nodeRecord{leads: true}, older)
+	if !v.omitsIndexes() {
+		t.Fatalf("an older node has reported the sizes %v", v.indexBytes)
+	}
+
+	estimated := v
+	estimated.estimateIndexes(v.memoryUsed([][]string{
+		{"memory_counted", "1200", "raft_node_id", "a"},
+		{"memory_counted", "9000", "raft_node_id", "of another shard"},
+		nil,
+	}))
+	if want := map[int]int{1: 200, 2: 600}; !maps.Equal(estimated.indexBytes, want) {
+		t.Errorf("the estimate is %v, want %v", estimated.indexBytes, want)
+	}
+
+	// One follower has built the index, and the other has just restarted.
+	for _, bytes := range []int{700, 0} {
+		v.addNode(l, nodeRecord{}, []string{encodeRecord(&indexedRecord{databaseRecord{DB: 1}, bytes})})
+	}
+	if v.indexBytes[1] != 700 || len(v.dbs) != 2 {
+		t.Errorf("the shard has the databases %v and the indexes %v", v.dbs, v.indexBytes)
+	}
+}
