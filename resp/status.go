@@ -44,6 +44,9 @@ type Status struct {
 	Stuck        StuckCopy
 	Shards       int // Shards is the number of shards in the cluster. Zero means 1.
 
+	// CertificateRefusal says why other nodes would refuse this node's TLS certificates. It is empty if they would not.
+	CertificateRefusal string
+
 	JoinTrouble string // why a new node is not in its cluster yet, once that takes long
 
 	WaitingFounder string // the client address of the founder, while that node is the only voter of a new cluster

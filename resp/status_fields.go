@@ -61,6 +61,9 @@ func maintenanceFields(st *Status, l *topology) (texts []string) {
 			add("tls_"+c.Kind+"_cert_due", c.File)
 		}
 	}
+	if st.CertificateRefusal != "" {
+		add("tls_cert_refusal", st.CertificateRefusal)
+	}
 
 	var full []string
 	for _, m := range st.data().Members {

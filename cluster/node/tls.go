@@ -12,29 +12,40 @@ import (
 )
 
 // security holds the node's current TLS configuration. CONFIG SET replaces the configuration, which affects only new
-// connections. It is safe for concurrent use.
+// connections. It is safe for concurrent use, except that only the event loop may reload it and use refusal.
 type security struct {
 	cfg     *config.Config
 	current atomic.Pointer[config.TLS] // holds nil if the node does not use TLS
 	peers   bool                       // nodes speak TLS with each other
+	refusal error                      // why other nodes would refuse the current certificates, or nil
 }
 
 // configure loads the TLS configuration from cfg, and arranges to reload it whenever a TLS directive changes.
-func (s *security) configure(cfg *config.Config) error {
+func (s *security) configure(cfg *config.Config, log *slog.Logger) error {
 	s.cfg = cfg
 	s.peers = cfg.PeersUseTLS()
 	for _, name := range config.TLSDirectives {
-		cfg.OnChange(name, func(string) error { return s.read() })
+		cfg.OnChange(name, func(string) error { return s.read(log) })
 	}
-	return s.read()
+	return s.read(log)
 }
 
-func (s *security) read() error {
+// read loads the certificates. Certificates that other nodes would refuse are used too, because they may serve clients,
+// and the previous ones may be about to expire.
+func (s *security) read(log *slog.Logger) error {
 	now, err := s.cfg.TLS()
-	if err == nil {
-		s.current.Store(now)
+	if err != nil {
+		return err
 	}
-	return err
+
+	s.current.Store(now)
+	if s.peers {
+		s.refusal = verifyAsPeer(now)
+	}
+	if refusal := s.refusalAt(time.Now()); refusal != "" {
+		log.Warn("new connections with other nodes will fail; "+refusalRemedy, "because", refusal)
+	}
+	return nil
 }
 
 // reread reloads the certificate and key files for new connections. If the files are invalid, it logs a warning and
@@ -43,7 +54,7 @@ func (s *security) reread(log *slog.Logger) {
 	if s.current.Load() == nil {
 		return
 	}
-	if err := s.read(); err != nil {
+	if err := s.read(log); err != nil {
 		log.Warn("cannot reload the TLS certificates; the old ones stay in use", "error", err)
 		return
 	}

@@ -51,7 +51,7 @@ func TestChangedCertificatesAreNoticed(t *testing.T) {
 		t.Fatal(err)
 	}
 	var s security
-	if err := s.configure(cfg); err != nil {
+	if err := s.configure(cfg, slog.New(slog.DiscardHandler)); err != nil {
 		t.Fatal(err)
 	}
 	var changes atomic.Int32
@@ -129,7 +129,7 @@ func TestFilesWithByteOrderMarksLoad(t *testing.T) {
 		t.Fatal(err)
 	}
 	var s security
-	if err := s.configure(cfg); err != nil {
+	if err := s.configure(cfg, slog.New(slog.DiscardHandler)); err != nil {
 		t.Fatal(err)
 	}
 
@@ -162,7 +162,7 @@ func TestCertificateExpiry(t *testing.T) {
 		t.Fatal(err)
 	}
 	var s security
-	if err := s.configure(cfg); err != nil {
+	if err := s.configure(cfg, slog.New(slog.DiscardHandler)); err != nil {
 		t.Fatal(err)
 	}
 	var text strings.Builder

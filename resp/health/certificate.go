@@ -36,6 +36,29 @@ func certificateDue(v *view) (found []finding) {
 	return found
 }
 
+// certificateRefused finds certificates with which no new connection between nodes can succeed. The existing
+// connections hide that fault until a node restarts or the network fails briefly.
+func certificateRefused(v *view) []finding {
+	const field = "tls_cert_refusal"
+	nodes := v.where(func(n *Node) bool { return n.Fields[field] != "" })
+	if len(nodes) == 0 {
+		return nil
+	}
+
+	kind, effect := "certificate-refused", "New connections between nodes fail, so do not restart any node now."
+	if len(v.nodes) == 1 {
+		kind, effect = "certificate-blocks-joins", "This node cannot form a cluster with other nodes."
+	}
+	text := "On " + names(nodes) + ", install valid certificates of a CA in tls-ca-cert-file. If tls-cert-file lacks " +
+		"the usage clientAuth, add a private CA to tls-ca-cert-file on all nodes, and set tls-client-cert-file and " +
+		"tls-client-key-file to a certificate from that CA"
+	return []finding{{
+		Kind: kind, Nodes: ids(nodes), Headline: "Other nodes would refuse the certificate of " + names(nodes),
+		Detail: effect + " " + nodes[0].Name + " reports: " + nodes[0].Fields[field] + ".",
+		Steps:  []Step{step(FixCertificate, text, "", nodes...)},
+	}}
+}
+
 // renewalSteps returns one step for each certificate file that must be replaced. The argument field names the status
 // field in which each node reports the file.
 func renewalSteps(nodes []*Node, field string, isCA bool) (steps []Step) {
