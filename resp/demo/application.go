@@ -22,10 +22,13 @@ const (
 type application struct {
 	db    *client.Client
 	nodes []*child
+
+	firstCount int64  // the result of the write at the start
+	firstNode  *child // the node that has received that write
 }
 
-// startApplication connects the application, and tells the user how to kill its node.
-func (c *cluster) startApplication(ctx context.Context, out io.Writer) (*application, error) {
+// startApplication connects the application, and makes its first write.
+func (c *cluster) startApplication(ctx context.Context) (*application, error) {
 	var addrs []string
 	for _, n := range c.nodes {
 		addrs = append(addrs, n.addr())
@@ -35,14 +38,18 @@ func (c *cluster) startApplication(ctx context.Context, out io.Writer) (*applica
 		return nil, fmt.Errorf("connecting the demo's client: %w", err)
 	}
 	a := &application{db: db, nodes: c.nodes}
-	count, at, err := a.increment(ctx)
-	if err != nil {
+	if a.firstCount, a.firstNode, err = a.increment(ctx); err != nil {
 		db.Close()
 		return nil, fmt.Errorf("the first write of the demo's client: %w", err)
 	}
-	fmt.Fprintf(out, "\nA client is connected to port %d: INCR %s returned %d.\n", at.port, counterKey, count)
-	fmt.Fprintf(out, "Kill its node, and watch the client here:\n  kill -9 %d\n", at.cmd.Process.Pid)
 	return a, nil
+}
+
+// printFirstWrite tells the user how to kill the application's node.
+func (a *application) printFirstWrite(out io.Writer) {
+	at := a.firstNode
+	fmt.Fprintf(out, "\nA client is connected to port %d: INCR %s returned %d.\n", at.port, counterKey, a.firstCount)
+	fmt.Fprintf(out, "Kill its node, and watch the client here:\n  kill -9 %d\n", at.cmd.Process.Pid)
 }
 
 // increment adds one to the counter. It returns the new value and the node to which the application is connected.

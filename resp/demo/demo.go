@@ -93,23 +93,26 @@ func Run(ctx context.Context, out io.Writer, exe string, nodes, shards, port int
 			return err
 		}
 	}
-	if err := c.waitForMembers(ctx); err != nil {
+	if err := c.waitUntilReady(ctx); err != nil {
 		return err
+	}
+
+	// The client's first write precedes the banner, because the user may kill a node as soon as its pid is printed.
+	var app *application
+	if c.perShard > 2 { // a smaller shard tolerates no failure
+		if app, err = c.startApplication(ctx); err != nil {
+			return err
+		}
+		defer app.db.Close()
 	}
 
 	fmt.Fprintf(out, "The cluster started in %s, with its data in %s\n\n",
 		time.Since(began).Round(10*time.Millisecond), dir)
 	c.printNodes(out)
 	c.printCommands(out)
-
-	var app *application
-	if c.perShard > 2 { // a smaller shard tolerates no failure
-		if app, err = c.startApplication(ctx, out); err != nil {
-			return err
-		}
-		defer app.db.Close()
+	if app != nil {
+		app.printFirstWrite(out)
 	}
-
 	fmt.Fprintln(out, "\nCtrl-C stops the demo and its nodes. Stop a node that you have restarted in its own terminal.")
 	for {
 		select {
@@ -214,12 +217,13 @@ func (c *cluster) start(port int) error {
 	return nil
 }
 
-// waitForMembers returns when every node knows a leader, and each shard has its voters: an odd number.
-func (c *cluster) waitForMembers(ctx context.Context) error {
+// waitUntilReady returns when every node serves clients, and each shard has its voters: an odd number.
+func (c *cluster) waitUntilReady(ctx context.Context) error {
 	poll := time.NewTicker(20 * time.Millisecond)
 	defer poll.Stop()
+	voters := c.perShard - (c.perShard+1)%2
 	for _, n := range c.nodes {
-		for !isMember(n.addr(), c.perShard-(c.perShard+1)%2) {
+		for !isMember(n.addr(), voters) || !answersPing(n.addr()) {
 			select {
 			case <-ctx.Done():
 				return errors.New("interrupted while starting")
@@ -235,6 +239,12 @@ func (c *cluster) waitForMembers(ctx context.Context) error {
 func isMember(addr string, voters int) bool {
 	v, err := client.Ask(context.Background(), addr, nil, []string{"INFO", "raft"})
 	return err == nil && strings.Contains(v.Str, fmt.Sprintf("raft_voters:%d\r\n", voters)) && !strings.Contains(v.Str, "raft_leader:\r\n")
+}
+
+// answersPing reports whether the node serves clients. A new member can be a voter while it still replies LOADING.
+func answersPing(addr string) bool {
+	v, err := client.Ask(context.Background(), addr, nil, []string{"PING"})
+	return err == nil && v.Str == "PONG"
 }
 
 // stop sends SIGTERM to the nodes and waits for them to exit. It kills any that still run after 5 seconds.

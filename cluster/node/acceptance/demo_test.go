@@ -74,6 +74,15 @@ func TestDemoSurvivesNodeFailure(t *testing.T) {
 		t.Fatalf("the demo ended without %q", pattern)
 		return nil
 	}
+	until("The cluster started")
+	for node := range 6 {
+		if _, err := harness.Ask(fmt.Sprint("127.0.0.1:", port+node), "PING"); err != nil {
+			t.Errorf("the node at port %d does not serve at the time of the banner: %v", port+node, err)
+		}
+	}
+	if count, err := harness.Ask(fmt.Sprint("127.0.0.1:", port), "GET", "demo:counter"); err != nil || count.Str != "1" {
+		t.Errorf("the counter is %q (%v) at the time of the banner, want the client's first write", count.Str, err)
+	}
 	set := until(`redis-cli -p (\d+) (SET .*)`)
 	if _, err := harness.Ask("127.0.0.1:"+set[1], strings.Fields(set[2])...); err != nil {
 		t.Fatal(err)
