@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/url"
 	"os"
+	"strconv"
 	"sync/atomic"
 	"time"
 
@@ -34,8 +35,13 @@ type Node struct {
 
 // Node returns the node at HOST, HOST:PORT or redis://[[USER]:PASSWORD@]HOST[:PORT][/DATABASE], or rediss:// by TLS. A
 // user or password in the address takes precedence over the flags and the environment. The address may contain a
-// password, so print Node.Addr instead. The error for an invalid address is a UsageError.
+// password, so print Node.Addr instead. A number alone is a port of this machine. The error for an invalid address is a
+// UsageError.
 func (f *Flags) Node(addr string) (*Node, error) {
+	if _, err := strconv.ParseUint(addr, 10, 64); err == nil {
+		addr = "127.0.0.1:" + addr
+	}
+
 	at, err := address.Parse(addr)
 	if err != nil {
 		return nil, UsageError(err.Error())

@@ -44,6 +44,21 @@ func TestCredentialSourcesFollowPrecedence(t *testing.T) {
 	}
 }
 
+func TestNumberIsALocalPort(t *testing.T) {
+	for addr, want := range map[string]string{
+		"6400": "127.0.0.1:6400", "10.0.0.1": "10.0.0.1:6379", "6400a": "6400a:6379", "6400:1": "6400:1",
+	} {
+		if n, err := new(Flags).Node(addr); err != nil || n.Addr != want {
+			t.Errorf("%s: got %+v, %v; want %s", addr, n, err, want)
+		}
+	}
+	for _, addr := range []string{"0", "65536"} {
+		if _, err := new(Flags).Node(addr); !strings.Contains(fmt.Sprint(err), "from 1 to 65535") {
+			t.Errorf("%s: got %v, want an error about the port", addr, err)
+		}
+	}
+}
+
 func TestConnectionFailsOnlyWithoutProgress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		near, far := net.Pipe()
