@@ -20,7 +20,7 @@ func syslogFormat(level slog.Leveler) func(io.Writer) slog.Handler {
 		if len(groups) == 0 && (a.Key == slog.TimeKey || a.Key == slog.LevelKey) {
 			return slog.Attr{}
 		}
-		return a
+		return omitEmpty(groups, a)
 	}
 	return func(w io.Writer) slog.Handler {
 		return slog.NewTextHandler(w, &slog.HandlerOptions{Level: level, ReplaceAttr: own})
