@@ -42,7 +42,7 @@ var published = []step{
 	{name: "per-gigabyte", limit: 4 * time.Minute},
 	{name: "failover", full: true, limit: 150 * time.Second},
 	{name: "zones", rounds: 3, reading: 3 * time.Second, limit: time.Minute},
-	{name: "round-trips", reading: 200 * time.Millisecond, limit: time.Minute},
+	{name: "round-trips", rounds: 5, reading: 200 * time.Millisecond, limit: 3 * time.Minute},
 	{name: "collections", rows: publishedSizes, needs: "valkey-server", limit: 3 * time.Minute},
 	{name: "upkeep", rounds: 3, reading: time.Second, keys: 300_000, limit: 4 * time.Minute},
 	{name: "upkeep-cluster", rounds: 3, reading: time.Second, keys: 300_000, limit: 10 * time.Minute},

@@ -21,11 +21,11 @@ import (
 const (
 	farRoundTrip = 20 * time.Millisecond // long enough for counting round trips by time
 	otherReaders = 4
-
-	// quickShare is the latency quantile from which the number of network round trips is estimated. It is low because
-	// a busy machine delays many requests without adding round trips.
-	quickShare = 0.1
+	linkFigure   = "round trip of the link"
 )
+
+// addedRoundTrips lists the round-trip times that the proxies add between the nodes.
+var addedRoundTrips = []time.Duration{0, time.Millisecond, farRoundTrip}
 
 // chain is a sequence of requests, each of which waits for the reply to the one before.
 type chain struct {
@@ -42,18 +42,31 @@ var chains = []chain{
 	{"WATCH, GET, EXEC", (*loneClient).transact, false, [2]float64{2, 4}},
 }
 
+// figure returns the name of a figure of the chain at the leader (node 0) or at a follower (node 1).
+func (c chain) figure(node int, what string) string {
+	return c.name + [...]string{" at the leader: ", " at a follower: "}[node] + what
+}
+
+func (c chain) statistic() string {
+	if c.hasReaders {
+		return "mean"
+	}
+	return "median"
+}
+
 // roundTrips holds the state of the benchmark that counts the network round trips of requests in a three-node cluster.
 type roundTrips struct {
 	*bench
+	links   *longLinks
 	nodes   []*server.Server // the leader first
 	term    int
-	cell    time.Duration      // how long each figure is measured
-	between time.Duration      // the present round-trip time between nodes
-	link    float64            // measured round-trip time between nodes, in ms
-	nearby  map[string]float64 // latencies without added delay, by name, in ms
+	cell    time.Duration        // how long each sample is measured
+	between time.Duration        // the present round-trip time between nodes
+	samples map[string][]float64 // one value for each round so far, by the name of the row
 }
 
 // measureRoundTrips measures chains of single requests with 0, 1 and 20 ms of round-trip time between three nodes.
+// Each round takes one sample of every figure, so a disturbance of some seconds spoils only one sample of a figure.
 func measureRoundTrips(ctx context.Context, b *bench) error {
 	links := &longLinks{}
 	defer links.running.Wait()
@@ -65,26 +78,19 @@ func measureRoundTrips(ctx context.Context, b *bench) error {
 	}
 
 	r := &roundTrips{
-		bench: b, nodes: nodes, term: nodes[0].Term(ctx), cell: min(3*b.reading, time.Second),
-		nearby: map[string]float64{},
+		bench: b, links: links, nodes: nodes, term: nodes[0].Term(ctx), cell: min(3*b.reading, time.Second),
+		samples: map[string][]float64{},
 	}
-	// The pass without delay comes first, because it fills r.nearby with the baselines that measureChain subtracts.
-	for _, r.between = range []time.Duration{0, time.Millisecond, farRoundTrip} {
-		links.roundTrip.Store(int64(r.between))
-		if r.link, err = links.measureRoundTrip(ctx, r.cell/2); err != nil {
-			return err
-		}
-		if r.between == 0 {
-			r.nearby["link"] = r.link
-		}
-		r.add(ctx, report.Row{Name: "round trip of the link", Value: r.link, Unit: "ms"})
-
-		for _, c := range chains {
-			// Node 0 is the leader, and node 1 is a follower.
-			if err := errors.Join(r.measureChain(ctx, c, 0), r.measureChain(ctx, c, 1)); err != nil {
+	for range b.rounds {
+		for _, between := range addedRoundTrips {
+			r.setRoundTrip(between)
+			if err := r.sampleChains(ctx); err != nil {
 				return err
 			}
 		}
+	}
+	for _, between := range addedRoundTrips {
+		r.setRoundTrip(between)
 		if err := r.measureContention(ctx); err != nil {
 			return err
 		}
@@ -92,23 +98,67 @@ func measureRoundTrips(ctx context.Context, b *bench) error {
 	return nil
 }
 
-// add reports row, with the current round-trip time between the nodes as a prefix of its name.
-func (r *roundTrips) add(ctx context.Context, row report.Row) {
-	row.Name = fmt.Sprintf("%d ms: %s", r.between.Milliseconds(), row.Name)
+func (r *roundTrips) setRoundTrip(between time.Duration) {
+	r.between = between
+	r.links.roundTrip.Store(int64(between))
+}
+
+// rowName returns the name of a figure, prefixed with the round-trip time between the nodes.
+func rowName(between time.Duration, figure string) string {
+	return fmt.Sprintf("%d ms: %s", between.Milliseconds(), figure)
+}
+
+// record adds the value of row to the samples of its figure, and returns the row with its full name.
+func (r *roundTrips) record(row report.Row) report.Row {
+	row.Name = rowName(r.between, row.Name)
+	r.samples[row.Name] = append(r.samples[row.Name], row.Value)
+	r.book.Sample(report.Sample{
+		Group: r.group, Cell: row.Name, Who: foxtail, Round: len(r.samples[row.Name]), Metric: "value",
+		Unit: row.Unit, Value: row.Value,
+	})
+	return row
+}
+
+// report adds a recorded row to the table.
+func (r *roundTrips) report(ctx context.Context, row report.Row) {
 	if r.nodes[0].Term(ctx) != r.term {
 		row.Noise = "an election may have changed the roles"
 	}
-	r.book.Sample(report.Sample{
-		Group: r.group, Cell: row.Name, Who: foxtail, Round: 1, Metric: "value", Unit: row.Unit, Value: row.Value,
-	})
 	r.row(row)
 }
 
-// measureChain measures the request sequence c at the leader (node 0) or at a follower (node 1). It estimates the
-// number of round trips as the increase in latency divided by the increase in the link's round-trip time, so that CPU
-// and disk time cancel out.
-func (r *roundTrips) measureChain(ctx context.Context, c chain, node int) error {
-	name := c.name + [...]string{" at the leader", " at a follower"}[node]
+// addSample records the value of a figure in this round. In the last round, it reports the median of all rounds.
+func (r *roundTrips) addSample(ctx context.Context, row report.Row) (isLast bool) {
+	row = r.record(row)
+	values := r.samples[row.Name]
+	if len(values) < r.rounds {
+		return false
+	}
+	row.Value = report.Median(values)
+	r.report(ctx, row)
+	return true
+}
+
+// sampleChains takes one sample of the link, and of every chain at the leader and at a follower.
+func (r *roundTrips) sampleChains(ctx context.Context) error {
+	link, err := r.links.measureRoundTrip(ctx, r.cell/2)
+	if err != nil {
+		return err
+	}
+	r.addSample(ctx, report.Row{Name: linkFigure, Value: link, Unit: "ms"})
+
+	for _, c := range chains {
+		if err := errors.Join(r.sampleChain(ctx, c, 0), r.sampleChain(ctx, c, 1)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// sampleChain measures the request sequence c at the leader (node 0) or at a follower (node 1). After the last sample,
+// it estimates the number of round trips as the increase in latency divided by the increase in the link's round-trip
+// time, so that CPU and disk time cancel out.
+func (r *roundTrips) sampleChain(ctx context.Context, c chain, node int) error {
 	processes := []*server.Process{r.nodes[0].Process, r.nodes[1].Process, r.nodes[2].Process}
 	cpuBefore, err := server.CPU(processes)
 	if err != nil {
@@ -127,39 +177,36 @@ func (r *roundTrips) measureChain(ctx context.Context, c chain, node int) error 
 		return err
 	}
 
-	// latency is the time that the row shows, and counted is the time from which the round trips are estimated. A low
-	// quantile leaves out the requests that a busy machine has delayed.
-	latency, statistic, counted := report.Median(times), "median", report.Quantile(times, quickShare)
+	latency := report.Row{Name: c.figure(node, c.statistic()), Value: report.Median(times), Unit: "ms"}
 	if c.hasReaders {
-		latency, statistic = 0, "mean"
+		latency.Value = 0
 		for _, t := range times {
-			latency += t / float64(len(times))
+			latency.Value += t / float64(len(times))
 		}
-		counted = latency
 	}
-	r.add(ctx, report.Row{Name: name + ": " + statistic, Value: latency, Unit: "ms"})
+	isLast := r.addSample(ctx, latency)
 
-	switch r.between {
-	case 0:
-		r.nearby[name] = counted
-		if !c.hasReaders {
-			each := micros(cpuAfter-cpuBefore) / float64(len(times))
-			r.add(ctx, report.Row{Name: name + ": CPU time of all nodes", Value: each, Unit: "µs"})
-		}
-	case farRoundTrip:
-		trips := math.Round(10*(counted-r.nearby[name])/(r.link-r.nearby["link"])) / 10
-		r.add(ctx, report.Row{Name: name + ": round trips", Value: trips, Goal: atMost(c.goals[node], 0)})
+	switch {
+	case r.between == 0 && !c.hasReaders:
+		each := micros(cpuAfter-cpuBefore) / float64(len(times))
+		r.addSample(ctx, report.Row{Name: c.figure(node, "CPU time of all nodes"), Value: each, Unit: "µs"})
+	case r.between == farRoundTrip && isLast:
+		trips := math.Round(10*r.increase(latency.Name)/r.increase(linkFigure)) / 10
+		row := report.Row{Name: c.figure(node, "round trips"), Value: trips, Goal: atMost(c.goals[node], 0)}
+		r.report(ctx, r.record(row))
 	}
 	return nil
+}
+
+// increase returns by how many ms the reported value of a figure grows from no added delay to farRoundTrip.
+func (r *roundTrips) increase(figure string) float64 {
+	return report.Median(r.samples[rowName(farRoundTrip, figure)]) - report.Median(r.samples[rowName(0, figure)])
 }
 
 // measureContention lets one client at each node increment the same key with WATCH, and reports who commits.
 func (r *roundTrips) measureContention(ctx context.Context) error {
 	key, commits := "contended "+r.between.String(), make([]int, len(r.nodes))
-	d := 2 * r.cell
-	if r.between == farRoundTrip {
-		d = 8 * r.cell // a commit takes several round trips
-	}
+	d := 8 * r.cell // a commit takes several round trips
 
 	_, err := r.runClients(ctx, r.nodes, d, func(i int, lone *loneClient) error {
 		isCommitted, err := lone.increment(key)
@@ -178,10 +225,10 @@ func (r *roundTrips) measureContention(ctx context.Context) error {
 	}
 
 	for i, who := range []string{"the leader", "follower 1", "follower 2"} {
-		r.add(ctx, report.Row{
+		r.report(ctx, r.record(report.Row{
 			Name: "share of contended commits at " + who, Value: 100 * float64(commits[i]) / float64(total), Unit: "%",
 			Goal: atLeast(10, 0), Ours: fmt.Sprintf("%d of %d", commits[i], total),
-		})
+		}))
 	}
 	return nil
 }

@@ -97,7 +97,7 @@ func (l *longLinks) echo(ctx context.Context) (port int, err error) {
 	return l.proxy(ctx, port)
 }
 
-// measureRoundTrip returns the time in ms that a byte takes through a proxy and back, at the quantile quickShare.
+// measureRoundTrip returns the median time in ms that a byte takes through a proxy and back.
 func (l *longLinks) measureRoundTrip(ctx context.Context, d time.Duration) (float64, error) {
 	port, err := l.echo(ctx)
 	if err != nil {
@@ -114,7 +114,7 @@ func (l *longLinks) measureRoundTrip(ctx context.Context, d time.Duration) (floa
 		_, readErr := conn.Read(one)
 		return errors.Join(writeErr, readErr)
 	})
-	return report.Quantile(times, quickShare), err
+	return report.Median(times), err
 }
 
 // startThree starts three durable nodes that reach each other through proxies, and returns them, the leader first.

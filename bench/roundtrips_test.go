@@ -1,6 +1,7 @@
 package main
 
 import (
+	"math"
 	"path/filepath"
 	"regexp"
 	"strconv"
@@ -16,6 +17,7 @@ func TestRoundTripsAreMeasured(t *testing.T) {
 	tier.Slow(t)
 	opt := smallest(t)
 	opt.reading /= 4
+	opt.rounds = 3
 	if err := measure(t.Context(), opt, []measurement{{name: "round-trips", run: measureRoundTrips}}); err != nil {
 		t.Fatal(err)
 	}
@@ -28,11 +30,35 @@ func TestRoundTripsAreMeasured(t *testing.T) {
 			t.Errorf("no %q in\n%s", want, text)
 		}
 	}
-	row := regexp.MustCompile(`\| 20 ms: GET at a follower: median \|[^0-9]*([0-9.]+)(k?) ms`).FindStringSubmatch(text)
-	if row == nil {
-		t.Fatalf("no latency of GET in\n%s", text)
+
+	value := func(name string) float64 {
+		t.Helper()
+		row := regexp.MustCompile(`\| ` + name + ` \|[^|]*\|[^|]*\|[^0-9|]*([0-9.]+)(k?)`).FindStringSubmatch(text)
+		if row == nil {
+			t.Fatalf("no value of %q in\n%s", name, text)
+		}
+		v, err := strconv.ParseFloat(row[1], 64)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if row[2] == "k" {
+			return 1000 * v
+		}
+		return v
 	}
-	if ms, err := strconv.ParseFloat(row[1], 64); err != nil || ms < millis(farRoundTrip) && row[2] == "" {
-		t.Errorf("GET takes %s ms (%v), which is less than a round trip", row[1], err)
+	if ms := value("20 ms: GET at a follower: median"); ms < millis(farRoundTrip) {
+		t.Errorf("GET takes %v ms, which is less than a round trip", ms)
+	}
+
+	// A reader who divides the milliseconds of the table gets its round trips, apart from rounding.
+	increase := func(figure string) float64 { return value("20 ms: "+figure) - value("0 ms: "+figure) }
+	for _, c := range chains {
+		for node := range 2 {
+			name := "20 ms: " + c.figure(node, "round trips")
+			want := increase(c.figure(node, c.statistic())) / increase(linkFigure)
+			if got := value(name); math.Abs(got-want) > 0.1+want/50 {
+				t.Errorf("%s is %v, but the milliseconds give %.2f", name, got, want)
+			}
+		}
 	}
 }
