@@ -7,6 +7,8 @@ Run a node:
   foxtail                                    durable, on 127.0.0.1:6379, data in ./foxtail-data
   foxtail --appendonly no --save ""          in memory only
   foxtail --bind 0.0.0.0 --requirepass X     reachable from other machines, with a password
+  foxtail --http-port 9121                   with the web console and metrics at http://127.0.0.1:9121/
+  foxtail --rest-port 8079                   with the HTTP API for keys and commands
   foxtail --node-name NAME --join HOST:PORT  joins the cluster of the node at HOST:PORT
   foxtail FILE.conf                          reads directives from a file in redis.conf format
   foxtail -                                  reads that file from standard input

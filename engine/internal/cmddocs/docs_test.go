@@ -115,6 +115,7 @@ func TestHelp(t *testing.T) {
 		{"getset", "GETSET key value\n    ", "\n    6.2.0   Deprecated: use SET with GET\n"},
 		{"config get", "CONFIG GET parameter [parameter ...]\n    ", "\n    Since   2.0.0\n"},
 		{"xgroup", "XGROUP ...\n    ", "\n    XGROUP DESTROY key groupname\n"},
+		{"raft", "RAFT ...\n    ", "\n    RAFT INFO [pattern]\n    RAFT LEADER\n    RAFT SERVER "},
 		{"commands", "string\n    SET GET ", "\ncluster\n    ASKING "},
 	} {
 		got := Help(strings.Fields(test.topic))
