@@ -110,6 +110,7 @@
 //	directory_owner.go   whose the files in a data directory are: the advice on chown, and the claim to a members file
 //	join.go              the declared members, and how the cluster asks other nodes for their identity and address
 //	tls.go               certificates, their renewal and their expiry
+//	tls_refusal.go       whether other nodes would refuse this node's certificates
 //	disk.go              the file system: its quota, its free space, and the duration of fsyncs
 //	disk_delay.go        slow and stalled fsyncs for tests, with disk_delay_linux.go and disk_delay_other.go
 //	log_files.go         log files that are removed while the node runs
