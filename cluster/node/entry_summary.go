@@ -76,12 +76,16 @@ func (c *commandCounts) list(limit int) string {
 	return strings.Join(parts, ", ")
 }
 
-// commandsIn names the commands in an entry's data. It omits their keys, which can be secrets such as session IDs.
+// commandsIn names the commands in an entry's data, and their users other than default, as in "EVAL by shop". It omits
+// their keys, which can be secrets such as session IDs.
 func commandsIn(data []byte) string {
 	changes, err := engine.Changes(data)
 	var counts commandCounts
 	for i := range changes {
 		name, _ := describeChange(&changes[i])
+		if user := changes[i].Sender; user != "" && user != "default" {
+			name += " by " + user
+		}
 		counts.add(name)
 	}
 	if err != nil {

@@ -26,3 +26,14 @@ func TestReportOfDroppedWrites(t *testing.T) {
 		"62 commands from 1970-01-01 00:00:07 UTC to 1970-01-01 00:01:07 UTC: MSET, GET, HSET (60)",
 		`entry 7  1970-01-01 00:00:07 UTC  db 0  MSET "a" "b" "c" "d" and 1 more keys`, "and 12 more")
 }
+
+func TestSummaryOfEntryNamesUsersOtherThanDefault(t *testing.T) {
+	var b engine.BatchWriter
+	for _, user := range []string{"shop", "default", "blog", "shop"} {
+		b.Admit(&engine.Permit{Identity: engine.Identity{User: user}})
+		b.Command(0, [][]byte{[]byte("EVAL"), []byte("hidden"), []byte("0")})
+	}
+	if got, want := commandsIn(b.Bytes()), "EVAL by shop (2), EVAL, EVAL by blog"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
