@@ -1,7 +1,6 @@
 package core
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/laurocaetano/foxtail/engine/internal/locktokens"
@@ -218,7 +217,12 @@ func (c *Command) IsSub() bool { return strings.Contains(c.Name, "|") }
 // readsByPattern reports whether the command reads keys whose names it makes from
 // data (SORT ... BY weight_*).
 func (c *Command) readsByPattern() bool {
-	return slices.ContainsFunc(c.Keys, func(k KeySpec) bool { return k.isPattern() })
+	for i := range c.Keys { // slices.ContainsFunc would copy each KeySpec, for every request of a limited user.
+		if c.Keys[i].isPattern() {
+			return true
+		}
+	}
+	return false
 }
 
 // NewCommand returns a command definition without registering it. It adds the flag MovableKeys if any key has no fixed

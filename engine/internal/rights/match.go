@@ -16,13 +16,18 @@ func AllowsEverything(s *Selector) bool {
 // AllowsCommand reports whether the selector permits a command with the given ACL categories. The last matching rule
 // wins. A rule such as "+select|0" permits only calls with that first argument.
 func AllowsCommand(s *Selector, command string, categories uint64, args [][]byte) bool {
-	name, sub, _ := strings.Cut(command, "|")
 	for i := len(s.rules) - 1; i >= 0; i-- {
 		r := &s.rules[i]
 		allow := r.text[0] == '+'
-		switch {
-		case r.category&categories != 0:
+		if r.category&categories != 0 {
 			return allow
+		}
+		// Most rules concern other commands, and this test is cheaper than splitting the name.
+		if r.category != 0 || !strings.HasPrefix(command, r.name) {
+			continue
+		}
+
+		switch name, sub, _ := strings.Cut(command, "|"); {
 		case r.name != name:
 		case r.sub == "" || r.sub == sub:
 			return allow
