@@ -17,6 +17,9 @@ const Once = require("./page/once.js");
     assert.deepEqual(replies.sort((a, b) => a - b), [n + 1, n + 2, n + 3]);
     n += 3;
   }
+  once.session = "0".repeat(30); // as if the session had expired
+  await assert.rejects(once.run("INCR", "once-ioredis"), /NOSESSION/);
+  assert.equal(await once.run("INCR", "once-ioredis"), n + 1);
   redis.disconnect();
   console.log(`once-ioredis: ok, ${n} calls`);
 })().catch((e) => {

@@ -17,4 +17,12 @@ while n < 100 or time.monotonic() < end:
     n += 1
     reply = once("INCR", "once-redis-py")
     assert reply == n, f"call {n} has the reply {reply}"
+
+once.session = "0" * 30  # as if the session had expired
+try:
+    once("INCR", "once-redis-py")
+    sys.exit("a write in an expired session has succeeded")
+except redis.ResponseError as e:
+    assert str(e).startswith("NOSESSION "), e
+assert once("INCR", "once-redis-py") == n + 1
 print("once-redis-py: ok,", n, "calls")

@@ -99,6 +99,9 @@ async function counts(at, end) {
     assert.ok(sure <= got && got <= sure + unknown, `counted ${got}: ${sure} sure, ${unknown} unknown`);
   }
   assert.equal(await redis.get("once"), n);
+  counter.session = "0".repeat(30); // as if the session had expired
+  await assert.rejects(counter.run("INCR", "once"), /NOSESSION/);
+  assert.equal(await counter.run("INCR", "once"), n + 1);
   return n;
 }
 
