@@ -234,7 +234,7 @@ func (ls *leadership) isPriorityDue(g *group, c *contest, number uint64) bool {
 	if ls.dueAt(c, number) > now || ls.isChosen(g, c) {
 		return false
 	}
-	changesMembers := now < g.reconciler.waitUntil || len(g.conf.GetVotersOutgoing()) > 0
+	changesMembers := g.reconciler.isChanging() || len(g.conf.GetVotersOutgoing()) > 0
 	if g.transfer.done != nil || changesMembers || g.inFlightSnapshots() {
 		return false
 	}

@@ -42,6 +42,12 @@ func (l *memberLog) elected(group uint32, term, leader uint64) {
 	l.cfg.Log.Info("leader elected", "group", groupName(group), "leader", l.address(leader), "term", term)
 }
 
+// lending logs that this leader has proposed a loan. All nodes log the resulting promotion and demotion.
+func (l *memberLog) lending(group uint32, lent loan) {
+	l.cfg.Log.Warn("lending the vote of an absent member to a learner; remove the member if it is permanently lost",
+		"group", groupName(group), "absent", l.address(lent.owner), "stand_in", l.address(lent.standIn))
+}
+
 // changed logs one line for each node whose role differs between two configurations of a group.
 func (l *memberLog) changed(group uint32, before, after *pb.ConfState) {
 	numbers := slices.Concat(before.GetVoters(), before.GetLearners(), before.GetLearnersNext(), after.GetVoters(),

@@ -24,9 +24,11 @@ type reconciler struct {
 // changeEnded ends the wait for a proposed change, which has been applied or was lost with its term or its log.
 func (rc *reconciler) changeEnded() { rc.waitUntil = 0 }
 
+func (rc *reconciler) isChanging() bool { return rc.g.n.proc.ticks < rc.waitUntil }
+
 // reconcile moves a group's Raft configuration one safe step closer to the desired membership in the cluster metadata,
-// taking stopping nodes into account (stop_vote_handover.go). It runs on the group's leader, once per tick. Each step
-// can be repeated after a crash or by another leader.
+// taking stopping nodes (stop_vote_handover.go) and absent voters (member_stand_in.go) into account. It runs on the
+// group's leader, once per tick. Each step can be repeated after a crash or by another leader.
 //
 // This node's copy of the metadata may be stale, so a node is not removed merely because the copy lacks it. A node is
 // removed only if the metadata shows that its membership has ended (member_removal.go).
@@ -34,7 +36,7 @@ func (rc *reconciler) reconcile() {
 	g := rc.g
 	m := g.n.meta
 	canPropose := g.leaderReady() && !g.n.writer.noSpace
-	if !canPropose || m.ClusterID == "" || g.n.proc.ticks < rc.waitUntil {
+	if !canPropose || m.ClusterID == "" || rc.isChanging() {
 		return
 	}
 
@@ -72,11 +74,15 @@ func (rc *reconciler) reconcile() {
 	if want := g.voters(); len(want) > 0 {
 		rc.changeVoters(want)
 	}
+	if !rc.isChanging() && !rc.lendOverdueVote() {
+		rc.returnOneVote()
+	}
 }
 
 // changeVoters proposes one joint configuration change that moves the group's voters toward want. Members are demoted
-// only if all wanted nodes are voters after the change. Former members lose their votes earlier, one for each promoted
-// node. No change is proposed unless a majority of the resulting voters is alive and caught up.
+// only if all wanted nodes are voters after the change, and stand-ins only if those nodes are also present. Former
+// members lose their votes earlier, one for each promoted node. No change is proposed unless a majority of the
+// resulting voters is alive and caught up.
 func (rc *reconciler) changeVoters(want []uint64) {
 	g := rc.g
 	voters := g.conf.GetVoters()
@@ -87,14 +93,15 @@ func (rc *reconciler) changeVoters(want []uint64) {
 	for _, v := range want {
 		switch {
 		case slices.Contains(voters, v):
-		case g.caughtUp(progress[v]) && g.n.peers.active(v):
+		case g.caughtUp(progress[v]) && g.isPresent(v):
 			add = append(add, v)
 		default:
 			missing++
 		}
 	}
 
-	if missing == 0 {
+	mustKeepVote := func(v uint64) bool { return !slices.Contains(want, v) && g.holdsLentVote(v) }
+	if missing == 0 && !slices.ContainsFunc(voters, mustKeepVote) {
 		for _, v := range voters {
 			if !slices.Contains(want, v) && (g.n.meta.isFormer(v) || g.n.meta.byNumber(v) != nil) {
 				drop = append(drop, v)
@@ -106,11 +113,19 @@ func (rc *reconciler) changeVoters(want []uint64) {
 				drop = append(drop, v)
 			}
 		}
+		vacant := max(len(want)-len(voters), 0)
+		add = add[:min(len(add), len(drop)+vacant)] // stand-ins keep their votes, and count for the desired number
+		add = append(add, g.fillVacancies(slices.Concat(omitNumbers(voters, drop...), add))...)
 		if (len(voters)+len(add)-len(drop))%2 == 0 && len(add) > len(drop) {
 			add = add[:len(add)-1] // an even number of voters would tolerate no additional failure
 		}
 	}
 	if len(add)+len(drop) == 0 {
+		return
+	}
+
+	// An absent voter must neither count when the number of voters grows, nor make a stopping node shrink that number.
+	if len(add) != len(drop) && rc.lendVote(0) {
 		return
 	}
 

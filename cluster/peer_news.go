@@ -9,6 +9,9 @@ type peerNews struct {
 	serving ServingState    // the peer's report of whether it can serve clients
 	archive ArchiveProgress // the archiving progress that the peer reports for its shard
 
+	durability  durability // how the peer stores its log
+	shardVoters int        // the number of voters of the shard that the peer leads; 0: it does not lead, or does not say
+
 	isIndexing bool // the peer has not built its search indexes since its start
 
 	stopIntent stopIntent // the peer's announced intent to shut down
@@ -21,6 +24,8 @@ type peerNews struct {
 func (pn *peerNews) received(say *gossip, tick uint64) {
 	pn.leads = say.Leads
 	pn.learns = say.Learns
+	pn.durability = say.Durability
+	pn.shardVoters = say.ShardVoters
 	pn.serving = say.Serving
 	pn.isIndexing = say.Indexing
 	pn.archive = say.Archive

@@ -78,25 +78,28 @@ func (r *readiness) isYielding(number uint64) bool {
 }
 
 // voters returns the voters that the group should have now. These are normally the desired voters in the cluster
-// metadata. If one of them has asked to be demoted because it is stopping, the result is the remaining desired voters
-// that are connected and caught up. If none remains, it is one other member that is caught up.
+// metadata. If one of them or a stand-in has asked to be demoted because it is stopping, the result is the remaining
+// desired voters and stand-ins that are connected and caught up. If none remains, it is one other member that is caught
+// up.
 func (g *group) voters() []uint64 {
 	want := g.n.meta.wanted(g.id)
-	if !slices.ContainsFunc(want, g.n.readiness.isYielding) {
+	isYielding := g.n.readiness.isYielding
+	if !slices.ContainsFunc(want, isYielding) && !slices.ContainsFunc(g.conf.GetVoters(), isYielding) {
 		return want
 	}
 
 	progress := g.rn.Status().Progress
 	stays := func(v uint64) bool {
-		if g.n.readiness.isYielding(v) {
+		isStoppingLearner := !g.hasVoter(v) && !g.isPresent(v)
+		if isYielding(v) || isStoppingLearner {
 			return false
 		}
 		return v == g.n.Number || g.n.peers.active(v) && g.caughtUp(progress[v])
 	}
 
 	var left []uint64
-	for _, v := range want {
-		if stays(v) {
+	for _, v := range g.members() {
+		if stays(v) && (slices.Contains(want, v) || g.holdsLentVote(v)) {
 			left = append(left, v)
 		}
 	}

@@ -164,6 +164,7 @@ func (s *Server) NodeStatus() (texts []string) {
 	texts = append(texts, s.authorizer.statusFields()...)
 	texts = append(texts, s.start.statusFields()...)
 	texts = append(texts, maintenanceFields(&source.status, &s.topology)...)
+	texts = append(texts, standInFields(&source.status)...)
 	return slices.Concat(texts, s.observer.statusFields(&source.status), alarmFields(&source.status),
 		clockFields(&source.status.Clocks), peers)
 }

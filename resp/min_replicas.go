@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"time"
@@ -30,15 +31,12 @@ type minReplicas struct {
 // guaranteed returns how many nodes besides the leader have every acknowledged write. Any node accepts writes for all
 // shards, so the smallest shard decides.
 func (m *minReplicas) guaranteed(st *Status) int64 {
-	countVoters := func(members []MemberStatus) (n int) {
-		for i := range members {
-			n += b2i(members[i].Voter)
-		}
-		return n
+	voters := 0
+	for _, member := range st.data().Members {
+		voters += b2i(member.Voter)
 	}
-	voters := countVoters(st.data().Members)
 	for _, shard := range m.topology.otherShards() {
-		voters = min(voters, countVoters(shard.Members))
+		voters = min(voters, cmp.Or(shard.CurrentVoters, shard.Voters))
 	}
 	return int64(voters / 2)
 }

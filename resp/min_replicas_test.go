@@ -23,7 +23,8 @@ func TestMinReplicasIsAcceptedUpToTheQuorum(t *testing.T) {
 			h := newHarness(t)
 			h.rep.status.Groups[0].Members = votersAndLearner(tc.voters)
 			if tc.votersOfOtherShard > 0 {
-				other := Shard{Number: 2, Members: votersAndLearner(tc.votersOfOtherShard)}
+				// Absent members make the desired number higher, and the learners of another shard look like voters.
+				other := Shard{Number: 2, Voters: 5, CurrentVoters: tc.votersOfOtherShard, Members: votersAndLearner(6)}
 				h.srv.topology.shards = fixedShards{&stubShards{}, []Shard{other}}
 			}
 			c := h.dial()

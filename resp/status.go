@@ -152,6 +152,8 @@ type MemberStatus struct {
 
 	// Unpaced is "slow", "load" or "attempts" if this leader abandons its copies for the member for that reason.
 	Unpaced string
+	// StandsInFor is the ID of the absent member whose vote this member has, or is empty.
+	StandsInFor string
 }
 
 // data returns the status of the group with this node's keys.

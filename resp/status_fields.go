@@ -104,6 +104,21 @@ func maintenanceFields(st *Status, l *topology) (texts []string) {
 	return texts
 }
 
+// standInFields returns the RAFT STATUS field with the IDs of the absent members whose votes this node has, if any.
+func standInFields(st *Status) []string {
+	var absent []string
+	for i := range st.Groups {
+		own := st.Groups[i].member(st.Number)
+		if own != nil && own.StandsInFor != "" && !slices.Contains(absent, own.StandsInFor) {
+			absent = append(absent, own.StandsInFor)
+		}
+	}
+	if len(absent) == 0 {
+		return nil
+	}
+	return []string{"stands_in_for", strings.Join(absent, ",")}
+}
+
 // waitingMove returns the first stalled database move whose destination is this node's shard, or the zero value if
 // there is none.
 func (l *topology) waitingMove() StuckCopy {

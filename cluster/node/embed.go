@@ -226,14 +226,21 @@ func (e *Embedded) AwaitReady(ctx context.Context, addrs []string) error {
 				return fmt.Errorf("the node at %s is not ready yet", m.Addr.Client())
 			}
 		}
-		changes := func(m cluster.ReplicaStatus) bool { return m.Leaves || m.Joins && m.Active }
-		for _, g := range st.Groups {
-			if slices.ContainsFunc(g.Members, changes) {
-				return errors.New("the voters are changing")
-			}
+		if slices.ContainsFunc(st.Groups, isChangingVoters) {
+			return errors.New("the voters are changing")
 		}
 		return nil
 	})
+}
+
+// isChangingVoters reports whether a change of a group's voters is under way or due. A promotion is not due while a
+// desired voter is absent, because the promotion can then wait indefinitely for an odd number of voters.
+func isChangingVoters(g cluster.GroupStatus) bool {
+	leaves := func(m cluster.ReplicaStatus) bool { return m.Leaves }
+	joins := func(m cluster.ReplicaStatus) bool { return m.Joins }
+	isAwaited := func(m cluster.ReplicaStatus) bool { return m.Joins && !m.Active }
+	isPromotionDue := slices.ContainsFunc(g.Members, joins) && !slices.ContainsFunc(g.Members, isAwaited)
+	return isPromotionDue || slices.ContainsFunc(g.Members, leaves)
 }
 
 // AwaitLead returns when the node leads its shard.

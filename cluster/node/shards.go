@@ -18,7 +18,7 @@ func (s shards) All() (list []resp.Shard) {
 		return nil
 	}
 	for _, shard := range s.node.Shards() {
-		out := resp.Shard{Number: shard.Number, Voters: shard.Voters}
+		out := resp.Shard{Number: shard.Number, Voters: shard.Voters, CurrentVoters: shard.CurrentVoters}
 		for i := range shard.Members {
 			out.Members = append(out.Members, member(&shard.Members[i]))
 		}

@@ -1,0 +1,294 @@
+package cluster
+
+import (
+	"slices"
+	"time"
+
+	pb "go.etcd.io/raft/v3/raftpb"
+)
+
+// A group's leader lends the vote of an absent voter to a learner, the stand-in, in one joint configuration change. The
+// cluster metadata does not change, so a loan needs no feature level, and the desired voters get their votes back when
+// they return (member_reconcile.go). No member is removed, because a timer cannot tell a lost machine from a long
+// outage.
+//
+//	V1  A loan weakens no guarantee. The stand-in is at least as durable as every voter, belongs to the shard of the
+//	    absent member, and gives no zone a majority. A node that an operator has demoted never stands in.
+//	V2  A loan is proposed only while the current voters can commit it. A loan that committed after an outage could
+//	    give the vote to a node that has stopped meanwhile.
+//	V3  A stopping node gets no vote, and returning members never raise the number of voters above the desired number.
+//
+// The number of voters never falls by itself. With zones of two, two and one voters, a step from five voters to three
+// would let one zone acknowledge writes alone.
+
+// faultTolerantVoters is the lowest number of voters that tolerates a failure.
+const faultTolerantVoters = 3
+
+// durability orders the modes of storing the log from the weakest to the strongest. The values are sent to peers.
+type durability int
+
+const (
+	durabilityUnknown durability = iota // the peer was not heard yet, or has a version before 0.11.1
+	durabilityMemory
+	durabilityUnsynced
+	durabilityEverySec
+	durabilityAlways
+)
+
+func (c *Config) durability() durability {
+	switch {
+	case c.InMemory:
+		return durabilityMemory
+	case c.Sync == No:
+		return durabilityUnsynced
+	case c.Sync == EverySec:
+		return durabilityEverySec
+	}
+	return durabilityAlways
+}
+
+// loan pairs a member that lacks its vote with the learner that gets the vote, or has it.
+type loan struct{ owner, standIn uint64 }
+
+// isPresent reports whether a node is this node or a connected peer, and has announced no shutdown.
+func (g *group) isPresent(number uint64) bool {
+	if number == g.n.Number {
+		return !g.n.readiness.ending
+	}
+	return g.n.leadership.isConnected(g.n.Number, number) && g.n.peers.byNumber[number].news.phase < stopping
+}
+
+// lendsVotes reports whether the group has a learner, and the configuration allows loans.
+func (g *group) lendsVotes() bool { return len(g.conf.GetLearners()) > 0 && g.n.cfg.VoteTimeout() > 0 }
+
+// lendOverdueVote lends the vote of a voter that has been silent for Config.VoteTimeout. It does not wait if the
+// quorum would end with the voters that are stopping, because they wait for only a few seconds.
+func (rc *reconciler) lendOverdueVote() (isPending bool) {
+	g := rc.g
+	if !g.lendsVotes() {
+		return false
+	}
+	if !g.hasQuorumOf(g.isPresent) {
+		return rc.lendVote(0)
+	}
+	return rc.lendVote(g.n.cfg.VoteTimeout())
+}
+
+// lendVote lends the vote of one absent voter that has been silent for the given time. It reports whether such a loan
+// is possible, even if the proposal must wait for a later tick.
+func (rc *reconciler) lendVote(silenceMin time.Duration) (isPending bool) {
+	g := rc.g
+	if !g.lendsVotes() {
+		return false
+	}
+
+	voters := g.conf.GetVoters()
+	for _, absent := range g.absentVoters() {
+		if g.silenceOf(absent) < silenceMin {
+			continue
+		}
+		standIn := g.chooseStandIn(voters, absent)
+		if standIn == 0 {
+			continue
+		}
+		if rc.passVote(absent, standIn) {
+			g.n.memberLog.lending(g.id, loan{absent, standIn})
+		}
+		return true
+	}
+	return false
+}
+
+// absentVoters returns the other voters that are not present. The disconnected voters come first, because a stopping
+// voter still helps the quorum.
+func (g *group) absentVoters() []uint64 {
+	var disconnected, stopping []uint64
+	for _, v := range g.conf.GetVoters() {
+		switch {
+		case g.n.peers.byNumber[v] == nil || g.isPresent(v):
+		case g.n.leadership.isConnected(g.n.Number, v):
+			stopping = append(stopping, v)
+		default:
+			disconnected = append(disconnected, v)
+		}
+	}
+	return append(disconnected, stopping...)
+}
+
+// silenceOf returns the time since a peer's last message. Every node keeps that time, so an election does not reset it.
+func (g *group) silenceOf(peer uint64) time.Duration {
+	ticks := g.n.proc.ticks - g.n.peers.byNumber[peer].presence.heardTick
+	return time.Duration(ticks) * g.n.leadership.tickLength()
+}
+
+// passVote proposes that a learner replaces a voter, unless the current voters lack a working majority (invariant V2).
+func (rc *reconciler) passVote(voter, learner uint64) (isProposed bool) {
+	g := rc.g
+	if !g.hasQuorumOf(g.storesEntries) {
+		return false
+	}
+	rc.change(single(pb.ConfChangeAddNode, learner), single(pb.ConfChangeAddLearnerNode, voter))
+	return rc.isChanging()
+}
+
+// storesEntries reports whether a member is this leader, or is connected, has caught up and has a working disk.
+func (g *group) storesEntries(number uint64) bool {
+	if number == g.n.Number {
+		return true
+	}
+	if !g.n.leadership.isConnected(g.n.Number, number) {
+		return false
+	}
+	disk := &g.n.peers.byNumber[number].disk
+	return !disk.noSpace && disk.flags == 0 && g.isNear(number)
+}
+
+// chooseStandIn returns the learner that should vote beside the given voters in place of an absent member, or 0. A
+// desired voter comes first, and then the learner that is least likely to fail together with the other voters.
+func (g *group) chooseStandIn(voters []uint64, absent uint64) uint64 {
+	m := g.n.meta
+	others := &GroupRecord{Voters: omitNumbers(voters, absent)}
+	var best uint64
+	for _, learner := range g.conf.GetLearners() {
+		if slices.Contains(voters, learner) || !g.mayStandIn(learner) || !m.keepsPlacement(voters, absent, learner) {
+			continue
+		}
+		if slices.Contains(m.wanted(g.id), learner) {
+			return learner
+		}
+		if best == 0 || m.near(others, m.byNumber(learner)) < m.near(others, m.byNumber(best)) {
+			best = learner
+		}
+	}
+	return best
+}
+
+// mayStandIn reports whether a learner is healthy, is going to stay, and is as durable as the voters (invariant V1).
+// Otherwise an in-memory stand-in beside durable voters would let a write be acknowledged on one disk.
+func (g *group) mayStandIn(learner uint64) bool {
+	r := g.n.meta.byNumber(learner)
+	if r == nil || r.NonVoter || !g.isPresent(learner) || !g.storesEntries(learner) {
+		return false
+	}
+
+	news := &g.n.peers.byNumber[learner].news
+	return !news.stopIntent.Permitted && news.durability >= g.highestDurability()
+}
+
+// highestDurability returns the strongest mode among the voters, by their last reports.
+func (g *group) highestDurability() durability {
+	highest := g.n.cfg.durability()
+	for _, v := range g.conf.GetVoters() {
+		if p := g.n.peers.byNumber[v]; p != nil {
+			highest = max(highest, p.news.durability)
+		}
+	}
+	return highest
+}
+
+// keepsPlacement reports whether a vote stays in its shard, and gives no zone a majority of the voters, when the vote
+// passes between two members (invariant V1). Nodes without a zone count as one zone.
+func (m *meta) keepsPlacement(voters []uint64, from, to uint64) bool {
+	giver, taker := m.record(from), m.record(to)
+	if giver == nil || taker == nil || giver.Shard != taker.Shard {
+		return false
+	}
+
+	isInZone := func(v uint64) bool {
+		r := m.record(v)
+		return r != nil && r.Zone == taker.Zone
+	}
+	hasMajority := func(voters []uint64) bool { return countOf(voters, isInZone) > len(voters)/2 }
+	return hasMajority(voters) || !hasMajority(append(omitNumbers(voters, from), to))
+}
+
+// fillVacancies returns the stand-ins that raise the given voters to faultTolerantVoters, in place of absent desired
+// voters that have no vote. A handover of in-memory voters can leave so few voters (stop_vote_handover.go), and the
+// desired voters may all be dead by the time that a new machine joins.
+func (g *group) fillVacancies(voters []uint64) (standIns []uint64) {
+	if !g.lendsVotes() {
+		return nil
+	}
+	for _, owner := range g.n.meta.wanted(g.id) {
+		next := slices.Concat(voters, standIns)
+		if len(next) >= faultTolerantVoters || slices.Contains(next, owner) || g.isPresent(owner) {
+			continue
+		}
+		if standIn := g.chooseStandIn(next, owner); standIn != 0 {
+			standIns = append(standIns, standIn)
+		}
+	}
+	return standIns
+}
+
+// returnOneVote gives a lent vote back to a member that has returned while other desired voters are still absent.
+// An absent voter comes first, because the returned member can stand in for that voter.
+func (rc *reconciler) returnOneVote() {
+	g := rc.g
+	if !g.lendsVotes() || len(g.absentVoters()) > 0 {
+		return
+	}
+
+	voters := g.conf.GetVoters()
+	for _, owner := range g.n.meta.wanted(g.id) {
+		if g.hasVoter(owner) || !g.mayStandIn(owner) {
+			continue
+		}
+		mayGiveBack := func(v uint64) bool {
+			return v != g.n.Number && g.holdsLentVote(v) && g.n.meta.keepsPlacement(voters, v, owner)
+		}
+		if i := slices.IndexFunc(voters, mayGiveBack); i >= 0 {
+			rc.passVote(voters[i], owner)
+			return
+		}
+	}
+}
+
+// holdsLentVote reports whether a present voter is no desired voter, and keeps its vote because a desired voter is
+// absent. That member need not be the one whose vote was lent: the stand-in would only have to be promoted again.
+func (g *group) holdsLentVote(number uint64) bool {
+	wanted := g.n.meta.wanted(g.id)
+	r := g.n.meta.byNumber(number)
+	if r == nil || r.NonVoter || slices.Contains(wanted, number) || !slices.Contains(g.conf.GetVoters(), number) {
+		return false
+	}
+	isAbsent := func(v uint64) bool { return !g.isPresent(v) }
+	return g.isPresent(number) && slices.ContainsFunc(wanted, isAbsent)
+}
+
+// loans returns the stand-ins with their absent members, for the status. No log records the pairs, because the votes
+// are interchangeable. The oldest desired voters count as the owners of the votes, and each owner without a vote is
+// paired with the oldest other voter of its shard.
+func (g *group) loans() (loans []loan) {
+	m := g.n.meta
+	voters, wanted := g.conf.GetVoters(), m.wanted(g.id)
+	if len(voters) < faultTolerantVoters || len(g.conf.GetLearners()) == 0 {
+		return nil
+	}
+
+	owners := wanted[:min(len(wanted), len(voters))]
+	standIns := slices.DeleteFunc(slices.Clone(voters), func(v uint64) bool {
+		r := m.byNumber(v)
+		return r == nil || r.NonVoter || slices.Contains(owners, v)
+	})
+	for _, owner := range owners {
+		if !slices.Contains(g.conf.GetLearners(), owner) {
+			continue
+		}
+		isOfShard := func(v uint64) bool { return m.byNumber(v).Shard == m.byNumber(owner).Shard }
+		i := slices.IndexFunc(standIns, isOfShard)
+		if i < 0 {
+			continue
+		}
+		if !g.isPresent(owner) {
+			loans = append(loans, loan{owner, standIns[i]})
+		}
+		standIns = slices.Delete(standIns, i, i+1)
+	}
+	return loans
+}
+
+// omitNumbers returns a copy of numbers that lacks the given numbers.
+func omitNumbers(numbers []uint64, omitted ...uint64) []uint64 {
+	return slices.DeleteFunc(slices.Clone(numbers), func(v uint64) bool { return slices.Contains(omitted, v) })
+}

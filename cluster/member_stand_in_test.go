@@ -1,0 +1,256 @@
+package cluster
+
+import (
+	"bytes"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+const testVoteTimeout = 3 * time.Second
+
+// newLendingCluster starts nodes whose leaders lend votes. The nodes join in order, so node i has the Raft ID i.
+// configure, which may be nil, adjusts the configuration of node i.
+func newLendingCluster(t *testing.T, size int, configure func(i int, cfg *Config)) *testCluster {
+	t.Helper()
+	c := newTestCluster(t, 1, size, func(cfg *Config) {
+		cfg.Level = zoneVotesLevel
+		cfg.VoteTimeout = func() time.Duration { return testVoteTimeout }
+		var i int
+		if _, err := fmt.Sscanf(cfg.Announce.Host, "n%d", &i); err != nil {
+			t.Fatal(err)
+		}
+		if configure != nil {
+			configure(i, cfg)
+		}
+	})
+	for _, d := range c.nodes {
+		c.until("all serve", time.Second, d.n.MayServe)
+	}
+	return c
+}
+
+// allHaveVoters reports whether every running node has exactly these voters in both groups.
+func (c *testCluster) allHaveVoters(want ...uint64) bool {
+	for _, d := range c.nodes {
+		if !d.live() {
+			continue
+		}
+		for _, g := range d.n.groups.all {
+			if !slices.Equal(g.conf.GetVoters(), want) || len(g.conf.GetVotersOutgoing()) > 0 {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+func (c *testCluster) awaitVoters(limit time.Duration, want ...uint64) {
+	c.t.Helper()
+	c.until(fmt.Sprint("the voters are ", want), limit, func() bool { return c.allHaveVoters(want...) })
+}
+
+func (c *testCluster) requireVotersStay(d time.Duration, want ...uint64) {
+	c.t.Helper()
+	for end := c.net.now + d; c.net.now < end; c.step() {
+		if !c.allHaveVoters(want...) {
+			c.t.Fatalf("the voters are no longer %v\n%s", want, c)
+		}
+	}
+}
+
+// joinNewMachine adds an empty node at a new address, and waits until that node serves.
+func (c *testCluster) joinNewMachine() {
+	c.t.Helper()
+	d := c.addNode()
+	c.until("a leader", 5*time.Second, func() bool { return c.leader() != nil })
+	c.join(d.i, c.leader().i)
+	c.until("the new node serves", 5*time.Second, d.n.MayServe)
+}
+
+// standIns returns the Raft ID of each stand-in's absent member, by the stand-in's ID, as the leader's status has them.
+func (c *testCluster) standIns() map[uint64]uint64 {
+	leader := c.leader().n
+	owners := map[uint64]uint64{}
+	for _, m := range leader.Status().Groups[1].Members {
+		if m.StandsInFor != "" {
+			owners[m.Number] = leader.meta.byID(m.StandsInFor).Number
+		}
+	}
+	return owners
+}
+
+// The dead node was the leader, so the timeout must count from before the election.
+func TestLearnerStandsInAfterTheTimeoutUntilTheVoterReturns(t *testing.T) {
+	var log bytes.Buffer
+	c := newLendingCluster(t, 4, func(_ int, cfg *Config) { cfg.Log = slog.New(slog.NewTextHandler(&log, nil)) })
+
+	c.kill(1)
+	c.requireVotersStay(testVoteTimeout-time.Second, 1, 2, 3)
+	c.awaitVoters(1200*time.Millisecond, 2, 3, 4)
+	if got := c.standIns(); len(got) != 1 || got[4] != 1 {
+		t.Errorf("the status has the stand-ins %v, want 4 for 1", got)
+	}
+	if want := "absent=n1:1 stand_in=n4:1"; !strings.Contains(log.String(), want) {
+		t.Errorf("the log lacks %q:\n%s", want, &log)
+	}
+
+	c.restart(1)
+	c.awaitVoters(3*time.Second, 1, 2, 3)
+	if got := c.standIns(); len(got) != 0 {
+		t.Errorf("after the return, the status has the stand-ins %v", got)
+	}
+}
+
+func TestNoLoanWeakensAGuarantee(t *testing.T) {
+	for name, test := range map[string]struct {
+		configure func(i int, cfg *Config)
+		prepare   func(c *testCluster)
+	}{
+		"the learner is in memory":  {configure: func(i int, cfg *Config) { cfg.InMemory = i == 4 }},
+		"the learner syncs later":   {configure: syncModes(Always, Always, Always, EverySec)},
+		"the learner never syncs":   {configure: syncModes(EverySec, EverySec, EverySec, No)},
+		"the absent voter is safer": {configure: syncModes(EverySec, EverySec, Always, EverySec)},
+		"a zone would get the majority": {configure: func(i int, cfg *Config) {
+			cfg.Zone = []string{"a", "b", "c", "a"}[i-1]
+		}},
+		"the timeout is 0": {configure: func(_ int, cfg *Config) { cfg.VoteTimeout = nil }},
+		"the learner is demoted": {prepare: func(c *testCluster) {
+			isDone := false
+			c.node(1).n.Demote(c.node(4).n.NodeID, func(err error) { isDone = err == nil })
+			c.until("the demotion", time.Second, func() bool { return isDone })
+		}},
+		"the learner is stopping": {prepare: func(c *testCluster) { c.node(4).n.PrepareStop() }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newLendingCluster(t, 4, test.configure)
+			if test.prepare != nil {
+				test.prepare(c)
+			}
+			c.run(time.Second)
+			c.kill(3)
+			c.requireVotersStay(testVoteTimeout+time.Second, 1, 2, 3)
+		})
+	}
+}
+
+func syncModes(modes ...SyncMode) func(int, *Config) {
+	return func(i int, cfg *Config) { cfg.Sync = modes[i-1] }
+}
+
+func TestStandInComesFromTheLeastUsedZone(t *testing.T) {
+	c := newLendingCluster(t, 7, func(i int, cfg *Config) { cfg.Zone = []string{"a", "b", "c", "a", "b", "a", "d"}[i-1] })
+	c.kill(4)
+	c.awaitVoters(testVoteTimeout+time.Second, 1, 2, 3, 5, 7)
+}
+
+// The second voter waits for only a few seconds after SIGTERM, so the loan cannot wait for the timeout.
+func TestStoppingVoterCausesALoanAtOnceIfTheQuorumNeedsIt(t *testing.T) {
+	c := newLendingCluster(t, 4, nil)
+	c.kill(3)
+	stopping := c.node(2).n
+	stopping.PrepareStop()
+	c.until("the voter may stop", time.Second, stopping.MayStop)
+	c.awaitVoters(time.Second, 1, 2, 4)
+}
+
+// Five voters with a dead one would need three of the four running nodes, and could never become three again.
+func TestDeadVoterDoesNotCountForFiveVoters(t *testing.T) {
+	c := newLendingCluster(t, 4, func(_ int, cfg *Config) { cfg.VoteTimeout = func() time.Duration { return time.Hour } })
+	c.kill(3)
+	c.joinNewMachine()
+	c.awaitVoters(time.Second, 1, 2, 4)
+	c.requireVotersStay(time.Second, 1, 2, 4)
+	if got := c.standIns(); len(got) != 1 || got[4] != 3 {
+		t.Errorf("the status has the stand-ins %v, want 4 for 3", got)
+	}
+
+	c.restart(3)
+	c.awaitVoters(3*time.Second, 1, 2, 3, 4, 5)
+}
+
+// If the leader proposed a loan without a quorum, the loan would commit when one voter returns. The new voters would
+// then be the leader, the other dead voter and the stand-in, which has stopped meanwhile.
+func TestLeaderWithoutAQuorumProposesNoLoan(t *testing.T) {
+	c := newLendingCluster(t, 4, nil)
+	c.kill(2)
+	c.kill(3)
+	c.run(time.Second)
+	c.kill(4)
+	c.restart(2)
+	c.run(3 * time.Second)
+	c.requireVotersStay(time.Second, 1, 2, 3)
+}
+
+// Three of the five desired voters are replaced. Two of them return together, which must not make seven voters.
+func TestReturningVotersTakeTheirVotesBackWhileAnotherIsAbsent(t *testing.T) {
+	c := newLendingCluster(t, 8, nil)
+	for i, want := range [][]uint64{{1, 2, 4, 5, 6}, {1, 2, 5, 6, 7}, {1, 2, 6, 7, 8}} {
+		c.kill(3 + i)
+		c.awaitVoters(testVoteTimeout+time.Second, want...)
+	}
+
+	c.restart(4)
+	c.restart(5)
+	c.until("both have their votes", 5*time.Second, func() bool {
+		if voters := c.leader().n.groups.byID(1).conf.GetVoters(); len(voters) != 5 {
+			t.Fatalf("the voters are %v, want five", voters)
+		}
+		return c.allHaveVoters(1, 2, 4, 5, 8)
+	})
+}
+
+// Taking the vote from the stand-in would leave the quorum to the leader and a node that has only just returned.
+func TestStandInKeepsItsVoteWhileAnotherVoterIsAbsent(t *testing.T) {
+	c := newLendingCluster(t, 4, nil)
+	c.kill(2)
+	c.awaitVoters(testVoteTimeout+time.Second, 1, 3, 4)
+	c.kill(3)
+	c.restart(2)
+	c.until("the returned node replaces the absent voter", testVoteTimeout+time.Second, func() bool {
+		if !c.node(4).n.groups.byID(1).isVoter() {
+			t.Fatal("the stand-in has lost its vote")
+		}
+		return c.allHaveVoters(1, 2, 4)
+	})
+}
+
+// A stopping node that got its vote back would take the vote from the stand-in, and end a moment later.
+func TestStoppingMemberDoesNotGetItsVoteBack(t *testing.T) {
+	c := newLendingCluster(t, 4, nil)
+	c.node(2).n.PrepareStop()
+	c.node(3).n.PrepareStop()
+	c.awaitVoters(time.Second, 1, 3, 4)
+	c.node(3).n.AbortStop()
+	c.requireVotersStay(time.Second, 1, 3, 4)
+}
+
+// The leader has an ordinary handicap, which a successor that is about to lose its vote would not outrank.
+func TestStandInCanGetTheLeadership(t *testing.T) {
+	c := newLendingCluster(t, 4, func(i int, cfg *Config) {
+		cfg.StableTicks = 8
+		cfg.Priority = func() int { return i / 4 }
+	})
+	c.kill(3)
+	c.until("the preferred stand-in leads", testVoteTimeout+5*time.Second, func() bool { return c.leader() == c.node(4) })
+}
+
+// Without a learner, in-memory voters hand their votes to the last node. By the time that new machines join, dead
+// members hold most of the desired votes.
+func TestNewMachinesRestoreThreeVotersAfterAHandover(t *testing.T) {
+	c := newLendingCluster(t, 5, func(_ int, cfg *Config) { cfg.InMemory = true })
+	for i := 1; i <= 4; i++ {
+		c.node(i).n.PrepareStop()
+		c.until("the node may stop", 5*time.Second, c.node(i).n.MayStop)
+		c.kill(i)
+	}
+	c.awaitVoters(time.Second, 5)
+
+	c.joinNewMachine()
+	c.requireVotersStay(time.Second, 5)
+	c.joinNewMachine()
+	c.awaitVoters(time.Second, 5, 6, 7)
+}
