@@ -224,9 +224,21 @@ func nodeDown(v *view) []finding {
 	}
 
 	return []finding{{
-		Kind: "node-down", Headline: whoIsAbsent(down), Detail: strings.TrimSpace(whyAbsent(down)),
+		Kind: "node-down", Headline: whoIsAbsent(down), Detail: strings.TrimSpace(whyAbsent(down) + v.loans(down)),
 		Seconds: least(down, "down_seconds"), Nodes: ids(down), Steps: steps,
 	}}
+}
+
+// loans returns a sentence for each of the absent members whose vote another node has.
+func (v *view) loans(absent []*Node) (text string) {
+	for _, owner := range absent {
+		standIns := v.where(func(n *Node) bool { return n.standsInFor(owner) })
+		if len(standIns) > 0 {
+			text += fmt.Sprintf("%s %s in for %s as a voter, until %[3]s returns or is removed. ", names(standIns),
+				verb(standIns, "stands", "stand"), owner.Name)
+		}
+	}
+	return text
 }
 
 // replaceBy returns the steps that replace a lost voter by a learner that has already joined.

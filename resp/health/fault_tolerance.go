@@ -105,6 +105,16 @@ func groupsOf(nodes []Node) (groups []*group) {
 	return groups
 }
 
+// dataGroupOf returns the group that replicates the shard of a node, or nil if no node reports that group's voters.
+func dataGroupOf(n *Node, groups []*group) *group {
+	shard := max(int(n.Int("shard")), 1) // A cluster of one shard omits the field.
+	i := slices.IndexFunc(groups, func(g *group) bool { return g.number == shard && len(g.voters) > 0 })
+	if i < 0 {
+		return nil
+	}
+	return groups[i]
+}
+
 // isNewer reports whether g is a more recent or more complete report on the same Raft group than other.
 func (g *group) isNewer(other *group) bool {
 	switch {
@@ -114,6 +124,8 @@ func (g *group) isNewer(other *group) bool {
 		return g.term > other.term
 	case g.isKnown != other.isKnown:
 		return g.isKnown
+	case g.commit != other.commit && !slices.Equal(g.voters, other.voters): // one node has missed a change of voters
+		return g.commit > other.commit
 	case (g.leader != 0) != (other.leader != 0):
 		return g.leader != 0
 	}

@@ -23,6 +23,9 @@ type Node struct {
 	Asked   bool              `json:"-"`      // the status was requested at this node; set by the caller of Judge
 	Lag     int64             `json:"lag"`    // entries behind the leader; -1: unknown
 	Fields  map[string]string `json:"fields"` // all fields of the node in RAFT STATUS
+
+	// StandsInFor names the absent members whose votes this node has, as in "fox1". It is empty for most nodes.
+	StandsInFor string `json:"standsInFor,omitempty"`
 }
 
 // State says whether a node is reachable and has answered the status request.
@@ -86,14 +89,21 @@ func Read(v client.Value) ([]Node, error) {
 	})
 	shorten(nodes)
 
-	for _, g := range groupsOf(nodes) {
-		for i := range nodes { // RAFT STATUS knows only who may vote in other shards, so use the leader's list
-			if n := &nodes[i]; g.isKnown && n.Int("shard") == int64(g.number) {
-				n.Voter = g.voter(n).number != 0
-			}
+	whole := view{nodes: nodes, groups: groupsOf(nodes)}
+	for i := range nodes {
+		n := &nodes[i]
+		n.StandsInFor = names(whole.where(n.standsInFor))
+		// The asked node may have missed a change of voters, and does not know the voters of other shards.
+		if g := dataGroupOf(n, whole.groups); g != nil {
+			n.Voter = g.voter(n).number != 0
 		}
 	}
 	return nodes, nil
+}
+
+// standsInFor reports whether n has the vote of the absent member.
+func (n *Node) standsInFor(absent *Node) bool {
+	return absent.ID != "" && slices.Contains(strings.Split(n.Fields["stands_in_for"], ","), absent.ID)
 }
 
 // shorten sets the display name of each node to its node-name or its shortened address. The address omits port 6379,

@@ -179,6 +179,8 @@ func newView(nodes []Node, groups []*group) view {
 			}
 		}
 	}
+	v.voters += v.unlistedVoters()
+
 	// Most of the suggested commands go through the log, so a node that reaches a quorum is preferred as their host.
 	running := v.where(func(n *Node) bool { return n.State == Up })
 	if len(running) > 0 {
@@ -190,6 +192,20 @@ func newView(nodes []Node, groups []*group) view {
 	}
 	v.needed = v.voters/2 + 1
 	return v
+}
+
+// unlistedVoters returns how many voters of a leaderless shard the asked node does not list, because they have joined
+// while that node was away. Those voters count as down. If the shard has a leader, they may well run.
+func (v *view) unlistedVoters() int {
+	isOfOtherShard := func(n Node) bool { return n.Int("shard") != v.nodes[0].Int("shard") }
+	if len(v.nodes) == 0 || slices.ContainsFunc(v.nodes, isOfOtherShard) {
+		return 0
+	}
+	g := dataGroupOf(&v.nodes[0], v.groups)
+	if g == nil || g.leader != 0 {
+		return 0
+	}
+	return len(g.voters) - len(v.where(func(n *Node) bool { return g.voter(n).number != 0 }))
 }
 
 // inSentence lowercases the first word of a headline for use inside a sentence. Names of nodes keep their case.

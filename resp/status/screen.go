@@ -85,6 +85,8 @@ func (t terminal) finding(f *health.Trouble) string {
 const (
 	headShard    = "SHARD"    // a column that only a cluster of several shards has
 	headPriority = "PRIORITY" // a column that is shown only if some node has a leader-priority
+
+	headStandIn = "STANDS IN FOR" // a column that is shown only while some node has the vote of an absent member
 )
 
 // column describes one column of the table of nodes.
@@ -96,6 +98,7 @@ type column struct {
 var columns = []column{
 	{"NODE", func(n *health.Node) string { return n.Name }},
 	{"ROLE", role},
+	{headStandIn, func(n *health.Node) string { return n.StandsInFor }},
 	{headShard, figure("shard", decimal)},
 	{headPriority, figure("leader_priority", decimal)},
 	{"LAG", func(n *health.Node) string {
@@ -162,11 +165,12 @@ func duration(d time.Duration) string {
 func (t terminal) nodes(nodes []health.Node) string {
 	lines := make([]strings.Builder, len(nodes)+1)
 	hasPriority := slices.ContainsFunc(nodes, func(n health.Node) bool { return n.Int("leader_priority") > 0 })
+	hasStandIn := slices.ContainsFunc(nodes, func(n health.Node) bool { return n.StandsInFor != "" })
 	for i, c := range columns {
 		if c.head == headShard && nodes[0].Fields["shard"] == "" {
 			continue
 		}
-		if c.head == headPriority && !hasPriority {
+		if c.head == headPriority && !hasPriority || c.head == headStandIn && !hasStandIn {
 			continue
 		}
 

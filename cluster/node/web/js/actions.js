@@ -103,7 +103,7 @@ function confirmRemoval(node) {
 		'Its ID is never used again: the machine can come back only as a new node, with an empty directory.',
 	);
 
-	const hasFewVoters = cluster.nodes.filter(member => member.voter).length <= 3;
+	const hasFewVoters = node.voter && cluster.nodes.filter(member => member.voter).length <= 3;
 	const warning = html(
 		'p',
 		{},

@@ -57,11 +57,12 @@ function sizeColumn(heading, field) {
 
 function nodeRow(node, columns) {
 	const { shard } = node.fields;
+	const standIn = node.standsInFor && remark('· stands in for ' + node.standsInFor);
 	return html(
 		'tr',
 		{ class: node.state === 'up' ? '' : 'off' },
 		html('td', { class: 'left name' }, node.name),
-		html('td', { class: 'left role' }, roleLabel(node), shard && remark('· shard ' + shard)),
+		html('td', { class: 'left role' }, roleLabel(node), standIn, shard && remark('· shard ' + shard)),
 		columns.map(column => html('td', { 'data-head': column.heading }, column.textOf(node))),
 		html('td', { class: 'act' }, nodeButtons(node)),
 	);
