@@ -32,6 +32,9 @@
 // (faults_addresses.go). In a quarter of the runs, the nodes start with a released version, and an operator upgrades
 // them one at a time, and sometimes rolls back (upgrade.go).
 //
+// In half of the runs, learners stand in for absent voters, and machines are replaced under new names
+// (faults_replacement.go).
+//
 // In two of three runs, the clients of group 1 use sessions: they speak RESP over simulated sockets to node.Core, as
 // in production (session.go). They send pipelines in pieces of random sizes, do not always wait for replies, block,
 // WATCH over several turns, and disconnect. Applying an entry is suspended at random. A script counts as long after 60
@@ -169,6 +172,8 @@
 //	    copy of a shard, unless a shard reports a handover (shard_copies.go).
 //	C37 A new cluster of three or more nodes survives the loss of any one node from its first acknowledged write on
 //	    (faults_bootstrap.go, scenario_bootstrap_test.go).
+//	C38 When machines are replaced under new names, learners take the votes of the dead members, and the cluster passes
+//	    C28 and C9 before anybody removes those members (faults_replacement.go, scenario_replacement_test.go).
 //
 // # Testing the checks
 //

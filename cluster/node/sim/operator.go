@@ -121,6 +121,7 @@ func (w *world) promote() {
 		}
 		for _, m := range p.stats.Members {
 			switch {
+			case w.isRetired(m.ID): // The cluster must first make progress with this dead member.
 			case !slices.ContainsFunc(w.procs, func(q *proc) bool { return q.stats.NodeID == m.ID }):
 				w.cleared = true
 				// the member's disk and address are gone
@@ -200,14 +201,14 @@ func (w *world) settled() bool {
 }
 
 // groupSettled reports whether a group, as its leader l sees it, has exactly the members with the sorted IDs ids and
-// the right number of voters, and whether all its nodes have applied the same entries.
+// the right voters, and whether all its nodes have applied the same entries. Retired members may remain as learners.
 func (w *world) groupSettled(l *proc, id uint32, ids []string) bool {
 	g := l.of(id)
 	var members []string
 	nonVoter := map[uint64]bool{}
 	want := 0
 	for _, m := range l.stats.Members {
-		if !w.isOf(m.ID, id) {
+		if !w.isOf(m.ID, id) || w.isRetired(m.ID) {
 			continue
 		}
 		members = append(members, m.ID)
@@ -223,17 +224,22 @@ func (w *world) groupSettled(l *proc, id uint32, ids []string) bool {
 		want--
 	}
 
-	voters := 0
+	voters, retired := 0, 0
 	for _, m := range g.Members {
 		if m.Voter {
 			voters++
 		}
-		if m.Voter && nonVoter[m.Number] { // a demotion is pending
+		if w.isRetired(m.ID) {
+			retired++
+		}
+		isDemotionPending := m.Voter && (nonVoter[m.Number] || w.isRetired(m.ID))
+		isPromotionPending := m.Joins && len(w.retired) == 0 // a promotion can wait for a dead member
+		if isDemotionPending || isPromotionPending {
 			return false
 		}
 	}
 
-	hasExactMembers := slices.Equal(members, ids) && len(g.Members) == len(ids)
+	hasExactMembers := slices.Equal(members, ids) && len(g.Members)-retired == len(ids)
 	if !hasExactMembers || voters < want {
 		return false
 	}

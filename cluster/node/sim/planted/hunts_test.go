@@ -19,8 +19,8 @@ type hunt struct {
 type flags = []string
 
 // hunts has one hunt for each check of the simulator, or several if the check has independent parts. The flags select
-// runs in which the mistake shows often, so that no hunt depends on a lucky seed. The checks C28, C30 to C33, C35 and
-// C37 need no hunt, because TestEveryMistakeIsCaught makes them fail in scenario tests.
+// runs in which the mistake shows often, so that no hunt depends on a lucky seed. The checks C28, C30 to C33, C35,
+// C37 and C38 need no hunt, because TestEveryMistakeIsCaught makes them fail in scenario tests.
 var hunts = []hunt{
 	{"C1", "local-clock", `entry \d+ is \(term`, nil},
 	{"C2", "clock-unchecked", "the time of a wrong clock",

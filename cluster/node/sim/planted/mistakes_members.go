@@ -1,6 +1,6 @@
 package planted
 
-// inMembers lists deliberate bugs in the removal and the replacement of members.
+// inMembers lists deliberate bugs in the removal and the replacement of members, and in the loans of their votes.
 var inMembers = []row{
 	{"members-removal-confirmed-early", []change{
 		{"cluster", "roster.checkAwaited", `c.done(ErrStillVotes)`, `c.done(nil)`},
@@ -11,4 +11,25 @@ var inMembers = []row{
 	{"members-status-forgets-the-replaced", []change{
 		{"cluster", "Node.leavingStatus", `&& !isListed`, `&& !isListed && false`},
 	}, scenario("TestStatusDuringAReplacement", "C33: ")},
+	{"loan-is-never-due", []change{
+		{"cluster", "reconciler.lendOverdueVote", `!g.lendsVotes()`, `true`},
+	}, scenario("TestMachinesAreReplacedUnderNewNames/always,shards=false,new-first=false,kills=false,0", "C38: ")},
+	{"loan-gives-a-zone-the-majority", []change{
+		{"cluster", "meta.keepsPlacement", `return hasMajority(voters) ||`, `return true ||`},
+	}, test("cluster", "TestNoLoanWeakensAGuarantee", "the voters are no longer")},
+	{"loan-ignores-durability", []change{
+		{"cluster", "group.mayStandIn", `news.durability >= g.highestDurability()`, `true`},
+	}, test("cluster", "TestNoLoanWeakensAGuarantee", "the voters are no longer")},
+	{"loan-without-a-quorum", []change{
+		{"cluster", "reconciler.passVote", `!g.hasQuorumOf(g.storesEntries)`, `g == nil`},
+	}, test("cluster", "TestLeaderWithoutAQuorumProposesNoLoan", "the voters are no longer")},
+	{"loan-goes-to-a-stopping-node", []change{
+		{"cluster", "group.isPresent", `&& g.n.peers.byNumber[number].news.phase < stopping`, ``},
+	}, test("cluster", "TestNoLoanWeakensAGuarantee/the_learner_is_stopping", "the voters are no longer")},
+	{"loan-return-adds-voters", []change{
+		{"cluster", "reconciler.changeVoters", `len(drop)+vacant`, `len(add)+vacant`},
+	}, test("cluster", "TestReturningVotersTakeTheirVotesBackWhileAnotherIsAbsent", "want five")},
+	{"loan-is-missed-by-the-status", []change{
+		{"resp/health", "Read", `g != nil`, `g != nil && g.isKnown`},
+	}, scenario("TestStatusOfANodeThatHasMissedALoan", "C38: ")},
 }
