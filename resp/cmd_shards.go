@@ -196,7 +196,7 @@ func cmdFoxtailMove(c *Conn, args [][]byte, r engine.Reply) {
 	case s.topology.shards == nil || to < 1 || to > engine.Slots, plansForUnknownShard:
 		r.Err(engine.Error(fmt.Sprintf("ERR there is no shard %d", to)))
 	case c.operator(r) != nil:
-		c.askSizes(r, func(r engine.Reply, list []shardView) {
+		c.askShards(r, func(r engine.Reply, list []shardView) {
 			var moves []balance.Move
 			for _, number := range numbers {
 				moves = append(moves, balance.Move{DB: number, From: s.topology.shardOf(number), To: uint32(to)})
@@ -328,8 +328,8 @@ type shardView struct {
 	ops    int64            // commands per second, of all its nodes
 	dbs    []engine.DBStats // dbs has the statistics of the shard's databases and slot ranges, ordered by number.
 
-	// indexBytes has the size of the search indexes for each number of dbs. It is empty if only nodes before version
-	// 0.12 have replied.
+	// indexBytes has the size of the search indexes by database number. The largest size that a node reports counts,
+	// because each node builds its indexes at its own pace.
 	indexBytes map[int]int
 
 	// arriving describes the part of a database that has been moved to this shard so far. It has no keys if nothing
@@ -363,7 +363,7 @@ func (d *databaseRecord) values() []any {
 	return []any{&d.DB, &d.Keys, &d.Bytes, &d.Expires, &d.AvgTTLMs, peerrecord.AddedInt{Value: &d.SubExpiry}}
 }
 
-// indexedRecord extends a databaseRecord by the size of the database's search indexes, which versions before 0.12 omit.
+// indexedRecord extends a databaseRecord by the size of the search indexes, which versions before 0.11.1 omit.
 type indexedRecord struct {
 	databaseRecord
 	indexBytes int
@@ -442,6 +442,9 @@ func (v *shardView) addNode(l *topology, node nodeRecord, records []string) {
 	if counts {
 		v.dbs = nil
 	}
+	if v.indexBytes == nil {
+		v.indexBytes = map[int]int{}
+	}
 
 	for i := range v.Members {
 		if node.leads && int64(v.Members[i].Number) == node.number {
@@ -450,7 +453,7 @@ func (v *shardView) addNode(l *topology, node nodeRecord, records []string) {
 	}
 
 	for _, text := range records {
-		db := indexedRecord{indexBytes: -1}
+		var db indexedRecord
 		switch {
 		case !decodeRecord(text, &db):
 			if x := (crossSlotUse{}); decodeRecord(text, &x) {
@@ -458,7 +461,7 @@ func (v *shardView) addNode(l *topology, node nodeRecord, records []string) {
 			}
 		case db.DB < 0 || db.DB >= engine.Numbers:
 		case l.shardOf(db.DB) == v.Number:
-			v.noteIndexes(db.DB, db.indexBytes)
+			v.indexBytes[db.DB] = max(v.indexBytes[db.DB], db.indexBytes)
 			if counts {
 				v.dbs = append(v.dbs, engine.DBStats(db.databaseRecord))
 			}

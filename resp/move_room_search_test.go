@@ -2,7 +2,6 @@ package resp
 
 import (
 	"fmt"
-	"maps"
 	"strconv"
 	"strings"
 	"testing"
@@ -68,33 +67,16 @@ func TestMovesCountSearchIndexes(t *testing.T) {
 	}
 }
 
-func TestIndexSizesOfOlderNodes(t *testing.T) {
+// The leader has an older version, one follower has built the index, and the other follower has just restarted.
+func TestLargestReportedIndexSizeCounts(t *testing.T) {
 	l := &topology{places: &Placement{}}
-	older := []string{
-		encodeRecord(&databaseRecord{DB: 1, Keys: 1, Bytes: 100}),
-		encodeRecord(&databaseRecord{DB: 2, Keys: 1, Bytes: 300}),
-	}
-	v := shardView{Shard: Shard{Number: homeShard, Members: []MemberStatus{{ID: "a"}}}}
-	v.addNode(l, nodeRecord{leads: true}, older)
-	if !v.omitsIndexes() {
-		t.Fatalf("an older node has reported the sizes %v", v.indexBytes)
-	}
-
-	estimated := v
-	estimated.estimateIndexes(v.memoryUsed([][]string{
-		{"memory_counted", "1200", "raft_node_id", "a"},
-		{"memory_counted", "9000", "raft_node_id", "of another shard"},
-		nil,
-	}))
-	if want := map[int]int{1: 200, 2: 600}; !maps.Equal(estimated.indexBytes, want) {
-		t.Errorf("the estimate is %v, want %v", estimated.indexBytes, want)
-	}
-
-	// One follower has built the index, and the other has just restarted.
+	v := shardView{Shard: Shard{Number: homeShard}}
+	v.addNode(l, nodeRecord{leads: true}, []string{encodeRecord(&databaseRecord{DB: 1, Keys: 1, Bytes: 100})})
 	for _, bytes := range []int{700, 0} {
 		v.addNode(l, nodeRecord{}, []string{encodeRecord(&indexedRecord{databaseRecord{DB: 1}, bytes})})
 	}
-	if v.indexBytes[1] != 700 || len(v.dbs) != 2 {
+
+	if v.indexBytes[1] != 700 || len(v.dbs) != 1 || v.dbs[0].Bytes != 100 {
 		t.Errorf("the shard has the databases %v and the indexes %v", v.dbs, v.indexBytes)
 	}
 }
