@@ -74,9 +74,10 @@ func (rc *reconciler) reconcile() {
 	if want := g.voters(); len(want) > 0 {
 		rc.changeVoters(want)
 	}
-	if !rc.isChanging() && !rc.lendOverdueVote() {
-		rc.returnOneVote()
+	if rc.isChanging() || rc.lendOverdueVote() || rc.replaceDismissedVoter() {
+		return
 	}
+	rc.returnOneVote()
 }
 
 // changeVoters proposes one joint configuration change that moves the group's voters toward want. Members are demoted

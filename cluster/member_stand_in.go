@@ -99,6 +99,41 @@ func (rc *reconciler) lendVote(silenceMin time.Duration) (isPending bool) {
 	return false
 }
 
+// replaceDismissedVoter passes on the vote of a member that an operator has removed or demoted. changeVoters cannot do
+// that while a desired voter is absent, unless another desired voter is ready. The result is that of lendVote.
+func (rc *reconciler) replaceDismissedVoter() (isPending bool) {
+	g := rc.g
+	if !g.lendsVotes() {
+		return false
+	}
+
+	voters := g.conf.GetVoters()
+	for _, v := range voters {
+		if !g.n.meta.isDismissed(v) {
+			continue
+		}
+		standIn := g.chooseStandIn(voters, v)
+		if standIn == 0 {
+			continue
+		}
+		if v == g.n.Number {
+			return g.n.leadership.handOver(g, losesVote)
+		}
+		rc.passVote(v, standIn)
+		return true
+	}
+	return false
+}
+
+// isDismissed reports whether an operator has demoted a member, or has removed a member that is still leaving.
+func (m *meta) isDismissed(number uint64) bool {
+	if r := m.leaving(number); r != nil {
+		return !r.IsReplaced
+	}
+	r := m.byNumber(number)
+	return r != nil && r.NonVoter
+}
+
 // absentVoters returns the other voters that are not present. The disconnected voters come first, because a stopping
 // voter still helps the quorum.
 func (g *group) absentVoters() []uint64 {
@@ -268,8 +303,7 @@ func (g *group) loans() (loans []loan) {
 
 	owners := wanted[:min(len(wanted), len(voters))]
 	standIns := slices.DeleteFunc(slices.Clone(voters), func(v uint64) bool {
-		r := m.byNumber(v)
-		return r == nil || r.NonVoter || slices.Contains(owners, v)
+		return m.byNumber(v) == nil || slices.Contains(owners, v)
 	})
 	for _, owner := range owners {
 		if !slices.Contains(g.conf.GetLearners(), owner) {

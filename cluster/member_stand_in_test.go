@@ -218,6 +218,21 @@ func TestStandInKeepsItsVoteWhileAnotherVoterIsAbsent(t *testing.T) {
 	})
 }
 
+// The demoted stand-in leads, and the learner that can replace it is no desired voter.
+func TestDemotedStandInPassesItsVoteToAnotherLearner(t *testing.T) {
+	c := newLendingCluster(t, 7, nil)
+	c.kill(3)
+	c.awaitVoters(testVoteTimeout+time.Second, 1, 2, 4, 5, 6)
+	standIn := c.node(6)
+	c.leader().n.Transfer(1, standIn.n.NodeID, func(error) {})
+	c.until("the stand-in leads", 2*time.Second, func() bool { return c.leader() == standIn })
+
+	isDemoted := false
+	c.node(1).n.Demote(standIn.n.NodeID, func(err error) { isDemoted = err == nil })
+	c.until("the demotion is confirmed", 2*time.Second, func() bool { return isDemoted })
+	c.awaitVoters(time.Second, 1, 2, 4, 5, 7)
+}
+
 // A stopping node that got its vote back would take the vote from the stand-in, and end a moment later.
 func TestStoppingMemberDoesNotGetItsVoteBack(t *testing.T) {
 	c := newLendingCluster(t, 4, nil)

@@ -229,7 +229,8 @@ func nodeDown(v *view) []finding {
 	}}
 }
 
-// loans returns a sentence for each of the absent members whose vote another node has.
+// loans returns a sentence for each of the absent members whose vote another node has. If an absent member still has
+// its vote beside a running learner, the text also says what can prevent a loan.
 func (v *view) loans(absent []*Node) (text string) {
 	for _, owner := range absent {
 		standIns := v.where(func(n *Node) bool { return n.standsInFor(owner) })
@@ -237,6 +238,13 @@ func (v *view) loans(absent []*Node) (text string) {
 			text += fmt.Sprintf("%s %s in for %s as a voter, until %[3]s returns or is removed. ", names(standIns),
 				verb(standIns, "stands", "stand"), owner.Name)
 		}
+	}
+
+	hasVote := func(n *Node) bool { return n.Voter }
+	learners := v.where(func(n *Node) bool { return !n.Voter && n.State == Up })
+	if slices.ContainsFunc(absent, hasVote) && len(learners) > 0 {
+		text += "A learner stands in after cluster-vote-timeout, unless it is demoted, is less durable than the " +
+			"voters, or would give its zone a majority."
 	}
 	return text
 }

@@ -28,6 +28,16 @@ func TestStatusNamesTheStandInAndCountsItsVote(t *testing.T) {
 	}
 }
 
+func TestStatusSaysWhatCanPreventALoan(t *testing.T) {
+	const reasons = "would give its zone a majority"
+	if r, _ := judgeLines(t, up, up, down, up+"voter=0"); !strings.Contains(r.Troubles[0].Detail, reasons) {
+		t.Errorf("with a learner, the detail is %q", r.Troubles[0].Detail)
+	}
+	if r, _ := judgeLines(t, up, up, down); strings.Contains(r.Troubles[0].Detail, reasons) {
+		t.Errorf("without a learner, the detail is %q", r.Troubles[0].Detail)
+	}
+}
+
 // The asked node, fox1, was away when its vote went to a fourth node, and does not even list that node.
 func TestQuorumIsJudgedByTheNewestVoters(t *testing.T) {
 	const leaderless = "state=up serving_reads=no-leader serving_writes=no-leader raft_group_1=term=2,leader=0,"
