@@ -107,8 +107,7 @@ var defaults = func() map[string]string {
 func logged(state *engine.Engine, name string) (value string, ok bool) {
 	if !isUser(name) {
 		settings, _ := state.Settings()
-		value, ok = settings[name]
-		return value, ok
+		return stored(settings, name)
 	}
 	if user := state.User(strings.TrimPrefix(name, engine.UserLine)); user != nil {
 		return user.Describe(), true

@@ -39,10 +39,20 @@ func notesOf(state *engine.Engine) Notes {
 
 // Value returns the value that all nodes use for a directive. ok is false if each node still uses its own value.
 func (n *Notes) Value(settings map[string]string, name string) (value string, ok bool) {
-	if value, ok = settings[name]; ok {
+	if value, ok = stored(settings, name); ok {
 		return value, true
 	}
 	return defaults[name], !n.IsOpen || n.Founders > 0 && !IsLimit(name)
+}
+
+// stored returns the value of a directive in the replicated settings. An empty value means the default. A node that is
+// rolled back stores that value for a removed line whose directive its version does not know.
+func stored(settings map[string]string, name string) (value string, ok bool) {
+	value, ok = settings[name]
+	if ok && value == "" {
+		value = defaults[name]
+	}
+	return value, ok
 }
 
 // inForce returns the value of a directive in a cluster that is not open.
