@@ -17,6 +17,13 @@ func (l *topology) checkRoom(list []shardView, moves []balance.Move) (warnings [
 		return nil, ""
 	}
 
+	for _, from := range list {
+		isSource := func(m balance.Move) bool { return m.From == from.Number && m.To != from.Number }
+		if !from.heard && l.canFill() && slices.ContainsFunc(moves, isSource) {
+			return nil, errSilentShard(from.Number) // the size of the data is unknown
+		}
+	}
+
 	// A running move that a new move covers is left out, so that its data does not count twice.
 	running := slices.DeleteFunc(slices.Clone(l.moves()), func(old balance.Move) bool {
 		return slices.ContainsFunc(moves, func(m balance.Move) bool { return includesDB(m.DB, old.DB) })

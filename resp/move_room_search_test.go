@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/balance"
 )
 
 // newIndexedShards returns two shards, each with an indexed database whose number is that of the shard.
@@ -64,6 +65,26 @@ func TestMovesCountSearchIndexes(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestBalancePlansWithSearchIndexes(t *testing.T) {
+	home, _ := newIndexedShards(t)
+	list := []shardView{{dbs: []engine.DBStats{{DB: 1, Bytes: 100}}, indexBytes: map[int]int{1: 900}}}
+	dbs := home.srv.topology.balanceDatabases(list, false)
+	if got := dbs[1].Load; got != 1000 {
+		t.Errorf("database 1 has the load %d, want 1000", got)
+	}
+}
+
+// A source that has not reported its size would otherwise count as empty.
+func TestMoveFromASilentShardIsRefusedIfTheTargetCanFill(t *testing.T) {
+	home, _ := newIndexedShards(t)
+	home.srv.lim.maxMemory = 1 << 30
+	list := []shardView{{Shard: Shard{Number: 1}, heard: true}, {Shard: Shard{Number: 2}}}
+	moves := []balance.Move{{DB: 2, From: 2, To: 1}}
+	if _, got := home.srv.topology.checkRoom(list, moves); got != errSilentShard(2) {
+		t.Errorf("got %q, want %q", got, errSilentShard(2))
 	}
 }
 
