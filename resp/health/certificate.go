@@ -54,7 +54,7 @@ func certificateRefused(v *view) []finding {
 		"tls-client-key-file to a certificate from that CA"
 	return []finding{{
 		Kind: kind, Nodes: ids(nodes), Headline: "Other nodes would refuse the certificate of " + names(nodes),
-		Detail: effect + " " + nodes[0].Name + " reports: " + nodes[0].Fields[field] + ".",
+		Detail: effect + " The reason at " + nodes[0].Name + ": " + nodes[0].Fields[field] + ".",
 		Steps:  []Step{step(FixCertificate, text, "", nodes...)},
 	}}
 }
