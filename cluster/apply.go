@@ -21,10 +21,10 @@ func (g *group) apply() (bytes int, err error) {
 		// The entries stay queued while the state machine accepts no more, or has released its state to load a
 		// snapshot.
 		_, isBacklogFull := g.n.cfg.Behind(g.id)
-		if isBacklogFull || g.loader.unloaded {
+		if isBacklogFull || g.snapshotLoader.unloaded {
 			return bytes, nil
 		}
-		if !g.direct.isOn && g.delayConfChange(ents) {
+		if !g.singleNodePath.isOn && g.delayConfChange(ents) {
 			return bytes, nil
 		}
 
@@ -35,10 +35,10 @@ func (g *group) apply() (bytes int, err error) {
 		for _, e := range ents {
 			bytes += len(e.GetData())
 		}
-		g.written(m)
+		g.deliverResponses(m)
 	}
 
-	if g.backpressure.isActive || g.catchUp.appliedBytes > g.backpressure.checkAt {
+	if g.backpressure.isActive || g.catchUp.appliedBytes > g.backpressure.checkAtAppliedBytes {
 		g.limitMemory()
 	}
 	return bytes, nil
@@ -48,9 +48,9 @@ func (g *group) apply() (bytes int, err error) {
 func (g *group) limitMemory() {
 	g.backpressure.update()
 
-	hasCostlyLog := g.n.cfg.InMemory && g.snapshots.logBytes > earlyCutBytes && g.snapshots.isLogCostly()
-	if hasCostlyLog && !g.loader.unloaded {
-		g.snapshots.forgetLog()
+	hasCostlyLog := g.n.cfg.InMemory && g.snapshots.logBytes > earlyCompactionBytes && g.snapshots.isLogCostly()
+	if hasCostlyLog && !g.snapshotLoader.unloaded {
+		g.snapshots.compactWithoutSnapshot()
 	}
 }
 
@@ -69,7 +69,7 @@ func (g *group) delayConfChange(ents []*pb.Entry) bool {
 // applyEntries applies consecutive committed entries. It collects their batches in a run, which it passes to the state
 // machine at the end, and earlier if the state must be hashed at one of the entries.
 func (g *group) applyEntries(ents []*pb.Entry) error {
-	g.run = g.run[:0]
+	g.entriesToApply = g.entriesToApply[:0]
 	var bytes int64
 	for _, e := range ents {
 		if e.GetIndex() != g.applied+1 {
@@ -85,7 +85,7 @@ func (g *group) applyEntries(ents []*pb.Entry) error {
 
 		switch {
 		case e.GetType() == pb.EntryNormal && len(e.GetData()) > 0:
-			if err := g.addToRun(e); err != nil {
+			if err := g.decodeForApply(e); err != nil {
 				return fmt.Errorf("group %d: entry %d: %w", g.id, e.GetIndex(), err)
 			}
 		case e.GetType() == pb.EntryConfChangeV2:
@@ -97,11 +97,11 @@ func (g *group) applyEntries(ents []*pb.Entry) error {
 				e.GetType())
 		}
 
-		if g.applied == g.check.at {
-			if err := g.applyRun(); err != nil {
+		if g.applied == g.stateCheck.index {
+			if err := g.applyDecoded(); err != nil {
 				return err
 			}
-			if err := g.check.hashState(); err != nil {
+			if err := g.stateCheck.hashState(); err != nil {
 				return err
 			}
 		}
@@ -110,65 +110,65 @@ func (g *group) applyEntries(ents []*pb.Entry) error {
 	g.snapshots.noteApplied(bytes)
 	g.catchUp.noteApplied(len(ents), bytes)
 	g.proposals.noteProgress()
-	return g.applyRun()
+	return g.applyDecoded()
 }
 
-// addToRun decodes a committed entry and appends its batch to g.run, which applyRun passes to the state machine. A
+// decodeForApply decodes a committed entry and appends its batch to g.run, which applyRun passes to the state machine. A
 // batch that was split into fragments is appended when its last fragment arrives.
-func (g *group) addToRun(e *pb.Entry) error {
+func (g *group) decodeForApply(e *pb.Entry) error {
 	h, data, err := decodeEntry(e.GetData())
 	if err != nil {
 		return err
 	}
 	g.proposals.noteCommitted(h)
 	// A snapshot just before this entry needs these values, and cannot look them up in the log.
-	before := predecessor{conf: g.conf, unixMs: g.lastMs}
+	before := stateBeforeEntry{conf: g.conf, unixMs: g.lastEntryMs}
 
-	isCommonCase := h.fragment == (fragment{}) && len(g.unfinished) == 0 && e.GetTerm() == g.gaps.dataTerm
+	isCommonCase := h.fragment == (fragment{}) && len(g.partialBatches) == 0 && e.GetTerm() == g.gaps.lastDataTerm
 	if isCommonCase {
-		g.lastMs = max(g.lastMs, h.unixMs)
-		g.run = append(g.run, h.entry(e, data, g.proposals.takeLocal(h), before))
+		g.lastEntryMs = max(g.lastEntryMs, h.unixMs)
+		g.entriesToApply = append(g.entriesToApply, h.entry(e, data, g.proposals.takeLocal(h), before))
 		return nil
 	}
 
-	if e.GetTerm() != g.gaps.dataTerm {
-		g.gaps.sawData(e.GetTerm())
+	if e.GetTerm() != g.gaps.lastDataTerm {
+		g.gaps.noteFirstDataOfTerm(e.GetTerm())
 	}
 	if !h.fragment.setsTime {
-		g.lastMs = max(g.lastMs, h.unixMs)
+		g.lastEntryMs = max(g.lastEntryMs, h.unixMs)
 	}
-	if len(g.unfinished) > 0 {
-		before.unfinished = new(slices.Clone(g.unfinished))
-		g.dropAbandoned(h.unixMs)
+	if len(g.partialBatches) > 0 {
+		before.partialBatches = new(slices.Clone(g.partialBatches))
+		g.dropAbandonedBatches(h.unixMs)
 	}
 
 	own := g.proposals.takeLocal(h)
 	if h.fragment.setsTime {
-		g.timeSet(h.unixMs, own)
+		g.applySetTime(h.unixMs, own)
 		own = nil
-	} else if h.fragment.total != 0 {
+	} else if h.fragment.totalBytes != 0 {
 		end := h.fragment.offset + uint64(len(data))
 		if data, own = g.joinFragment(h, data, own); data == nil {
 			// Even the last fragment leaves its batch incomplete if a Replay has started after the first fragment.
-			if end == h.fragment.total && g.onCut != nil {
-				g.onCut(e.GetIndex(), h.unixMs, h.fragment.total)
+			if end == h.fragment.totalBytes && g.onSkippedBatch != nil {
+				g.onSkippedBatch(e.GetIndex(), h.unixMs, h.fragment.totalBytes)
 			}
 			return nil
 		}
 	}
-	g.run = append(g.run, h.entry(e, data, own, before))
+	g.entriesToApply = append(g.entriesToApply, h.entry(e, data, own, before))
 	return nil
 }
 
-// applyRun passes the entries collected in g.run to the state machine, and empties g.run.
-func (g *group) applyRun() error {
-	if len(g.run) == 0 {
+// applyDecoded passes the entries collected in g.run to the state machine, and empties g.run.
+func (g *group) applyDecoded() error {
+	if len(g.entriesToApply) == 0 {
 		return nil
 	}
 	g.markImmutable()
-	err := g.sm.Apply(g.run)
-	clear(g.run)
-	g.run = g.run[:0]
+	err := g.sm.Apply(g.entriesToApply)
+	clear(g.entriesToApply)
+	g.entriesToApply = g.entriesToApply[:0]
 	if err != nil {
 		return fmt.Errorf("group %d: apply up to %d: %w", g.id, g.applied, err)
 	}
@@ -181,9 +181,9 @@ func (g *group) applyConfChange(e *pb.Entry) error {
 		return fmt.Errorf("group %d: entry %d: configuration change: %w", g.id, e.GetIndex(), err)
 	}
 	before := g.conf
-	g.conf, g.confIndex = g.rn.ApplyConfChange(cc), e.GetIndex()
-	if e.GetIndex() > g.began.end.Index { // a restart replays older changes
-		g.n.memberLog.changed(g.id, before, g.conf)
+	g.conf, g.confIndex = g.rawNode.ApplyConfChange(cc), e.GetIndex()
+	if e.GetIndex() > g.highWaterMarkAtStart.end.Index { // a restart replays older changes
+		g.n.memberLog.logConfChange(g.id, before, g.conf)
 	}
 	g.confChanged()
 	return nil
@@ -194,7 +194,7 @@ func (g *group) confChanged() {
 	g.checkpoints.membersChanged()
 	g.reconciler.changeEnded()
 	g.confTick = g.n.proc.ticks
-	g.refresh()
+	g.refreshRaftState()
 }
 
 // entryOverhead is the approximate size in bytes of a log entry without its data.
@@ -218,7 +218,7 @@ type lookaheadMachine interface {
 func (g *group) lookAhead(last uint64) error {
 	f, ok := g.sm.(lookaheadMachine)
 	for next := g.applied + 1; ok && next <= last; {
-		ents, err := g.st.Entries(next, last+1, turnBytesMax)
+		ents, err := g.storage.Entries(next, last+1, turnBytesMax)
 		if err != nil {
 			return fmt.Errorf("group %d: %w", g.id, err)
 		}

@@ -6,16 +6,16 @@ import (
 	"time"
 )
 
-// demandFor makes the follower from request write throttling every 50 ms for the given time. It returns the fraction of
+// requestThrottlingFor makes the follower from request write throttling every 50 ms for the given time. It returns the fraction of
 // that time in which the node at held back writes.
-func (c *testCluster) demandFor(span time.Duration, from *testNode, d demand, at *testNode) (heldShare float64) {
+func (c *testCluster) requestThrottlingFor(span time.Duration, from *testNode, d throttleRequest, at *testNode) (heldShare float64) {
 	held := time.Duration(0)
 	for end := c.net.now + span; c.net.now < end; c.step() {
 		if c.net.now%(50*time.Millisecond) == 0 {
 			b := &from.n.groups.all[1].backpressure
-			b.sent = d
-			b.send()
-			b.sent = demand{}
+			b.sentRequest = d
+			b.sendThrottleFrame()
+			b.sentRequest = throttleRequest{}
 			from.n.Flush()
 		}
 		if at.n.InFlight(1) == WritesHeld {
@@ -27,9 +27,9 @@ func (c *testCluster) demandFor(span time.Duration, from *testNode, d demand, at
 
 func TestThrottlingForAMemberCostsAtMostHalfForAMinute(t *testing.T) {
 	for _, isFast := range []bool{false, true} {
-		c := newPreferring(t, 821, 3, nil)
-		d := demand{cause: forSnapshot, isFast: isFast}
-		first := c.demandFor(10*time.Second, c.node(3), d, c.node(2))
+		c := newPriorityCluster(t, 821, 3, nil)
+		d := throttleRequest{cause: forSnapshot, isFast: isFast}
+		first := c.requestThrottlingFor(10*time.Second, c.node(3), d, c.node(2))
 		if first < 0.3 || first > 0.5 && !isFast {
 			t.Errorf("fast %v: writes have waited for %.2f of the first 10 s", isFast, first)
 		}
@@ -39,59 +39,59 @@ func TestThrottlingForAMemberCostsAtMostHalfForAMinute(t *testing.T) {
 			t.Errorf("fast %v: the status of the brake is %+v", isFast, s)
 		}
 		c.transfer(1, 2) // The new leader must not give the member a new throttling budget.
-		if share := (first*10 + c.demandFor(42*time.Second, c.node(3), d, c.node(1))*42) / 52; share > 0.5 {
+		if share := (first*10 + c.requestThrottlingFor(42*time.Second, c.node(3), d, c.node(1))*42) / 52; share > 0.5 {
 			t.Errorf("fast %v: writes have waited for %.2f of the time", isFast, share)
 		}
-		if share := c.demandFor(2*time.Second, c.node(3), d, c.node(1)); share != 0 {
+		if share := c.requestThrottlingFor(2*time.Second, c.node(3), d, c.node(1)); share != 0 {
 			t.Errorf("fast %v: writes still wait for %.2f of the time after the budget is spent", isFast, share)
 		}
 		c.kill(1)
-		if share := c.demandFor(2*time.Second, c.node(3), d, c.node(2)); share < 0.9 {
+		if share := c.requestThrottlingFor(2*time.Second, c.node(3), d, c.node(2)); share < 0.9 {
 			t.Errorf("fast %v: writes wait for only %.2f of the time for a member that the quorum needs", isFast, share)
 		}
 	}
 }
 
 func TestThrottlingBeyondTheBudgetAllowsThreeFastCopiesPerHour(t *testing.T) {
-	c := newPreferring(t, 823, 3, nil)
+	c := newPriorityCluster(t, 823, 3, nil)
 	g := c.leader().n.groups.all[1]
 	member := c.node(3).n.Number
 	b := &g.backpressure
 	now := &g.n.proc.now.Mono
-	grantFor := func(w progressWatch, attempt *copyAttempt) grant {
-		b.accounts.charge(b.accountOf(member), brakeTimePerHour, *now)
-		b.demands = []demand{b.newDemand(member, forCatchUp, w, attempt), b.newDemand(member, forCatchUp, w, attempt)}
+	grantFor := func(w progressWatch, attempt *copyAttempt) throttleMode {
+		b.accounts.charge(b.accountOf(member), throttleTimePerHour, *now)
+		b.requests = []throttleRequest{b.newThrottleRequest(member, forCatchUp, w, attempt), b.newThrottleRequest(member, forCatchUp, w, attempt)}
 		b.spendAttempts()
-		return b.grantFor(b.demands[1])
+		return b.throttleModeFor(b.requests[1])
 	}
 	fast := b.newProgressWatch(g.n.proc.ticks)
 	slow := progressWatch{}
 	first := &copyAttempt{}
-	got := []grant{
+	got := []throttleMode{
 		grantFor(fast, nil), grantFor(slow, first), // Neither request uses up one of the three attempts.
 		grantFor(fast, first), grantFor(fast, &copyAttempt{}), grantFor(fast, &copyAttempt{}),
 		grantFor(fast, &copyAttempt{}), grantFor(fast, first), grantFor(slow, first),
 	}
 	*now += time.Hour + time.Second
 	got = append(got, grantFor(fast, &copyAttempt{}))
-	want := []grant{refused, refused, finishing, finishing, finishing, refused, finishing, refused, finishing}
+	want := []throttleMode{throttleNever, throttleNever, throttleUntilCopied, throttleUntilCopied, throttleUntilCopied, throttleNever, throttleUntilCopied, throttleNever, throttleUntilCopied}
 	if !slices.Equal(got, want) {
 		t.Errorf("the grants are %v, want %v", got, want)
 	}
 }
 
 func TestLeaderThrottlesBeyondTheBudgetUntilAFollowersCopyEnds(t *testing.T) {
-	c := newPreferring(t, 824, 3, nil)
+	c := newPriorityCluster(t, 824, 3, nil)
 	b := &c.leader().n.groups.all[1].backpressure
-	b.accounts.charge(b.accountOf(c.node(3).n.Number), brakeTimePerHour, c.net.now)
-	d := demand{cause: forBackup, isFast: true, isFinishing: true}
-	if share := c.demandFor(2*time.Second, c.node(3), d, c.node(2)); share < 0.9 {
+	b.accounts.charge(b.accountOf(c.node(3).n.Number), throttleTimePerHour, c.net.now)
+	d := throttleRequest{cause: forBackup, isFast: true, mayThrottleUntilCopied: true}
+	if share := c.requestThrottlingFor(2*time.Second, c.node(3), d, c.node(2)); share < 0.9 {
 		t.Errorf("writes wait for only %.2f of the time", share)
 	}
 }
 
 func TestSpentThrottlingBudgetIsRenewedAfterAnHour(t *testing.T) {
-	var a brakeAccounts
+	var a throttleAccounts
 	a.charge("a", time.Second, 30*time.Second)
 	a.charge("b", 4*time.Second, 30*time.Second)
 	a.charge("a", 2*time.Second, 30*time.Minute)
@@ -107,28 +107,28 @@ func TestSpentThrottlingBudgetIsRenewedAfterAnHour(t *testing.T) {
 // A member has failed to catch up for an hour. When its throttling budget is renewed, the leader must forget the failed
 // snapshot transfers and throttle writes again, because the member could otherwise never catch up under load.
 func TestRenewedBudgetForgetsFailedTransfers(t *testing.T) {
-	c := newPreferring(t, 822, 3, nil)
+	c := newPriorityCluster(t, 822, 3, nil)
 	g := c.leader().n.groups.all[1]
 	member := c.node(3).n.Number
 	b := &g.backpressure
-	fast := demand{member: member, cause: forCatchUp, isFast: true}
-	g.catchUp.follower(member).transfers = transfersMax + 1
+	fast := throttleRequest{member: member, cause: forCatchUp, isFast: true}
+	g.catchUp.follower(member).transfersInRow = transfersMax + 1
 	now := &g.n.proc.now.Mono
 	for _, step := range []struct {
 		span time.Duration
-		want grant
-	}{{time.Second, shared}, {time.Minute, refused}, {time.Hour + time.Minute, paced}} {
-		for end := *now + step.span; *now < end; *now += brakePeriod {
-			b.decide()
+		want throttleMode
+	}{{time.Second, throttlePeriodically}, {time.Minute, throttleNever}, {time.Hour + time.Minute, throttleOverBudget}} {
+		for end := *now + step.span; *now < end; *now += throttlePeriod {
+			b.chooseRequestAndCharge()
 		}
-		if got := b.grantFor(fast); got != step.want {
+		if got := b.throttleModeFor(fast); got != step.want {
 			t.Errorf("after another %v, the grant is %d, want %d", step.span, got, step.want)
 		}
 	}
 }
 
-// awaitSpare waits until all nodes know that the other voters form a quorum without the given follower.
-func (c *testCluster) awaitSpare(follower *testNode) {
+// awaitQuorumWithout waits until all nodes know that the other voters form a quorum without the given follower.
+func (c *testCluster) awaitQuorumWithout(follower *testNode) {
 	c.t.Helper()
 	needs := func(d *testNode) bool { return d.n.groups.all[1].backpressure.quorumNeeds(follower.n.Number) }
 	c.until("the other voters are known to serve", 5*time.Second, func() bool {
@@ -137,31 +137,31 @@ func (c *testCluster) awaitSpare(follower *testNode) {
 }
 
 func TestModerateSpeedIsFullyThrottledOnlyForTransfersAndSnapshots(t *testing.T) {
-	c := newPreferring(t, 825, 3, nil)
+	c := newPriorityCluster(t, 825, 3, nil)
 	g := c.leader().n.groups.all[1]
 	b := &g.backpressure
-	c.awaitSpare(c.node(3))
+	c.awaitQuorumWithout(c.node(3))
 	moderate := progressWatch{moderateUntil: g.n.proc.ticks}
 
 	for name, work := range map[string]struct {
-		cause   brakeCause
+		cause   throttleCause
 		attempt *copyAttempt
-		want    grant
+		want    throttleMode
 	}{
-		"transfer": {forCatchUp, &copyAttempt{}, paced},
-		"snapshot": {forSnapshot, &copyAttempt{}, paced},
-		"lag":      {forCatchUp, nil, shared},
-		"backup":   {forBackup, &copyAttempt{}, shared},
-		"export":   {forExport, &copyAttempt{}, shared},
+		"transfer": {forCatchUp, &copyAttempt{}, throttleOverBudget},
+		"snapshot": {forSnapshot, &copyAttempt{}, throttleOverBudget},
+		"lag":      {forCatchUp, nil, throttlePeriodically},
+		"backup":   {forBackup, &copyAttempt{}, throttlePeriodically},
+		"export":   {forExport, &copyAttempt{}, throttlePeriodically},
 	} {
-		if got := b.grantFor(b.newDemand(c.node(3).n.Number, work.cause, moderate, work.attempt)); got != work.want {
+		if got := b.throttleModeFor(b.newThrottleRequest(c.node(3).n.Number, work.cause, moderate, work.attempt)); got != work.want {
 			t.Errorf("%s: the grant is %d, want %d", name, got, work.want)
 		}
 	}
 }
 
 func TestFastSnapshotIsExemptFromTheAttemptLimitOnlyAfterAPause(t *testing.T) {
-	c := newPreferring(t, 826, 3, nil)
+	c := newPriorityCluster(t, 826, 3, nil)
 	views := &c.node(3).n.groups.all[1].views
 
 	var got []bool
@@ -171,8 +171,8 @@ func TestFastSnapshotIsExemptFromTheAttemptLimitOnlyAfterAPause(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		d, _ := v.demand()
-		got = append(got, d.isFinishing)
+		d, _ := v.throttleRequest()
+		got = append(got, d.mayThrottleUntilCopied)
 
 		c.run(time.Second)
 		v.Release()

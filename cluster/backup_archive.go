@@ -25,9 +25,9 @@ func (p ArchiveProgress) supersedes(other ArchiveProgress) bool {
 }
 
 const (
-	// archiveLagSaved is the minimum archive lag at which the node saves the archive's progress on disk. A healthy
+	// archiveLagToSave is the minimum archive lag at which the node saves the archive's progress on disk. A healthy
 	// archive stays below this lag, and thus causes no disk writes.
-	archiveLagSaved = 5 * time.Second
+	archiveLagToSave = 5 * time.Second
 	// archiveClockSkew is how far in the future a reported archive or backup time may be. A later time is ignored,
 	// because it comes from a wrong clock and would hide the lag.
 	archiveClockSkew = 5 * time.Second
@@ -81,12 +81,12 @@ func (t *ArchiveTracker) Update(nowMs int64, failing bool) {
 
 	// From here on, best is the value to store. A healthy archive stores the zero value, so that its progress causes no
 	// further disk writes.
-	if !failing && t.Lag(nowMs) < archiveLagSaved && best != t.id.Archive {
+	if !failing && t.Lag(nowMs) < archiveLagToSave && best != t.id.Archive {
 		best = ArchiveProgress{}
 	}
 	if best != t.id.Archive && t.id.Number != 0 {
 		t.id.Archive = best
-		t.writer.afterWrite(t.store.keepIdentity)
+		t.writer.afterWrite(t.store.saveIdentityLater)
 	}
 }
 
@@ -100,6 +100,6 @@ func (t *ArchiveTracker) BackedUp(unixMs, nowMs int64) {
 	supersedesStored := unixMs > t.id.BackupMs || t.id.BackupMs > limit
 	if isPlausible && supersedesStored && t.id.Number != 0 {
 		t.id.BackupMs = unixMs
-		t.writer.afterWrite(t.store.keepIdentity)
+		t.writer.afterWrite(t.store.saveIdentityLater)
 	}
 }

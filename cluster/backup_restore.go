@@ -28,12 +28,12 @@ func NewReplay(sm StateMachine, after wal.End) *Replay {
 
 // OnCut registers a callback for large batches that the Replay must skip. Such a batch is split over several entries,
 // and its first fragments precede the first replayed entry.
-func (r *Replay) OnCut(f func(index uint64, unixMs int64, size uint64)) { r.g.onCut = f }
+func (r *Replay) OnCut(f func(index uint64, unixMs int64, size uint64)) { r.g.onSkippedBatch = f }
 
 // LoadUnfinished loads the fragments of incomplete large batches from a snapshot, so that the entries after the
 // snapshot can complete those batches. It does not load the state machine's data.
 func (r *Replay) LoadUnfinished(snap *wal.SnapReader) (err error) {
-	r.g.lastMs, r.g.unfinished, err = readStateStart(snap, snap.Info().Path)
+	r.g.lastEntryMs, r.g.partialBatches, err = readStateStart(snap, snap.Info().Path)
 	return err
 }
 
@@ -46,17 +46,17 @@ func (r *Replay) Load(snap *wal.SnapReader) error {
 	}
 	s.commit()
 	r.g.applied, r.g.appliedTerm = info.Index, info.Term
-	r.g.lastMs = s.lastMs
-	r.g.unfinished = s.unfinished
+	r.g.lastEntryMs = s.lastMs
+	r.g.partialBatches = s.partialBatches
 	return nil
 }
 
 // Apply applies the next entries to the state machine. It ignores membership changes.
-func (r *Replay) Apply(ents []*pb.Entry) error { return r.g.applyEntries(withoutMembers(ents)) }
+func (r *Replay) Apply(ents []*pb.Entry) error { return r.g.applyEntries(dropConfChanges(ents)) }
 
 // End returns the last entry applied, and its time.
 func (r *Replay) End() (at wal.End, unixMs int64) {
-	return wal.End{Term: r.g.appliedTerm, Index: r.g.applied}, r.g.lastMs
+	return wal.End{Term: r.g.appliedTerm, Index: r.g.applied}, r.g.lastEntryMs
 }
 
 // Restore creates the data directory of the first node of a new cluster in cfg.Dir, which must be empty. The function
@@ -69,7 +69,7 @@ func Restore(cfg Config, build func(*Replay) error) error {
 			return nil, err
 		}
 		state, err := r.g.sm.Snapshot() // omits incomplete large batches, whose last fragments will never arrive
-		return &InitialState{Index: r.g.applied, UnixMs: r.g.lastMs, State: state, Commit: func() {}}, err
+		return &InitialState{Index: r.g.applied, UnixMs: r.g.lastEntryMs, State: state, Commit: func() {}}, err
 	}
 
 	n, err := openWith(cfg, func(n *Node) error {
@@ -90,7 +90,7 @@ func Restore(cfg Config, build func(*Replay) error) error {
 
 		n.Restoring = false
 		n.markRestored(n.cfg.Groups)
-		return n.bootstrapper.found(1)
+		return n.bootstrapper.createCluster(1)
 	})
 	if err != nil {
 		return err

@@ -21,7 +21,7 @@ func newArchivingCluster(t *testing.T, nodes int) archivingCluster {
 		cfg.SnapshotBytes = retainedEntryBytes
 	})}
 	c.write(retainedDataCount)
-	c.pass(5, true)
+	c.runSeconds(5, true)
 	c.snapshotAll()
 	return c
 }
@@ -29,7 +29,7 @@ func newArchivingCluster(t *testing.T, nodes int) archivingCluster {
 func (c archivingCluster) write(entries int) {
 	for range entries {
 		o := c.leader().propose(strings.Repeat("x", retainedEntryBytes))
-		c.until("applied", time.Second, func() bool { return o.applied == 1 && c.settled() })
+		c.until("applied", time.Second, func() bool { return o.appliedCount == 1 && c.settled() })
 	}
 }
 
@@ -41,7 +41,7 @@ func (c archivingCluster) overwrite(entries int) {
 	}
 }
 
-func (c archivingCluster) pass(seconds int, isArchiving bool) {
+func (c archivingCluster) runSeconds(seconds int, isArchiving bool) {
 	for range seconds {
 		for _, d := range c.nodes {
 			if isArchiving && d == c.leader() {
@@ -57,12 +57,12 @@ func (c archivingCluster) snapshotAll() {
 	for _, d := range c.nodes {
 		done := false
 		d.n.Snapshot(1, func(err error) { done = err == nil })
-		d.wake = c.net.now
+		d.wakeAt = c.net.now
 		c.until("a snapshot", time.Second, func() bool { return done })
 	}
 }
 
-func (c archivingCluster) expectLog(when string, entries int64) {
+func (c archivingCluster) expectLogSize(when string, entries int64) {
 	c.t.Helper()
 	if got := c.node(1).n.store.log.Size(1) / retainedEntryBytes; got < entries-5 || got > entries+5 {
 		c.t.Errorf("%s, the log has the size of %d entries, want about %d", when, got, entries)
@@ -86,10 +86,10 @@ func TestEveryNodeKeepsWhatTheArchiveLacks(t *testing.T) {
 
 	c.write(retainedDataCount * 3 / 4)
 	g.retention.noteRead(g.applied) // as a backup does, or an archive upload that then fails
-	c.pass(3, false)
+	c.runSeconds(3, false)
 	expect("during the outage", true)
 
-	c.pass(20, true)
+	c.runSeconds(20, true)
 	expect("after the outage", false)
 }
 
@@ -100,7 +100,7 @@ func TestFollowerWithASlowClockKeepsWhatTheArchiveLacks(t *testing.T) {
 	follower.ArchiveTracker().Completed(follower.proc.now.UnixMs + 3000)
 
 	c.write(10)
-	c.pass(5, false)
+	c.runSeconds(5, false)
 	c.snapshotAll()
 
 	if !follower.groups.all[1].hasEntriesAfter(archived) {
@@ -112,19 +112,19 @@ func TestLogKeptForAFailedArchiveIsLimitedToTheSizeOfTheData(t *testing.T) {
 	c := newArchivingCluster(t, 1)
 	c.overwrite(2 * retainedDataCount)
 	c.snapshotAll()
-	c.expectLog("after a snapshot", retainedDataCount)
+	c.expectLogSize("after a snapshot", retainedDataCount)
 
 	c.overwrite(retainedDataCount / 2)
-	c.pass(3, false)
-	c.expectLog("between snapshots", retainedDataCount)
+	c.runSeconds(3, false)
+	c.expectLogSize("between snapshots", retainedDataCount)
 
 	c.snapshotAll()
 	c.kill(1)
 	c.restart(1)
-	c.pass(3, false)
+	c.runSeconds(3, false)
 	c.overwrite(retainedDataCount / 2)
 	c.snapshotAll()
-	c.expectLog("after a restart", retainedDataCount)
+	c.expectLogSize("after a restart", retainedDataCount)
 }
 
 func TestDeadArchiveLeavesRoomOnASmallDisk(t *testing.T) {
@@ -135,7 +135,7 @@ func TestDeadArchiveLeavesRoomOnASmallDisk(t *testing.T) {
 	const free = 20 * retainedEntryBytes
 	d.fs.SetQuota(d.fs.UsedBytes() + free)
 
-	c.pass(3, false)
+	c.runSeconds(3, false)
 
 	if got, most := d.n.store.log.Size(1), int64(retainedDataCount*retainedEntryBytes*2/3); got > most {
 		t.Errorf("the log has %d bytes, want at most %d", got, most)
@@ -151,20 +151,20 @@ func TestRestartKeepsEntriesOfVeryDifferentSizes(t *testing.T) {
 	lastLarge := d.n.groups.all[1].applied
 	for range 500 {
 		o := d.propose("x")
-		c.until("applied", time.Second, func() bool { return o.applied == 1 })
+		c.until("applied", time.Second, func() bool { return o.appliedCount == 1 })
 		d.sm.entries = d.sm.entries[:retainedDataCount]
 	}
 	c.snapshotAll()
 
 	c.kill(1)
 	c.restart(1)
-	c.pass(3, false)
+	c.runSeconds(3, false)
 	c.overwrite(retainedDataCount / 2)
 	c.snapshotAll()
-	c.pass(3, false)
+	c.runSeconds(3, false)
 
 	if !d.n.groups.all[1].hasEntriesAfter(lastLarge) {
 		t.Error("the log has dropped small entries, although they fit into its budget")
 	}
-	c.expectLog("after a restart", retainedDataCount)
+	c.expectLogSize("after a restart", retainedDataCount)
 }

@@ -15,14 +15,14 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
-// copied is a backup that is held in memory: a snapshot file, and the log entries after the snapshot.
-type copied struct {
+// memoryBackup is a backup that is held in memory: a snapshot file, and the log entries after the snapshot.
+type memoryBackup struct {
 	snapshot []byte
 	entries  []*pb.Entry
 }
 
-// openSnapshot takes a snapshot as a backup does, and returns the file's contents and the last entry that it covers.
-func (d *testNode) openSnapshot() (file []byte, last wal.End) {
+// readBackupSnapshot takes a snapshot as a backup does, and returns the file's contents and the last entry that it covers.
+func (d *testNode) readBackupSnapshot() (file []byte, last wal.End) {
 	d.c.t.Helper()
 	done := false
 	d.n.OpenSnapshot(1, func(s wal.SnapInfo, unixMs int64, err error) {
@@ -31,7 +31,7 @@ func (d *testNode) openSnapshot() (file []byte, last wal.End) {
 		}
 		done, last = true, wal.End{Term: s.Term, Index: s.Index}
 	})
-	d.wake = d.c.net.now
+	d.wakeAt = d.c.net.now
 	d.c.until("a snapshot", time.Second, func() bool { return done })
 	for piece := []byte{0}; len(piece) > 0; {
 		done = false
@@ -65,7 +65,7 @@ func (d *testNode) entriesAfter(at wal.End) (list []*pb.Entry) {
 }
 
 // restore creates a data directory in fs from the backup, with the entries up to the index last.
-func (b *copied) restore(fs wal.FS, last uint64) error {
+func (b *memoryBackup) restore(fs wal.FS, last uint64) error {
 	sm := &register{}
 	return Restore(Config{
 		Level: 1, Dir: "data", FS: fs, Rand: rand.New(rand.NewPCG(last, 3)),
@@ -92,16 +92,16 @@ func (b *copied) restore(fs wal.FS, last uint64) error {
 // The backup is restored to many points after its snapshot, also between the fragments of a large batch. Each restored
 // directory must hold a prefix of the original data, and must start a new cluster with its own ID and secret.
 func TestBackupIsRestored(t *testing.T) {
-	c := newTestCluster(t, 301, 3, inFragments)
-	c.fill(20, "x")
+	c := newTestCluster(t, 301, 3, withSmallFragments)
+	c.commitCopies(20, "x")
 	from := c.node(2)
-	from.proposeLarge(strings.Repeat("v", 60*fragmentBytesTest))
+	from.proposeLarge(strings.Repeat("v", 60*testFragmentBytes))
 	c.until("some fragments are there", time.Second, func() bool {
-		return len(from.unfinished()) == 1 && len(from.unfinished()[0].data) > 5*fragmentBytesTest
+		return len(from.unfinishedBatches()) == 1 && len(from.unfinishedBatches()[0].data) > 5*testFragmentBytes
 	})
-	b := &copied{}
+	b := &memoryBackup{}
 	var last wal.End
-	b.snapshot, last = from.openSnapshot()
+	b.snapshot, last = from.readBackupSnapshot()
 	before := len(from.sm.entries)
 	for i := range 5 {
 		from.propose(fmt.Sprint("y", i))
@@ -126,7 +126,7 @@ func TestBackupIsRestored(t *testing.T) {
 		d.fs = fs
 		c.restart(d.i)
 		after := d.propose("after")
-		c.until("a write", 5*time.Second, func() bool { return after.applied > 0 })
+		c.until("a write", 5*time.Second, func() bool { return after.appliedCount > 0 })
 		got := slices.DeleteFunc(slices.Clone(d.sm.entries), func(e string) bool { return e == "after" })
 		if len(got) < before || !slices.Equal(got, from.sm.entries[:len(got)]) {
 			t.Fatalf("up to entry %d: %d entries, not the first ones of %d", i, len(got), len(from.sm.entries))
@@ -146,9 +146,9 @@ func TestBackupIsRestored(t *testing.T) {
 // or have all data.
 func TestRestoreSurvivesACrash(t *testing.T) {
 	c := newTestCluster(t, 302, 1, nil)
-	c.fill(20, "x")
-	b := &copied{}
-	b.snapshot, _ = c.node(1).openSnapshot()
+	c.commitCopies(20, "x")
+	b := &memoryBackup{}
+	b.snapshot, _ = c.node(1).readBackupSnapshot()
 	want := c.node(1).sm.entries
 	stages := []string{}
 	for k := 1; ; k++ {
@@ -193,7 +193,7 @@ func TestRestoreSurvivesACrash(t *testing.T) {
 // Afterwards, reading either of them fails with ErrCompacted.
 func TestBackupRetentionExpiresAndReportsMissingEntries(t *testing.T) {
 	c := newTestCluster(t, 303, 3, func(cfg *Config) { cfg.TailEntries = 5 })
-	c.fill(20, "x")
+	c.commitCopies(20, "x")
 	d := c.node(1)
 	g := d.n.groups.all[1]
 	early := wal.End{Term: g.term, Index: g.applied - 15}
@@ -206,7 +206,7 @@ func TestBackupRetentionExpiresAndReportsMissingEntries(t *testing.T) {
 	if ents, err := d.n.EntriesAfter(1, early, 1); len(ents) != 1 || err != nil {
 		t.Fatalf("one entry: %d, %v", len(ents), err)
 	}
-	_, last := d.openSnapshot()
+	_, last := d.readBackupSnapshot()
 	if got := d.entriesAfter(early); len(got) != 15 {
 		t.Errorf("a snapshot has taken entries from a backup: %d of 15 are left", len(got))
 	}
@@ -214,10 +214,10 @@ func TestBackupRetentionExpiresAndReportsMissingEntries(t *testing.T) {
 	done := false
 	d.n.ReadSnapshot(1, last, 0, 10, func(_ []byte, err error) { done = errors.Is(err, ErrCompacted) })
 	c.until("an error", time.Second, func() bool { return done })
-	g.retention.readAt -= backupPatience
+	g.retention.backupReadAt -= backupIdleTimeout
 	d.propose("late")
 	c.run(100 * time.Millisecond)
-	d.openSnapshot()
+	d.readBackupSnapshot()
 	if _, err := d.n.EntriesAfter(1, early, 1000); !errors.Is(err, ErrCompacted) {
 		t.Errorf("after another snapshot: %v", err)
 	}
@@ -225,7 +225,7 @@ func TestBackupRetentionExpiresAndReportsMissingEntries(t *testing.T) {
 
 // ReadLog must return the entries of the stopped node's own shard, whichever shard that is.
 func TestStoppedNodeExposesItsShardLog(t *testing.T) {
-	c := newShards(t, 91)
+	c := newTwoShardCluster(t, 91)
 	c.writeTo(1, "one", 1, 2, 3)
 	c.writeTo(2, "two", 4, 5, 6)
 	c.run(time.Second)

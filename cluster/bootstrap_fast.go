@@ -37,14 +37,14 @@ func (h *fastBootstrap) turn() {
 	}
 	h.nextAt = now + pause
 
-	h.discovery.hurry()
+	h.discovery.skipBackoff()
 	if len(h.groups.all) == 0 {
 		return
 	}
 
 	h.peers.update()
 	for _, p := range h.peers.byNumber {
-		p.dial.hurry()
+		p.dial.skipBackoff()
 	}
 	h.transport.dial()
 
@@ -56,14 +56,14 @@ func (h *fastBootstrap) turn() {
 			g.snapshots.take()
 		}
 		g.reconciler.reconcile()
-		g.beat()
+		g.sendHeartbeats()
 	}
 }
 
-// beat makes a leader send heartbeats now. The replies make raft retry replication to a new member.
-func (g *group) beat() {
+// sendHeartbeats makes a leader send heartbeats now. The replies make raft retry replication to a new member.
+func (g *group) sendHeartbeats() {
 	if g.isLeader() && !g.isSoleMember() {
 		// Raft accepts MsgBeat only from a local sender, and returns no error for it.
-		_ = g.rn.Step(&pb.Message{Type: pb.MsgBeat.Enum(), From: new(raft.LocalApplyThread)})
+		_ = g.rawNode.Step(&pb.Message{Type: pb.MsgBeat.Enum(), From: new(raft.LocalApplyThread)})
 	}
 }

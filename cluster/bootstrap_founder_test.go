@@ -3,12 +3,12 @@ package cluster
 import "testing"
 
 func TestEmptyRestartIsBootstrappedByTheFirstShard(t *testing.T) {
-	for otherLevel, want := range map[int]string{firstShardFoundsLevel: "c", firstShardFoundsLevel - 1: "a"} {
-		s := discovery{cfg: &Config{Level: firstShardFoundsLevel, Shard: 2}, id: &identity{NodeID: "a"}}
+	for otherLevel, want := range map[int]string{firstShardBootstrapsLevel: "c", firstShardBootstrapsLevel - 1: "a"} {
+		s := discovery{cfg: &Config{Level: firstShardBootstrapsLevel, Shard: 2}, id: &identity{NodeID: "a"}}
 		attempt := bootstrapAttempt{others: []probeResult{
 			{info: NodeInfo{NodeID: "b", Level: otherLevel}},
-			{info: NodeInfo{NodeID: "d", Level: firstShardFoundsLevel}, isOfFirstShard: true},
-			{info: NodeInfo{NodeID: "c", Level: firstShardFoundsLevel}, isOfFirstShard: true},
+			{info: NodeInfo{NodeID: "d", Level: firstShardBootstrapsLevel}, isOfFirstShard: true},
+			{info: NodeInfo{NodeID: "c", Level: firstShardBootstrapsLevel}, isOfFirstShard: true},
 		}}
 
 		if got := s.chooseFounder(attempt, []string{"a", "b", "d", "c"}); got != want {

@@ -13,18 +13,18 @@ import (
 
 const joinOfThree = "n1:1 n2:1 n3:1"
 
-// rivalVote is a request for consent to bootstrap a cluster, from a competing node that no test node can reach.
-var rivalVote = bootstrapVote{Founder: "rival", At: "n9:1", Round: 1}
+// competingBootstrapVote is a request for consent to bootstrap a cluster, from a competing node that no test node can reach.
+var competingBootstrapVote = bootstrapVote{Founder: "rival", At: "n9:1", Round: 1}
 
-// newBallot returns three empty nodes with the same join list. Node 1 has discovered the other nodes, and will ask for
+// newClusterBeforeConsent returns three empty nodes with the same join list. Node 1 has discovered the other nodes, and will ask for
 // their consent to bootstrap a cluster in its next turn.
-func newBallot(t *testing.T) *testCluster {
+func newClusterBeforeConsent(t *testing.T) *testCluster {
 	c := &testCluster{t: t, net: newTestNet(1), rand: newTestNet(1).rand}
-	c.edit = func(cfg *Config) {
-		d := c.at(cfg.Announce.Bus())
+	c.editConfig = func(cfg *Config) {
+		d := c.nodeAtBusAddr(cfg.Announce.Bus())
 		cfg.AloneWait = time.Minute
 		cfg.Ask = func(addr string, q Question, body []byte, done func([]byte, error)) {
-			c.askNow(addr, q, body, func(b []byte, err error) { d.posts = append(d.posts, func() { done(b, err) }) })
+			c.askNow(addr, q, body, func(b []byte, err error) { d.posted = append(d.posted, func() { done(b, err) }) })
 		}
 	}
 	for range 3 {
@@ -34,9 +34,9 @@ func newBallot(t *testing.T) *testCluster {
 	return c
 }
 
-func (d *testNode) mustAgree(b bootstrapVote) {
+func (d *testNode) mustConsentToBootstrap(b bootstrapVote) {
 	d.c.t.Helper()
-	if err := d.n.bootstrapper.agree(b); err != nil {
+	if err := d.n.bootstrapper.onBootstrapVote(b); err != nil {
 		d.c.t.Fatal(err)
 	}
 }
@@ -67,16 +67,16 @@ func (c *testCluster) requireOneCluster() {
 func TestBootstrapWaitsUntilACompetingNodeWithdraws(t *testing.T) {
 	for _, bound := range []int{1, 3} {
 		t.Run(fmt.Sprint("node ", bound), func(t *testing.T) {
-			c := newBallot(t)
-			c.node(bound).mustAgree(rivalVote)
+			c := newClusterBeforeConsent(t)
+			c.node(bound).mustConsentToBootstrap(competingBootstrapVote)
 			c.requireNoBootstrap()
 			c.until("the founder names the rival", 5*time.Second, func() bool {
-				return strings.Contains(c.node(1).n.discovery.said, "node rival at n9:1 bootstraps")
+				return strings.Contains(c.node(1).n.discovery.loggedReason, "node rival at n9:1 bootstraps")
 			})
 
-			withdrawal := rivalVote
+			withdrawal := competingBootstrapVote
 			withdrawal.GivenUp = true
-			c.node(bound).mustAgree(withdrawal)
+			c.node(bound).mustConsentToBootstrap(withdrawal)
 			c.requireOneCluster()
 		})
 	}
@@ -85,12 +85,12 @@ func TestBootstrapWaitsUntilACompetingNodeWithdraws(t *testing.T) {
 // Node 1 has asked for consent to bootstrap. Before the replies arrive, node 1 itself consents to a competing node,
 // which has seen a different node at node 1's address. Node 1 must then abandon its own attempt.
 func TestBootstrapIsAbandonedAfterConsentToACompetingNode(t *testing.T) {
-	c := newBallot(t)
+	c := newClusterBeforeConsent(t)
 	founder := c.node(1)
 	c.until("the others agree", time.Second, func() bool { return c.node(3).n.Agreed.Founder == founder.n.NodeID })
-	vote := rivalVote
+	vote := competingBootstrapVote
 	vote.Present = map[string]string{founder.addr.Client(): "another"}
-	founder.mustAgree(vote)
+	founder.mustConsentToBootstrap(vote)
 
 	c.requireNoBootstrap()
 	if got := founder.n.Agreed.Founder; got != vote.Founder {
@@ -101,14 +101,14 @@ func TestBootstrapIsAbandonedAfterConsentToACompetingNode(t *testing.T) {
 func TestNodeWithItsOwnClusterRefusesConsentToABootstrap(t *testing.T) {
 	for name, wait := range map[string]time.Duration{"bootstrapped": 0, "about to bootstrap": time.Second} {
 		t.Run(name, func(t *testing.T) {
-			c := newBallot(t)
-			c.edit = func(cfg *Config) { cfg.AloneWait = wait }
+			c := newClusterBeforeConsent(t)
+			c.editConfig = func(cfg *Config) { cfg.AloneWait = wait }
 			c.kill(3)
 			c.start(c.node(3), "")
 
 			c.requireNoBootstrap()
 			c.requireOneCluster()
-			if got := c.node(3).n.Number; got != firstNumber {
+			if got := c.node(3).n.Number; got != bootstrapNodeNumber {
 				t.Errorf("node 3 has the number %d, want that of the founder", got)
 			}
 		})
@@ -119,7 +119,7 @@ func TestNodeWithItsOwnClusterRefusesConsentToABootstrap(t *testing.T) {
 // consent to a second bootstrap node.
 func TestBootstrapVoteThatCannotBeStoredIsRefused(t *testing.T) {
 	t.Run("full disk", func(t *testing.T) {
-		c := newBallot(t)
+		c := newClusterBeforeConsent(t)
 		d := c.node(3)
 		d.fs.OnWrite = func(string, int64, int) error { return wal.ErrNoSpace }
 		c.requireNoBootstrap()
@@ -129,11 +129,11 @@ func TestBootstrapVoteThatCannotBeStoredIsRefused(t *testing.T) {
 	})
 
 	t.Run("failed sync", func(t *testing.T) {
-		c := newBallot(t)
+		c := newClusterBeforeConsent(t)
 		d := c.node(3)
 		broken := errors.New("broken disk")
 		d.fs.OnSync = func(string) error { return broken }
-		d.expect = func(err error) bool { return errors.Is(err, broken) }
+		d.isExpectedError = func(err error) bool { return errors.Is(err, broken) }
 		c.requireNoBootstrap()
 		c.until("the node stops", time.Second, func() bool { return d.err != nil })
 
@@ -151,15 +151,15 @@ func startWithoutDisk(t *testing.T, edit func(*Config)) (*testCluster, *testNode
 	d := c.node(3)
 	c.kill(3)
 	d.fs = wipedDisk()
-	d.expect = func(err error) bool { return errors.As(err, new(*ElsewhereError)) }
-	c.edit = edit
+	d.isExpectedError = func(err error) bool { return errors.As(err, new(*ElsewhereError)) }
+	c.editConfig = edit
 	c.restart(3)
 	return c, d
 }
 
-// requireClaim waits until the node stops because the other nodes claim its address for a member of their cluster. The
+// requireStopAsClaimedMember waits until the node stops because the other nodes claim its address for a member of their cluster. The
 // error must advise --join, and must advise deleting the directory only if mustBeDeleted is set.
-func (d *testNode) requireClaim(mustBeDeleted bool) {
+func (d *testNode) requireStopAsClaimedMember(mustBeDeleted bool) {
 	c := d.c
 	c.t.Helper()
 	c.until("the node stops", claimableTime, func() bool { return d.err != nil })
@@ -176,10 +176,10 @@ func (d *testNode) requireClaim(mustBeDeleted bool) {
 
 func TestNewClusterAtTheAddressOfAMemberStaysStopped(t *testing.T) {
 	c, d := startWithoutDisk(t, nil)
-	d.requireClaim(true)
+	d.requireStopAsClaimedMember(true)
 
-	c.crash(3)
-	if _, err := Open(d.offlineConfig()); !d.expect(err) {
+	c.losePower(3)
+	if _, err := Open(d.offlineConfig()); !d.isExpectedError(err) {
 		t.Fatalf("the next start returns %v, want %v", err, d.err)
 	}
 
@@ -197,7 +197,7 @@ func TestClaimedNodeWithoutAStoredClusterCanJoin(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			c, d := startWithoutDisk(t, edit)
-			d.requireClaim(false)
+			d.requireStopAsClaimedMember(false)
 
 			c.kill(3)
 			c.join(3, 1)
@@ -209,11 +209,11 @@ func TestClaimedNodeWithoutAStoredClusterCanJoin(t *testing.T) {
 func TestClaimInTheTurnOfTheBootstrapPreventsIt(t *testing.T) {
 	waitFor := func(wait time.Duration) func(*Config) { return func(cfg *Config) { cfg.AloneWait = wait } }
 	c, d := startWithoutDisk(t, waitFor(2*time.Second))
-	d.requireClaim(false)
+	d.requireStopAsClaimedMember(false)
 
 	// With the same seed, the claim arrives at the same time, which is now the very turn of the bootstrap.
 	c, d = startWithoutDisk(t, waitFor(c.net.now-d.n.bootstrapper.aloneSince))
-	d.requireClaim(false)
+	d.requireStopAsClaimedMember(false)
 	if d.n.Number != 0 {
 		t.Fatal("the node has bootstrapped a second cluster after the claim")
 	}
@@ -227,9 +227,9 @@ func TestClaimInTheTurnOfTheBootstrapPreventsIt(t *testing.T) {
 // that has run long enough to have data, nor inject a line into the node's log output.
 func TestLateOrUnprintableClaimIsIgnored(t *testing.T) {
 	c, d := startWithoutDisk(t, nil)
-	c.isolate(c.net.cut, 3)
+	c.isolate(c.net.partition, 3)
 	d.n.bootstrapper.onClaimed(3, announcement{ClusterID: "other", Addr: Addr{Host: "n1\nforged"}})
-	c.run(claimableTime + quiescentWake)
+	c.run(claimableTime + idleWakePeriod)
 	c.isolate(c.net.heal, 3)
 	c.run(2 * redialMax)
 

@@ -37,7 +37,7 @@ func TestEmptyNodeConsentsToOneBootstrapAtATime(t *testing.T) {
 		{founder: "c", round: 1, present: map[string]string{at("b"): "b"}},
 		{founder: "c", round: 1, present: map[string]string{at("b"): "new"}, agrees: true},
 	} {
-		err := d.n.bootstrapper.agree(bootstrapVote{Founder: x.founder, At: at(x.founder), Round: x.round,
+		err := d.n.bootstrapper.onBootstrapVote(bootstrapVote{Founder: x.founder, At: at(x.founder), Round: x.round,
 			Present: x.present,
 			GivenUp: x.givenUp})
 		if x.agrees != (err == nil) || err != nil && !errors.Is(err, ErrRefused) {
@@ -55,7 +55,7 @@ func TestBootstrapAttemptAfterAWithdrawalHasAHigherNumber(t *testing.T) {
 	f := &d.n.bootstrapper
 	first := f.nextRound()
 	for _, givenUp := range []bool{false, true} {
-		if err := f.agree(bootstrapVote{Founder: d.n.NodeID, Round: first, GivenUp: givenUp}); err != nil {
+		if err := f.onBootstrapVote(bootstrapVote{Founder: d.n.NodeID, Round: first, GivenUp: givenUp}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -83,7 +83,7 @@ func TestBootstrapLoadsAndReplicatesInitialDataOnce(t *testing.T) {
 			c.node(2).propose("new")
 			c.run(500 * time.Millisecond)
 			if !inMemory {
-				c.crash(1)
+				c.losePower(1)
 				c.restart(1)
 				c.until("there again", 5*time.Second, func() bool { return c.node(1).n.Status().Ready })
 			}

@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// heard returns a Config option that records the broadcasts that each node receives. It appends one list to *to each
+// withRecordedBroadcasts returns a Config option that records the broadcasts that each node receives. It appends one list to *to each
 // time a node is opened.
-func heard(to *[]*[]string) func(*Config) {
+func withRecordedBroadcasts(to *[]*[]string) func(*Config) {
 	return func(cfg *Config) {
 		got := &[]string{}
 		*to = append(*to, got)
@@ -25,10 +25,10 @@ func heard(to *[]*[]string) func(*Config) {
 // own broadcasts.
 func TestBroadcastIsDeliveredOnceAndInOrder(t *testing.T) {
 	var got []*[]string
-	c := newTestCluster(t, 1, 3, heard(&got))
+	c := newTestCluster(t, 1, 3, withRecordedBroadcasts(&got))
 	from := c.node(2).n
 	c.until("the links are up", 10*time.Second,
-		func() bool { return from.peers.byNumber[1].up() && from.peers.byNumber[3].up() })
+		func() bool { return from.peers.byNumber[1].isUp() && from.peers.byNumber[3].isUp() })
 	var want []string
 	for i := range 200 {
 		data := fmt.Appendf(nil, "%016d", i)
@@ -55,10 +55,10 @@ func TestBroadcastIsDeliveredOnceAndInOrder(t *testing.T) {
 // SendTo returns false for the sender itself, for an unknown node, and for a node that is down.
 func TestSendToReachesOnlyTheAddressedNode(t *testing.T) {
 	var got []*[]string
-	c := newTestCluster(t, 4, 3, heard(&got))
+	c := newTestCluster(t, 4, 3, withRecordedBroadcasts(&got))
 	n := c.node(1).n
 	c.until("the links are up", 10*time.Second,
-		func() bool { return n.peers.byNumber[2].up() && n.peers.byNumber[3].up() })
+		func() bool { return n.peers.byNumber[2].isUp() && n.peers.byNumber[3].isUp() })
 	if !n.SendTo(3, []byte("a")) || n.SendTo(1, []byte("b")) || n.SendTo(9, []byte("c")) {
 		t.Error("want only the message to node 3 to be sent")
 	}
@@ -75,7 +75,7 @@ func TestSendToReachesOnlyTheAddressedNode(t *testing.T) {
 // later, and the queue stays bounded.
 func TestBroadcastSkipsUnavailablePeers(t *testing.T) {
 	var got []*[]string
-	c := newTestCluster(t, 2, 3, heard(&got))
+	c := newTestCluster(t, 2, 3, withRecordedBroadcasts(&got))
 	n := c.node(1).n
 	c.kill(3)
 	c.run(time.Second)
@@ -85,7 +85,7 @@ func TestBroadcastSkipsUnavailablePeers(t *testing.T) {
 		t.Errorf("%d broadcasts counted as dropped, want 1", n.broadcasts.dropped-before)
 	}
 	c.restart(3)
-	c.until("node 3 is back", 20*time.Second, func() bool { return n.peers.byNumber[3].up() })
+	c.until("node 3 is back", 20*time.Second, func() bool { return n.peers.byNumber[3].isUp() })
 	n.Broadcast([]byte("found"))
 	c.until("node 3 hears again", 10*time.Second, func() bool { return len(*got[3]) > 0 })
 	if !slices.Equal(*got[3], []string{"found/5"}) {
@@ -96,8 +96,8 @@ func TestBroadcastSkipsUnavailablePeers(t *testing.T) {
 	for range 100 {
 		n.Broadcast(big)
 	}
-	for _, number := range n.peers.order {
-		if unsent := n.peers.byNumber[number].link.unsent; unsent > broadcastUnsentMax+len(big)+4096 {
+	for _, number := range n.peers.sortedNumbers {
+		if unsent := n.peers.byNumber[number].link.unsentBytes; unsent > broadcastUnsentMax+len(big)+4096 {
 			t.Errorf("%d bytes wait for node %d", unsent, number)
 		}
 	}
@@ -110,7 +110,7 @@ func TestBroadcastSkipsUnavailablePeers(t *testing.T) {
 // process. The receiver must drop them.
 func TestBroadcastDropsStaleMessagesFromOldLinks(t *testing.T) {
 	var got []*[]string
-	c := newTestCluster(t, 3, 2, heard(&got))
+	c := newTestCluster(t, 3, 2, withRecordedBroadcasts(&got))
 	n := c.node(1).n
 	p := n.peers.byNumber[2]
 	cast := func(inc, seq uint64, data string) []byte {

@@ -20,24 +20,24 @@ var (
 // acknowledged, so that it can check that each read sees them.
 type chaos struct {
 	*testCluster
-	n       int
-	calls   map[string]*call
-	pending []*call
-	reads   []*chaosRead
+	writeCount int
+	calls      map[string]*proposalOutcome
+	pending    []*proposalOutcome
+	reads      []*chaosRead
 	// The minimum number of entries that a read must see if it begins now.
-	least                                      int
+	minVisibleEntries                          int
 	uncertain, dropped, readsDone, readsFailed int
 }
 
 type chaosRead struct {
 	*testRead
-	least int
-	at    time.Duration
-	node  int
+	minVisibleEntries int
+	beganAt           time.Duration
+	node              int
 }
 
-// repeats returns how often a test should repeat its work: many in the slow tier, and few otherwise.
-func repeats(few, many uint64) uint64 {
+// repeatCount returns how often a test should repeat its work: many in the slow tier, and few otherwise.
+func repeatCount(few, many uint64) uint64 {
 	if testmain.IsLong() {
 		return many
 	}
@@ -45,7 +45,7 @@ func repeats(few, many uint64) uint64 {
 }
 
 func TestInvariantsHoldUnderRandomSchedules(t *testing.T) {
-	seeds := []uint64{2, 1}[:repeats(1, 2)]
+	seeds := []uint64{2, 1}[:repeatCount(1, 2)]
 	for s := range *schedules {
 		seeds = append(seeds, 100+s)
 	}
@@ -67,49 +67,49 @@ func scheduleLength[T any](sample, full T) T {
 }
 
 func runChaos(t *testing.T, seed uint64, size int) {
-	x := &chaos{calls: map[string]*call{}}
+	x := &chaos{calls: map[string]*proposalOutcome{}}
 	x.testCluster = newTestCluster(t, seed, size, func(c *Config) {
 		c.SnapshotBytes = 32 << 10
-		c.PartBytes = fragmentBytesTest
+		c.PartBytes = testFragmentBytes
 		c.StateCheck = time.Second
 	})
 	duration := scheduleLength(10*time.Second, 25*time.Second)
 	for x.net.now < duration && !t.Failed() {
 		x.breakSomething()
 		for range 50 + x.rand.IntN(900) {
-			x.load()
+			x.issueRequests()
 			x.step()
 		}
 	}
-	x.mend()
+	x.repairAll()
 	for end := x.net.now + 3*time.Second; x.net.now < end && !t.Failed(); {
-		x.load()
+		x.issueRequests()
 		x.step()
 	}
 	for range 1600 {
 		x.step()
-		x.settle()
+		x.checkReplies()
 	}
 	x.until("settled", 10*time.Second, x.settled)
 	x.check(t)
 }
 
-// load checks the replies so far, and then issues random writes and reads at every live node.
-func (x *chaos) load() {
-	x.settle()
+// issueRequests checks the replies so far, and then issues random writes and reads at every live node.
+func (x *chaos) issueRequests() {
+	x.checkReplies()
 	for _, d := range x.nodes {
 		if !d.live() || d.n.Number == 0 {
 			continue
 		}
 		if d.n.InFlight(1) < 2 && x.rand.IntN(5) == 0 {
-			k := fmt.Sprintf("%d-%d", d.i, x.n)
+			k := fmt.Sprintf("%d-%d", d.i, x.writeCount)
 			if x.rand.IntN(3000) == 0 {
 				k += strings.Repeat("x", 300<<10)
 			}
-			x.n++
+			x.writeCount++
 			propose := d.propose
 			if x.rand.IntN(10) == 0 {
-				k += strings.Repeat("y", 1+x.rand.IntN(20*fragmentBytesTest))
+				k += strings.Repeat("y", 1+x.rand.IntN(20*testFragmentBytes))
 				propose = d.proposeLarge
 			}
 			o := propose(k)
@@ -117,14 +117,14 @@ func (x *chaos) load() {
 			x.pending = append(x.pending, o)
 		}
 		if x.rand.IntN(4) == 0 {
-			x.reads = append(x.reads, &chaosRead{d.read(), x.least, x.net.now, d.i})
+			x.reads = append(x.reads, &chaosRead{d.read(), x.minVisibleEntries, x.net.now, d.i})
 		}
 	}
 }
 
-// settle checks the reads and writes that have completed. A read must see every write that was acknowledged, and every
+// checkReplies checks the reads and writes that have completed. A read must see every write that was acknowledged, and every
 // state that another read returned, before the read began.
-func (x *chaos) settle() {
+func (x *chaos) checkReplies() {
 	open := x.reads[:0]
 	for _, r := range x.reads {
 		switch {
@@ -134,18 +134,18 @@ func (x *chaos) settle() {
 		case r.err != nil:
 			x.readsFailed++
 			continue
-		case len(r.saw) < r.least:
-			x.t.Errorf("node %d: a read begun at %v saw %d entries; %d were acknowledged before", r.node, r.at, len(r.saw), r.least)
+		case len(r.entries) < r.minVisibleEntries:
+			x.t.Errorf("node %d: a read begun at %v saw %d entries; %d were acknowledged before", r.node, r.beganAt, len(r.entries), r.minVisibleEntries)
 		}
 		x.readsDone++
-		x.least = max(x.least, len(r.saw))
+		x.minVisibleEntries = max(x.minVisibleEntries, len(r.entries))
 	}
 	x.reads = open
 	waiting := x.pending[:0]
 	for _, o := range x.pending {
 		switch {
-		case o.applied > 0:
-			x.least = max(x.least, o.pos)
+		case o.appliedCount > 0:
+			x.minVisibleEntries = max(x.minVisibleEntries, o.entryPosition)
 		case o.err == nil:
 			waiting = append(waiting, o)
 		}
@@ -162,7 +162,7 @@ func (x *chaos) breakSomething() {
 	case k == 0:
 		x.kill(d.i)
 	case k == 1:
-		x.crash(d.i)
+		x.losePower(d.i)
 	case k == 2 && x.leader() != nil:
 		x.kill(x.leader().i)
 	case k == 3:
@@ -170,10 +170,10 @@ func (x *chaos) breakSomething() {
 	case k == 4 && x.leader() != nil:
 		x.leader().paused = true
 	case k < 8:
-		if x.net.cuts[pair(d.addr.Bus(), other.addr.Bus())] {
+		if x.net.partitions[hostPair(d.addr.Bus(), other.addr.Bus())] {
 			x.net.heal(d.addr.Bus(), other.addr.Bus())
 		} else if d != other {
-			x.net.cut(d.addr.Bus(), other.addr.Bus())
+			x.net.partition(d.addr.Bus(), other.addr.Bus())
 		}
 	case k == 8:
 		for _, s := range x.net.socks { // Reset all connections of the node, as a NAT or firewall may.
@@ -186,12 +186,12 @@ func (x *chaos) breakSomething() {
 	case k == 10 && d.live():
 		d.n.Snapshot(1, func(error) {})
 	default:
-		x.mend()
+		x.repairAll()
 	}
 }
 
-func (x *chaos) mend() {
-	clear(x.net.cuts)
+func (x *chaos) repairAll() {
+	clear(x.net.partitions)
 	for _, d := range x.nodes {
 		d.paused = false
 		if d.n == nil {
@@ -210,13 +210,13 @@ func (x *chaos) check(t *testing.T) {
 	for k, o := range x.calls {
 		name := k[:min(len(k), 20)]
 		switch {
-		case o.applied > 1:
+		case o.appliedCount > 1:
 			t.Errorf("%s was answered twice", name)
-		case o.applied == 1 && o.err != nil:
+		case o.appliedCount == 1 && o.err != nil:
 			t.Errorf("%s was answered and then failed: %v", name, o.err)
-		case o.applied == 1 && !log[k]:
+		case o.appliedCount == 1 && !log[k]:
 			t.Errorf("%s was acknowledged and is lost", name)
-		case o.applied == 1:
+		case o.appliedCount == 1:
 			applied++
 		case o.err == ErrDropped && log[k]:
 			t.Errorf("%s was said to be dropped and is applied", name)
@@ -240,7 +240,7 @@ func (x *chaos) check(t *testing.T) {
 // One node at a time loses its whole directory and rejoins as a new member that replaces the old one, while other nodes
 // crash, pause and are partitioned. No acknowledged write may be lost, and no Raft ID may be used twice.
 func TestRandomNodeReplacementsLoseNoWrites(t *testing.T) {
-	seeds := []uint64{12, 11}[:repeats(1, 2)]
+	seeds := []uint64{12, 11}[:repeatCount(1, 2)]
 	for s := range *schedules {
 		seeds = append(seeds, 500+s)
 	}
@@ -250,10 +250,10 @@ func TestRandomNodeReplacementsLoseNoWrites(t *testing.T) {
 }
 
 func runReplacements(t *testing.T, seed uint64) {
-	x := &chaos{calls: map[string]*call{}}
+	x := &chaos{calls: map[string]*proposalOutcome{}}
 	x.testCluster = newTestCluster(t, seed, 3+2*int(seed%2), func(c *Config) {
 		c.SnapshotBytes = 32 << 10
-		c.PartBytes = fragmentBytesTest
+		c.PartBytes = testFragmentBytes
 		c.InMemory = seed%3 == 0
 	})
 	numbers := map[uint64]string{}
@@ -262,7 +262,7 @@ func runReplacements(t *testing.T, seed uint64) {
 		x.kill(d.i)
 		d.fs = wipedDisk()
 		for range 200 + x.rand.IntN(500) {
-			x.load()
+			x.issueRequests()
 			x.step()
 		}
 		x.until("a leader without the lost one", 5*time.Second, func() bool { return x.leader() != nil })
@@ -272,24 +272,24 @@ func runReplacements(t *testing.T, seed uint64) {
 			switch x.rand.IntN(3) {
 			case 0:
 				if other != d && other.n != nil {
-					x.crash(other.i)
+					x.losePower(other.i)
 				}
 			case 1:
 				other.paused = other.n != nil
 			case 2:
-				x.net.cut(d.addr.Bus(), other.addr.Bus())
+				x.net.partition(d.addr.Bus(), other.addr.Bus())
 			}
 			for range 50 + x.rand.IntN(400) {
-				x.load()
+				x.issueRequests()
 				x.step()
 			}
-			x.mend()
+			x.repairAll()
 		}
 		for range 1500 {
-			x.load()
+			x.issueRequests()
 			x.step()
 		}
-		x.until("settled", 20*time.Second, func() bool { x.settle(); return x.settled() })
+		x.until("settled", 20*time.Second, func() bool { x.checkReplies(); return x.settled() })
 		for _, d := range x.nodes {
 			if id, used := numbers[d.n.Number]; used && id != d.n.NodeID {
 				t.Errorf("number %d was given to %s and to %s", d.n.Number, id, d.n.NodeID)
@@ -299,7 +299,7 @@ func runReplacements(t *testing.T, seed uint64) {
 	}
 	for range 1600 {
 		x.step()
-		x.settle()
+		x.checkReplies()
 	}
 	x.until("settled", 10*time.Second, x.settled)
 	x.check(t)

@@ -12,10 +12,10 @@ const tenYears = 87600 * time.Hour
 func TestLeaderWithWrongClockIsReplaced(t *testing.T) {
 	for _, wrong := range []time.Duration{tenYears, -tenYears} {
 		logs := map[string]*bytes.Buffer{}
-		c := newTestCluster(t, 401, 3, logged(logs))
+		c := newTestCluster(t, 401, 3, withLogBuffers(logs))
 		c.run(2 * time.Second)
 		l := c.leader()
-		l.wrong = wrong
+		l.wallClockError = wrong
 		l.propose("with a wrong clock")
 		c.until("another leader", 5*time.Second, func() bool { return c.leader() != nil && c.leader() != l })
 		c.leader().propose("with a right one")
@@ -23,7 +23,7 @@ func TestLeaderWithWrongClockIsReplaced(t *testing.T) {
 		if now := c.net.now.Milliseconds(); l.sm.lastMs > now || l.sm.lastMs < now-5000 {
 			t.Errorf("clock wrong by %v: an entry of %d ms is in the log, at %d ms", wrong, l.sm.lastMs, now)
 		}
-		c.says(logs[l.addr.Host], 5*time.Second, "the clock of this node is wrong")
+		c.awaitLogText(logs[l.addr.Host], 5*time.Second, "the clock of this node is wrong")
 		for _, m := range c.nodes {
 			if clocks := m.n.Status().Clocks; len(clocks.Wrong) != 1 || max(clocks.Wrong[l.n.Number]-wrong.Milliseconds(), wrong.Milliseconds()-clocks.Wrong[l.n.Number]) > 1000 {
 				t.Errorf("node %d takes these clocks for wrong: %v; want that of node %d", m.n.Number, clocks.Wrong, l.n.Number)
@@ -33,8 +33,8 @@ func TestLeaderWithWrongClockIsReplaced(t *testing.T) {
 		if c.leader() == l {
 			t.Errorf("clock wrong by %v: the node leads again", wrong)
 		}
-		l.wrong = 0
-		c.says(logs[l.addr.Host], 5*time.Second, "the clocks agree again")
+		l.wallClockError = 0
+		c.awaitLogText(logs[l.addr.Host], 5*time.Second, "the clocks agree again")
 		c.kill(l.i%3 + 1)
 		c.until("a leader of two nodes", 10*time.Second, func() bool { return c.leader() != nil })
 	}
@@ -44,18 +44,18 @@ func TestLeaderWithWrongClockIsReplaced(t *testing.T) {
 // then resets the cluster's time, and the reset must survive a restart.
 func TestOperatorCanSetClusterTimeBack(t *testing.T) {
 	logs := map[string]*bytes.Buffer{}
-	c := newTestCluster(t, 402, 2, logged(logs))
+	c := newTestCluster(t, 402, 2, withLogBuffers(logs))
 	c.run(2 * time.Second)
 	l := c.leader()
-	l.wrong = tenYears
-	c.says(logs[l.addr.Host], 5*time.Second, "the clocks of the two nodes differ")
+	l.wallClockError = tenYears
+	c.awaitLogText(logs[l.addr.Host], 5*time.Second, "the clocks of the two nodes differ")
 	if apart := l.n.Status().Clocks.ApartMs; apart < tenYears.Milliseconds()-1000 {
 		t.Errorf("the clocks are %d ms apart", apart)
 	}
 	l.propose("from the future")
 	c.run(100 * time.Millisecond)
-	l.wrong = 0
-	c.says(logs[l.addr.Host], 5*time.Second, "RAFT TIME RESET")
+	l.wallClockError = 0
+	c.awaitLogText(logs[l.addr.Host], 5*time.Second, "RAFT TIME RESET")
 	if late := l.n.Status().Clocks.LateMs; late == 0 {
 		t.Error("the status does not have the time of the data")
 	}
@@ -66,12 +66,12 @@ func TestOperatorCanSetClusterTimeBack(t *testing.T) {
 	ok := false
 	other.n.SetTime(1, func(err error) { ok = err == nil })
 	l.propose("at the same moment")
-	other.kicked = true
+	other.needsTurn = true
 	c.until("the time is set", 5*time.Second, func() bool { return ok })
 	l.propose("now")
 	c.until("all entries", 5*time.Second, func() bool { return len(other.sm.entries) == 3 })
 	for _, d := range c.nodes {
-		if now := c.net.now.Milliseconds(); d.sm.lastMs > now || d.n.groups.all[1].lastMs != d.sm.lastMs {
+		if now := c.net.now.Milliseconds(); d.sm.lastMs > now || d.n.groups.all[1].lastEntryMs != d.sm.lastMs {
 			t.Errorf("node %d: the last entry is of %d ms, at %d ms", d.i, d.sm.lastMs, now)
 		}
 	}
@@ -91,10 +91,10 @@ func TestEntryHasTheSameTimeOnAllNodes(t *testing.T) {
 	c := newTestCluster(t, 1, 3, nil)
 	leader := c.leader()
 	follower := c.node(leader.i%3 + 1)
-	follower.wrong = 50 * time.Millisecond
+	follower.wallClockError = 50 * time.Millisecond
 
 	write := follower.propose("x")
-	c.until("the write is applied", time.Second, func() bool { return write.applied == 1 })
+	c.until("the write is applied", time.Second, func() bool { return write.appliedCount == 1 })
 
 	if follower.sm.lastMs != leader.sm.lastMs {
 		t.Errorf("the entry has the time %d at the follower, and %d at the leader", follower.sm.lastMs, leader.sm.lastMs)
@@ -106,13 +106,13 @@ func TestEntryHasTheSameTimeOnAllNodes(t *testing.T) {
 func TestTimeOfASnapshotSurvivesARestart(t *testing.T) {
 	c := newTestCluster(t, 1, 1, nil)
 	d := c.node(1)
-	d.wrong = 10 * time.Second
+	d.wallClockError = 10 * time.Second
 	c.writeTo(1, "before", 1)
 	snapshotMs := d.sm.lastMs
 	d.awaitSnapshot()
 
 	c.kill(1)
-	d.wrong = 0
+	d.wallClockError = 0
 	c.restart(1)
 	c.writeTo(1, "after", 1)
 

@@ -16,14 +16,14 @@ func TestThreeNodesFormAClusterAndReplicate(t *testing.T) {
 	if got := len(l.n.groups.all[1].conf.GetVoters()); got != 3 {
 		t.Fatalf("voters: got %d, want 3\n%s", got, c)
 	}
-	var calls []*call
+	var calls []*proposalOutcome
 	for i := range 30 {
 		calls = append(calls, c.node(i%3+1).propose(fmt.Sprint(i)))
 		c.run(2 * time.Millisecond)
 	}
 	c.until("all applied", time.Second, func() bool {
 		for _, o := range calls {
-			if o.applied != 1 {
+			if o.appliedCount != 1 {
 				return false
 			}
 		}
@@ -35,15 +35,15 @@ func TestThreeNodesFormAClusterAndReplicate(t *testing.T) {
 		}
 		r := c.node(i).read()
 		c.until("read", time.Second, func() bool { return r.done })
-		if len(r.saw) != 30 || r.err != nil {
-			t.Errorf("node %d: read saw %d entries, err %v", i, len(r.saw), r.err)
+		if len(r.entries) != 30 || r.err != nil {
+			t.Errorf("node %d: read saw %d entries, err %v", i, len(r.entries), r.err)
 		}
 	}
 }
 
 func TestEveryWriteSurvivesKilledLeaders(t *testing.T) {
 	c := newTestCluster(t, 2, 3, nil)
-	calls := map[string]*call{}
+	calls := map[string]*proposalOutcome{}
 	n := 0
 	load := func(d time.Duration) {
 		for end := c.net.now + d; c.net.now < end; {
@@ -82,7 +82,7 @@ func TestEveryWriteSurvivesKilledLeaders(t *testing.T) {
 	for k, o := range calls {
 		in := slices.Contains(log, k)
 		switch {
-		case o.applied == 1 && !in:
+		case o.appliedCount == 1 && !in:
 			t.Errorf("%s was acknowledged and is lost", k)
 		case o.err == ErrDropped && in:
 			t.Errorf("%s was said to be dropped and is applied", k)
@@ -99,7 +99,7 @@ func checkLogs(t *testing.T, c *testCluster) {
 	t.Helper()
 	var log []string
 	for _, d := range c.nodes {
-		if !d.live() || d.n.groups.removedAnywhere() {
+		if !d.live() || d.n.groups.isRemovedFromAny() {
 			continue
 		}
 		if log == nil {
@@ -119,7 +119,7 @@ func checkLogs(t *testing.T, c *testCluster) {
 		var node, k int
 		if _, err := fmt.Sscanf(e, "%d-%d", &node, &k); err == nil {
 			// Small proposals may overtake large ones, so the order is checked separately for each kind.
-			from := fmt.Sprint(node, strings.HasSuffix(e, "y") && len(e) > fragmentBytesTest)
+			from := fmt.Sprint(node, strings.HasSuffix(e, "y") && len(e) > testFragmentBytes)
 			if k < last[from] {
 				t.Errorf("%.20s was applied after %d of the same node", e, last[from])
 			}
@@ -135,12 +135,12 @@ func TestCommitIndexIsPiggybackedForIdleFollowers(t *testing.T) {
 	l := c.leader()
 	c.run(2 * time.Second) // After this pause, no follower counts as having waiting clients.
 	const writes = 200
-	before := l.n.outbox.sent
+	before := l.n.outbox.sentMessages
 	for range writes {
 		o := l.propose(fmt.Sprint("a", l.n.groups.all[1].proposals.seq))
-		c.until("applied", time.Second, func() bool { return o.applied == 1 })
+		c.until("applied", time.Second, func() bool { return o.appliedCount == 1 })
 	}
-	got := l.n.outbox.sent - before
+	got := l.n.outbox.sentMessages - before
 	t.Logf("%d writes took %d messages to two followers", writes, got)
 	if got > writes*2*115/100+60 {
 		t.Errorf("commits travel alone")
@@ -150,7 +150,7 @@ func TestCommitIndexIsPiggybackedForIdleFollowers(t *testing.T) {
 	for range 20 {
 		at := c.net.now
 		o := f.propose(fmt.Sprint("b", f.n.groups.all[1].proposals.seq))
-		c.until("applied", time.Second, func() bool { return o.applied == 1 })
+		c.until("applied", time.Second, func() bool { return o.appliedCount == 1 })
 		waited += c.net.now - at
 	}
 	if mean := waited / 20; mean > 10*time.Millisecond {
@@ -163,8 +163,8 @@ func TestCommitIndexIsPiggybackedForIdleFollowers(t *testing.T) {
 	at := c.net.now
 	r := other.read()
 	c.until("read", time.Second, func() bool { return r.done })
-	if took := c.net.now - at; took > 20*time.Millisecond || len(r.saw) != writes+20 {
-		t.Errorf("the first read at a quiet follower took %v and saw %d", took, len(r.saw))
+	if took := c.net.now - at; took > 20*time.Millisecond || len(r.entries) != writes+20 {
+		t.Errorf("the first read at a quiet follower took %v and saw %d", took, len(r.entries))
 	}
 }
 
@@ -176,18 +176,18 @@ func TestShutdownTransfersLeadership(t *testing.T) {
 	f := c.node(l.i%3 + 1)
 	own := l.propose("1-1")
 	l.n.Shutdown()
-	l.kicked = true
-	late := &call{}
+	l.needsTurn = true
+	late := &proposalOutcome{}
 	l.n.Propose(1, &Proposal{Data: []byte("late"), Proposer: late})
 	o := f.propose("2-2")
 	at := c.net.now
 	c.until("leadership elsewhere, nothing in flight", time.Second, func() bool { return l.n.LeadershipTransferred() && l.n.Idle() })
-	c.until("a write elsewhere", time.Second, func() bool { return o.applied == 1 })
+	c.until("a write elsewhere", time.Second, func() bool { return o.appliedCount == 1 })
 	if gap := c.net.now - at; gap > 100*time.Millisecond {
 		t.Errorf("the others waited %v", gap)
 	}
-	if own.applied != 1 || late.applied != 1 {
-		t.Errorf("in flight: applied %d, %v; after that: applied %d, %v", own.applied, own.err, late.applied, late.err)
+	if own.appliedCount != 1 || late.appliedCount != 1 {
+		t.Errorf("in flight: applied %d, %v; after that: applied %d, %v", own.appliedCount, own.err, late.appliedCount, late.err)
 	}
 	c.kill(l.i)
 	c.run(100 * time.Millisecond)
@@ -204,24 +204,24 @@ func TestShutdownHandsOverToARestartedNode(t *testing.T) {
 	c.run(100 * time.Millisecond)
 	c.restart(a.i)
 	c.until("settled", 300*time.Millisecond, c.settled)
-	if a.n.proc.muteTicks == 0 {
+	if a.n.proc.abstainTicks == 0 {
 		t.Fatal("the restarted node is not mute any more: nothing is tested")
 	}
 	c.kill(b.i)
 	o := a.propose("a")
 	at := c.net.now
 	l.n.Shutdown()
-	l.kicked = true
-	c.until("a write elsewhere", 100*time.Millisecond, func() bool { return o.applied == 1 && l.n.LeadershipTransferred() })
+	l.needsTurn = true
+	c.until("a write elsewhere", 100*time.Millisecond, func() bool { return o.appliedCount == 1 && l.n.LeadershipTransferred() })
 	t.Logf("handed over in %v", c.net.now-at)
 }
 
 func TestTooBigProposalIsRefusedBeforeTheLog(t *testing.T) {
 	tier.Slow(t)
 	c := newTestCluster(t, 42, 1, nil)
-	o := &call{}
+	o := &proposalOutcome{}
 	c.node(1).n.Propose(1, &Proposal{Data: make([]byte, proposalBytesMax+1), Proposer: o})
-	c.node(1).kicked = true
+	c.node(1).needsTurn = true
 	c.run(5 * time.Millisecond)
 	if o.err != ErrTooBig {
 		t.Fatalf("got %v, want ErrTooBig", o.err)
@@ -249,9 +249,9 @@ func TestStoppingNodeWithTheLongestLogEndsTheElection(t *testing.T) {
 	c := newTestCluster(t, 137, 3, nil)
 	old := c.leader()
 	stopping, behind := c.node(1+old.i%3), c.node(1+(old.i+1)%3)
-	c.net.cut(old.addr.Bus(), behind.addr.Bus())
+	c.net.partition(old.addr.Bus(), behind.addr.Bus())
 	c.run(120 * time.Millisecond)
-	c.insist("precious")
+	c.commitWithRetries("precious")
 	stopping.n.Shutdown()
 	c.kill(old.i)
 	c.until("the remaining node leads", 6*time.Second, func() bool { return c.leader() == behind })
@@ -274,14 +274,14 @@ func TestForwardedProposalsKeepOrderAfterReconnect(t *testing.T) {
 	c.until("another link is up, and no leader known", time.Second, func() bool {
 		f.n.groups.all[1].election.forgetLeader()
 		p := f.n.peers.byNumber[l.n.Number]
-		return p.link != broken && p.up()
+		return p.link != broken && p.isUp()
 	})
 	c.until("the leader is known again", time.Second, func() bool { return f.n.groups.all[1].lead == l.n.Number })
 	if got := f.n.groups.all[1].term; got != term {
 		t.Fatalf("term %d after %d: this tests nothing", got, term)
 	}
 	second := f.propose("second")
-	c.until("both are applied", time.Second, func() bool { return first.applied+second.applied == 2 })
+	c.until("both are applied", time.Second, func() bool { return first.appliedCount+second.appliedCount == 2 })
 	at := func(data string) int { return slices.Index(f.sm.entries, data) }
 	if at("first") > at("second") {
 		t.Errorf("applied as %q", f.sm.entries)

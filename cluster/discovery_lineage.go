@@ -27,8 +27,8 @@ func inheritLineage(newID, formerID string) string {
 }
 
 // checkLineage rejects the reply of another cluster's node at an address that only the members file names.
-func (s *discovery) checkLineage(at probeResult, who whoReply) error {
-	isConfigured := at.isSurplus || slices.Contains(s.cfg.Join, at.addr)
+func (s *discovery) checkLineage(answer probeResult, who whoReply) error {
+	isConfigured := answer.isSurplus || slices.Contains(s.cfg.Join, answer.addr)
 	if s.id.Number != 0 || isConfigured || s.mayShareLineage(who) {
 		return nil
 	}
@@ -37,7 +37,7 @@ func (s *discovery) checkLineage(at probeResult, who whoReply) error {
 
 // mayShareLineage reports whether the replying node may belong to this node's former cluster.
 func (s *discovery) mayShareLineage(who whoReply) bool {
-	own := lineageOf(s.store.formerID)
+	own := lineageOf(s.store.formerClusterID)
 	switch {
 	case who.ClusterID == "":
 		// A node without data has no ID if the node has lost its directory too, or has run an older version.

@@ -10,14 +10,14 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
-// newCache returns a cluster of three in-memory nodes. Once restarted, the nodes find each other by discovery.
-func newCache(t *testing.T) *testCluster {
+// newInMemoryCluster returns a cluster of three in-memory nodes. Once restarted, the nodes find each other by discovery.
+func newInMemoryCluster(t *testing.T) *testCluster {
 	c := newTestCluster(t, 82, 3, func(cfg *Config) { cfg.InMemory = true })
-	c.edit = func(cfg *Config) {
-		d := c.at(cfg.Announce.Bus())
+	c.editConfig = func(cfg *Config) {
+		d := c.nodeAtBusAddr(cfg.Announce.Bus())
 		cfg.InMemory = true
 		cfg.Ask = func(addr string, q Question, body []byte, done func([]byte, error)) {
-			c.askNow(addr, q, body, func(b []byte, err error) { d.posts = append(d.posts, func() { done(b, err) }) })
+			c.askNow(addr, q, body, func(b []byte, err error) { d.posted = append(d.posted, func() { done(b, err) }) })
 		}
 	}
 	return c
@@ -54,7 +54,7 @@ func (c *testCluster) restartEmpty(ids ...string) string {
 
 func TestNodeJoinsAnotherClusterOnlyThroughJoin(t *testing.T) {
 	for _, hasID := range []bool{true, false} {
-		c := newCache(t)
+		c := newInMemoryCluster(t)
 		for _, d := range c.nodes {
 			c.kill(d.i)
 		}
@@ -68,7 +68,7 @@ func TestNodeJoinsAnotherClusterOnlyThroughJoin(t *testing.T) {
 		}
 
 		c.run(3 * time.Second)
-		if said := d.n.discovery.said; !d.n.Joining() || !strings.Contains(said, "n2:1: "+errOtherLineage.Error()) {
+		if said := d.n.discovery.loggedReason; !d.n.Joining() || !strings.Contains(said, "n2:1: "+errOtherLineage.Error()) {
 			t.Fatalf("with an ID %v: joining %v, because %q", hasID, d.n.Joining(), said)
 		}
 
@@ -79,7 +79,7 @@ func TestNodeJoinsAnotherClusterOnlyThroughJoin(t *testing.T) {
 }
 
 func TestEmptyRestartDerivesItsClusterIDFromTheFormerOne(t *testing.T) {
-	c := newCache(t)
+	c := newInMemoryCluster(t)
 	first := c.node(1).n.ClusterID
 	second := c.restartEmpty(first, first, first)
 	third := c.restartEmpty(second, second, first)
@@ -122,7 +122,7 @@ func TestRestartedNodeRecognizesPeersOfItsFormerCluster(t *testing.T) {
 	} {
 		s := discovery{
 			cfg: &Config{Announce: Addr{Host: "n1", Port: 1}}, id: &identity{},
-			store: &store{formerID: test.saved, savedMembers: []string{"n2:1", "n3:1"}},
+			store: &store{formerClusterID: test.saved, savedMembers: []string{"n2:1", "n3:1"}},
 		}
 		info := NodeInfo{NodeID: "n2", ClusterID: test.clusterID, Groups: test.groups, Addr: Addr{Host: "n2", Port: 1}}
 		if test.isFounder {

@@ -36,26 +36,26 @@ func (c *Config) applySeed() error {
 	return nil
 }
 
-// followSeed recomputes Config.Join from Config.Seed and the desired cluster size before a discovery round. For an
+// updateJoinFromSeed recomputes Config.Join from Config.Seed and the desired cluster size before a discovery round. For an
 // empty node, it also returns some addresses beyond that size, which are probed but need not answer.
-func (s *discovery) followSeed() (surplus []string) {
+func (s *discovery) updateJoinFromSeed() (surplus []string) {
 	if s.cfg.Seed == "" {
 		return nil
 	}
-	s.size = s.cfg.Size()
-	s.cfg.Join = ordinal.Addresses(s.cfg.Name, s.cfg.Seed, s.size)
+	s.wantedSize = s.cfg.Size()
+	s.cfg.Join = ordinal.Addresses(s.cfg.Name, s.cfg.Seed, s.wantedSize)
 	if s.id.Number != 0 {
 		return nil
 	}
 	return ordinal.Addresses(s.cfg.Name, s.cfg.Seed, len(s.cfg.Join)+surplusProbes)[len(s.cfg.Join):]
 }
 
-// checkAnswerer rejects a discovery reply if Config.Seed is set and the replying node does not announce the probed
+// checkReplyingAddress rejects a discovery reply if Config.Seed is set and the replying node does not announce the probed
 // address (invariant N4). A stale DNS record can lead to any node that has since received the IP address, even a node
 // of another cluster.
-func (s *discovery) checkAnswerer(at *probeResult) error {
-	if s.cfg.Seed != "" && at.info.Addr.Client() != at.addr {
-		return fmt.Errorf("the name leads to the node %s; DNS may be out of date", at.info.Addr.Client())
+func (s *discovery) checkReplyingAddress(answer *probeResult) error {
+	if s.cfg.Seed != "" && answer.info.Addr.Client() != answer.addr {
+		return fmt.Errorf("the name leads to the node %s; DNS may be out of date", answer.info.Addr.Client())
 	}
 	return nil
 }
@@ -65,7 +65,7 @@ func (s *discovery) checkAnswerer(at *probeResult) error {
 func (s *discovery) checkAllAnswered(missing []string) error {
 	switch {
 	case s.cfg.Seed == "":
-	case s.size == 0:
+	case s.wantedSize == 0:
 		return errors.New("no existing cluster found; to bootstrap one, cluster-size-file must contain the size")
 	case len(missing) > 0:
 		return errors.New("no existing cluster found; a bootstrap waits for all nodes, because a missing node may " +
@@ -107,26 +107,26 @@ func (rs *replicas) membership() *membership {
 // the node and that the cluster size includes its name again (invariant N5). The node's DNS name must lead to this
 // process, so that a leftover process does not compete with its replacement.
 func (s *discovery) rejoinIfWanted() {
-	isSelf := func(at probeResult) bool { return at.err == nil && at.info.NodeID == s.id.NodeID }
-	if s.cfg.Seed == "" || s.lost <= lostTicks || !slices.ContainsFunc(s.seen, isSelf) {
+	isSelf := func(answer probeResult) bool { return answer.err == nil && answer.info.NodeID == s.id.NodeID }
+	if s.cfg.Seed == "" || s.disconnectedTicks <= disconnectedTicksMax || !slices.ContainsFunc(s.probes, isSelf) {
 		return
 	}
 
-	knowsRemoval := s.groups.removedAnywhere()
+	knowsRemoval := s.groups.isRemovedFromAny()
 	data := s.groups.byID(s.groups.dataID())
-	for _, at := range s.seen {
-		m := at.membership
-		describesOwnCluster := at.err == nil && m != nil && at.info.ClusterID == s.id.ClusterID
+	for _, answer := range s.probes {
+		m := answer.membership
+		describesOwnCluster := answer.err == nil && m != nil && answer.info.ClusterID == s.id.ClusterID
 		if !describesOwnCluster || m.Wanted.Excludes(s.cfg.Name) {
 			continue
 		}
 
 		// Between members of different epochs, epoch_conflict.go decides which side yields.
-		isSameEpoch := at.info.Epochs[0] == s.id.Epochs[0] && at.info.Epochs[data.id] == s.id.Epochs[data.id]
+		isSameEpoch := answer.info.Epochs[0] == s.id.Epochs[0] && answer.info.Epochs[data.id] == s.id.Epochs[data.id]
 		hasLeft := s.id.Number < m.NextNumber && !slices.Contains(m.Numbers, s.id.Number)
 		if hasLeft && (knowsRemoval || isSameEpoch) {
 			s.store.quarantine(&DivergedError{
-				Group: data.id, Index: data.lastWritten(), Replaced: true, Obsolete: knowsRemoval && isSameEpoch,
+				Group: data.id, Index: data.lastWrittenIndex(), Replaced: true, Obsolete: knowsRemoval && isSameEpoch,
 			})
 			return
 		}

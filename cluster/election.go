@@ -18,18 +18,18 @@ import (
 type election struct {
 	g *group
 
-	elapsed int // ticks since a leader was heard, a vote was given or a campaign began
-	timeout int // ticks after which to campaign
+	elapsedTicks int // ticks since a leader was heard, a vote was given or a campaign began
+	timeoutTicks int // ticks after which to campaign
 
-	fastAt  time.Duration // when to campaign early, unless a leader is heard; 0: never
-	fastTry int
+	earlyCampaignAt time.Duration // when to campaign early, unless a leader is heard; 0: never
+	earlyCampaigns  int
 
-	yielded int // the number of campaigns skipped in favour of other nodes
+	skippedCampaigns int // the number of campaigns skipped in favour of other nodes
 }
 
-// fastTries is how often a node campaigns early after the leader's process died. The
+// earlyCampaignsMax is how often a node campaigns early after the leader's process died. The
 // first attempts may fail, as other nodes may not have noticed it yet.
-const fastTries = 6
+const earlyCampaignsMax = 6
 
 // reset forgets all campaigns, and starts the timer again.
 func (e *election) reset() {
@@ -39,25 +39,25 @@ func (e *election) reset() {
 
 func (e *election) resetTimeout() {
 	ticks := e.g.n.cfg.ElectionTicks
-	e.elapsed, e.timeout = 0, ticks+e.g.n.cfg.Rand.IntN(ticks)
+	e.elapsedTicks, e.timeoutTicks = 0, ticks+e.g.n.cfg.Rand.IntN(ticks)
 }
 
 // tick advances the timer of a node that does not lead.
 func (e *election) tick() {
 	g := e.g
-	e.elapsed++
-	silence := e.elapsed - max(g.busyTicks(), patience{g}.extraTicks())
+	e.elapsedTicks++
+	silence := e.elapsedTicks - max(g.largeBatchExtraTicks(), timeoutExtension{g}.extraTicks())
 	if g.lead != raft.None && silence >= g.n.cfg.ElectionTicks {
 		e.forgetLeader()
 	}
-	if silence >= e.timeout {
+	if silence >= e.timeoutTicks {
 		e.campaign()
 	}
 }
 
 func (e *election) forgetLeader() {
-	_ = e.g.rn.ForgetLeader()
-	e.g.refresh()
+	_ = e.g.rawNode.ForgetLeader()
+	e.g.refreshRaftState()
 }
 
 // campaign begins an election, if this node may be elected.
@@ -72,7 +72,7 @@ func (e *election) campaign() {
 	}
 
 	ticks := g.n.cfg.ElectionTicks
-	e.elapsed, e.timeout = 0, ticks/2+1+g.n.cfg.Rand.IntN(ticks)
+	e.elapsedTicks, e.timeoutTicks = 0, ticks/2+1+g.n.cfg.Rand.IntN(ticks)
 
 	if !g.isVoter() || g.removed {
 		return
@@ -82,22 +82,24 @@ func (e *election) campaign() {
 		return
 	}
 	// A restarted voter abstains (I4).
-	if !g.isSoleVoter() && (g.n.proc.muteTicks > 0 || e.yieldsToOthers()) {
+	if !g.isSoleVoter() && (g.n.proc.abstainTicks > 0 || e.yieldsToOthers()) {
 		return
 	}
 	// A log that has lost entries must not win (L1, R1).
-	if !g.mayElect(g.n.Number, g.end()) {
+	if !g.mayElect(g.n.Number, g.logEnd()) {
 		return
 	}
 
-	defer g.guard("campaign")
-	_ = g.rn.Campaign()
-	g.refresh()
+	defer g.recoverRaftPanic("campaign")
+	_ = g.rawNode.Campaign()
+	g.refreshRaftState()
 }
 
 // isReplayingLog reports whether the state machine has yet to receive committed entries from before the start of this
 // process.
-func (g *group) isReplayingLog() bool { return g.applied < min(g.commit, g.began.end.Index) }
+func (g *group) isReplayingLog() bool {
+	return g.applied < min(g.commit, g.highWaterMarkAtStart.end.Index)
+}
 
 // yieldsToOthers reports whether this node should skip a campaign, so that another node can win. A node does so if its
 // clock is wrong or if it is stopping. The node skips at most yieldsMax campaigns, because it may be the only node
@@ -108,13 +110,13 @@ func (e *election) yieldsToOthers() bool {
 	if g.n.clocks.aheadMs == 0 && !g.n.proc.stopping {
 		return false
 	}
-	e.yielded++
-	return e.yielded <= yieldsMax || g.n.proc.stopping && !g.n.peers.anyStays(g.conf.GetVoters())
+	e.skippedCampaigns++
+	return e.skippedCampaigns <= yieldsMax || g.n.proc.stopping && !g.n.peers.anyKeepsRunning(g.conf.GetVoters())
 }
 
-// campaignAlone elects a sole voter without a timeout. All committed entries must be
+// campaignIfSoleVoter elects a sole voter without a timeout. All committed entries must be
 // applied first, as one of them may add a voter.
-func (e *election) campaignAlone() {
+func (e *election) campaignIfSoleVoter() {
 	g := e.g
 	awaitsLeader := g.role == raft.StateFollower && g.lead == raft.None
 	if awaitsLeader && g.applied == g.commit && g.isSoleVoter() {
@@ -122,7 +124,7 @@ func (e *election) campaignAlone() {
 	}
 }
 
-// muted reports whether the node must ignore the election message m.
+// mustIgnore reports whether the node must ignore the election message m.
 //
 // A restarted voter does not know which leader it has promised to support, so it takes part in no election for one
 // election timeout (invariant I4). The exceptions are a leadership transfer and a vote request from a leader that the
@@ -130,14 +132,14 @@ func (e *election) campaignAlone() {
 //
 // A node that is gone gets no vote, because it may not know of its removal, and would then lead forever. A leaving
 // member is not gone yet (invariant M1).
-func (e *election) muted(m *pb.Message) bool {
+func (e *election) mustIgnore(m *pb.Message) bool {
 	g := e.g
 	switch m.GetType() {
 	case pb.MsgTimeoutNow:
 		isUnfit := g.n.proc.stopping || g.removed || g.n.clocks.aheadMs != 0
-		return isUnfit || !g.mayElect(g.n.Number, g.end())
+		return isUnfit || !g.mayElect(g.n.Number, g.logEnd())
 	case pb.MsgVote, pb.MsgPreVote:
-		abstains := g.n.proc.muteTicks > 0 && m.GetFrom() != g.heardLeader
+		abstains := g.n.proc.abstainTicks > 0 && m.GetFrom() != g.lastKnownLeader
 		if abstains || g.n.meta.isGone(m.GetFrom()) {
 			return true
 		}
@@ -146,16 +148,16 @@ func (e *election) muted(m *pb.Message) bool {
 	return false
 }
 
-// heard restarts the election timer if m came from the leader, or got this node's vote.
-func (e *election) heard(m *pb.Message) {
+// noteMessage restarts the election timer if m came from the leader, or got this node's vote.
+func (e *election) noteMessage(m *pb.Message) {
 	g := e.g
 	switch m.GetType() {
 	case pb.MsgApp, pb.MsgHeartbeat, pb.MsgSnap:
 		if m.GetTerm() == g.term && g.lead == m.GetFrom() {
 			e.resetTimeout()
-			e.fastAt = 0
-			e.fastTry = 0
-			e.yielded = 0
+			e.earlyCampaignAt = 0
+			e.earlyCampaigns = 0
+			e.skippedCampaigns = 0
 		}
 	case pb.MsgVote:
 		if m.GetTerm() == g.term && g.vote == m.GetFrom() {
@@ -164,7 +166,7 @@ func (e *election) heard(m *pb.Message) {
 	case pb.MsgHeartbeatResp:
 		// If the follower may have lost entries of this term, a new term resets raft's match index for it (L2).
 		if g.isLeader() {
-			g.newTermFor(g.n.peers.byNumber[m.GetFrom()])
+			g.beginTermIfPeerLostEntries(g.n.peers.byNumber[m.GetFrom()])
 		}
 	}
 }
@@ -176,38 +178,38 @@ func (e *election) leaderDied() {
 		return
 	}
 	e.forgetLeader()
-	e.fastTry = 0
-	e.fastAfter(3)
+	e.earlyCampaigns = 0
+	e.scheduleEarlyCampaign(3)
 }
 
-// won cancels the next early campaign, which would disturb a prompt handover of the leadership.
-func (e *election) won() { e.fastAt = 0 }
+// cancelEarlyCampaign cancels the next early campaign, which would disturb a prompt handover of the leadership.
+func (e *election) cancelEarlyCampaign() { e.earlyCampaignAt = 0 }
 
-func (e *election) fastAfter(ticks int) {
+func (e *election) scheduleEarlyCampaign(ticks int) {
 	g := e.g
 	d := time.Duration(g.n.cfg.TickMs) * time.Millisecond
-	e.fastAt = g.n.proc.now.Mono + 1 + time.Duration(g.n.cfg.Rand.Int64N(int64(ticks)*int64(d)))
+	e.earlyCampaignAt = g.n.proc.now.Mono + 1 + time.Duration(g.n.cfg.Rand.Int64N(int64(ticks)*int64(d)))
 }
 
-func (e *election) fastFailover() {
+func (e *election) campaignEarlyIfDue() {
 	g := e.g
-	if e.fastAt == 0 || g.n.proc.now.Mono < e.fastAt {
+	if e.earlyCampaignAt == 0 || g.n.proc.now.Mono < e.earlyCampaignAt {
 		return
 	}
-	e.fastAt = 0
+	e.earlyCampaignAt = 0
 	if g.lead != raft.None || g.role == raft.StateCandidate {
 		return
 	}
 	e.campaign()
-	e.fastTry++
-	if e.fastTry < fastTries && g.isVoter() {
-		e.fastAfter(4)
+	e.earlyCampaigns++
+	if e.earlyCampaigns < earlyCampaignsMax && g.isVoter() {
+		e.scheduleEarlyCampaign(4)
 	}
 }
 
-// patientMachine is a state machine that knows when healthy nodes may be silent for longer than an election timeout,
+// timeoutExtendingMachine is a state machine that knows when healthy nodes may be silent for longer than an election timeout,
 // as during a command with millions of arguments.
-type patientMachine interface {
+type timeoutExtendingMachine interface {
 	ExtraTimeout(now time.Duration) time.Duration
 }
 
@@ -215,18 +217,18 @@ type patientMachine interface {
 // applies to all groups of the node, because they share one event loop.
 func (rs *replicas) extraTimeout(now time.Duration) (extra time.Duration) {
 	for _, g := range rs.all {
-		if m, ok := g.sm.(patientMachine); ok {
+		if m, ok := g.sm.(timeoutExtendingMachine); ok {
 			extra = max(extra, m.ExtraTimeout(now))
 		}
 	}
 	return extra
 }
 
-// patience extends a group's election timeout while a state machine expects long commands, during which healthy nodes
+// timeoutExtension extends a group's election timeout while a state machine expects long commands, during which healthy nodes
 // are silent (patientMachine).
-type patience struct{ g *group }
+type timeoutExtension struct{ g *group }
 
-func (pt patience) extraTicks() int {
+func (pt timeoutExtension) extraTicks() int {
 	return int(pt.g.n.proc.extraTimeout.Milliseconds()) / pt.g.n.cfg.TickMs
 }
 
@@ -234,16 +236,16 @@ func (pt patience) extraTicks() int {
 // library cannot change its timeout, so this function fakes a heartbeat response from each voter that was heard within
 // the extension. A response without a context only marks its sender as active: it confirms no read and commits no
 // entry.
-func (pt patience) excuseSilentVoters() {
+func (pt timeoutExtension) excuseSilentVoters() {
 	g := pt.g
 	extra := pt.extraTicks()
 	if extra == 0 {
 		return
 	}
 	for _, number := range g.conf.GetVoters() {
-		if p := g.n.peers.byNumber[number]; p != nil && p.up() && g.n.proc.ticks-p.presence.heardTick <= uint64(extra) {
+		if p := g.n.peers.byNumber[number]; p != nil && p.isUp() && g.n.proc.ticks-p.presence.heardTick <= uint64(extra) {
 			// Raft returns an error only for a sender that is not a member, which needs no excuse.
-			_ = g.rn.Step(&pb.Message{Type: pb.MsgHeartbeatResp.Enum(), From: new(number), Term: new(g.term)})
+			_ = g.rawNode.Step(&pb.Message{Type: pb.MsgHeartbeatResp.Enum(), From: new(number), Term: new(g.term)})
 		}
 	}
 }

@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-type patientRegister struct{ StateMachine }
+type longTimeoutRegister struct{ StateMachine }
 
-func (patientRegister) ExtraTimeout(time.Duration) time.Duration { return 3 * time.Second }
+func (longTimeoutRegister) ExtraTimeout(time.Duration) time.Duration { return 3 * time.Second }
 
 func TestExtraTimeoutCoversLongTurns(t *testing.T) {
 	c := newTestCluster(t, 23, 3, nil)
@@ -16,7 +16,7 @@ func TestExtraTimeoutCoversLongTurns(t *testing.T) {
 	g := lead.n.groups.all[1]
 	term, metaTerm := g.term, lead.n.groups.all[0].term
 	for _, d := range c.nodes {
-		d.n.groups.all[1].sm = patientRegister{d.sm}
+		d.n.groups.all[1].sm = longTimeoutRegister{d.sm}
 	}
 	for _, pausesLeader := range []bool{true, false} {
 		for _, d := range c.nodes {
@@ -31,8 +31,8 @@ func TestExtraTimeoutCoversLongTurns(t *testing.T) {
 		if !g.isLeader() || g.term != term {
 			t.Fatalf("the term went from %d to %d; the leader was paused: %v", term, g.term, pausesLeader)
 		}
-		if now := lead.n.groups.all[0].term; write.applied != 1 || now != metaTerm {
-			t.Fatalf("the write was applied %d times; the metadata has term %d, want %d", write.applied, now, metaTerm)
+		if now := lead.n.groups.all[0].term; write.appliedCount != 1 || now != metaTerm {
+			t.Fatalf("the write was applied %d times; the metadata has term %d, want %d", write.appliedCount, now, metaTerm)
 		}
 	}
 	lead.paused = true
@@ -42,7 +42,7 @@ func TestExtraTimeoutCoversLongTurns(t *testing.T) {
 // A follower that was partitioned for a long time must return without causing a new term or a new leader.
 func TestReturningNodeCausesNoElection(t *testing.T) {
 	c := newTestCluster(t, 132, 3, nil)
-	c.load(time.Second)
+	c.writeFor(time.Second)
 	leader := c.leader()
 	term := leader.n.Status().Groups[1].Term
 	var away *testNode
@@ -53,17 +53,17 @@ func TestReturningNodeCausesNoElection(t *testing.T) {
 	}
 	for _, d := range c.nodes {
 		if d != away {
-			c.net.cut(away.addr.Bus(), d.addr.Bus())
+			c.net.partition(away.addr.Bus(), d.addr.Bus())
 		}
 	}
-	c.load(20 * time.Second)
+	c.writeFor(20 * time.Second)
 	if got := away.n.Status().Groups[1]; got.Role != "candidate" && got.Leader != 0 {
 		t.Errorf("the node that is cut off is a %s that follows %d", got.Role, got.Leader)
 	}
 	for _, d := range c.nodes {
 		c.net.heal(away.addr.Bus(), d.addr.Bus())
 	}
-	calls := c.load(5 * time.Second)
+	calls := c.writeFor(5 * time.Second)
 	c.until("settled", 10*time.Second, c.settled)
 	if got := c.leader(); got != leader || got.n.Status().Groups[1].Term != term {
 		t.Errorf("leader %d of term %d before; now\n%s", leader.i, term, c)

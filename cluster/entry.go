@@ -55,7 +55,7 @@ func appendEntry(b []byte, h entryHeader, data []byte) []byte {
 	// The version byte also encodes the kind of entry: a whole batch, a fragment of a batch, or a change of the time.
 	switch {
 	case h.fragment == fragment{}:
-	case h.fragment.total != 0:
+	case h.fragment.totalBytes != 0:
 		b[at] = fragmentEntryVersion
 		b = h.fragment.append(b)
 	case h.fragment.setsTime:
@@ -91,7 +91,7 @@ func decodeEntry(b []byte) (h entryHeader, data []byte, err error) {
 		return h, nil, fmt.Errorf("entry version %d requires a newer version of Foxtail", version)
 	case f.Failed:
 		return h, nil, fmt.Errorf("entry of %d bytes is shorter than its header", len(b))
-	case version == fragmentEntryVersion && h.fragment.total == 0:
+	case version == fragmentEntryVersion && h.fragment.totalBytes == 0:
 		return h, nil, errors.New("fragment of an empty batch")
 	case h.fragment.setsTime && len(f.Rest) > 0:
 		return h, nil, errors.New("an entry that sets the time has data")
@@ -100,7 +100,7 @@ func decodeEntry(b []byte) (h entryHeader, data []byte, err error) {
 }
 
 // entry builds the Entry that the state machine receives for the Raft entry e, whose decoded header is h.
-func (h *entryHeader) entry(e *pb.Entry, data []byte, own *Proposal, before predecessor) Entry {
+func (h *entryHeader) entry(e *pb.Entry, data []byte, own *Proposal, before stateBeforeEntry) Entry {
 	return Entry{
 		Index: e.GetIndex(), Term: e.GetTerm(), UnixMs: h.unixMs, Seed: h.seed, Origin: h.incarnation, Data: data,
 		Own: own, SetsTime: h.fragment.setsTime, before: before,
@@ -117,7 +117,7 @@ func WholeBatch(e *pb.Entry) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("entry %d: %w", e.GetIndex(), err)
 	}
-	if h.fragment.total != 0 {
+	if h.fragment.totalBytes != 0 {
 		return nil, nil
 	}
 	return data, nil

@@ -69,14 +69,14 @@ func (w writePosition) before(o writePosition) bool {
 	return w.unixMs < o.unixMs || w.unixMs == o.unixMs && w.index < o.index
 }
 
-// unrecovered examines the committed entries of a group that are later than the end of a recovered log. It reports
+// findWritesAfter examines the committed entries of a group that are later than the end of a recovered log. It reports
 // whether any of them is a client's write, and returns the time of the latest one. If such entries are compacted, they
 // count as writes.
-func (g *group) unrecovered(end writePosition) (hasWrite bool, lastMs int64, err error) {
-	for i := min(g.commit, g.lastWritten()); i > 0; i-- {
-		ents, err := g.st.Entries(i, i+1, 0)
+func (g *group) findWritesAfter(end writePosition) (hasWrite bool, lastMs int64, err error) {
+	for i := min(g.commit, g.lastWrittenIndex()); i > 0; i-- {
+		ents, err := g.storage.Entries(i, i+1, 0)
 		if errors.Is(err, raft.ErrCompacted) {
-			return i > end.index && end.unixMs <= g.lastMs, max(lastMs, g.lastMs), nil
+			return i > end.index && end.unixMs <= g.lastEntryMs, max(lastMs, g.lastEntryMs), nil
 		}
 		if err != nil {
 			return false, 0, err
@@ -92,16 +92,16 @@ func (g *group) unrecovered(end writePosition) (hasWrite bool, lastMs int64, err
 
 		lastMs = max(lastMs, h.unixMs)
 		isProposal := h.incarnation != 0 && len(data) > 0
-		if h.fragment.total != 0 || isProposal && g.n.cfg.IsClientWrite(data) {
+		if h.fragment.totalBytes != 0 || isProposal && g.n.cfg.IsClientWrite(data) {
 			return true, lastMs, nil
 		}
 	}
 	return false, lastMs, nil
 }
 
-// suspend stops the service of each data group that was recovered on another node, and declines the new epoch where
+// suspendRecoveredGroups stops the service of each data group that was recovered on another node, and declines the new epoch where
 // invariant E3 says so. otherDeclined says that another old member has declined.
-func (es *epochs) suspend(otherDeclined bool) {
+func (es *epochs) suspendRecoveredGroups(otherDeclined bool) {
 	for _, g := range es.groups.all {
 		e, mustAdopt := es.toAdopt(g.id)
 		if !mustAdopt || g.id == 0 {
@@ -109,7 +109,7 @@ func (es *epochs) suspend(otherDeclined bool) {
 		}
 
 		if recovered, ok := e.recoveryPoint(); ok {
-			hasWrite, lastMs, err := g.unrecovered(recovered.last)
+			hasWrite, lastMs, err := g.findWritesAfter(recovered.last)
 			if err != nil {
 				es.proc.fail(fmt.Errorf("group %d: compare the log with a recovered one: %w", g.id, err))
 				return
@@ -132,16 +132,16 @@ func (es *epochs) suspend(otherDeclined bool) {
 
 // decline makes this node keep its data although a data group was recovered elsewhere. A cluster with one shard is
 // recovered as a whole, so the node then keeps all groups.
-func (es *epochs) decline(data uint32) {
+func (es *epochs) decline(dataGroup uint32) {
 	es.id.Declined = map[uint32]epoch{}
 	for _, g := range es.groups.all {
 		e := es.newest(g.id)
-		if es.isSuspended(g.id) && (g.id == data || !es.groups.hasShards()) {
+		if es.isSuspended(g.id) && (g.id == dataGroup || !es.groups.hasShards()) {
 			es.id.Declined[g.id] = e
 		}
 	}
 	es.logDeclined()
-	es.store.keepIdentity()
+	es.store.saveIdentityLater()
 	es.sendNews()
 }
 
@@ -153,69 +153,69 @@ func (es *epochs) logDeclined() {
 // hasDeclined reports whether this node waits for an operator to choose between its data and a recovery.
 func (id *identity) hasDeclined() bool { return len(id.Declined) > 0 }
 
-// isOutdated reports whether p replicates the same data group as this node, but in an older recovery epoch.
-func (es *epochs) isOutdated(p *peer) bool {
+// isPeerInOlderEpoch reports whether p replicates the same data group as this node, but in an older recovery epoch.
+func (es *epochs) isPeerInOlderEpoch(p *peer) bool {
 	data := es.groups.dataID()
-	r := es.meta.record(p.number)
+	r := es.meta.memberOrLeaving(p.number)
 	return (r == nil || r.Shard == es.id.Shard) && p.recovery.epochs[data].before(es.id.Epochs[data])
 }
 
-// hasLeft reports whether a peer has adopted a newer recovery epoch of a group than this node. The peer's log then
+// isPeerInNewerEpoch reports whether a peer has adopted a newer recovery epoch of a group than this node. The peer's log then
 // belongs to a different history, so an election among the old members must not wait for that peer, however long its
 // log is. p may be nil.
-func (es *epochs) hasLeft(p *peer, group uint32) bool {
+func (es *epochs) isPeerInNewerEpoch(p *peer, group uint32) bool {
 	return p != nil && es.id.Epochs[group].before(p.recovery.epochs[group])
 }
 
-// hearNews learns from a peer's status message which recovery the peer has declined. An old member thus hears of a
+// noteNews learns from a peer's status message which recovery the peer has declined. An old member thus hears of a
 // recovery even if it cannot reach the recovered side.
-func (es *epochs) hearNews(p *peer, say *gossip) {
+func (es *epochs) noteNews(p *peer, report *news) {
 	data := es.groups.dataID()
-	if say.Shard != es.id.Shard {
+	if report.Shard != es.id.Shard {
 		return
 	}
 	hasDeclinedOwn := func(declined map[uint32]epoch) bool {
-		return es.isOutdated(p) && !declined[data].before(es.id.Epochs[data])
+		return es.isPeerInOlderEpoch(p) && !declined[data].before(es.id.Epochs[data])
 	}
-	p.recovery.received(hasDeclinedOwn(say.Declined), hasDeclinedOwn(say.ServesDespite), p.presence.incarnation)
-	if len(say.Declined) > 0 && p.recovery.epochs[data] == es.id.Epochs[data] {
-		es.note(say.Declined)
-		es.suspend(true)
+	p.recovery.noteNews(hasDeclinedOwn(report.Declined), hasDeclinedOwn(report.ServesDespite), p.presence.incarnation)
+	if len(report.Declined) > 0 && p.recovery.epochs[data] == es.id.Epochs[data] {
+		es.noteAnnounced(report.Declined)
+		es.suspendRecoveredGroups(true)
 	}
 }
 
 // peerRecovery records which recoveries a peer has joined, and whether the peer has declined this node's recovery.
 type peerRecovery struct {
-	epochs    map[uint32]epoch // the peer's recovery epochs at its last handshake (epoch.go)
-	isRival   bool             // the peer has declined this node's recovery
-	dismissed uint64           // the incarnation of the peer that serves although it has declined
+	epochs               map[uint32]epoch // the peer's recovery epochs at its last handshake (epoch.go)
+	isRival              bool             // the peer has declined this node's recovery
+	dismissedIncarnation uint64           // the incarnation of the peer that serves although it has declined
 }
 
-// announced records the recovery epochs in the peer's handshake.
-func (pr *peerRecovery) announced(a *announcement) {
+// noteHandshake records the recovery epochs in the peer's handshake.
+func (pr *peerRecovery) noteHandshake(a *announcement) {
 	pr.epochs = a.Epochs
 	if a.Concealed != nil {
 		pr.epochs = a.Concealed
 	}
 }
 
-// received records the peer's report on this node's recovery: whether the process with the given incarnation has
+// noteNews records the peer's report on this node's recovery: whether the process with the given incarnation has
 // declined the recovery, and whether that process serves despite it.
-func (pr *peerRecovery) received(hasDeclined, servesDespite bool, incarnation uint64) {
+func (pr *peerRecovery) noteNews(hasDeclined, servesDespite bool, incarnation uint64) {
 	if servesDespite {
-		pr.dismissed = incarnation
+		pr.dismissedIncarnation = incarnation
 	}
 	pr.isRival = hasDeclined || servesDespite
 }
 
 // isDismissed reports whether a process must be told that it was removed (invariant E6). p may be nil.
 func (p *peer) isDismissed(incarnation uint64) bool {
-	return p != nil && p.recovery.isRival && p.recovery.dismissed == incarnation
+	return p != nil && p.recovery.isRival && p.recovery.dismissedIncarnation == incarnation
 }
 
 // rivals returns the client addresses of the old members that have declined this node's recovery.
 func (es *epochs) rivals() (addrs []string) {
-	for _, number := range es.peers.order {
+	for _, number := range es.peers.sortedNumbers {
 		if p := es.peers.byNumber[number]; p.recovery.isRival && es.meta.byNumber(number) != nil {
 			addrs = append(addrs, p.addr.Client())
 		}
@@ -223,10 +223,10 @@ func (es *epochs) rivals() (addrs []string) {
 	return addrs
 }
 
-// restarted starts the period in which a restarted node abstains from elections, so that it first learns from the
+// beginElectionWait starts the period in which a restarted node abstains from elections, so that it first learns from the
 // other members whether the cluster was recovered (invariant E5).
-func (es *epochs) restarted() {
-	es.waitTicks = uint64(memberWaitMs / es.cfg.TickMs)
+func (es *epochs) beginElectionWait() {
+	es.electionWaitUntil = uint64(memberWaitMs / es.cfg.TickMs)
 	if es.id.hasDeclined() {
 		es.logDeclined()
 	}
@@ -239,15 +239,15 @@ func (es *epochs) barsElection(group uint32, hasHeardLeader bool) bool {
 	if es.isSuspended(group) {
 		return true
 	}
-	return !hasHeardLeader && es.proc.ticks < es.waitTicks &&
-		slices.ContainsFunc(es.peers.order, func(number uint64) bool { return es.awaits(es.peers.byNumber[number]) })
+	return !hasHeardLeader && es.proc.ticks < es.electionWaitUntil &&
+		slices.ContainsFunc(es.peers.sortedNumbers, func(number uint64) bool { return es.delaysElectionFor(es.peers.byNumber[number]) })
 }
 
-// awaits reports whether a restarted node should delay elections for p, because p may still announce another recovery
+// delaysElectionFor reports whether a restarted node should delay elections for p, because p may still announce another recovery
 // epoch, or has not heard this node's newer epoch yet.
-func (es *epochs) awaits(p *peer) bool {
-	if es.peers.hears(p) {
-		return es.isOutdated(p) && !p.up()
+func (es *epochs) delaysElectionFor(p *peer) bool {
+	if es.peers.hasInboundLink(p) {
+		return es.isPeerInOlderEpoch(p) && !p.isUp()
 	}
 	return p.dial.failure == nil
 }

@@ -24,11 +24,11 @@ func (c *testCluster) isolate(change func(a, b string), nodes ...int) {
 	}
 }
 
-// recoverHidden partitions node i from the other nodes, forces its recovery, and restarts it.
-func (c *testCluster) recoverHidden(i int) {
+// recoverBehindPartition partitions node i from the other nodes, forces its recovery, and restarts it.
+func (c *testCluster) recoverBehindPartition(i int) {
 	c.t.Helper()
 	c.kill(i)
-	c.isolate(c.net.cut, i)
+	c.isolate(c.net.partition, i)
 	c.run(time.Second)
 	cfg := c.node(i).stoppedConfig()
 	cfg.Ask = nil
@@ -42,11 +42,11 @@ func (c *testCluster) recoverHidden(i int) {
 	c.restart(i)
 }
 
-// serves reports whether a node acknowledges a write within some seconds.
-func (d *testNode) serves() bool {
+// acknowledgesWrite reports whether a node acknowledges a write within some seconds.
+func (d *testNode) acknowledgesWrite() bool {
 	write := d.propose("probe")
 	d.c.run(3 * time.Second)
-	return write.applied > 0
+	return write.appliedCount > 0
 }
 
 // The only voter of two nodes is lost, and the learner is recovered. The learner keeps its cluster ID and node ID, and
@@ -63,11 +63,11 @@ func TestRecoveredLearnerKeepsItsCluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.kill(1)
-	if err := d.recoverAgain(); err != nil {
+	if err := d.recoverAndRestart(); err != nil {
 		t.Fatal(err)
 	}
 	c.writeTo(1, "two", 2)
-	c.removeFrom(2, lost)
+	c.mustRemoveMembers(2, lost)
 	if d.n.ClusterID != before.ClusterID || d.n.NodeID != before.NodeID || d.n.BackupID() == before.BackupID() {
 		t.Errorf("cluster %s, node %s, backups %s; want the former cluster and node, and a new ID for backups",
 			d.n.ClusterID, d.n.NodeID, d.n.BackupID())
@@ -78,7 +78,7 @@ func TestRecoveredLearnerKeepsItsCluster(t *testing.T) {
 // replacement stays a learner until the second has joined, and must serve nevertheless.
 func TestReplacementsStartOneAtATimeAfterARecovery(t *testing.T) {
 	c, d := loseMajority(t, 402, withEpochs)
-	if err := d.recoverAgain(); err != nil {
+	if err := d.recoverAndRestart(); err != nil {
 		t.Fatal(err)
 	}
 	c.run(time.Second)
@@ -101,9 +101,9 @@ func TestReplacementsStartOneAtATimeAfterARecovery(t *testing.T) {
 // recovery, but an earlier one that node 3 lacks. They must stop serving, and keep their data for an operator.
 func TestIdleQuorumKeepsWritesThatTheRecoveredNodeLacks(t *testing.T) {
 	c := newTestCluster(t, 403, 3, withEpochs)
-	c.isolate(c.net.cut, 3)
+	c.isolate(c.net.partition, 3)
 	c.writeTo(1, "only at the quorum", 1, 2)
-	c.recoverHidden(3)
+	c.recoverBehindPartition(3)
 	c.isolate(c.net.heal, 3)
 	c.until("the conflict", 5*time.Second, func() bool { return len(c.node(3).n.Status().Rivals) == 2 })
 	// After a restart there is no leader, so only their stored decision keeps these nodes from discarding their data.
@@ -112,7 +112,7 @@ func TestIdleQuorumKeepsWritesThatTheRecoveredNodeLacks(t *testing.T) {
 	}
 	c.restart(1)
 	c.restart(2)
-	if old, recovered := c.node(1).serves(), c.node(3).serves(); old || !recovered {
+	if old, recovered := c.node(1).acknowledgesWrite(), c.node(3).acknowledgesWrite(); old || !recovered {
 		t.Errorf("the old quorum serves: %v, the recovered node: %v; want only the recovered node", old, recovered)
 	}
 	if !c.node(1).n.Status().IsRival || !c.node(2).n.Status().IsRival {
@@ -123,19 +123,19 @@ func TestIdleQuorumKeepsWritesThatTheRecoveredNodeLacks(t *testing.T) {
 // Only node 1 can reach the recovered node. The four old members are still a quorum, and all of them must stop serving.
 func TestRecoveryStopsAllOldMembers(t *testing.T) {
 	c := newTestCluster(t, 404, 5, withEpochs)
-	c.recoverHidden(5)
-	if !c.node(2).serves() || !c.node(5).serves() {
+	c.recoverBehindPartition(5)
+	if !c.node(2).acknowledgesWrite() || !c.node(5).acknowledgesWrite() {
 		t.Fatalf("both sides must serve during the partition:\n%s", c)
 	}
 	c.net.heal(c.node(1).addr.Bus(), c.node(5).addr.Bus())
 	c.run(2 * time.Second)
 	for i, want := range []bool{false, false, false, false, true} {
-		if got := c.node(i + 1).serves(); got != want {
+		if got := c.node(i + 1).acknowledgesWrite(); got != want {
 			t.Errorf("node %d serves: %v, want %v", i+1, got, want)
 		}
 	}
 	var err error
-	c.ask(2, func(n *Node, done func()) {
+	c.callAndWait(2, func(n *Node, done func()) {
 		n.Admit(JoinRequest{NodeID: randomHex(c.rand, 20), Addr: Addr{Host: "new", Port: 1, BusPort: 2}},
 			func(_ JoinTicket, e error) { err = e; done() })
 	})
@@ -153,12 +153,12 @@ func TestOldMembersWithoutClientWritesYieldToARecovery(t *testing.T) {
 	})
 	c.writeTo(1, "at all nodes", 1, 2, 3)
 	c.run(time.Second)
-	c.recoverHidden(3)
+	c.recoverBehindPartition(3)
 	c.writeTo(1, "sweep", 1, 2)
 	c.kill(2)
 	c.node(1).propose("uncommitted")
 	c.run(100 * time.Millisecond)
-	c.node(1).mayBeRefilled()
+	c.node(1).allowStopForResync()
 	c.isolate(c.net.heal, 3)
 	c.until("the old leader gives up its files", 5*time.Second, func() bool { return c.node(1).err != nil })
 }
@@ -182,7 +182,7 @@ func TestUnknownOldMemberHearsOfTheRecovery(t *testing.T) {
 	c.node(1).fs = wipedDisk()
 	c.join(1, 3)
 	c.run(time.Second)
-	late.mayBeRefilled()
+	late.allowStopForResync()
 	c.restart(late.i)
 	c.until("the node gives up its files", 5*time.Second, func() bool { return late.err != nil })
 }
@@ -190,22 +190,22 @@ func TestUnknownOldMemberHearsOfTheRecovery(t *testing.T) {
 func TestEpochConflictIsDetectedInMemoryMode(t *testing.T) {
 	c := newTestCluster(t, 406, 3, func(cfg *Config) { cfg.Level, cfg.InMemory = leavingLevel, true })
 	d := c.node(3)
-	c.isolate(c.net.cut, 3)
+	c.isolate(c.net.partition, 3)
 	c.run(10 * time.Second)
-	if err := d.recoverInMemory(); err != nil || !d.serves() || !c.node(1).serves() {
+	if err := d.recoverInMemory(); err != nil || !d.acknowledgesWrite() || !c.node(1).acknowledgesWrite() {
 		t.Fatalf("both sides must serve during the partition: %v\n%s", err, c)
 	}
 	c.isolate(c.net.heal, 3)
 	c.run(2 * time.Second)
 	old := c.node(1)
-	if err := old.recoverInMemory(); !errors.Is(err, ErrRefused) || !d.serves() || old.serves() {
+	if err := old.recoverInMemory(); !errors.Is(err, ErrRefused) || !d.acknowledgesWrite() || old.acknowledgesWrite() {
 		t.Fatalf("a recovery beside the recovered side: %v, want a refusal, and that only that side serves", err)
 	}
-	c.isolate(c.net.cut, 3)
+	c.isolate(c.net.partition, 3)
 	c.run(10 * time.Second)
-	c.node(2).mayBeRefilled()
-	d.mayBeRefilled()
-	if err := old.recoverInMemory(); err != nil || !old.serves() || !d.serves() {
+	c.node(2).allowStopForResync()
+	d.allowStopForResync()
+	if err := old.recoverInMemory(); err != nil || !old.acknowledgesWrite() || !d.acknowledgesWrite() {
 		t.Fatalf("the old side does not serve after the operator has chosen it: %v\n%s", err, c)
 	}
 	c.isolate(c.net.heal, 3)
@@ -215,8 +215,8 @@ func TestEpochConflictIsDetectedInMemoryMode(t *testing.T) {
 // Shard 2 is recovered behind a partition while its old members accept a write. Those members must reject the new epoch
 // and stop serving, although they also learn of the epoch through the metadata group.
 func TestOldShardMembersRejectRecoveredEpoch(t *testing.T) {
-	c := newEpochs(t, 407, 3, 3)
-	c.recoverHidden(6)
+	c := newShardedCluster(t, 407, 3, 3)
+	c.recoverBehindPartition(6)
 	c.writeTo(2, "old", 4, 5)
 	c.writeTo(2, "recovered", 6)
 	c.isolate(c.net.heal, 6)

@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// newEpochs returns a cluster that supports recovery epochs, with one shard for each element of sizes, which gives the
+// newShardedCluster returns a cluster that supports recovery epochs, with one shard for each element of sizes, which gives the
 // shard's number of nodes.
-func newEpochs(t *testing.T, seed uint64, sizes ...int) *testCluster {
+func newShardedCluster(t *testing.T, seed uint64, sizes ...int) *testCluster {
 	t.Helper()
 	c := newTestCluster(t, seed, sizes[0], func(cfg *Config) {
 		cfg.Level = epochLevel
@@ -41,11 +41,11 @@ func newEpochs(t *testing.T, seed uint64, sizes ...int) *testCluster {
 	return c
 }
 
-func (c *testCluster) removeFrom(node int, ids ...string) {
+func (c *testCluster) mustRemoveMembers(node int, ids ...string) {
 	c.t.Helper()
 	for _, id := range ids {
 		var err error
-		c.ask(node, func(n *Node, done func()) { n.RemoveMember(id, func(e error) { err = e; done() }) })
+		c.callAndWait(node, func(n *Node, done func()) { n.RemoveMember(id, func(e error) { err = e; done() }) })
 		if err != nil {
 			c.t.Fatal(err)
 		}
@@ -71,7 +71,7 @@ func (c *testCluster) agreesOnMeta() bool {
 // can be recovered from either survivor while the other one keeps running. Then shard 2 is recovered too.
 func TestMetadataGroupRecoversFromAnySurvivor(t *testing.T) {
 	for _, survivor := range []int{1, 5} {
-		c := newEpochs(t, uint64(survivor), 2, 3)
+		c := newShardedCluster(t, uint64(survivor), 2, 3)
 		c.writeTo(1, "one", 1)
 		c.writeTo(2, "two", 3, 4, 5)
 		c.run(time.Second)
@@ -95,10 +95,10 @@ func TestMetadataGroupRecoversFromAnySurvivor(t *testing.T) {
 		if other.n.proc.turn < turns {
 			t.Error("the other node has started again")
 		}
-		if err := d.recoverAgain(); !errors.Is(err, ErrNothingToRecover) && survivor == 1 {
+		if err := d.recoverAndRestart(); !errors.Is(err, ErrNothingToRecover) && survivor == 1 {
 			t.Errorf("a second time: %v", err)
 		}
-		c.removeFrom(1, lost...)
+		c.mustRemoveMembers(1, lost...)
 		if survivor == 1 {
 			c.kill(5)
 			if n, r, err = c.node(5).openSurvivor(); err != nil || r.Meta || r.Shard != 2 {
@@ -120,8 +120,8 @@ func TestMetadataGroupRecoversFromAnySurvivor(t *testing.T) {
 	}
 }
 
-// recoverAgain stops a node, recovers it, and starts it.
-func (d *testNode) recoverAgain() error {
+// recoverAndRestart stops a node, recovers it, and starts it.
+func (d *testNode) recoverAndRestart() error {
 	d.c.t.Helper()
 	d.c.kill(d.i)
 	err := d.recover()
@@ -158,7 +158,7 @@ func TestMetadataRecoveryUnblocksFeatureLevel(t *testing.T) {
 		}
 		c.restart(i)
 	}
-	if err := c.node(1).recoverAgain(); err != nil {
+	if err := c.node(1).recoverAndRestart(); err != nil {
 		t.Fatal(err)
 	}
 	c.until("both agree on group 0", 20*time.Second, c.agreesOnMeta)
@@ -167,25 +167,25 @@ func TestMetadataRecoveryUnblocksFeatureLevel(t *testing.T) {
 	}
 }
 
-// mayBeRefilled allows the node to stop with a DivergedError that asks for a resynchronization, without failing the
+// allowStopForResync allows the node to stop with a DivergedError that asks for a resynchronization, without failing the
 // test.
-func (d *testNode) mayBeRefilled() {
-	d.expect = func(err error) bool { var e *DivergedError; return errors.As(err, &e) && e.Replaced }
+func (d *testNode) allowStopForResync() {
+	d.isExpectedError = func(err error) bool { var e *DivergedError; return errors.As(err, &e) && e.Replaced }
 }
 
-// refill waits until node i stops for a resynchronization, and then rejoins it with an empty disk through node via, as
+// rejoinAfterResyncStop waits until node i stops for a resynchronization, and then rejoins it with an empty disk through node via, as
 // a real process does by itself.
-func (c *testCluster) refill(i, via int) {
+func (c *testCluster) rejoinAfterResyncStop(i, via int) {
 	c.t.Helper()
 	c.until("it stops, to be filled", 20*time.Second, func() bool { return c.node(i).err != nil })
-	c.loseAll(via, i)
+	c.rejoinEmpty(via, i)
 }
 
 // The survivors of two shards are recovered independently, so there are two metadata groups. When the survivors meet,
 // one of the groups must win. The lost nodes then return with their old directories, and must follow that group too.
 func TestIndependentlyRecoveredSurvivorsConverge(t *testing.T) {
 	for seed := range uint64(4) {
-		c := newEpochs(t, 30+seed, 3, 3)
+		c := newShardedCluster(t, 30+seed, 3, 3)
 		c.writeTo(1, "one", 1, 2, 3)
 		c.writeTo(2, "two", 4, 5, 6)
 		c.run(time.Second)
@@ -213,12 +213,12 @@ func TestIndependentlyRecoveredSurvivorsConverge(t *testing.T) {
 		c.writeTo(1, "three", 3)
 		c.writeTo(2, "four", 6)
 		for _, i := range []int{1, 2, 4, 5} {
-			c.node(i).mayBeRefilled()
+			c.node(i).allowStopForResync()
 			c.restart(i)
-			c.node(i).mayBeRefilled()
+			c.node(i).allowStopForResync()
 		}
 		for _, i := range []int{1, 2, 4, 5} {
-			c.refill(i, 3)
+			c.rejoinAfterResyncStop(i, 3)
 		}
 		c.until("all are back", 30*time.Second, func() bool {
 			return c.agreesOnMeta() && !slices.ContainsFunc(c.nodes,
@@ -236,7 +236,7 @@ func TestIndependentlyRecoveredSurvivorsConverge(t *testing.T) {
 // The operator recovers a node that lacks the last writes, notices the mistake, and then recovers a node that has them.
 // The second recovery must win.
 func TestBetterSurvivorCanBeRecoveredAfterStaleOne(t *testing.T) {
-	c := newEpochs(t, 41, 3, 3)
+	c := newShardedCluster(t, 41, 3, 3)
 	c.writeTo(2, "old", 4, 5, 6)
 	c.run(time.Second)
 	c.kill(4)
@@ -255,10 +255,10 @@ func TestBetterSurvivorCanBeRecoveredAfterStaleOne(t *testing.T) {
 	}
 	c.restart(6)
 	c.writeTo(2, "on the right one", 6)
-	c.node(4).mayBeRefilled()
+	c.node(4).allowStopForResync()
 	c.restart(4)
-	c.node(4).mayBeRefilled()
-	c.refill(4, 1)
+	c.node(4).allowStopForResync()
+	c.rejoinAfterResyncStop(4, 1)
 	c.until("it has what the other one has", 20*time.Second,
 		func() bool { return slices.Contains(c.node(4).sm.entries, "on the right one") })
 	if got := c.node(4).sm.entries; slices.Contains(got, "on the wrong one") || !slices.Contains(got, "new") {
@@ -302,7 +302,7 @@ func TestInMemoryShardsRecoverWithoutRestart(t *testing.T) {
 	if got := fmt.Sprint(c.node(1).sm.entries, c.node(5).sm.entries); got != "[one three] [two four]" {
 		t.Error(got)
 	}
-	c.loseAll(1, 3, 4)
+	c.rejoinEmpty(1, 3, 4)
 	c.until("the shard has three voters again", 20*time.Second, func() bool {
 		return len(c.node(5).n.groups.byID(2).conf.GetVoters()) == 3
 	})
@@ -318,7 +318,7 @@ func TestFormerMetadataSurvivesARestart(t *testing.T) {
 // restartWithFormerMetadata runs one case of TestFormerMetadataSurvivesARestart. The disk write that stores the new
 // epoch returns writeErr.
 func restartWithFormerMetadata(t *testing.T, writeErr error) {
-	c := newEpochs(t, 5, 2, 3)
+	c := newShardedCluster(t, 5, 2, 3)
 	c.writeTo(1, "one", 1)
 	move, err := c.wantMove(1, 3, 2)
 	if err := errors.Join(err, c.endMove(3, move.Number, true)); err != nil {
@@ -326,12 +326,12 @@ func restartWithFormerMetadata(t *testing.T, writeErr error) {
 	}
 	c.run(time.Second)
 	c.killEach(2, 3, 4)
-	if err := c.node(5).recoverAgain(); err != nil {
+	if err := c.node(5).recoverAndRestart(); err != nil {
 		t.Fatal(err)
 	}
 
 	d := c.node(1)
-	d.expect = func(err error) bool { return errors.Is(err, writeErr) }
+	d.isExpectedError = func(err error) bool { return errors.Is(err, writeErr) }
 	d.fs.OnWrite = func(string, int64, int) error {
 		if d.n.Epochs[0].Number == 0 {
 			return nil

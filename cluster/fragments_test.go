@@ -8,24 +8,24 @@ import (
 	"time"
 )
 
-func inFragments(c *Config) { c.PartBytes, c.PartsWaitMs = fragmentBytesTest, 4000 }
+func withSmallFragments(c *Config) { c.PartBytes, c.PartsWaitMs = testFragmentBytes, 4000 }
 
-func (d *testNode) unfinished() []partialBatch { return d.n.groups.all[1].unfinished }
+func (d *testNode) unfinishedBatches() []partialBatch { return d.n.groups.all[1].partialBatches }
 
 // A small write that is proposed while a large batch is being replicated in fragments does not wait for that batch,
 // whether the leader or a follower proposes them.
 func TestSmallBatchesOvertakeLargeOnes(t *testing.T) {
-	c := newTestCluster(t, 21, 3, inFragments)
-	value := strings.Repeat("v", 100*fragmentBytesTest+7)
+	c := newTestCluster(t, 21, 3, withSmallFragments)
+	value := strings.Repeat("v", 100*testFragmentBytes+7)
 	for _, d := range c.nodes {
 		large := d.proposeLarge(value + d.addr.Host)
 		c.run(20 * time.Millisecond)
 		small := d.propose("small" + d.addr.Host)
-		c.until("the small one is applied", time.Second, func() bool { return small.applied == 1 })
-		if large.applied != 0 {
+		c.until("the small one is applied", time.Second, func() bool { return small.appliedCount == 1 })
+		if large.appliedCount != 0 {
 			t.Errorf("node %d: the large one was applied first", d.i)
 		}
-		c.until("the large one is applied", 5*time.Second, func() bool { return large.applied == 1 })
+		c.until("the large one is applied", 5*time.Second, func() bool { return large.appliedCount == 1 })
 	}
 	c.until("settled", time.Second, c.settled)
 	checkLogs(t, c)
@@ -37,15 +37,15 @@ func TestSmallBatchesOvertakeLargeOnes(t *testing.T) {
 // The node that proposes a large batch dies after sending some fragments. Those fragments are replicated state, so they
 // must be in snapshots and reach a joining node, until all nodes drop them at the same log entry.
 func TestAllNodesDropFragmentsOfAbandonedBatch(t *testing.T) {
-	c := newTestCluster(t, 22, 3, func(cfg *Config) { inFragments(cfg); cfg.StateCheck = 500 * time.Millisecond })
+	c := newTestCluster(t, 22, 3, func(cfg *Config) { withSmallFragments(cfg); cfg.StateCheck = 500 * time.Millisecond })
 	origin := c.node(1)
 	if origin == c.leader() {
 		origin = c.node(2)
 	}
-	large := origin.proposeLarge(strings.Repeat("v", 1000*fragmentBytesTest))
+	large := origin.proposeLarge(strings.Repeat("v", 1000*testFragmentBytes))
 	c.until("some fragments are everywhere", time.Second, func() bool {
 		for _, d := range c.nodes {
-			if len(d.unfinished()) != 1 || len(d.unfinished()[0].data) < 10*fragmentBytesTest {
+			if len(d.unfinishedBatches()) != 1 || len(d.unfinishedBatches()[0].data) < 10*testFragmentBytes {
 				return false
 			}
 		}
@@ -60,20 +60,20 @@ func TestAllNodesDropFragmentsOfAbandonedBatch(t *testing.T) {
 	c.addNode()
 	c.join(4, lead.i)
 	joined := c.node(4)
-	c.until("the new node has the fragments", 2*time.Second, func() bool { return len(joined.unfinished()) == 1 })
-	if a, b := joined.unfinished()[0], lead.unfinished()[0]; string(a.data) != string(b.data) || a.total != b.total ||
+	c.until("the new node has the fragments", 2*time.Second, func() bool { return len(joined.unfinishedBatches()) == 1 })
+	if a, b := joined.unfinishedBatches()[0], lead.unfinishedBatches()[0]; string(a.data) != string(b.data) || a.totalBytes != b.totalBytes ||
 		a.dueMs != b.dueMs {
 		t.Errorf("the new node has %d bytes until %d, the leader %d until %d", len(a.data), a.dueMs, len(b.data),
 			b.dueMs)
 	}
-	c.crash(joined.i)
+	c.losePower(joined.i)
 	c.restart(joined.i)
-	if len(joined.unfinished()) != 1 {
+	if len(joined.unfinishedBatches()) != 1 {
 		t.Error("the fragments are gone after a restart")
 	}
-	c.until("all drop them", 6*time.Second, func() bool { return len(lead.unfinished())+len(joined.unfinished()) == 0 })
+	c.until("all drop them", 6*time.Second, func() bool { return len(lead.unfinishedBatches())+len(joined.unfinishedBatches()) == 0 })
 	checkLogs(t, c)
-	if large.applied != 0 || len(lead.sm.entries) != 0 {
+	if large.appliedCount != 0 || len(lead.sm.entries) != 0 {
 		t.Error("a batch that lacks fragments was applied")
 	}
 }
@@ -81,28 +81,28 @@ func TestAllNodesDropFragmentsOfAbandonedBatch(t *testing.T) {
 // The leader's clock jumps ahead by more than the timeout for abandoned fragments. The batch whose fragments are being
 // written must still be applied.
 func TestLargeBatchSurvivesLeaderClockJump(t *testing.T) {
-	c := newTestCluster(t, 23, 1, inFragments)
+	c := newTestCluster(t, 23, 1, withSmallFragments)
 	d := c.node(1)
 	jump := int64(0)
-	large := d.proposeLarge(strings.Repeat("v", 200*fragmentBytesTest))
+	large := d.proposeLarge(strings.Repeat("v", 200*testFragmentBytes))
 	for range 1000 {
 		c.net.now += time.Millisecond
-		if len(d.unfinished()) > 0 && len(d.unfinished()[0].data) > 50*fragmentBytesTest {
+		if len(d.unfinishedBatches()) > 0 && len(d.unfinishedBatches()[0].data) > 50*testFragmentBytes {
 			jump = 60_000
 		}
 		if _, err := d.n.Turn(Instant{Mono: c.net.now, UnixMs: int64(c.net.now/time.Millisecond) + jump}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if large.applied != 1 || jump == 0 {
-		t.Errorf("applied %d times, %v", large.applied, large.err)
+	if large.appliedCount != 1 || jump == 0 {
+		t.Errorf("applied %d times, %v", large.appliedCount, large.err)
 	}
 }
 
 // Fragments with a wrong offset, sequence number or total size must not form a batch, and the memory for unfinished
 // batches must stay bounded.
 func TestMalformedFragmentsAreDiscarded(t *testing.T) {
-	c := newTestCluster(t, 24, 1, inFragments)
+	c := newTestCluster(t, 24, 1, withSmallFragments)
 	g := c.node(1).n.groups.all[1]
 	join := func(origin uint64, p fragment, data string) string {
 		b, _ := g.joinFragment(entryHeader{incarnation: origin, fragment: p}, []byte(data), nil)
@@ -120,8 +120,8 @@ func TestMalformedFragmentsAreDiscarded(t *testing.T) {
 		{fragment{5, 0, proposalBytesMax + 1, false}, "ab"},
 	} {
 		join(1, fragment{5, 0, 4, false}, "ab")
-		if got := join(1, next.fragment, next.data); got != "" || len(g.unfinished) != 0 {
-			t.Errorf("%+v: %q, %d unfinished", next, got, len(g.unfinished))
+		if got := join(1, next.fragment, next.data); got != "" || len(g.partialBatches) != 0 {
+			t.Errorf("%+v: %q, %d unfinished", next, got, len(g.partialBatches))
 		}
 	}
 	for origin := range uint64(5) {
@@ -130,7 +130,7 @@ func TestMalformedFragmentsAreDiscarded(t *testing.T) {
 	join(3, fragment{1, 1, proposalBytesMax, false}, "b")
 	join(9, fragment{1, 0, 9, false}, "a")
 	var kept []uint64
-	for _, u := range g.unfinished {
+	for _, u := range g.partialBatches {
 		kept = append(kept, u.origin)
 	}
 	if !slices.Equal(kept, []uint64{4, 3, 9}) {
@@ -145,7 +145,7 @@ func TestApplyingLargeBatchCausesNoElection(t *testing.T) {
 	lead := c.leader()
 	term := lead.n.groups.all[1].term
 	for _, d := range c.nodes {
-		d.n.groups.all[1].unfinished = []partialBatch{{origin: 1, total: 512 << 20, dueMs: 1 << 60}}
+		d.n.groups.all[1].partialBatches = []partialBatch{{origin: 1, totalBytes: 512 << 20, dueMs: 1 << 60}}
 	}
 	lead.paused = true
 	c.run(2 * time.Second)
@@ -157,14 +157,14 @@ func TestApplyingLargeBatchCausesNoElection(t *testing.T) {
 }
 
 func withRoomForOneBatch(c *Config) {
-	c.PartBytes = fragmentBytesTest
-	c.Spare = func() MemoryBudget { return MemoryBudget{Reserve: 100 * fragmentBytesTest} }
+	c.PartBytes = testFragmentBytes
+	c.Spare = func() MemoryBudget { return MemoryBudget{Reserve: 100 * testFragmentBytes} }
 }
 
 func TestLargeBatchesOfSeveralNodesTakeMemoryOneAtATime(t *testing.T) {
-	const size = 50 * fragmentBytesTest
+	const size = 50 * testFragmentBytes
 	c := newTestCluster(t, 24, 3, withRoomForOneBatch)
-	var calls []*call
+	var calls []*proposalOutcome
 	for _, d := range c.nodes {
 		for _, letter := range []string{"a", "b"} {
 			calls = append(calls, d.proposeLarge(strings.Repeat(letter, size)+d.addr.Host))
@@ -173,7 +173,7 @@ func TestLargeBatchesOfSeveralNodesTakeMemoryOneAtATime(t *testing.T) {
 	c.until("all are applied", 20*time.Second, func() bool {
 		for _, d := range c.nodes {
 			held := 0
-			for _, u := range d.unfinished() {
+			for _, u := range d.unfinishedBatches() {
 				if !u.isOwn {
 					held += cap(u.data)
 				}
@@ -182,7 +182,7 @@ func TestLargeBatchesOfSeveralNodesTakeMemoryOneAtATime(t *testing.T) {
 				t.Fatalf("node %d holds %d bytes of other nodes' batches", d.i, held)
 			}
 		}
-		return !slices.ContainsFunc(calls, func(x *call) bool { return x.applied != 1 })
+		return !slices.ContainsFunc(calls, func(x *proposalOutcome) bool { return x.appliedCount != 1 })
 	})
 }
 
@@ -190,17 +190,17 @@ func TestDeadNodeBatchDoesNotBlockOtherLargeBatches(t *testing.T) {
 	c := newTestCluster(t, 25, 3, withRoomForOneBatch)
 	lead := c.leader()
 	origin := c.node(lead.i%3 + 1)
-	origin.proposeLarge(strings.Repeat("a", 1000*fragmentBytesTest))
-	c.until("the batch has begun", time.Second, func() bool { return len(lead.unfinished()) == 1 })
+	origin.proposeLarge(strings.Repeat("a", 1000*testFragmentBytes))
+	c.until("the batch has begun", time.Second, func() bool { return len(lead.unfinishedBatches()) == 1 })
 	c.kill(origin.i)
-	large := lead.proposeLarge(strings.Repeat("b", 50*fragmentBytesTest))
-	c.until("the other batch is applied", 3*time.Second, func() bool { return large.applied == 1 })
+	large := lead.proposeLarge(strings.Repeat("b", 50*testFragmentBytes))
+	c.until("the other batch is applied", 3*time.Second, func() bool { return large.appliedCount == 1 })
 }
 
 func TestSnapshotDropsIncompleteBatchesUnlessItIsWrittenAgain(t *testing.T) {
 	for _, file := range []*viewFile{nil, {}} {
-		batches := []partialBatch{{total: 100, data: []byte("fragment")}}
-		state := groupSnapshot{Snapshot: metaSnapshot{}, unfinished: batches}
+		batches := []partialBatch{{totalBytes: 100, data: []byte("fragment")}}
+		state := groupSnapshot{Snapshot: metaSnapshot{}, partialBatches: batches}
 		v := &view{Snapshot: state, g: &group{n: &Node{}}, file: file}
 		var out strings.Builder
 		if _, err := v.WriteTo(&out); err != nil || !strings.Contains(out.String(), "fragment") {
@@ -215,11 +215,11 @@ func TestSnapshotDropsIncompleteBatchesUnlessItIsWrittenAgain(t *testing.T) {
 // The leader may have received every fragment, and may still commit the batch. The follower must therefore report an
 // unknown outcome, and not a failure (invariant I3 in doc.go).
 func TestFullySentLargeBatchFailsWithAnUnknownOutcome(t *testing.T) {
-	c := newTestCluster(t, 27, 3, inFragments)
+	c := newTestCluster(t, 27, 3, withSmallFragments)
 	follower := c.node(c.leader().i%3 + 1)
 
-	c.isolate(c.net.cut, follower.i)
-	large := follower.proposeLarge(strings.Repeat("v", fragmentBytesTest+1))
+	c.isolate(c.net.partition, follower.i)
+	large := follower.proposeLarge(strings.Repeat("v", testFragmentBytes+1))
 	c.until("the batch fails", 20*time.Second, func() bool { return large.err != nil })
 
 	if !errors.Is(large.err, ErrUncertain) {
@@ -230,18 +230,18 @@ func TestFullySentLargeBatchFailsWithAnUnknownOutcome(t *testing.T) {
 // The time in the log entry, and not the node's clock, decides when abandoned fragments are dropped. A node that
 // applies old entries thus keeps the same fragments as the nodes that applied them on time (invariant P3 in doc.go).
 func TestFragmentsAreDroppedByTheTimeOfTheEntry(t *testing.T) {
-	c := newTestCluster(t, 28, 1, inFragments)
+	c := newTestCluster(t, 28, 1, withSmallFragments)
 	g := c.node(1).n.groups.all[1]
 	dueMs := g.n.proc.now.UnixMs - 100
-	g.unfinished = []partialBatch{{origin: 1, total: 100, dueMs: dueMs, warned: true}}
+	g.partialBatches = []partialBatch{{origin: 1, totalBytes: 100, dueMs: dueMs, hasTimedOutOnce: true}}
 
-	g.dropAbandoned(dueMs - 1)
-	if len(g.unfinished) != 1 {
+	g.dropAbandonedBatches(dueMs - 1)
+	if len(g.partialBatches) != 1 {
 		t.Fatal("an entry before the deadline drops the fragments")
 	}
 
-	g.dropAbandoned(dueMs)
-	if len(g.unfinished) != 0 {
+	g.dropAbandonedBatches(dueMs)
+	if len(g.partialBatches) != 0 {
 		t.Error("the entry at the deadline keeps the fragments")
 	}
 }

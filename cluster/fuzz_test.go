@@ -37,7 +37,7 @@ func FuzzSplitFrame(f *testing.F) {
 
 func FuzzEntryHeader(f *testing.F) {
 	f.Add(appendEntry(nil, entryHeader{incarnation: 1, seq: 2, unixMs: 3, seed: 4}, []byte("data")))
-	f.Add(appendEntry(nil, entryHeader{incarnation: 1, seq: 2, fragment: fragment{first: 2, total: 9}}, []byte("data")))
+	f.Add(appendEntry(nil, entryHeader{incarnation: 1, seq: 2, fragment: fragment{firstSeq: 2, totalBytes: 9}}, []byte("data")))
 	f.Add(appendEntry(nil, entryHeader{incarnation: 1, seq: 2, fragment: fragment{setsTime: true}}, nil))
 	f.Add([]byte{})
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -103,7 +103,7 @@ func FuzzLink(f *testing.F) {
 			t.Fatal("a stranger became a peer")
 		}
 		l := &Link{
-			t: &n.transport, sock: stranger, state: linkUp, peer: &peer{number: 2, addr: Addr{Host: "b", BusPort: 2}},
+			transport: &n.transport, sock: stranger, state: linkUp, peer: &peer{number: 2, addr: Addr{Host: "b", BusPort: 2}},
 		}
 		n.peers.add(l.peer)
 		err = l.handle(frameType(ft), payload)
@@ -128,12 +128,12 @@ func TestDamagedFrameClosesTheLink(t *testing.T) {
 			junk := append(beginFrame(nil, fRaft), 1, 2, 3)
 			endFrame(junk, 0)
 			junk[len(junk)-1] ^= 1
-			s.arriving = append(s.arriving, testBytes{c.net.now, junk})
+			s.arriving = append(s.arriving, bytesInFlight{c.net.now, junk})
 		}
 	}
 	o := l.propose("after")
 	c.until("applied everywhere over new links", 2*time.Second, func() bool {
-		return o.applied == 1 && len(f.sm.entries) == 1
+		return o.appliedCount == 1 && len(f.sm.entries) == 1
 	})
 	checkLogs(t, c)
 }
@@ -165,7 +165,7 @@ func TestUnauthenticatedLinksAreClosed(t *testing.T) {
 	if !socks[0].closed || !socks[9].closed || socks[10].closed || socks[last].closed {
 		t.Error("silent strangers are not limited, oldest first")
 	}
-	d.kicked = true
+	d.needsTurn = true
 	c.run(time.Duration(handshakeTicks+5) * 50 * time.Millisecond)
 	if !socks[last].closed {
 		t.Error("a stranger that says nothing stays")

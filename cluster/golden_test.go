@@ -13,9 +13,9 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
-// wholeBatches lists the batches in testdata/whole, the directory of a killed node of an older version that did not
+// unsplitGoldenBatches lists the batches in testdata/whole, the directory of a killed node of an older version that did not
 // split large batches. The batch of 1.5 MiB is in the snapshot, and the batch of 2 MiB is in the log after it.
-var wholeBatches = []string{"one", strings.Repeat("a", 3<<19), "two", strings.Repeat("b", 2<<20), "three"}
+var unsplitGoldenBatches = []string{"one", strings.Repeat("a", 3<<19), "two", strings.Repeat("b", 2<<20), "three"}
 
 func TestDirectoryWithBatchesInOneEntryIsRead(t *testing.T) {
 	c := newTestCluster(t, 1, 1, nil)
@@ -33,8 +33,8 @@ func TestDirectoryWithBatchesInOneEntryIsRead(t *testing.T) {
 		unpack(t, d.fs, file)
 	}
 	c.restart(1)
-	c.until("all is applied", time.Second, func() bool { return len(d.sm.entries) == len(wholeBatches) })
-	for i, want := range wholeBatches {
+	c.until("all is applied", time.Second, func() bool { return len(d.sm.entries) == len(unsplitGoldenBatches) })
+	for i, want := range unsplitGoldenBatches {
 		if got := d.sm.entries[i]; got != want {
 			t.Errorf("entry %d is %.10q of %d bytes, want %.10q of %d", i, got, len(got), want, len(want))
 		}

@@ -38,8 +38,8 @@ type joinRecord struct {
 type joinCheck struct {
 	isActive   bool
 	hasReplies bool     // a round of discovery has ended
-	added      []string // the added addresses that have not led to this cluster yet
-	stale      []string // the stale addresses that were logged
+	addedAddrs []string // the added addresses that have not led to this cluster yet
+	staleAddrs []string // the stale addresses that were logged
 
 	cfg       *Config
 	id        *identity
@@ -59,11 +59,11 @@ func (id *identity) recordJoin(join []string) {
 func (c *joinCheck) begin() {
 	c.isActive = len(c.id.Peers) <= 1 && len(c.cfg.Join) > 0 && c.cfg.Ask != nil
 	if !c.isActive {
-		c.keep(nil)
+		c.storeConflicts(nil)
 		return
 	}
 	if last := c.id.LastJoin; last.IsKnown {
-		c.added = exceptAddresses(c.cfg.Join, last.Addresses...)
+		c.addedAddrs = exceptAddresses(c.cfg.Join, last.Addresses...)
 	}
 }
 
@@ -71,36 +71,36 @@ func exceptAddresses(list []string, unwanted ...string) []string {
 	return slices.DeleteFunc(slices.Clone(list), func(addr string) bool { return slices.Contains(unwanted, addr) })
 }
 
-// holdsBack reports whether the node must not begin to serve.
-func (c *joinCheck) holdsBack() bool {
+// preventsServing reports whether the node must not begin to serve.
+func (c *joinCheck) preventsServing() bool {
 	return c.isActive && (!c.hasReplies || len(c.id.LastJoin.Conflicts) > 0)
 }
 
-// judge evaluates a complete round of discovery.
+// evaluateRound evaluates a complete round of discovery.
 // It records the addresses in Config.Join that lead to a conflicting cluster, which keep a sole member from serving.
-func (c *joinCheck) judge(seen []probeResult) {
+func (c *joinCheck) evaluateRound(seen []probeResult) {
 	if !c.isActive {
 		return
 	}
 
 	own := []string{c.cfg.Announce.Client()}
-	for _, at := range seen {
-		if at.err == nil && at.info.NodeID == c.id.NodeID && !at.isCopy {
-			own = append(own, at.addr)
+	for _, answer := range seen {
+		if answer.err == nil && answer.info.NodeID == c.id.NodeID && !answer.isCopy {
+			own = append(own, answer.addr)
 		}
 	}
 	c.isActive = !c.hasOtherMembers() && len(exceptAddresses(c.cfg.Join, own...)) > 0
 
 	var conflicts []string
-	for _, at := range seen {
-		if c.isActive && c.isInConflict(at, own) {
-			conflicts = append(conflicts, at.addr)
+	for _, answer := range seen {
+		if c.isActive && c.isInConflict(answer, own) {
+			conflicts = append(conflicts, answer.addr)
 		}
 	}
 
 	isNews := !c.hasReplies || !slices.Equal(conflicts, c.id.LastJoin.Conflicts)
 	c.hasReplies = true
-	c.keep(conflicts)
+	c.storeConflicts(conflicts)
 
 	switch {
 	case len(conflicts) == 0:
@@ -122,50 +122,50 @@ func (c *joinCheck) hasOtherMembers() bool {
 func (c *joinCheck) restart() {
 	if err := c.store.saveIdentity(); err != nil && !errors.Is(err, wal.ErrNoSpace) {
 		c.proc.fail(err)
-	} else if !c.readiness.ending { // a restart would cancel the shutdown
+	} else if !c.readiness.isPreparingStop { // a restart would cancel the shutdown
 		c.cfg.Log.Warn("this node stops serving, because " + c.problem())
 		c.proc.fail(ErrJoinConflict)
 	}
 }
 
 // isInConflict reports whether the node at an address keeps this node from serving. own has this node's addresses.
-func (c *joinCheck) isInConflict(at probeResult, own []string) bool {
+func (c *joinCheck) isInConflict(answer probeResult, ownAddrs []string) bool {
 	switch {
-	case at.err != nil:
+	case answer.err != nil:
 		// A node that does not reply stays in conflict, because it may still serve.
-		return slices.Contains(c.id.LastJoin.Conflicts, at.addr)
-	case at.info.State != hasData:
+		return slices.Contains(c.id.LastJoin.Conflicts, answer.addr)
+	case answer.info.State != nodeHasData:
 		return false
-	case at.info.ClusterID == c.id.ClusterID && !at.isCopy:
-		c.added = exceptAddresses(c.added, at.addr)
+	case answer.info.ClusterID == c.id.ClusterID && !answer.isCopy:
+		c.addedAddrs = exceptAddresses(c.addedAddrs, answer.addr)
 		return false
 	}
 
 	// The address leads to another cluster. That is a conflict if this node is a founder that the other node lists too,
 	// or if the address was added since the previous start. The owner of a stale address must not stop this node.
-	isMutual := c.id.Number == firstNumber && len(exceptAddresses(at.join, own...)) < len(at.join)
-	if isMutual || slices.Contains(c.added, at.addr) {
+	isMutual := c.id.Number == bootstrapNodeNumber && len(exceptAddresses(answer.join, ownAddrs...)) < len(answer.join)
+	if isMutual || slices.Contains(c.addedAddrs, answer.addr) {
 		return true
 	}
 
-	if !slices.Contains(c.stale, at.addr) {
-		c.stale = append(c.stale, at.addr)
-		c.cfg.Log.Warn("an address in join leads to another cluster, and is ignored", "address", at.addr)
+	if !slices.Contains(c.staleAddrs, answer.addr) {
+		c.staleAddrs = append(c.staleAddrs, answer.addr)
+		c.cfg.Log.Warn("an address in join leads to another cluster, and is ignored", "address", answer.addr)
 	}
 	return false
 }
 
-// keep stores the conflicts and Config.Join, if they have changed.
-func (c *joinCheck) keep(conflicts []string) {
+// storeConflicts stores the conflicts and Config.Join, if they have changed.
+func (c *joinCheck) storeConflicts(conflicts []string) {
 	addresses := slices.DeleteFunc(slices.Clone(c.cfg.Join), func(addr string) bool {
-		return slices.Contains(conflicts, addr) && slices.Contains(c.added, addr)
+		return slices.Contains(conflicts, addr) && slices.Contains(c.addedAddrs, addr)
 	})
 	last := c.id.LastJoin
 	if last.IsKnown && slices.Equal(last.Addresses, addresses) && slices.Equal(last.Conflicts, conflicts) {
 		return
 	}
 	c.id.LastJoin = joinRecord{IsKnown: true, Addresses: addresses, Conflicts: conflicts}
-	c.store.keepIdentity()
+	c.store.saveIdentityLater()
 }
 
 // problem describes the conflict, and is empty if there is none. Package health matches the text.

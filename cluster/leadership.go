@@ -13,13 +13,13 @@ import (
 // ignore the rank, so that a failover never waits for a particular node. The elected leader hands over later, by an
 // ordinary transfer, during which proposals wait and none fails (I5).
 type leadership struct {
-	priority int                 // this node's leader priority at the last tick
-	choice   choice              // the last leadership transfer that an operator requested at this node
-	contests map[uint32]*contest // by group
+	priority       int                    // this node's leader priority at the last tick
+	operatorChoice operatorChoice         // the last leadership transfer that an operator requested at this node
+	successions    map[uint32]*succession // by group
 
-	delayAsLeader time.Duration // this node's slow round trip as the leader (networkReport.asLeader)
-	slowTenures   int           // how often this node gave up leading for a slow network; doubles retryAt's delay
-	retryAt       uint64        // the tick at which delayAsLeader is forgotten
+	delayAsLeader        time.Duration // this node's slow round trip as the leader (networkReport.asLeader)
+	slowNetworkHandovers int           // how often this node gave up leading for a slow network; doubles retryAt's delay
+	forgetDelayAt        uint64        // the tick at which delayAsLeader is forgotten
 
 	cfg       *Config
 	id        *identity
@@ -32,9 +32,9 @@ type leadership struct {
 	memberLog *memberLog
 }
 
-// contest holds the per-group state that a node needs to decide whether the leadership should move, and to which
+// succession holds the per-group state that a node needs to decide whether the leadership should move, and to which
 // voter.
-type contest struct {
+type succession struct {
 	preference
 
 	term        uint64 // the term in which this node, as the leader, has watched the other voters
@@ -42,7 +42,7 @@ type contest struct {
 	pausedUntil uint64 // the tick before which only an urgent handicap or a priority begins another handover
 	handover    handover
 
-	applying lagTracker // how far this node's state machine trails the commit index
+	applyLag lagTracker // how far this node's state machine trails the commit index
 	laggedAt uint64     // the last tick at which that lag exceeded an election timeout; 0: never
 	isBehind bool       // this node reports the lag to its peers (candidacy.Behind)
 }
@@ -50,34 +50,34 @@ type contest struct {
 // handover is an automatic leadership transfer that this node has started. The field to is the target's Raft ID, or 0
 // if no transfer is in progress. The transfer counts as failed if it has not finished by the tick in the field until.
 type handover struct {
-	to, term, until uint64
-	reason          handicaps // this leader's handicap; 0 if the target merely has a higher priority
-	began           uint64    // the tick at which the transfer began
+	to, term, deadlineTick uint64
+	reason                 handicaps // this leader's handicap; 0 if the target merely has a higher priority
+	beganTick              uint64    // the tick at which the transfer began
 }
 
-func (ls *leadership) timeouts(n int) uint64 { return uint64(n * ls.cfg.ElectionTicks) }
+func (ls *leadership) electionTimeoutsToTicks(n int) uint64 { return uint64(n * ls.cfg.ElectionTicks) }
 
 func (ls *leadership) tickLength() time.Duration {
 	return time.Duration(ls.cfg.TickMs) * time.Millisecond
 }
 
-func (ls *leadership) contest(group uint32) *contest {
-	if ls.contests[group] == nil {
-		ls.contests[group] = &contest{preference: preference{candidates: map[uint64]*candidate{}}}
+func (ls *leadership) successionOf(group uint32) *succession {
+	if ls.successions[group] == nil {
+		ls.successions[group] = &succession{preference: preference{candidates: map[uint64]*candidate{}}}
 	}
-	return ls.contests[group]
+	return ls.successions[group]
 }
 
 // tick follows up on a running leadership transfer, and starts a transfer if another voter is better suited to lead.
 // It runs once per tick for each group.
 func (ls *leadership) tick(g *group) {
-	c := ls.contest(g.id)
-	if c.term != g.term || !g.leaderReady() {
+	c := ls.successionOf(g.id)
+	if c.term != g.term || !g.isReadyLeader() {
 		c.term = g.term
 		c.connectedAt = ls.proc.ticks
 		clear(c.candidates)
 	}
-	ls.followHandover(g, c)
+	ls.checkHandover(g, c)
 	ls.watchApplying(g, c)
 	ls.watchPriorities(g, c)
 	ls.handOver(g, 0)
@@ -91,7 +91,7 @@ func (ls *leadership) handOver(g *group, known handicaps) bool {
 		return false
 	}
 
-	c := ls.contest(g.id)
+	c := ls.successionOf(g.id)
 	own := fitness{ls.ownHandicaps(g, c) | known, ls.priority}
 	if own.handicaps == 0 && len(c.candidates) == 0 {
 		return false
@@ -100,28 +100,28 @@ func (ls *leadership) handOver(g *group, known handicaps) bool {
 	if ls.proc.extraTimeout > 0 && own.handicaps < losesVote {
 		return false
 	}
-	if to := g.rn.BasicStatus().LeadTransferee; to != raft.None && ls.peers.active(to) {
+	if to := g.rawNode.BasicStatus().LeadTransferee; to != raft.None && ls.peers.isSelfOrUp(to) {
 		return true
 	}
 
-	to, rank := ls.fittest(g, c, own)
+	to, rank := ls.bestSuccessor(g, c, own)
 	if to == 0 {
 		return false
 	}
-	if reason := (own.handicaps &^ rank.handicaps).worst(); ls.mayBegin(g, c, to, reason) {
-		ls.begin(g, c, to, reason)
+	if reason := (own.handicaps &^ rank.handicaps).worst(); ls.mayBeginHandover(g, c, to, reason) {
+		ls.beginHandover(g, c, to, reason)
 	}
 	return true
 }
 
-// fittest returns the best successor among the voters that rank higher than this leader, or 0 if there is none. A
+// bestSuccessor returns the best successor among the voters that rank higher than this leader, or 0 if there is none. A
 // voter that has recently failed to take over comes last, because it may have a fault that it cannot report. Otherwise
 // the highest rank wins, and then the longest log.
-func (ls *leadership) fittest(g *group, c *contest, own fitness) (best uint64, bestRank fitness) {
-	progress := g.rn.Status().Progress
+func (ls *leadership) bestSuccessor(g *group, c *succession, own fitness) (best uint64, bestRank fitness) {
+	progress := g.rawNode.Status().Progress
 	for _, v := range g.conf.GetVoters() {
 		pr := progress[v]
-		if !ls.maySucceed(v, pr) {
+		if !ls.mayTakeOver(v, pr) {
 			continue
 		}
 		rank := fitness{handicaps: ls.peerHandicaps(g, c, ls.peers.byNumber[v], pr.Match, own.handicaps)}
@@ -129,7 +129,7 @@ func (ls *leadership) fittest(g *group, c *contest, own fitness) (best uint64, b
 		if rank.compare(own) <= 0 {
 			continue
 		}
-		if best == 0 || cmp.Or(cmp.Compare(ls.justFailedAt(c, best, own), ls.justFailedAt(c, v, own)),
+		if best == 0 || cmp.Or(cmp.Compare(ls.recentFailureTick(c, best, own), ls.recentFailureTick(c, v, own)),
 			rank.compare(bestRank), cmp.Compare(pr.Match, progress[best].Match)) >= 0 {
 			best, bestRank = v, rank
 		}
@@ -137,22 +137,22 @@ func (ls *leadership) fittest(g *group, c *contest, own fitness) (best uint64, b
 	return best, bestRank
 }
 
-// maySucceed reports whether another voter could take over the leadership at all. A node with a wrong clock refuses
+// mayTakeOver reports whether another voter could take over the leadership at all. A node with a wrong clock refuses
 // the leadership (muted).
-func (ls *leadership) maySucceed(number uint64, pr tracker.Progress) bool {
-	return ls.isConnected(ls.id.Number, number) && pr.State == tracker.StateReplicate && ls.clocks.isRight(number)
+func (ls *leadership) mayTakeOver(number uint64, pr tracker.Progress) bool {
+	return ls.isConnected(ls.id.Number, number) && pr.State == tracker.StateReplicate && ls.clocks.isPeerClockRight(number)
 }
 
-// mayBegin reports whether a leadership transfer to the given voter may start now. reason is the leader's handicap
+// mayBeginHandover reports whether a leadership transfer to the given voter may start now. reason is the leader's handicap
 // that motivates the transfer, or 0 if the voter merely has a higher priority.
-func (ls *leadership) mayBegin(g *group, c *contest, to uint64, reason handicaps) bool {
+func (ls *leadership) mayBeginHandover(g *group, c *succession, to uint64, reason handicaps) bool {
 	// A new leader serves no reads until a quorum has stored its first entry. A handover without such a quorum would
 	// therefore stop the reads that still work.
 	canStore := func(v uint64) bool {
 		if v == ls.id.Number {
 			return !ls.writer.isStalled() && !ls.writer.isExhausted
 		}
-		return ls.isConnected(ls.id.Number, v) && ls.peers.byNumber[v].disk.flags == 0 || ls.misses(g, ls.id.Number, v)
+		return ls.isConnected(ls.id.Number, v) && ls.peers.byNumber[v].disk.flags == 0 || ls.failsToReach(g, ls.id.Number, v)
 	}
 	switch {
 	case reason >= stopsNow:
@@ -165,29 +165,29 @@ func (ls *leadership) mayBegin(g *group, c *contest, to uint64, reason handicaps
 	return reason.isUrgent() || ls.proc.ticks >= c.pausedUntil
 }
 
-// begin starts a leadership transfer to the given voter, and records its deadline for followHandover. reason is the
+// beginHandover starts a leadership transfer to the given voter, and records its deadline for followHandover. reason is the
 // leader's handicap, or 0 if the voter merely has a higher priority.
-func (ls *leadership) begin(g *group, c *contest, to uint64, reason handicaps) {
+func (ls *leadership) beginHandover(g *group, c *succession, to uint64, reason handicaps) {
 	now := ls.proc.ticks
 	c.handover = handover{to, g.term, now + ls.handoverTicks(), reason, now}
 	if reason == slowNetwork {
 		// The entries that are already on their way must cross the slow link before the successor can take over.
 		ls.noteDelayAsLeader(ls.quorumDelay(g, ls.id.Number).shortest)
-		c.handover.until += uint64(2 * ls.delayAsLeader / ls.tickLength())
+		c.handover.deadlineTick += uint64(2 * ls.delayAsLeader / ls.tickLength())
 	}
 	if reason != 0 && !reason.isUrgent() {
 		// Writes wait during a handover, so attempts that fail must take only a small share of the time.
-		c.pausedUntil = c.handover.until + ls.timeouts(stableTimeouts)
+		c.pausedUntil = c.handover.deadlineTick + ls.electionTimeoutsToTicks(stableTimeouts)
 	}
-	if advantage, ok := advantages[reason]; ok {
+	if advantage, ok := successorAdvantages[reason]; ok {
 		log := ls.cfg.Log.Warn
 		if reason == 0 {
 			log = ls.cfg.Log.Info
 		}
 		log("transferring leadership to a node with "+advantage, "group", groupName(g.id),
-			"to", ls.memberLog.address(to))
+			"to", ls.memberLog.nameOrAddress(to))
 	}
-	g.rn.TransferLeader(to)
+	g.rawNode.TransferLeader(to)
 }
 
 // handoverTicks is how long a handover may take. Writes wait meanwhile, and must not reach their timeout.
@@ -195,23 +195,23 @@ func (ls *leadership) handoverTicks() uint64 {
 	return uint64(max(1, min(ls.cfg.ElectionTicks, ls.cfg.HoldMs/2/ls.cfg.TickMs)))
 }
 
-// followHandover cancels a handover that takes too long, and counts a failed handover against the successor.
-func (ls *leadership) followHandover(g *group, c *contest) {
+// checkHandover cancels a handover that takes too long, and counts a failed handover against the successor.
+func (ls *leadership) checkHandover(g *group, c *succession) {
 	h := c.handover
 	if h.to == 0 || g.lead == raft.None {
 		return
 	}
 
-	if to := g.rn.BasicStatus().LeadTransferee; g.term == h.term && (to == h.to || to == raft.None) {
-		if end := ls.proc.ticks + ls.handoverTicks(); end > h.until && ls.isDraining(g, h) {
-			c.handover.until = end
-			c.pausedUntil = end + ls.timeouts(stableTimeouts)
+	if to := g.rawNode.BasicStatus().LeadTransferee; g.term == h.term && (to == h.to || to == raft.None) {
+		if end := ls.proc.ticks + ls.handoverTicks(); end > h.deadlineTick && ls.isDraining(g, h) {
+			c.handover.deadlineTick = end
+			c.pausedUntil = end + ls.electionTimeoutsToTicks(stableTimeouts)
 		}
-		if ls.proc.ticks < c.handover.until {
-			g.rn.TransferLeader(h.to) // raft gives up after one election timeout, and ignores a repeated request
+		if ls.proc.ticks < c.handover.deadlineTick {
+			g.rawNode.TransferLeader(h.to) // raft gives up after one election timeout, and ignores a repeated request
 			return
 		}
-		g.rn.TransferLeader(ls.id.Number) // raft's way to cancel a transfer
+		g.rawNode.TransferLeader(ls.id.Number) // raft's way to cancel a transfer
 	}
 
 	c.handover = (handover{})
@@ -219,10 +219,10 @@ func (ls *leadership) followHandover(g *group, c *contest) {
 		return
 	}
 
-	address := ls.memberLog.address(h.to)
+	address := ls.memberLog.nameOrAddress(h.to)
 	c.addFailure(h.to, address, ls.proc.ticks)
 	delete(c.candidates, h.to)
-	if advantage, ok := advantages[h.reason]; ok {
+	if advantage, ok := successorAdvantages[h.reason]; ok {
 		ls.cfg.Log.Warn("the node with "+advantage+" did not take over; check its log and its network",
 			"group", groupName(g.id), "node", address)
 	}
@@ -235,26 +235,26 @@ const drainTimeouts = 30
 // isDraining reports whether a working successor and the quorum still wait for entries that are queued on this leader's
 // slow links. Canceling the handover would help no client then, because new writes would wait in the same queue.
 func (ls *leadership) isDraining(g *group, h handover) bool {
-	match, _ := g.progress(h.to)
-	isQueued := max(match, g.commit) < g.lastWritten()
-	hasTimeLeft := ls.proc.ticks-h.began < ls.timeouts(drainTimeouts)
+	match, _ := g.matchAndNext(h.to)
+	isQueued := max(match, g.commit) < g.lastWrittenIndex()
+	hasTimeLeft := ls.proc.ticks-h.beganTick < ls.electionTimeoutsToTicks(drainTimeouts)
 	if h.reason != slowNetwork || !isQueued || !hasTimeLeft {
 		return false
 	}
 	return ls.isConnected(ls.id.Number, h.to) && ls.peers.byNumber[h.to].disk.flags == 0
 }
 
-// justFailedAt returns the tick at which a leadership transfer to the given node last failed, or 0 if none has failed
+// recentFailureTick returns the tick at which a leadership transfer to the given node last failed, or 0 if none has failed
 // recently. A failure stays recent for longer than the pause between two handovers, or the leader would choose the same
 // node again and again. A leader with an urgent handicap makes no such pause, and must not prefer an unfit voter
 // because of an old failure.
-func (ls *leadership) justFailedAt(c *contest, number uint64, own fitness) uint64 {
+func (ls *leadership) recentFailureTick(c *succession, number uint64, own fitness) uint64 {
 	for _, b := range c.backoffs {
-		age := ls.proc.ticks - b.at
+		age := ls.proc.ticks - b.failedTick
 		pauses := !own.handicaps.isUrgent()
-		isRecent := age <= ls.timeouts(2) || pauses && age <= ls.timeouts(3*stableTimeouts)
+		isRecent := age <= ls.electionTimeoutsToTicks(2) || pauses && age <= ls.electionTimeoutsToTicks(3*stableTimeouts)
 		if b.number == number && isRecent {
-			return b.at
+			return b.failedTick
 		}
 	}
 	return 0

@@ -28,14 +28,14 @@ type preference struct {
 }
 
 const (
-	stableTimeouts = 10 // election timeouts; the default of Config.StableTicks
-	doublingsMax   = 7
+	stableTimeouts      = 10 // election timeouts; the default of Config.StableTicks
+	backoffDoublingsMax = 7
 
 	// These two are multiples of Config.StableTicks: 10 minutes and an hour by default.
-	provenAfter    = 120 // a node's failures are forgotten when it has led for this long
-	forgottenAfter = 720 // a node's failures are forgotten after this long without another failure
+	provenStablePeriods = 120 // a node's failures are forgotten when it has led for this long
+	forgetStablePeriods = 720 // a node's failures are forgotten after this long without another failure
 
-	choiceTime = 10 * time.Minute
+	operatorChoiceTime = 10 * time.Minute
 )
 
 // tenure records which node leads a group, with which priority, and since which tick.
@@ -50,16 +50,16 @@ type tenure struct {
 // A restart changes the number of an in-memory node, and may change the address of a node on disk, so either one
 // identifies the node.
 type leaderBackoff struct {
-	number  uint64
-	address string
-	count   int
-	at      uint64 // tick of the last failure
+	number     uint64
+	address    string
+	failures   int
+	failedTick uint64 // tick of the last failure
 }
 
 // candidate records since which tick a voter with a higher priority than the leader has been healthy and caught up.
 type candidate struct {
-	since uint64
-	log   lagTracker
+	healthySince uint64
+	logLag       lagTracker
 }
 
 func (ls *leadership) priorityOf(number uint64) int {
@@ -74,67 +74,67 @@ func (ls *leadership) priorityOf(number uint64) int {
 
 // watchPriorities updates the state that decides whether a voter with a higher leader priority should take over. It
 // runs once per tick for each group.
-func (ls *leadership) watchPriorities(g *group, c *contest) {
+func (ls *leadership) watchPriorities(g *group, c *succession) {
 	if priority := ls.cfg.Priority(); priority != ls.priority {
 		ls.priority = priority
-		ls.startOver()
-		ls.writer.tellPeers()
+		ls.forgetChoiceAndFailures()
+		ls.writer.sendDiskReports()
 	}
 	// Without writes, nothing else would show that the slow disk of a preferred node has recovered.
 	disk := &ls.writer.latency
-	if ls.priority > 0 && ls.proc.now.Mono-disk.tookAt > paceRecent && ls.isSlow(g, disk.mean) {
-		ls.writer.probe()
+	if ls.priority > 0 && ls.proc.now.Mono-disk.lastSyncAt > recentDiskEventTime && ls.isSlowSyncTime(g, disk.mean) {
+		ls.writer.probeDisk()
 	}
-	ls.followLeader(g, c)
-	if g.leaderReady() {
+	ls.watchLeaderChanges(g, c)
+	if g.isReadyLeader() {
 		ls.watchCandidates(g, c)
 	}
 }
 
-// startOver is called when any node's leader priority has changed. It forgets an operator's manual choice of leader,
+// forgetChoiceAndFailures is called when any node's leader priority has changed. It forgets an operator's manual choice of leader,
 // and all recorded failures of nodes to take or keep the leadership.
-func (ls *leadership) startOver() {
-	for _, c := range ls.contests {
+func (ls *leadership) forgetChoiceAndFailures() {
+	for _, c := range ls.successions {
 		c.backoffs = nil
 		c.chosenUntil = 0
 		clear(c.candidates)
 	}
 }
 
-// noteChoice tells all nodes that an operator has chosen the present leader of a group.
-func (ls *leadership) noteChoice(g *group) {
-	ls.choice = choice{g.id, g.term, ls.proc.ticks}
-	ls.obey(ls.choice)
-	ls.writer.tellPeers()
+// announceOperatorChoice tells all nodes that an operator has chosen the present leader of a group.
+func (ls *leadership) announceOperatorChoice(g *group) {
+	ls.operatorChoice = operatorChoice{g.id, g.term, ls.proc.ticks}
+	ls.applyOperatorChoice(ls.operatorChoice)
+	ls.writer.sendDiskReports()
 }
 
-// isChosen reports whether an operator has recently chosen the present leader.
-func (ls *leadership) isChosen(g *group, c *contest) bool {
+// isChosenByOperator reports whether an operator has recently chosen the present leader.
+func (ls *leadership) isChosenByOperator(g *group, c *succession) bool {
 	return c.chosenTerm == g.term && ls.proc.ticks < c.chosenUntil
 }
 
-// obey records that an operator has chosen a group's leader manually, so that priorities do not override the choice
+// applyOperatorChoice records that an operator has chosen a group's leader manually, so that priorities do not override the choice
 // for choiceTime. It also clears the recorded leadership failures, because the previous leader did not lose its role
 // through a fault.
-func (ls *leadership) obey(chosen choice) {
+func (ls *leadership) applyOperatorChoice(chosen operatorChoice) {
 	if g := ls.groups.byID(chosen.Group); g != nil && chosen.Term >= g.term {
-		c := ls.contest(g.id)
+		c := ls.successionOf(g.id)
 		c.backoffs = nil
 		c.chosenTerm = chosen.Term
-		c.chosenUntil = ls.proc.ticks + uint64(choiceTime/ls.tickLength())
+		c.chosenUntil = ls.proc.ticks + uint64(operatorChoiceTime/ls.tickLength())
 	}
 }
 
-// followLeader watches for leader changes. If a node with a leader priority has lost the leadership, it records a
+// watchLeaderChanges watches for leader changes. If a node with a leader priority has lost the leadership, it records a
 // failure, which delays the next transfer to that node. Losing it to a node with a higher priority, or by a graceful
 // shutdown, is no failure.
-func (ls *leadership) followLeader(g *group, c *contest) {
+func (ls *leadership) watchLeaderChanges(g *group, c *succession) {
 	now := ls.proc.ticks
 	stable := uint64(ls.cfg.StableTicks)
 	last := c.leader
-	isLeaderProven := g.lead == last.number && now-last.since > provenAfter*stable
+	isLeaderProven := g.lead == last.number && now-last.since > provenStablePeriods*stable
 	c.backoffs = slices.DeleteFunc(c.backoffs, func(s leaderBackoff) bool {
-		isForgotten := now-s.at > forgottenAfter*stable
+		isForgotten := now-s.failedTick > forgetStablePeriods*stable
 		return isForgotten || s.isOf(last.number, last.address) && isLeaderProven
 	})
 
@@ -147,7 +147,7 @@ func (ls *leadership) followLeader(g *group, c *contest) {
 		if last.priority > 0 && last.priority >= ls.priorityOf(g.lead) && !stoppedGracefully {
 			c.addFailure(last.number, last.address, now)
 		}
-		c.leader = tenure{number: g.lead, address: ls.memberLog.address(g.lead), since: now}
+		c.leader = tenure{number: g.lead, address: ls.memberLog.nameOrAddress(g.lead), since: now}
 	}
 	c.leader.priority = ls.priorityOf(g.lead)
 }
@@ -157,30 +157,30 @@ func (s leaderBackoff) isOf(number uint64, address string) bool {
 }
 
 // failuresOf returns how often a node has recently failed to take or keep the leadership.
-func (c *contest) failuresOf(number uint64, address string) (count int) {
+func (c *succession) failuresOf(number uint64, address string) (count int) {
 	for _, s := range c.backoffs {
 		if s.isOf(number, address) {
-			count = max(count, s.count)
+			count = max(count, s.failures)
 		}
 	}
 	return count
 }
 
-func (c *contest) addFailure(number uint64, address string, now uint64) {
+func (c *succession) addFailure(number uint64, address string, now uint64) {
 	next := leaderBackoff{number, address, c.failuresOf(number, address) + 1, now}
 	others := slices.DeleteFunc(c.backoffs, func(s leaderBackoff) bool { return s.isOf(number, address) })
 	c.backoffs = append(others, next)
 }
 
-// waitTicks returns how long a node must be healthy before it gets the leadership.
-func (ls *leadership) waitTicks(c *contest, number uint64) uint64 {
-	failures := c.failuresOf(number, ls.memberLog.address(number))
-	return uint64(ls.cfg.StableTicks) << min(max(failures-1, 0), doublingsMax)
+// requiredHealthyTicks returns how long a node must be healthy before it gets the leadership.
+func (ls *leadership) requiredHealthyTicks(c *succession, number uint64) uint64 {
+	failures := c.failuresOf(number, ls.memberLog.nameOrAddress(number))
+	return uint64(ls.cfg.StableTicks) << min(max(failures-1, 0), backoffDoublingsMax)
 }
 
 // watchCandidates notes, at the leader, since when each voter with a higher priority has been caught up, and has had no
 // worse handicaps than the leader.
-func (ls *leadership) watchCandidates(g *group, c *contest) {
+func (ls *leadership) watchCandidates(g *group, c *succession) {
 	voters := g.conf.GetVoters()
 	now := ls.proc.ticks
 	isPreferred := func(v uint64) bool { return ls.priorityOf(v) > ls.priority && slices.Contains(voters, v) }
@@ -190,35 +190,35 @@ func (ls *leadership) watchCandidates(g *group, c *contest) {
 			continue
 		}
 		if c.candidates[v] == nil {
-			c.candidates[v] = &candidate{since: now}
+			c.candidates[v] = &candidate{healthySince: now}
 		}
 
 		// Handicaps compare as numbers, and higher is worse. measure returns for how many ticks the voter has lacked a
 		// sampled commit index. Deleting a candidate restarts its waiting time.
-		log := &c.candidates[v].log
-		pr := g.rn.Status().Progress[v]
+		log := &c.candidates[v].logLag
+		pr := g.rawNode.Status().Progress[v]
 		own := ls.ownHandicaps(g, c)
-		if !ls.maySucceed(v, pr) || ls.peerHandicaps(g, c, ls.peers.byNumber[v], pr.Match, own) > own ||
-			log.measure(pr.Match >= log.goal, g.commit, now) > ls.timeouts(1) {
+		if !ls.mayTakeOver(v, pr) || ls.peerHandicaps(g, c, ls.peers.byNumber[v], pr.Match, own) > own ||
+			log.measure(pr.Match >= log.goalIndex, g.commit, now) > ls.electionTimeoutsToTicks(1) {
 			delete(c.candidates, v)
 		}
 	}
 }
 
-// dueAt returns the tick from which a candidate may get the leadership for its priority.
-func (ls *leadership) dueAt(c *contest, number uint64) uint64 {
-	return c.candidates[number].since + ls.waitTicks(c, number)
+// priorityDueTick returns the tick from which a candidate may get the leadership for its priority.
+func (ls *leadership) priorityDueTick(c *succession, number uint64) uint64 {
+	return c.candidates[number].healthySince + ls.requiredHealthyTicks(c, number)
 }
 
 // earnedPriority returns the priority with which a voter is ranked as a successor: its configured priority, or 0 if it
 // has not been healthy for long enough. isForced says that the leader would transfer its leadership regardless of
 // priorities. The waiting period is then skipped, because choosing a preferred voter at once saves a second transfer.
-func (ls *leadership) earnedPriority(c *contest, number uint64, isForced bool) int {
+func (ls *leadership) earnedPriority(c *succession, number uint64, isForced bool) int {
 	stable := uint64(ls.cfg.StableTicks)
-	isEarned := ls.waitTicks(c, number) <= stable
+	isEarned := ls.requiredHealthyTicks(c, number) <= stable
 	if !isForced {
 		// A candidate that is nearly due counts already, so that the leader waits for the best candidate.
-		isEarned = c.candidates[number] != nil && ls.dueAt(c, number) <= ls.proc.ticks+stable/2
+		isEarned = c.candidates[number] != nil && ls.priorityDueTick(c, number) <= ls.proc.ticks+stable/2
 	}
 	if !isEarned {
 		return 0
@@ -229,21 +229,21 @@ func (ls *leadership) earnedPriority(c *contest, number uint64, isForced bool) i
 // isPriorityDue reports whether the leader should transfer its leadership to the given higher-priority voter now. The
 // voter must have been healthy for long enough, and no manual transfer, membership change or snapshot transfer may be
 // in progress.
-func (ls *leadership) isPriorityDue(g *group, c *contest, number uint64) bool {
+func (ls *leadership) isPriorityDue(g *group, c *succession, number uint64) bool {
 	now := ls.proc.ticks
-	if ls.dueAt(c, number) > now || ls.isChosen(g, c) {
+	if ls.priorityDueTick(c, number) > now || ls.isChosenByOperator(g, c) {
 		return false
 	}
 	changesMembers := g.reconciler.isChanging() || len(g.conf.GetVotersOutgoing()) > 0
-	if g.transfer.done != nil || changesMembers || g.inFlightSnapshots() {
+	if g.transfer.done != nil || changesMembers || g.hasSnapshotInFlight() {
 		return false
 	}
 
 	// Writes wait until the successor has the whole log and is elected, so the successor and a quorum must be
 	// responsive at this moment.
-	log := c.candidates[number].log
-	brief := max(ls.handoverTicks()/2, ticksMax)
-	keepsUp := log.since == now && log.took <= brief
+	log := c.candidates[number].logLag
+	brief := max(ls.handoverTicks()/2, ticksPerTurnMax)
+	keepsUp := log.since == now && log.previousLagTicks <= brief
 	if !keepsUp || now-ls.peers.byNumber[number].presence.heardTick > brief {
 		return false
 	}

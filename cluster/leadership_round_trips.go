@@ -19,10 +19,10 @@ import (
 // Times are in microseconds. Versions before 0.6 neither send nor read this frame.
 type networkReport struct {
 	trips []peerTrip
-	// asLeader is the delay to a quorum for which the node gave up the leadership, or 0. Only a leader's links carry
+	// delayAsLeader is the delay to a quorum for which the node gave up the leadership, or 0. Only a leader's links carry
 	// the whole load, so the idle links of a follower look better than they would be if that follower led. Without
 	// this memory, the leadership would circle forever in a cluster whose links are all saturated.
-	asLeader time.Duration
+	delayAsLeader time.Duration
 }
 
 // peerTrip is the range of the recent round-trip times to one peer.
@@ -46,10 +46,10 @@ const (
 
 // pingTimer times the pings on one link. Replies arrive in the order of the pings.
 type pingTimer struct {
-	unanswered []time.Duration // when each unanswered ping was sent
-	samples    [pingSamples]time.Duration
-	answered   int // the number of samples so far
-	sampledAt  time.Duration
+	unanswered  []time.Duration // when each unanswered ping was sent
+	samples     [pingSamples]time.Duration
+	sampleCount int // the number of samples so far
+	sampledAt   time.Duration
 }
 
 // sent records that a ping was sent.
@@ -62,8 +62,8 @@ func (t *pingTimer) replied(now time.Duration) {
 	}
 	// A node that was paused answers all waiting pings at once. One pause must not look like a lasting delay.
 	if now-t.sampledAt > pingBurst {
-		t.samples[t.answered%pingSamples] = min(max(now-t.unanswered[0], 0), endlessDelay)
-		t.answered++
+		t.samples[t.sampleCount%pingSamples] = min(max(now-t.unanswered[0], 0), endlessDelay)
+		t.sampleCount++
 		t.sampledAt = now
 	}
 	t.unanswered = slices.Delete(t.unanswered, 0, 1)
@@ -72,7 +72,7 @@ func (t *pingTimer) replied(now time.Duration) {
 // recent returns the range of the last pingSamples round-trip times, ignoring the shortest time. A link with fewer
 // samples has the widest possible range, because its speed is not known yet.
 func (t *pingTimer) recent() delayRange {
-	if t.answered < pingSamples {
+	if t.sampleCount < pingSamples {
 		return delayRange{0, endlessDelay}
 	}
 	// The shortest sample is left out, because a ping can find even a saturated link idle for a moment.
@@ -87,21 +87,21 @@ func (ls *leadership) slowRoundTrip() time.Duration { return 4 * ls.tickLength()
 
 // isSlowLink reports whether pings to or from a connected peer are slow, or get no reply.
 func (ls *leadership) isSlowLink(p *peer) bool {
-	there, isAnswered := ls.measuredBy(ls.id.Number, p.number)
-	back, _ := ls.measuredBy(p.number, ls.id.Number)
-	return !isAnswered || max(there.shortest, back.shortest) >= ls.slowRoundTrip()
+	outbound, isAnswered := ls.roundTripBetween(ls.id.Number, p.number)
+	inbound, _ := ls.roundTripBetween(p.number, ls.id.Number)
+	return !isAnswered || max(outbound.shortest, inbound.shortest) >= ls.slowRoundTrip()
 }
 
 // sendRoundTrips sends this node's networkReport.
 func (ls *leadership) sendRoundTrips(l *Link) {
-	if ls.proc.ticks >= ls.retryAt {
+	if ls.proc.ticks >= ls.forgetDelayAt {
 		ls.delayAsLeader = 0
 	}
 	le := binary.LittleEndian
 	b := le.AppendUint32(make([]byte, 4, 128), uint32(ls.delayAsLeader.Microseconds()))
-	for _, number := range ls.peers.order {
+	for _, number := range ls.peers.sortedNumbers {
 		// A peer that answers pings but cannot send messages is left out, because this node would miss that peer too.
-		if trip, ok := ls.measuredBy(ls.id.Number, number); ok && ls.isConnected(ls.id.Number, number) {
+		if trip, ok := ls.roundTripBetween(ls.id.Number, number); ok && ls.isConnected(ls.id.Number, number) {
 			b = le.AppendUint64(b, number)
 			b = le.AppendUint32(b, uint32(trip.shortest.Microseconds()))
 			b = le.AppendUint32(b, uint32(trip.longest.Microseconds()))
@@ -116,7 +116,7 @@ func (r *networkReport) reset() { *r = networkReport{} }
 // read replaces the report with the content of a frame.
 func (r *networkReport) read(f binread.Reader) error {
 	duration := func() time.Duration { return time.Duration(f.Uint32()) * time.Microsecond }
-	r.asLeader = duration()
+	r.delayAsLeader = duration()
 	r.trips = r.trips[:0]
 	for len(f.Rest) > 0 && !f.Failed {
 		r.trips = append(r.trips, peerTrip{f.Uint64(), delayRange{shortest: duration(), longest: duration()}})
@@ -127,14 +127,14 @@ func (r *networkReport) read(f binread.Reader) error {
 	return nil
 }
 
-// measuredBy returns the round-trip times of one node's pings to another node, and false if these pings are not
+// roundTripBetween returns the round-trip times of one node's pings to another node, and false if these pings are not
 // known to be answered.
-func (ls *leadership) measuredBy(from, to uint64) (delayRange, bool) {
+func (ls *leadership) roundTripBetween(from, to uint64) (delayRange, bool) {
 	if from == ls.id.Number {
-		if ls.reaches(to) {
+		if ls.answersPings(to) {
 			return ls.peers.byNumber[to].link.pings.recent(), true
 		}
-	} else if ls.reaches(from) { // the report of an unreachable node is out of date
+	} else if ls.answersPings(from) { // the report of an unreachable node is out of date
 		for _, trip := range ls.peers.byNumber[from].network.trips {
 			if trip.number == to {
 				return trip.delayRange, true
@@ -153,11 +153,11 @@ func (ls *leadership) quorumDelay(g *group, number uint64) delayRange {
 		var there, back delayRange
 		if v != number {
 			var isReached bool
-			if there, isReached = ls.measuredBy(number, v); !isReached {
+			if there, isReached = ls.roundTripBetween(number, v); !isReached {
 				there.shortest = endlessDelay
 			}
-			if ls.reaches(v) { // otherwise this node has no report from v, and one direction has to be enough
-				back, _ = ls.measuredBy(v, number)
+			if ls.answersPings(v) { // otherwise this node has no report from v, and one direction has to be enough
+				back, _ = ls.roundTripBetween(v, number)
 			}
 		}
 		shortest = append(shortest, max(there.shortest, back.shortest))

@@ -12,13 +12,13 @@ import (
 // second.
 func (c *testCluster) writeRate(d *testNode, size int, span time.Duration) float64 {
 	c.t.Helper()
-	var calls []*call
+	var calls []*proposalOutcome
 	for end := c.net.now + span; c.net.now < end; c.step() {
 		if d.n.InFlight(1) < 2 {
 			calls = append(calls, d.propose(fmt.Sprintf("%*d", size, c.net.now)))
 		}
 	}
-	return float64(countOf(calls, func(o *call) bool { return o.applied == 1 })) / span.Seconds()
+	return float64(countOf(calls, func(o *proposalOutcome) bool { return o.appliedCount == 1 })) / span.Seconds()
 }
 
 func (c *testCluster) term() uint64 { return c.leader().n.groups.all[1].term }
@@ -27,7 +27,7 @@ func TestLeaderWithAPoorNetworkHandsOverOnce(t *testing.T) {
 	tier.Slow(t)
 	for name, degrade := range map[string]func(net *testNet, leader, follower string){
 		"narrow outbound link": func(net *testNet, leader, _ string) { net.rateFrom = map[string]int{leader: 5000} },
-		"cut from one voter":   func(net *testNet, leader, follower string) { net.cut(leader, follower) },
+		"cut from one voter":   func(net *testNet, leader, follower string) { net.partition(leader, follower) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := newTestCluster(t, 801, 3, nil)
@@ -74,13 +74,13 @@ func TestSlowFollowerDoesNotMoveTheLeadership(t *testing.T) {
 // A leader must check its disk at every tick, and not only at the moment when the disk fills up, because a node may be
 // elected when its disk is already full.
 func TestNodeThatIsElectedWithAFullDiskHandsOver(t *testing.T) {
-	c := newTestCluster(t, 804, 3, withGrace)
+	c := newTestCluster(t, 804, 3, withLogReserve)
 	full := c.leader()
 	c.fillDisks(full)
 	for range 2 {
 		c.until("another node leads", 2*time.Second, func() bool { return c.leader() != nil && c.leader() != full })
 		c.run(200 * time.Millisecond)
-		c.leader().n.groups.all[1].rn.TransferLeader(full.n.Number)
+		c.leader().n.groups.all[1].rawNode.TransferLeader(full.n.Number)
 		c.until("the full node leads", 2*time.Second, full.n.groups.all[1].isLeader)
 	}
 }
@@ -91,7 +91,7 @@ func TestLeadershipDoesNotCircleForAMemberThatNoLeaderHears(t *testing.T) {
 	tier.Medium(t)
 	for name, degrade := range map[string]func(c *testCluster, d *testNode){
 		"it cannot dial": func(c *testCluster, d *testNode) {
-			c.net.dialsFrom = map[string]time.Duration{d.addr.Bus(): time.Hour}
+			c.net.dialsBlockedUntil = map[string]time.Duration{d.addr.Bus(): time.Hour}
 			c.breakLink(d, c.node(1))
 			c.breakLink(d, c.node(2))
 		},
@@ -143,9 +143,9 @@ func TestOnlyLongRoundTripsMoveTheLeadership(t *testing.T) {
 	}
 }
 
-// lagBehind stops node i from applying entries, and then writes for a second. The returned function lets the node apply
+// stopApplyingAt stops node i from applying entries, and then writes for a second. The returned function lets the node apply
 // entries again.
-func (c *preferring) lagBehind(i int) (catchUp func()) {
+func (c *priorityCluster) stopApplyingAt(i int) (catchUp func()) {
 	isBehind := true
 	c.node(i).n.cfg.Behind = func(group uint32) (bool, bool) { return isBehind && group != 0, isBehind && group != 0 }
 	c.writeRate(c.leader(), 10, time.Second)
@@ -154,9 +154,9 @@ func (c *preferring) lagBehind(i int) (catchUp func()) {
 
 func TestStoppingLeaderAvoidsASuccessorThatStillAppliesOldEntries(t *testing.T) {
 	for lagging, want := range map[int]int{2: 3, 3: 2} {
-		c := newPreferring(t, 808, 3, nil)
+		c := newPriorityCluster(t, 808, 3, nil)
 		term := c.term()
-		c.lagBehind(lagging)
+		c.stopApplyingAt(lagging)
 		c.node(1).n.Shutdown()
 		c.run(time.Second)
 		if c.leader() != c.node(want) || c.term() != term+1 {
@@ -166,10 +166,10 @@ func TestStoppingLeaderAvoidsASuccessorThatStillAppliesOldEntries(t *testing.T) 
 }
 
 func TestLeaderThatStillAppliesOldEntriesHandsOver(t *testing.T) {
-	c := newPreferring(t, 809, 3, nil)
+	c := newPriorityCluster(t, 809, 3, nil)
 	term := c.term()
-	catchUp := c.lagBehind(2)
-	c.node(1).n.groups.all[1].rn.TransferLeader(c.node(2).n.Number)
+	catchUp := c.stopApplyingAt(2)
+	c.node(1).n.groups.all[1].rawNode.TransferLeader(c.node(2).n.Number)
 	c.until("the lagging node leads", time.Second, c.node(2).n.groups.all[1].isLeader)
 	c.until("another node leads", time.Second, func() bool { return c.leader() != nil && c.leader() != c.node(2) })
 	catchUp()
@@ -181,9 +181,9 @@ func TestLeaderThatStillAppliesOldEntriesHandsOver(t *testing.T) {
 
 // The leader lags in applying entries of its own term. The load causes that lag, so another leader would not help.
 func TestLeaderThatLagsInItsOwnEntriesKeepsTheLeadership(t *testing.T) {
-	c := newPreferring(t, 810, 3, nil)
+	c := newPriorityCluster(t, 810, 3, nil)
 	term := c.term()
-	c.lagBehind(1)
+	c.stopApplyingAt(1)
 	c.run(3 * time.Second)
 	if c.term() != term {
 		t.Errorf("the term has risen from %d to %d", term, c.term())
@@ -199,26 +199,26 @@ func TestHandoverEndsWhenOnlyTheSuccessorLags(t *testing.T) {
 	c.writeRate(leader, 1000, 200*time.Millisecond)
 	ls := &leader.n.leadership
 	g := leader.n.groups.all[1]
-	ls.begin(g, ls.contest(g.id), successor.n.Number, slowNetwork)
+	ls.beginHandover(g, ls.successionOf(g.id), successor.n.Number, slowNetwork)
 	write := leader.propose("during the handover")
 	c.run(time.Second)
-	if write.applied != 1 {
+	if write.appliedCount != 1 {
 		t.Errorf("after a second, the write has the result %+v", write)
 	}
 }
 
 func TestLeaderWithoutIndexesHandsOverOnlyToANodeWithThem(t *testing.T) {
-	c := newPreferring(t, 811, 3, nil)
+	c := newPriorityCluster(t, 811, 3, nil)
 	for _, i := range []int{3, 2, 1} {
 		c.node(i).n.Serving().AnnounceIndexing(true)
-		c.work()
+		c.writeAtAllNodes()
 	}
-	c.keepsLeader(5 * time.Second)
+	c.requireSameLeaderFor(5 * time.Second)
 
 	c.node(2).n.Serving().AnnounceIndexing(false)
 	c.until("the node with indexes leads", time.Second, func() bool { return c.leader() == c.node(2) })
-	c.keepsLeader(5 * time.Second)
-	c.appliedAll()
+	c.requireSameLeaderFor(5 * time.Second)
+	c.requireAllApplied()
 	if !c.node(1).n.Serving().Progress().LeaderHasIndexes {
 		t.Error("the former leader does not know that its successor has the indexes")
 	}
@@ -229,7 +229,7 @@ func TestLeaderWithoutIndexesHandsOverOnlyToANodeWithThem(t *testing.T) {
 func TestElectedNodeWithoutIndexesHandsOverInOneTerm(t *testing.T) {
 	handovers := 0
 	for seed := range uint64(12) {
-		c := newPreferring(t, 820+seed, 3, nil)
+		c := newPriorityCluster(t, 820+seed, 3, nil)
 		indexing, complete := c.node(2), c.node(3)
 		indexing.n.Serving().AnnounceIndexing(true)
 		c.run(time.Second)
@@ -240,14 +240,14 @@ func TestElectedNodeWithoutIndexesHandsOverInOneTerm(t *testing.T) {
 		if !g.isLeader() {
 			continue
 		}
-		if g.election.fastAt != 0 {
+		if g.election.earlyCampaignAt != 0 {
 			t.Errorf("seed %d: the winner has planned another campaign", seed)
 		}
 
 		handovers++
 		elected := g.term
 		c.until("the node with indexes leads", 400*time.Millisecond, func() bool { return c.leader() == complete })
-		c.keepsLeader(time.Second)
+		c.requireSameLeaderFor(time.Second)
 		if got := c.term(); got != elected+1 {
 			t.Errorf("seed %d: the handover of term %d has ended in term %d", seed, elected, got)
 		}

@@ -10,9 +10,9 @@ import (
 type transfer struct {
 	g *group
 
-	to    uint64      // the Raft ID of the target; 0: any other node
-	until uint64      // the tick at which the transfer times out
-	done  func(error) // receives the result; nil if no transfer is in progress
+	to           uint64      // the Raft ID of the target; 0: any other node
+	deadlineTick uint64      // the tick at which the transfer times out
+	done         func(error) // receives the result; nil if no transfer is in progress
 }
 
 // Transfer moves a group's leadership to a node, or to any other voter if nodeID
@@ -46,7 +46,7 @@ func (n *Node) Transfer(group uint32, nodeID string, done func(error)) {
 		return
 	case to == g.lead:
 		// The wanted node leads already, so done gets nil.
-		n.leadership.noteChoice(g)
+		n.leadership.announceOperatorChoice(g)
 		fail(nil)
 		return
 	case to == 0 && !g.isLeader():
@@ -55,12 +55,12 @@ func (n *Node) Transfer(group uint32, nodeID string, done func(error)) {
 	}
 
 	if to == 0 {
-		if !n.leadership.handOver(g, deposed) {
+		if !n.leadership.handOver(g, deposedByOperator) {
 			fail(ErrNotMoved)
 			return
 		}
 	} else {
-		g.rn.TransferLeader(to)
+		g.rawNode.TransferLeader(to)
 	}
 	g.transfer.await(to, done)
 }
@@ -69,7 +69,7 @@ func (n *Node) Transfer(group uint32, nodeID string, done func(error)) {
 func (t *transfer) await(to uint64, done func(error)) {
 	t.to = to
 	t.done = done
-	t.until = t.g.n.proc.ticks + 2*uint64(t.g.n.cfg.ElectionTicks)
+	t.deadlineTick = t.g.n.proc.ticks + 2*uint64(t.g.n.cfg.ElectionTicks)
 }
 
 // tick reports the outcome of an operator's transfer.
@@ -81,15 +81,15 @@ func (t *transfer) tick() {
 
 	// If t.to is 0, the operator has asked for any leader other than this node.
 	isWantedLeader := g.lead == t.to || t.to == 0 && g.lead != g.n.Number
-	there := g.lead != raft.None && isWantedLeader
-	if !there && g.n.proc.ticks < t.until {
+	hasSucceeded := g.lead != raft.None && isWantedLeader
+	if !hasSucceeded && g.n.proc.ticks < t.deadlineTick {
 		return
 	}
 
 	done := t.done
 	t.done = nil
-	if there {
-		g.n.leadership.noteChoice(g)
+	if hasSucceeded {
+		g.n.leadership.announceOperatorChoice(g)
 		done(nil)
 	} else {
 		done(ErrNotMoved)
@@ -114,17 +114,17 @@ func (n *Node) LeadershipTransferred() bool {
 		if !g.isLeader() || g.isSoleVoter() {
 			continue
 		}
-		if g.id != 0 || n.peers.anyStays(g.conf.GetVoters()) {
+		if g.id != 0 || n.peers.anyKeepsRunning(g.conf.GetVoters()) {
 			return false
 		}
 	}
 	return n.proc.stopping
 }
 
-// anyStays reports whether any of the given Raft IDs belongs to a connected peer that is not shutting down.
-func (ps *peers) anyStays(numbers []uint64) bool {
+// anyKeepsRunning reports whether any of the given Raft IDs belongs to a connected peer that is not shutting down.
+func (ps *peers) anyKeepsRunning(numbers []uint64) bool {
 	return slices.ContainsFunc(numbers, func(number uint64) bool {
 		p := ps.byNumber[number]
-		return p != nil && p.up() && p.news.phase < stopping
+		return p != nil && p.isUp() && p.news.phase < phaseStopping
 	})
 }

@@ -43,14 +43,14 @@ type Leveled interface {
 type levelRaise struct {
 	g *group
 
-	raisedTo int
-	raisedIn uint64 // the proposal's term; a proposal is lost only if its term ends, so one per term is enough
+	proposedLevel int
+	proposedTerm  uint64 // the proposal's term; a proposal is lost only if its term ends, so one per term is enough
 }
 
 // Level returns the feature level in use, at which this node writes all new entries. It is the lowest level that the
 // logs of this node's groups have reached.
 func (n *Node) Level() int {
-	if n.level < n.meta.Known {
+	if n.cachedLevel < n.meta.Known {
 		level := n.meta.Known
 		empty := false
 		for _, g := range n.groups.all {
@@ -66,14 +66,14 @@ func (n *Node) Level() int {
 			// The result is not cached in n.level, because it omits a group whose level is still unknown.
 			return max(level, firstLevel)
 		}
-		n.level = max(n.level, level)
+		n.cachedLevel = max(n.cachedLevel, level)
 	}
-	return max(n.level, firstLevel)
+	return max(n.cachedLevel, firstLevel)
 }
 
 // raiseLevels proposes a higher feature level in the groups that this node leads, once all members support that level.
 func (n *Node) raiseLevels() {
-	if n.level == n.meta.Known || n.Level() == n.meta.Known {
+	if n.cachedLevel == n.meta.Known || n.Level() == n.meta.Known {
 		return
 	}
 	for _, g := range n.groups.all {
@@ -89,32 +89,32 @@ func (n *Node) raiseLevels() {
 
 func (r *levelRaise) propose(sm Leveled, to int) {
 	g := r.g
-	isProposed := r.raisedTo == to && r.raisedIn == g.term
-	if !g.leaderReady() || g.n.writer.noSpace || isProposed {
+	isProposed := r.proposedLevel == to && r.proposedTerm == g.term
+	if !g.isReadyLeader() || g.n.writer.noSpace || isProposed {
 		return
 	}
-	if g.reconciler.waitUntil != 0 || g.hasOlder(to) { // a change of members may be in the log, and not applied
+	if g.reconciler.waitUntil != 0 || g.hasMemberBelowLevel(to) { // a change of members may be in the log, and not applied
 		return
 	}
 
 	if g.proposeEntry(0, 0, fragment{}, sm.LevelEntry(to)) {
-		r.raisedTo, r.raisedIn = to, g.term
+		r.proposedLevel, r.proposedTerm = to, g.term
 	}
 }
 
-// hasReached reports whether the group's log is already at the given feature level or above, in which case older
+// hasReachedLevel reports whether the group's log is already at the given feature level or above, in which case older
 // versions cannot read it.
-func (g *group) hasReached(level int) bool {
+func (g *group) hasReachedLevel(level int) bool {
 	sm, ok := g.sm.(Leveled)
 	return ok && sm.LogLevel() >= level
 }
 
-// hasOlder reports whether any node in the group's Raft configuration may run a version that does not support the
+// hasMemberBelowLevel reports whether any node in the group's Raft configuration may run a version that does not support the
 // given feature level.
-func (g *group) hasOlder(level int) bool {
+func (g *group) hasMemberBelowLevel(level int) bool {
 	for _, numbers := range [...][]uint64{g.conf.GetVoters(), g.conf.GetVotersOutgoing(), g.conf.GetLearners(), g.conf.GetLearnersNext()} {
 		for _, number := range numbers {
-			if g.n.meta.isOlder(number, level) {
+			if g.n.meta.isBelowLevel(number, level) {
 				return true
 			}
 		}
@@ -122,11 +122,11 @@ func (g *group) hasOlder(level int) bool {
 	return false
 }
 
-// isOlder reports whether a node may run a version that does not support the given feature level. It returns true for
+// isBelowLevel reports whether a node may run a version that does not support the given feature level. It returns true for
 // a removed node, whose version is unknown.
-func (m *meta) isOlder(number uint64, level int) bool {
-	if number == *m.self {
-		return m.knows < level
+func (m *meta) isBelowLevel(number uint64, level int) bool {
+	if number == *m.ownNumber {
+		return m.supportedLevel < level
 	}
 	r := m.byNumber(number)
 	return r == nil || r.Level < level
@@ -141,7 +141,7 @@ func (n *Node) WaitingLevel() (level int, nodes []uint64) {
 	}
 	for _, g := range n.groups.all {
 		for _, number := range g.members() {
-			if n.meta.isOlder(number, n.meta.Known) && !slices.Contains(nodes, number) {
+			if n.meta.isBelowLevel(number, n.meta.Known) && !slices.Contains(nodes, number) {
 				nodes = append(nodes, number)
 			}
 		}
@@ -150,8 +150,8 @@ func (n *Node) WaitingLevel() (level int, nodes []uint64) {
 	return n.meta.Known, nodes
 }
 
-// knownAddr returns the address without the ports that the cluster's current feature level does not support.
-func (ro *roster) knownAddr(a Addr) Addr {
+// addrAtLevel returns the address without the ports that the cluster's current feature level does not support.
+func (ro *roster) addrAtLevel(a Addr) Addr {
 	if ro.meta.Level < portsLevel {
 		a.ClusterPort, a.SentinelPort = 0, 0
 	}
@@ -161,13 +161,13 @@ func (ro *roster) knownAddr(a Addr) Addr {
 // isTooNew reports whether the metadata s requires a higher feature level than this program supports. It returns false
 // if this node was removed, because the cluster's level was then raised without regard to this node.
 func (m *meta) isTooNew(s *metaState) bool {
-	return s.Known > m.knows && !slices.Contains(s.Removed, *m.self) &&
-		!slices.ContainsFunc(s.Leaving, func(r leavingRecord) bool { return r.Number == *m.self })
+	return s.Known > m.supportedLevel && !slices.Contains(s.Removed, *m.ownNumber) &&
+		!slices.ContainsFunc(s.Leaving, func(r leavingRecord) bool { return r.Number == *m.ownNumber })
 }
 
-// raiseLevel recomputes m.Known, the feature level that all members support, and m.Level, the level that the metadata
+// recomputeLevels recomputes m.Known, the feature level that all members support, and m.Level, the level that the metadata
 // group uses.
-func (m *meta) raiseLevel() {
+func (m *meta) recomputeLevels() {
 	if len(m.Nodes) > 0 {
 		lowest := slices.MinFunc(m.Nodes, func(a, b NodeRecord) int { return a.Level - b.Level })
 		m.Known = max(m.Known, lowest.Level)
@@ -175,8 +175,8 @@ func (m *meta) raiseLevel() {
 	m.Level = max(m.Raised, min(m.Known, entryLevel-1))
 }
 
-// raise applies an entry that raises the level of group 0.
-func (m *meta) raise(to int) { m.Raised = max(m.Raised, min(to, m.Known)) }
+// applyLevelEntry applies an entry that raises the level of group 0.
+func (m *meta) applyLevelEntry(to int) { m.Raised = max(m.Raised, min(to, m.Known)) }
 
 // LogLevel implements Leveled by returning the feature level recorded in the cluster metadata.
 func (m *meta) LogLevel() int { return m.Level }

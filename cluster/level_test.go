@@ -43,7 +43,7 @@ func TestFeatureLevelRisesAfterLastNodeIsUpgraded(t *testing.T) {
 	c.until("all know level 2, and use it", 10*time.Second, func() bool { return inUse(2) })
 
 	old := c.node(1)
-	old.expect = func(err error) bool { return errors.Is(err, ErrNewerLevel) }
+	old.isExpectedError = func(err error) bool { return errors.Is(err, ErrNewerLevel) }
 	give(1, 1)
 	c.until("the old program stops", 10*time.Second, func() bool { return old.err != nil })
 	give(1, 2)
@@ -66,7 +66,7 @@ func TestRemovingLastOldNodeRaisesFeatureLevel(t *testing.T) {
 
 func removeOlderNode(t *testing.T, seed uint64) {
 	knows := map[string]int{"n1": 2, "n2": 2, "n3": 2}
-	c := newTestCluster(t, seed, 3, levels(func(host string) int { return knows[host] }))
+	c := newTestCluster(t, seed, 3, withLevels(func(host string) int { return knows[host] }))
 	for i := 1; i <= 2; i++ {
 		c.kill(i)
 		knows[c.node(i).addr.Host] = 3
@@ -95,22 +95,22 @@ func removeOlderNode(t *testing.T, seed uint64) {
 		}
 		return count == 2
 	})
-	c.until("the old node knows that it was removed", 10*time.Second, old.n.groups.removedAnywhere)
+	c.until("the old node knows that it was removed", 10*time.Second, old.n.groups.isRemovedFromAny)
 	c.kill(3)
 	c.restart(3)
 	c.run(time.Second)
-	if old.err != nil || !old.n.groups.removedAnywhere() {
+	if old.err != nil || !old.n.groups.isRemovedFromAny() {
 		t.Errorf("restarted: %v", old.err)
 	}
 }
 
-// leveled is a test state machine with feature levels. Apply fails for an entry "level N" if N exceeds knows.
-type leveled struct {
+// leveledRegister is a test state machine with feature levels. Apply fails for an entry "level N" if N exceeds knows.
+type leveledRegister struct {
 	*register
-	knows int
+	supportedLevel int
 }
 
-func (l *leveled) LogLevel() (reached int) {
+func (l *leveledRegister) LogLevel() (reached int) {
 	for _, e := range l.entries {
 		var level int
 		if _, err := fmt.Sscanf(e, "level %d", &level); err == nil {
@@ -120,31 +120,33 @@ func (l *leveled) LogLevel() (reached int) {
 	return max(reached, 1)
 }
 
-func (l *leveled) LevelEntry(level int) []byte { return fmt.Appendf(nil, "level %d", level) }
+func (l *leveledRegister) LevelEntry(level int) []byte { return fmt.Appendf(nil, "level %d", level) }
 
-func (l *leveled) Apply(run []Entry) error {
-	if err := l.register.Apply(run); err != nil || l.LogLevel() <= l.knows {
+func (l *leveledRegister) Apply(run []Entry) error {
+	if err := l.register.Apply(run); err != nil || l.LogLevel() <= l.supportedLevel {
 		return err
 	}
-	return fmt.Errorf("got an entry of level %d, and knows %d", l.LogLevel(), l.knows)
+	return fmt.Errorf("got an entry of level %d, and knows %d", l.LogLevel(), l.supportedLevel)
 }
 
-// write proposes an entry that requires the feature level which the node currently uses.
-func (d *testNode) write() *call { return d.propose(fmt.Sprintf("level %d", d.n.Level())) }
+// proposeAtCurrentLevel proposes an entry that requires the feature level which the node currently uses.
+func (d *testNode) proposeAtCurrentLevel() *proposalOutcome {
+	return d.propose(fmt.Sprintf("level %d", d.n.Level()))
+}
 
-// levels returns a Config option that gives each node a leveled state machine, and the highest feature level that knows
+// withLevels returns a Config option that gives each node a leveled state machine, and the highest feature level that knows
 // returns for the node's host.
-func levels(knows func(host string) int) func(*Config) {
+func withLevels(knows func(host string) int) func(*Config) {
 	return func(cfg *Config) {
 		cfg.Level = knows(cfg.Announce.Host)
 		state := cfg.NewStateMachine
-		cfg.NewStateMachine = func(group uint32) StateMachine { return &leveled{state(group).(*register), cfg.Level} }
+		cfg.NewStateMachine = func(group uint32) StateMachine { return &leveledRegister{state(group).(*register), cfg.Level} }
 	}
 }
 
 // A new cluster must reach the newest feature level in its first turn, before any client can send a request.
 func TestNewClusterHasTheNewestLevel(t *testing.T) {
-	sm := &leveled{&register{}, 3}
+	sm := &leveledRegister{&register{}, 3}
 	n, err := Open(Config{
 		Level: 3, InMemory: true, Rand: rand.New(rand.NewPCG(1, 2)),
 		NewStateMachine: func(uint32) StateMachine { return sm },
@@ -169,7 +171,7 @@ func TestFollowerUsesANewFeatureLevelOnlyAfterItsLeader(t *testing.T) {
 			knows := map[string]int{"n1": top - 1, "n2": top - 1, "n3": top - 1}
 			full := "" // the host whose state machine currently accepts no entries
 			c := newTestCluster(t, 323, 3, func(cfg *Config) {
-				levels(func(host string) int { return knows[host] })(cfg)
+				withLevels(func(host string) int { return knows[host] })(cfg)
 				host := cfg.Announce.Host
 				cfg.Behind = func(group uint32) (bool, bool) { return false, group != 0 && host == full }
 			})
@@ -183,26 +185,26 @@ func TestFollowerUsesANewFeatureLevelOnlyAfterItsLeader(t *testing.T) {
 			c.leader().n.Transfer(1, leader.n.NodeID, func(error) {})
 			c.until("node 1 leads", 10*time.Second, func() bool { return c.leader() == leader && c.settled() })
 			full = leader.addr.Host
-			leader.removeAtOnce(old.n.NodeID, func(err error) {
+			leader.removeRecordImmediately(old.n.NodeID, func(err error) {
 				if err != nil {
 					t.Error(err)
 				}
 			})
 			number := old.n.Number
 			c.until("the follower does without the old node's vote", 10*time.Second, func() bool {
-				return !follower.n.roster.votes(number)
+				return !follower.n.roster.isVoterAnywhere(number)
 			})
-			if !leader.n.roster.votes(number) {
+			if !leader.n.roster.isVoterAnywhere(number) {
 				t.Fatal("the leader knows it, too")
 			}
-			wrote := follower.write()
+			wrote := follower.proposeAtCurrentLevel()
 			c.run(time.Second)
 			full = ""
 			c.until("both use the new level", 10*time.Second, func() bool {
-				return leader.n.Level() == top && follower.n.Level() == top && wrote.applied == 1
+				return leader.n.Level() == top && follower.n.Level() == top && wrote.appliedCount == 1
 			})
 			c.run(time.Second)
-			if got := (&leveled{old.sm, 0}).LogLevel(); old.err != nil || got >= top {
+			if got := (&leveledRegister{old.sm, 0}).LogLevel(); old.err != nil || got >= top {
 				t.Errorf("the old node got level %d: %v", got, old.err)
 			}
 		})
@@ -213,7 +215,7 @@ func TestFollowerUsesANewFeatureLevelOnlyAfterItsLeader(t *testing.T) {
 // feature level from rising.
 func TestRecoveredClusterRaisesFeatureLevel(t *testing.T) {
 	program := 2
-	c := newTestCluster(t, 324, 3, levels(func(string) int { return program }))
+	c := newTestCluster(t, 324, 3, withLevels(func(string) int { return program }))
 	d := c.leader()
 	if level := d.n.Level(); level != program {
 		t.Fatalf("level %d is in use, want %d", level, program)
@@ -227,8 +229,8 @@ func TestRecoveredClusterRaisesFeatureLevel(t *testing.T) {
 	program = 3
 	c.restart(d.i)
 	c.until("the new level", 10*time.Second, func() bool { return d.n.Level() == program })
-	wrote := d.write()
-	c.until("a write with it", time.Second, func() bool { return wrote.applied == 1 })
+	wrote := d.proposeAtCurrentLevel()
+	c.until("a write with it", time.Second, func() bool { return wrote.appliedCount == 1 })
 	next := c.addNode()
 	c.join(next.i, d.i)
 	c.until("a new node uses it, too", 10*time.Second, func() bool { return next.n.Level() == program })
@@ -238,7 +240,7 @@ func TestRecoveredClusterRaisesFeatureLevel(t *testing.T) {
 // feature level, which it does not support.
 func TestRemovedLeaderDoesNotRaiseFeatureLevel(t *testing.T) {
 	knows := map[string]int{"n1": 2, "n2": 2, "n3": 2}
-	c := newTestCluster(t, 325, 3, levels(func(host string) int { return knows[host] }))
+	c := newTestCluster(t, 325, 3, withLevels(func(host string) int { return knows[host] }))
 	for i := 1; i <= 2; i++ {
 		c.kill(i)
 		knows[c.node(i).addr.Host] = 3
@@ -248,7 +250,7 @@ func TestRemovedLeaderDoesNotRaiseFeatureLevel(t *testing.T) {
 	old := c.node(3)
 	c.leader().n.Transfer(1, old.n.NodeID, func(error) {})
 	c.until("the old node leads", 10*time.Second, func() bool { return c.leader() == old && c.settled() })
-	c.node(1).removeAtOnce(old.n.NodeID, func(error) {})
+	c.node(1).removeRecordImmediately(old.n.NodeID, func(error) {})
 	c.until("the others use the new level", 10*time.Second, func() bool { return c.node(1).n.Level() == 3 && c.node(2).n.Level() == 3 })
 	c.run(time.Second)
 	if old.err != nil {
@@ -260,7 +262,7 @@ func TestRemovedLeaderDoesNotRaiseFeatureLevel(t *testing.T) {
 // level of the other shard, or of the replacement node.
 func TestLostShardDoesNotBlockFeatureLevel(t *testing.T) {
 	c := newTestCluster(t, 326, 1, func(cfg *Config) {
-		levels(func(string) int { return 3 })(cfg)
+		withLevels(func(string) int { return 3 })(cfg)
 		if cfg.Announce.Host == "n2" {
 			cfg.Shard = 2
 		}
@@ -268,7 +270,7 @@ func TestLostShardDoesNotBlockFeatureLevel(t *testing.T) {
 	c.addNode()
 	c.join(2, 1)
 	c.until("the shard has its node", 20*time.Second, func() bool { return c.hasVoters(2, 2) })
-	c.loseAll(1, 2)
+	c.rejoinEmpty(1, 2)
 	c.until("its next node and the other one use the newest level", 20*time.Second, func() bool {
 		return c.node(1).n.Level() == 3 && c.node(2).n.Level() == 3 && c.node(2).n.Number > 2
 	})

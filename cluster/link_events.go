@@ -26,9 +26,9 @@ type linkEvents interface {
 // and resends the pending proposals before any new ones.
 func (n *Node) onDialled(l *Link) {
 	l.peer.dial.handshakeSucceeded()
-	l.peer.presence.heard(n.proc.ticks)
-	n.lossDetector.remind(l.peer)                      // the peer must learn of lost entries before it is asked to vote
-	n.writer.sendSyncLatency(l, n.clocks.reportedMs()) // peers must know this node's clock before it is elected
+	l.peer.presence.noteMessage(n.proc.ticks)
+	n.lossDetector.returnHighWaterMarks(l.peer)       // the peer must learn of lost entries before it is asked to vote
+	n.writer.sendDiskReport(l, n.clocks.reportedMs()) // peers must know this node's clock before it is elected
 	n.readiness.sendNewsTo(l.peer)
 	l.peer.broadcasts.noteMissed()
 	n.broadcasts.resumeBroadcasts(l.peer)
@@ -45,22 +45,22 @@ func (n *Node) onAccepted(l *Link, from, incarnation uint64, a announcement) {
 	addr := a.Addr
 	n.transport.removeUnauthenticated(l)
 	p := n.peers.addInbound(l, from, addr)
-	p.accepted(incarnation, n.proc.ticks, &a)
-	n.epochs.hear(p, &a)
-	n.lossDetector.checkEnds(p)
+	p.noteInboundHandshake(incarnation, n.proc.ticks, &a)
+	n.epochs.noteHandshake(p, &a)
+	n.lossDetector.checkPeerLogEnds(p)
 	for _, o := range n.peers.byNumber {
-		if o != p && !o.up() && o.addr.Bus() == addr.Bus() {
-			n.lossDetector.lostAll(o) // p now runs at the address of o
+		if o != p && !o.isUp() && o.addr.Bus() == addr.Bus() {
+			n.lossDetector.notePeerMayHaveLostAll(o) // p now runs at the address of o
 		}
 	}
 	if addr.Bus() != p.addr.Bus() && addr.BusPort != 0 {
 		n.peers.readdress(p, addr)
 	}
-	if !p.up() {
-		p.dial.hurry() // it is alive: dial it now
+	if !p.isUp() {
+		p.dial.skipBackoff() // it is alive: dial it now
 	}
 	for _, g := range n.groups.all {
-		g.sender.interrupt(p) // its last reply about a snapshot may be lost with the old link
+		g.snapshotSender.onLinkLost(p) // its last reply about a snapshot may be lost with the old link
 	}
 }
 
@@ -68,9 +68,9 @@ func (n *Node) onAccepted(l *Link, from, incarnation uint64, a announcement) {
 func (n *Node) onPinged(l *Link) {
 	p := l.peer
 	n.readiness.sendNewsTo(p)
-	n.writer.sendSyncLatency(l, n.clocks.reportedMs())
+	n.writer.sendDiskReport(l, n.clocks.reportedMs())
 	n.leadership.sendRoundTrips(l)
-	n.lossDetector.sendReach(p)
+	n.lossDetector.sendOwnHighWaterMarks(p)
 	n.lossDetector.tellUnlisted(p)
 	n.broadcasts.resumeBroadcasts(p)
 }
@@ -89,7 +89,7 @@ func (n *Node) onClosed(l *Link, wasUp bool) {
 		n.cfg.Cut(p.number)
 	}
 	if !l.isDialled {
-		if !n.peers.hears(p) {
+		if !n.peers.hasInboundLink(p) {
 			n.cfg.Lost(p.number)
 		}
 		return
@@ -99,12 +99,12 @@ func (n *Node) onClosed(l *Link, wasUp bool) {
 		return
 	}
 	p.detach(wasUp)
-	if !wasUp && !p.dial.mustProbe {
-		n.peers.tryElsewhere(p)
+	if !wasUp && !p.dial.mustProbeLegacy {
+		n.peers.tryOtherAddress(p)
 	}
 	for _, g := range n.groups.all {
-		g.unreachable(p.number)
-		g.sender.interrupt(p)
+		g.reportUnreachable(p.number)
+		g.snapshotSender.onLinkLost(p)
 	}
 }
 
@@ -127,7 +127,7 @@ func (n *Node) onRemoved() {
 
 // onMessage takes a message from an authenticated peer. payload is valid during the call.
 func (n *Node) onMessage(p *peer, t frameType, payload []byte) error {
-	p.presence.heard(n.proc.ticks)
+	p.presence.noteMessage(n.proc.ticks)
 	f := binread.Reader{Rest: payload}
 	g := n.groups.byID(f.Uint32())
 	if f.Failed {
@@ -137,13 +137,13 @@ func (n *Node) onMessage(p *peer, t frameType, payload []byte) error {
 		return nil // this node does not have the group yet; raft will send it again
 	}
 	// Replicas of different recovery epochs must not exchange messages (E1).
-	if t.isOfGroup() && !n.epochs.isSame(p, g.id) {
+	if t.isOfGroup() && !n.epochs.sharesEpochWith(p, g.id) {
 		return nil
 	}
 
 	switch t {
 	case fRaft:
-		return n.receivedRaft(p, g, f)
+		return n.onRaftMessage(p, g, f)
 	case fForward, fForwardFragment, fForwardTime, fForwardUnblocking:
 		term, inc, seq := f.Uint64(), f.Uint64(), f.Uint64()
 		at := fragment{setsTime: t == fForwardTime}
@@ -151,14 +151,14 @@ func (n *Node) onMessage(p *peer, t frameType, payload []byte) error {
 			at = readFragment(&f)
 		}
 		isIdentified := inc != 0 && seq != 0
-		isOfEmptyBatch := t == fForwardFragment && at.total == 0
+		isOfEmptyBatch := t == fForwardFragment && at.totalBytes == 0
 		if f.Failed || !isIdentified || isOfEmptyBatch {
 			return fmt.Errorf("%w: forwarded proposal", errFrame)
 		}
 
-		n.outbox.clientsWait(p)
+		n.outbox.noteClientsWaiting(p)
 		// The proposal outlives this call, so it must take over the receive buffer or copy its data.
-		buffer := n.transport.offer.take(len(f.Rest))
+		buffer := n.transport.offeredBuffer.take(len(f.Rest))
 		if buffer == nil {
 			f.Rest = slices.Clone(f.Rest)
 		}
@@ -173,34 +173,34 @@ func (n *Node) onMessage(p *peer, t frameType, payload []byte) error {
 			g.proposals.onRefused(term, seq, err)
 		}
 	case fSnapBegin, fSnapChunk, fSnapAck:
-		return g.snapshotFrame(p, t, f)
-	case fBrake:
-		return g.backpressure.received(p, f)
+		return g.onSnapshotFrame(p, t, f)
+	case fThrottle:
+		return g.backpressure.onThrottleFrame(p, f)
 	case fDisk:
-		return n.receivedSyncLatency(p, f)
+		return n.onDiskReport(p, f)
 	case fExchanges:
-		n.writer.mode.notePeerExchange(n.proc.ticks)
+		n.writer.syncChooser.notePeerExchange(n.proc.ticks)
 	case fRoundTrips:
 		return p.network.read(f)
-	case fState:
-		return g.check.onFrame(p, f)
+	case fStateCheck:
+		return g.stateCheck.onFrame(p, f)
 	case fBroadcast:
-		return n.broadcasts.received(p, f)
+		return n.broadcasts.onBroadcast(p, f)
 	case fUnlisted:
 		n.lossDetector.onUnlisted(p)
-	case fReach:
-		return g.receivedReach(p, f)
+	case fHighWaterMark:
+		return g.onHighWaterMark(p, f)
 	case fNews:
-		return n.readiness.receivedNews(p, f)
+		return n.readiness.onNews(p, f)
 	case fPipes:
 		n.cfg.Pipes(p.number, f.Rest)
 	}
 	return nil // a type of a later version, which may be ignored
 }
 
-// receivedRaft decodes and validates a Raft message from a peer, and passes it to group g.
-func (n *Node) receivedRaft(p *peer, g *group, f binread.Reader) error {
-	m, err := unmarshalRaft(f.Rest, &n.transport.offer)
+// onRaftMessage decodes and validates a Raft message from a peer, and passes it to group g.
+func (n *Node) onRaftMessage(p *peer, g *group, f binread.Reader) error {
+	m, err := unmarshalRaft(f.Rest, &n.transport.offeredBuffer)
 	if err != nil {
 		return fmt.Errorf("%w: raft message: %v", errFrame, err)
 	}
@@ -209,7 +209,7 @@ func (n *Node) receivedRaft(p *peer, g *group, f binread.Reader) error {
 	}
 	if m.GetType() == pb.MsgReadIndex {
 		if isForClients(m) {
-			n.outbox.clientsWait(p)
+			n.outbox.noteClientsWaiting(p)
 		}
 		g.reads.onRequest(m)
 		return nil

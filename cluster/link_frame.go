@@ -36,15 +36,15 @@ const (
 	fSnapChunk         // group 4 | stream 8 | offset 8 | bytes
 	fSnapAck           // group 4 | stream 8 | bytes received 8 | state 1 | flags 1
 	fBroadcast         // a message that bypasses the log (broadcast.go)
-	fState             // a consistency check (statecheck.go)
+	fStateCheck        // a consistency check (statecheck.go)
 	fDisk              // the sender's disk state and clock (writer_slow_disk.go)
 	fForwardFragment   // group 4 | term 8 | incarnation 8 | seq 8 | first 8 | offset 8 | total 8 | data
 	fForwardTime       // group 4 | term 8 | incarnation 8 | seq 8: sets the time
 	fNews              // the sender's status (readiness.go)
 	fPipes             // client traffic between shards (pipes.go)
-	fReach             // a node's highest term and log position (log_high_water.go)
+	fHighWaterMark     // a node's highest term and log position (log_high_water.go)
 	fUnlisted          // group 4 (0): the receiver is not in the sender's member list (member_unknown.go)
-	fBrake             // write throttling (backpressure.go)
+	fThrottle          // write throttling (backpressure.go)
 	fRoundTrips        // the sender's ping times (leadership_round_trips.go)
 	fForwardUnblocking // like fForward, for a Proposal.Unblocks
 	fExchanges         // the sender serves reads or forwards writes (syncChooser); the body is 4 zero bytes
@@ -73,10 +73,10 @@ func beginFrame(b []byte, t frameType) []byte {
 func endFrame(b []byte, at int) {
 	f := b[at:]
 	binary.LittleEndian.PutUint32(f, uint32(len(f)-framePrefix))
-	binary.LittleEndian.PutUint32(f[4:], frameSum(f))
+	binary.LittleEndian.PutUint32(f[4:], frameChecksum(f))
 }
 
-func frameSum(f []byte) uint32 {
+func frameChecksum(f []byte) uint32 {
 	return crc32.Update(crc32.Checksum(f[:4], crcTable), crcTable, f[8:])
 }
 
@@ -96,7 +96,7 @@ func splitFrame(b []byte, lengthMax int) (t frameType, payload []byte, n int, er
 	}
 
 	f := b[:n]
-	if frameSum(f) != binary.LittleEndian.Uint32(f[4:]) {
+	if frameChecksum(f) != binary.LittleEndian.Uint32(f[4:]) {
 		return 0, nil, 0, fmt.Errorf("%w: wrong checksum", errFrame)
 	}
 	if f[9] != frameVersion {

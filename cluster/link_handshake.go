@@ -57,14 +57,14 @@ type shownAdmission struct {
 	Epochs map[uint32]epoch `json:"epochs,omitempty"`
 }
 
-type verdict byte
+type handshakeResult byte
 
 const (
-	welcome      verdict = iota
-	wrongNode            // another member has this address now
-	removedNode          // the dialler was removed from the cluster
-	unprovenNode         // the dialler lacks the member's key, or the acceptor does not know the member yet
-	secondNode           // another process is already connected to the acceptor as the same member
+	welcome      handshakeResult = iota
+	wrongNode                    // another member has this address now
+	removedNode                  // the dialler was removed from the cluster
+	unprovenNode                 // the dialler lacks the member's key, or the acceptor does not know the member yet
+	secondNode                   // another process is already connected to the acceptor as the same member
 )
 
 type linkState byte
@@ -78,42 +78,42 @@ const (
 	linkClosed
 )
 
-// shake processes one received frame of the connection handshake.
+// handleHandshakeFrame processes one received frame of the connection handshake.
 // The frames are fHello, fChallenge, fAuth and fWelcome, sent alternately by the dialling and the accepting node. Each
 // state is named after the frame that it awaits.
-func (l *Link) shake(t frameType, payload []byte) error {
+func (l *Link) handleHandshakeFrame(t frameType, payload []byte) error {
 	switch {
 	case l.state == linkHello && t == fHello && len(payload) == nonceBytes:
-		nonce := l.t.keys.nonce()
+		nonce := l.transport.keys.nonce()
 		l.nonces = append(append([]byte(nil), payload...), nonce...)
 		l.state = linkAuth
 		l.put(fChallenge, nonce)
 		return nil
 	case l.state == linkChallenge && t == fChallenge && len(payload) == nonceBytes:
-		return l.authenticate(payload)
+		return l.sendAuth(payload)
 	case l.state == linkAuth && t == fAuth:
-		return l.verify(payload)
-	case l.state == linkWelcome && t == fWelcome && l.isProbe:
-		return l.onProbed(payload)
+		return l.onAuth(payload)
+	case l.state == linkWelcome && t == fWelcome && l.isLegacyProbe:
+		return l.onLegacyWelcome(payload)
 	case l.state == linkWelcome && t == fWelcome:
-		return l.welcomed(payload)
+		return l.onWelcome(payload)
 	}
 	return fmt.Errorf("%w: type %d in the handshake", errFrame, t)
 }
 
-// authenticate answers the accepting node's challenge with an fAuth frame. The MAC proves that this node knows the
+// sendAuth answers the accepting node's challenge with an fAuth frame. The MAC proves that this node knows the
 // cluster's secret, and the signature proves which member this node is.
-func (l *Link) authenticate(nonce []byte) error {
+func (l *Link) sendAuth(nonce []byte) error {
 	l.nonces = append(l.nonces, nonce...)
 	l.state = linkWelcome
-	if l.isProbe {
-		l.probe()
+	if l.isLegacyProbe {
+		l.sendLegacyAuth()
 		return nil
 	}
 
-	id := l.t.id
+	id := l.transport.id
 	a := announcement{
-		Addr: l.t.cfg.Announce, ClusterID: id.ClusterID, Ends: l.t.groups.ends(), Lost: id.Lost,
+		Addr: l.transport.cfg.Announce, ClusterID: id.ClusterID, Ends: l.transport.groups.logEnds(), Lost: id.Lost,
 		Admissions: id.Admissions, Epochs: id.Epochs, Gaps: id.Gaps, Declines: true,
 	}
 	self, err := json.Marshal(a)
@@ -122,20 +122,20 @@ func (l *Link) authenticate(nonce []byte) error {
 	}
 
 	var ids []byte
-	for _, v := range []uint64{l.t.id.Number, l.peer.number, l.t.proc.incarnation} {
+	for _, v := range []uint64{l.transport.id.Number, l.peer.number, l.transport.proc.incarnation} {
 		ids = binary.LittleEndian.AppendUint64(ids, v)
 	}
-	mac := l.t.keys.mac("dialler", l.nonces, append(append([]byte(nil), ids...), self...))
-	l.put(fAuth, ids, mac, ed25519.Sign(l.t.id.PrivateKey, mac), self)
+	mac := l.transport.keys.mac("dialler", l.nonces, append(append([]byte(nil), ids...), self...))
+	l.put(fAuth, ids, mac, ed25519.Sign(l.transport.id.PrivateKey, mac), self)
 	return nil
 }
 
-// verify checks the dialling node's fAuth frame. Only a node that knows the cluster's secret gets a verdict in reply.
+// onAuth checks the dialling node's fAuth frame. Only a node that knows the cluster's secret gets a verdict in reply.
 // The verdict either accepts the connection or gives the reason for refusing it.
-func (l *Link) verify(payload []byte) error {
+func (l *Link) onAuth(payload []byte) error {
 	// Version 0.1 authenticates without a signature. Such a peer is noted, and its connection is closed.
-	if p := l.unsigned(payload); p != nil {
-		return l.t.noteOlder(p)
+	if p := l.legacyPeerOf(payload); p != nil {
+		return l.transport.noteLegacyPeer(p)
 	}
 
 	// The frame's layout, in bytes: from 8 | to 8 | incarnation 8 | mac 32 | signature 64 | announcement (JSON).
@@ -143,8 +143,8 @@ func (l *Link) verify(payload []byte) error {
 	ids := f.Take(3 * 8)
 	mac := f.Take(macBytes)
 	signature := f.Take(ed25519.SignatureSize)
-	isMember := l.t.id.Number != 0 &&
-		hmac.Equal(mac, l.t.keys.mac("dialler", l.nonces, append(append([]byte(nil), ids...), f.Rest...)))
+	isMember := l.transport.id.Number != 0 &&
+		hmac.Equal(mac, l.transport.keys.mac("dialler", l.nonces, append(append([]byte(nil), ids...), f.Rest...)))
 
 	var peer announcement
 	if err := json.Unmarshal(f.Rest, &peer); err != nil || f.Failed {
@@ -154,59 +154,59 @@ func (l *Link) verify(payload []byte) error {
 	from, to, incarnation := id.Uint64(), id.Uint64(), id.Uint64()
 
 	if !isMember {
-		l.t.bootstrapper.onClaimed(to, peer)
+		l.transport.bootstrapper.onClaimed(to, peer)
 		return fmt.Errorf("%w: not a member of this cluster", errFrame)
 	}
 
-	v := l.t.checkPeer(from, to, incarnation)
-	if v == welcome && !l.t.keys.hasSigned(from, peer.Admissions, mac, signature) {
+	v := l.transport.checkPeer(from, to, incarnation)
+	if v == welcome && !l.transport.keys.hasSigned(from, peer.Admissions, mac, signature) {
 		v = unprovenNode
 	}
 
 	// The first membership certificate also carries the recovery epochs, in a field that older versions ignore.
-	shown := make([]shownAdmission, len(l.t.id.Admissions))
-	for i, a := range l.t.id.Admissions {
+	shown := make([]shownAdmission, len(l.transport.id.Admissions))
+	for i, a := range l.transport.id.Admissions {
 		shown[i].admission = a
 	}
-	shown[0].Epochs = l.t.id.Epochs
+	shown[0].Epochs = l.transport.id.Epochs
 	own, err := json.Marshal(shown)
 	if err != nil {
 		return err
 	}
 
-	mac = l.t.keys.mac("acceptor", l.nonces, append([]byte{byte(v)}, own...))
-	l.put(fWelcome, []byte{byte(v)}, mac, ed25519.Sign(l.t.id.PrivateKey, mac), own)
+	mac = l.transport.keys.mac("acceptor", l.nonces, append([]byte{byte(v)}, own...))
+	l.put(fWelcome, []byte{byte(v)}, mac, ed25519.Sign(l.transport.id.PrivateKey, mac), own)
 	if v != welcome {
 		l.closeWhenSent = true
 		return nil
 	}
 
 	l.state = linkUp
-	l.t.events.onAccepted(l, from, incarnation, peer)
+	l.transport.events.onAccepted(l, from, incarnation, peer)
 	return nil
 }
 
 // checkPeer decides whether to accept a connection from a node that has proved that it knows the cluster's secret.
 // from and to are the Raft IDs that the dialler states. The caller still has to verify the dialler's signature.
-func (t *transport) checkPeer(from, to, incarnation uint64) verdict {
+func (t *transport) checkPeer(from, to, incarnation uint64) handshakeResult {
 	switch {
 	case to != t.id.Number:
 		return wrongNode
-	case t.meta.isRemoved(from) && !t.groups.named(from), t.peers.byNumber[from].isDismissed(incarnation):
+	case t.meta.isRemoved(from) && !t.groups.anyGroupLists(from), t.peers.byNumber[from].isDismissed(incarnation):
 		return removedNode
 	}
 	for l := range t.peers.inbound {
-		if l.peer.number == from && l.peer.presence.incarnation != incarnation && t.proc.ticks-l.heard <= silentTicks {
+		if l.peer.number == from && l.peer.presence.incarnation != incarnation && t.proc.ticks-l.heardTick <= pingTimeoutTicks {
 			return secondNode
 		}
 	}
 	return welcome
 }
 
-var errStranger = fmt.Errorf("%w: the other side is not a member of this cluster", errFrame)
+var errNotOfCluster = fmt.Errorf("%w: the other side is not a member of this cluster", errFrame)
 
-// welcomed checks the accepting node's fWelcome frame, and acts on its verdict.
-func (l *Link) welcomed(payload []byte) error {
+// onWelcome checks the accepting node's fWelcome frame, and acts on its verdict.
+func (l *Link) onWelcome(payload []byte) error {
 	// The frame's layout, in bytes: verdict 1 | mac 32 | signature 64 | admissions (JSON). The JSON is decoded twice,
 	// because its first element also carries the recovery epochs.
 	f := binread.Reader{Rest: payload}
@@ -221,30 +221,30 @@ func (l *Link) welcomed(payload []byte) error {
 
 	number := l.peer.number
 	switch {
-	case !hmac.Equal(mac, l.t.keys.mac("acceptor", l.nonces, slices.Concat(v, f.Rest))):
-		return errStranger
-	case verdict(v[0]) == wrongNode:
+	case !hmac.Equal(mac, l.transport.keys.mac("acceptor", l.nonces, slices.Concat(v, f.Rest))):
+		return errNotOfCluster
+	case handshakeResult(v[0]) == wrongNode:
 		return fmt.Errorf("node %d is not at %s", number, l.sock.RemoteAddr())
-	case !l.t.keys.hasSigned(number, shown, mac, signature):
+	case !l.transport.keys.hasSigned(number, shown, mac, signature):
 		return fmt.Errorf("the process at %s cannot prove that it is node %d", l.sock.RemoteAddr(), number)
 	}
 
-	switch verdict(v[0]) {
+	switch handshakeResult(v[0]) {
 	case welcome:
 		l.state = linkUp
-		l.t.events.onDialled(l)
+		l.transport.events.onDialled(l)
 		return nil
 	case removedNode:
-		l.t.events.onRemoved()
+		l.transport.events.onRemoved()
 		return fmt.Errorf("node %d says that this node was removed from the cluster", number)
 	case secondNode:
 		return fmt.Errorf("another process runs as the same member as %s: one of the two was started from "+
 			"a copy of this node's directory. Stop the process that uses the copy, and delete only the copy",
-			l.t.cfg.Announce.Client())
+			l.transport.cfg.Announce.Client())
 	}
 
 	// A node that joined the old side of the cluster after a recovery can learn of the recovery only from this refusal.
-	l.t.epochs.note(first[0].Epochs)
+	l.transport.epochs.noteAnnounced(first[0].Epochs)
 	return errUnproven
 }
 
@@ -257,60 +257,60 @@ func (l *Link) welcomed(payload []byte) error {
 //	dialler   fAuth     from 8 | to 8 | incarnation 8 | mac 32 | address (JSON)
 //	acceptor  fWelcome  verdict 1 | mac 32
 
-// errUnsigned reports that a peer runs version 0.1, whose handshake has no signatures.
-var errUnsigned = errors.New("it has an older version: update it. Its data stays")
+// errLegacyPeer reports that a peer runs version 0.1, whose handshake has no signatures.
+var errLegacyPeer = errors.New("it has an older version: update it. Its data stays")
 
 // errOtherCluster has no remedy, because the remedy depends on which side has a quorum. Package health knows that.
 var errOtherCluster = errors.New("it belongs to another cluster")
 
-// olderTime is how long a peer counts as running version 0.1 after it has used that version's handshake. Each
+// legacyPeerTime is how long a peer counts as running version 0.1 after it has used that version's handshake. Each
 // connection attempt renews the period.
-const olderTime = 4 * redialMax
+const legacyPeerTime = 4 * redialMax
 
-// noteOlder records that a peer has used the handshake of version 0.1, and returns the error with which to close the
+// noteLegacyPeer records that a peer has used the handshake of version 0.1, and returns the error with which to close the
 // connection.
-func (t *transport) noteOlder(p *peer) error {
-	p.dial.provedOlder(t.proc.now.Mono)
-	return errUnsigned
+func (t *transport) noteLegacyPeer(p *peer) error {
+	p.dial.noteLegacyVersion(t.proc.now.Mono)
+	return errLegacyPeer
 }
 
 // onRefused handles a peer that closed the connection instead of answering this node's authentication message. After
 // the second refusal, this node probes whether the peer runs version 0.1.
-func (l *Link) onRefused() { l.peer.dial.handshakeRefused(l.isProbe) }
+func (l *Link) onRefused() { l.peer.dial.handshakeRefused(l.isLegacyProbe) }
 
-// probe sends an authentication message in the format of version 0.1, to detect whether the peer runs that version.
-func (l *Link) probe() {
+// sendLegacyAuth sends an authentication message in the format of version 0.1, to detect whether the peer runs that version.
+func (l *Link) sendLegacyAuth() {
 	ids := make([]byte, 3*8)
 	address := []byte("{}")
-	l.put(fAuth, ids, l.t.keys.mac("dialler", l.nonces, slices.Concat(ids, address)), address)
+	l.put(fAuth, ids, l.transport.keys.mac("dialler", l.nonces, slices.Concat(ids, address)), address)
 }
 
-// onProbed checks the reply to a version 0.1 handshake that was sent to detect an old peer. It always returns an
+// onLegacyWelcome checks the reply to a version 0.1 handshake that was sent to detect an old peer. It always returns an
 // error, with which the connection is closed.
-func (l *Link) onProbed(payload []byte) error {
-	if len(payload) == 0 || !hmac.Equal(payload[1:], l.t.keys.mac("acceptor", l.nonces, payload[:1])) {
-		return errStranger
+func (l *Link) onLegacyWelcome(payload []byte) error {
+	if len(payload) == 0 || !hmac.Equal(payload[1:], l.transport.keys.mac("acceptor", l.nonces, payload[:1])) {
+		return errNotOfCluster
 	}
-	return l.t.noteOlder(l.peer)
+	return l.transport.noteLegacyPeer(l.peer)
 }
 
-// whyUnanswered translates the error of a failed Who request. If the peer does not know the request, it runs version
+// explainWhoError translates the error of a failed Who request. If the peer does not know the request, it runs version
 // 0.1, and the result is errUnsigned. Other errors are returned unchanged.
-func whyUnanswered(err error) error {
+func explainWhoError(err error) error {
 	if strings.Contains(err.Error(), "unknown subcommand '"+string(Who)) {
-		return errUnsigned
+		return errLegacyPeer
 	}
 	return err
 }
 
-// unsigned returns the dialling peer if payload is a valid authentication message of version 0.1, and otherwise nil.
-func (l *Link) unsigned(payload []byte) *peer {
+// legacyPeerOf returns the dialling peer if payload is a valid authentication message of version 0.1, and otherwise nil.
+func (l *Link) legacyPeerOf(payload []byte) *peer {
 	f := binread.Reader{Rest: payload}
 	ids := f.Take(3 * 8)
 	mac := f.Take(macBytes)
-	if f.Failed || l.t.id.Number == 0 || !hmac.Equal(mac,
-		l.t.keys.mac("dialler", l.nonces, slices.Concat(ids, f.Rest))) {
+	if f.Failed || l.transport.id.Number == 0 || !hmac.Equal(mac,
+		l.transport.keys.mac("dialler", l.nonces, slices.Concat(ids, f.Rest))) {
 		return nil
 	}
-	return l.t.peers.byNumber[binary.LittleEndian.Uint64(ids)]
+	return l.transport.peers.byNumber[binary.LittleEndian.Uint64(ids)]
 }

@@ -10,16 +10,16 @@ import (
 	"time"
 )
 
-const updateIt = "older version: update it"
+const upgradeAdvice = "older version: update it"
 
-// firstVersion plays the accepting side of version 0.1's handshake on a socket.
-type firstVersion struct {
+// legacyAcceptor plays the accepting side of version 0.1's handshake on a socket.
+type legacyAcceptor struct {
 	sock   *testSocket
 	keys   *keyring
 	nonces []byte
 }
 
-func (o *firstVersion) serve() {
+func (o *legacyAcceptor) serve() {
 	t, payload, size, _ := splitFrame(o.sock.readable, helloBytesMax)
 	if size == 0 {
 		return
@@ -43,12 +43,12 @@ func (o *firstVersion) serve() {
 // node must recognize the old version from its own connection attempts.
 func TestLegacyPeerIsDetectedOnOutgoingConnection(t *testing.T) {
 	logs := map[string]*bytes.Buffer{}
-	c := newTestCluster(t, 332, 3, logged(logs))
+	c := newTestCluster(t, 332, 3, withLogBuffers(logs))
 	keys := &c.node(2).n.keys
 	bus := c.node(2).addr.Bus()
 	c.kill(2)
-	var links []*firstVersion
-	c.net.hosts[bus] = &testHost{bus, func(s *testSocket) { links = append(links, &firstVersion{sock: s, keys: keys}) }}
+	var links []*legacyAcceptor
+	c.net.hosts[bus] = &testHost{bus, func(s *testSocket) { links = append(links, &legacyAcceptor{sock: s, keys: keys}) }}
 	said := ""
 	for range 3000 {
 		for _, l := range links {
@@ -59,10 +59,10 @@ func TestLegacyPeerIsDetectedOnOutgoingConnection(t *testing.T) {
 			t.Fatalf("the status says: %s", said)
 		}
 	}
-	if log := logs["n1"].String(); !strings.Contains(said, updateIt) || !strings.Contains(log, updateIt) {
+	if log := logs["n1"].String(); !strings.Contains(said, upgradeAdvice) || !strings.Contains(log, upgradeAdvice) {
 		t.Errorf("the status says %q, and the log:\n%s", said, log)
 	}
-	c.net.die(bus)
+	c.net.resetConnectionsOf(bus)
 	c.restart(2)
 	c.until("it is back", 3*time.Second, func() bool { return c.node(1).n.Status().Members[1].Trouble == "" })
 }
@@ -80,19 +80,19 @@ func TestLegacyPeerIsDetectedOnIncomingConnection(t *testing.T) {
 			t.Errorf("the status says %q, want %q", got, want)
 		}
 	}
-	l := &Link{t: &n.transport, state: linkAuth, nonces: []byte("nonces")}
+	l := &Link{transport: &n.transport, state: linkAuth, nonces: []byte("nonces")}
 	ids, address := []byte{0: 2, 8: 1, 16: 7, 23: 0}, []byte(`{"host":"n2"}`)
 	proof := n.keys.mac("dialler", l.nonces, slices.Concat(ids, address))
-	if err := l.verify(slices.Concat(ids, proof, []byte(`{"host":"n3"}`))); !errors.Is(err, errFrame) {
+	if err := l.onAuth(slices.Concat(ids, proof, []byte(`{"host":"n3"}`))); !errors.Is(err, errFrame) {
 		t.Errorf("with a wrong proof: %v", err)
 	}
 	says("connection refused")
-	if err := l.verify(slices.Concat(ids, proof, address)); !errors.Is(err, errUnsigned) {
-		t.Errorf("got %v, want %v", err, errUnsigned)
+	if err := l.onAuth(slices.Concat(ids, proof, address)); !errors.Is(err, errLegacyPeer) {
+		t.Errorf("got %v, want %v", err, errLegacyPeer)
 	}
 	c.run(time.Second)
-	says(updateIt)
-	c.run(olderTime)
+	says(upgradeAdvice)
+	c.run(legacyPeerTime)
 	says("connection refused")
 }
 
@@ -100,15 +100,15 @@ func TestJoinReportsThatThePeerRunsTheFirstVersion(t *testing.T) {
 	logs := map[string]*bytes.Buffer{}
 	c := newTestCluster(t, 333, 1, nil)
 	d := c.addNode()
-	c.edit = func(cfg *Config) {
-		logged(logs)(cfg)
+	c.editConfig = func(cfg *Config) {
+		withLogBuffers(logs)(cfg)
 		cfg.Ask = func(_ string, _ Question, _ []byte, done func([]byte, error)) {
 			err := errors.New("ERR unknown subcommand 'WHO'. Try FOXTAIL HELP.")
-			d.posts = append(d.posts, func() { done(nil, err) })
+			d.posted = append(d.posted, func() { done(nil, err) })
 		}
 	}
 	c.start(d, "old:1")
-	c.says(logs["n2"], 3*time.Second, updateIt)
+	c.awaitLogText(logs["n2"], 3*time.Second, upgradeAdvice)
 }
 
 func TestBrokenHandshakeIsNotReportedAsClusterMismatch(t *testing.T) {
@@ -122,6 +122,6 @@ func TestBrokenHandshakeIsNotReportedAsClusterMismatch(t *testing.T) {
 		if said := n.problemLog.peerProblem(p); strings.Contains(said, "another cluster") {
 			t.Fatalf("the status says: %s", said)
 		}
-		return p.up()
+		return p.isUp()
 	})
 }

@@ -19,15 +19,15 @@ import (
 // data instead of holding a copy, and each piece is built when the socket has room for it. So a value of 500 MB is
 // never copied at once, which would take most of an election timeout for every peer.
 type bigMessage struct {
-	t     frameType
-	spans [][]byte // the data that is still unsent; immutable
-	left  int      // bytes in spans
+	frameType   frameType
+	spans       [][]byte // the data that is still unsent; immutable
+	unsentBytes int      // bytes in spans
 }
 
 func newBigMessage(t frameType, spans ...[]byte) *bigMessage {
-	m := &bigMessage{t: t, spans: spans}
+	m := &bigMessage{frameType: t, spans: spans}
 	for _, p := range spans {
-		m.left += len(p)
+		m.unsentBytes += len(p)
 	}
 	return m
 }
@@ -36,35 +36,35 @@ const pieceHeaderSize = 1 + 4
 
 // appendPiece appends the next frame of the message to b. If the frame ends with a large slice of the message's data,
 // that slice is not copied but returned as lent, and the caller must send it directly after b.
-func (m *bigMessage) appendPiece(b []byte) (_, lent []byte) {
+func (m *bigMessage) appendPiece(b []byte) (_, uncopiedTail []byte) {
 	at := len(b)
 	// A piece starts with the message's type and a 4-byte count of the bytes still to come, which is filled in below.
-	b = append(beginFrame(b, fPiece), byte(m.t), 0, 0, 0, 0)
-	for room := pieceBytes; room > 0 && len(m.spans) > 0 && lent == nil; {
+	b = append(beginFrame(b, fPiece), byte(m.frameType), 0, 0, 0, 0)
+	for room := pieceBytes; room > 0 && len(m.spans) > 0 && uncopiedTail == nil; {
 		k := min(room, len(m.spans[0]))
 		if k >= raftwire.LentMin {
-			lent = m.spans[0][:k]
+			uncopiedTail = m.spans[0][:k]
 		} else {
 			b = append(b, m.spans[0][:k]...)
 		}
 		room -= k
-		m.left -= k
+		m.unsentBytes -= k
 		if m.spans[0] = m.spans[0][k:]; len(m.spans[0]) == 0 {
 			m.spans = m.spans[1:]
 		}
 	}
 
 	f := b[at:]
-	binary.LittleEndian.PutUint32(f[frameHeaderSize+1:], uint32(m.left))
+	binary.LittleEndian.PutUint32(f[frameHeaderSize+1:], uint32(m.unsentBytes))
 	// The frame starts with its length and its checksum, of 4 bytes each. Both cover the lent bytes too.
-	binary.LittleEndian.PutUint32(f, uint32(len(f)+len(lent)-framePrefix))
-	binary.LittleEndian.PutUint32(f[4:], sumUncached(frameSum(f), lent))
-	return b, lent
+	binary.LittleEndian.PutUint32(f, uint32(len(f)+len(uncopiedTail)-framePrefix))
+	binary.LittleEndian.PutUint32(f[4:], checksumUncached(frameChecksum(f), uncopiedTail))
+	return b, uncopiedTail
 }
 
-// sumUncached is crc32.Update for data that is probably not in the CPU cache. The checksum reads three parts of each
+// checksumUncached is crc32.Update for data that is probably not in the CPU cache. The checksum reads three parts of each
 // block at once, which hardware prefetching does not follow. Loading the block in order first halves the time.
-func sumUncached(sum uint32, data []byte) uint32 {
+func checksumUncached(sum uint32, data []byte) uint32 {
 	const blockSize, cacheLine = 4032, 64 // hash/crc32 works on such blocks
 	for block := range slices.Chunk(data, blockSize) {
 		var loaded byte
@@ -78,36 +78,36 @@ func sumUncached(sum uint32, data []byte) uint32 {
 }
 
 const (
-	piecesKept = 2 << 20 // the largest reassembly buffer, in bytes, that is reused for the next message
-	// piecesRoom is the number of spare bytes in front of a reassembled message. They make room for an entry header,
+	reassemblyKeptMax = 2 << 20 // the largest reassembly buffer, in bytes, that is reused for the next message
+	// reassemblyPrefixBytes is the number of spare bytes in front of a reassembled message. They make room for an entry header,
 	// so that a forwarded proposal becomes a log entry without a copy.
-	piecesRoom = 8
+	reassemblyPrefixBytes = 8
 )
 
 // reassembly rebuilds a large message that arrives as several frames. Most of the bytes are read from the socket
 // directly into the message's buffer.
 type reassembly struct {
-	buf   []byte // piecesRoom spare bytes, followed by the message so far; empty between messages
-	of    frameType
-	total int // len(buf) when the message is complete
+	buf       []byte // piecesRoom spare bytes, followed by the message so far; empty between messages
+	frameType frameType
+	total     int // len(buf) when the message is complete
 
 	// These fields describe the frame that is being read directly into buf: the number of missing bytes, the running
 	// checksum and the expected checksum.
-	lacking      int
+	missingBytes int
 	sum, wantSum uint32
 }
 
 // add appends the payload of one fPiece frame to the message. lacking is the number of bytes of the frame that have
 // not been received yet, and so are missing from payload.
-func (p *reassembly) add(payload []byte, lacking int) error {
+func (p *reassembly) add(payload []byte, missingBytes int) error {
 	f := binread.Reader{Rest: payload}
-	of := frameType(f.Byte())
+	messageType := frameType(f.Byte())
 	left := int(f.Uint32())
 	// Every piece of a message must imply the same total size. The total includes spare bytes at the front, which let a
 	// forwarded proposal become a log entry without a copy.
-	total := max(len(p.buf), piecesRoom) + len(f.Rest) + lacking + left
-	isOfOtherMessage := len(p.buf) > 0 && (of != p.of || total != p.total)
-	if f.Failed || isOfOtherMessage || total > piecesRoom+messageBytesMax {
+	total := max(len(p.buf), reassemblyPrefixBytes) + len(f.Rest) + missingBytes + left
+	isOfOtherMessage := len(p.buf) > 0 && (messageType != p.frameType || total != p.total)
+	if f.Failed || isOfOtherMessage || total > reassemblyPrefixBytes+messageBytesMax {
 		return fmt.Errorf("%w: a fragment is out of order", errFrame)
 	}
 
@@ -115,13 +115,13 @@ func (p *reassembly) add(payload []byte, lacking int) error {
 		if cap(p.buf) < total {
 			p.buf = unclearedBytes(total)
 		}
-		p.buf = p.buf[:piecesRoom]
-		p.of = of
+		p.buf = p.buf[:reassemblyPrefixBytes]
+		p.frameType = messageType
 		p.total = total
 	}
 
 	p.buf = append(p.buf, f.Rest...)
-	p.lacking = lacking
+	p.missingBytes = missingBytes
 	return nil
 }
 
@@ -134,20 +134,20 @@ func beginsPiece(b []byte) bool {
 // beginFrame consumes the start of a partly received fPiece frame, whose length splitFrame has checked. The caller
 // reads the rest of the frame into p.space().
 func (p *reassembly) beginFrame(b []byte) error {
-	p.sum = frameSum(b)
+	p.sum = frameChecksum(b)
 	p.wantSum = binary.LittleEndian.Uint32(b[4:])
 	return p.add(b[frameHeaderSize:], framePrefix+int(binary.LittleEndian.Uint32(b))-len(b))
 }
 
-// space returns the part of the message buffer into which the rest of the current frame must be read.
-func (p *reassembly) space() []byte { return p.buf[len(p.buf) : len(p.buf)+p.lacking] }
+// readBuffer returns the part of the message buffer into which the rest of the current frame must be read.
+func (p *reassembly) readBuffer() []byte { return p.buf[len(p.buf) : len(p.buf)+p.missingBytes] }
 
-// filled records that n bytes were read into p.space(). When the frame is complete, it verifies the frame's checksum.
-func (p *reassembly) filled(n int) error {
-	p.sum = crc32.Update(p.sum, crcTable, p.space()[:n])
+// onBytesRead records that n bytes were read into p.space(). When the frame is complete, it verifies the frame's checksum.
+func (p *reassembly) onBytesRead(n int) error {
+	p.sum = crc32.Update(p.sum, crcTable, p.readBuffer()[:n])
 	p.buf = p.buf[:len(p.buf)+n]
-	p.lacking -= n
-	if p.lacking == 0 && p.sum != p.wantSum {
+	p.missingBytes -= n
+	if p.missingBytes == 0 && p.sum != p.wantSum {
 		return fmt.Errorf("%w: wrong checksum", errFrame)
 	}
 	return nil
@@ -155,15 +155,15 @@ func (p *reassembly) filled(n int) error {
 
 func (p *reassembly) isComplete() bool { return len(p.buf) > 0 && len(p.buf) == p.total }
 
-// offer is the receive buffer of the large message that is being handled, or nil. The message is at the end of the
+// offeredBuffer is the receive buffer of the large message that is being handled, or nil. The message is at the end of the
 // buffer. The handler may take over the buffer to avoid a copy.
-type offer []byte
+type offeredBuffer []byte
 
 // take transfers the receive buffer to a message handler that wants to keep size bytes of it. It does so only if size
 // is large and nearly fills the buffer. Otherwise take returns nil, and the handler must copy the data, because the
 // buffer will be reused.
-func (o *offer) take(size int) (buf []byte) {
-	if size >= sharedMin && size >= cap(*o)-cap(*o)/32 {
+func (o *offeredBuffer) take(size int) (buf []byte) {
+	if size >= sharedBytesMin && size >= cap(*o)-cap(*o)/32 {
 		buf, *o = *o, nil
 	}
 	return buf
@@ -171,8 +171,8 @@ func (o *offer) take(size int) (buf []byte) {
 
 // unmarshalRaft decodes the Raft message b. If the message consists mostly of one large entry, the entry takes
 // over the receive buffer o instead of copying its data.
-func unmarshalRaft(b []byte, o *offer) (*pb.Message, error) {
-	if len(b) < sharedMin {
+func unmarshalRaft(b []byte, o *offeredBuffer) (*pb.Message, error) {
+	if len(b) < sharedBytesMin {
 		return raftwire.Decode(b)
 	}
 	head, entry := raftwire.LastField(b, raftwire.MessageEntries)

@@ -40,10 +40,10 @@ func TestFragmentedMessagesRoundTrip(t *testing.T) {
 			t.Fatalf("seed %d: the message was changed", seed)
 		}
 		big := newBigMessage(fRaft, spans...)
-		size := big.left
+		size := big.unsentBytes
 		sent := 0
 		var got []byte
-		for last := false; !last; last = big.left == 0 {
+		for last := false; !last; last = big.unsentBytes == 0 {
 			f, lent := big.appendPiece(nil)
 			f = append(f, lent...)
 			sent += len(f) - frameHeaderSize - pieceHeaderSize

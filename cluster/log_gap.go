@@ -31,13 +31,13 @@ type Gapped interface {
 type gaps struct {
 	g *group
 
-	dataTerm uint64 // the term of the last applied entry that carries a proposal
-	// safeTerm is the latest value of dataTerm that equalled the node's current term when the entry was applied. A
+	lastDataTerm uint64 // the term of the last applied entry that carries a proposal
+	// markedTerm is the latest value of dataTerm that equalled the node's current term when the entry was applied. A
 	// leader has already marked any loss of entries from earlier terms (G3).
-	safeTerm uint64
-	gapTerm  uint64 // the last term in which this leader decided whether to propose a gap entry
-	isFound  bool   // another node has committed entries that this leader cannot find in its log
-	isProven bool   // the entries that set isFound are certainly lost
+	markedTerm   uint64
+	decidedTerm  uint64 // the last term in which this leader decided whether to propose a gap entry
+	hasFoundLoss bool   // another node has committed entries that this leader cannot find in its log
+	isLossProven bool   // the entries that set isFound are certainly lost
 }
 
 // noteGap records that a group's log may lack committed entries of the given term and of earlier terms.
@@ -49,57 +49,57 @@ func (id *identity) noteGap(group uint32, term uint64) {
 	id.Gaps[group] = max(id.Gaps[group], term)
 }
 
-// sawData is called when the first proposed entry of a term is applied. It clears this node's record of possibly lost
+// noteFirstDataOfTerm is called when the first proposed entry of a term is applied. It clears this node's record of possibly lost
 // entries from earlier terms, because the leader of the new term has already handled the loss (invariant G3).
-func (gs *gaps) sawData(term uint64) {
+func (gs *gaps) noteFirstDataOfTerm(term uint64) {
 	g := gs.g
-	gs.dataTerm = term
+	gs.lastDataTerm = term
 	if term < g.term {
 		return // the leader of the later term may still need this node's record (G3)
 	}
-	gs.safeTerm = term
+	gs.markedTerm = term
 	if gap, has := g.n.Gaps[g.id]; !has || gap >= term {
 		return
 	}
-	g.n.proc.nextTurn(func() { g.n.writer.afterWrite(func() { gs.forget(term) }) })
+	g.n.proc.nextTurn(func() { g.n.writer.afterWrite(func() { gs.forgetGapBefore(term) }) })
 }
 
-func (gs *gaps) forget(term uint64) {
+func (gs *gaps) forgetGapBefore(term uint64) {
 	g := gs.g
 	if gap, has := g.n.Gaps[g.id]; has && gap < term {
 		delete(g.n.Gaps, g.id)
-		g.n.store.keepIdentity()
+		g.n.store.saveIdentityLater()
 		g.n.readiness.sendNews()
 	}
 }
 
-// found records that another node has committed entries that this leader cannot find in its log. isProven is false
+// noteLossFound records that another node has committed entries that this leader cannot find in its log. isProven is false
 // if the leader may merely have compacted those entries. The leader then still proposes a gap entry (invariant G2),
 // but reports no data loss to the operator.
-func (gs *gaps) found(isProven bool) {
-	gs.isFound = true
-	gs.isProven = gs.isProven || isProven
+func (gs *gaps) noteLossFound(isProven bool) {
+	gs.hasFoundLoss = true
+	gs.isLossProven = gs.isLossProven || isProven
 }
 
 // isSettled reports whether this leader has no loss left to mark in its term.
-func (gs *gaps) isSettled() bool { return gs.gapTerm == gs.g.term && !gs.isFound }
+func (gs *gaps) isSettled() bool { return gs.decidedTerm == gs.g.term && !gs.hasFoundLoss }
 
-// propose proposes an entry that marks a possible loss of committed entries, if such a loss may have happened. That
+// proposeGapIfNeeded proposes an entry that marks a possible loss of committed entries, if such a loss may have happened. That
 // entry must precede all other proposals of the term (invariant G2), so the caller must propose nothing while
 // propose returns false.
-func (gs *gaps) propose() (done bool) {
+func (gs *gaps) proposeGapIfNeeded() (done bool) {
 	g := gs.g
 	if gs.isSettled() {
 		return true
 	}
 
-	if sm, ok := g.sm.(Gapped); ok && (gs.isFound || gs.mayLack()) {
+	if sm, ok := g.sm.(Gapped); ok && (gs.hasFoundLoss || gs.mayLackCommitted()) {
 		if g.n.meta.ClusterID == "" { // it is not known yet whether all members know such an entry
 			return false
 		}
 
 		// The entry itself raises the level of the log, so it must not reach a node of an older version.
-		if g.n.meta.Known >= gapLevel && (g.hasReached(gapLevel) || !g.hasOlder(gapLevel)) {
+		if g.n.meta.Known >= gapLevel && (g.hasReachedLevel(gapLevel) || !g.hasMemberBelowLevel(gapLevel)) {
 			if !g.proposeEntry(0, 0, fragment{}, sm.GapEntry()) {
 				return false
 			}
@@ -109,40 +109,40 @@ func (gs *gaps) propose() (done bool) {
 
 			// A sole voter's gap may come from a restore, which is no loss, or from a recovery, which has noted one.
 			isNew := !g.isSoleVoter() || g.n.Gaps[g.id] > max(g.n.RecoveredTerm, bootstrapTerm)
-			if gs.isProven || gs.mayLack() && isNew {
+			if gs.isLossProven || gs.mayLackCommitted() && isNew {
 				g.n.noteLoss(lostUnsynced, g.id, g.n.proc.now.UnixMs)
-				g.n.store.keepIdentity()
+				g.n.store.saveIdentityLater()
 			}
 		}
 	}
 
-	gs.gapTerm = g.term
-	gs.isFound = false
-	gs.isProven = false
+	gs.decidedTerm = g.term
+	gs.hasFoundLoss = false
+	gs.isLossProven = false
 	return true
 }
 
-// mayLack reports whether the log may lack entries that were committed.
+// mayLackCommitted reports whether the log may lack entries that were committed.
 // That is the case if at least one voter may have lost entries, and such voters form a majority together with the
 // voters whose state is unknown.
-func (gs *gaps) mayLack() bool {
+func (gs *gaps) mayLackCommitted() bool {
 	g := gs.g
 	for _, voters := range [][]uint64{g.conf.GetVoters(), g.conf.GetVotersOutgoing()} {
-		some, unknown := 0, 0
+		reportingGap, unknown := 0, 0
 		for _, v := range voters {
 			p := g.n.peers.byNumber[v]
 			switch {
 			case v == g.n.Number:
-				if gap, has := g.n.Gaps[g.id]; has && gap >= gs.safeTerm {
-					some++
+				if gap, has := g.n.Gaps[g.id]; has && gap >= gs.markedTerm {
+					reportingGap++
 				}
 			case p == nil || p.presence.incarnation == 0 || g.n.peers.neverVotesAgain(v):
 				unknown++
 			case p.hasGap(g.id):
-				some++
+				reportingGap++
 			}
 		}
-		if some > 0 && some+unknown > len(voters)/2 {
+		if reportingGap > 0 && reportingGap+unknown > len(voters)/2 {
 			return true
 		}
 	}

@@ -12,15 +12,15 @@ import (
 
 const gapText = "entries may be missing"
 
-// gapped is a test state machine that asks for a gap entry, which marks in the log that committed entries may be lost.
-type gapped struct{ *register }
+// gapRegister is a test state machine that asks for a gap entry, which marks in the log that committed entries may be lost.
+type gapRegister struct{ *register }
 
-func (gapped) GapEntry() []byte { return []byte(gapText) }
+func (gapRegister) GapEntry() []byte { return []byte(gapText) }
 
-// gappedLeveled is like gapped, but also has feature levels.
-type gappedLeveled struct{ *leveled }
+// leveledGapRegister is like gapped, but also has feature levels.
+type leveledGapRegister struct{ *leveledRegister }
 
-func (gappedLeveled) GapEntry() []byte { return []byte(gapText) }
+func (leveledGapRegister) GapEntry() []byte { return []byte(gapText) }
 
 // everySecCluster returns a cluster with appendfsync everysec. To give a machine a new boot ID, as after a power loss,
 // increment boots[host] before the node restarts.
@@ -29,7 +29,7 @@ func everySecCluster(t *testing.T, seed uint64, size int, edits ...func(*Config)
 	boots = map[string]int{}
 	c = newTestCluster(t, seed, size, func(cfg *Config) {
 		newMachine := cfg.NewStateMachine
-		cfg.NewStateMachine = func(group uint32) StateMachine { return gapped{newMachine(group).(*register)} }
+		cfg.NewStateMachine = func(group uint32) StateMachine { return gapRegister{newMachine(group).(*register)} }
 		cfg.Level = gapLevel
 		cfg.Sync = EverySec
 		cfg.Boot = fmt.Sprint("boot ", boots[cfg.Announce.Host])
@@ -41,14 +41,14 @@ func everySecCluster(t *testing.T, seed uint64, size int, edits ...func(*Config)
 	return c, boots
 }
 
-func (c *testCluster) insist(data string) {
+func (c *testCluster) commitWithRetries(data string) {
 	c.t.Helper()
-	var o *call
+	var o *proposalOutcome
 	c.until("a write is taken: "+data, 20*time.Second, func() bool {
 		if l := c.leader(); l != nil && (o == nil || o.err != nil) {
 			o = l.propose(data)
 		}
-		return o != nil && o.applied > 0
+		return o != nil && o.appliedCount > 0
 	})
 }
 
@@ -65,20 +65,20 @@ func TestNoGapEntryIsLoggedWithoutDataLoss(t *testing.T) {
 			c.kill(d.i)
 			boots[d.addr.Host]++ // The machine reboots too.
 		},
-		"a machine loses its power": func(d *testNode) { c.crash(d.i); boots[d.addr.Host]++ },
+		"a machine loses its power": func(d *testNode) { c.losePower(d.i); boots[d.addr.Host]++ },
 	}
 	for _, what := range []string{"a process is killed", "a polite restart", "a machine loses its power", "a polite restart"} {
 		for i := 1; i <= 3; i++ {
-			c.insist("before")
+			c.commitWithRetries("before")
 			d := c.node(i)
 			if i == 1 {
 				d = c.leader()
 			}
 			restarts[what](d)
-			c.insist("without it")
+			c.commitWithRetries("without it")
 			c.restart(d.i)
 			c.until("it has all", 20*time.Second, c.settled)
-			c.insist("after")
+			c.commitWithRetries("after")
 			c.run(100 * time.Millisecond)
 			if slices.Contains(c.leader().sm.entries, gapText) {
 				t.Fatalf("%s: the log speaks of a gap", what)
@@ -91,24 +91,24 @@ func TestNoGapEntryIsLoggedWithoutDataLoss(t *testing.T) {
 // be the gap entry that marks the loss, even if the next leaders die before they commit anything.
 func TestGapEntryIsLoggedFirstAfterDataLoss(t *testing.T) {
 	losses := 0
-	for seed := range repeats(9, 30) {
+	for seed := range repeatCount(9, 30) {
 		size := 1 + 2*int(seed%2)
 		c, boots := everySecCluster(t, 2500+seed, size)
 		for _, d := range c.nodes {
-			d.expect = func(err error) bool { // A node may stop because it has entries that the others lost.
+			d.isExpectedError = func(err error) bool { // A node may stop because it has entries that the others lost.
 				var diverged *DivergedError
 				return errors.As(err, &diverged) && diverged.Replaced
 			}
 		}
-		c.insist("kept")
+		c.commitWithRetries("kept")
 		c.run(3 * time.Second)
 		for i := range 20 + c.rand.IntN(100) {
-			c.insist(fmt.Sprint("write ", i))
+			c.commitWithRetries(fmt.Sprint("write ", i))
 		}
 		before := slices.Clone(c.leader().sm.entries)
 		off := c.rand.Perm(size)[:size/2+1]
 		for _, i := range off {
-			c.crash(i + 1)
+			c.losePower(i + 1)
 			boots[c.node(i+1).addr.Host]++
 		}
 		for _, i := range off {
@@ -123,7 +123,7 @@ func TestGapEntryIsLoggedFirstAfterDataLoss(t *testing.T) {
 				c.restart(l.i)
 			}
 		}
-		c.insist("new")
+		c.commitWithRetries("new")
 		after := c.leader().sm.entries
 		same := 0
 		for same < min(len(before), len(after)) && before[same] == after[same] {
@@ -137,7 +137,7 @@ func TestGapEntryIsLoggedFirstAfterDataLoss(t *testing.T) {
 			t.Errorf("seed %d: entries %d to %d are lost, and %q comes instead", seed, same, len(before)-1, after[same])
 		}
 	}
-	if losses < int(repeats(3, 10)) {
+	if losses < int(repeatCount(3, 10)) {
 		t.Errorf("entries were lost in %d runs only", losses)
 	}
 }
@@ -153,9 +153,9 @@ func TestPowerLossInAnEarlierTermCausesAGapEntry(t *testing.T) {
 func TestGapIsLoggedAlthoughTheReturningNodeCatchesUpFirst(t *testing.T) {
 	checkGapOfAnEarlierTerm(t, func(c *testCluster) {
 		c.run(time.Second)
-		c.node(2).openSnapshot() // The entries so far stay committed after the power loss.
-		for range 6 {            // These entries delay the new leader's first entry by several messages.
-			c.insist(strings.Repeat("x", appendBytesMax/2))
+		c.node(2).readBackupSnapshot() // The entries so far stay committed after the power loss.
+		for range 6 {                  // These entries delay the new leader's first entry by several messages.
+			c.commitWithRetries(strings.Repeat("x", appendBytesMax/2))
 		}
 	})
 }
@@ -163,19 +163,19 @@ func TestGapIsLoggedAlthoughTheReturningNodeCatchesUpFirst(t *testing.T) {
 // checkGapOfAnEarlierTerm cuts the power of node 1 and, in a later term, of node 2. The two then continue alone.
 func checkGapOfAnEarlierTerm(t *testing.T, beforeSecondLoss func(*testCluster)) {
 	c, boots := everySecCluster(t, 2800, 3)
-	c.insist("kept")
+	c.commitWithRetries("kept")
 	c.run(time.Second)
 	lose := func(i int) {
-		c.crash(i)
+		c.losePower(i)
 		boots[c.node(i).addr.Host]++
 	}
 	lose(1)
-	c.insist("without it")
+	c.commitWithRetries("without it")
 	term := c.leader().n.groups.byID(1).term
 	c.leader().n.Transfer(1, "", func(error) {})
 	c.until("a later term", 5*time.Second,
 		func() bool { return c.leader() != nil && c.leader().n.groups.byID(1).term > term })
-	c.insist("in a later term")
+	c.commitWithRetries("in a later term")
 	beforeSecondLoss(c)
 	c.run(2 * time.Second)
 	lose(2)
@@ -186,7 +186,7 @@ func checkGapOfAnEarlierTerm(t *testing.T, beforeSecondLoss func(*testCluster)) 
 	})
 	c.kill(3)
 	c.restart(1)
-	c.insist("new")
+	c.commitWithRetries("new")
 	if after := c.leader().sm.entries; after[len(after)-2] != gapText {
 		t.Errorf("the log has %.30q, and does not speak of a gap", after)
 	}
@@ -198,12 +198,12 @@ func TestRemovedVoterDoesNotPreventGapEntry(t *testing.T) {
 	c, boots := everySecCluster(t, 2700, 3, func(cfg *Config) {
 		state := cfg.NewStateMachine
 		cfg.NewStateMachine = func(group uint32) StateMachine {
-			return gappedLeveled{&leveled{state(group).(gapped).register, gapLevel}}
+			return leveledGapRegister{&leveledRegister{state(group).(gapRegister).register, gapLevel}}
 		}
 	})
 	c.run(3 * time.Second)
 	removed := c.node(3).n.Number
-	c.node(1).removeAtOnce(c.node(3).n.NodeID, func(error) {})
+	c.node(1).removeRecordImmediately(c.node(3).n.NodeID, func(error) {})
 	c.until("it is removed", 5*time.Second, func() bool {
 		return c.node(1).n.meta.isGone(removed) && c.node(2).n.meta.isGone(removed)
 	})
@@ -211,12 +211,12 @@ func TestRemovedVoterDoesNotPreventGapEntry(t *testing.T) {
 		t.Fatal("it has no vote any more")
 	}
 	for i := range c.nodes {
-		c.crash(i + 1)
+		c.losePower(i + 1)
 		boots[c.node(i+1).addr.Host]++
 	}
 	c.restart(1)
 	c.restart(2)
-	c.insist("new")
+	c.commitWithRetries("new")
 	if after := c.leader().sm.entries; after[len(after)-2] != gapText {
 		t.Errorf("the log has %.30q, and does not speak of a gap", after)
 	}
@@ -226,10 +226,10 @@ func TestRemovedVoterDoesNotPreventGapEntry(t *testing.T) {
 // Later restarts add no further gap entry.
 func TestRestoreAndRecoveryLogAGapEntry(t *testing.T) {
 	c, _ := everySecCluster(t, 2600, 3)
-	c.insist("kept")
+	c.commitWithRetries("kept")
 	c.run(time.Second)
-	b := &copied{}
-	b.snapshot, _ = c.leader().openSnapshot()
+	b := &memoryBackup{}
+	b.snapshot, _ = c.leader().readBackupSnapshot()
 	restored := c.addNode()
 	if err := b.restore(restored.fs, math.MaxUint64); err != nil {
 		t.Fatal(err)
@@ -245,7 +245,7 @@ func TestRestoreAndRecoveryLogAGapEntry(t *testing.T) {
 	for _, d := range []*testNode{restored, survivor} {
 		for _, data := range want[2:] {
 			c.restart(d.i)
-			c.insist(data)
+			c.commitWithRetries(data)
 			c.run(time.Second)
 			if data == "newer" && !slices.Equal(d.sm.entries, want) {
 				t.Errorf("node %d has %q, want %q", d.i, d.sm.entries, want)

@@ -29,13 +29,13 @@ type highWaterMark struct {
 
 // highWaterMarks holds the highest terms and log positions that a peer has reported, by group.
 type highWaterMarks struct {
-	now    map[uint32]highWaterMark // reported since the peer last started
-	before map[uint32]highWaterMark // the highest marks of the peer's earlier runs
+	currentRun  map[uint32]highWaterMark // reported since the peer last started
+	earlierRuns map[uint32]highWaterMark // the highest marks of the peer's earlier runs
 }
 
-// formerLife stands for all earlier runs of a node in an fReach frame. It cannot collide with a real incarnation
+// formerIncarnations stands for all earlier runs of a node in an fReach frame. It cannot collide with a real incarnation
 // number, because those numbers are odd.
-const formerLife = 2
+const formerIncarnations = 2
 
 func (r highWaterMark) max(o highWaterMark) highWaterMark {
 	r.term = max(r.term, o.term)
@@ -48,44 +48,44 @@ func (r highWaterMark) max(o highWaterMark) highWaterMark {
 // restarted is called when the peer has restarted. It merges the marks of the peer's last run into those of its
 // earlier runs.
 func (r *highWaterMarks) restarted() {
-	if r.before == nil {
-		r.before = map[uint32]highWaterMark{}
+	if r.earlierRuns == nil {
+		r.earlierRuns = map[uint32]highWaterMark{}
 	}
-	for id, now := range r.now {
-		r.before[id] = r.before[id].max(now)
+	for id, now := range r.currentRun {
+		r.earlierRuns[id] = r.earlierRuns[id].max(now)
 	}
-	r.now = map[uint32]highWaterMark{}
+	r.currentRun = map[uint32]highWaterMark{}
 }
 
 // raise records a mark that the peer reports for a group. A mark before the peer's first handshake is ignored.
 func (r *highWaterMarks) raise(group uint32, mark highWaterMark) {
-	if r.now != nil {
-		r.now[group] = r.now[group].max(mark)
+	if r.currentRun != nil {
+		r.currentRun[group] = r.currentRun[group].max(mark)
 	}
 }
 
-func (g *group) reach() highWaterMark {
-	term, _ := g.st.Term(g.durable) // 0 if it was compacted meanwhile
-	return highWaterMark{g.savedTerm, wal.End{Term: term, Index: g.durable}}
+func (g *group) highWaterMark() highWaterMark {
+	term, _ := g.storage.Term(g.durableIndex) // 0 if it was compacted meanwhile
+	return highWaterMark{g.savedTerm, wal.End{Term: term, Index: g.durableIndex}}
 }
 
-// sendReach sends a peer this node's durable term and log position for each group.
-func (ls *lossDetector) sendReach(p *peer) {
+// sendOwnHighWaterMarks sends a peer this node's durable term and log position for each group.
+func (ls *lossDetector) sendOwnHighWaterMarks(p *peer) {
 	for _, g := range ls.groups.all {
-		g.putReach(p, 0, g.reach())
+		g.sendHighWaterMark(p, 0, g.highWaterMark())
 	}
 }
 
-// remind sends a peer the highest terms and log positions that the peer has reported, so that the peer can detect a
+// returnHighWaterMarks sends a peer the highest terms and log positions that the peer has reported, so that the peer can detect a
 // loss of its own data.
-func (ls *lossDetector) remind(p *peer) {
+func (ls *lossDetector) returnHighWaterMarks(p *peer) {
 	for _, g := range ls.groups.all {
-		g.putReach(p, p.presence.incarnation, p.highWaterMarks.now[g.id])
-		g.putReach(p, formerLife, p.highWaterMarks.before[g.id])
+		g.sendHighWaterMark(p, p.presence.incarnation, p.highWaterMarks.currentRun[g.id])
+		g.sendHighWaterMark(p, formerIncarnations, p.highWaterMarks.earlierRuns[g.id])
 	}
 }
 
-func (g *group) putReach(p *peer, whose uint64, r highWaterMark) {
+func (g *group) sendHighWaterMark(p *peer, whose uint64, r highWaterMark) {
 	if r == (highWaterMark{}) {
 		return
 	}
@@ -93,10 +93,10 @@ func (g *group) putReach(p *peer, whose uint64, r highWaterMark) {
 	for _, v := range []uint64{whose, r.term, r.end.Term, r.end.Index} {
 		b = binary.LittleEndian.AppendUint64(b, v)
 	}
-	p.link.put(fReach, b)
+	p.link.put(fHighWaterMark, b)
 }
 
-func (g *group) receivedReach(p *peer, f binread.Reader) error {
+func (g *group) onHighWaterMark(p *peer, f binread.Reader) error {
 	whose := f.Uint64()
 	r := highWaterMark{f.Uint64(), wal.End{Term: f.Uint64(), Index: f.Uint64()}}
 	switch {
@@ -114,28 +114,28 @@ func (g *group) receivedReach(p *peer, f binread.Reader) error {
 // with r, which a peer remembers from an earlier run of this node. It records lost entries, and skips terms in which
 // this node may already have voted.
 func (g *group) detectRollback(peer uint64, r highWaterMark) {
-	if g.began.end.Less(r.end) {
+	if g.highWaterMarkAtStart.end.Less(r.end) {
 		// The group has outgrown this disk if the disk lists this node as the only voter, and does not know the peer.
-		g.outgrown = g.isSoleVoter() && !slices.Contains(g.members(), peer)
-		if lost := (wal.End{Term: r.end.Term, Index: math.MaxUint64}); g.end().Less(lost) && g.n.Lost[g.id].Less(lost) {
+		g.isStaleSoleVoter = g.isSoleVoter() && !slices.Contains(g.members(), peer)
+		if lost := (wal.End{Term: r.end.Term, Index: math.MaxUint64}); g.logEnd().Less(lost) && g.n.Lost[g.id].Less(lost) {
 			g.n.cfg.Log.Warn("the data directory is older than this node's previous run; the node will not vote "+
-				"until it has caught up", "group", groupName(g.id), "last", g.lastWritten(), "was", r.end.Index)
-			g.n.lossDetector.note(g.id, lost)
-			g.n.writer.afterWrite(g.n.store.keepIdentity)
+				"until it has caught up", "group", groupName(g.id), "last", g.lastWrittenIndex(), "was", r.end.Index)
+			g.n.lossDetector.noteLostUpTo(g.id, lost)
+			g.n.writer.afterWrite(g.n.store.saveIdentityLater)
 			g.n.readiness.sendNews()
 		}
 	}
 
-	hasLostTerm := g.began.term < r.term
+	hasLostTerm := g.highWaterMarkAtStart.term < r.term
 	mayVoteAgain := g.term < r.term || g.term == r.term && g.lead == raft.None
-	mustStepDown := g.outgrown && g.isLeader()
+	mustStepDown := g.isStaleSoleVoter && g.isLeader()
 	if hasLostTerm && mayVoteAgain || mustStepDown {
-		defer g.guard("forget a vote")
+		defer g.recoverRaftPanic("forget a vote")
 		// A message to itself with a higher term makes this node a follower in that term. Step cannot fail, because
 		// the message is valid.
-		_ = g.rn.Step(&pb.Message{Type: pb.MsgHeartbeatResp.Enum(), From: &g.n.Number, To: &g.n.Number,
+		_ = g.rawNode.Step(&pb.Message{Type: pb.MsgHeartbeatResp.Enum(), From: &g.n.Number, To: &g.n.Number,
 			Term: new(max(r.term, g.term) + 1)})
-		g.refresh()
+		g.refreshRaftState()
 	}
 }
 
@@ -144,7 +144,7 @@ func (g *group) detectRollback(peer uint64, r highWaterMark) {
 // that it does not know.
 func (g *group) mayLeadAlone() bool {
 	n := g.n
-	if g.outgrown {
+	if g.isStaleSoleVoter {
 		return false
 	}
 
@@ -153,8 +153,8 @@ func (g *group) mayLeadAlone() bool {
 		return true
 	}
 
-	return n.discovery.wait > 0 && !slices.ContainsFunc(n.discovery.seen, func(at probeResult) bool {
-		isMember := at.err == nil && at.info.State == hasData && at.info.ClusterID == n.ClusterID
+	return n.discovery.backoff > 0 && !slices.ContainsFunc(n.discovery.probes, func(at probeResult) bool {
+		isMember := at.err == nil && at.info.State == nodeHasData && at.info.ClusterID == n.ClusterID
 		return isMember && !n.groups.hasAdmitted(at.info)
 	})
 }
@@ -166,11 +166,11 @@ func (rs *replicas) hasAdmitted(o NodeInfo) bool {
 	g := rs.byID(0)
 	knows := o.NodeID == rs.id.NodeID || rs.id.Peers[o.Number] != (Addr{})
 	knows = knows || rs.meta.formerNumber(o.NodeID) != 0 // a node may not have heard of its removal
-	if knows || g.applied >= g.lastWritten() {
+	if knows || g.applied >= g.lastWrittenIndex() {
 		return knows
 	}
 
-	ents, err := g.st.Entries(g.applied+1, g.lastWritten()+1, turnBytesMax)
+	ents, err := g.storage.Entries(g.applied+1, g.lastWrittenIndex()+1, turnBytesMax)
 	return err == nil && slices.ContainsFunc(ents, func(e *pb.Entry) bool {
 		if e.GetType() != pb.EntryNormal || len(e.GetData()) == 0 {
 			return false

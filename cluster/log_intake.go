@@ -12,51 +12,51 @@ import pb "go.etcd.io/raft/v3/raftpb"
 type logIntake struct {
 	g *group
 
-	held *pb.Message // the newest delayed acknowledgement, or nil
+	delayedAck *pb.Message // the newest delayed acknowledgement, or nil
 }
 
 // reset forgets the acknowledgement for a log that was replaced.
-func (in *logIntake) reset() { in.held = nil }
+func (in *logIntake) reset() { in.delayedAck = nil }
 
-// hold keeps the outgoing message m and returns true, if m acknowledges entries while the log is full.
-func (in *logIntake) hold(m *pb.Message) bool {
+// delayAck keeps the outgoing message m and returns true, if m acknowledges entries while the log is full.
+func (in *logIntake) delayAck(m *pb.Message) bool {
 	isAck := m.GetType() == pb.MsgAppResp && !m.GetReject()
 	if !isAck || !in.isFull() {
 		return false
 	}
-	in.held = m
+	in.delayedAck = m
 	return true
 }
 
-// release sends the delayed acknowledgement once the log has room.
-func (in *logIntake) release() {
-	if in.held != nil && !in.isFull() {
-		in.g.n.outbox.sendRaft(in.g, in.held)
-		in.held = nil
+// sendDelayedAck sends the delayed acknowledgement once the log has room.
+func (in *logIntake) sendDelayedAck() {
+	if in.delayedAck != nil && !in.isFull() {
+		in.g.n.outbox.sendRaft(in.g, in.delayedAck)
+		in.delayedAck = nil
 	}
 }
 
-// drops reports whether the incoming message m is an append of the present term for which the log has no room.
-func (in *logIntake) drops(m *pb.Message) bool {
+// mustDrop reports whether the incoming message m is an append of the present term for which the log has no room.
+func (in *logIntake) mustDrop(m *pb.Message) bool {
 	g := in.g
-	if in.held == nil || m.GetType() != pb.MsgApp || m.GetTerm() != g.term {
+	if in.delayedAck == nil || m.GetType() != pb.MsgApp || m.GetTerm() != g.term {
 		return false
 	}
-	return in.excess() > g.backpressure.memoryBudget().Reserve/inFlightShare
+	return in.excessBytes() > g.backpressure.memoryBudget().Reserve/inFlightShare
 }
 
-func (in *logIntake) isFull() bool { return in.excess() > 0 }
+func (in *logIntake) isFull() bool { return in.excessBytes() > 0 }
 
-// excess returns the bytes by which an in-memory log exceeds its budget while committed entries wait to be applied.
+// excessBytes returns the bytes by which an in-memory log exceeds its budget while committed entries wait to be applied.
 // Without such entries, only a further commit can shorten the log, and that commit may need this node.
-func (in *logIntake) excess() int64 {
+func (in *logIntake) excessBytes() int64 {
 	g := in.g
 	if !g.n.cfg.InMemory || g.applied >= g.commit {
 		return 0
 	}
 
-	first, _ := g.st.FirstIndex() // it never fails
-	entries := int64(g.lastWritten() + 1 - first)
+	first, _ := g.storage.FirstIndex() // it never fails
+	entries := int64(g.lastWrittenIndex() + 1 - first)
 	size := g.n.store.log.Size(g.id) + entries*memEntryOverhead
 
 	// The entries that await compaction have a quarter of the budget (isLogCostly). They are left out, so that every

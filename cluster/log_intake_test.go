@@ -13,7 +13,7 @@ func TestFollowerThatAppliesSlowlyBoundsItsLog(t *testing.T) {
 	for name, isNeeded := range map[string]bool{"the quorum continues": false, "the quorum needs the follower": true} {
 		t.Run(name, func(t *testing.T) {
 			const entries, entryBytes = 160, 256 << 10
-			c := newPreferring(t, 76, 3, fullCache(true))
+			c := newPriorityCluster(t, 76, 3, withFullCache(true))
 			l, f := c.node(1), c.node(2)
 			isStuck := true
 			f.n.cfg.Behind = func(group uint32) (behind, full bool) { return false, group == 1 && isStuck }
@@ -48,7 +48,7 @@ func TestFullFollowerLogsStillAcceptAScriptVerdict(t *testing.T) {
 	tier.Medium(t)
 	for name, losesLeader := range map[string]bool{"same leader": false, "new leader": true} {
 		t.Run(name, func(t *testing.T) {
-			c := newPreferring(t, 78, 3, fullCache(true))
+			c := newPriorityCluster(t, 78, 3, withFullCache(true))
 			followers := c.nodes[1:]
 			awaitsVerdict := false
 			for _, f := range followers {
@@ -60,7 +60,7 @@ func TestFullFollowerLogsStillAcceptAScriptVerdict(t *testing.T) {
 				c.step()
 			}
 			for _, f := range followers {
-				c.until("the follower's log is full", time.Second, f.n.groups.all[1].intake.isFull)
+				c.until("the follower's log is full", time.Second, f.n.groups.all[1].logIntake.isFull)
 			}
 			if losesLeader {
 				c.kill(1)
@@ -69,16 +69,16 @@ func TestFullFollowerLogsStillAcceptAScriptVerdict(t *testing.T) {
 
 			awaitsVerdict = true
 			verdict := followers[0].propose("verdict")
-			c.until("the verdict has arrived", time.Second, func() bool { return verdict.applied == 1 })
+			c.until("the verdict has arrived", time.Second, func() bool { return verdict.appliedCount == 1 })
 		})
 	}
 }
 
 func TestBatchLargerThanTheLogBudgetIsApplied(t *testing.T) {
 	tier.Medium(t)
-	c := newPreferring(t, 79, 3, fullCache(true))
+	c := newPriorityCluster(t, 79, 3, withFullCache(true))
 	l := c.node(1)
 
 	batch := l.proposeLarge(strings.Repeat("x", 2*int(l.n.groups.all[1].catchUp.logBudget())))
-	c.until("all nodes have the batch", 5*time.Second, func() bool { return batch.applied == 1 && c.settled() })
+	c.until("all nodes have the batch", 5*time.Second, func() bool { return batch.appliedCount == 1 && c.settled() })
 }

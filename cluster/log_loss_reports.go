@@ -61,8 +61,8 @@ func (id *identity) noteLoss(kind string, shard uint32, unixMs int64) {
 	id.Unreported = mergeLosses(id.Unreported, []Loss{{Kind: kind, Shard: shard, UnixMs: unixMs}})
 }
 
-// losses returns the data loss events that no operator has acknowledged, oldest first.
-func (ro *roster) losses() []Loss {
+// unacknowledgedLosses returns the data loss events that no operator has acknowledged, oldest first.
+func (ro *roster) unacknowledgedLosses() []Loss {
 	return slices.DeleteFunc(mergeLosses(ro.meta.Losses, ro.id.Unreported), func(l Loss) bool { return l.Acknowledged })
 }
 
@@ -75,17 +75,17 @@ func (ro *roster) reportLosses() {
 	isReported := func(l Loss) bool { return slices.ContainsFunc(ro.meta.Losses, l.isSame) }
 	if left := slices.DeleteFunc(slices.Clone(ro.id.Unreported), isReported); len(left) < len(ro.id.Unreported) {
 		ro.id.Unreported = left
-		ro.store.keepIdentity()
-	} else if ro.meta.Level >= lossLevel && ro.groups.all[0].lead != raft.None && !ro.isReporting {
-		ro.isReporting = true // after a failure, a later tick proposes again
-		ro.proposeMeta(metaOp{Kind: "losses", Losses: left}, func(uint64, error) { ro.isReporting = false })
+		ro.store.saveIdentityLater()
+	} else if ro.meta.Level >= lossLevel && ro.groups.all[0].lead != raft.None && !ro.isReportingLosses {
+		ro.isReportingLosses = true // after a failure, a later tick proposes again
+		ro.proposeMeta(metaOp{Kind: "losses", Losses: left}, func(uint64, error) { ro.isReportingLosses = false })
 	}
 }
 
 // AcknowledgeLosses marks all data loss events that this node knows of as acknowledged by the operator, which removes
 // them from the status of all nodes.
 func (n *Node) AcknowledgeLosses(done func(error)) {
-	known := n.roster.losses()
+	known := n.roster.unacknowledgedLosses()
 	for i := range known {
 		known[i].Acknowledged = true
 	}
@@ -95,7 +95,7 @@ func (n *Node) AcknowledgeLosses(done func(error)) {
 	}
 	if len(known) > 0 { // no other node knows them
 		n.Unreported = nil
-		n.store.keepIdentity()
+		n.store.saveIdentityLater()
 	}
 	n.proc.nextTurn(func() { done(nil) })
 }

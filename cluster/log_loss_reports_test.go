@@ -34,27 +34,27 @@ func (c *testCluster) wantLosses(when, want string) {
 	}
 }
 
-func (c *testCluster) acknowledge(node int) {
+func (c *testCluster) acknowledgeLosses(node int) {
 	c.t.Helper()
 	var err error
-	c.ask(node, func(n *Node, done func()) { n.AcknowledgeLosses(func(e error) { err = e; done() }) })
+	c.callAndWait(node, func(n *Node, done func()) { n.AcknowledgeLosses(func(e error) { err = e; done() }) })
 	if err != nil {
 		c.t.Fatal(err)
 	}
 }
 
-// gappedCluster returns a cluster with appendfsync everysec at the given feature level. The returned function restarts
+// newPowerLossCluster returns a cluster with appendfsync everysec at the given feature level. The returned function restarts
 // nodes; if power is true, the nodes find that their machines have rebooted.
-func gappedCluster(t *testing.T, size, level int) (c *testCluster, restart func(power bool, nodes ...int)) {
+func newPowerLossCluster(t *testing.T, size, level int) (c *testCluster, restart func(power bool, nodes ...int)) {
 	boots := map[string]int{}
 	c = newTestCluster(t, 501, size, func(cfg *Config) {
 		newMachine := cfg.NewStateMachine
-		cfg.NewStateMachine = func(group uint32) StateMachine { return gapped{newMachine(group).(*register)} }
+		cfg.NewStateMachine = func(group uint32) StateMachine { return gapRegister{newMachine(group).(*register)} }
 		cfg.Level = level
 		cfg.Sync = EverySec
 		cfg.Boot = fmt.Sprint("boot ", boots[cfg.Announce.Host])
 	})
-	c.insist("first")
+	c.commitWithRetries("first")
 	c.run(time.Second)
 	return c, func(power bool, nodes ...int) {
 		for _, i := range nodes {
@@ -66,13 +66,13 @@ func gappedCluster(t *testing.T, size, level int) (c *testCluster, restart func(
 		for _, i := range nodes {
 			c.restart(i)
 		}
-		c.insist("next")
+		c.commitWithRetries("next")
 	}
 }
 
 func TestPowerLossIsReportedUntilAcknowledged(t *testing.T) {
 	for _, all := range [][]int{{1}, {1, 2, 3}} {
-		c, restart := gappedCluster(t, len(all), lossLevel)
+		c, restart := newPowerLossCluster(t, len(all), lossLevel)
 		restart(false, all...)
 		c.wantLosses("after all processes were killed", "[]")
 		if len(all) > 1 {
@@ -83,7 +83,7 @@ func TestPowerLossIsReportedUntilAcknowledged(t *testing.T) {
 		c.wantLosses("after all nodes lost power", "[unsynced of 1]")
 		restart(false, all...)
 		c.wantLosses("after a further restart", "[unsynced of 1]")
-		c.acknowledge(len(all))
+		c.acknowledgeLosses(len(all))
 		restart(false, all...)
 		c.wantLosses("after the acknowledgement", "[]")
 		restart(true, all...)
@@ -95,25 +95,25 @@ func TestPowerLossIsReportedUntilAcknowledged(t *testing.T) {
 // replicated, because members of an older version could not read the entry.
 func TestRecoveryIsReportedUntilAcknowledged(t *testing.T) {
 	for level, want := range map[int]string{lossLevel: "[recovery of 1]", lossLevel - 1: "[recovery of 1] []"} {
-		c, _ := gappedCluster(t, 3, level)
+		c, _ := newPowerLossCluster(t, 3, level)
 		c.kill(2)
 		c.kill(3)
-		if err := c.node(1).recoverAgain(); err != nil {
+		if err := c.node(1).recoverAndRestart(); err != nil {
 			t.Fatal(err)
 		}
 		for _, i := range []int{2, 3} {
 			c.node(i).fs = wipedDisk()
 			c.join(i, 1)
 		}
-		c.insist("after")
+		c.commitWithRetries("after")
 		c.wantLosses("after a recovery", want)
-		c.acknowledge(1)
+		c.acknowledgeLosses(1)
 		c.wantLosses("after the acknowledgement", "[]")
 	}
 }
 
 func TestSeparateClusterCopyReportsNoDataLoss(t *testing.T) {
-	c, _ := gappedCluster(t, 1, lossLevel)
+	c, _ := newPowerLossCluster(t, 1, lossLevel)
 	c.kill(1)
 	n, _, err := OpenCopy(c.node(1).stoppedConfig())
 	if err != nil {
@@ -123,7 +123,7 @@ func TestSeparateClusterCopyReportsNoDataLoss(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.restart(1)
-	c.insist("after")
+	c.commitWithRetries("after")
 	c.wantLosses("in a separate cluster", "[]")
 }
 
@@ -136,7 +136,7 @@ func TestEmptyShardIsReported(t *testing.T) {
 	})
 	c.join(c.addNode().i, 1)
 	c.wantLosses("after the first start of the shard", "[]")
-	c.loseAll(1, 2)
+	c.rejoinEmpty(1, 2)
 	c.run(5 * time.Second)
 	c.wantLosses("after the restart of the shard", "[empty-restart of 2]")
 }

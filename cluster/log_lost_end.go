@@ -48,7 +48,7 @@ func (st *store) noteMembership() {
 		panic(fmt.Sprintf("cluster: membership note: %v", err)) // numbers only
 	}
 	if st.log.SetNote(b) {
-		st.keepIdentity() // An idle node has no other sync that would store the note.
+		st.saveIdentityLater() // An idle node has no other sync that would store the note.
 	}
 }
 
@@ -75,9 +75,9 @@ func (ls *lossDetector) recordLostEnd() error {
 	ls.cfg.Log.Error("the log has lost its end, and may lack entries that this node has acknowledged; the node will "+
 		"not vote until it has caught up. Start all other members, and check the disk", "file", lost.File)
 	ls.id.LostVoters = note.Voters
-	for _, id := range ls.groups.held() {
+	for _, id := range ls.groups.ownGroupIDs() {
 		// All lost entries have terms below lost.Term, so index 0 of that term is an upper bound for them.
-		ls.note(id, wal.End{Term: lost.Term})
+		ls.noteLostUpTo(id, wal.End{Term: lost.Term})
 	}
 
 	if err := ls.store.saveIdentity(); err != nil {

@@ -11,13 +11,13 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
-// logBytes returns the offset at which the records of the last segment end.
-func (d *testNode) logBytes() int64 {
+// logEndOffset returns the offset at which the records of the last segment end.
+func (d *testNode) logEndOffset() int64 {
 	segments := d.inspect().Log.Segments
 	return segments[len(segments)-1].Used
 }
 
-func (d *testNode) cutFile(name string, size int64) {
+func (d *testNode) truncateFile(name string, size int64) {
 	d.c.t.Helper()
 	f, err := d.fs.Open(name)
 	if err == nil {
@@ -28,9 +28,9 @@ func (d *testNode) cutFile(name string, size int64) {
 	}
 }
 
-func (d *testNode) cutLog(size int64) {
+func (d *testNode) truncateLog(size int64) {
 	name, _ := lastSegment(d.c.t, d)
-	d.cutFile(name, size)
+	d.truncateFile(name, size)
 }
 
 func (d *testNode) deleteFile(name string) {
@@ -44,7 +44,7 @@ func (c *testCluster) commit(data string) {
 	c.t.Helper()
 	c.until("a leader", 10*time.Second, func() bool { return c.leader() != nil })
 	o := c.leader().propose(data)
-	c.until("the write is acknowledged", 5*time.Second, func() bool { return o.applied == 1 })
+	c.until("the write is acknowledged", 5*time.Second, func() bool { return o.appliedCount == 1 })
 	c.run(200 * time.Millisecond)
 }
 
@@ -53,7 +53,7 @@ func (d *testNode) takeSnapshot(group uint32) string {
 	d.c.t.Helper()
 	isDone := false
 	d.n.Snapshot(group, func(err error) { isDone = err == nil })
-	d.kicked = true
+	d.needsTurn = true
 	d.c.until("the snapshot is written", 5*time.Second, func() bool { return isDone })
 	return d.n.Snapshots(group)[0].Path
 }
@@ -66,9 +66,9 @@ func (d *testNode) offlineConfig() Config {
 	}
 }
 
-// requireRefusal checks that the node refuses to start, also at a second attempt, and that both Open and Inspect report
+// requireStartRefused checks that the node refuses to start, also at a second attempt, and that both Open and Inspect report
 // corruption with the given text.
-func (d *testNode) requireRefusal(text string) {
+func (d *testNode) requireStartRefused(text string) {
 	d.c.t.Helper()
 	for range 2 {
 		if _, err := Open(d.offlineConfig()); !wal.IsDamage(err) || !strings.Contains(err.Error(), text) {
@@ -94,13 +94,13 @@ func (c *testCluster) requireEntries(want ...string) {
 	}
 }
 
-// growAndCut grows a cluster, commits a write on a bare majority that includes node 1, and kills all nodes. It then
+// growAndTruncateLog grows a cluster, commits a write on a bare majority that includes node 1, and kills all nodes. It then
 // truncates the log of node 1 to its size before the growth. The nodes that lack the write come right after node 1 in
 // c.nodes.
-func growAndCut(t *testing.T, from, to int) *testCluster {
+func growAndTruncateLog(t *testing.T, from, to int) *testCluster {
 	c := newTestCluster(t, 960, from, nil)
 	c.commit("early")
-	size := c.node(1).logBytes()
+	size := c.node(1).logEndOffset()
 	for len(c.nodes) < to {
 		c.join(c.addNode().i, 1)
 	}
@@ -113,13 +113,13 @@ func growAndCut(t *testing.T, from, to int) *testCluster {
 	for _, d := range c.nodes {
 		c.kill(d.i)
 	}
-	c.node(1).cutLog(size)
+	c.node(1).truncateLog(size)
 	return c
 }
 
 func TestVoterWithATruncatedLogWaitsForNodesThatHaveItsEntries(t *testing.T) {
 	for _, size := range []struct{ from, to int }{{3, 3}, {1, 3}, {3, 5}} {
-		c := growAndCut(t, size.from, size.to)
+		c := growAndTruncateLog(t, size.from, size.to)
 		if dir := c.node(1).inspect(); !dir.Damaged() || !dir.CanCatchUp() {
 			t.Fatalf("%+v: the inspection reports:\n%s", size, dir)
 		}
@@ -152,13 +152,13 @@ func TestMemberCatchesUpWhereverItsLogEnds(t *testing.T) {
 			c.commit("precious")
 			d := c.node(i)
 			c.kill(i)
-			if size >= d.logBytes() {
+			if size >= d.logEndOffset() {
 				break
 			}
 
-			d.cutLog(size)
+			d.truncateLog(size)
 			if dir := d.inspect(); dir.Number == 0 || dir.Damaged() && dir.Log.LostEnd == nil {
-				d.requireRefusal("DAMAGED")
+				d.requireStartRefused("DAMAGED")
 				continue
 			}
 			c.restart(i)
@@ -168,7 +168,7 @@ func TestMemberCatchesUpWhereverItsLogEnds(t *testing.T) {
 }
 
 func TestLastSurvivorWithATruncatedLogCanBeRecovered(t *testing.T) {
-	c := growAndCut(t, 1, 3)
+	c := growAndTruncateLog(t, 1, 3)
 	d := c.node(1)
 	if _, _, err := OpenSurvivor(d.offlineConfig()); !wal.IsDamage(err) {
 		t.Fatalf("a recovery of the damaged directory returns %v", err)
@@ -195,11 +195,11 @@ func TestNodeWithoutReplicasRefusesATruncatedLog(t *testing.T) {
 		c := newTestCluster(t, 961, members, nil)
 		d := c.node(members)
 		c.commit("early")
-		size := d.logBytes()
+		size := d.logEndOffset()
 		c.commit("late")
 		c.kill(d.i)
-		d.cutLog(size)
-		d.requireRefusal("delete data/synced")
+		d.truncateLog(size)
+		d.requireStartRefused("delete data/synced")
 
 		d.deleteFile("data/synced")
 		c.restart(d.i)
@@ -216,15 +216,15 @@ func TestTruncatedLogThatNamesADeletedSnapshotNeedsAPeer(t *testing.T) {
 		d := c.node(members)
 		c.commit("first")
 		d.takeSnapshot(1)
-		size := d.logBytes()
+		size := d.logEndOffset()
 		c.commit("second")
 		d.takeSnapshot(1)
 		c.commit("third")
 		c.kill(d.i)
-		d.cutLog(size)
+		d.truncateLog(size)
 
 		if members == 1 {
-			d.requireRefusal("does not help")
+			d.requireStartRefused("does not help")
 			continue
 		}
 		for range 2 {
@@ -242,7 +242,7 @@ func TestDirectoryWithoutItsLogDoesNotStartEmpty(t *testing.T) {
 	c.commit("precious")
 	snapshot := d.takeSnapshot(1)
 	c.kill(1)
-	d.cutLog(4096) // Keep only the segment's header.
+	d.truncateLog(4096) // Keep only the segment's header.
 	disk := d.fs
 
 	for _, deleted := range [][]string{{synced}, {segment}, {segment, synced}, {segment, snapshot}} {
@@ -250,7 +250,7 @@ func TestDirectoryWithoutItsLogDoesNotStartEmpty(t *testing.T) {
 		for _, name := range deleted {
 			d.deleteFile(name)
 		}
-		d.requireRefusal("is missing or empty")
+		d.requireStartRefused("is missing or empty")
 	}
 }
 

@@ -12,19 +12,19 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
-func isReplaced(err error) bool {
+func isResyncError(err error) bool {
 	var e *DivergedError
 	return errors.As(err, &e) && e.Replaced
 }
 
-// copies clones the disks of the given nodes one at a time, while clients write. It then kills all nodes, and replaces
+// rollBackDisks clones the disks of the given nodes one at a time, while clients write. It then kills all nodes, and replaces
 // those disks with the clones.
-func (c *testCluster) copies(order ...int) {
+func (c *testCluster) rollBackDisks(order ...int) {
 	for _, i := range order {
-		c.load(300 * time.Millisecond)
+		c.writeFor(300 * time.Millisecond)
 		d := c.node(i)
 		old := d.fs.Clone()
-		d.expect = isReplaced
+		d.isExpectedError = isResyncError
 		defer func() { d.fs = old }()
 	}
 	for _, d := range c.nodes {
@@ -41,14 +41,14 @@ func TestNodeWithDivergentLogDoesNotCountForQuorum(t *testing.T) {
 		for i := range order {
 			order[i]++
 		}
-		c.copies(order...)
+		c.rollBackDisks(order...)
 		last := c.node(order[size-1])
 		for _, i := range order[:size-1] {
 			c.restart(i)
 		}
 		c.until("the others go on", 10*time.Second, func() bool { return c.leader() != nil })
 		o := c.leader().propose("after the disaster")
-		c.until("they take writes", 5*time.Second, func() bool { return o.applied == 1 })
+		c.until("they take writes", 5*time.Second, func() bool { return o.appliedCount == 1 })
 
 		c.restart(last.i)
 		l := c.leader()
@@ -59,7 +59,7 @@ func TestNodeWithDivergentLogDoesNotCountForQuorum(t *testing.T) {
 		}
 		precious := l.propose("precious")
 		c.run(time.Second)
-		if precious.applied > 0 {
+		if precious.appliedCount > 0 {
 			t.Fatal("a write is acknowledged, and on one disk only")
 		}
 		for _, d := range c.nodes {
@@ -80,30 +80,30 @@ func TestNodeWithDivergentLogDoesNotCountForQuorum(t *testing.T) {
 		if !slices.Contains(last.sm.entries, "after the disaster") {
 			t.Error("the node lacks what was written after the disaster")
 		}
-		checkAside(t, last)
+		checkBackupDirectory(t, last)
 	}
 }
 
 // All nodes start together from disk copies of different times. The new leader must have every entry of the newest
 // copy.
 func TestRestartFromDiskCopiesKeepsNewestLog(t *testing.T) {
-	for seed := range repeats(3, 10) {
+	for seed := range repeatCount(3, 10) {
 		c := newTestCluster(t, 520+seed, 3, nil)
 		order := c.rand.Perm(3)
-		c.copies(order[0]+1, order[1]+1, order[2]+1)
+		c.rollBackDisks(order[0]+1, order[1]+1, order[2]+1)
 		newest := c.node(order[2] + 1)
 		// The node with the newest copy dialled before the other machines were up, so its connections are delayed by a
 		// TCP retransmission.
 		if seed%2 == 1 {
-			c.net.dialsFrom = map[string]time.Duration{newest.addr.Bus(): c.net.now + 1100*time.Millisecond}
+			c.net.dialsBlockedUntil = map[string]time.Duration{newest.addr.Bus(): c.net.now + 1100*time.Millisecond}
 		}
 		for _, d := range c.nodes {
-			d.expect = nil
+			d.isExpectedError = nil
 			c.restart(d.i)
 		}
-		had := newest.n.groups.all[1].end()
+		had := newest.n.groups.all[1].logEnd()
 		c.until("a leader", 10*time.Second, func() bool { return c.leader() != nil })
-		if term, err := c.leader().n.groups.all[1].st.Term(had.Index); err != nil || term != had.Term {
+		if term, err := c.leader().n.groups.all[1].storage.Term(had.Index); err != nil || term != had.Term {
 			t.Errorf("seed %d: node %d leads without entry %d, which node %d has", seed, c.leader().i, had.Index,
 				newest.i)
 		}
@@ -117,7 +117,7 @@ func TestRestartFromDiskCopiesKeepsNewestLog(t *testing.T) {
 func TestTermsAreNotReusedAfterFullRestart(t *testing.T) {
 	for _, size := range []int{1, 3} {
 		c := newTestCluster(t, 540, size, nil)
-		c.copies(c.rand.Perm(size)[0] + 1)
+		c.rollBackDisks(c.rand.Perm(size)[0] + 1)
 		c.run(time.Second)
 		for _, d := range c.nodes {
 			c.restart(d.i)
@@ -125,20 +125,20 @@ func TestTermsAreNotReusedAfterFullRestart(t *testing.T) {
 		began := uint64(c.net.now / time.Millisecond)
 		var had wal.End
 		for _, d := range c.nodes {
-			if end := d.n.groups.byID(1).end(); had.Less(end) {
+			if end := d.n.groups.byID(1).logEnd(); had.Less(end) {
 				had = end
 			}
 		}
 		c.until("settled", 10*time.Second, c.settled)
-		if term, err := c.leader().n.groups.byID(1).st.Term(had.Index + 1); err != nil || term < began {
+		if term, err := c.leader().n.groups.byID(1).storage.Term(had.Index + 1); err != nil || term < began {
 			t.Errorf("%d nodes: the first new entry has term %d, want %d or more: %v", size, term, began, err)
 		}
 	}
 }
 
-// checkAside checks that the files which the node moved to a backup directory are intact, and that their log ends at
+// checkBackupDirectory checks that the files which the node moved to a backup directory are intact, and that their log ends at
 // the entry that the node reports.
-func checkAside(t *testing.T, d *testNode) {
+func checkBackupDirectory(t *testing.T, d *testNode) {
 	t.Helper()
 	a := d.n.Aside[0]
 	r, err := Inspect(d.fs, a.Dir, d.addr, func(uint32) StateMachine { return &register{} })
@@ -158,7 +158,7 @@ func TestRestoredLeaderDiscardsUncommittedEntries(t *testing.T) {
 	l := c.leader()
 	for _, d := range c.nodes {
 		if d != l {
-			c.net.cut(l.addr.Bus(), d.addr.Bus())
+			c.net.partition(l.addr.Bus(), d.addr.Bus())
 		}
 	}
 	c.step()
@@ -167,12 +167,12 @@ func TestRestoredLeaderDiscardsUncommittedEntries(t *testing.T) {
 	}
 	c.run(100 * time.Millisecond)
 	c.kill(l.i)
-	clear(c.net.cuts)
+	clear(c.net.partitions)
 	old := l.fs.Clone()
 	c.until("another leader", 5*time.Second, func() bool { return c.leader() != nil })
 	c.restart(l.i)
 	c.until("settled", 10*time.Second, c.settled)
-	c.load(500 * time.Millisecond)
+	c.writeFor(500 * time.Millisecond)
 	c.until("settled again", 10*time.Second, c.settled)
 	c.kill(l.i)
 	l.fs = old
@@ -193,9 +193,9 @@ func TestRolledBackNodeDoesNotElectStaleCandidate(t *testing.T) {
 	l := c.leader()
 	f, behind := c.node(1+l.i%3), c.node(1+(l.i+1)%3)
 	old := f.fs.Clone()
-	c.net.cut(l.addr.Bus(), behind.addr.Bus())
+	c.net.partition(l.addr.Bus(), behind.addr.Bus())
 	o := l.propose("precious")
-	c.until("it is acknowledged", time.Second, func() bool { return o.applied == 1 })
+	c.until("it is acknowledged", time.Second, func() bool { return o.appliedCount == 1 })
 	c.run(time.Duration(2*pingTicks*f.n.cfg.TickMs) * time.Millisecond)
 	c.kill(l.i)
 	c.kill(f.i)
@@ -205,7 +205,7 @@ func TestRolledBackNodeDoesNotElectStaleCandidate(t *testing.T) {
 	if now := c.leader(); now != nil {
 		t.Fatalf("node %d leads without the entry", now.i)
 	}
-	clear(c.net.cuts)
+	clear(c.net.partitions)
 	c.restart(l.i)
 	c.until("all is there again", 10*time.Second, c.settled)
 	checkLogs(t, c)
@@ -222,7 +222,7 @@ func TestRolledBackNodeDoesNotVoteTwiceInATerm(t *testing.T) {
 	f, other := c.node(1+l.i%3), c.node(1+(l.i+1)%3)
 	old := f.fs.Clone()
 	l.n.Transfer(1, other.n.NodeID, func(error) {})
-	l.kicked = true
+	l.needsTurn = true
 	c.until("another term begins", time.Second, func() bool { return c.leader() == other })
 	term := other.n.groups.all[1].term
 	c.run(time.Duration(2*pingTicks*f.n.cfg.TickMs) * time.Millisecond)
@@ -242,18 +242,18 @@ func TestLeaderIgnoresAcksFromDivergentLog(t *testing.T) {
 		l := c.leader()
 		f := c.node(1 + l.i%3)
 		number := f.n.Number
-		c.load(100 * time.Millisecond)
+		c.writeFor(100 * time.Millisecond)
 		c.kill(f.i)
-		c.load(100 * time.Millisecond)
+		c.writeFor(100 * time.Millisecond)
 		g := l.n.groups.all[1]
-		match, _ := g.progress(number)
-		said := g.lastWritten() + ahead
+		match, _ := g.matchAndNext(number)
+		said := g.lastWrittenIndex() + ahead
 		if match == 0 || match >= said {
 			t.Fatalf("%s: the leader knows of entry %d, nothing is tested", name, match)
 		}
 		g.step(&pb.Message{Type: pb.MsgAppResp.Enum(), From: &number, To: &l.n.Number, Term: new(g.term), Index: &said,
 			LogTerm: new(g.term - 1)})
-		if now, _ := g.progress(number); now > match {
+		if now, _ := g.matchAndNext(number); now > match {
 			t.Errorf("%s: the leader counts on entries up to %d at the follower, which has its entries up to %d", name,
 				now, match)
 		}
@@ -267,11 +267,11 @@ func TestHeartbeatCommitsOnlyMatchedEntries(t *testing.T) {
 		c := newTestCluster(t, 514, 3, nil)
 		l := c.leader()
 		f := c.node(1 + l.i%3)
-		c.load(100 * time.Millisecond)
+		c.writeFor(100 * time.Millisecond)
 		c.kill(f.i)
 		c.restart(f.i)
 		g := f.n.groups.all[1]
-		want, last := g.commit, g.lastWritten()
+		want, last := g.commit, g.lastWrittenIndex()
 		if want == last {
 			t.Fatal("the disk knows that all entries are committed: nothing is tested")
 		}
@@ -293,7 +293,7 @@ func TestHeartbeatCommitsOnlyMatchedEntries(t *testing.T) {
 // Two of three disks are restored from copies that were made before the third member joined, so the quorum does not
 // know that member. The member must rejoin with a new Raft ID.
 func TestMemberUnknownToRolledBackQuorumRejoins(t *testing.T) {
-	c := newTestCluster(t, 515, 3, func(cfg *Config) { cfg.Level = aboveLevel })
+	c := newTestCluster(t, 515, 3, func(cfg *Config) { cfg.Level = skipNumbersLevel })
 	l := c.leader()
 	f, late := c.node(1+l.i%3), c.node(1+(l.i+1)%3)
 	olds := []*wal.MemFS{l.fs.Clone(), f.fs.Clone()}
@@ -308,7 +308,7 @@ func TestMemberUnknownToRolledBackQuorumRejoins(t *testing.T) {
 	}
 	l.fs = olds[0]
 	f.fs = olds[1]
-	late.expect = isReplaced
+	late.isExpectedError = isResyncError
 	for _, d := range c.nodes {
 		c.restart(d.i)
 	}
@@ -333,12 +333,12 @@ func TestNodeRestoredToPreJoinStateDoesNotRunAlone(t *testing.T) {
 		c.join(i, 1)
 	}
 	c.until("three voters", 20*time.Second, c.settled)
-	c.load(time.Duration(2*pingTicks*first.n.cfg.TickMs) * time.Millisecond)
+	c.writeFor(time.Duration(2*pingTicks*first.n.cfg.TickMs) * time.Millisecond)
 	c.kill(1)
 	c.kill(3)
 	first.fs = old
 	c.restart(1)
-	c.until("it hears of the others", time.Second, func() bool { return first.n.groups.all[1].outgrown })
+	c.until("it hears of the others", time.Second, func() bool { return first.n.groups.all[1].isStaleSoleVoter })
 	c.run(time.Second)
 	if c.leader() != nil {
 		t.Fatal("the node leads alone, with what it had before")
@@ -355,7 +355,7 @@ func TestSoleVoterProbesPeersBeforeLeading(t *testing.T) {
 	g := n.groups.all[1]
 	n.cfg.Join = []string{n.cfg.Announce.Client(), "n2:1"}
 	n.cfg.Ask = func(string, Question, []byte, func([]byte, error)) {}
-	member := probeResult{addr: "n2:1", info: NodeInfo{ClusterID: n.ClusterID, Number: 2, State: hasData}}
+	member := probeResult{addr: "n2:1", info: NodeInfo{ClusterID: n.ClusterID, Number: 2, State: nodeHasData}}
 	for _, test := range []struct {
 		what  string
 		ended bool
@@ -365,11 +365,11 @@ func TestSoleVoterProbesPeersBeforeLeading(t *testing.T) {
 		{"nobody has replied yet", false, probeResult{err: errNoReplyYet}, false},
 		{"nobody is there", true, probeResult{err: errNoReplyYet}, true},
 		{"a member is there that joined later", true, member, false},
-		{"an empty node is there", true, probeResult{info: NodeInfo{State: isEmpty}}, true},
+		{"an empty node is there", true, probeResult{info: NodeInfo{State: nodeEmpty}}, true},
 	} {
-		n.discovery.wait, n.discovery.seen = 0, []probeResult{test.seen}
+		n.discovery.backoff, n.discovery.probes = 0, []probeResult{test.seen}
 		if test.ended {
-			n.discovery.wait = seekMin
+			n.discovery.backoff = discoveryPauseMin
 		}
 		if got := g.mayLeadAlone(); got != test.want {
 			t.Errorf("%s: may lead alone: %v", test.what, got)
@@ -380,7 +380,7 @@ func TestSoleVoterProbesPeersBeforeLeading(t *testing.T) {
 // Each of two shards has one node. The node of shard 1 is restored from an older copy of its disk, which rolls back the
 // cluster metadata. The node of shard 2 has the only copy of its data, and must keep that data.
 func TestShardKeepsDataAfterMetadataRollback(t *testing.T) {
-	c := newEpochs(t, 61, 1, 1)
+	c := newShardedCluster(t, 61, 1, 1)
 	c.writeTo(2, "before", 2)
 	older := c.node(1).fs.Clone()
 	for db := 3; db < 5; db++ {

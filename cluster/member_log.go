@@ -16,12 +16,12 @@ type memberLog struct {
 	peers *peers
 }
 
-// address returns the name of a node, or else its client address, or its number if this node knows neither.
-func (l *memberLog) address(number uint64) string {
+// nameOrAddress returns the name of a node, or else its client address, or its number if this node knows neither.
+func (l *memberLog) nameOrAddress(number uint64) string {
 	if number == l.id.Number {
 		return cmp.Or(l.cfg.Name, l.cfg.Announce.Client())
 	}
-	if r := l.meta.record(number); r != nil {
+	if r := l.meta.memberOrLeaving(number); r != nil {
 		return cmp.Or(r.Name, r.Addr.Client())
 	}
 	if p := l.peers.byNumber[number]; p != nil {
@@ -37,19 +37,19 @@ func groupName(group uint32) string {
 	return fmt.Sprint("shard ", group)
 }
 
-// elected logs that this node has learned who leads a group in a term.
-func (l *memberLog) elected(group uint32, term, leader uint64) {
-	l.cfg.Log.Info("leader elected", "group", groupName(group), "leader", l.address(leader), "term", term)
+// logElection logs that this node has learned who leads a group in a term.
+func (l *memberLog) logElection(group uint32, term, leader uint64) {
+	l.cfg.Log.Info("leader elected", "group", groupName(group), "leader", l.nameOrAddress(leader), "term", term)
 }
 
 // lending logs that this leader has proposed a loan. All nodes log the resulting promotion and demotion.
 func (l *memberLog) lending(group uint32, lent loan) {
 	l.cfg.Log.Warn("lending the vote of an absent member to a learner; remove the member if it is permanently lost",
-		"group", groupName(group), "absent", l.address(lent.owner), "stand_in", l.address(lent.standIn))
+		"group", groupName(group), "absent", l.nameOrAddress(lent.owner), "stand_in", l.nameOrAddress(lent.standIn))
 }
 
-// changed logs one line for each node whose role differs between two configurations of a group.
-func (l *memberLog) changed(group uint32, before, after *pb.ConfState) {
+// logConfChange logs one line for each node whose role differs between two configurations of a group.
+func (l *memberLog) logConfChange(group uint32, before, after *pb.ConfState) {
 	numbers := slices.Concat(before.GetVoters(), before.GetLearners(), before.GetLearnersNext(), after.GetVoters(),
 		after.GetLearners())
 	slices.Sort(numbers)
@@ -67,7 +67,7 @@ func (l *memberLog) changed(group uint32, before, after *pb.ConfState) {
 		default:
 			message = "member demoted to learner"
 		}
-		l.cfg.Log.Info(message, "group", groupName(group), "address", l.address(number), "voters",
+		l.cfg.Log.Info(message, "group", groupName(group), "address", l.nameOrAddress(number), "voters",
 			len(after.GetVoters()))
 	}
 }

@@ -10,11 +10,11 @@ import (
 
 func TestLogNamesLeadersAndMembersByAddress(t *testing.T) {
 	logs := map[string]*bytes.Buffer{}
-	c := newTestCluster(t, 303, 3, logged(logs))
+	c := newTestCluster(t, 303, 3, withLogBuffers(logs))
 	line := func(message, key string, d *testNode) string {
 		return fmt.Sprintf(`msg=%q group="shard 1" %s=%s `, message, key, d.addr.Client())
 	}
-	c.says(logs["n1"], time.Second, line("member added as a learner", "address", c.node(3)),
+	c.awaitLogText(logs["n1"], time.Second, line("member added as a learner", "address", c.node(3)),
 		line("member promoted to voter", "address", c.node(3)))
 
 	old := c.leader()
@@ -25,7 +25,7 @@ func TestLogNamesLeadersAndMembersByAddress(t *testing.T) {
 	c.until("a new leader", 10*time.Second, func() bool { return c.leader() != nil })
 	for _, d := range c.nodes {
 		if d != old {
-			c.says(logs[d.addr.Host], time.Second, line("leader elected", "leader", c.leader()))
+			c.awaitLogText(logs[d.addr.Host], time.Second, line("leader elected", "leader", c.leader()))
 		}
 	}
 
@@ -38,5 +38,5 @@ func TestLogNamesLeadersAndMembersByAddress(t *testing.T) {
 	leader := c.leader()
 	gone := c.node(leader.i%3 + 1)
 	leader.n.RemoveMember(gone.n.NodeID, func(error) {})
-	c.says(logs[leader.addr.Host], 10*time.Second, line("member removed", "address", gone))
+	c.awaitLogText(logs[leader.addr.Host], 10*time.Second, line("member removed", "address", gone))
 }

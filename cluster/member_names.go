@@ -27,9 +27,9 @@ func (m *meta) byName(name string) *NodeRecord {
 	return nil
 }
 
-// predecessor returns the number of the member that a new node replaces, or 0. An address does not identify a member
+// memberReplacedBy returns the number of the member that a new node replaces, or 0. An address does not identify a member
 // with another name, because addresses are reused.
-func (m *meta) predecessor(name string, a Addr) uint64 {
+func (m *meta) memberReplacedBy(name string, a Addr) uint64 {
 	if r := m.byName(name); r != nil {
 		return r.Number
 	}
@@ -41,9 +41,9 @@ func (m *meta) predecessor(name string, a Addr) uint64 {
 	return 0
 }
 
-// checkWanted refuses a new member if the ordinal in its name is beyond the desired cluster size (invariant N3).
+// checkWithinWantedSize refuses a new member if the ordinal in its name is beyond the desired cluster size (invariant N3).
 // Otherwise a node that was removed by a scale-down, and still runs with the old size, would join again.
-func (m *meta) checkWanted(name string) error {
+func (m *meta) checkWithinWantedSize(name string) error {
 	if m.Wanted.Excludes(name) {
 		return fmt.Errorf("%w: the cluster size is %d, which does not include %s; the node joins when most members "+
 			"have a higher size in their cluster-size-file", ErrRefused, m.Wanted.Size, name)
@@ -51,10 +51,10 @@ func (m *meta) checkWanted(name string) error {
 	return nil
 }
 
-// declare records the name and the desired cluster size that member r has reported. It recomputes the cluster's size
+// applyNameAndSize records the name and the desired cluster size that member r has reported. It recomputes the cluster's size
 // from all members' reports, and removes the members beyond that size from the metadata. The groups' leaders then
 // change their Raft configurations in safe steps (member_reconcile.go).
-func (m *meta) declare(r *NodeRecord, op metaOp) {
+func (m *meta) applyNameAndSize(r *NodeRecord, op metaOp) {
 	if m.byName(op.Name) == nil { // N1
 		r.Name = op.Name
 	}
@@ -71,18 +71,18 @@ func (m *meta) declare(r *NodeRecord, op metaOp) {
 	members := slices.Clone(m.Nodes)
 	for _, member := range members {
 		if !stays(member) && member.Shard == 0 {
-			m.unvote(member.Number)
+			m.removeWantedVotes(member.Number)
 			m.beginLeaving(member.Number, false)
 		}
 	}
 	if len(m.Nodes) < len(members) {
-		m.fill()
+		m.fillWantedVoters()
 	}
 }
 
-// declaration returns the member name and the desired cluster size that this node should report to the metadata group.
+// nameAndSizeToReport returns the member name and the desired cluster size that this node should report to the metadata group.
 // own is the node's current record.
-func (ro *roster) declaration(own *NodeRecord) (name string, size int) {
+func (ro *roster) nameAndSizeToReport(own *NodeRecord) (name string, size int) {
 	if ro.meta.Level < namesLevel {
 		return "", 0
 	}
@@ -102,7 +102,7 @@ func (ro *roster) declaration(own *NodeRecord) (name string, size int) {
 
 // checkReplacement refuses a request that would replace a member that still answers (N2).
 func (ro *roster) checkReplacement(req JoinRequest) error {
-	old := ro.meta.byNumber(ro.meta.predecessor(req.Name, req.Addr))
+	old := ro.meta.byNumber(ro.meta.memberReplacedBy(req.Name, req.Addr))
 	if old == nil || old.ID == req.NodeID {
 		return nil
 	}
@@ -111,12 +111,12 @@ func (ro *roster) checkReplacement(req JoinRequest) error {
 	case req.Name != "" && req.Name == old.Name && !ro.peers.isUnreachable(p):
 		return fmt.Errorf("%w: the member %s still answers at %s; stop that member, or choose another node-name",
 			ErrRefused, old.Name, old.Addr.Client())
-	case ro.peers.active(old.Number):
+	case ro.peers.isSelfOrUp(old.Number):
 		return fmt.Errorf("%w: node %s at %s", ErrAddressInUse, old.ID, req.Addr.Bus())
 	case p != nil:
-		ro.lossDetector.lostAll(p) // a node without the log of p now has the identity of p
-		if req.Key != nil {        // the node itself asks, and not an operator
-			p.presence.returnedEmpty(ro.proc.now.Mono)
+		ro.lossDetector.notePeerMayHaveLostAll(p) // a node without the log of p now has the identity of p
+		if req.Key != nil {                       // the node itself asks, and not an operator
+			p.presence.noteReturnedEmpty(ro.proc.now.Mono)
 		}
 	}
 	return nil
@@ -125,8 +125,8 @@ func (ro *roster) checkReplacement(req JoinRequest) error {
 // isUnreachable reports whether this node has tried in vain to reach a peer, and does not hear from the peer either.
 // A missing link alone proves little: this node may have just started, or may have a stale DNS answer.
 func (ps *peers) isUnreachable(p *peer) bool {
-	if p == nil || p.up() || p.dial.failure == nil {
+	if p == nil || p.isUp() || p.dial.failure == nil {
 		return false
 	}
-	return !ps.hears(p) || ps.proc.ticks-p.presence.heardTick > silentTicks
+	return !ps.hasInboundLink(p) || ps.proc.ticks-p.presence.heardTick > pingTimeoutTicks
 }

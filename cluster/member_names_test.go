@@ -79,9 +79,9 @@ func TestNodeWithoutANameWaitsForDNS(t *testing.T) {
 		d := c.addNode()
 		resolvesAt := c.net.now + x.dnsDelay
 		d.addr.Host = "10.0.0.9"
-		c.edit = func(cfg *Config) {
+		c.editConfig = func(cfg *Config) {
 			cfg.Ask = func(addr string, q Question, body []byte, done func([]byte, error)) {
-				reply := func(b []byte, err error) { d.posts = append(d.posts, func() { done(b, err) }) }
+				reply := func(b []byte, err error) { d.posted = append(d.posted, func() { done(b, err) }) }
 				switch {
 				case addr == "n1:1":
 					c.node(1).n.Answer(q, body, reply)

@@ -35,7 +35,7 @@ func (rc *reconciler) isChanging() bool { return rc.g.n.proc.ticks < rc.waitUnti
 func (rc *reconciler) reconcile() {
 	g := rc.g
 	m := g.n.meta
-	canPropose := g.leaderReady() && !g.n.writer.noSpace
+	canPropose := g.isReadyLeader() && !g.n.writer.noSpace
 	if !canPropose || m.ClusterID == "" || rc.isChanging() {
 		return
 	}
@@ -45,7 +45,7 @@ func (rc *reconciler) reconcile() {
 		// being transferred, and if that fails, there may be no other entry for long.
 		if g.n.proc.ticks >= g.confTick+confWaitTicks {
 			// An empty change leaves the joint configuration.
-			rc.change()
+			rc.proposeConfChange()
 		}
 		return
 	}
@@ -56,22 +56,22 @@ func (rc *reconciler) reconcile() {
 	}
 	for _, r := range wanted {
 		p := g.n.peers.byNumber[r.Number]
-		isMissing := m.holds(g.id, &r) && !slices.Contains(g.members(), r.Number)
-		isConnected := p != nil && p.up()
-		if isMissing && isConnected && g.n.epochs.isSame(p, g.id) {
-			rc.change(single(pb.ConfChangeAddLearnerNode, r.Number))
+		isMissing := m.assignsTo(g.id, &r) && !slices.Contains(g.members(), r.Number)
+		isConnected := p != nil && p.isUp()
+		if isMissing && isConnected && g.n.epochs.sharesEpochWith(p, g.id) {
+			rc.proposeConfChange(singleConfChange(pb.ConfChangeAddLearnerNode, r.Number))
 			return
 		}
 	}
 
 	for _, number := range g.conf.GetLearners() {
 		if m.isGone(number) || g.id != 0 && m.isFormer(number) {
-			rc.change(single(pb.ConfChangeRemoveNode, number))
+			rc.proposeConfChange(singleConfChange(pb.ConfChangeRemoveNode, number))
 			return
 		}
 	}
 
-	if want := g.voters(); len(want) > 0 {
+	if want := g.wantedVoters(); len(want) > 0 {
 		rc.changeVoters(want)
 	}
 	if rc.isChanging() || rc.lendOverdueVote() || rc.replaceDismissedVoter() {
@@ -87,14 +87,14 @@ func (rc *reconciler) reconcile() {
 func (rc *reconciler) changeVoters(want []uint64) {
 	g := rc.g
 	voters := g.conf.GetVoters()
-	progress := g.rn.Status().Progress
+	progress := g.rawNode.Status().Progress
 
 	var add, drop []uint64
 	missing := 0
 	for _, v := range want {
 		switch {
 		case slices.Contains(voters, v):
-		case g.caughtUp(progress[v]) && g.isPresent(v):
+		case g.isFollowerCaughtUp(progress[v]) && g.isPresent(v):
 			add = append(add, v)
 		default:
 			missing++
@@ -143,7 +143,7 @@ func (rc *reconciler) changeVoters(want []uint64) {
 	for _, v := range slices.Concat(voters, add) {
 		if !slices.Contains(drop, v) {
 			next++
-			if v == g.n.Number || g.caughtUp(progress[v]) && g.n.peers.active(v) {
+			if v == g.n.Number || g.isFollowerCaughtUp(progress[v]) && g.n.peers.isSelfOrUp(v) {
 				alive++
 			}
 		}
@@ -155,32 +155,32 @@ func (rc *reconciler) changeVoters(want []uint64) {
 
 	var changes []*pb.ConfChangeSingle
 	for _, v := range add {
-		changes = append(changes, single(pb.ConfChangeAddNode, v))
+		changes = append(changes, singleConfChange(pb.ConfChangeAddNode, v))
 	}
 	for _, v := range drop {
 		// Adding a voter as a learner demotes it.
-		changes = append(changes, single(pb.ConfChangeAddLearnerNode, v))
+		changes = append(changes, singleConfChange(pb.ConfChangeAddLearnerNode, v))
 	}
-	rc.change(changes...)
+	rc.proposeConfChange(changes...)
 }
 
-func (g *group) caughtUp(pr tracker.Progress) bool {
-	last, err := g.st.LastIndex()
+func (g *group) isFollowerCaughtUp(pr tracker.Progress) bool {
+	last, err := g.storage.LastIndex()
 	isReplicating := pr.RecentActive && pr.State == tracker.StateReplicate
 	return err == nil && isReplicating && pr.Match+caughtUpEntries >= last
 }
 
-func single(t pb.ConfChangeType, number uint64) *pb.ConfChangeSingle {
+func singleConfChange(t pb.ConfChangeType, number uint64) *pb.ConfChangeSingle {
 	return &pb.ConfChangeSingle{Type: t.Enum(), NodeId: &number}
 }
 
-// change proposes one Raft configuration change. Raft accepts one change at a time, and leaves a joint configuration
+// proposeConfChange proposes one Raft configuration change. Raft accepts one change at a time, and leaves a joint configuration
 // automatically.
-func (rc *reconciler) change(changes ...*pb.ConfChangeSingle) {
+func (rc *reconciler) proposeConfChange(changes ...*pb.ConfChangeSingle) {
 	g := rc.g
-	defer g.guard("change members")
+	defer g.recoverRaftPanic("change members")
 	cc := &pb.ConfChangeV2{Changes: changes}
-	if err := g.rn.ProposeConfChange(cc); err != nil {
+	if err := g.rawNode.ProposeConfChange(cc); err != nil {
 		return // a transfer of leadership is under way
 	}
 	g.n.cfg.Log.Debug("changing members", "group", groupName(g.id), "change", pb.ConfChangesToString(changes))

@@ -18,14 +18,14 @@ func TestVoterChangeCompletesAfterFailedLeaderTransfer(t *testing.T) {
 		t.Fatal("node 1 does not lead group 0")
 	}
 	away, old := c.node(2), c.node(3)
-	c.net.cut(c.node(1).addr.Bus(), away.addr.Bus())
+	c.net.partition(c.node(1).addr.Bus(), away.addr.Bus())
 	c.node(1).n.Demote(old.n.NodeID, func(err error) {
 		if err != nil {
 			t.Error(err)
 		}
 	})
 	c.until("a change is proposed", 5*time.Second, func() bool { return g.reconciler.waitUntil != 0 })
-	g.rn.TransferLeader(away.n.Number)
+	g.rawNode.TransferLeader(away.n.Number)
 	c.until("it is applied", 5*time.Second, func() bool { return len(g.conf.GetVotersOutgoing()) > 0 })
 	c.run(100 * time.Millisecond)
 	if len(g.conf.GetVotersOutgoing()) == 0 {
@@ -42,17 +42,17 @@ func TestDemotionWaitsForRemainingVotersToCatchUp(t *testing.T) {
 	l := c.leader()
 	behind, demoted := c.node(1+l.i%3), c.node(1+(l.i+1)%3)
 	c.kill(behind.i)
-	c.load(3 * time.Second)
+	c.writeFor(3 * time.Second)
 	c.restart(behind.i)
-	behind.delay = true
-	c.until("it gets a snapshot", 5*time.Second, func() bool { return behind.n.groups.byID(1).receiver.incoming != nil })
+	behind.isBackgroundStalled = true
+	c.until("it gets a snapshot", 5*time.Second, func() bool { return behind.n.groups.byID(1).snapshotReceiver.incoming != nil })
 	hasEnded := false
 	l.n.Demote(demoted.n.NodeID, func(err error) { hasEnded = err == nil })
 	c.run(time.Second)
 	o := l.propose("meanwhile")
-	c.until("writes go on", time.Second, func() bool { return o.applied == 1 })
-	behind.delay = false
-	behind.posts = append(behind.posts, behind.delayed...)
+	c.until("writes go on", time.Second, func() bool { return o.appliedCount == 1 })
+	behind.isBackgroundStalled = false
+	behind.posted = append(behind.posted, behind.stalledWork...)
 	c.until("the vote has gone", 5*time.Second, func() bool { return hasEnded && !demoted.n.groups.byID(1).isVoter() })
 }
 

@@ -51,8 +51,8 @@ func (m *meta) endLeaving(nodeID string) {
 	}
 }
 
-// leaving returns the record of a leaving member, or nil.
-func (m *meta) leaving(number uint64) *leavingRecord {
+// leavingRecordOf returns the record of a leaving member, or nil.
+func (m *meta) leavingRecordOf(number uint64) *leavingRecord {
 	for i := range m.Leaving {
 		if m.Leaving[i].Number == number {
 			return &m.Leaving[i]
@@ -61,9 +61,9 @@ func (m *meta) leaving(number uint64) *leavingRecord {
 	return nil
 }
 
-// record returns the record of a member or of a leaving member, or nil.
-func (m *meta) record(number uint64) *NodeRecord {
-	if r := m.leaving(number); r != nil {
+// memberOrLeaving returns the record of a member or of a leaving member, or nil.
+func (m *meta) memberOrLeaving(number uint64) *NodeRecord {
+	if r := m.leavingRecordOf(number); r != nil {
 		return &r.NodeRecord
 	}
 	return m.byNumber(number)
@@ -100,7 +100,9 @@ func (m *meta) isFormer(number uint64) bool {
 }
 
 // isGone reports whether a former member has also finished leaving.
-func (m *meta) isGone(number uint64) bool { return m.isFormer(number) && m.leaving(number) == nil }
+func (m *meta) isGone(number uint64) bool {
+	return m.isFormer(number) && m.leavingRecordOf(number) == nil
+}
 
 // neverVotesAgain reports whether a node is gone, or was replaced and is not connected.
 func (ps *peers) neverVotesAgain(number uint64) bool {
@@ -108,14 +110,14 @@ func (ps *peers) neverVotesAgain(number uint64) bool {
 		return true
 	}
 
-	r := ps.meta.leaving(number)
-	return r != nil && r.IsReplaced && !ps.active(number)
+	r := ps.meta.leavingRecordOf(number)
+	return r != nil && r.IsReplaced && !ps.isSelfOrUp(number)
 }
 
 // formerRecord returns what this node knows of a node that is no member. A node that was removed below leavingLevel
 // has no record, although a group may still list it.
 func (ps *peers) formerRecord(number uint64) leavingRecord {
-	if r := ps.meta.leaving(number); r != nil {
+	if r := ps.meta.leavingRecordOf(number); r != nil {
 		return *r
 	}
 	r := leavingRecord{NodeRecord: NodeRecord{Number: number}}
@@ -127,14 +129,14 @@ func (ps *peers) formerRecord(number uint64) leavingRecord {
 	} else if p := ps.byNumber[number]; p != nil {
 		r.Addr = p.addr
 	}
-	r.IsReplaced = ps.meta.at(r.Addr) != 0
+	r.IsReplaced = ps.meta.numberAtAddr(r.Addr) != 0
 	return r
 }
 
 // reportLeft proposes to delete the record of a leaving member that no group needs any more (invariant M1). It runs
 // once per tick.
 func (ro *roster) reportLeft() {
-	i := slices.IndexFunc(ro.meta.Leaving, ro.seesLeft)
+	i := slices.IndexFunc(ro.meta.Leaving, ro.mayReportLeft)
 	if i < 0 || ro.isReportingLeft {
 		return
 	}
@@ -143,14 +145,14 @@ func (ro *roster) reportLeft() {
 	ro.proposeMeta(op, func(uint64, error) { ro.isReportingLeft = false }) // after a failure, a later tick tries again
 }
 
-// seesLeft reports whether this node is the one to decide that r has left, and finds r in no data group and without a
+// mayReportLeft reports whether this node is the one to decide that r has left, and finds r in no data group and without a
 // vote in group 0. The leader of r's shard decides, or the leader of group 0 if that shard has no data.
-func (ro *roster) seesLeft(r leavingRecord) bool {
-	id := max(r.Shard, homeShard)
+func (ro *roster) mayReportLeft(r leavingRecord) bool {
+	id := max(r.Shard, firstShard)
 	if shard := ro.meta.group(id); shard == nil || ro.meta.isShardWithoutData(shard) {
 		id = 0
 	}
-	if g := ro.groups.byID(id); g == nil || !g.leaderReady() {
+	if g := ro.groups.byID(id); g == nil || !g.isReadyLeader() {
 		return false
 	}
 
@@ -161,7 +163,7 @@ func (ro *roster) seesLeft(r leavingRecord) bool {
 
 // isShardWithoutData reports whether g is a shard that no node has bootstrapped yet, or whose data is lost.
 func (m *meta) isShardWithoutData(g *GroupRecord) bool {
-	return g.Shard && (g.Founder == 0 || m.isLost(g))
+	return g.Shard && (g.Founder == 0 || m.isShardLost(g))
 }
 
 // ErrStillVotes is the ErrUncertain of a removal or a demotion that has begun, but has not ended in time.
@@ -176,7 +178,7 @@ func (n *Node) RemoveMember(nodeID string, done func(error)) { n.roster.remove(n
 func (ro *roster) remove(nodeID string, done func(error)) {
 	hasLeft := func() bool {
 		number := ro.meta.formerNumber(nodeID)
-		if ro.meta.isRemoved(number) && !ro.votes(number) {
+		if ro.meta.isRemoved(number) && !ro.isVoterAnywhere(number) {
 			return true
 		}
 		return number == ro.id.Number && ro.groups.byID(0).removed
@@ -193,7 +195,7 @@ func (ro *roster) remove(nodeID string, done func(error)) {
 				done(err)
 				return
 			}
-			ro.await(hasLeft, done)
+			ro.awaitChange(hasLeft, done)
 		})
 	}
 
@@ -208,7 +210,7 @@ func (ro *roster) remove(nodeID string, done func(error)) {
 // feature level deletes the record at once. The last voter of a shard cannot be demoted. Neither can the lost members
 // of a shard without a leader, which a recovery below epochLevel needs to be removed (forcedRecovery.checkLevel).
 func (ro *roster) mustDemoteFirst(r *NodeRecord) bool {
-	if r == nil || ro.meta.Level >= leavingLevel || ro.meta.lastVoter(r.Number) {
+	if r == nil || ro.meta.Level >= leavingLevel || ro.meta.isLastVoter(r.Number) {
 		return false
 	}
 	return ro.meta.Level >= epochLevel || ro.groups.byID(ro.groups.dataID()).lead != raft.None
@@ -224,25 +226,25 @@ func (ro *roster) demote(nodeID string, done func(error)) {
 			return
 		}
 		r := *ro.meta.byID(nodeID)
-		ro.await(func() bool { return !ro.votes(r.Number) && !ro.votesInOtherShard(&r) }, done)
+		ro.awaitChange(func() bool { return !ro.isVoterAnywhere(r.Number) && !ro.votesInOtherShard(&r) }, done)
 	})
 }
 
-// votes reports whether a node is a voter of any group on this node.
-func (ro *roster) votes(number uint64) bool {
+// isVoterAnywhere reports whether a node is a voter of any group on this node.
+func (ro *roster) isVoterAnywhere(number uint64) bool {
 	return slices.ContainsFunc(ro.groups.all, func(g *group) bool { return g.hasVoter(number) })
 }
 
 // votesInOtherShard reports whether a connected member of another shard says that it is a voter of that shard.
 func (ro *roster) votesInOtherShard(r *NodeRecord) bool {
 	p := ro.peers.byNumber[r.Number]
-	isConnected := p != nil && p.up()
-	return r.Shard != ro.id.Shard && isConnected && !slices.Contains(p.news.learns, max(r.Shard, homeShard))
+	isConnected := p != nil && p.isUp()
+	return r.Shard != ro.id.Shard && isConnected && !slices.Contains(p.news.learnerGroups, max(r.Shard, firstShard))
 }
 
-// changeHolds is the time, as a multiple of Config.HoldMs, for which a removal or a demotion is awaited. Such a change
+// changeTimeoutFactor is the time, as a multiple of Config.HoldMs, for which a removal or a demotion is awaited. Such a change
 // takes several commits, and possibly a transfer of the leadership.
-const changeHolds = 2
+const changeTimeoutFactor = 2
 
 // awaitedChange is a removal or a demotion whose caller waits for the result.
 type awaitedChange struct {
@@ -251,19 +253,19 @@ type awaitedChange struct {
 	done      func(error)
 }
 
-func (ro *roster) await(isDone func() bool, done func(error)) {
+func (ro *roster) awaitChange(isDone func() bool, done func(error)) {
 	if isDone() {
 		done(nil)
 		return
 	}
-	until := ro.proc.ticks + uint64(changeHolds*ro.cfg.HoldMs/ro.cfg.TickMs)
-	ro.awaited = append(ro.awaited, awaitedChange{isDone, until, done})
+	until := ro.proc.ticks + uint64(changeTimeoutFactor*ro.cfg.HoldMs/ro.cfg.TickMs)
+	ro.awaitedChanges = append(ro.awaitedChanges, awaitedChange{isDone, until, done})
 }
 
-// checkAwaited reports the result of each awaited change that has ended or timed out. It runs once per tick.
-func (ro *roster) checkAwaited() {
-	awaited := ro.awaited
-	ro.awaited = nil
+// checkAwaitedChanges reports the result of each awaited change that has ended or timed out. It runs once per tick.
+func (ro *roster) checkAwaitedChanges() {
+	awaited := ro.awaitedChanges
+	ro.awaitedChanges = nil
 	for _, c := range awaited {
 		switch {
 		case c.isDone():
@@ -271,7 +273,7 @@ func (ro *roster) checkAwaited() {
 		case ro.proc.ticks >= c.untilTick:
 			c.done(ErrStillVotes)
 		default:
-			ro.awaited = append(ro.awaited, c)
+			ro.awaitedChanges = append(ro.awaitedChanges, c)
 		}
 	}
 }

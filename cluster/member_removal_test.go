@@ -8,18 +8,18 @@ import (
 	"time"
 )
 
-func withLeaving(cfg *Config) { cfg.Level = leavingLevel }
+func withLeavingLevel(cfg *Config) { cfg.Level = leavingLevel }
 
-// remove asks a node to remove a member, and returns the result.
-func (c *testCluster) remove(via int, nodeID string) (err error) {
+// removeMember asks a node to remove a member, and returns the result.
+func (c *testCluster) removeMember(via int, nodeID string) (err error) {
 	c.t.Helper()
-	c.ask(via, func(n *Node, done func()) { n.RemoveMember(nodeID, func(e error) { err = e; done() }) })
+	c.callAndWait(via, func(n *Node, done func()) { n.RemoveMember(nodeID, func(e error) { err = e; done() }) })
 	return err
 }
 
-// removeAtOnce removes a member as versions before leavingLevel do: its metadata record is deleted while the member
+// removeRecordImmediately removes a member as versions before leavingLevel do: its metadata record is deleted while the member
 // still votes.
-func (d *testNode) removeAtOnce(nodeID string, done func(error)) {
+func (d *testNode) removeRecordImmediately(nodeID string, done func(error)) {
 	d.n.roster.changeMember(metaOp{Kind: "remove", NodeID: nodeID}, done)
 }
 
@@ -32,12 +32,12 @@ func TestRemovalIsNotConfirmedWhileTheQuorumNeedsTheNode(t *testing.T) {
 				c.kill(3)
 				c.run(time.Second)
 				for range 2 {
-					if err := c.remove(via, id); !errors.Is(err, ErrStillVotes) || !errors.Is(err, ErrUncertain) {
+					if err := c.removeMember(via, id); !errors.Is(err, ErrStillVotes) || !errors.Is(err, ErrUncertain) {
 						t.Fatalf("the removal of a needed voter: %v, want ErrStillVotes", err)
 					}
 				}
 				c.restart(3)
-				c.removeFrom(via, id, id)
+				c.mustRemoveMembers(via, id, id)
 				c.kill(2)
 				c.writeTo(1, "without node 2", 1, 3)
 				c.until("no group lists the node", 5*time.Second, func() bool { return c.hasVoters(0, 1, 3) })
@@ -48,11 +48,11 @@ func TestRemovalIsNotConfirmedWhileTheQuorumNeedsTheNode(t *testing.T) {
 
 // A voter that is being removed has a write that the only other running voter lacks, so it must still be electable.
 func TestLeavingVoterCanBeElected(t *testing.T) {
-	c := newTestCluster(t, 502, 3, withLeaving)
+	c := newTestCluster(t, 502, 3, withLeavingLevel)
 	leaving := c.node(3).n.NodeID
 	c.kill(2)
 	c.run(time.Second)
-	if err := c.remove(1, leaving); !errors.Is(err, ErrStillVotes) {
+	if err := c.removeMember(1, leaving); !errors.Is(err, ErrStillVotes) {
 		t.Fatalf("the removal of a needed voter: %v, want ErrStillVotes", err)
 	}
 	c.writeTo(1, "only at nodes 1 and 3", 1)
@@ -67,7 +67,7 @@ func TestLeavingVoterCanBeElected(t *testing.T) {
 
 func TestRemovalWaitsForTheVotersOfAnotherShard(t *testing.T) {
 	c := newTestCluster(t, 503, 3, func(cfg *Config) {
-		withLeaving(cfg)
+		withLeavingLevel(cfg)
 		if cfg.Announce.Host > "n3" {
 			cfg.Shard = 2
 		}
@@ -81,12 +81,12 @@ func TestRemovalWaitsForTheVotersOfAnotherShard(t *testing.T) {
 	c.kill(6)
 	c.run(time.Second)
 	var err error
-	c.ask(1, func(n *Node, done func()) { n.Demote(id, func(e error) { err = e; done() }) })
-	if err = errors.Join(err, c.remove(1, id)); fmt.Sprint(err) != fmt.Sprint(errors.Join(ErrStillVotes, ErrStillVotes)) {
+	c.callAndWait(1, func(n *Node, done func()) { n.Demote(id, func(e error) { err = e; done() }) })
+	if err = errors.Join(err, c.removeMember(1, id)); fmt.Sprint(err) != fmt.Sprint(errors.Join(ErrStillVotes, ErrStillVotes)) {
 		t.Fatalf("the demotion and the removal of a needed voter: %v, want ErrStillVotes twice", err)
 	}
 	c.restart(6)
-	c.removeFrom(1, id)
+	c.mustRemoveMembers(1, id)
 	c.kill(5)
 	c.writeTo(2, "without node 5", 4, 6)
 }
@@ -116,7 +116,7 @@ func TestStatusDescribesAReplacedMemberWhileItVotes(t *testing.T) {
 // Config.Cut and Config.Lost reach the client sessions, which may call the Node. The callbacks must therefore find the
 // list of peers consistent.
 func TestCallbacksCanUseTheNodeWhileItDropsAPeer(t *testing.T) {
-	c := newTestCluster(t, 520, 3, withLeaving)
+	c := newTestCluster(t, 520, 3, withLeavingLevel)
 	n := c.node(1).n
 	var lost []uint64
 	var status Status
@@ -126,7 +126,7 @@ func TestCallbacksCanUseTheNodeWhileItDropsAPeer(t *testing.T) {
 		status = n.Status()
 	}
 
-	c.removeFrom(1, c.node(3).n.NodeID)
+	c.mustRemoveMembers(1, c.node(3).n.NodeID)
 	c.until("node 3 is no peer", 5*time.Second, func() bool { return n.peers.byNumber[3] == nil })
 
 	if !slices.Equal(lost, []uint64{3}) || len(status.Members) != 2 {

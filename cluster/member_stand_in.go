@@ -53,9 +53,9 @@ type loan struct{ owner, standIn uint64 }
 // isPresent reports whether a node is this node or a connected peer, and has announced no shutdown.
 func (g *group) isPresent(number uint64) bool {
 	if number == g.n.Number {
-		return !g.n.readiness.ending
+		return !g.n.readiness.isPreparingStop
 	}
-	return g.n.leadership.isConnected(g.n.Number, number) && g.n.peers.byNumber[number].news.phase < stopping
+	return g.n.leadership.isConnected(g.n.Number, number) && g.n.peers.byNumber[number].news.phase < phaseStopping
 }
 
 // lendsVotes reports whether the group has a learner, and the configuration allows loans.
@@ -127,7 +127,7 @@ func (rc *reconciler) replaceDismissedVoter() (isPending bool) {
 
 // isDismissed reports whether an operator has demoted a member, or has removed a member that is still leaving.
 func (m *meta) isDismissed(number uint64) bool {
-	if r := m.leaving(number); r != nil {
+	if r := m.leavingRecordOf(number); r != nil {
 		return !r.IsReplaced
 	}
 	r := m.byNumber(number)
@@ -162,7 +162,7 @@ func (rc *reconciler) passVote(voter, learner uint64) (isProposed bool) {
 	if !g.hasQuorumOf(g.storesEntries) {
 		return false
 	}
-	rc.change(single(pb.ConfChangeAddNode, learner), single(pb.ConfChangeAddLearnerNode, voter))
+	rc.proposeConfChange(singleConfChange(pb.ConfChangeAddNode, learner), singleConfChange(pb.ConfChangeAddLearnerNode, voter))
 	return rc.isChanging()
 }
 
@@ -175,7 +175,7 @@ func (g *group) storesEntries(number uint64) bool {
 		return false
 	}
 	disk := &g.n.peers.byNumber[number].disk
-	return !disk.noSpace && disk.flags == 0 && g.isNear(number)
+	return !disk.noSpace && disk.flags == 0 && g.hasNearlyWholeLog(number)
 }
 
 // chooseStandIn returns the learner that should vote beside the given voters in place of an absent member, or 0. A
@@ -188,10 +188,10 @@ func (g *group) chooseStandIn(voters []uint64, absent uint64) uint64 {
 		if slices.Contains(voters, learner) || !g.mayStandIn(learner) || !m.keepsPlacement(voters, absent, learner) {
 			continue
 		}
-		if slices.Contains(m.wanted(g.id), learner) {
+		if slices.Contains(m.wantedVoters(g.id), learner) {
 			return learner
 		}
-		if best == 0 || m.near(others, m.byNumber(learner)) < m.near(others, m.byNumber(best)) {
+		if best == 0 || m.failureDomainOverlap(others, m.byNumber(learner)) < m.failureDomainOverlap(others, m.byNumber(best)) {
 			best = learner
 		}
 	}
@@ -224,13 +224,13 @@ func (g *group) highestDurability() durability {
 // keepsPlacement reports whether a vote stays in its shard, and gives no zone a majority of the voters, when the vote
 // passes between two members (invariant V1). Nodes without a zone count as one zone.
 func (m *meta) keepsPlacement(voters []uint64, from, to uint64) bool {
-	giver, taker := m.record(from), m.record(to)
+	giver, taker := m.memberOrLeaving(from), m.memberOrLeaving(to)
 	if giver == nil || taker == nil || giver.Shard != taker.Shard {
 		return false
 	}
 
 	isInZone := func(v uint64) bool {
-		r := m.record(v)
+		r := m.memberOrLeaving(v)
 		return r != nil && r.Zone == taker.Zone
 	}
 	hasMajority := func(voters []uint64) bool { return countOf(voters, isInZone) > len(voters)/2 }
@@ -244,7 +244,7 @@ func (g *group) fillVacancies(voters []uint64) (standIns []uint64) {
 	if !g.lendsVotes() {
 		return nil
 	}
-	for _, owner := range g.n.meta.wanted(g.id) {
+	for _, owner := range g.n.meta.wantedVoters(g.id) {
 		next := slices.Concat(voters, standIns)
 		if len(next) >= faultTolerantVoters || slices.Contains(next, owner) || g.isPresent(owner) {
 			continue
@@ -265,7 +265,7 @@ func (rc *reconciler) returnOneVote() {
 	}
 
 	voters := g.conf.GetVoters()
-	for _, owner := range g.n.meta.wanted(g.id) {
+	for _, owner := range g.n.meta.wantedVoters(g.id) {
 		if g.hasVoter(owner) || !g.mayStandIn(owner) {
 			continue
 		}
@@ -282,7 +282,7 @@ func (rc *reconciler) returnOneVote() {
 // holdsLentVote reports whether a present voter is no desired voter, and keeps its vote because a desired voter is
 // absent. That member need not be the one whose vote was lent: the stand-in would only have to be promoted again.
 func (g *group) holdsLentVote(number uint64) bool {
-	wanted := g.n.meta.wanted(g.id)
+	wanted := g.n.meta.wantedVoters(g.id)
 	r := g.n.meta.byNumber(number)
 	if r == nil || r.NonVoter || slices.Contains(wanted, number) || !slices.Contains(g.conf.GetVoters(), number) {
 		return false
@@ -296,7 +296,7 @@ func (g *group) holdsLentVote(number uint64) bool {
 // paired with the oldest other voter of its shard.
 func (g *group) loans() (loans []loan) {
 	m := g.n.meta
-	voters, wanted := g.conf.GetVoters(), m.wanted(g.id)
+	voters, wanted := g.conf.GetVoters(), m.wantedVoters(g.id)
 	if len(voters) < faultTolerantVoters || len(g.conf.GetLearners()) == 0 {
 		return nil
 	}

@@ -12,9 +12,9 @@ import (
 // nodes tell it that it is not in their member list. It then moves its files to a backup directory, and joins again
 // (store_quarantine.go).
 
-// aboveLevel is the first feature level that honors metaOp.Above, which makes a new member's Raft ID skip IDs that may
+// skipNumbersLevel is the first feature level that honors metaOp.Above, which makes a new member's Raft ID skip IDs that may
 // already have been used.
-const aboveLevel = 3
+const skipNumbersLevel = 3
 
 // unlistedTicks is how long a node without a leader must be told by its peers that it is not a member before it
 // quarantines its data. A newly admitted node appears in the peers' metadata sooner than that.
@@ -23,7 +23,7 @@ const unlistedTicks = 5 * pingTicks
 // tellUnlisted tells a connected peer that it is missing from the cluster metadata, provided that this node's copy of
 // the metadata is up to date.
 func (ls *lossDetector) tellUnlisted(p *peer) {
-	if ls.groups.byID(0).isCaughtUp() && ls.meta.record(p.number) == nil && !ls.meta.isRemoved(p.number) {
+	if ls.groups.byID(0).isCaughtUp() && ls.meta.memberOrLeaving(p.number) == nil && !ls.meta.isRemoved(p.number) {
 		p.link.put(fUnlisted, make([]byte, 4))
 	}
 }
@@ -32,26 +32,26 @@ func (ls *lossDetector) tellUnlisted(p *peer) {
 // data only if it has no leader and a majority of the voters that it knows keeps reporting that. A single such peer
 // may merely have an outdated disk.
 func (ls *lossDetector) onUnlisted(p *peer) {
-	p.news.deniedThisNode(ls.proc.ticks)
+	p.news.noteUnlisted(ls.proc.ticks)
 	g := ls.groups.byID(0)
 	voters := g.conf.GetVoters()
 	if len(voters) == 0 { // this node never received the metadata
 		voters = slices.Collect(maps.Keys(ls.id.Peers))
 	}
-	deny := 0
+	denials := 0
 	for _, v := range voters {
-		if o := ls.peers.byNumber[v]; o != nil && o.news.deniedAt != 0 && ls.proc.ticks-o.news.deniedAt <= 2*pingTicks {
-			deny++
+		if o := ls.peers.byNumber[v]; o != nil && o.news.unlistedAt != 0 && ls.proc.ticks-o.news.unlistedAt <= 2*pingTicks {
+			denials++
 		}
 	}
 	switch {
-	case g.lead != raft.None || deny <= len(voters)/2:
+	case g.lead != raft.None || denials <= len(voters)/2:
 		ls.unlistedAt = 0
 	case ls.unlistedAt == 0:
 		ls.unlistedAt = ls.proc.ticks
 	case ls.proc.ticks-ls.unlistedAt > unlistedTicks:
 		data := ls.groups.byID(ls.groups.dataID())
-		ls.store.quarantine(&DivergedError{Group: data.id, Index: data.lastWritten(), Replaced: true})
+		ls.store.quarantine(&DivergedError{Group: data.id, Index: data.lastWrittenIndex(), Replaced: true})
 	}
 }
 

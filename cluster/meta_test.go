@@ -29,11 +29,11 @@ func TestPromotionLetsWaitingNodesVote(t *testing.T) {
 	do(metaOp{Kind: "voter", NodeID: "5", NonVoter: true})
 	do(metaOp{Kind: "remove", NodeID: "2"})
 	admit("6", 7)
-	if got, want := m.wanted(1), []uint64{1, 3, 4}; !slices.Equal(got, want) {
+	if got, want := m.wantedVoters(1), []uint64{1, 3, 4}; !slices.Equal(got, want) {
 		t.Fatalf("before: voters %v, want %v", got, want)
 	}
 	do(metaOp{Kind: "voter", NodeID: "5"})
-	if got, want := m.wanted(1), []uint64{1, 3, 4, 5, 6}; !slices.Equal(got, want) {
+	if got, want := m.wantedVoters(1), []uint64{1, 3, 4, 5, 6}; !slices.Equal(got, want) {
 		t.Errorf("after the promotion: voters %v, want %v", got, want)
 	}
 }
@@ -48,7 +48,7 @@ func TestDemotionWaitsWhileAnotherVoterIsDead(t *testing.T) {
 	done := false
 	c.run(2 * time.Millisecond)
 	lead.n.Demote(demoted.n.NodeID, func(err error) { done = errors.Is(err, ErrStillVotes) })
-	lead.kicked = true
+	lead.needsTurn = true
 	c.until("the demotion times out", 5*time.Second, func() bool { return done })
 	c.run(time.Second)
 	if voters := lead.n.groups.byID(1).conf.GetVoters(); len(voters) != 3 {
@@ -75,15 +75,15 @@ func TestVotersAreSpreadAcrossZonesAndMachines(t *testing.T) {
 	for i, at := range []struct{ host, zone string }{{"h2", "a"}, {"h3", "b"}, {"h3", "b"}, {"h4", "b"}, {"h5", "c"}} {
 		do(metaOp{Kind: "admit", NodeID: strconv.Itoa(i + 2), Addr: Addr{Host: at.host, BusPort: i + 2}, Level: zoneLevel, Zone: at.zone})
 	}
-	if got := m.wanted(1); !slices.Equal(got, []uint64{1, 2, 3}) { // Existing voters keep their votes.
+	if got := m.wantedVoters(1); !slices.Equal(got, []uint64{1, 2, 3}) { // Existing voters keep their votes.
 		t.Fatalf("nodes %d vote", got)
 	}
 	do(metaOp{Kind: "remove", NodeID: "2"})
-	if got := m.wanted(1); !slices.Equal(got, []uint64{1, 3, 6}) {
+	if got := m.wantedVoters(1); !slices.Equal(got, []uint64{1, 3, 6}) {
 		t.Errorf("after node 2, in the zone of node 1, nodes %d vote", got)
 	}
 	do(metaOp{Kind: "remove", NodeID: "6"})
-	if got := m.wanted(1); !slices.Equal(got, []uint64{1, 3, 5}) {
+	if got := m.wantedVoters(1); !slices.Equal(got, []uint64{1, 3, 5}) {
 		t.Errorf("no other zone is left: nodes %d vote, want one of another machine", got)
 	}
 }
@@ -131,7 +131,7 @@ func TestMetadataVotersAreSpreadOverShards(t *testing.T) {
 						Addr: Addr{Host: fmt.Sprint("h", i+1), BusPort: 1}, Level: votesLevel})
 				}
 			}
-			if got := m.wanted(0); !slices.Equal(got, test.want) {
+			if got := m.wantedVoters(0); !slices.Equal(got, test.want) {
 				t.Errorf("shards %v, %d votes at most, late %t: nodes %v vote, want %v", test.shards, test.max, late,
 					got, test.want)
 			}

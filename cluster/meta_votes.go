@@ -42,7 +42,7 @@ func (m *meta) spreadVotes(g *GroupRecord) bool {
 	size -= 1 - size%2
 
 	// These limits allow a majority only to the first shard (Shard 0), and only if there are two shards.
-	most := func(r *NodeRecord) int { // votes that the shard of a node may have
+	shardVotesMax := func(r *NodeRecord) int { // votes that the shard of a node may have
 		if len(nodes) == 2 && r.Shard == 0 {
 			return size/2 + 1
 		}
@@ -52,8 +52,8 @@ func (m *meta) spreadVotes(g *GroupRecord) bool {
 	// Small shards may be unable to supply that many voters within the limit per shard.
 	for ; len(nodes) > 2 && size > 3; size -= 2 {
 		votes := 0
-		for _, of := range nodes {
-			votes += min(len(of), most(of[0]))
+		for _, shardNodes := range nodes {
+			votes += min(len(shardNodes), shardVotesMax(shardNodes[0]))
 		}
 		if votes >= size {
 			break
@@ -63,14 +63,14 @@ func (m *meta) spreadVotes(g *GroupRecord) bool {
 	former := g.Voters
 	g.Voters = nil
 	votes := map[uint32]int{}
-	give := func(among []*NodeRecord, mayHave func(*NodeRecord) bool) {
+	assignVotes := func(among []*NodeRecord, mayHave func(*NodeRecord) bool) {
 		for len(g.Voters) < size {
 			var next *NodeRecord
 			for _, r := range among {
 				if slices.Contains(g.Voters, r.Number) || !mayHave(r) {
 					continue
 				}
-				if next == nil || m.near(g, r) < m.near(g, next) {
+				if next == nil || m.failureDomainOverlap(g, r) < m.failureDomainOverlap(g, next) {
 					next = r
 				}
 			}
@@ -92,14 +92,14 @@ func (m *meta) spreadVotes(g *GroupRecord) bool {
 		}
 	}
 
-	hasRoom := func(r *NodeRecord) bool { return votes[r.Shard] < most(r) }
-	give(voters, hasRoom)
-	give(all, hasRoom)
+	hasRoom := func(r *NodeRecord) bool { return votes[r.Shard] < shardVotesMax(r) }
+	assignVotes(voters, hasRoom)
+	assignVotes(all, hasRoom)
 	// Ignore the limits if votes remain: the first shard has no eligible node, and another shard is too small.
-	give(all, func(*NodeRecord) bool { return true })
+	assignVotes(all, func(*NodeRecord) bool { return true })
 
 	if m.Level >= zoneVotesLevel {
-		g.Voters = spreadOverZones(g.Voters, all, most)
+		g.Voters = spreadOverZones(g.Voters, all, shardVotesMax)
 	}
 	slices.Sort(g.Voters)
 	return true

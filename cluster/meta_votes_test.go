@@ -40,7 +40,7 @@ func TestMetadataGroupSurvivesAZone(t *testing.T) {
 			now.level = zoneVotesLevel
 			now.hasZones = true
 			if now != start {
-				if got := c.node(1).n.meta.wanted(0); !slices.Equal(got, []uint64{1, 2, 4, 5, 7}) {
+				if got := c.node(1).n.meta.wantedVoters(0); !slices.Equal(got, []uint64{1, 2, 4, 5, 7}) {
 					t.Fatalf("nodes %v vote, unlike in the released versions", got)
 				}
 				for i := 1; i <= 9; i++ {

@@ -17,8 +17,8 @@ import (
 // outbox queues the groups' outgoing messages on the peer connections, either at once or after a short delay
 // (delayedMessages).
 type outbox struct {
-	sent      uint64        // the number of Raft messages sent to peers
-	releaseAt time.Duration // when the next delayed message is due; 0: no message is delayed
+	sentMessages  uint64        // the number of Raft messages sent to peers
+	nextDelayedAt time.Duration // when the next delayed message is due; 0: no message is delayed
 
 	proc   *process
 	groups *replicas
@@ -26,10 +26,10 @@ type outbox struct {
 }
 
 func (o *outbox) flush() {
-	o.releaseAt = 0
-	for _, number := range o.peers.order {
+	o.nextDelayedAt = 0
+	for _, number := range o.peers.sortedNumbers {
 		if p := o.peers.byNumber[number]; p.link != nil {
-			o.releaseDue(p)
+			o.sendDelayedIfDue(p)
 			p.link.flush()
 		}
 	}
@@ -39,19 +39,19 @@ func (o *outbox) flush() {
 // message is dropped, and a dropped append is usually reported to raft as an unreachable peer.
 func (o *outbox) sendRaft(g *group, m *pb.Message) {
 	p := o.peers.byNumber[m.GetTo()]
-	isDown := p == nil || !p.up()
+	isDown := p == nil || !p.isUp()
 	isAppend := m.GetType() == pb.MsgApp
 
 	switch {
 	case m.GetType() == pb.MsgSnap:
-		g.sender.begin(p, m)
-	case isDown || p.link.unsent > unsentBytesMax:
+		g.snapshotSender.begin(p, m)
+	case isDown || p.link.unsentBytes > unsentBytesMax:
 		// While a big message is being sent, raft must not send it again. The
 		// follower will notice that this message is missing, and say so.
-		if isAppend && (isDown || p.link.bigs == 0) {
-			g.unreachable(m.GetTo())
+		if isAppend && (isDown || p.link.bigMessageCount == 0) {
+			g.reportUnreachable(m.GetTo())
 		}
-	case isAppend && p.link.unsent > probeUnsentMax && (p.link.repeats(g.id, m) || g.probing(m.GetTo())):
+	case isAppend && p.link.unsentBytes > probeUnsentMax && (p.link.repeatsLastAppend(g.id, m) || g.isProbing(m.GetTo())):
 		// A probe is being sent already. Each reply to a heartbeat makes raft send
 		// another, which would fill a slow link with copies of the same entries.
 	case o.delay(g, p, m):
@@ -61,34 +61,34 @@ func (o *outbox) sendRaft(g *group, m *pb.Message) {
 }
 
 func (o *outbox) putRaft(g *group, p *peer, m *pb.Message) {
-	o.sent++
+	o.sentMessages++
 	if err := p.link.putRaft(g.id, m); err != nil {
 		o.proc.fail(fmt.Errorf("group %d: encode %v: %w", g.id, m.GetType(), err))
 	}
 }
 
-// probing reports whether raft is still looking for the end of the peer's log.
-func (g *group) probing(number uint64) (yes bool) {
-	g.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
+// isProbing reports whether raft is still looking for the end of the peer's log.
+func (g *group) isProbing(number uint64) (yes bool) {
+	g.rawNode.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
 		yes = yes || id == number && pr.State == tracker.StateProbe
 	})
 	return yes
 }
 
-func (g *group) unreachable(number uint64) {
+func (g *group) reportUnreachable(number uint64) {
 	if g.isLeader() {
-		g.rn.ReportUnreachable(number)
+		g.rawNode.ReportUnreachable(number)
 	}
 }
 
 // sendForward sends a proposal to the group's leader. It returns false if it can't.
 func (o *outbox) sendForward(g *group, p *Proposal) bool {
 	to := o.peers.byNumber[g.lead]
-	if to == nil || !to.up() || to.link.unsent > unsentBytesMax {
+	if to == nil || !to.isUp() || to.link.unsentBytes > unsentBytesMax {
 		return false
 	}
 
-	if p.fragment.total != 0 { // a fragment's data never changes, so it is sent without a copy
+	if p.fragment.totalBytes != 0 { // a fragment's data never changes, so it is sent without a copy
 		to.link.putBig(newBigMessage(fForwardFragment,
 			p.fragment.append(appendProposalID(nil, g.id, g.term, o.proc.incarnation, p.seq)), p.Data))
 		return true
@@ -114,7 +114,7 @@ func (o *outbox) sendForward(g *group, p *Proposal) bool {
 
 // sendRefusal tells the node that forwarded the proposal f that the proposal was not applied and never will be.
 func (o *outbox) sendRefusal(g *group, f forwarded, why byte) {
-	if to := o.peers.byNumber[f.from]; to != nil && to.up() {
+	if to := o.peers.byNumber[f.from]; to != nil && to.isUp() {
 		to.link.put(fRefuse, appendProposalID(nil, g.id, g.term, f.incarnation, f.seq), []byte{why})
 	}
 }
@@ -122,8 +122,8 @@ func (o *outbox) sendRefusal(g *group, f forwarded, why byte) {
 // announceExchanges tells the connected peers that this node serves reads or forwards writes, so that the peers can
 // move long fsyncs off their event loops (syncChooser). Older versions ignore the message.
 func (o *outbox) announceExchanges() {
-	for _, number := range o.peers.order {
-		if p := o.peers.byNumber[number]; p.up() {
+	for _, number := range o.peers.sortedNumbers {
+		if p := o.peers.byNumber[number]; p.isUp() {
 			p.link.put(fExchanges, make([]byte, 4))
 		}
 	}
@@ -182,21 +182,21 @@ type groupMessage struct {
 func (o *outbox) delay(g *group, p *peer, m *pb.Message) bool {
 	d := &p.link.delayed
 	size := entriesBytes(m.GetEntries())
-	may := g.mayDelay(p, m, size)
+	mayDelay := g.mayDelay(p, m, size)
 	// A chain is a series of delayed messages, each of which postpones the sending, up to delayChainMax in total.
 	isChainable := size > 0 || m.GetType() == pb.MsgHeartbeat
-	continuesChain := may && isChainable && !slices.ContainsFunc(d.messages, groupMessage.isAwaited)
+	continuesChain := mayDelay && isChainable && !slices.ContainsFunc(d.messages, groupMessage.isAwaited)
 
 	// At most one message of each type is held back per group. An earlier one is merged into m, or else sent now.
 	same := func(e groupMessage) bool { return e.g == g && e.m.GetType() == m.GetType() }
 	if i := slices.IndexFunc(d.messages, same); i >= 0 && raftwire.Join(d.messages[i].m, m) {
 		d.messages = slices.Delete(d.messages, i, i+1)
 	} else if i >= 0 {
-		o.release(p)
+		o.sendDelayed(p)
 	}
 
-	if !may || d.bytes+size > delayedBytesMax {
-		o.release(p)
+	if !mayDelay || d.bytes+size > delayedBytesMax {
+		o.sendDelayed(p)
 		return false
 	}
 
@@ -216,7 +216,7 @@ func (o *outbox) delay(g *group, p *peer, m *pb.Message) bool {
 // is called when the message of a new request is about to be delayed.
 func (e groupMessage) isAwaited() bool {
 	if e.m.GetType() == pb.MsgHeartbeat {
-		return e.g.reads.inFlight != 1 // a single read round in flight belongs to the new request
+		return e.g.reads.roundsInFlight != 1 // a single read round in flight belongs to the new request
 	}
 	return e.m.GetIndex()+uint64(len(e.m.GetEntries())) > e.g.commit
 }
@@ -233,14 +233,14 @@ func (g *group) mayDelay(p *peer, m *pb.Message, size int64) bool {
 	case pb.MsgHeartbeat:
 		return p.delay.delayable && len(m.GetContext()) > 0
 	case pb.MsgAppResp:
-		return !m.GetReject() && p.link.acks[g.id] == ack{m.GetTerm(), m.GetIndex()}
+		return !m.GetReject() && p.link.lastAcks[g.id] == ack{m.GetTerm(), m.GetIndex()}
 	}
 	return false
 }
 
-// release sends all Raft messages that were being held back for p.
-func (o *outbox) release(p *peer) {
-	if !p.up() || p.link.delayed.since == 0 {
+// sendDelayed sends all Raft messages that were being held back for p.
+func (o *outbox) sendDelayed(p *peer) {
+	if !p.isUp() || p.link.delayed.since == 0 {
 		return
 	}
 	d := &p.link.delayed
@@ -252,15 +252,15 @@ func (o *outbox) release(p *peer) {
 	d.messages = d.messages[:0]
 }
 
-// releaseDue sends the delayed messages to p if their delay has expired. Otherwise it makes sure that o.releaseAt, the
+// sendDelayedIfDue sends the delayed messages to p if their delay has expired. Otherwise it makes sure that o.releaseAt, the
 // next wake-up time, is no later than their due time.
-func (o *outbox) releaseDue(p *peer) {
+func (o *outbox) sendDelayedIfDue(p *peer) {
 	switch due := p.link.delayed.due; {
 	case p.link.delayed.since == 0:
 	case due <= o.proc.now.Mono:
-		o.release(p)
-	case o.releaseAt == 0 || due < o.releaseAt:
-		o.releaseAt = due
+		o.sendDelayed(p)
+	case o.nextDelayedAt == 0 || due < o.nextDelayedAt:
+		o.nextDelayedAt = due
 	}
 }
 
@@ -270,17 +270,19 @@ type peerDelay struct {
 	delayable           bool   // no quorum of this leader needs the peer, so small messages may be delayed
 }
 
-// clientsWait records that the peer's clients wait for commits at the given tick.
-func (d *peerDelay) clientsWait(tick uint64) { d.clientsWaitingUntil = tick + clientsWaitingTicks }
+// noteClientsWaiting records that the peer's clients wait for commits at the given tick.
+func (d *peerDelay) noteClientsWaiting(tick uint64) {
+	d.clientsWaitingUntil = tick + clientsWaitingTicks
+}
 
-// quorumsChosen records whether any of the quorums that this leader has chosen needs the peer.
-func (d *peerDelay) quorumsChosen(isNeeded bool) { d.delayable = !isNeeded }
+// setNeededForQuorum records whether any of the quorums that this leader has chosen needs the peer.
+func (d *peerDelay) setNeededForQuorum(isNeeded bool) { d.delayable = !isNeeded }
 
-// clientsWait records that clients of peer p are waiting for entries, or were a moment ago. Messages to p are then not
+// noteClientsWaiting records that clients of peer p are waiting for entries, or were a moment ago. Messages to p are then not
 // delayed for clientsWaitingTicks.
-func (o *outbox) clientsWait(p *peer) {
-	p.delay.clientsWait(o.proc.ticks)
-	o.release(p)
+func (o *outbox) noteClientsWaiting(p *peer) {
+	p.delay.noteClientsWaiting(o.proc.ticks)
+	o.sendDelayed(p)
 }
 
 // chooseDelayable marks the followers whose messages may be delayed, because no group that this node leads needs them
@@ -292,9 +294,9 @@ func (o *outbox) chooseDelayable() {
 			g.chooseQuorum(needed)
 		}
 	}
-	for _, number := range o.peers.order {
+	for _, number := range o.peers.sortedNumbers {
 		p := o.peers.byNumber[number]
-		p.delay.quorumsChosen(needed[p])
+		p.delay.setNeededForQuorum(needed[p])
 	}
 }
 
@@ -308,7 +310,7 @@ func (g *group) chooseQuorum(needed map[*peer]bool) {
 		rank int
 	}
 	var voters []voter
-	g.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
+	g.rawNode.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
 		p := g.n.peers.byNumber[id]
 		switch {
 		case p == nil:

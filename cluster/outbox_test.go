@@ -42,7 +42,7 @@ func TestDelayableFollowerSyncsSeldom(t *testing.T) {
 	}
 	c.until("the last write is everywhere", delayMax+10*time.Millisecond, func() bool {
 		return lead.n.InFlight(1) == 0 &&
-			delayable.n.groups.byID(1).lastWritten() == lead.n.groups.byID(1).lastWritten()
+			delayable.n.groups.byID(1).lastWrittenIndex() == lead.n.groups.byID(1).lastWrittenIndex()
 	})
 }
 
@@ -63,7 +63,7 @@ func TestDelayableFollowerReplacesPausedOneInQuorum(t *testing.T) {
 		quick.paused = true
 		if writes {
 			o := lead.propose("without the quick one")
-			c.until("committed", delayMax+10*time.Millisecond, func() bool { return o.applied == 1 })
+			c.until("committed", delayMax+10*time.Millisecond, func() bool { return o.appliedCount == 1 })
 		}
 		for range 40 {
 			read()
@@ -72,7 +72,7 @@ func TestDelayableFollowerReplacesPausedOneInQuorum(t *testing.T) {
 			t.Errorf("a read takes %v while a follower is paused, and %v before", took, usual)
 		}
 		o := lead.propose("with another quick one")
-		c.until("committed", 5*time.Millisecond, func() bool { return o.applied == 1 })
+		c.until("committed", 5*time.Millisecond, func() bool { return o.appliedCount == 1 })
 		quick.paused = false
 		c.until("caught up", 5*time.Second, c.settled)
 	}
@@ -88,7 +88,7 @@ func TestIdleFollowerKnowsCommitIndexForNextRead(t *testing.T) {
 		for pause := range 10 {
 			c.run(2 * time.Second)
 			o := lead.propose("x")
-			c.until("committed", 10*time.Millisecond, func() bool { return o.applied == 1 })
+			c.until("committed", 10*time.Millisecond, func() bool { return o.appliedCount == 1 })
 			c.run(time.Duration(pause) * 2 * time.Millisecond)
 			r := other.read()
 			c.until("read", 6*time.Millisecond, func() bool { return r.done })
@@ -105,7 +105,7 @@ func TestFollowerWithWaitingClientsIsNotDelayable(t *testing.T) {
 	lead := c.leader()
 	for range 20 {
 		o := lead.propose("x")
-		c.until("committed", 10*time.Millisecond, func() bool { return o.applied == 1 })
+		c.until("committed", 10*time.Millisecond, func() bool { return o.appliedCount == 1 })
 		for _, d := range c.nodes {
 			c.until("applied", 3*time.Millisecond, func() bool { return len(d.sm.entries) == len(lead.sm.entries) })
 		}
@@ -120,7 +120,7 @@ func TestNewLeaderDelaysNoFollower(t *testing.T) {
 	next := c.node(old.i%3 + 1)
 	moved := false
 	old.n.Transfer(1, next.n.NodeID, func(err error) { moved = err == nil })
-	old.kicked = true
+	old.needsTurn = true
 	c.until("it leads", time.Second, func() bool { return next.n.groups.byID(1).isLeader() })
 	for number, p := range next.n.peers.byNumber {
 		if p.delay.delayable {
@@ -139,7 +139,7 @@ func TestSerialRequestsAreBatchedForDelayableFollower(t *testing.T) {
 	for name, request := range map[string]func(){
 		"writes": func() {
 			o := lead.propose("x")
-			c.until("committed", time.Second, func() bool { return o.applied == 1 })
+			c.until("committed", time.Second, func() bool { return o.appliedCount == 1 })
 		},
 		"reads": func() {
 			r := lead.read()
@@ -147,12 +147,12 @@ func TestSerialRequestsAreBatchedForDelayableFollower(t *testing.T) {
 		},
 	} {
 		const span = time.Second
-		before := delayable.n.outbox.sent
+		before := delayable.n.outbox.sentMessages
 		for end := c.net.now + span; c.net.now < end; {
 			request()
 		}
 		// Heartbeats add replies, and cut some delays short.
-		if replies := delayable.n.outbox.sent - before; replies > uint64(2*span/delayChainMax) {
+		if replies := delayable.n.outbox.sentMessages - before; replies > uint64(2*span/delayChainMax) {
 			t.Errorf("%s: the delayable follower replied %d times", name, replies)
 		}
 	}
@@ -164,12 +164,12 @@ func TestFollowerSendsOneReplyPerSerialWrite(t *testing.T) {
 	c.net.delay = time.Millisecond
 	_, quick, _ := delayablePeer(t, c)
 	const writes = 100
-	before := quick.n.outbox.sent
+	before := quick.n.outbox.sentMessages
 	for range writes {
 		o := quick.propose("x")
-		c.until("committed", 7*time.Millisecond, func() bool { return o.applied == 1 })
+		c.until("committed", 7*time.Millisecond, func() bool { return o.appliedCount == 1 })
 	}
-	if replies := quick.n.outbox.sent - before; replies > writes*3/2 {
+	if replies := quick.n.outbox.sentMessages - before; replies > writes*3/2 {
 		t.Errorf("%d replies for %d writes", replies, writes)
 	}
 }

@@ -5,49 +5,49 @@ import "time"
 // peerDial holds the state of this node's attempts to connect to one peer: when to try next, and why the last attempt
 // failed.
 type peerDial struct {
-	dialing bool
-	wait    time.Duration // the backoff before the next dial
-	nextAt  time.Duration
-	failure error // the error of the last attempt to connect
-	opening bool  // the peer's port is open, but it completes no handshake yet
+	dialing            bool
+	backoff            time.Duration // the backoff before the next dial
+	nextAt             time.Duration
+	failure            error // the error of the last attempt to connect
+	acceptsConnections bool  // the peer's port is open, but it completes no handshake yet
 
 	// Until olderUntil, the peer counts as running version 0.1 (link_handshake.go).
-	olderUntil time.Duration
-	mustProbe  bool // the next connection tests whether the peer runs version 0.1
-	hasRefused bool // the peer has aborted a handshake since the last successful one
+	legacyUntil     time.Duration
+	mustProbeLegacy bool // the next connection tests whether the peer runs version 0.1
+	hasRefused      bool // the peer has aborted a handshake since the last successful one
 }
 
 // isDue reports whether the next dial may begin.
 func (d *peerDial) isDue(now time.Duration) bool { return !d.dialing && now >= d.nextAt }
 
-// hurry lets the next dial begin without waiting for the backoff.
-func (d *peerDial) hurry() { d.nextAt = 0 }
+// skipBackoff lets the next dial begin without waiting for the backoff.
+func (d *peerDial) skipBackoff() { d.nextAt = 0 }
 
 func (d *peerDial) begin() { d.dialing = true }
 
 // end records the result of a dial, and doubles the backoff. It reports whether the new connection must probe for
 // version 0.1.
 func (d *peerDial) end(now time.Duration, err error) (isProbe bool) {
-	isProbe = d.mustProbe
+	isProbe = d.mustProbeLegacy
 	d.dialing = false
-	d.mustProbe = false
+	d.mustProbeLegacy = false
 
-	d.wait = min(max(redialMin, 2*d.wait), redialMax)
-	d.nextAt = now + d.wait
+	d.backoff = min(max(redialMin, 2*d.backoff), redialMax)
+	d.nextAt = now + d.backoff
 
 	if err != nil {
 		d.failure = err
-		d.opening = false
+		d.acceptsConnections = false
 	}
 	return isProbe
 }
 
 // handshakeSucceeded forgets all earlier failures.
 func (d *peerDial) handshakeSucceeded() {
-	d.wait = 0
+	d.backoff = 0
 	d.failure = nil
-	d.opening = false
-	d.olderUntil = 0
+	d.acceptsConnections = false
+	d.legacyUntil = 0
 	d.hasRefused = false
 }
 
@@ -61,7 +61,7 @@ func (d *peerDial) handshakeRefused(wasProbe bool) {
 	case wasProbe:
 		d.failure = errOtherCluster
 	case d.hasRefused:
-		d.mustProbe = true
+		d.mustProbeLegacy = true
 		d.nextAt = 0
 	default: // the connection may just have broken
 		d.hasRefused = true
@@ -70,7 +70,7 @@ func (d *peerDial) handshakeRefused(wasProbe bool) {
 
 // linkClosed records the end of the outgoing connection. A connection that was up is dialled again at once.
 func (d *peerDial) linkClosed(wasUp bool) {
-	d.opening = !wasUp
+	d.acceptsConnections = !wasUp
 	if wasUp {
 		d.nextAt = 0
 	}
@@ -78,16 +78,16 @@ func (d *peerDial) linkClosed(wasUp bool) {
 
 // readdressed starts the attempts afresh, because the peer has a new address.
 func (d *peerDial) readdressed() {
-	d.wait = 0
+	d.backoff = 0
 	d.nextAt = 0
-	d.mustProbe = false
+	d.mustProbeLegacy = false
 }
 
-// provedOlder records that the peer has used the handshake of version 0.1.
-func (d *peerDial) provedOlder(now time.Duration) { d.olderUntil = now + olderTime }
+// noteLegacyVersion records that the peer has used the handshake of version 0.1.
+func (d *peerDial) noteLegacyVersion(now time.Duration) { d.legacyUntil = now + legacyPeerTime }
 
-// provedCurrent records that the peer has dialled this node with the handshake of a later version than 0.1.
-func (d *peerDial) provedCurrent() {
-	d.olderUntil = 0
-	d.mustProbe = false
+// noteCurrentVersion records that the peer has dialled this node with the handshake of a later version than 0.1.
+func (d *peerDial) noteCurrentVersion() {
+	d.legacyUntil = 0
+	d.mustProbeLegacy = false
 }

@@ -13,18 +13,18 @@ type peerLog struct {
 	gaps map[uint32]uint64  // by group: the peer's report of entries that all nodes may lack (log_gap.go)
 }
 
-// announced records the state of the log from the peer's handshake.
-func (pl *peerLog) announced(a *announcement) {
+// noteHandshake records the state of the log from the peer's handshake.
+func (pl *peerLog) noteHandshake(a *announcement) {
 	pl.ends = a.Ends
 	pl.lost = a.Lost
 	pl.gaps = a.Gaps
 }
 
-// received records the gaps from the peer's status message.
-func (pl *peerLog) received(say *gossip) { pl.gaps = say.Gaps }
+// noteNews records the gaps from the peer's status message.
+func (pl *peerLog) noteNews(report *news) { pl.gaps = report.Gaps }
 
-// lostAll records that the peer may have lost any entry up to the current term, in each of the groups.
-func (pl *peerLog) lostAll(groups []*group) {
+// noteMayHaveLostAll records that the peer may have lost any entry up to the current term, in each of the groups.
+func (pl *peerLog) noteMayHaveLostAll(groups []*group) {
 	pl.lost = map[uint32]wal.End{}
 	for _, g := range groups {
 		pl.lost[g.id] = wal.End{Term: g.term, Index: math.MaxUint64}

@@ -3,11 +3,11 @@ package cluster
 // peerNews holds a peer's latest reports on its lifecycle and its roles, most of which arrive in its status messages
 // (type gossip).
 type peerNews struct {
-	phase   phase           // the lifecycle phase that the peer reports
-	leads   bool            // the peer reports that it leads its data group
-	learns  []uint32        // the groups in which the peer reports that it has no vote
-	serving ServingState    // the peer's report of whether it can serve clients
-	archive ArchiveProgress // the archiving progress that the peer reports for its shard
+	phase         phase           // the lifecycle phase that the peer reports
+	leads         bool            // the peer reports that it leads its data group
+	learnerGroups []uint32        // the groups in which the peer reports that it has no vote
+	serving       ServingState    // the peer's report of whether it can serve clients
+	archive       ArchiveProgress // the archiving progress that the peer reports for its shard
 
 	durability  durability // how the peer stores its log
 	shardVoters int        // the number of voters of the shard that the peer leads; 0: it does not lead, or does not say
@@ -17,32 +17,32 @@ type peerNews struct {
 	stopIntent stopIntent // the peer's announced intent to shut down
 	stoppingAt uint64     // the tick at which it last announced a shutdown
 
-	deniedAt uint64 // the tick at which the peer last reported this node as unknown
+	unlistedAt uint64 // the tick at which the peer last reported this node as unknown
 }
 
-// received records a status message that has arrived at the given tick.
-func (pn *peerNews) received(say *gossip, tick uint64) {
-	pn.leads = say.Leads
-	pn.learns = say.Learns
-	pn.durability = say.Durability
-	pn.shardVoters = say.ShardVoters
-	pn.serving = say.Serving
-	pn.isIndexing = say.Indexing
-	pn.archive = say.Archive
-	pn.stopIntent = say.Stop
+// update records a status message that has arrived at the given tick.
+func (pn *peerNews) update(report *news, tick uint64) {
+	pn.leads = report.Leads
+	pn.learnerGroups = report.Learns
+	pn.durability = report.Durability
+	pn.shardVoters = report.ShardVoters
+	pn.serving = report.Serving
+	pn.isIndexing = report.Indexing
+	pn.archive = report.Archive
+	pn.stopIntent = report.Stop
 
-	pn.phase = say.Phase
-	if say.Yield {
-		pn.phase = yielding
+	pn.phase = report.Phase
+	if report.Yield {
+		pn.phase = phaseHandingOverVote
 	}
-	if pn.phase >= stopping {
+	if pn.phase >= phaseStopping {
 		pn.stoppingAt = tick
 	}
 }
 
 // processEnded records that the process that sent the reports is gone. The phase now describes the next process, if
 // there will be one.
-func (pn *peerNews) processEnded() { pn.phase = starting }
+func (pn *peerNews) processEnded() { pn.phase = phaseStarting }
 
-// deniedThisNode records the peer's report that this node is missing from the cluster metadata.
-func (pn *peerNews) deniedThisNode(tick uint64) { pn.deniedAt = tick }
+// noteUnlisted records the peer's report that this node is missing from the cluster metadata.
+func (pn *peerNews) noteUnlisted(tick uint64) { pn.unlistedAt = tick }

@@ -11,14 +11,14 @@ type peerPresence struct {
 	emptyUntil time.Duration
 }
 
-// introduced records the handshake of an incoming connection.
-func (pp *peerPresence) introduced(incarnation, tick uint64) {
+// noteHandshake records the handshake of an incoming connection.
+func (pp *peerPresence) noteHandshake(incarnation, tick uint64) {
 	pp.incarnation = incarnation
 	pp.heardTick = tick
 }
 
-// heard records that a message of the peer has arrived.
-func (pp *peerPresence) heard(tick uint64) { pp.heardTick = tick }
+// noteMessage records that a message of the peer has arrived.
+func (pp *peerPresence) noteMessage(tick uint64) { pp.heardTick = tick }
 
-// returnedEmpty records that an empty node with the peer's name or address has asked to join.
-func (pp *peerPresence) returnedEmpty(now time.Duration) { pp.emptyUntil = now + emptyTime }
+// noteReturnedEmpty records that an empty node with the peer's name or address has asked to join.
+func (pp *peerPresence) noteReturnedEmpty(now time.Duration) { pp.emptyUntil = now + peerEmptyTime }

@@ -19,17 +19,17 @@ const pipesUnsentMax = 4 << 20
 // connection is down or backlogged.
 func (n *Node) PipesRoom(to uint64) int {
 	p := n.peers.byNumber[to]
-	if p == nil || !p.up() {
+	if p == nil || !p.isUp() {
 		return 0
 	}
-	return max(pipesUnsentMax-p.link.unsent, 0)
+	return max(pipesUnsentMax-p.link.unsentBytes, 0)
 }
 
 // SendPipes sends cross-shard client traffic to a node, which receives it through Config.Pipes. The caller may reuse
 // data afterwards. If there is no connection to the node, SendPipes sends nothing and returns false.
 func (n *Node) SendPipes(to uint64, data []byte) (sent bool) {
 	p := n.peers.byNumber[to]
-	if p == nil || !p.up() {
+	if p == nil || !p.isUp() {
 		return false
 	}
 	err := p.link.putBulk(fPipes, 4+len(data), func(b []byte) ([]byte, error) {
@@ -49,11 +49,11 @@ func (n *Node) NodeOf(shard uint32) (number uint64) {
 	for i := range n.meta.Nodes {
 		r := &n.meta.Nodes[i]
 		// The nodes of the first shard have Shard 0 in their records.
-		if max(r.Shard, homeShard) != shard || r.Number == n.Number {
+		if max(r.Shard, firstShard) != shard || r.Number == n.Number {
 			continue
 		}
 		p := n.peers.byNumber[r.Number]
-		if p == nil || !n.peers.serves(p) || !n.peers.hears(p) {
+		if p == nil || !n.peers.serves(p) || !n.peers.hasInboundLink(p) {
 			continue
 		}
 		if n.leadership.isSlowLink(p) {

@@ -59,7 +59,7 @@ func TestShardsReachEachOtherWithoutMetadataQuorum(t *testing.T) {
 		if to := n.NodeOf(1); to != 0 {
 			t.Errorf("node %d chooses node %d of shard 1, which is down", i, to)
 		}
-		if n.readiness.phase() == ready {
+		if n.readiness.phase() == phaseReady {
 			t.Errorf("node %d says that it has caught up in the metadata group", i)
 		}
 	}

@@ -23,56 +23,56 @@ func (p Placement) Kept() []Move { return p.m.Kept }
 
 // IsKept reports whether a database has moved to another shard while its old shard still keeps a copy, according to
 // this node's metadata.
-func (p Placement) IsKept(db int) bool { return isOf(db, p.m.Kept) }
+func (p Placement) IsKept(db int) bool { return anyMoveOf(db, p.m.Kept) }
 
 // IsMoving reports whether a database is to go to another shard, and has not arrived, as far as this node knows.
-func (p Placement) IsMoving(db int) bool { return isOf(db, p.m.Moves) }
+func (p Placement) IsMoving(db int) bool { return anyMoveOf(db, p.m.Moves) }
 
-func isOf(db int, moves []Move) bool {
+func anyMoveOf(db int, moves []Move) bool {
 	return slices.ContainsFunc(moves, func(v Move) bool { return v.DB == db })
 }
 
 // HasEnded reports whether the database move with the given number has ended and its source shard no longer keeps a
 // copy of the database, according to this node's metadata.
 func (p Placement) HasEnded(number uint64) bool {
-	isIt := func(v Move) bool { return v.Number == number }
-	return number <= p.m.LastMove && !slices.ContainsFunc(p.m.Moves, isIt) && !slices.ContainsFunc(p.m.Kept, isIt)
+	hasNumber := func(v Move) bool { return v.Number == number }
+	return number <= p.m.LastMove && !slices.ContainsFunc(p.m.Moves, hasNumber) && !slices.ContainsFunc(p.m.Kept, hasNumber)
 }
 
 // MaySettle reports whether this node may reconcile its shard's databases with the cluster metadata. The node must
 // lead its shard and have applied all entries of earlier terms, and the feature level must be at least settleLevel.
 func (n *Node) MaySettle() bool {
 	g := n.groups.byID(n.DataGroup())
-	return g != nil && g.leaderReady() && n.Level() >= settleLevel
+	return g != nil && g.isReadyLeader() && n.Level() >= settleLevel
 }
 
 // PlacedBy returns the number of the last move that may have changed the database's shard, according to this node's
 // metadata.
-func (p Placement) PlacedBy(db int) uint64 { return p.m.placedBy(db) }
+func (p Placement) PlacedBy(db int) uint64 { return p.m.lastMoveOf(db) }
 
 // CancelMove cancels a database move that has not completed, so that the database stays on its source shard or returns
 // there. The call is idempotent.
 func (p Placement) CancelMove(number uint64, done func(error)) {
-	p.n.changePlaces(metaOp{Kind: "cancel", Move: number}, func(_ uint64, err error) { done(err) })
+	p.n.proposePlacementChange(metaOp{Kind: "cancel", Move: number}, func(_ uint64, err error) { done(err) })
 }
 
 // SettleMove records that enough nodes of the target shard have a moved database, so that the source shard may delete
 // its copy. The call is idempotent.
 func (p Placement) SettleMove(number uint64, done func(error)) {
-	p.n.changePlaces(metaOp{Kind: "settled", Move: number}, func(_ uint64, err error) { done(err) })
+	p.n.proposePlacementChange(metaOp{Kind: "settled", Move: number}, func(_ uint64, err error) { done(err) })
 }
 
 // HasPlace tells the metadata group that this node's shard has owned the database since the move with the given
 // number. The metadata may have lost that fact in a recovery. The call is idempotent.
 func (p Placement) HasPlace(db int, number uint64, done func(error)) {
-	p.n.changePlaces(metaOp{Kind: "has", DB: db, Shard: p.n.DataGroup(), Move: number},
+	p.n.proposePlacementChange(metaOp{Kind: "has", DB: db, Shard: p.n.DataGroup(), Move: number},
 		func(_ uint64, err error) { done(err) })
 }
 
 // WantBack requests that a database return to this node's shard. It is used if the database left by a move, with the
 // given number, that the metadata has lost in a recovery. The call is idempotent.
 func (p Placement) WantBack(db int, number uint64, done func(error)) {
-	p.n.changePlaces(metaOp{Kind: "back", DB: db, Shard: p.n.DataGroup(), Move: number},
+	p.n.proposePlacementChange(metaOp{Kind: "back", DB: db, Shard: p.n.DataGroup(), Move: number},
 		func(_ uint64, err error) { done(err) })
 }
 
@@ -84,19 +84,19 @@ func (n *Node) Awaits(v Move) string {
 	if g == nil {
 		return ""
 	}
-	need := n.meta.neededFor(v)
+	need := n.meta.nodesNeededFor(v)
 	up := 0
 	down := []string(nil)
 	for i := range n.meta.Nodes {
-		if r := &n.meta.Nodes[i]; g.isFor(r) && n.peers.active(r.Number) {
+		if r := &n.meta.Nodes[i]; g.includes(r) && n.peers.isSelfOrUp(r.Number) {
 			up++
-		} else if g.isFor(r) && slices.Contains(g.Voters, r.Number) {
+		} else if g.includes(r) && slices.Contains(g.Voters, r.Number) {
 			down = append(down, r.Addr.Client())
 		}
 	}
 
 	// A move that is no longer pending has delivered its database, and the source shard still keeps a copy.
-	isKept := n.meta.move(v.Number) == nil
+	isKept := n.meta.moveByNumber(v.Number) == nil
 	switch {
 	case up >= need && (!isKept || len(down) == 0):
 		return ""
@@ -113,75 +113,75 @@ func (n *Node) Awaits(v Move) string {
 // the target shard.
 func (n *Node) EnoughHave(v Move, index uint64) bool {
 	g := n.groups.byID(v.To)
-	if g == nil || !g.leaderReady() || v.To != n.DataGroup() {
+	if g == nil || !g.isReadyLeader() || v.To != n.DataGroup() {
 		return false
 	}
-	has := 0
-	progress := g.rn.Status().Progress
-	wanted := n.meta.wanted(v.To)
+	copies := 0
+	progress := g.rawNode.Status().Progress
+	wanted := n.meta.wantedVoters(v.To)
 	for _, number := range g.members() {
 		switch pr := progress[number]; {
 		case number == n.Number, pr.Match >= index:
-			has++
+			copies++
 		case slices.Contains(wanted, number):
 			return false
 		}
 	}
-	return has >= max(len(wanted), n.meta.neededFor(v))
+	return copies >= max(len(wanted), n.meta.nodesNeededFor(v))
 }
 
-// needed returns how many nodes the target of a database move must have to tolerate as many failures as the given
+// nodesNeededToMoveFrom returns how many nodes the target of a database move must have to tolerate as many failures as the given
 // shard. An even number of voters is rounded down, because it tolerates no more failures than the odd number below it,
 // and an operator may promote a node during the move. Two voters are not rounded down, because their data survives the
 // loss of one node.
-func (m *meta) needed(shard uint32) int {
-	voters := len(m.wanted(shard))
+func (m *meta) nodesNeededToMoveFrom(shard uint32) int {
+	voters := len(m.wantedVoters(shard))
 	if m.Level >= settleLevel && voters > 2 {
 		voters -= 1 - voters%2
 	}
 	return voters
 }
 
-// neededFor returns how many nodes of the target shard must have the database of move v. Once the database has
+// nodesNeededFor returns how many nodes of the target shard must have the database of move v. Once the database has
 // arrived, the number no longer rises when the source shard grows, so that such growth does not delay the deletion of
 // the old copy.
-func (m *meta) neededFor(v Move) int {
-	need := m.needed(v.From)
-	if v.Nodes > 0 && m.move(v.Number) == nil {
+func (m *meta) nodesNeededFor(v Move) int {
+	need := m.nodesNeededToMoveFrom(v.From)
+	if v.Nodes > 0 && m.moveByNumber(v.Number) == nil {
 		need = min(need, v.Nodes)
 	}
 	return need
 }
 
-// keep records that the database of move v has arrived at the target shard, and that the source shard still has a
+// noteSourceKeepsCopy records that the database of move v has arrived at the target shard, and that the source shard still has a
 // copy.
-func (m *meta) keep(v Move) {
+func (m *meta) noteSourceKeepsCopy(v Move) {
 	if m.Level >= settleLevel {
 		v.Cancelled = false
 		m.Kept = append(slices.Clip(m.Kept), v)
 	}
 }
 
-func (m *meta) cancel(number uint64) {
+func (m *meta) cancelMove(number uint64) {
 	m.Moves = slices.Clone(m.Moves)
-	if v := m.move(number); v != nil {
+	if v := m.moveByNumber(number); v != nil {
 		v.Cancelled = true
 	}
 }
 
-func (m *meta) settle(number uint64) { m.Kept = without(m.Kept, number) }
+func (m *meta) settleMove(number uint64) { m.Kept = withoutMove(m.Kept, number) }
 
-// returnKept undoes the move with the given number after the target shard has lost the database. The database is
+// undoKeptMove undoes the move with the given number after the target shard has lost the database. The database is
 // assigned back to the source shard, which still has a copy. A queued move of the same database then starts from that
 // shard, or is dropped if that shard was its target.
-func (m *meta) returnKept(number uint64) {
+func (m *meta) undoKeptMove(number uint64) {
 	i := slices.IndexFunc(m.Kept, func(v Move) bool { return v.Number == number })
 	if i < 0 {
 		return
 	}
 	kept := m.Kept[i]
-	m.place(kept.DB, kept.From, number)
-	m.settle(number)
+	m.placeAndUpdateDB0(kept.DB, kept.From, number)
+	m.settleMove(number)
 	m.Moves = slices.DeleteFunc(slices.Clone(m.Moves),
 		func(v Move) bool { return v.DB == kept.DB && v.To == kept.From })
 	for i := range m.Moves {
@@ -191,9 +191,9 @@ func (m *meta) returnKept(number uint64) {
 	}
 }
 
-// nextMove allocates and returns the number of a new database move. It records the first number that it allocates at
+// allocateMoveNumber allocates and returns the number of a new database move. It records the first number that it allocates at
 // feature level settleLevel or higher in m.FirstKept.
-func (m *meta) nextMove() uint64 {
+func (m *meta) allocateMoveNumber() uint64 {
 	m.LastMove++
 	if m.FirstKept == 0 && m.Level >= settleLevel {
 		m.FirstKept = m.LastMove
@@ -201,49 +201,49 @@ func (m *meta) nextMove() uint64 {
 	return m.LastMove
 }
 
-func (m *meta) placedBy(db int) uint64 {
-	before := m.LastMove
+func (m *meta) lastMoveOf(db int) uint64 {
+	lastUnrecorded := m.LastMove
 	if m.FirstKept != 0 {
-		before = m.FirstKept - 1
+		lastUnrecorded = m.FirstKept - 1
 	}
 	for _, p := range m.Places {
 		if p.DB == db {
-			return max(p.Move, before)
+			return max(p.Move, lastUnrecorded)
 		}
 	}
 	if db >= maxDatabases {
-		return m.placedBy(0)
+		return m.lastMoveOf(0)
 	}
-	return before
+	return lastUnrecorded
 }
 
-// hasPlace applies a shard's report that it has owned a database since the move with the given number. The report is
+// applyOwnershipReport applies a shard's report that it has owned a database since the move with the given number. The report is
 // ignored if the metadata knows a later move. Such reports repair metadata that has lost its last entries in a
 // recovery.
-func (m *meta) hasPlace(db int, shard uint32, number uint64) error {
-	v := m.move(number)
+func (m *meta) applyOwnershipReport(db int, shard uint32, number uint64) error {
+	v := m.moveByNumber(number)
 	switch {
-	case db < 0 || db >= maxNumbers:
+	case db < 0 || db >= maxDBNumbers:
 		return fmt.Errorf("%w: there is no database %d", ErrRefused, db)
 	case v != nil && v.DB == db && v.To == shard:
 		return m.endMove(number, true, shard)
-	case number <= m.placedBy(db) || v != nil && v.DB == db:
+	case number <= m.lastMoveOf(db) || v != nil && v.DB == db:
 		return nil
 	}
-	m.hearMove(number)
-	isOld := func(v Move) bool {
+	m.advanceLastMove(number)
+	isObsolete := func(v Move) bool {
 		// A move that was requested after the recovery would never end if its source lacks the database.
 		hasWrongSource := v.From != shard && m.Level >= skippedMovesLevel
 		return v.DB == db && (v.Number < number || v.Returns || hasWrongSource)
 	}
-	m.Moves, m.Kept = slices.DeleteFunc(slices.Clone(m.Moves), isOld), slices.DeleteFunc(slices.Clone(m.Kept), isOld)
-	m.place(db, shard, number)
+	m.Moves, m.Kept = slices.DeleteFunc(slices.Clone(m.Moves), isObsolete), slices.DeleteFunc(slices.Clone(m.Kept), isObsolete)
+	m.placeAndUpdateDB0(db, shard, number)
 	return nil
 }
 
-// hearMove advances m.LastMove to a move number that a shard has reported. The metadata may have lost that move in a
+// advanceLastMove advances m.LastMove to a move number that a shard has reported. The metadata may have lost that move in a
 // recovery, and must not use its number again.
-func (m *meta) hearMove(number uint64) {
+func (m *meta) advanceLastMove(number uint64) {
 	if m.FirstKept == 0 {
 		m.FirstKept = m.LastMove + 1
 	}
@@ -260,43 +260,43 @@ const movesSkipped = 1_000_000
 // a move whose number the shard has already seen. The time orders two recoveries that start from the same metadata.
 func (m *meta) skipLostMoves(unixMs int64) {
 	if m.Level >= skippedMovesLevel {
-		m.hearMove(max(m.LastMove, uint64(max(unixMs, 0))) + movesSkipped)
+		m.advanceLastMove(max(m.LastMove, uint64(max(unixMs, 0))) + movesSkipped)
 	}
 }
 
-// wantBack starts to return a database to the shard to which the metadata assigns it. The database left that shard by
+// requestReturn starts to return a database to the shard to which the metadata assigns it. The database left that shard by
 // the move numbered last, which the metadata has lost in a recovery. The target of that move is unknown, so every
 // other shard is first asked in turn to release the database. A shard that has already received the database reports
 // that instead (hasPlace).
-func (m *meta) wantBack(db int, shard uint32, last uint64) error {
+func (m *meta) requestReturn(db int, shard uint32, last uint64) error {
 	switch {
-	case db < 0 || db >= maxNumbers:
+	case db < 0 || db >= maxDBNumbers:
 		return fmt.Errorf("%w: there is no database %d", ErrRefused, db)
-	case m.shardOf(db) != shard || last <= m.placedBy(db):
+	case m.shardOf(db) != shard || last <= m.lastMoveOf(db):
 		return nil // the request is out of date
-	case isOf(db, m.Moves) || isOf(db, m.Kept):
+	case anyMoveOf(db, m.Moves) || anyMoveOf(db, m.Kept):
 		return nil
 	}
 
-	m.hearMove(last)
-	v := Move{Number: m.nextMove(), DB: db, From: shard, Cancelled: true, Returns: true}
+	m.advanceLastMove(last)
+	v := Move{Number: m.allocateMoveNumber(), DB: db, From: shard, Cancelled: true, Returns: true}
 	m.Moves = append(slices.Clip(m.Moves), v)
-	if !m.askNext(v.Number) {
-		m.place(db, shard, v.Number)
-		m.Moves = without(m.Moves, v.Number)
+	if !m.askNextShardToRelease(v.Number) {
+		m.placeAndUpdateDB0(db, shard, v.Number)
+		m.Moves = withoutMove(m.Moves, v.Number)
 	}
 	return nil
 }
 
-// askNext sets the target of a returning move (wantBack) to the next shard that must release the database. It returns
+// askNextShardToRelease sets the target of a returning move (wantBack) to the next shard that must release the database. It returns
 // false if all shards have been asked.
-func (m *meta) askNext(number uint64) bool {
+func (m *meta) askNextShardToRelease(number uint64) bool {
 	m.Moves = slices.Clone(m.Moves)
-	v := m.move(number)
+	v := m.moveByNumber(number)
 
 	next := uint32(0)
 	for _, g := range m.Groups {
-		isShardWithVoters := (g.ID == homeShard || g.Shard) && len(g.Voters) > 0
+		isShardWithVoters := (g.ID == firstShard || g.Shard) && len(g.Voters) > 0
 		remainsToAsk := g.ID != v.From && g.ID > v.To
 		isLowest := next == 0 || g.ID < next
 		if isShardWithVoters && remainsToAsk && isLowest {
@@ -310,30 +310,30 @@ func (m *meta) askNext(number uint64) bool {
 	return next != 0
 }
 
-// abandon reassigns the databases of a shard whose nodes have all lost their data. A database that was being moved
+// reassignLostDatabases reassigns the databases of a shard whose nodes have all lost their data. A database that was being moved
 // goes to the other shard of its move, which has a full or partial copy. The remaining databases go to the shard given
 // by the argument to, with whatever data that shard has. The two arguments are equal if the lost shard restarts empty.
-func (m *meta) abandon(shard, to uint32) {
+func (m *meta) reassignLostDatabases(shard, to uint32) {
 	for _, v := range slices.Concat(m.Moves, m.Kept) {
-		hasArrived := m.move(v.Number) == nil
+		hasArrived := m.moveByNumber(v.Number) == nil
 		switch {
 		case v.To == shard:
-			m.place(v.DB, v.From, v.Number)
+			m.placeAndUpdateDB0(v.DB, v.From, v.Number)
 		case v.From == shard && !hasArrived:
-			m.place(v.DB, v.To, v.Number) // the database keeps the keys that have arrived so far
+			m.placeAndUpdateDB0(v.DB, v.To, v.Number) // the database keeps the keys that have arrived so far
 		case v.From != shard:
 			continue
 		}
-		m.Moves, m.Kept = without(m.Moves, v.Number), without(m.Kept, v.Number)
+		m.Moves, m.Kept = withoutMove(m.Moves, v.Number), withoutMove(m.Kept, v.Number)
 	}
 
 	if to == shard {
 		return
 	}
-	for db := range maxNumbers {
+	for db := range maxDBNumbers {
 		// The numbers from maxDatabases on are the slot ranges of database 0, which move only after its partitioning.
 		if m.shardOf(db) == shard && (db < maxDatabases || m.Divided) {
-			m.place(db, to, m.nextMove())
+			m.placeAndUpdateDB0(db, to, m.allocateMoveNumber())
 		}
 	}
 }
@@ -366,11 +366,11 @@ func (rs *replicas) dbLocations() *dbLocations {
 	return &dbLocations{rs.metaIndex(), m.Places, m.Moves, m.Kept, m.LastMove, m.FirstKept, m.Divided, members}
 }
 
-// disown makes the surviving node of a recovered shard release the databases that the shard's lost nodes may have
+// disownMovedDatabases makes the surviving node of a recovered shard release the databases that the shard's lost nodes may have
 // moved to other shards. This node may have missed the metadata entries about those moves, so it uses the newest
 // placement that any node has reported. Databases that the shard should have but lacks are detected later, by its
 // leader.
-func (s *forcedRecovery) disown(g *group) {
+func (s *forcedRecovery) disownMovedDatabases(g *group) {
 	m := *s.meta
 	if w := s.locations; w != nil && w.Applied > s.groups.metaIndex() {
 		m.Places = w.Places
@@ -401,6 +401,6 @@ func (m *meta) mayHaveLeft(db int, shard uint32, last uint64) (number uint64, ma
 			return 0, false
 		}
 	}
-	number = m.placedBy(db)
+	number = m.lastMoveOf(db)
 	return number, m.shardOf(db) != shard && last <= number
 }

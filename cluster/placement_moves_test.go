@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// settled returns the metadata of two shards with three nodes each, after a request to move database 3 to shard 2 and
+// metaDuringMove returns the metadata of two shards with three nodes each, after a request to move database 3 to shard 2 and
 // then the given operations.
-func settled(t *testing.T, steps ...metaOp) *meta {
+func metaDuringMove(t *testing.T, steps ...metaOp) *meta {
 	t.Helper()
 	m := newMeta(settleLevel, new(uint64))
 	m.ClusterID, m.Level = "c", settleLevel
@@ -53,23 +53,23 @@ func TestMetadataTracksCopiesDuringMove(t *testing.T) {
 		{"group 0 lacks the arrival", []metaOp{{Kind: "has", DB: 3, Shard: 2, Move: 1}}, nil, 2, 0, 1, 1, 1},
 		{"group 0 lacks later moves", []metaOp{{Kind: "has", DB: 3, Shard: 2, Move: 9},
 			{Kind: "has", DB: 4, Shard: 2, Move: 8}, {Kind: "has", DB: 3, Shard: 1, Move: 7}}, nil, 2, 0, 0, 9, 9},
-		{"the new shard is lost while it moves", nil, func(m *meta) { m.abandon(2, 1) }, 1, 0, 0, 1, 1},
-		{"the new shard is lost, and a copy is left", []metaOp{arrived}, func(m *meta) { m.abandon(2, 1) }, 1, 0, 0, 1,
+		{"the new shard is lost while it moves", nil, func(m *meta) { m.reassignLostDatabases(2, 1) }, 1, 0, 0, 1, 1},
+		{"the new shard is lost, and a copy is left", []metaOp{arrived}, func(m *meta) { m.reassignLostDatabases(2, 1) }, 1, 0, 0, 1,
 			1},
-		{"the new shard is lost", []metaOp{arrived, {Kind: "settled", Move: 1}}, func(m *meta) { m.abandon(2, 1) }, 1,
+		{"the new shard is lost", []metaOp{arrived, {Kind: "settled", Move: 1}}, func(m *meta) { m.reassignLostDatabases(2, 1) }, 1,
 			0, 0, 2, 2},
-		{"the new shard begins anew", []metaOp{arrived, {Kind: "settled", Move: 1}}, func(m *meta) { m.abandon(2, 2) },
+		{"the new shard begins anew", []metaOp{arrived, {Kind: "settled", Move: 1}}, func(m *meta) { m.reassignLostDatabases(2, 2) },
 			2, 0, 0, 1, 1},
-		{"the old shard is lost while it moves", nil, func(m *meta) { m.abandon(1, 1) }, 2, 0, 0, 1, 1},
-		{"the old shard is lost with its copy", []metaOp{arrived}, func(m *meta) { m.abandon(1, 1) }, 2, 0, 0, 1, 1},
+		{"the old shard is lost while it moves", nil, func(m *meta) { m.reassignLostDatabases(1, 1) }, 2, 0, 0, 1, 1},
+		{"the old shard is lost with its copy", []metaOp{arrived}, func(m *meta) { m.reassignLostDatabases(1, 1) }, 2, 0, 0, 1, 1},
 	} {
-		m := settled(t, c.steps...)
+		m := metaDuringMove(t, c.steps...)
 		if c.then != nil {
 			c.then(m)
 		}
-		if m.shardOf(3) != c.shard || len(m.Moves) != c.moving || len(m.Kept) != c.kept || m.placedBy(3) != c.placed ||
+		if m.shardOf(3) != c.shard || len(m.Moves) != c.moving || len(m.Kept) != c.kept || m.lastMoveOf(3) != c.placed ||
 			m.LastMove != c.moves {
-			t.Errorf("%s: on shard %d since move %d of %d, moving %v, kept %v", c.name, m.shardOf(3), m.placedBy(3),
+			t.Errorf("%s: on shard %d since move %d of %d, moving %v, kept %v", c.name, m.shardOf(3), m.lastMoveOf(3),
 				m.LastMove, m.Moves, m.Kept)
 		}
 		for db, want := range map[int]uint32{2: 1, 4: m.shardOf(4)} {
@@ -83,7 +83,7 @@ func TestMetadataTracksCopiesDuringMove(t *testing.T) {
 // A move that began before feature level 3 must complete after the upgrade. Such moves must count as older than every
 // move that begins after the upgrade.
 func TestMoveStartedBeforeLevel3CompletesAfterUpgrade(t *testing.T) {
-	m := settled(t)
+	m := metaDuringMove(t)
 	m.metaState = metaState{ClusterID: "c", Groups: m.Groups}
 	m.Level = shardLevel
 	do := func(op metaOp) {
@@ -107,7 +107,7 @@ func TestMoveStartedBeforeLevel3CompletesAfterUpgrade(t *testing.T) {
 	}
 	for db, want := range []uint64{3, 3, 3, 3} {
 		// The metadata did not record which of the earlier moves placed a database, so it reports the last of them.
-		if got := m.placedBy(db); got != want {
+		if got := m.lastMoveOf(db); got != want {
 			t.Errorf("database %d: %d", db, got)
 		}
 	}
@@ -138,7 +138,7 @@ func TestSurvivorReleasesOnlyPossiblyMovedDatabases(t *testing.T) {
 			Move: 2, Arrived: true}, {Kind: "settled", Move: 2}, {Kind: "move", DB: 3, Shard: 2}}, 1, 2, 3, true},
 		{"group 0 has an old state", []metaOp{arrived}, 1, 5, 0, false},
 	} {
-		m := settled(t, c.steps...)
+		m := metaDuringMove(t, c.steps...)
 		if number, left := m.mayHaveLeft(3, c.shard, c.last); left != c.left || left && number != c.number {
 			t.Errorf("%s: %v, by move %d", c.name, left, number)
 		}
@@ -151,15 +151,15 @@ func TestSurvivorReleasesOnlyPossiblyMovedDatabases(t *testing.T) {
 // An operator promotes a fourth voter while a database leaves that shard. The target shard has three voters, which
 // tolerate as many failures as four, so the move must continue.
 func TestMoveContinuesAfterPromotion(t *testing.T) {
-	c := newEpochs(t, 31, 4, 3)
+	c := newShardedCluster(t, 31, 4, 3)
 	before, err := c.wantMove(1, 3, 2)
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.ask(1, func(n *Node, done func()) {
+	c.callAndWait(1, func(n *Node, done func()) {
 		id := ""
 		for _, m := range n.meta.Nodes {
-			if n.meta.group(1).isFor(&m) && !slices.Contains(n.meta.wanted(1), m.Number) {
+			if n.meta.group(1).includes(&m) && !slices.Contains(n.meta.wantedVoters(1), m.Number) {
 				id = m.ID
 			}
 		}
@@ -216,8 +216,8 @@ func TestMoveLostFromMetadataIsReconciled(t *testing.T) {
 		for _, v := range m.Moves {
 			asked = v.To
 		}
-		if asked != c.asked || m.shardOf(3) != c.shard || m.placedBy(3) != c.placed || m.placedBy(4) > 1 {
-			t.Errorf("%s: %+v, placed by %d", c.name, m.metaState, m.placedBy(3))
+		if asked != c.asked || m.shardOf(3) != c.shard || m.lastMoveOf(3) != c.placed || m.lastMoveOf(4) > 1 {
+			t.Errorf("%s: %+v, placed by %d", c.name, m.metaState, m.lastMoveOf(3))
 		}
 	}
 }
@@ -225,22 +225,22 @@ func TestMoveLostFromMetadataIsReconciled(t *testing.T) {
 // Two nodes join the source shard after a database has arrived at its target. The source shard may delete its copy
 // without waiting for the target shard to grow as well.
 func TestGrowingSourceShardDoesNotDelayMoveCleanup(t *testing.T) {
-	m := settled(t)
+	m := metaDuringMove(t)
 	old := m.Moves[0]
 	if err := m.endMove(1, true, 2); err != nil {
 		t.Fatal(err)
 	}
 	m.Groups[1].Voters = []uint64{1, 2, 3, 7, 8}
-	if got := m.neededFor(m.Kept[0]); got != 3 {
+	if got := m.nodesNeededFor(m.Kept[0]); got != 3 {
 		t.Errorf("%d nodes must have it, want 3", got)
 	}
 	m.Moves = []Move{old}
-	if got := m.neededFor(old); got != 5 {
+	if got := m.nodesNeededFor(old); got != 5 {
 		t.Errorf("before it has arrived, %d nodes must be there, want 5", got)
 	}
 	m.Groups[1].Voters = []uint64{1}
 	m.Moves = nil
-	if m.neededFor(m.Kept[0]) != 1 {
+	if m.nodesNeededFor(m.Kept[0]) != 1 {
 		t.Error("the old shard has one node left, and waits for more elsewhere")
 	}
 }
@@ -272,7 +272,7 @@ func TestMoveToAShardWithLessFaultToleranceIsRefused(t *testing.T) {
 // A database moves to a shard only when all nodes of that shard are up, and the source shard keeps its copy until all
 // of them have the database.
 func TestMoveWaitsForEachNode(t *testing.T) {
-	c := newEpochs(t, 24, 3, 3)
+	c := newShardedCluster(t, 24, 3, 3)
 	c.kill(6)
 	c.run(2 * time.Second)
 	v, err := c.wantMove(1, 3, 2)
@@ -308,7 +308,7 @@ func TestMoveWaitsForEachNode(t *testing.T) {
 // A database has moved to another shard. The source shard is then recovered from one node, whose data may not reflect
 // the move, so the recovery must tell the state machine to give up the database.
 func TestSurvivorDisownsMovedDatabase(t *testing.T) {
-	c := newEpochs(t, 25, 3, 3)
+	c := newShardedCluster(t, 25, 3, 3)
 	c.writeTo(1, "one", 1, 2, 3)
 	v, err := c.wantMove(1, 3, 2)
 	if err == nil {
@@ -342,7 +342,7 @@ func TestInMemorySurvivorDisownsADatabaseWhoseMoveItMissed(t *testing.T) {
 	c.writeTo(1, "one", 1, 2, 3)
 
 	survivor := c.node(3)
-	c.isolate(c.net.cut, survivor.i)
+	c.isolate(c.net.partition, survivor.i)
 	c.run(5 * time.Second)
 	v, err := c.wantMove(1, 3, 2)
 	if err == nil {
@@ -373,17 +373,17 @@ func TestInMemorySurvivorDisownsADatabaseWhoseMoveItMissed(t *testing.T) {
 	}
 }
 
-// disowning is a test state machine that records which databases a recovery tells it to give up.
-type disowning struct {
+// disownRecorder is a test state machine that records which databases a recovery tells it to give up.
+type disownRecorder struct {
 	register
-	left map[int]uint64
+	disowned map[int]uint64
 }
 
-func (d *disowning) Disown(_ bool, of func(db int, last uint64) (number uint64, mayBeElsewhere bool)) {
-	d.left = map[int]uint64{}
+func (d *disownRecorder) Disown(_ bool, of func(db int, last uint64) (number uint64, mayBeElsewhere bool)) {
+	d.disowned = map[int]uint64{}
 	for db := range maxDatabases {
 		if number, left := of(db, 0); left {
-			d.left[db] = number
+			d.disowned[db] = number
 		}
 	}
 }
@@ -391,7 +391,7 @@ func (d *disowning) Disown(_ bool, of func(db int, last uint64) (number uint64, 
 // A node is paused while a database leaves its shard, and the shard is then recovered from that node. The node must
 // learn of the move from the other shard's members, and give up the database.
 func TestRecoveredShardReleasesDatabaseThatMovedAway(t *testing.T) {
-	c := newEpochs(t, 41, 3, 3)
+	c := newShardedCluster(t, 41, 3, 3)
 	d := c.node(1)
 	d.paused = true
 	v, err := c.wantMove(4, 3, 2)
@@ -411,31 +411,31 @@ func TestRecoveredShardReleasesDatabaseThatMovedAway(t *testing.T) {
 	if n.Places().ShardOf(3) != 1 {
 		t.Fatal("it knows that already")
 	}
-	sm := &disowning{}
+	sm := &disownRecorder{}
 	n.groups.byID(1).sm = sm
 	if err := errors.Join(n.Recover(), n.Close()); err != nil {
 		t.Fatal(err)
 	}
-	if len(sm.left) != 1 || sm.left[3] != v.Number {
-		t.Errorf("it lets go of %v, want database 3 by move %d", sm.left, v.Number)
+	if len(sm.disowned) != 1 || sm.disowned[3] != v.Number {
+		t.Errorf("it lets go of %v, want database 3 by move %d", sm.disowned, v.Number)
 	}
 }
 
 func TestRecoveredMetadataReusesNoMoveNumber(t *testing.T) {
 	used := uint64(500) // The lost metadata had reached this move.
 	for _, unixMs := range []int64{0, 1_800_000_000_000, 1_800_000_001_000} {
-		m := settled(t)
+		m := metaDuringMove(t)
 		m.Level = skippedMovesLevel
 		m.skipLostMoves(unixMs)
 
-		number, err := m.wantMove(4, 2)
+		number, err := m.requestMove(4, 2)
 		if err != nil || number <= used {
 			t.Fatalf("after move %d, a recovery at %d continues with move %d, %v", used, unixMs, number, err)
 		}
-		used = number + maxNumbers
+		used = number + maxDBNumbers
 
 		// A shard's report of a move that the metadata has lost is still accepted.
-		if err := m.hasPlace(5, 2, 7); err != nil || m.shardOf(5) != 2 {
+		if err := m.applyOwnershipReport(5, 2, 7); err != nil || m.shardOf(5) != 2 {
 			t.Errorf("database 5 is on shard %d, want 2; %v", m.shardOf(5), err)
 		}
 	}
@@ -448,17 +448,17 @@ func TestMoveFromTheWrongShardIsDropped(t *testing.T) {
 		owner    uint32
 		isMoving bool
 	}{{skippedMovesLevel, 2, false}, {skippedMovesLevel, 1, true}, {skippedMovesLevel - 1, 2, true}} {
-		m := settled(t)
+		m := metaDuringMove(t)
 		m.Level = c.level
-		m.hearMove(movesSkipped)
-		if _, err := m.wantMove(4, 2); err != nil {
+		m.advanceLastMove(movesSkipped)
+		if _, err := m.requestMove(4, 2); err != nil {
 			t.Fatal(err)
 		}
 
-		if err := m.hasPlace(4, c.owner, 7); err != nil {
+		if err := m.applyOwnershipReport(4, c.owner, 7); err != nil {
 			t.Fatal(err)
 		}
-		if m.shardOf(4) != c.owner || isOf(4, m.Moves) != c.isMoving {
+		if m.shardOf(4) != c.owner || anyMoveOf(4, m.Moves) != c.isMoving {
 			t.Errorf("%+v: the database is on shard %d, with the moves %v", c, m.shardOf(4), m.Moves)
 		}
 	}
@@ -468,16 +468,16 @@ func TestMoveFromTheWrongShardIsDropped(t *testing.T) {
 // former shard that has missed this move must neither keep the range nor win it back.
 func TestSlotRangeInheritsTheMoveOfDatabaseZero(t *testing.T) {
 	const staleMove, move = 1, 2
-	for _, slots := range []int{maxDatabases, maxNumbers - 1} {
-		m := settled(t, metaOp{Kind: "moved", Move: staleMove},
+	for _, slots := range []int{maxDatabases, maxDBNumbers - 1} {
+		m := metaDuringMove(t, metaOp{Kind: "moved", Move: staleMove},
 			metaOp{Kind: "move", DB: 0, Shard: 2}, metaOp{Kind: "moved", Move: move, Arrived: true},
 			metaOp{Kind: "settled", Move: move}, metaOp{Kind: "cut"}, metaOp{Kind: "divided"})
 
 		if number, hasLeft := m.mayHaveLeft(slots, 1, staleMove); number != move || !hasLeft {
-			t.Errorf("%s has left shard 1: %v, with move %d, want move %d", nameOf(slots), hasLeft, number, move)
+			t.Errorf("%s has left shard 1: %v, with move %d, want move %d", dataName(slots), hasLeft, number, move)
 		}
-		if err := m.hasPlace(slots, 1, staleMove); err != nil || m.shardOf(slots) != 2 {
-			t.Errorf("after a stale report, %s is on shard %d: %v", nameOf(slots), m.shardOf(slots), err)
+		if err := m.applyOwnershipReport(slots, 1, staleMove); err != nil || m.shardOf(slots) != 2 {
+			t.Errorf("after a stale report, %s is on shard %d: %v", dataName(slots), m.shardOf(slots), err)
 		}
 	}
 }

@@ -16,8 +16,8 @@ import (
 	"time"
 )
 
-// logged returns a Config option that writes each node's log messages to logs[host].
-func logged(logs map[string]*bytes.Buffer) func(*Config) {
+// withLogBuffers returns a Config option that writes each node's log messages to logs[host].
+func withLogBuffers(logs map[string]*bytes.Buffer) func(*Config) {
 	return func(cfg *Config) {
 		b := logs[cfg.Announce.Host]
 		if b == nil {
@@ -28,16 +28,16 @@ func logged(logs map[string]*bytes.Buffer) func(*Config) {
 	}
 }
 
-// says waits until the log output in b contains each of the given texts.
-func (c *testCluster) says(b *bytes.Buffer, limit time.Duration, words ...string) {
+// awaitLogText waits until the log output in b contains each of the given texts.
+func (c *testCluster) awaitLogText(b *bytes.Buffer, limit time.Duration, words ...string) {
 	c.t.Helper()
 	for _, w := range words {
 		c.until("the log says "+w+":\n"+b.String(), limit, func() bool { return strings.Contains(b.String(), w) })
 	}
 }
 
-// quiet runs the cluster for the duration d, and fails the test if any node logs a problem during that time.
-func (c *testCluster) quiet(logs map[string]*bytes.Buffer, d time.Duration) {
+// requireNoProblemLogged runs the cluster for the duration d, and fails the test if any node logs a problem during that time.
+func (c *testCluster) requireNoProblemLogged(logs map[string]*bytes.Buffer, d time.Duration) {
 	c.t.Helper()
 	for _, b := range logs {
 		b.Reset()
@@ -53,8 +53,8 @@ func (c *testCluster) quiet(logs map[string]*bytes.Buffer, d time.Duration) {
 
 func TestLogWarnsOfFaultsButNotRollingRestarts(t *testing.T) {
 	logs := map[string]*bytes.Buffer{}
-	c := newTestCluster(t, 301, 3, logged(logs))
-	c.quiet(logs, 5*time.Second)
+	c := newTestCluster(t, 301, 3, withLogBuffers(logs))
+	c.requireNoProblemLogged(logs, 5*time.Second)
 	for i := 1; i <= 3; i++ { // Perform a rolling restart.
 		c.kill(i)
 		c.run(800 * time.Millisecond)
@@ -77,29 +77,29 @@ func TestLogWarnsOfFaultsButNotRollingRestarts(t *testing.T) {
 		}
 	}
 	c.kill(others[0].i)
-	c.says(log, 2*time.Second, fmt.Sprintf("node=%d", others[0].i), "connection refused")
+	c.awaitLogText(log, 2*time.Second, fmt.Sprintf("node=%d", others[0].i), "connection refused")
 	c.run(100 * time.Millisecond) // Let the other follower log its warning too.
-	c.quiet(logs, time.Minute)
+	c.requireNoProblemLogged(logs, time.Minute)
 	c.kill(others[1].i)
-	c.says(log, 2*time.Second, fmt.Sprintf("node=%d", others[1].i))
-	c.says(log, 2*time.Second, "no leader", "1 of 3 voters", "2 are needed")
-	c.quiet(logs, 5*time.Minute)
+	c.awaitLogText(log, 2*time.Second, fmt.Sprintf("node=%d", others[1].i))
+	c.awaitLogText(log, 2*time.Second, "no leader", "1 of 3 voters", "2 are needed")
+	c.requireNoProblemLogged(logs, 5*time.Minute)
 	c.restart(others[0].i)
-	c.says(log, 5*time.Second, "a node is back", "there is a leader again", "after=5m")
+	c.awaitLogText(log, 5*time.Second, "a node is back", "there is a leader again", "after=5m")
 }
 
 // A node that was removed, or whose peers now belong to another cluster, must log the cause for its operator.
 func TestExcludedNodeReportsRemedy(t *testing.T) {
 	logs := map[string]*bytes.Buffer{}
-	c := newTestCluster(t, 302, 3, logged(logs))
+	c := newTestCluster(t, 302, 3, withLogBuffers(logs))
 	d := c.node(3)
 	id := d.n.NodeID
 	c.kill(3)
 	c.node(1).n.RemoveMember(id, func(error) {})
 	c.until("removed", 10*time.Second, func() bool { return len(c.node(1).n.Status().Members) == 2 && c.settled() })
 	c.restart(3)
-	c.says(logs["n3"], 5*time.Second, "was removed", "the files in the directory data of n3:")
-	c.quiet(logs, time.Minute)
+	c.awaitLogText(logs["n3"], 5*time.Second, "was removed", "the files in the directory data of n3:")
+	c.requireNoProblemLogged(logs, time.Minute)
 
 	c.kill(1)
 	c.kill(2)
@@ -108,7 +108,7 @@ func TestExcludedNodeReportsRemedy(t *testing.T) {
 	}
 	c.restart(1)
 	c.restart(2)
-	c.says(logs["n2"], 5*time.Second, "belongs to another cluster")
+	c.awaitLogText(logs["n2"], 5*time.Second, "belongs to another cluster")
 }
 
 func TestPeerConnectionErrorsAreClassified(t *testing.T) {
@@ -130,8 +130,8 @@ func TestPeerConnectionErrorsAreClassified(t *testing.T) {
 		{tls.RecordHeaderError{}, "does not speak TLS", false},
 		{&net.OpError{Op: "read", Err: syscall.ECONNRESET}, "hangs up", false},
 	} {
-		if got := why(x.err); !strings.Contains(got, x.want) || passes(x.err) != x.passes {
-			t.Errorf("%v: %q, passes %v", x.err, got, passes(x.err))
+		if got := describeConnError(x.err); !strings.Contains(got, x.want) || isTransient(x.err) != x.passes {
+			t.Errorf("%v: %q, passes %v", x.err, got, isTransient(x.err))
 		}
 	}
 }
@@ -155,7 +155,7 @@ func TestEmptyNodeAtAMembersAddressIsReported(t *testing.T) {
 	if got := n.problemLog.peerProblem(p); !strings.Contains(got, "without its data") {
 		t.Errorf("while it asks to join: %q", got)
 	}
-	c.run(emptyTime)
+	c.run(peerEmptyTime)
 	p.dial.failure = io.EOF
 	if got := n.problemLog.peerProblem(p); got != errStarting.Error() {
 		t.Errorf("after it has stopped asking: %q", got)
@@ -174,7 +174,7 @@ func TestUnconfirmedJoinIsRecordedButNotAdmitted(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n.Answer(knock, body, func(_ []byte, refusal error) { err = refusal })
+	n.Answer(unverifiedJoin, body, func(_ []byte, refusal error) { err = refusal })
 	p.dial.failure = io.EOF
 	if got := n.problemLog.peerProblem(p); !errors.Is(err, ErrNoLeader) || !strings.Contains(got, "without its data") {
 		t.Errorf("the answer is %v, and the member's problem is %q", err, got)

@@ -10,15 +10,15 @@ import (
 
 // The tests in this file check that a write which is reported as failed is never applied (invariant I3 in doc.go).
 
-func (c *testCluster) requireFailure(o *call, want error) {
+func (c *testCluster) requireFailure(o *proposalOutcome, want error) {
 	c.t.Helper()
-	if o.applied != 0 || !errors.Is(o.err, want) {
-		c.t.Fatalf("the write was applied %d times with the error %v, want %v", o.applied, o.err, want)
+	if o.appliedCount != 0 || !errors.Is(o.err, want) {
+		c.t.Fatalf("the write was applied %d times with the error %v, want %v", o.appliedCount, o.err, want)
 	}
 }
 
-// requireLastingEntries checks the entries of all nodes, before and after a restart that replays their logs.
-func (c *testCluster) requireLastingEntries(want ...string) {
+// requireEntriesAcrossRestart checks the entries of all nodes, before and after a restart that replays their logs.
+func (c *testCluster) requireEntriesAcrossRestart(want ...string) {
 	c.t.Helper()
 	c.requireEntries(want...)
 	for _, d := range c.nodes {
@@ -37,7 +37,7 @@ func (c *testCluster) freeDisk(d *testNode) {
 func TestSingleNodeDropsWritesThatExceedItsReserve(t *testing.T) {
 	for name, size := range map[string]int{"one entry": 512 << 10, "fragments": 3 << 20} {
 		t.Run(name, func(t *testing.T) {
-			c := newTestCluster(t, 821, 1, withGrace)
+			c := newTestCluster(t, 821, 1, withLogReserve)
 			d := c.node(1)
 			c.commit("before")
 			d.fs.SetQuota(d.fs.UsedBytes())
@@ -50,11 +50,11 @@ func TestSingleNodeDropsWritesThatExceedItsReserve(t *testing.T) {
 
 			c.run(2 * spaceRetryTime)
 			verdict := d.proposeUnblocking()
-			c.until("an entry uses the reserve", time.Second, func() bool { return verdict.applied == 1 })
+			c.until("an entry uses the reserve", time.Second, func() bool { return verdict.appliedCount == 1 })
 
 			c.freeDisk(d)
 			c.commit("after")
-			c.requireLastingEntries("before", "verdict of 1", "after")
+			c.requireEntriesAcrossRestart("before", "verdict of 1", "after")
 		})
 	}
 }
@@ -64,15 +64,15 @@ func TestSingleNodeDropsWritesThatExceedItsReserve(t *testing.T) {
 func TestWritesFailBehindAnUnblockingProposalThatASnapshotCovers(t *testing.T) {
 	for _, unblocks := range []bool{false, true} {
 		c := newTestCluster(t, 822, 3, func(cfg *Config) {
-			withGrace(cfg)
-			inFragments(cfg)
+			withLogReserve(cfg)
+			withSmallFragments(cfg)
 			cfg.SnapshotBytes = 2000
 			cfg.TailEntries = 2
 			cfg.HoldMs = 600_000
 		})
 		d := c.leader()
-		c.isolate(c.net.cut, d.i)
-		first := &call{}
+		c.isolate(c.net.partition, d.i)
+		first := &proposalOutcome{}
 		d.n.Propose(1, &Proposal{Data: []byte("first"), Proposer: first, Unblocks: unblocks})
 		c.until("another node leads", 5*time.Second, func() bool {
 			return c.leader() != nil && !d.n.groups.all[1].isLeader()
@@ -80,9 +80,9 @@ func TestWritesFailBehindAnUnblockingProposalThatASnapshotCovers(t *testing.T) {
 
 		// These writes stay unsent while the outcome of the first proposal is unknown. The first large write takes
 		// all fragments that may be in flight, so the second one is not split yet.
-		texts := []string{"push", strings.Repeat("a", 2*fragmentsInFlight*fragmentBytesTest),
-			strings.Repeat("b", 2*fragmentBytesTest)}
-		var writes []*call
+		texts := []string{"push", strings.Repeat("a", 2*fragmentsInFlight*testFragmentBytes),
+			strings.Repeat("b", 2*testFragmentBytes)}
+		var writes []*proposalOutcome
 		for _, text := range texts {
 			writes = append(writes, d.proposeLarge(text))
 		}
@@ -110,7 +110,7 @@ func TestWritesFailBehindAnUnblockingProposalThatASnapshotCovers(t *testing.T) {
 // The follower is a learner, so the leader cannot transfer leadership. The follower forwards its write before it hears
 // that the leader's disk is full.
 func TestLeaderWithAFullDiskRefusesAForwardedWrite(t *testing.T) {
-	c := newTestCluster(t, 823, 2, withGrace)
+	c := newTestCluster(t, 823, 2, withLogReserve)
 	leader, follower := c.node(1), c.node(2)
 	c.run(time.Second)
 	c.net.delayFrom = map[string]time.Duration{follower.addr.Bus(): 50 * time.Millisecond}
@@ -125,21 +125,21 @@ func TestLeaderWithAFullDiskRefusesAForwardedWrite(t *testing.T) {
 
 	c.freeDisk(leader)
 	c.commit("after")
-	c.requireLastingEntries(filler, "verdict of 2", "after")
+	c.requireEntriesAcrossRestart(filler, "verdict of 2", "after")
 }
 
-// newStuckLeader returns a leader that queues all forwarded writes until resume is called. The followers' disks hang,
+// newLeaderThatCannotCommit returns a leader that queues all forwarded writes until resume is called. The followers' disks hang,
 // so the entry "uncommitted" takes all the room that raft has for uncommitted entries.
-func newStuckLeader(t *testing.T) (c *testCluster, leader, follower *testNode, resume func()) {
+func newLeaderThatCannotCommit(t *testing.T) (c *testCluster, leader, follower *testNode, resume func()) {
 	c = newTestCluster(t, 824, 3, func(cfg *Config) {
-		withGrace(cfg)
+		withLogReserve(cfg)
 		cfg.UncommittedBytes = 1
 	})
 	c.run(time.Second)
 	leader = c.leader()
 	for _, d := range c.nodes {
-		d.delay = d != leader
-		d.n.writer.latency.slow = d.delay // Only a disk that counts as slow syncs in the background, where it can hang.
+		d.isBackgroundStalled = d != leader
+		d.n.writer.latency.isMeanSlow = d.isBackgroundStalled // Only a disk that counts as slow syncs in the background, where it can hang.
 	}
 	leader.propose("uncommitted")
 	c.run(10 * time.Millisecond)
@@ -153,7 +153,7 @@ func newStuckLeader(t *testing.T) (c *testCluster, leader, follower *testNode, r
 }
 
 func TestLeaderRefusesQueuedWritesWhenItsDiskFills(t *testing.T) {
-	c, leader, follower, resume := newStuckLeader(t)
+	c, leader, follower, resume := newLeaderThatCannotCommit(t)
 	own := leader.propose("own")
 	write := follower.propose("forwarded")
 	follower.n.Propose(1, &Proposal{Data: []byte("verdict"), Unblocks: true})
@@ -163,7 +163,7 @@ func TestLeaderRefusesQueuedWritesWhenItsDiskFills(t *testing.T) {
 	// The leader's disk fills last, because a handover to a follower with room would discard the whole queue.
 	for _, d := range []*testNode{follower, c.node(follower.i%3 + 1), leader} {
 		d.n.writer.setSpace(false, true, false)
-		d.kicked = true
+		d.needsTurn = true
 		c.run(10 * time.Millisecond)
 	}
 	c.requireFailure(own, ErrNoSpace)
@@ -173,11 +173,11 @@ func TestLeaderRefusesQueuedWritesWhenItsDiskFills(t *testing.T) {
 	}
 
 	resume()
-	c.requireLastingEntries("uncommitted", "verdict")
+	c.requireEntriesAcrossRestart("uncommitted", "verdict")
 }
 
 func TestLeaderWithAFullQueueRefusesAForwardedWrite(t *testing.T) {
-	c, leader, follower, resume := newStuckLeader(t)
+	c, leader, follower, resume := newLeaderThatCannotCommit(t)
 	queue := &leader.n.groups.all[1].proposals
 	queue.forwardedBytes += forwardedBytesMax // Real writes of this size would make the test slow.
 
@@ -194,8 +194,8 @@ func TestLeaderWithAFullQueueRefusesAForwardedWrite(t *testing.T) {
 
 	queue.forwardedBytes += forwardedBytesMax
 	follower.n.Propose(1, &Proposal{Data: []byte("verdict"), Unblocks: true})
-	follower.kicked = true
+	follower.needsTurn = true
 	c.run(10 * time.Millisecond)
 	resume()
-	c.requireLastingEntries("uncommitted", "at the limit", "verdict")
+	c.requireEntriesAcrossRestart("uncommitted", "at the limit", "verdict")
 }

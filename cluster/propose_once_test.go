@@ -72,8 +72,8 @@ func TestProposalCoveredByASnapshotIsUncertain(t *testing.T) {
 	follower.paused = false
 	c.until("the follower has caught up", 20*time.Second, c.settled)
 
-	if write.applied != 0 || !errors.Is(write.err, ErrUncertain) {
-		t.Errorf("applied %d times with the error %v, want ErrUncertain", write.applied, write.err)
+	if write.appliedCount != 0 || !errors.Is(write.err, ErrUncertain) {
+		t.Errorf("applied %d times with the error %v, want ErrUncertain", write.appliedCount, write.err)
 	}
 }
 
@@ -87,9 +87,9 @@ func TestEntryOfAnotherProcessAnswersNoProposal(t *testing.T) {
 
 	leader.propose("of the leader")
 	write := follower.propose("of the follower")
-	c.until("the write is answered", time.Second, func() bool { return write.applied == 1 })
+	c.until("the write is answered", time.Second, func() bool { return write.appliedCount == 1 })
 
-	if got := follower.sm.entries[write.pos-1]; got != "of the follower" {
+	if got := follower.sm.entries[write.entryPosition-1]; got != "of the follower" {
 		t.Errorf("the follower's write is answered by the entry %q", got)
 	}
 }

@@ -111,8 +111,8 @@ func TestHeartbeatOfNodeThatLostItsTermConfirmsNoRead(t *testing.T) {
 			lead.n.peers.byNumber[follower].log.lost = map[uint32]wal.End{1: {Term: g.term}}
 		}
 		sent := func(kind pb.MessageType) *pb.Message {
-			g.collect()
-			for _, m := range g.out {
+			g.collectReady()
+			for _, m := range g.outgoing {
 				if m.GetType() == kind && m.GetTo() == follower {
 					return m
 				}
@@ -135,7 +135,7 @@ func TestLeaderAndFollowerOfFiveConfirmNoRead(t *testing.T) {
 	leader := c.leader()
 	follower := c.node(leader.i%5 + 1)
 
-	c.isolate(c.net.cut, leader.i, follower.i)
+	c.isolate(c.net.partition, leader.i, follower.i)
 	read := follower.read()
 	c.until("the read ends", 10*time.Second, func() bool { return read.done })
 

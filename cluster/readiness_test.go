@@ -26,14 +26,14 @@ func TestShutdownWaitsForVoterChange(t *testing.T) {
 	other := c.node(gone.i%3 + 1)
 	c.kill(gone.i)
 	l.n.PrepareStop()
-	c.until("the address is free", 5*time.Second, func() bool { return !l.n.peers.byNumber[number].up() })
+	c.until("the address is free", 5*time.Second, func() bool { return !l.n.peers.byNumber[number].isUp() })
 	c.join(gone.i, l.i)
 	g := l.n.groups.byID(1)
 	c.until("voters change", 5*time.Second, func() bool {
 		gone.n.MayServe()
 		return len(g.conf.GetVotersOutgoing()) > 0
 	})
-	c.net.cut(l.addr.Bus(), other.addr.Bus())
+	c.net.partition(l.addr.Bus(), other.addr.Bus())
 	for end := c.net.now + 300*time.Millisecond; c.net.now < end && !l.n.MayStop(); c.step() {
 		gone.n.MayServe()
 	}
@@ -42,7 +42,7 @@ func TestShutdownWaitsForVoterChange(t *testing.T) {
 	c.kill(l.i)
 	c.until("the others have a leader", 5*time.Second, func() bool { return c.leader() != nil })
 	o := c.leader().propose("after")
-	c.until("the others take a write", 5*time.Second, func() bool { return o.applied > 0 })
+	c.until("the others take a write", 5*time.Second, func() bool { return o.appliedCount > 0 })
 }
 
 func TestAbortedShutdownRestoresReadiness(t *testing.T) {
@@ -51,7 +51,7 @@ func TestAbortedShutdownRestoresReadiness(t *testing.T) {
 	seen := c.node(l.i%3 + 1).n.peers.byNumber[l.n.Number]
 	before := seen.news.phase
 	l.n.PrepareStop()
-	c.until("another node knows that it stops", time.Second, func() bool { return seen.news.phase == stopping })
+	c.until("another node knows that it stops", time.Second, func() bool { return seen.news.phase == phaseStopping })
 	l.n.AbortStop()
 	c.until("another node knows that it stays", time.Second, func() bool { return seen.news.phase == before })
 }
@@ -66,8 +66,8 @@ func TestShutdownWaitsForAVoterThatIsDown(t *testing.T) {
 	c.until("all serve", 5*time.Second, func() bool { return l.n.MayServe() && gone.n.MayServe() })
 	c.kill(gone.i)
 	gone.fs = wipedDisk()
-	c.until("the link is gone", 5*time.Second, func() bool { return !l.n.peers.active(number) })
-	c.slow = 300 * time.Millisecond
+	c.until("the link is gone", 5*time.Second, func() bool { return !l.n.peers.isSelfOrUp(number) })
+	c.dialDelay = 300 * time.Millisecond
 	c.start(gone, l.addr.Client())
 	l.n.PrepareStop()
 	for range 1000 {
@@ -106,7 +106,7 @@ func TestNodesThatAllStopDoNotWait(t *testing.T) {
 	c := newTestCluster(t, 1, 3, nil)
 	for _, d := range c.nodes {
 		d.n.PrepareStop()
-		d.kicked = true
+		d.needsTurn = true
 	}
 	for _, d := range c.nodes {
 		c.until("the node may stop", 200*time.Millisecond, d.n.MayStop)
@@ -142,7 +142,7 @@ func TestNewMemberRecordsItsPeersWhenItBeginsToServe(t *testing.T) {
 	c.join(d.i, 1)
 	c.until("the new member serves", time.Minute, d.n.readiness.mayServe)
 
-	d.wake = c.net.now
+	d.wakeAt = c.net.now
 	c.run(10 * time.Millisecond)
 
 	if hasNewKeys := d.n.keys.update(); hasNewKeys || len(d.n.Peers) != 2 {

@@ -44,40 +44,40 @@ func (s *forcedRecovery) checkTruncation() error {
 		return fmt.Errorf("%w: it has not received the data of its cluster yet", ErrNotMember)
 	case t.Before <= g.applied:
 		return fmt.Errorf("%w, which ends at entry %d", ErrInSnapshot, g.applied)
-	case t.Before > g.lastWritten():
+	case t.Before > g.lastWrittenIndex():
 		return fmt.Errorf("this node's log ends at entry %d, before entry %d: check the index, "+
 			"and use the directory of a node that has logged it (each shard numbers its own entries)",
-			g.lastWritten(), t.Before)
+			g.lastWrittenIndex(), t.Before)
 	}
 	return nil
 }
 
-// applyRest applies the rest of a group's log, committed or not, except for the entries that a truncation drops.
+// applyRestOfLog applies the rest of a group's log, committed or not, except for the entries that a truncation drops.
 // Changes of members do not matter any more.
-func (s *forcedRecovery) applyRest(g *group) error {
+func (s *forcedRecovery) applyRestOfLog(g *group) error {
 	t := s.truncation
 	if s.truncates(g.id) {
-		if err := g.applyUpTo(t.Before-1, withoutMembers); err != nil {
+		if err := g.applyUpTo(t.Before-1, dropConfChanges); err != nil {
 			return err
 		}
 		state := g.sm
 		g.sm = divertedMachine{state, t.Dropped}
 		defer func() { g.sm = state }()
 	}
-	return g.applyUpTo(g.lastWritten(), withoutMembers)
+	return g.applyUpTo(g.lastWrittenIndex(), dropConfChanges)
 }
 
 // divertedMachine wraps a state machine, and passes entries to a function instead of applying them.
 type divertedMachine struct {
 	StateMachine
-	to func(run []Entry)
+	receive func(run []Entry)
 }
 
 // Apply implements StateMachine by passing the entries to the callback d.to instead of applying them.
 func (d divertedMachine) Apply(run []Entry) error {
-	d.to(run)
+	d.receive(run)
 	return nil
 }
 
-// withMembers returns ents unchanged. It is the filter for applyUpTo that keeps membership changes.
-func withMembers(ents []*pb.Entry) []*pb.Entry { return ents }
+// keepConfChanges returns ents unchanged. It is the filter for applyUpTo that keeps membership changes.
+func keepConfChanges(ents []*pb.Entry) []*pb.Entry { return ents }

@@ -48,7 +48,7 @@ func TestRecoverBeforeDropsEntriesOnAllMembers(t *testing.T) {
 		shard []int // the nodes that have the harmful entry; the first one is recovered
 	}{{[]int{1}, []int{1}}, {[]int{3}, []int{2, 1, 3}}, {[]int{3, 1}, []int{1, 2, 3}}, {[]int{1, 3}, []int{3, 2, 4}}} {
 		t.Run(fmt.Sprint(test.sizes), func(t *testing.T) {
-			c := newEpochs(t, 7, test.sizes...)
+			c := newShardedCluster(t, 7, test.sizes...)
 			d, others := c.node(test.shard[0]), test.shard[1:]
 			group := d.n.DataGroup()
 			index := c.writeHarmful(d.i)
@@ -71,7 +71,7 @@ func TestRecoverBeforeDropsEntriesOnAllMembers(t *testing.T) {
 				t.Errorf("a second time: %v", err)
 			}
 			for _, i := range others {
-				c.node(i).expect = func(err error) bool { return errors.As(err, new(*DivergedError)) }
+				c.node(i).isExpectedError = func(err error) bool { return errors.As(err, new(*DivergedError)) }
 				c.restart(i)
 			}
 			c.run(2 * time.Second)
@@ -97,7 +97,7 @@ func TestRecoverBeforeDropsEntriesOnAllMembers(t *testing.T) {
 // The power fails at each step of the recovery in turn. The directory must then have the whole log or the recovered
 // state, and a retry must succeed.
 func TestRecoverBeforeSurvivesACrash(t *testing.T) {
-	c := newEpochs(t, 8, 3)
+	c := newShardedCluster(t, 8, 3)
 	d := c.node(1)
 	index := c.writeHarmful(1)
 	for _, o := range c.nodes {

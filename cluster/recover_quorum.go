@@ -28,9 +28,9 @@ type GroupInfo struct {
 	HasLeader bool `json:"has_leader,omitempty"` // version 0.5 does not report it
 }
 
-func (rs *replicas) infos() (list []GroupInfo) {
+func (rs *replicas) groupInfos() (list []GroupInfo) {
 	for _, g := range rs.all {
-		end := g.end()
+		end := g.logEnd()
 		list = append(list, GroupInfo{
 			Group: g.id, Epoch: rs.id.Epochs[g.id], Conf: g.confIndex, Voters: g.conf.GetVoters(), Term: end.Term,
 			Last: end.Index, HasLeader: g.lead != raft.None,
@@ -46,7 +46,7 @@ var ErrSilent = errors.New("the node does not identify itself")
 // runningMembers returns the NodeInfo of each other member that is running now. A member that accepts connections but
 // does not answer is included with an empty NodeID. REQUIRES: Config.Ask, if there is one, calls done before it
 // returns, unless the node runs in memory.
-func (s *forcedRecovery) runningMembers(replies memberReplies) (there []NodeInfo, err error) {
+func (s *forcedRecovery) runningMembers(replies memberReplies) (running []NodeInfo, err error) {
 	if s.isCopy {
 		return nil, nil
 	}
@@ -59,7 +59,7 @@ func (s *forcedRecovery) runningMembers(replies memberReplies) (there []NodeInfo
 
 		// These replies are not authenticated, so the running node must not adopt their epochs.
 		if info, ok := replies[r.Number]; ok {
-			there = append(there, info)
+			running = append(running, info)
 			s.noteLocations(info)
 			continue
 		}
@@ -72,18 +72,18 @@ func (s *forcedRecovery) runningMembers(replies memberReplies) (there []NodeInfo
 			continue
 		}
 
-		there = append(there, info)
-		s.epochs.note(info.Epochs)
+		running = append(running, info)
+		s.epochs.noteAnnounced(info.Epochs)
 		s.noteLocations(info)
 	}
-	return there, nil
+	return running, nil
 }
 
 // noteLocations keeps the newest reported placement of the databases. A report from an older metadata epoch does not
 // count.
 func (s *forcedRecovery) noteLocations(info NodeInfo) {
 	w := info.Where
-	if w == nil || info.Epochs[0].before(s.epochs.known()[0]) {
+	if w == nil || info.Epochs[0].before(s.epochs.knownByGroup()[0]) {
 		return
 	}
 	if s.locations == nil || s.locations.Applied < w.Applied {
@@ -115,7 +115,7 @@ func (s *forcedRecovery) askMembers(done func(memberReplies)) {
 	hasShards := s.groups.hasShards()
 	for _, r := range s.meta.possibleVoters() {
 		p := s.peers.byNumber[r.Number]
-		if p == nil || !hasShards && !p.up() {
+		if p == nil || !hasShards && !p.isUp() {
 			continue
 		}
 		pending++
@@ -131,14 +131,14 @@ func (s *forcedRecovery) askMembers(done func(memberReplies)) {
 // decodeMember decodes the result of a Who request, and reports whether a member of this cluster has replied.
 func (s *forcedRecovery) decodeMember(reply []byte, err error) (info NodeInfo, ok bool) {
 	isDecoded := err == nil && json.Unmarshal(reply, &info) == nil
-	return info, isDecoded && info.ClusterID == s.id.ClusterID && info.State == hasData
+	return info, isDecoded && info.ClusterID == s.id.ClusterID && info.State == nodeHasData
 }
 
 // askMember asks the node at a member's address who it is, and reports whether a member of this cluster may run there.
 // A failure of the name servers says nothing about the member, so askMember then refuses the recovery. A name that does
 // not exist counts as a stopped member, because containers lose their names when they stop.
 func (s *forcedRecovery) askMember(r *NodeRecord) (info NodeInfo, ok bool, refusal error) {
-	if p := s.peers.byNumber[r.Number]; s.cfg.InMemory && p != nil && p.up() { // this node runs, and has its links
+	if p := s.peers.byNumber[r.Number]; s.cfg.InMemory && p != nil && p.isUp() { // this node runs, and has its links
 		info = NodeInfo{NodeID: r.ID, Number: r.Number, Addr: r.Addr, Level: r.Level, Epochs: p.recovery.epochs}
 		return info, true, nil
 	}
@@ -165,8 +165,8 @@ func (s *forcedRecovery) askMember(r *NodeRecord) (info NodeInfo, ok bool, refus
 
 // groupsToRecover returns the groups that must be recovered from this node. The argument lists the other members that
 // are running. groupsToRecover fails if no group needs a recovery, or if a recovery would not be safe.
-func (s *forcedRecovery) groupsToRecover(there []NodeInfo, opt RecoveryOptions) (lacking []*group, err error) {
-	if err := s.checkRunning(there); err != nil {
+func (s *forcedRecovery) groupsToRecover(running []NodeInfo, opt RecoveryOptions) (toRecover []*group, err error) {
+	if err := s.checkRunning(running); err != nil {
 		return nil, err
 	}
 
@@ -179,29 +179,29 @@ func (s *forcedRecovery) groupsToRecover(there []NodeInfo, opt RecoveryOptions) 
 				ErrNotMember)
 		case g.applied == 0 && g.id != 0:
 			// This node has no data from which its shard could be recovered.
-		case isWanted || !s.hasMajority(g.id, there):
-			lacking = append(lacking, g)
+		case isWanted || !s.hasMajority(g.id, running):
+			toRecover = append(toRecover, g)
 		}
 	}
 
 	switch {
-	case len(lacking) > 0 && s.groups.hasShards():
-		if err := s.checkLevel(lacking[0].id, there); err != nil {
+	case len(toRecover) > 0 && s.groups.hasShards():
+		if err := s.checkLevel(toRecover[0].id, running); err != nil {
 			return nil, err
 		}
-		return s.checkShards(lacking, there, opt)
-	case len(lacking) > 0:
+		return s.checkShards(toRecover, running, opt)
+	case len(toRecover) > 0:
 		// A cluster with one shard is recovered as a whole, but another member may know of a second shard.
-		return s.checkShards(slices.Clone(s.groups.all), there, opt)
-	case len(there) == 0 || s.groups.hasShards() && !slices.ContainsFunc(there, isSilent):
+		return s.checkShards(slices.Clone(s.groups.all), running, opt)
+	case len(running) == 0 || s.groups.hasShards() && !slices.ContainsFunc(running, isSilent):
 		return nil, ErrNothingToRecover
 	}
-	return nil, quorumRemains(there)
+	return nil, quorumRemainsError(running)
 }
 
 // checkRunning refuses a recovery that a running node makes unsafe even without a quorum. Examples are the original
 // node of a copied directory, and a member that could acknowledge writes that the recovery would drop.
-func (s *forcedRecovery) checkRunning(there []NodeInfo) error {
+func (s *forcedRecovery) checkRunning(members []NodeInfo) error {
 	if s.isCopy && s.groups.hasShards() {
 		return fmt.Errorf("%w: this directory has only one of several shards. To copy such a cluster, "+
 			"use foxtail backup and foxtail restore", ErrRefused)
@@ -218,39 +218,39 @@ func (s *forcedRecovery) checkRunning(there []NodeInfo) error {
 		}
 	}
 
-	var running []string
-	for _, info := range there {
-		m := s.meta.record(cmp.Or(s.meta.at(info.Addr), info.Number))
+	var mustStop []string
+	for _, info := range members {
+		m := s.meta.memberOrLeaving(cmp.Or(s.meta.numberAtAddr(info.Addr), info.Number))
 		data := s.groups.dataID()
 		isRecovered := s.id.hasDeclined() && s.id.Epochs[data].before(info.Epochs[data])
 		isSameShard := m != nil && m.Shard == s.id.Shard
 		if isSameShard && (isRecovered || s.truncation != nil) {
-			running = append(running, info.Addr.Client())
+			mustStop = append(mustStop, info.Addr.Client())
 		}
 	}
-	if len(running) > 0 {
+	if len(mustStop) > 0 {
 		return fmt.Errorf("%w: first stop %s. A running member with the same data could acknowledge writes "+
-			"that the recovery would drop without reporting them", ErrRefused, strings.Join(running, " and "))
+			"that the recovery would drop without reporting them", ErrRefused, strings.Join(mustStop, " and "))
 	}
 	return nil
 }
 
 // checkLevel refuses the recovery of a sharded cluster if a member's version is too old to support recovery epochs.
 // first is the lowest ID of the groups to recover.
-func (s *forcedRecovery) checkLevel(first uint32, there []NodeInfo) error {
+func (s *forcedRecovery) checkLevel(first uint32, running []NodeInfo) error {
 	if s.meta.Level >= epochLevel {
 		return nil
 	}
 
-	var left []string
+	var tooOld []string
 	if first == 0 {
-		for _, info := range there {
+		for _, info := range running {
 			if info.Level < epochLevel {
-				left = append(left, info.Addr.Client())
+				tooOld = append(tooOld, info.Addr.Client())
 			}
 		}
-		if len(left) > 0 {
-			return fmt.Errorf("%w: upgrade %s to this version of Foxtail first", ErrRefused, strings.Join(left,
+		if len(tooOld) > 0 {
+			return fmt.Errorf("%w: upgrade %s to this version of Foxtail first", ErrRefused, strings.Join(tooOld,
 				" and "))
 		}
 		return nil
@@ -258,66 +258,66 @@ func (s *forcedRecovery) checkLevel(first uint32, there []NodeInfo) error {
 
 	for _, v := range s.groups.byID(first).members() {
 		if m := s.meta.byNumber(v); v != s.id.Number && m != nil {
-			left = append(left, m.Addr.Client())
+			tooOld = append(tooOld, m.Addr.Client())
 		}
 	}
-	if len(left) > 0 {
+	if len(tooOld) > 0 {
 		return fmt.Errorf("%w: the cluster still has members with an older version. Start this node, "+
 			"remove %s with RAFT SERVER REMOVE if they are permanently lost, which replies -UNCERTAIN, and stop this "+
 			"node again",
-			ErrRefused, strings.Join(left, " and "))
+			ErrRefused, strings.Join(tooOld, " and "))
 	}
 	return nil
 }
 
 // hasMajority reports whether this node and the given running members can elect a leader of the group.
-func (s *forcedRecovery) hasMajority(group uint32, there []NodeInfo) bool {
+func (s *forcedRecovery) hasMajority(group uint32, running []NodeInfo) bool {
 	g := s.groups.byID(group)
 	if g.lead != raft.None && !g.isLeader() { // this node runs, and has heard a leader within an election timeout
 		return true
 	}
 
 	// now becomes the newest configuration of the group that this node or a running member knows.
-	now := GroupInfo{Epoch: s.id.Epochs[group], Conf: g.confIndex, Voters: g.conf.GetVoters()}
-	if voters := s.id.LostVoters[group]; len(voters) > 0 && g.end().Less(s.id.Lost[group]) {
-		now.Voters = voters // The lost end of the log may have added voters.
+	newest := GroupInfo{Epoch: s.id.Epochs[group], Conf: g.confIndex, Voters: g.conf.GetVoters()}
+	if voters := s.id.LostVoters[group]; len(voters) > 0 && g.logEnd().Less(s.id.Lost[group]) {
+		newest.Voters = voters // The lost end of the log may have added voters.
 	}
 
 	up := []uint64{s.id.Number}
-	for _, info := range there {
+	for _, info := range running {
 		if info.Groups == nil {
 			// The node does not report its voters. If it has replaced a member, it may have that member's vote.
-			up = append(up, s.meta.at(info.Addr))
+			up = append(up, s.meta.numberAtAddr(info.Addr))
 		}
 		up = append(up, info.Number)
 		for _, o := range info.Groups {
 			if o.Group != group {
 				continue
 			}
-			isNewer := now.Epoch.before(o.Epoch) || now.Epoch == o.Epoch && now.Conf < o.Conf
+			isNewer := newest.Epoch.before(o.Epoch) || newest.Epoch == o.Epoch && newest.Conf < o.Conf
 			if isNewer {
-				now = o
+				newest = o
 			}
 		}
 	}
 
 	voters := 0
-	for _, v := range now.Voters {
+	for _, v := range newest.Voters {
 		// Voters that joined after this node had stopped were not asked. A leader shows that enough of them run.
-		runs := slices.Contains(up, v) || now.HasLeader && s.meta.record(v) == nil
-		if runs && (v != s.id.Number || now.Epoch == s.id.Epochs[group]) {
+		runs := slices.Contains(up, v) || newest.HasLeader && s.meta.memberOrLeaving(v) == nil
+		if runs && (v != s.id.Number || newest.Epoch == s.id.Epochs[group]) {
 			voters++
 		}
 	}
-	return voters > len(now.Voters)/2
+	return voters > len(newest.Voters)/2
 }
 
 const copyAdvice = "To make a separate cluster from a copy of a directory, run foxtail recover with --new-cluster"
 
-// quorumRemains returns the error that refuses a recovery because the given running members still form a quorum.
-func quorumRemains(there []NodeInfo) error {
+// quorumRemainsError returns the error that refuses a recovery because the given running members still form a quorum.
+func quorumRemainsError(running []NodeInfo) error {
 	var names []string
-	for _, info := range there {
+	for _, info := range running {
 		name := info.Addr.Client()
 		if isSilent(info) {
 			names = append(names, name+" (accepts connections, but hangs, loads its data, requires a client "+
@@ -361,7 +361,7 @@ func CheckRecoveryWith(n *Node, opt RecoveryOptions, askAll func([]Addr) askFunc
 	}
 	var replies askFunc
 	n.cfg.Background(func() { replies = askAll(addrs) }, func() {
-		done(n.forcedRecovery.check(opt, func(addr string, q Question, body []byte, done func([]byte, error)) {
+		done(n.forcedRecovery.dryRun(opt, func(addr string, q Question, body []byte, done func([]byte, error)) {
 			if at, ok := current[addr]; ok {
 				replies(at, q, body, done)
 			} else {
@@ -371,24 +371,24 @@ func CheckRecoveryWith(n *Node, opt RecoveryOptions, askAll func([]Addr) askFunc
 	})
 }
 
-// check is a dry run of a recovery's first step, which finds the running members and the groups without a quorum. It
+// dryRun is a dry run of a recovery's first step, which finds the running members and the groups without a quorum. It
 // works on copies of the node's state, because the replies are not authenticated, and must not make a running node
 // adopt a recovery epoch.
-func (s *forcedRecovery) check(opt RecoveryOptions, ask askFunc) (r SurvivorState, err error) {
+func (s *forcedRecovery) dryRun(opt RecoveryOptions, ask askFunc) (r SurvivorState, err error) {
 	trial := *s
 	cfg := *s.cfg
 	cfg.Ask = ask
 	cfg.InMemory = false
 	trial.cfg = &cfg
 	trial.epochs = s.epochs.clone()
-	there, err := trial.runningMembers(nil)
+	running, err := trial.runningMembers(nil)
 	if err != nil {
 		return r, err
 	}
-	if trial.lacking, err = trial.groupsToRecover(there, opt); err != nil {
+	if trial.groupsInRecovery, err = trial.groupsToRecover(running, opt); err != nil {
 		return r, err
 	}
-	trial.describeMembers(&r, there)
+	trial.describeMembers(&r, running)
 	if len(r.Newer) > 0 {
 		err := fmt.Errorf("%w: the log is newer at %s: recover that node instead", ErrRefused, r.Newer[0].Client())
 		if s.groups.hasShards() {
@@ -399,7 +399,7 @@ func (s *forcedRecovery) check(opt RecoveryOptions, ask askFunc) (r SurvivorStat
 	trial.describeGroups(&r)
 	data := s.groups.byID(s.groups.dataID())
 	r.NodeID = s.id.NodeID
-	r.Last = max(data.lastWritten(), data.applied)
+	r.Last = max(data.lastWrittenIndex(), data.applied)
 	r.Uncertain = r.Last - min(data.commit, r.Last)
 	return r, nil
 }
@@ -409,13 +409,13 @@ func (s *forcedRecovery) check(opt RecoveryOptions, ask askFunc) (r SurvivorStat
 func (s *forcedRecovery) describeGroups(r *SurvivorState) {
 	data := s.groups.byID(s.groups.dataID())
 	if s.groups.hasShards() {
-		r.Meta = slices.Contains(s.lacking, s.groups.all[0])
-		if slices.Contains(s.lacking, data) {
+		r.Meta = slices.Contains(s.groupsInRecovery, s.groups.all[0])
+		if slices.Contains(s.groupsInRecovery, data) {
 			r.Shard = data.id
 		}
 	}
 	r.Voter = data.isVoter()
 	r.Last = data.applied
-	r.LastMs = data.lastMs
+	r.LastMs = data.lastEntryMs
 	r.NewCluster = s.beginsNewCluster()
 }

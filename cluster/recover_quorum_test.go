@@ -14,8 +14,8 @@ import (
 func (d *testNode) stoppedConfig() Config {
 	d.sm = &register{}
 	cfg := Config{Announce: d.addr}
-	if d.c.edit != nil {
-		d.c.edit(&cfg)
+	if d.c.editConfig != nil {
+		d.c.editConfig(&cfg)
 	}
 	return Config{
 		Level: max(cfg.Level, shardLevel), Ask: d.c.askNow, UnixMs: d.c.net.now.Milliseconds(), Dir: "data", FS: d.fs,
@@ -24,8 +24,8 @@ func (d *testNode) stoppedConfig() Config {
 	}
 }
 
-// askReleased is askNow for nodes of version 0.5, which report their groups only if there are several shards.
-func (c *testCluster) askReleased(addr string, q Question, body []byte, done func([]byte, error)) {
+// askAsVersion05 is askNow for nodes of version 0.5, which report their groups only if there are several shards.
+func (c *testCluster) askAsVersion05(addr string, q Question, body []byte, done func([]byte, error)) {
 	c.askNow(addr, q, body, func(reply []byte, err error) {
 		var info NodeInfo
 		if err == nil {
@@ -39,7 +39,7 @@ func (c *testCluster) askReleased(addr string, q Question, body []byte, done fun
 	})
 }
 
-func (c *testCluster) askFrozen(addr string, q Question, body []byte, done func([]byte, error)) {
+func (c *testCluster) askWithoutReply(addr string, q Question, body []byte, done func([]byte, error)) {
 	c.askNow(addr, q, body, func(_ []byte, err error) {
 		if err == nil {
 			err = ErrSilent
@@ -54,7 +54,7 @@ func TestRecoveryIsRefusedWhileAQuorumReplies(t *testing.T) {
 	c.kill(1)
 	for running := 4; running >= 1; running-- {
 		for name, ask := range map[string]func(string, Question, []byte, func([]byte, error)){
-			"current": c.askNow, "released": c.askReleased, "frozen": c.askFrozen,
+			"current": c.askNow, "released": c.askAsVersion05, "frozen": c.askWithoutReply,
 		} {
 			cfg := c.node(1).stoppedConfig()
 			cfg.Ask = ask
@@ -113,7 +113,7 @@ func TestRecoveryIsRefusedAfterTheMembersHaveChanged(t *testing.T) {
 	for range 2 {
 		c.join(c.addNode().i, 3)
 	}
-	c.removeFrom(3, ids...)
+	c.mustRemoveMembers(3, ids...)
 	c.until("the new voters", 20*time.Second, func() bool { return c.hasVoters(1, 3, 4, 5) && c.hasVoters(0, 3, 4, 5) })
 	c.kill(2)
 	c.run(2 * time.Second)
@@ -123,10 +123,10 @@ func TestRecoveryIsRefusedAfterTheMembersHaveChanged(t *testing.T) {
 }
 
 func TestFrozenShardIsNotRecovered(t *testing.T) {
-	c := newEpochs(t, 303, 1, 3)
+	c := newShardedCluster(t, 303, 1, 3)
 	c.kill(2)
 	cfg := c.node(2).stoppedConfig()
-	cfg.Ask = c.askFrozen
+	cfg.Ask = c.askWithoutReply
 	if _, _, err := OpenSurvivor(cfg); !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), "hangs") {
 		t.Errorf("recovery beside frozen members: %v, want a refusal that names the cause", err)
 	}
@@ -138,7 +138,7 @@ func TestFrozenShardIsNotRecovered(t *testing.T) {
 func TestDirectoryCopyCanStartSeparateCluster(t *testing.T) {
 	for _, size := range []int{1, 3} {
 		c := newTestCluster(t, 304, size, nil)
-		c.fill(5, "x")
+		c.commitCopies(5, "x")
 		c.node(1).n.SaveStart("the first password")
 		c.run(time.Second)
 		d := c.addNode()
@@ -158,7 +158,7 @@ func TestDirectoryCopyCanStartSeparateCluster(t *testing.T) {
 		}
 		c.restart(d.i)
 		own, original := d.propose("copy"), c.node(1).propose("original")
-		c.until("both clusters serve", 5*time.Second, func() bool { return own.applied > 0 && original.applied > 0 })
+		c.until("both clusters serve", 5*time.Second, func() bool { return own.appliedCount > 0 && original.appliedCount > 0 })
 		if d.n.ClusterID == c.node(1).n.ClusterID || len(d.sm.entries) != 6 || len(c.node(1).sm.entries) != 6 {
 			t.Errorf("the copy has %q, the original %q, want separate clusters", d.sm.entries, c.node(1).sm.entries)
 		}
@@ -173,9 +173,9 @@ func TestRunningNodeIsNotRecoveredBesideANewerLog(t *testing.T) {
 		c := newTestCluster(t, 1, 5, func(cfg *Config) { cfg.Level, cfg.InMemory = epochLevel, inMemory })
 		newer := c.leader()
 		older := c.node(newer.i%5 + 1)
-		c.net.cut(newer.addr.Bus(), older.addr.Bus())
+		c.net.partition(newer.addr.Bus(), older.addr.Bus())
 		write := newer.propose("late")
-		c.until("the write is applied", time.Second, func() bool { return write.applied > 0 })
+		c.until("the write is applied", time.Second, func() bool { return write.appliedCount > 0 })
 		for _, d := range c.nodes {
 			if d != newer && d != older {
 				c.kill(d.i)
@@ -183,7 +183,7 @@ func TestRunningNodeIsNotRecoveredBesideANewerLog(t *testing.T) {
 		}
 		c.run(3 * time.Second)
 		check := func(d *testNode) (err error) {
-			c.ask(d.i, func(n *Node, done func()) {
+			c.callAndWait(d.i, func(n *Node, done func()) {
 				CheckRecovery(n, func([]Addr) askFunc { return c.askNow },
 					func(_ SurvivorState, e error) { err = e; done() })
 			})

@@ -23,49 +23,49 @@ type RecoveryOptions struct {
 
 // survey holds the reports that a recovery compares.
 type survey struct {
-	own   NodeInfo
-	there []NodeInfo // the other members that run
+	own     NodeInfo
+	running []NodeInfo // the other members that run
 }
 
-func (s *forcedRecovery) survey(there []NodeInfo) survey {
-	own := NodeInfo{Number: s.id.Number, Groups: s.groups.infos(), Where: s.groups.dbLocations()}
+func (s *forcedRecovery) survey(running []NodeInfo) survey {
+	own := NodeInfo{Number: s.id.Number, Groups: s.groups.groupInfos(), Where: s.groups.dbLocations()}
 	if !s.groups.hasShards() {
 		own.Where = nil
 	}
-	return survey{own, there}
+	return survey{own, running}
 }
 
 // isOutdated reports whether any node has newer metadata than the given node.
 func (v survey) isOutdated(node NodeInfo) bool {
-	return node.hasOlderMetadata(v.own) || slices.ContainsFunc(v.there, node.hasOlderMetadata)
+	return node.hasOlderMetadata(v.own) || slices.ContainsFunc(v.running, node.hasOlderMetadata)
 }
 
 // bestInformed returns the member from which the metadata should be recovered. That recovery can include the member's
 // shard, so the newest log of the shard wins. Package health makes the same choice from Status.RecoveryRank.
 // REQUIRES: this node is outdated.
 func (v survey) bestInformed() NodeInfo {
-	current := slices.DeleteFunc(slices.Clone(v.there), func(o NodeInfo) bool {
+	current := slices.DeleteFunc(slices.Clone(v.running), func(o NodeInfo) bool {
 		return !o.hasPlacement() || v.isOutdated(o)
 	})
 	return slices.MinFunc(current, func(a, b NodeInfo) int {
 		return cmp.Or(
-			cmp.Compare(a.data().Group, b.data().Group),
-			cmp.Compare(b.data().rank(), a.data().rank()),
+			cmp.Compare(a.dataGroup().Group, b.dataGroup().Group),
+			cmp.Compare(b.dataGroup().rank(), a.dataGroup().rank()),
 			cmp.Compare(a.Number, b.Number),
 		)
 	})
 }
 
-// waitingMember returns the member with the newest log of this node's shard. ok reports whether any member with a newer
+// outdatedMemberWithNewerLog returns the member with the newest log of this node's shard. ok reports whether any member with a newer
 // log than this node's is outdated, and so cannot be recovered before the metadata.
-func (v survey) waitingMember() (member NodeInfo, ok bool) {
+func (v survey) outdatedMemberWithNewerLog() (member NodeInfo, ok bool) {
 	member = v.own
-	for _, o := range v.there {
+	for _, o := range v.running {
 		if member.hasOlderData(o) {
 			member = o
 		}
 	}
-	return member, slices.ContainsFunc(v.there, func(o NodeInfo) bool { return v.own.hasOlderData(o) && v.isOutdated(o) })
+	return member, slices.ContainsFunc(v.running, func(o NodeInfo) bool { return v.own.hasOlderData(o) && v.isOutdated(o) })
 }
 
 // group returns the node's report on a group, which is empty if the node has reported no such replica.
@@ -78,8 +78,8 @@ func (i NodeInfo) group(id uint32) GroupInfo {
 	return GroupInfo{}
 }
 
-// data returns the node's report on its shard, which is empty if the node has not reported its groups.
-func (i NodeInfo) data() GroupInfo {
+// dataGroup returns the node's report on its shard, which is empty if the node has not reported its groups.
+func (i NodeInfo) dataGroup() GroupInfo {
 	for _, g := range i.Groups {
 		if g.Group != 0 {
 			return g
@@ -100,7 +100,7 @@ func (i NodeInfo) isAt(r NodeRecord) bool { return i.Number == r.Number || i.Add
 func (i NodeInfo) hasPlacement() bool { return i.Where != nil && i.Where.Applied > 0 }
 
 func (i NodeInfo) hasOlderData(o NodeInfo) bool {
-	return i.data().Group == o.data().Group && i.data().rank() < o.data().rank()
+	return i.dataGroup().Group == o.dataGroup().Group && i.dataGroup().rank() < o.dataGroup().rank()
 }
 
 // hasOlderMetadata reports whether the node o has a later log of the metadata, with another placement or member list.
@@ -109,7 +109,7 @@ func (i NodeInfo) hasOlderMetadata(o NodeInfo) bool {
 	if !o.hasPlacement() || i.group(0).rank() >= o.group(0).rank() {
 		return false
 	}
-	if i.Where == nil || i.Where.placement() != o.Where.placement() {
+	if i.Where == nil || i.Where.placementKey() != o.Where.placementKey() {
 		return true
 	}
 
@@ -120,8 +120,8 @@ func (i NodeInfo) hasOlderMetadata(o NodeInfo) bool {
 	return !slices.Equal(i.Where.Members, o.Where.Members)
 }
 
-// placement returns a text that is equal for equal placements.
-func (w *dbLocations) placement() string {
+// placementKey returns a text that is equal for equal placements.
+func (w *dbLocations) placementKey() string {
 	return fmt.Sprint(w.Places, w.Moves, w.Kept, w.LastMove, w.Divided)
 }
 
@@ -131,24 +131,24 @@ func (rs *replicas) recoveryRank() string {
 		return ""
 	}
 
-	own := NodeInfo{Groups: rs.infos(), Where: rs.dbLocations()}
-	digest := sha256.Sum256(fmt.Append(nil, own.Where.placement(), own.Where.Members))
-	return fmt.Sprintf("%x %s %s", digest[:8], own.group(0).rank(), own.data().rank())
+	own := NodeInfo{Groups: rs.groupInfos(), Where: rs.dbLocations()}
+	digest := sha256.Sum256(fmt.Append(nil, own.Where.placementKey(), own.Where.Members))
+	return fmt.Sprintf("%x %s %s", digest[:8], own.group(0).rank(), own.dataGroup().rank())
 }
 
 // checkShards refuses a recovery that could miss moves or members. Otherwise checkShards returns the groups to
 // recover from this node, which are some or all of the groups that lack a quorum.
-func (s *forcedRecovery) checkShards(lacking []*group, there []NodeInfo, opt RecoveryOptions) ([]*group, error) {
-	v := s.survey(there)
-	if found := s.obstacles(lacking, v); len(found) > 0 && !opt.IgnoreShards {
+func (s *forcedRecovery) checkShards(toRecover []*group, running []NodeInfo, opt RecoveryOptions) ([]*group, error) {
+	v := s.survey(running)
+	if found := s.obstacles(toRecover, v); len(found) > 0 && !opt.IgnoreShards {
 		return nil, found[0].refusal(opt)
 	}
 
 	// Without this exception, the waiting member would refuse for the metadata, and this node for the shard's log.
-	if _, ok := v.waitingMember(); ok && lacking[0].id == 0 && s.groups.hasShards() {
-		return lacking[:1], nil
+	if _, ok := v.outdatedMemberWithNewerLog(); ok && toRecover[0].id == 0 && s.groups.hasShards() {
+		return toRecover[:1], nil
 	}
-	return lacking, nil
+	return toRecover, nil
 }
 
 // obstacle is a reason for a refusal that RecoveryOptions.IgnoreShards overrides.
@@ -167,27 +167,27 @@ func (o obstacle) refusal(opt RecoveryOptions) error {
 }
 
 // obstacles lists newer metadata first, because an outdated node may look for the other shards at the wrong addresses.
-func (s *forcedRecovery) obstacles(lacking []*group, v survey) (found []obstacle) {
+func (s *forcedRecovery) obstacles(toRecover []*group, v survey) (found []obstacle) {
 	if s.cfg.Ask == nil { // The program has chosen that this node asks no member.
 		return nil
 	}
 
-	if lacking[0].id == 0 && v.isOutdated(v.own) {
-		found = append(found, s.newerMetadata(v))
+	if toRecover[0].id == 0 && v.isOutdated(v.own) {
+		found = append(found, s.newerMetadataObstacle(v))
 	}
 
 	for _, g := range s.meta.Groups {
-		isOtherShard := (g.ID == homeShard || g.Shard) && g.ID != s.groups.dataID()
-		members := slices.DeleteFunc(slices.Clone(s.meta.Nodes), func(r NodeRecord) bool { return !g.isFor(&r) })
-		hasReplied := slices.ContainsFunc(v.there, func(o NodeInfo) bool { return o.data().Group == g.ID })
+		isOtherShard := (g.ID == firstShard || g.Shard) && g.ID != s.groups.dataID()
+		members := slices.DeleteFunc(slices.Clone(s.meta.Nodes), func(r NodeRecord) bool { return !g.includes(&r) })
+		hasReplied := slices.ContainsFunc(v.running, func(o NodeInfo) bool { return o.dataGroup().Group == g.ID })
 		if isOtherShard && len(members) > 0 && !hasReplied {
-			found = append(found, s.unheardShard(g.ID, members, v))
+			found = append(found, s.silentShardObstacle(g.ID, members, v))
 		}
 	}
 	return found
 }
 
-func (s *forcedRecovery) newerMetadata(v survey) obstacle {
+func (s *forcedRecovery) newerMetadataObstacle(v survey) obstacle {
 	best := v.bestInformed()
 	remedy := "Start every node that can run, including this one, and recover that member first: "
 	if s.truncation != nil {
@@ -217,11 +217,11 @@ func (s *forcedRecovery) howToRecover(member Addr) string {
 		`"foxtail recover --yes DIR" on its directory, and start it)`
 }
 
-func (s *forcedRecovery) unheardShard(shard uint32, members []NodeRecord, v survey) obstacle {
+func (s *forcedRecovery) silentShardObstacle(shard uint32, members []NodeRecord, v survey) obstacle {
 	var all, silent []string
 	for _, r := range members {
 		all = append(all, r.Addr.Client())
-		if slices.ContainsFunc(v.there, func(o NodeInfo) bool { return o.isAt(r) && o.Groups == nil }) {
+		if slices.ContainsFunc(v.running, func(o NodeInfo) bool { return o.isAt(r) && o.Groups == nil }) {
 			silent = append(silent, r.Addr.Client())
 		}
 	}
@@ -248,16 +248,16 @@ func (s *forcedRecovery) unheardShard(shard uint32, members []NodeRecord, v surv
 }
 
 // shardNotes returns SurvivorState.Notes.
-func (s *forcedRecovery) shardNotes(there []NodeInfo) (notes []string) {
-	v := s.survey(there)
-	for _, o := range s.obstacles(s.lacking, v) {
+func (s *forcedRecovery) shardNotes(running []NodeInfo) (notes []string) {
+	v := s.survey(running)
+	for _, o := range s.obstacles(s.groupsInRecovery, v) {
 		notes = append(notes, "RISK: "+o.fact+", so "+shardsRisk)
 	}
 	if !s.groups.hasShards() {
 		return notes
 	}
 
-	for _, o := range there {
+	for _, o := range running {
 		if o.Groups == nil {
 			notes = append(notes, "RISK: "+o.Addr.Client()+" accepts connections, but does not reply, and may have "+
 				"newer metadata or a newer log")
@@ -265,7 +265,7 @@ func (s *forcedRecovery) shardNotes(there []NodeInfo) (notes []string) {
 	}
 
 	shard := s.groups.dataID()
-	if member, ok := v.waitingMember(); ok && s.lacking[0].id == 0 && !s.hasMajority(shard, there) {
+	if member, ok := v.outdatedMemberWithNewerLog(); ok && s.groupsInRecovery[0].id == 0 && !s.hasMajority(shard, running) {
 		notes = append(notes, fmt.Sprintf("Shard %d is not recovered, because its log is newer at %s. Recover that "+
 			"member next, while this node runs: %s.", shard, member.Addr.Client(), s.howToRecover(member.Addr)))
 	}

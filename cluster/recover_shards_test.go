@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// dryRun opens a stopped node for a recovery, and closes it unchanged.
-func (d *testNode) dryRun(ask askFunc, opt RecoveryOptions) (SurvivorState, error) {
+// dryRunRecovery opens a stopped node for a recovery, and closes it unchanged.
+func (d *testNode) dryRunRecovery(ask askFunc, opt RecoveryOptions) (SurvivorState, error) {
 	cfg := d.stoppedConfig()
 	cfg.Ask = ask
 	cfg.Recovery = opt
@@ -55,21 +55,21 @@ func (c *testCluster) changePlacement(via, db int) {
 func (d *testNode) wantOverridableRefusal(ask askFunc, fact string) {
 	t := d.c.t
 	t.Helper()
-	_, err := d.dryRun(ask, RecoveryOptions{Override: "the command"})
+	_, err := d.dryRunRecovery(ask, RecoveryOptions{Override: "the command"})
 	for _, part := range []string{fact, "--ignore-shards", "risk, run: the command"} {
 		if !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), part) {
 			t.Fatalf("got %v, want a refusal with %q", err, part)
 		}
 	}
 
-	r, err := d.dryRun(ask, RecoveryOptions{IgnoreShards: true})
+	r, err := d.dryRunRecovery(ask, RecoveryOptions{IgnoreShards: true})
 	if err != nil || !strings.Contains(strings.Join(r.Notes, "\n"), fact) {
 		t.Errorf("the override returns %+v and %v, want a note with %q", r, err, fact)
 	}
 }
 
 func TestRecoveryNamesTheMemberWithTheNewestPlacement(t *testing.T) {
-	c := newEpochs(t, 1, 3, 3)
+	c := newShardedCluster(t, 1, 3, 3)
 	c.killEach(3)
 	c.changePlacement(1, 3)
 	c.killEach(4)
@@ -82,7 +82,7 @@ func TestRecoveryNamesTheMemberWithTheNewestPlacement(t *testing.T) {
 }
 
 func TestRecoveryNamesAMemberWithANewerMemberList(t *testing.T) {
-	c := newEpochs(t, 2, 3, 3)
+	c := newShardedCluster(t, 2, 3, 3)
 	c.killEach(3)
 	c.join(c.addNode().i, 1)
 	c.run(2 * time.Second)
@@ -93,7 +93,7 @@ func TestRecoveryNamesAMemberWithANewerMemberList(t *testing.T) {
 }
 
 func TestRecoveryAcceptsALaterLogWithTheSameMetadata(t *testing.T) {
-	c := newEpochs(t, 3, 3, 3)
+	c := newShardedCluster(t, 3, 3, 3)
 	before := c.node(3).n.MetaIndex()
 	c.killEach(3)
 	c.killEach(1) // The next leader appends an empty entry.
@@ -103,23 +103,23 @@ func TestRecoveryAcceptsALaterLogWithTheSameMetadata(t *testing.T) {
 	}
 
 	for _, ask := range []askFunc{c.askNow, c.askWithoutMembers} {
-		if r, err := c.node(3).dryRun(ask, RecoveryOptions{}); err != nil || !r.Meta || r.Shard != 1 || r.Notes != nil {
+		if r, err := c.node(3).dryRunRecovery(ask, RecoveryOptions{}); err != nil || !r.Meta || r.Shard != 1 || r.Notes != nil {
 			t.Errorf("got %+v and %v, want a recovery of both groups without notes", r, err)
 		}
 	}
 }
 
 func TestRecoveryNeedsAReplyFromEveryOtherShard(t *testing.T) {
-	c := newEpochs(t, 4, 3, 1, 1)
+	c := newShardedCluster(t, 4, 3, 1, 1)
 	c.killEach(1, 2, 3, 5)
 	c.node(3).wantOverridableRefusal(c.askNow, "no member of shard 3 replies")
-	c.node(3).wantOverridableRefusal(c.askFrozen, "shard 2 accepts connections at n4:1")
+	c.node(3).wantOverridableRefusal(c.askWithoutReply, "shard 2 accepts connections at n4:1")
 }
 
 func TestRecoveryReportsASilentMember(t *testing.T) {
-	c := newEpochs(t, 5, 3, 3)
+	c := newShardedCluster(t, 5, 3, 3)
 	c.killEach(1, 2, 3, 4)
-	r, err := c.node(3).dryRun(func(addr string, q Question, body []byte, done func([]byte, error)) {
+	r, err := c.node(3).dryRunRecovery(func(addr string, q Question, body []byte, done func([]byte, error)) {
 		if addr == "n5:1" {
 			done(nil, ErrSilent)
 		} else {
@@ -134,9 +134,9 @@ func TestRecoveryReportsASilentMember(t *testing.T) {
 // Node 1 has the newer metadata, and node 2 the newer log of their shard. A recovery at node 1 must cover only the
 // metadata, and must name node 2 for the recovery of the shard.
 func TestRecoveryLeavesTheShardToAnOutdatedMemberWithANewerLog(t *testing.T) {
-	c := newEpochs(t, 6, 5, 1)
+	c := newShardedCluster(t, 6, 5, 1)
 	c.killEach(1, 3, 4, 5, 6)
-	r, err := c.node(1).dryRun(func(addr string, q Question, body []byte, done func([]byte, error)) {
+	r, err := c.node(1).dryRunRecovery(func(addr string, q Question, body []byte, done func([]byte, error)) {
 		if addr != "n2:1" {
 			c.askNow(addr, q, body, done)
 			return

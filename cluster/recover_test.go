@@ -41,7 +41,7 @@ func (d *testNode) recover() error {
 // never got.
 func loseMajority(t *testing.T, seed uint64, edit func(*Config)) (*testCluster, *testNode) {
 	c := newTestCluster(t, seed, 3, edit)
-	c.fill(40, strings.Repeat("x", 200))
+	c.commitCopies(40, strings.Repeat("x", 200))
 	d := c.leader()
 	for _, o := range c.nodes {
 		if o != d {
@@ -75,7 +75,7 @@ func TestRecoveryAtLevel1StartsNewCluster(t *testing.T) {
 	}
 	c.restart(d.i)
 	after := d.propose("after")
-	c.until("a write", 5*time.Second, func() bool { return after.applied > 0 })
+	c.until("a write", 5*time.Second, func() bool { return after.appliedCount > 0 })
 	if d.n.ClusterID == former || d.n.Number <= number {
 		t.Errorf("cluster %s, number %d: as before", d.n.ClusterID, d.n.Number)
 	}
@@ -172,12 +172,12 @@ func TestQuarantinedSurvivorCanBeRecovered(t *testing.T) {
 // The survivor's log ends in the middle of a large batch, and with an uncommitted membership change. Neither may take
 // effect.
 func TestRecoveryHandlesIncompleteLogTail(t *testing.T) {
-	c, d := loseMajority(t, 207, inFragments)
-	d.proposeLarge(strings.Repeat("y", 30*fragmentBytesTest))
+	c, d := loseMajority(t, 207, withSmallFragments)
+	d.proposeLarge(strings.Repeat("y", 30*testFragmentBytes))
 	c.run(100 * time.Millisecond)
 	g := d.n.groups.all[1]
 	if g.isLeader() {
-		g.reconciler.change(single(pb.ConfChangeAddLearnerNode, 9))
+		g.reconciler.proposeConfChange(singleConfChange(pb.ConfChangeAddLearnerNode, 9))
 	}
 	c.run(100 * time.Millisecond)
 	c.kill(d.i)
@@ -186,7 +186,7 @@ func TestRecoveryHandlesIncompleteLogTail(t *testing.T) {
 	}
 	c.restart(d.i)
 	after := d.propose("after")
-	c.until("a write", 5*time.Second, func() bool { return after.applied > 0 })
+	c.until("a write", 5*time.Second, func() bool { return after.appliedCount > 0 })
 	if got := len(d.sm.entries); got != 51 || len(d.n.groups.all[1].members()) != 1 {
 		t.Errorf("%d entries, want 51; members %v", got, d.n.groups.all[1].members())
 	}
@@ -223,7 +223,7 @@ func (d *testNode) recoverInMemory() error { return d.recoverInMemoryWith(Recove
 func (d *testNode) recoverInMemoryWith(opt RecoveryOptions) (err error) {
 	done := false
 	d.n.RecoverInMemoryWith(opt, func(_ SurvivorState, e error) { err, done = e, true })
-	d.kicked = true
+	d.needsTurn = true
 	d.c.until("recovered", time.Second, func() bool { return done })
 	return err
 }
@@ -231,7 +231,7 @@ func (d *testNode) recoverInMemoryWith(opt RecoveryOptions) (err error) {
 // An in-memory survivor is recovered while it runs, and the pending reads and writes of its clients then succeed.
 func TestInMemorySurvivorRecoversWithoutRestart(t *testing.T) {
 	c := newTestCluster(t, 205, 3, func(cfg *Config) { cfg.InMemory = true })
-	c.fill(40, "x")
+	c.commitCopies(40, "x")
 	d := c.leader()
 	if err := d.recoverInMemory(); !errors.Is(err, ErrRefused) {
 		t.Fatalf("with all others: %v", err)
@@ -247,7 +247,7 @@ func TestInMemorySurvivorRecoversWithoutRestart(t *testing.T) {
 	if err := d.recoverInMemory(); err != nil {
 		t.Fatal(err)
 	}
-	c.until("the write", time.Second, func() bool { return waiting.applied > 0 && read.done })
+	c.until("the write", time.Second, func() bool { return waiting.appliedCount > 0 && read.done })
 	if waiting.err != nil || read.err != nil || len(d.sm.entries) != 41 {
 		t.Errorf("%v, %v, %d entries, want 41", waiting.err, read.err, len(d.sm.entries))
 	}
@@ -270,7 +270,7 @@ func TestInMemorySurvivorRecoversDuringLongScript(t *testing.T) {
 		cfg.InMemory = true
 		cfg.Behind = func(group uint32) (bool, bool) { return behind && group != 0, false }
 	})
-	c.fill(10, "x")
+	c.commitCopies(10, "x")
 	d := c.leader()
 	for _, o := range c.nodes {
 		if o != d {
@@ -283,14 +283,14 @@ func TestInMemorySurvivorRecoversDuringLongScript(t *testing.T) {
 		t.Fatal(err)
 	}
 	verdict := d.propose("keep")
-	c.until("the verdict", time.Second, func() bool { return verdict.applied > 0 })
+	c.until("the verdict", time.Second, func() bool { return verdict.appliedCount > 0 })
 }
 
 // Two nodes of a shard are permanently lost. The third is recovered with all its data and keeps its Raft ID, and new
 // nodes join it. The other shard is not affected.
 func TestShardRecoversFromOneSurvivor(t *testing.T) {
 	for _, survivor := range []int{2, 4} {
-		c := newShards(t, uint64(survivor))
+		c := newTwoShardCluster(t, uint64(survivor))
 		group, others := uint32(1+survivor/4), []int{1, 3}
 		if group == 2 {
 			others = []int{5, 6}
@@ -303,8 +303,8 @@ func TestShardRecoversFromOneSurvivor(t *testing.T) {
 			c.kill(i)
 		}
 		d := c.node(survivor)
-		d.n.Propose(group, &Proposal{Data: []byte("alone"), Proposer: &call{}})
-		d.kicked = true
+		d.n.Propose(group, &Proposal{Data: []byte("alone"), Proposer: &proposalOutcome{}})
+		d.needsTurn = true
 		c.run(time.Second)
 		c.kill(survivor)
 		if _, _, err := d.openSurvivor(); !errors.Is(err, ErrRefused) {
@@ -312,7 +312,7 @@ func TestShardRecoversFromOneSurvivor(t *testing.T) {
 		}
 		c.restart(survivor)
 		for _, id := range ids {
-			if err := c.remove(survivor, id); !errors.Is(err, ErrStillVotes) {
+			if err := c.removeMember(survivor, id); !errors.Is(err, ErrStillVotes) {
 				t.Fatalf("the removal from a shard without a quorum: %v, want ErrStillVotes", err)
 			}
 		}

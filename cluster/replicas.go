@@ -35,8 +35,8 @@ func (rs *replicas) byID(id uint32) *group {
 	return nil
 }
 
-// held returns the groups that this node has.
-func (rs *replicas) held() []uint32 {
+// ownGroupIDs returns the groups that this node has.
+func (rs *replicas) ownGroupIDs() []uint32 {
 	if rs.id.Shard != 0 {
 		return []uint32{0, rs.id.Shard}
 	}
@@ -61,7 +61,7 @@ func (rs *replicas) metaIndex() uint64 {
 	return 0
 }
 
-func (rs *replicas) removedAnywhere() bool {
+func (rs *replicas) isRemovedFromAny() bool {
 	for _, g := range rs.all {
 		if g.removed {
 			return true
@@ -70,9 +70,9 @@ func (rs *replicas) removedAnywhere() bool {
 	return false
 }
 
-// named reports whether some group's configuration contains the node. Then its vote still
+// anyGroupLists reports whether some group's configuration contains the node. Then its vote still
 // counts, even if it was removed from the cluster.
-func (rs *replicas) named(number uint64) bool {
+func (rs *replicas) anyGroupLists(number uint64) bool {
 	for _, g := range rs.all {
 		if slices.Contains(g.members(), number) {
 			return true
@@ -81,13 +81,13 @@ func (rs *replicas) named(number uint64) bool {
 	return false
 }
 
-// ends returns the last entry of each group that this node has, by group.
-func (rs *replicas) ends() (list []wal.End) {
+// logEnds returns the last entry of each group that this node has, by group.
+func (rs *replicas) logEnds() (list []wal.End) {
 	for _, g := range rs.all {
 		for int(g.id) >= len(list) {
 			list = append(list, wal.End{})
 		}
-		list[g.id] = g.loader.announcedEnd()
+		list[g.id] = g.snapshotLoader.announcedEnd()
 	}
 	return list
 }

@@ -27,7 +27,7 @@ import (
 //	await-settled, status, log
 func TestClusterScriptsMatchExpectedOutput(t *testing.T) {
 	datadriven.Walk(t, "testdata/scripts", func(t *testing.T, path string) {
-		s := &script{t: t, calls: map[string]*call{}, reads: map[string]*testRead{}, admin: map[string]func() (bool, error){}}
+		s := &script{t: t, calls: map[string]*proposalOutcome{}, reads: map[string]*testRead{}, admin: map[string]func() (bool, error){}}
 		datadriven.RunTest(t, path, s.run)
 	})
 }
@@ -35,7 +35,7 @@ func TestClusterScriptsMatchExpectedOutput(t *testing.T) {
 type script struct {
 	t     *testing.T
 	c     *testCluster
-	calls map[string]*call
+	calls map[string]*proposalOutcome
 	reads map[string]*testRead
 	admin map[string]func() (bool, error)
 	names int
@@ -59,7 +59,7 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 	case "kill":
 		s.c.kill(node.i)
 	case "crash":
-		s.c.crash(node.i)
+		s.c.losePower(node.i)
 	case "pause", "resume":
 		node.paused = d.Cmd == "pause"
 	case "restart":
@@ -72,7 +72,7 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 	case "join":
 		s.c.join(node.i, s.node(d, "via").i)
 	case "cut":
-		s.c.net.cut(s.node(d, "a").addr.Bus(), s.node(d, "b").addr.Bus())
+		s.c.net.partition(s.node(d, "a").addr.Bus(), s.node(d, "b").addr.Bus())
 	case "heal":
 		s.c.net.heal(s.node(d, "a").addr.Bus(), s.node(d, "b").addr.Bus())
 	case "propose", "begin-propose":
@@ -172,7 +172,7 @@ func (s *script) propose(t *testing.T, d *datadriven.TestData, node *testNode, o
 		if d.Cmd == "begin-propose" {
 			continue
 		}
-		s.c.until("the answer", 10*time.Second, func() bool { return o.applied > 0 || o.err != nil })
+		s.c.until("the answer", 10*time.Second, func() bool { return o.appliedCount > 0 || o.err != nil })
 		if o.err != nil {
 			errs[o.err.Error()]++
 		}
@@ -187,7 +187,7 @@ func (s *script) await(t *testing.T, d *datadriven.TestData, out *strings.Builde
 	d.ScanArgs(t, "name", &name)
 	start := s.c.net.now
 	if o := s.calls[name]; o != nil {
-		s.c.until("the answer", 10*time.Second, func() bool { return o.applied > 0 || o.err != nil })
+		s.c.until("the answer", 10*time.Second, func() bool { return o.appliedCount > 0 || o.err != nil })
 		if o.err != nil {
 			fmt.Fprintf(out, "failed: %v\n", o.err)
 		} else {
@@ -209,10 +209,10 @@ func writeRead(out *strings.Builder, r *testRead) {
 		return
 	}
 	last := ""
-	if len(r.saw) > 0 {
-		last = ", the last is " + r.saw[len(r.saw)-1]
+	if len(r.entries) > 0 {
+		last = ", the last is " + r.entries[len(r.entries)-1]
 	}
-	fmt.Fprintf(out, "%d entries%s\n", len(r.saw), last)
+	fmt.Fprintf(out, "%d entries%s\n", len(r.entries), last)
 }
 
 func (s *script) operate(d *datadriven.TestData, node *testNode, out *strings.Builder) {
@@ -246,7 +246,7 @@ func (s *script) operate(d *datadriven.TestData, node *testNode, out *strings.Bu
 	case "demote":
 		by.n.Demote(nodeID, f)
 	}
-	by.kicked, node.kicked = true, true
+	by.needsTurn, node.needsTurn = true, true
 	s.c.until(d.Cmd, 10*time.Second, func() bool { return done })
 	if err != nil {
 		fmt.Fprintf(out, "error: %v\n", err)

@@ -26,7 +26,7 @@ func TestProgressReportsAQuorumWithoutRoom(t *testing.T) {
 // The server treats a log that does not advance as a failure only while Progress reports pending work, so Pending must
 // be true at every stage of a write, and false afterwards.
 func TestProgressReportsPendingWrites(t *testing.T) {
-	c := stallable(t, 142, 5, Always)
+	c := newStallableCluster(t, 142, 5, Always)
 	c.run(time.Second)
 	leader := c.leader()
 	others := slices.DeleteFunc(slices.Clone(c.nodes), func(d *testNode) bool { return d == leader })
@@ -39,7 +39,7 @@ func TestProgressReportsPendingWrites(t *testing.T) {
 	}
 
 	for _, d := range stalled {
-		d.delay = true
+		d.isBackgroundStalled = true
 	}
 	proposer.propose("write")
 	check(proposer, "with an unsent proposal", true)

@@ -30,17 +30,17 @@ func (g *GroupRecord) isEmptyAt(number uint64) bool {
 	return slices.ContainsFunc(g.Empty, func(c emptyCopy) bool { return c.Number == number })
 }
 
-// isLost reports whether every member of shard g has reported that it has none of the shard's data.
-func (m *meta) isLost(g *GroupRecord) bool {
+// isShardLost reports whether every member of shard g has reported that it has none of the shard's data.
+func (m *meta) isShardLost(g *GroupRecord) bool {
 	return len(g.Empty) > 0 && !slices.ContainsFunc(m.Nodes,
-		func(r NodeRecord) bool { return g.isFor(&r) && !g.isEmptyAt(r.Number) })
+		func(r NodeRecord) bool { return g.includes(&r) && !g.isEmptyAt(r.Number) })
 }
 
 // LostShards returns the shards whose members have all reported that they have no data. These shards stay unavailable
 // until an operator calls Abandon.
 func (n *Node) LostShards() (list []uint32) {
 	for i := range n.meta.Groups {
-		if g := &n.meta.Groups[i]; n.meta.isLost(g) {
+		if g := &n.meta.Groups[i]; n.meta.isShardLost(g) {
 			list = append(list, g.ID)
 		}
 	}
@@ -51,7 +51,7 @@ func (n *Node) LostShards() (list []uint32) {
 // that could send the data.
 func (f *bootstrapper) reportEmptyReplica(g *group, record *GroupRecord) {
 	isStranded := g.applied == 0 && g.lead == raft.None
-	if f.meta.Level < epochLevel || !f.proc.every(lostTicks) || !isStranded {
+	if f.meta.Level < epochLevel || !f.proc.every(disconnectedTicksMax) || !isStranded {
 		return
 	}
 	hasOtherFounder := record.Founder != 0 && record.Founder != f.id.Number
@@ -63,7 +63,7 @@ func (f *bootstrapper) reportEmptyReplica(g *group, record *GroupRecord) {
 	f.roster.proposeMeta(op, func(uint64, error) {}) // a later tick says it again
 }
 
-func (m *meta) noteEmpty(r *NodeRecord, op metaOp) error {
+func (m *meta) noteEmptyReplica(r *NodeRecord, op metaOp) error {
 	g := m.group(r.Shard)
 	takesReports := g != nil && g.Shard && m.Level >= epochLevel
 	isStale := op.Seen != m.NextNumber
@@ -79,10 +79,10 @@ func (m *meta) noteEmpty(r *NodeRecord, op metaOp) error {
 func (m *meta) restartLostShards() {
 	for i := range m.Groups {
 		g := &m.Groups[i]
-		if m.isLost(g) && !slices.ContainsFunc(g.Empty, func(c emptyCopy) bool { return !c.InMemory }) {
+		if m.isShardLost(g) && !slices.ContainsFunc(g.Empty, func(c emptyCopy) bool { return !c.InMemory }) {
 			m.restartEmpty(g, slices.MinFunc(g.Empty,
 				func(a, b emptyCopy) int { return int(a.Number) - int(b.Number) }).Number)
-			m.abandon(g.ID, g.ID)
+			m.reassignLostDatabases(g.ID, g.ID)
 		}
 	}
 }
@@ -91,7 +91,7 @@ func (m *meta) restartLostShards() {
 // 0, the next node without data bootstraps the shard. The epoch's name, "new", sorts after the digits in other epoch
 // names, so the restart wins over a recovery with the same epoch number.
 func (m *meta) restartEmpty(g *GroupRecord, founder uint64) {
-	g.Epoch = epoch{max(g.Epoch.Number+1, uint64(max(m.now, 0))), "new"}
+	g.Epoch = epoch{max(g.Epoch.Number+1, uint64(max(m.entryUnixSec, 0))), "new"}
 	g.Founder = founder
 	g.Empty = nil
 }
@@ -107,7 +107,7 @@ func (n *Node) Abandon(shard uint32, done func(at uint32, err error)) {
 	}
 	n.roster.proposeMeta(metaOp{Kind: "abandon", Shard: shard, NodeID: founder}, func(_ uint64, err error) {
 		if founder == "" {
-			shard = homeShard
+			shard = firstShard
 		}
 		done(shard, err)
 	})
@@ -123,33 +123,33 @@ func (ro *roster) mayAbandon(shard uint32) (founder string, err error) {
 	case ro.meta.Level < epochLevel:
 		return "", fmt.Errorf("%w: this operation requires a newer cluster feature level; "+
 			"finish the upgrade of all nodes first", ErrRefused)
-	case g == nil || g.ID != homeShard && !g.Shard:
+	case g == nil || g.ID != firstShard && !g.Shard:
 		return "", fmt.Errorf("%w: there is no shard %d", ErrRefused, shard)
-	case g.ID == homeShard:
+	case g.ID == firstShard:
 		return "", fmt.Errorf("%w: shard %d holds the cluster metadata and cannot be abandoned", ErrRefused, shard)
 	}
 
-	var with []string
+	var withData []string
 	for i := range ro.meta.Nodes {
 		r := &ro.meta.Nodes[i]
 		switch {
-		case !g.isFor(r) || !ro.peers.active(r.Number):
+		case !g.includes(r) || !ro.peers.isSelfOrUp(r.Number):
 		case !g.isEmptyAt(r.Number):
-			with = append(with, r.Addr.Client())
+			withData = append(withData, r.Addr.Client())
 		case founder == "":
 			founder = r.ID
 		}
 	}
-	if len(with) > 0 {
+	if len(withData) > 0 {
 		return "", fmt.Errorf("%w: %s may have data of shard %d. If the shard has lost quorum, "+
-			"recover that node as foxtail status advises", ErrRefused, strings.Join(with, " and "), shard)
+			"recover that node as foxtail status advises", ErrRefused, strings.Join(withData, " and "), shard)
 	}
 	return founder, nil
 }
 
-// wantAbandon applies the request to give up a shard's data. If op names a node, that node bootstraps the shard again,
+// abandonShard applies the request to give up a shard's data. If op names a node, that node bootstraps the shard again,
 // and the shard keeps its databases. Otherwise the databases go to the first shard.
-func (m *meta) wantAbandon(op metaOp) error {
+func (m *meta) abandonShard(op metaOp) error {
 	g := m.group(op.Shard)
 	founder := m.byID(op.NodeID)
 	switch {
@@ -157,24 +157,24 @@ func (m *meta) wantAbandon(op metaOp) error {
 		return fmt.Errorf("%w: there is no shard %d that can be abandoned", ErrRefused, op.Shard)
 	case op.NodeID == "":
 		m.restartEmpty(g, 0)
-		m.abandon(op.Shard, homeShard)
+		m.reassignLostDatabases(op.Shard, firstShard)
 		return nil
 	case founder == nil || !g.isEmptyAt(founder.Number):
 		return fmt.Errorf("%w: the membership changed in the meantime; try again", ErrRefused)
 	}
 	m.restartEmpty(g, founder.Number)
-	m.abandon(op.Shard, op.Shard)
+	m.reassignLostDatabases(op.Shard, op.Shard)
 	return nil
 }
 
-// tellEpoch makes the leader of a recovered shard record the new epoch in the cluster metadata, so that old members of
+// proposeShardEpoch makes the leader of a recovered shard record the new epoch in the cluster metadata, so that old members of
 // the shard learn of the recovery from any node when they return.
-func (f *bootstrapper) tellEpoch(g *group, record *GroupRecord) {
-	if f.meta.Level < epochLevel || !g.leaderReady() {
+func (f *bootstrapper) proposeShardEpoch(g *group, record *GroupRecord) {
+	if f.meta.Level < epochLevel || !g.isReadyLeader() {
 		return
 	}
 
-	if e := f.id.Epochs[g.id]; record.Epoch.before(e) && f.proc.every(lostTicks) {
+	if e := f.id.Epochs[g.id]; record.Epoch.before(e) && f.proc.every(disconnectedTicksMax) {
 		// A later tick says it again.
 		f.roster.proposeMeta(metaOp{Kind: "epoch", Shard: g.id, Epoch: e}, func(uint64, error) {})
 	}

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// loseAll kills the given nodes, wipes their disks, and lets them join again through node via.
-func (c *testCluster) loseAll(via int, nodes ...int) {
+// rejoinEmpty kills the given nodes, wipes their disks, and lets them join again through node via.
+func (c *testCluster) rejoinEmpty(via int, nodes ...int) {
 	c.t.Helper()
 	for _, i := range nodes {
 		c.kill(i)
@@ -16,7 +16,7 @@ func (c *testCluster) loseAll(via int, nodes ...int) {
 	for _, i := range nodes {
 		c.node(i).fs = wipedDisk()
 		c.until("its link is gone", 20*time.Second,
-			func() bool { return !c.node(via).n.peers.active(c.node(via).n.meta.at(c.node(i).addr)) })
+			func() bool { return !c.node(via).n.peers.isSelfOrUp(c.node(via).n.meta.numberAtAddr(c.node(i).addr)) })
 		c.join(i, via)
 	}
 }
@@ -24,12 +24,12 @@ func (c *testCluster) loseAll(via int, nodes ...int) {
 // All nodes of the in-memory shard 2 lose their data. The shard restarts empty when the last node is back, and not
 // before, because a missing node might still have the data.
 func TestInMemoryShardResetsOnceAllNodesReturn(t *testing.T) {
-	c := newEpochs(t, 21, 3, 3)
-	edit := c.edit
-	c.edit = func(cfg *Config) { edit(cfg); cfg.InMemory = cfg.Shard != 0 }
-	c.loseAll(1, 4)
-	c.loseAll(1, 5)
-	c.loseAll(1, 6) // So far this is a rolling restart, which loses nothing.
+	c := newShardedCluster(t, 21, 3, 3)
+	edit := c.editConfig
+	c.editConfig = func(cfg *Config) { edit(cfg); cfg.InMemory = cfg.Shard != 0 }
+	c.rejoinEmpty(1, 4)
+	c.rejoinEmpty(1, 5)
+	c.rejoinEmpty(1, 6) // So far this is a rolling restart, which loses nothing.
 	c.until("all are filled", 20*time.Second, func() bool {
 		return c.hasVoters(2, 8, 9, 10) ||
 			c.hasVoters(2, 7, 8, 9)
@@ -38,13 +38,13 @@ func TestInMemoryShardResetsOnceAllNodesReturn(t *testing.T) {
 	c.run(time.Second)
 	c.kill(4)
 	c.kill(5)
-	c.loseAll(1, 6)
-	c.loseAll(1, 5)
+	c.rejoinEmpty(1, 6)
+	c.rejoinEmpty(1, 5)
 	c.run(10 * time.Second)
 	if c.node(5).n.HasLeader(2) || len(c.node(1).n.LostShards()) > 0 {
 		t.Fatalf("the shard has begun anew while a node is missing\n%s", c)
 	}
-	c.loseAll(1, 4)
+	c.rejoinEmpty(1, 4)
 	c.until("the shard works again", 20*time.Second, func() bool { return c.node(4).n.HasLeader(2) })
 	c.writeTo(2, "after", 4, 5, 6)
 	c.until("all its nodes have that", 20*time.Second, func() bool {
@@ -57,45 +57,45 @@ func TestInMemoryShardResetsOnceAllNodesReturn(t *testing.T) {
 // Shard 1 has a single node, and shard 2 has three. When all three lose their data, the metadata group must keep its
 // quorum, so that they can join again.
 func TestLosingLargerShardKeepsMetadataQuorum(t *testing.T) {
-	c := newEpochs(t, 24, 1, 3)
-	edit := c.edit
-	c.edit = func(cfg *Config) { edit(cfg); cfg.InMemory = cfg.Shard != 0 }
-	c.loseAll(1, 2, 3, 4)
+	c := newShardedCluster(t, 24, 1, 3)
+	edit := c.editConfig
+	c.editConfig = func(cfg *Config) { edit(cfg); cfg.InMemory = cfg.Shard != 0 }
+	c.rejoinEmpty(1, 2, 3, 4)
 	c.until("the shard works again", 20*time.Second, func() bool { return c.node(2).n.HasLeader(2) })
 }
 
-func (c *testCluster) abandon(node int, shard uint32) (at uint32, err error) {
+func (c *testCluster) abandonShard(node int, shard uint32) (at uint32, err error) {
 	c.t.Helper()
-	c.ask(node, func(n *Node, done func()) { n.Abandon(shard, func(to uint32, e error) { at, err = to, e; done() }) })
+	c.callAndWait(node, func(n *Node, done func()) { n.Abandon(shard, func(to uint32, e error) { at, err = to, e; done() }) })
 	return at, err
 }
 
 // A durable shard that has lost all its disks restarts empty only when an operator abandons its data. An old disk that
 // turns up later must not bring that data back.
 func TestShardIsAbandoned(t *testing.T) {
-	c := newEpochs(t, 22, 3, 3)
+	c := newShardedCluster(t, 22, 3, 3)
 	c.writeTo(2, "lost", 4, 5, 6)
-	if _, err := c.abandon(1, 2); !errors.Is(err, ErrRefused) {
+	if _, err := c.abandonShard(1, 2); !errors.Is(err, ErrRefused) {
 		t.Fatalf("while it works: %v", err)
 	}
-	if _, err := c.abandon(1, 1); !errors.Is(err, ErrRefused) {
+	if _, err := c.abandonShard(1, 1); !errors.Is(err, ErrRefused) {
 		t.Fatalf("the first one: %v", err)
 	}
 	c.kill(4)
 	c.kill(5)
 	c.run(2 * time.Second)
-	if _, err := c.abandon(1, 2); !errors.Is(err, ErrRefused) {
+	if _, err := c.abandonShard(1, 2); !errors.Is(err, ErrRefused) {
 		t.Fatalf("while one of its nodes is there: %v", err)
 	}
 	kept := c.node(6).fs
-	c.loseAll(1, 4, 5, 6)
+	c.rejoinEmpty(1, 4, 5, 6)
 	c.until("group 0 knows that all is lost", 20*time.Second,
 		func() bool { return slices.Equal(c.node(2).n.LostShards(), []uint32{2}) })
 	c.run(5 * time.Second)
 	if c.node(4).n.HasLeader(2) {
 		t.Fatal("it has begun anew by itself")
 	}
-	if at, err := c.abandon(2, 2); err != nil || at != 2 {
+	if at, err := c.abandonShard(2, 2); err != nil || at != 2 {
 		t.Fatalf("shard %d, %v", at, err)
 	}
 	c.writeTo(2, "after", 4, 5, 6)
@@ -110,7 +110,7 @@ func TestShardIsAbandoned(t *testing.T) {
 
 // When a shard without any running node is abandoned, its databases go to the first shard.
 func TestShardWithoutNodesIsAbandoned(t *testing.T) {
-	c := newEpochs(t, 23, 3, 3)
+	c := newShardedCluster(t, 23, 3, 3)
 	v, err := c.wantMove(1, 3, 2)
 	if err == nil {
 		err = c.endMove(1, v.Number, true)
@@ -123,14 +123,14 @@ func TestShardWithoutNodesIsAbandoned(t *testing.T) {
 		c.kill(i)
 	}
 	c.run(2 * time.Second)
-	if at, err := c.abandon(2, 2); err != nil || at != 1 || c.node(2).n.Places().ShardOf(3) != 1 {
+	if at, err := c.abandonShard(2, 2); err != nil || at != 1 || c.node(2).n.Places().ShardOf(3) != 1 {
 		t.Fatalf("shard %d, %v", at, err)
 	}
 	d := c.node(6) // This node returns with its old disk, and must discard its data.
-	d.expect = func(err error) bool { var e *DivergedError; return errors.As(err, &e) && e.Replaced }
+	d.isExpectedError = func(err error) bool { var e *DivergedError; return errors.As(err, &e) && e.Replaced }
 	d.fs = kept
 	c.restart(6)
 	c.until("it stops, to be filled", 20*time.Second, func() bool { return d.err != nil })
-	c.loseAll(1, 6)
+	c.rejoinEmpty(1, 6)
 	c.until("the shard has begun anew", 20*time.Second, func() bool { return d.n.HasLeader(2) })
 }

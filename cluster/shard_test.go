@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// newShards returns a cluster with nodes 1 to 3 in shard 1, and nodes 4 to 6 in shard 2.
-func newShards(t *testing.T, seed uint64) *testCluster {
+// newTwoShardCluster returns a cluster with nodes 1 to 3 in shard 1, and nodes 4 to 6 in shard 2.
+func newTwoShardCluster(t *testing.T, seed uint64) *testCluster {
 	t.Helper()
 	c := newTestCluster(t, seed, 3, func(cfg *Config) {
 		cfg.Level = shardLevel
@@ -30,7 +30,7 @@ func newShards(t *testing.T, seed uint64) *testCluster {
 func (c *testCluster) hasVoters(group uint32, want ...uint64) bool {
 	for _, d := range c.nodes {
 		if d.live() && d.n.Number != 0 {
-			if g := d.n.groups.byID(group); g != nil && g.leaderReady() {
+			if g := d.n.groups.byID(group); g != nil && g.isReadyLeader() {
 				return slices.Equal(g.members(), want) && len(g.conf.GetVoters()) == len(want)
 			}
 		}
@@ -44,11 +44,11 @@ func (c *testCluster) writeTo(group uint32, data string, nodes ...int) {
 	c.until(data+" is written", 20*time.Second, func() bool {
 		for _, i := range nodes {
 			if d := c.node(i); d.live() && d.n.HasLeader(group) {
-				o := &call{}
+				o := &proposalOutcome{}
 				d.n.Propose(group, &Proposal{Data: []byte(data), Proposer: o})
-				d.kicked = true
+				d.needsTurn = true
 				c.run(300 * time.Millisecond)
-				return o.applied > 0
+				return o.appliedCount > 0
 			}
 		}
 		return false
@@ -56,7 +56,7 @@ func (c *testCluster) writeTo(group uint32, data string, nodes ...int) {
 }
 
 func TestShardsReplicateAndFailOverIndependently(t *testing.T) {
-	c := newShards(t, 1)
+	c := newTwoShardCluster(t, 1)
 	c.writeTo(1, "one", 1, 2, 3)
 	c.writeTo(2, "two", 4, 5, 6)
 	c.run(time.Second)
@@ -108,7 +108,7 @@ func TestLostShardIsNotBootstrappedAgain(t *testing.T) {
 	c.writeTo(2, "two", 4)
 	c.kill(4)
 	c.node(4).fs = wipedDisk()
-	c.until("its link is gone", 20*time.Second, func() bool { return !c.node(1).n.peers.active(4) })
+	c.until("its link is gone", 20*time.Second, func() bool { return !c.node(1).n.peers.isSelfOrUp(4) })
 	c.join(4, 1)
 	c.run(10 * time.Second)
 	if c.node(4).n.HasLeader(2) || c.node(4).n.MayServe() {
@@ -133,8 +133,8 @@ func TestInvalidShardJoinIsRefused(t *testing.T) {
 		if _, err := m.apply(metaOp{Kind: "init", ClusterID: "c", MaxVoters: 5, Groups: 1, NodeID: "1", Level: test.level, Addr: Addr{Host: "h", BusPort: 1}}); err != nil {
 			t.Fatal(err)
 		}
-		m.raiseLevel()
-		_, err := m.apply(metaOp{Kind: "admit", NodeID: "2", Addr: Addr{Host: "h", BusPort: test.port}, Replaces: m.at(Addr{Host: "h", BusPort: test.port}), Level: test.level, Shard: test.shard})
+		m.recomputeLevels()
+		_, err := m.apply(metaOp{Kind: "admit", NodeID: "2", Addr: Addr{Host: "h", BusPort: test.port}, Replaces: m.numberAtAddr(Addr{Host: "h", BusPort: test.port}), Level: test.level, Shard: test.shard})
 		if (err == nil) != test.ok || err != nil && !errors.Is(err, ErrRefused) {
 			t.Errorf("%+v: %v", test, err)
 		}

@@ -49,12 +49,12 @@ const (
 	checkpointShare = 8
 )
 
-// predecessor holds a group's membership, time and incomplete large batches as they were just before an entry. A
+// stateBeforeEntry holds a group's membership, time and incomplete large batches as they were just before an entry. A
 // snapshot at that position needs these values, and cannot look them up in the log.
-type predecessor struct {
-	conf       *pb.ConfState
-	unixMs     int64
-	unfinished *[]partialBatch // nil: no batch is unfinished
+type stateBeforeEntry struct {
+	conf           *pb.ConfState
+	unixMs         int64
+	partialBatches *[]partialBatch // nil: no batch is unfinished
 }
 
 // checkpoints manages a group's frozen copy of the state before a long-running entry, so that snapshots can be taken
@@ -63,32 +63,32 @@ type checkpoints struct {
 	g       *group
 	machine checkpointMachine // nil: snapshots wait until the state machine is not behind
 
-	kept      *checkpoint // the current checkpoint, or nil
-	begun     uint64      // the entry that the state machine began last
-	wanted    uint64      // a snapshot waits for a checkpoint that includes this entry; 0: none waits
-	inspected int         // the bytes counted against precautionBytes in this tick
+	current        *checkpoint // the current checkpoint, or nil
+	lastBegunIndex uint64      // the entry that the state machine began last
+	wantedIndex    uint64      // a snapshot waits for a checkpoint that includes this entry; 0: none waits
+	inspectedBytes int         // the bytes counted against precautionBytes in this tick
 
 	// Some member may need a snapshot once the log index exceeds lagIndex, or catchUp.appliedBytes exceeds lagBytes.
-	lagIndex uint64
-	lagBytes int64
-	reported uint64 // the last entry that this node has reported to its peers
+	lagIndex      uint64
+	lagBytes      int64
+	reportedIndex uint64 // the last entry that this node has reported to its peers
 }
 
 // checkpoint is a copy-on-write image of the state machine between two entries. It is reference-counted: the group and
 // each snapshot reader release it once.
 type checkpoint struct {
 	Measured
-	owner     *checkpoints
-	at        position
-	applyTime time.Duration // timedMachine.ApplyTime at that position
-	users     int
-	until     uint64 // from this tick on, the checkpoint is kept only while an entry is still executing
+	owner         *checkpoints
+	at            position
+	applyTime     time.Duration // timedMachine.ApplyTime at that position
+	refCount      int
+	keepUntilTick uint64 // from this tick on, the checkpoint is kept only while an entry is still executing
 }
 
 // Release implements Snapshot by dropping one reference. The last reference releases the underlying snapshot.
 func (k *checkpoint) Release() {
-	k.users--
-	if k.users == 0 {
+	k.refCount--
+	if k.refCount == 0 {
 		k.Measured.Release()
 	}
 }
@@ -96,7 +96,7 @@ func (k *checkpoint) Release() {
 // Retained implements Measured. It returns 0 while the group itself keeps the checkpoint, because a snapshot reader
 // then retains no additional memory.
 func (k *checkpoint) Retained() int64 {
-	if k.owner.kept == k {
+	if k.owner.current == k {
 		return 0
 	}
 	return k.Measured.Retained()
@@ -115,30 +115,30 @@ func (c *checkpoints) watchMachine() {
 // not copied for each of them.
 func (c *checkpoints) beforeEntry(e *Entry) {
 	g := c.g
-	c.begun = e.Index
-	if c.wanted != 0 && e.Index > c.wanted {
-		c.take(e, 2*ticksMax) // the next tick begins the snapshot
+	c.lastBegunIndex = e.Index
+	if c.wantedIndex != 0 && e.Index > c.wantedIndex {
+		c.take(e, 2*ticksPerTurnMax) // the next tick begins the snapshot
 		return
 	}
 
-	if k := c.kept; k != nil {
-		if g.n.proc.ticks < k.until && k.Measured.Retained() <= g.backpressure.memoryBudget().Reserve/checkpointShare {
+	if k := c.current; k != nil {
+		if g.n.proc.ticks < k.keepUntilTick && k.Measured.Retained() <= g.backpressure.memoryBudget().Reserve/checkpointShare {
 			return
 		}
 		c.drop()
 	}
 
 	memberMayLag := e.Index > c.lagIndex || g.catchUp.appliedBytes > c.lagBytes
-	if g.n.cfg.InMemory && !g.direct.isOn && memberMayLag {
+	if g.n.cfg.InMemory && !g.singleNodePath.isOn && memberMayLag {
 		if mayWait, _ := c.machine.Forecast(e.Data); mayWait {
 			c.take(e, g.n.cfg.ElectionTicks)
 		}
-	} else if c.inspected+len(e.Data) <= precautionBytes {
+	} else if c.inspectedBytes+len(e.Data) <= precautionBytes {
 		// Otherwise a checkpoint is only a precaution, and its cost per tick is limited. It is taken only if e is
 		// likely to wait for a later entry, and has no minimum lifetime.
-		c.inspected += len(e.Data)
+		c.inspectedBytes += len(e.Data)
 		if _, isLikely := c.machine.Forecast(e.Data); isLikely {
-			c.inspected += checkpointBytes
+			c.inspectedBytes += checkpointBytes
 			c.take(e, 0)
 		}
 	}
@@ -148,24 +148,24 @@ func (c *checkpoints) beforeEntry(e *Entry) {
 // ticks.
 func (c *checkpoints) take(e *Entry, ticks int) {
 	c.drop()
-	term, err := c.g.st.Term(e.Index - 1)
+	term, err := c.g.storage.Term(e.Index - 1)
 	if err != nil {
 		return // a recovery has replaced the log while the entry was in the backlog
 	}
 	at := position{index: e.Index - 1, term: term, conf: e.before.conf, unixMs: e.before.unixMs}
-	if e.before.unfinished != nil {
-		at.unfinished = *e.before.unfinished
+	if e.before.partialBatches != nil {
+		at.partialBatches = *e.before.partialBatches
 	}
-	c.wanted = 0
-	c.kept = &checkpoint{
-		Measured: c.machine.Checkpoint(), owner: c, at: at, applyTime: c.g.snapshots.applyTime(), users: 1,
-		until: c.g.n.proc.ticks + uint64(ticks),
+	c.wantedIndex = 0
+	c.current = &checkpoint{
+		Measured: c.machine.Checkpoint(), owner: c, at: at, applyTime: c.g.snapshots.applyTime(), refCount: 1,
+		keepUntilTick: c.g.n.proc.ticks + uint64(ticks),
 	}
 }
 
 func (c *checkpoints) drop() {
-	if k := c.kept; k != nil {
-		c.kept = nil
+	if k := c.current; k != nil {
+		c.current = nil
 		k.Release()
 	}
 }
@@ -173,70 +173,70 @@ func (c *checkpoints) drop() {
 // request returns the log position of the newest state that can be snapshotted now. While the state machine is still
 // executing entries, that state is the current checkpoint. If the checkpoint is missing or older than index least,
 // request returns false, and schedules a new checkpoint.
-func (c *checkpoints) request(least uint64) (at position, ok bool) {
-	switch c.wanted = 0; {
+func (c *checkpoints) request(minIndex uint64) (at position, ok bool) {
+	switch c.wantedIndex = 0; {
 	case !c.g.isBehind():
 		return c.g.appliedPosition(), true
-	case c.kept != nil && c.kept.at.index >= least:
-		return c.kept.at, true
+	case c.current != nil && c.current.at.index >= minIndex:
+		return c.current.at, true
 	}
-	c.wanted = least
+	c.wantedIndex = minIndex
 	return at, false
 }
 
-// newest returns the index of the last entry that a snapshot could include without waiting for the entry that the
+// newestSnapshotIndex returns the index of the last entry that a snapshot could include without waiting for the entry that the
 // state machine is executing.
-func (c *checkpoints) newest() uint64 {
-	if c.begun == 0 || !c.g.isBehind() {
+func (c *checkpoints) newestSnapshotIndex() uint64 {
+	if c.lastBegunIndex == 0 || !c.g.isBehind() {
 		return c.g.applied
 	}
-	return c.begun - 1
+	return c.lastBegunIndex - 1
 }
 
 // freeze returns the state to write as a snapshot: the current checkpoint if the state machine is still executing
 // entries, and otherwise a new snapshot of the state machine. The method request returns the matching log position.
 func (c *checkpoints) freeze() (Snapshot, error) {
-	if c.kept == nil || !c.g.isBehind() {
+	if c.current == nil || !c.g.isBehind() {
 		return c.g.sm.Snapshot()
 	}
-	c.kept.users++
-	return c.kept, nil
+	c.current.refCount++
+	return c.current, nil
 }
 
-// compactable returns the highest log index, at most index, that a snapshot could cover now. It also makes the current
+// compactableIndex returns the highest log index, at most index, that a snapshot could cover now. It also makes the current
 // checkpoint expire as soon as the executing entry has finished, so that the next compaction can go further.
-func (c *checkpoints) compactable(index uint64) uint64 {
+func (c *checkpoints) compactableIndex(index uint64) uint64 {
 	switch {
 	case !c.g.isBehind():
 		c.drop()
-	case c.kept != nil:
-		c.kept.until = 0
-		return min(index, c.kept.at.index)
+	case c.current != nil:
+		c.current.keepUntilTick = 0
+		return min(index, c.current.at.index)
 	}
-	return min(index, c.newest())
+	return min(index, c.newestSnapshotIndex())
 }
 
 // tick drops an expired checkpoint. On an in-memory node with peers, it also updates the lag thresholds, and reports
 // the end of this node's log to the other members.
 func (c *checkpoints) tick() {
 	g := c.g
-	c.inspected = 0
-	if c.kept != nil && g.n.proc.ticks >= c.kept.until && !g.isBehind() {
+	c.inspectedBytes = 0
+	if c.current != nil && g.n.proc.ticks >= c.current.keepUntilTick && !g.isBehind() {
 		c.drop()
 	}
 
-	if c.machine == nil || !g.n.cfg.InMemory || g.direct.isOn {
+	if c.machine == nil || !g.n.cfg.InMemory || g.singleNodePath.isOn {
 		return
 	}
 	c.measureLag()
-	if c.reported == g.durable {
+	if c.reportedIndex == g.durableIndex {
 		return
 	}
-	c.reported = g.durable // pings carry this report too, but so rarely that all members would seem to lag under load
+	c.reportedIndex = g.durableIndex // pings carry this report too, but so rarely that all members would seem to lag under load
 	for _, number := range g.members() {
-		if p := g.n.peers.byNumber[number]; p != nil && p.up() {
+		if p := g.n.peers.byNumber[number]; p != nil && p.isUp() {
 			// The 0 says that the position describes the sender's own log.
-			g.putReach(p, 0, g.reach())
+			g.sendHighWaterMark(p, 0, g.highWaterMark())
 		}
 	}
 }
@@ -252,24 +252,24 @@ func (c *checkpoints) membersChanged() { c.lagIndex = 0 }
 func (c *checkpoints) measureLag() {
 	g := c.g
 	// has becomes the last entry that all members are known to have.
-	has := c.g.applied
+	commonIndex := c.g.applied
 	for _, number := range g.members() {
 		if number == g.n.Number {
 			continue
 		}
 		var mark highWaterMark
 		if p := g.n.peers.byNumber[number]; p != nil {
-			mark = p.highWaterMarks.now[g.id]
+			mark = p.highWaterMarks.currentRun[g.id]
 		}
-		term, err := g.st.Term(mark.end.Index)
+		term, err := g.storage.Term(mark.end.Index)
 		if mark.end.Term < g.appliedTerm && (err != nil || term != mark.end.Term) {
 			mark.end.Index = 0 // the member's log may differ from this log anywhere
 		}
-		has = min(has, mark.end.Index)
+		commonIndex = min(commonIndex, mark.end.Index)
 	}
 	c.lagIndex = 0
-	if g.hasEntriesAfter(has) {
-		c.lagIndex = has + g.n.cfg.TailEntries
-		c.lagBytes = g.catchUp.appliedBytes - g.catchUp.bytesAfter(has) + tailBytes
+	if g.hasEntriesAfter(commonIndex) {
+		c.lagIndex = commonIndex + g.n.cfg.TailEntries
+		c.lagBytes = g.catchUp.appliedBytes - g.catchUp.bytesAfter(commonIndex) + tailBytes
 	}
 }

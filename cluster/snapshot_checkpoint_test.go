@@ -14,28 +14,28 @@ import (
 // unfinished (open) until an entry "verdict" follows in the log.
 type scriptRegister struct {
 	*register
-	backlog     []Entry
-	isOpen      bool
-	before      func(*Entry)
-	taken, live int // the numbers of all checkpoints, and of those that are not released yet
+	backlog                           []Entry
+	isOpen                            bool
+	beforeEntry                       func(*Entry)
+	checkpointsTaken, checkpointsOpen int // the numbers of all checkpoints, and of those that are not released yet
 }
 
-func (s *scriptRegister) BeforeEntry(f func(*Entry)) { s.before = f }
+func (s *scriptRegister) BeforeEntry(f func(*Entry)) { s.beforeEntry = f }
 
 func (s *scriptRegister) Forecast(data []byte) (mayWait, isLikely bool) {
 	return strings.Contains(string(data), "script"), strings.Contains(string(data), "unproven")
 }
 
 func (s *scriptRegister) Checkpoint() Measured {
-	s.taken, s.live = s.taken+1, s.live+1
-	return registerCheckpoint{slices.Clone(s.entries), &s.live}
+	s.checkpointsTaken, s.checkpointsOpen = s.checkpointsTaken+1, s.checkpointsOpen+1
+	return registerCheckpoint{slices.Clone(s.entries), &s.checkpointsOpen}
 }
 
 func (s *scriptRegister) Apply(run []Entry) error {
 	isVerdict := func(e Entry) bool { return string(e.Data) == "verdict" }
 	for s.backlog = append(s.backlog, run...); len(s.backlog) > 0; s.backlog = s.backlog[1:] {
 		if !s.isOpen {
-			s.before(&s.backlog[0])
+			s.beforeEntry(&s.backlog[0])
 			// The entry changes the state now, but no snapshot may show the change while the entry is open.
 			if err := s.register.Apply(s.backlog[:1]); err != nil {
 				return err
@@ -51,10 +51,10 @@ func (s *scriptRegister) Apply(run []Entry) error {
 
 type registerCheckpoint struct {
 	registerSnapshot
-	live *int
+	checkpointsOpen *int
 }
 
-func (r registerCheckpoint) Release()      { *r.live-- }
+func (r registerCheckpoint) Release()      { *r.checkpointsOpen-- }
 func (registerCheckpoint) Size() int64     { return 1 }
 func (registerCheckpoint) Retained() int64 { return 0 }
 
@@ -76,7 +76,7 @@ func newScriptCluster(t *testing.T, nodes int, inMemory bool) *testCluster {
 	return c
 }
 
-func scriptsOf(d *testNode) *scriptRegister { return d.n.groups.all[1].sm.(*scriptRegister) }
+func scriptRegisterOf(d *testNode) *scriptRegister { return d.n.groups.all[1].sm.(*scriptRegister) }
 
 // proposeMany proposes enough entries for several compactions of the log.
 func proposeMany(c *testCluster, at *testNode, text string) {
@@ -92,7 +92,7 @@ func endScript(t *testing.T, c *testCluster, at *testNode) {
 	at.propose("verdict")
 	c.until("all nodes have the verdict and no checkpoint", 20*time.Second, func() bool {
 		return !slices.ContainsFunc(c.nodes, func(d *testNode) bool {
-			return d.live() && (!slices.Contains(d.sm.entries, "verdict") || scriptsOf(d).live != 0)
+			return d.live() && (!slices.Contains(d.sm.entries, "verdict") || scriptRegisterOf(d).checkpointsOpen != 0)
 		})
 	})
 	checkLogs(t, c)
@@ -123,18 +123,18 @@ func TestQuorumGetsASnapshotDuringALongScript(t *testing.T) {
 				l := c.leader()
 				f, next := c.node(1+l.i%3), c.node(1+(l.i+1)%3)
 				for _, d := range []*testNode{l, next} {
-					c.net.cut(d.addr.Bus(), f.addr.Bus())
+					c.net.partition(d.addr.Bus(), f.addr.Bus())
 					c.breakLink(d, f)
 				}
 				proposeMany(c, l, "earlier")
 				during(c, l)
 				c.run(2 * time.Second)
-				if !scriptsOf(next).isOpen || next.n.groups.all[1].hasEntriesAfter(f.n.groups.all[1].lastWritten()) {
+				if !scriptRegisterOf(next).isOpen || next.n.groups.all[1].hasEntriesAfter(f.n.groups.all[1].lastWrittenIndex()) {
 					t.Fatal("no entry is open, or the follower needs no snapshot")
 				}
 				c.kill(l.i)
-				clear(c.net.cuts)
-				c.until("the follower runs the script", 20*time.Second, func() bool { return scriptsOf(f).isOpen })
+				clear(c.net.partitions)
+				c.until("the follower runs the script", 20*time.Second, func() bool { return scriptRegisterOf(f).isOpen })
 				endScript(t, c, next)
 			})
 		}
@@ -149,10 +149,10 @@ func TestNodeJoinsDuringALongScript(t *testing.T) {
 		l := c.leader()
 		l.propose("earlier")
 		l.propose("script, unproven")
-		c.until("the script runs", time.Second, func() bool { return scriptsOf(l).isOpen })
+		c.until("the script runs", time.Second, func() bool { return scriptRegisterOf(l).isOpen })
 		d := c.addNode()
 		c.join(d.i, l.i)
-		c.until("the new node runs the script", 10*time.Second, func() bool { return scriptsOf(d).isOpen })
+		c.until("the new node runs the script", 10*time.Second, func() bool { return scriptRegisterOf(d).isOpen })
 		if !inMemory {
 			c.kill(d.i)
 			c.restart(d.i)
@@ -169,8 +169,8 @@ func TestSnapshotAndBackupDuringALongScript(t *testing.T) {
 		l := c.leader()
 		l.propose("earlier")
 		l.propose("script, unproven")
-		c.until("the script runs", time.Second, func() bool { return scriptsOf(l).isOpen })
-		open := scriptsOf(l).backlog[0].Index
+		c.until("the script runs", time.Second, func() bool { return scriptRegisterOf(l).isOpen })
+		open := scriptRegisterOf(l).backlog[0].Index
 		backedUp := uint64(0)
 		l.n.OpenSnapshot(1, func(info wal.SnapInfo, _ int64, err error) {
 			backedUp = info.Index
@@ -193,16 +193,16 @@ func TestCheckpointsAreTakenOnlyForScriptsWhileAMemberLags(t *testing.T) {
 	l := c.leader()
 	c.run(time.Second)
 	proposeMany(c, l, "quick script")
-	if scriptsOf(l).taken != 0 {
-		t.Errorf("%d checkpoints while no member lags", scriptsOf(l).taken)
+	if scriptRegisterOf(l).checkpointsTaken != 0 {
+		t.Errorf("%d checkpoints while no member lags", scriptRegisterOf(l).checkpointsTaken)
 	}
 	c.kill(1 + l.i%3)
 	proposeMany(c, l, "plain write")
-	if scriptsOf(l).taken != 0 {
-		t.Errorf("%d checkpoints for entries that cannot wait", scriptsOf(l).taken)
+	if scriptRegisterOf(l).checkpointsTaken != 0 {
+		t.Errorf("%d checkpoints for entries that cannot wait", scriptRegisterOf(l).checkpointsTaken)
 	}
 	proposeMany(c, l, "another quick script")
-	if scriptsOf(l).taken == 0 || scriptsOf(l).taken > 10 {
-		t.Errorf("%d checkpoints for 100 scripts while a member lags", scriptsOf(l).taken)
+	if scriptRegisterOf(l).checkpointsTaken == 0 || scriptRegisterOf(l).checkpointsTaken > 10 {
+		t.Errorf("%d checkpoints for 100 scripts while a member lags", scriptRegisterOf(l).checkpointsTaken)
 	}
 }

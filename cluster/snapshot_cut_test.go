@@ -16,7 +16,7 @@ func (d *testNode) awaitSnapshot() {
 		}
 	})
 
-	d.kicked = true
+	d.needsTurn = true
 	d.c.until("the snapshot", time.Second, func() bool { return isDone })
 }
 
@@ -33,5 +33,5 @@ func TestInMemoryLogKeepsTheEntriesBehindASnapshot(t *testing.T) {
 	if g := leader.n.Status().Groups[1]; g.First > g.Applied+1 {
 		t.Fatalf("the log is cut up to entry %d, beyond the applied entry %d", g.First-1, g.Applied)
 	}
-	c.until("the write is applied", time.Second, func() bool { return uncommitted.applied == 1 })
+	c.until("the write is applied", time.Second, func() bool { return uncommitted.appliedCount == 1 })
 }

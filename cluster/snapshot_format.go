@@ -29,7 +29,7 @@ const (
 // header returns the bytes with which the data of a snapshot at this position begins.
 func (at position) header() []byte {
 	header := binary.LittleEndian.AppendUint64([]byte{snapshotVersion}, uint64(at.unixMs))
-	if len(at.unfinished) > 0 {
+	if len(at.partialBatches) > 0 {
 		header[0] = fragmentsSnapshotVersion
 	}
 	return header
@@ -38,7 +38,7 @@ func (at position) header() []byte {
 // groupSnapshot is a group's state at one entry: the state machine's snapshot and the partial batches (P2).
 type groupSnapshot struct {
 	Snapshot
-	unfinished []partialBatch
+	partialBatches []partialBatch
 }
 
 // freeze returns a snapshot of the state machine, combined with the given fragmented batches, which are incomplete at
@@ -51,7 +51,7 @@ func (g *group) freeze(batches []partialBatch) (Snapshot, error) {
 	return groupSnapshot{s, slices.Clone(batches)}, nil
 }
 
-const unfinishedFields = 6
+const partialBatchFields = 6
 
 // WriteTo writes the incomplete batches, followed by the state machine's snapshot. The batches have this layout, with
 // sizes in bytes:
@@ -66,13 +66,13 @@ func (s groupSnapshot) WriteTo(w io.Writer) (written int64, err error) {
 		}
 	}
 
-	put(binary.LittleEndian.AppendUint32(nil, uint32(len(s.unfinished))))
-	for _, u := range s.unfinished {
+	put(binary.LittleEndian.AppendUint32(nil, uint32(len(s.partialBatches))))
+	for _, u := range s.partialBatches {
 		warned := uint64(0)
-		if u.warned {
+		if u.hasTimedOutOnce {
 			warned = 1
 		}
-		for _, v := range [unfinishedFields]uint64{u.origin, u.first, uint64(u.total), uint64(u.dueMs), warned,
+		for _, v := range [partialBatchFields]uint64{u.origin, u.firstSeq, uint64(u.totalBytes), uint64(u.dueMs), warned,
 			uint64(len(u.data))} {
 			put(binary.LittleEndian.AppendUint64(nil, v))
 		}
@@ -81,8 +81,8 @@ func (s groupSnapshot) WriteTo(w io.Writer) (written int64, err error) {
 
 	// A snapshot view without a virtual file is serialized only once, so the unfinished batches can be released now.
 	// They would otherwise stay in memory until the end of the snapshot, even after their values were overwritten.
-	if c, ok := w.(counter); ok && c.view.file == nil {
-		clear(s.unfinished)
+	if c, ok := w.(viewProgressWriter); ok && c.view.file == nil {
+		clear(s.partialBatches)
 	}
 
 	if err != nil {
@@ -123,7 +123,7 @@ func (n *Node) restoreGroup(id uint32, sm StateMachine) (m *pb.SnapshotMetadata,
 	info, ok := n.store.snaps.Find(id, m.GetTerm(), m.GetIndex())
 	if !ok {
 		return nil, s, fmt.Errorf("group %d: %w", id,
-			n.store.lostSnapshot(wal.SnapFile(n.cfg.Dir, id, m.GetTerm(), m.GetIndex())))
+			n.store.unusableSnapshotError(wal.SnapFile(n.cfg.Dir, id, m.GetTerm(), m.GetIndex())))
 	}
 	s, err = n.store.readSnapshot(info, sm)
 	if err != nil {
@@ -135,14 +135,14 @@ func (n *Node) restoreGroup(id uint32, sm StateMachine) (m *pb.SnapshotMetadata,
 
 // restoredState is a group's state as decoded from a snapshot, until the group switches to that state.
 type restoredState struct {
-	lastMs     int64
-	unfinished []partialBatch
-	commit     func() // switches the state machine
+	lastMs         int64
+	partialBatches []partialBatch
+	commit         func() // switches the state machine
 }
 
 // readState builds a state from the contents of a snapshot.
 func readState(r io.Reader, path string, sm StateMachine) (s restoredState, err error) {
-	if s.lastMs, s.unfinished, err = readStateStart(r, path); err != nil {
+	if s.lastMs, s.partialBatches, err = readStateStart(r, path); err != nil {
 		return s, err
 	}
 	s.commit, err = sm.Restore(r)
@@ -162,7 +162,7 @@ func readStateStart(r io.Reader, path string) (unixMs int64, list []partialBatch
 	switch version {
 	case snapshotVersion:
 	case fragmentsSnapshotVersion:
-		if list, err = readUnfinished(r); err != nil {
+		if list, err = readPartialBatches(r); err != nil {
 			return 0, nil, fmt.Errorf("%s: unfinished batches: %w", path, err)
 		}
 	default:
@@ -181,25 +181,25 @@ func readStateHeader(r io.Reader) (unixMs int64, version byte, err error) {
 	return int64(binary.LittleEndian.Uint64(h[1:])), h[0], nil
 }
 
-// readUnfinished reads the incomplete batches at the start of a snapshot. groupSnapshot.WriteTo shows their layout.
-func readUnfinished(r io.Reader) (list []partialBatch, err error) {
+// readPartialBatches reads the incomplete batches at the start of a snapshot. groupSnapshot.WriteTo shows their layout.
+func readPartialBatches(r io.Reader) (list []partialBatch, err error) {
 	b := make([]byte, 4)
 	_, err = io.ReadFull(r, b)
 	for range binary.LittleEndian.Uint32(b) {
-		h := make([]byte, unfinishedFields*8)
+		h := make([]byte, partialBatchFields*8)
 		if _, err = io.ReadFull(r, h); err != nil {
 			return nil, err
 		}
 		f := binread.Reader{Rest: h}
 		u := partialBatch{
-			origin: f.Uint64(), first: f.Uint64(), total: int(f.Uint64()), dueMs: int64(f.Uint64()),
-			warned: f.Uint64() != 0,
+			origin: f.Uint64(), firstSeq: f.Uint64(), totalBytes: int(f.Uint64()), dueMs: int64(f.Uint64()),
+			hasTimedOutOnce: f.Uint64() != 0,
 		}
 		size := f.Uint64()
-		if u.total < 0 || u.total > proposalBytesMax || size > uint64(u.total) {
+		if u.totalBytes < 0 || u.totalBytes > proposalBytesMax || size > uint64(u.totalBytes) {
 			return nil, errors.New("impossible sizes")
 		}
-		u.data = unclearedBytes(u.total)[:size]
+		u.data = unclearedBytes(u.totalBytes)[:size]
 		if _, err = io.ReadFull(r, u.data); err != nil {
 			return nil, err
 		}

@@ -39,10 +39,10 @@ type snapshotLoader struct {
 
 	prepared *preparedSnapshot // the received snapshot that is not in use yet, or nil
 	unloaded bool              // the state machine has released its state
-	// former is the position at which the discarded log ended. This position restricts the node's vote until the new
+	// wipedLogEnd is the position at which the discarded log ended. This position restricts the node's vote until the new
 	// log has reached it (invariant R4).
-	former    wal.End
-	wipedTerm uint64 // the term whose leader may assume that this node still has the discarded log; 0: none
+	wipedLogEnd wal.End
+	wipedTerm   uint64 // the term whose leader may assume that this node still has the discarded log; 0: none
 }
 
 // reset forgets a snapshot that was meant for the previous log. The field former must outlive the log (R4).
@@ -52,7 +52,7 @@ func (l *snapshotLoader) reset() { l.prepared = nil }
 type preparedSnapshot struct {
 	info          wal.SnapInfo
 	restoredState      // zero if the state is built only after the old one is released (R1)
-	isDue         bool // the old state was released, so loading can begin
+	mayLoad       bool // the old state was released, so loading can begin
 }
 
 // submit passes the leader's message m to raft, now that the snapshot p that m announces is complete and verified.
@@ -65,9 +65,9 @@ func (l *snapshotLoader) submit(p *preparedSnapshot, m *pb.Message) {
 	}
 }
 
-// installed is called when the log on disk has recorded a received snapshot as its new starting point. It switches the
+// onRecordedInLog is called when the log on disk has recorded a received snapshot as its new starting point. It switches the
 // group to the snapshot's state, or starts to load that state if it was not loaded in advance.
-func (l *snapshotLoader) installed(snap *pb.Snapshot) error {
+func (l *snapshotLoader) onRecordedInLog(snap *pb.Snapshot) error {
 	g := l.g
 	m := snap.GetMetadata()
 	p := l.prepared
@@ -92,9 +92,9 @@ func (l *snapshotLoader) switchTo(p *preparedSnapshot) {
 	p.commit()
 	l.prepared = nil
 	l.unloaded = false
-	g.moveTo(position{p.info.Index, p.info.Term, p.info.Conf, max(g.lastMs, p.lastMs), p.unfinished})
+	g.jumpToPosition(position{p.info.Index, p.info.Term, p.info.Conf, max(g.lastEntryMs, p.lastMs), p.partialBatches})
 	g.snapshots.noteLoaded(p.info)
-	g.proposals.skipped()
+	g.proposals.failSentAsUncertain()
 	g.confChanged()
 }
 
@@ -112,10 +112,10 @@ const twoCopiesBytes = 8 << 20
 // because both might not fit in memory.
 func (l *snapshotLoader) unloadsFor(size int64) bool {
 	g := l.g
-	_, can := g.sm.(Unloader)
+	_, canUnload := g.sm.(Unloader)
 	m, knowsLimit := g.sm.(limitedMachine)
 	hasRoom := size <= min(twoCopiesBytes, g.n.cfg.SnapshotBytes) || knowsLimit && m.HasRoomFor(size)
-	return can && (l.unloaded || !hasRoom)
+	return canUnload && (l.unloaded || !hasRoom)
 }
 
 func (l *snapshotLoader) unload() {
@@ -125,13 +125,13 @@ func (l *snapshotLoader) unload() {
 		g.checkpoints.drop()
 		g.sm.(Unloader).Unload()
 	}
-	g.unfinished = nil
+	g.partialBatches = nil
 }
 
 // holdsOldState reports whether background work still refers to the data that this node has discarded to make room for
 // a snapshot, so that the memory is not free yet.
 func (l *snapshotLoader) holdsOldState() bool {
-	return l.unloaded && slices.ContainsFunc(l.g.views.all, func(v *view) bool { return !v.isKept })
+	return l.unloaded && slices.ContainsFunc(l.g.views.all, func(v *view) bool { return !v.isExport })
 }
 
 // beginLoading discards the state machine's old data and starts to load the received snapshot p. The log on disk must
@@ -141,9 +141,9 @@ func (l *snapshotLoader) beginLoading(p *preparedSnapshot) {
 	g.n.cfg.Log.Info("loading a snapshot; this node replies -LOADING until it has finished", "group", groupName(g.id),
 		"index", p.info.Index)
 	g.snapshots.noteLoading(p.info)
-	p.isDue = true
+	p.mayLoad = true
 	l.unload()
-	g.proposals.skipped()
+	g.proposals.failSentAsUncertain()
 	l.loadIfDue()
 }
 
@@ -152,10 +152,10 @@ func (l *snapshotLoader) beginLoading(p *preparedSnapshot) {
 func (l *snapshotLoader) loadIfDue() {
 	g := l.g
 	p := l.prepared
-	if p == nil || !p.isDue || l.holdsOldState() {
+	if p == nil || !p.mayLoad || l.holdsOldState() {
 		return
 	}
-	p.isDue = false
+	p.mayLoad = false
 	var state restoredState
 	var err error
 	g.n.cfg.Background(func() { state, err = g.n.store.readSnapshot(p.info, g.sm) }, func() {
@@ -171,17 +171,17 @@ func (l *snapshotLoader) loadIfDue() {
 // tick starts a load that has had to wait, and forgets the positions that the log has passed.
 func (l *snapshotLoader) tick() {
 	l.loadIfDue()
-	if !l.g.end().Less(l.former) {
-		l.former = wal.End{}
+	if !l.g.logEnd().Less(l.wipedLogEnd) {
+		l.wipedLogEnd = wal.End{}
 	}
 	if l.prepared != nil && l.g.applied >= l.prepared.info.Index {
 		l.prepared = nil // raft did not want it
 	}
 }
 
-// hasUnwritten reports whether raft has entries or a snapshot that are not in the log yet.
-func (g *group) hasUnwritten() bool {
-	g.collect()
+// hasUnwrittenEntries reports whether raft has entries or a snapshot that are not in the log yet.
+func (g *group) hasUnwrittenEntries() bool {
+	g.collectReady()
 	return slices.ContainsFunc(slices.Concat(g.appends, g.appended), func(m *pb.Message) bool {
 		return len(m.GetEntries()) > 0 || !raft.IsEmptySnap(m.GetSnapshot())
 	})
@@ -194,29 +194,29 @@ func (l *snapshotLoader) needsNoSnapshot(m *pb.Message) bool {
 	if meta.GetIndex() <= g.commit || m.GetTerm() < g.term || !isListed(meta.GetConfState(), g.n.Number) {
 		return true
 	}
-	term, err := g.st.Term(meta.GetIndex())
-	return err == nil && term == meta.GetTerm() && !g.hasUnwritten()
+	term, err := g.storage.Term(meta.GetIndex())
+	return err == nil && term == meta.GetTerm() && !g.hasUnwrittenEntries()
 }
 
 // wipeFor discards the data and the log of an in-memory node to make room for the snapshot that m announces (invariant
 // R2). It returns false if the node cannot do that now. REQUIRES: needsNoSnapshot is false.
 func (l *snapshotLoader) wipeFor(m *pb.Message) bool {
 	g := l.g
-	if l.unloaded || g.lastWritten() == 0 { // it has nothing to release
+	if l.unloaded || g.lastWrittenIndex() == 0 { // it has nothing to release
 		l.wipedTerm = m.GetTerm()
 		return true
 	}
 
 	followsSender := g.term == m.GetTerm() && g.role == raft.StateFollower
 	// Only the end of the written log is remembered in former, so unwritten entries would escape R4.
-	if !followsSender || g.snapshots.isTaking || g.hasUnwritten() {
+	if !followsSender || g.snapshots.isTaking || g.hasUnwrittenEntries() {
 		return false
 	}
 
 	g.n.cfg.Log.Warn("this node is too far behind the leader and releases its data to make room for a snapshot; "+
-		"it replies -LOADING until it has finished", "group", groupName(g.id), "last", g.lastWritten())
-	if l.former.Less(g.end()) {
-		l.former = g.end()
+		"it replies -LOADING until it has finished", "group", groupName(g.id), "last", g.lastWrittenIndex())
+	if l.wipedLogEnd.Less(g.logEnd()) {
+		l.wipedLogEnd = g.logEnd()
 	}
 	l.wipedTerm = g.term
 	if err := l.wipe(); err != nil {
@@ -237,8 +237,8 @@ func (l *snapshotLoader) wipe() error {
 		return err
 	}
 	l.unload()
-	g.proposals.skipped()
-	g.snapshots.report(ErrBusy)
+	g.proposals.failSentAsUncertain()
+	g.snapshots.notifyWaiters(ErrBusy)
 	return nil
 }
 
@@ -246,10 +246,10 @@ func (l *snapshotLoader) wipe() error {
 // discarded log, this is the end of the discarded log. A leader that saw a shorter log than it remembers would begin a
 // new term (log_loss.go), which would abort the snapshot transfer.
 func (l *snapshotLoader) announcedEnd() wal.End {
-	if end := l.g.end(); !end.Less(l.former) || l.g.receiver.incoming == nil && l.prepared == nil {
+	if end := l.g.logEnd(); !end.Less(l.wipedLogEnd) || l.g.snapshotReceiver.incoming == nil && l.prepared == nil {
 		return end
 	}
-	return l.former
+	return l.wipedLogEnd
 }
 
 // noteAppend closes the connection to the leader if an append arrives after this node has discarded its log and the
@@ -258,7 +258,7 @@ func (l *snapshotLoader) announcedEnd() wal.End {
 func (l *snapshotLoader) noteAppend(m *pb.Message) {
 	g := l.g
 	appendsToWipedLog := l.unloaded && m.GetType() == pb.MsgApp && m.GetTerm() == l.wipedTerm
-	if !appendsToWipedLog || g.inFlightSnapshots() {
+	if !appendsToWipedLog || g.hasSnapshotInFlight() {
 		return
 	}
 
@@ -274,5 +274,5 @@ func (l *snapshotLoader) noteAppend(m *pb.Message) {
 // discarded its data for a snapshot. The node does not campaign while it has no data (invariant R1), and does not vote
 // for a log that is older than its discarded log (invariant R4).
 func (l *snapshotLoader) barsElection(candidate uint64, end wal.End) bool {
-	return end.Less(l.former) || l.unloaded && candidate == l.g.n.Number
+	return end.Less(l.wipedLogEnd) || l.unloaded && candidate == l.g.n.Number
 }

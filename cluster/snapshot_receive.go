@@ -24,27 +24,27 @@ type snapshotReceiver struct {
 // incomingSnapshot is a snapshot being received. The receiver verifies the whole snapshot before it passes the leader's
 // message to raft.
 type incomingSnapshot struct {
-	from    uint64
-	stream  uint64
-	msg     *pb.Message
-	sink    snapSink
-	size    int64
-	got     int64 // the bytes received, whether queued or written
-	written int64
-	queue   []byte
-	spare   []byte // the memory of the previous queue
-	heard   uint64 // the tick of the transfer's last activity
-	busy    bool   // background work is using the sink
-	last    bool   // all bytes are written, and the snapshot is being verified and loaded
-	aborted bool
+	from          uint64
+	stream        uint64
+	msg           *pb.Message
+	sink          snapSink
+	size          int64
+	receivedBytes int64 // the bytes received, whether queued or written
+	writtenBytes  int64
+	queue         []byte
+	spareQueue    []byte // the memory of the previous queue
+	activeTick    uint64 // the tick of the transfer's last activity
+	isSinkInUse   bool   // background work is using the sink
+	isComplete    bool   // all bytes are written, and the snapshot is being verified and loaded
+	aborted       bool
 }
 
 func (r *snapshotReceiver) ack(in *incomingSnapshot, state byte) {
 	if state == snapAccepted {
 		r.acceptedStream = in.stream
 	}
-	if p := r.g.n.peers.byNumber[in.from]; p != nil && p.up() {
-		p.link.put(fSnapAck, append(appendSnapHead(nil, r.g.id, in.stream, in.written), state, snapResumes))
+	if p := r.g.n.peers.byNumber[in.from]; p != nil && p.isUp() {
+		p.link.put(fSnapAck, append(appendSnapHead(nil, r.g.id, in.stream, in.writtenBytes), state, snapResumes))
 	}
 }
 
@@ -52,21 +52,21 @@ func (r *snapshotReceiver) ack(in *incomingSnapshot, state byte) {
 // snapshot or cannot take one now, begin tells the sender so.
 func (r *snapshotReceiver) begin(p *peer, stream uint64, size int64, m *pb.Message) {
 	g := r.g
-	in := &incomingSnapshot{from: p.number, stream: stream, size: size, msg: m, heard: g.n.proc.ticks}
+	in := &incomingSnapshot{from: p.number, stream: stream, size: size, msg: m, activeTick: g.n.proc.ticks}
 	meta := m.GetSnapshot().GetMetadata()
-	if g.loader.needsNoSnapshot(m) {
+	if g.snapshotLoader.needsNoSnapshot(m) {
 		g.step(m) // raft replies with the index that it has
 		r.ack(in, snapAccepted)
 		return
 	}
 
 	// Only one snapshot is loaded at a time, because its data may fill the memory.
-	if g.isInstalling() {
+	if g.isInstallingSnapshot() {
 		r.ack(in, snapFailed)
 		return
 	}
-	mustWipe := g.n.cfg.InMemory && g.loader.unloadsFor(size)
-	if mustWipe && !g.loader.wipeFor(m) {
+	mustWipe := g.n.cfg.InMemory && g.snapshotLoader.unloadsFor(size)
+	if mustWipe && !g.snapshotLoader.wipeFor(m) {
 		r.ack(in, snapFailed)
 		return
 	}
@@ -100,7 +100,7 @@ func (r *snapshotReceiver) newSink(meta *pb.SnapshotMetadata, size int64) (snapS
 		return nil, err
 	}
 	sink := &fileSink{SnapReceiver: file, store: &g.n.store}
-	if !g.loader.unloadsFor(size) {
+	if !g.snapshotLoader.unloadsFor(size) {
 		sink.sm = g.sm
 	}
 	return sink, nil
@@ -122,16 +122,16 @@ func (r *snapshotReceiver) onChunk(p *peer, stream uint64, off int64, b []byte) 
 
 func (r *snapshotReceiver) queueChunk(in *incomingSnapshot, off int64, b []byte) error {
 	end := off + int64(len(b))
-	if off > in.got || end > in.size || end-in.written > snapWindowMax {
-		return fmt.Errorf("%w: snapshot bytes at %d, want %d", errFrame, off, in.got)
+	if off > in.receivedBytes || end > in.size || end-in.writtenBytes > snapWindowMax {
+		return fmt.Errorf("%w: snapshot bytes at %d, want %d", errFrame, off, in.receivedBytes)
 	}
-	in.heard = r.g.n.proc.ticks
-	if end <= in.got { // empty, or sent again after a broken link
+	in.activeTick = r.g.n.proc.ticks
+	if end <= in.receivedBytes { // empty, or sent again after a broken link
 		r.ack(in, snapProgress)
 		return nil
 	}
-	in.queue = append(in.queue, b[in.got-off:]...)
-	in.got = end
+	in.queue = append(in.queue, b[in.receivedBytes-off:]...)
+	in.receivedBytes = end
 	r.write(in)
 	return nil
 }
@@ -139,20 +139,20 @@ func (r *snapshotReceiver) queueChunk(in *incomingSnapshot, off int64, b []byte)
 // write passes the queued chunks to the sink in the background. New chunks gather in the spare buffer meanwhile.
 func (r *snapshotReceiver) write(in *incomingSnapshot) {
 	g := r.g
-	if in.busy || len(in.queue) == 0 || g.loader.holdsOldState() {
+	if in.isSinkInUse || len(in.queue) == 0 || g.snapshotLoader.holdsOldState() {
 		return
 	}
 
 	b := in.queue
-	in.busy = true
-	in.queue = in.spare
-	in.spare = nil
+	in.isSinkInUse = true
+	in.queue = in.spareQueue
+	in.spareQueue = nil
 
 	var err error
 	g.n.cfg.Background(func() { _, err = in.sink.Write(b) }, func() {
-		in.busy = false
-		in.spare = b[:0]
-		in.heard = g.n.proc.ticks
+		in.isSinkInUse = false
+		in.spareQueue = b[:0]
+		in.activeTick = g.n.proc.ticks
 
 		switch {
 		case in.aborted:
@@ -160,9 +160,9 @@ func (r *snapshotReceiver) write(in *incomingSnapshot) {
 		case err != nil:
 			r.fail(in, err)
 		default:
-			in.written += int64(len(b))
+			in.writtenBytes += int64(len(b))
 			r.ack(in, snapProgress)
-			if in.written == in.size {
+			if in.writtenBytes == in.size {
 				r.finish(in)
 			} else {
 				r.write(in)
@@ -174,21 +174,21 @@ func (r *snapshotReceiver) write(in *incomingSnapshot) {
 // finish verifies a completely written snapshot in the background, and then passes the snapshot to the loader.
 func (r *snapshotReceiver) finish(in *incomingSnapshot) {
 	g := r.g
-	in.busy = true
-	in.last = true
+	in.isSinkInUse = true
+	in.isComplete = true
 	in.queue = nil
-	in.spare = nil
+	in.spareQueue = nil
 	var p *preparedSnapshot
 	var err error
 	g.n.cfg.Background(func() { p, err = in.sink.finish() }, func() {
-		in.busy = false
+		in.isSinkInUse = false
 		if err != nil {
 			r.fail(in, err)
 			return
 		}
 		r.incoming = nil
 		g.snapshots.noteReceived()
-		g.loader.submit(p, in.msg)
+		g.snapshotLoader.submit(p, in.msg)
 		r.ack(in, snapAccepted)
 	})
 }
@@ -196,7 +196,7 @@ func (r *snapshotReceiver) finish(in *incomingSnapshot) {
 func (r *snapshotReceiver) fail(in *incomingSnapshot, err error) {
 	g := r.g
 	g.n.cfg.Log.Error("a snapshot could not be received", "group", groupName(g.id),
-		"from", g.n.memberLog.address(in.from), "err", err)
+		"from", g.n.memberLog.nameOrAddress(in.from), "err", err)
 	r.ack(in, snapFailed)
 	if in.sink != nil {
 		_ = in.sink.Abort() // the error that matters was logged
@@ -215,7 +215,7 @@ func (r *snapshotReceiver) fail(in *incomingSnapshot, err error) {
 
 func (r *snapshotReceiver) drop(in *incomingSnapshot) {
 	in.aborted = true
-	if !in.busy {
+	if !in.isSinkInUse {
 		_ = in.sink.Abort() // nothing names the file
 	}
 	r.incoming = nil
@@ -223,7 +223,7 @@ func (r *snapshotReceiver) drop(in *incomingSnapshot) {
 
 // abort drops the running transfer, unless all of its bytes have arrived.
 func (r *snapshotReceiver) abort() {
-	if in := r.incoming; in != nil && !in.last {
+	if in := r.incoming; in != nil && !in.isComplete {
 		r.drop(in)
 	}
 }
@@ -238,9 +238,9 @@ func (r *snapshotReceiver) tick() {
 	}
 
 	hasTermEnded := in.msg.GetTerm() < g.term
-	isSenderSilent := !in.busy && g.n.proc.ticks-in.heard > snapStallTicks
+	isSenderSilent := !in.isSinkInUse && g.n.proc.ticks-in.activeTick > snapStallTicks
 	// in.last means that all bytes are written, so the transfer no longer depends on the sender.
-	if !in.last && (hasTermEnded || isSenderSilent) {
+	if !in.isComplete && (hasTermEnded || isSenderSilent) {
 		r.drop(in)
 		r.ack(in, snapFailed)
 		return

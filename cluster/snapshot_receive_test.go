@@ -29,11 +29,11 @@ func (s *recordingSink) Abort() error {
 func TestNewTermEndsATransferAfterItsRunningWrite(t *testing.T) {
 	for _, inMemory := range []bool{false, true} {
 		t.Run(fmt.Sprint("inMemory=", inMemory), func(t *testing.T) {
-			c, l, f := cutOffAndBack(t, inMemory)
+			c, l, f := newClusterInSnapshotTransfer(t, inMemory)
 			g := f.n.groups.all[1]
-			in := g.receiver.incoming
-			f.delay = true
-			c.until("a write hangs", time.Second, func() bool { return in.busy && len(f.delayed) > 0 })
+			in := g.snapshotReceiver.incoming
+			f.isBackgroundStalled = true
+			c.until("a write hangs", time.Second, func() bool { return in.isSinkInUse && len(f.stalledWork) > 0 })
 			sink := &recordingSink{snapSink: in.sink}
 			in.sink = sink
 
@@ -42,7 +42,7 @@ func TestNewTermEndsATransferAfterItsRunningWrite(t *testing.T) {
 			c.kill(l.i)
 			c.until("a new term", 5*time.Second, func() bool { return g.term > in.msg.GetTerm() })
 			next.paused = true
-			c.until("the transfer ends", 200*time.Millisecond, func() bool { return g.receiver.incoming == nil })
+			c.until("the transfer ends", 200*time.Millisecond, func() bool { return g.snapshotReceiver.incoming == nil })
 
 			f.endStall()
 			next.paused = false

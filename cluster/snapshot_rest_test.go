@@ -8,7 +8,7 @@ import (
 )
 
 func TestSnapshotPausesOnlyUnderWritesAndWithSpareMemory(t *testing.T) {
-	const restingEntries = (reserveTest - reserveTest/4) / restShare >> 14 // each entry retains 16 KiB
+	const restingEntries = (testReserveBytes - testReserveBytes/4) / snapshotPauseShare >> 14 // each entry retains 16 KiB
 
 	for _, test := range []struct {
 		name      string
@@ -25,16 +25,16 @@ func TestSnapshotPausesOnlyUnderWritesAndWithSpareMemory(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			rests := 0
 			c := newTestCluster(t, 78, 1, func(cfg *Config) {
-				fullCache(false)(cfg)
+				withFullCache(false)(cfg)
 				cfg.Sleep = func(time.Duration) { rests++ }
 			})
-			c.fill(1, "first")
+			c.commitCopies(1, "first")
 			d := c.node(1)
 			s := &d.n.groups.all[1].snapshots
 
-			d.delay = true
+			d.isBackgroundStalled = true
 			d.n.Snapshot(1, func(error) {})
-			d.delay = false
+			d.isBackgroundStalled = false
 			s.isAwaited = test.isAwaited
 			for range test.entries {
 				d.propose("x")
@@ -60,7 +60,7 @@ func TestSnapshotPauseTakesHalfAsLongAsTheWorkBeforeIt(t *testing.T) {
 			now += d
 		},
 	}
-	var rests snapshotRests
+	var rests snapshotPauses
 	var file bytes.Buffer
 	w := rests.writer(&file, cfg)
 
@@ -77,7 +77,7 @@ func TestSnapshotPauseTakesHalfAsLongAsTheWorkBeforeIt(t *testing.T) {
 		}
 	}
 
-	want := []time.Duration{10 * time.Millisecond, 20 * time.Millisecond, restMax}
+	want := []time.Duration{10 * time.Millisecond, 20 * time.Millisecond, snapshotPauseMax}
 	if !slices.Equal(slept, want) || file.String() != "xxxx" {
 		t.Errorf("the rests took %v, want %v; the file holds %q", slept, want, &file)
 	}

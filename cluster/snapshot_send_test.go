@@ -9,34 +9,34 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// joinFilled returns a cluster whose first node has the given number of bytes of data, and has begun to send a snapshot
+// joinNodeWithData returns a cluster whose first node has the given number of bytes of data, and has begun to send a snapshot
 // to a second node. It calls prepare before that node joins. l and f are the data groups of the two nodes.
-func joinFilled(t *testing.T, bytes int, edit func(*Config), prepare func(*testCluster)) (c *testCluster, l, f *group) {
+func joinNodeWithData(t *testing.T, bytes int, edit func(*Config), prepare func(*testCluster)) (c *testCluster, l, f *group) {
 	t.Helper()
 	c = newTestCluster(t, 70, 1, edit)
 	for i := range bytes >> 16 {
 		o := c.node(1).propose(fmt.Sprint(i, strings.Repeat("x", 1<<16)))
-		c.until("applied", time.Second, func() bool { return o.applied == 1 })
+		c.until("applied", time.Second, func() bool { return o.appliedCount == 1 })
 	}
 	prepare(c)
 	c.join(c.addNode().i, 1)
 	l, f = c.node(1).n.groups.all[1], c.node(2).n.groups.all[1]
-	c.until("a transfer begins", 20*time.Second, func() bool { return f.receiver.incoming != nil })
+	c.until("a transfer begins", 20*time.Second, func() bool { return f.snapshotReceiver.incoming != nil })
 	return c, l, f
 }
 
 func TestSnapshotSaturatesHighLatencyLink(t *testing.T) {
 	tier.Slow(t)
-	c, l, f := joinFilled(t, 16<<20, nil, func(c *testCluster) {
+	c, l, f := joinNodeWithData(t, 16<<20, nil, func(c *testCluster) {
 		c.net.delay = 40 * time.Millisecond
 		c.net.rate = 100 << 20
-		c.net.room = 32 << 20
+		c.net.bufferBytes = 32 << 20
 	})
 	began := c.net.now
 	most := int64(0)
 	c.until("it has arrived", 10*time.Second, func() bool {
-		if o := l.sender.outgoing[f.n.Number]; o != nil {
-			most = max(most, o.off-o.acked)
+		if o := l.snapshotSender.outgoing[f.n.Number]; o != nil {
+			most = max(most, o.sentBytes-o.ackedBytes)
 		}
 		return f.applied > 0
 	})
@@ -49,7 +49,7 @@ func TestSnapshotSaturatesHighLatencyLink(t *testing.T) {
 // the data in flight, and still use the whole bandwidth.
 func TestSnapshotLeavesRoomForHeartbeats(t *testing.T) {
 	const rate, size = 500 << 10, 3 << 20
-	c, _, f := joinFilled(t, size, nil, func(c *testCluster) { c.net.rate, c.net.room = rate, 32<<20 })
+	c, _, f := joinNodeWithData(t, size, nil, func(c *testCluster) { c.net.rate, c.net.bufferBytes = rate, 32<<20 })
 	began := c.net.now
 	c.until("it has arrived", 20*time.Second, func() bool {
 		if f.lead == 0 {
@@ -63,13 +63,13 @@ func TestSnapshotLeavesRoomForHeartbeats(t *testing.T) {
 }
 
 func TestSnapshotResumesAfterBrokenLinks(t *testing.T) {
-	c, l, f := joinFilled(t, 2<<20, nil, func(c *testCluster) { c.net.rate = 2 << 20 })
-	in := f.receiver.incoming
+	c, l, f := joinNodeWithData(t, 2<<20, nil, func(c *testCluster) { c.net.rate = 2 << 20 })
+	in := f.snapshotReceiver.incoming
 	leader := c.node(1)
 	follower := c.node(2)
 	for i := int64(1); i <= 4; i++ {
 		c.until("the transfer advances", 5*time.Second, func() bool {
-			return in.written > i*400<<10 && l.n.peers.active(f.n.Number) && f.n.peers.active(l.n.Number)
+			return in.writtenBytes > i*400<<10 && l.n.peers.isSelfOrUp(f.n.Number) && f.n.peers.isSelfOrUp(l.n.Number)
 		})
 		if i%2 == 0 {
 			c.breakLink(follower, leader)
@@ -78,7 +78,7 @@ func TestSnapshotResumesAfterBrokenLinks(t *testing.T) {
 		}
 	}
 	c.until("settled", 5*time.Second, c.settled)
-	if f.receiver.acceptedStream != in.stream {
+	if f.snapshotReceiver.acceptedStream != in.stream {
 		t.Error("the snapshot was sent again from its start")
 	}
 	checkLogs(t, c)
@@ -87,39 +87,39 @@ func TestSnapshotResumesAfterBrokenLinks(t *testing.T) {
 // A receiver of version 0.4 sends no flags in its acknowledgements. It accepts only 1 MiB in flight, and cannot resume
 // a transfer after its link breaks.
 func TestSnapshotTransferSupportsOlderReceiver(t *testing.T) {
-	c, l, f := joinFilled(t, 4<<20, nil, func(*testCluster) {})
-	o := l.sender.outgoing[f.n.Number]
+	c, l, f := joinNodeWithData(t, 4<<20, nil, func(*testCluster) {})
+	o := l.snapshotSender.outgoing[f.n.Number]
 	p := l.n.peers.byNumber[f.n.Number]
 	c.node(2).paused = true
-	c.net.room = 32 << 20
+	c.net.bufferBytes = 32 << 20
 	c.run(5 * time.Millisecond)
-	for o.off < o.size {
-		ack := append(appendSnapHead(nil, l.id, o.stream, o.off), snapProgress)
+	for o.sentBytes < o.size {
+		ack := append(appendSnapHead(nil, l.id, o.stream, o.sentBytes), snapProgress)
 		if err := l.n.onMessage(p, fSnapAck, ack); err != nil {
 			t.Fatal(err)
 		}
 		c.run(3 * time.Millisecond)
-		if o.off-o.acked > 1<<20 {
-			t.Fatalf("%d bytes are in flight", o.off-o.acked)
+		if o.sentBytes-o.ackedBytes > 1<<20 {
+			t.Fatalf("%d bytes are in flight", o.sentBytes-o.ackedBytes)
 		}
 	}
 	c.breakLink(c.node(1), c.node(2))
-	c.until("the transfer ends", 10*time.Millisecond, func() bool { return o.end })
+	c.until("the transfer ends", 10*time.Millisecond, func() bool { return o.hasEnded })
 }
 
 func TestJoinWritesOneSnapshot(t *testing.T) {
 	c := newTestCluster(t, 71, 1, func(cfg *Config) { cfg.TailEntries = 1 })
-	c.fill(20, "x")
+	c.commitCopies(20, "x")
 	d := c.node(1)
-	d.openSnapshot()
+	d.readBackupSnapshot()
 	s := &d.n.groups.all[1].snapshots
 
-	d.delay = true
+	d.isBackgroundStalled = true
 	c.join(c.addNode().i, 1)
 	c.until("the new member waits for a snapshot", 20*time.Second, func() bool {
 		if !s.isTaking {
 			d.endStall()
-			d.delay = true
+			d.isBackgroundStalled = true
 		}
 		return s.isTaking && s.isAwaited
 	})

@@ -30,7 +30,7 @@ type frozenViews struct {
 
 	all []*view // oldest first
 
-	restUntil uint64 // the tick at which the last snapshot ended, plus its duration
+	idlePeriodEnd uint64 // the tick at which the last snapshot ended, plus its duration
 }
 
 // view is a copy-on-write image of a group's state that a snapshot, a backup or an export is reading. The view keeps
@@ -41,16 +41,16 @@ type view struct {
 	measured Measured  // nil if the snapshot does not report its memory use
 	file     *viewFile // the virtual file that reads the view; nil if the view is written only once
 	isCheck  bool      // the consistency check reads the view
-	isKept   bool      // the view was registered by Serving.KeepView
+	isExport bool      // the view was registered by Serving.KeepView
 	giveUp   func()    // the callback passed to Serving.KeepView; may be nil
 
-	written  atomic.Int64 // the total bytes that all calls of WriteTo have written
-	seen     int64        // the value of written when the progress was last checked
-	progress progressWatch
-	attempt  *copyAttempt
-	rests    snapshotRests
-	openedAt uint64 // the tick at which the state was frozen
-	spentAt  int64  // catchUp.appliedBytes when the view exceeded its budget; 0 while the view is within its budget
+	written           atomic.Int64 // the total bytes that all calls of WriteTo have written
+	observedBytes     int64        // the value of written when the progress was last checked
+	progress          progressWatch
+	attempt           *copyAttempt
+	pauses            snapshotPauses
+	openedAt          uint64 // the tick at which the state was frozen
+	overBudgetAtBytes int64  // catchUp.appliedBytes when the view exceeded its budget; 0 while the view is within its budget
 
 	isGivenUp atomic.Bool // the reader was aborted, so WriteTo fails from now on
 }
@@ -58,9 +58,9 @@ type view struct {
 var errGivenUp = errors.New("the data changed faster than it was copied, and the old values exceeded the memory " +
 	"limit; raise maxmemory, or try again when there are fewer writes")
 
-// backupPatienceFactor multiplies the time for which a backup may pause before it counts as stalled. Backups pause
+// backupTimeoutFactor multiplies the time for which a backup may pause before it counts as stalled. Backups pause
 // longer than other readers, because their storage takes the file in parts.
-const backupPatienceFactor = 5
+const backupTimeoutFactor = 5
 
 // open takes a copy-on-write image of the group's state, and tracks the memory that the image retains. batches are
 // the fragmented batches that are incomplete at the same log index.
@@ -72,9 +72,9 @@ func (vs *frozenViews) open(batches []partialBatch) (*view, error) {
 	}
 
 	now := g.n.proc.ticks
-	attempt := &copyAttempt{followsRest: now >= vs.restUntil}
+	attempt := &copyAttempt{followsIdlePeriod: now >= vs.idlePeriodEnd}
 	v := &view{Snapshot: state, g: g, attempt: attempt, openedAt: now, progress: g.backpressure.newProgressWatch(now)}
-	v.rests.appliedBytes = g.catchUp.appliedBytes
+	v.pauses.appliedBytes = g.catchUp.appliedBytes
 	if f, ok := state.(groupSnapshot); ok {
 		state = f.Snapshot
 	}
@@ -85,7 +85,7 @@ func (vs *frozenViews) open(batches []partialBatch) (*view, error) {
 
 // openForCheck is like open, for a consistency check of the applied state.
 func (vs *frozenViews) openForCheck() (*view, error) {
-	v, err := vs.open(vs.g.unfinished)
+	v, err := vs.open(vs.g.partialBatches)
 	if err != nil {
 		return nil, err
 	}
@@ -96,7 +96,7 @@ func (vs *frozenViews) openForCheck() (*view, error) {
 // keep tracks the memory of a state that the caller of Serving.KeepView has frozen.
 func (vs *frozenViews) keep(state Measured, giveUp func()) *view {
 	g := vs.g
-	v := &view{Snapshot: state, g: g, measured: state, isKept: true, giveUp: giveUp, attempt: &copyAttempt{}}
+	v := &view{Snapshot: state, g: g, measured: state, isExport: true, giveUp: giveUp, attempt: &copyAttempt{}}
 	v.progress = g.backpressure.newProgressWatch(g.n.proc.ticks)
 	vs.all = append(vs.all, v)
 	return v
@@ -106,25 +106,25 @@ func (vs *frozenViews) remove(v *view) {
 	vs.all = slices.DeleteFunc(vs.all, func(o *view) bool { return o == v })
 	if v.isSnapshot() {
 		now := vs.g.n.proc.ticks
-		vs.restUntil = now + (now - v.openedAt)
+		vs.idlePeriodEnd = now + (now - v.openedAt)
 	}
 }
 
 // isSnapshot reports whether the view is written to this node's disk, so that the log can be compacted.
-func (v *view) isSnapshot() bool { return !v.isCheck && !v.isKept && v.file == nil }
+func (v *view) isSnapshot() bool { return !v.isCheck && !v.isExport && v.file == nil }
 
 // WriteTo implements Snapshot by writing the underlying snapshot to w and counting the bytes written.
 func (v *view) WriteTo(w io.Writer) (int64, error) {
-	return v.Snapshot.WriteTo(counter{v.rests.writer(w, &v.g.n.cfg), v})
+	return v.Snapshot.WriteTo(viewProgressWriter{v.pauses.writer(w, &v.g.n.cfg), v})
 }
 
 // Release implements Snapshot by releasing the underlying snapshot and unregistering the view.
 func (v *view) Release() {
 	v.Snapshot.Release()
-	v.forget()
+	v.unregister()
 }
 
-func (v *view) forget() {
+func (v *view) unregister() {
 	v.g.views.remove(v)
 }
 
@@ -139,24 +139,24 @@ func (s Serving) KeepView(state Measured, giveUp func()) (progress io.Writer, en
 		return io.Discard, func() {}
 	}
 	v := g.views.keep(state, giveUp)
-	return counter{io.Discard, v}, v.forget
+	return viewProgressWriter{io.Discard, v}, v.unregister
 }
 
-// counter is an io.Writer that counts the bytes written from a frozen state, to measure the reader's progress. Its
+// viewProgressWriter is an io.Writer that counts the bytes written from a frozen state, to measure the reader's progress. Its
 // writes fail once the view has been abandoned for using too much memory.
-type counter struct {
+type viewProgressWriter struct {
 	to   io.Writer
 	view *view
 }
 
 // Write passes a large value on in pieces, so that the view's progress is visible while that value is written.
-func (c counter) Write(p []byte) (n int, err error) {
+func (c viewProgressWriter) Write(p []byte) (n int, err error) {
 	for n < len(p) && err == nil {
 		if c.view.isGivenUp.Load() {
 			return n, errGivenUp
 		}
 		var wrote int
-		wrote, err = c.to.Write(p[n:min(n+strideBytes, len(p))])
+		wrote, err = c.to.Write(p[n:min(n+progressUnitBytesMax, len(p))])
 		c.view.written.Add(int64(wrote))
 		n += wrote
 	}
@@ -170,67 +170,67 @@ func (v *view) retained() int64 {
 	return v.measured.Retained()
 }
 
-// share returns the fraction of the frozen state that its reader has processed, from 0 to 1.
-func (v *view) share() float64 {
-	first := 0.0
+// doneFraction returns the fraction of the frozen state that its reader has processed, from 0 to 1.
+func (v *view) doneFraction() float64 {
+	firstPass := 0.0
 	if v.measured != nil {
-		first = min(float64(v.seen)/float64(v.measured.Size()+1), 1)
+		firstPass = min(float64(v.observedBytes)/float64(v.measured.Size()+1), 1)
 	}
 	switch f := v.file; {
 	case f == nil:
-		return first
+		return firstPass
 	case f.info.FileBytes == 0:
-		return first * sizingShare
+		return firstPass * sizingShare
 	default:
-		return sizingShare + (1-sizingShare)*float64(f.reached.Load())/float64(f.info.FileBytes)
+		return sizingShare + (1-sizingShare)*float64(f.highestOffset.Load())/float64(f.info.FileBytes)
 	}
 }
 
 // observeProgress accounts for the bytes that the view's reader has processed since the last call.
 func (v *view) observeProgress() {
 	written := v.written.Load()
-	v.g.backpressure.advance(&v.progress, written-v.seen)
-	v.seen = written
+	v.g.backpressure.noteProgress(&v.progress, written-v.observedBytes)
+	v.observedBytes = written
 }
 
 // measureOverrun returns the bytes of entries that were applied since the view exceeded its budget. isSpent says
 // whether the view exceeds its budget now.
-func (v *view) measureOverrun(isSpent bool) int64 {
-	if !isSpent {
-		v.spentAt = 0
+func (v *view) measureOverrun(isOverBudget bool) int64 {
+	if !isOverBudget {
+		v.overBudgetAtBytes = 0
 		return 0
 	}
 
 	applied := v.g.catchUp.appliedBytes
-	v.spentAt = cmp.Or(v.spentAt, applied)
-	return applied - v.spentAt
+	v.overBudgetAtBytes = cmp.Or(v.overBudgetAtBytes, applied)
+	return applied - v.overBudgetAtBytes
 }
 
-// demand returns the request to throttle writes that applies if this frozen state retains too much memory. isAdvancing
+// throttleRequest returns the request to throttle writes that applies if this frozen state retains too much memory. isAdvancing
 // reports whether the state's reader is making progress.
-func (v *view) demand() (d demand, isAdvancing bool) {
+func (v *view) throttleRequest() (d throttleRequest, isAdvancing bool) {
 	g := v.g
 	b := &g.backpressure
 	member, cause := g.n.Number, forSnapshot
 	isAdvancing = b.advancesWithin(v.progress, stallTimeouts)
 
 	switch f := v.file; {
-	case v.isKept:
+	case v.isExport:
 		cause = forExport
 	case f == nil:
 	case f.isBackup:
 		cause = forBackup
-		isAdvancing = !f.isRead() && b.advancesWithin(v.progress, backupPatienceFactor*stallTimeouts)
+		isAdvancing = !f.isFullyRead() && b.advancesWithin(v.progress, backupTimeoutFactor*stallTimeouts)
 	default:
-		member, cause = g.readerOf(f)
+		member, cause = g.chargedMemberOf(f)
 	}
-	return b.newDemand(member, cause, v.progress, v.attempt), isAdvancing
+	return b.newThrottleRequest(member, cause, v.progress, v.attempt), isAdvancing
 }
 
-// readerOf returns the member that is charged for throttling writes while an in-memory snapshot file is read, and the
+// chargedMemberOf returns the member that is charged for throttling writes while an in-memory snapshot file is read, and the
 // cause. That member is the follower that is receiving the file or will probably receive it. If there is no such
 // follower, the file counts as this node's backup.
-func (g *group) readerOf(file *viewFile) (member uint64, cause brakeCause) {
+func (g *group) chargedMemberOf(file *viewFile) (member uint64, cause throttleCause) {
 	member, cause = g.n.Number, forBackup
 	for _, f := range g.catchUp.followers {
 		switch {
@@ -238,7 +238,7 @@ func (g *group) readerOf(file *viewFile) (member uint64, cause brakeCause) {
 			return f.number, forCatchUp
 		case f.transfer != nil || len(g.snapshots.waiters) > 0:
 			// The follower receives another file, or a local request waits for this one.
-		case g.hasEntriesAfter(f.has) || !g.catchUp.isResponsive(f):
+		case g.hasEntriesAfter(f.lastIndex) || !g.catchUp.isResponsive(f):
 			// The follower needs no snapshot, or would not take one now.
 		case cause == forBackup || g.catchUp.keepsFailing(member): // a failing member must not fail a healthy member
 			member, cause = f.number, forCatchUp
@@ -249,18 +249,18 @@ func (g *group) readerOf(file *viewFile) (member uint64, cause brakeCause) {
 
 // compareWithBudget checks the memory that a frozen state retains. isAbove means that the memory exceeds the threshold
 // for throttling writes (see allowance). isSpent means that it exceeds the whole budget.
-func (v *view) compareWithBudget(spare MemoryBudget) (isAbove, isSpent bool) {
+func (v *view) compareWithBudget(spare MemoryBudget) (isAboveThreshold, isOverBudget bool) {
 	g := v.g
 	used, budget := v.retained()-spare.Free, g.backpressure.viewBudget(spare)
-	isAbove = used > allowance(budget, v.share())
-	isSpent = used > budget
+	isAboveThreshold = used > bytesBeforeThrottling(budget, v.doneFraction())
+	isOverBudget = used > budget
 	// While the file is only offered, no follower accounts for the later entries.
-	if f := v.file; f != nil && f == g.snapshots.offered && !spare.Unlimited {
+	if f := v.file; f != nil && f == g.snapshots.offeredFile && !spare.Unlimited {
 		used, budget = g.catchUp.bytesAfter(f.info.Index), g.catchUp.logBudget()
-		isAbove = isAbove || used > allowance(budget, v.share())
-		isSpent = isSpent || used > budget
+		isAboveThreshold = isAboveThreshold || used > bytesBeforeThrottling(budget, v.doneFraction())
+		isOverBudget = isOverBudget || used > budget
 	}
-	return isAbove, isSpent
+	return isAboveThreshold, isOverBudget
 }
 
 // failWrites makes a running or later WriteTo fail with errGivenUp.
@@ -271,10 +271,10 @@ func (v *view) failWrites() { v.isGivenUp.Store(true) }
 func (v *view) abandon() {
 	v.failWrites()
 	if v.file != nil {
-		v.g.snapshots.giveUp(v.file)
+		v.g.snapshots.abortReaderOf(v.file)
 		return
 	}
-	v.forget()
+	v.unregister()
 	if v.giveUp != nil {
 		v.giveUp()
 	}
@@ -288,27 +288,27 @@ func (v *view) abandon() {
 // A new file stays in snapshots.offered until a snapshot transfer or a backup takes it. The taker must close
 // the file.
 type viewFile struct {
-	view   *view
-	info   wal.SnapInfo // FileBytes is 0 until the size has been measured
-	header []byte
-	unixMs int64
-	salt   uint64
-	whole  []byte // the state's bytes, if its snapshot can be written only once
+	view         *view
+	info         wal.SnapInfo // FileBytes is 0 until the size has been measured
+	header       []byte
+	unixMs       int64
+	salt         uint64
+	encodedState []byte // the state's bytes, if its snapshot can be written only once
 
-	readyAt  uint64 // tick at which the first pass ended
-	isBackup bool
-	reached  atomic.Int64 // the highest offset that was read
+	readyAt       uint64 // tick at which the first pass ended
+	isBackup      bool
+	highestOffset atomic.Int64 // the highest offset that was read
 
-	mu     sync.Mutex    // guards passes: backups of the same entry share the file
-	passes []*encoderRun // the active encoders, the most recently used one last
+	mu       sync.Mutex    // guards passes: backups of the same entry share the file
+	encoders []*encoderRun // the active encoders, the most recently used one last
 }
 
 const (
 	sizingShare = 0.25 // the fraction of a viewFile's total work that is attributed to measuring its size
-	passesMax   = 4
+	encodersMax = 4
 )
 
-var errPassEnded = errors.New("nobody reads the snapshot any more")
+var errEncoderStopped = errors.New("nobody reads the snapshot any more")
 
 // encoderRun is one run of the snapshot encoder. It is a coroutine that runs only during a read of the viewFile, so it
 // never waits for the event loop.
@@ -325,7 +325,7 @@ type yieldWriter func([]byte) bool
 
 func (yield yieldWriter) Write(p []byte) (int, error) {
 	if !yield(p) {
-		return 0, errPassEnded
+		return 0, errEncoderStopped
 	}
 	return len(p), nil
 }
@@ -339,7 +339,7 @@ func (f *viewFile) encode(to io.Writer) (err error) {
 	if f.view.measured != nil {
 		_, err = f.view.WriteTo(w)
 	} else {
-		_, err = w.Write(f.whole)
+		_, err = w.Write(f.encodedState)
 	}
 	if err != nil {
 		return err
@@ -357,15 +357,15 @@ func (f *viewFile) measure() (size int64, err error) {
 	if _, err = f.view.WriteTo(to); err != nil {
 		return 0, err
 	}
-	f.whole = whole.Bytes()
+	f.encodedState = whole.Bytes()
 	return wal.SnapFileBytes(f.info.Conf, int64(len(f.header))+f.view.written.Load()), nil
 }
 
-// passFor returns the encoder whose position is closest to off without being past it, and starts a new encoder if
+// encoderFor returns the encoder whose position is closest to off without being past it, and starts a new encoder if
 // there is none. REQUIRES: f.mu is held.
-func (f *viewFile) passFor(off int64) *encoderRun {
+func (f *viewFile) encoderFor(off int64) *encoderRun {
 	var best *encoderRun
-	for _, p := range f.passes {
+	for _, p := range f.encoders {
 		if p.off <= off && (best == nil || p.off > best.off) {
 			best = p
 		}
@@ -377,10 +377,10 @@ func (f *viewFile) passFor(off int64) *encoderRun {
 	}
 
 	// f.passes is an LRU list, with the most recently used encoder last.
-	f.passes = append(slices.DeleteFunc(f.passes, func(p *encoderRun) bool { return p == best }), best)
-	if len(f.passes) > passesMax {
-		f.passes[0].stop()
-		f.passes = slices.Delete(f.passes, 0, 1)
+	f.encoders = append(slices.DeleteFunc(f.encoders, func(p *encoderRun) bool { return p == best }), best)
+	if len(f.encoders) > encodersMax {
+		f.encoders[0].stop()
+		f.encoders = slices.Delete(f.encoders, 0, 1)
 	}
 	return best
 }
@@ -394,7 +394,7 @@ func (f *viewFile) ReadAt(b []byte, off int64) (n int, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
-	p := f.passFor(off)
+	p := f.encoderFor(off)
 	for n < len(b) {
 		if len(p.data) == 0 {
 			var more bool
@@ -415,8 +415,8 @@ func (f *viewFile) ReadAt(b []byte, off int64) (n int, err error) {
 		p.off += int64(k)
 	}
 
-	if p.off > f.reached.Load() {
-		f.reached.Store(p.off)
+	if p.off > f.highestOffset.Load() {
+		f.highestOffset.Store(p.off)
 	}
 	if p.off == f.info.FileBytes {
 		p.next() // the encoder returns, and its buffers become garbage
@@ -424,14 +424,14 @@ func (f *viewFile) ReadAt(b []byte, off int64) (n int, err error) {
 	return n, err
 }
 
-func (f *viewFile) isRead() bool { return f.reached.Load() == f.info.FileBytes }
+func (f *viewFile) isFullyRead() bool { return f.highestOffset.Load() == f.info.FileBytes }
 
 // Close releases the view. REQUIRES: no read is running.
 func (f *viewFile) Close() error {
-	for _, p := range f.passes {
+	for _, p := range f.encoders {
 		p.stop()
 	}
-	f.passes = nil
+	f.encoders = nil
 	f.view.Release()
 	return nil
 }

@@ -13,48 +13,48 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
-// overwriting is a test state machine that imitates a full cache: each entry that is applied while a snapshot is open
+// fullCacheRegister is a test state machine that imitates a full cache: each entry that is applied while a snapshot is open
 // makes the snapshot retain 16 KiB of old values.
-type overwriting struct{ *register }
+type fullCacheRegister struct{ *register }
 
-type overwritten struct {
+type fullCacheSnapshot struct {
 	Snapshot
-	of      *register
+	source  *register
 	entries int
 }
 
-func (o overwriting) Snapshot() (Snapshot, error) {
+func (o fullCacheRegister) Snapshot() (Snapshot, error) {
 	s, err := o.register.Snapshot()
-	return overwritten{s, o.register, len(o.entries)}, err
+	return fullCacheSnapshot{s, o.register, len(o.entries)}, err
 }
 
-func (o overwritten) Size() int64     { return int64(o.entries) << 16 }
-func (o overwritten) Retained() int64 { return int64(len(o.of.entries)-o.entries) << 14 }
+func (o fullCacheSnapshot) Size() int64     { return int64(o.entries) << 16 }
+func (o fullCacheSnapshot) Retained() int64 { return int64(len(o.source.entries)-o.entries) << 14 }
 
-const reserveTest = 1 << 20
+const testReserveBytes = 1 << 20
 
-func fullCache(inMemory bool) func(*Config) {
+func withFullCache(inMemory bool) func(*Config) {
 	return func(cfg *Config) {
 		sm := cfg.NewStateMachine
-		cfg.NewStateMachine = func(id uint32) StateMachine { return overwriting{sm(id).(*register)} }
+		cfg.NewStateMachine = func(id uint32) StateMachine { return fullCacheRegister{sm(id).(*register)} }
 		cfg.InMemory = inMemory
-		cfg.Spare = func() MemoryBudget { return MemoryBudget{Reserve: reserveTest} }
+		cfg.Spare = func() MemoryBudget { return MemoryBudget{Reserve: testReserveBytes} }
 	}
 }
 
 func TestTransferFromAFrozenStateThrottlesWrites(t *testing.T) {
 	small := func(cfg *Config) { // The memory budgets are checked after each quarter of SnapshotBytes.
-		fullCache(true)(cfg)
+		withFullCache(true)(cfg)
 		cfg.SnapshotBytes = 64 << 10
 	}
-	c, l, f := joinFilled(t, 2<<20, small, func(c *testCluster) { c.net.rate = 2 << 20 })
-	in := f.receiver.incoming
+	c, l, f := joinNodeWithData(t, 2<<20, small, func(c *testCluster) { c.net.rate = 2 << 20 })
+	in := f.snapshotReceiver.incoming
 	most := int64(0)
-	longest := c.writeFreely(c.node(1), 5*time.Second, func() bool {
+	longest := c.writeAtFullSpeed(c.node(1), 5*time.Second, func() bool {
 		most = max(most, l.backpressure.retainedByViews())
 		return f.applied > 0
 	})
-	if f.receiver.acceptedStream != in.stream || most < reserveTest/4 || most > reserveTest/2 || longest > 500*time.Millisecond {
+	if f.snapshotReceiver.acceptedStream != in.stream || most < testReserveBytes/4 || most > testReserveBytes/2 || longest > 500*time.Millisecond {
 		t.Errorf("the view retained %d bytes, and writes stood still for %v", most, longest)
 	}
 	c.until("the view is released", time.Second, func() bool { return len(l.views.all) == 0 })
@@ -65,18 +65,18 @@ func TestTransferFromAFrozenStateThrottlesWrites(t *testing.T) {
 func TestTransferOfAFullCacheThrottlesWritesUnlessItIsSlow(t *testing.T) {
 	tier.Medium(t)
 	small := func(cfg *Config) {
-		fullCache(true)(cfg)
+		withFullCache(true)(cfg)
 		cfg.SnapshotBytes = 64 << 10
 	}
 
-	c, _, f := joinFilled(t, 2<<20, small, func(c *testCluster) { c.net.rate = 400 << 10 })
-	stream := f.receiver.incoming.stream
+	c, _, f := joinNodeWithData(t, 2<<20, small, func(c *testCluster) { c.net.rate = 400 << 10 })
+	stream := f.snapshotReceiver.incoming.stream
 	c.writeRate(c.node(1), 100, 7*time.Second)
-	if f.receiver.acceptedStream != stream {
+	if f.snapshotReceiver.acceptedStream != stream {
 		t.Error("the first copy has not arrived, although the link carries the load")
 	}
 
-	c, l, _ := joinFilled(t, 2<<20, small, func(c *testCluster) { c.net.rate = 100 << 10 })
+	c, l, _ := joinNodeWithData(t, 2<<20, small, func(c *testCluster) { c.net.rate = 100 << 10 })
 	if rate := c.writeRate(c.node(1), 10, 15*time.Second); rate < 500 {
 		t.Errorf("a slow link leaves %.0f of 1000 writes per second", rate)
 	}
@@ -90,11 +90,11 @@ func TestTransferOfAFullCacheThrottlesWritesUnlessItIsSlow(t *testing.T) {
 func TestTransferThatIsSlowerThanTheLoadThrottlesNoWrites(t *testing.T) {
 	tier.Medium(t)
 	small := func(cfg *Config) {
-		fullCache(true)(cfg)
+		withFullCache(true)(cfg)
 		cfg.SnapshotBytes = 64 << 10
 	}
 
-	c, l, _ := joinFilled(t, 8<<20, small, func(c *testCluster) { c.net.rate = 400 << 10 })
+	c, l, _ := joinNodeWithData(t, 8<<20, small, func(c *testCluster) { c.net.rate = 400 << 10 })
 	if rate := c.writeRate(c.node(1), 1000, 20*time.Second); rate < 500 {
 		t.Errorf("the copies leave %.0f of 1000 writes per second", rate)
 	}
@@ -104,10 +104,10 @@ func TestTransferThatIsSlowerThanTheLoadThrottlesNoWrites(t *testing.T) {
 }
 
 func TestStalledTransferReleasesItsView(t *testing.T) {
-	c, l, _ := joinFilled(t, 1<<20, fullCache(true), func(c *testCluster) { c.net.rate = 2 << 20 })
+	c, l, _ := joinNodeWithData(t, 1<<20, withFullCache(true), func(c *testCluster) { c.net.rate = 2 << 20 })
 	c.node(2).paused = true
-	c.writeFreely(c.node(1), 3*time.Second, func() bool {
-		if n := l.backpressure.retainedByViews(); n > reserveTest {
+	c.writeAtFullSpeed(c.node(1), 3*time.Second, func() bool {
+		if n := l.backpressure.retainedByViews(); n > testReserveBytes {
 			t.Fatalf("the view retains %d bytes", n)
 		}
 		return len(l.views.all) == 0
@@ -118,17 +118,17 @@ func TestStalledTransferReleasesItsView(t *testing.T) {
 // budget, and must not slow the writes at the leader.
 func TestStalledSnapshotOfAFollowerPausesOnlyThatFollower(t *testing.T) {
 	tier.Medium(t)
-	c := newPreferring(t, 73, 3, fullCache(false))
+	c := newPriorityCluster(t, 73, 3, withFullCache(false))
 	l, f := c.node(1), c.node(2)
 	usual := c.writeRate(l, 16<<10, 200*time.Millisecond)
-	f.delay = true
+	f.isBackgroundStalled = true
 	f.n.Snapshot(1, func(error) {})
 	c.writeRate(l, 16<<10, time.Second)
 	if rate := c.writeRate(l, 16<<10, 500*time.Millisecond); rate < 0.9*usual {
 		t.Errorf("%.0f writes per second, and %.0f before the snapshot", rate, usual)
 	}
-	if n := f.n.groups.all[1].backpressure.retainedByViews(); n < reserveTest/4 || n > reserveTest {
-		t.Errorf("the view retains %d bytes, and the reserve is %d", n, reserveTest)
+	if n := f.n.groups.all[1].backpressure.retainedByViews(); n < testReserveBytes/4 || n > testReserveBytes {
+		t.Errorf("the view retains %d bytes, and the reserve is %d", n, testReserveBytes)
 	}
 	f.endStall()
 	c.until("the follower has caught up", 5*time.Second, c.settled)
@@ -137,14 +137,14 @@ func TestStalledSnapshotOfAFollowerPausesOnlyThatFollower(t *testing.T) {
 // A follower that is catching up applies old entries, so throttling new writes does not slow it. It must pause applying
 // entries instead, so that its running snapshot retains a bounded amount of old values.
 func TestFollowerThatCatchesUpStaysWithinTheBudgetOfItsSnapshot(t *testing.T) {
-	const reserve, entries = 4 * reserveTest, 600
-	c := newPreferring(t, 75, 3, func(cfg *Config) {
-		fullCache(false)(cfg)
+	const reserve, entries = 4 * testReserveBytes, 600
+	c := newPriorityCluster(t, 75, 3, func(cfg *Config) {
+		withFullCache(false)(cfg)
 		cfg.Spare = func() MemoryBudget { return MemoryBudget{Reserve: reserve} }
 	})
 	l, f := c.node(1), c.node(2)
-	c.fill(1, "first")
-	f.delay = true
+	c.commitCopies(1, "first")
+	f.isBackgroundStalled = true
 	f.n.Snapshot(1, func(error) {})
 	f.paused = true
 	for range entries {
@@ -166,12 +166,12 @@ func TestFollowerThatCatchesUpStaysWithinTheBudgetOfItsSnapshot(t *testing.T) {
 // cluster holds back writes. Otherwise only that follower pauses.
 func TestSnapshotOverItsBudgetPausesOnlyAnUnavailableFollower(t *testing.T) {
 	for _, isUnavailable := range []bool{false, true} {
-		c := newPreferring(t, 77, 3, fullCache(false))
+		c := newPriorityCluster(t, 77, 3, withFullCache(false))
 		l, f := c.node(1), c.node(2)
-		c.fill(1, "first")
-		c.awaitSpare(f)
+		c.commitCopies(1, "first")
+		c.awaitQuorumWithout(f)
 		f.n.Serving().Announce(ServingState{Unavailable: isUnavailable})
-		f.delay = true
+		f.isBackgroundStalled = true
 		f.n.Snapshot(1, func(error) {})
 
 		for range 100 {
@@ -192,16 +192,16 @@ func TestSnapshotOverItsBudgetPausesOnlyAnUnavailableFollower(t *testing.T) {
 func TestRestartTakesItsSnapshotAfterTheReplay(t *testing.T) {
 	snapshotBytes := int64(1 << 30)
 	c := newTestCluster(t, 74, 1, func(cfg *Config) {
-		fullCache(false)(cfg)
+		withFullCache(false)(cfg)
 		cfg.SnapshotBytes = snapshotBytes
 	})
 	const entries = 100
-	c.fill(entries, strings.Repeat("x", 256<<10))
+	c.commitCopies(entries, strings.Repeat("x", 256<<10))
 	c.kill(1)
 	snapshotBytes = 1 << 20
 	c.restart(1)
 	d := c.node(1)
-	d.delay = true
+	d.isBackgroundStalled = true
 	g := d.n.groups.all[1]
 	c.until("the replay has begun", time.Second, func() bool { return len(d.sm.entries) > 0 })
 	if len(d.sm.entries) == entries {
@@ -216,13 +216,13 @@ func TestRestartTakesItsSnapshotAfterTheReplay(t *testing.T) {
 }
 
 func TestViewFileIsReadInAnyOrder(t *testing.T) {
-	c := newTestCluster(t, 74, 1, fullCache(true))
+	c := newTestCluster(t, 74, 1, withFullCache(true))
 	d := c.node(1)
 	for i := range 9 {
 		d.propose(fmt.Sprintf("%*d", 1<<16, i))
 	}
 	c.run(10 * time.Millisecond)
-	whole, at := d.openSnapshot()
+	whole, at := d.readBackupSnapshot()
 	f := d.n.groups.all[1].backups.exports[at].view
 	r, err := wal.ReadSnap(bytes.NewReader(whole), f.info.FileBytes, "file")
 	if err == nil {
@@ -244,7 +244,7 @@ func TestViewFileIsReadInAnyOrder(t *testing.T) {
 // snapshot. Writes are throttled while the reader makes progress, and the state is released when the reader stalls.
 func TestFrozenStateOfACallerThrottlesWritesUntilItStalls(t *testing.T) {
 	c := newTestCluster(t, 75, 1, func(cfg *Config) {
-		fullCache(true)(cfg)
+		withFullCache(true)(cfg)
 		cfg.SnapshotBytes = 64 << 10
 	})
 	d := c.leader()
@@ -263,15 +263,15 @@ func TestFrozenStateOfACallerThrottlesWritesUntilItStalls(t *testing.T) {
 	defer end()
 	written := int64(0)
 	piece := make([]byte, 4<<10)
-	c.writeFreely(d, 5*time.Second, func() bool {
+	c.writeAtFullSpeed(d, 5*time.Second, func() bool {
 		n, _ := progress.Write(piece)
 		written += int64(n)
 		return written > state.Size()
 	})
-	if n := state.Retained(); n < reserveTest/4 || n > reserveTest/2 || givenUp != 0 {
+	if n := state.Retained(); n < testReserveBytes/4 || n > testReserveBytes/2 || givenUp != 0 {
 		t.Errorf("while it is read, the view retains %d bytes, and is given up %d times", n, givenUp)
 	}
-	c.writeFreely(d, 10*time.Second, func() bool { return len(g.views.all) == 0 })
+	c.writeAtFullSpeed(d, 10*time.Second, func() bool { return len(g.views.all) == 0 })
 	if givenUp != 1 {
 		t.Errorf("without progress, the view is given up %d times", givenUp)
 	}

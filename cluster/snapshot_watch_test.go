@@ -11,10 +11,10 @@ func TestRunningNodeReplacesDamagedSnapshots(t *testing.T) {
 	d := c.node(1)
 	c.commit("precious")
 	d.deleteFile(d.takeSnapshot(0))
-	d.cutFile(d.takeSnapshot(1), 80)
+	d.truncateFile(d.takeSnapshot(1), 80)
 
-	c.run(snapshotCheckPause + 3*quiescentWake)
-	c.crash(1)
+	c.run(snapshotCheckPause + 3*idleWakePeriod)
+	c.losePower(1)
 	c.restart(1)
 	c.requireEntries("precious")
 }
@@ -26,7 +26,7 @@ func TestRequestedSnapshotReplacesADeletedFile(t *testing.T) {
 	d.deleteFile(d.takeSnapshot(1))
 
 	d.takeSnapshot(1)
-	c.crash(1)
+	c.losePower(1)
 	c.restart(1)
 	c.requireEntries("precious")
 }

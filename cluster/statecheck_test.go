@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-func checkedCluster(t *testing.T, seed uint64, size int) *testCluster {
+func newConsistencyCheckCluster(t *testing.T, seed uint64, size int) *testCluster {
 	return newTestCluster(t, seed, size, func(cfg *Config) { cfg.StateCheck = 500 * time.Millisecond })
 }
 
@@ -17,11 +17,11 @@ func checkedCluster(t *testing.T, seed uint64, size int) *testCluster {
 func (c *testCluster) write(data string) {
 	c.t.Helper()
 	o := c.leader().propose(data)
-	c.until("written", 5*time.Second, func() bool { return o.applied == 1 && c.settled() })
+	c.until("written", 5*time.Second, func() bool { return o.appliedCount == 1 && c.settled() })
 }
 
-// checks writes an entry, and waits until every live node has the result of a consistency check that covers the entry.
-func (c *testCluster) checks(writes string) {
+// writeAndAwaitCheck writes an entry, and waits until every live node has the result of a consistency check that covers the entry.
+func (c *testCluster) writeAndAwaitCheck(writes string) {
 	c.t.Helper()
 	c.write(writes)
 	from := c.leader().n.Status().Groups[1].Applied
@@ -37,15 +37,15 @@ func (c *testCluster) checks(writes string) {
 	})
 }
 
-func quarantined(err error) bool {
+func isDivergedError(err error) bool {
 	var d *DivergedError
 	return errors.As(err, &d)
 }
 
 func TestConsistencyCheckRunsOnlyAfterWrites(t *testing.T) {
-	c := checkedCluster(t, 101, 3)
+	c := newConsistencyCheckCluster(t, 101, 3)
 	for i := range 3 {
-		c.checks(fmt.Sprint("round ", i))
+		c.writeAndAwaitCheck(fmt.Sprint("round ", i))
 	}
 	for _, d := range c.nodes {
 		for _, g := range d.n.Status().Groups {
@@ -67,15 +67,15 @@ func TestConsistencyCheckRunsOnlyAfterWrites(t *testing.T) {
 // with its directory. The other nodes keep serving.
 func TestDivergedNodeIsQuarantined(t *testing.T) {
 	for _, leader := range []bool{false, true} {
-		c := checkedCluster(t, 102, 3)
-		c.checks("before")
+		c := newConsistencyCheckCluster(t, 102, 3)
+		c.writeAndAwaitCheck("before")
 		var bad *testNode
 		for _, d := range c.nodes {
 			if (d == c.leader()) == leader {
 				bad = d
 			}
 		}
-		bad.expect = quarantined
+		bad.isExpectedError = isDivergedError
 		number := bad.n.Number
 		bad.sm.entries = slices.Clone(bad.sm.entries)
 		bad.sm.entries[0] = "flipped"
@@ -88,7 +88,7 @@ func TestDivergedNodeIsQuarantined(t *testing.T) {
 			k++
 			return bad.err != nil
 		})
-		if !quarantined(bad.err) || !strings.Contains(bad.err.Error(), "2 voters agree") {
+		if !isDivergedError(bad.err) || !strings.Contains(bad.err.Error(), "2 voters agree") {
 			t.Fatalf("leader %v: stopped with %v", leader, bad.err)
 		}
 		c.until("a leader among the others", 5*time.Second, func() bool { return c.leader() != nil && c.leader() != bad })
@@ -101,7 +101,7 @@ func TestDivergedNodeIsQuarantined(t *testing.T) {
 
 		cfg := bad.n.cfg
 		c.kill(bad.i)
-		if _, err := Open(cfg); !quarantined(err) {
+		if _, err := Open(cfg); !isDivergedError(err) {
 			t.Errorf("the quarantined node starts again: %v", err)
 		}
 		cfg.StateCheck = 0 // An operator can force the start by disabling the check.
@@ -118,10 +118,10 @@ func TestDivergedNodeIsQuarantined(t *testing.T) {
 // If a learner differs from the only voter, the learner stops. If two voters differ, neither can be trusted: the first
 // to notice stops, and the other has no quorum.
 func TestDivergenceBetweenTwoVotersStopsService(t *testing.T) {
-	c := checkedCluster(t, 103, 2) // one voter, one learner
-	c.checks("before")
+	c := newConsistencyCheckCluster(t, 103, 2) // one voter, one learner
+	c.writeAndAwaitCheck("before")
 	for _, d := range c.nodes {
-		d.expect = quarantined
+		d.isExpectedError = isDivergedError
 	}
 	c.leader().sm.entries[0] = "flipped"
 	learner := c.node(2)
@@ -135,13 +135,13 @@ func TestDivergenceBetweenTwoVotersStopsService(t *testing.T) {
 		t.Errorf("the only voter stopped: %v", c.node(1).err)
 	}
 
-	c = checkedCluster(t, 104, 2)
+	c = newConsistencyCheckCluster(t, 104, 2)
 	promoted := false
 	c.node(1).n.Promote(c.node(2).n.NodeID, func(err error) { promoted = err == nil })
 	c.until("two voters", 5*time.Second, func() bool { return promoted && c.settled() })
-	c.checks("before")
+	c.writeAndAwaitCheck("before")
 	for _, d := range c.nodes {
-		d.expect = quarantined
+		d.isExpectedError = isDivergedError
 	}
 	c.leader().sm.entries[0] = "flipped"
 	c.until("one is quarantined", 10*time.Second, func() bool {
@@ -158,23 +158,23 @@ func TestDivergenceBetweenTwoVotersStopsService(t *testing.T) {
 
 func TestConsistencyCheckAbortsInsteadOfHoldingWrites(t *testing.T) {
 	c := newTestCluster(t, 105, 3, func(cfg *Config) {
-		fullCache(true)(cfg)
+		withFullCache(true)(cfg)
 		cfg.StateCheck = 500 * time.Millisecond
 	})
 	l := c.leader()
 	g := l.n.groups.all[1]
-	c.checks("before")
+	c.writeAndAwaitCheck("before")
 
-	l.delay = true
-	c.writeFreely(l, time.Second, func() bool { return g.check.busy })
-	c.writeFreely(l, time.Second, g.views.all[0].isGivenUp.Load)
+	l.isBackgroundStalled = true
+	c.writeAtFullSpeed(l, time.Second, func() bool { return g.stateCheck.isHashing })
+	c.writeAtFullSpeed(l, time.Second, g.views.all[0].isGivenUp.Load)
 	l.endStall()
 	c.until("the view is released", time.Second, func() bool { return len(g.views.all) == 0 })
 	if s := g.status(); len(s.BrakeTimes) > 0 || s.State.Unfinished == 0 {
 		t.Errorf("writes were held for %v, and the report is %+v", s.BrakeTimes, s.State)
 	}
 
-	c.checks("after")
+	c.writeAndAwaitCheck("after")
 	if unfinished := g.status().State.Unfinished; unfinished != 0 {
 		t.Errorf("after a completed check, checks count as unfinished for %v", unfinished)
 	}

@@ -99,7 +99,7 @@ var errStopPending = errors.New("the cluster has not confirmed the request yet")
 func (s Serving) AskToStop(withAll bool) error { return s.n.stopPermission.ask(withAll) }
 
 func (s *stopPermission) ask(withAll bool) error {
-	if s.id.Number == 0 || len(s.peers.order) == 0 { // an idle single node has no ticks
+	if s.id.Number == 0 || len(s.peers.sortedNumbers) == 0 { // an idle single node has no ticks
 		return nil
 	}
 	if s.proc.now.Mono >= s.askedUntil {
@@ -126,10 +126,10 @@ func (n *Node) MayStop() bool { return n.Serving().StopObstacle() == nil }
 // of AskToStop with withAll, but reserves no permission. An in-memory node also waits until it has handed over a vote
 // that the others need (stop_vote_handover.go).
 func (s Serving) StopObstacle() error {
-	if slices.ContainsFunc(s.n.groups.all, (*group).hasToYield) {
+	if slices.ContainsFunc(s.n.groups.all, (*group).mustHandOverVote) {
 		return errors.New("this in-memory node is handing over its vote")
 	}
-	return s.n.stopPermission.check(s.n.stopPermission.protected(true), true)
+	return s.n.stopPermission.checkQuorums(s.n.stopPermission.groupsToProtect(true), true)
 }
 
 func (s *stopPermission) tick() {
@@ -144,7 +144,7 @@ func (s *stopPermission) tick() {
 	intent := stopIntent{Asks: asks, WithAll: asks && s.withAll, Permitted: s.proc.now.Mono < s.permittedUntil}
 	s.readiness.announceStopIntent(intent)
 
-	holdsNeedlessly := !intent.Permitted && s.isHolder(s.id.Number) && !s.readiness.ending
+	holdsNeedlessly := !intent.Permitted && s.isHolder(s.id.Number) && !s.readiness.isPreparingStop
 	// A restarted holder does not wait until it has caught up, because a running holder delays the nodes of all shards.
 	if holdsNeedlessly && !s.meta.isFormer(s.id.Number) {
 		s.propose("stay", func(error) {}) // after a failure, this node is still a holder, and a later tick tries again
@@ -159,10 +159,10 @@ func (s *stopPermission) observe() {
 			s.leaderTicks[g.id] = s.proc.ticks
 		}
 	}
-	for _, number := range s.peers.order {
+	for _, number := range s.peers.sortedNumbers {
 		p := s.peers.byNumber[number]
 		s.emptyUntil = max(s.emptyUntil, p.presence.emptyUntil)
-		if p.up() && (p.news.stopIntent.Asks || p.news.phase >= stopping) {
+		if p.isUp() && (p.news.stopIntent.Asks || p.news.phase >= phaseStopping) {
 			s.readiness.sendNewsTo(p)
 		}
 	}
@@ -181,7 +181,7 @@ func (s *stopPermission) isHolder(number uint64) bool {
 // decide evaluates this node's request to shut down. It returns nil if the node may stop without a permission recorded
 // in the cluster metadata, and otherwise the reason to wait. If only that record is missing, decide proposes it.
 func (s *stopPermission) decide() error {
-	protected := s.protected(s.withAll)
+	protected := s.groupsToProtect(s.withAll)
 	if len(protected) == 0 {
 		return nil
 	}
@@ -200,7 +200,7 @@ func (s *stopPermission) decide() error {
 		}
 	}
 
-	if err := s.check(protected, usesLog); err != nil {
+	if err := s.checkQuorums(protected, usesLog); err != nil {
 		return err
 	}
 
@@ -229,9 +229,9 @@ func (s *stopPermission) propose(kind string, done func(error)) {
 	})
 }
 
-// check returns the reason why one of the groups needs this node, or nil. usesLog says that the other nodes' requests
+// checkQuorums returns the reason why one of the groups needs this node, or nil. usesLog says that the other nodes' requests
 // do not count until they have their permission.
-func (s *stopPermission) check(groups []*group, usesLog bool) error {
+func (s *stopPermission) checkQuorums(groups []*group, usesLog bool) error {
 	for _, g := range groups {
 		if err := s.checkQuorum(g, usesLog); err != nil {
 			return err
@@ -240,14 +240,14 @@ func (s *stopPermission) check(groups []*group, usesLog bool) error {
 	return nil
 }
 
-// protected returns the groups for whose sake this node's shutdown should wait, because waiting can preserve their
+// groupsToProtect returns the groups for whose sake this node's shutdown should wait, because waiting can preserve their
 // quorum or their data. Waiting cannot help a group of one or two voters, unless more members are about to be promoted,
 // as after a recovery. Once the quorum is lost, only an in-memory node waits, because it may have the only copy of the
 // data. withAll is the argument of AskToStop.
-func (s *stopPermission) protected(withAll bool) (list []*group) {
+func (s *stopPermission) groupsToProtect(withAll bool) (list []*group) {
 	mayBeOnlyCopy := s.cfg.InMemory && !s.meta.isFormer(s.id.Number)
 	for _, g := range s.groups.all {
-		voters := max(len(g.conf.GetVoters())+len(g.conf.GetVotersOutgoing()), len(s.meta.wanted(g.id)))
+		voters := max(len(g.conf.GetVoters())+len(g.conf.GetVotersOutgoing()), len(s.meta.wantedVoters(g.id)))
 		if !g.isVoter() || voters <= 2 || g.removed {
 			continue
 		}
@@ -282,7 +282,7 @@ func (s *stopPermission) stopsAsWhole(g *group) bool {
 		if p == nil {
 			return false
 		}
-		isPresent := p.isComing() || p.news.phase < stopping && s.peers.hears(p)
+		isPresent := p.isStartingOrCatchingUp() || p.news.phase < phaseStopping && s.peers.hasInboundLink(p)
 		isAboutToStop := p.news.stopIntent.WithAll || p.news.stopIntent.Permitted
 		return isPresent && !isAboutToStop && !p.recovery.isRival
 	}
@@ -299,12 +299,12 @@ func (s *stopPermission) stopsAsWhole(g *group) bool {
 	if !knowsWhoRuns || emptyNodeWaits {
 		return false
 	}
-	return !slices.ContainsFunc(slices.Concat(g.members(), s.meta.wanted(g.id)), stays)
+	return !slices.ContainsFunc(slices.Concat(g.members(), s.meta.wantedVoters(g.id)), stays)
 }
 
 // isRunning reports whether a peer, which may be nil, is connected and is not frozen.
 func (s *stopPermission) isRunning(p *peer) bool {
-	return p != nil && p.up() && s.peers.servingOf(p).Reads != Unreachable
+	return p != nil && p.isUp() && s.peers.servingOf(p).Reads != Unreachable
 }
 
 // checkQuorum returns an error unless g keeps a quorum without this node, counting only voters that are healthy, not
@@ -335,7 +335,7 @@ func (s *stopPermission) checkQuorum(g *group, usesLog bool) error {
 		case p.presence.heardTick <= s.askedTick+1:
 			// A voter that froze just before the request still has its link, and its last message may arrive later.
 			absent = append(absent, p.addr.Client()+" does not reply")
-		case p.news.phase >= stopping || p.news.stopIntent.Permitted,
+		case p.news.phase >= phaseStopping || p.news.stopIntent.Permitted,
 			usesLog && s.isHolder(number),
 			!usesLog && p.news.stopIntent.Asks && number < s.id.Number:
 			// Without the log to order competing requests, the node with the lower number stops first.
@@ -346,8 +346,8 @@ func (s *stopPermission) checkQuorum(g *group, usesLog bool) error {
 			present = append(present, number)
 		case p.disk.noSpace:
 			absent = append(absent, p.addr.Client()+" has a disk that refuses writes")
-		case p.news.phase == starting || slices.Contains(p.news.learns, g.id) || !g.isNear(number),
-			g.id == 0 && p.news.phase != ready,
+		case p.news.phase == phaseStarting || slices.Contains(p.news.learnerGroups, g.id) || !g.hasNearlyWholeLog(number),
+			g.id == 0 && p.news.phase != phaseReady,
 			g.id != 0 && p.news.serving.Unavailable:
 			absent = append(absent, p.addr.Client()+" has not caught up")
 		case g.id != 0 && p.news.isIndexing && !s.readiness.isIndexing:
@@ -379,6 +379,6 @@ func (s *stopPermission) checkQuorum(g *group, usesLog bool) error {
 // reaches reports whether one peer says that it is connected to another. Versions before stopLevel do not report that,
 // and count as connected.
 func (s *stopPermission) reaches(from, to uint64) bool {
-	r := s.meta.record(from)
+	r := s.meta.memberOrLeaving(from)
 	return r != nil && r.Level < stopLevel || s.leadership.isConnected(from, to)
 }

@@ -12,22 +12,22 @@ import (
 // stopTest is a test cluster whose nodes ask for permission to stop, as foxtail control does.
 type stopTest struct {
 	*testCluster
-	withAll bool
+	allowsStoppingAll bool
 }
 
 func newStopTest(t *testing.T, size, level int) *stopTest {
 	c := &stopTest{testCluster: newTestCluster(t, 1, size, func(cfg *Config) { cfg.Level = level })}
-	c.ask(time.Second)
+	c.askToStop(time.Second)
 	return c
 }
 
-// ask lets the given nodes request permission to stop, until all have it or limit has passed. It returns the nodes that
+// askToStop lets the given nodes request permission to stop, until all have it or limit has passed. It returns the nodes that
 // got the permission.
-func (c *stopTest) ask(limit time.Duration, nodes ...int) (granted []int) {
+func (c *stopTest) askToStop(limit time.Duration, nodes ...int) (granted []int) {
 	for end := c.net.now + limit; c.net.now < end && (nodes == nil || len(granted) < len(nodes)); {
 		for _, d := range c.nodes {
 			if d.live() && d.n.MayServe() && slices.Contains(nodes, d.i) && !slices.Contains(granted, d.i) &&
-				d.n.Serving().AskToStop(c.withAll) == nil {
+				d.n.Serving().AskToStop(c.allowsStoppingAll) == nil {
 				granted = append(granted, d.i)
 			}
 		}
@@ -36,10 +36,10 @@ func (c *stopTest) ask(limit time.Duration, nodes ...int) (granted []int) {
 	return granted
 }
 
-// want checks that exactly count of the given nodes get permission to stop within five seconds, and returns them.
-func (c *stopTest) want(count int, nodes ...int) []int {
+// wantPermitted checks that exactly count of the given nodes get permission to stop within five seconds, and returns them.
+func (c *stopTest) wantPermitted(count int, nodes ...int) []int {
 	c.t.Helper()
-	granted := c.ask(5*time.Second, nodes...)
+	granted := c.askToStop(5*time.Second, nodes...)
 	if len(granted) != count {
 		c.t.Fatalf("of the nodes %v, %v may stop, want %d of them\n%s", nodes, granted, count, c)
 	}
@@ -51,13 +51,13 @@ func TestStopPermissionGoesToOneVoterAtATime(t *testing.T) {
 		t.Run(fmt.Sprint("level ", level), func(t *testing.T) {
 			c := newStopTest(t, 3, level)
 			for left := []int{1, 2, 3}; len(left) > 0; {
-				holder := c.want(1, left...)[0]
+				holder := c.wantPermitted(1, left...)[0]
 				if isLogged := c.node(holder).n.meta.StopHolders.Changes > 0; isLogged != (level >= stopLevel) {
 					t.Fatalf("the permission is in the log: %v", isLogged)
 				}
 				left = slices.DeleteFunc(left, func(i int) bool { return i == holder })
 				c.kill(holder)
-				c.want(0, left...)
+				c.wantPermitted(0, left...)
 				c.restart(holder)
 			}
 		})
@@ -66,10 +66,10 @@ func TestStopPermissionGoesToOneVoterAtATime(t *testing.T) {
 
 func TestStopPermissionOutlivesAHolderThatNeverReturns(t *testing.T) {
 	c := newStopTest(t, 5, stopLevel)
-	first := c.want(1, 4, 5)[0]
+	first := c.wantPermitted(1, 4, 5)[0]
 	c.kill(first)
-	c.kill(c.want(1, 4+5-first)[0])
-	c.want(0, 1, 2, 3)
+	c.kill(c.wantPermitted(1, 4+5-first)[0])
+	c.wantPermitted(0, 1, 2, 3)
 }
 
 func TestStopPermissionWaitsForSearchIndexes(t *testing.T) {
@@ -79,38 +79,38 @@ func TestStopPermissionWaitsForSearchIndexes(t *testing.T) {
 	}{{3, false}, {2, true}} {
 		c := newStopTest(t, 3, stopLevel)
 		c.node(3).n.Serving().AnnounceIndexing(true)
-		c.want(0, 2)
+		c.wantPermitted(0, 2)
 
 		c.node(change.node).n.Serving().AnnounceIndexing(change.isIndexing)
-		c.want(1, 2)
+		c.wantPermitted(1, 2)
 	}
 }
 
 func TestStopPermissionEndsIfUnused(t *testing.T) {
 	c := newStopTest(t, 3, stopLevel)
-	c.want(1, 1)
-	if granted := c.ask(stopPermissionTime-time.Second, 2); granted != nil {
+	c.wantPermitted(1, 1)
+	if granted := c.askToStop(stopPermissionTime-time.Second, 2); granted != nil {
 		t.Fatal("node 2 may stop while the permission of node 1 is valid")
 	}
-	c.want(1, 2)
+	c.wantPermitted(1, 2)
 }
 
 func TestStopPermissionIsCheckedAgainForEachRequest(t *testing.T) {
 	c := newStopTest(t, 3, stopLevel)
-	c.want(1, 1)
-	c.want(1, 1) // A repeated request, as after a lost reply, is granted again.
+	c.wantPermitted(1, 1)
+	c.wantPermitted(1, 1) // A repeated request, as after a lost reply, is granted again.
 	c.kill(3)
-	c.want(0, 1)
+	c.wantPermitted(0, 1)
 }
 
 func TestStopPermissionIsWithdrawnWithItsRequest(t *testing.T) {
 	c := newStopTest(t, 3, stopLevel)
 	c.kill(3)
-	c.want(0, 1)
-	c.ask(2 * stopRequestTime)
+	c.wantPermitted(0, 1)
+	c.askToStop(2 * stopRequestTime)
 	c.restart(3)
-	c.ask(3 * time.Second)
-	c.want(1, 2)
+	c.askToStop(3 * time.Second)
+	c.wantPermitted(1, 2)
 }
 
 func TestStopPermissionCountsAFrozenVoterAsDown(t *testing.T) {
@@ -118,18 +118,18 @@ func TestStopPermissionCountsAFrozenVoterAsDown(t *testing.T) {
 	leader := c.leader().i
 	frozen := leader%3 + 1
 	c.node(frozen).paused = true
-	c.want(0, leader, frozen%3+1)
+	c.wantPermitted(0, leader, frozen%3+1)
 }
 
 func TestStopPermissionNeedsNoWaitWithoutASpareVoter(t *testing.T) {
-	newStopTest(t, 1, stopLevel).want(1, 1)
-	newStopTest(t, 2, stopLevel).want(2, 1, 2)
+	newStopTest(t, 1, stopLevel).wantPermitted(1, 1)
+	newStopTest(t, 2, stopLevel).wantPermitted(2, 1, 2)
 
 	c := newStopTest(t, 4, stopLevel)
 	c.kill(3)
-	c.want(1, 4) // A learner may stop although a voter is down.
+	c.wantPermitted(1, 4) // A learner may stop although a voter is down.
 	c.kill(2)
-	c.want(1, 1) // The quorum is already lost, so waiting would not help.
+	c.wantPermitted(1, 1) // The quorum is already lost, so waiting would not help.
 }
 
 func TestStopPermissionWaitsForTheVotesOfNewMembers(t *testing.T) {
@@ -141,13 +141,13 @@ func TestStopPermissionWaitsForTheVotesOfNewMembers(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.restart(1)
-	c.want(0, 1)
-	c.withAll = true
-	c.want(1, 1)
+	c.wantPermitted(0, 1)
+	c.allowsStoppingAll = true
+	c.wantPermitted(1, 1)
 }
 
-// fill fills the disks of the given nodes, and makes them announce that they are unavailable, as package node would.
-func (c *stopTest) fill(nodes ...int) {
+// fillDisksAndAnnounce fills the disks of the given nodes, and makes them announce that they are unavailable, as package node would.
+func (c *stopTest) fillDisksAndAnnounce(nodes ...int) {
 	for _, i := range nodes {
 		c.node(i).fs.SetQuota(c.node(i).fs.UsedBytes())
 		c.node(i).n.Serving().Announce(ServingState{Unavailable: true})
@@ -161,33 +161,33 @@ func (c *stopTest) fill(nodes ...int) {
 func TestStopPermissionLetsFullNodesRestartOneAtATime(t *testing.T) {
 	for _, full := range [][]int{{3}, {2, 3}} {
 		c := newStopTest(t, 3, stopLevel)
-		c.fill(full...)
-		c.want(0, 1)
-		c.ask(2 * stopRequestTime)
-		c.want(1, full...)
+		c.fillDisksAndAnnounce(full...)
+		c.wantPermitted(0, 1)
+		c.askToStop(2 * stopRequestTime)
+		c.wantPermitted(1, full...)
 	}
 }
 
 func TestStopPermissionOfAFullNodeEnds(t *testing.T) {
 	tier.Slow(t)
 	c := newStopTest(t, 5, stopLevel)
-	c.want(1, 5)
-	c.fill(5)
-	c.want(0, 4)
-	c.ask(stopPermissionTime)
-	c.want(1, 4)
+	c.wantPermitted(1, 5)
+	c.fillDisksAndAnnounce(5)
+	c.wantPermitted(0, 4)
+	c.askToStop(stopPermissionTime)
+	c.wantPermitted(1, 4)
 }
 
 func TestStopPermissionForAllNodes(t *testing.T) {
 	c := newStopTest(t, 3, stopLevel)
-	c.withAll = true
-	c.want(3, 1, 2, 3)
+	c.allowsStoppingAll = true
+	c.wantPermitted(3, 1, 2, 3)
 
 	c = newStopTest(t, 3, stopLevel)
-	c.withAll = true
+	c.allowsStoppingAll = true
 	c.kill(3)
-	c.want(0, 2) // Only one node asks, as in a rolling restart, so it must wait.
-	c.want(2, 1, 2)
+	c.wantPermitted(0, 2) // Only one node asks, as in a rolling restart, so it must wait.
+	c.wantPermitted(2, 1, 2)
 }
 
 func TestStopPermissionProtectsEachShard(t *testing.T) {
@@ -202,17 +202,17 @@ func TestStopPermissionProtectsEachShard(t *testing.T) {
 		c.join(i, 1)
 	}
 	c.until("shard 2 has three voters", 20*time.Second, func() bool { return c.hasVoters(2, 4, 5, 6) })
-	c.kill(c.want(1, 6)[0])
-	c.want(0, 4, 5)
-	c.want(1, 1, 2, 3)
+	c.kill(c.wantPermitted(1, 6)[0])
+	c.wantPermitted(0, 4, 5)
+	c.wantPermitted(1, 1, 2, 3)
 }
 
 // When a cluster shrinks from three nodes to one, the second node must stay until the first can do without its vote.
 func TestStopPermissionFollowsARemoval(t *testing.T) {
 	c := newStopTest(t, 3, stopLevel)
 	ids := []string{c.node(2).n.NodeID, c.node(3).n.NodeID}
-	c.kill(c.want(1, 3)[0])
-	c.want(0, 2)
+	c.kill(c.wantPermitted(1, 3)[0])
+	c.wantPermitted(0, 2)
 	for _, id := range ids {
 		c.node(1).n.RemoveMember(id, func(err error) {
 			if err != nil {
@@ -220,7 +220,7 @@ func TestStopPermissionFollowsARemoval(t *testing.T) {
 			}
 		})
 	}
-	c.kill(c.want(1, 2)[0])
+	c.kill(c.wantPermitted(1, 2)[0])
 	c.run(3 * time.Second)
 	if !c.hasVoters(0, 1) {
 		t.Errorf("node 1 does not lead the metadata alone\n%s", c)

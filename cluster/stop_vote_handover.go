@@ -11,22 +11,22 @@ import "slices"
 // A node on disk keeps its vote and returns with it. Until it does, the others acknowledge no write that would be on
 // fewer disks than usual.
 
-// yieldTicks is how long a stopping in-memory node waits for starting voters to become ready before it asks to be
+// voteHandoverWaitTicks is how long a stopping in-memory node waits for starting voters to become ready before it asks to be
 // demoted.
-const yieldTicks = 20
+const voteHandoverWaitTicks = 20
 
-// mustYield reports whether this stopping in-memory node must ask to be demoted, so that its groups keep a quorum
+// mustAskForDemotion reports whether this stopping in-memory node must ask to be demoted, so that its groups keep a quorum
 // after it has exited.
-func (r *readiness) mustYield() bool {
-	if !r.ending || !r.cfg.InMemory || r.proc.ticks <= r.endingTick+1 {
+func (r *readiness) mustAskForDemotion() bool {
+	if !r.isPreparingStop || !r.cfg.InMemory || r.proc.ticks <= r.prepareStopTick+1 {
 		return false
 	}
 	return slices.ContainsFunc(r.groups.all, func(g *group) bool {
-		if r.yields && !g.isVoter() { // or else the leader would give the vote back, just as this node ends
+		if r.handsOverVote && !g.isVoter() { // or else the leader would give the vote back, just as this node ends
 			return true
 		}
-		_, coming := g.otherVoters()
-		return g.hasToYield() && (coming == 0 || r.proc.ticks > r.endingTick+yieldTicks)
+		_, comingVoters := g.countOtherVoters()
+		return g.mustHandOverVote() && (comingVoters == 0 || r.proc.ticks > r.prepareStopTick+voteHandoverWaitTicks)
 	})
 }
 
@@ -36,65 +36,65 @@ func (s Serving) HandsOverVote() bool {
 	return s.n.cfg.InMemory && slices.ContainsFunc(s.n.groups.all, func(g *group) bool {
 		outgoing := g.conf.GetVotersOutgoing()
 		isOutgoing := slices.Contains(outgoing, s.n.Number) && g.isMajorityUp(outgoing)
-		return isOutgoing || g.hasToYield()
+		return isOutgoing || g.mustHandOverVote()
 	})
 }
 
-// hasToYield reports whether the group would lose its quorum permanently if this in-memory voter stopped, although
+// mustHandOverVote reports whether the group would lose its quorum permanently if this in-memory voter stopped, although
 // another running member could take over.
-func (g *group) hasToYield() bool {
+func (g *group) mustHandOverVote() bool {
 	if !g.n.cfg.InMemory || !g.isVoter() || !g.isMajorityUp(g.conf.GetVoters()) {
 		return false
 	}
-	able, _ := g.otherVoters()
-	return able <= len(g.conf.GetVoters())/2 && slices.ContainsFunc(g.members(), func(v uint64) bool {
+	readyCount, _ := g.countOtherVoters()
+	return readyCount <= len(g.conf.GetVoters())/2 && slices.ContainsFunc(g.members(), func(v uint64) bool {
 		p := g.n.peers.byNumber[v]
-		return p != nil && p.up() && p.news.phase < stopping
+		return p != nil && p.isUp() && p.news.phase < phaseStopping
 	})
 }
 
-// otherVoters counts the voters other than this node. able is the number that are ready and caught up, and coming is
+// countOtherVoters counts the voters other than this node. able is the number that are ready and caught up, and coming is
 // the number that are starting or catching up.
-func (g *group) otherVoters() (able, coming int) {
+func (g *group) countOtherVoters() (readyCount, startingCount int) {
 	for _, v := range g.conf.GetVoters() {
 		switch p := g.n.peers.byNumber[v]; {
 		case p == nil:
-		case p.up() && p.news.phase == ready && g.isNear(v):
-			able++
-		case p.isComing():
-			coming++
+		case p.isUp() && p.news.phase == phaseReady && g.hasNearlyWholeLog(v):
+			readyCount++
+		case p.isStartingOrCatchingUp():
+			startingCount++
 		}
 	}
-	return able, coming
+	return readyCount, startingCount
 }
 
-func (r *readiness) isYielding(number uint64) bool {
-	if number == r.id.Number && r.yields {
+func (r *readiness) isHandingOverVote(number uint64) bool {
+	if number == r.id.Number && r.handsOverVote {
 		return true
 	}
 
 	p := r.peers.byNumber[number]
-	return p != nil && p.up() && p.news.phase == yielding
+	return p != nil && p.isUp() && p.news.phase == phaseHandingOverVote
 }
 
-// voters returns the voters that the group should have now. These are normally the desired voters in the cluster
+// wantedVoters returns the voters that the group should have now. These are normally the desired voters in the cluster
 // metadata. If one of them or a stand-in has asked to be demoted because it is stopping, the result is the remaining
 // desired voters and stand-ins that are connected and caught up. If none remains, it is one other member that is caught
 // up.
-func (g *group) voters() []uint64 {
-	want := g.n.meta.wanted(g.id)
-	isYielding := g.n.readiness.isYielding
+func (g *group) wantedVoters() []uint64 {
+	want := g.n.meta.wantedVoters(g.id)
+	isYielding := g.n.readiness.isHandingOverVote
 	if !slices.ContainsFunc(want, isYielding) && !slices.ContainsFunc(g.conf.GetVoters(), isYielding) {
 		return want
 	}
 
-	progress := g.rn.Status().Progress
+	progress := g.rawNode.Status().Progress
 	stays := func(v uint64) bool {
 		isStoppingLearner := !g.hasVoter(v) && !g.isPresent(v)
 		if isYielding(v) || isStoppingLearner {
 			return false
 		}
-		return v == g.n.Number || g.n.peers.active(v) && g.caughtUp(progress[v])
+		return v == g.n.Number || g.n.peers.isSelfOrUp(v) && g.isFollowerCaughtUp(progress[v])
 	}
 
 	var left []uint64

@@ -20,7 +20,7 @@ func (c *testCluster) restartInMemory(i int) {
 	}
 	c.until("the address is free, and there is a leader", 5*time.Second, func() bool {
 		return c.leader() != nil && !slices.ContainsFunc(c.nodes,
-			func(o *testNode) bool { return o.n != nil && o.n.peers.active(d.number) })
+			func(o *testNode) bool { return o.n != nil && o.n.peers.isSelfOrUp(d.number) })
 	})
 	c.join(i, via)
 	c.until(fmt.Sprintf("node %d serves", i), 10*time.Second, func() bool { return d.n.MayServe() })
@@ -56,7 +56,7 @@ func TestGracefulInMemoryRestartsLoseNothing(t *testing.T) {
 				return !slices.ContainsFunc(c.nodes, func(d *testNode) bool { return !d.n.MayServe() })
 			})
 			o := c.leader().propose("precious")
-			c.until("a write", time.Second, func() bool { return o.applied > 0 })
+			c.until("a write", time.Second, func() bool { return o.appliedCount > 0 })
 			change := func(ask func(n *Node, done func(error)), i int) {
 				c.until("all have their votes", 10*time.Second, c.settled)
 				done := false
@@ -81,7 +81,7 @@ func TestGracefulInMemoryRestartsLoseNothing(t *testing.T) {
 			for _, i := range test.order {
 				c.restartInMemory(i)
 				o := c.leader().propose("after")
-				c.until("a write", 2*time.Second, func() bool { return o.applied > 0 })
+				c.until("a write", 2*time.Second, func() bool { return o.appliedCount > 0 })
 			}
 			c.until("all have their votes again", 10*time.Second, c.settled)
 			for _, d := range c.nodes {

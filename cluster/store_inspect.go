@@ -47,7 +47,7 @@ func Inspect(fsys wal.FS, dir string, own Addr, newMachine func(group uint32) St
 			sm = newMachine(s.Info.Group)
 		}
 		if s.Err == nil {
-			s.Err = tryState(fsys, s.File, sm)
+			s.Err = tryLoadSnapshot(fsys, s.File, sm)
 		}
 	}
 
@@ -58,19 +58,19 @@ func Inspect(fsys wal.FS, dir string, own Addr, newMachine func(group uint32) St
 			return matches || s.Err != nil // the position of a damaged file may be unknown
 		}
 		if m.GetIndex() > bootstrapIndex && !slices.ContainsFunc(rep.Snapshots, mayMatch) {
-			rep.LogError = missingSnapshot(wal.SnapFile(dir, g.Group, m.GetTerm(), m.GetIndex()))
+			rep.LogError = missingSnapshotError(wal.SnapFile(dir, g.Group, m.GetTerm(), m.GetIndex()))
 		}
 	}
 
 	return d, d.readIdentity(rep.Node)
 }
 
-func missingSnapshot(file string) error {
+func missingSnapshotError(file string) error {
 	return &wal.DamageError{File: file, Reason: "the log starts after this snapshot, which is missing"}
 }
 
-// tryState reads a snapshot into sm.
-func tryState(fsys wal.FS, file string, sm StateMachine) error {
+// tryLoadSnapshot reads a snapshot into sm.
+func tryLoadSnapshot(fsys wal.FS, file string, sm StateMachine) error {
 	r, err := wal.OpenSnapFile(fsys, file)
 	if err != nil {
 		return err
@@ -129,8 +129,8 @@ var ErrNotDamaged = errors.New("nothing is wrong with the data directory; start 
 var ErrNoOthers = errors.New("no other member of the cluster is known, so this node cannot be resynchronized; " +
 	"restore a backup instead")
 
-// asideSuffix is appended to the names of damaged log and snapshot files, so that they are kept but never read again.
-const asideSuffix = ".damaged"
+// damagedSuffix is appended to the names of damaged log and snapshot files, so that they are kept but never read again.
+const damagedSuffix = ".damaged"
 
 // SetAside prepares a damaged directory so that the node can resynchronize from the other members. It renames the log
 // and snapshot files, and returns their new names. It also saves the addresses in others. At its next start, the node
@@ -168,9 +168,9 @@ func (d *Directory) SetAside(others []Addr) (names []string, err error) {
 			continue
 		}
 
-		to := name + asideSuffix
+		to := name + damagedSuffix
 		for n := 2; taken[to]; n++ {
-			to = fmt.Sprintf("%s%s-%d", name, asideSuffix, n)
+			to = fmt.Sprintf("%s%s-%d", name, damagedSuffix, n)
 		}
 
 		if err := d.fs.Rename(filepath.Join(d.dir, name), filepath.Join(d.dir, to)); err != nil {

@@ -19,8 +19,8 @@ func (d *testNode) inspect() *Directory {
 	return dir
 }
 
-// fill proposes data n times, and waits until all nodes have applied those n entries.
-func (c *testCluster) fill(n int, data string) {
+// commitCopies proposes data n times, and waits until all nodes have applied those n entries.
+func (c *testCluster) commitCopies(n int, data string) {
 	c.t.Helper()
 	for range n {
 		c.leader().propose(data)
@@ -41,7 +41,7 @@ func (d *testNode) damageLog(off int64) {
 func TestDamagedNodeJoinsAgain(t *testing.T) {
 	for _, off := range []int64{20, 4096 + 60, 8000} { // in the header, the first record, and a later record
 		c := newTestCluster(t, 111, 3, nil)
-		c.fill(300, "something to fill the log with")
+		c.commitCopies(300, "something to fill the log with")
 		d := c.node(2)
 		c.kill(2)
 		if dir := d.inspect(); dir.Damaged() {
@@ -64,7 +64,7 @@ func TestDamagedNodeJoinsAgain(t *testing.T) {
 		if n := d.n; !n.Joining() || len(n.SavedMembers()) != 2 {
 			t.Fatalf("joining %v, remembers %v", n.Joining(), n.SavedMembers())
 		}
-		if got, want := d.n.store.formerID, c.node(1).n.ClusterID; got != want {
+		if got, want := d.n.store.formerClusterID, c.node(1).n.ClusterID; got != want {
 			t.Errorf("byte %d: the node remembers the cluster %q, want %q", off, got, want)
 		}
 		c.kill(2)
@@ -80,7 +80,7 @@ func TestDamagedNodeJoinsAgain(t *testing.T) {
 // wait to join. It must never start with a partial log, or bootstrap a new cluster.
 func TestMovingCorruptedFilesAsideSurvivesACrash(t *testing.T) {
 	c := newTestCluster(t, 112, 3, func(cfg *Config) { cfg.WAL.SegmentBytes = 6 << 10 })
-	c.fill(60, strings.Repeat("x", 200))
+	c.commitCopies(60, strings.Repeat("x", 200))
 	d := c.node(3)
 	cfg := d.n.cfg
 	c.kill(3)
@@ -117,7 +117,7 @@ func TestMissingSnapshotIsReported(t *testing.T) {
 	d := c.node(2)
 	done := false
 	d.n.Snapshot(1, func(err error) { done = err == nil })
-	c.until("snapshot", 5*time.Second, func() bool { d.kicked = true; return done })
+	c.until("snapshot", 5*time.Second, func() bool { d.needsTurn = true; return done })
 	info := d.n.store.snaps.List(1)[0]
 	cfg := d.n.cfg
 	c.kill(2)

@@ -84,7 +84,7 @@ const (
 // members' addresses, so that the node joins the cluster again as a new member.
 func (st *store) quarantineLog() error {
 	why := *st.id.Quarantined
-	to := filepath.Join(st.cfg.Dir, "history-"+st.id.NodeID[:nodePrefix])
+	to := filepath.Join(st.cfg.Dir, "history-"+st.id.NodeID[:nodeIDPrefixDigits])
 	// The record is saved with Moving set to true, which makes st.open below move the files.
 	*st.quarantinedLogs = append(*st.quarantinedLogs,
 		QuarantinedLog{to, why.Group, why.First, why.Last, true, why.Obsolete})

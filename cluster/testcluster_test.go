@@ -18,45 +18,45 @@ import (
 // testCluster drives several nodes in one goroutine with virtual time. The
 // same seed gives the same run.
 type testCluster struct {
-	t     *testing.T
-	net   *testNet
-	rand  *rand.Rand
-	nodes []*testNode
-	edit  func(*Config)
-	slow  time.Duration // the delay until a dial succeeds or is refused
+	t          *testing.T
+	net        *testNet
+	rand       *rand.Rand
+	nodes      []*testNode
+	editConfig func(*Config)
+	dialDelay  time.Duration // the delay until a dial succeeds or is refused
 }
 
 type testNode struct {
-	c       *testCluster
-	i       int    // the node's position in testCluster.nodes, counted from 1
-	number  uint64 // the Raft ID of the node's most recent process
-	fs      *wal.MemFS
-	addr    Addr
-	n       *Node
-	sm      *register
-	posts   []func()
-	wake    time.Duration
-	paused  bool
-	skew    time.Duration
-	wrong   time.Duration // the offset of the node's wall clock from the true time
-	err     error
-	expect  func(error) bool // reports whether the node may stop with this error
-	reads   map[uint64]*testRead
-	kicked  bool
-	delay   bool     // while set, work passed to Config.Background does not run
-	delayed []func() // the background work that was held back by delay
+	c                   *testCluster
+	i                   int    // the node's position in testCluster.nodes, counted from 1
+	number              uint64 // the Raft ID of the node's most recent process
+	fs                  *wal.MemFS
+	addr                Addr
+	n                   *Node
+	sm                  *register
+	posted              []func()
+	wakeAt              time.Duration
+	paused              bool
+	clockOffset         time.Duration
+	wallClockError      time.Duration // the offset of the node's wall clock from the true time
+	err                 error
+	isExpectedError     func(error) bool // reports whether the node may stop with this error
+	reads               map[uint64]*testRead
+	needsTurn           bool
+	isBackgroundStalled bool     // while set, work passed to Config.Background does not run
+	stalledWork         []func() // the background work that was held back by delay
 }
 
 // testRead is the outcome of a linearizable read: the entries that the read saw, or its error.
 type testRead struct {
-	done bool
-	err  error
-	saw  []string
+	done    bool
+	err     error
+	entries []string
 }
 
 func newTestCluster(t *testing.T, seed uint64, size int, edit func(*Config)) *testCluster {
 	t.Helper()
-	c := &testCluster{t: t, net: newTestNet(seed), rand: rand.New(rand.NewPCG(seed, 5)), edit: edit}
+	c := &testCluster{t: t, net: newTestNet(seed), rand: rand.New(rand.NewPCG(seed, 5)), editConfig: edit}
 	t.Cleanup(func() {
 		if t.Failed() {
 			t.Logf("seed %d, at %v", seed, c.net.now)
@@ -89,7 +89,7 @@ func (c *testCluster) node(i int) *testNode { return c.nodes[i-1] }
 func (c *testCluster) start(d *testNode, join string) {
 	c.t.Helper()
 	d.sm = &register{}
-	d.posts = nil
+	d.posted = nil
 	d.err = nil
 	d.paused = false
 	d.reads = map[uint64]*testRead{}
@@ -98,22 +98,22 @@ func (c *testCluster) start(d *testNode, join string) {
 		NewStateMachine: func(uint32) StateMachine { return d.sm },
 		Clock:           func() time.Duration { return c.net.now + d.fs.SyncTime() },
 		Background: func(work, done func()) {
-			if d.delay {
-				d.delayed = append(d.delayed, func() { work(); done() })
+			if d.isBackgroundStalled {
+				d.stalledWork = append(d.stalledWork, func() { work(); done() })
 				return
 			}
-			d.posts = append(d.posts, func() { work(); done() })
+			d.posted = append(d.posted, func() { work(); done() })
 		},
 		Dial: func(addr string, done func(Socket, error) *Link) {
-			at := c.net.now + c.slow
+			at := c.net.now + c.dialDelay
 			var dial func()
 			dial = func() {
 				if c.net.now < at {
-					d.posts = append(d.posts, dial)
+					d.posted = append(d.posted, dial)
 					return
 				}
 				c.net.dial(d.addr.Bus(), addr, func(s *testSocket, err error) {
-					d.posts = append(d.posts, func() {
+					d.posted = append(d.posted, func() {
 						if err != nil {
 							done(nil, err)
 							return
@@ -127,7 +127,7 @@ func (c *testCluster) start(d *testNode, join string) {
 		ReadsReady: func(_ uint32, ticket uint64) {
 			for k, r := range d.reads {
 				if k <= ticket {
-					r.done, r.saw = true, d.sm.entries
+					r.done, r.entries = true, d.sm.entries
 					delete(d.reads, k)
 				}
 			}
@@ -147,15 +147,15 @@ func (c *testCluster) start(d *testNode, join string) {
 	if !testmain.IsLong() { // With the default sizes, each start would write a megabyte of zeros.
 		cfg.WAL.ExtendBytes, cfg.WAL.ReserveBytes = 64<<10, 32<<10
 	}
-	if c.edit != nil {
-		c.edit(&cfg)
+	if c.editConfig != nil {
+		c.editConfig(&cfg)
 	}
 	n, err := Open(cfg)
 	if err != nil {
 		c.t.Fatalf("node %d: open: %v", d.i, err)
 	}
 	d.n = n
-	d.wake = c.net.now
+	d.wakeAt = c.net.now
 	c.net.hosts[d.addr.Bus()] = &testHost{d.addr.Bus(), func(s *testSocket) { s.link = n.Accept(s) }}
 }
 
@@ -182,21 +182,21 @@ func (c *testCluster) join(i, via int) {
 	if err := d.n.Adopt(ticket); err != nil {
 		c.t.Fatalf("adopt at node %d: %v", i, err)
 	}
-	d.wake = c.net.now
+	d.wakeAt = c.net.now
 }
 
 // kill ends the process of node i. Everything that the process wrote stays on the disk, synced or not.
 func (c *testCluster) kill(i int) {
 	d := c.node(i)
-	c.net.die(d.addr.Bus())
+	c.net.resetConnectionsOf(d.addr.Bus())
 	d.fs.Kill()
 	d.n = nil
 }
 
-// crash cuts the power of node i, so its unsynced writes may be lost.
-func (c *testCluster) crash(i int) {
+// losePower cuts the power of node i, so its unsynced writes may be lost.
+func (c *testCluster) losePower(i int) {
 	d := c.node(i)
-	c.net.die(d.addr.Bus())
+	c.net.resetConnectionsOf(d.addr.Bus())
 	d.fs.Crash(c.rand)
 	d.n = nil
 }
@@ -224,15 +224,15 @@ func (c *testCluster) until(what string, limit time.Duration, ok func() bool) {
 func (c *testCluster) step() {
 	c.net.now += time.Millisecond
 	for _, s := range c.net.deliver() {
-		d := c.at(s.host)
+		d := c.nodeAtBusAddr(s.host)
 		if d == nil || d.n == nil || d.paused || s.link == nil || s.closed {
 			continue
 		}
 		s.link.Readable()
-		if s.wantWrite && !s.closed && s.other.room() > 0 {
+		if s.wantWrite && !s.closed && s.other.freeBytes() > 0 {
 			s.link.Writable()
 		}
-		d.kicked = true
+		d.needsTurn = true
 	}
 	for _, d := range c.nodes {
 		d.turn()
@@ -257,7 +257,7 @@ func (c *testCluster) breakLink(from, to *testNode) {
 	}
 }
 
-func (c *testCluster) at(host string) *testNode {
+func (c *testCluster) nodeAtBusAddr(host string) *testNode {
 	for _, d := range c.nodes {
 		if d.addr.Bus() == host {
 			return d
@@ -270,8 +270,8 @@ func (d *testNode) turn() {
 	if d.n == nil || d.paused || d.err != nil {
 		return
 	}
-	posts := d.posts
-	d.posts = nil
+	posts := d.posted
+	d.posted = nil
 	for _, f := range posts {
 		f()
 		if d.n == nil {
@@ -279,54 +279,54 @@ func (d *testNode) turn() {
 		}
 	}
 	now := d.c.net.now
-	if len(posts) == 0 && !d.kicked && d.wake > now {
+	if len(posts) == 0 && !d.needsTurn && d.wakeAt > now {
 		return
 	}
-	d.kicked = false
-	wake, err := d.n.Turn(Instant{Mono: now + d.skew, UnixMs: int64((now + d.skew + d.wrong) / time.Millisecond)})
+	d.needsTurn = false
+	wake, err := d.n.Turn(Instant{Mono: now + d.clockOffset, UnixMs: int64((now + d.clockOffset + d.wallClockError) / time.Millisecond)})
 	if err != nil {
 		d.err = err
-		d.c.net.die(d.addr.Bus())
-		if !errors.Is(err, ErrStopped) && (d.expect == nil || !d.expect(err)) {
+		d.c.net.resetConnectionsOf(d.addr.Bus())
+		if !errors.Is(err, ErrStopped) && (d.isExpectedError == nil || !d.isExpectedError(err)) {
 			d.c.t.Errorf("node %d stopped: %v", d.i, err)
 		}
 		return
 	}
-	d.wake = wake - d.skew
+	d.wakeAt = wake - d.clockOffset
 	d.n.Flush()
 }
 
 // propose proposes data to the node's data group 1, and returns the call that records the outcome.
-func (d *testNode) propose(data string) *call {
-	o := &call{}
+func (d *testNode) propose(data string) *proposalOutcome {
+	o := &proposalOutcome{}
 	d.n.Propose(1, &Proposal{Data: []byte(data), Proposer: o})
-	d.kicked = true
+	d.needsTurn = true
 	return o
 }
 
 // proposeLarge is like propose, but allows the data to be split into fragments.
-func (d *testNode) proposeLarge(data string) *call {
-	o := &call{}
+func (d *testNode) proposeLarge(data string) *proposalOutcome {
+	o := &proposalOutcome{}
 	d.n.Propose(1, &Proposal{Data: []byte(data), Proposer: o, Large: true})
-	d.kicked = true
+	d.needsTurn = true
 	return o
 }
 
-// fragmentBytesTest is a tiny Config.PartBytes, with which a large proposal is split into many fragments.
-const fragmentBytesTest = 200
+// testFragmentBytes is a tiny Config.PartBytes, with which a large proposal is split into many fragments.
+const testFragmentBytes = 200
 
 func (d *testNode) read() *testRead {
 	r := &testRead{}
 	ticket, now := d.n.Read(1)
 	if now {
-		r.done, r.saw = true, d.sm.entries
+		r.done, r.entries = true, d.sm.entries
 		return r
 	}
 	if d.reads[ticket] != nil { // Several reads share one ReadIndex request.
 		return d.reads[ticket]
 	}
 	d.reads[ticket] = r
-	d.kicked = true
+	d.needsTurn = true
 	return r
 }
 
@@ -352,7 +352,7 @@ func (c *testCluster) settled() bool {
 		return false
 	}
 	for _, g := range l.n.groups.all {
-		want := l.n.meta.wanted(g.id)
+		want := l.n.meta.wantedVoters(g.id)
 		if len(g.conf.GetVoters()) != len(want) || len(g.conf.GetVotersOutgoing()) > 0 || len(g.members()) != len(l.n.meta.Nodes) {
 			return false
 		}

@@ -12,17 +12,17 @@ import (
 // testNet is an in-memory network with virtual time. Each direction of a connection is an ordered stream. A partition
 // between two hosts holds the bytes back, as TCP does, until the partition heals or the connection is reset.
 type testNet struct {
-	now   time.Duration
-	rand  *rand.Rand
-	delay time.Duration
-	rate  int                  // bytes per second in each direction of a connection; 0: unlimited
-	room  int                  // the buffer size of a connection in bytes; 0: testSocketBuffer
-	hosts map[string]*testHost // by bus address
-	cuts  map[[2]string]bool
-	dials []*testDial
-	// dialsFrom maps a host to the time before which none of its dials completes.
-	dialsFrom map[string]time.Duration
-	socks     []*testSocket
+	now         time.Duration
+	rand        *rand.Rand
+	delay       time.Duration
+	rate        int                  // bytes per second in each direction of a connection; 0: unlimited
+	bufferBytes int                  // the buffer size of a connection in bytes; 0: testSocketBuffer
+	hosts       map[string]*testHost // by bus address
+	partitions  map[[2]string]bool
+	dials       []*testDial
+	// dialsBlockedUntil maps a host to the time before which none of its dials completes.
+	dialsBlockedUntil map[string]time.Duration
+	socks             []*testSocket
 	// rateFrom and rateTo replace rate for the bytes that a host sends or receives.
 	rateFrom, rateTo map[string]int
 	delayFrom        map[string]time.Duration // is added to delay for the bytes that a host sends
@@ -43,7 +43,7 @@ type testSocket struct {
 	net        *testNet
 	host, peer string
 	other      *testSocket
-	arriving   []testBytes
+	arriving   []bytesInFlight
 	readable   []byte
 	eof, reset bool
 	closed     bool
@@ -52,29 +52,29 @@ type testSocket struct {
 	busyUntil  time.Duration // with a rate limit, the time when all bytes written so far have been sent
 }
 
-type testBytes struct {
-	at time.Duration
-	b  []byte
+type bytesInFlight struct {
+	arrivesAt time.Duration
+	b         []byte
 }
 
 const testSocketBuffer = 1 << 20
 
 func newTestNet(seed uint64) *testNet {
-	return &testNet{rand: rand.New(rand.NewPCG(seed, 77)), delay: time.Millisecond, hosts: map[string]*testHost{}, cuts: map[[2]string]bool{}}
+	return &testNet{rand: rand.New(rand.NewPCG(seed, 77)), delay: time.Millisecond, hosts: map[string]*testHost{}, partitions: map[[2]string]bool{}}
 }
 
-func pair(a, b string) [2]string {
+func hostPair(a, b string) [2]string {
 	if a > b {
 		a, b = b, a
 	}
 	return [2]string{a, b}
 }
 
-func (t *testNet) cut(a, b string)  { t.cuts[pair(a, b)] = true }
-func (t *testNet) heal(a, b string) { delete(t.cuts, pair(a, b)) }
+func (t *testNet) partition(a, b string) { t.partitions[hostPair(a, b)] = true }
+func (t *testNet) heal(a, b string)      { delete(t.partitions, hostPair(a, b)) }
 
-// die resets all connections of a host, as the kernel does when a process ends.
-func (t *testNet) die(host string) {
+// resetConnectionsOf resets all connections of a host, as the kernel does when a process ends.
+func (t *testNet) resetConnectionsOf(host string) {
 	delete(t.hosts, host)
 	for _, s := range t.socks {
 		if s.host == host && !s.closed {
@@ -90,7 +90,7 @@ func (t *testNet) die(host string) {
 }
 
 func (t *testNet) dial(from, to string, done func(*testSocket, error)) {
-	t.dials = append(t.dials, &testDial{from, to, max(t.now+t.delay, t.dialsFrom[from]), done})
+	t.dials = append(t.dials, &testDial{from, to, max(t.now+t.delay, t.dialsBlockedUntil[from]), done})
 }
 
 // deliver completes the dials and delivers the bytes that are due. It returns the sockets that have an event, in order.
@@ -102,7 +102,7 @@ func (t *testNet) deliver() (news []*testSocket) {
 		h := t.hosts[d.to]
 		switch {
 		case d.done == nil:
-		case d.at > t.now || t.cuts[pair(d.from, d.to)]:
+		case d.at > t.now || t.partitions[hostPair(d.from, d.to)]:
 			later = append(later, d)
 		case h == nil:
 			d.done(nil, fmt.Errorf("dial %s: %w", d.to, syscall.ECONNREFUSED))
@@ -122,14 +122,14 @@ func (t *testNet) deliver() (news []*testSocket) {
 			continue
 		}
 		live = append(live, s)
-		if t.cuts[pair(s.host, s.peer)] && !s.reset {
+		if t.partitions[hostPair(s.host, s.peer)] && !s.reset {
 			continue
 		}
-		for len(s.arriving) > 0 && s.arriving[0].at <= t.now {
+		for len(s.arriving) > 0 && s.arriving[0].arrivesAt <= t.now {
 			s.readable = append(s.readable, s.arriving[0].b...)
 			s.arriving = s.arriving[1:]
 		}
-		if len(s.readable) > 0 || s.reset || s.eof && len(s.arriving) == 0 || s.wantWrite && s.other.room() > 0 {
+		if len(s.readable) > 0 || s.reset || s.eof && len(s.arriving) == 0 || s.wantWrite && s.other.freeBytes() > 0 {
 			news = append(news, s)
 		}
 	}
@@ -137,8 +137,8 @@ func (t *testNet) deliver() (news []*testSocket) {
 	return news
 }
 
-func (s *testSocket) room() int {
-	n := cmp.Or(s.net.room, testSocketBuffer) - len(s.readable)
+func (s *testSocket) freeBytes() int {
+	n := cmp.Or(s.net.bufferBytes, testSocketBuffer) - len(s.readable)
 	for _, a := range s.arriving {
 		n -= len(a.b)
 	}
@@ -167,7 +167,7 @@ func (s *testSocket) Write(p []byte) (int, error) {
 	case s.reset:
 		return 0, syscall.ECONNRESET
 	}
-	n := min(len(p), s.other.room())
+	n := min(len(p), s.other.freeBytes())
 	if n > 0 {
 		at := s.net.now + s.net.delay
 		if rate := cmp.Or(s.net.rateFrom[s.host], s.net.rateTo[s.peer], s.net.rate); rate > 0 {
@@ -175,7 +175,7 @@ func (s *testSocket) Write(p []byte) (int, error) {
 			at = s.busyUntil + s.net.delay
 		}
 		at += s.net.delayFrom[s.host]
-		s.other.arriving = append(s.other.arriving, testBytes{at, append([]byte(nil), p[:n]...)})
+		s.other.arriving = append(s.other.arriving, bytesInFlight{at, append([]byte(nil), p[:n]...)})
 	}
 	return n, nil
 }

@@ -14,22 +14,22 @@ func TestRepeatedAppendProbesAreNotQueuedOnALink(t *testing.T) {
 	c := newTestCluster(t, 63, 3, nil)
 	l := c.leader()
 	f, next := c.node(1+l.i%3), c.node(1+(l.i+1)%3)
-	c.net.cut(f.addr.Bus(), next.addr.Bus())
+	c.net.partition(f.addr.Bus(), next.addr.Bus())
 	l.n.Transfer(1, next.n.NodeID, func(error) {})
 	c.until("the other leads", 5*time.Second, func() bool { return c.leader() == next })
 	g := next.n.groups.all[1]
 	link := next.n.peers.byNumber[f.n.Number].link
-	if !g.probing(f.n.Number) {
+	if !g.isProbing(f.n.Number) {
 		t.Fatal("a new leader knows already where a silent follower is")
 	}
 	guess := func() int {
-		before := link.unsent
+		before := link.unsentBytes
 		index := g.commit
 		next.n.outbox.sendRaft(g, &pb.Message{
 			Type: pb.MsgApp.Enum(), From: &next.n.Number, To: &f.n.Number, Term: &g.term, Index: &index, LogTerm: &g.term, Commit: &index,
 			Entries: []*pb.Entry{{Data: make([]byte, 100<<10)}},
 		})
-		return link.unsent - before
+		return link.unsentBytes - before
 	}
 	if sent := guess(); sent < 100<<10 {
 		t.Fatalf("the first guess queued %d bytes", sent)
@@ -47,7 +47,7 @@ func TestQueuedAppendsAreDeduplicated(t *testing.T) {
 	g := l.n.groups.all[1]
 	to := uint64(l.i%3 + 1)
 	link := l.n.peers.byNumber[to].link
-	link.blocked = true
+	link.awaitsWritable = true
 	app := func(index uint64) *pb.Message {
 		term := g.term
 		return &pb.Message{
@@ -57,16 +57,16 @@ func TestQueuedAppendsAreDeduplicated(t *testing.T) {
 	}
 	at := g.commit
 	l.n.outbox.sendRaft(g, app(at))
-	once := link.unsent
+	once := link.unsentBytes
 	for range 10 {
 		l.n.outbox.sendRaft(g, app(at))
 	}
-	if link.unsent != once || once < 100<<10 {
-		t.Errorf("%d bytes wait after one append, %d after eleven", once, link.unsent)
+	if link.unsentBytes != once || once < 100<<10 {
+		t.Errorf("%d bytes wait after one append, %d after eleven", once, link.unsentBytes)
 	}
 	l.n.outbox.sendRaft(g, app(at+1))
-	if link.unsent < 2*once {
-		t.Errorf("%d bytes wait: the next entry was left out", link.unsent)
+	if link.unsentBytes < 2*once {
+		t.Errorf("%d bytes wait: the next entry was left out", link.unsentBytes)
 	}
 }
 
@@ -80,12 +80,12 @@ func TestStaleAddressesInLogDoNotIsolateReturningNode(t *testing.T) {
 	}
 	n.peers.update()
 	for _, p := range n.peers.byNumber {
-		if p.up() || p.addr.Host != "gone" {
+		if p.isUp() || p.addr.Host != "gone" {
 			t.Fatalf("node %d: %+v", p.number, p)
 		}
 	}
 	c.until("links to where the members are", 5*time.Second,
-		func() bool { return n.peers.byNumber[2].up() && n.peers.byNumber[3].up() })
+		func() bool { return n.peers.byNumber[2].isUp() && n.peers.byNumber[3].isUp() })
 }
 
 // After an election, a follower may still get a ReadIndex request that was meant for the leader. That request must not
@@ -122,7 +122,7 @@ func TestNewLinkEndsTheOldOne(t *testing.T) {
 	c.until("the cluster settles", 10*time.Second, c.settled)
 	from, to := c.node(1), c.node(2)
 	links := func() (of []*Link) {
-		for _, l := range inOrder(to.n.peers.inbound) {
+		for _, l := range linksInAcceptOrder(to.n.peers.inbound) {
 			if l.peer.number == from.n.Number {
 				of = append(of, l)
 			}

@@ -6,14 +6,14 @@ import (
 	"time"
 )
 
-// nothing is a state machine that does nothing.
-type nothing struct{ register }
+// noopRegister is a state machine that does nothing.
+type noopRegister struct{ register }
 
-func (*nothing) Apply([]Entry) error { return nil }
+func (*noopRegister) Apply([]Entry) error { return nil }
 
-// writeAlone returns a function that proposes one write and runs one turn on a single in-memory node. The function
+// newSingleNodeWriter returns a function that proposes one write and runs one turn on a single in-memory node. The function
 // measures what this package itself costs per batch.
-func writeAlone(t testing.TB, sm StateMachine, data []byte) func() {
+func newSingleNodeWriter(t testing.TB, sm StateMachine, data []byte) func() {
 	n, err := Open(Config{
 		Level: 1, InMemory: true, Rand: rand.New(rand.NewPCG(1, 2)), NewStateMachine: func(uint32) StateMachine { return sm },
 		Background: func(work, done func()) { work(); done() }, SnapshotBytes: 1 << 20,
@@ -35,7 +35,7 @@ func writeAlone(t testing.TB, sm StateMachine, data []byte) func() {
 }
 
 func BenchmarkTurnOfOneWrite(b *testing.B) {
-	write := writeAlone(b, &nothing{}, make([]byte, 4096))
+	write := newSingleNodeWriter(b, &noopRegister{}, make([]byte, 4096))
 	b.ReportAllocs()
 	for b.Loop() {
 		write()
@@ -44,7 +44,7 @@ func BenchmarkTurnOfOneWrite(b *testing.B) {
 
 // The three allocations of a write on a single node are the Proposal, the log entry, and the entry's data.
 func TestSingleNodeWriteAllocatesOnlyEntryAndData(t *testing.T) {
-	write := writeAlone(t, &nothing{}, make([]byte, 64))
+	write := newSingleNodeWriter(t, &noopRegister{}, make([]byte, 64))
 	for range 100 {
 		write()
 	}

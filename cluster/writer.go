@@ -18,26 +18,26 @@ type writer struct {
 	updates     []wal.Update // the updates of the current append; the slice is reused
 	loggedBytes uint64       // the total bytes written to the log, as of the last tick
 	latency     latency
-	mode        syncChooser
+	syncChooser syncChooser
 	diskSpace
 
-	writing   bool       // a Write is under way, and nothing else is written meanwhile
-	write     *wal.Write // the current or most recent Write
-	chore     chore      // the chore that started the current Write; zero for an append
-	chores    []chore    // log writes other than appends that wait to start
-	unwritten []func()   // callbacks to run when the current Write has ended
-	syncing   bool       // a background fsync for appendfsync everysec is running
-	removing  bool       // log segments are being removed in the background
+	writing            bool       // a Write is under way, and nothing else is written meanwhile
+	write              *wal.Write // the current or most recent Write
+	chore              chore      // the chore that started the current Write; zero for an append
+	chores             []chore    // log writes other than appends that wait to start
+	afterWriteFuncs    []func()   // callbacks to run when the current Write has ended
+	syncing            bool       // a background fsync for appendfsync everysec is running
+	isRemovingSegments bool       // log segments are being removed in the background
 
-	isBesideExchanges bool // the current Write runs in the background only because syncChooser says so
+	isBackgroundBySyncChooser bool // the current Write runs in the background only because syncChooser says so
 	// repliesTurn is the last event loop iteration that applied a proposal of this node, and so produced replies.
 	repliesTurn uint64
 	// postponedTurn is the event loop iteration that postponed its fsync to the next iteration, so that replies are
 	// sent first. It is 0 if no fsync is postponed.
 	postponedTurn uint64
 
-	// run and ended cache the method values runWrite and endedLater, to avoid allocating them for each Write.
-	run, ended func()
+	// runWriteFunc and ended cache the method values runWrite and endedLater, to avoid allocating them for each Write.
+	runWriteFunc, onBackgroundEndFunc func()
 
 	cfg    *Config
 	proc   *process
@@ -72,28 +72,28 @@ func (w *writer) persist() (wrote bool, err error) {
 		return false, nil
 	case len(w.chores) > 0:
 		return w.startChore()
-	case w.isBlocked && w.proc.now.Mono < w.spaceAt:
+	case w.isBlocked && w.proc.now.Mono < w.spaceCheckAt:
 		return false, nil
 	}
 
 	sync := w.gatherUpdates() || w.isSyncOverdue()
-	retriesFullDisk := w.noSpace && w.proc.now.Mono >= w.spaceAt
+	retriesFullDisk := w.noSpace && w.proc.now.Mono >= w.spaceCheckAt
 	if len(w.updates) == 0 && !sync && !retriesFullDisk {
 		return false, nil
 	}
 	if w.cfg.InMemory {
-		return true, w.appended(w.store.log.Append(w.updates), sync)
+		return true, w.onAppendResult(w.store.log.Append(w.updates), sync)
 	}
 
 	// Postpone the fsync if this turn has produced replies, which are sent at the end of the turn. Their clients can
 	// then send the next requests while the event loop waits for the disk. Each write thus waits for two fsyncs
 	// instead of three, and batches are larger.
 	delaysReplies := sync && w.repliesTurn == w.proc.turn
-	if delaysReplies && mayPostpone && !w.mode.wouldDelayExchanges(w.proc.ticks) {
+	if delaysReplies && mayPostpone && !w.syncChooser.wouldDelayExchanges(w.proc.ticks) {
 		w.postponedTurn = w.proc.turn
 		return false, nil
 	}
-	return w.perform(w.store.log.StartWrite(w.updates, sync))
+	return w.startWrite(w.store.log.StartWrite(w.updates, sync))
 }
 
 // addChore queues a write that runs between the appends to the log.
@@ -113,15 +113,15 @@ func (w *writer) startChore() (wrote bool, err error) {
 		return true, nil
 	}
 	w.chore = c
-	return w.perform(write)
+	return w.startWrite(write)
 }
 
-// perform starts a log write, on the event loop or in the background, and reports whether the write has already
+// startWrite starts a log write, on the event loop or in the background, and reports whether the write has already
 // finished.
-func (w *writer) perform(write *wal.Write) (ended bool, err error) {
+func (w *writer) startWrite(write *wal.Write) (ended bool, err error) {
 	w.write = write
 	if !write.NeedsDisk() {
-		return true, w.finish()
+		return true, w.deliverResult()
 	}
 
 	if write.Syncs() && w.cfg.BeforeSync != nil {
@@ -129,20 +129,20 @@ func (w *writer) perform(write *wal.Write) (ended bool, err error) {
 	}
 	w.writing = true
 	// A start time of 0 would mean that no write is under way.
-	w.latency.began = max(w.cfg.Clock(), 1)
+	w.latency.writeBeganAt = max(w.cfg.Clock(), 1)
 
-	isSlowSync := write.Syncs() && (w.latency.slow || w.syncing)
+	isSlowSync := write.Syncs() && (w.latency.isMeanSlow || w.syncing)
 	switch {
 	case isSlowSync, write.Bytes() >= overlapBytes && w.cfg.Inline != nil:
-		w.cfg.Background(w.run, w.ended)
+		w.cfg.Background(w.runWriteFunc, w.onBackgroundEndFunc)
 		return false, nil
-	case write.Syncs() && w.mode.wouldDelayExchanges(w.proc.ticks):
-		w.isBesideExchanges = true
-		w.cfg.Background(w.run, w.ended)
+	case write.Syncs() && w.syncChooser.wouldDelayExchanges(w.proc.ticks):
+		w.isBackgroundBySyncChooser = true
+		w.cfg.Background(w.runWriteFunc, w.onBackgroundEndFunc)
 		return false, nil
 	case w.cfg.Inline == nil:
 		w.runWrite()
-	case !w.cfg.Inline(w.run, w.ended):
+	case !w.cfg.Inline(w.runWriteFunc, w.onBackgroundEndFunc):
 		// The disk has stalled, and the write continues in the background.
 		return false, nil
 	}
@@ -151,8 +151,8 @@ func (w *writer) perform(write *wal.Write) (ended bool, err error) {
 
 func (w *writer) runWrite() { w.write.Run() }
 
-// endedLater is the completion callback of a log write that ran in the background. An error stops the node.
-func (w *writer) endedLater() {
+// onBackgroundEnd is the completion callback of a log write that ran in the background. An error stops the node.
+func (w *writer) onBackgroundEnd() {
 	if err := w.endWrite(); err != nil {
 		w.proc.fail(err)
 	}
@@ -161,28 +161,28 @@ func (w *writer) endedLater() {
 // endWrite records the latency of the log write that has just ended, handles its result, and runs the work that has
 // waited for the write.
 func (w *writer) endWrite() error {
-	took := w.cfg.Clock() - w.latency.began
+	took := w.cfg.Clock() - w.latency.writeBeganAt
 	w.writing = false
-	w.isBesideExchanges = false
-	w.latency.began = 0
-	w.tookWrite(took)
+	w.isBackgroundBySyncChooser = false
+	w.latency.writeBeganAt = 0
+	w.noteWriteTime(took)
 	if w.write.Syncs() {
-		w.tookSync(took)
-		w.mode.tookSync(took)
+		w.noteSyncTime(took)
+		w.syncChooser.noteSyncTime(took)
 	}
-	if err := w.finish(); err != nil {
+	if err := w.deliverResult(); err != nil {
 		return err
 	}
 	if w.cfg.Sync == EverySec && w.write.Bytes() >= overlapBytes { // each tick may find such a Write under way
 		w.syncPeriodically()
 	}
-	w.runUnwritten()
+	w.runAfterWriteFuncs()
 	return nil
 }
 
-// finish passes the result of the completed log write to the groups or the callback that waited for it. It returns
+// deliverResult passes the result of the completed log write to the groups or the callback that waited for it. It returns
 // only errors that stop the node.
-func (w *writer) finish() error {
+func (w *writer) deliverResult() error {
 	err := w.write.Finish()
 	done := w.chore.done
 	w.chore = chore{}
@@ -190,9 +190,9 @@ func (w *writer) finish() error {
 	case err != nil && isFatal(err):
 		return err
 	case done == nil:
-		return w.appended(err, w.write.Syncs())
+		return w.onAppendResult(err, w.write.Syncs())
 	case w.write.Syncs() && err == nil:
-		w.synced()
+		w.noteSynced()
 	}
 	done(err)
 	return nil
@@ -203,9 +203,9 @@ func isFatal(err error) bool {
 	return !errors.Is(err, wal.ErrNoSpace) || errors.As(err, new(*wal.FatalError))
 }
 
-// appended handles the result of a log append: it updates the disk space state, and releases the responses that waited
+// onAppendResult handles the result of a log append: it updates the disk space state, and releases the responses that waited
 // for the append. If err reports a full disk, nothing was appended, but a requested sync has still happened.
-func (w *writer) appended(err error, isSynced bool) error {
+func (w *writer) onAppendResult(err error, isSynced bool) error {
 	clear(w.updates)
 	if err == nil {
 		w.updatesAppended()
@@ -213,7 +213,7 @@ func (w *writer) appended(err error, isSynced bool) error {
 		return err
 	}
 	if isSynced {
-		w.synced()
+		w.noteSynced()
 	}
 	if err != nil || w.noSpace || w.store.log.IsLow() {
 		w.noteSpace(err != nil)
@@ -221,7 +221,7 @@ func (w *writer) appended(err error, isSynced bool) error {
 	if w.isSyncOverdue() { // the append has taken so long that the next Write must sync before anything is confirmed
 		return nil
 	}
-	return w.storedAll()
+	return w.deliverStoredResponses()
 }
 
 // gatherUpdates fills w.updates from the pending append requests of all groups. After a failed append it takes only
@@ -233,15 +233,15 @@ func (w *writer) gatherUpdates() (sync bool) {
 		commitAwaitsSync := g.commitWanted > g.commitDurable && g.commitWritten >= g.commitWanted
 		sync = sync || commitAwaitsSync || len(g.appended) > 0
 
-		g.gathered = nil
+		g.lastGatheredAppend = nil
 		for _, m := range g.appends {
 			// The group's first update reuses g.hardState. Each further update needs a HardState of its own.
 			hardState := &g.hardState
-			if g.gathered != nil {
+			if g.lastGatheredAppend != nil {
 				hardState = &pb.HardState{}
 			}
-			u, must := g.update(m, hardState)
-			g.gathered = m
+			u, must := g.toLogUpdate(m, hardState)
+			g.lastGatheredAppend = m
 			sync = sync || must
 			w.updates = append(w.updates, u)
 			if w.isBlocked {
@@ -259,12 +259,12 @@ func (w *writer) updatesAppended() {
 		w.noteUnsynced()
 	}
 	for _, g := range w.groups.all {
-		n := slices.Index(g.appends, g.gathered) + 1
+		n := slices.Index(g.appends, g.lastGatheredAppend) + 1
 		for _, m := range g.appends[:n] {
 			g.commitWritten = max(g.commitWritten, m.GetCommit())
 		}
 		g.appended = append(g.appended, g.appends[:n]...)
-		g.gathered = nil
+		g.lastGatheredAppend = nil
 		g.appends = slices.Delete(g.appends, 0, n)
 	}
 }
@@ -274,28 +274,28 @@ func (w *writer) syncLog() error {
 	if err := w.store.log.Sync(); err != nil {
 		return err
 	}
-	w.synced()
+	w.noteSynced()
 	return nil
 }
 
-// synced notes that everything written to the log is durable.
-func (w *writer) synced() {
-	w.latency.unsyncedSince = unsyncedSince{}
+// noteSynced notes that everything written to the log is durable.
+func (w *writer) noteSynced() {
+	w.latency.unsyncedWrites = unsyncedWrites{}
 	for _, g := range w.groups.all {
 		g.commitDurable = g.commitWritten
-		g.durable = g.lastWritten()
+		g.durableIndex = g.lastWrittenIndex()
 	}
 }
 
-// storedAll delivers the Raft responses, such as acknowledgements and votes, of all updates that have been written to
+// deliverStoredResponses delivers the Raft responses, such as acknowledgements and votes, of all updates that have been written to
 // the log.
-func (w *writer) storedAll() error {
+func (w *writer) deliverStoredResponses() error {
 	for _, g := range w.groups.all {
 		for i, m := range g.appended {
 			g.appended[i] = nil
-			if g.direct.isOn { // it has entries only
-				g.direct.written(m)
-			} else if err := g.stored(m); err != nil {
+			if g.singleNodePath.isOn { // it has entries only
+				g.singleNodePath.commitOrRecycle(m)
+			} else if err := g.onAppendStored(m); err != nil {
 				return err
 			}
 		}
@@ -304,24 +304,24 @@ func (w *writer) storedAll() error {
 	return nil
 }
 
-// lastWritten returns the index of the last entry in the log, synced or not.
-func (g *group) lastWritten() uint64 {
-	last, _ := g.st.LastIndex() // it never fails
+// lastWrittenIndex returns the index of the last entry in the log, synced or not.
+func (g *group) lastWrittenIndex() uint64 {
+	last, _ := g.storage.LastIndex() // it never fails
 	return last
 }
 
-// update converts a MsgStorageAppend into a log update, and reports whether the update must be synced before the
+// toLogUpdate converts a MsgStorageAppend into a log update, and reports whether the update must be synced before the
 // responses are sent. Votes, new terms, snapshots, membership changes and entries selected by Config.MustSync always
 // need a sync. With appendfsync everysec or no, other data entries normally do not. A commit index needs no sync, and
 // a message that carries only responses has nothing to write.
-func (g *group) update(m *pb.Message, hardState *pb.HardState) (u wal.Update, mustSync bool) {
+func (g *group) toLogUpdate(m *pb.Message, hardState *pb.HardState) (u wal.Update, mustSync bool) {
 	u.Group = g.id
 	u.Entries = m.GetEntries()
 	if len(u.Entries) > 0 { // they may replace entries that are durable
 		before := u.Entries[0].GetIndex() - 1
-		g.durable = min(g.durable, before)
+		g.durableIndex = min(g.durableIndex, before)
 		g.syncingUpTo = min(g.syncingUpTo, before)
-		mustSync = before < g.arrivals.late || g.syncsAll() || slices.ContainsFunc(u.Entries, g.mustSync)
+		mustSync = before < g.lateEntries.lastIndex || g.syncsAll() || slices.ContainsFunc(u.Entries, g.mustSync)
 	}
 	if m.Term == nil && m.Snapshot == nil {
 		return u, mustSync
@@ -344,29 +344,29 @@ func (g *group) mustSync(e *pb.Entry) bool {
 	}
 	h, data, err := decodeEntry(e.GetData())
 	// A fragment may begin in the middle of its batch, so MustSync cannot parse a fragment.
-	return err == nil && h.fragment.total == 0 && g.n.cfg.MustSync(data)
+	return err == nil && h.fragment.totalBytes == 0 && g.n.cfg.MustSync(data)
 }
 
-// stored completes the MsgStorageAppend m after it was written, and synced if required. It installs the snapshot in m,
+// onAppendStored completes the MsgStorageAppend m after it was written, and synced if required. It installs the snapshot in m,
 // if any, and delivers the attached responses.
-func (g *group) stored(m *pb.Message) error {
+func (g *group) onAppendStored(m *pb.Message) error {
 	if m.Term != nil {
 		g.savedTerm, g.savedVote = m.GetTerm(), m.GetVote()
 	}
 	if !raft.IsEmptySnap(m.GetSnapshot()) {
-		if err := g.loader.installed(m.GetSnapshot()); err != nil {
+		if err := g.snapshotLoader.onRecordedInLog(m.GetSnapshot()); err != nil {
 			return err
 		}
 	}
-	g.written(m)
+	g.deliverResponses(m)
 	return nil
 }
 
 func isConfChange(e *pb.Entry) bool { return e.GetType() != pb.EntryNormal }
 
-// markLog writes an end marker to the log if nothing was written since the last tick. With the marker, later
+// markLogEnd writes an end marker to the log if nothing was written since the last tick. With the marker, later
 // corruption of the last record is reported, instead of being mistaken for an interrupted append.
-func (w *writer) markLog() {
+func (w *writer) markLogEnd() {
 	log := w.store.log
 	written := log.Stats().BytesWritten
 	isIdle := written == w.loggedBytes && len(w.chores) == 0 && !w.syncing
@@ -379,12 +379,12 @@ func (w *writer) markLog() {
 // removeSegments deletes, in the background, the log segment files that became obsolete outside of a compaction
 // (cutLog), for example when a snapshot was received.
 func (w *writer) removeSegments() {
-	if w.removing || !w.store.log.HasRetired() {
+	if w.isRemovingSegments || !w.store.log.HasRetired() {
 		return
 	}
-	w.removing = true
+	w.isRemovingSegments = true
 	w.removeFiles(func() error { return nil }, func(err error) {
-		w.removing = false
+		w.isRemovingSegments = false
 		if err != nil {
 			w.proc.fail(err)
 		}
@@ -402,15 +402,15 @@ func (w *writer) removeFiles(others func() error, done func(error)) {
 // event loop until that Write ended.
 func (w *writer) afterWrite(f func()) {
 	if w.writing {
-		w.unwritten = append(w.unwritten, f)
+		w.afterWriteFuncs = append(w.afterWriteFuncs, f)
 		return
 	}
 	f()
 }
 
-func (w *writer) runUnwritten() {
-	fs := w.unwritten
-	w.unwritten = nil
+func (w *writer) runAfterWriteFuncs() {
+	fs := w.afterWriteFuncs
+	w.afterWriteFuncs = nil
 	for _, f := range fs {
 		if w.proc.fatal == nil {
 			f()

@@ -21,22 +21,24 @@ const (
 	unsyncedAgeMax = 900 * time.Millisecond
 )
 
-// unsyncedSince holds the times of the oldest log writes that have not been fsynced. Zero means that there are none.
-type unsyncedSince struct {
-	since   time.Duration // the oldest write that no running fsync covers
-	syncing time.Duration // the oldest write that the running fsync covers
-	began   time.Duration // when the running fsync began; 0: no fsync is running
+// unsyncedWrites holds the times of the oldest log writes that have not been fsynced. Zero means that there are none.
+type unsyncedWrites struct {
+	oldestUnsyncedAt time.Duration // the oldest write that no running fsync covers
+	oldestSyncingAt  time.Duration // the oldest write that the running fsync covers
+	syncBeganAt      time.Duration // when the running fsync began; 0: no fsync is running
 }
 
 // noteUnsynced records the current time as the time of the oldest unsynced log write, unless an older write is already
 // recorded.
-func (w *writer) noteUnsynced() { w.latency.since = cmp.Or(w.latency.since, max(w.proc.now.Mono, 1)) }
+func (w *writer) noteUnsynced() {
+	w.latency.oldestUnsyncedAt = cmp.Or(w.latency.oldestUnsyncedAt, max(w.proc.now.Mono, 1))
+}
 
 // isSyncOverdue reports whether, with appendfsync everysec, the oldest unsynced write is older than unsyncedAgeMax.
 // The node must then confirm no more entries until an fsync has finished.
 func (w *writer) isSyncOverdue() bool {
-	a := &w.latency.unsyncedSince
-	oldest := cmp.Or(a.syncing, a.since)
+	a := &w.latency.unsyncedWrites
+	oldest := cmp.Or(a.oldestSyncingAt, a.oldestUnsyncedAt)
 	return w.cfg.Sync == EverySec && oldest != 0 && w.proc.now.Mono-oldest > unsyncedAgeMax
 }
 
@@ -49,42 +51,42 @@ func (w *writer) syncPeriodically() {
 	}
 
 	w.noteUnsynced() // records other than entries must reach the disk too
-	a := &w.latency.unsyncedSince
-	if w.proc.now.Mono-a.since < syncPause {
+	a := &w.latency.unsyncedWrites
+	if w.proc.now.Mono-a.oldestUnsyncedAt < syncPause {
 		return
 	}
 
 	w.syncing = true
 	// The time of the oldest unsynced write passes to the running fsync. In these fields, 0 means none.
-	a.syncing = a.since
-	a.since = 0
+	a.oldestSyncingAt = a.oldestUnsyncedAt
+	a.oldestUnsyncedAt = 0
 	begin := max(w.cfg.Clock(), 1)
-	a.began = begin
+	a.syncBeganAt = begin
 
 	run, done := w.store.log.StartSync()
 	for _, g := range w.groups.all {
-		g.syncingUpTo = g.lastWritten()
+		g.syncingUpTo = g.lastWrittenIndex()
 	}
 
 	var err error
 	w.cfg.Background(func() { err = run() }, func() {
 		took := w.cfg.Clock() - begin
-		a.began = 0
-		w.tookWrite(took)
+		a.syncBeganAt = 0
+		w.noteWriteTime(took)
 
 		w.afterWrite(func() {
 			w.syncing = false
-			a.syncing = 0
+			a.oldestSyncingAt = 0
 			if err := done(err); err != nil {
 				w.proc.fail(err)
 				return
 			}
 
 			for _, g := range w.groups.all {
-				g.durable = max(g.durable, g.syncingUpTo) // another sync may have gone further meanwhile
+				g.durableIndex = max(g.durableIndex, g.syncingUpTo) // another sync may have gone further meanwhile
 			}
-			if w.latency.slow || w.latency.mean == 0 { // else, a sync of much data says little about the disk
-				w.tookSync(took)
+			if w.latency.isMeanSlow || w.latency.mean == 0 { // else, a sync of much data says little about the disk
+				w.noteSyncTime(took)
 			}
 		})
 	})
@@ -95,13 +97,13 @@ func (w *writer) syncPeriodically() {
 // acknowledged long ago, and may then replace a node that has them on disk. So it syncs such late entries before it
 // confirms them. Entries do not count as late if the follower is only a moment behind the majority.
 
-// arrivals lets a follower detect late entries, which were committed long before it received them. The follower syncs
+// lateEntries lets a follower detect late entries, which were committed long before it received them. The follower syncs
 // late entries regardless of appendfsync.
-type arrivals struct {
+type lateEntries struct {
 	g *group
 
-	late uint64         // the index of the last entry that arrived late
-	told [2]heardCommit // the leader's commit index in the last two ticks that had an append, older first
+	lastIndex     uint64         // the index of the last entry that arrived late
+	leaderCommits [2]heardCommit // the leader's commit index in the last two ticks that had an append, older first
 }
 
 type heardCommit struct{ tick, index uint64 }
@@ -111,23 +113,23 @@ type heardCommit struct{ tick, index uint64 }
 const lateTicks = 2
 
 // termChanged forgets the commit indexes of the previous leader.
-func (a *arrivals) termChanged() { a.told = [2]heardCommit{} }
+func (a *lateEntries) termChanged() { a.leaderCommits = [2]heardCommit{} }
 
 // noteAppend checks whether the append m carries entries that were committed well before it arrived. It
 // records them in a.late, so that they are synced regardless of appendfsync.
-func (a *arrivals) noteAppend(m *pb.Message) {
+func (a *lateEntries) noteAppend(m *pb.Message) {
 	if m.GetType() != pb.MsgApp {
 		return
 	}
 	now := a.g.n.proc.ticks
 	ents := m.GetEntries()
-	if a.told[1].tick != now {
-		a.told = [2]heardCommit{a.told[1], {now, m.GetCommit()}}
+	if a.leaderCommits[1].tick != now {
+		a.leaderCommits = [2]heardCommit{a.leaderCommits[1], {now, m.GetCommit()}}
 	}
 	if len(ents) == 0 || m.GetCommit() < ents[0].GetIndex() {
 		return
 	}
-	if before := a.told[0]; before.tick == 0 || now-before.tick > lateTicks || ents[0].GetIndex() <= before.index {
-		a.late = max(a.late, min(m.GetCommit(), ents[len(ents)-1].GetIndex()))
+	if before := a.leaderCommits[0]; before.tick == 0 || now-before.tick > lateTicks || ents[0].GetIndex() <= before.index {
+		a.lastIndex = max(a.lastIndex, min(m.GetCommit(), ents[len(ents)-1].GetIndex()))
 	}
 }

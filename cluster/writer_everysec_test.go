@@ -11,19 +11,19 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
-// acknowledged proposes a write at the leader every 5 ms for the duration d, and returns the time at which each write
+// writeAndTimeAcks proposes a write at the leader every 5 ms for the duration d, and returns the time at which each write
 // was acknowledged.
-func (c *testCluster) acknowledged(d time.Duration) (at map[string]time.Duration) {
+func (c *testCluster) writeAndTimeAcks(d time.Duration) (at map[string]time.Duration) {
 	c.t.Helper()
 	at = map[string]time.Duration{}
-	calls := map[string]*call{}
+	calls := map[string]*proposalOutcome{}
 	for end := c.net.now + d; c.net.now < end; c.run(5 * time.Millisecond) {
 		if l := c.leader(); l != nil {
 			name := fmt.Sprint("write ", c.net.now)
 			calls[name] = l.propose(name)
 		}
 		for name, o := range calls {
-			if o.applied > 0 {
+			if o.appliedCount > 0 {
 				at[name] = c.net.now
 				delete(calls, name)
 			}
@@ -43,7 +43,7 @@ func TestEverySecLosesAtMostOneSecondOfWrites(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			lost := 0
 			for seed := range tier.Sample[uint64](2, 4) {
-				lost += losesASecond(t, seed, test.nodes, test.hang, test.least)
+				lost += checkEverySecLoss(t, seed, test.nodes, test.hang, test.least)
 			}
 			if lost == 0 && test.hang == test.nodes {
 				t.Error("nothing was ever lost: nothing was tested")
@@ -52,40 +52,40 @@ func TestEverySecLosesAtMostOneSecondOfWrites(t *testing.T) {
 	}
 }
 
-func losesASecond(t *testing.T, seed uint64, nodes, hang, least int) (lost int) {
+func checkEverySecLoss(t *testing.T, seed uint64, nodes, hang, least int) (lost int) {
 	boot := "first"
 	c := newTestCluster(t, 143+seed, nodes, func(cfg *Config) {
 		cfg.Sync, cfg.Boot = EverySec, boot
 		cfg.WAL = wal.Options{} // With the default log sizes, these seeds lose writes.
 	})
 	for _, d := range c.nodes {
-		d.slowDisk(time.Millisecond)
+		d.setSyncTime(time.Millisecond)
 	}
 	c.run(time.Second) // All logs are synced then, so that the disks stop at the same entry.
-	c.acknowledged(time.Second)
+	c.writeAndTimeAcks(time.Second)
 	l := c.leader()
 	all := hang == nodes
 	term := l.n.groups.all[1].term
-	l.delay = true
+	l.isBackgroundStalled = true
 	for _, d := range c.nodes {
 		if hang > 1 && d != l {
-			d.delay = true
+			d.isBackgroundStalled = true
 			hang--
 		}
 	}
-	at := c.acknowledged(4 * time.Second)
+	at := c.writeAndTimeAcks(4 * time.Second)
 	if now := c.leader(); all && (now != l || l.n.groups.all[1].term != term) {
 		t.Errorf("leadership moved, though all disks are alike\n%s", c)
 	}
 	r := c.leader().read()
 	c.until("a read", time.Second, func() bool { return r.done && r.err == nil })
 	for i, d := range c.nodes {
-		c.crash(i + 1)
-		d.delay, d.delayed = false, nil
+		c.losePower(i + 1)
+		d.isBackgroundStalled, d.stalledWork = false, nil
 	}
 	boot = "second"
 	for i, d := range c.nodes {
-		d.expect = func(err error) bool { return errors.As(err, new(*DivergedError)) }
+		d.isExpectedError = func(err error) bool { return errors.As(err, new(*DivergedError)) }
 		c.restart(i + 1)
 	}
 	c.until("all serve again", 10*time.Second, func() bool {
@@ -120,12 +120,12 @@ func TestReturningNodeSyncsOldEntriesBeforeItConfirmsThem(t *testing.T) {
 	l := c.leader()
 	away := c.node(l.i%3 + 1)
 	c.kill(away.i)
-	c.acknowledged(100 * time.Millisecond)
+	c.writeAndTimeAcks(100 * time.Millisecond)
 	c.restart(away.i)
-	last := l.n.groups.all[1].lastWritten()
+	last := l.n.groups.all[1].lastWrittenIndex()
 	c.until("the node has everything", 5*time.Second,
-		func() bool { return l.n.groups.all[1].rn.Status().Progress[away.n.Number].Match >= last })
-	if got := away.n.groups.all[1].durable; got < last {
+		func() bool { return l.n.groups.all[1].rawNode.Status().Progress[away.n.Number].Match >= last })
+	if got := away.n.groups.all[1].durableIndex; got < last {
 		t.Errorf("it has confirmed entry %d, and has %d on disk", last, got)
 	}
 }
@@ -151,8 +151,8 @@ func TestLateEntriesAreSynced(t *testing.T) {
 	committed := l.n.groups.all[1].commit
 	c.restart(late.i)
 	c.until("it has all", time.Second,
-		func() bool { return len(late.n.groups.all) > 1 && late.n.groups.all[1].lastWritten() >= committed })
-	if got := late.n.groups.all[1].durable; got < committed {
+		func() bool { return len(late.n.groups.all) > 1 && late.n.groups.all[1].lastWrittenIndex() >= committed })
+	if got := late.n.groups.all[1].durableIndex; got < committed {
 		t.Errorf("entry %d is the last one on its disk, and it has confirmed %d", got, committed)
 	}
 }

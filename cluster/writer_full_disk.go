@@ -17,15 +17,15 @@ import (
 // accepted, and then the entries that release blocked operations (propose.go). Log updates that do not fit stay
 // queued in their groups.
 type diskSpace struct {
-	noSpace     bool          // new writes are refused
-	isBlocked   bool          // the last append has failed, or the log's files are lost
-	isExhausted bool          // no entry can be written
-	spaceAt     time.Duration // when to check again whether the disk has room
+	noSpace      bool          // new writes are refused
+	isBlocked    bool          // the last append has failed, or the log's files are lost
+	isExhausted  bool          // no entry can be written
+	spaceCheckAt time.Duration // when to check again whether the disk has room
 }
 
 // noteSpace notes the state of the disk after an append.
 func (w *writer) noteSpace(failed bool) {
-	failed = failed || w.filesTrouble() != ""
+	failed = failed || w.filesProblem() != ""
 	w.setSpace(failed, w.store.log.IsLow(), w.store.log.IsExhausted())
 }
 
@@ -36,14 +36,14 @@ func (w *writer) setSpace(blocked, low, exhausted bool) {
 	before := w.diskSpace
 	w.diskSpace = diskSpace{blocked || low, blocked, blocked || exhausted, w.proc.now.Mono + spaceRetryTime}
 	if w.noSpace != before.noSpace || w.isExhausted != before.isExhausted {
-		w.tellPeers()
+		w.sendDiskReports()
 	}
 
 	switch {
 	case w.noSpace == before.noSpace:
 	case w.noSpace:
 		w.cfg.Log.Error("writes are refused until the disk accepts them; free disk space or repair the data directory",
-			"because", w.refusal())
+			"because", w.refusalReason())
 		for _, g := range w.groups.all {
 			g.proposals.refuseAll()
 			g.n.leadership.handOver(g, 0)
@@ -51,25 +51,25 @@ func (w *writer) setSpace(blocked, low, exhausted bool) {
 	default:
 		w.cfg.Log.Info("the disk accepts writes again")
 	}
-	if blocked && low && w.filesTrouble() == "" {
-		w.dropDirectEntries()
+	if blocked && low && w.filesProblem() == "" {
+		w.dropSingleNodeEntries()
 	}
 }
 
-// dropDirectEntries fails the queued writes of a single-node group with ErrNoSpace when they do not fit into the log's
+// dropSingleNodeEntries fails the queued writes of a single-node group with ErrNoSpace when they do not fit into the log's
 // reserved space, because they would block all later entries. This is safe because no other node has the entries.
-func (w *writer) dropDirectEntries() {
+func (w *writer) dropSingleNodeEntries() {
 	for _, g := range w.groups.all {
-		if !g.direct.isOn || slices.ContainsFunc(g.appends, hasEntryOfTheLeader) {
+		if !g.singleNodePath.isOn || slices.ContainsFunc(g.appends, hasLeaderGeneratedEntry) {
 			continue
 		}
-		g.direct.dropQueued()
+		g.singleNodePath.dropQueued()
 	}
 }
 
-// hasEntryOfTheLeader reports whether m contains an entry that the leader generated itself and would not propose
+// hasLeaderGeneratedEntry reports whether m contains an entry that the leader generated itself and would not propose
 // again: a marker of possible data loss (log_gap.go), or a raise of the feature level.
-func hasEntryOfTheLeader(m *pb.Message) bool {
+func hasLeaderGeneratedEntry(m *pb.Message) bool {
 	return slices.ContainsFunc(m.Entries, func(e *pb.Entry) bool {
 		h, data, err := decodeEntry(e.GetData())
 		return err != nil || h.incarnation == 0 && len(data) > 0
@@ -87,17 +87,17 @@ func (w *writer) hasRoom(number uint64) bool {
 // refusesWrites reports whether writes to g must be refused, because this node's disk is full or no quorum of voters
 // has free disk space.
 func (w *writer) refusesWrites(g *group) bool {
-	return w.noSpace || w.peers.anyIsFull && !g.hasQuorumOf(w.hasRoom)
+	return w.noSpace || w.peers.anyDiskIsFull && !g.hasQuorumOf(w.hasRoom)
 }
 
-// refuses reports whether full disks keep a proposal out of the log.
-func (w *writer) refuses(g *group, unblocks bool) bool {
+// refusesProposal reports whether full disks keep a proposal out of the log.
+func (w *writer) refusesProposal(g *group, unblocks bool) bool {
 	if !unblocks {
 		return w.refusesWrites(g)
 	}
 	// Other nodes could commit an entry that does not fit here, and this node could then serve no more reads. A node
 	// without peers can drop such an entry again (dropDirectEntries), so it may use the last bytes of its reserve.
-	return w.isBlocked || w.isExhausted && !g.direct.isOn
+	return w.isBlocked || w.isExhausted && !g.singleNodePath.isOn
 }
 
 // hasQuorumOf reports whether a majority of the voters satisfies the predicate. It returns true if the group has no
@@ -113,12 +113,12 @@ func (w *writer) lostFiles() string {
 	if !w.noSpace {
 		return ""
 	}
-	return w.filesTrouble()
+	return w.filesProblem()
 }
 
-// filesTrouble describes why the log's open files can no longer be found at their paths. It returns "" if the files
+// filesProblem describes why the log's open files can no longer be found at their paths. It returns "" if the files
 // are in place.
-func (w *writer) filesTrouble() string {
+func (w *writer) filesProblem() string {
 	if disk, ok := w.cfg.FS.(wal.Named); ok && !w.cfg.InMemory {
 		return disk.Trouble()
 	}
@@ -129,7 +129,7 @@ func (w *writer) filesTrouble() string {
 // written to them would be gone at the next start. As with a full disk, another node becomes the leader and reads
 // continue. Writes resume when the files are back.
 func (w *writer) checkFiles() {
-	what := w.filesTrouble()
+	what := w.filesProblem()
 	if what == "" {
 		return
 	}
@@ -140,8 +140,8 @@ func (w *writer) checkFiles() {
 	w.setSpace(true, false, true)
 }
 
-// refusal says why this node takes no writes.
-func (w *writer) refusal() string {
+// refusalReason says why this node takes no writes.
+func (w *writer) refusalReason() string {
 	return cmp.Or(w.lostFiles(), "the disk refuses writes")
 }
 
@@ -150,8 +150,8 @@ func (w *writer) refusal() string {
 // or stalled. isFull distinguishes full disks from stalled ones. unixMs is the current wall clock time.
 func (n *Node) Overdue(unixMs int64) (upToMs int64, isFull bool) {
 	w := &n.writer
-	isFull = w.noSpace || n.peers.anyIsFull
-	if !isFull && !w.latency.saidStall && !n.peers.anyIsStalled {
+	isFull = w.noSpace || n.peers.anyDiskIsFull
+	if !isFull && !w.latency.hasAnnouncedStall && !n.peers.anyDiskIsStalled {
 		return 0, false
 	}
 	canWrite := func(number uint64) bool {

@@ -9,12 +9,12 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-func (d *testNode) slowDisk(sync time.Duration) {
+func (d *testNode) setSyncTime(sync time.Duration) {
 	d.fs.SyncCost = func(int64) time.Duration { return sync }
 }
 
-// load proposes a write every 5 ms for the duration d, whenever there is a leader that accepts writes.
-func (c *testCluster) load(d time.Duration) (calls []*call) {
+// writeFor proposes a write every 5 ms for the duration d, whenever there is a leader that accepts writes.
+func (c *testCluster) writeFor(d time.Duration) (calls []*proposalOutcome) {
 	c.t.Helper()
 	for end := c.net.now + d; c.net.now < end; {
 		if l := c.leader(); l != nil && l.n.InFlight(1) < 2 {
@@ -31,12 +31,12 @@ func TestLeadershipLeavesASlowDisk(t *testing.T) {
 	tier.Slow(t)
 	c := newTestCluster(t, 121, 3, nil)
 	for _, d := range c.nodes {
-		d.slowDisk(time.Millisecond)
+		d.setSyncTime(time.Millisecond)
 	}
-	c.load(2 * time.Second)
+	c.writeFor(2 * time.Second)
 	old := c.leader()
-	old.slowDisk(200 * time.Millisecond)
-	c.load(3 * time.Second)
+	old.setSyncTime(200 * time.Millisecond)
+	c.writeFor(3 * time.Second)
 	next := c.leader()
 	if next == nil || next == old {
 		t.Fatalf("the leader is still the one with the slow disk\n%s", c)
@@ -45,13 +45,13 @@ func TestLeadershipLeavesASlowDisk(t *testing.T) {
 		t.Errorf("the node does not say that its disk is slow: mean %v, worst %v, slow %v", s.SyncMean, s.SyncWorst, s.SlowDisk)
 	}
 	term := next.n.Status().Groups[1].Term
-	calls := c.load(12 * time.Second)
+	calls := c.writeFor(12 * time.Second)
 	if got := c.leader(); got != next || got.n.Status().Groups[1].Term != term {
 		t.Errorf("leadership moved again\n%s", c)
 	}
 	applied := 0
 	for _, o := range calls {
-		applied += o.applied
+		applied += o.appliedCount
 	}
 	if applied < len(calls)-2 || applied < 100 {
 		t.Errorf("%d of %d writes went through", applied, len(calls))
@@ -61,8 +61,8 @@ func TestLeadershipLeavesASlowDisk(t *testing.T) {
 			t.Errorf("the leader takes node %d's disk for %v", m.Number, m.SyncMean)
 		}
 	}
-	old.slowDisk(time.Millisecond)
-	c.load(5 * time.Second)
+	old.setSyncTime(time.Millisecond)
+	c.writeFor(5 * time.Second)
 	if s := old.n.Status(); s.SlowDisk {
 		t.Errorf("the disk is quick again, and the node does not say so: %v", s.SyncMean)
 	}
@@ -73,16 +73,16 @@ func TestLeadershipLeavesASlowDisk(t *testing.T) {
 func TestLeaderWithADeadDiskHandsOver(t *testing.T) {
 	c := newTestCluster(t, 122, 3, nil)
 	for _, d := range c.nodes {
-		d.slowDisk(40 * time.Millisecond) // All disks are equally slow, so the leadership stays.
+		d.setSyncTime(40 * time.Millisecond) // All disks are equally slow, so the leadership stays.
 	}
-	c.load(5 * time.Second)
+	c.writeFor(5 * time.Second)
 	old := c.leader()
 	if !old.n.Status().SlowDisk {
 		t.Fatal("the disk is not slow")
 	}
 	term := old.n.Status().Groups[1].Term
-	old.delay = true // The background fsync never finishes.
-	c.load(3 * time.Second)
+	old.isBackgroundStalled = true // The background fsync never finishes.
+	c.writeFor(3 * time.Second)
 	next := c.leader()
 	if next == nil || next == old {
 		t.Fatalf("the leader is still the one with the dead disk\n%s", c)
@@ -90,13 +90,13 @@ func TestLeaderWithADeadDiskHandsOver(t *testing.T) {
 	if got := next.n.Status().Groups[1].Term; got != term+1 {
 		t.Errorf("term %d after %d: more than one election", got, term)
 	}
-	calls := c.load(5 * time.Second)
+	calls := c.writeFor(5 * time.Second)
 	if len(calls) < 20 {
 		t.Errorf("only %d writes were taken", len(calls))
 	}
-	old.delay = false
-	old.posts = append(old.posts, old.delayed...)
-	c.load(time.Second)
+	old.isBackgroundStalled = false
+	old.posted = append(old.posted, old.stalledWork...)
+	c.writeFor(time.Second)
 	c.until("settled", 10*time.Second, c.settled)
 }
 
@@ -104,23 +104,23 @@ func TestLeaderWithADeadDiskHandsOver(t *testing.T) {
 func TestBackgroundSyncErrorStopsNode(t *testing.T) {
 	c := newTestCluster(t, 123, 1, nil)
 	d := c.node(1)
-	d.slowDisk(200 * time.Millisecond)
-	c.load(5 * time.Second)
+	d.setSyncTime(200 * time.Millisecond)
+	c.writeFor(5 * time.Second)
 	if !d.n.Status().SlowDisk {
 		t.Fatal("the disk is not slow")
 	}
 	c.until("no sync is under way", 5*time.Second, func() bool { return !d.n.writer.writing })
 	d.n.cfg.Background = func(work, done func()) {
 		work()
-		d.posts = append(d.posts, done)
+		d.posted = append(d.posted, done)
 	}
 	broken := errors.New("broken")
 	d.fs.OnSync = func(string) error { return broken }
-	d.expect = func(err error) bool { return errors.Is(err, broken) }
+	d.isExpectedError = func(err error) bool { return errors.Is(err, broken) }
 	o := d.propose("after")
 	c.run(time.Second)
-	if o.applied != 0 || d.err == nil {
-		t.Errorf("after a failed sync: applied %v, the node ended with %v", o.applied, d.err)
+	if o.appliedCount != 0 || d.err == nil {
+		t.Errorf("after a failed sync: applied %v, the node ended with %v", o.appliedCount, d.err)
 	}
 }
 
@@ -128,7 +128,7 @@ func TestBackgroundSyncErrorStopsNode(t *testing.T) {
 // finished, because it would otherwise block the event loop.
 func TestLogCompactionWaitsForABackgroundSync(t *testing.T) {
 	c := newTestCluster(t, 133, 1, nil)
-	c.load(time.Second)
+	c.writeFor(time.Second)
 	n := c.leader().n
 	g := n.groups.all[1]
 	before := n.groups.all[1].snapshots.index
@@ -150,17 +150,17 @@ func TestLogCompactionWaitsForABackgroundSync(t *testing.T) {
 func TestSlowDiskFlagExpiresWhenIdle(t *testing.T) {
 	c := newTestCluster(t, 127, 1, nil)
 	d := c.node(1)
-	d.slowDisk(100 * time.Millisecond)
-	c.load(2 * time.Second)
+	d.setSyncTime(100 * time.Millisecond)
+	c.writeFor(2 * time.Second)
 	for _, want := range []bool{true, false} {
 		if s := d.n.Status(); s.SlowDisk != want {
 			t.Errorf("slow is %v, want %v", s.SlowDisk, want)
 		}
-		c.run(syncedLately + time.Second)
+		c.run(slowDiskReportTime + time.Second)
 	}
-	d.delay = true // No fsync finishes from now on.
+	d.isBackgroundStalled = true // No fsync finishes from now on.
 	d.propose("written")
-	c.run(2 * syncedLately)
+	c.run(2 * slowDiskReportTime)
 	if !d.n.Status().SlowDisk {
 		t.Error("the disk hangs, and is not called slow")
 	}
@@ -170,9 +170,9 @@ func TestSlowDiskFlagExpiresWhenIdle(t *testing.T) {
 func TestSlowDiskFlagClearsAfterFewFastSyncs(t *testing.T) {
 	c := newTestCluster(t, 128, 1, nil)
 	d := c.node(1)
-	d.slowDisk(100 * time.Millisecond)
-	c.load(2 * time.Second)
-	d.slowDisk(time.Millisecond)
+	d.setSyncTime(100 * time.Millisecond)
+	c.writeFor(2 * time.Second)
+	d.setSyncTime(time.Millisecond)
 	for range 6 {
 		c.run(time.Second)
 		d.propose("now and then")
@@ -187,13 +187,13 @@ func TestSlowDiskFlagClearsAfterFewFastSyncs(t *testing.T) {
 func TestRareFastSyncsDoNotProlongTheSlowDiskFlag(t *testing.T) {
 	c := newTestCluster(t, 129, 1, nil)
 	d := c.node(1)
-	d.slowDisk(500 * time.Millisecond)
-	c.load(8 * time.Second)
-	d.slowDisk(time.Millisecond)
-	c.run(syncedLately)
+	d.setSyncTime(500 * time.Millisecond)
+	c.writeFor(8 * time.Second)
+	d.setSyncTime(time.Millisecond)
+	c.run(slowDiskReportTime)
 	d.propose("now and then")
 	c.run(2 * time.Second)
-	if s := d.n.Status(); s.SlowDisk || !d.n.writer.latency.slow {
+	if s := d.n.Status(); s.SlowDisk || !d.n.writer.latency.isMeanSlow {
 		t.Errorf("slow is %v with a mean of %v, want false with a high mean", s.SlowDisk, s.SyncMean)
 	}
 }
@@ -202,9 +202,9 @@ func TestSecondBatchWaitsForTheCommitOfTheFirstWhileSyncsAreLong(t *testing.T) {
 	for sync, want := range map[time.Duration]int{0: 1, 3 * time.Millisecond: 2} {
 		c := newTestCluster(t, 122, 3, nil)
 		for _, d := range c.nodes {
-			d.slowDisk(sync)
+			d.setSyncTime(sync)
 		}
-		c.load(time.Second)
+		c.writeFor(time.Second)
 		c.run(50 * time.Millisecond)
 		l := c.leader()
 		for _, d := range c.nodes {
@@ -224,7 +224,7 @@ func TestFastDiskWithHiccupsSyncsOnTheLoop(t *testing.T) {
 	for tick := range uint64(100) {
 		c.noteExchange(tick)
 		for _, d := range []time.Duration{100 * time.Microsecond, 20 * time.Millisecond, time.Millisecond} {
-			c.tookSync(d)
+			c.noteSyncTime(d)
 			if c.wouldDelayExchanges(tick) {
 				t.Fatalf("tick %d: fsyncs left the loop after one of %v", tick, d)
 			}
@@ -241,7 +241,7 @@ func TestLongSyncsLeaveTheLoopOnlyWhileClientsRead(t *testing.T) {
 		}
 		want := tick >= firstRead && tick < lastRead+exchangeTicks
 		for _, c := range []*syncChooser{&own, &peer} {
-			c.tookSync(2 * time.Millisecond)
+			c.noteSyncTime(2 * time.Millisecond)
 			if c.wouldDelayExchanges(tick) != want {
 				t.Fatalf("tick %d: %+v, want background fsyncs: %v", tick, *c, want)
 			}
@@ -249,13 +249,13 @@ func TestLongSyncsLeaveTheLoopOnlyWhileClientsRead(t *testing.T) {
 	}
 }
 
-// stallable returns a cluster with fast disks. All writes and fsyncs of a node hang while its testNode.delay is set.
-func stallable(t *testing.T, seed uint64, size int, mode SyncMode) *testCluster {
+// newStallableCluster returns a cluster with fast disks. All writes and fsyncs of a node hang while its testNode.delay is set.
+func newStallableCluster(t *testing.T, seed uint64, size int, mode SyncMode) *testCluster {
 	c := newTestCluster(t, seed, size, func(cfg *Config) { cfg.Sync = mode })
 	for _, d := range c.nodes {
-		d.slowDisk(time.Millisecond)
+		d.setSyncTime(time.Millisecond)
 		d.n.cfg.Inline = func(work, done func()) bool {
-			if d.delay {
+			if d.isBackgroundStalled {
 				d.n.cfg.Background(work, done)
 				return false
 			}
@@ -263,14 +263,14 @@ func stallable(t *testing.T, seed uint64, size int, mode SyncMode) *testCluster 
 			return true
 		}
 	}
-	c.load(time.Second)
+	c.writeFor(time.Second)
 	return c
 }
 
 func (d *testNode) endStall() {
-	d.delay = false
-	d.posts = append(d.posts, d.delayed...)
-	d.delayed = nil
+	d.isBackgroundStalled = false
+	d.posted = append(d.posted, d.stalledWork...)
+	d.stalledWork = nil
 }
 
 func eachSyncMode(t *testing.T, test func(t *testing.T, mode SyncMode)) {
@@ -279,18 +279,18 @@ func eachSyncMode(t *testing.T, test func(t *testing.T, mode SyncMode)) {
 	}
 }
 
-// undisturbed writes for two more seconds. It checks that leader still leads in the given term, and that the new writes
+// requireSameLeaderAndAllApplied writes for two more seconds. It checks that leader still leads in the given term, and that the new writes
 // and those in calls were all applied.
-func (c *testCluster) undisturbed(leader *testNode, term uint64, calls []*call) {
+func (c *testCluster) requireSameLeaderAndAllApplied(leader *testNode, term uint64, calls []*proposalOutcome) {
 	c.t.Helper()
-	calls = append(calls, c.load(2*time.Second)...)
+	calls = append(calls, c.writeFor(2*time.Second)...)
 	c.run(2 * time.Second)
 	if c.leader() != leader || leader.n.groups.all[1].term != term {
 		c.t.Errorf("the leader of term %d has changed\n%s", term, c)
 	}
 	for i, o := range calls {
-		if o.applied != 1 {
-			c.t.Errorf("write %d was applied %d times: %v", i, o.applied, o.err)
+		if o.appliedCount != 1 {
+			c.t.Errorf("write %d was applied %d times: %v", i, o.appliedCount, o.err)
 		}
 	}
 }
@@ -300,13 +300,13 @@ func (c *testCluster) undisturbed(leader *testNode, term uint64, calls []*call) 
 func TestSharedStallCausesNoElection(t *testing.T) {
 	tier.Medium(t)
 	eachSyncMode(t, func(t *testing.T, mode SyncMode) {
-		c := stallable(t, 201, 3, mode)
+		c := newStallableCluster(t, 201, 3, mode)
 		l := c.leader()
 		term := l.n.groups.all[1].term
 		c.run(20 * time.Millisecond)
-		var calls []*call
+		var calls []*proposalOutcome
 		for _, d := range c.nodes {
-			d.delay = true
+			d.isBackgroundStalled = true
 			calls = append(calls, d.propose(fmt.Sprint("at ", d.i)))
 		}
 		c.run(3 * time.Second)
@@ -320,53 +320,53 @@ func TestSharedStallCausesNoElection(t *testing.T) {
 		}
 		c.run(300 * time.Millisecond)
 		l.endStall()
-		c.undisturbed(l, term, calls)
+		c.requireSameLeaderAndAllApplied(l, term, calls)
 	})
 }
 
 // All disks stall, but only the leader has something to write. The followers must probe their disks to notice the
 // stall, or the leader would transfer leadership to one of them.
 func TestIdleFollowersDetectSharedDiskStall(t *testing.T) {
-	c := stallable(t, 202, 3, Always)
+	c := newStallableCluster(t, 202, 3, Always)
 	c.run(time.Second)
 	l := c.leader()
 	term := l.n.groups.all[1].term
 	for _, d := range c.nodes {
-		d.delay = true
+		d.isBackgroundStalled = true
 	}
 	l.n.writer.chores = append(l.n.writer.chores, chore{l.n.store.log.StartProbe, func(error) {}})
 	c.run(3 * time.Second)
 	for _, d := range c.nodes {
 		d.endStall()
 	}
-	c.undisturbed(l, term, nil)
+	c.requireSameLeaderAndAllApplied(l, term, nil)
 }
 
 func TestBriefStallOfTheLeaderCausesNoElection(t *testing.T) {
 	eachSyncMode(t, func(t *testing.T, mode SyncMode) {
-		c := stallable(t, 203, 3, mode)
+		c := newStallableCluster(t, 203, 3, mode)
 		l := c.leader()
 		term := l.n.groups.all[1].term
-		l.delay = true
-		calls := c.load(400 * time.Millisecond)
+		l.isBackgroundStalled = true
+		calls := c.writeFor(400 * time.Millisecond)
 		l.endStall()
-		c.undisturbed(l, term, calls)
+		c.requireSameLeaderAndAllApplied(l, term, calls)
 	})
 }
 
 func TestStalledLeaderHandsOverAndFailsItsWrites(t *testing.T) {
 	eachSyncMode(t, func(t *testing.T, mode SyncMode) {
-		c := stallable(t, 204, 3, mode)
+		c := newStallableCluster(t, 204, 3, mode)
 		old := c.leader()
 		term := old.n.groups.all[1].term
-		old.delay = true
+		old.isBackgroundStalled = true
 		o := old.propose("stalled")
 		c.until("another leader", time.Second, func() bool { return c.leader() != nil && c.leader() != old })
 		c.until("the write fails", time.Second, func() bool { return o.err != nil })
 		if !errors.Is(o.err, ErrUncertain) {
 			t.Errorf("the write at the stalled node has failed with %v", o.err)
 		}
-		c.undisturbed(c.leader(), term+1, nil)
+		c.requireSameLeaderAndAllApplied(c.leader(), term+1, nil)
 		old.endStall()
 		c.until("settled", 5*time.Second, c.settled)
 	})
@@ -374,7 +374,7 @@ func TestStalledLeaderHandsOverAndFailsItsWrites(t *testing.T) {
 
 func TestWriteWithoutALeaderFailsAfterItsTimeout(t *testing.T) {
 	eachSyncMode(t, func(t *testing.T, mode SyncMode) {
-		c := stallable(t, 205, 3, mode)
+		c := newStallableCluster(t, 205, 3, mode)
 		c.kill(2)
 		c.kill(3)
 		c.run(2 * time.Second)
@@ -386,11 +386,11 @@ func TestWriteWithoutALeaderFailsAfterItsTimeout(t *testing.T) {
 // A single node keeps serving reads while its disk is stalled. The writes that it accepts meanwhile are queued behind
 // the stalled write, and are applied when the disk recovers.
 func TestLoneNodeReadsAndAcceptsWritesDuringAStall(t *testing.T) {
-	c := stallable(t, 206, 1, Always)
+	c := newStallableCluster(t, 206, 1, Always)
 	d := c.node(1)
 	term := d.n.groups.all[1].term
-	d.delay = true
-	var calls []*call
+	d.isBackgroundStalled = true
+	var calls []*proposalOutcome
 	for i := range 3 {
 		calls = append(calls, d.propose(fmt.Sprint("stalled ", i)))
 		c.run(time.Second)
@@ -398,9 +398,9 @@ func TestLoneNodeReadsAndAcceptsWritesDuringAStall(t *testing.T) {
 	if got := d.n.InFlight(1); got != WritesHeld {
 		t.Errorf("InFlight is %d, want WritesHeld, without which the sessions stop reading all clients", got)
 	}
-	if r := d.read(); !r.done || r.err != nil || calls[0].applied != 0 {
-		t.Errorf("read: done %v, %v; the first write was applied %d times", r.done, r.err, calls[0].applied)
+	if r := d.read(); !r.done || r.err != nil || calls[0].appliedCount != 0 {
+		t.Errorf("read: done %v, %v; the first write was applied %d times", r.done, r.err, calls[0].appliedCount)
 	}
 	d.endStall()
-	c.undisturbed(d, term, calls)
+	c.requireSameLeaderAndAllApplied(d, term, calls)
 }

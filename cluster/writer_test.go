@@ -17,9 +17,9 @@ import (
 func TestFullDiskRefusesWritesAndHeals(t *testing.T) {
 	c := newTestCluster(t, 3, 1, nil)
 	d := c.node(1)
-	write := func(data string) *call {
+	write := func(data string) *proposalOutcome {
 		o := d.propose(data)
-		c.until("the answer", 10*time.Second, func() bool { return o.applied > 0 || o.err != nil })
+		c.until("the answer", 10*time.Second, func() bool { return o.appliedCount > 0 || o.err != nil })
 		return o
 	}
 	write("before")
@@ -42,15 +42,15 @@ func TestFullDiskRefusesWritesAndHeals(t *testing.T) {
 		t.Fatal("reads must go on")
 	}
 	d.sm.deadline = 1
-	d.kicked = true
+	d.needsTurn = true
 	c.run(time.Millisecond)
-	if d.wake <= c.net.now {
-		t.Fatalf("it wakes at %v, at once, for a deadline that it cannot propose", d.wake)
+	if d.wakeAt <= c.net.now {
+		t.Fatalf("it wakes at %v, at once, for a deadline that it cannot propose", d.wakeAt)
 	}
 	d.sm.deadline = 0
 	d.fs.SetQuota(0)
 	c.until("healed", 2*time.Second, func() bool { return !d.n.Status().NoSpace })
-	if o := write("after"); o.applied != 1 {
+	if o := write("after"); o.appliedCount != 1 {
 		t.Fatalf("a write after the disk has room: %v", o.err)
 	}
 	if slices.Contains(d.sm.entries, "refused") {
@@ -73,7 +73,7 @@ func TestFullDiskOfTheLeaderMovesLeadership(t *testing.T) {
 		c.run(50 * time.Millisecond)
 	}
 	o := c.leader().propose("elsewhere")
-	c.until("a write elsewhere", 2*time.Second, func() bool { return o.applied > 0 })
+	c.until("a write elsewhere", 2*time.Second, func() bool { return o.appliedCount > 0 })
 	l.fs.SetQuota(0)
 	c.until("settled", 10*time.Second, c.settled)
 	checkLogs(t, c)
@@ -90,7 +90,7 @@ func TestFailedSyncStopsTheNode(t *testing.T) {
 	if !errors.As(err, &fatal) || !errors.Is(err, bad) {
 		t.Fatalf("turn: got %v, want the failed sync", err)
 	}
-	if o.applied != 0 {
+	if o.appliedCount != 0 {
 		t.Fatal("acknowledged without being durable")
 	}
 	if _, again := d.n.Turn(Instant{Mono: c.net.now + time.Second, UnixMs: 2}); again == nil {
@@ -112,7 +112,7 @@ func TestVotesAreDurableWhateverAppendfsyncSays(t *testing.T) {
 				func() bool { return c.leader() != nil && c.leader().n.groups.all[1].term > term })
 			now := c.leader()
 			terms, votes := now.n.groups.all[1].term, now.n.groups.all[1].vote
-			c.crash(now.i)
+			c.losePower(now.i)
 			c.restart(now.i)
 			if g := now.n.groups.all[1]; g.term < terms || g.term == terms && g.vote != votes {
 				t.Fatalf("mode %d: after a power cut: term %d vote %d, before it %d and %d", mode, g.term, g.vote, terms, votes)
@@ -136,7 +136,7 @@ func TestEverySecSyncsInTheBackground(t *testing.T) {
 		t.Errorf("100 writes in 100 ms made %d syncs", got)
 	}
 	c.run(2500 * time.Millisecond)
-	c.crash(1)
+	c.losePower(1)
 	c.restart(1)
 	c.run(100 * time.Millisecond)
 	if got := len(d.sm.entries); got != 100 {
@@ -154,9 +154,9 @@ func TestMustSyncEntriesSurvivePowerLoss(t *testing.T) {
 		d := c.leader()
 		d.propose("before")
 		o := d.propose("must")
-		c.until("applied", time.Second, func() bool { return o.applied != 0 })
+		c.until("applied", time.Second, func() bool { return o.appliedCount != 0 })
 		for i := range 3 {
-			c.crash(i + 1)
+			c.losePower(i + 1)
 		}
 		for i := range 3 {
 			c.restart(i + 1)
@@ -179,7 +179,7 @@ func TestEverySyncMakesEntriesDurable(t *testing.T) {
 		t.Fatal("durable at once")
 	}
 	d.n.SaveStart("whatever")
-	d.kicked = true
+	d.needsTurn = true
 	c.run(time.Millisecond)
 	if g := d.n.Status().Groups[1]; g.Durable != g.Last {
 		t.Errorf("all is synced, and entries are durable up to %d of %d", g.Durable, g.Last)
@@ -233,7 +233,7 @@ func TestBigValuesDoNotStopHeartbeats(t *testing.T) {
 	c.net.delay = 5 * time.Millisecond // One socket buffer per 5 ms gives 200 MB/s.
 	for i := 1; i <= 3; i++ {
 		o := c.node(i).propose(fmt.Sprint(i, strings.Repeat("v", 12<<20)))
-		c.until("12 MB applied", 20*time.Second, func() bool { return o.applied > 0 || o.err != nil })
+		c.until("12 MB applied", 20*time.Second, func() bool { return o.appliedCount > 0 || o.err != nil })
 		if o.err != nil {
 			t.Fatalf("node %d: %v", i, o.err)
 		}
@@ -273,12 +273,12 @@ func TestLateRequestToJoinReplacesNoNode(t *testing.T) {
 	var refused error
 	c.node(1).n.Admit(d.n.JoinRequest(false), func(tk JoinTicket, err error) { ticket = tk })
 	c.node(1).n.Admit(late, func(_ JoinTicket, err error) { refused = err })
-	c.node(1).kicked = true
+	c.node(1).needsTurn = true
 	c.until("the node is admitted", 5*time.Second, func() bool { return ticket.Number != 0 })
 	if err := d.n.Adopt(ticket); err != nil {
 		t.Fatal(err)
 	}
-	d.wake = c.net.now
+	d.wakeAt = c.net.now
 	c.until("all are members with their votes", 10*time.Second, c.settled)
 	if !errors.Is(refused, ErrRefused) {
 		t.Errorf("the late request: %v", refused)
@@ -296,7 +296,7 @@ func TestRepeatedJoinReturnsTheSameRaftID(t *testing.T) {
 			}
 			numbers = append(numbers, tk.Number)
 		})
-		c.node(1).kicked = true
+		c.node(1).needsTurn = true
 		c.run(10 * time.Millisecond)
 	}
 	if !slices.Equal(numbers, []uint64{2, 2}) {
@@ -347,7 +347,7 @@ func TestLeaderStopsOnCorruptLogEntry(t *testing.T) {
 	if err := l.fs.Corrupt(segment, int64(strings.Index(string(b), "xxxx")), 1); err != nil {
 		t.Fatal(err)
 	}
-	l.expect = func(err error) bool { return wal.IsDamage(err) && strings.Contains(err.Error(), segment) }
+	l.isExpectedError = func(err error) bool { return wal.IsDamage(err) && strings.Contains(err.Error(), segment) }
 	c.restart(f.i)
 	c.until("the leader stops", 5*time.Second, func() bool { return l.err != nil })
 	c.until("the others go on", 5*time.Second, func() bool { return c.leader() != nil && c.leader() != l })
@@ -375,7 +375,7 @@ func TestWriteIsSyncedBeforeItsAcknowledgement(t *testing.T) {
 	before := d.fs.Syncs()
 
 	write := d.propose("x")
-	c.until("the write is applied", time.Second, func() bool { return write.applied == 1 })
+	c.until("the write is applied", time.Second, func() bool { return write.appliedCount == 1 })
 
 	if d.fs.Syncs() == before {
 		t.Error("the write is acknowledged without a sync")

@@ -17,8 +17,8 @@ import (
 // (link_large_message.go), a follower keeps the buffer of the message (link_large_message.go), and the state machine
 // may keep the entry (Entry.Immutable).
 
-// sharedMin is the size in bytes from which an entry's buffer is shared instead of copied.
-const sharedMin = 64 << 10
+// sharedBytesMin is the size in bytes from which an entry's buffer is shared instead of copied.
+const sharedBytesMin = 64 << 10
 
 // unclearedBytes returns an empty slice with capacity size, without zeroing the memory. Zeroing, as make does, takes
 // 10 ms per 100 MB. The memory holds old data of this process, so the caller must expose only bytes that it has
@@ -34,7 +34,7 @@ func unclearedBytes(size int) []byte {
 // has no room for the header.
 func entryAround(buf []byte, size int, h entryHeader) []byte {
 	at := len(buf) - size - entryHeaderMin
-	if h.fragment.total != 0 {
+	if h.fragment.totalBytes != 0 {
 		at = len(buf) - size - entryHeaderMax
 	}
 	if at < 0 {
@@ -57,14 +57,14 @@ func (p *Proposal) takeBuffer() []byte {
 
 // markImmutable sets Entry.Immutable for the entries that a group is about to apply.
 func (g *group) markImmutable() {
-	for i := range g.run {
-		switch e := &g.run[i]; {
-		case len(e.Data) < sharedMin:
+	for i := range g.entriesToApply {
+		switch e := &g.entriesToApply[i]; {
+		case len(e.Data) < sharedBytesMin:
 		case e.Own != nil && e.Own.Buffer != nil && &e.Own.Data[0] == &e.Data[0]:
 			e.Immutable = true
 		default: // the log reads older entries from the disk, several into one buffer
-			mayBeReused := g.direct.isOn && g.n.cfg.InMemory && len(e.Data) <= g.n.cfg.ReuseMax
-			e.Immutable = e.Index > g.began.end.Index && !mayBeReused
+			mayBeReused := g.singleNodePath.isOn && g.n.cfg.InMemory && len(e.Data) <= g.n.cfg.ReuseMax
+			e.Immutable = e.Index > g.highWaterMarkAtStart.end.Index && !mayBeReused
 		}
 	}
 }
@@ -78,16 +78,16 @@ func (g *group) markImmutable() {
 // a small share of Config.UncommittedBytes at most, until acknowledged, and further entries are copied as usual.
 
 const (
-	ticketSize  = 4  // the size of a placeholder; below entryHeaderMin, so no real entry has this size
-	ticketShare = 16 // placeholders stand for at most 1/ticketShare of Config.UncommittedBytes: 16 MiB by default
+	placeholderBytes = 4  // the size of a placeholder; below entryHeaderMin, so no real entry has this size
+	placeholderShare = 16 // placeholders stand for at most 1/ticketShare of Config.UncommittedBytes: 16 MiB by default
 )
 
 // placeholders lets a leader propose large entries without the copy that raft makes of each proposal. Raft gets a
 // 4-byte placeholder, called a ticket, and the real data is substituted in the next Ready.
 type placeholders struct {
-	open    [][]byte          // the data of the tickets that were issued since the last Ready, by number
-	unacked []placeholderSpan // the entries whose tickets were replaced, until they are acknowledged
-	bytes   int               // the total size of the data in open and unacked
+	pendingData [][]byte          // the data of the tickets that were issued since the last Ready, by number
+	unacked     []placeholderSpan // the entries whose tickets were replaced, until they are acknowledged
+	bytes       int               // the total size of the data in open and unacked
 }
 
 type placeholderSpan struct {
@@ -98,7 +98,7 @@ type placeholderSpan struct {
 // hasRoom reports whether an entry of the given size may be proposed as a placeholder. Raft's flow control does not
 // count the data behind placeholders, so its total size is limited.
 func (t *placeholders) hasRoom(rn *raft.RawNode, cfg *Config, size int) bool {
-	limit := int(min(cfg.UncommittedBytes/ticketShare, math.MaxInt32))
+	limit := int(min(cfg.UncommittedBytes/placeholderShare, math.MaxInt32))
 	if t.bytes+size > limit {
 		t.forgetAcknowledged(rn)
 	}
@@ -127,38 +127,38 @@ func (t *placeholders) forgetAcknowledged(rn *raft.RawNode) {
 // with exactly one entry. The bytes of entry must never change afterwards.
 func (t *placeholders) propose(rn *raft.RawNode, m *pb.Message, entry []byte) bool {
 	e := m.Entries[0]
-	e.Data = binary.LittleEndian.AppendUint32(e.Data[:0], uint32(len(t.open)))
+	e.Data = binary.LittleEndian.AppendUint32(e.Data[:0], uint32(len(t.pendingData)))
 	if rn.Step(m) != nil {
 		return false
 	}
-	t.open = append(t.open, entry)
+	t.pendingData = append(t.pendingData, entry)
 	t.bytes += len(entry)
 	return true
 }
 
-// redeem replaces each placeholder in the messages of a raft Ready with the entry's real data. A placeholder that
+// replaceWithData replaces each placeholder in the messages of a raft Ready with the entry's real data. A placeholder that
 // appears in no message was truncated from the log, and its data is dropped.
-func (t *placeholders) redeem(messages []*pb.Message) {
-	if len(t.open) == 0 {
+func (t *placeholders) replaceWithData(messages []*pb.Message) {
+	if len(t.pendingData) == 0 {
 		return
 	}
 
 	// All open data is subtracted first. The second loop adds back the data of each placeholder that appears.
-	for _, data := range t.open {
+	for _, data := range t.pendingData {
 		t.bytes -= len(data)
 	}
 
 	for _, m := range messages {
 		for _, e := range m.GetEntries() {
-			if len(e.GetData()) != ticketSize || e.GetType() != pb.EntryNormal {
+			if len(e.GetData()) != placeholderBytes || e.GetType() != pb.EntryNormal {
 				continue
 			}
 			// A placeholder holds the index of its data in t.open.
-			e.Data = t.open[binary.LittleEndian.Uint32(e.Data)]
+			e.Data = t.pendingData[binary.LittleEndian.Uint32(e.Data)]
 			t.unacked = append(t.unacked, placeholderSpan{e.GetIndex(), len(e.Data)})
 			t.bytes += len(e.Data)
 		}
 	}
-	clear(t.open)
-	t.open = t.open[:0]
+	clear(t.pendingData)
+	t.pendingData = t.pendingData[:0]
 }

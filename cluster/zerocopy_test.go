@@ -17,12 +17,12 @@ import (
 )
 
 // proposeInBuffer is like propose, but sets Proposal.Buffer with room for the entry's header in front of the data.
-func (d *testNode) proposeInBuffer(data string) (*call, *Proposal) {
-	o := &call{}
+func (d *testNode) proposeInBuffer(data string) (*proposalOutcome, *Proposal) {
+	o := &proposalOutcome{}
 	buffer := []byte(strings.Repeat("?", 64) + data)
 	p := &Proposal{Data: buffer[64:], Buffer: buffer, Large: len(data) > 1<<20, Proposer: o}
 	d.n.Propose(1, p)
-	d.kicked = true
+	d.needsTurn = true
 	return o, p
 }
 
@@ -32,10 +32,10 @@ func TestZeroCopyProposalsReplicateIntact(t *testing.T) {
 	c := newTestCluster(t, 41, 3, func(cfg *Config) { cfg.InMemory = true })
 	var want []string
 	for _, d := range c.nodes {
-		for _, size := range []int{pieceBytes - 20, 1<<20 + 5, sharedMin + 1} {
+		for _, size := range []int{pieceBytes - 20, 1<<20 + 5, sharedBytesMin + 1} {
 			want = append(want, strings.Repeat(d.addr.Host, size)[:size])
 			o, _ := d.proposeInBuffer(want[len(want)-1])
-			c.until("the write is applied", 5*time.Second, func() bool { return o.applied == 1 })
+			c.until("the write is applied", 5*time.Second, func() bool { return o.appliedCount == 1 })
 		}
 	}
 	c.until("settled", 5*time.Second, c.settled)
@@ -52,10 +52,10 @@ func TestEntryIsBuiltInItsBuffer(t *testing.T) {
 	c := newTestCluster(t, 42, 1, func(*Config) {})
 	d := c.node(1)
 	c.run(time.Second)
-	o, p := d.proposeInBuffer(strings.Repeat("v", sharedMin))
-	c.until("the write is applied", time.Second, func() bool { return o.applied == 1 })
+	o, p := d.proposeInBuffer(strings.Repeat("v", sharedBytesMin))
+	c.until("the write is applied", time.Second, func() bool { return o.appliedCount == 1 })
 	g := d.n.groups.all[1]
-	entries, err := g.st.Entries(g.applied, g.applied+1, 1<<30)
+	entries, err := g.storage.Entries(g.applied, g.applied+1, 1<<30)
 	if err != nil || &entries[0].Data[entryHeaderMin] != &p.Data[0] || p.takeBuffer() != nil {
 		t.Errorf("the entry is a copy, or its buffer can be used again: %v", err)
 	}
@@ -70,9 +70,9 @@ func TestZeroCopyReadsVerifyChecksums(t *testing.T) {
 		if err := p.beginFrame(head); err != nil || !beginsPiece(head) {
 			t.Fatal(err)
 		}
-		n := copy(p.space(), lent)
-		p.space()[n/2] ^= flip
-		if err := p.filled(n); (err == nil) != (flip == 0) || bytes.Equal(p.buf[piecesRoom:], message) != (flip == 0) {
+		n := copy(p.readBuffer(), lent)
+		p.readBuffer()[n/2] ^= flip
+		if err := p.onBytesRead(n); (err == nil) != (flip == 0) || bytes.Equal(p.buf[reassemblyPrefixBytes:], message) != (flip == 0) {
 			t.Errorf("with %d flipped bits: %v", flip, err)
 		}
 	}
@@ -85,8 +85,8 @@ func TestMessageBufferIsRetainedOnlyForEntryThatFillsIt(t *testing.T) {
 		spare  int
 		isKept bool
 	}{
-		{[]int{sharedMin}, 0, true}, {[]int{sharedMin}, sharedMin, false}, {[]int{10, sharedMin}, 0, false},
-		{[]int{sharedMin, sharedMin}, 0, false}, {[]int{100}, 0, false},
+		{[]int{sharedBytesMin}, 0, true}, {[]int{sharedBytesMin}, sharedBytesMin, false}, {[]int{10, sharedBytesMin}, 0, false},
+		{[]int{sharedBytesMin, sharedBytesMin}, 0, false}, {[]int{100}, 0, false},
 	} {
 		sent := &pb.Message{Type: pb.MsgApp.Enum(), Term: new(uint64(3)), Commit: new(uint64(7))}
 		for i, size := range test.sizes {
@@ -99,7 +99,7 @@ func TestMessageBufferIsRetainedOnlyForEntryThatFillsIt(t *testing.T) {
 		}
 		message := bytes.Join(spans, nil)
 		buf := append(make([]byte, 0, len(message)+test.spare), message...)
-		o := offer(buf)
+		o := offeredBuffer(buf)
 		got, err := unmarshalRaft(buf[4:], &o)
 		if err != nil || !proto.Equal(got, sent) {
 			t.Fatalf("%+v: another message was decoded: %v", test, err)
@@ -120,7 +120,7 @@ func TestLeaderLogsTheBufferOfAProposal(t *testing.T) {
 	g := l.n.groups.all[1]
 	var want []string
 	for _, test := range []struct{ proposals, shared int }{{18, 16}, {1, 1}} {
-		var last *call
+		var last *proposalOutcome
 		buffers := map[*byte]bool{}
 		for range test.proposals {
 			want = append(want, fmt.Sprint(len(want), strings.Repeat("v", 1_000_000)))
@@ -128,8 +128,8 @@ func TestLeaderLogsTheBufferOfAProposal(t *testing.T) {
 			last = o
 			buffers[&p.Data[0]] = true
 		}
-		g.proposals.pump()
-		g.collect()
+		g.proposals.submitWaiting()
+		g.collectReady()
 		shared := 0
 		for _, m := range g.appends {
 			for _, e := range m.GetEntries() {
@@ -141,7 +141,7 @@ func TestLeaderLogsTheBufferOfAProposal(t *testing.T) {
 		if shared != test.shared {
 			t.Errorf("%d of %d entries lie in their buffers, want %d", shared, test.proposals, test.shared)
 		}
-		c.until("the writes are applied", 5*time.Second, func() bool { return last.applied == 1 && c.settled() })
+		c.until("the writes are applied", 5*time.Second, func() bool { return last.appliedCount == 1 && c.settled() })
 	}
 	for _, d := range c.nodes {
 		if !slices.Equal(d.sm.entries, want) {
@@ -153,10 +153,10 @@ func TestLeaderLogsTheBufferOfAProposal(t *testing.T) {
 // Raft gets a short placeholder instead of a large entry. A new leader may truncate such entries from the log before
 // the next Ready, but the placeholders in queued messages must still be replaced by their data.
 func TestTruncatedPlaceholdersAreReplacedInMessages(t *testing.T) {
-	all := placeholders{open: [][]byte{[]byte("truncated"), []byte("still in a message")}, bytes: 27}
+	all := placeholders{pendingData: [][]byte{[]byte("truncated"), []byte("still in a message")}, bytes: 27}
 	sent, other := wal.NewEntry(1, 8, pb.EntryNormal, []byte{1, 0, 0, 0}), wal.NewEntry(2, 7, pb.EntryNormal, nil)
-	all.redeem([]*pb.Message{{Entries: []*pb.Entry{sent}}, {Entries: []*pb.Entry{sent}}, {Entries: []*pb.Entry{other}}})
-	if string(sent.Data) != "still in a message" || other.Data != nil || len(all.open) > 0 || all.bytes != 18 {
+	all.replaceWithData([]*pb.Message{{Entries: []*pb.Entry{sent}}, {Entries: []*pb.Entry{sent}}, {Entries: []*pb.Entry{other}}})
+	if string(sent.Data) != "still in a message" || other.Data != nil || len(all.pendingData) > 0 || all.bytes != 18 {
 		t.Errorf("the entries have %q and %q, and %+v remains", sent.Data, other.Data, all)
 	}
 }
@@ -172,14 +172,14 @@ func TestRaftSharesEntriesWithItsReady(t *testing.T) {
 	follower := c.node(1 + l.i%3).n.Number
 	const data = "the data of a large entry"
 	proposal := &pb.Message{Type: pb.MsgProp.Enum(), From: &l.n.Number, Entries: []*pb.Entry{{}}}
-	if !g.placeholders.propose(g.rn, proposal, []byte(data)) {
+	if !g.placeholders.propose(g.rawNode, proposal, []byte(data)) {
 		t.Fatal("raft refuses the proposal")
 	}
-	g.collect()
-	g.rn.ReportUnreachable(follower)
+	g.collectReady()
+	g.rawNode.ReportUnreachable(follower)
 	g.step(&pb.Message{Type: pb.MsgHeartbeatResp.Enum(), From: &follower, To: &l.n.Number, Term: new(g.term)})
 	var resent []string
-	for _, m := range g.rn.Ready().Messages {
+	for _, m := range g.rawNode.Ready().Messages {
 		if !raft.IsLocalMsgTarget(m.GetTo()) && len(m.GetEntries()) > 0 {
 			resent = append(resent, string(m.Entries[len(m.Entries)-1].GetData()))
 		}

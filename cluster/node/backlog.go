@@ -22,24 +22,24 @@ import (
 //     wait in the backlog, too: each runs after the entries that it must see.
 //   - M2 When an entry is suspended depends on this node's clock, and shows in nothing but times.
 type backlog struct {
-	items []backlogItem
-	size  int
+	items       []backlogItem
+	queuedBytes int
 
 	// unloaded is set while the state has been freed to make room for a snapshot (see Unload).
 	unloaded bool
 
-	entry     cluster.Entry // the entry that the coroutine is applying
-	running   bool          // the coroutine has started an entry and has not finished it
-	suspended bool          // the current entry has been suspended at least once
-	resume    func() (struct{}, bool)
-	unwind    func()
-	yield     func(struct{}) bool
-	err       error // the error from applying the entry that finished last
-	// since is the start of the current time slice, measured at the engine's first pause point. It is 0 before that
+	entry         cluster.Entry // the entry that the coroutine is applying
+	running       bool          // the coroutine has started an entry and has not finished it
+	suspended     bool          // the current entry has been suspended at least once
+	resume        func() (struct{}, bool)
+	stopCoroutine func()
+	yield         func(struct{}) bool
+	err           error // the error from applying the entry that finished last
+	// sliceBeganAt is the start of the current time slice, measured at the engine's first pause point. It is 0 before that
 	// point.
-	since    time.Duration
-	mustStop func() bool // overrides when to suspend an entry (CoreOptions.Pause)
-	budget   int         // steps after which a script counts as long (CoreOptions.ScriptSteps)
+	sliceBeganAt    time.Duration
+	shouldSuspend   func() bool // overrides when to suspend an entry (CoreOptions.Pause)
+	longScriptSteps int         // steps after which a script counts as long (CoreOptions.ScriptSteps)
 
 	verdicts
 }
@@ -48,15 +48,15 @@ type backlog struct {
 // all earlier items have finished.
 type backlogItem struct {
 	cluster.Entry
-	ticket uint64 // if not 0, identifies the confirmed reads to run
-	run    func() // if not nil, a callback to run between two entries
+	readTicket uint64 // if not 0, identifies the confirmed reads to run
+	run        func() // if not nil, a callback to run between two entries
 }
 
 const (
 	// sliceMax is how long one iteration of the event loop applies a slow entry before it suspends the entry. Between
 	// two operations of an entry, the longer limit quickRunsMax applies, because most operations are quick.
-	sliceMax     = 5 * time.Millisecond
-	quickRunsMax = 25 * time.Millisecond
+	sliceMax           = 5 * time.Millisecond
+	sliceBetweenOpsMax = 25 * time.Millisecond
 
 	// quickCommands is the number of quick commands that the engine runs before the node reads the clock to decide
 	// whether to suspend the entry.
@@ -71,30 +71,32 @@ const (
 // is unfinished, work is queued, or the state is unloaded.
 func (b *backlog) isBehind() bool { return b.running || len(b.items) > 0 || b.unloaded }
 
-// isFull reports whether package cluster should stop delivering committed entries. The size limit is ignored while a
+// isBacklogFull reports whether package cluster should stop delivering committed entries. The size limit is ignored while a
 // long script awaits the decision to keep or kill it, because that decision arrives in a later entry.
-func (m *machine) isFull() bool { return m.size > 0 && !m.isLong && int64(m.size) > m.backlogLimit() }
+func (m *machine) isBacklogFull() bool {
+	return m.queuedBytes > 0 && !m.hasUndecidedWork && int64(m.queuedBytes) > m.backlogLimit()
+}
 
-func (b *backlog) add(run []cluster.Entry) {
+func (b *backlog) queueEntries(run []cluster.Entry) {
 	for i := range run {
 		b.items = append(b.items, backlogItem{Entry: run[i]})
-		b.size += len(run[i].Data) + entryBytes
-		b.note(run[i].Data)
+		b.queuedBytes += len(run[i].Data) + queuedEntryOverhead
+		b.noteVerdictIn(run[i].Data)
 	}
 }
 
-// entryBytes is the approximate memory overhead of a queued entry, in addition to its data.
-const entryBytes = 128
+// queuedEntryOverhead is the approximate memory overhead of a queued entry, in addition to its data.
+const queuedEntryOverhead = 128
 
-func (b *backlog) beginSlice() { b.since = 0 }
+func (b *backlog) beginSlice() { b.sliceBeganAt = 0 }
 
-// begin starts to apply e in the coroutine. It returns when the entry is finished or suspended.
-func (m *machine) begin(e cluster.Entry) error {
+// beginEntry starts to apply e in the coroutine. It returns when the entry is finished or suspended.
+func (m *machine) beginEntry(e cluster.Entry) error {
 	if m.resume == nil {
-		m.resume, m.unwind = iter.Pull(m.work)
+		m.resume, m.stopCoroutine = iter.Pull(m.runCoroutine)
 	}
 	m.entry, m.running = e, true
-	if m.beforeEntry != nil && e.Index != indexSlice.Index {
+	if m.beforeEntry != nil && e.Index != indexBuildEntry.Index {
 		m.beforeEntry(&m.entry)
 	}
 	return m.resumeEntry()
@@ -108,15 +110,15 @@ func (m *machine) resumeEntry() error {
 	return err
 }
 
-// work is the body of the coroutine that applies entries. It yields to the event loop after each entry, and whenever
+// runCoroutine is the body of the coroutine that applies entries. It yields to the event loop after each entry, and whenever
 // an entry is suspended.
-func (m *machine) work(yield func(struct{}) bool) {
+func (m *machine) runCoroutine(yield func(struct{}) bool) {
 	defer func() {
 		r := recover()
 		// The panic value unwound only abandons a suspended entry, and is not a failure.
-		if r != nil && r != (unwound{}) && m.entry.Index != indexSlice.Index {
+		if r != nil && r != (unwound{}) && m.entry.Index != indexBuildEntry.Index {
 			_, command := m.engine.Running()
-			m.watch.panicked(command)
+			m.watchdog.panicked(command)
 		}
 
 		switch r := r.(type) {
@@ -133,12 +135,12 @@ func (m *machine) work(yield func(struct{}) bool) {
 	m.hookEngine()
 	for more := true; more; more = yield(struct{}{}) {
 		// indexSlice is not a log entry, but a placeholder that continues the build of a search index.
-		if m.entry.Index == indexSlice.Index {
+		if m.entry.Index == indexBuildEntry.Index {
 			m.continueBuild()
 		} else {
-			m.watch.begin(&m.entry)
+			m.watchdog.begin(&m.entry)
 			m.err = m.applyNow(&m.entry)
-			m.watch.end()
+			m.watchdog.end()
 		}
 
 		size := len(m.entry.Data)
@@ -155,26 +157,26 @@ func (m *machine) work(yield func(struct{}) bool) {
 // long script.
 func (m *machine) hookEngine() {
 	quick := quickCommands
-	if m.mustStop != nil {
+	if m.shouldSuspend != nil {
 		quick = 1
 	}
-	m.engine.OnPause(quick, m.pause)
-	m.engine.OnLong(m.budget, m.decide)
+	m.engine.OnPause(quick, m.suspendIfSliceOver)
+	m.engine.OnLong(m.longScriptSteps, m.askVerdict)
 }
 
 // unwound is the panic value that unwinds the coroutine's stack when a suspended entry is abandoned.
 type unwound struct{}
 
-// pause suspends the entry that is being applied if its time slice is used up. The argument between is true if the
+// suspendIfSliceOver suspends the entry that is being applied if its time slice is used up. The argument between is true if the
 // engine is between two operations of the entry.
-func (m *machine) pause(between bool) {
-	if m.isSliceOver(between) {
-		m.suspend(between)
+func (m *machine) suspendIfSliceOver(isBetweenOps bool) {
+	if m.isSliceOver(isBetweenOps) {
+		m.suspend(isBetweenOps)
 	}
 }
 
 // suspend yields to the event loop in the middle of the current entry, and returns when the loop resumes the entry.
-func (m *machine) suspend(between bool) {
+func (m *machine) suspend(isBetweenOps bool) {
 	var own *resp.Batch
 	if m.entry.Own != nil {
 		if p, isBatch := m.entry.Own.Proposer.(*proposer); isBatch {
@@ -183,8 +185,8 @@ func (m *machine) suspend(between bool) {
 	}
 	m.suspended = true
 	_, command := m.engine.Running()
-	m.watch.suspended(command, !m.canResume())
-	m.core.server.Suspend(own, between)
+	m.watchdog.suspended(command, !m.canResume())
+	m.core.server.Suspend(own, isBetweenOps)
 	if !m.yield(struct{}{}) {
 		panic(unwound{})
 	}
@@ -193,22 +195,22 @@ func (m *machine) suspend(between bool) {
 
 // isSliceOver reports whether the current time slice is used up, so that the entry should yield to the event loop. The
 // slice is measured from the first call.
-func (m *machine) isSliceOver(between bool) bool {
-	if m.mustStop != nil {
-		return m.mustStop()
+func (m *machine) isSliceOver(isBetweenOps bool) bool {
+	if m.shouldSuspend != nil {
+		return m.shouldSuspend()
 	}
 	if m.core.clock.read == nil {
 		return false
 	}
 	now := m.core.clock.read()
 	limit := sliceMax
-	if between {
-		limit = quickRunsMax
+	if isBetweenOps {
+		limit = sliceBetweenOpsMax
 	}
-	if m.since == 0 {
-		m.since = now
+	if m.sliceBeganAt == 0 {
+		m.sliceBeganAt = now
 	}
-	return now-m.since > limit
+	return now-m.sliceBeganAt > limit
 }
 
 // catchUp resumes the suspended entry and then processes the backlog, for at most one time slice. REQUIRES:
@@ -219,7 +221,7 @@ func (m *machine) catchUp() error {
 	}
 
 	m.beginSlice()
-	defer m.countSlice(m.core.clock.Now())
+	defer m.addApplyTime(m.core.clock.Now())
 	if m.running {
 		if err := m.resumeEntry(); err != nil {
 			return err
@@ -231,9 +233,9 @@ func (m *machine) catchUp() error {
 		m.items[0] = backlogItem{}
 		m.items = m.items[1:]
 		switch {
-		case next.ticket != 0:
+		case next.readTicket != 0:
 			// An item with a ticket is not an entry, but stands for confirmed reads that have waited in the backlog.
-			m.core.server.ReadsReady(next.ticket)
+			m.core.server.ReadsReady(next.readTicket)
 			continue
 		case next.run != nil:
 			next.run()
@@ -241,9 +243,9 @@ func (m *machine) catchUp() error {
 		}
 
 		// A verdict follows its script in the log, so every recorded verdict is eventually dropped here.
-		m.forget(next.Index - 1)
-		m.size -= len(next.Data) + entryBytes
-		if err := m.begin(next.Entry); err != nil {
+		m.forgetVerdictsUpTo(next.Index - 1)
+		m.queuedBytes -= len(next.Data) + queuedEntryOverhead
+		if err := m.beginEntry(next.Entry); err != nil {
 			return err
 		}
 	}
@@ -256,9 +258,9 @@ func (m *machine) catchUp() error {
 	return nil
 }
 
-// between runs f between two entries, after all entries delivered so far have been applied. If none is pending, f runs
+// runBetweenEntries runs f between two entries, after all entries delivered so far have been applied. If none is pending, f runs
 // at once.
-func (m *machine) between(f func()) {
+func (m *machine) runBetweenEntries(f func()) {
 	if m.isBehind() {
 		m.items = append(m.items, backlogItem{run: f})
 		return
@@ -270,47 +272,47 @@ func (m *machine) between(f func()) {
 // reads are queued after the pending entries, because they could otherwise miss acknowledged writes (M1).
 func (m *machine) readsReady(ticket uint64) {
 	if m.isBehind() {
-		m.items = append(m.items, backlogItem{ticket: ticket})
+		m.items = append(m.items, backlogItem{readTicket: ticket})
 		return
 	}
 	m.core.server.ReadsReady(ticket)
 }
 
-// endEntry terminates the coroutine that applies entries, even if an entry is suspended.
-func (m *machine) endEntry() {
-	if m.unwind != nil {
-		m.unwind()
-		m.watch.end()
+// endCoroutine terminates the coroutine that applies entries, even if an entry is suspended.
+func (m *machine) endCoroutine() {
+	if m.stopCoroutine != nil {
+		m.stopCoroutine()
+		m.watchdog.end()
 	}
 }
 
-// drop discards the suspended entry and the backlog when a snapshot that includes those entries replaces the state.
+// dropBacklog discards the suspended entry and the backlog when a snapshot that includes those entries replaces the state.
 // Their clients are told that the outcome is unknown, and queued reads run.
-func (m *machine) drop() {
-	m.endEntry()
+func (m *machine) dropBacklog() {
+	m.endCoroutine()
 	wasBehind := m.isBehind()
 	suspended := m.entry
 	items := m.items
-	m.backlog = backlog{mustStop: m.mustStop, budget: m.budget}
+	m.backlog = backlog{shouldSuspend: m.shouldSuspend, longScriptSteps: m.longScriptSteps}
 	if !wasBehind {
 		return
 	}
 
 	m.core.server.Abandon()
-	fail(&suspended)
+	failAsUncertain(&suspended)
 	for i := range items {
 		// An item with a ticket stands for queued reads.
-		if it := &items[i]; it.ticket != 0 {
-			m.core.server.ReadsReady(it.ticket)
+		if item := &items[i]; item.readTicket != 0 {
+			m.core.server.ReadsReady(item.readTicket)
 		} else {
-			fail(&it.Entry)
+			failAsUncertain(&item.Entry)
 		}
 	}
 	m.core.server.CaughtUp()
 }
 
-// fail tells the clients of an entry that its outcome is unknown.
-func fail(e *cluster.Entry) {
+// failAsUncertain tells the clients of an entry that its outcome is unknown.
+func failAsUncertain(e *cluster.Entry) {
 	if e.Own != nil {
 		e.Own.Proposer.Failed(cluster.ErrUncertain)
 	}

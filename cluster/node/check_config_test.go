@@ -14,9 +14,9 @@ func TestCheckConfigNamesMistakesAndWritesNothing(t *testing.T) {
 	t.Chdir(t.TempDir())
 	now := time.Now()
 	files := map[string]string{
-		"good.pem":    pemOf(t, "good", 1, now.Add(-day), now.Add(90*day)),
-		"due.pem":     pemOf(t, "due", 2, now.Add(-90*day), now.Add(day)),
-		"expired.pem": pemOf(t, "expired", 3, now.Add(-2*day), now.Add(-day)),
+		"good.pem":    selfSignedPEM(t, "good", 1, now.Add(-day), now.Add(90*day)),
+		"due.pem":     selfSignedPEM(t, "due", 2, now.Add(-90*day), now.Add(day)),
+		"expired.pem": selfSignedPEM(t, "expired", 3, now.Add(-2*day), now.Add(-day)),
 		"good.acl":    "user default on >sesame +ping",
 		"bad.acl":     "user ann on >sesame +gett",
 		"empty.acl":   "# no users",

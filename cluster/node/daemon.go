@@ -92,10 +92,10 @@ func isSameFile(a, b string) bool {
 // detachWhenReady lets the parent of the daemon exit when the node is ready, or after detachWait.
 func (db *Node) detachWhenReady() {
 	timer := time.AfterFunc(detachWait, func() { detachOnce.Do(db.detach) })
-	db.undo = append(db.undo, func() { timer.Stop() })
+	db.cleanups = append(db.cleanups, func() { timer.Stop() })
 
 	db.afterTurn.Add(func(time.Duration) turn.Wake {
-		if db.fatal != nil || db.ready() != nil {
+		if db.fatal != nil || db.checkReady() != nil {
 			return turn.Each(turn.Never)
 		}
 		timer.Reset(0)

@@ -9,8 +9,8 @@ import (
 // fragmentation that endangers the memory limit, so a healthy node does no such work. Each collection causes at most
 // one pass, which bounds the cost if the holes are in memory that the engine cannot move.
 type defragmentation struct {
-	finding uint64 // the result of collector.Fragmented that caused the last pass
-	written int    // bytes of the entries since the last pass began
+	lastFragmentedResult uint64 // the result of collector.Fragmented that caused the last pass
+	writtenBytes         int    // bytes of the entries since the last pass began
 }
 
 const (
@@ -30,10 +30,10 @@ const (
 // afterEntry lets an entry of the given size pay for a part of a pass. The turns of the event loop alone would not keep
 // up with large batches, or with the replay of the log.
 func (d *defragmentation) afterEntry(e *engine.Engine, size int) {
-	d.written += size
+	d.writtenBytes += size
 	finding := collector.Fragmented()
-	if finding != d.finding && d.written >= defragmentWrittenMin && e.BeginDefragment() {
-		*d = defragmentation{finding: finding}
+	if finding != d.lastFragmentedResult && d.writtenBytes >= defragmentWrittenMin && e.BeginDefragment() {
+		*d = defragmentation{lastFragmentedResult: finding}
 	}
 	e.Defragment(min(size, defragmentEntryMax/defragmentFactor) * defragmentFactor)
 }

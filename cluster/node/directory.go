@@ -17,8 +17,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/config"
 )
 
-// inspect verifies the directory of a stopped node.
-func inspect(dir string, own cluster.Addr) (*cluster.Directory, error) {
+// inspectDirectory verifies the directory of a stopped node.
+func inspectDirectory(dir string, own cluster.Addr) (*cluster.Directory, error) {
 	return inspectWithProgress(context.Background(), dir, own)
 }
 
@@ -118,8 +118,8 @@ const checkAdvice = "no node will serve the data in this directory. If other mem
 	"start this node, and run the command that its log names, normally \"foxtail control refill\". " +
 	lastResortAdvice
 
-// advice is the advice of a node that exits, and that foxtail control therefore cannot reach.
-const advice = "no node will serve the data in this directory. If other members of its shard are running, start " +
+// refillAdvice is the advice of a node that exits, and that foxtail control therefore cannot reach.
+const refillAdvice = "no node will serve the data in this directory. If other members of its shard are running, start " +
 	"this node once as \"foxtail refill\", with the same arguments: the node renames its files and is resynchronized " +
 	"from the others. " + lastResortAdvice
 
@@ -129,10 +129,10 @@ func isCorruption(err error) bool {
 	return wal.IsDamage(err) || errors.As(err, new(*cluster.DivergedError))
 }
 
-// explain appends recovery instructions for the operator to a corruption error. It returns other errors unchanged.
-func explain(err error) error {
+// explainCorruption appends recovery instructions for the operator to a corruption error. It returns other errors unchanged.
+func explainCorruption(err error) error {
 	if isCorruption(err) {
-		return fmt.Errorf("%w\n%s", err, advice)
+		return fmt.Errorf("%w\n%s", err, refillAdvice)
 	}
 	return err
 }
@@ -158,7 +158,7 @@ func Refill(cfg *config.Config) error {
 func refill(cfg *config.Config, out io.Writer) error {
 	dir := cfg.Str("dir")
 	own := cluster.Addr(cfg.Announce())
-	d, err := inspect(dir, own)
+	d, err := inspectDirectory(dir, own)
 	if err != nil {
 		return err
 	}

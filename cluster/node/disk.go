@@ -13,9 +13,9 @@ import (
 	"github.com/laurocaetano/foxtail/resp/config"
 )
 
-// logGrace is the number of bytes that the log preallocates as a reserve for a full disk. The reserve holds the writes
+// logReserveBytes is the number of bytes that the log preallocates as a reserve for a full disk. The reserve holds the writes
 // that were in flight, and then the entries that expire keys, which need about 250 bytes each.
-const logGrace = 4 << 20
+const logReserveBytes = 4 << 20
 
 // openDisk returns the file system for the data directory. It wraps the operating system's file system as the
 // directives require: dir-quota limits the space, kill-loses-unsynced makes a kill lose unsynced writes, and
@@ -64,26 +64,26 @@ func bootID(cfg *config.Config) string {
 	return rand.Text()
 }
 
-// spacePause is the interval between measurements of the free disk space.
-const spacePause = 10 * time.Second
+// spaceCheckPeriod is the interval between measurements of the free disk space.
+const spaceCheckPeriod = 10 * time.Second
 
 // diskSpace caches the free and total space of the disk. A background goroutine measures them, so that a slow disk
 // does not block the event loop.
 type diskSpace struct {
-	next      time.Duration // time of the next measurement; used only by the event loop
-	measuring atomic.Bool
-	free      atomic.Int64 // free bytes plus 1, so that 0 means unknown
-	size      atomic.Int64 // bytes of the disk, or of dir-quota if that is less; 0: unknown
+	nextCheckAt      time.Duration // time of the next measurement; used only by the event loop
+	measuring        atomic.Bool
+	freeBytesPlusOne atomic.Int64 // free bytes plus 1, so that 0 means unknown
+	size             atomic.Int64 // bytes of the disk, or of dir-quota if that is less; 0: unknown
 }
 
 // diskFree returns the free bytes on the disk, as of some seconds ago, or -1 if they are not known.
 func (db *Node) diskFree() int64 {
-	s := &db.space
-	if now := db.now().Mono; db.cfg.Bool("appendonly") && now >= s.next && !s.measuring.Swap(true) {
-		s.next = now + spacePause
+	s := &db.diskSpace
+	if now := db.now().Mono; db.cfg.Bool("appendonly") && now >= s.nextCheckAt && !s.measuring.Swap(true) {
+		s.nextCheckAt = now + spaceCheckPeriod
 		dir := db.cfg.Str("dir")
 		quota := db.cfg.Int("dir-quota")
-		db.others.Go(func() {
+		db.goroutines.Go(func() {
 			free, err := db.disk.FreeBytes(dir)
 			var size int64
 			if err == nil {
@@ -98,11 +98,11 @@ func (db *Node) diskFree() int64 {
 			}
 			s.size.Store(size)
 			// The value is stored plus 1, so that the initial 0 means unknown.
-			s.free.Store(free + 1)
+			s.freeBytesPlusOne.Store(free + 1)
 			s.measuring.Store(false)
 		})
 	}
-	return s.free.Load() - 1
+	return s.freeBytesPlusOne.Load() - 1
 }
 
 // timedFS wraps the node's file system to measure the fsyncs of the Raft log, and to detect log files that are deleted
@@ -111,9 +111,9 @@ type timedFS struct {
 	wal.FS
 	logFileWatch logFileWatch
 	syncUsec     atomic.Uint64
-	slow         atomic.Int64 // latency-monitor-threshold in ns; 0: off
-	// tell reports an fsync that reached the latency threshold. It may be called on any goroutine.
-	tell func(event string, d time.Duration)
+	slowSyncNs   atomic.Int64 // latency-monitor-threshold in ns; 0: off
+	// recordLatency reports an fsync that reached the latency threshold. It may be called on any goroutine.
+	recordLatency func(event string, d time.Duration)
 }
 
 func (f *timedFS) Open(name string) (wal.File, error) { return f.timed(name)(f.FS.Open(name)) }
@@ -138,8 +138,8 @@ func (f timedFile) Sync() error {
 	err := f.File.Sync()
 	took := time.Since(began)
 	f.fs.syncUsec.Add(uint64(took.Microseconds()))
-	if slow := f.fs.slow.Load(); slow > 0 && took >= time.Duration(slow) {
-		f.fs.tell("aof-fsync-always", took)
+	if slow := f.fs.slowSyncNs.Load(); slow > 0 && took >= time.Duration(slow) {
+		f.fs.recordLatency("aof-fsync-always", took)
 	}
 	return err
 }
@@ -149,11 +149,11 @@ func (f timedFile) Allocate(from, to int64) error { return wal.Allocate(f.File, 
 
 // timeSyncs measures the log's syncs, for LATENCY and INFO.
 func (db *Node) timeSyncs() {
-	db.disk.tell = func(event string, d time.Duration) {
+	db.disk.recordLatency = func(event string, d time.Duration) {
 		db.reactor.Post(func() { db.server.RecordLatency(event, d) })
 	}
 	update := func(string) error {
-		db.disk.slow.Store(int64(time.Duration(db.cfg.Int("latency-monitor-threshold")) * time.Millisecond))
+		db.disk.slowSyncNs.Store(int64(time.Duration(db.cfg.Int("latency-monitor-threshold")) * time.Millisecond))
 		return nil
 	}
 	db.cfg.OnChange("latency-monitor-threshold", update)

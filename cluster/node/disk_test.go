@@ -13,7 +13,7 @@ const slowSync = 2 * time.Millisecond
 // ignores the fsyncs of snapshots, because they do not delay the event loop.
 func TestSyncsAreTimed(t *testing.T) {
 	told := 0
-	disk := &timedFS{FS: delaySyncs(wal.NewMemFS(), slowSync), tell: func(event string, d time.Duration) {
+	disk := &timedFS{FS: delaySyncs(wal.NewMemFS(), slowSync), recordLatency: func(event string, d time.Duration) {
 		told++
 		if event != "aof-fsync-always" || d < slowSync {
 			t.Errorf("told of %s, %v", event, d)
@@ -38,13 +38,13 @@ func TestSyncsAreTimed(t *testing.T) {
 		t.Errorf("measured %v, told %d times while nobody asks", got, told)
 	}
 	before := disk.syncUsec.Load()
-	disk.slow.Store(int64(slowSync))
+	disk.slowSyncNs.Store(int64(slowSync))
 	sync("d/snapshot")
 	if disk.syncUsec.Load() != before || told != 0 {
 		t.Error("a snapshot's sync was taken for the log's")
 	}
 	sync("d/wal-0000000000000002.seg")
-	disk.slow.Store(int64(time.Hour))
+	disk.slowSyncNs.Store(int64(time.Hour))
 	sync("d/wal-0000000000000003.seg")
 	if told != 1 {
 		t.Errorf("told %d times, want 1", told)

@@ -14,11 +14,11 @@ const startHold = time.Second
 // with little data serves as soon as its port is open, so start scripts and test fixtures wait only for the port.
 // The zero value holds no connection.
 type earlyClients struct {
-	db        *Node
-	isHolding bool
-	since     time.Duration // when the ports were opened
-	pause     time.Duration // the part of the start that does not count against startHold
-	held      []reactor.Event
+	db          *Node
+	isHolding   bool
+	since       time.Duration // when the ports were opened
+	excusedTime time.Duration // the part of the start that does not count against startHold
+	held        []reactor.Event
 }
 
 // begin starts to hold connections, unless the node depends on other nodes or on an operator. Nodes find each other
@@ -55,10 +55,10 @@ func (e *earlyClients) turn(now time.Duration) turn.Wake {
 
 	// A new node begins to load only after its wait for an existing cluster, which is as long as startHold.
 	if node := e.db.node; node != nil && node.Joining() {
-		e.pause = e.db.bootstrapDelay()
+		e.excusedTime = e.db.bootstrapDelay()
 	}
-	deadline := e.since + e.pause + startHold
-	isStarting := e.db.stopBy == 0 && e.db.ready() != nil
+	deadline := e.since + e.excusedTime + startHold
+	isStarting := e.db.shutdownDeadline == 0 && e.db.checkReady() != nil
 	if now < deadline && isStarting && !e.db.knowsOtherMembers() {
 		return turn.Each(deadline)
 	}

@@ -15,9 +15,9 @@ func TestOnlyASingleNodeHoldsEarlyClients(t *testing.T) {
 		}
 
 		db := &Node{Core: &Core{cfg: cfg}}
-		db.early.begin(db)
-		if db.early.isHolding != want {
-			t.Errorf("%q: the node holds clients: %v, want %v", args, db.early.isHolding, want)
+		db.earlyClients.begin(db)
+		if db.earlyClients.isHolding != want {
+			t.Errorf("%q: the node holds clients: %v, want %v", args, db.earlyClients.isHolding, want)
 		}
 	}
 }

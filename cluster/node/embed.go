@@ -46,8 +46,8 @@ type Embedded struct {
 	err   error // set before done is closed
 
 	// Only the event loop uses the following fields.
-	waits     []wait
-	waitsBell *turn.Bell
+	waiters     []conditionWaiter
+	waitersBell *turn.Bell
 }
 
 // errKilled is the fatal error with which Embedded.Kill stops the event loop immediately.
@@ -65,13 +65,13 @@ func Embed(cfg *config.Config, host Host) (*Embedded, error) {
 	e.db = db
 	if err := db.prepare(cfg, host.Log); err != nil {
 		db.release()
-		db.others.Wait()
+		db.goroutines.Wait()
 		db.closeLog()
 		return nil, err
 	}
 	e.files = &openFiles{FS: db.disk.FS, open: map[*openFile]struct{}{}}
 	db.disk.FS = e.files
-	e.waitsBell = db.afterTurn.Add(e.turn)
+	e.waitersBell = db.afterTurn.Add(e.turn)
 	nodeCfg := db.nodeConfig()
 	nodeCfg.Hurry = host.Hurry
 	nodeCfg.Forwarded = func() int64 { return db.forwardedMs }
@@ -89,12 +89,12 @@ func (e *Embedded) run(cfg cluster.Config) {
 	// The log is opened first, so that the loop never ends while another goroutine takes the directory.
 	err := withoutPanic(func() error {
 		db.open(cfg)
-		return db.takeover.supervise(db.others.Go, func() error { return withoutPanic(db.loop) })
+		return db.takeover.supervise(db.goroutines.Go, func() error { return withoutPanic(db.loop) })
 	})
 	db.release()
 	err = errors.Join(err, withoutPanic(func() error {
 		db.Core.Close()
-		db.others.Wait()
+		db.goroutines.Wait()
 		if db.fatal == errKilled {
 			db.fatal = nil
 		}
@@ -148,14 +148,14 @@ func (o operator) FastForward(d time.Duration, done func(error)) {
 		return
 	}
 	var err error
-	db.background(func() { err = db.embedded.host.FastForward(db.life, d) }, func() { done(err) })
+	db.background(func() { err = db.embedded.host.FastForward(db.lifetimeCtx, d) }, func() { done(err) })
 }
 
 // ErrEnded is returned by the Await methods of Embedded if the node has stopped.
 var ErrEnded = errors.New("the node has stopped")
 
-// wait represents a caller that is blocked until an embedded node meets a condition.
-type wait struct {
+// conditionWaiter represents a caller that is blocked until an embedded node meets a condition.
+type conditionWaiter struct {
 	ctx   context.Context
 	check func() error // returns nil if the condition holds, or else the reason why it does not
 	ended chan<- error
@@ -165,16 +165,16 @@ type wait struct {
 // returned error includes the last error from check.
 func (e *Embedded) await(ctx context.Context, check func() error) error {
 	ended := make(chan error, 1)
-	look := func() { e.waitsBell.Ring() }
-	defer context.AfterFunc(ctx, func() { e.db.reactor.Post(look) })()
+	recheck := func() { e.waitersBell.Ring() }
+	defer context.AfterFunc(ctx, func() { e.db.reactor.Post(recheck) })()
 	e.db.reactor.Post(func() {
-		e.waits = append(e.waits, wait{ctx, check, ended})
-		look()
+		e.waiters = append(e.waiters, conditionWaiter{ctx, check, ended})
+		recheck()
 	})
 	select {
 	case err := <-ended:
 		return err
-	case <-e.db.life.Done():
+	case <-e.db.lifetimeCtx.Done():
 		return ErrEnded
 	}
 }
@@ -185,18 +185,18 @@ func (e *Embedded) turn(time.Duration) turn.Wake {
 	if e.db.node == nil || e.db.fatal != nil { // the loop is about to end
 		return turn.Idle()
 	}
-	e.waits = slices.DeleteFunc(e.waits, func(w wait) bool {
-		switch missing := w.check(); {
-		case missing == nil:
+	e.waiters = slices.DeleteFunc(e.waiters, func(w conditionWaiter) bool {
+		switch obstacle := w.check(); {
+		case obstacle == nil:
 			w.ended <- nil
 		case w.ctx.Err() != nil:
-			w.ended <- fmt.Errorf("%w (%w)", missing, w.ctx.Err())
+			w.ended <- fmt.Errorf("%w (%w)", obstacle, w.ctx.Err())
 		default:
 			return false
 		}
 		return true
 	})
-	if len(e.waits) == 0 {
+	if len(e.waiters) == 0 {
 		return turn.Idle()
 	}
 	return turn.Each(turn.Never)
@@ -215,7 +215,7 @@ func (e *Embedded) AwaitReady(ctx context.Context, addrs []string) error {
 		if st.Removed {
 			return nil
 		}
-		if err := e.db.ready(); err != nil {
+		if err := e.db.checkReady(); err != nil {
 			return err
 		}
 		if !st.Ready || e.db.IsBehind() || e.db.State().Level() < engine.Level {
@@ -257,7 +257,7 @@ func (e *Embedded) AwaitLead(ctx context.Context) error {
 // commands have timed out. If expectsLeader is false, it also returns when the shard has no leader.
 func (e *Embedded) AwaitTime(ctx context.Context, t time.Time, expectsLeader bool) error {
 	// The mark is an empty entry that serves as a barrier: once it is applied, so are all writes acknowledged earlier.
-	var mark logMark
+	var mark barrierEntry
 	return e.await(ctx, func() error {
 		n := e.db.node
 		if !n.HasLeader(n.DataGroup()) {
@@ -271,9 +271,9 @@ func (e *Embedded) AwaitTime(ctx context.Context, t time.Time, expectsLeader boo
 		case errors.Is(mark.err, cluster.ErrNoSpace):
 			return nil // nothing expires until there is room
 		case !mark.isProposed:
-			mark = logMark{isProposed: true}
+			mark = barrierEntry{isProposed: true}
 			n.Propose(n.DataGroup(), &cluster.Proposal{Proposer: &mark})
-			e.waitsBell.Ring() // the next turn sends it
+			e.waitersBell.Ring() // the next turn sends it
 		}
 
 		if !mark.isApplied || e.db.IsBehind() {
@@ -286,21 +286,21 @@ func (e *Embedded) AwaitTime(ctx context.Context, t time.Time, expectsLeader boo
 	})
 }
 
-// logMark tracks an empty entry that is proposed as a barrier. Once the node has applied that entry, it has also
+// barrierEntry tracks an empty entry that is proposed as a barrier. Once the node has applied that entry, it has also
 // applied all writes that were acknowledged before the proposal.
-type logMark struct {
+type barrierEntry struct {
 	isProposed, isApplied bool
 	err                   error // the reason why the last proposal failed
 }
 
 // Failed implements cluster.Proposer by recording the error and that the proposal is no longer in flight.
-func (m *logMark) Failed(err error) {
+func (m *barrierEntry) Failed(err error) {
 	m.isProposed = false
 	m.err = err
 }
 
 // Applied implements appliedListener.
-func (m *logMark) Applied(uint64) { m.isApplied = true }
+func (m *barrierEntry) Applied(uint64) { m.isApplied = true }
 
 // openFiles is a wal.FS that tracks its open files, so that they can be closed when an embedded node stops. A node
 // that stops during a snapshot transfer relies on process exit to close the files, but an embedded node's process
@@ -313,19 +313,19 @@ type openFiles struct {
 
 type openFile struct {
 	wal.File
-	of *openFiles
+	owner *openFiles
 }
 
 // Open implements wal.FS by opening the file and adding it to the set of open files.
-func (d *openFiles) Open(name string) (wal.File, error) { return d.note(d.FS.Open(name)) }
+func (d *openFiles) Open(name string) (wal.File, error) { return d.track(d.FS.Open(name)) }
 
 // OpenRead implements wal.FS by opening the file read-only and adding it to the set of open files.
-func (d *openFiles) OpenRead(name string) (wal.File, error) { return d.note(d.FS.OpenRead(name)) }
+func (d *openFiles) OpenRead(name string) (wal.File, error) { return d.track(d.FS.OpenRead(name)) }
 
 // Create implements wal.FS by creating the file and adding it to the set of open files.
-func (d *openFiles) Create(name string) (wal.File, error) { return d.note(d.FS.Create(name)) }
+func (d *openFiles) Create(name string) (wal.File, error) { return d.track(d.FS.Create(name)) }
 
-func (d *openFiles) note(file wal.File, err error) (wal.File, error) {
+func (d *openFiles) track(file wal.File, err error) (wal.File, error) {
 	if err != nil {
 		return nil, err
 	}
@@ -338,9 +338,9 @@ func (d *openFiles) note(file wal.File, err error) (wal.File, error) {
 
 // Close implements wal.File by removing the file from the set of open files and closing it.
 func (f *openFile) Close() error {
-	f.of.mu.Lock()
-	delete(f.of.open, f)
-	f.of.mu.Unlock()
+	f.owner.mu.Lock()
+	delete(f.owner.open, f)
+	f.owner.mu.Unlock()
 	return f.File.Close()
 }
 

@@ -22,7 +22,7 @@ func TestReportOfDroppedWrites(t *testing.T) {
 	for i := range uint64(60) {
 		d.add([]cluster.Entry{*entryOf(8+i, "HSET h hidden hidden")})
 	}
-	wantParts(t, d.String(),
+	wantSubstrings(t, d.String(),
 		"62 commands from 1970-01-01 00:00:07 UTC to 1970-01-01 00:01:07 UTC: MSET, GET, HSET (60)",
 		`entry 7  1970-01-01 00:00:07 UTC  db 0  MSET "a" "b" "c" "d" and 1 more keys`, "and 12 more")
 }

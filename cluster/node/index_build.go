@@ -7,39 +7,39 @@ import (
 	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
-// indexSlice is a placeholder entry that makes the coroutine continue a search index build, so that indexing a slow
+// indexBuildEntry is a placeholder entry that makes the coroutine continue a search index build, so that indexing a slow
 // document can be suspended like a slow entry. Its log index is 0, which no real entry has.
-var indexSlice = cluster.Entry{}
+var indexBuildEntry = cluster.Entry{}
 
 // continueBuild runs one indexSlice in the coroutine.
 func (m *machine) continueBuild() {
 	began := m.core.clock.Now()
 	m.engine.Builds.Continue()
 	if m.suspended {
-		m.buildRest.begin(began, m.core.clock.Now())
+		m.buildPause.begin(began, m.core.clock.Now())
 	}
 }
 
-// buildRest is the pause of an index build after a slice that was suspended, and has therefore held requests. Without
+// buildPause is the pause of an index build after a slice that was suspended, and has therefore held requests. Without
 // the pause, each client would get one reply for each slice, and a client that repeats its request after -BUSY would
 // always meet the next slice.
-type buildRest struct {
+type buildPause struct {
 	until time.Duration
 }
 
-// sliceToRestRatio is the duration of a slice divided by the duration of the following pause.
-const sliceToRestRatio = 8
+// sliceToPauseRatio is the duration of a slice divided by the duration of the following pause.
+const sliceToPauseRatio = 8
 
 // begin starts the pause, which lasts at least until the end of the turn.
-func (r *buildRest) begin(sliceBegan, now time.Duration) {
-	r.until = now + max((now-sliceBegan)/sliceToRestRatio, time.Nanosecond)
+func (r *buildPause) begin(sliceBegan, now time.Duration) {
+	r.until = now + max((now-sliceBegan)/sliceToPauseRatio, time.Nanosecond)
 }
 
-func (r *buildRest) lasts(now time.Duration) bool { return now < r.until }
+func (r *buildPause) isActive(now time.Duration) bool { return now < r.until }
 
 // due returns the time at which the event loop must wake up to end the pause, or turn.Never.
-func (r *buildRest) due(now time.Duration) time.Duration {
-	if r.lasts(now) {
+func (r *buildPause) due(now time.Duration) time.Duration {
+	if r.isActive(now) {
 		return r.until
 	}
 	return turn.Never

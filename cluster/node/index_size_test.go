@@ -7,12 +7,12 @@ import (
 
 // A move checks for room with this size, also just after an earlier move or a restart.
 func TestIndexSizeIsProjectedDuringABuild(t *testing.T) {
-	l, c := newSuspending(t)
+	l, c := newSuspendingNode(t)
 	c.createSlowIndex(largeText, "$.t")
 	builds := l.State().Builds
 
 	l.until("half of the index is built", time.Minute, func() bool {
-		return !l.IsBehind() && builds.KeysLeft() <= slowDocuments/2
+		return !l.IsBehind() && builds.KeysLeft() <= slowDocumentCount/2
 	})
 	if builds.KeysLeft() == 0 {
 		t.Fatal("the build has ended in one step")

@@ -28,14 +28,14 @@ func (db *Node) declareMembership(cfg *cluster.Config) {
 	if cfg.Seed != "" {
 		file := openSizeFile(db.cfg.Str("cluster-size-file"), db.log)
 		cfg.Size = file.lastSize
-		db.others.Go(func() { file.watch(db.life) })
+		db.goroutines.Go(func() { file.watch(db.lifetimeCtx) })
 	}
 }
 
-// ask returns the function with which package cluster sends requests, such as a join, to the client port of another
+// newAskFunc returns the function with which package cluster sends requests, such as a join, to the client port of another
 // node. The credentials are read from the configuration once, here. The returned function is called on the event loop,
 // and does its I/O in the background.
-func (db *Node) ask() func(addr string, q cluster.Question, body []byte, done func([]byte, error)) {
+func (db *Node) newAskFunc() func(addr string, q cluster.Question, body []byte, done func([]byte, error)) {
 	user, password := db.cfg.Str("join-user"), db.cfg.Str("join-password")
 	if user == "" && password == "" {
 		password = db.cfg.Str("requirepass")
@@ -47,11 +47,11 @@ func (db *Node) ask() func(addr string, q cluster.Question, body []byte, done fu
 			limit = time.Second
 			login, secret = "", ""
 		}
-		secure := db.security.dialPeers()
+		secure := db.security.peerDialConfig()
 		var reply []byte
 		var err error
 		db.background(func() {
-			ctx, cancel := context.WithTimeout(db.life, limit)
+			ctx, cancel := context.WithTimeout(db.lifetimeCtx, limit)
 			defer cancel()
 			reply, err = resp.AskNodeAs(ctx, addr, login, secret, secure, string(q), string(body))
 		}, func() { done(reply, explainRefusedLogin(q, user, explainHangUp(q, err))) })

@@ -17,8 +17,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
-// namesPause is the interval between checks that the Raft log's files are still in the data directory.
-const namesPause = time.Second
+// logFileCheckPeriod is the interval between checks that the Raft log's files are still in the data directory.
+const logFileCheckPeriod = time.Second
 
 // logFileWatch detects Raft log files that are deleted, renamed or replaced while the node runs. It records the
 // identity of each file when the file is opened, and later checks that the path still refers to that file. It is safe
@@ -28,12 +28,12 @@ type logFileWatch struct {
 	dir   string // the data directory as an absolute path, because the working directory may be renamed too
 	files map[string]os.FileInfo
 
-	looking atomic.Bool
-	lookAt  atomic.Int64 // time of the next check, in nanoseconds since namesEpoch
-	trouble atomic.Pointer[string]
+	isChecking  atomic.Bool
+	nextCheckNs atomic.Int64 // time of the next check, in nanoseconds since namesEpoch
+	problem     atomic.Pointer[string]
 }
 
-var namesEpoch = time.Now()
+var logFileClockOrigin = time.Now()
 
 // isLogFile reports whether name is the path of one of the write-ahead log's files.
 func isLogFile(name string) bool { return strings.HasPrefix(filepath.Base(name), "wal-") }
@@ -66,7 +66,7 @@ func (f *timedFS) Create(name string) (wal.File, error) {
 	if errors.Is(err, fs.ErrNotExist) && !isLogFile(name) && f.FS.MkdirAll(filepath.Dir(name)) == nil {
 		file, err = f.FS.Create(name)
 	}
-	return f.timed(name)(file, missing(name, err))
+	return f.timed(name)(file, missingLogAsNoSpace(name, err))
 }
 
 // Rename implements wal.FS by renaming the file. A watched log file remains watched under its new name.
@@ -78,7 +78,7 @@ func (f *timedFS) Rename(from, to string) error {
 		f.logFileWatch.files[filepath.Base(to)] = info
 		delete(f.logFileWatch.files, filepath.Base(from))
 	}
-	return missing(to, err)
+	return missingLogAsNoSpace(to, err)
 }
 
 // Remove implements wal.FS by deleting the file and no longer watching it. A log file that is already missing is not
@@ -101,9 +101,9 @@ func (f *timedFS) SyncDir(dir string) error {
 	return nil
 }
 
-// missing converts a "does not exist" error for a log file into wal.ErrNoSpace, so that the log retries the operation
+// missingLogAsNoSpace converts a "does not exist" error for a log file into wal.ErrNoSpace, so that the log retries the operation
 // as it does on a full disk. Other errors are returned unchanged.
-func missing(name string, err error) error {
+func missingLogAsNoSpace(name string, err error) error {
 	if isLogFile(name) && errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("%w: %w", wal.ErrNoSpace, err)
 	}
@@ -114,23 +114,23 @@ func missing(name string, err error) error {
 // check is due, Trouble starts it in the background.
 func (f *timedFS) Trouble() string {
 	n := &f.logFileWatch
-	if now := int64(time.Since(namesEpoch)); now >= n.lookAt.Load() && !n.looking.Swap(true) {
+	if now := int64(time.Since(logFileClockOrigin)); now >= n.nextCheckNs.Load() && !n.isChecking.Swap(true) {
 		go func() {
-			text := n.look()
-			n.trouble.Store(&text)
-			n.lookAt.Store(int64(time.Since(namesEpoch) + namesPause))
-			n.looking.Store(false)
+			text := n.findProblem()
+			n.problem.Store(&text)
+			n.nextCheckNs.Store(int64(time.Since(logFileClockOrigin) + logFileCheckPeriod))
+			n.isChecking.Store(false)
 		}()
 	}
-	if text := n.trouble.Load(); text != nil {
+	if text := n.problem.Load(); text != nil {
 		return *text
 	}
 	return ""
 }
 
-// look checks that the log's files are still in place on a writable volume. It returns a description of the first
+// findProblem checks that the log's files are still in place on a writable volume. It returns a description of the first
 // problem, or "" if there is none.
-func (n *logFileWatch) look() string {
+func (n *logFileWatch) findProblem() string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, name := range slices.Sorted(maps.Keys(n.files)) {
@@ -148,11 +148,11 @@ func (n *logFileWatch) look() string {
 		}
 	}
 	var volume syscall.Statfs_t
-	if len(n.files) > 0 && syscall.Statfs(n.dir, &volume) == nil && volume.Flags&readOnly != 0 {
+	if len(n.files) > 0 && syscall.Statfs(n.dir, &volume) == nil && volume.Flags&statfsReadOnly != 0 {
 		return "The volume of " + n.dir + " can only be read"
 	}
 	return ""
 }
 
-// readOnly is the statfs flag of a read-only volume. It has the same value on Linux, macOS and BSD.
-const readOnly = 1
+// statfsReadOnly is the statfs flag of a read-only volume. It has the same value on Linux, macOS and BSD.
+const statfsReadOnly = 1

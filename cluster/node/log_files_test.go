@@ -13,7 +13,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
-func entry(index uint64) []wal.Update {
+func updateWithEntry(index uint64) []wal.Update {
 	return []wal.Update{{Group: 1, Entries: []*pb.Entry{{Index: &index, Term: new(uint64(1)),
 		Data: make([]byte, 4000)}}}}
 }
@@ -43,11 +43,11 @@ func TestUnlinkedLogFilesAreDetected(t *testing.T) {
 			defer log.Close()
 			next := uint64(1)
 			for ; next <= 20; next++ { // Write enough entries for several segment files.
-				if err := errors.Join(log.Append(entry(next)), log.Sync()); err != nil {
+				if err := errors.Join(log.Append(updateWithEntry(next)), log.Sync()); err != nil {
 					t.Fatal(err)
 				}
 			}
-			if trouble := disk.logFileWatch.look(); trouble != "" {
+			if trouble := disk.logFileWatch.findProblem(); trouble != "" {
 				t.Fatalf("all is well, and it says: %s", trouble)
 			}
 			if err := c.do(dir); err != nil {
@@ -64,7 +64,7 @@ func TestUnlinkedLogFilesAreDetected(t *testing.T) {
 			if err := c.undo(dir); err != nil {
 				t.Fatal(err)
 			}
-			if trouble := disk.logFileWatch.look(); trouble != "" {
+			if trouble := disk.logFileWatch.findProblem(); trouble != "" {
 				t.Errorf("the files are back, and it says: %s", trouble)
 			}
 		})
@@ -87,7 +87,7 @@ func TestLogOutlivesItsDirectory(t *testing.T) {
 	defer log.Close()
 	next := uint64(1)
 	for ; next <= 20; next++ {
-		if err := errors.Join(log.Append(entry(next)), log.Sync()); err != nil {
+		if err := errors.Join(log.Append(updateWithEntry(next)), log.Sync()); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -95,7 +95,7 @@ func TestLogOutlivesItsDirectory(t *testing.T) {
 		t.Fatal(err)
 	}
 	for err = nil; err == nil && next < 100; next++ {
-		err = log.Append(entry(next))
+		err = log.Append(updateWithEntry(next))
 	}
 	if !errors.Is(err, wal.ErrNoSpace) {
 		t.Fatalf("after %d entries: %v, want a full disk", next, err)
@@ -107,7 +107,7 @@ func TestLogOutlivesItsDirectory(t *testing.T) {
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(log.Append(entry(1)), log.Sync()); err != nil {
+	if err := errors.Join(log.Append(updateWithEntry(1)), log.Sync()); err != nil {
 		t.Errorf("there is a directory again: %v", err)
 	}
 }

@@ -17,22 +17,22 @@ import (
 // The leader proposes to keep work that has finished on the leader, and to kill work that takes too much memory or
 // time. Any node proposes a kill for SCRIPT KILL. See long_scripts.go and meter.go in engine/internal/core.
 type verdicts struct {
-	known engine.Verdicts
+	committed engine.Verdicts
 
-	isLong bool // a long script or command is running, and the log has not yet decided to keep or kill it
-	waits  bool // the entry cannot continue without the verdict: the work has ended, or is too large
-	asked  question
-	heap   heapWatch
-	kill   killRequest
+	hasUndecidedWork bool // a long script or command is running, and the log has not yet decided to keep or kill it
+	awaitsVerdict    bool // the entry cannot continue without the verdict: the work has ended, or is too large
+	askedWork        askedWork
+	heap             heapWatch
+	kill             killRequest
 
 	// queryTime is how long the earlier queries of this entry have taken, as they share search-timeout.
 	queryTime time.Duration
 	retryAt   time.Duration
 }
 
-// question describes the long script, command or query for which the engine last asked whether to keep or kill it.
-type question struct {
-	work     engine.LongScript
+// askedWork describes the long script, command or query for which the engine last asked whether to keep or kill it.
+type askedWork struct {
+	id       engine.LongScript
 	since    time.Duration
 	limit    engine.TimeLimit
 	proposed bool // this node has proposed the leader's verdict
@@ -40,10 +40,10 @@ type question struct {
 
 // heapWatch notices that a long script or command lets the live heap grow too far.
 type heapWatch struct {
-	work     engine.LongScript
-	began    uint64 // the size of the live heap in bytes when the work became long-running
-	looks    int    // the number of calls of look for this work
-	tooLarge bool
+	work         engine.LongScript
+	bytesAtStart uint64 // the size of the live heap in bytes when the work became long-running
+	checkCount   int    // the number of calls of look for this work
+	tooLarge     bool
 }
 
 // killRequest is the state of a SCRIPT KILL request, which normally ends one script or command.
@@ -52,62 +52,64 @@ type heapWatch struct {
 // finished. If the entry still runs after killGrace, the node therefore proposes to end all its remaining expensive
 // work. The exception is the first script killed in an entry: the rest of the entry then continues, as in Redis.
 type killRequest struct {
-	entry    uint64        // the index of the targeted entry, or 0 if there is no request
-	at       time.Duration // when the request was made
-	script   uint64        // Engine.RunningScript when the request was made, or 0 for a command
-	isOpen   bool          // the request has not ended a script or command yet
-	proposed bool          // a Kill verdict has been proposed for the running script or command
+	entry       uint64        // the index of the targeted entry, or 0 if there is no request
+	requestedAt time.Duration // when the request was made
+	script      uint64        // Engine.RunningScript when the request was made, or 0 for a command
+	isOpen      bool          // the request has not ended a script or command yet
+	proposed    bool          // a Kill verdict has been proposed for the running script or command
 
-	wantsRest    bool
-	restProposed bool
-	scripts      int // the number of scripts in this entry that SCRIPT KILL has ended
+	killsRestOfEntry bool
+	restProposed     bool
+	killedScripts    int // the number of scripts in this entry that SCRIPT KILL has ended
 }
 
 const (
 	// Without maxmemory, a long script or command may grow the live heap by 1/heapShare of the machine's memory, or by
 	// heapMin bytes if that is more.
-	heapShare = 8
-	heapMin   = 1 << 30
+	heapShare        = 8
+	heapAllowanceMin = 1 << 30
 
-	proposeAgain = 100 * time.Millisecond
-	killGrace    = time.Second
+	verdictRetryPause = 100 * time.Millisecond
+	killGrace         = time.Second
 	// queryTimeMin is how long a search query may run even if earlier queries in the same log entry have used up
 	// search-timeout. If the timeout is shorter than queryTimeMin, the query gets only the timeout.
 	queryTimeMin = 20 * time.Millisecond
 )
 
-// note records the decision to keep or kill a long script, if the data of a committed entry contains one.
-func (v *verdicts) note(data []byte) { v.known.Note(data) }
+// noteVerdictIn records the decision to keep or kill a long script, if the data of a committed entry contains one.
+func (v *verdicts) noteVerdictIn(data []byte) { v.committed.Note(data) }
 
-// forget drops the keep-or-kill decisions about scripts in entries up to the applied index.
-func (v *verdicts) forget(applied uint64) { v.known.Forget(applied) }
+// forgetVerdictsUpTo drops the keep-or-kill decisions about scripts in entries up to the applied index.
+func (v *verdicts) forgetVerdictsUpTo(applied uint64) { v.committed.Forget(applied) }
 
 // canResume reports whether the suspended entry can be resumed. It is false while the entry waits for the log to decide
 // whether a long script is kept or killed.
-func (v *verdicts) canResume() bool { return !v.waits || v.known.Of(v.asked.work) != engine.Undecided }
+func (v *verdicts) canResume() bool {
+	return !v.awaitsVerdict || v.committed.Of(v.askedWork.id) != engine.Undecided
+}
 
-// decide is the callback for Engine.OnLong, and returns the committed decision to keep or kill the long script s.
+// askVerdict is the callback for Engine.OnLong, and returns the committed decision to keep or kill the long script s.
 // Without a decision, it returns Undecided so that the script continues. If the script has ended or uses too much
 // memory, decide instead suspends the entry until the decision is committed. It runs in the coroutine that applies
 // entries.
-func (m *machine) decide(s engine.LongScript, ended bool) engine.Verdict {
+func (m *machine) askVerdict(s engine.LongScript, ended bool) engine.Verdict {
 	for {
-		if m.asked.work != s {
-			m.ask(s)
+		if m.askedWork.id != s {
+			m.trackLongWork(s)
 		}
-		if v := m.known.Of(s); v != engine.Undecided {
-			m.decided(v)
+		if v := m.committed.Of(s); v != engine.Undecided {
+			m.noteVerdict(v)
 			return v
 		}
 
-		m.asked.limit = m.engine.LongQuery()
-		if !m.isLong {
-			m.isLong = true
-			m.ringVerdicts()
+		m.askedWork.limit = m.engine.LongQuery()
+		if !m.hasUndecidedWork {
+			m.hasUndecidedWork = true
+			m.wakeVerdictTask()
 		}
 
-		if !ended && m.mustStop == nil {
-			m.heap.look(s.Whole(), m.core.server.MemoryLimit())
+		if !ended && m.shouldSuspend == nil {
+			m.heap.check(s.Whole(), m.core.server.MemoryLimit())
 		}
 		if !ended && !m.isTooLarge() {
 			return engine.Undecided
@@ -115,46 +117,46 @@ func (m *machine) decide(s engine.LongScript, ended bool) engine.Verdict {
 
 		// Only the log may decide. If this node kept or killed the work by itself, its state could differ from the
 		// state of the other nodes.
-		m.waits = true
+		m.awaitsVerdict = true
 		m.suspend(false)
-		m.waits = false
+		m.awaitsVerdict = false
 	}
 }
 
-// ask starts to track s as the long script, command or query that awaits a keep-or-kill decision.
-func (m *machine) ask(s engine.LongScript) {
-	now := m.core.clock.turn
-	if m.asked.work.Entry != s.Entry {
+// trackLongWork starts to track s as the long script, command or query that awaits a keep-or-kill decision.
+func (m *machine) trackLongWork(s engine.LongScript) {
+	now := m.core.clock.turnBeganAt
+	if m.askedWork.id.Entry != s.Entry {
 		m.queryTime = 0
 	}
-	if m.asked.work.Whole() != s.Whole() {
+	if m.askedWork.id.Whole() != s.Whole() {
 		m.kill.proposed = false
 	}
-	m.asked = question{work: s, since: now}
+	m.askedWork = askedWork{id: s, since: now}
 }
 
-func (m *machine) ringVerdicts() {
+func (m *machine) wakeVerdictTask() {
 	if !m.opening { // else the bell does not exist yet, and the first turn is still to come
 		m.verdictBell.Ring()
 	}
 }
 
-func (m *machine) isTooLarge() bool { return m.heap.tooLarge && m.heap.work == m.asked.work.Whole() }
+func (m *machine) isTooLarge() bool { return m.heap.tooLarge && m.heap.work == m.askedWork.id.Whole() }
 
-// decided updates the query time and any SCRIPT KILL request after the running work has received the decision v. A
+// noteVerdict updates the query time and any SCRIPT KILL request after the running work has received the decision v. A
 // kill request stays open if this node has not proposed a kill for that work. This happens when already decided work
 // is replayed after a restart, and the request then applies to the next work that keeps the node busy.
-func (m *machine) decided(v engine.Verdict) {
-	if m.asked.limit.Ms > 0 {
-		m.queryTime += m.core.clock.turn - m.asked.since
-		m.asked.limit = engine.TimeLimit{}
+func (m *machine) noteVerdict(v engine.Verdict) {
+	if m.askedWork.limit.Ms > 0 {
+		m.queryTime += m.core.clock.turnBeganAt - m.askedWork.since
+		m.askedWork.limit = engine.TimeLimit{}
 	}
 
-	m.isLong = false
+	m.hasUndecidedWork = false
 
 	k := &m.kill
 	// The work may be just one query inside a script. Its verdict then decides the whole script only if it is a kill.
-	isWhole := m.asked.work.Query == 0
+	isWhole := m.askedWork.id.Query == 0
 	decidesWhole := isWhole || v == engine.Kill || v == engine.KillRest
 	if !k.isOpen || !k.proposed || !decidesWhole {
 		return
@@ -162,27 +164,27 @@ func (m *machine) decided(v engine.Verdict) {
 
 	k.isOpen = false
 	if _, isScript := m.engine.RunningScript(); isScript && v == engine.Kill {
-		k.scripts++
+		k.killedScripts++
 		// After the first killed script, the rest of the entry continues, as in Redis.
-		k.wantsRest = k.scripts > 1
+		k.killsRestOfEntry = k.killedScripts > 1
 	}
 }
 
-// look measures the live heap on every 16th call, and sets h.tooLarge if the running script or command has grown the
+// check measures the live heap on every 16th call, and sets h.tooLarge if the running script or command has grown the
 // heap too far. With maxmemory, the work may use the memory that the node has left.
-func (h *heapWatch) look(work engine.LongScript, limit engine.MemoryLimit) {
+func (h *heapWatch) check(work engine.LongScript, limit engine.MemoryLimit) {
 	if h.work != work {
-		*h = heapWatch{work: work, began: liveHeap()}
+		*h = heapWatch{work: work, bytesAtStart: liveHeap()}
 	}
-	h.looks++
-	if h.looks%16 != 0 || h.tooLarge {
+	h.checkCount++
+	if h.checkCount%16 != 0 || h.tooLarge {
 		return
 	}
-	most := h.began + max(heapMin, stats.SystemMemory()/heapShare)
+	heapMax := h.bytesAtStart + max(heapAllowanceMin, stats.SystemMemory()/heapShare)
 	if limit.Bytes > 0 {
-		most = max(h.began+heapGrowthMin, uint64(limit.Ceiling())+heapGrowthMin)
+		heapMax = max(h.bytesAtStart+heapGrowthMin, uint64(limit.Ceiling())+heapGrowthMin)
 	}
-	h.tooLarge = liveHeap() > most
+	h.tooLarge = liveHeap() > heapMax
 }
 
 // heapGrowthMin is the number of bytes by which a long script or command may grow the live heap even if the node's
@@ -201,13 +203,13 @@ func (m *machine) verdictTurn(now time.Duration) turn.Wake {
 	if m.kill.entry != 0 && m.isKillObsolete() {
 		m.kill = killRequest{}
 	}
-	if !m.isLong && m.kill.entry == 0 {
+	if !m.hasUndecidedWork && m.kill.entry == 0 {
 		return turn.Idle()
 	}
 
 	if now >= m.retryAt {
 		m.proposeKill(now)
-		m.proposeAsLeader(now)
+		m.proposeVerdictAsLeader(now)
 	}
 	return turn.Each(turn.Never)
 }
@@ -228,18 +230,18 @@ const killRestLevel = 5
 // killGrace, all remaining expensive work of the entry.
 func (m *machine) proposeKill(now time.Duration) {
 	k := &m.kill
-	work := m.asked.work.Whole()
+	work := m.askedWork.id.Whole()
 	needsProposal := k.isOpen && !k.proposed
 	awaitsVerdict := k.isOpen && k.proposed
-	isRestDue := k.wantsRest && !k.restProposed && now >= k.at+killGrace
+	isRestDue := k.killsRestOfEntry && !k.restProposed && now >= k.requestedAt+killGrace
 
 	switch {
 	case k.entry == 0:
 		// There is no request.
-	case needsProposal && m.isLong && m.known.Of(work) == engine.Undecided:
+	case needsProposal && m.hasUndecidedWork && m.committed.Of(work) == engine.Undecided:
 		k.proposed = true
 		if k.entry != work.Entry {
-			k.entry, k.at = work.Entry, now
+			k.entry, k.requestedAt = work.Entry, now
 		}
 		m.proposeVerdict(work, engine.Kill, now, func() { k.proposed = false })
 	case isRestDue && !awaitsVerdict && k.entry == m.engine.Begun() && m.engine.Level() >= killRestLevel:
@@ -248,27 +250,27 @@ func (m *machine) proposeKill(now time.Duration) {
 	}
 }
 
-// proposeAsLeader proposes to keep the current long script or command if it has finished, or to end it if it has
+// proposeVerdictAsLeader proposes to keep the current long script or command if it has finished, or to end it if it has
 // exceeded its memory or time limit. It does nothing on a follower.
-func (m *machine) proposeAsLeader(now time.Duration) {
-	q := &m.asked
+func (m *machine) proposeVerdictAsLeader(now time.Duration) {
+	q := &m.askedWork
 	isVerdictUnderWay := q.proposed || m.kill.isOpen
-	if !m.isLong || isVerdictUnderWay || m.known.Of(q.work) != engine.Undecided {
+	if !m.hasUndecidedWork || isVerdictUnderWay || m.committed.Of(q.id) != engine.Undecided {
 		return
 	}
 	if _, leads := m.core.node.Leads(m.core.node.DataGroup()); !leads {
 		return
 	}
 
-	work := q.work
+	work := q.id
 	v := engine.Keep
 	switch {
-	case m.waits && m.isTooLarge():
+	case m.awaitsVerdict && m.isTooLarge():
 		work = work.Whole()
 		v = engine.KillMemory
-	case m.waits:
+	case m.awaitsVerdict:
 		// The work has finished within its memory limit, and is kept.
-	case q.limit.Ms > 0 && now-q.since > m.timeLeft(q.limit):
+	case q.limit.Ms > 0 && now-q.since > m.queryTimeLeft(q.limit):
 		v = engine.Timeout
 	default:
 		return
@@ -278,9 +280,9 @@ func (m *machine) proposeAsLeader(now time.Duration) {
 	m.proposeVerdict(work, v, now, func() { q.proposed = false })
 }
 
-// timeLeft returns how long the current search query may run. The queries of one entry share the default timeout,
+// queryTimeLeft returns how long the current search query may run. The queries of one entry share the default timeout,
 // whereas an explicit timeout applies in full.
-func (m *machine) timeLeft(l engine.TimeLimit) time.Duration {
+func (m *machine) queryTimeLeft(l engine.TimeLimit) time.Duration {
 	limit := time.Duration(l.Ms) * time.Millisecond
 	if l.IsDefault {
 		return max(limit-m.queryTime, min(limit, queryTimeMin))
@@ -288,22 +290,22 @@ func (m *machine) timeLeft(l engine.TimeLimit) time.Duration {
 	return limit
 }
 
-func (m *machine) proposeVerdict(s engine.LongScript, v engine.Verdict, now time.Duration, again func()) {
+func (m *machine) proposeVerdict(s engine.LongScript, v engine.Verdict, now time.Duration, onFailure func()) {
 	var b engine.BatchWriter
 	b.Decide(s, v)
 	b.SetLevel(m.core.node.Level())
-	m.core.propose(&cluster.Proposal{Data: b.Bytes(), Unblocks: true, Proposer: judge(func() {
-		m.retryAt = now + proposeAgain
-		again()
+	m.core.propose(&cluster.Proposal{Data: b.Bytes(), Unblocks: true, Proposer: verdictProposer(func() {
+		m.retryAt = now + verdictRetryPause
+		onFailure()
 	})})
 }
 
-// judge is the cluster.Proposer of a decision to keep or kill a script. The function is called if the proposal fails,
+// verdictProposer is the cluster.Proposer of a decision to keep or kill a script. The function is called if the proposal fails,
 // and arranges a retry. A duplicate is harmless, because only the first decision in the log counts.
-type judge func()
+type verdictProposer func()
 
 // Failed implements cluster.Proposer by calling j and ignoring the error.
-func (j judge) Failed(error) { j() }
+func (j verdictProposer) Failed(error) { j() }
 
 // KillScript implements resp.Replica. It requests that the running script or long-running command be stopped and
 // undone, and returns false if none is running.
@@ -311,7 +313,7 @@ func (c *Core) KillScript() (running bool) {
 	m := c.machine
 	script, isScript := m.engine.RunningScript()
 	entry := m.engine.Begun()
-	if !isScript && (!m.running || m.asked.work.Entry != entry) {
+	if !isScript && (!m.running || m.askedWork.id.Entry != entry) {
 		return false
 	}
 	if !isScript {
@@ -327,13 +329,13 @@ func (c *Core) KillScript() (running bool) {
 
 	// If the entry still runs killGrace after k.at, proposeKill ends the rest of its expensive work. A further request
 	// does not postpone that deadline.
-	if !k.wantsRest {
-		k.at = c.clock.turn
+	if !k.killsRestOfEntry {
+		k.requestedAt = c.clock.turnBeganAt
 	}
 	k.script = script
 	k.isOpen = true
 	k.proposed = false
-	k.wantsRest = true
-	m.ringVerdicts()
+	k.killsRestOfEntry = true
+	m.wakeVerdictTask()
 	return true
 }

@@ -14,7 +14,7 @@ import (
 )
 
 func TestCatchUpWorkNamesTheCurrentStep(t *testing.T) {
-	l := newLone(t)
+	l := newSingleNode(t)
 	expect := func(want ...resp.Work) {
 		t.Helper()
 		if got := l.catchUpWork(); !slices.Equal(got, want) {

@@ -72,10 +72,10 @@ func (m *machine) HasRoomFor(snapshotBytes int64) bool {
 // implements cluster.Measured.
 type frozenState struct {
 	*engine.Snapshot
-	machine  *machine
-	overhead int // the result of heapOverhead when the state was frozen
-	size     int // the estimated number of bytes that will be written
-	retained int // the last result of Retained
+	machine             *machine
+	heapOverheadAtStart int // the result of heapOverhead when the state was frozen
+	size                int // the estimated number of bytes that will be written
+	retained            int // the last result of Retained
 }
 
 // Snapshot implements cluster.StateMachine by returning a point-in-time view of the engine's state.
@@ -120,7 +120,7 @@ func (s *frozenState) Retained() int64 {
 		return 0
 	}
 	r := s.machine.engine.Retained(s.Snapshot)
-	unexplained := s.machine.heapOverhead() - s.overhead - r.Certain
+	unexplained := s.machine.heapOverhead() - s.heapOverheadAtStart - r.Certain
 	s.retained = r.Certain + min(r.Possible, max(unexplained, 0))
 	return int64(s.retained)
 }
@@ -129,29 +129,29 @@ func (s *frozenState) Retained() int64 {
 // reads and writes. isBehind returns true until a new state is installed, so that no task or session reads keys
 // (invariant M1 in backlog.go).
 func (m *machine) Unload() {
-	m.endEntry()
+	m.endCoroutine()
 	suspended := m.entry
 	items := m.items
-	m.backlog = backlog{mustStop: m.mustStop, budget: m.budget, unloaded: true}
+	m.backlog = backlog{shouldSuspend: m.shouldSuspend, longScriptSteps: m.longScriptSteps, unloaded: true}
 	m.core.server.Abandon()
 	resp.Reload{Server: m.core.server}.Begin()
-	fail(&suspended)
+	failAsUncertain(&suspended)
 	for i := range items {
-		if it := &items[i]; it.ticket != 0 {
-			m.core.server.ReadsFailed(it.ticket)
+		if item := &items[i]; item.readTicket != 0 {
+			m.core.server.ReadsFailed(item.readTicket)
 		} else {
-			fail(&it.Entry)
+			failAsUncertain(&item.Entry)
 		}
 	}
 	m.engine.DropData()
 }
 
-// reloaded installs e as the state after Unload has freed the previous state, and resumes serving clients.
-func (m *machine) reloaded(e *engine.Engine) {
+// installAfterUnload installs e as the state after Unload has freed the previous state, and resumes serving clients.
+func (m *machine) installAfterUnload(e *engine.Engine) {
 	wentBack := e.Applied() < m.engine.Applied()
 	items := m.items
 	m.engine = e
-	m.backlog = backlog{mustStop: m.mustStop, budget: m.budget}
+	m.backlog = backlog{shouldSuspend: m.shouldSuspend, longScriptSteps: m.longScriptSteps}
 	m.core.server.Restored()
 	if m.core.serves {
 		m.core.server.SetLoading(false)

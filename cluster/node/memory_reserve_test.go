@@ -28,7 +28,7 @@ func TestMemoryLimitDecidesWhetherASecondStateFits(t *testing.T) {
 		{"yes", "0", 253 << 20, 40e6, true}, // The container limits the data to 100 MiB.
 		{"no", "0", 253 << 20, 90e6, false},
 	} {
-		l := newLoneIn(t, test.container, "--appendonly", test.appendonly, "--maxmemory", test.maxmemory)
+		l := newSingleNodeInContainer(t, test.container, "--appendonly", test.appendonly, "--maxmemory", test.maxmemory)
 		l.until("the server knows its container", 2*time.Second, func() bool {
 			return test.container == 0 || l.server.MemoryLimit().Bytes > 0
 		})
@@ -40,17 +40,17 @@ func TestMemoryLimitDecidesWhetherASecondStateFits(t *testing.T) {
 
 func TestBacklogShrinksWithTheMemoryLimit(t *testing.T) {
 	for maxmemory, limit := range map[string]int{"0": 64 << 20, "320mb": 8 << 20, "100gb": 64 << 20} {
-		m := &machine{core: newLoneIn(t, 0, "--maxmemory", maxmemory).Core}
-		m.size = limit
-		if m.isFull() {
-			t.Errorf("maxmemory %s: the backlog is full at %d bytes", maxmemory, m.size)
+		m := &machine{core: newSingleNodeInContainer(t, 0, "--maxmemory", maxmemory).Core}
+		m.queuedBytes = limit
+		if m.isBacklogFull() {
+			t.Errorf("maxmemory %s: the backlog is full at %d bytes", maxmemory, m.queuedBytes)
 		}
-		m.size++
-		if !m.isFull() {
-			t.Errorf("maxmemory %s: the backlog is not full at %d bytes", maxmemory, m.size)
+		m.queuedBytes++
+		if !m.isBacklogFull() {
+			t.Errorf("maxmemory %s: the backlog is not full at %d bytes", maxmemory, m.queuedBytes)
 		}
-		m.isLong = true
-		if m.isFull() {
+		m.hasUndecidedWork = true
+		if m.isBacklogFull() {
 			t.Errorf("maxmemory %s: the verdict on a long script cannot arrive", maxmemory)
 		}
 	}

@@ -11,22 +11,22 @@ import (
 	"github.com/laurocaetano/foxtail/resp/config"
 )
 
-// lone is a single test node that leads the first shard. The cluster has a second shard, whose only node never runs.
-type lone struct {
+// singleNode is a single test node that leads the first shard. The cluster has a second shard, whose only node never runs.
+type singleNode struct {
 	*Core
 	t   *testing.T
 	now cluster.Instant
 }
 
-func newLone(t *testing.T) *lone { return newLoneIn(t, 0) }
+func newSingleNode(t *testing.T) *singleNode { return newSingleNodeInContainer(t, 0) }
 
-// newLoneIn starts a lone node with the given flags. container is the container's memory limit in bytes, or 0 for none.
-func newLoneIn(t *testing.T, container int64, flags ...string) *lone {
+// newSingleNodeInContainer starts a lone node with the given flags. container is the container's memory limit in bytes, or 0 for none.
+func newSingleNodeInContainer(t *testing.T, container int64, flags ...string) *singleNode {
 	conf, err := config.Load(flags, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	l := &lone{t: t, now: cluster.Instant{Mono: time.Second, UnixMs: 1000}}
+	l := &singleNode{t: t, now: cluster.Instant{Mono: time.Second, UnixMs: 1000}}
 	l.Core, err = NewCore(CoreOptions{Config: conf, Log: slog.New(slog.DiscardHandler), Rand: rand.New(rand.NewPCG(1, 1)), Now: l.now})
 	if err != nil {
 		t.Fatal(err)
@@ -51,7 +51,7 @@ func newLoneIn(t *testing.T, container int64, flags ...string) *lone {
 	return l
 }
 
-func (l *lone) until(what string, limit time.Duration, ok func() bool) {
+func (l *singleNode) until(what string, limit time.Duration, ok func() bool) {
 	l.t.Helper()
 	for end := l.now.Mono + limit; !ok(); l.now.Mono, l.now.UnixMs = l.now.Mono+10*time.Millisecond, l.now.UnixMs+10 {
 		l.Begin(l.now)
@@ -61,8 +61,8 @@ func (l *lone) until(what string, limit time.Duration, ok func() bool) {
 	}
 }
 
-// leave starts a move of database 3 to shard 2, and waits until the first shard has given up the database.
-func (l *lone) leave() {
+// startMoveOfDatabase3 starts a move of database 3 to shard 2, and waits until the first shard has given up the database.
+func (l *singleNode) startMoveOfDatabase3() {
 	l.t.Helper()
 	l.node.Places().WantMove(3, 2, func(v cluster.Move, err error) {
 		if err != nil {
@@ -76,9 +76,9 @@ func (l *lone) leave() {
 // A database has left its shard, and never arrives at the target. The source shard must cancel the move after leftMax,
 // even if the shard is in the middle of applying an entry whenever its leader checks.
 func TestBusyShardReclaimsDatabaseAfterStalledMove(t *testing.T) {
-	l := newLone(t)
-	l.leave()
-	l.until("it is wanted back", leftMax+time.Second, func() bool {
+	l := newSingleNode(t)
+	l.startMoveOfDatabase3()
+	l.until("it is wanted back", arrivalTimeout+time.Second, func() bool {
 		l.machine.running = true // as if a long command were suspended
 		l.reconciler.turn(l.now.Mono)
 		l.machine.running = false
@@ -89,8 +89,8 @@ func TestBusyShardReclaimsDatabaseAfterStalledMove(t *testing.T) {
 // A failed move returns a database, and the next move of that database is requested at once. The source shard must
 // first take the database back, because the target shard copies it from there.
 func TestDatabaseReturnsBeforeItLeavesAgain(t *testing.T) {
-	l := newLone(t)
-	l.leave()
+	l := newSingleNode(t)
+	l.startMoveOfDatabase3()
 	l.node.Places().EndMove(1, false, func(error) {})
 	l.node.Places().WantMove(3, 2, func(cluster.Move, error) {})
 	l.until("the next move is wanted", time.Second, func() bool { return l.node.Places().Moves()[0].Number == 2 })

@@ -30,8 +30,8 @@ const errStillVotes resp.Refusal = "UNCERTAIN the change has begun, but the quor
 	"node running, check the other voters with foxtail status, remove any other member that is permanently lost, " +
 	"and repeat the command until it replies OK"
 
-// forSession wraps the callback done so that it receives the client-facing form of cluster.ErrUncertain.
-func forSession(done func(error)) func(error) {
+// withClientError wraps the callback done so that it receives the client-facing form of cluster.ErrUncertain.
+func withClientError(done func(error)) func(error) {
 	return func(err error) {
 		switch {
 		case errors.Is(err, cluster.ErrStillVotes):
@@ -47,7 +47,7 @@ func forSession(done func(error)) func(error) {
 // reply to done.
 func (o operator) Answer(question string, body []byte, done func(reply []byte, err error)) {
 	o.node.Answer(cluster.Question(question), body, func(reply []byte, err error) {
-		forSession(func(err error) { done(reply, err) })(err)
+		withClientError(func(err error) { done(reply, err) })(err)
 	})
 }
 
@@ -58,48 +58,48 @@ func (o operator) AddMember(id, addr string, voter bool, done func(error)) {
 		done(err)
 		return
 	}
-	o.node.Admit(cluster.JoinRequest{NodeID: id, Addr: at, NonVoter: !voter}, func(_ cluster.JoinTicket, err error) { forSession(done)(err) })
+	o.node.Admit(cluster.JoinRequest{NodeID: id, Addr: at, NonVoter: !voter}, func(_ cluster.JoinTicket, err error) { withClientError(done)(err) })
 }
 
 // RemoveMember implements resp.Operator by removing the node with the given ID from the cluster.
 func (o operator) RemoveMember(id string, done func(error)) {
-	o.node.RemoveMember(id, forSession(done))
+	o.node.RemoveMember(id, withClientError(done))
 }
 
 // SetVoter implements resp.Operator by promoting the member to a voter or demoting it to a non-voter.
 func (o operator) SetVoter(id string, voter bool, done func(error)) {
 	if voter {
-		o.node.Promote(id, forSession(done))
+		o.node.Promote(id, withClientError(done))
 	} else {
-		o.node.Demote(id, forSession(done))
+		o.node.Demote(id, withClientError(done))
 	}
 }
 
 // TransferLeadership implements resp.Operator by asking that the given member become the leader of this node's data
 // group.
 func (o operator) TransferLeadership(id string, done func(error)) {
-	o.node.Transfer(o.node.DataGroup(), id, forSession(done))
+	o.node.Transfer(o.node.DataGroup(), id, withClientError(done))
 }
 
 // RecoverCluster implements resp.Operator by recovering, from this node's memory, the Raft groups that lost quorum. It
 // passes a report for the user to done.
-func (o operator) RecoverCluster(done func(said []byte, err error)) {
+func (o operator) RecoverCluster(done func(report []byte, err error)) {
 	o.recoverWith(cluster.RecoveryOptions{Override: "RAFT RECOVER IGNORE-SHARDS"}, done)
 }
 
 // RecoverIgnoringShards handles RAFT RECOVER IGNORE-SHARDS.
-func (o operator) RecoverIgnoringShards(done func(said []byte, err error)) {
+func (o operator) RecoverIgnoringShards(done func(report []byte, err error)) {
 	o.recoverWith(cluster.RecoveryOptions{IgnoreShards: true}, done)
 }
 
-func (o operator) recoverWith(opt cluster.RecoveryOptions, done func(said []byte, err error)) {
+func (o operator) recoverWith(opt cluster.RecoveryOptions, done func(report []byte, err error)) {
 	o.node.RecoverInMemoryWith(opt, func(r cluster.SurvivorState, err error) {
 		if err != nil {
 			done(nil, err)
 			return
 		}
 		done([]byte("the Raft groups that lost quorum were recovered from this node\n"+
-			describe(r, o.machine.engine, time.Now())+nextSteps(r)), nil)
+			describeRecovery(r, o.machine.engine, time.Now())+nextSteps(r)), nil)
 	})
 }
 
@@ -107,7 +107,7 @@ func (o operator) recoverWith(opt cluster.RecoveryOptions, done func(said []byte
 // available again, but empty. done receives a text that names the shard that now serves them.
 func (o operator) AbandonShard(shard uint32, done func(said []byte, err error)) {
 	o.node.Abandon(shard, func(at uint32, err error) {
-		forSession(func(err error) {
+		withClientError(func(err error) {
 			done(fmt.Appendf(nil, "the data of shard %d is abandoned: its databases are empty, "+
 				"and available again on shard %d", shard, at), err)
 		})(err)
@@ -115,14 +115,18 @@ func (o operator) AbandonShard(shard uint32, done func(said []byte, err error)) 
 }
 
 // AcknowledgeLosses handles RAFT ACKNOWLEDGE, which removes the known data loss events from the status of all nodes.
-func (o operator) AcknowledgeLosses(done func(error)) { o.node.AcknowledgeLosses(forSession(done)) }
+func (o operator) AcknowledgeLosses(done func(error)) {
+	o.node.AcknowledgeLosses(withClientError(done))
+}
 
 // ResetTime implements resp.Operator by resetting the log time of this node's data group to the leader's clock.
-func (o operator) ResetTime(done func(error)) { o.node.SetTime(o.node.DataGroup(), forSession(done)) }
+func (o operator) ResetTime(done func(error)) {
+	o.node.SetTime(o.node.DataGroup(), withClientError(done))
+}
 
 // TakeSnapshot implements resp.Operator by taking a snapshot of this node's data group.
 func (o operator) TakeSnapshot(done func(error)) {
-	o.node.Snapshot(o.node.DataGroup(), forSession(done))
+	o.node.Snapshot(o.node.DataGroup(), withClientError(done))
 }
 
 // Snapshots implements resp.Operator by listing this node's snapshots of its data group.
@@ -136,14 +140,14 @@ func (o operator) Snapshots() (list []resp.SnapshotInfo) {
 // OpenSnapshot implements resp.Operator by opening a snapshot of the data group for ReadSnapshot.
 func (o operator) OpenSnapshot(done func(resp.OpenSnapshot, error)) {
 	o.node.OpenSnapshot(o.node.DataGroup(), func(s wal.SnapInfo, unixMs int64, err error) {
-		done(o.opened(s, unixMs), err)
+		done(o.describeOpenSnapshot(s, unixMs), err)
 	})
 }
 
 // OpenBase handles RAFT BACKUP BASE by opening the snapshot at which this node's retained log begins.
 func (o operator) OpenBase() (resp.OpenSnapshot, error) {
 	s, unixMs, err := o.node.OpenBase(o.node.DataGroup())
-	return o.opened(s, unixMs), forBackup(err)
+	return o.describeOpenSnapshot(s, unixMs), forBackup(err)
 }
 
 // BackedUp handles RAFT BACKUP DONE, with which a backup client reports a completed backup.
@@ -151,7 +155,7 @@ func (o operator) BackedUp(agoMs int64) {
 	o.node.ArchiveTracker().BackedUp(o.clock.unixMs-agoMs, o.clock.unixMs)
 }
 
-func (o operator) opened(s wal.SnapInfo, unixMs int64) resp.OpenSnapshot {
+func (o operator) describeOpenSnapshot(s wal.SnapInfo, unixMs int64) resp.OpenSnapshot {
 	info := resp.SnapshotInfo{Index: s.Index, Term: s.Term, Bytes: s.FileBytes}
 	return resp.OpenSnapshot{SnapshotInfo: info, Cluster: o.dataID(), UnixMs: unixMs}
 }

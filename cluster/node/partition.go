@@ -13,31 +13,31 @@ import (
 // shard's leader proposes one batch of keys at a time, and pauses between batches while clients are active. A new
 // leader can continue, because the replicated state records how many keys are left.
 type partitioner struct {
-	node       *cluster.Node
-	machine    *machine
-	log        *slog.Logger
-	clock      *loopClock
-	propose    func(*cluster.Proposal)
-	pauseAfter func(took time.Duration) time.Duration
-	keys       int // keys per log entry (CoreOptions.DivideKeys)
-	bell       *turn.Bell
+	node         *cluster.Node
+	machine      *machine
+	log          *slog.Logger
+	clock        *loopClock
+	propose      func(*cluster.Proposal)
+	pauseAfter   func(took time.Duration) time.Duration
+	keysPerEntry int // keys per log entry (CoreOptions.DivideKeys)
+	bell         *turn.Bell
 
-	underWay bool
-	began    time.Duration // when the last step was proposed
-	nextAt   time.Duration
+	isStepPending bool
+	began         time.Duration // when the last step was proposed
+	nextAt        time.Duration
 }
 
-// divideKeys is the default number of keys that one log entry moves into slot ranges while database 0 is being
+// partitionKeysPerEntry is the default number of keys that one log entry moves into slot ranges while database 0 is being
 // partitioned. Applying such an entry takes about a millisecond.
-const divideKeys = 1000
+const partitionKeysPerEntry = 1000
 
 // turn proposes the next step of partitioning database 0. It must be woken when the leader or the cluster metadata
 // changes.
 func (d *partitioner) turn(now time.Duration) turn.Wake {
 	e := d.machine.engine
 	node := d.node
-	wanted, divided := node.Places().Cut()
-	needsStep := wanted && !divided && !d.underWay
+	wanted, isPartitioned := node.Places().Cut()
+	needsStep := wanted && !isPartitioned && !d.isStepPending
 	switch {
 	case !needsStep || node.Places().ShardOf(0) != node.DataGroup() || !leadsAmongShards(node):
 		return turn.Idle()
@@ -47,15 +47,15 @@ func (d *partitioner) turn(now time.Duration) turn.Wake {
 		return turn.Each(turn.Never)
 	}
 
-	d.underWay, d.began = true, now
+	d.isStepPending, d.began = true, now
 	if e.IsCut() && e.Undivided() == 0 {
-		node.Places().EndCut(func(error) { d.ended(moveLook) }) // group 0 says whether it has worked
+		node.Places().EndCut(func(error) { d.endStep(movePollPeriod) }) // group 0 says whether it has worked
 		return turn.Idle()
 	}
 
 	var b engine.BatchWriter
 	if e.IsCut() {
-		b.Divide(d.keys)
+		b.Divide(d.keysPerEntry)
 	} else {
 		b.Cut()
 	}
@@ -71,20 +71,20 @@ func (d *partitioner) Applied(uint64) {
 			d.log.Warn("cannot partition database 0 while it has a change stream; delete the stream",
 				"stream", string(stream))
 		}
-		d.ended(moveAgain)
+		d.endStep(moveRetryPause)
 		return
 	}
-	d.ended(d.pauseAfter(d.clock.Now() - d.began))
+	d.endStep(d.pauseAfter(d.clock.Now() - d.began))
 }
 
 // partitionRetryPause is the delay before a step of partitioning is proposed again after a failure.
 const partitionRetryPause = 100 * time.Millisecond
 
 // Failed implements cluster.Proposer by ending the current attempt, so that the next one can start after a pause.
-func (d *partitioner) Failed(error) { d.ended(partitionRetryPause) }
+func (d *partitioner) Failed(error) { d.endStep(partitionRetryPause) }
 
-func (d *partitioner) ended(pause time.Duration) {
-	d.underWay = false
+func (d *partitioner) endStep(pause time.Duration) {
+	d.isStepPending = false
 	d.nextAt = d.clock.Now() + pause
 	d.bell.Ring()
 }

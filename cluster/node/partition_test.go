@@ -8,7 +8,7 @@ import (
 // Partitioning database 0 takes several steps. The metadata change and the end of each step must wake the partitioner,
 // or it would not finish within a second.
 func TestPartitionerWakesOnMetadataAndCompletedSteps(t *testing.T) {
-	l := newLone(t)
+	l := newSingleNode(t)
 	l.node.Places().WantCut(func(err error) {
 		if err != nil {
 			t.Error(err)

@@ -28,46 +28,46 @@ import (
 type pipeKind uint8
 
 const (
-	pipeOpen      pipeKind = iota // opens a pipe; the data is a resp.Greeting
-	pipeData                      // carries bytes of the stream
-	pipeCredit                    // flow control: size bytes were read, and as many more may be sent
-	pipeInterrupt                 // unblocks a blocked command; size holds an engine.UnblockMode
-	pipeEnd                       // the sender has stopped writing and reading
-	byReceiver    pipeKind = 0x80 // the receiver of the record has opened the pipe
+	pipeOpen         pipeKind = iota // opens a pipe; the data is a resp.Greeting
+	pipeData                         // carries bytes of the stream
+	pipeCredit                       // flow control: size bytes were read, and as many more may be sent
+	pipeInterrupt                    // unblocks a blocked command; size holds an engine.UnblockMode
+	pipeEnd                          // the sender has stopped writing and reading
+	openedByReceiver pipeKind = 0x80 // the receiver of the record has opened the pipe
 )
 
 const (
-	pipeHead   = 13
-	pipeWindow = 256 << 10 // flow control window: the most bytes in transit or unread per pipe
+	pipeHeaderBytes = 13
+	pipeWindow      = 256 << 10 // flow control window: the most bytes in transit or unread per pipe
 )
 
-var errCut = errors.New("the peer connection has closed")
+var errPipeClosed = errors.New("the peer connection has closed")
 
 type pipeID struct {
-	peer   uint64
-	here   bool // this node opened the pipe
-	number uint64
+	peer            uint64
+	isOpenedLocally bool // this node opened the pipe
+	number          uint64
 }
 
 // pipes manages all of a node's pipes, which are byte streams that carry client sessions over the links to other
 // nodes.
 type pipes struct {
-	node      *cluster.Node
-	acceptFar func(sock resp.Socket, greeting []byte) *resp.Conn
-	bell      *turn.Bell
+	node                   *cluster.Node
+	acceptForwardedSession func(sock resp.Socket, greeting []byte) *resp.Conn
+	bell                   *turn.Bell
 
 	isAsleep bool // the task is idle, and must be woken through bell
 	all      map[pipeID]*pipe
-	// last is the number of the last pipe that this node opened. Numbering starts at the process's incarnation, so
+	// lastNumber is the number of the last pipe that this node opened. Numbering starts at the process's incarnation, so
 	// that numbers differ from those used before a restart.
-	last    uint64
-	ready   []*pipe
-	full    []*pipe // pipes that wait for buffer space in their peer link
-	sending []sending
+	lastNumber   uint64
+	ready        []*pipe
+	awaitingLink []*pipe // pipes that wait for buffer space in their peer link
+	outgoing     []outgoingRecords
 }
 
-// sending holds the encoded pipe records that wait to be sent to one peer.
-type sending struct {
+// outgoingRecords holds the encoded pipe records that wait to be sent to one peer.
+type outgoingRecords struct {
 	peer uint64
 	data []byte
 }
@@ -75,50 +75,50 @@ type sending struct {
 // pipe is a flow-controlled byte stream over the link between two nodes. It implements resp.Socket.
 type pipe struct {
 	pipeID
-	of    *pipes
+	pipes *pipes
 	owner resp.SocketOwner
 	shard uint32 // the peer's shard; set only if this node opened the pipe
 
 	in                  []byte
-	read                int // the offset of the first unread byte in the input buffer
-	credit              int // bytes read since the last pipeCredit record was sent
-	room                int // bytes that may still be sent before the peer grants more credit
+	readOffset          int // the offset of the first unread byte in the input buffer
+	uncreditedBytes     int // bytes read since the last pipeCredit record was sent
+	sendWindow          int // bytes that may still be sent before the peer grants more credit
 	wantRead, wantWrite bool
-	isReady, isFull     bool
-	ended               bool // the other end is closed
+	isReady, awaitsLink bool
+	hasPeerClosed       bool // the other end is closed
 	closed              bool
 }
 
 // open creates a pipe, a byte stream that carries a forwarded client session to a node of the given shard.
 func (t *pipes) open(shard uint32, peer uint64, greeting []byte, owner resp.SocketOwner) *pipe {
-	t.last++
-	s := t.add(pipeID{peer, true, t.last})
+	t.lastNumber++
+	s := t.add(pipeID{peer, true, t.lastNumber})
 	s.owner = owner
 	s.shard = shard
-	t.put(s, pipeOpen, len(greeting), greeting)
+	t.queueRecord(s, pipeOpen, len(greeting), greeting)
 	return s
 }
 
 func (t *pipes) add(id pipeID) *pipe {
-	s := &pipe{pipeID: id, of: t, room: pipeWindow, wantRead: true}
+	s := &pipe{pipeID: id, pipes: t, sendWindow: pipeWindow, wantRead: true}
 	t.all[id] = s
 	return s
 }
 
-// put queues a record of pipe s, to be sent to the pipe's peer at the next flush.
-func (t *pipes) put(s *pipe, kind pipeKind, size int, data []byte) {
-	if !s.here {
-		kind |= byReceiver
+// queueRecord queues a record of pipe s, to be sent to the pipe's peer at the next flush.
+func (t *pipes) queueRecord(s *pipe, kind pipeKind, size int, data []byte) {
+	if !s.isOpenedLocally {
+		kind |= openedByReceiver
 	}
-	i := slices.IndexFunc(t.sending, func(o sending) bool { return o.peer == s.peer })
+	i := slices.IndexFunc(t.outgoing, func(o outgoingRecords) bool { return o.peer == s.peer })
 	if i < 0 {
-		i = len(t.sending)
-		t.sending = append(t.sending, sending{peer: s.peer})
+		i = len(t.outgoing)
+		t.outgoing = append(t.outgoing, outgoingRecords{peer: s.peer})
 	}
-	b := append(t.sending[i].data, byte(kind))
+	b := append(t.outgoing[i].data, byte(kind))
 	b = binary.LittleEndian.AppendUint64(b, s.number)
 	b = binary.LittleEndian.AppendUint32(b, uint32(size))
-	t.sending[i].data = append(b, data...)
+	t.outgoing[i].data = append(b, data...)
 }
 
 // flush sends the queued records of all pipes. Records stay queued if their link is not open yet, which can happen
@@ -126,12 +126,12 @@ func (t *pipes) put(s *pipe, kind pipeKind, size int, data []byte) {
 //
 // The result sent is true if the caller must flush the node's messages. The result own is true if records were
 // delivered to this node itself, as happens when a session's database has moved to this shard.
-func (t *pipes) flush() (sent, own bool) {
-	for i := range t.sending {
-		if o := &t.sending[i]; len(o.data) > 0 {
+func (t *pipes) flush() (sent, deliveredToSelf bool) {
+	for i := range t.outgoing {
+		if o := &t.outgoing[i]; len(o.data) > 0 {
 			if o.peer == t.node.Number {
-				own = true
-				t.loop(o)
+				deliveredToSelf = true
+				t.deliverToSelf(o)
 				continue
 			}
 			if !t.node.SendPipes(o.peer, o.data) {
@@ -143,11 +143,11 @@ func (t *pipes) flush() (sent, own bool) {
 			}
 		}
 	}
-	return sent, own
+	return sent, deliveredToSelf
 }
 
-// loop delivers the records that this node has sent to itself. REQUIRES: the event loop is at the end of an iteration.
-func (t *pipes) loop(o *sending) {
+// deliverToSelf delivers the records that this node has sent to itself. REQUIRES: the event loop is at the end of an iteration.
+func (t *pipes) deliverToSelf(o *outgoingRecords) {
 	data := o.data
 	o.data = nil
 	t.receive(o.peer, data)
@@ -159,9 +159,9 @@ func (t *pipes) roomFor(peer uint64) int {
 		return pipeWindow
 	}
 	size := t.node.PipesRoom(peer)
-	for i := range t.sending {
-		if t.sending[i].peer == peer {
-			size = max(size-len(t.sending[i].data), 0)
+	for i := range t.outgoing {
+		if t.outgoing[i].peer == peer {
+			size = max(size-len(t.outgoing[i].data), 0)
 		}
 	}
 	return size
@@ -169,14 +169,14 @@ func (t *pipes) roomFor(peer uint64) int {
 
 // receive decodes the records in a message from another node, and dispatches each record to its pipe.
 func (t *pipes) receive(from uint64, b []byte) {
-	for len(b) >= pipeHead {
+	for len(b) >= pipeHeaderBytes {
 		// A record has this layout, with sizes in bytes: kind 1 | number 8 | size 4 | data.
 		kind := pipeKind(b[0])
 		number := binary.LittleEndian.Uint64(b[1:])
 		size := int(binary.LittleEndian.Uint32(b[9:]))
-		b = b[pipeHead:]
-		id := pipeID{from, kind&byReceiver != 0, number}
-		kind &^= byReceiver
+		b = b[pipeHeaderBytes:]
+		id := pipeID{from, kind&openedByReceiver != 0, number}
+		kind &^= openedByReceiver
 
 		var data []byte
 		// Only pipeOpen and pipeData carry data. In the other records, size is not a length.
@@ -187,55 +187,57 @@ func (t *pipes) receive(from uint64, b []byte) {
 
 		s := t.all[id]
 		switch {
-		case kind == pipeOpen && s == nil && !id.here:
+		case kind == pipeOpen && s == nil && !id.isOpenedLocally:
 			t.accept(id, data)
 		// This node has closed the pipe. Repeat the notice, which may have been lost with an earlier link.
 		case s == nil && kind == pipeData:
-			t.put(&pipe{pipeID: id}, pipeEnd, 0, nil)
+			t.queueRecord(&pipe{pipeID: id}, pipeEnd, 0, nil)
 		case s == nil:
 		case kind == pipeData:
 			// The unread bytes move to the front of the buffer, and the new data follows them.
-			s.in = append(s.in[:copy(s.in, s.in[s.read:])], data...)
-			s.read = 0
-			s.wake()
+			s.in = append(s.in[:copy(s.in, s.in[s.readOffset:])], data...)
+			s.readOffset = 0
+			s.markReady()
 		case kind == pipeCredit:
-			s.room += size
-			s.wake()
+			s.sendWindow += size
+			s.markReady()
 		case kind == pipeInterrupt:
 			if c, ok := s.owner.(*resp.Conn); ok {
 				c.Interrupted(engine.UnblockMode(size))
 			}
 		case kind == pipeEnd:
-			s.ended = true
-			s.wake()
+			s.hasPeerClosed = true
+			s.markReady()
 		}
 	}
 }
 
 func (t *pipes) accept(id pipeID, greeting []byte) {
 	s := t.add(id)
-	if c := t.acceptFar(s, greeting); c != nil {
+	if c := t.acceptForwardedSession(s, greeting); c != nil {
 		s.owner = c
 	}
 }
 
-// cut closes all pipes to peer after the link to it has broken. It also sends an end record for each pipe, because the
+// closeAllTo closes all pipes to peer after the link to it has broken. It also sends an end record for each pipe, because the
 // peer may have noticed the break earlier and opened some of the pipes since then.
-func (t *pipes) cut(peer uint64) {
-	var of []*pipe
+func (t *pipes) closeAllTo(peer uint64) {
+	var ofPeer []*pipe
 	for s := range maps.Values(t.all) {
 		if s.peer == peer {
-			of = append(of, s)
+			ofPeer = append(ofPeer, s)
 		}
 	}
-	slices.SortFunc(of, func(a, b *pipe) int { return cmp.Or(cmp.Compare(a.number, b.number), b2i(a.here)-b2i(b.here)) })
-	for _, s := range of {
+	slices.SortFunc(ofPeer, func(a, b *pipe) int {
+		return cmp.Or(cmp.Compare(a.number, b.number), b2i(a.isOpenedLocally)-b2i(b.isOpenedLocally))
+	})
+	for _, s := range ofPeer {
 		s.closed = true
 		delete(t.all, s.pipeID)
 	}
-	t.sending = slices.DeleteFunc(t.sending, func(o sending) bool { return o.peer == peer })
-	for _, s := range of {
-		t.put(s, pipeEnd, 0, nil)
+	t.outgoing = slices.DeleteFunc(t.outgoing, func(o outgoingRecords) bool { return o.peer == peer })
+	for _, s := range ofPeer {
+		t.queueRecord(s, pipeEnd, 0, nil)
 		s.owner.Closed()
 	}
 }
@@ -251,10 +253,10 @@ func b2i(b bool) int {
 // finds no such pipe. Otherwise, a pipe whose link stays full would wake the task repeatedly, and the event loop would
 // spin.
 func (t *pipes) turn(now time.Duration) turn.Wake {
-	if t.isAsleep = len(t.ready) == 0 && len(t.full) == 0; t.isAsleep {
+	if t.isAsleep = len(t.ready) == 0 && len(t.awaitingLink) == 0; t.isAsleep {
 		return turn.Idle()
 	}
-	if t.deliver() {
+	if t.notifyOwners() {
 		return turn.At(now)
 	}
 	return turn.Each(turn.Never)
@@ -267,16 +269,16 @@ func (t *pipes) wakeUp() {
 	}
 }
 
-// deliver notifies the sessions whose pipes have become readable or writable. It reports whether further notifications
+// notifyOwners notifies the sessions whose pipes have become readable or writable. It reports whether further notifications
 // are pending.
-func (t *pipes) deliver() (more bool) {
-	for _, s := range t.full {
-		s.isFull = false
+func (t *pipes) notifyOwners() (more bool) {
+	for _, s := range t.awaitingLink {
+		s.awaitsLink = false
 		if !s.closed {
-			s.wake()
+			s.markReady()
 		}
 	}
-	t.full = t.full[:0]
+	t.awaitingLink = t.awaitingLink[:0]
 
 	ready := t.ready
 	t.ready = nil
@@ -286,43 +288,43 @@ func (t *pipes) deliver() (more bool) {
 			continue
 		}
 
-		if s.wantRead && s.hasNews() {
+		if s.wantRead && s.isReadable() {
 			s.owner.Readable()
 		}
 		if s.wantWrite && !s.closed {
-			if size := t.roomFor(s.peer); size > 0 && s.room > 0 {
+			if size := t.roomFor(s.peer); size > 0 && s.sendWindow > 0 {
 				s.owner.Writable()
 			} else if size == 0 {
 				s.waitForLink()
 			}
 		}
-		if !s.closed && s.wantRead && s.hasNews() {
-			s.wake()
+		if !s.closed && s.wantRead && s.isReadable() {
+			s.markReady()
 		}
 	}
 	return len(t.ready) > 0
 }
 
 // HasPeerClosed reports whether the other node has ended the session, even if its requests are still unread.
-func (s *pipe) HasPeerClosed() bool { return s.ended }
+func (s *pipe) HasPeerClosed() bool { return s.hasPeerClosed }
 
-func (s *pipe) hasNews() bool { return len(s.in) > s.read || s.ended }
+func (s *pipe) isReadable() bool { return len(s.in) > s.readOffset || s.hasPeerClosed }
 
-func (s *pipe) wake() {
+func (s *pipe) markReady() {
 	if !s.isReady {
 		s.isReady = true
-		s.of.ready = append(s.of.ready, s)
-		s.of.wakeUp()
+		s.pipes.ready = append(s.pipes.ready, s)
+		s.pipes.wakeUp()
 	}
 }
 
 // waitForLink registers the pipe to be retried in later iterations of the event loop, because the buffer of its peer
 // link is full.
 func (s *pipe) waitForLink() {
-	if !s.isFull {
-		s.isFull = true
-		s.of.full = append(s.of.full, s)
-		s.of.wakeUp()
+	if !s.awaitsLink {
+		s.awaitsLink = true
+		s.pipes.awaitingLink = append(s.pipes.awaitingLink, s)
+		s.pipes.wakeUp()
 	}
 }
 
@@ -330,21 +332,21 @@ func (s *pipe) waitForLink() {
 // flow-control credit as the bytes are consumed.
 func (s *pipe) Read(p []byte) (n int, err error) {
 	if s.closed {
-		return 0, errCut
+		return 0, errPipeClosed
 	}
-	n = copy(p, s.in[s.read:])
-	s.read += n
-	if s.read == len(s.in) {
-		if s.in, s.read = s.in[:0], 0; cap(s.in) > pipeWindow/4 {
+	n = copy(p, s.in[s.readOffset:])
+	s.readOffset += n
+	if s.readOffset == len(s.in) {
+		if s.in, s.readOffset = s.in[:0], 0; cap(s.in) > pipeWindow/4 {
 			s.in = nil
 		}
 	}
-	s.credit += n
-	if s.credit >= pipeWindow/4 && !s.ended {
-		s.of.put(s, pipeCredit, s.credit, nil)
-		s.credit = 0
+	s.uncreditedBytes += n
+	if s.uncreditedBytes >= pipeWindow/4 && !s.hasPeerClosed {
+		s.pipes.queueRecord(s, pipeCredit, s.uncreditedBytes, nil)
+		s.uncreditedBytes = 0
 	}
-	if n == 0 && s.ended {
+	if n == 0 && s.hasPeerClosed {
 		return 0, io.EOF
 	}
 	return n, nil
@@ -353,36 +355,38 @@ func (s *pipe) Read(p []byte) (n int, err error) {
 // Write implements resp.Socket by sending as many bytes as flow control and the connection to the peer allow, without
 // blocking.
 func (s *pipe) Write(p []byte) (n int, err error) {
-	if s.closed || s.ended {
-		return 0, errCut
+	if s.closed || s.hasPeerClosed {
+		return 0, errPipeClosed
 	}
-	size := s.of.roomFor(s.peer)
-	if n = min(len(p), s.room, size); n > 0 {
-		s.room -= n
-		s.of.put(s, pipeData, n, p[:n])
+	size := s.pipes.roomFor(s.peer)
+	if n = min(len(p), s.sendWindow, size); n > 0 {
+		s.sendWindow -= n
+		s.pipes.queueRecord(s, pipeData, n, p[:n])
 	}
-	if n < len(p) && s.room > 0 {
+	if n < len(p) && s.sendWindow > 0 {
 		s.waitForLink()
 	}
 	return n, nil
 }
 
 // Interrupt implements resp.ForwardSocket by asking the peer to unblock the forwarded command.
-func (s *pipe) Interrupt(mode engine.UnblockMode) { s.of.put(s, pipeInterrupt, int(mode), nil) }
+func (s *pipe) Interrupt(mode engine.UnblockMode) {
+	s.pipes.queueRecord(s, pipeInterrupt, int(mode), nil)
+}
 
 // IsSuperseded reports whether new sessions for this pipe's shard would now be forwarded to a different node than the
 // pipe's peer. See resp/forward_session.go.
 func (s *pipe) IsSuperseded() bool {
-	best := s.of.node.NodeOf(s.shard)
-	return s.peer != s.of.node.Number && best != 0 && best != s.peer
+	best := s.pipes.node.NodeOf(s.shard)
+	return s.peer != s.pipes.node.Number && best != 0 && best != s.peer
 }
 
 // WantRead implements resp.Socket by turning read notifications on or off. If input is already waiting, turning them
 // on wakes the owner.
 func (s *pipe) WantRead(on bool) {
 	s.wantRead = on
-	if on && s.hasNews() {
-		s.wake()
+	if on && s.isReadable() {
+		s.markReady()
 	}
 }
 
@@ -395,7 +399,7 @@ func (s *pipe) Cork(bool) {}
 
 // CloseWrite implements resp.Socket. Unlike a TCP half-close, it also ends the peer's writing.
 func (s *pipe) CloseWrite() error {
-	s.of.put(s, pipeEnd, 0, nil)
+	s.pipes.queueRecord(s, pipeEnd, 0, nil)
 	return nil
 }
 
@@ -404,9 +408,9 @@ func (s *pipe) CloseWrite() error {
 func (s *pipe) Close() error {
 	if !s.closed {
 		s.closed = true
-		delete(s.of.all, s.pipeID)
-		if !s.ended {
-			s.of.put(s, pipeEnd, 0, nil)
+		delete(s.pipes.all, s.pipeID)
+		if !s.hasPeerClosed {
+			s.pipes.queueRecord(s, pipeEnd, 0, nil)
 		}
 	}
 	return nil

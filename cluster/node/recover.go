@@ -64,7 +64,7 @@ func Recover(args []string) int {
 	yes := flags.Bool("yes", false, "do not ask for confirmation before changing the directory")
 	isCopy := flags.Bool("new-cluster", false, "make a separate cluster from a copy, even if the original replies")
 	resets := flags.Bool("reset-default-user", false, "reset the user default at the next start of the node")
-	var members probe
+	var members memberProbe
 	flags.BoolVar(&members.ignoresDNS, "ignore-dns", false, "count a member as stopped if the DNS fails for its name")
 	flags.BoolVar(&members.options.IgnoreShards, "ignore-shards", false,
 		"continue even if a member has newer metadata, or another shard does not reply")
@@ -100,7 +100,7 @@ func Recover(args []string) int {
 	var ownerErr error
 	confirm := func(question string) bool {
 		ownerErr = returnFilesToOwner(dir)
-		return ownerErr == nil && (*yes || confirmed(os.Stdin, question))
+		return ownerErr == nil && (*yes || askYesNo(os.Stdin, question))
 	}
 
 	var err error
@@ -133,8 +133,8 @@ func Recover(args []string) int {
 
 var errNotConfirmed = errors.New("nothing was changed: without a terminal, give --yes")
 
-// confirmed prints a question, and reports whether the user answers "yes".
-func confirmed(terminal io.Reader, question string) bool {
+// askYesNo prints a question, and reports whether the user answers "yes".
+func askYesNo(terminal io.Reader, question string) bool {
 	fmt.Print(question, " (yes/no) ")
 	answer, err := bufio.NewReader(terminal).ReadString('\n')
 	if err != nil {
@@ -147,14 +147,14 @@ func confirmed(terminal io.Reader, question string) bool {
 // directory.
 type recovery struct {
 	config cluster.Config
-	state  *stopped // set when the directory is opened
+	state  *replayMachine // set when the directory is opened
 	watch  *watchdog
 }
 
 // prepareRecovery checks that dir holds intact data of a stopped cluster member, and returns the configuration for
 // opening it. On success, the caller must stop the result's watchdog.
-func prepareRecovery(dir string, members probe, out io.Writer) (*recovery, error) {
-	found, err := inspect(dir, cluster.Addr{})
+func prepareRecovery(dir string, members memberProbe, out io.Writer) (*recovery, error) {
+	found, err := inspectDirectory(dir, cluster.Addr{})
 	switch {
 	case errors.As(err, new(*wal.LockedError)):
 		return nil, fmt.Errorf("%w: stop the node first, with kill -9 if it hangs", err)
@@ -177,18 +177,18 @@ func prepareRecovery(dir string, members probe, out io.Writer) (*recovery, error
 	r := &recovery{watch: startWatchdog(log, dir, entryMarker{})}
 	r.config = cluster.Config{
 		Dir: dir, FS: wal.OS, NewStateMachine: func(shard uint32) cluster.StateMachine {
-			r.state = &stopped{machine{engine: firstState(shard, engine.Level), opening: true, watch: r.watch}}
+			r.state = &replayMachine{machine{engine: firstState(shard, engine.Level), opening: true, watchdog: r.watch}}
 			return r.state
 		},
 		Level: engine.Level, Rand: rand.New(rand.NewChaCha8(seed)), Background: func(work, done func()) { work(); done() },
-		Ask: members.askBefore(found.Others), UnixMs: time.Now().UnixMilli(), Log: log, Recovery: members.options,
+		Ask: members.askAllInAdvance(found.Others), UnixMs: time.Now().UnixMilli(), Log: log, Recovery: members.options,
 	}
 	return r, nil
 }
 
 // recoverDir implements "foxtail recover DIR", with --new-cluster if isCopy is true. It prints the report, and recovers
 // the node only after confirmed has returned true.
-func recoverDir(dir string, isCopy bool, members probe, out io.Writer, confirmed func(question string) bool) error {
+func recoverDir(dir string, isCopy bool, members memberProbe, out io.Writer, confirmed func(question string) bool) error {
 	prepared, err := prepareRecovery(dir, members, out)
 	if err != nil {
 		return err
@@ -204,7 +204,7 @@ func recoverDir(dir string, isCopy bool, members probe, out io.Writer, confirmed
 		return err
 	}
 
-	fmt.Fprint(out, describe(r, prepared.state.engine, time.Now()))
+	fmt.Fprint(out, describeRecovery(r, prepared.state.engine, time.Now()))
 	question := "Make this node the only member of a new cluster?"
 	if !r.NewCluster {
 		question = "Recover from this node?"
@@ -226,7 +226,7 @@ func recoverDir(dir string, isCopy bool, members probe, out io.Writer, confirmed
 
 // recoverUnattended recovers the node in dir without prompting, because the operator confirmed through "foxtail
 // control" while the node was running. It probes the other members again, because one may have returned since then.
-func recoverUnattended(dir string, members probe, out io.Writer) error {
+func recoverUnattended(dir string, members memberProbe, out io.Writer) error {
 	prepared, err := prepareRecovery(dir, members, out)
 	if err != nil {
 		return err
@@ -238,7 +238,7 @@ func recoverUnattended(dir string, members probe, out io.Writer) error {
 		return err
 	}
 
-	fmt.Fprint(out, describe(r, prepared.state.engine, time.Now()))
+	fmt.Fprint(out, describeRecovery(r, prepared.state.engine, time.Now()))
 	if len(r.Newer) > 0 {
 		return errors.Join(errors.New("nothing was changed, because a member has a newer log"), n.Close())
 	}
@@ -249,28 +249,28 @@ func recoverUnattended(dir string, members probe, out io.Writer) error {
 	return nil
 }
 
-// stopped is the state machine that replays a stopped node's log during a recovery. It has no clients.
-type stopped struct{ machine }
+// replayMachine is the state machine that replays a stopped node's log during a recovery. It has no clients.
+type replayMachine struct{ machine }
 
 // Foresee records any decision to keep or kill a long script that an entry's data contains. Replay needs these
 // decisions in advance, because each one comes after its script in the log.
-func (m *stopped) Foresee(data []byte) { m.note(data) }
+func (m *replayMachine) Foresee(data []byte) { m.noteVerdictIn(data) }
 
 // Apply implements cluster.StateMachine by applying the entries to the engine and discarding the replies. If a command
 // panics, Apply records the command and panics again.
-func (m *stopped) Apply(run []cluster.Entry) error {
-	m.engine.OnLong(m.budget, m.known.Final)
+func (m *replayMachine) Apply(run []cluster.Entry) error {
+	m.engine.OnLong(m.longScriptSteps, m.committed.Final)
 	defer func() {
 		if r := recover(); r != nil {
 			_, command := m.engine.Running()
-			m.watch.panicked(command)
+			m.watchdog.panicked(command)
 			panic(r)
 		}
 	}()
 	for i := range run {
-		m.watch.begin(&run[i])
+		m.watchdog.begin(&run[i])
 		err := m.engine.Apply(engineEntry(&run[i]), engine.NoClients)
-		m.watch.end()
+		m.watchdog.end()
 		if err != nil {
 			return err
 		}
@@ -278,9 +278,9 @@ func (m *stopped) Apply(run []cluster.Entry) error {
 	return nil
 }
 
-// describe returns the recovery report for the operator: which Raft groups are recovered from the surviving node,
+// describeRecovery returns the recovery report for the operator: which Raft groups are recovered from the surviving node,
 // which data that node has, and which writes may be missing.
-func describe(r cluster.SurvivorState, e *engine.Engine, now time.Time) string {
+func describeRecovery(r cluster.SurvivorState, e *engine.Engine, now time.Time) string {
 	var b strings.Builder
 	fmt.Fprintln(&b, "node", r.NodeID)
 	if len(r.There) > 0 {
@@ -382,7 +382,7 @@ const droppedPrefix = "dropped-"
 
 // recoverBefore implements "foxtail recover DIR --before INDEX", which drops the entry at index and all later entries.
 // It changes the directory only after confirmed has returned true.
-func recoverBefore(dir string, index uint64, members probe, out io.Writer, confirmed func(question string) bool) error {
+func recoverBefore(dir string, index uint64, members memberProbe, out io.Writer, confirmed func(question string) bool) error {
 	r, err := prepareRecovery(dir, members, out)
 	if err != nil {
 		return err
@@ -508,8 +508,8 @@ func copyFile(from, to string) error {
 // cluster.Config.Ask.
 type askFunc = func(addr string, q cluster.Question, body []byte, done func([]byte, error))
 
-// probe holds the settings with which a recovery asks the other members, and judges their replies.
-type probe struct {
+// memberProbe holds the settings with which a recovery asks the other members, and judges their replies.
+type memberProbe struct {
 	secure     *tls.Config // the configuration for dialing peers, or nil
 	ignoresDNS bool        // the operator has confirmed that the members whose lookups fail are stopped
 	options    cluster.RecoveryOptions
@@ -519,17 +519,17 @@ type probe struct {
 var errNoAddress = errors.New("the member's address is unknown")
 
 // ask is askWho with the settings of the probe.
-func (p probe) ask(addr string) ([]byte, error) {
-	said, err := askWho(addr, p.secure)
+func (p memberProbe) ask(addr string) ([]byte, error) {
+	reply, err := askWho(addr, p.secure)
 	if p.ignoresDNS && errors.As(err, new(*net.DNSError)) {
 		return nil, errNoAddress
 	}
-	return said, err
+	return reply, err
 }
 
-// askBefore asks the nodes at addrs for their identity in parallel, and returns an askFunc that answers from the
+// askAllInAdvance asks the nodes at addrs for their identity in parallel, and returns an askFunc that answers from the
 // collected replies.
-func (p probe) askBefore(addrs []cluster.Addr) askFunc {
+func (p memberProbe) askAllInAdvance(addrs []cluster.Addr) askFunc {
 	type reply struct {
 		said []byte
 		err  error
@@ -580,10 +580,10 @@ func askWho(addr string, own *tls.Config) ([]byte, error) {
 		}
 		conn.Close()
 		ctx, cancel := context.WithTimeout(context.Background(), askWhoTimeout)
-		said, err := resp.AskNode(ctx, addr, "", secure, string(cluster.Who), "")
+		reply, err := resp.AskNode(ctx, addr, "", secure, string(cluster.Who), "")
 		cancel()
 		if err == nil {
-			return said, nil
+			return reply, nil
 		}
 	}
 	return nil, cluster.ErrSilent

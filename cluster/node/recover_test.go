@@ -16,8 +16,8 @@ func TestRecoveryHonorsLongScriptVerdicts(t *testing.T) {
 		verdict engine.Verdict
 		keys    int
 	}{{engine.Keep, 2}, {engine.Kill, 0}, {engine.Undecided, 2}} {
-		m := &stopped{machine{engine: firstState(1, engine.Level), opening: true}}
-		m.budget = 1000
+		m := &replayMachine{machine{engine: firstState(1, engine.Level), opening: true}}
+		m.longScriptSteps = 1000
 		script := []byte("redis.call('set','a',1) for i=1,100000 do end redis.call('set','b',1)")
 		var run []cluster.Entry
 		add := func(b *engine.BatchWriter) {

@@ -20,17 +20,17 @@ func (s shards) All() (list []resp.Shard) {
 	for _, shard := range s.node.Shards() {
 		out := resp.Shard{Number: shard.Number, Voters: shard.Voters, CurrentVoters: shard.CurrentVoters}
 		for i := range shard.Members {
-			out.Members = append(out.Members, member(&shard.Members[i]))
+			out.Members = append(out.Members, toRespMember(&shard.Members[i]))
 		}
-		out.Waiting = s.waiting(shard.Number)
+		out.Waiting = s.blockedMovesFrom(shard.Number)
 		list = append(list, out)
 	}
 	return list
 }
 
-// waiting returns the database moves out of the given shard that are blocked until an operator acts or a node comes
+// blockedMovesFrom returns the database moves out of the given shard that are blocked until an operator acts or a node comes
 // back.
-func (s shards) waiting(from uint32) (list []resp.WaitingMove) {
+func (s shards) blockedMovesFrom(from uint32) (list []resp.WaitingMove) {
 	for i, moves := range [][]cluster.Move{s.node.Places().Moves(), s.node.Places().Kept()} {
 		for _, m := range moves {
 			why := s.node.Awaits(m)
@@ -59,14 +59,14 @@ func (s shards) Moves() (list []balance.Move) {
 
 // Move implements resp.Shards by requesting that database db be moved to the given shard.
 func (s shards) Move(db int, to uint32, done func(error)) {
-	s.node.Places().WantMove(db, to, func(_ cluster.Move, err error) { forSession(done)(err) })
+	s.node.Places().WantMove(db, to, func(_ cluster.Move, err error) { withClientError(done)(err) })
 }
 
 // Cut implements resp.Shards by requesting that database 0 be partitioned by hash slot.
-func (s shards) Cut(done func(error)) { s.node.Places().WantCut(forSession(done)) }
+func (s shards) Cut(done func(error)) { s.node.Places().WantCut(withClientError(done)) }
 
-// member converts a member's status from the type of package cluster to the type of package resp.
-func member(m *cluster.MemberStatus) resp.MemberStatus {
+// toRespMember converts a member's status from the type of package cluster to the type of package resp.
+func toRespMember(m *cluster.MemberStatus) resp.MemberStatus {
 	return resp.MemberStatus{
 		ID: m.ID, Number: m.Number, Host: m.Addr.Host, Port: m.Addr.Port, BusPort: m.Addr.BusPort, ClusterPort: m.Addr.ClusterPort, SentinelPort: m.Addr.SentinelPort,
 		Voter: !m.NonVoter, Active: m.Active, SyncMean: m.SyncMean, Trouble: m.Trouble, Level: m.Level, Memory: m.Memory, Zone: m.Zone, Serves: m.Serves, Leads: m.Leads, Since: m.Since,

@@ -24,11 +24,11 @@ func (r replica) AbortShutdown() error { return r.shutdown.abortStop() }
 // stop begins a graceful shutdown. Unless now is true, the node keeps serving for a limited time while the quorum
 // depends on it.
 func (db *Node) stop(why string, now bool) {
-	if db.stopBy == 0 {
+	if db.shutdownDeadline == 0 {
 		db.prepareStop(why)
 	}
 	if now {
-		db.stayBy = 0
+		db.quorumWaitDeadline = 0
 	}
 }
 
@@ -36,9 +36,9 @@ func (db *Node) prepareStop(why string) {
 	db.log.Info("stopping", "because", why)
 	timeout := time.Duration(db.cfg.Int("shutdown-timeout")) * time.Second
 	now := db.now().Mono
-	db.sayAt = now + shutdownNoticeDelay
-	db.stayBy = now + timeout*3/4
-	db.stopBy = now + timeout
+	db.logStopDelayAt = now + shutdownNoticeDelay
+	db.quorumWaitDeadline = now + timeout*3/4
+	db.shutdownDeadline = now + timeout
 	if db.node != nil {
 		db.node.PrepareStop()
 	}
@@ -47,13 +47,13 @@ func (db *Node) prepareStop(why string) {
 // abortStop implements Stopper by cancelling a pending shutdown. It fails once the node has closed its client ports.
 func (db *Node) abortStop() error {
 	switch {
-	case db.stopBy == 0:
+	case db.shutdownDeadline == 0:
 		return errors.New("No shutdown in progress.")
-	case db.leaving:
+	case db.isShuttingDown:
 		return errors.New("The shutdown can't be aborted any more.")
 	}
 	db.log.Info("the shutdown was aborted")
-	db.stopBy = 0
+	db.shutdownDeadline = 0
 	db.signalled.Store(false)
 	if db.node != nil {
 		db.node.AbortStop()
@@ -63,9 +63,9 @@ func (db *Node) abortStop() error {
 
 const shutdownNoticeDelay = 300 * time.Millisecond
 
-func (db *Node) mayLeave() bool {
+func (db *Node) mayBeginShutdown() bool {
 	switch {
-	case db.node == nil || db.now().Mono >= db.stayBy:
+	case db.node == nil || db.now().Mono >= db.quorumWaitDeadline:
 		return true
 	case db.embedded != nil: // A test gives up the quorum on purpose, and restarts no node while it waits for this one.
 		return !db.node.Serving().HandsOverVote()
@@ -77,34 +77,34 @@ func (db *Node) mayLeave() bool {
 // It also begins a requested shutdown as soon as the node may leave.
 func (db *Node) mayStop() bool {
 	// Without a deadline, no shutdown was requested.
-	if db.stopBy == 0 {
+	if db.shutdownDeadline == 0 {
 		return false
 	}
 
 	switch {
-	case db.leaving:
+	case db.isShuttingDown:
 		// The shutdown has already begun.
-	case !db.mayLeave():
-		if db.sayAt != 0 && db.now().Mono > db.sayAt {
-			db.sayAt = 0
+	case !db.mayBeginShutdown():
+		if db.logStopDelayAt != 0 && db.now().Mono > db.logStopDelayAt {
+			db.logStopDelayAt = 0
 			db.log.Info("delaying the shutdown", "because", db.node.Serving().StopObstacle())
 		}
 	default:
-		for l := range db.clients {
+		for l := range db.clientListeners {
 			l.Close()
 		}
 		db.BeginShutdown()
 		db.systemdBell.Ring()
 	}
-	return db.ShutdownDone() || db.now().Mono >= db.stopBy
+	return db.ShutdownDone() || db.now().Mono >= db.shutdownDeadline
 }
 
 // BeginShutdown begins a graceful shutdown. Clients are served until another node leads.
 // Then they get the replies to what they have sent, and their connections are closed.
 func (c *Core) BeginShutdown() {
-	c.leaving = true
+	c.isShuttingDown = true
 	if c.node != nil {
-		c.leaveBell.Ring()
+		c.shutdownBell.Ring()
 		c.node.Shutdown()
 	}
 }
@@ -113,7 +113,7 @@ func (c *Core) BeginShutdown() {
 // It waits neither for a client that has sent SHUTDOWN, nor for any client while a long script keeps the server busy.
 func (c *Core) ShutdownDone() bool {
 	switch {
-	case !c.leaving:
+	case !c.isShuttingDown:
 		return false
 	case c.node == nil:
 		return true
@@ -125,10 +125,10 @@ func (c *Core) ShutdownDone() bool {
 	return c.server.IsDrained() && !c.server.OwesReceipts() && c.node.Idle()
 }
 
-// leave is the task that closes the client sessions during a shutdown, as soon as leadership has passed to another
+// drainClients is the task that closes the client sessions during a shutdown, as soon as leadership has passed to another
 // node.
-func (c *Core) leave(time.Duration) turn.Wake {
-	if !c.leaving {
+func (c *Core) drainClients(time.Duration) turn.Wake {
+	if !c.isShuttingDown {
 		return turn.Idle()
 	}
 	if c.node.LeadershipTransferred() {

@@ -18,11 +18,11 @@ func TestShutdownIsAborted(t *testing.T) {
 	if err := db.abortStop(); err != nil {
 		t.Fatal(err)
 	}
-	if db.mayStop() || db.leaving || db.signalled.Load() {
+	if db.mayStop() || db.isShuttingDown || db.signalled.Load() {
 		t.Error("it ends all the same, or at the next signal")
 	}
 	db.stop("test", true)
-	db.leaving = true
+	db.isShuttingDown = true
 	if err := db.abortStop(); err == nil {
 		t.Error("its ports are closed, and there is no error")
 	}

@@ -22,13 +22,13 @@ type machine struct {
 	opening bool // the state is being loaded in the background, and sessions cannot see it yet
 	backlog
 
-	sizes       engine.Options // the engine's tuning options, taken from CoreOptions
-	verdictBell *turn.Bell     // wakes verdictTurn; nil until the log is open
-	watch       *watchdog      // nil in the simulator
-	sweeps      sweep.Pacer
-	applyTime   time.Duration // the total time spent applying entries
+	engineOptions engine.Options // the engine's tuning options, taken from CoreOptions
+	verdictBell   *turn.Bell     // wakes verdictTurn; nil until the log is open
+	watchdog      *watchdog      // nil in the simulator
+	sweeps        sweep.Pacer
+	applyTime     time.Duration // the total time spent applying entries
 
-	buildRest       buildRest
+	buildPause      buildPause
 	defragmentation defragmentation
 	loading         progress.Meter // the file that is being read in the background
 
@@ -46,7 +46,7 @@ func firstState(shard uint32, level int) *engine.Engine {
 // options returns the options for a new or restored engine. If noDatabases is true, the engine initially owns no
 // database.
 func (m *machine) options(noDatabases bool) engine.Options {
-	opt := m.sizes
+	opt := m.engineOptions
 	opt.Level = m.level
 	opt.NoDatabases = noDatabases
 	return opt
@@ -56,22 +56,22 @@ func (m *machine) options(noDatabases bool) engine.Options {
 // unfinished, the remaining entries are queued for later.
 func (m *machine) Apply(run []cluster.Entry) error {
 	m.beginSlice()
-	defer m.countSlice(m.core.clock.Now())
+	defer m.addApplyTime(m.core.clock.Now())
 	for i := range run {
 		if m.isBehind() {
-			m.add(run[i:])
+			m.queueEntries(run[i:])
 			return nil
 		}
-		if err := m.begin(run[i]); err != nil {
+		if err := m.beginEntry(run[i]); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// countSlice adds the time elapsed since began to the total time spent applying entries. Without a clock, as in the
+// addApplyTime adds the time elapsed since began to the total time spent applying entries. Without a clock, as in the
 // simulator, it adds 0.
-func (m *machine) countSlice(began time.Duration) { m.applyTime += m.core.clock.Now() - began }
+func (m *machine) addApplyTime(began time.Duration) { m.applyTime += m.core.clock.Now() - began }
 
 // ApplyTime returns the total time spent applying entries. Package cluster uses it to estimate how long replaying the
 // log would take after a restart.
@@ -115,14 +115,14 @@ func (m *machine) applyNow(e *cluster.Entry) error {
 
 	// No client here waits for the results: another process has proposed the entry (foreign), or its clients are gone
 	// (orphan).
-	sink := m.core.foreign
+	sink := m.core.foreignSink
 	if m.core.node != nil && e.Origin == m.core.node.Incarnation() {
-		sink = m.core.orphan
+		sink = m.core.orphanSink
 	}
 	isSweep := e.Own != nil && e.Own.Proposer == &m.sweeps
-	ticks := isSweep || len(e.Data) == 0 && !m.opening // the entry only makes due keys expire
+	onlyExpires := isSweep || len(e.Data) == 0 && !m.opening // the entry only makes due keys expire
 	var began time.Duration
-	if ticks {
+	if onlyExpires {
 		began = m.core.clock.Now()
 	}
 
@@ -135,7 +135,7 @@ func (m *machine) applyNow(e *cluster.Entry) error {
 			p.Applied(e.Index)
 		}
 	}
-	if ticks {
+	if onlyExpires {
 		took := m.core.clock.Now() - began
 		m.core.server.RecordLatency("expire-cycle", took)
 		if isSweep {
@@ -164,18 +164,18 @@ func (m *machine) Restore(r io.Reader) (commit func(), err error) {
 	if err != nil {
 		return nil, err
 	}
-	return func() { m.use(e) }, nil
+	return func() { m.replaceEngine(e) }, nil
 }
 
-// use replaces the machine's engine with e, which was loaded from a snapshot, a backup or an import. Pending entries
+// replaceEngine replaces the machine's engine with e, which was loaded from a snapshot, a backup or an import. Pending entries
 // of the old state are discarded.
-func (m *machine) use(e *engine.Engine) {
+func (m *machine) replaceEngine(e *engine.Engine) {
 	if m.unloaded {
-		m.reloaded(e)
+		m.installAfterUnload(e)
 		return
 	}
 	m.engine = e
-	m.drop()
+	m.dropBacklog()
 	if !m.opening {
 		m.core.server.Restored()
 	}
@@ -196,12 +196,12 @@ func (m *machine) maintain() (more bool) {
 	if !m.engine.Builds.NeedPause() {
 		return more
 	}
-	if m.buildRest.lasts(m.core.clock.turn) {
+	if m.buildPause.isActive(m.core.clock.turnBeganAt) {
 		return false
 	}
 
 	m.beginSlice()
-	_ = m.begin(indexSlice) // only entries fail
+	_ = m.beginEntry(indexBuildEntry) // only entries fail
 	return more || m.isBehind()
 }
 
@@ -211,7 +211,7 @@ func (m *machine) reload() error {
 		return errors.New("a script or a command is running: try again after it")
 	}
 
-	written, err := m.bytes()
+	written, err := m.snapshotBytes()
 	if err != nil {
 		return err
 	}
@@ -223,7 +223,7 @@ func (m *machine) reload() error {
 	// The loaded state must serialize to the same bytes. Otherwise the previous engine is put back.
 	before := m.engine
 	commit()
-	again, err := m.bytes()
+	again, err := m.snapshotBytes()
 	if err == nil && !bytes.Equal(written, again) {
 		err = errors.New("the loaded state differs from the saved one; the node keeps its previous state")
 	}
@@ -234,8 +234,8 @@ func (m *machine) reload() error {
 	return err
 }
 
-// bytes returns a snapshot of the state.
-func (m *machine) bytes() ([]byte, error) {
+// snapshotBytes returns a snapshot of the state.
+func (m *machine) snapshotBytes() ([]byte, error) {
 	s := m.engine.Snapshot()
 	defer s.Release()
 	var b bytes.Buffer
@@ -254,6 +254,6 @@ func (m *machine) LevelEntry(level int) []byte { return engine.LevelBatch(level)
 
 // Disown gives up ownership of the databases that, according to the callback, may have moved to other shards. Package
 // cluster calls it when a recovery makes this node the only member of its shard.
-func (m *machine) Disown(cut bool, of func(db int, last uint64) (number uint64, mayBeElsewhere bool)) {
-	m.between(func() { m.engine.Disown(cut, of) })
+func (m *machine) Disown(isPartitioned bool, locate func(db int, last uint64) (number uint64, mayBeElsewhere bool)) {
+	m.runBetweenEntries(func() { m.engine.Disown(isPartitioned, locate) })
 }

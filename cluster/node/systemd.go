@@ -10,28 +10,28 @@ import (
 	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
-// supervisor reports the node's state to systemd with the sd_notify(3) protocol. Only the event loop uses it.
-type supervisor struct {
+// systemdNotifier reports the node's state to systemd with the sd_notify(3) protocol. Only the event loop uses it.
+type systemdNotifier struct {
 	state func() string
 	log   *slog.Logger
 
-	on     bool
-	said   string        // the last state that was sent to systemd
-	every  time.Duration // the interval between state checks and watchdog keep-alives
-	watch  bool          // the systemd watchdog is enabled and expects keep-alives
-	failed bool          // the last message was not sent
+	isEnabled       bool
+	sentState       string        // the last state that was sent to systemd
+	period          time.Duration // the interval between state checks and watchdog keep-alives
+	sendsKeepAlives bool          // the systemd watchdog is enabled and expects keep-alives
+	failed          bool          // the last message was not sent
 }
 
-// statusPause is the longest interval between checks for a state change to report to systemd.
-const statusPause = time.Second
+// systemdCheckPeriod is the longest interval between checks for a state change to report to systemd.
+const systemdCheckPeriod = time.Second
 
-// startSupervisor registers the task that reports the node's state to systemd, and sends the watchdog's keep-alives.
-func (db *Node) startSupervisor() {
-	s := &supervisor{state: db.systemdState, log: db.log}
+// startSystemdNotifier registers the task that reports the node's state to systemd, and sends the watchdog's keep-alives.
+func (db *Node) startSystemdNotifier() {
+	s := &systemdNotifier{state: db.systemdState, log: db.log}
 	wanted := db.cfg.Str("supervised")
 	db.systemdBell = db.afterTurn.Add(s.turn)
-	s.on = (wanted == "systemd" || wanted == "auto") && os.Getenv("NOTIFY_SOCKET") != ""
-	if wanted == "systemd" && !s.on {
+	s.isEnabled = (wanted == "systemd" || wanted == "auto") && os.Getenv("NOTIFY_SOCKET") != ""
+	if wanted == "systemd" && !s.isEnabled {
 		db.log.Warn("supervised is systemd, but NOTIFY_SOCKET is not set: the unit needs Type=notify")
 	}
 
@@ -39,28 +39,28 @@ func (db *Node) startSupervisor() {
 	if err != nil {
 		db.log.Warn("cannot send keep-alive notifications to the systemd watchdog", "error", err)
 	}
-	s.watch = every > 0
-	s.every = statusPause
-	if s.watch {
-		s.every = min(every/3, statusPause)
+	s.sendsKeepAlives = every > 0
+	s.period = systemdCheckPeriod
+	if s.sendsKeepAlives {
+		s.period = min(every/3, systemdCheckPeriod)
 	}
 }
 
 // turn sends the node's state to systemd if it has changed, or else a watchdog keep-alive if one is expected. It runs
 // periodically, and also when the node becomes ready or begins to shut down.
-func (s *supervisor) turn(now time.Duration) turn.Wake {
-	if !s.on {
+func (s *systemdNotifier) turn(now time.Duration) turn.Wake {
+	if !s.isEnabled {
 		return turn.Idle()
 	}
 
 	message := s.state()
 	switch {
-	case message != s.said:
-		s.said = message
-	case s.watch:
+	case message != s.sentState:
+		s.sentState = message
+	case s.sendsKeepAlives:
 		message = daemon.SdNotifyWatchdog
 	default:
-		return turn.At(now + s.every)
+		return turn.At(now + s.period)
 	}
 
 	_, err := daemon.SdNotify(false, message)
@@ -68,19 +68,19 @@ func (s *supervisor) turn(now time.Duration) turn.Wake {
 		s.log.Warn("cannot notify systemd of the node's state; retrying", "error", err)
 	}
 	if s.failed = err != nil; s.failed {
-		s.said = "" // forces the state to be sent again
+		s.sentState = "" // forces the state to be sent again
 	}
-	return turn.At(now + s.every)
+	return turn.At(now + s.period)
 }
 
 // systemdState returns the sd_notify message for the node's current state. STOPPING=1 cannot be retracted, so it is
 // sent only when the shutdown can no longer be aborted.
 func (db *Node) systemdState() string {
-	err := db.ready()
+	err := db.checkReady()
 	switch {
-	case db.leaving:
+	case db.isShuttingDown:
 		return daemon.SdNotifyStopping + "\nSTATUS=closing connections"
-	case db.stopBy != 0:
+	case db.shutdownDeadline != 0:
 		return "STATUS=stopping as soon as the quorum no longer depends on this node"
 	case err != nil:
 		return "STATUS=" + err.Error()

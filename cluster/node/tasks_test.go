@@ -8,6 +8,6 @@ import (
 )
 
 func TestIdleTasksScheduleNoWakeup(t *testing.T) {
-	l := newLone(t)
+	l := newSingleNode(t)
 	l.until("all tasks are idle", time.Second, func() bool { return l.tasks.Due() == turn.Never })
 }

@@ -14,16 +14,16 @@ import (
 // security holds the node's current TLS configuration. CONFIG SET replaces the configuration, which affects only new
 // connections. It is safe for concurrent use, except that only the event loop may reload it and use refusal.
 type security struct {
-	cfg     *config.Config
-	current atomic.Pointer[config.TLS] // holds nil if the node does not use TLS
-	peers   bool                       // nodes speak TLS with each other
-	refusal error                      // why other nodes would refuse the current certificates, or nil
+	cfg         *config.Config
+	current     atomic.Pointer[config.TLS] // holds nil if the node does not use TLS
+	peersUseTLS bool                       // nodes speak TLS with each other
+	refusal     error                      // why other nodes would refuse the current certificates, or nil
 }
 
 // configure loads the TLS configuration from cfg, and arranges to reload it whenever a TLS directive changes.
 func (s *security) configure(cfg *config.Config, log *slog.Logger) error {
 	s.cfg = cfg
-	s.peers = cfg.PeersUseTLS()
+	s.peersUseTLS = cfg.PeersUseTLS()
 	for _, name := range config.TLSDirectives {
 		cfg.OnChange(name, func(string) error { return s.read(log) })
 	}
@@ -33,14 +33,14 @@ func (s *security) configure(cfg *config.Config, log *slog.Logger) error {
 // read loads the certificates. Certificates that other nodes would refuse are used too, because they may serve clients,
 // and the previous ones may be about to expire.
 func (s *security) read(log *slog.Logger) error {
-	now, err := s.cfg.TLS()
+	loaded, err := s.cfg.TLS()
 	if err != nil {
 		return err
 	}
 
-	s.current.Store(now)
-	if s.peers {
-		s.refusal = verifyAsPeer(now)
+	s.current.Store(loaded)
+	if s.peersUseTLS {
+		s.refusal = verifyAsPeer(loaded)
 	}
 	if refusal := s.refusalAt(time.Now()); refusal != "" {
 		log.Warn("new connections with other nodes will fail; "+refusalRemedy, "because", refusal)
@@ -61,16 +61,16 @@ func (s *security) reread(log *slog.Logger) {
 	log.Info("TLS certificates were reloaded")
 }
 
-// certificatesPause is the interval between checks for changed TLS certificate files.
-const certificatesPause = 10 * time.Second
+// certificateCheckPeriod is the interval between checks for changed TLS certificate files.
+const certificateCheckPeriod = 10 * time.Second
 
 // watchCertificates polls the TLS certificate files, and makes the event loop reload them when they change, until stop
 // is called.
 func (db *Node) watchCertificates() (stop func()) {
-	ticker := time.NewTicker(certificatesPause)
+	ticker := time.NewTicker(certificateCheckPeriod)
 	done := make(chan struct{})
 	changed := func() { db.reactor.Post(func() { db.security.reread(db.log) }) }
-	db.others.Go(func() { db.security.watch(ticker.C, done, changed, db.log) })
+	db.goroutines.Go(func() { db.security.watch(ticker.C, done, changed, db.log) })
 	return func() {
 		close(done)
 		ticker.Stop()
@@ -80,7 +80,7 @@ func (db *Node) watchCertificates() (stop func()) {
 // watch checks the certificate files at each tick, and calls changed if they were modified. It also logs certificates
 // that are due for renewal. It returns when done is closed.
 func (s *security) watch(ticks <-chan time.Time, done <-chan struct{}, changed func(), log *slog.Logger) {
-	tried := ""
+	triedStamp := ""
 	expiry := expiryLog{log: log}
 	for {
 		expiry.check(s.certificates(time.Now()), time.Now())
@@ -89,36 +89,36 @@ func (s *security) watch(ticks <-chan time.Time, done <-chan struct{}, changed f
 			return
 		case <-ticks:
 		}
-		if read, now := s.current.Load().Stamp(); now != read && now != tried {
-			tried = now
+		if loadedStamp, fileStamp := s.current.Load().Stamp(); fileStamp != loadedStamp && fileStamp != triedStamp {
+			triedStamp = fileStamp
 			changed()
 		}
 	}
 }
 
-// serve returns a server TLS configuration that looks up the current settings at each handshake, so that listeners use
+// reloadingConfig returns a server TLS configuration that looks up the current settings at each handshake, so that listeners use
 // reloaded certificates. The callback selects the settings for the listener's kind of connection.
-func (s *security) serve(which func(*config.TLS) *tls.Config) *tls.Config {
+func (s *security) reloadingConfig(which func(*config.TLS) *tls.Config) *tls.Config {
 	return &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
 		return which(s.current.Load()), nil
 	}}
 }
 
-func (s *security) clients() *tls.Config {
-	return s.serve(func(t *config.TLS) *tls.Config { return t.Clients })
+func (s *security) clientConfig() *tls.Config {
+	return s.reloadingConfig(func(t *config.TLS) *tls.Config { return t.Clients })
 }
 
-// listenPeers returns the TLS configuration for accepting connections from other nodes, or nil if they do not use TLS.
-func (s *security) listenPeers() *tls.Config {
-	if !s.peers {
+// peerListenConfig returns the TLS configuration for accepting connections from other nodes, or nil if they do not use TLS.
+func (s *security) peerListenConfig() *tls.Config {
+	if !s.peersUseTLS {
 		return nil
 	}
-	return s.serve(func(t *config.TLS) *tls.Config { return t.Peers })
+	return s.reloadingConfig(func(t *config.TLS) *tls.Config { return t.Peers })
 }
 
-// dialPeers returns the TLS configuration for connecting to other nodes, or nil if they do not use TLS.
-func (s *security) dialPeers() *tls.Config {
-	if !s.peers {
+// peerDialConfig returns the TLS configuration for connecting to other nodes, or nil if they do not use TLS.
+func (s *security) peerDialConfig() *tls.Config {
+	if !s.peersUseTLS {
 		return nil
 	}
 	return s.current.Load().Dial
@@ -142,15 +142,15 @@ func (s *security) certificates(now time.Time) (list []resp.Certificate) {
 	for _, c := range current.Expiring {
 		left := max(c.NotAfter.Sub(now), 0)
 		list = append(list, resp.Certificate{
-			Kind: c.Kind, File: c.File, Serial: fmt.Sprintf("%02X", c.SerialNumber), Left: min(left, leftMost),
+			Kind: c.Kind, File: c.File, Serial: fmt.Sprintf("%02X", c.SerialNumber), Left: min(left, timeLeftMax),
 			Due: left == 0 || left < min(renewalPeriod, c.NotAfter.Sub(c.NotBefore)/renewalShare),
 		})
 	}
 	return list
 }
 
-// leftMost bounds the remaining time of certificates that never expire, which would overflow a time.Duration.
-const leftMost = 200 * 365 * 24 * time.Hour
+// timeLeftMax bounds the remaining time of certificates that never expire, which would overflow a time.Duration.
+const timeLeftMax = 200 * 365 * 24 * time.Hour
 
 // expiryLog warns of each certificate that is due for renewal: when it becomes due, when it expires, and once a day.
 type expiryLog struct {

@@ -53,7 +53,7 @@ func verifyChain(pair tls.Certificate, roots *x509.CertPool, usage x509.ExtKeyUs
 // refusalAt says why other nodes would refuse the current certificates, or returns "". It leaves out an expiry, which
 // has its own report.
 func (s *security) refusalAt(now time.Time) string {
-	if !s.peers {
+	if !s.peersUseTLS {
 		return ""
 	}
 	if s.refusal != nil {

@@ -81,8 +81,8 @@ func TestChangedCertificatesAreNoticed(t *testing.T) {
 
 const day = 24 * time.Hour
 
-// pemOf returns a self-signed certificate and its key. The name determines the key.
-func pemOf(t *testing.T, name string, serial int64, from, until time.Time) string {
+// selfSignedPEM returns a self-signed certificate and its key. The name determines the key.
+func selfSignedPEM(t *testing.T, name string, serial int64, from, until time.Time) string {
 	t.Helper()
 	key := ed25519.NewKeyFromSeed(fmt.Appendf(nil, "%32s", name))
 	cert := &x509.Certificate{
@@ -106,7 +106,7 @@ func TestFilesWithByteOrderMarksLoad(t *testing.T) {
 	savedOnWindows := func(names ...string) (path string) {
 		var text string
 		for _, name := range names {
-			blocks := pemOf(t, name, 1, now, now.Add(day))
+			blocks := selfSignedPEM(t, name, 1, now, now.Add(day))
 			authorities.AppendCertsFromPEM([]byte(blocks))
 			text += strings.NewReplacer("-----BEGIN", "\ufeff-----BEGIN", "\n", "\r\n").Replace(blocks)
 		}
@@ -136,7 +136,7 @@ func TestFilesWithByteOrderMarksLoad(t *testing.T) {
 	if !s.current.Load().Peers.ClientCAs.Equal(want) {
 		t.Error("the node does not trust exactly the three authorities")
 	}
-	if got := s.dialPeers().Certificates[0].Leaf.Subject.CommonName; got != "client" {
+	if got := s.peerDialConfig().Certificates[0].Leaf.Subject.CommonName; got != "client" {
 		t.Errorf("the node presents the certificate %q, want client", got)
 	}
 }
@@ -151,7 +151,7 @@ func TestCertificateExpiry(t *testing.T) {
 		return path
 	}
 	cert := func(name string, serial int64, age, left time.Duration) string {
-		return pemOf(t, name, serial, now.Add(-age), now.Add(left))
+		return selfSignedPEM(t, name, serial, now.Add(-age), now.Add(left))
 	}
 	server := write("server", cert("server", 1, day, 300*day)+cert("intermediate", 2, 900*day, 20*day))
 	client := write("client", cert("client", 3, 16*time.Hour, 8*time.Hour))

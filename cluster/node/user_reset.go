@@ -26,7 +26,7 @@ const userResetFile = "reset-default-user"
 // requestUserReset implements "foxtail recover --reset-default-user". It explains the reset, asks for confirmation, and
 // leaves the request in dir, which belongs to a stopped node.
 func requestUserReset(dir string, confirm func(question string) bool) error {
-	found, err := inspect(dir, cluster.Addr{})
+	found, err := inspectDirectory(dir, cluster.Addr{})
 	if err != nil {
 		return err
 	}

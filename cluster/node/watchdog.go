@@ -30,17 +30,17 @@ type watchdog struct {
 	threshold atomic.Int64 // the time.Duration after which an entry is reported first
 
 	// These fields belong to the loop.
-	suspect uint64 // the entry in which the previous process died; 0: none
-	logEnd  uint64 // the last entry of the log when the node started
+	previousCrashIndex uint64 // the entry in which the previous process died; 0: none
+	logEnd             uint64 // the last entry of the log when the node started
 
-	mu      sync.Mutex
-	index   uint64 // the index of the entry that began last
-	running bool
-	data    []byte
-	command string // the command that was running when the entry was last suspended; empty if unknown
-	waits   bool   // the entry waits for a committed decision to keep or kill long work
-	marker  entryMarker
-	asleep  bool // the goroutine waits for wake, so that an idle node has no timer
+	mu            sync.Mutex
+	index         uint64 // the index of the entry that began last
+	running       bool
+	data          []byte
+	command       string // the command that was running when the entry was last suspended; empty if unknown
+	awaitsVerdict bool   // the entry waits for a committed decision to keep or kill long work
+	marker        entryMarker
+	asleep        bool // the goroutine waits for wake, so that an idle node has no timer
 
 	wake, quit, done chan struct{}
 }
@@ -65,7 +65,7 @@ const (
 // in-memory node. The caller must call stop on the result.
 func startWatchdog(log *slog.Logger, dir string, marker entryMarker) *watchdog {
 	w := &watchdog{
-		log: log, dir: dir, marker: marker, suspect: marker.read(),
+		log: log, dir: dir, marker: marker, previousCrashIndex: marker.read(),
 		wake: make(chan struct{}, 1), quit: make(chan struct{}), done: make(chan struct{}),
 	}
 	w.threshold.Store(int64(reportDefault))
@@ -127,15 +127,15 @@ func (w *watchdog) begin(e *cluster.Entry) {
 	}
 	// The marker file tells the next process which entry was running. It is written in advance for the entries that may
 	// crash the process at once: the one in which the previous process died, and the last ones of the replayed log.
-	if e.Index == w.suspect || e.Index <= w.logEnd && e.Index+markedEntries > w.logEnd {
+	if e.Index == w.previousCrashIndex || e.Index <= w.logEnd && e.Index+markedEntries > w.logEnd {
 		w.marker.set(e.Index)
 	}
 	w.mu.Unlock()
 
-	if e.Index == w.suspect {
+	if e.Index == w.previousCrashIndex {
 		w.log.Warn("the previous process ended while it was applying a log entry, which is now applied again",
 			"index", e.Index, "commands", commandsIn(e.Data),
-			"next", "if the node runs out of memory or hangs in this entry again, "+w.lastResort(e.Index))
+			"next", "if the node runs out of memory or hangs in this entry again, "+w.lastResortAdvice(e.Index))
 	}
 }
 
@@ -146,7 +146,7 @@ func (w *watchdog) suspended(command string, waits bool) {
 		return
 	}
 	w.mu.Lock()
-	w.command, w.waits = command, waits
+	w.command, w.awaitsVerdict = command, waits
 	w.mu.Unlock()
 }
 
@@ -159,7 +159,7 @@ func (w *watchdog) end() {
 	w.running = false
 	w.data = nil
 	w.command = ""
-	w.waits = false
+	w.awaitsVerdict = false
 	if w.marker.index != 0 {
 		w.marker.set(0)
 	}
@@ -175,7 +175,7 @@ func (w *watchdog) panicked(command string) {
 	defer w.mu.Unlock()
 	w.command = command
 	w.marker.set(w.index)
-	next := "please report this bug. If the node panics in this entry again after a restart, " + w.lastResort(w.index)
+	next := "please report this bug. If the node panics in this entry again after a restart, " + w.lastResortAdvice(w.index)
 	w.log.Error("a log entry caused a panic", append(w.describe(), "next", next)...)
 }
 
@@ -201,9 +201,9 @@ type commandsOf []byte
 // LogValue implements slog.LogValuer by listing the names of the commands in the entry.
 func (data commandsOf) LogValue() slog.Value { return slog.AnyValue(commandsIn(data)) }
 
-// lastResort returns instructions for the operator on getting past the entry at index, if that entry keeps hanging or
+// lastResortAdvice returns instructions for the operator on getting past the entry at index, if that entry keeps hanging or
 // crashing the node.
-func (w *watchdog) lastResort(index uint64) string {
+func (w *watchdog) lastResortAdvice(index uint64) string {
 	if w.dir == "" {
 		return "stop all nodes of this shard and start them again, which loses the data, as it is in memory only"
 	}
@@ -213,9 +213,9 @@ func (w *watchdog) lastResort(index uint64) string {
 
 // sighting records which entry the watchdog's goroutine saw at its last check, and since when.
 type sighting struct {
-	index    uint64
-	since    time.Time
-	reported time.Duration // the entry's age at the last report; 0: there was none
+	index       uint64
+	since       time.Time
+	reportedAge time.Duration // the entry's age at the last report; 0: there was none
 }
 
 func (w *watchdog) run() {
@@ -241,12 +241,12 @@ func (w *watchdog) inspect(seen *sighting, now time.Time) (idle bool) {
 	before := *seen
 	age := now.Sub(seen.since)
 	// The first report comes at the threshold. The pauses between later reports double, up to reportPauseMax.
-	due := max(time.Duration(w.threshold.Load()), seen.reported+min(seen.reported, reportPauseMax))
+	due := max(time.Duration(w.threshold.Load()), seen.reportedAge+min(seen.reportedAge, reportPauseMax))
 	var attrs []any
 
 	w.mu.Lock()
 	isSame := w.index == seen.index
-	waits := w.waits
+	waits := w.awaitsVerdict
 	isRunning := isSame && w.running
 	idle = isSame && !w.running
 	w.asleep = idle
@@ -254,7 +254,7 @@ func (w *watchdog) inspect(seen *sighting, now time.Time) (idle bool) {
 		w.marker.set(w.index)
 		if age >= due {
 			attrs = append(w.describe(), "for", age.Round(time.Second))
-			seen.reported = age
+			seen.reportedAge = age
 		}
 	} else {
 		*seen = sighting{index: w.index, since: now}
@@ -267,8 +267,8 @@ func (w *watchdog) inspect(seen *sighting, now time.Time) (idle bool) {
 			append(attrs, "next", "check with foxtail status that this shard has a leader and a quorum")...)
 	case attrs != nil:
 		w.log.Warn("a log entry is still being applied, and all later commands wait for it", append(attrs, "next",
-			"wait, or end it with SCRIPT KILL or FUNCTION KILL. If it does not end, "+w.lastResort(seen.index))...)
-	case !isRunning && before.reported > 0:
+			"wait, or end it with SCRIPT KILL or FUNCTION KILL. If it does not end, "+w.lastResortAdvice(seen.index))...)
+	case !isRunning && before.reportedAge > 0:
 		w.log.Info("the long log entry has ended", "index", before.index, "after", age.Round(time.Second))
 	}
 	return idle

@@ -24,7 +24,7 @@ func manualWatchdog(t *testing.T, dir string) (w *watchdog, logged func() string
 	var out bytes.Buffer
 	log := slog.New(slog.NewTextHandler(&out, nil))
 	w = &watchdog{log: log, dir: dir, marker: newEntryMarker(dir, log), wake: make(chan struct{}, 1)}
-	w.suspect = w.marker.read()
+	w.previousCrashIndex = w.marker.read()
 	w.threshold.Store(int64(5 * time.Second))
 	t.Cleanup(w.marker.close)
 	return w, func() string {
@@ -33,7 +33,7 @@ func manualWatchdog(t *testing.T, dir string) (w *watchdog, logged func() string
 	}
 }
 
-func wantParts(t *testing.T, text string, parts ...string) {
+func wantSubstrings(t *testing.T, text string, parts ...string) {
 	t.Helper()
 	for _, part := range parts {
 		if !strings.Contains(text, part) {
@@ -57,7 +57,7 @@ func TestWatchdogReportsAtGrowingIntervals(t *testing.T) {
 		if due := second == 5 || second == 10 || second == 20 || second == 40; due != (text != "") {
 			t.Fatalf("after %d s: %q", second, text)
 		} else if due {
-			wantParts(t, text, "index=7", "SET (2), EVAL, (unknown command)", "foxtail recover "+dir+" --before 7")
+			wantSubstrings(t, text, "index=7", "SET (2), EVAL, (unknown command)", "foxtail recover "+dir+" --before 7")
 		}
 	}
 	w.suspended("eval", true)
@@ -67,7 +67,7 @@ func TestWatchdogReportsAtGrowingIntervals(t *testing.T) {
 	}
 	w.end()
 	w.inspect(&seen, at(81))
-	wantParts(t, logged(), "has ended", "index=7")
+	wantSubstrings(t, logged(), "has ended", "index=7")
 	if !w.inspect(&seen, at(82)) {
 		t.Error("the watchdog of an idle node keeps its timer")
 	}
@@ -93,7 +93,7 @@ func TestNextProcessNamesTheFatalEntry(t *testing.T) {
 		next.begin(e)
 		text := logged()
 		if c.isNamed {
-			wantParts(t, text, "previous process", "index=7", "SETRANGE", "--before 7")
+			wantSubstrings(t, text, "previous process", "index=7", "SETRANGE", "--before 7")
 		} else if text != "" {
 			t.Errorf("%s: %s", name, text)
 		}
@@ -102,13 +102,13 @@ func TestNextProcessNamesTheFatalEntry(t *testing.T) {
 
 func TestPanicNamesItsEntry(t *testing.T) {
 	w, logged := manualWatchdog(t, t.TempDir())
-	m := &machine{core: &Core{foreign: engine.NoClients}, engine: firstState(1, engine.Level), opening: true, watch: w}
-	m.mustStop = func() bool { panic("a bug") }
+	m := &machine{core: &Core{foreignSink: engine.NoClients}, engine: firstState(1, engine.Level), opening: true, watchdog: w}
+	m.shouldSuspend = func() bool { panic("a bug") }
 	defer func() {
 		if r := recover(); r != "a bug" {
 			t.Errorf("the loop got the panic %v", r)
 		}
-		wantParts(t, logged(), "panic", "index=7", "commands=SET", "--before 7")
+		wantSubstrings(t, logged(), "panic", "index=7", "commands=SET", "--before 7")
 	}()
 	t.Error("no panic:", m.Apply([]cluster.Entry{*entryOf(7, "SET hidden hidden")}))
 }
@@ -118,7 +118,7 @@ func TestPanicNamesItsEntry(t *testing.T) {
 func TestApplyReadsClockTwicePerSlice(t *testing.T) {
 	now := time.Duration(0)
 	read := func() time.Duration { now += time.Second; return now }
-	core := &Core{foreign: engine.NoClients, clock: loopClock{read: read}}
+	core := &Core{foreignSink: engine.NoClients, clock: loopClock{read: read}}
 	m := &machine{core: core, engine: firstState(1, engine.Level), opening: true}
 	for i := range uint64(3) {
 		now += time.Hour
@@ -126,7 +126,7 @@ func TestApplyReadsClockTwicePerSlice(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	m.unwind()
+	m.stopCoroutine()
 	if m.ApplyTime() != 3*time.Second {
 		t.Errorf("three slices of one second took %v", m.ApplyTime())
 	}

@@ -18,8 +18,8 @@ var components = map[string]componentSet{
 	"cluster": {
 		names: []string{
 			// The components of a group.
-			"arrivals", "backpressure", "backups", "catchUp", "checkpoints", "election", "fragments", "frozenViews",
-			"gaps", "levelRaise", "logMatch", "placeholders", "proposals", "reads", "reconciler", "replayCost",
+			"backpressure", "backups", "catchUp", "checkpoints", "election", "fragments", "frozenViews", "gaps",
+			"lateEntries", "levelRaise", "logMatch", "placeholders", "proposals", "reads", "reconciler", "replayCost",
 			"singleNodePath", "snapshotLoader", "snapshotReceiver", "snapshotSender", "snapshots", "stateCheck",
 			"transfer",
 			// The components of a Node.

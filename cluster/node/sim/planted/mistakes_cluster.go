@@ -3,16 +3,16 @@ package planted
 var inCluster = []row{
 	// Deliberate bugs in linearizable reads.
 	{"follower-read", []change{
-		{"cluster", "Node.Read", `if g.readable() {`, `if true {`},
+		{"cluster", "Node.Read", `if g.isReadableLocally() {`, `if true {`},
 	}, test("cluster", "TestLeaderAndFollowerOfFiveConfirmNoRead", "have confirmed a read")},
 	{"leader-read", []change{
-		{"cluster", "Node.Read", `if g.readable() {`, `if g.readable() || g.isLeader() {`},
+		{"cluster", "Node.Read", `if g.isReadableLocally() {`, `if g.isReadableLocally() || g.isLeader() {`},
 	}, test("cluster", "TestClusterScriptsMatchExpectedOutput/paused_leader", `found:\s+1 entries, the last is old`)},
 	{"read-unapplied", []change{
-		{"cluster", "reads.finish", `&& g.applied >= round.index`, ``},
+		{"cluster", "reads.releaseReady", `&& g.applied >= round.index`, ``},
 	}, test("cluster", "TestClusterScriptsMatchExpectedOutput/paused_leader", `found:\s+1 entries, the last is old`)},
 	{"read-without-quorum", []change{
-		{"cluster", "reads.answer", `!g.isQuorumWith(m.GetFrom())`, `g.direct.isOn`},
+		{"cluster", "reads.answer", `!g.isQuorumWith(m.GetFrom())`, `g.singleNodePath.isOn`},
 	}, test("cluster", "TestLeaderAndFollowerOfFiveConfirmNoRead", "have confirmed a read")},
 	{"read-confirms-later-rounds", []change{
 		{"cluster", "reads.confirmRounds", `round.number <= number &&`, ``},
@@ -26,7 +26,7 @@ var inCluster = []row{
 		{"cluster", "proposals.acceptForwarded", `&& g.term == term`, ``},
 	}, test("cluster", "TestProposalForAnotherTermIsIgnored", `applied \["late"`)},
 	{"skipped-forgotten", []change{
-		{"cluster", "proposals.skipped", `ps.failWhere(isSent,`, `return; ps.failWhere(isSent,`},
+		{"cluster", "proposals.failSentAsUncertain", `ps.failWhere(isSent,`, `return; ps.failWhere(isSent,`},
 	}, test("cluster", "TestProposalCoveredByASnapshotIsUncertain", "want ErrUncertain")},
 	{"owner-by-number", []change{
 		{"cluster", "proposals.takeLocal", `if h.incarnation != g.n.proc.incarnation {`, `if false {`},
@@ -46,41 +46,41 @@ var inCluster = []row{
 
 	// Deliberate bugs in the event loop.
 	{"idle-node-spins", []change{
-		{"cluster", "Node.Turn", `return n.wake(), nil`, `return now.Mono, nil`},
+		{"cluster", "Node.Turn", `return n.nextWakeAt(), nil`, `return now.Mono, nil`},
 	}, test("cluster", "TestSingleNodeAppliesInTheTurnOfTheProposal", "a deadline far away")},
 
 	// Deliberate bugs in rolling upgrades.
 	{"level-raised-early", []change{
-		{"cluster", "meta.raiseLevel", `a.Level - b.Level`, `b.Level - a.Level`},
+		{"cluster", "meta.recomputeLevels", `a.Level - b.Level`, `b.Level - a.Level`},
 	}, test("cluster", "TestFeatureLevelRisesAfterLastNodeIsUpgraded", "feature level is too high")},
 	{"level-reaches-the-removed", []change{
-		{"cluster", "levelRaise.propose", `|| g.hasOlder(to)`, ``},
+		{"cluster", "levelRaise.propose", `|| g.hasMemberBelowLevel(to)`, ``},
 	}, test("cluster", "TestRemovingLastOldNodeRaisesFeatureLevel", "still has the old node")},
 
 	// Deliberate bugs in the handling of nodes that lost entries in a power failure.
 	{"everysec-loser-votes", []change{
-		{"cluster", "group.mayElect", `case !some:`, `case !some || true:`},
+		{"cluster", "group.mayElect", `case !someLost:`, `case !someLost || true:`},
 	}, test("cluster", "TestVoterRejectsCandidateLackingItsLostEntry", "leads without the entry")},
 	{"loser-not-filled", []change{
-		{"cluster", "group.newTermFor", `if p == nil`, `if true`},
+		{"cluster", "group.beginTermIfPeerLostEntries", `if p == nil`, `if true`},
 	}, test("cluster", "TestLeaderRepairsNodeWithRolledBackDirectory", "in vain: settled again")},
 	{"everysec-replaced-is-kept", []change{
 		{"cluster", "group.step", `first > 0 {`, `first > 0 && false {`},
 	}, test("cluster", "TestNodeWithDivergentLogDoesNotCountForQuorum", "in vain: .* its history is another")},
 	{"everysec-durable-unnoticed", []change{
-		{"cluster", "writer.syncPeriodically", `max(g.durable, g.syncingUpTo)`, `g.durable`},
+		{"cluster", "writer.syncPeriodically", `max(g.durableIndex, g.syncingUpTo)`, `g.durableIndex`},
 	}, test("cluster", "TestPeriodicSyncMakesEntriesDurable", "entries are durable up to")},
 
 	// Deliberate bugs in the fragmentation of large batches.
 	{"part-missing", []change{
-		{"cluster", "fragments.cutNext", `l.cut = end`,
-			`if l.cut != 0 && end != len(l.Data) && p.seq%8 == 0 {
+		{"cluster", "fragments.splitNext", `l.splitBytes = end`,
+			`if l.splitBytes != 0 && end != len(l.Data) && p.seq%8 == 0 {
 				g.proposals.local = g.proposals.local[:len(g.proposals.local)-1]
 			}
-			l.cut = end`},
+			l.splitBytes = end`},
 		{"cluster", "group.joinFragment", `isSameBatch :=`,
-			`if gap := int(h.fragment.offset) - len(u.data); gap > 0 && u.first == h.fragment.first {
-				u.data = append(u.data, make([]byte, gap)...)
+			`if gap := int(h.fragment.offset) - len(unfinished.data); gap > 0 && unfinished.firstSeq == h.fragment.firstSeq {
+				unfinished.data = append(unfinished.data, make([]byte, gap)...)
 			}
 			isSameBatch :=`},
 	}, test("cluster", "TestMalformedFragmentsAreDiscarded", `"ab\\x00d"`)},
@@ -88,51 +88,51 @@ var inCluster = []row{
 		{"cluster", "largeProposal.Failed", `if lacking &&`, `if (lacking || true) &&`},
 	}, test("cluster", "TestFullySentLargeBatchFailsWithAnUnknownOutcome", "not applied.*want ErrUncertain")},
 	{"parts-not-in-snapshot", []change{
-		{"cluster", "groupSnapshot.WriteTo", `for _, u := range s.unfinished {`,
-			`for _, u := range s.unfinished { u.data = nil`},
+		{"cluster", "groupSnapshot.WriteTo", `for _, u := range s.partialBatches {`,
+			`for _, u := range s.partialBatches { u.data = nil`},
 	}, test("cluster", "TestAllNodesDropFragmentsOfAbandonedBatch", "the new node has 0 bytes")},
 	{"parts-dropped-by-clock", []change{
-		{"cluster", "group.dropAbandoned", `g.unfinished = slices.DeleteFunc(`,
-			`unixMs = g.n.proc.now.UnixMs; g.unfinished = slices.DeleteFunc(`},
+		{"cluster", "group.dropAbandonedBatches", `g.partialBatches = slices.DeleteFunc(`,
+			`unixMs = g.n.proc.now.UnixMs; g.partialBatches = slices.DeleteFunc(`},
 	}, test("cluster", "TestFragmentsAreDroppedByTheTimeOfTheEntry", "before the deadline drops")},
 
 	// Deliberate bugs in node startup and address changes.
 	{"serves-without-vote", []change{
-		{"cluster", "readiness.mayServe", `r.id.Filling && !r.isFilled()`, `false`},
+		{"cluster", "readiness.mayServe", `r.id.Filling && !r.hasDataAndVotes()`, `false`},
 	}, test("cluster", "TestNewMemberServesOnlyWithItsVote", "serves without its vote")},
 	{"two-founders", []change{
-		{"cluster", "discovery.mayBootstrap", `s.seen[0].err != nil || first != s.id.NodeID`, `false`},
-		{"cluster", "bootstrapper.agree", `case now.Founder == "":`, `case true:`},
+		{"cluster", "discovery.mayBootstrap", `s.probes[0].err != nil || firstID != s.id.NodeID`, `false`},
+		{"cluster", "bootstrapper.onBootstrapVote", `case oldVote.Founder == "":`, `case true:`},
 	}, test("cluster", "TestEmptyNodeConsentsToOneBootstrapAtATime", "want agreement false")},
 	{"moved-unknown", []change{
-		{"cluster", "peers.learn", `p != nil &&`, `false &&`},
+		{"cluster", "peers.learnAddress", `p != nil &&`, `false &&`},
 	}, test("cluster", "TestMovedVotersFindEachOtherThroughALearner", "in vain: the moved voters elect")},
 
 	// Deliberate bugs in disk persistence.
 	{"ack-before-sync", []change{
 		{"cluster", "writer.persist", `StartWrite(w.updates, sync)`, `StartWrite(w.updates, false)`},
-		{"cluster", "writer.finish", `w.appended(err, w.write.Syncs())`, `w.appended(err, true)`},
+		{"cluster", "writer.deliverResult", `w.onAppendResult(err, w.write.Syncs())`, `w.onAppendResult(err, true)`},
 	}, test("cluster", "TestWriteIsSyncedBeforeItsAcknowledgement", "acknowledged without a sync")},
 	{"sync-error-ignored", []change{
 		{"cluster", "writer.syncLog", `return err`, ``},
 		{"cluster/wal", "Write.Run", `w.err = err`, ``},
 	}, test("cluster", "TestBackgroundSyncErrorStopsNode", "after a failed sync: applied 1")},
 	{"vote-forgotten", []change{
-		{"cluster", "group.update", `u.HardState.Vote, u.HardState.Commit = m.Term, m.Vote, m.Commit`,
+		{"cluster", "group.toLogUpdate", `u.HardState.Vote, u.HardState.Commit = m.Term, m.Vote, m.Commit`,
 			`u.HardState.Commit = m.Term, m.Commit`},
-		{"cluster", "Node.start", `if restarted {`, `if false {`},
+		{"cluster", "Node.startGroups", `if restarted {`, `if false {`},
 	}, test("cluster", "TestVotesAreDurableWhateverAppendfsyncSays", `after a power cut: term \d+ vote 0`)},
 	{"unfinished-append-lost", []change{
 		{"cluster/wal", "replay.stopped", `unwritten, valid := sc.unwritten(s.used)`,
 			`unwritten, valid := sc.unwritten(s.used); unwritten = unwritten && !valid`},
 	}, test("cluster/wal", "TestUnfinishedAppendLosesNothing", "may be lost")},
 	{"log-cut-too-far", []change{
-		{"cluster", "snapshots.cutLog", `s.compactTo(g.checkpoints.compactable(info.Index))`, `g.lastWritten()`},
+		{"cluster", "snapshots.compactMemoryLog", `s.lastDroppableEntry(g.checkpoints.compactableIndex(info.Index))`, `g.lastWrittenIndex()`},
 	}, test("cluster", "TestInMemoryLogKeepsTheEntriesBehindASnapshot", "panic: wal: .* compact to")},
 
 	// Deliberate bugs in the replicated state machine.
 	{"local-clock", []change{
-		{"cluster", "group.addToRun", `g.proposals.noteCommitted(h)`,
+		{"cluster", "group.decodeForApply", `g.proposals.noteCommitted(h)`,
 			`h.unixMs = g.n.proc.now.UnixMs; g.proposals.noteCommitted(h)`},
 	}, test("cluster", "TestEntryHasTheSameTimeOnAllNodes", "the entry has the time")},
 	{"clock-unchecked", []change{
@@ -145,12 +145,12 @@ var inCluster = []row{
 		{"cluster", "Node.restoreGroup", `s.commit()`, `s.commit(); s.lastMs = 0`},
 	}, test("cluster", "TestTimeOfASnapshotSurvivesARestart", "the time of the log goes back")},
 	{"learner-votes", []change{
-		{"cluster", "single", `return`, `if t == pb.ConfChangeAddLearnerNode { t = pb.ConfChangeAddNode }; return`},
+		{"cluster", "singleConfChange", `return`, `if t == pb.ConfChangeAddLearnerNode { t = pb.ConfChangeAddNode }; return`},
 	}, test("cluster", "TestNewMemberBeginsAsALearner", "begins as a voter")},
 
 	// Deliberate bugs in change streams.
 	{"everysec-gap-unsaid", []change{
-		{"cluster", "gaps.mayLack", `some > 0 &&`, `false &&`},
+		{"cluster", "gaps.mayLackCommitted", `reportingGap > 0 &&`, `false &&`},
 	}, test("cluster", "TestGapEntryIsLoggedFirstAfterDataLoss", `are lost, and "new" comes instead`)},
 
 	// Deliberate bugs in the modes that do not sync every write.
@@ -158,20 +158,20 @@ var inCluster = []row{
 		{"cluster", "writer.isSyncOverdue", `return w.cfg.Sync == EverySec &&`, `return false &&`},
 	}, test("cluster", "TestEverySecLosesAtMostOneSecondOfWrites/a_node_alone", "writes are lost")},
 	{"memory-votes-kept", []change{
-		{"cluster", "group.hasToYield", `if !g.n.cfg.InMemory ||`, `if true ||`},
+		{"cluster", "group.mustHandOverVote", `if !g.n.cfg.InMemory ||`, `if true ||`},
 	}, test("cluster", "TestGracefulInMemoryRestartsLoseNothing/two_nodes", "in vain: .* there is a leader")},
 
 	// Deliberate bugs in the handling of disks that are rolled back.
 	{"disaster-term-again", []change{
-		{"cluster", "group.dateTerm", `now > g.term+1`, `now == 0`},
+		{"cluster", "group.takeTermFromClock", `now > g.term+1`, `now == 0`},
 	}, test("cluster", "TestTermsAreNotReusedAfterFullRestart", "the first new entry has term")},
 
 	// Deliberate bugs in rarely used branches that decide about data.
 	{"busy-sink-aborted", []change{
-		{"cluster", "snapshotReceiver.drop", `if !in.busy {`, `if true {`},
+		{"cluster", "snapshotReceiver.drop", `if !in.isSinkInUse {`, `if true {`},
 	}, test("cluster", "TestNewTermEndsATransferAfterItsRunningWrite", `the calls \["abort" "write"`)},
 	{"slot-range-without-move", []change{
-		{"cluster", "meta.placedBy", `if db >= maxDatabases {`, `if false {`},
+		{"cluster", "meta.lastMoveOf", `if db >= maxDatabases {`, `if false {`},
 	}, test("cluster", "TestSlotRangeInheritsTheMoveOfDatabaseZero", "after a stale report, .* is on shard 1")},
 	{"nothing-pending", []change{
 		{"cluster", "Serving.Progress", `p.Pending =`, `_ =`},

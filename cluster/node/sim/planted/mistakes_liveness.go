@@ -3,7 +3,7 @@ package planted
 // inLiveness are mistakes that stop or slow a healthy quorum.
 var inLiveness = []row{
 	{"stall-slow-member-sets-the-rate", []change{
-		{"cluster", "backpressure.grantFor", `d.cause == forSnapshot && b.quorumNeeds(d.member)`, `true`},
+		{"cluster", "backpressure.throttleModeFor", `request.cause == forSnapshot && b.quorumNeeds(request.member)`, `true`},
 	}, scenario("TestSlowMemberCostsAtMostHalfOfTheWriteRate/learner", "C28: ")},
 	{"stall-leader-keeps-slow-link", []change{
 		{"cluster", "handicaps.when", `if condition {`, `if condition && h != slowNetwork {`},
@@ -12,7 +12,7 @@ var inLiveness = []row{
 		{"cluster", "handicaps.when", `if condition {`, `if condition && h != fullDisk {`},
 	}, scenario("TestWriteRateSurvivesOneNode/always-leader-full-disk", "C28: ")},
 	{"stall-busy-leader-counts-as-slow", []change{
-		{"cluster", "leadership.hasSlowNetwork", `ls.proc.ticks-ls.proc.lateAt > pingWindowTicks`, `true`},
+		{"cluster", "leadership.hasSlowNetwork", `ls.proc.ticks-ls.proc.lateTick > pingWindowTicks`, `true`},
 	}, scenario("TestBusyLeaderKeepsTheLeadership", "C31: ")},
 	{"stall-lagging-node-leads", []change{
 		{"cluster", "handicaps.when", `if condition {`, `if condition && h != longLag && h != unready {`},
@@ -21,22 +21,22 @@ var inLiveness = []row{
 		{"cluster", "Serving.NextReadAt", `g != nil &&`, `false && g != nil &&`},
 	}, scenario("TestFirstReadOfAConnectionWaitsForNoTimer", "C28: ")},
 	{"stall-long-copy-is-cut-off", []change{
-		{"cluster", "backpressure.hasAttemptFor", `< attemptsPerHour`, `< 0`},
+		{"cluster", "backpressure.hasAttemptFor", `< copyAttemptsPerHour`, `< 0`},
 	}, test("cluster", "TestThrottlingBeyondTheBudgetAllowsThreeFastCopiesPerHour", "the grants are")},
 	{"stall-check-holds-writes", []change{
 		{"cluster", "frozenViews.openForCheck", `v.isCheck = true`, ``},
 	}, scenario("TestFullCacheServesDuringChecks", "C35: ")},
 	{"stall-missed-voter-counts-as-broken", []change{
-		{"cluster", "leadership.mayBegin", `|| ls.misses(g, ls.id.Number, v)`, `|| false`},
+		{"cluster", "leadership.mayBeginHandover", `|| ls.failsToReach(g, ls.id.Number, v)`, `|| false`},
 	}, scenario("TestStalledLeaderThatMissesAVoterGivesWay", "C28: ")},
 	{"stall-leader-misses-a-member", []change{
-		{"cluster", "handicaps.when", `if condition {`, `if condition && h > missesVoter {`},
+		{"cluster", "handicaps.when", `if condition {`, `if condition && h > unreachedVoter {`},
 	}, scenario("TestMoveEndsWhileTwoLeadersAreCutApart", "the move is recorded")},
 	{"stall-snapshot-waits-for-entry", []change{
 		{"cluster", "checkpoints.take", `c.drop()`, `return`},
 	}, scenario("TestLeaderDiesInScriptWhileFollowerNeedsSnapshot/memory", "C28: ")},
 	{"stall-full-disk-refuses-verdict", []change{
-		{"cluster", "writer.refuses", `if !unblocks {`, `if true {`},
+		{"cluster", "writer.refusesProposal", `if !unblocks {`, `if true {`},
 	}, scenario("TestScriptThatFillsTheDiskStopsNoReads", "a reply to EVAL")},
 	{"stall-state-released-despite-room", []change{
 		{"cluster", "snapshotLoader.unloadsFor", `knowsLimit &&`, `false && knowsLimit &&`},

@@ -3,10 +3,10 @@ package planted
 // inMembers lists deliberate bugs in the removal and the replacement of members, and in the loans of their votes.
 var inMembers = []row{
 	{"members-removal-confirmed-early", []change{
-		{"cluster", "roster.checkAwaited", `c.done(ErrStillVotes)`, `c.done(nil)`},
+		{"cluster", "roster.checkAwaitedChanges", `c.done(ErrStillVotes)`, `c.done(nil)`},
 	}, scenario("TestLeavingVoterCompletesAQuorum", "C32: ")},
 	{"members-leaving-voter-gets-no-vote", []change{
-		{"cluster", "election.muted", `g.n.meta.isGone(`, `g.n.meta.isFormer(`},
+		{"cluster", "election.mustIgnore", `g.n.meta.isGone(`, `g.n.meta.isFormer(`},
 	}, scenario("TestLeavingVoterCompletesAQuorum", "C28: ")},
 	{"members-status-forgets-the-replaced", []change{
 		{"cluster", "Node.leavingStatus", `&& !isListed`, `&& !isListed && false`},
@@ -24,7 +24,7 @@ var inMembers = []row{
 		{"cluster", "reconciler.passVote", `!g.hasQuorumOf(g.storesEntries)`, `g == nil`},
 	}, test("cluster", "TestLeaderWithoutAQuorumProposesNoLoan", "the voters are no longer")},
 	{"loan-goes-to-a-stopping-node", []change{
-		{"cluster", "group.isPresent", `&& g.n.peers.byNumber[number].news.phase < stopping`, ``},
+		{"cluster", "group.isPresent", `&& g.n.peers.byNumber[number].news.phase < phaseStopping`, ``},
 	}, test("cluster", "TestNoLoanWeakensAGuarantee/the_learner_is_stopping", "the voters are no longer")},
 	{"loan-return-adds-voters", []change{
 		{"cluster", "reconciler.changeVoters", `len(drop)+vacant`, `len(add)+vacant`},

@@ -14,7 +14,7 @@ var inNode = []row{
 
 	// Deliberate bugs in the replicated state machine.
 	{"restore-ignored", []change{
-		{"cluster/node", "machine.use", `m.engine = e`, `if m.opening { m.engine = e }`},
+		{"cluster/node", "machine.replaceEngine", `m.engine = e`, `if m.opening { m.engine = e }`},
 		{"cluster/node/sim", "machine.Restore", `take()`, `_ = take`},
 	}, scenario("TestSurvivorOfAnUnfinishedSnapshotHasItsKeys", `entry \d+ is \(term|the state of node`)},
 	{"read-while-suspended", []change{

@@ -4,7 +4,7 @@ package planted
 // seed.
 var inPods = []row{
 	{"pods-name-is-no-identity", []change{
-		{"cluster", "meta.predecessor", `r != nil`, `false`},
+		{"cluster", "meta.memberReplacedBy", `r != nil`, `false`},
 	}, test("cluster", "TestNameIdentifiesAMember", "the same name at another address")},
 	{"pods-running-member-is-replaced", []change{
 		{"cluster", "roster.checkReplacement", `old == nil ||`, `true ||`},
@@ -13,22 +13,22 @@ var inPods = []row{
 		{"cluster/internal/ordinal", "Set.Next", `agreeing <= common/2`, `agreeing < 0`},
 	}, test("cluster/internal/ordinal", "TestNext", "a stale copy")},
 	{"pods-removed-node-is-admitted", []change{
-		{"cluster", "meta.checkWanted", `m.Wanted.Excludes(name)`, `false`},
+		{"cluster", "meta.checkWithinWantedSize", `m.Wanted.Excludes(name)`, `false`},
 	}, scenario("TestEmptyPodWithAStaleSizeIsNotAdmitted", "has joined again")},
 	{"pods-removed-node-drops-its-data", []change{
 		{"cluster", "discovery.rejoinIfWanted", `m.Wanted.Excludes(s.cfg.Name)`, `false`},
 	}, scenario("TestRemovedPodKeepsItsData", "has given up its data")},
 	{"pods-retained-volume-stays-out", []change{
-		{"cluster", "discovery.onSeen", `s.rejoinIfWanted()`, ``},
+		{"cluster", "discovery.onProbeResult", `s.rejoinIfWanted()`, ``},
 	}, scenario("TestPodWithARetainedVolumeRejoins", "in vain: the members are the pods")},
 	{"pods-majority-bootstraps", []change{
 		{"cluster", "discovery.checkAllAnswered", `len(missing) > 0`, `false`},
 		{"cluster", "discovery.mayBootstrap", `s.cfg.Seed != ""`, `false`},
 	}, scenario("TestEmptyPodsDoNotBootstrapBesideHiddenData/missing-name", "second cluster")},
 	{"pods-any-node-answers-for-a-name", []change{
-		{"cluster", "discovery.checkAnswerer", `s.cfg.Seed != ""`, `false`},
+		{"cluster", "discovery.checkReplyingAddress", `s.cfg.Seed != ""`, `false`},
 	}, scenario("TestEmptyPodsDoNotBootstrapBesideHiddenData/stale-name", "second cluster")},
 	{"pods-surplus-nodes-are-not-asked", []change{
-		{"cluster", "discovery.followSeed", `s.id.Number != 0`, `true`},
+		{"cluster", "discovery.updateJoinFromSeed", `s.id.Number != 0`, `true`},
 	}, scenario("TestEmptyPodsDoNotBootstrapBesideHiddenData/beyond-the-size", "second cluster")},
 }

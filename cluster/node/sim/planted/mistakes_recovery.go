@@ -4,22 +4,22 @@ package planted
 // in how a node recovers from damaged files.
 var inRecovery = []row{
 	{"recovery-epoch-is-ignored", []change{
-		{"cluster", "epochs.hear", `es.note(p.recovery.epochs)`, ``},
+		{"cluster", "epochs.noteHandshake", `es.noteAnnounced(p.recovery.epochs)`, ``},
 	}, test("cluster", "TestRecoveryStopsAllOldMembers", "serves: true, want false")},
 	{"recovery-old-quorum-yields", []change{
-		{"cluster", "epochs.suspend", `if hasWrite &&`, `if false && hasWrite &&`},
+		{"cluster", "epochs.suspendRecoveredGroups", `if hasWrite &&`, `if false && hasWrite &&`},
 	}, test("cluster", "TestIdleQuorumKeepsWritesThatTheRecoveredNodeLacks", "stopped: cluster: QUARANTINED")},
 	{"recovery-expiry-counts-as-write", []change{
-		{"cluster", "group.unrecovered", `h.fragment.total != 0 ||`, `true ||`},
+		{"cluster", "group.findWritesAfter", `h.fragment.totalBytes != 0 ||`, `true ||`},
 	}, test("cluster", "TestOldMembersWithoutClientWritesYieldToARecovery", "in vain: the old leader gives up")},
 	{"recovery-rival-keeps-serving", []change{
 		{"cluster", "epochs.isSuspended", `return es.id`, `return !es.id.hasDeclined() && es.id`},
 	}, test("cluster", "TestRecoveryStopsAllOldMembers", "serves: true, want false")},
 	{"recovery-choice-is-declined", []change{
-		{"cluster", "epochs.next", `lastMs = math.MaxInt64`, `lastMs = 0`},
+		{"cluster", "epochs.newEpoch", `lastMs = math.MaxInt64`, `lastMs = 0`},
 	}, test("cluster", "TestEpochConflictIsDetectedInMemoryMode", "in vain: the other nodes give up")},
 	{"recovery-serves-before-members-answer", []change{
-		{"cluster", "epochs.restarted", `uint64(memberWaitMs / es.cfg.TickMs)`, `0`},
+		{"cluster", "epochs.beginElectionWait", `uint64(memberWaitMs / es.cfg.TickMs)`, `0`},
 	}, test("cluster", "TestRestartedQuorumWaitsForASlowMember", "does not wait for the slow")},
 	{"recovery-loss-is-not-replicated", []change{
 		{"cluster", "roster.reportLosses", `ro.meta.Level >= lossLevel`, `false`},
@@ -34,7 +34,7 @@ var inRecovery = []row{
 		{"cluster", "forcedRecovery.obstacles", `&& !hasReplied`, `&& !hasReplied && false`},
 	}, scenario("TestMetadataIsLostWithAShard/stopped", "two shards have the parts")},
 	{"lost-end-is-ignored", []change{
-		{"cluster", "lossDetector.recordLostEnd", `ls.note(id, wal.End{Term: lost.Term})`, `_ = id`},
+		{"cluster", "lossDetector.recordLostEnd", `ls.noteLostUpTo(id, wal.End{Term: lost.Term})`, `_ = id`},
 	}, scenario("TestWriteOnTwoNodesSurvivesOneTruncatedLog", "leads without the acknowledged write")},
 	{"lost-end-trusts-old-voters", []change{
 		{"cluster", "lossDetector.recordLostEnd", `ls.id.LostVoters = note.Voters`, ``},
