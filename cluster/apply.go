@@ -44,7 +44,7 @@ func (g *group) apply() (bytes int, err error) {
 	return bytes, nil
 }
 
-// limitMemory updates the throttling of writes, and cuts an in-memory log that has become costly.
+// limitMemory updates the throttling of writes, and compacts an in-memory log that has become costly.
 func (g *group) limitMemory() {
 	g.backpressure.update()
 
@@ -66,7 +66,7 @@ func (g *group) delayConfChange(ents []*pb.Entry) bool {
 	return g.commitWanted > g.commitDurable
 }
 
-// applyEntries applies consecutive committed entries. It collects their batches in a run, which it passes to the state
+// applyEntries applies consecutive committed entries. It collects their batches, which it passes to the state
 // machine at the end, and earlier if the state must be hashed at one of the entries.
 func (g *group) applyEntries(ents []*pb.Entry) error {
 	g.entriesToApply = g.entriesToApply[:0]
@@ -113,8 +113,8 @@ func (g *group) applyEntries(ents []*pb.Entry) error {
 	return g.applyDecoded()
 }
 
-// decodeForApply decodes a committed entry and appends its batch to g.run, which applyRun passes to the state machine. A
-// batch that was split into fragments is appended when its last fragment arrives.
+// decodeForApply decodes a committed entry and appends its batch to g.entriesToApply, which applyDecoded passes to the
+// state machine. A batch that was split into fragments is appended when its last fragment arrives.
 func (g *group) decodeForApply(e *pb.Entry) error {
 	h, data, err := decodeEntry(e.GetData())
 	if err != nil {
@@ -160,7 +160,6 @@ func (g *group) decodeForApply(e *pb.Entry) error {
 	return nil
 }
 
-// applyDecoded passes the entries collected in g.run to the state machine, and empties g.run.
 func (g *group) applyDecoded() error {
 	if len(g.entriesToApply) == 0 {
 		return nil

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// requestThrottlingFor makes the follower from request write throttling every 50 ms for the given time. It returns the fraction of
-// that time in which the node at held back writes.
+// requestThrottlingFor makes the follower from request write throttling every 50 ms for the given time. It returns the
+// fraction of that time in which the node at held back writes.
 func (c *testCluster) requestThrottlingFor(span time.Duration, from *testNode, d throttleRequest, at *testNode) (heldShare float64) {
 	held := time.Duration(0)
 	for end := c.net.now + span; c.net.now < end; c.step() {

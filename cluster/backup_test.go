@@ -21,7 +21,8 @@ type memoryBackup struct {
 	entries  []*pb.Entry
 }
 
-// readBackupSnapshot takes a snapshot as a backup does, and returns the file's contents and the last entry that it covers.
+// readBackupSnapshot takes a snapshot as a backup does, and returns the file's contents and the last entry that it
+// covers.
 func (d *testNode) readBackupSnapshot() (file []byte, last wal.End) {
 	d.c.t.Helper()
 	done := false

@@ -13,11 +13,12 @@ import (
 
 const joinOfThree = "n1:1 n2:1 n3:1"
 
-// competingBootstrapVote is a request for consent to bootstrap a cluster, from a competing node that no test node can reach.
+// competingBootstrapVote is a request for consent to bootstrap a cluster, from a competing node that no test node can
+// reach.
 var competingBootstrapVote = bootstrapVote{Founder: "rival", At: "n9:1", Round: 1}
 
-// newClusterBeforeConsent returns three empty nodes with the same join list. Node 1 has discovered the other nodes, and will ask for
-// their consent to bootstrap a cluster in its next turn.
+// newClusterBeforeConsent returns three empty nodes with the same join list. Node 1 has discovered the other nodes, and
+// will ask for their consent to bootstrap a cluster in its next turn.
 func newClusterBeforeConsent(t *testing.T) *testCluster {
 	c := &testCluster{t: t, net: newTestNet(1), rand: newTestNet(1).rand}
 	c.editConfig = func(cfg *Config) {
@@ -157,8 +158,8 @@ func startWithoutDisk(t *testing.T, edit func(*Config)) (*testCluster, *testNode
 	return c, d
 }
 
-// requireStopAsClaimedMember waits until the node stops because the other nodes claim its address for a member of their cluster. The
-// error must advise --join, and must advise deleting the directory only if mustBeDeleted is set.
+// requireStopAsClaimedMember waits until the node stops because the other nodes claim its address for a member of their
+// cluster. The error must advise --join, and must advise deleting the directory only if mustBeDeleted is set.
 func (d *testNode) requireStopAsClaimedMember(mustBeDeleted bool) {
 	c := d.c
 	c.t.Helper()

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// withRecordedBroadcasts returns a Config option that records the broadcasts that each node receives. It appends one list to *to each
-// time a node is opened.
+// withRecordedBroadcasts returns a Config option that records the broadcasts that each node receives. It appends one
+// list to *to each time a node is opened.
 func withRecordedBroadcasts(to *[]*[]string) func(*Config) {
 	return func(cfg *Config) {
 		got := &[]string{}

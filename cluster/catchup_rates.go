@@ -1,7 +1,8 @@
 package cluster
 
 // copyRates compares the speed of an in-memory leader's snapshot transfer with the write load. A member that receives
-// less than the clients write would fall behind again after the transfer, so pacing writes for its copy gains nothing.
+// less than the clients write would fall behind again after the transfer, so throttling writes for its copy gains
+// nothing.
 type copyRates struct {
 	// load measures the log from the start of the copy until the copy first needs throttling. Afterwards, the log shows
 	// the rate that the leader admits, and no longer the rate that the clients want.

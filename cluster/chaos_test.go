@@ -122,8 +122,8 @@ func (x *chaos) issueRequests() {
 	}
 }
 
-// checkReplies checks the reads and writes that have completed. A read must see every write that was acknowledged, and every
-// state that another read returned, before the read began.
+// checkReplies checks the reads and writes that have completed. A read must see every write that was acknowledged, and
+// every state that another read returned, before the read began.
 func (x *chaos) checkReplies() {
 	open := x.reads[:0]
 	for _, r := range x.reads {

@@ -9,8 +9,8 @@ import (
 // also has the cluster ID, and a node of another cluster at a remembered address counts as a missing member.
 //
 // A cluster that restarts empty needs a new ID, but members with older files must still recognize that cluster. The new
-// ID therefore inherits the last digits of the former ID, which are called the lineage. As a part of the ID, the lineage
-// is also stored and reported by members that run version 0.9.1 or older.
+// ID therefore inherits the last digits of the former ID, which are called the lineage. As a part of the ID, the
+// lineage is also stored and reported by members that run version 0.9.1 or older.
 
 const lineageDigits = 16
 
@@ -56,7 +56,8 @@ func (s *discovery) mayShareLineage(who whoReply) bool {
 // and one more.
 func (s *discovery) mayBeAmongPeers(who whoReply) bool {
 	if who.Peers == nil {
-		// An older version reports no peers. A rolling upgrade must trust such a member, unless it has always been alone.
+		// An older version reports no peers. A rolling upgrade must trust such a member, unless it has always been
+		// alone.
 		isUnchanged := func(g GroupInfo) bool { return g.Group == 0 && g.Conf == bootstrapIndex }
 		return !slices.ContainsFunc(who.Groups, isUnchanged)
 	}

@@ -10,7 +10,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
-// newInMemoryCluster returns a cluster of three in-memory nodes. Once restarted, the nodes find each other by discovery.
+// newInMemoryCluster returns a cluster of three in-memory nodes. Once restarted, the nodes find each other by
+// discovery.
 func newInMemoryCluster(t *testing.T) *testCluster {
 	c := newTestCluster(t, 82, 3, func(cfg *Config) { cfg.InMemory = true })
 	c.editConfig = func(cfg *Config) {

@@ -36,8 +36,8 @@ func (c *Config) applySeed() error {
 	return nil
 }
 
-// updateJoinFromSeed recomputes Config.Join from Config.Seed and the desired cluster size before a discovery round. For an
-// empty node, it also returns some addresses beyond that size, which are probed but need not answer.
+// updateJoinFromSeed recomputes Config.Join from Config.Seed and the desired cluster size before a discovery round. For
+// an empty node, it also returns some addresses beyond that size, which are probed but need not answer.
 func (s *discovery) updateJoinFromSeed() (surplus []string) {
 	if s.cfg.Seed == "" {
 		return nil
@@ -50,9 +50,9 @@ func (s *discovery) updateJoinFromSeed() (surplus []string) {
 	return ordinal.Addresses(s.cfg.Name, s.cfg.Seed, len(s.cfg.Join)+surplusProbes)[len(s.cfg.Join):]
 }
 
-// checkReplyingAddress rejects a discovery reply if Config.Seed is set and the replying node does not announce the probed
-// address (invariant N4). A stale DNS record can lead to any node that has since received the IP address, even a node
-// of another cluster.
+// checkReplyingAddress rejects a discovery reply if Config.Seed is set and the replying node does not announce the
+// probed address (invariant N4). A stale DNS record can lead to any node that has since received the IP address, even a
+// node of another cluster.
 func (s *discovery) checkReplyingAddress(answer *probeResult) error {
 	if s.cfg.Seed != "" && answer.info.Addr.Client() != answer.addr {
 		return fmt.Errorf("the name leads to the node %s; DNS may be out of date", answer.info.Addr.Client())

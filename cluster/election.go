@@ -24,7 +24,7 @@ type election struct {
 	earlyCampaignAt time.Duration // when to campaign early, unless a leader is heard; 0: never
 	earlyCampaigns  int
 
-	skippedCampaigns int // the number of campaigns skipped in favour of other nodes
+	skippedCampaigns int
 }
 
 // earlyCampaignsMax is how often a node campaigns early after the leader's process died. The
@@ -207,8 +207,8 @@ func (e *election) campaignEarlyIfDue() {
 	}
 }
 
-// timeoutExtendingMachine is a state machine that knows when healthy nodes may be silent for longer than an election timeout,
-// as during a command with millions of arguments.
+// timeoutExtendingMachine is a state machine that knows when healthy nodes may be silent for longer than an election
+// timeout, as during a command with millions of arguments.
 type timeoutExtendingMachine interface {
 	ExtraTimeout(now time.Duration) time.Duration
 }
@@ -224,8 +224,8 @@ func (rs *replicas) extraTimeout(now time.Duration) (extra time.Duration) {
 	return extra
 }
 
-// timeoutExtension extends a group's election timeout while a state machine expects long commands, during which healthy nodes
-// are silent (patientMachine).
+// timeoutExtension extends a group's election timeout while a state machine expects long commands, during which healthy
+// nodes are silent (timeoutExtendingMachine).
 type timeoutExtension struct{ g *group }
 
 func (pt timeoutExtension) extraTicks() int {

@@ -99,8 +99,8 @@ func (g *group) findWritesAfter(end writePosition) (hasWrite bool, lastMs int64,
 	return false, lastMs, nil
 }
 
-// suspendRecoveredGroups stops the service of each data group that was recovered on another node, and declines the new epoch where
-// invariant E3 says so. otherDeclined says that another old member has declined.
+// suspendRecoveredGroups stops the service of each data group that was recovered on another node, and declines the new
+// epoch where invariant E3 says so. otherDeclined says that another old member has declined.
 func (es *epochs) suspendRecoveredGroups(otherDeclined bool) {
 	for _, g := range es.groups.all {
 		e, mustAdopt := es.toAdopt(g.id)
@@ -160,9 +160,9 @@ func (es *epochs) isPeerInOlderEpoch(p *peer) bool {
 	return (r == nil || r.Shard == es.id.Shard) && p.recovery.epochs[data].before(es.id.Epochs[data])
 }
 
-// isPeerInNewerEpoch reports whether a peer has adopted a newer recovery epoch of a group than this node. The peer's log then
-// belongs to a different history, so an election among the old members must not wait for that peer, however long its
-// log is. p may be nil.
+// isPeerInNewerEpoch reports whether a peer has adopted a newer recovery epoch of a group than this node. The peer's
+// log then belongs to a different history, so an election among the old members must not wait for that peer, however
+// long its log is. p may be nil.
 func (es *epochs) isPeerInNewerEpoch(p *peer, group uint32) bool {
 	return p != nil && es.id.Epochs[group].before(p.recovery.epochs[group])
 }
@@ -191,7 +191,6 @@ type peerRecovery struct {
 	dismissedIncarnation uint64           // the incarnation of the peer that serves although it has declined
 }
 
-// noteHandshake records the recovery epochs in the peer's handshake.
 func (pr *peerRecovery) noteHandshake(a *announcement) {
 	pr.epochs = a.Epochs
 	if a.Concealed != nil {
@@ -223,8 +222,8 @@ func (es *epochs) rivals() (addrs []string) {
 	return addrs
 }
 
-// beginElectionWait starts the period in which a restarted node abstains from elections, so that it first learns from the
-// other members whether the cluster was recovered (invariant E5).
+// beginElectionWait starts the period in which a restarted node abstains from elections, so that it first learns from
+// the other members whether the cluster was recovered (invariant E5).
 func (es *epochs) beginElectionWait() {
 	es.electionWaitUntil = uint64(memberWaitMs / es.cfg.TickMs)
 	if es.id.hasDeclined() {
@@ -243,8 +242,8 @@ func (es *epochs) barsElection(group uint32, hasHeardLeader bool) bool {
 		slices.ContainsFunc(es.peers.sortedNumbers, func(number uint64) bool { return es.delaysElectionFor(es.peers.byNumber[number]) })
 }
 
-// delaysElectionFor reports whether a restarted node should delay elections for p, because p may still announce another recovery
-// epoch, or has not heard this node's newer epoch yet.
+// delaysElectionFor reports whether a restarted node should delay elections for p, because p may still announce another
+// recovery epoch, or has not heard this node's newer epoch yet.
 func (es *epochs) delaysElectionFor(p *peer) bool {
 	if es.peers.hasInboundLink(p) {
 		return es.isPeerInOlderEpoch(p) && !p.isUp()

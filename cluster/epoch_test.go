@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// newShardedCluster returns a cluster that supports recovery epochs, with one shard for each element of sizes, which gives the
-// shard's number of nodes.
+// newShardedCluster returns a cluster that supports recovery epochs, with one shard for each element of sizes, which
+// gives the shard's number of nodes.
 func newShardedCluster(t *testing.T, seed uint64, sizes ...int) *testCluster {
 	t.Helper()
 	c := newTestCluster(t, seed, sizes[0], func(cfg *Config) {
@@ -120,7 +120,6 @@ func TestMetadataGroupRecoversFromAnySurvivor(t *testing.T) {
 	}
 }
 
-// recoverAndRestart stops a node, recovers it, and starts it.
 func (d *testNode) recoverAndRestart() error {
 	d.c.t.Helper()
 	d.c.kill(d.i)
@@ -167,14 +166,14 @@ func TestMetadataRecoveryUnblocksFeatureLevel(t *testing.T) {
 	}
 }
 
-// allowStopForResync allows the node to stop with a DivergedError that asks for a resynchronization, without failing the
-// test.
+// allowStopForResync allows the node to stop with a DivergedError that asks for a resynchronization, without failing
+// the test.
 func (d *testNode) allowStopForResync() {
 	d.isExpectedError = func(err error) bool { var e *DivergedError; return errors.As(err, &e) && e.Replaced }
 }
 
-// rejoinAfterResyncStop waits until node i stops for a resynchronization, and then rejoins it with an empty disk through node via, as
-// a real process does by itself.
+// rejoinAfterResyncStop waits until node i stops for a resynchronization, and then rejoins it with an empty disk
+// through node via, as a real process does by itself.
 func (c *testCluster) rejoinAfterResyncStop(i, via int) {
 	c.t.Helper()
 	c.until("it stops, to be filled", 20*time.Second, func() bool { return c.node(i).err != nil })

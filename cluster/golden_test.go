@@ -13,8 +13,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
-// unsplitGoldenBatches lists the batches in testdata/whole, the directory of a killed node of an older version that did not
-// split large batches. The batch of 1.5 MiB is in the snapshot, and the batch of 2 MiB is in the log after it.
+// unsplitGoldenBatches lists the batches in testdata/whole, the directory of a killed node of an older version that did
+// not split large batches. The batch of 1.5 MiB is in the snapshot, and the batch of 2 MiB is in the log after it.
 var unsplitGoldenBatches = []string{"one", strings.Repeat("a", 3<<19), "two", strings.Repeat("b", 2<<20), "three"}
 
 func TestDirectoryWithBatchesInOneEntryIsRead(t *testing.T) {

@@ -71,7 +71,6 @@ func exceptAddresses(list []string, unwanted ...string) []string {
 	return slices.DeleteFunc(slices.Clone(list), func(addr string) bool { return slices.Contains(unwanted, addr) })
 }
 
-// preventsServing reports whether the node must not begin to serve.
 func (c *joinCheck) preventsServing() bool {
 	return c.isActive && (!c.hasReplies || len(c.id.LastJoin.Conflicts) > 0)
 }
@@ -128,7 +127,7 @@ func (c *joinCheck) restart() {
 	}
 }
 
-// isInConflict reports whether the node at an address keeps this node from serving. own has this node's addresses.
+// isInConflict reports whether the node at an address keeps this node from serving.
 func (c *joinCheck) isInConflict(answer probeResult, ownAddrs []string) bool {
 	switch {
 	case answer.err != nil:

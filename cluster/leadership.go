@@ -17,9 +17,9 @@ type leadership struct {
 	operatorChoice operatorChoice         // the last leadership transfer that an operator requested at this node
 	successions    map[uint32]*succession // by group
 
-	delayAsLeader        time.Duration // this node's slow round trip as the leader (networkReport.asLeader)
-	slowNetworkHandovers int           // how often this node gave up leading for a slow network; doubles retryAt's delay
-	forgetDelayAt        uint64        // the tick at which delayAsLeader is forgotten
+	delayAsLeader        time.Duration // this node's slow round trip as the leader (networkReport.delayAsLeader)
+	slowNetworkHandovers int           // each doubles the time until forgetDelayAt
+	forgetDelayAt        uint64
 
 	cfg       *Config
 	id        *identity
@@ -48,11 +48,11 @@ type succession struct {
 }
 
 // handover is an automatic leadership transfer that this node has started. The field to is the target's Raft ID, or 0
-// if no transfer is in progress. The transfer counts as failed if it has not finished by the tick in the field until.
+// if no transfer is in progress. The transfer counts as failed if it has not finished by deadlineTick.
 type handover struct {
 	to, term, deadlineTick uint64
 	reason                 handicaps // this leader's handicap; 0 if the target merely has a higher priority
-	beganTick              uint64    // the tick at which the transfer began
+	beganTick              uint64
 }
 
 func (ls *leadership) electionTimeoutsToTicks(n int) uint64 { return uint64(n * ls.cfg.ElectionTicks) }
@@ -138,13 +138,13 @@ func (ls *leadership) bestSuccessor(g *group, c *succession, own fitness) (best 
 }
 
 // mayTakeOver reports whether another voter could take over the leadership at all. A node with a wrong clock refuses
-// the leadership (muted).
+// the leadership (election.mustIgnore).
 func (ls *leadership) mayTakeOver(number uint64, pr tracker.Progress) bool {
 	return ls.isConnected(ls.id.Number, number) && pr.State == tracker.StateReplicate && ls.clocks.isPeerClockRight(number)
 }
 
-// mayBeginHandover reports whether a leadership transfer to the given voter may start now. reason is the leader's handicap
-// that motivates the transfer, or 0 if the voter merely has a higher priority.
+// mayBeginHandover reports whether a leadership transfer to the given voter may start now. reason is the leader's
+// handicap that motivates the transfer, or 0 if the voter merely has a higher priority.
 func (ls *leadership) mayBeginHandover(g *group, c *succession, to uint64, reason handicaps) bool {
 	// A new leader serves no reads until a quorum has stored its first entry. A handover without such a quorum would
 	// therefore stop the reads that still work.
@@ -165,8 +165,8 @@ func (ls *leadership) mayBeginHandover(g *group, c *succession, to uint64, reaso
 	return reason.isUrgent() || ls.proc.ticks >= c.pausedUntil
 }
 
-// beginHandover starts a leadership transfer to the given voter, and records its deadline for followHandover. reason is the
-// leader's handicap, or 0 if the voter merely has a higher priority.
+// beginHandover starts a leadership transfer to the given voter, and records its deadline for checkHandover. reason is
+// the leader's handicap, or 0 if the voter merely has a higher priority.
 func (ls *leadership) beginHandover(g *group, c *succession, to uint64, reason handicaps) {
 	now := ls.proc.ticks
 	c.handover = handover{to, g.term, now + ls.handoverTicks(), reason, now}
@@ -244,10 +244,10 @@ func (ls *leadership) isDraining(g *group, h handover) bool {
 	return ls.isConnected(ls.id.Number, h.to) && ls.peers.byNumber[h.to].disk.flags == 0
 }
 
-// recentFailureTick returns the tick at which a leadership transfer to the given node last failed, or 0 if none has failed
-// recently. A failure stays recent for longer than the pause between two handovers, or the leader would choose the same
-// node again and again. A leader with an urgent handicap makes no such pause, and must not prefer an unfit voter
-// because of an old failure.
+// recentFailureTick returns the tick at which a leadership transfer to the given node last failed, or 0 if none has
+// failed recently. A failure stays recent for longer than the pause between two handovers, or the leader would choose
+// the same node again and again. A leader with an urgent handicap makes no such pause, and must not prefer an unfit
+// voter because of an old failure.
 func (ls *leadership) recentFailureTick(c *succession, number uint64, own fitness) uint64 {
 	for _, b := range c.backoffs {
 		age := ls.proc.ticks - b.failedTick

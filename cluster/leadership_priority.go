@@ -15,7 +15,7 @@ import (
 //   - The voter must have been caught up, and as healthy as the leader, for Config.StableTicks without interruption.
 //   - That time doubles with each further failure of the voter: a handover that failed, or a leadership that it lost.
 //     Every node counts failures, because any node may be the next leader.
-//   - A leader that an operator has chosen stays for choiceTime.
+//   - A leader that an operator has chosen stays for operatorChoiceTime.
 //   - A change of any priority is a newer instruction: it cancels the operator's choice and all failures.
 type preference struct {
 	leader   tenure // the most recent leader that this node has known
@@ -53,7 +53,7 @@ type leaderBackoff struct {
 	number     uint64
 	address    string
 	failures   int
-	failedTick uint64 // tick of the last failure
+	failedTick uint64
 }
 
 // candidate records since which tick a voter with a higher priority than the leader has been healthy and caught up.
@@ -91,8 +91,8 @@ func (ls *leadership) watchPriorities(g *group, c *succession) {
 	}
 }
 
-// forgetChoiceAndFailures is called when any node's leader priority has changed. It forgets an operator's manual choice of leader,
-// and all recorded failures of nodes to take or keep the leadership.
+// forgetChoiceAndFailures is called when any node's leader priority has changed. It forgets an operator's manual choice
+// of leader, and all recorded failures of nodes to take or keep the leadership.
 func (ls *leadership) forgetChoiceAndFailures() {
 	for _, c := range ls.successions {
 		c.backoffs = nil
@@ -108,14 +108,13 @@ func (ls *leadership) announceOperatorChoice(g *group) {
 	ls.writer.sendDiskReports()
 }
 
-// isChosenByOperator reports whether an operator has recently chosen the present leader.
 func (ls *leadership) isChosenByOperator(g *group, c *succession) bool {
 	return c.chosenTerm == g.term && ls.proc.ticks < c.chosenUntil
 }
 
-// applyOperatorChoice records that an operator has chosen a group's leader manually, so that priorities do not override the choice
-// for choiceTime. It also clears the recorded leadership failures, because the previous leader did not lose its role
-// through a fault.
+// applyOperatorChoice records that an operator has chosen a group's leader manually, so that priorities do not override
+// the choice for operatorChoiceTime. It also clears the recorded leadership failures, because the previous leader did
+// not lose its role through a fault.
 func (ls *leadership) applyOperatorChoice(chosen operatorChoice) {
 	if g := ls.groups.byID(chosen.Group); g != nil && chosen.Term >= g.term {
 		c := ls.successionOf(g.id)

@@ -67,7 +67,8 @@ func (c *priorityCluster) requireLeaderAfter(i int, wait time.Duration) {
 	}
 }
 
-// requireSameLeaderFor checks that the data group keeps its leader and its term under load, and that no transfer begins.
+// requireSameLeaderFor checks that the data group keeps its leader and its term under load, and that no transfer
+// begins.
 func (c *priorityCluster) requireSameLeaderFor(d time.Duration) {
 	c.t.Helper()
 	g := c.leader().n.groups.all[1]
@@ -91,7 +92,6 @@ func (c *priorityCluster) requireAllApplied() {
 	}
 }
 
-// awaitLeaderOtherThan waits until a node other than node i leads the data group.
 func (c *priorityCluster) awaitLeaderOtherThan(i int) {
 	c.t.Helper()
 	for end := c.net.now + 5*time.Second; c.leader() == nil || c.leader() == c.node(i); c.writeAtAllNodes() {
@@ -330,7 +330,7 @@ func TestPriorityYieldsToAnOperator(t *testing.T) {
 		case 2: // A change of leader cancels the operator's choice.
 			c.kill(2)
 			c.until("the preferred node leads", 2*stableTime, c.node(1).leadsAll)
-		case 3: // The operator's choice expires after choiceTime.
+		case 3: // The operator's choice expires after operatorChoiceTime.
 			pf := &c.node(2).n.leadership
 			pf.successions[1].chosenUntil -= uint64((operatorChoiceTime - 4*stableTime) / pf.tickLength())
 			c.requireLeaderAfter(1, stableTime)

@@ -19,9 +19,9 @@ import (
 // Times are in microseconds. Versions before 0.6 neither send nor read this frame.
 type networkReport struct {
 	trips []peerTrip
-	// delayAsLeader is the delay to a quorum for which the node gave up the leadership, or 0. Only a leader's links carry
-	// the whole load, so the idle links of a follower look better than they would be if that follower led. Without
-	// this memory, the leadership would circle forever in a cluster whose links are all saturated.
+	// delayAsLeader is the delay to a quorum for which the node gave up the leadership, or 0. Only a leader's links
+	// carry the whole load, so the idle links of a follower look better than they would be if that follower led.
+	// Without this memory, the leadership would circle forever in a cluster whose links are all saturated.
 	delayAsLeader time.Duration
 }
 
@@ -48,7 +48,7 @@ const (
 type pingTimer struct {
 	unanswered  []time.Duration // when each unanswered ping was sent
 	samples     [pingSamples]time.Duration
-	sampleCount int // the number of samples so far
+	sampleCount int
 	sampledAt   time.Duration
 }
 

@@ -143,8 +143,8 @@ func TestOnlyLongRoundTripsMoveTheLeadership(t *testing.T) {
 	}
 }
 
-// stopApplyingAt stops node i from applying entries, and then writes for a second. The returned function lets the node apply
-// entries again.
+// stopApplyingAt stops node i from applying entries, and then writes for a second. The returned function lets the node
+// apply entries again.
 func (c *priorityCluster) stopApplyingAt(i int) (catchUp func()) {
 	isBehind := true
 	c.node(i).n.cfg.Behind = func(group uint32) (bool, bool) { return isBehind && group != 0, isBehind && group != 0 }

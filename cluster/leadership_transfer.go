@@ -10,8 +10,8 @@ import (
 type transfer struct {
 	g *group
 
-	to           uint64      // the Raft ID of the target; 0: any other node
-	deadlineTick uint64      // the tick at which the transfer times out
+	to           uint64 // the Raft ID of the target; 0: any other node
+	deadlineTick uint64
 	done         func(error) // receives the result; nil if no transfer is in progress
 }
 

@@ -63,7 +63,7 @@ func (n *Node) Level() int {
 			}
 		}
 		if empty {
-			// The result is not cached in n.level, because it omits a group whose level is still unknown.
+			// The result is not cached in n.cachedLevel, because it omits a group whose level is still unknown.
 			return max(level, firstLevel)
 		}
 		n.cachedLevel = max(n.cachedLevel, level)
@@ -109,8 +109,8 @@ func (g *group) hasReachedLevel(level int) bool {
 	return ok && sm.LogLevel() >= level
 }
 
-// hasMemberBelowLevel reports whether any node in the group's Raft configuration may run a version that does not support the
-// given feature level.
+// hasMemberBelowLevel reports whether any node in the group's Raft configuration may run a version that does not
+// support the given feature level.
 func (g *group) hasMemberBelowLevel(level int) bool {
 	for _, numbers := range [...][]uint64{g.conf.GetVoters(), g.conf.GetVotersOutgoing(), g.conf.GetLearners(), g.conf.GetLearnersNext()} {
 		for _, number := range numbers {
@@ -122,8 +122,8 @@ func (g *group) hasMemberBelowLevel(level int) bool {
 	return false
 }
 
-// isBelowLevel reports whether a node may run a version that does not support the given feature level. It returns true for
-// a removed node, whose version is unknown.
+// isBelowLevel reports whether a node may run a version that does not support the given feature level. It returns true
+// for a removed node, whose version is unknown.
 func (m *meta) isBelowLevel(number uint64, level int) bool {
 	if number == *m.ownNumber {
 		return m.supportedLevel < level
@@ -165,8 +165,8 @@ func (m *meta) isTooNew(s *metaState) bool {
 		!slices.ContainsFunc(s.Leaving, func(r leavingRecord) bool { return r.Number == *m.ownNumber })
 }
 
-// recomputeLevels recomputes m.Known, the feature level that all members support, and m.Level, the level that the metadata
-// group uses.
+// recomputeLevels recomputes m.Known, the feature level that all members support, and m.Level, the level that the
+// metadata group uses.
 func (m *meta) recomputeLevels() {
 	if len(m.Nodes) > 0 {
 		lowest := slices.MinFunc(m.Nodes, func(a, b NodeRecord) int { return a.Level - b.Level })
@@ -175,7 +175,6 @@ func (m *meta) recomputeLevels() {
 	m.Level = max(m.Raised, min(m.Known, entryLevel-1))
 }
 
-// applyLevelEntry applies an entry that raises the level of group 0.
 func (m *meta) applyLevelEntry(to int) { m.Raised = max(m.Raised, min(to, m.Known)) }
 
 // LogLevel implements Leveled by returning the feature level recorded in the cluster metadata.

@@ -134,8 +134,8 @@ func (d *testNode) proposeAtCurrentLevel() *proposalOutcome {
 	return d.propose(fmt.Sprintf("level %d", d.n.Level()))
 }
 
-// withLevels returns a Config option that gives each node a leveled state machine, and the highest feature level that knows
-// returns for the node's host.
+// withLevels returns a Config option that gives each node a leveled state machine, and the highest feature level that
+// knows returns for the node's host.
 func withLevels(knows func(host string) int) func(*Config) {
 	return func(cfg *Config) {
 		cfg.Level = knows(cfg.Announce.Host)

@@ -30,7 +30,7 @@ const (
 	fRefuse                        // group 4 | term 8 | incarnation 8 | seq 8 | why 1
 	fPing                          // the reply is fPong on the same link
 	// fPong with an empty payload is the reply to a ping. With a payload of one byte, the frame tells the peer that
-	// the peer's data is still arriving, so that a slow link stays open (see Link.filled).
+	// the peer's data is still arriving, so that a slow link stays open (see Link.onBytesRead).
 	fPong
 	fSnapBegin         // group 4 | stream 8 | size 8 | raft message
 	fSnapChunk         // group 4 | stream 8 | offset 8 | bytes

@@ -267,8 +267,8 @@ var errOtherCluster = errors.New("it belongs to another cluster")
 // connection attempt renews the period.
 const legacyPeerTime = 4 * redialMax
 
-// noteLegacyPeer records that a peer has used the handshake of version 0.1, and returns the error with which to close the
-// connection.
+// noteLegacyPeer records that a peer has used the handshake of version 0.1, and returns the error with which to close
+// the connection.
 func (t *transport) noteLegacyPeer(p *peer) error {
 	p.dial.noteLegacyVersion(t.proc.now.Mono)
 	return errLegacyPeer
@@ -278,7 +278,8 @@ func (t *transport) noteLegacyPeer(p *peer) error {
 // the second refusal, this node probes whether the peer runs version 0.1.
 func (l *Link) onRefused() { l.peer.dial.handshakeRefused(l.isLegacyProbe) }
 
-// sendLegacyAuth sends an authentication message in the format of version 0.1, to detect whether the peer runs that version.
+// sendLegacyAuth sends an authentication message in the format of version 0.1, to detect whether the peer runs that
+// version.
 func (l *Link) sendLegacyAuth() {
 	ids := make([]byte, 3*8)
 	address := []byte("{}")
@@ -295,7 +296,7 @@ func (l *Link) onLegacyWelcome(payload []byte) error {
 }
 
 // explainWhoError translates the error of a failed Who request. If the peer does not know the request, it runs version
-// 0.1, and the result is errUnsigned. Other errors are returned unchanged.
+// 0.1, and the result is errLegacyPeer. Other errors are returned unchanged.
 func explainWhoError(err error) error {
 	if strings.Contains(err.Error(), "unknown subcommand '"+string(Who)) {
 		return errLegacyPeer
@@ -303,7 +304,8 @@ func explainWhoError(err error) error {
 	return err
 }
 
-// legacyPeerOf returns the dialling peer if payload is a valid authentication message of version 0.1, and otherwise nil.
+// legacyPeerOf returns the dialling peer if payload is a valid authentication message of version 0.1, and otherwise
+// nil.
 func (l *Link) legacyPeerOf(payload []byte) *peer {
 	f := binread.Reader{Rest: payload}
 	ids := f.Take(3 * 8)

@@ -68,7 +68,7 @@ func TestLegacyPeerIsDetectedOnOutgoingConnection(t *testing.T) {
 }
 
 // The node of version 0.1 cannot be dialled, but dials this node. Its handshake counts as evidence of the old version
-// only if it is authenticated, and only for the duration olderTime.
+// only if it is authenticated, and only for the duration legacyPeerTime.
 func TestLegacyPeerIsDetectedOnIncomingConnection(t *testing.T) {
 	c := newTestCluster(t, 331, 3, nil)
 	n := c.node(1).n

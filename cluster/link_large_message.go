@@ -21,7 +21,7 @@ import (
 type bigMessage struct {
 	frameType   frameType
 	spans       [][]byte // the data that is still unsent; immutable
-	unsentBytes int      // bytes in spans
+	unsentBytes int
 }
 
 func newBigMessage(t frameType, spans ...[]byte) *bigMessage {
@@ -35,7 +35,7 @@ func newBigMessage(t frameType, spans ...[]byte) *bigMessage {
 const pieceHeaderSize = 1 + 4
 
 // appendPiece appends the next frame of the message to b. If the frame ends with a large slice of the message's data,
-// that slice is not copied but returned as lent, and the caller must send it directly after b.
+// that slice is not copied but returned as uncopiedTail, and the caller must send it directly after b.
 func (m *bigMessage) appendPiece(b []byte) (_, uncopiedTail []byte) {
 	at := len(b)
 	// A piece starts with the message's type and a 4-byte count of the bytes still to come, which is filled in below.
@@ -56,14 +56,14 @@ func (m *bigMessage) appendPiece(b []byte) (_, uncopiedTail []byte) {
 
 	f := b[at:]
 	binary.LittleEndian.PutUint32(f[frameHeaderSize+1:], uint32(m.unsentBytes))
-	// The frame starts with its length and its checksum, of 4 bytes each. Both cover the lent bytes too.
+	// The frame starts with its length and its checksum, of 4 bytes each. Both cover uncopiedTail too.
 	binary.LittleEndian.PutUint32(f, uint32(len(f)+len(uncopiedTail)-framePrefix))
 	binary.LittleEndian.PutUint32(f[4:], checksumUncached(frameChecksum(f), uncopiedTail))
 	return b, uncopiedTail
 }
 
-// checksumUncached is crc32.Update for data that is probably not in the CPU cache. The checksum reads three parts of each
-// block at once, which hardware prefetching does not follow. Loading the block in order first halves the time.
+// checksumUncached is crc32.Update for data that is probably not in the CPU cache. The checksum reads three parts of
+// each block at once, which hardware prefetching does not follow. Loading the block in order first halves the time.
 func checksumUncached(sum uint32, data []byte) uint32 {
 	const blockSize, cacheLine = 4032, 64 // hash/crc32 works on such blocks
 	for block := range slices.Chunk(data, blockSize) {
@@ -79,15 +79,15 @@ func checksumUncached(sum uint32, data []byte) uint32 {
 
 const (
 	reassemblyKeptMax = 2 << 20 // the largest reassembly buffer, in bytes, that is reused for the next message
-	// reassemblyPrefixBytes is the number of spare bytes in front of a reassembled message. They make room for an entry header,
-	// so that a forwarded proposal becomes a log entry without a copy.
+	// reassemblyPrefixBytes is the number of spare bytes in front of a reassembled message. They make room for an entry
+	// header, so that a forwarded proposal becomes a log entry without a copy.
 	reassemblyPrefixBytes = 8
 )
 
 // reassembly rebuilds a large message that arrives as several frames. Most of the bytes are read from the socket
 // directly into the message's buffer.
 type reassembly struct {
-	buf       []byte // piecesRoom spare bytes, followed by the message so far; empty between messages
+	buf       []byte // reassemblyPrefixBytes spare bytes, followed by the message so far; empty between messages
 	frameType frameType
 	total     int // len(buf) when the message is complete
 
@@ -97,8 +97,8 @@ type reassembly struct {
 	sum, wantSum uint32
 }
 
-// add appends the payload of one fPiece frame to the message. lacking is the number of bytes of the frame that have
-// not been received yet, and so are missing from payload.
+// add appends the payload of one fPiece frame to the message. The frame's last missingBytes have not been received yet,
+// and so are not in payload.
 func (p *reassembly) add(payload []byte, missingBytes int) error {
 	f := binread.Reader{Rest: payload}
 	messageType := frameType(f.Byte())
@@ -132,7 +132,7 @@ func beginsPiece(b []byte) bool {
 }
 
 // beginFrame consumes the start of a partly received fPiece frame, whose length splitFrame has checked. The caller
-// reads the rest of the frame into p.space().
+// reads the rest of the frame into p.readBuffer().
 func (p *reassembly) beginFrame(b []byte) error {
 	p.sum = frameChecksum(b)
 	p.wantSum = binary.LittleEndian.Uint32(b[4:])
@@ -142,7 +142,8 @@ func (p *reassembly) beginFrame(b []byte) error {
 // readBuffer returns the part of the message buffer into which the rest of the current frame must be read.
 func (p *reassembly) readBuffer() []byte { return p.buf[len(p.buf) : len(p.buf)+p.missingBytes] }
 
-// onBytesRead records that n bytes were read into p.space(). When the frame is complete, it verifies the frame's checksum.
+// onBytesRead records that n bytes were read into p.readBuffer(). When the frame is complete, it verifies the frame's
+// checksum.
 func (p *reassembly) onBytesRead(n int) error {
 	p.sum = crc32.Update(p.sum, crcTable, p.readBuffer()[:n])
 	p.buf = p.buf[:len(p.buf)+n]
@@ -155,8 +156,8 @@ func (p *reassembly) onBytesRead(n int) error {
 
 func (p *reassembly) isComplete() bool { return len(p.buf) > 0 && len(p.buf) == p.total }
 
-// offeredBuffer is the receive buffer of the large message that is being handled, or nil. The message is at the end of the
-// buffer. The handler may take over the buffer to avoid a copy.
+// offeredBuffer is the receive buffer of the large message that is being handled, or nil. The message is at the end of
+// the buffer. The handler may take over the buffer to avoid a copy.
 type offeredBuffer []byte
 
 // take transfers the receive buffer to a message handler that wants to keep size bytes of it. It does so only if size

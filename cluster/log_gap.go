@@ -32,12 +32,12 @@ type gaps struct {
 	g *group
 
 	lastDataTerm uint64 // the term of the last applied entry that carries a proposal
-	// markedTerm is the latest value of dataTerm that equalled the node's current term when the entry was applied. A
-	// leader has already marked any loss of entries from earlier terms (G3).
+	// markedTerm is the latest value of lastDataTerm that equalled the node's current term when the entry was applied.
+	// A leader has already marked any loss of entries from earlier terms (G3).
 	markedTerm   uint64
 	decidedTerm  uint64 // the last term in which this leader decided whether to propose a gap entry
 	hasFoundLoss bool   // another node has committed entries that this leader cannot find in its log
-	isLossProven bool   // the entries that set isFound are certainly lost
+	isLossProven bool   // the entries that set hasFoundLoss are certainly lost
 }
 
 // noteGap records that a group's log may lack committed entries of the given term and of earlier terms.
@@ -49,8 +49,9 @@ func (id *identity) noteGap(group uint32, term uint64) {
 	id.Gaps[group] = max(id.Gaps[group], term)
 }
 
-// noteFirstDataOfTerm is called when the first proposed entry of a term is applied. It clears this node's record of possibly lost
-// entries from earlier terms, because the leader of the new term has already handled the loss (invariant G3).
+// noteFirstDataOfTerm is called when the first proposed entry of a term is applied. It clears this node's record of
+// possibly lost entries from earlier terms, because the leader of the new term has already handled the loss (invariant
+// G3).
 func (gs *gaps) noteFirstDataOfTerm(term uint64) {
 	g := gs.g
 	gs.lastDataTerm = term
@@ -73,9 +74,9 @@ func (gs *gaps) forgetGapBefore(term uint64) {
 	}
 }
 
-// noteLossFound records that another node has committed entries that this leader cannot find in its log. isProven is false
-// if the leader may merely have compacted those entries. The leader then still proposes a gap entry (invariant G2),
-// but reports no data loss to the operator.
+// noteLossFound records that another node has committed entries that this leader cannot find in its log. isProven is
+// false if the leader may merely have compacted those entries. The leader then still proposes a gap entry (invariant
+// G2), but reports no data loss to the operator.
 func (gs *gaps) noteLossFound(isProven bool) {
 	gs.hasFoundLoss = true
 	gs.isLossProven = gs.isLossProven || isProven
@@ -84,9 +85,9 @@ func (gs *gaps) noteLossFound(isProven bool) {
 // isSettled reports whether this leader has no loss left to mark in its term.
 func (gs *gaps) isSettled() bool { return gs.decidedTerm == gs.g.term && !gs.hasFoundLoss }
 
-// proposeGapIfNeeded proposes an entry that marks a possible loss of committed entries, if such a loss may have happened. That
-// entry must precede all other proposals of the term (invariant G2), so the caller must propose nothing while
-// propose returns false.
+// proposeGapIfNeeded proposes an entry that marks a possible loss of committed entries, if such a loss may have
+// happened. That entry must precede all other proposals of the term (invariant G2), so the caller must propose nothing
+// while proposeGapIfNeeded returns false.
 func (gs *gaps) proposeGapIfNeeded() (done bool) {
 	g := gs.g
 	if gs.isSettled() {

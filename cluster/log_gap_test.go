@@ -12,12 +12,13 @@ import (
 
 const gapText = "entries may be missing"
 
-// gapRegister is a test state machine that asks for a gap entry, which marks in the log that committed entries may be lost.
+// gapRegister is a test state machine that asks for a gap entry, which marks in the log that committed entries may be
+// lost.
 type gapRegister struct{ *register }
 
 func (gapRegister) GapEntry() []byte { return []byte(gapText) }
 
-// leveledGapRegister is like gapped, but also has feature levels.
+// leveledGapRegister is like gapRegister, but also has feature levels.
 type leveledGapRegister struct{ *leveledRegister }
 
 func (leveledGapRegister) GapEntry() []byte { return []byte(gapText) }

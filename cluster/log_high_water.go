@@ -18,10 +18,10 @@ import (
 // entries it acknowledged or how it voted. Such a node follows the rules in log_loss.go, and does not vote in any term
 // of its earlier runs.
 //
-//	fReach = group 4 | whose 8 | term 8 | term of the last entry 8 | index of the last entry 8
+//	fHighWaterMark = group 4 | whose 8 | term 8 | term of the last entry 8 | index of the last entry 8
 //
 // The field "whose" is 0 if the mark describes the sender. Otherwise the mark describes the receiver, and the field is
-// the incarnation of the receiver's process, or formerLife for earlier runs.
+// the incarnation of the receiver's process, or formerIncarnations for earlier runs.
 type highWaterMark struct {
 	term uint64  // the last term stored on the node's disk
 	end  wal.End // the last durable entry of the node's log
@@ -29,12 +29,12 @@ type highWaterMark struct {
 
 // highWaterMarks holds the highest terms and log positions that a peer has reported, by group.
 type highWaterMarks struct {
-	currentRun  map[uint32]highWaterMark // reported since the peer last started
-	earlierRuns map[uint32]highWaterMark // the highest marks of the peer's earlier runs
+	currentRun  map[uint32]highWaterMark
+	earlierRuns map[uint32]highWaterMark
 }
 
-// formerIncarnations stands for all earlier runs of a node in an fReach frame. It cannot collide with a real incarnation
-// number, because those numbers are odd.
+// formerIncarnations stands for all earlier runs of a node in an fHighWaterMark frame. It cannot collide with a real
+// incarnation number, because those numbers are odd.
 const formerIncarnations = 2
 
 func (r highWaterMark) max(o highWaterMark) highWaterMark {
@@ -76,8 +76,8 @@ func (ls *lossDetector) sendOwnHighWaterMarks(p *peer) {
 	}
 }
 
-// returnHighWaterMarks sends a peer the highest terms and log positions that the peer has reported, so that the peer can detect a
-// loss of its own data.
+// returnHighWaterMarks sends a peer the highest terms and log positions that the peer has reported, so that the peer
+// can detect a loss of its own data.
 func (ls *lossDetector) returnHighWaterMarks(p *peer) {
 	for _, g := range ls.groups.all {
 		g.sendHighWaterMark(p, p.presence.incarnation, p.highWaterMarks.currentRun[g.id])
@@ -115,7 +115,7 @@ func (g *group) onHighWaterMark(p *peer, f binread.Reader) error {
 // this node may already have voted.
 func (g *group) detectRollback(peer uint64, r highWaterMark) {
 	if g.highWaterMarkAtStart.end.Less(r.end) {
-		// The group has outgrown this disk if the disk lists this node as the only voter, and does not know the peer.
+		// The disk is stale if it lists this node as the only voter, and does not know the peer.
 		g.isStaleSoleVoter = g.isSoleVoter() && !slices.Contains(g.members(), peer)
 		if lost := (wal.End{Term: r.end.Term, Index: math.MaxUint64}); g.logEnd().Less(lost) && g.n.Lost[g.id].Less(lost) {
 			g.n.cfg.Log.Warn("the data directory is older than this node's previous run; the node will not vote "+

@@ -12,7 +12,7 @@ import pb "go.etcd.io/raft/v3/raftpb"
 type logIntake struct {
 	g *group
 
-	delayedAck *pb.Message // the newest delayed acknowledgement, or nil
+	delayedAck *pb.Message
 }
 
 // reset forgets the acknowledgement for a log that was replaced.
@@ -47,8 +47,8 @@ func (in *logIntake) mustDrop(m *pb.Message) bool {
 
 func (in *logIntake) isFull() bool { return in.excessBytes() > 0 }
 
-// excessBytes returns the bytes by which an in-memory log exceeds its budget while committed entries wait to be applied.
-// Without such entries, only a further commit can shorten the log, and that commit may need this node.
+// excessBytes returns the bytes by which an in-memory log exceeds its budget while committed entries wait to be
+// applied. Without such entries, only a further commit can shorten the log, and that commit may need this node.
 func (in *logIntake) excessBytes() int64 {
 	g := in.g
 	if !g.n.cfg.InMemory || g.applied >= g.commit {

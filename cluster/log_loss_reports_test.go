@@ -43,8 +43,8 @@ func (c *testCluster) acknowledgeLosses(node int) {
 	}
 }
 
-// newPowerLossCluster returns a cluster with appendfsync everysec at the given feature level. The returned function restarts
-// nodes; if power is true, the nodes find that their machines have rebooted.
+// newPowerLossCluster returns a cluster with appendfsync everysec at the given feature level. The returned function
+// restarts nodes; if power is true, the nodes find that their machines have rebooted.
 func newPowerLossCluster(t *testing.T, size, level int) (c *testCluster, restart func(power bool, nodes ...int)) {
 	boots := map[string]int{}
 	c = newTestCluster(t, 501, size, func(cfg *Config) {

@@ -66,8 +66,8 @@ func (d *testNode) offlineConfig() Config {
 	}
 }
 
-// requireStartRefused checks that the node refuses to start, also at a second attempt, and that both Open and Inspect report
-// corruption with the given text.
+// requireStartRefused checks that the node refuses to start, also at a second attempt, and that both Open and Inspect
+// report corruption with the given text.
 func (d *testNode) requireStartRefused(text string) {
 	d.c.t.Helper()
 	for range 2 {
@@ -94,9 +94,9 @@ func (c *testCluster) requireEntries(want ...string) {
 	}
 }
 
-// growAndTruncateLog grows a cluster, commits a write on a bare majority that includes node 1, and kills all nodes. It then
-// truncates the log of node 1 to its size before the growth. The nodes that lack the write come right after node 1 in
-// c.nodes.
+// growAndTruncateLog grows a cluster, commits a write on a bare majority that includes node 1, and kills all nodes. It
+// then truncates the log of node 1 to its size before the growth. The nodes that lack the write come right after node 1
+// in c.nodes.
 func growAndTruncateLog(t *testing.T, from, to int) *testCluster {
 	c := newTestCluster(t, 960, from, nil)
 	c.commit("early")

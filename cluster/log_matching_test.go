@@ -17,8 +17,8 @@ func isResyncError(err error) bool {
 	return errors.As(err, &e) && e.Replaced
 }
 
-// rollBackDisks clones the disks of the given nodes one at a time, while clients write. It then kills all nodes, and replaces
-// those disks with the clones.
+// rollBackDisks clones the disks of the given nodes one at a time, while clients write. It then kills all nodes, and
+// replaces those disks with the clones.
 func (c *testCluster) rollBackDisks(order ...int) {
 	for _, i := range order {
 		c.writeFor(300 * time.Millisecond)
@@ -136,8 +136,8 @@ func TestTermsAreNotReusedAfterFullRestart(t *testing.T) {
 	}
 }
 
-// checkBackupDirectory checks that the files which the node moved to a backup directory are intact, and that their log ends at
-// the entry that the node reports.
+// checkBackupDirectory checks that the files which the node moved to a backup directory are intact, and that their log
+// ends at the entry that the node reports.
 func checkBackupDirectory(t *testing.T, d *testNode) {
 	t.Helper()
 	a := d.n.Aside[0]

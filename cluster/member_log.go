@@ -37,7 +37,6 @@ func groupName(group uint32) string {
 	return fmt.Sprint("shard ", group)
 }
 
-// logElection logs that this node has learned who leads a group in a term.
 func (l *memberLog) logElection(group uint32, term, leader uint64) {
 	l.cfg.Log.Info("leader elected", "group", groupName(group), "leader", l.nameOrAddress(leader), "term", term)
 }

@@ -27,8 +27,8 @@ func (m *meta) byName(name string) *NodeRecord {
 	return nil
 }
 
-// memberReplacedBy returns the number of the member that a new node replaces, or 0. An address does not identify a member
-// with another name, because addresses are reused.
+// memberReplacedBy returns the number of the member that a new node replaces, or 0. An address does not identify a
+// member with another name, because addresses are reused.
 func (m *meta) memberReplacedBy(name string, a Addr) uint64 {
 	if r := m.byName(name); r != nil {
 		return r.Number
@@ -41,8 +41,8 @@ func (m *meta) memberReplacedBy(name string, a Addr) uint64 {
 	return 0
 }
 
-// checkWithinWantedSize refuses a new member if the ordinal in its name is beyond the desired cluster size (invariant N3).
-// Otherwise a node that was removed by a scale-down, and still runs with the old size, would join again.
+// checkWithinWantedSize refuses a new member if the ordinal in its name is beyond the desired cluster size (invariant
+// N3). Otherwise a node that was removed by a scale-down, and still runs with the old size, would join again.
 func (m *meta) checkWithinWantedSize(name string) error {
 	if m.Wanted.Excludes(name) {
 		return fmt.Errorf("%w: the cluster size is %d, which does not include %s; the node joins when most members "+
@@ -51,9 +51,9 @@ func (m *meta) checkWithinWantedSize(name string) error {
 	return nil
 }
 
-// applyNameAndSize records the name and the desired cluster size that member r has reported. It recomputes the cluster's size
-// from all members' reports, and removes the members beyond that size from the metadata. The groups' leaders then
-// change their Raft configurations in safe steps (member_reconcile.go).
+// applyNameAndSize records the name and the desired cluster size that member r has reported. It recomputes the
+// cluster's size from all members' reports, and removes the members beyond that size from the metadata. The groups'
+// leaders then change their Raft configurations in safe steps (member_reconcile.go).
 func (m *meta) applyNameAndSize(r *NodeRecord, op metaOp) {
 	if m.byName(op.Name) == nil { // N1
 		r.Name = op.Name
@@ -80,8 +80,8 @@ func (m *meta) applyNameAndSize(r *NodeRecord, op metaOp) {
 	}
 }
 
-// nameAndSizeToReport returns the member name and the desired cluster size that this node should report to the metadata group.
-// own is the node's current record.
+// nameAndSizeToReport returns the member name and the desired cluster size that this node should report to the metadata
+// group. own is the node's current record.
 func (ro *roster) nameAndSizeToReport(own *NodeRecord) (name string, size int) {
 	if ro.meta.Level < namesLevel {
 		return "", 0

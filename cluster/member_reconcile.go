@@ -174,8 +174,8 @@ func singleConfChange(t pb.ConfChangeType, number uint64) *pb.ConfChangeSingle {
 	return &pb.ConfChangeSingle{Type: t.Enum(), NodeId: &number}
 }
 
-// proposeConfChange proposes one Raft configuration change. Raft accepts one change at a time, and leaves a joint configuration
-// automatically.
+// proposeConfChange proposes one Raft configuration change. Raft accepts one change at a time, and leaves a joint
+// configuration automatically.
 func (rc *reconciler) proposeConfChange(changes ...*pb.ConfChangeSingle) {
 	g := rc.g
 	defer g.recoverRaftPanic("change members")

@@ -145,8 +145,8 @@ func (ro *roster) reportLeft() {
 	ro.proposeMeta(op, func(uint64, error) { ro.isReportingLeft = false }) // after a failure, a later tick tries again
 }
 
-// mayReportLeft reports whether this node is the one to decide that r has left, and finds r in no data group and without a
-// vote in group 0. The leader of r's shard decides, or the leader of group 0 if that shard has no data.
+// mayReportLeft reports whether this node is the one to decide that r has left, and finds r in no data group and
+// without a vote in group 0. The leader of r's shard decides, or the leader of group 0 if that shard has no data.
 func (ro *roster) mayReportLeft(r leavingRecord) bool {
 	id := max(r.Shard, firstShard)
 	if shard := ro.meta.group(id); shard == nil || ro.meta.isShardWithoutData(shard) {
@@ -230,7 +230,6 @@ func (ro *roster) demote(nodeID string, done func(error)) {
 	})
 }
 
-// isVoterAnywhere reports whether a node is a voter of any group on this node.
 func (ro *roster) isVoterAnywhere(number uint64) bool {
 	return slices.ContainsFunc(ro.groups.all, func(g *group) bool { return g.hasVoter(number) })
 }
@@ -242,8 +241,8 @@ func (ro *roster) votesInOtherShard(r *NodeRecord) bool {
 	return r.Shard != ro.id.Shard && isConnected && !slices.Contains(p.news.learnerGroups, max(r.Shard, firstShard))
 }
 
-// changeTimeoutFactor is the time, as a multiple of Config.HoldMs, for which a removal or a demotion is awaited. Such a change
-// takes several commits, and possibly a transfer of the leadership.
+// changeTimeoutFactor is the time, as a multiple of Config.HoldMs, for which a removal or a demotion is awaited. Such a
+// change takes several commits, and possibly a transfer of the leadership.
 const changeTimeoutFactor = 2
 
 // awaitedChange is a removal or a demotion whose caller waits for the result.

@@ -10,15 +10,14 @@ import (
 
 func withLeavingLevel(cfg *Config) { cfg.Level = leavingLevel }
 
-// removeMember asks a node to remove a member, and returns the result.
 func (c *testCluster) removeMember(via int, nodeID string) (err error) {
 	c.t.Helper()
 	c.callAndWait(via, func(n *Node, done func()) { n.RemoveMember(nodeID, func(e error) { err = e; done() }) })
 	return err
 }
 
-// removeRecordImmediately removes a member as versions before leavingLevel do: its metadata record is deleted while the member
-// still votes.
+// removeRecordImmediately removes a member as versions before leavingLevel do: its metadata record is deleted while the
+// member still votes.
 func (d *testNode) removeRecordImmediately(nodeID string, done func(error)) {
 	d.n.roster.changeMember(metaOp{Kind: "remove", NodeID: nodeID}, done)
 }

@@ -12,8 +12,8 @@ import (
 // nodes tell it that it is not in their member list. It then moves its files to a backup directory, and joins again
 // (store_quarantine.go).
 
-// skipNumbersLevel is the first feature level that honors metaOp.Above, which makes a new member's Raft ID skip IDs that may
-// already have been used.
+// skipNumbersLevel is the first feature level that honors metaOp.Above, which makes a new member's Raft ID skip IDs
+// that may already have been used.
 const skipNumbersLevel = 3
 
 // unlistedTicks is how long a node without a leader must be told by its peers that it is not a member before it

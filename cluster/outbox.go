@@ -17,7 +17,7 @@ import (
 // outbox queues the groups' outgoing messages on the peer connections, either at once or after a short delay
 // (delayedMessages).
 type outbox struct {
-	sentMessages  uint64        // the number of Raft messages sent to peers
+	sentMessages  uint64
 	nextDelayedAt time.Duration // when the next delayed message is due; 0: no message is delayed
 
 	proc   *process
@@ -238,7 +238,6 @@ func (g *group) mayDelay(p *peer, m *pb.Message, size int64) bool {
 	return false
 }
 
-// sendDelayed sends all Raft messages that were being held back for p.
 func (o *outbox) sendDelayed(p *peer) {
 	if !p.isUp() || p.link.delayed.since == 0 {
 		return
@@ -252,8 +251,8 @@ func (o *outbox) sendDelayed(p *peer) {
 	d.messages = d.messages[:0]
 }
 
-// sendDelayedIfDue sends the delayed messages to p if their delay has expired. Otherwise it makes sure that o.releaseAt, the
-// next wake-up time, is no later than their due time.
+// sendDelayedIfDue sends the delayed messages to p if their delay has expired. Otherwise it makes sure that
+// o.nextDelayedAt, the next wake-up time, is no later than their due time.
 func (o *outbox) sendDelayedIfDue(p *peer) {
 	switch due := p.link.delayed.due; {
 	case p.link.delayed.since == 0:
@@ -270,16 +269,14 @@ type peerDelay struct {
 	delayable           bool   // no quorum of this leader needs the peer, so small messages may be delayed
 }
 
-// noteClientsWaiting records that the peer's clients wait for commits at the given tick.
 func (d *peerDelay) noteClientsWaiting(tick uint64) {
 	d.clientsWaitingUntil = tick + clientsWaitingTicks
 }
 
-// setNeededForQuorum records whether any of the quorums that this leader has chosen needs the peer.
 func (d *peerDelay) setNeededForQuorum(isNeeded bool) { d.delayable = !isNeeded }
 
-// noteClientsWaiting records that clients of peer p are waiting for entries, or were a moment ago. Messages to p are then not
-// delayed for clientsWaitingTicks.
+// noteClientsWaiting records that clients of peer p are waiting for entries, or were a moment ago. Messages to p are
+// then not delayed for clientsWaitingTicks.
 func (o *outbox) noteClientsWaiting(p *peer) {
 	p.delay.noteClientsWaiting(o.proc.ticks)
 	o.sendDelayed(p)

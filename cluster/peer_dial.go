@@ -6,12 +6,12 @@ import "time"
 // failed.
 type peerDial struct {
 	dialing            bool
-	backoff            time.Duration // the backoff before the next dial
+	backoff            time.Duration
 	nextAt             time.Duration
 	failure            error // the error of the last attempt to connect
 	acceptsConnections bool  // the peer's port is open, but it completes no handshake yet
 
-	// Until olderUntil, the peer counts as running version 0.1 (link_handshake.go).
+	// Until legacyUntil, the peer counts as running version 0.1 (link_handshake.go).
 	legacyUntil     time.Duration
 	mustProbeLegacy bool // the next connection tests whether the peer runs version 0.1
 	hasRefused      bool // the peer has aborted a handshake since the last successful one
@@ -20,7 +20,6 @@ type peerDial struct {
 // isDue reports whether the next dial may begin.
 func (d *peerDial) isDue(now time.Duration) bool { return !d.dialing && now >= d.nextAt }
 
-// skipBackoff lets the next dial begin without waiting for the backoff.
 func (d *peerDial) skipBackoff() { d.nextAt = 0 }
 
 func (d *peerDial) begin() { d.dialing = true }
@@ -83,7 +82,6 @@ func (d *peerDial) readdressed() {
 	d.mustProbeLegacy = false
 }
 
-// noteLegacyVersion records that the peer has used the handshake of version 0.1.
 func (d *peerDial) noteLegacyVersion(now time.Duration) { d.legacyUntil = now + legacyPeerTime }
 
 // noteCurrentVersion records that the peer has dialled this node with the handshake of a later version than 0.1.

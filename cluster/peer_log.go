@@ -13,14 +13,12 @@ type peerLog struct {
 	gaps map[uint32]uint64  // by group: the peer's report of entries that all nodes may lack (log_gap.go)
 }
 
-// noteHandshake records the state of the log from the peer's handshake.
 func (pl *peerLog) noteHandshake(a *announcement) {
 	pl.ends = a.Ends
 	pl.lost = a.Lost
 	pl.gaps = a.Gaps
 }
 
-// noteNews records the gaps from the peer's status message.
 func (pl *peerLog) noteNews(report *news) { pl.gaps = report.Gaps }
 
 // noteMayHaveLostAll records that the peer may have lost any entry up to the current term, in each of the groups.

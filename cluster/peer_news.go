@@ -1,11 +1,11 @@
 package cluster
 
 // peerNews holds a peer's latest reports on its lifecycle and its roles, most of which arrive in its status messages
-// (type gossip).
+// (type news).
 type peerNews struct {
-	phase         phase           // the lifecycle phase that the peer reports
-	leads         bool            // the peer reports that it leads its data group
-	learnerGroups []uint32        // the groups in which the peer reports that it has no vote
+	phase         phase // the lifecycle phase that the peer reports
+	leads         bool  // the peer reports that it leads its data group
+	learnerGroups []uint32
 	serving       ServingState    // the peer's report of whether it can serve clients
 	archive       ArchiveProgress // the archiving progress that the peer reports for its shard
 
@@ -20,7 +20,6 @@ type peerNews struct {
 	unlistedAt uint64 // the tick at which the peer last reported this node as unknown
 }
 
-// update records a status message that has arrived at the given tick.
 func (pn *peerNews) update(report *news, tick uint64) {
 	pn.leads = report.Leads
 	pn.learnerGroups = report.Learns

@@ -11,13 +11,11 @@ type peerPresence struct {
 	emptyUntil time.Duration
 }
 
-// noteHandshake records the handshake of an incoming connection.
 func (pp *peerPresence) noteHandshake(incarnation, tick uint64) {
 	pp.incarnation = incarnation
 	pp.heardTick = tick
 }
 
-// noteMessage records that a message of the peer has arrived.
 func (pp *peerPresence) noteMessage(tick uint64) { pp.heardTick = tick }
 
 // noteReturnedEmpty records that an empty node with the peer's name or address has asked to join.

@@ -130,10 +130,10 @@ func (n *Node) EnoughHave(v Move, index uint64) bool {
 	return copies >= max(len(wanted), n.meta.nodesNeededFor(v))
 }
 
-// nodesNeededToMoveFrom returns how many nodes the target of a database move must have to tolerate as many failures as the given
-// shard. An even number of voters is rounded down, because it tolerates no more failures than the odd number below it,
-// and an operator may promote a node during the move. Two voters are not rounded down, because their data survives the
-// loss of one node.
+// nodesNeededToMoveFrom returns how many nodes the target of a database move must have to tolerate as many failures as
+// the given shard. An even number of voters is rounded down, because it tolerates no more failures than the odd number
+// below it, and an operator may promote a node during the move. Two voters are not rounded down, because their data
+// survives the loss of one node.
 func (m *meta) nodesNeededToMoveFrom(shard uint32) int {
 	voters := len(m.wantedVoters(shard))
 	if m.Level >= settleLevel && voters > 2 {
@@ -153,8 +153,8 @@ func (m *meta) nodesNeededFor(v Move) int {
 	return need
 }
 
-// noteSourceKeepsCopy records that the database of move v has arrived at the target shard, and that the source shard still has a
-// copy.
+// noteSourceKeepsCopy records that the database of move v has arrived at the target shard, and that the source shard
+// still has a copy.
 func (m *meta) noteSourceKeepsCopy(v Move) {
 	if m.Level >= settleLevel {
 		v.Cancelled = false
@@ -191,8 +191,8 @@ func (m *meta) undoKeptMove(number uint64) {
 	}
 }
 
-// allocateMoveNumber allocates and returns the number of a new database move. It records the first number that it allocates at
-// feature level settleLevel or higher in m.FirstKept.
+// allocateMoveNumber allocates and returns the number of a new database move. It records the first number that it
+// allocates at feature level settleLevel or higher in m.FirstKept.
 func (m *meta) allocateMoveNumber() uint64 {
 	m.LastMove++
 	if m.FirstKept == 0 && m.Level >= settleLevel {
@@ -217,9 +217,9 @@ func (m *meta) lastMoveOf(db int) uint64 {
 	return lastUnrecorded
 }
 
-// applyOwnershipReport applies a shard's report that it has owned a database since the move with the given number. The report is
-// ignored if the metadata knows a later move. Such reports repair metadata that has lost its last entries in a
-// recovery.
+// applyOwnershipReport applies a shard's report that it has owned a database since the move with the given number. The
+// report is ignored if the metadata knows a later move. Such reports repair metadata that has lost its last entries in
+// a recovery.
 func (m *meta) applyOwnershipReport(db int, shard uint32, number uint64) error {
 	v := m.moveByNumber(number)
 	switch {
@@ -241,8 +241,8 @@ func (m *meta) applyOwnershipReport(db int, shard uint32, number uint64) error {
 	return nil
 }
 
-// advanceLastMove advances m.LastMove to a move number that a shard has reported. The metadata may have lost that move in a
-// recovery, and must not use its number again.
+// advanceLastMove advances m.LastMove to a move number that a shard has reported. The metadata may have lost that move
+// in a recovery, and must not use its number again.
 func (m *meta) advanceLastMove(number uint64) {
 	if m.FirstKept == 0 {
 		m.FirstKept = m.LastMove + 1
@@ -264,10 +264,10 @@ func (m *meta) skipLostMoves(unixMs int64) {
 	}
 }
 
-// requestReturn starts to return a database to the shard to which the metadata assigns it. The database left that shard by
-// the move numbered last, which the metadata has lost in a recovery. The target of that move is unknown, so every
+// requestReturn starts to return a database to the shard to which the metadata assigns it. The database left that shard
+// by the move numbered last, which the metadata has lost in a recovery. The target of that move is unknown, so every
 // other shard is first asked in turn to release the database. A shard that has already received the database reports
-// that instead (hasPlace).
+// that instead (applyOwnershipReport).
 func (m *meta) requestReturn(db int, shard uint32, last uint64) error {
 	switch {
 	case db < 0 || db >= maxDBNumbers:
@@ -288,8 +288,8 @@ func (m *meta) requestReturn(db int, shard uint32, last uint64) error {
 	return nil
 }
 
-// askNextShardToRelease sets the target of a returning move (wantBack) to the next shard that must release the database. It returns
-// false if all shards have been asked.
+// askNextShardToRelease sets the target of a returning move (requestReturn) to the next shard that must release the
+// database. It returns false if all shards have been asked.
 func (m *meta) askNextShardToRelease(number uint64) bool {
 	m.Moves = slices.Clone(m.Moves)
 	v := m.moveByNumber(number)
@@ -310,9 +310,10 @@ func (m *meta) askNextShardToRelease(number uint64) bool {
 	return next != 0
 }
 
-// reassignLostDatabases reassigns the databases of a shard whose nodes have all lost their data. A database that was being moved
-// goes to the other shard of its move, which has a full or partial copy. The remaining databases go to the shard given
-// by the argument to, with whatever data that shard has. The two arguments are equal if the lost shard restarts empty.
+// reassignLostDatabases reassigns the databases of a shard whose nodes have all lost their data. A database that was
+// being moved goes to the other shard of its move, which has a full or partial copy. The remaining databases go to the
+// shard given by the argument to, with whatever data that shard has. The two arguments are equal if the lost shard
+// restarts empty.
 func (m *meta) reassignLostDatabases(shard, to uint32) {
 	for _, v := range slices.Concat(m.Moves, m.Kept) {
 		hasArrived := m.moveByNumber(v.Number) == nil
@@ -366,10 +367,10 @@ func (rs *replicas) dbLocations() *dbLocations {
 	return &dbLocations{rs.metaIndex(), m.Places, m.Moves, m.Kept, m.LastMove, m.FirstKept, m.Divided, members}
 }
 
-// disownMovedDatabases makes the surviving node of a recovered shard release the databases that the shard's lost nodes may have
-// moved to other shards. This node may have missed the metadata entries about those moves, so it uses the newest
-// placement that any node has reported. Databases that the shard should have but lacks are detected later, by its
-// leader.
+// disownMovedDatabases makes the surviving node of a recovered shard release the databases that the shard's lost nodes
+// may have moved to other shards. This node may have missed the metadata entries about those moves, so it uses the
+// newest placement that any node has reported. Databases that the shard should have but lacks are detected later, by
+// its leader.
 func (s *forcedRecovery) disownMovedDatabases(g *group) {
 	m := *s.meta
 	if w := s.locations; w != nil && w.Applied > s.groups.metaIndex() {

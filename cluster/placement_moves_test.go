@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// metaDuringMove returns the metadata of two shards with three nodes each, after a request to move database 3 to shard 2 and
-// then the given operations.
+// metaDuringMove returns the metadata of two shards with three nodes each, after a request to move database 3 to shard
+// 2 and then the given operations.
 func metaDuringMove(t *testing.T, steps ...metaOp) *meta {
 	t.Helper()
 	m := newMeta(settleLevel, new(uint64))

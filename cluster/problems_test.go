@@ -28,7 +28,6 @@ func withLogBuffers(logs map[string]*bytes.Buffer) func(*Config) {
 	}
 }
 
-// awaitLogText waits until the log output in b contains each of the given texts.
 func (c *testCluster) awaitLogText(b *bytes.Buffer, limit time.Duration, words ...string) {
 	c.t.Helper()
 	for _, w := range words {
@@ -36,7 +35,8 @@ func (c *testCluster) awaitLogText(b *bytes.Buffer, limit time.Duration, words .
 	}
 }
 
-// requireNoProblemLogged runs the cluster for the duration d, and fails the test if any node logs a problem during that time.
+// requireNoProblemLogged runs the cluster for the duration d, and fails the test if any node logs a problem during that
+// time.
 func (c *testCluster) requireNoProblemLogged(logs map[string]*bytes.Buffer, d time.Duration) {
 	c.t.Helper()
 	for _, b := range logs {

@@ -128,8 +128,8 @@ func TestLeaderWithAFullDiskRefusesAForwardedWrite(t *testing.T) {
 	c.requireEntriesAcrossRestart(filler, "verdict of 2", "after")
 }
 
-// newLeaderThatCannotCommit returns a leader that queues all forwarded writes until resume is called. The followers' disks hang,
-// so the entry "uncommitted" takes all the room that raft has for uncommitted entries.
+// newLeaderThatCannotCommit returns a leader that queues all forwarded writes until resume is called. The followers'
+// disks hang, so the entry "uncommitted" takes all the room that raft has for uncommitted entries.
 func newLeaderThatCannotCommit(t *testing.T) (c *testCluster, leader, follower *testNode, resume func()) {
 	c = newTestCluster(t, 824, 3, func(cfg *Config) {
 		withLogReserve(cfg)

@@ -10,8 +10,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
 )
 
-// withLogReserve gives the log reserved disk space for the entries that must pass a full disk. The log files grow in the
-// same small steps in all test tiers, so that the disks of all nodes fill at about the same entry.
+// withLogReserve gives the log reserved disk space for the entries that must pass a full disk. The log files grow in
+// the same small steps in all test tiers, so that the disks of all nodes fill at about the same entry.
 func withLogReserve(cfg *Config) {
 	cfg.Level = unblockingLevel
 	cfg.WAL.GraceBytes, cfg.WAL.ExtendBytes, cfg.WAL.ReserveBytes = 256<<10, 64<<10, 32<<10

@@ -277,7 +277,7 @@ func (s *forcedRecovery) hasMajority(group uint32, running []NodeInfo) bool {
 		return true
 	}
 
-	// now becomes the newest configuration of the group that this node or a running member knows.
+	// newest becomes the latest configuration of the group that this node or a running member knows.
 	newest := GroupInfo{Epoch: s.id.Epochs[group], Conf: g.confIndex, Voters: g.conf.GetVoters()}
 	if voters := s.id.LostVoters[group]; len(voters) > 0 && g.logEnd().Less(s.id.Lost[group]) {
 		newest.Voters = voters // The lost end of the log may have added voters.

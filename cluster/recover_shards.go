@@ -17,14 +17,15 @@ import (
 type RecoveryOptions struct {
 	// IgnoreShards permits the recovery although a member has newer metadata, or another shard does not reply.
 	IgnoreShards bool
-	// Override is the command with which the operator repeats the attempt with IgnoreShards. Refusals print the command.
+	// Override is the command with which the operator repeats the attempt with IgnoreShards. Refusals print the
+	// command.
 	Override string
 }
 
 // survey holds the reports that a recovery compares.
 type survey struct {
 	own     NodeInfo
-	running []NodeInfo // the other members that run
+	running []NodeInfo
 }
 
 func (s *forcedRecovery) survey(running []NodeInfo) survey {
@@ -56,8 +57,8 @@ func (v survey) bestInformed() NodeInfo {
 	})
 }
 
-// outdatedMemberWithNewerLog returns the member with the newest log of this node's shard. ok reports whether any member with a newer
-// log than this node's is outdated, and so cannot be recovered before the metadata.
+// outdatedMemberWithNewerLog returns the member with the newest log of this node's shard. ok reports whether any member
+// with a newer log than this node's is outdated, and so cannot be recovered before the metadata.
 func (v survey) outdatedMemberWithNewerLog() (member NodeInfo, ok bool) {
 	member = v.own
 	for _, o := range v.running {

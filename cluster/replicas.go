@@ -35,7 +35,6 @@ func (rs *replicas) byID(id uint32) *group {
 	return nil
 }
 
-// ownGroupIDs returns the groups that this node has.
 func (rs *replicas) ownGroupIDs() []uint32 {
 	if rs.id.Shard != 0 {
 		return []uint32{0, rs.id.Shard}

@@ -167,8 +167,8 @@ func (m *meta) abandonShard(op metaOp) error {
 	return nil
 }
 
-// proposeShardEpoch makes the leader of a recovered shard record the new epoch in the cluster metadata, so that old members of
-// the shard learn of the recovery from any node when they return.
+// proposeShardEpoch makes the leader of a recovered shard record the new epoch in the cluster metadata, so that old
+// members of the shard learn of the recovery from any node when they return.
 func (f *bootstrapper) proposeShardEpoch(g *group, record *GroupRecord) {
 	if f.meta.Level < epochLevel || !g.isReadyLeader() {
 		return

@@ -63,10 +63,10 @@ type checkpoints struct {
 	g       *group
 	machine checkpointMachine // nil: snapshots wait until the state machine is not behind
 
-	current        *checkpoint // the current checkpoint, or nil
-	lastBegunIndex uint64      // the entry that the state machine began last
-	wantedIndex    uint64      // a snapshot waits for a checkpoint that includes this entry; 0: none waits
-	inspectedBytes int         // the bytes counted against precautionBytes in this tick
+	current        *checkpoint
+	lastBegunIndex uint64
+	wantedIndex    uint64 // a snapshot waits for a checkpoint that includes this entry; 0: none waits
+	inspectedBytes int    // the bytes counted against precautionBytes in this tick
 
 	// Some member may need a snapshot once the log index exceeds lagIndex, or catchUp.appliedBytes exceeds lagBytes.
 	lagIndex      uint64
@@ -171,7 +171,7 @@ func (c *checkpoints) drop() {
 }
 
 // request returns the log position of the newest state that can be snapshotted now. While the state machine is still
-// executing entries, that state is the current checkpoint. If the checkpoint is missing or older than index least,
+// executing entries, that state is the current checkpoint. If the checkpoint is missing or older than minIndex,
 // request returns false, and schedules a new checkpoint.
 func (c *checkpoints) request(minIndex uint64) (at position, ok bool) {
 	switch c.wantedIndex = 0; {
@@ -184,8 +184,8 @@ func (c *checkpoints) request(minIndex uint64) (at position, ok bool) {
 	return at, false
 }
 
-// newestSnapshotIndex returns the index of the last entry that a snapshot could include without waiting for the entry that the
-// state machine is executing.
+// newestSnapshotIndex returns the index of the last entry that a snapshot could include without waiting for the entry
+// that the state machine is executing.
 func (c *checkpoints) newestSnapshotIndex() uint64 {
 	if c.lastBegunIndex == 0 || !c.g.isBehind() {
 		return c.g.applied
@@ -203,8 +203,8 @@ func (c *checkpoints) freeze() (Snapshot, error) {
 	return c.current, nil
 }
 
-// compactableIndex returns the highest log index, at most index, that a snapshot could cover now. It also makes the current
-// checkpoint expire as soon as the executing entry has finished, so that the next compaction can go further.
+// compactableIndex returns the highest log index, at most index, that a snapshot could cover now. It also makes the
+// current checkpoint expire as soon as the executing entry has finished, so that the next compaction can go further.
 func (c *checkpoints) compactableIndex(index uint64) uint64 {
 	switch {
 	case !c.g.isBehind():
@@ -251,7 +251,7 @@ func (c *checkpoints) membersChanged() { c.lagIndex = 0 }
 // a member may discard its log to receive a snapshot from another node (snapshot_load.go).
 func (c *checkpoints) measureLag() {
 	g := c.g
-	// has becomes the last entry that all members are known to have.
+	// commonIndex becomes the last entry that all members are known to have.
 	commonIndex := c.g.applied
 	for _, number := range g.members() {
 		if number == g.n.Number {

@@ -39,13 +39,13 @@ type snapshotLoader struct {
 
 	prepared *preparedSnapshot // the received snapshot that is not in use yet, or nil
 	unloaded bool              // the state machine has released its state
-	// wipedLogEnd is the position at which the discarded log ended. This position restricts the node's vote until the new
-	// log has reached it (invariant R4).
+	// wipedLogEnd is the position at which the discarded log ended. This position restricts the node's vote until the
+	// new log has reached it (invariant R4).
 	wipedLogEnd wal.End
 	wipedTerm   uint64 // the term whose leader may assume that this node still has the discarded log; 0: none
 }
 
-// reset forgets a snapshot that was meant for the previous log. The field former must outlive the log (R4).
+// reset forgets a snapshot that was meant for the previous log. wipedLogEnd must outlive the log (R4).
 func (l *snapshotLoader) reset() { l.prepared = nil }
 
 // preparedSnapshot is a snapshot that has been received completely, and is not installed yet.
@@ -56,7 +56,7 @@ type preparedSnapshot struct {
 }
 
 // submit passes the leader's message m to raft, now that the snapshot p that m announces is complete and verified.
-// Raft then has the log record the snapshot, which leads to installed.
+// Raft then has the log record the snapshot, which leads to onRecordedInLog.
 func (l *snapshotLoader) submit(p *preparedSnapshot, m *pb.Message) {
 	l.prepared = p
 	l.g.step(m)
@@ -65,8 +65,8 @@ func (l *snapshotLoader) submit(p *preparedSnapshot, m *pb.Message) {
 	}
 }
 
-// onRecordedInLog is called when the log on disk has recorded a received snapshot as its new starting point. It switches the
-// group to the snapshot's state, or starts to load that state if it was not loaded in advance.
+// onRecordedInLog is called when the log on disk has recorded a received snapshot as its new starting point. It
+// switches the group to the snapshot's state, or starts to load that state if it was not loaded in advance.
 func (l *snapshotLoader) onRecordedInLog(snap *pb.Snapshot) error {
 	g := l.g
 	m := snap.GetMetadata()
@@ -208,7 +208,7 @@ func (l *snapshotLoader) wipeFor(m *pb.Message) bool {
 	}
 
 	followsSender := g.term == m.GetTerm() && g.role == raft.StateFollower
-	// Only the end of the written log is remembered in former, so unwritten entries would escape R4.
+	// Only the end of the written log is remembered in wipedLogEnd, so unwritten entries would escape R4.
 	if !followsSender || g.snapshots.isTaking || g.hasUnwrittenEntries() {
 		return false
 	}

@@ -9,8 +9,8 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 )
 
-// newClusterInSnapshotTransfer returns a cluster with a follower that has missed more entries than the leader's log keeps, and has
-// just begun to receive a snapshot.
+// newClusterInSnapshotTransfer returns a cluster with a follower that has missed more entries than the leader's log
+// keeps, and has just begun to receive a snapshot.
 func newClusterInSnapshotTransfer(t *testing.T, inMemory bool, options ...func(*Config)) (c *testCluster, leader, follower *testNode) {
 	t.Helper()
 	c = newTestCluster(t, 72, 3, func(cfg *Config) {
@@ -40,8 +40,8 @@ func newClusterInSnapshotTransfer(t *testing.T, inMemory bool, options ...func(*
 	return c, l, f
 }
 
-// transferStages lists the stages of a snapshot transfer in order, each with a test for whether the follower has reached
-// it.
+// transferStages lists the stages of a snapshot transfer in order, each with a test for whether the follower has
+// reached it.
 var transferStages = []struct {
 	name    string
 	reached func(g *group) bool

@@ -7,22 +7,23 @@ import (
 )
 
 const (
-	// A snapshot rests only while its old values take at most 1/restShare of their budget. Throttling begins at half of
-	// the budget (allowance), so a snapshot is back at full speed well before that point.
+	// A snapshot pauses only while its old values take at most 1/snapshotPauseShare of their budget. Throttling begins
+	// at half of the budget (bytesBeforeThrottling), so a snapshot is back at full speed well before that point.
 	snapshotPauseShare = 4
 	snapshotPauseMax   = 50 * time.Millisecond
 )
 
-// snapshotPauses leaves the disk to the log for up to a third of a snapshot's time. Each sync of the log otherwise waits
-// for the snapshot's writes, and clients that wait for syncs keep only a quarter of their rate.
+// snapshotPauses leaves the disk to the log for up to a third of a snapshot's time. Each sync of the log otherwise
+// waits for the snapshot's writes, and clients that wait for syncs keep only a quarter of their rate.
 //
-// The event loop requests every single rest, so a snapshot runs at full speed if the node is idle or has stopped.
+// The event loop requests every single pause, so a snapshot runs at full speed if the node is idle or has stopped.
 type snapshotPauses struct {
-	appliedBytes int64 // catchUp.appliedBytes when the event loop last considered a rest
+	appliedBytes int64 // catchUp.appliedBytes when the event loop last considered a pause
 	isRequested  atomic.Bool
 }
 
-// considerSnapshotPause asks a snapshot to rest if clients are writing, unless the memory bound or a waiting peer comes first.
+// considerSnapshotPause asks a snapshot to pause if clients are writing, unless the memory bound or a waiting peer
+// comes first.
 func (b *backpressure) considerSnapshotPause(v *view, spareMemory MemoryBudget) {
 	g := b.g
 	hasWrites := g.catchUp.appliedBytes > v.pauses.appliedBytes
@@ -34,15 +35,15 @@ func (b *backpressure) considerSnapshotPause(v *view, spareMemory MemoryBudget) 
 	}
 }
 
-// pausingWriter takes the requested rests between two writes.
+// pausingWriter takes the requested pauses between two writes.
 type pausingWriter struct {
 	to        io.Writer
 	pauses    *snapshotPauses
 	cfg       *Config
-	resumedAt time.Duration // when the last rest ended, or the snapshot began
+	resumedAt time.Duration // when the last pause ended, or the snapshot began
 }
 
-// writer adds the requested rests to a writer, unless the node cannot sleep, as in a simulation.
+// writer adds the requested pauses to a writer, unless the node cannot sleep, as in a simulation.
 func (r *snapshotPauses) writer(to io.Writer, cfg *Config) io.Writer {
 	if cfg.Sleep == nil || cfg.Clock == nil {
 		return to

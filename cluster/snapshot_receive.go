@@ -33,9 +33,9 @@ type incomingSnapshot struct {
 	writtenBytes  int64
 	queue         []byte
 	spareQueue    []byte // the memory of the previous queue
-	activeTick    uint64 // the tick of the transfer's last activity
-	isSinkInUse   bool   // background work is using the sink
-	isComplete    bool   // all bytes are written, and the snapshot is being verified and loaded
+	activeTick    uint64
+	isSinkInUse   bool
+	isComplete    bool // all bytes are written, and the snapshot is being verified and loaded
 	aborted       bool
 }
 
@@ -239,7 +239,7 @@ func (r *snapshotReceiver) tick() {
 
 	hasTermEnded := in.msg.GetTerm() < g.term
 	isSenderSilent := !in.isSinkInUse && g.n.proc.ticks-in.activeTick > snapStallTicks
-	// in.last means that all bytes are written, so the transfer no longer depends on the sender.
+	// A complete transfer no longer depends on the sender.
 	if !in.isComplete && (hasTermEnded || isSenderSilent) {
 		r.drop(in)
 		r.ack(in, snapFailed)

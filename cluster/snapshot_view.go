@@ -50,7 +50,7 @@ type view struct {
 	attempt           *copyAttempt
 	pauses            snapshotPauses
 	openedAt          uint64 // the tick at which the state was frozen
-	overBudgetAtBytes int64  // catchUp.appliedBytes when the view exceeded its budget; 0 while the view is within its budget
+	overBudgetAtBytes int64  // catchUp.appliedBytes when the view exceeded its budget; 0 while it is within
 
 	isGivenUp atomic.Bool // the reader was aborted, so WriteTo fails from now on
 }
@@ -142,8 +142,8 @@ func (s Serving) KeepView(state Measured, giveUp func()) (progress io.Writer, en
 	return viewProgressWriter{io.Discard, v}, v.unregister
 }
 
-// viewProgressWriter is an io.Writer that counts the bytes written from a frozen state, to measure the reader's progress. Its
-// writes fail once the view has been abandoned for using too much memory.
+// viewProgressWriter is an io.Writer that counts the bytes written from a frozen state, to measure the reader's
+// progress. Its writes fail once the view has been abandoned for using too much memory.
 type viewProgressWriter struct {
 	to   io.Writer
 	view *view
@@ -193,8 +193,7 @@ func (v *view) observeProgress() {
 	v.observedBytes = written
 }
 
-// measureOverrun returns the bytes of entries that were applied since the view exceeded its budget. isSpent says
-// whether the view exceeds its budget now.
+// measureOverrun returns the bytes of entries that were applied since the view exceeded its budget.
 func (v *view) measureOverrun(isOverBudget bool) int64 {
 	if !isOverBudget {
 		v.overBudgetAtBytes = 0
@@ -206,8 +205,8 @@ func (v *view) measureOverrun(isOverBudget bool) int64 {
 	return applied - v.overBudgetAtBytes
 }
 
-// throttleRequest returns the request to throttle writes that applies if this frozen state retains too much memory. isAdvancing
-// reports whether the state's reader is making progress.
+// throttleRequest returns the request to throttle writes that applies if this frozen state retains too much memory.
+// isAdvancing reports whether the state's reader is making progress.
 func (v *view) throttleRequest() (d throttleRequest, isAdvancing bool) {
 	g := v.g
 	b := &g.backpressure
@@ -227,9 +226,9 @@ func (v *view) throttleRequest() (d throttleRequest, isAdvancing bool) {
 	return b.newThrottleRequest(member, cause, v.progress, v.attempt), isAdvancing
 }
 
-// chargedMemberOf returns the member that is charged for throttling writes while an in-memory snapshot file is read, and the
-// cause. That member is the follower that is receiving the file or will probably receive it. If there is no such
-// follower, the file counts as this node's backup.
+// chargedMemberOf returns the member that is charged for throttling writes while an in-memory snapshot file is read,
+// and the cause. That member is the follower that is receiving the file or will probably receive it. If there is no
+// such follower, the file counts as this node's backup.
 func (g *group) chargedMemberOf(file *viewFile) (member uint64, cause throttleCause) {
 	member, cause = g.n.Number, forBackup
 	for _, f := range g.catchUp.followers {
@@ -247,8 +246,8 @@ func (g *group) chargedMemberOf(file *viewFile) (member uint64, cause throttleCa
 	return member, cause
 }
 
-// compareWithBudget checks the memory that a frozen state retains. isAbove means that the memory exceeds the threshold
-// for throttling writes (see allowance). isSpent means that it exceeds the whole budget.
+// compareWithBudget checks the memory that a frozen state retains. isAboveThreshold means that the memory exceeds
+// bytesBeforeThrottling, and isOverBudget that it exceeds the whole budget.
 func (v *view) compareWithBudget(spare MemoryBudget) (isAboveThreshold, isOverBudget bool) {
 	g := v.g
 	used, budget := v.retained()-spare.Free, g.backpressure.viewBudget(spare)
@@ -285,7 +284,7 @@ func (v *view) abandon() {
 // counts the bytes. Every pass produces the same bytes, so a read at an earlier offset, as after a broken connection,
 // starts a new pass.
 //
-// A new file stays in snapshots.offered until a snapshot transfer or a backup takes it. The taker must close
+// A new file stays in snapshots.offeredFile until a snapshot transfer or a backup takes it. The taker must close
 // the file.
 type viewFile struct {
 	view         *view
@@ -297,9 +296,9 @@ type viewFile struct {
 
 	readyAt       uint64 // tick at which the first pass ended
 	isBackup      bool
-	highestOffset atomic.Int64 // the highest offset that was read
+	highestOffset atomic.Int64
 
-	mu       sync.Mutex    // guards passes: backups of the same entry share the file
+	mu       sync.Mutex    // guards encoders: backups of the same entry share the file
 	encoders []*encoderRun // the active encoders, the most recently used one last
 }
 
@@ -376,7 +375,7 @@ func (f *viewFile) encoderFor(off int64) *encoderRun {
 		best = p
 	}
 
-	// f.passes is an LRU list, with the most recently used encoder last.
+	// f.encoders is an LRU list, with the most recently used encoder last.
 	f.encoders = append(slices.DeleteFunc(f.encoders, func(p *encoderRun) bool { return p == best }), best)
 	if len(f.encoders) > encodersMax {
 		f.encoders[0].stop()

@@ -13,8 +13,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
-// fullCacheRegister is a test state machine that imitates a full cache: each entry that is applied while a snapshot is open
-// makes the snapshot retain 16 KiB of old values.
+// fullCacheRegister is a test state machine that imitates a full cache: each entry that is applied while a snapshot is
+// open makes the snapshot retain 16 KiB of old values.
 type fullCacheRegister struct{ *register }
 
 type fullCacheSnapshot struct {

@@ -20,7 +20,8 @@ func (c *testCluster) write(data string) {
 	c.until("written", 5*time.Second, func() bool { return o.appliedCount == 1 && c.settled() })
 }
 
-// writeAndAwaitCheck writes an entry, and waits until every live node has the result of a consistency check that covers the entry.
+// writeAndAwaitCheck writes an entry, and waits until every live node has the result of a consistency check that covers
+// the entry.
 func (c *testCluster) writeAndAwaitCheck(writes string) {
 	c.t.Helper()
 	c.write(writes)

@@ -11,8 +11,8 @@ import (
 )
 
 // A node may stop if each of its groups keeps a connected quorum without it and without all holders of a permission
-// (stopPermission.check). After a signal, the node waits for that answer for a limited time (MayStop). The node can
-// also ask for permission before its supervisor sends the signal (AskToStop). It serves as usual in both cases.
+// (stopPermission.checkQuorums). After a signal, the node waits for that answer for a limited time (MayStop). The node
+// can also ask for permission before its supervisor sends the signal (AskToStop). It serves as usual in both cases.
 //
 // A node that asks adds itself to the holders in group 0. That entry takes effect only if the holders have not changed
 // since the check, so two nodes never count on each other. A holder removes itself when it has restarted, or when it
@@ -229,8 +229,8 @@ func (s *stopPermission) propose(kind string, done func(error)) {
 	})
 }
 
-// checkQuorums returns the reason why one of the groups needs this node, or nil. usesLog says that the other nodes' requests
-// do not count until they have their permission.
+// checkQuorums returns the reason why one of the groups needs this node, or nil. usesLog says that the other nodes'
+// requests do not count until they have their permission.
 func (s *stopPermission) checkQuorums(groups []*group, usesLog bool) error {
 	for _, g := range groups {
 		if err := s.checkQuorum(g, usesLog); err != nil {
@@ -240,10 +240,10 @@ func (s *stopPermission) checkQuorums(groups []*group, usesLog bool) error {
 	return nil
 }
 
-// groupsToProtect returns the groups for whose sake this node's shutdown should wait, because waiting can preserve their
-// quorum or their data. Waiting cannot help a group of one or two voters, unless more members are about to be promoted,
-// as after a recovery. Once the quorum is lost, only an in-memory node waits, because it may have the only copy of the
-// data. withAll is the argument of AskToStop.
+// groupsToProtect returns the groups for whose sake this node's shutdown should wait, because waiting can preserve
+// their quorum or their data. Waiting cannot help a group of one or two voters, unless more members are about to be
+// promoted, as after a recovery. Once the quorum is lost, only an in-memory node waits, because it may have the only
+// copy of the data. withAll is the argument of AskToStop.
 func (s *stopPermission) groupsToProtect(withAll bool) (list []*group) {
 	mayBeOnlyCopy := s.cfg.InMemory && !s.meta.isFormer(s.id.Number)
 	for _, g := range s.groups.all {

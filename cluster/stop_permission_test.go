@@ -21,8 +21,8 @@ func newStopTest(t *testing.T, size, level int) *stopTest {
 	return c
 }
 
-// askToStop lets the given nodes request permission to stop, until all have it or limit has passed. It returns the nodes that
-// got the permission.
+// askToStop lets the given nodes request permission to stop, until all have it or limit has passed. It returns the
+// nodes that got the permission.
 func (c *stopTest) askToStop(limit time.Duration, nodes ...int) (granted []int) {
 	for end := c.net.now + limit; c.net.now < end && (nodes == nil || len(granted) < len(nodes)); {
 		for _, d := range c.nodes {
@@ -36,7 +36,8 @@ func (c *stopTest) askToStop(limit time.Duration, nodes ...int) (granted []int) 
 	return granted
 }
 
-// wantPermitted checks that exactly count of the given nodes get permission to stop within five seconds, and returns them.
+// wantPermitted checks that exactly count of the given nodes get permission to stop within five seconds, and returns
+// them.
 func (c *stopTest) wantPermitted(count int, nodes ...int) []int {
 	c.t.Helper()
 	granted := c.askToStop(5*time.Second, nodes...)
@@ -146,7 +147,8 @@ func TestStopPermissionWaitsForTheVotesOfNewMembers(t *testing.T) {
 	c.wantPermitted(1, 1)
 }
 
-// fillDisksAndAnnounce fills the disks of the given nodes, and makes them announce that they are unavailable, as package node would.
+// fillDisksAndAnnounce fills the disks of the given nodes, and makes them announce that they are unavailable, as
+// package node would.
 func (c *stopTest) fillDisksAndAnnounce(nodes ...int) {
 	for _, i := range nodes {
 		c.node(i).fs.SetQuota(c.node(i).fs.UsedBytes())

@@ -5,18 +5,18 @@ import "slices"
 // An in-memory node loses its log and its vote when its process ends. The next process is a new member, which the
 // others must admit. With two voters, as after Demote, they cannot, because one voter is no majority. So if the other
 // voters would have no quorum without it, an in-memory node has itself demoted before it stops. The groups' leaders
-// keep it demoted until it has gone (group.voters), and the next process gets the vote that group 0 assigns to it. So
-// a rolling restart works with any number of voters.
+// keep it demoted until it has gone (group.wantedVoters), and the next process gets the vote that group 0 assigns to
+// it. So a rolling restart works with any number of voters.
 //
 // A node on disk keeps its vote and returns with it. Until it does, the others acknowledge no write that would be on
 // fewer disks than usual.
 
-// voteHandoverWaitTicks is how long a stopping in-memory node waits for starting voters to become ready before it asks to be
-// demoted.
+// voteHandoverWaitTicks is how long a stopping in-memory node waits for starting voters to become ready before it asks
+// to be demoted.
 const voteHandoverWaitTicks = 20
 
-// mustAskForDemotion reports whether this stopping in-memory node must ask to be demoted, so that its groups keep a quorum
-// after it has exited.
+// mustAskForDemotion reports whether this stopping in-memory node must ask to be demoted, so that its groups keep a
+// quorum after it has exited.
 func (r *readiness) mustAskForDemotion() bool {
 	if !r.isPreparingStop || !r.cfg.InMemory || r.proc.ticks <= r.prepareStopTick+1 {
 		return false
@@ -40,8 +40,8 @@ func (s Serving) HandsOverVote() bool {
 	})
 }
 
-// mustHandOverVote reports whether the group would lose its quorum permanently if this in-memory voter stopped, although
-// another running member could take over.
+// mustHandOverVote reports whether the group would lose its quorum permanently if this in-memory voter stopped,
+// although another running member could take over.
 func (g *group) mustHandOverVote() bool {
 	if !g.n.cfg.InMemory || !g.isVoter() || !g.isMajorityUp(g.conf.GetVoters()) {
 		return false
@@ -53,8 +53,7 @@ func (g *group) mustHandOverVote() bool {
 	})
 }
 
-// countOtherVoters counts the voters other than this node. able is the number that are ready and caught up, and coming is
-// the number that are starting or catching up.
+// countOtherVoters counts the voters other than this node. A voter that is catching up counts as starting.
 func (g *group) countOtherVoters() (readyCount, startingCount int) {
 	for _, v := range g.conf.GetVoters() {
 		switch p := g.n.peers.byNumber[v]; {

@@ -69,7 +69,6 @@ func missingSnapshotError(file string) error {
 	return &wal.DamageError{File: file, Reason: "the log starts after this snapshot, which is missing"}
 }
 
-// tryLoadSnapshot reads a snapshot into sm.
 func tryLoadSnapshot(fsys wal.FS, file string, sm StateMachine) error {
 	r, err := wal.OpenSnapFile(fsys, file)
 	if err != nil {

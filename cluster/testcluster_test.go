@@ -44,7 +44,7 @@ type testNode struct {
 	reads               map[uint64]*testRead
 	needsTurn           bool
 	isBackgroundStalled bool     // while set, work passed to Config.Background does not run
-	stalledWork         []func() // the background work that was held back by delay
+	stalledWork         []func() // the background work that was held back by isBackgroundStalled
 }
 
 // testRead is the outcome of a linearizable read: the entries that the read saw, or its error.

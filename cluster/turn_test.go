@@ -6,13 +6,12 @@ import (
 	"time"
 )
 
-// noopRegister is a state machine that does nothing.
 type noopRegister struct{ register }
 
 func (*noopRegister) Apply([]Entry) error { return nil }
 
-// newSingleNodeWriter returns a function that proposes one write and runs one turn on a single in-memory node. The function
-// measures what this package itself costs per batch.
+// newSingleNodeWriter returns a function that proposes one write and runs one turn on a single in-memory node. The
+// function measures what this package itself costs per batch.
 func newSingleNodeWriter(t testing.TB, sm StateMachine, data []byte) func() {
 	n, err := Open(Config{
 		Level: 1, InMemory: true, Rand: rand.New(rand.NewPCG(1, 2)), NewStateMachine: func(uint32) StateMachine { return sm },

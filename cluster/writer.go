@@ -27,7 +27,7 @@ type writer struct {
 	chores             []chore    // log writes other than appends that wait to start
 	afterWriteFuncs    []func()   // callbacks to run when the current Write has ended
 	syncing            bool       // a background fsync for appendfsync everysec is running
-	isRemovingSegments bool       // log segments are being removed in the background
+	isRemovingSegments bool
 
 	isBackgroundBySyncChooser bool // the current Write runs in the background only because syncChooser says so
 	// repliesTurn is the last event loop iteration that applied a proposal of this node, and so produced replies.
@@ -36,7 +36,7 @@ type writer struct {
 	// sent first. It is 0 if no fsync is postponed.
 	postponedTurn uint64
 
-	// runWriteFunc and ended cache the method values runWrite and endedLater, to avoid allocating them for each Write.
+	// These fields cache method values, to avoid allocating them for each Write.
 	runWriteFunc, onBackgroundEndFunc func()
 
 	cfg    *Config
@@ -180,8 +180,8 @@ func (w *writer) endWrite() error {
 	return nil
 }
 
-// deliverResult passes the result of the completed log write to the groups or the callback that waited for it. It returns
-// only errors that stop the node.
+// deliverResult passes the result of the completed log write to the groups or the callback that waited for it. It
+// returns only errors that stop the node.
 func (w *writer) deliverResult() error {
 	err := w.write.Finish()
 	done := w.chore.done
@@ -203,8 +203,8 @@ func isFatal(err error) bool {
 	return !errors.Is(err, wal.ErrNoSpace) || errors.As(err, new(*wal.FatalError))
 }
 
-// onAppendResult handles the result of a log append: it updates the disk space state, and releases the responses that waited
-// for the append. If err reports a full disk, nothing was appended, but a requested sync has still happened.
+// onAppendResult handles the result of a log append: it updates the disk space state, and releases the responses that
+// waited for the append. If err reports a full disk, nothing was appended, but a requested sync has still happened.
 func (w *writer) onAppendResult(err error, isSynced bool) error {
 	clear(w.updates)
 	if err == nil {
@@ -287,8 +287,8 @@ func (w *writer) noteSynced() {
 	}
 }
 
-// deliverStoredResponses delivers the Raft responses, such as acknowledgements and votes, of all updates that have been written to
-// the log.
+// deliverStoredResponses delivers the Raft responses, such as acknowledgements and votes, of all updates that have been
+// written to the log.
 func (w *writer) deliverStoredResponses() error {
 	for _, g := range w.groups.all {
 		for i, m := range g.appended {
@@ -347,8 +347,8 @@ func (g *group) mustSync(e *pb.Entry) bool {
 	return err == nil && h.fragment.totalBytes == 0 && g.n.cfg.MustSync(data)
 }
 
-// onAppendStored completes the MsgStorageAppend m after it was written, and synced if required. It installs the snapshot in m,
-// if any, and delivers the attached responses.
+// onAppendStored completes the MsgStorageAppend m after it was written, and synced if required. It installs the
+// snapshot in m, if any, and delivers the attached responses.
 func (g *group) onAppendStored(m *pb.Message) error {
 	if m.Term != nil {
 		g.savedTerm, g.savedVote = m.GetTerm(), m.GetVote()
@@ -377,7 +377,7 @@ func (w *writer) markLogEnd() {
 }
 
 // removeSegments deletes, in the background, the log segment files that became obsolete outside of a compaction
-// (cutLog), for example when a snapshot was received.
+// (compactLog), for example when a snapshot was received.
 func (w *writer) removeSegments() {
 	if w.isRemovingSegments || !w.store.log.HasRetired() {
 		return

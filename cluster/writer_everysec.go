@@ -97,8 +97,8 @@ func (w *writer) syncPeriodically() {
 // acknowledged long ago, and may then replace a node that has them on disk. So it syncs such late entries before it
 // confirms them. Entries do not count as late if the follower is only a moment behind the majority.
 
-// lateEntries lets a follower detect late entries, which were committed long before it received them. The follower syncs
-// late entries regardless of appendfsync.
+// lateEntries lets a follower detect late entries, which were committed long before it received them. The follower
+// syncs late entries regardless of appendfsync.
 type lateEntries struct {
 	g *group
 
@@ -116,7 +116,7 @@ const lateTicks = 2
 func (a *lateEntries) termChanged() { a.leaderCommits = [2]heardCommit{} }
 
 // noteAppend checks whether the append m carries entries that were committed well before it arrived. It
-// records them in a.late, so that they are synced regardless of appendfsync.
+// records them in a.lastIndex, so that they are synced regardless of appendfsync.
 func (a *lateEntries) noteAppend(m *pb.Message) {
 	if m.GetType() != pb.MsgApp {
 		return

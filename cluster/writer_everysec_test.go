@@ -11,8 +11,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
-// writeAndTimeAcks proposes a write at the leader every 5 ms for the duration d, and returns the time at which each write
-// was acknowledged.
+// writeAndTimeAcks proposes a write at the leader every 5 ms for the duration d, and returns the time at which each
+// write was acknowledged.
 func (c *testCluster) writeAndTimeAcks(d time.Duration) (at map[string]time.Duration) {
 	c.t.Helper()
 	at = map[string]time.Duration{}

@@ -17,10 +17,10 @@ import (
 // accepted, and then the entries that release blocked operations (propose.go). Log updates that do not fit stay
 // queued in their groups.
 type diskSpace struct {
-	noSpace      bool          // new writes are refused
-	isBlocked    bool          // the last append has failed, or the log's files are lost
-	isExhausted  bool          // no entry can be written
-	spaceCheckAt time.Duration // when to check again whether the disk has room
+	noSpace      bool // new writes are refused
+	isBlocked    bool // the last append has failed, or the log's files are lost
+	isExhausted  bool // no entry can be written
+	spaceCheckAt time.Duration
 }
 
 // noteSpace notes the state of the disk after an append.
@@ -56,8 +56,8 @@ func (w *writer) setSpace(blocked, low, exhausted bool) {
 	}
 }
 
-// dropSingleNodeEntries fails the queued writes of a single-node group with ErrNoSpace when they do not fit into the log's
-// reserved space, because they would block all later entries. This is safe because no other node has the entries.
+// dropSingleNodeEntries fails the queued writes of a single-node group with ErrNoSpace when they do not fit into the
+// log's reserved space, because they would block all later entries. This is safe because no other node has the entries.
 func (w *writer) dropSingleNodeEntries() {
 	for _, g := range w.groups.all {
 		if !g.singleNodePath.isOn || slices.ContainsFunc(g.appends, hasLeaderGeneratedEntry) {
@@ -96,7 +96,7 @@ func (w *writer) refusesProposal(g *group, unblocks bool) bool {
 		return w.refusesWrites(g)
 	}
 	// Other nodes could commit an entry that does not fit here, and this node could then serve no more reads. A node
-	// without peers can drop such an entry again (dropDirectEntries), so it may use the last bytes of its reserve.
+	// without peers can drop such an entry again (dropSingleNodeEntries), so it may use the last bytes of its reserve.
 	return w.isBlocked || w.isExhausted && !g.singleNodePath.isOn
 }
 
@@ -140,7 +140,6 @@ func (w *writer) checkFiles() {
 	w.setSpace(true, false, true)
 }
 
-// refusalReason says why this node takes no writes.
 func (w *writer) refusalReason() string {
 	return cmp.Or(w.lostFiles(), "the disk refuses writes")
 }

@@ -249,7 +249,8 @@ func TestLongSyncsLeaveTheLoopOnlyWhileClientsRead(t *testing.T) {
 	}
 }
 
-// newStallableCluster returns a cluster with fast disks. All writes and fsyncs of a node hang while its testNode.delay is set.
+// newStallableCluster returns a cluster with fast disks. All writes and fsyncs of a node hang while its
+// testNode.isBackgroundStalled is set.
 func newStallableCluster(t *testing.T, seed uint64, size int, mode SyncMode) *testCluster {
 	c := newTestCluster(t, seed, size, func(cfg *Config) { cfg.Sync = mode })
 	for _, d := range c.nodes {
@@ -279,8 +280,8 @@ func eachSyncMode(t *testing.T, test func(t *testing.T, mode SyncMode)) {
 	}
 }
 
-// requireSameLeaderAndAllApplied writes for two more seconds. It checks that leader still leads in the given term, and that the new writes
-// and those in calls were all applied.
+// requireSameLeaderAndAllApplied writes for two more seconds. It checks that leader still leads in the given term, and
+// that the new writes and those in calls were all applied.
 func (c *testCluster) requireSameLeaderAndAllApplied(leader *testNode, term uint64, calls []*proposalOutcome) {
 	c.t.Helper()
 	calls = append(calls, c.writeFor(2*time.Second)...)

@@ -12,10 +12,10 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 )
 
-// Large data is not copied on its way from a proposal to the state machine. Raft gets a ticket (placeholders).
-// The header of an entry is written in front of the data (Proposal.Buffer), links send from that memory
-// (link_large_message.go), a follower keeps the buffer of the message (link_large_message.go), and the state machine
-// may keep the entry (Entry.Immutable).
+// Large data is not copied on its way from a proposal to the state machine. Raft gets a placeholder. The header of an
+// entry is written in front of the data (Proposal.Buffer), links send from that memory (link_large_message.go), a
+// follower keeps the buffer of the message (link_large_message.go), and the state machine may keep the entry
+// (Entry.Immutable).
 
 // sharedBytesMin is the size in bytes from which an entry's buffer is shared instead of copied.
 const sharedBytesMin = 64 << 10
@@ -69,25 +69,26 @@ func (g *group) markImmutable() {
 	}
 }
 
-// Raft copies every entry that is proposed. For a large entry it gets a ticket instead, a few bytes that no real entry
-// can be. Raft hands out each new entry with its next Ready, and the tickets in that Ready are replaced by their data
-// before anything else sees them. Raft's own log has the same entry objects, and so has the data from then on.
-// Raft does not promise to share these objects, so TestRaftSharesEntriesWithItsReady checks each version of it.
+// Raft copies every entry that is proposed. For a large entry it gets a placeholder instead, a few bytes that no real
+// entry can be. Raft hands out each new entry with its next Ready, and the placeholders in that Ready are replaced by
+// their data before anything else sees them. Raft's own log has the same entry objects, and so has the data from then
+// on. Raft does not promise to share these objects, so TestRaftSharesEntriesWithItsReady checks each version of it.
 //
-// Raft's limits on uncommitted bytes and on bytes in flight count the ticket instead of the data. So tickets stand for
-// a small share of Config.UncommittedBytes at most, until acknowledged, and further entries are copied as usual.
+// Raft's limits on uncommitted bytes and on bytes in flight count the placeholder instead of the data. So placeholders
+// stand for a small share of Config.UncommittedBytes at most, until acknowledged, and further entries are copied as
+// usual.
 
 const (
 	placeholderBytes = 4  // the size of a placeholder; below entryHeaderMin, so no real entry has this size
-	placeholderShare = 16 // placeholders stand for at most 1/ticketShare of Config.UncommittedBytes: 16 MiB by default
+	placeholderShare = 16 // placeholders stand for at most this fraction of Config.UncommittedBytes: 16 MiB by default
 )
 
 // placeholders lets a leader propose large entries without the copy that raft makes of each proposal. Raft gets a
-// 4-byte placeholder, called a ticket, and the real data is substituted in the next Ready.
+// 4-byte placeholder, and the real data is substituted in the next Ready.
 type placeholders struct {
-	pendingData [][]byte          // the data of the tickets that were issued since the last Ready, by number
-	unacked     []placeholderSpan // the entries whose tickets were replaced, until they are acknowledged
-	bytes       int               // the total size of the data in open and unacked
+	pendingData [][]byte          // the data of the placeholders that were issued since the last Ready, by number
+	unacked     []placeholderSpan // the entries whose placeholders were replaced, until they are acknowledged
+	bytes       int               // the total size of the data in pendingData and unacked
 }
 
 type placeholderSpan struct {
@@ -136,14 +137,14 @@ func (t *placeholders) propose(rn *raft.RawNode, m *pb.Message, entry []byte) bo
 	return true
 }
 
-// replaceWithData replaces each placeholder in the messages of a raft Ready with the entry's real data. A placeholder that
-// appears in no message was truncated from the log, and its data is dropped.
+// replaceWithData replaces each placeholder in the messages of a raft Ready with the entry's real data. A placeholder
+// that appears in no message was truncated from the log, and its data is dropped.
 func (t *placeholders) replaceWithData(messages []*pb.Message) {
 	if len(t.pendingData) == 0 {
 		return
 	}
 
-	// All open data is subtracted first. The second loop adds back the data of each placeholder that appears.
+	// All pending data is subtracted first. The second loop adds back the data of each placeholder that appears.
 	for _, data := range t.pendingData {
 		t.bytes -= len(data)
 	}
@@ -153,7 +154,7 @@ func (t *placeholders) replaceWithData(messages []*pb.Message) {
 			if len(e.GetData()) != placeholderBytes || e.GetType() != pb.EntryNormal {
 				continue
 			}
-			// A placeholder holds the index of its data in t.open.
+			// A placeholder holds the index of its data in t.pendingData.
 			e.Data = t.pendingData[binary.LittleEndian.Uint32(e.Data)]
 			t.unacked = append(t.unacked, placeholderSpan{e.GetIndex(), len(e.Data)})
 			t.bytes += len(e.Data)

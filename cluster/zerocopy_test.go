@@ -112,7 +112,7 @@ func TestMessageBufferIsRetainedOnlyForEntryThatFillsIt(t *testing.T) {
 }
 
 // A leader with peers logs a proposal's buffer without a copy, for up to 16 MiB of unacknowledged entries
-// (ticketShare). It copies further proposals until the followers have caught up.
+// (placeholderShare). It copies further proposals until the followers have caught up.
 func TestLeaderLogsTheBufferOfAProposal(t *testing.T) {
 	c := newTestCluster(t, 43, 3, func(cfg *Config) { cfg.InMemory = true })
 	c.until("settled", 5*time.Second, c.settled)

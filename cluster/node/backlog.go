@@ -35,8 +35,8 @@ type backlog struct {
 	stopCoroutine func()
 	yield         func(struct{}) bool
 	err           error // the error from applying the entry that finished last
-	// sliceBeganAt is the start of the current time slice, measured at the engine's first pause point. It is 0 before that
-	// point.
+	// sliceBeganAt is the start of the current time slice, measured at the engine's first pause point. It is 0 before
+	// that point.
 	sliceBeganAt    time.Duration
 	shouldSuspend   func() bool // overrides when to suspend an entry (CoreOptions.Pause)
 	longScriptSteps int         // steps after which a script counts as long (CoreOptions.ScriptSteps)
@@ -54,7 +54,7 @@ type backlogItem struct {
 
 const (
 	// sliceMax is how long one iteration of the event loop applies a slow entry before it suspends the entry. Between
-	// two operations of an entry, the longer limit quickRunsMax applies, because most operations are quick.
+	// two operations of an entry, the longer limit sliceBetweenOpsMax applies, because most operations are quick.
 	sliceMax           = 5 * time.Millisecond
 	sliceBetweenOpsMax = 25 * time.Millisecond
 
@@ -71,8 +71,8 @@ const (
 // is unfinished, work is queued, or the state is unloaded.
 func (b *backlog) isBehind() bool { return b.running || len(b.items) > 0 || b.unloaded }
 
-// isBacklogFull reports whether package cluster should stop delivering committed entries. The size limit is ignored while a
-// long script awaits the decision to keep or kill it, because that decision arrives in a later entry.
+// isBacklogFull reports whether package cluster should stop delivering committed entries. The size limit is ignored
+// while a long script awaits the decision to keep or kill it, because that decision arrives in a later entry.
 func (m *machine) isBacklogFull() bool {
 	return m.queuedBytes > 0 && !m.hasUndecidedWork && int64(m.queuedBytes) > m.backlogLimit()
 }
@@ -110,8 +110,8 @@ func (m *machine) resumeEntry() error {
 	return err
 }
 
-// runCoroutine is the body of the coroutine that applies entries. It yields to the event loop after each entry, and whenever
-// an entry is suspended.
+// runCoroutine is the body of the coroutine that applies entries. It yields to the event loop after each entry, and
+// whenever an entry is suspended.
 func (m *machine) runCoroutine(yield func(struct{}) bool) {
 	defer func() {
 		r := recover()
@@ -134,7 +134,7 @@ func (m *machine) runCoroutine(yield func(struct{}) bool) {
 	m.yield = yield
 	m.hookEngine()
 	for more := true; more; more = yield(struct{}{}) {
-		// indexSlice is not a log entry, but a placeholder that continues the build of a search index.
+		// indexBuildEntry is not a log entry, but a placeholder that continues the build of a search index.
 		if m.entry.Index == indexBuildEntry.Index {
 			m.continueBuild()
 		} else {
@@ -167,8 +167,7 @@ func (m *machine) hookEngine() {
 // unwound is the panic value that unwinds the coroutine's stack when a suspended entry is abandoned.
 type unwound struct{}
 
-// suspendIfSliceOver suspends the entry that is being applied if its time slice is used up. The argument between is true if the
-// engine is between two operations of the entry.
+// suspendIfSliceOver suspends the entry that is being applied if its time slice is used up.
 func (m *machine) suspendIfSliceOver(isBetweenOps bool) {
 	if m.isSliceOver(isBetweenOps) {
 		m.suspend(isBetweenOps)
@@ -234,7 +233,6 @@ func (m *machine) catchUp() error {
 		m.items = m.items[1:]
 		switch {
 		case next.readTicket != 0:
-			// An item with a ticket is not an entry, but stands for confirmed reads that have waited in the backlog.
 			m.core.server.ReadsReady(next.readTicket)
 			continue
 		case next.run != nil:
@@ -258,8 +256,8 @@ func (m *machine) catchUp() error {
 	return nil
 }
 
-// runBetweenEntries runs f between two entries, after all entries delivered so far have been applied. If none is pending, f runs
-// at once.
+// runBetweenEntries runs f between two entries, after all entries delivered so far have been applied. If none is
+// pending, f runs at once.
 func (m *machine) runBetweenEntries(f func()) {
 	if m.isBehind() {
 		m.items = append(m.items, backlogItem{run: f})
@@ -286,8 +284,8 @@ func (m *machine) endCoroutine() {
 	}
 }
 
-// dropBacklog discards the suspended entry and the backlog when a snapshot that includes those entries replaces the state.
-// Their clients are told that the outcome is unknown, and queued reads run.
+// dropBacklog discards the suspended entry and the backlog when a snapshot that includes those entries replaces the
+// state. Their clients are told that the outcome is unknown, and queued reads run.
 func (m *machine) dropBacklog() {
 	m.endCoroutine()
 	wasBehind := m.isBehind()
@@ -301,7 +299,6 @@ func (m *machine) dropBacklog() {
 	m.core.server.Abandon()
 	failAsUncertain(&suspended)
 	for i := range items {
-		// An item with a ticket stands for queued reads.
 		if item := &items[i]; item.readTicket != 0 {
 			m.core.server.ReadsReady(item.readTicket)
 		} else {
@@ -311,7 +308,6 @@ func (m *machine) dropBacklog() {
 	m.core.server.CaughtUp()
 }
 
-// failAsUncertain tells the clients of an entry that its outcome is unknown.
 func failAsUncertain(e *cluster.Entry) {
 	if e.Own != nil {
 		e.Own.Proposer.Failed(cluster.ErrUncertain)

@@ -129,7 +129,8 @@ func isCorruption(err error) bool {
 	return wal.IsDamage(err) || errors.As(err, new(*cluster.DivergedError))
 }
 
-// explainCorruption appends recovery instructions for the operator to a corruption error. It returns other errors unchanged.
+// explainCorruption appends recovery instructions for the operator to a corruption error. It returns other errors
+// unchanged.
 func explainCorruption(err error) error {
 	if isCorruption(err) {
 		return fmt.Errorf("%w\n%s", err, refillAdvice)

@@ -13,8 +13,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/config"
 )
 
-// logReserveBytes is the number of bytes that the log preallocates as a reserve for a full disk. The reserve holds the writes
-// that were in flight, and then the entries that expire keys, which need about 250 bytes each.
+// logReserveBytes is the number of bytes that the log preallocates as a reserve for a full disk. The reserve holds the
+// writes that were in flight, and then the entries that expire keys, which need about 250 bytes each.
 const logReserveBytes = 4 << 20
 
 // openDisk returns the file system for the data directory. It wraps the operating system's file system as the
@@ -64,7 +64,6 @@ func bootID(cfg *config.Config) string {
 	return rand.Text()
 }
 
-// spaceCheckPeriod is the interval between measurements of the free disk space.
 const spaceCheckPeriod = 10 * time.Second
 
 // diskSpace caches the free and total space of the disk. A background goroutine measures them, so that a slow disk

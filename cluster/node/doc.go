@@ -38,7 +38,7 @@
 //	4  in cluster, Node.Turn and Node.round
 //	5  machine.applyNow, in engine/internal/core Engine.Apply and Engine.execute, and in resp Batch.Reply
 //	6  in resp, Batch.Done
-//	7  in resp, Conn.drain and Server.Flush
+//	7  in resp, Conn.answerQueued and Server.Flush
 //
 // A read takes one round trip, which confirms that the leader still leads. All reads of a turn share that round trip.
 // The command then runs on the state of this node, once the node has applied all entries up to the confirmed index
@@ -49,8 +49,8 @@
 // A node's work other than client requests is a list of tasks (tasks.go, package resp/turn). To add a task, write a
 // struct in a file of its own, with its state, its few dependencies, and a method turn that returns when the task wants
 // to run next. Then add the task in Core.addTasks. An idle task costs nothing, so code that gives a task work must ring
-// the task's Bell, a wake-up signal. The type view does that for a new leader and for changes in group 0. A task that
-// waits for something that rings no Bell asks to run in every turn meanwhile.
+// the task's Bell, a wake-up signal. The type clusterWatch does that for a new leader and for changes in group 0. A
+// task that waits for something that rings no Bell asks to run in every turn meanwhile.
 //
 // Core.Turn itself checks what any entry may change: the backlog, the memory, blocked calls, and whether the shard
 // replicates from a source. The state machine keeps a pointer to the Core, because it is created before the Raft node

@@ -20,7 +20,8 @@ const (
 	summaryKeyBytes = 64
 )
 
-// describeChange returns the name of a change, and its keys. The name comes from the command table, not from the client.
+// describeChange returns the name of a change, and its keys. The name comes from the command table, not from the
+// client.
 func describeChange(c *engine.Change) (name string, keys [][]byte) {
 	switch {
 	case len(c.Args) == 0:

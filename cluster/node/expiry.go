@@ -21,7 +21,7 @@ func (m *machine) Deadline() (unixMs int64, ok bool) {
 func (m *machine) timers() sweep.Timers { return m.engine.Timers() }
 
 // proposeSweep proposes a log entry that removes expired keys, if ordinary entries have left a backlog of such keys. It
-// reports whether it proposed an entry. The leader calls sweep once per iteration of the event loop, so that no
+// reports whether it proposed an entry. The leader calls proposeSweep once per iteration of the event loop, so that no
 // iteration applies several such entries.
 func (m *machine) proposeSweep(now time.Duration) bool {
 	expiring, hasBacklog := m.timers().Backlog()

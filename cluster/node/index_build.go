@@ -7,11 +7,11 @@ import (
 	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
-// indexBuildEntry is a placeholder entry that makes the coroutine continue a search index build, so that indexing a slow
-// document can be suspended like a slow entry. Its log index is 0, which no real entry has.
+// indexBuildEntry is a placeholder entry that makes the coroutine continue a search index build, so that indexing a
+// slow document can be suspended like a slow entry. Its log index is 0, which no real entry has.
 var indexBuildEntry = cluster.Entry{}
 
-// continueBuild runs one indexSlice in the coroutine.
+// continueBuild runs one indexBuildEntry in the coroutine.
 func (m *machine) continueBuild() {
 	began := m.core.clock.Now()
 	m.engine.Builds.Continue()
@@ -27,7 +27,6 @@ type buildPause struct {
 	until time.Duration
 }
 
-// sliceToPauseRatio is the duration of a slice divided by the duration of the following pause.
 const sliceToPauseRatio = 8
 
 // begin starts the pause, which lasts at least until the end of the turn.

@@ -32,9 +32,9 @@ func (db *Node) declareMembership(cfg *cluster.Config) {
 	}
 }
 
-// newAskFunc returns the function with which package cluster sends requests, such as a join, to the client port of another
-// node. The credentials are read from the configuration once, here. The returned function is called on the event loop,
-// and does its I/O in the background.
+// newAskFunc returns the function with which package cluster sends requests, such as a join, to the client port of
+// another node. The credentials are read from the configuration once, here. The returned function is called on the
+// event loop, and does its I/O in the background.
 func (db *Node) newAskFunc() func(addr string, q cluster.Question, body []byte, done func([]byte, error)) {
 	user, password := db.cfg.Str("join-user"), db.cfg.Str("join-password")
 	if user == "" && password == "" {

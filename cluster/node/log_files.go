@@ -17,7 +17,6 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
-// logFileCheckPeriod is the interval between checks that the Raft log's files are still in the data directory.
 const logFileCheckPeriod = time.Second
 
 // logFileWatch detects Raft log files that are deleted, renamed or replaced while the node runs. It records the
@@ -29,7 +28,7 @@ type logFileWatch struct {
 	files map[string]os.FileInfo
 
 	isChecking  atomic.Bool
-	nextCheckNs atomic.Int64 // time of the next check, in nanoseconds since namesEpoch
+	nextCheckNs atomic.Int64 // time of the next check, in nanoseconds since logFileClockOrigin
 	problem     atomic.Pointer[string]
 }
 
@@ -101,8 +100,8 @@ func (f *timedFS) SyncDir(dir string) error {
 	return nil
 }
 
-// missingLogAsNoSpace converts a "does not exist" error for a log file into wal.ErrNoSpace, so that the log retries the operation
-// as it does on a full disk. Other errors are returned unchanged.
+// missingLogAsNoSpace converts a "does not exist" error for a log file into wal.ErrNoSpace, so that the log retries the
+// operation as it does on a full disk. Other errors are returned unchanged.
 func missingLogAsNoSpace(name string, err error) error {
 	if isLogFile(name) && errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("%w: %w", wal.ErrNoSpace, err)
@@ -128,8 +127,8 @@ func (f *timedFS) Trouble() string {
 	return ""
 }
 
-// findProblem checks that the log's files are still in place on a writable volume. It returns a description of the first
-// problem, or "" if there is none.
+// findProblem checks that the log's files are still in place on a writable volume. It returns a description of the
+// first problem, or "" if there is none.
 func (n *logFileWatch) findProblem() string {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -42,7 +42,7 @@ type askedWork struct {
 type heapWatch struct {
 	work         engine.LongScript
 	bytesAtStart uint64 // the size of the live heap in bytes when the work became long-running
-	checkCount   int    // the number of calls of look for this work
+	checkCount   int
 	tooLarge     bool
 }
 
@@ -52,11 +52,11 @@ type heapWatch struct {
 // finished. If the entry still runs after killGrace, the node therefore proposes to end all its remaining expensive
 // work. The exception is the first script killed in an entry: the rest of the entry then continues, as in Redis.
 type killRequest struct {
-	entry       uint64        // the index of the targeted entry, or 0 if there is no request
-	requestedAt time.Duration // when the request was made
-	script      uint64        // Engine.RunningScript when the request was made, or 0 for a command
-	isOpen      bool          // the request has not ended a script or command yet
-	proposed    bool          // a Kill verdict has been proposed for the running script or command
+	entry       uint64 // the index of the targeted entry, or 0 if there is no request
+	requestedAt time.Duration
+	script      uint64 // Engine.RunningScript when the request was made, or 0 for a command
+	isOpen      bool   // the request has not ended a script or command yet
+	proposed    bool   // a Kill verdict has been proposed for the running script or command
 
 	killsRestOfEntry bool
 	restProposed     bool
@@ -65,7 +65,7 @@ type killRequest struct {
 
 const (
 	// Without maxmemory, a long script or command may grow the live heap by 1/heapShare of the machine's memory, or by
-	// heapMin bytes if that is more.
+	// heapAllowanceMin bytes if that is more.
 	heapShare        = 8
 	heapAllowanceMin = 1 << 30
 
@@ -79,7 +79,6 @@ const (
 // noteVerdictIn records the decision to keep or kill a long script, if the data of a committed entry contains one.
 func (v *verdicts) noteVerdictIn(data []byte) { v.committed.Note(data) }
 
-// forgetVerdictsUpTo drops the keep-or-kill decisions about scripts in entries up to the applied index.
 func (v *verdicts) forgetVerdictsUpTo(applied uint64) { v.committed.Forget(applied) }
 
 // canResume reports whether the suspended entry can be resumed. It is false while the entry waits for the log to decide
@@ -90,7 +89,7 @@ func (v *verdicts) canResume() bool {
 
 // askVerdict is the callback for Engine.OnLong, and returns the committed decision to keep or kill the long script s.
 // Without a decision, it returns Undecided so that the script continues. If the script has ended or uses too much
-// memory, decide instead suspends the entry until the decision is committed. It runs in the coroutine that applies
+// memory, askVerdict instead suspends the entry until the decision is committed. It runs in the coroutine that applies
 // entries.
 func (m *machine) askVerdict(s engine.LongScript, ended bool) engine.Verdict {
 	for {
@@ -300,8 +299,8 @@ func (m *machine) proposeVerdict(s engine.LongScript, v engine.Verdict, now time
 	})})
 }
 
-// verdictProposer is the cluster.Proposer of a decision to keep or kill a script. The function is called if the proposal fails,
-// and arranges a retry. A duplicate is harmless, because only the first decision in the log counts.
+// verdictProposer is the cluster.Proposer of a decision to keep or kill a script. The function is called if the
+// proposal fails, and arranges a retry. A duplicate is harmless, because only the first decision in the log counts.
 type verdictProposer func()
 
 // Failed implements cluster.Proposer by calling j and ignoring the error.
@@ -327,8 +326,8 @@ func (c *Core) KillScript() (running bool) {
 		return true // the request is repeated
 	}
 
-	// If the entry still runs killGrace after k.at, proposeKill ends the rest of its expensive work. A further request
-	// does not postpone that deadline.
+	// If the entry still runs killGrace after k.requestedAt, proposeKill ends the rest of its expensive work. A further
+	// request does not postpone that deadline.
 	if !k.killsRestOfEntry {
 		k.requestedAt = c.clock.turnBeganAt
 	}

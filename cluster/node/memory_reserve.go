@@ -73,7 +73,7 @@ func (m *machine) HasRoomFor(snapshotBytes int64) bool {
 type frozenState struct {
 	*engine.Snapshot
 	machine             *machine
-	heapOverheadAtStart int // the result of heapOverhead when the state was frozen
+	heapOverheadAtStart int
 	size                int // the estimated number of bytes that will be written
 	retained            int // the last result of Retained
 }

@@ -11,7 +11,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/config"
 )
 
-// singleNode is a single test node that leads the first shard. The cluster has a second shard, whose only node never runs.
+// singleNode is a single test node that leads the first shard. The cluster has a second shard, whose only node never
+// runs.
 type singleNode struct {
 	*Core
 	t   *testing.T
@@ -20,7 +21,8 @@ type singleNode struct {
 
 func newSingleNode(t *testing.T) *singleNode { return newSingleNodeInContainer(t, 0) }
 
-// newSingleNodeInContainer starts a lone node with the given flags. container is the container's memory limit in bytes, or 0 for none.
+// newSingleNodeInContainer starts a single node with the given flags. container is the container's memory limit in
+// bytes, or 0 for none.
 func newSingleNodeInContainer(t *testing.T, container int64, flags ...string) *singleNode {
 	conf, err := config.Load(flags, nil)
 	if err != nil {
@@ -61,7 +63,8 @@ func (l *singleNode) until(what string, limit time.Duration, ok func() bool) {
 	}
 }
 
-// startMoveOfDatabase3 starts a move of database 3 to shard 2, and waits until the first shard has given up the database.
+// startMoveOfDatabase3 starts a move of database 3 to shard 2, and waits until the first shard has given up the
+// database.
 func (l *singleNode) startMoveOfDatabase3() {
 	l.t.Helper()
 	l.node.Places().WantMove(3, 2, func(v cluster.Move, err error) {
@@ -73,8 +76,8 @@ func (l *singleNode) startMoveOfDatabase3() {
 	l.until("the database has left", time.Second, func() bool { return !l.State().IsHere(3) })
 }
 
-// A database has left its shard, and never arrives at the target. The source shard must cancel the move after leftMax,
-// even if the shard is in the middle of applying an entry whenever its leader checks.
+// A database has left its shard, and never arrives at the target. The source shard must cancel the move after
+// arrivalTimeout, even if the shard is in the middle of applying an entry whenever its leader checks.
 func TestBusyShardReclaimsDatabaseAfterStalledMove(t *testing.T) {
 	l := newSingleNode(t)
 	l.startMoveOfDatabase3()

@@ -27,8 +27,8 @@ type partitioner struct {
 	nextAt        time.Duration
 }
 
-// partitionKeysPerEntry is the default number of keys that one log entry moves into slot ranges while database 0 is being
-// partitioned. Applying such an entry takes about a millisecond.
+// partitionKeysPerEntry is the default number of keys that one log entry moves into slot ranges while database 0 is
+// being partitioned. Applying such an entry takes about a millisecond.
 const partitionKeysPerEntry = 1000
 
 // turn proposes the next step of partitioning database 0. It must be woken when the leader or the cluster metadata

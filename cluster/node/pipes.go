@@ -23,7 +23,8 @@ import (
 //
 //	kind 1 | number 8 | size 4 | data
 //
-// The number is assigned by the node that opened the pipe. The byReceiver bit of the kind says which node that is.
+// The number is assigned by the node that opened the pipe. The openedByReceiver bit of the kind says which node that
+// is.
 
 type pipeKind uint8
 
@@ -33,7 +34,7 @@ const (
 	pipeCredit                       // flow control: size bytes were read, and as many more may be sent
 	pipeInterrupt                    // unblocks a blocked command; size holds an engine.UnblockMode
 	pipeEnd                          // the sender has stopped writing and reading
-	openedByReceiver pipeKind = 0x80 // the receiver of the record has opened the pipe
+	openedByReceiver pipeKind = 0x80
 )
 
 const (
@@ -45,7 +46,7 @@ var errPipeClosed = errors.New("the peer connection has closed")
 
 type pipeID struct {
 	peer            uint64
-	isOpenedLocally bool // this node opened the pipe
+	isOpenedLocally bool
 	number          uint64
 }
 
@@ -58,8 +59,8 @@ type pipes struct {
 
 	isAsleep bool // the task is idle, and must be woken through bell
 	all      map[pipeID]*pipe
-	// lastNumber is the number of the last pipe that this node opened. Numbering starts at the process's incarnation, so
-	// that numbers differ from those used before a restart.
+	// lastNumber is the number of the last pipe that this node opened. Numbering starts at the process's incarnation,
+	// so that numbers differ from those used before a restart.
 	lastNumber   uint64
 	ready        []*pipe
 	awaitingLink []*pipe // pipes that wait for buffer space in their peer link
@@ -80,12 +81,12 @@ type pipe struct {
 	shard uint32 // the peer's shard; set only if this node opened the pipe
 
 	in                  []byte
-	readOffset          int // the offset of the first unread byte in the input buffer
+	readOffset          int
 	uncreditedBytes     int // bytes read since the last pipeCredit record was sent
 	sendWindow          int // bytes that may still be sent before the peer grants more credit
 	wantRead, wantWrite bool
 	isReady, awaitsLink bool
-	hasPeerClosed       bool // the other end is closed
+	hasPeerClosed       bool
 	closed              bool
 }
 
@@ -124,7 +125,7 @@ func (t *pipes) queueRecord(s *pipe, kind pipeKind, size int, data []byte) {
 // flush sends the queued records of all pipes. Records stay queued if their link is not open yet, which can happen
 // because the accepting node starts to use a link before the dialing node does.
 //
-// The result sent is true if the caller must flush the node's messages. The result own is true if records were
+// The result sent is true if the caller must flush the node's messages. deliveredToSelf is true if records were
 // delivered to this node itself, as happens when a session's database has moved to this shard.
 func (t *pipes) flush() (sent, deliveredToSelf bool) {
 	for i := range t.outgoing {
@@ -146,7 +147,8 @@ func (t *pipes) flush() (sent, deliveredToSelf bool) {
 	return sent, deliveredToSelf
 }
 
-// deliverToSelf delivers the records that this node has sent to itself. REQUIRES: the event loop is at the end of an iteration.
+// deliverToSelf delivers the records that this node has sent to itself. REQUIRES: the event loop is at the end of an
+// iteration.
 func (t *pipes) deliverToSelf(o *outgoingRecords) {
 	data := o.data
 	o.data = nil
@@ -219,8 +221,8 @@ func (t *pipes) accept(id pipeID, greeting []byte) {
 	}
 }
 
-// closeAllTo closes all pipes to peer after the link to it has broken. It also sends an end record for each pipe, because the
-// peer may have noticed the break earlier and opened some of the pipes since then.
+// closeAllTo closes all pipes to peer after the link to it has broken. It also sends an end record for each pipe,
+// because the peer may have noticed the break earlier and opened some of the pipes since then.
 func (t *pipes) closeAllTo(peer uint64) {
 	var ofPeer []*pipe
 	for s := range maps.Values(t.all) {
@@ -269,8 +271,8 @@ func (t *pipes) wakeUp() {
 	}
 }
 
-// notifyOwners notifies the sessions whose pipes have become readable or writable. It reports whether further notifications
-// are pending.
+// notifyOwners notifies the sessions whose pipes have become readable or writable. It reports whether further
+// notifications are pending.
 func (t *pipes) notifyOwners() (more bool) {
 	for _, s := range t.awaitingLink {
 		s.awaitsLink = false

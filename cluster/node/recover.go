@@ -278,8 +278,8 @@ func (m *replayMachine) Apply(run []cluster.Entry) error {
 	return nil
 }
 
-// describeRecovery returns the recovery report for the operator: which Raft groups are recovered from the surviving node,
-// which data that node has, and which writes may be missing.
+// describeRecovery returns the recovery report for the operator: which Raft groups are recovered from the surviving
+// node, which data that node has, and which writes may be missing.
 func describeRecovery(r cluster.SurvivorState, e *engine.Engine, now time.Time) string {
 	var b strings.Builder
 	fmt.Fprintln(&b, "node", r.NodeID)

@@ -28,8 +28,8 @@ func (s shards) All() (list []resp.Shard) {
 	return list
 }
 
-// blockedMovesFrom returns the database moves out of the given shard that are blocked until an operator acts or a node comes
-// back.
+// blockedMovesFrom returns the database moves out of the given shard that are blocked until an operator acts or a node
+// comes back.
 func (s shards) blockedMovesFrom(from uint32) (list []resp.WaitingMove) {
 	for i, moves := range [][]cluster.Move{s.node.Places().Moves(), s.node.Places().Kept()} {
 		for _, m := range moves {
@@ -65,7 +65,6 @@ func (s shards) Move(db int, to uint32, done func(error)) {
 // Cut implements resp.Shards by requesting that database 0 be partitioned by hash slot.
 func (s shards) Cut(done func(error)) { s.node.Places().WantCut(withClientError(done)) }
 
-// toRespMember converts a member's status from the type of package cluster to the type of package resp.
 func toRespMember(m *cluster.MemberStatus) resp.MemberStatus {
 	return resp.MemberStatus{
 		ID: m.ID, Number: m.Number, Host: m.Addr.Host, Port: m.Addr.Port, BusPort: m.Addr.BusPort, ClusterPort: m.Addr.ClusterPort, SentinelPort: m.Addr.SentinelPort,

@@ -125,8 +125,8 @@ func (c *Core) ShutdownDone() bool {
 	return c.server.IsDrained() && !c.server.OwesReceipts() && c.node.Idle()
 }
 
-// drainClients is the task that closes the client sessions during a shutdown, as soon as leadership has passed to another
-// node.
+// drainClients is the task that closes the client sessions during a shutdown, as soon as leadership has passed to
+// another node.
 func (c *Core) drainClients(time.Duration) turn.Wake {
 	if !c.isShuttingDown {
 		return turn.Idle()

@@ -22,9 +22,9 @@ type machine struct {
 	opening bool // the state is being loaded in the background, and sessions cannot see it yet
 	backlog
 
-	engineOptions engine.Options // the engine's tuning options, taken from CoreOptions
-	verdictBell   *turn.Bell     // wakes verdictTurn; nil until the log is open
-	watchdog      *watchdog      // nil in the simulator
+	engineOptions engine.Options
+	verdictBell   *turn.Bell // wakes verdictTurn; nil until the log is open
+	watchdog      *watchdog  // nil in the simulator
 	sweeps        sweep.Pacer
 	applyTime     time.Duration // the total time spent applying entries
 
@@ -113,8 +113,8 @@ func (m *machine) applyNow(e *cluster.Entry) error {
 		}
 	}
 
-	// No client here waits for the results: another process has proposed the entry (foreign), or its clients are gone
-	// (orphan).
+	// No client here waits for the results: another process has proposed the entry (foreignSink), or its clients are
+	// gone (orphanSink).
 	sink := m.core.foreignSink
 	if m.core.node != nil && e.Origin == m.core.node.Incarnation() {
 		sink = m.core.orphanSink
@@ -167,8 +167,8 @@ func (m *machine) Restore(r io.Reader) (commit func(), err error) {
 	return func() { m.replaceEngine(e) }, nil
 }
 
-// replaceEngine replaces the machine's engine with e, which was loaded from a snapshot, a backup or an import. Pending entries
-// of the old state are discarded.
+// replaceEngine replaces the machine's engine with e, which was loaded from a snapshot, a backup or an import. Pending
+// entries of the old state are discarded.
 func (m *machine) replaceEngine(e *engine.Engine) {
 	if m.unloaded {
 		m.installAfterUnload(e)
@@ -234,7 +234,6 @@ func (m *machine) reload() error {
 	return err
 }
 
-// snapshotBytes returns a snapshot of the state.
 func (m *machine) snapshotBytes() ([]byte, error) {
 	s := m.engine.Snapshot()
 	defer s.Release()

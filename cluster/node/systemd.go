@@ -16,16 +16,17 @@ type systemdNotifier struct {
 	log   *slog.Logger
 
 	isEnabled       bool
-	sentState       string        // the last state that was sent to systemd
+	sentState       string
 	period          time.Duration // the interval between state checks and watchdog keep-alives
-	sendsKeepAlives bool          // the systemd watchdog is enabled and expects keep-alives
-	failed          bool          // the last message was not sent
+	sendsKeepAlives bool
+	failed          bool // the last message was not sent
 }
 
 // systemdCheckPeriod is the longest interval between checks for a state change to report to systemd.
 const systemdCheckPeriod = time.Second
 
-// startSystemdNotifier registers the task that reports the node's state to systemd, and sends the watchdog's keep-alives.
+// startSystemdNotifier registers the task that reports the node's state to systemd, and sends the watchdog's
+// keep-alives.
 func (db *Node) startSystemdNotifier() {
 	s := &systemdNotifier{state: db.systemdState, log: db.log}
 	wanted := db.cfg.Str("supervised")

@@ -16,8 +16,8 @@ import (
 type security struct {
 	cfg         *config.Config
 	current     atomic.Pointer[config.TLS] // holds nil if the node does not use TLS
-	peersUseTLS bool                       // nodes speak TLS with each other
-	refusal     error                      // why other nodes would refuse the current certificates, or nil
+	peersUseTLS bool
+	refusal     error // why other nodes would refuse the current certificates, or nil
 }
 
 // configure loads the TLS configuration from cfg, and arranges to reload it whenever a TLS directive changes.
@@ -61,7 +61,6 @@ func (s *security) reread(log *slog.Logger) {
 	log.Info("TLS certificates were reloaded")
 }
 
-// certificateCheckPeriod is the interval between checks for changed TLS certificate files.
 const certificateCheckPeriod = 10 * time.Second
 
 // watchCertificates polls the TLS certificate files, and makes the event loop reload them when they change, until stop
@@ -96,8 +95,8 @@ func (s *security) watch(ticks <-chan time.Time, done <-chan struct{}, changed f
 	}
 }
 
-// reloadingConfig returns a server TLS configuration that looks up the current settings at each handshake, so that listeners use
-// reloaded certificates. The callback selects the settings for the listener's kind of connection.
+// reloadingConfig returns a server TLS configuration that looks up the current settings at each handshake, so that
+// listeners use reloaded certificates. The callback selects the settings for the listener's kind of connection.
 func (s *security) reloadingConfig(which func(*config.TLS) *tls.Config) *tls.Config {
 	return &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
 		return which(s.current.Load()), nil
@@ -108,7 +107,8 @@ func (s *security) clientConfig() *tls.Config {
 	return s.reloadingConfig(func(t *config.TLS) *tls.Config { return t.Clients })
 }
 
-// peerListenConfig returns the TLS configuration for accepting connections from other nodes, or nil if they do not use TLS.
+// peerListenConfig returns the TLS configuration for accepting connections from other nodes, or nil if they do not use
+// TLS.
 func (s *security) peerListenConfig() *tls.Config {
 	if !s.peersUseTLS {
 		return nil

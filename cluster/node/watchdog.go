@@ -201,8 +201,8 @@ type commandsOf []byte
 // LogValue implements slog.LogValuer by listing the names of the commands in the entry.
 func (data commandsOf) LogValue() slog.Value { return slog.AnyValue(commandsIn(data)) }
 
-// lastResortAdvice returns instructions for the operator on getting past the entry at index, if that entry keeps hanging or
-// crashing the node.
+// lastResortAdvice returns instructions for the operator on getting past the entry at index, if that entry keeps
+// hanging or crashing the node.
 func (w *watchdog) lastResortAdvice(index uint64) string {
 	if w.dir == "" {
 		return "stop all nodes of this shard and start them again, which loses the data, as it is in memory only"
