@@ -8,7 +8,9 @@ import (
 
 // requestThrottlingFor makes the follower from request write throttling every 50 ms for the given time. It returns the
 // fraction of that time in which the node at held back writes.
-func (c *testCluster) requestThrottlingFor(span time.Duration, from *testNode, d throttleRequest, at *testNode) (heldShare float64) {
+func (c *testCluster) requestThrottlingFor(
+	span time.Duration, from *testNode, d throttleRequest, at *testNode,
+) (heldShare float64) {
 	held := time.Duration(0)
 	for end := c.net.now + span; c.net.now < end; c.step() {
 		if c.net.now%(50*time.Millisecond) == 0 {
@@ -60,7 +62,10 @@ func TestThrottlingBeyondTheBudgetAllowsThreeFastCopiesPerHour(t *testing.T) {
 	now := &g.n.proc.now.Mono
 	grantFor := func(w progressWatch, attempt *copyAttempt) throttleMode {
 		b.accounts.charge(b.accountOf(member), throttleTimePerHour, *now)
-		b.requests = []throttleRequest{b.newThrottleRequest(member, forCatchUp, w, attempt), b.newThrottleRequest(member, forCatchUp, w, attempt)}
+		b.requests = []throttleRequest{
+			b.newThrottleRequest(member, forCatchUp, w, attempt),
+			b.newThrottleRequest(member, forCatchUp, w, attempt),
+		}
 		b.spendAttempts()
 		return b.throttleModeFor(b.requests[1])
 	}
@@ -74,7 +79,8 @@ func TestThrottlingBeyondTheBudgetAllowsThreeFastCopiesPerHour(t *testing.T) {
 	}
 	*now += time.Hour + time.Second
 	got = append(got, grantFor(fast, &copyAttempt{}))
-	want := []throttleMode{throttleNever, throttleNever, throttleUntilCopied, throttleUntilCopied, throttleUntilCopied, throttleNever, throttleUntilCopied, throttleNever, throttleUntilCopied}
+	want := []throttleMode{throttleNever, throttleNever, throttleUntilCopied, throttleUntilCopied, throttleUntilCopied,
+		throttleNever, throttleUntilCopied, throttleNever, throttleUntilCopied}
 	if !slices.Equal(got, want) {
 		t.Errorf("the grants are %v, want %v", got, want)
 	}
@@ -117,7 +123,11 @@ func TestRenewedBudgetForgetsFailedTransfers(t *testing.T) {
 	for _, step := range []struct {
 		span time.Duration
 		want throttleMode
-	}{{time.Second, throttlePeriodically}, {time.Minute, throttleNever}, {time.Hour + time.Minute, throttleOverBudget}} {
+	}{
+		{time.Second, throttlePeriodically},
+		{time.Minute, throttleNever},
+		{time.Hour + time.Minute, throttleOverBudget},
+	} {
 		for end := *now + step.span; *now < end; *now += throttlePeriod {
 			b.chooseRequestAndCharge()
 		}
@@ -154,7 +164,8 @@ func TestModerateSpeedIsFullyThrottledOnlyForTransfersAndSnapshots(t *testing.T)
 		"backup":   {forBackup, &copyAttempt{}, throttlePeriodically},
 		"export":   {forExport, &copyAttempt{}, throttlePeriodically},
 	} {
-		if got := b.throttleModeFor(b.newThrottleRequest(c.node(3).n.Number, work.cause, moderate, work.attempt)); got != work.want {
+		if got := b.throttleModeFor(b.newThrottleRequest(c.node(3).n.Number, work.cause, moderate,
+			work.attempt)); got != work.want {
 			t.Errorf("%s: the grant is %d, want %d", name, got, work.want)
 		}
 	}

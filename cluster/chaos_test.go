@@ -135,7 +135,8 @@ func (x *chaos) checkReplies() {
 			x.readsFailed++
 			continue
 		case len(r.entries) < r.minVisibleEntries:
-			x.t.Errorf("node %d: a read begun at %v saw %d entries; %d were acknowledged before", r.node, r.beganAt, len(r.entries), r.minVisibleEntries)
+			x.t.Errorf("node %d: a read begun at %v saw %d entries; %d were acknowledged before", r.node, r.beganAt,
+				len(r.entries), r.minVisibleEntries)
 		}
 		x.readsDone++
 		x.minVisibleEntries = max(x.minVisibleEntries, len(r.entries))

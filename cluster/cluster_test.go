@@ -187,7 +187,8 @@ func TestShutdownTransfersLeadership(t *testing.T) {
 		t.Errorf("the others waited %v", gap)
 	}
 	if own.appliedCount != 1 || late.appliedCount != 1 {
-		t.Errorf("in flight: applied %d, %v; after that: applied %d, %v", own.appliedCount, own.err, late.appliedCount, late.err)
+		t.Errorf("in flight: applied %d, %v; after that: applied %d, %v", own.appliedCount, own.err,
+			late.appliedCount, late.err)
 	}
 	c.kill(l.i)
 	c.run(100 * time.Millisecond)
@@ -212,7 +213,9 @@ func TestShutdownHandsOverToARestartedNode(t *testing.T) {
 	at := c.net.now
 	l.n.Shutdown()
 	l.needsTurn = true
-	c.until("a write elsewhere", 100*time.Millisecond, func() bool { return o.appliedCount == 1 && l.n.LeadershipTransferred() })
+	c.until("a write elsewhere", 100*time.Millisecond, func() bool {
+		return o.appliedCount == 1 && l.n.LeadershipTransferred()
+	})
 	t.Logf("handed over in %v", c.net.now-at)
 }
 

@@ -69,7 +69,8 @@ func TestNodeJoinsAnotherClusterOnlyThroughJoin(t *testing.T) {
 		}
 
 		c.run(3 * time.Second)
-		if said := d.n.discovery.loggedReason; !d.n.Joining() || !strings.Contains(said, "n2:1: "+errOtherLineage.Error()) {
+		if said := d.n.discovery.loggedReason; !d.n.Joining() ||
+			!strings.Contains(said, "n2:1: "+errOtherLineage.Error()) {
 			t.Fatalf("with an ID %v: joining %v, because %q", hasID, d.n.Joining(), said)
 		}
 

@@ -243,7 +243,8 @@ func (pt timeoutExtension) excuseSilentVoters() {
 		return
 	}
 	for _, number := range g.conf.GetVoters() {
-		if p := g.n.peers.byNumber[number]; p != nil && p.isUp() && g.n.proc.ticks-p.presence.heardTick <= uint64(extra) {
+		if p := g.n.peers.byNumber[number]; p != nil && p.isUp() &&
+			g.n.proc.ticks-p.presence.heardTick <= uint64(extra) {
 			// Raft returns an error only for a sender that is not a member, which needs no excuse.
 			_ = g.rawNode.Step(&pb.Message{Type: pb.MsgHeartbeatResp.Enum(), From: new(number), Term: new(g.term)})
 		}

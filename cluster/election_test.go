@@ -32,7 +32,8 @@ func TestExtraTimeoutCoversLongTurns(t *testing.T) {
 			t.Fatalf("the term went from %d to %d; the leader was paused: %v", term, g.term, pausesLeader)
 		}
 		if now := lead.n.groups.all[0].term; write.appliedCount != 1 || now != metaTerm {
-			t.Fatalf("the write was applied %d times; the metadata has term %d, want %d", write.appliedCount, now, metaTerm)
+			t.Fatalf("the write was applied %d times; the metadata has term %d, want %d", write.appliedCount,
+				now, metaTerm)
 		}
 	}
 	lead.paused = true

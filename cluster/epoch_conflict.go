@@ -239,7 +239,9 @@ func (es *epochs) barsElection(group uint32, hasHeardLeader bool) bool {
 		return true
 	}
 	return !hasHeardLeader && es.proc.ticks < es.electionWaitUntil &&
-		slices.ContainsFunc(es.peers.sortedNumbers, func(number uint64) bool { return es.delaysElectionFor(es.peers.byNumber[number]) })
+		slices.ContainsFunc(es.peers.sortedNumbers, func(number uint64) bool {
+			return es.delaysElectionFor(es.peers.byNumber[number])
+		})
 }
 
 // delaysElectionFor reports whether a restarted node should delay elections for p, because p may still announce another

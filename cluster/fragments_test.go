@@ -37,7 +37,10 @@ func TestSmallBatchesOvertakeLargeOnes(t *testing.T) {
 // The node that proposes a large batch dies after sending some fragments. Those fragments are replicated state, so they
 // must be in snapshots and reach a joining node, until all nodes drop them at the same log entry.
 func TestAllNodesDropFragmentsOfAbandonedBatch(t *testing.T) {
-	c := newTestCluster(t, 22, 3, func(cfg *Config) { withSmallFragments(cfg); cfg.StateCheck = 500 * time.Millisecond })
+	c := newTestCluster(t, 22, 3, func(cfg *Config) {
+		withSmallFragments(cfg)
+		cfg.StateCheck = 500 * time.Millisecond
+	})
 	origin := c.node(1)
 	if origin == c.leader() {
 		origin = c.node(2)
@@ -60,8 +63,11 @@ func TestAllNodesDropFragmentsOfAbandonedBatch(t *testing.T) {
 	c.addNode()
 	c.join(4, lead.i)
 	joined := c.node(4)
-	c.until("the new node has the fragments", 2*time.Second, func() bool { return len(joined.unfinishedBatches()) == 1 })
-	if a, b := joined.unfinishedBatches()[0], lead.unfinishedBatches()[0]; string(a.data) != string(b.data) || a.totalBytes != b.totalBytes ||
+	c.until("the new node has the fragments", 2*time.Second, func() bool {
+		return len(joined.unfinishedBatches()) == 1
+	})
+	if a, b := joined.unfinishedBatches()[0], lead.unfinishedBatches()[0]; string(a.data) != string(b.data) ||
+		a.totalBytes != b.totalBytes ||
 		a.dueMs != b.dueMs {
 		t.Errorf("the new node has %d bytes until %d, the leader %d until %d", len(a.data), a.dueMs, len(b.data),
 			b.dueMs)
@@ -71,7 +77,9 @@ func TestAllNodesDropFragmentsOfAbandonedBatch(t *testing.T) {
 	if len(joined.unfinishedBatches()) != 1 {
 		t.Error("the fragments are gone after a restart")
 	}
-	c.until("all drop them", 6*time.Second, func() bool { return len(lead.unfinishedBatches())+len(joined.unfinishedBatches()) == 0 })
+	c.until("all drop them", 6*time.Second, func() bool {
+		return len(lead.unfinishedBatches())+len(joined.unfinishedBatches()) == 0
+	})
 	checkLogs(t, c)
 	if large.appliedCount != 0 || len(lead.sm.entries) != 0 {
 		t.Error("a batch that lacks fragments was applied")

@@ -37,7 +37,8 @@ func FuzzSplitFrame(f *testing.F) {
 
 func FuzzEntryHeader(f *testing.F) {
 	f.Add(appendEntry(nil, entryHeader{incarnation: 1, seq: 2, unixMs: 3, seed: 4}, []byte("data")))
-	f.Add(appendEntry(nil, entryHeader{incarnation: 1, seq: 2, fragment: fragment{firstSeq: 2, totalBytes: 9}}, []byte("data")))
+	f.Add(appendEntry(nil, entryHeader{incarnation: 1, seq: 2, fragment: fragment{firstSeq: 2, totalBytes: 9}},
+		[]byte("data")))
 	f.Add(appendEntry(nil, entryHeader{incarnation: 1, seq: 2, fragment: fragment{setsTime: true}}, nil))
 	f.Add([]byte{})
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -103,7 +104,8 @@ func FuzzLink(f *testing.F) {
 			t.Fatal("a stranger became a peer")
 		}
 		l := &Link{
-			transport: &n.transport, sock: stranger, state: linkUp, peer: &peer{number: 2, addr: Addr{Host: "b", BusPort: 2}},
+			transport: &n.transport, sock: stranger, state: linkUp,
+			peer: &peer{number: 2, addr: Addr{Host: "b", BusPort: 2}},
 		}
 		n.peers.add(l.peer)
 		err = l.handle(frameType(ft), payload)

@@ -140,7 +140,8 @@ func (ls *leadership) bestSuccessor(g *group, c *succession, own fitness) (best 
 // mayTakeOver reports whether another voter could take over the leadership at all. A node with a wrong clock refuses
 // the leadership (election.mustIgnore).
 func (ls *leadership) mayTakeOver(number uint64, pr tracker.Progress) bool {
-	return ls.isConnected(ls.id.Number, number) && pr.State == tracker.StateReplicate && ls.clocks.isPeerClockRight(number)
+	return ls.isConnected(ls.id.Number, number) && pr.State == tracker.StateReplicate &&
+		ls.clocks.isPeerClockRight(number)
 }
 
 // mayBeginHandover reports whether a leadership transfer to the given voter may start now. reason is the leader's
@@ -152,7 +153,8 @@ func (ls *leadership) mayBeginHandover(g *group, c *succession, to uint64, reaso
 		if v == ls.id.Number {
 			return !ls.writer.isStalled() && !ls.writer.isExhausted
 		}
-		return ls.isConnected(ls.id.Number, v) && ls.peers.byNumber[v].disk.flags == 0 || ls.failsToReach(g, ls.id.Number, v)
+		return ls.isConnected(ls.id.Number, v) && ls.peers.byNumber[v].disk.flags == 0 ||
+			ls.failsToReach(g, ls.id.Number, v)
 	}
 	switch {
 	case reason >= stopsNow:
@@ -252,7 +254,8 @@ func (ls *leadership) recentFailureTick(c *succession, number uint64, own fitnes
 	for _, b := range c.backoffs {
 		age := ls.proc.ticks - b.failedTick
 		pauses := !own.handicaps.isUrgent()
-		isRecent := age <= ls.electionTimeoutsToTicks(2) || pauses && age <= ls.electionTimeoutsToTicks(3*stableTimeouts)
+		isRecent := age <= ls.electionTimeoutsToTicks(2) ||
+			pauses && age <= ls.electionTimeoutsToTicks(3*stableTimeouts)
 		if b.number == number && isRecent {
 			return b.failedTick
 		}

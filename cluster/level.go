@@ -93,7 +93,8 @@ func (r *levelRaise) propose(sm Leveled, to int) {
 	if !g.isReadyLeader() || g.n.writer.noSpace || isProposed {
 		return
 	}
-	if g.reconciler.waitUntil != 0 || g.hasMemberBelowLevel(to) { // a change of members may be in the log, and not applied
+	if g.reconciler.waitUntil != 0 || g.hasMemberBelowLevel(to) {
+		// A change of members may be in the log, and not applied.
 		return
 	}
 

@@ -140,7 +140,9 @@ func withLevels(knows func(host string) int) func(*Config) {
 	return func(cfg *Config) {
 		cfg.Level = knows(cfg.Announce.Host)
 		state := cfg.NewStateMachine
-		cfg.NewStateMachine = func(group uint32) StateMachine { return &leveledRegister{state(group).(*register), cfg.Level} }
+		cfg.NewStateMachine = func(group uint32) StateMachine {
+			return &leveledRegister{state(group).(*register), cfg.Level}
+		}
 	}
 }
 

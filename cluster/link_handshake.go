@@ -196,7 +196,8 @@ func (t *transport) checkPeer(from, to, incarnation uint64) handshakeResult {
 		return removedNode
 	}
 	for l := range t.peers.inbound {
-		if l.peer.number == from && l.peer.presence.incarnation != incarnation && t.proc.ticks-l.heardTick <= pingTimeoutTicks {
+		if l.peer.number == from && l.peer.presence.incarnation != incarnation &&
+			t.proc.ticks-l.heardTick <= pingTimeoutTicks {
 			return secondNode
 		}
 	}

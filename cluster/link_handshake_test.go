@@ -48,7 +48,9 @@ func TestLegacyPeerIsDetectedOnOutgoingConnection(t *testing.T) {
 	bus := c.node(2).addr.Bus()
 	c.kill(2)
 	var links []*legacyAcceptor
-	c.net.hosts[bus] = &testHost{bus, func(s *testSocket) { links = append(links, &legacyAcceptor{sock: s, keys: keys}) }}
+	c.net.hosts[bus] = &testHost{bus, func(s *testSocket) {
+		links = append(links, &legacyAcceptor{sock: s, keys: keys})
+	}}
 	said := ""
 	for range 3000 {
 		for _, l := range links {

@@ -117,7 +117,8 @@ func (g *group) detectRollback(peer uint64, r highWaterMark) {
 	if g.highWaterMarkAtStart.end.Less(r.end) {
 		// The disk is stale if it lists this node as the only voter, and does not know the peer.
 		g.isStaleSoleVoter = g.isSoleVoter() && !slices.Contains(g.members(), peer)
-		if lost := (wal.End{Term: r.end.Term, Index: math.MaxUint64}); g.logEnd().Less(lost) && g.n.Lost[g.id].Less(lost) {
+		if lost := (wal.End{Term: r.end.Term, Index: math.MaxUint64}); g.logEnd().Less(lost) &&
+			g.n.Lost[g.id].Less(lost) {
 			g.n.cfg.Log.Warn("the data directory is older than this node's previous run; the node will not vote "+
 				"until it has caught up", "group", groupName(g.id), "last", g.lastWrittenIndex(), "was", r.end.Index)
 			g.n.lossDetector.noteLostUpTo(g.id, lost)

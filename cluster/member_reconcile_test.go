@@ -45,7 +45,9 @@ func TestDemotionWaitsForRemainingVotersToCatchUp(t *testing.T) {
 	c.writeFor(3 * time.Second)
 	c.restart(behind.i)
 	behind.isBackgroundStalled = true
-	c.until("it gets a snapshot", 5*time.Second, func() bool { return behind.n.groups.byID(1).snapshotReceiver.incoming != nil })
+	c.until("it gets a snapshot", 5*time.Second, func() bool {
+		return behind.n.groups.byID(1).snapshotReceiver.incoming != nil
+	})
 	hasEnded := false
 	l.n.Demote(demoted.n.NodeID, func(err error) { hasEnded = err == nil })
 	c.run(time.Second)

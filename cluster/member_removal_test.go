@@ -81,7 +81,8 @@ func TestRemovalWaitsForTheVotersOfAnotherShard(t *testing.T) {
 	c.run(time.Second)
 	var err error
 	c.callAndWait(1, func(n *Node, done func()) { n.Demote(id, func(e error) { err = e; done() }) })
-	if err = errors.Join(err, c.removeMember(1, id)); fmt.Sprint(err) != fmt.Sprint(errors.Join(ErrStillVotes, ErrStillVotes)) {
+	if err = errors.Join(err, c.removeMember(1, id)); fmt.Sprint(err) !=
+		fmt.Sprint(errors.Join(ErrStillVotes, ErrStillVotes)) {
 		t.Fatalf("the demotion and the removal of a needed voter: %v, want ErrStillVotes twice", err)
 	}
 	c.restart(6)

@@ -162,7 +162,8 @@ func (rc *reconciler) passVote(voter, learner uint64) (isProposed bool) {
 	if !g.hasQuorumOf(g.storesEntries) {
 		return false
 	}
-	rc.proposeConfChange(singleConfChange(pb.ConfChangeAddNode, learner), singleConfChange(pb.ConfChangeAddLearnerNode, voter))
+	rc.proposeConfChange(singleConfChange(pb.ConfChangeAddNode, learner),
+		singleConfChange(pb.ConfChangeAddLearnerNode, voter))
 	return rc.isChanging()
 }
 
@@ -191,7 +192,8 @@ func (g *group) chooseStandIn(voters []uint64, absent uint64) uint64 {
 		if slices.Contains(m.wantedVoters(g.id), learner) {
 			return learner
 		}
-		if best == 0 || m.failureDomainOverlap(others, m.byNumber(learner)) < m.failureDomainOverlap(others, m.byNumber(best)) {
+		if best == 0 ||
+			m.failureDomainOverlap(others, m.byNumber(learner)) < m.failureDomainOverlap(others, m.byNumber(best)) {
 			best = learner
 		}
 	}

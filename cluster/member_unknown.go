@@ -40,7 +40,8 @@ func (ls *lossDetector) onUnlisted(p *peer) {
 	}
 	denials := 0
 	for _, v := range voters {
-		if o := ls.peers.byNumber[v]; o != nil && o.news.unlistedAt != 0 && ls.proc.ticks-o.news.unlistedAt <= 2*pingTicks {
+		if o := ls.peers.byNumber[v]; o != nil && o.news.unlistedAt != 0 &&
+			ls.proc.ticks-o.news.unlistedAt <= 2*pingTicks {
 			denials++
 		}
 	}

@@ -51,7 +51,8 @@ func (o *outbox) sendRaft(g *group, m *pb.Message) {
 		if isAppend && (isDown || p.link.bigMessageCount == 0) {
 			g.reportUnreachable(m.GetTo())
 		}
-	case isAppend && p.link.unsentBytes > probeUnsentMax && (p.link.repeatsLastAppend(g.id, m) || g.isProbing(m.GetTo())):
+	case isAppend && p.link.unsentBytes > probeUnsentMax &&
+		(p.link.repeatsLastAppend(g.id, m) || g.isProbing(m.GetTo())):
 		// A probe is being sent already. Each reply to a heartbeat makes raft send
 		// another, which would fill a slow link with copies of the same entries.
 	case o.delay(g, p, m):

@@ -36,7 +36,8 @@ func anyMoveOf(db int, moves []Move) bool {
 // copy of the database, according to this node's metadata.
 func (p Placement) HasEnded(number uint64) bool {
 	hasNumber := func(v Move) bool { return v.Number == number }
-	return number <= p.m.LastMove && !slices.ContainsFunc(p.m.Moves, hasNumber) && !slices.ContainsFunc(p.m.Kept, hasNumber)
+	return number <= p.m.LastMove && !slices.ContainsFunc(p.m.Moves, hasNumber) &&
+		!slices.ContainsFunc(p.m.Kept, hasNumber)
 }
 
 // MaySettle reports whether this node may reconcile its shard's databases with the cluster metadata. The node must
@@ -236,7 +237,8 @@ func (m *meta) applyOwnershipReport(db int, shard uint32, number uint64) error {
 		hasWrongSource := v.From != shard && m.Level >= skippedMovesLevel
 		return v.DB == db && (v.Number < number || v.Returns || hasWrongSource)
 	}
-	m.Moves, m.Kept = slices.DeleteFunc(slices.Clone(m.Moves), isObsolete), slices.DeleteFunc(slices.Clone(m.Kept), isObsolete)
+	m.Moves, m.Kept = slices.DeleteFunc(slices.Clone(m.Moves), isObsolete),
+		slices.DeleteFunc(slices.Clone(m.Kept), isObsolete)
 	m.placeAndUpdateDB0(db, shard, number)
 	return nil
 }

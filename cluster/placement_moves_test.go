@@ -54,20 +54,25 @@ func TestMetadataTracksCopiesDuringMove(t *testing.T) {
 		{"group 0 lacks later moves", []metaOp{{Kind: "has", DB: 3, Shard: 2, Move: 9},
 			{Kind: "has", DB: 4, Shard: 2, Move: 8}, {Kind: "has", DB: 3, Shard: 1, Move: 7}}, nil, 2, 0, 0, 9, 9},
 		{"the new shard is lost while it moves", nil, func(m *meta) { m.reassignLostDatabases(2, 1) }, 1, 0, 0, 1, 1},
-		{"the new shard is lost, and a copy is left", []metaOp{arrived}, func(m *meta) { m.reassignLostDatabases(2, 1) }, 1, 0, 0, 1,
+		{"the new shard is lost, and a copy is left", []metaOp{arrived},
+			func(m *meta) { m.reassignLostDatabases(2, 1) }, 1, 0, 0, 1,
 			1},
-		{"the new shard is lost", []metaOp{arrived, {Kind: "settled", Move: 1}}, func(m *meta) { m.reassignLostDatabases(2, 1) }, 1,
+		{"the new shard is lost", []metaOp{arrived, {Kind: "settled", Move: 1}},
+			func(m *meta) { m.reassignLostDatabases(2, 1) }, 1,
 			0, 0, 2, 2},
-		{"the new shard begins anew", []metaOp{arrived, {Kind: "settled", Move: 1}}, func(m *meta) { m.reassignLostDatabases(2, 2) },
+		{"the new shard begins anew", []metaOp{arrived, {Kind: "settled", Move: 1}},
+			func(m *meta) { m.reassignLostDatabases(2, 2) },
 			2, 0, 0, 1, 1},
 		{"the old shard is lost while it moves", nil, func(m *meta) { m.reassignLostDatabases(1, 1) }, 2, 0, 0, 1, 1},
-		{"the old shard is lost with its copy", []metaOp{arrived}, func(m *meta) { m.reassignLostDatabases(1, 1) }, 2, 0, 0, 1, 1},
+		{"the old shard is lost with its copy", []metaOp{arrived}, func(m *meta) { m.reassignLostDatabases(1, 1) },
+			2, 0, 0, 1, 1},
 	} {
 		m := metaDuringMove(t, c.steps...)
 		if c.then != nil {
 			c.then(m)
 		}
-		if m.shardOf(3) != c.shard || len(m.Moves) != c.moving || len(m.Kept) != c.kept || m.lastMoveOf(3) != c.placed ||
+		if m.shardOf(3) != c.shard || len(m.Moves) != c.moving || len(m.Kept) != c.kept ||
+			m.lastMoveOf(3) != c.placed ||
 			m.LastMove != c.moves {
 			t.Errorf("%s: on shard %d since move %d of %d, moving %v, kept %v", c.name, m.shardOf(3), m.lastMoveOf(3),
 				m.LastMove, m.Moves, m.Kept)

@@ -139,7 +139,8 @@ func newLeaderThatCannotCommit(t *testing.T) (c *testCluster, leader, follower *
 	leader = c.leader()
 	for _, d := range c.nodes {
 		d.isBackgroundStalled = d != leader
-		d.n.writer.latency.isMeanSlow = d.isBackgroundStalled // Only a disk that counts as slow syncs in the background, where it can hang.
+		// Only a disk that counts as slow syncs in the background, where it can hang.
+		d.n.writer.latency.isMeanSlow = d.isBackgroundStalled
 	}
 	leader.propose("uncommitted")
 	c.run(10 * time.Millisecond)

@@ -158,7 +158,9 @@ func TestDirectoryCopyCanStartSeparateCluster(t *testing.T) {
 		}
 		c.restart(d.i)
 		own, original := d.propose("copy"), c.node(1).propose("original")
-		c.until("both clusters serve", 5*time.Second, func() bool { return own.appliedCount > 0 && original.appliedCount > 0 })
+		c.until("both clusters serve", 5*time.Second, func() bool {
+			return own.appliedCount > 0 && original.appliedCount > 0
+		})
 		if d.n.ClusterID == c.node(1).n.ClusterID || len(d.sm.entries) != 6 || len(c.node(1).sm.entries) != 6 {
 			t.Errorf("the copy has %q, the original %q, want separate clusters", d.sm.entries, c.node(1).sm.entries)
 		}

@@ -66,7 +66,9 @@ func (v survey) outdatedMemberWithNewerLog() (member NodeInfo, ok bool) {
 			member = o
 		}
 	}
-	return member, slices.ContainsFunc(v.running, func(o NodeInfo) bool { return v.own.hasOlderData(o) && v.isOutdated(o) })
+	return member, slices.ContainsFunc(v.running, func(o NodeInfo) bool {
+		return v.own.hasOlderData(o) && v.isOutdated(o)
+	})
 }
 
 // group returns the node's report on a group, which is empty if the node has reported no such replica.
@@ -266,7 +268,8 @@ func (s *forcedRecovery) shardNotes(running []NodeInfo) (notes []string) {
 	}
 
 	shard := s.groups.dataID()
-	if member, ok := v.outdatedMemberWithNewerLog(); ok && s.groupsInRecovery[0].id == 0 && !s.hasMajority(shard, running) {
+	if member, ok := v.outdatedMemberWithNewerLog(); ok && s.groupsInRecovery[0].id == 0 &&
+		!s.hasMajority(shard, running) {
 		notes = append(notes, fmt.Sprintf("Shard %d is not recovered, because its log is newer at %s. Recover that "+
 			"member next, while this node runs: %s.", shard, member.Addr.Client(), s.howToRecover(member.Addr)))
 	}

@@ -103,7 +103,8 @@ func TestRecoveryAcceptsALaterLogWithTheSameMetadata(t *testing.T) {
 	}
 
 	for _, ask := range []askFunc{c.askNow, c.askWithoutMembers} {
-		if r, err := c.node(3).dryRunRecovery(ask, RecoveryOptions{}); err != nil || !r.Meta || r.Shard != 1 || r.Notes != nil {
+		if r, err := c.node(3).dryRunRecovery(ask, RecoveryOptions{}); err != nil || !r.Meta || r.Shard != 1 ||
+			r.Notes != nil {
 			t.Errorf("got %+v and %v, want a recovery of both groups without notes", r, err)
 		}
 	}

@@ -27,7 +27,8 @@ import (
 //	await-settled, status, log
 func TestClusterScriptsMatchExpectedOutput(t *testing.T) {
 	datadriven.Walk(t, "testdata/scripts", func(t *testing.T, path string) {
-		s := &script{t: t, calls: map[string]*proposalOutcome{}, reads: map[string]*testRead{}, admin: map[string]func() (bool, error){}}
+		s := &script{t: t, calls: map[string]*proposalOutcome{}, reads: map[string]*testRead{},
+			admin: map[string]func() (bool, error){}}
 		datadriven.RunTest(t, path, s.run)
 	})
 }

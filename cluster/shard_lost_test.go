@@ -66,7 +66,9 @@ func TestLosingLargerShardKeepsMetadataQuorum(t *testing.T) {
 
 func (c *testCluster) abandonShard(node int, shard uint32) (at uint32, err error) {
 	c.t.Helper()
-	c.callAndWait(node, func(n *Node, done func()) { n.Abandon(shard, func(to uint32, e error) { at, err = to, e; done() }) })
+	c.callAndWait(node, func(n *Node, done func()) {
+		n.Abandon(shard, func(to uint32, e error) { at, err = to, e; done() })
+	})
 	return at, err
 }
 

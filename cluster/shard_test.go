@@ -134,7 +134,8 @@ func TestInvalidShardJoinIsRefused(t *testing.T) {
 			t.Fatal(err)
 		}
 		m.recomputeLevels()
-		_, err := m.apply(metaOp{Kind: "admit", NodeID: "2", Addr: Addr{Host: "h", BusPort: test.port}, Replaces: m.numberAtAddr(Addr{Host: "h", BusPort: test.port}), Level: test.level, Shard: test.shard})
+		_, err := m.apply(metaOp{Kind: "admit", NodeID: "2", Addr: Addr{Host: "h", BusPort: test.port},
+			Replaces: m.numberAtAddr(Addr{Host: "h", BusPort: test.port}), Level: test.level, Shard: test.shard})
 		if (err == nil) != test.ok || err != nil && !errors.Is(err, ErrRefused) {
 			t.Errorf("%+v: %v", test, err)
 		}

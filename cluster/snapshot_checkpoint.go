@@ -122,7 +122,8 @@ func (c *checkpoints) beforeEntry(e *Entry) {
 	}
 
 	if k := c.current; k != nil {
-		if g.n.proc.ticks < k.keepUntilTick && k.Measured.Retained() <= g.backpressure.memoryBudget().Reserve/checkpointShare {
+		if g.n.proc.ticks < k.keepUntilTick &&
+			k.Measured.Retained() <= g.backpressure.memoryBudget().Reserve/checkpointShare {
 			return
 		}
 		c.drop()
@@ -232,7 +233,8 @@ func (c *checkpoints) tick() {
 	if c.reportedIndex == g.durableIndex {
 		return
 	}
-	c.reportedIndex = g.durableIndex // pings carry this report too, but so rarely that all members would seem to lag under load
+	// pings carry this report too, but so rarely that all members would seem to lag under load
+	c.reportedIndex = g.durableIndex
 	for _, number := range g.members() {
 		if p := g.n.peers.byNumber[number]; p != nil && p.isUp() {
 			// The 0 says that the position describes the sender's own log.

@@ -129,12 +129,15 @@ func TestQuorumGetsASnapshotDuringALongScript(t *testing.T) {
 				proposeMany(c, l, "earlier")
 				during(c, l)
 				c.run(2 * time.Second)
-				if !scriptRegisterOf(next).isOpen || next.n.groups.all[1].hasEntriesAfter(f.n.groups.all[1].lastWrittenIndex()) {
+				if !scriptRegisterOf(next).isOpen ||
+					next.n.groups.all[1].hasEntriesAfter(f.n.groups.all[1].lastWrittenIndex()) {
 					t.Fatal("no entry is open, or the follower needs no snapshot")
 				}
 				c.kill(l.i)
 				clear(c.net.partitions)
-				c.until("the follower runs the script", 20*time.Second, func() bool { return scriptRegisterOf(f).isOpen })
+				c.until("the follower runs the script", 20*time.Second, func() bool {
+					return scriptRegisterOf(f).isOpen
+				})
 				endScript(t, c, next)
 			})
 		}

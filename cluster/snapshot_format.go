@@ -72,8 +72,9 @@ func (s groupSnapshot) WriteTo(w io.Writer) (written int64, err error) {
 		if u.hasTimedOutOnce {
 			warned = 1
 		}
-		for _, v := range [partialBatchFields]uint64{u.origin, u.firstSeq, uint64(u.totalBytes), uint64(u.dueMs), warned,
-			uint64(len(u.data))} {
+		for _, v := range [partialBatchFields]uint64{
+			u.origin, u.firstSeq, uint64(u.totalBytes), uint64(u.dueMs), warned, uint64(len(u.data)),
+		} {
 			put(binary.LittleEndian.AppendUint64(nil, v))
 		}
 		put(u.data)

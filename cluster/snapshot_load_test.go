@@ -11,7 +11,9 @@ import (
 
 // newClusterInSnapshotTransfer returns a cluster with a follower that has missed more entries than the leader's log
 // keeps, and has just begun to receive a snapshot.
-func newClusterInSnapshotTransfer(t *testing.T, inMemory bool, options ...func(*Config)) (c *testCluster, leader, follower *testNode) {
+func newClusterInSnapshotTransfer(
+	t *testing.T, inMemory bool, options ...func(*Config),
+) (c *testCluster, leader, follower *testNode) {
 	t.Helper()
 	c = newTestCluster(t, 72, 3, func(cfg *Config) {
 		cfg.SnapshotBytes = 32 << 10
@@ -36,7 +38,9 @@ func newClusterInSnapshotTransfer(t *testing.T, inMemory bool, options ...func(*
 	}
 	c.net.rate = 1 << 20
 	clear(c.net.partitions)
-	c.until("a transfer begins", 20*time.Second, func() bool { return f.n.groups.all[1].snapshotReceiver.incoming != nil })
+	c.until("a transfer begins", 20*time.Second, func() bool {
+		return f.n.groups.all[1].snapshotReceiver.incoming != nil
+	})
 	return c, l, f
 }
 
@@ -48,7 +52,8 @@ var transferStages = []struct {
 }{
 	{"begun", func(g *group) bool { return g.snapshotReceiver.incoming != nil }},
 	{"half", func(g *group) bool {
-		return g.snapshotReceiver.incoming != nil && g.snapshotReceiver.incoming.writtenBytes > g.snapshotReceiver.incoming.size/2
+		return g.snapshotReceiver.incoming != nil &&
+			g.snapshotReceiver.incoming.writtenBytes > g.snapshotReceiver.incoming.size/2
 	}},
 	{"arrived", func(g *group) bool {
 		return g.snapshotReceiver.incoming != nil && g.snapshotReceiver.incoming.isComplete
@@ -93,7 +98,8 @@ func TestSnapshotCorruptedInTransitIsResent(t *testing.T) {
 				in := g.snapshotReceiver.incoming
 				in.sink = &corruptingSink{snapSink: in.sink, at: (offset + in.size) % in.size}
 				c.until("the transfer ends", 5*time.Second, func() bool { return g.snapshotReceiver.incoming != in })
-				if g.snapshotLoader.prepared != nil || g.snapshotReceiver.acceptedStream == in.stream || g.snapshotLoader.unloaded != inMemory {
+				if g.snapshotLoader.prepared != nil || g.snapshotReceiver.acceptedStream == in.stream ||
+					g.snapshotLoader.unloaded != inMemory {
 					t.Fatalf("prepared %v, unloaded %v", g.snapshotLoader.prepared, g.snapshotLoader.unloaded)
 				}
 				c.until("settled", 10*time.Second, c.settled)
@@ -124,7 +130,9 @@ func loadingFollower(t *testing.T) (c *testCluster, leader, follower *testNode) 
 	t.Helper()
 	c, l, f := newClusterInSnapshotTransfer(t, false)
 	g := f.n.groups.all[1]
-	c.until("it has arrived", 5*time.Second, func() bool { return g.snapshotReceiver.incoming != nil && g.snapshotReceiver.incoming.isComplete })
+	c.until("it has arrived", 5*time.Second, func() bool {
+		return g.snapshotReceiver.incoming != nil && g.snapshotReceiver.incoming.isComplete
+	})
 	f.isBackgroundStalled = true
 	c.until("it is unloaded", time.Second, func() bool { return g.snapshotLoader.unloaded })
 	return c, l, f
@@ -164,7 +172,8 @@ func TestWipedNodeElectsNoShorterLog(t *testing.T) {
 	g := f.n.groups.all[1]
 	short := g.snapshotLoader.wipedLogEnd
 	short.Index--
-	if g.lastWrittenIndex() != 0 || g.mayElect(l.n.Number, short) || g.mayElect(f.n.Number, g.snapshotLoader.wipedLogEnd) ||
+	if g.lastWrittenIndex() != 0 || g.mayElect(l.n.Number, short) ||
+		g.mayElect(f.n.Number, g.snapshotLoader.wipedLogEnd) ||
 		!g.mayElect(l.n.Number, g.snapshotLoader.wipedLogEnd) {
 		t.Errorf("the log ends at %v, and did at %v", g.logEnd(), g.snapshotLoader.wipedLogEnd)
 	}

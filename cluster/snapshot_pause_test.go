@@ -8,7 +8,8 @@ import (
 )
 
 func TestSnapshotPausesOnlyUnderWritesAndWithSpareMemory(t *testing.T) {
-	const restingEntries = (testReserveBytes - testReserveBytes/4) / snapshotPauseShare >> 14 // each entry retains 16 KiB
+	// each entry retains 16 KiB
+	const restingEntries = (testReserveBytes - testReserveBytes/4) / snapshotPauseShare >> 14
 
 	for _, test := range []struct {
 		name      string

@@ -42,7 +42,9 @@ func TestNewTermEndsATransferAfterItsRunningWrite(t *testing.T) {
 			c.kill(l.i)
 			c.until("a new term", 5*time.Second, func() bool { return g.term > in.msg.GetTerm() })
 			next.paused = true
-			c.until("the transfer ends", 200*time.Millisecond, func() bool { return g.snapshotReceiver.incoming == nil })
+			c.until("the transfer ends", 200*time.Millisecond, func() bool {
+				return g.snapshotReceiver.incoming == nil
+			})
 
 			f.endStall()
 			next.paused = false

@@ -11,7 +11,9 @@ import (
 
 // joinNodeWithData returns a cluster whose first node has the given number of bytes of data, and has begun to send a
 // snapshot to a second node. It calls prepare before that node joins. l and f are the data groups of the two nodes.
-func joinNodeWithData(t *testing.T, bytes int, edit func(*Config), prepare func(*testCluster)) (c *testCluster, l, f *group) {
+func joinNodeWithData(
+	t *testing.T, bytes int, edit func(*Config), prepare func(*testCluster),
+) (c *testCluster, l, f *group) {
 	t.Helper()
 	c = newTestCluster(t, 70, 1, edit)
 	for i := range bytes >> 16 {

@@ -54,7 +54,8 @@ func TestTransferFromAFrozenStateThrottlesWrites(t *testing.T) {
 		most = max(most, l.backpressure.retainedByViews())
 		return f.applied > 0
 	})
-	if f.snapshotReceiver.acceptedStream != in.stream || most < testReserveBytes/4 || most > testReserveBytes/2 || longest > 500*time.Millisecond {
+	if f.snapshotReceiver.acceptedStream != in.stream || most < testReserveBytes/4 || most > testReserveBytes/2 ||
+		longest > 500*time.Millisecond {
 		t.Errorf("the view retained %d bytes, and writes stood still for %v", most, longest)
 	}
 	c.until("the view is released", time.Second, func() bool { return len(l.views.all) == 0 })

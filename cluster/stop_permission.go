@@ -346,7 +346,8 @@ func (s *stopPermission) checkQuorum(g *group, usesLog bool) error {
 			present = append(present, number)
 		case p.disk.noSpace:
 			absent = append(absent, p.addr.Client()+" has a disk that refuses writes")
-		case p.news.phase == phaseStarting || slices.Contains(p.news.learnerGroups, g.id) || !g.hasNearlyWholeLog(number),
+		case p.news.phase == phaseStarting || slices.Contains(p.news.learnerGroups, g.id) ||
+			!g.hasNearlyWholeLog(number),
 			g.id == 0 && p.news.phase != phaseReady,
 			g.id != 0 && p.news.serving.Unavailable:
 			absent = append(absent, p.addr.Client()+" has not caught up")

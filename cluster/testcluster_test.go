@@ -283,7 +283,8 @@ func (d *testNode) turn() {
 		return
 	}
 	d.needsTurn = false
-	wake, err := d.n.Turn(Instant{Mono: now + d.clockOffset, UnixMs: int64((now + d.clockOffset + d.wallClockError) / time.Millisecond)})
+	wake, err := d.n.Turn(Instant{Mono: now + d.clockOffset,
+		UnixMs: int64((now + d.clockOffset + d.wallClockError) / time.Millisecond)})
 	if err != nil {
 		d.err = err
 		d.c.net.resetConnectionsOf(d.addr.Bus())

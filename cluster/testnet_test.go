@@ -60,7 +60,8 @@ type bytesInFlight struct {
 const testSocketBuffer = 1 << 20
 
 func newTestNet(seed uint64) *testNet {
-	return &testNet{rand: rand.New(rand.NewPCG(seed, 77)), delay: time.Millisecond, hosts: map[string]*testHost{}, partitions: map[[2]string]bool{}}
+	return &testNet{rand: rand.New(rand.NewPCG(seed, 77)), delay: time.Millisecond, hosts: map[string]*testHost{},
+		partitions: map[[2]string]bool{}}
 }
 
 func hostPair(a, b string) [2]string {

@@ -129,7 +129,8 @@ func (a *lateEntries) noteAppend(m *pb.Message) {
 	if len(ents) == 0 || m.GetCommit() < ents[0].GetIndex() {
 		return
 	}
-	if before := a.leaderCommits[0]; before.tick == 0 || now-before.tick > lateTicks || ents[0].GetIndex() <= before.index {
+	if before := a.leaderCommits[0]; before.tick == 0 || now-before.tick > lateTicks ||
+		ents[0].GetIndex() <= before.index {
 		a.lastIndex = max(a.lastIndex, min(m.GetCommit(), ents[len(ents)-1].GetIndex()))
 	}
 }

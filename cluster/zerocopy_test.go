@@ -72,7 +72,8 @@ func TestZeroCopyReadsVerifyChecksums(t *testing.T) {
 		}
 		n := copy(p.readBuffer(), lent)
 		p.readBuffer()[n/2] ^= flip
-		if err := p.onBytesRead(n); (err == nil) != (flip == 0) || bytes.Equal(p.buf[reassemblyPrefixBytes:], message) != (flip == 0) {
+		if err := p.onBytesRead(n); (err == nil) != (flip == 0) ||
+			bytes.Equal(p.buf[reassemblyPrefixBytes:], message) != (flip == 0) {
 			t.Errorf("with %d flipped bits: %v", flip, err)
 		}
 	}
@@ -85,7 +86,8 @@ func TestMessageBufferIsRetainedOnlyForEntryThatFillsIt(t *testing.T) {
 		spare  int
 		isKept bool
 	}{
-		{[]int{sharedBytesMin}, 0, true}, {[]int{sharedBytesMin}, sharedBytesMin, false}, {[]int{10, sharedBytesMin}, 0, false},
+		{[]int{sharedBytesMin}, 0, true}, {[]int{sharedBytesMin}, sharedBytesMin, false},
+		{[]int{10, sharedBytesMin}, 0, false},
 		{[]int{sharedBytesMin, sharedBytesMin}, 0, false}, {[]int{100}, 0, false},
 	} {
 		sent := &pb.Message{Type: pb.MsgApp.Enum(), Term: new(uint64(3)), Commit: new(uint64(7))}
@@ -155,7 +157,8 @@ func TestLeaderLogsTheBufferOfAProposal(t *testing.T) {
 func TestTruncatedPlaceholdersAreReplacedInMessages(t *testing.T) {
 	all := placeholders{pendingData: [][]byte{[]byte("truncated"), []byte("still in a message")}, bytes: 27}
 	sent, other := wal.NewEntry(1, 8, pb.EntryNormal, []byte{1, 0, 0, 0}), wal.NewEntry(2, 7, pb.EntryNormal, nil)
-	all.replaceWithData([]*pb.Message{{Entries: []*pb.Entry{sent}}, {Entries: []*pb.Entry{sent}}, {Entries: []*pb.Entry{other}}})
+	all.replaceWithData([]*pb.Message{{Entries: []*pb.Entry{sent}}, {Entries: []*pb.Entry{sent}},
+		{Entries: []*pb.Entry{other}}})
 	if string(sent.Data) != "still in a message" || other.Data != nil || len(all.pendingData) > 0 || all.bytes != 18 {
 		t.Errorf("the entries have %q and %q, and %+v remains", sent.Data, other.Data, all)
 	}

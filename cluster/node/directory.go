@@ -119,9 +119,9 @@ const checkAdvice = "no node will serve the data in this directory. If other mem
 	lastResortAdvice
 
 // refillAdvice is the advice of a node that exits, and that foxtail control therefore cannot reach.
-const refillAdvice = "no node will serve the data in this directory. If other members of its shard are running, start " +
-	"this node once as \"foxtail refill\", with the same arguments: the node renames its files and is resynchronized " +
-	"from the others. " + lastResortAdvice
+const refillAdvice = "no node will serve the data in this directory. If other members of its shard are running, " +
+	"start this node once as \"foxtail refill\", with the same arguments: the node renames its files and is " +
+	"resynchronized from the others. " + lastResortAdvice
 
 // isCorruption reports whether err means that the node's files are corrupted, or that its state has diverged from the
 // other nodes. Such data must not be served.

@@ -106,7 +106,9 @@ func TestClientsAreServedBetweenTheSlicesOfABuild(t *testing.T) {
 func TestIndexBuildRestsAfterASuspendedSlice(t *testing.T) {
 	l, c := newSuspendingNode(t)
 	c.createSlowIndex(largeText, "$.t")
-	l.until("the next slice has begun", time.Minute, func() bool { return l.State().Builds.KeysLeft() < slowDocumentCount-1 })
+	l.until("the next slice has begun", time.Minute, func() bool {
+		return l.State().Builds.KeysLeft() < slowDocumentCount-1
+	})
 
 	turnAfter := func(wait time.Duration) (sleep time.Duration) {
 		l.now.Mono = l.clock.turnBeganAt + wait

@@ -58,7 +58,9 @@ func (o operator) AddMember(id, addr string, voter bool, done func(error)) {
 		done(err)
 		return
 	}
-	o.node.Admit(cluster.JoinRequest{NodeID: id, Addr: at, NonVoter: !voter}, func(_ cluster.JoinTicket, err error) { withClientError(done)(err) })
+	o.node.Admit(cluster.JoinRequest{NodeID: id, Addr: at, NonVoter: !voter}, func(_ cluster.JoinTicket, err error) {
+		withClientError(done)(err)
+	})
 }
 
 // RemoveMember implements resp.Operator by removing the node with the given ID from the cluster.

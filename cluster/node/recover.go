@@ -188,7 +188,9 @@ func prepareRecovery(dir string, members memberProbe, out io.Writer) (*recovery,
 
 // recoverDir implements "foxtail recover DIR", with --new-cluster if isCopy is true. It prints the report, and recovers
 // the node only after confirmed has returned true.
-func recoverDir(dir string, isCopy bool, members memberProbe, out io.Writer, confirmed func(question string) bool) error {
+func recoverDir(
+	dir string, isCopy bool, members memberProbe, out io.Writer, confirmed func(question string) bool,
+) error {
 	prepared, err := prepareRecovery(dir, members, out)
 	if err != nil {
 		return err
@@ -382,7 +384,9 @@ const droppedPrefix = "dropped-"
 
 // recoverBefore implements "foxtail recover DIR --before INDEX", which drops the entry at index and all later entries.
 // It changes the directory only after confirmed has returned true.
-func recoverBefore(dir string, index uint64, members memberProbe, out io.Writer, confirmed func(question string) bool) error {
+func recoverBefore(
+	dir string, index uint64, members memberProbe, out io.Writer, confirmed func(question string) bool,
+) error {
 	r, err := prepareRecovery(dir, members, out)
 	if err != nil {
 		return err

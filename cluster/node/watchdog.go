@@ -175,7 +175,8 @@ func (w *watchdog) panicked(command string) {
 	defer w.mu.Unlock()
 	w.command = command
 	w.marker.set(w.index)
-	next := "please report this bug. If the node panics in this entry again after a restart, " + w.lastResortAdvice(w.index)
+	next := "please report this bug. If the node panics in this entry again after a restart, " +
+		w.lastResortAdvice(w.index)
 	w.log.Error("a log entry caused a panic", append(w.describe(), "next", next)...)
 }
 
@@ -267,7 +268,8 @@ func (w *watchdog) inspect(seen *sighting, now time.Time) (idle bool) {
 			append(attrs, "next", "check with foxtail status that this shard has a leader and a quorum")...)
 	case attrs != nil:
 		w.log.Warn("a log entry is still being applied, and all later commands wait for it", append(attrs, "next",
-			"wait, or end it with SCRIPT KILL or FUNCTION KILL. If it does not end, "+w.lastResortAdvice(seen.index))...)
+			"wait, or end it with SCRIPT KILL or FUNCTION KILL. If it does not end, "+
+				w.lastResortAdvice(seen.index))...)
 	case !isRunning && before.reportedAge > 0:
 		w.log.Info("the long log entry has ended", "index", before.index, "after", age.Round(time.Second))
 	}

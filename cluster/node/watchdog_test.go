@@ -102,7 +102,8 @@ func TestNextProcessNamesTheFatalEntry(t *testing.T) {
 
 func TestPanicNamesItsEntry(t *testing.T) {
 	w, logged := manualWatchdog(t, t.TempDir())
-	m := &machine{core: &Core{foreignSink: engine.NoClients}, engine: firstState(1, engine.Level), opening: true, watchdog: w}
+	m := &machine{core: &Core{foreignSink: engine.NoClients}, engine: firstState(1, engine.Level),
+		opening: true, watchdog: w}
 	m.shouldSuspend = func() bool { panic("a bug") }
 	defer func() {
 		if r := recover(); r != "a bug" {

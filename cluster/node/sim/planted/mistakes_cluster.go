@@ -79,7 +79,8 @@ var inCluster = []row{
 			}
 			l.splitBytes = end`},
 		{"cluster", "group.joinFragment", `isSameBatch :=`,
-			`if gap := int(h.fragment.offset) - len(unfinished.data); gap > 0 && unfinished.firstSeq == h.fragment.firstSeq {
+			`if gap := int(h.fragment.offset) - len(unfinished.data); gap > 0 &&
+			unfinished.firstSeq == h.fragment.firstSeq {
 				unfinished.data = append(unfinished.data, make([]byte, gap)...)
 			}
 			isSameBatch :=`},
@@ -127,7 +128,8 @@ var inCluster = []row{
 			`unwritten, valid := sc.unwritten(s.used); unwritten = unwritten && !valid`},
 	}, test("cluster/wal", "TestUnfinishedAppendLosesNothing", "may be lost")},
 	{"log-cut-too-far", []change{
-		{"cluster", "snapshots.compactMemoryLog", `s.lastDroppableEntry(g.checkpoints.compactableIndex(info.Index))`, `g.lastWrittenIndex()`},
+		{"cluster", "snapshots.compactMemoryLog", `s.lastDroppableEntry(g.checkpoints.compactableIndex(info.Index))`,
+			`g.lastWrittenIndex()`},
 	}, test("cluster", "TestInMemoryLogKeepsTheEntriesBehindASnapshot", "panic: wal: .* compact to")},
 
 	// Deliberate bugs in the replicated state machine.
@@ -145,7 +147,8 @@ var inCluster = []row{
 		{"cluster", "Node.restoreGroup", `s.commit()`, `s.commit(); s.lastMs = 0`},
 	}, test("cluster", "TestTimeOfASnapshotSurvivesARestart", "the time of the log goes back")},
 	{"learner-votes", []change{
-		{"cluster", "singleConfChange", `return`, `if t == pb.ConfChangeAddLearnerNode { t = pb.ConfChangeAddNode }; return`},
+		{"cluster", "singleConfChange", `return`,
+			`if t == pb.ConfChangeAddLearnerNode { t = pb.ConfChangeAddNode }; return`},
 	}, test("cluster", "TestNewMemberBeginsAsALearner", "begins as a voter")},
 
 	// Deliberate bugs in change streams.

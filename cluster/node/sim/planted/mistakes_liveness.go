@@ -3,7 +3,8 @@ package planted
 // inLiveness are mistakes that stop or slow a healthy quorum.
 var inLiveness = []row{
 	{"stall-slow-member-sets-the-rate", []change{
-		{"cluster", "backpressure.throttleModeFor", `request.cause == forSnapshot && b.quorumNeeds(request.member)`, `true`},
+		{"cluster", "backpressure.throttleModeFor",
+			`request.cause == forSnapshot && b.quorumNeeds(request.member)`, `true`},
 	}, scenario("TestSlowMemberCostsAtMostHalfOfTheWriteRate/learner", "C28: ")},
 	{"stall-leader-keeps-slow-link", []change{
 		{"cluster", "handicaps.when", `if condition {`, `if condition && h != slowNetwork {`},

@@ -5,7 +5,8 @@ var inPreference = []row{
 	{"priority-flaps-among-equals", []change{
 		{"cluster", "leadership.watchCandidates", `ls.priorityOf(v) > ls.priority`,
 			`v != ls.id.Number && ls.priorityOf(v) >= ls.priority`},
-		{"cluster", "leadership.bestSuccessor", `rank.compare(own) <= 0`, `rank.compare(own) < 0 || c.candidates[v] == nil`},
+		{"cluster", "leadership.bestSuccessor", `rank.compare(own) <= 0`,
+			`rank.compare(own) < 0 || c.candidates[v] == nil`},
 	}, test("cluster", "TestEqualPrioritiesCauseNoLeadershipTransfer", `the leadership of term \d+ moves`)},
 	{"priority-loses-to-old-choice", []change{
 		{"cluster", "leadership.forgetChoiceAndFailures", `c.chosenUntil = 0`, ``},
