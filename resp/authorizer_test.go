@@ -71,7 +71,7 @@ func TestACLRepliesMatchRedis(t *testing.T) {
 			c.send(words...)
 			h.turn(c)
 			h.turn(c)
-			got := c.got()
+			got := c.takeOutput()
 			if s.want == "skip" {
 				if o != nil {
 					o.do(words...)
@@ -79,7 +79,7 @@ func TestACLRepliesMatchRedis(t *testing.T) {
 				continue
 			}
 			if o != nil {
-				if want := o.do(words...); sameDenials(got) != sameDenials(want) {
+				if want := o.do(words...); normalizeDenials(got) != normalizeDenials(want) {
 					t.Errorf("%s\n got %q\nwant %q", s.line, got, want)
 				}
 			}
@@ -98,13 +98,13 @@ func TestACLRepliesMatchRedis(t *testing.T) {
 	})
 }
 
-// sameDenials normalizes a reply, so that the differently worded permission errors of Redis 7.0 and 7.2 compare equal.
-func sameDenials(reply string) string {
-	return sizes.ReplaceAllString(denials.ReplaceAllString(reply, "denied"), "")
+// normalizeDenials normalizes a reply, so that the differently worded permission errors of Redis 7.0 and 7.2 compare equal.
+func normalizeDenials(reply string) string {
+	return versionDependentACLParts.ReplaceAllString(denials.ReplaceAllString(reply, "denied"), "")
 }
 
-// sizes matches the flag sanitize-payload, which Redis 7.0 does not list, and the RESP lengths that the flag changes.
-var sizes = regexp.MustCompile(`\$\d+\r\n|flags\r\n\*\d+|sanitize-payload(?: |\r\n)`)
+// versionDependentACLParts matches the flag sanitize-payload, which Redis 7.0 does not list, and the RESP lengths that the flag changes.
+var versionDependentACLParts = regexp.MustCompile(`\$\d+\r\n|flags\r\n\*\d+|sanitize-payload(?: |\r\n)`)
 
 var denials = regexp.MustCompile(`(?:\$\d+\r\n)?(?:(?:User \S+|[Tt]his user) has no permissions|No permissions to access a (?:key|channel)|ACL failure in script: (?:User \S+ has no permissions to run the '\S+' command|No permissions to access a (?:key|channel)))(?: to access one of the (?:key|channel)s used as arguments)?|The user executing the script can't (?:run this command or subcommand|access at least one of the keys mentioned in the command arguments|publish to the channel mentioned in the command)`)
 
@@ -140,7 +140,7 @@ func TestACLChangesApplyToExistingConnections(t *testing.T) {
 		c.send(words...)
 		h.turn(c)
 		h.turn(c)
-		if got := c.got(); got != want {
+		if got := c.takeOutput(); got != want {
 			t.Errorf("%q: got %q, want %q", words, got, want)
 		}
 	}
@@ -166,21 +166,21 @@ func TestACLChangesApplyToExistingConnections(t *testing.T) {
 	channel, pattern, pop, keep := login(), login(), login(), login()
 	channel.do("SUBSCRIBE", "bee")
 	pattern.do("PSUBSCRIBE", "b*")
-	pop.block("BLPOP", "q", "0")
+	pop.expectBlocks("BLPOP", "q", "0")
 	keep.do("SUBSCRIBE", "a")
 	expect(a, "+OK\r\n", "ACL", "SETUSER", "u", "resetchannels", "(&a)", "(&b?)", "resetkeys", "~other")
-	h.rest(a, channel, pattern, pop, keep)
+	h.runUntilIdle(a, channel, pattern, pop, keep)
 	if !pattern.sock.closed || !channel.sock.closed || keep.sock.closed || pop.sock.closed {
 		t.Errorf("closed: channel %v, pattern %v, allowed channel %v, blocked %v", channel.sock.closed, pattern.sock.closed, keep.sock.closed, pop.sock.closed)
 	}
-	if got := pop.got(); got != "-"+string(engine.NoPermKey)+"\r\n" {
+	if got := pop.takeOutput(); got != "-"+string(engine.NoPermKey)+"\r\n" {
 		t.Errorf("blocked: %q", got)
 	}
 	expect(a, ":1\r\n", "RPUSH", "q", "x")
-	pop.block("BLPOP", "other", "0")
+	pop.expectBlocks("BLPOP", "other", "0")
 	expect(a, "+OK\r\n", "ACL", "SETUSER", "u", "-blpop")
-	h.rest(a, pop)
-	if got := pop.got(); got != "-NOPERM User u has no permissions to run the 'blpop' command\r\n" {
+	h.runUntilIdle(a, pop)
+	if got := pop.takeOutput(); got != "-NOPERM User u has no permissions to run the 'blpop' command\r\n" {
 		t.Errorf("blocked: %q", got)
 	}
 	expect(pop, ":1\r\n", "ACL", "DELUSER", "u")
@@ -254,12 +254,12 @@ func TestClientKillUser(t *testing.T) {
 // usersChange is a change of users, with the user and the password that the client presents.
 type usersChange struct {
 	name           string
-	before         string // additional ACL rules of the user "app" before the change
+	initialRules   string // additional ACL rules of the user "app" before the change
 	user, password string // the client's credentials; with an empty user, the client does not log in
 	apply          func(b *engine.BatchWriter)
 }
 
-func setApp(rules ...string) func(b *engine.BatchWriter) {
+func setAppUser(rules ...string) func(b *engine.BatchWriter) {
 	return func(b *engine.BatchWriter) { b.SetUser("app", nil, rules) }
 }
 
@@ -267,19 +267,19 @@ func hashRule(password string) string { return "#" + engine.HashPassword([]byte(
 
 var usersChanges = []usersChange{
 	{name: "password set", apply: func(b *engine.BatchWriter) { b.SetUser("default", nil, []string{hashRule("p")}) }},
-	{name: "password revoked", user: "app", password: "p", apply: setApp("resetpass", hashRule("new"))},
-	{name: "password added", user: "app", password: "new", apply: setApp(hashRule("new"))},
+	{name: "password revoked", user: "app", password: "p", apply: setAppUser("resetpass", hashRule("new"))},
+	{name: "password added", user: "app", password: "new", apply: setAppUser(hashRule("new"))},
 	{name: "user deleted", user: "app", password: "p",
 		apply: func(b *engine.BatchWriter) { b.DelUsers([]string{"app"}) }},
 	{name: "user created again", user: "app", password: "p", apply: func(b *engine.BatchWriter) {
 		b.DelUsers([]string{"app"})
 		b.SetUser("app", nil, []string{"on", hashRule("other"), "~*", "&*", "+@all"})
 	}},
-	{name: "commands removed", user: "app", password: "p", apply: setApp("-@all", "+multi", "+exec", "+eval", "+once")},
-	{name: "keys removed", user: "app", password: "p", apply: setApp("resetkeys")},
-	{name: "channels removed", user: "app", password: "p", apply: setApp("resetchannels")},
-	{name: "database removed", user: "app", password: "p", apply: setApp("db=1")},
-	{name: "rights granted", before: "-@all +multi +exec +once", user: "app", password: "p", apply: setApp("+@all")},
+	{name: "commands removed", user: "app", password: "p", apply: setAppUser("-@all", "+multi", "+exec", "+eval", "+once")},
+	{name: "keys removed", user: "app", password: "p", apply: setAppUser("resetkeys")},
+	{name: "channels removed", user: "app", password: "p", apply: setAppUser("resetchannels")},
+	{name: "database removed", user: "app", password: "p", apply: setAppUser("db=1")},
+	{name: "rights granted", initialRules: "-@all +multi +exec +once", user: "app", password: "p", apply: setAppUser("+@all")},
 }
 
 var requestPaths = []string{"alone", "series", "multi", "script", "once", "http", "forwarded", "cluster"}
@@ -292,9 +292,9 @@ var nodeStates = []string{
 	"restarted",  // The client connects and logs in while the node loads, and sends the request afterwards.
 }
 
-// permissionCell is one case of the test matrix: a request, the path by which it arrives, the state of the node, and a
+// permissionCase is one case of the test matrix: a request, the path by which it arrives, the state of the node, and a
 // change of users.
-type permissionCell struct {
+type permissionCase struct {
 	words       []string
 	path, state string
 	change      usersChange
@@ -306,32 +306,32 @@ type permissionOutcome struct {
 	state string
 }
 
-// lateNode is a test node that can lag: the test can keep it from applying log entries and completing reads.
-type lateNode struct {
+// laggingNode is a test node that can lag: the test can keep it from applying log entries and completing reads.
+type laggingNode struct {
 	*harness
-	cell  permissionCell
-	sock  *stubSocket
-	owner SocketOwner
+	testCase permissionCase
+	sock     *stubSocket
+	owner    SocketOwner
 }
 
-func (n *lateNode) applyForeign(add func(b *engine.BatchWriter)) {
+func (n *laggingNode) applyForeign(add func(b *engine.BatchWriter)) {
 	(&shardPair{t: n.t}).apply(n.harness, add)
 }
 
 // run runs 12 turns of the event loop. Unless isHeldBack is set, the node applies its batches and completes its reads.
-func (n *lateNode) run(isHeldBack bool) {
+func (n *laggingNode) run(isHeldBack bool) {
 	for range 12 {
 		n.srv.Begin(n.now)
-		if s := n.sock; s != nil && !s.closed && s.readOn && len(s.in) > 0 {
+		if s := n.sock; s != nil && !s.closed && s.wantsRead && len(s.in) > 0 {
 			n.owner.Readable()
 		}
-		for n.srv.ProposeBatch(); !isHeldBack && len(n.rep.queue) > 0; {
-			if err := n.rep.applyOne(); err != nil {
+		for n.srv.ProposeBatch(); !isHeldBack && len(n.rep.proposed) > 0; {
+			if err := n.rep.applyOldest(); err != nil {
 				n.t.Fatal(err)
 			}
 		}
 		if !isHeldBack {
-			n.rep.readsReady()
+			n.rep.completeReadRound()
 		}
 		n.srv.Flush(n.now)
 	}
@@ -339,37 +339,37 @@ func (n *lateNode) run(isHeldBack bool) {
 
 // connect opens the connection and sends the login. For a forwarded session, born is the revision at which the user
 // "app" was created, as the forwarding node knows it.
-func (n *lateNode) connect(born uint64) {
-	change := n.cell.change
+func (n *laggingNode) connect(born uint64) {
+	change := n.testCase.change
 	n.sock = newSocket()
-	switch n.cell.path {
+	switch n.testCase.path {
 	case "http":
 		n.owner = AcceptHTTP(n.srv, n.sock)
 	case "forwarded":
 		n.owner = n.srv.AcceptFar(n.sock, fmt.Appendf(nil, `{"user":"app","proto":2,"born":%d}`, born))
 	default:
-		n.owner = n.srv.Accept(n.sock, map[bool]ListenerMode{true: Cluster}[n.cell.path == "cluster"])
+		n.owner = n.srv.Accept(n.sock, map[bool]ListenerMode{true: Cluster}[n.testCase.path == "cluster"])
 		if change.user != "" {
 			n.sock.in = client.AppendCommand(n.sock.in, "AUTH", change.user, change.password)
 		}
 	}
 }
 
-func (n *lateNode) request(session string) {
-	words := n.cell.words
+func (n *laggingNode) request(session string) {
+	words := n.testCase.words
 	requests := map[string][][]string{
 		"series": {words, words, words},
 		"multi":  {{"MULTI"}, words, {"EXEC"}},
 		"script": {append([]string{"EVAL", "return redis.pcall(unpack(ARGV))", "0"}, words...)},
 		"once":   {append([]string{"ONCE", session, "1"}, words...)},
-	}[n.cell.path]
-	if n.cell.path == "http" {
+	}[n.testCase.path]
+	if n.testCase.path == "http" {
 		body, err := json.Marshal(words)
 		if err != nil {
 			n.t.Fatal(err)
 		}
 		fields := []string{"Upstash-Response-Format: resp2"}
-		if c := n.cell.change; c.user != "" {
+		if c := n.testCase.change; c.user != "" {
 			token := base64.StdEncoding.EncodeToString([]byte(c.user + ":" + c.password))
 			fields = append(fields, "Authorization: Basic "+token)
 		}
@@ -383,12 +383,12 @@ func (n *lateNode) request(session string) {
 	}
 }
 
-// play sends the request of the cell to a new node and returns the outcome. If isLate is set, the node applies the
+// outcome sends the request of the cell to a new node and returns the outcome. If isLate is set, the node applies the
 // change of users only after the request has arrived. Otherwise the node applies the change first.
-func (cell permissionCell) play(t *testing.T, dir string, isLate bool) permissionOutcome {
-	n := &lateNode{harness: newHarness(t, "--dir", dir), cell: cell}
+func (cell permissionCase) outcome(t *testing.T, dir string, isLate bool) permissionOutcome {
+	n := &laggingNode{harness: newHarness(t, "--dir", dir), testCase: cell}
 	admin := n.dial()
-	admin.do(strings.Fields("ACL SETUSER app on >p ~* &* +@all " + cell.change.before)...)
+	admin.do(strings.Fields("ACL SETUSER app on >p ~* &* +@all " + cell.change.initialRules)...)
 	admin.do("SET", "k", "1")
 	born := n.rep.eng.User("app").Identity().Born
 	session := ""
@@ -409,7 +409,7 @@ func (cell permissionCell) play(t *testing.T, dir string, isLate bool) permissio
 		n.run(false)
 		n.sock.out.Reset()
 	}
-	n.rep.atOnce = !isLate
+	n.rep.completesAtOnce = !isLate
 	if !isLate {
 		n.applyForeign(cell.change.apply)
 		n.run(false)
@@ -435,9 +435,9 @@ func (cell permissionCell) play(t *testing.T, dir string, isLate bool) permissio
 	return permissionOutcome{n.lastReply(), state}
 }
 
-func (n *lateNode) lastReply() (code string) {
+func (n *laggingNode) lastReply() (code string) {
 	text := n.sock.out.String()
-	if n.cell.path == "http" {
+	if n.testCase.path == "http" {
 		return strings.Fields(text + " no no")[1]
 	}
 	for in := bufio.NewReader(strings.NewReader(text)); ; {
@@ -462,8 +462,8 @@ func (n *lateNode) lastReply() (code string) {
 }
 
 // check compares the outcome of the request at a lagging node with its outcome at a node that is up to date.
-func (cell permissionCell) check(t *testing.T, dir string, cmd *command) {
-	isOwnAffair := cmd.kind == kindSession && cmd.clearance.skipsRead
+func (cell permissionCase) check(t *testing.T, dir string, cmd *command) {
+	isOwnAffair := cmd.kind == kindSession && cmd.proofRule.skipsProof
 	switch {
 	case cell.path == "forwarded" && (cell.change.user == "" || strings.HasPrefix(cell.change.name, "password")):
 		return // The forwarding node checks the password, not the node under test.
@@ -480,7 +480,7 @@ func (cell permissionCell) check(t *testing.T, dir string, cmd *command) {
 	case cell.change.name == "password added" && cell.state != "connecting":
 		return // The client would log in with the new password before the node can know that password.
 	}
-	want, got := cell.play(t, dir, false), cell.play(t, dir, true)
+	want, got := cell.outcome(t, dir, false), cell.outcome(t, dir, true)
 	// The two nodes may reject a client in different ways, which count as equal. A deleted user loses its connection,
 	// but may get an error first. A login that cannot be confirmed is closed instead of refused. A request with many
 	// arguments closes the connection only at a node that already requires a password.
@@ -492,8 +492,8 @@ func (cell permissionCell) check(t *testing.T, dir string, cmd *command) {
 	}
 }
 
-// wordsOf returns a request for a command whose arguments are all "k", or numbers where a command needs them to run.
-func wordsOf(cmd *command) []string {
+// sampleRequest returns a request for a command whose arguments are all "k", or numbers where a command needs them to run.
+func sampleRequest(cmd *command) []string {
 	if words, isSpecial := map[string]string{
 		"blpop": "BLPOP jobs 0", "config|set": "CONFIG SET maxmemory-samples 7", "acl|setuser": "ACL SETUSER new on",
 		"eval_ro": "EVAL_RO return(redis.call('get','k')) 0", "raft|snapshot": "RAFT SNAPSHOT NOW",
@@ -532,7 +532,7 @@ func TestLaggingNodeAuthorizesLikeCurrentNode(t *testing.T) {
 					isPicked := j == (i+7*p)%(len(usersChanges)*len(nodeStates)) && (i+p)%len(requestPaths) == 0 ||
 						testmain.IsLong() && j/len(usersChanges) == (i+j)%len(nodeStates)
 					if isPicked || slices.Contains(everywhere, cmd.name) {
-						permissionCell{wordsOf(cmd), path, state, change}.check(t, dir, cmd)
+						permissionCase{sampleRequest(cmd), path, state, change}.check(t, dir, cmd)
 					}
 				}
 			}
@@ -540,15 +540,15 @@ func TestLaggingNodeAuthorizesLikeCurrentNode(t *testing.T) {
 	}
 }
 
-func TestClearanceNamesOnlySessionCommands(t *testing.T) {
+func TestProofRulesNameOnlySessionCommands(t *testing.T) {
 	s := newHarness(t).srv
-	for name := range clearances {
+	for name := range proofRules {
 		cmd := s.table.named([]byte(name))
 		if cmd == nil {
 			cmd = s.sentinel.table.named([]byte(name))
 		}
 		if cmd == nil || cmd.run == nil && cmd.subs == nil {
-			t.Errorf("package clearance lists %s, which is no session command", name)
+			t.Errorf("proofRuleGroups lists %s, which is no session command", name)
 		}
 	}
 }
@@ -556,20 +556,20 @@ func TestClearanceNamesOnlySessionCommands(t *testing.T) {
 // newCutOffNode returns a node that has lost its quorum, and knows the user app with the password "old".
 func newCutOffNode(t *testing.T) *observedNode {
 	n := newServingNode(t, "--requirepass", "secret", "--close-clients-when-unavailable", "no")
-	(&shardPair{t: t}).apply(n.harness, setApp("on", hashRule("old"), "~*", "&*", "+@all", "-shutdown"))
+	(&shardPair{t: t}).apply(n.harness, setAppUser("on", hashRule("old"), "~*", "&*", "+@all", "-shutdown"))
 	n.cutOff()
-	n.pass(3 * time.Second)
+	n.advance(3 * time.Second)
 	return n
 }
 
-// ask sends a command, makes the node's pending linearizable reads fail, and returns the beginning of the reply.
-func (n *observedNode) ask(c *testConn, line string) string {
+// doWithFailingReads sends a command, makes the node's pending linearizable reads fail, and returns the beginning of the reply.
+func (n *observedNode) doWithFailingReads(c *testConn, line string) string {
 	c.send(strings.Fields(line)...)
-	n.pass(20 * time.Millisecond)
+	n.advance(20 * time.Millisecond)
 	n.srv.ReadsFailed(n.rep.ticket + 1)
 	n.rep.ticket++
-	n.pass(20 * time.Millisecond)
-	return c.got()
+	n.advance(20 * time.Millisecond)
+	return c.takeOutput()
 }
 
 func TestUnconfirmedSessionOnlyDiagnosesAndRepairs(t *testing.T) {
@@ -595,12 +595,12 @@ func TestUnconfirmedSessionOnlyDiagnosesAndRepairs(t *testing.T) {
 		{"MONITOR", "-MASTERDOWN", "-MASTERDOWN"},
 	} {
 		for c, want := range map[*testConn]string{local: row.local, remote: row.remote} {
-			if got := n.ask(c, row.line); !strings.HasPrefix(got, want) {
+			if got := n.doWithFailingReads(c, row.line); !strings.HasPrefix(got, want) {
 				t.Errorf("%s from %s: got %.80q, want %s", row.line, c.sock.remote, got, want)
 			}
 		}
 	}
-	if len(n.rep.queue) > 0 || n.srv.writes.batch.Len() > 0 {
+	if len(n.rep.proposed) > 0 || n.srv.writes.batch.Len() > 0 {
 		t.Error("an unconfirmed session has proposed an operation")
 	}
 }
@@ -610,12 +610,12 @@ func TestUnconfirmedSessionIsJudgedAgainWhenTheNodeServes(t *testing.T) {
 	revoked, kept := n.client(Standalone), n.client(Standalone)
 	revoked.expect("+OK\r\n", "AUTH", "app", "old")
 	kept.expect("+OK\r\n", "AUTH", "secret")
-	(&shardPair{t: t}).apply(n.harness, setApp("resetpass", hashRule("new")))
-	n.rep.works, n.rep.progress.HearsLeader = true, true
-	n.pass(2 * time.Second)
-	if !revoked.sock.closed || kept.standing != confirmed {
+	(&shardPair{t: t}).apply(n.harness, setAppUser("resetpass", hashRule("new")))
+	n.rep.isResponsive, n.rep.progress.HearsLeader = true, true
+	n.advance(2 * time.Second)
+	if !revoked.sock.closed || kept.loginState != loginConfirmed {
 		t.Errorf("the revoked session is closed: %v; the other one has the standing %d",
-			revoked.sock.closed, kept.standing)
+			revoked.sock.closed, kept.loginState)
 	}
 	if left := len(n.srv.authorizer.unconfirmed); left != 0 {
 		t.Errorf("%d sessions are still listed as unconfirmed", left)
@@ -626,19 +626,19 @@ func TestUnconfirmedSessionIsJudgedAgainWhenTheNodeServes(t *testing.T) {
 // One ReadIndex round must confirm both the login and the read.
 func TestLoginAndReadShareOneRound(t *testing.T) {
 	h := newHarness(t, "--requirepass", "p")
-	h.rep.atOnce, h.withholdsProofs = false, true
+	h.rep.completesAtOnce, h.withholdsProofs = false, true
 	c := h.dial()
 	web := h.dialHTTP()
 	c.sendLines("AUTH p", "CLIENT SETNAME pool", "GET k")
-	h.rest(c)
+	h.runUntilIdle(c)
 	web.send(webRequest("GET /kv/k", "", "Authorization: Basic ZGVmYXVsdDpw"))
-	if got := c.got() + web.sock.out.String(); got != "" {
+	if got := c.takeOutput() + web.sock.out.String(); got != "" {
 		t.Fatalf("before the round, the replies are %q", got)
 	}
-	h.rep.readsReady()
-	h.rest(c)
+	h.rep.completeReadRound()
+	h.runUntilIdle(c)
 	web.send("")
-	got, response := c.got(), web.response("GET")
+	got, response := c.takeOutput(), web.response("GET")
 	if got != "+OK\r\n+OK\r\n$-1\r\n" || !strings.HasPrefix(response, "404") {
 		t.Errorf("after one round, the replies are %q and %q", got, response)
 	}
@@ -648,12 +648,12 @@ func TestLoginAndReadShareOneRound(t *testing.T) {
 // log in, in order to send SCRIPT KILL.
 func TestLoginDoesNotWaitForALongScript(t *testing.T) {
 	n := newServingNode(t, "--requirepass", "p")
-	n.rep.works = false
+	n.rep.isResponsive = false
 	n.srv.Suspend(nil, true)
 	c := n.client(Standalone)
 	c.sendLines("AUTH p", "SCRIPT KILL")
-	n.pass(loginPatience + 2*prospectPeriod)
-	if got := c.got(); !strings.HasPrefix(got, "+OK\r\n-NOTBUSY") {
+	n.advance(loginProofTimeout + 2*readForecastPeriod)
+	if got := c.takeOutput(); !strings.HasPrefix(got, "+OK\r\n-NOTBUSY") {
 		t.Errorf("the replies are %q", got)
 	}
 }
@@ -661,14 +661,14 @@ func TestLoginDoesNotWaitForALongScript(t *testing.T) {
 // A node whose own shard has lost its quorum cannot confirm a login, so the healthy shard checks the credentials.
 func TestHealthyShardServesThroughANodeWithoutQuorum(t *testing.T) {
 	s := newShardPair(t)
-	for _, h := range []*harness{s.here, s.far} {
-		s.apply(h, setApp("on", hashRule("old"), hashRule("kept"), "~*", "+@all"))
+	for _, h := range []*harness{s.local, s.remote} {
+		s.apply(h, setAppUser("on", hashRule("old"), hashRule("kept"), "~*", "+@all"))
 	}
-	s.apply(s.far, setApp("resetpass", hashRule("kept")))
-	s.here.rep.atOnce, s.here.rep.cutOff, s.here.withholdsProofs = false, true, true
-	s.rest()
-	kept := s.here.dial()
-	revoked := s.here.dial()
+	s.apply(s.remote, setAppUser("resetpass", hashRule("kept")))
+	s.local.rep.completesAtOnce, s.local.rep.isCutOff, s.local.withholdsProofs = false, true, true
+	s.runTurns()
+	kept := s.local.dial()
+	revoked := s.local.dial()
 	noAuth := "-" + string(errNoAuth) + "\r\n"
 	s.expect(kept, "+OK\r\n+OK\r\n:1\r\n", "AUTH app kept", "SELECT 3", "INCR n")
 	s.expect(kept, "+OK\r\n+QUEUED\r\n*1\r\n:2\r\n", "MULTI", "INCR n", "EXEC")
@@ -676,9 +676,9 @@ func TestHealthyShardServesThroughANodeWithoutQuorum(t *testing.T) {
 	s.expect(kept, "$1\r\n2\r\n", "GET n")
 
 	s.expect(revoked, "+OK\r\n+OK\r\n+QUEUED\r\n", "SELECT 0", "MULTI", "SET here 1", "EXEC")
-	s.here.srv.ReadsFailed(s.here.rep.ticket + 1)
+	s.local.srv.ReadsFailed(s.local.rep.ticket + 1)
 	s.expect(revoked, "-"+string(errDiscarded+errMasterDown)+"\r\n")
-	if len(s.here.rep.queue) > 0 {
+	if len(s.local.rep.proposed) > 0 {
 		t.Error("an unconfirmed session has proposed a write to the node's own shard")
 	}
 }
@@ -707,11 +707,11 @@ func TestWriteAtLaggingNodeIsCheckedAgainstCurrentACL(t *testing.T) {
 			admin, c := h.dial(), h.dial()
 			admin.expect("+OK\r\n", "ACL", "SETUSER", "app", "on", "nopass", "~*", "&*", "+@all")
 			c.expect("+OK\r\n", "AUTH", "app", "any")
-			h.rep.atOnce = false
+			h.rep.completesAtOnce = false
 			for _, request := range test.requests {
 				c.send(strings.Fields(request)...)
 			}
-			h.rest(c)
+			h.runUntilIdle(c)
 
 			var change engine.BatchWriter
 			change.SetUser("app", nil, strings.Fields("-set -blpop -publish -acl -script"))
@@ -719,10 +719,10 @@ func TestWriteAtLaggingNodeIsCheckedAgainstCurrentACL(t *testing.T) {
 			if err := h.rep.eng.Apply(h.rep.entry(change.Bytes()), h.srv.Foreign()); err != nil {
 				t.Fatal(err)
 			}
-			h.rep.atOnce = true
-			h.rest(c)
+			h.rep.completesAtOnce = true
+			h.runUntilIdle(c)
 
-			replies := strings.Split(strings.TrimSpace(c.got()), "\r\n")
+			replies := strings.Split(strings.TrimSpace(c.takeOutput()), "\r\n")
 			if len(replies) != len(test.requests) || !strings.HasPrefix(replies[len(replies)-1], test.want) {
 				t.Errorf("the replies are %q, want %d that end with %s", replies, len(test.requests), test.want)
 			}

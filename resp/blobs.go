@@ -12,8 +12,8 @@ import (
 // a transaction, the batch is built around it in that buffer, which the log and the keyspace then share.
 // Otherwise the batch has a copy, and only the keyspace keeps the Blob (engine.Original).
 
-// entryRoom is the minimum number of bytes that Batch.Buffer reserves for the log entry's header.
-const entryRoom = 64
+// entryHeaderBytes is the minimum number of bytes that Batch.Buffer reserves for the log entry's header.
+const entryHeaderBytes = 64
 
 // blobSource is a Socket that may already hold the next large argument in a separate buffer (wire.Blob), which the
 // connection can take over without copying.
@@ -38,7 +38,7 @@ func (a *upload) beginBlob() {
 		}
 	}
 
-	if !wire.DeservesBlob(size, arrived) || int64(size) > c.srv.clients.reserveMax() {
+	if !wire.DeservesBlob(size, arrived) || int64(size) > c.srv.clients.preallocationMax() {
 		return
 	}
 	earlier := 0
@@ -46,16 +46,16 @@ func (a *upload) beginBlob() {
 		earlier = c.multi.size
 	}
 	c.in.ReadIntoBlob(earlier)
-	c.count() // Count the buffer now, because other connections may check the limit in the same iteration.
+	c.updateMemoryTotals() // Count the buffer now, because other connections may check the limit in the same iteration.
 }
 
-// reserveMax returns how many bytes may be allocated in advance for an argument whose length a client has announced,
+// preallocationMax returns how many bytes may be allocated in advance for an argument whose length a client has announced,
 // within client-query-buffer-limit and maxmemory-clients.
-func (l *clients) reserveMax() int64 {
-	if l.lim.clientBytes <= 0 {
+func (l *clients) preallocationMax() int64 {
+	if l.lim.maxMemoryClients <= 0 {
 		return l.lim.queryBuffer
 	}
-	return min(l.lim.queryBuffer, int64(l.lim.clientBytes-l.bytes))
+	return min(l.lim.queryBuffer, int64(l.lim.maxMemoryClients-l.memoryBytes))
 }
 
 // keepArgs returns a version of args that stays valid while the connection waits for the command. Arguments in a
@@ -79,8 +79,8 @@ func encodeInBlob(c *Conn, cmd *command, db int, args [][]byte, size int) *Batch
 	argsAt := 0
 	b := c.srv.writes.batchAround(blob, size, func(b *Batch) {
 		b.enc.Admit(c.permit)
-		b.limitMemory()
-		b.markSender(&c.queue, c.id, cmd.row)
+		b.encodeMemoryLimit()
+		b.markPostponable(&c.queue, c.id, cmd.row)
 		argsAt = b.enc.Size()
 		b.enc.Command(db, c.encodeAttributes(b, cmd, args))
 		if !b.large && c.srv.engine().ConcernsLock(cmd.row, args) {
@@ -90,7 +90,7 @@ func encodeInBlob(c *Conn, cmd *command, db int, args [][]byte, size int) *Batch
 
 	if b != nil {
 		c.in.ReleaseBlobs()
-		b.own(c, cmd, argsAt)
+		b.registerOp(c, cmd, argsAt)
 		c.srv.writes.submit(b)
 	}
 	return b
@@ -103,9 +103,9 @@ func (w *writes) batchAround(blob wire.Blob, size int, encode func(b *Batch)) *B
 	if size > len(blob.Buf) {
 		return nil
 	}
-	b := &Batch{srv: w.srv, large: size > w.max}
-	b.enc.Grow(size - len(blob.Bytes()) + entryRoom)
-	if b.buffer = b.enc.Around(blob.Buf, blob.From, blob.To, entryRoom, func() { encode(b) }); b.buffer == nil {
+	b := &Batch{srv: w.srv, large: size > w.batchBytesMax}
+	b.enc.Grow(size - len(blob.Bytes()) + entryHeaderBytes)
+	if b.buffer = b.enc.Around(blob.Buf, blob.From, blob.To, entryHeaderBytes, func() { encode(b) }); b.buffer == nil {
 		return nil
 	}
 	return b
@@ -133,7 +133,7 @@ func (b *Batch) encodeLarge(size int, encode func()) {
 		encode()
 		return
 	}
-	b.buffer = b.enc.Into(wire.NewBlob(b.Size()+size, 0).Buf, entryRoom, encode)
+	b.buffer = b.enc.Into(wire.NewBlob(b.Size()+size, 0).Buf, entryHeaderBytes, encode)
 }
 
 // submit schedules a complete batch for proposal. A large batch, which has no ordering guarantee, is proposed
@@ -144,10 +144,10 @@ func (w *writes) submit(b *Batch) {
 		return
 	}
 	if w.batch.Len() > 0 {
-		w.window.admit(w.batch)
+		w.blobWindow.addWaiting(w.batch)
 		w.closeBatch()
 	}
-	w.window.admit(b)
+	w.blobWindow.addWaiting(b)
 	w.sealed = append(w.sealed, b)
 }
 
@@ -168,9 +168,9 @@ func (n *batchCount) add(b *Batch, sign int) {
 	n.batches, n.bytes = n.batches+sign, n.bytes+sign*b.Size()
 }
 
-// admit adds b to the number and total size of the batches that wait to be proposed. These totals provide the flow
+// addWaiting adds b to the number and total size of the batches that wait to be proposed. These totals provide the flow
 // control for writes with large arguments.
-func (w *blobWindow) admit(b *Batch) {
+func (w *blobWindow) addWaiting(b *Batch) {
 	b.countedIn = &w.waiting
 	b.countedIn.add(b, 1)
 }

@@ -28,23 +28,23 @@ func (s *Server) bufferReply(id uint64) (buffer engine.Reply, moveTo func(client
 	}
 
 	// Take never returns a buffer to the pool, so this writer must not draw from the pool.
-	served := &s.busy.served
+	served := &s.busy.unblockedReply
 	served.Writer = wire.NewWriter(s.scratch.Apart(), call.conn.out.Proto())
 	return served, served.moveTo
 }
 
-// servedBuffer holds the encoded reply to a blocked call until that reply is complete.
-type servedBuffer struct {
+// unblockedReplyBuffer holds the encoded reply to a blocked call until that reply is complete.
+type unblockedReplyBuffer struct {
 	wire.Writer
 	err engine.Error // the error that is the whole reply, or ""
 }
 
 // Err implements engine.Reply. The error is left to failingReply, which also updates the statistics.
-func (b *servedBuffer) Err(e engine.Error) { b.err = e }
+func (b *unblockedReplyBuffer) Err(e engine.Error) { b.err = e }
 
 // moveTo hands the reply to client, which is a result of blockedCalls.unblock, and empties the buffer.
-func (b *servedBuffer) moveTo(client engine.Reply) {
-	out, wantsReply := client.(*failingReply)
+func (b *unblockedReplyBuffer) moveTo(client engine.Reply) {
+	out, wantsReply := client.(*blockedCallReply)
 	switch {
 	case !wantsReply: // The client has switched its replies off, or its wait has ended during a suspension.
 	case b.err != "":
@@ -52,5 +52,5 @@ func (b *servedBuffer) moveTo(client engine.Reply) {
 	default:
 		out.Take(&b.Writer)
 	}
-	*b = servedBuffer{}
+	*b = unblockedReplyBuffer{}
 }

@@ -18,18 +18,18 @@ func longList() (push []string, reply string) {
 
 var popAll = strings.Fields("BLMPOP 0 1 q LEFT COUNT 10000")
 
-// halfServed applies a command of another node until the entry is suspended with 300 KB of a reply to a blocked call in
+// suspendMidReply applies a command of another node until the entry is suspended with 300 KB of a reply to a blocked call in
 // the buffer. finish applies the rest of the entry.
-func (h *harness) halfServed(words ...string) (finish func()) {
+func (h *harness) suspendMidReply(words ...string) (finish func()) {
 	h.t.Helper()
 	next, stop := iter.Pull(func(yield func(struct{}) bool) {
 		h.rep.eng.OnPause(1, func(bool) {
-			if h.srv.busy.served.Len() > 300_000 {
+			if h.srv.busy.unblockedReply.Len() > 300_000 {
 				h.rep.eng.OnPause(0, nil)
 				yield(struct{}{})
 			}
 		})
-		h.foreign(7, words...)
+		h.applyFromNode(7, words...)
 	})
 	h.t.Cleanup(stop)
 
@@ -46,44 +46,44 @@ func (h *harness) halfServed(words ...string) (finish func()) {
 }
 
 func TestOtherOutputStaysOutsideALargeReplyToABlockedCall(t *testing.T) {
-	h := newHarness(t).keepPops()
+	h := newHarness(t).enableAtLeastOncePops()
 	a, other := h.dial(), h.dial()
 	a.do("HELLO", "3")
 	a.do("SUBSCRIBE", "c")
-	a.block(popAll...)
+	a.expectBlocks(popAll...)
 	a.send("ECHO", "later")
 
 	push, reply := longList()
-	finish := h.halfServed(push...)
+	finish := h.suspendMidReply(push...)
 	other.expect(":1\r\n", "PUBLISH", "c", "m")
-	h.awaitReports(a)
+	h.passReceiptDelay(a)
 	if used := h.srv.replyMemory.used(); used < 300_000 || h.srv.OwesReceipts() {
 		t.Errorf("replies count as %d bytes; the server owes a receipt: %v", used, h.srv.OwesReceipts())
 	}
 
 	finish()
-	h.rest(a)
+	h.runUntilIdle(a)
 	const message = ">3\r\n$7\r\nmessage\r\n$1\r\nc\r\n$1\r\nm\r\n"
-	if got, want := a.got(), message+reply+"$5\r\nlater\r\n"; got != want {
+	if got, want := a.takeOutput(), message+reply+"$5\r\nlater\r\n"; got != want {
 		t.Errorf("got %d bytes, want %d: %.80q", len(got), len(want), got)
 	}
-	h.awaitReports(a)
-	h.hasPops(0, 0)
+	h.passReceiptDelay(a)
+	h.expectPopStats(0, 0)
 }
 
 func TestBufferedReplyEqualsTheReplyWithoutWaiting(t *testing.T) {
 	for _, proto := range []string{"2", "3"} {
 		h := newHarness(t)
 		for range 30 { // A reply with a few large stream entries must be buffered too.
-			h.foreign(7, "XADD", "from", "*", "f", strings.Repeat("v", 50_000))
+			h.applyFromNode(7, "XADD", "from", "*", "f", strings.Repeat("v", 50_000))
 		}
 		a := h.dial()
 		a.do("HELLO", proto)
-		a.block("XREAD", "BLOCK", "0", "STREAMS", "s", "0")
+		a.expectBlocks("XREAD", "BLOCK", "0", "STREAMS", "s", "0")
 
-		h.halfServed("RENAME", "from", "s")()
-		h.rest(a)
-		got := a.got()
+		h.suspendMidReply("RENAME", "from", "s")()
+		h.runUntilIdle(a)
+		got := a.takeOutput()
 		if want := a.do("XREAD", "BLOCK", "0", "STREAMS", "s", "0"); got != want || len(got) < 30*50_000 {
 			t.Errorf("RESP%s: got %d bytes, want %d: %.80q", proto, len(got), len(want), got)
 		}
@@ -91,29 +91,29 @@ func TestBufferedReplyEqualsTheReplyWithoutWaiting(t *testing.T) {
 }
 
 func TestElementsAreRequeuedIfTheClientLeavesWhileItsReplyIsBuffered(t *testing.T) {
-	h := newHarness(t).keepPops()
+	h := newHarness(t).enableAtLeastOncePops()
 	a, other := h.dial(), h.dial()
-	a.block(popAll...)
+	a.expectBlocks(popAll...)
 
 	push, _ := longList()
-	finish := h.halfServed(push...)
+	finish := h.suspendMidReply(push...)
 	a.Closed()
 	finish()
 	if used := h.srv.replyMemory.used(); used != 0 {
 		t.Errorf("replies still hold %d bytes", used)
 	}
 
-	h.awaitReports(other)
+	h.passReceiptDelay(other)
 	other.expect(":10000\r\n", "LLEN", "q")
 }
 
 func TestAbandonedEntrySendsNothingOfABufferedReply(t *testing.T) {
 	h := newHarness(t)
 	a := h.dial()
-	a.block(popAll...)
+	a.expectBlocks(popAll...)
 
 	push, _ := longList()
-	h.halfServed(push...)
+	h.suspendMidReply(push...)
 	h.srv.Abandon()
 	if used := h.srv.replyMemory.used(); used != 0 {
 		t.Errorf("replies still hold %d bytes", used)
@@ -121,8 +121,8 @@ func TestAbandonedEntrySendsNothingOfABufferedReply(t *testing.T) {
 
 	h.srv.CaughtUp()
 	h.srv.Restored()
-	h.rest(a)
-	if got := a.got(); got != "" || !a.sock.ended && !a.sock.closed {
+	h.runUntilIdle(a)
+	if got := a.takeOutput(); got != "" || !a.sock.isWriteClosed && !a.sock.closed {
 		t.Errorf("got %.80q, want a closed connection, which stands for an unknown outcome", got)
 	}
 }
@@ -130,17 +130,17 @@ func TestAbandonedEntrySendsNothingOfABufferedReply(t *testing.T) {
 func TestBufferedErrorCountsAgainstTheBlockedCommand(t *testing.T) {
 	h := newHarness(t)
 	a, b, writer := h.dial(), h.dial(), h.dial()
-	a.block("BLMOVE", "q", "text", "LEFT", "LEFT", "0")
-	b.block(popAll...)
+	a.expectBlocks("BLMOVE", "q", "text", "LEFT", "LEFT", "0")
+	b.expectBlocks(popAll...)
 	writer.expect("+OK\r\n", "SET", "text", "v")
 
 	push, reply := longList()
 	writer.expect(":10000\r\n", push...)
-	h.rest(a, b)
-	if got := a.got(); got != "-"+string(engine.ErrWrongType)+"\r\n" {
+	h.runUntilIdle(a, b)
+	if got := a.takeOutput(); got != "-"+string(engine.ErrWrongType)+"\r\n" {
 		t.Errorf("BLMOVE gets %.80q", got)
 	}
-	if got := b.got(); got != reply {
+	if got := b.takeOutput(); got != reply {
 		t.Errorf("the next call gets %.80q", got)
 	}
 

@@ -8,10 +8,10 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-const popped = "*2\r\n$1\r\nq\r\n$1\r\nx\r\n"
+const poppedReply = "*2\r\n$1\r\nq\r\n$1\r\nx\r\n"
 
-// block sends a command, and fails the test unless the command blocks.
-func (c *testConn) block(words ...string) {
+// expectBlocks sends a command, and fails the test unless the command blocks.
+func (c *testConn) expectBlocks(words ...string) {
 	c.h.t.Helper()
 	c.expect("", words...)
 	if c.blockedCall() == nil {
@@ -19,8 +19,8 @@ func (c *testConn) block(words ...string) {
 	}
 }
 
-// foreign applies an entry that another node proposed.
-func (h *harness) foreign(origin uint64, words ...string) {
+// applyFromNode applies an entry that another node proposed.
+func (h *harness) applyFromNode(origin uint64, words ...string) {
 	h.t.Helper()
 	var b engine.BatchWriter
 	if len(words) > 0 {
@@ -40,11 +40,11 @@ func (h *harness) foreign(origin uint64, words ...string) {
 func TestBlockedClientIsServed(t *testing.T) {
 	h := newHarness(t)
 	a, b := h.dial(), h.dial()
-	a.block("BLPOP", "q", "0")
+	a.expectBlocks("BLPOP", "q", "0")
 	// Requests that are pipelined behind the blocked BLPOP wait for it, and then run in order.
 	a.send("SET", "k", "v")
 	a.send("GET", "k")
-	h.rest(a)
+	h.runUntilIdle(a)
 	b.expect("$-1\r\n", "GET", "k")
 	if got := b.do("CLIENT", "LIST"); !strings.Contains(got, " flags=b ") {
 		t.Errorf("CLIENT LIST: %q", got)
@@ -53,23 +53,23 @@ func TestBlockedClientIsServed(t *testing.T) {
 		t.Errorf("INFO clients: %q", got)
 	}
 	b.expect(":1\r\n", "RPUSH", "q", "x")
-	h.rest(a)
-	if got, want := a.got(), popped+"+OK\r\n$1\r\nv\r\n"; got != want {
+	h.runUntilIdle(a)
+	if got, want := a.takeOutput(), poppedReply+"+OK\r\n$1\r\nv\r\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	// A push from another node also serves the blocked client. In RESP3, a timeout replies with the RESP3 null.
 	a.do("HELLO", "3")
-	a.block("BLPOP", "q", "0")
-	h.foreign(7, "RPUSH", "q", "x")
-	h.rest(a)
-	if got := a.got(); got != popped {
+	a.expectBlocks("BLPOP", "q", "0")
+	h.applyFromNode(7, "RPUSH", "q", "x")
+	h.runUntilIdle(a)
+	if got := a.takeOutput(); got != poppedReply {
 		t.Errorf("got %q", got)
 	}
-	a.block("BLPOP", "q", "1")
+	a.expectBlocks("BLPOP", "q", "1")
 	h.rep.unixMs += 1000
-	h.foreign(0)
-	h.rest(a)
-	if got := a.got(); got != "_\r\n" {
+	h.applyFromNode(0)
+	h.runUntilIdle(a)
+	if got := a.takeOutput(); got != "_\r\n" {
 		t.Errorf("at the timeout: %q", got)
 	}
 }
@@ -90,9 +90,9 @@ func TestDisconnectedBlockedClientPopsNothing(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			h := newHarness(t)
 			a, b := h.dial(), h.dial()
-			a.block("BLPOP", "q", "0")
+			a.expectBlocks("BLPOP", "q", "0")
 			leave(h, a, b)
-			h.rest(b)
+			h.runUntilIdle(b)
 			if !a.sock.closed || h.rep.eng.Blocked() != 0 || h.srv.Blocked() != 0 {
 				t.Errorf("closed: %v; %d calls wait, %d clients", a.sock.closed, h.rep.eng.Blocked(), h.srv.Blocked())
 			}
@@ -105,7 +105,7 @@ func TestDisconnectedBlockedClientPopsNothing(t *testing.T) {
 // If a client disconnects before its BLPOP is applied, the call must not stay blocked in the engine.
 func TestClientDisconnectedBeforeApplyDoesNotBlock(t *testing.T) {
 	h := newHarness(t)
-	h.rep.atOnce = false
+	h.rep.completesAtOnce = false
 	a, b := h.dial(), h.dial()
 	a.send("BLPOP", "q", "0")
 	b.send("SET", "k", "v")
@@ -115,15 +115,15 @@ func TestClientDisconnectedBeforeApplyDoesNotBlock(t *testing.T) {
 	h.turn(b)
 	a.Closed()
 	for range 3 {
-		for len(h.rep.queue) > 0 {
-			if err := h.rep.applyOne(); err != nil {
+		for len(h.rep.proposed) > 0 {
+			if err := h.rep.applyOldest(); err != nil {
 				t.Fatal(err)
 			}
 		}
 		h.turn() // Replies are sent in the turn in which their entry is applied.
 		h.turn(b)
 	}
-	if got := b.got(); h.rep.eng.Blocked() != 0 || !b.sock.closed || got != "+OK\r\n" {
+	if got := b.takeOutput(); h.rep.eng.Blocked() != 0 || !b.sock.closed || got != "+OK\r\n" {
 		t.Errorf("%d calls wait, b is closed: %v, got %q", h.rep.eng.Blocked(), b.sock.closed, got)
 	}
 }
@@ -133,20 +133,20 @@ func TestClientDisconnectedBeforeApplyDoesNotBlock(t *testing.T) {
 func TestUnblockIsRetriedUntilLogged(t *testing.T) {
 	h := newHarness(t)
 	a := h.dial()
-	a.block("BLPOP", "q", "0")
-	h.rep.atOnce = false
+	a.expectBlocks("BLPOP", "q", "0")
+	h.rep.completesAtOnce = false
 	a.Closed()
 	h.turn()
-	h.rep.failOne(ErrDropped)
+	h.rep.failOldest(ErrDropped)
 	h.turn()
-	if len(h.rep.queue) != 0 {
+	if len(h.rep.proposed) != 0 {
 		t.Fatal("it is tried again at once")
 	}
 	if wake := h.srv.Flush(h.now); wake > h.now.Mono+retryPause {
 		t.Errorf("the next turn is at %v, now is %v", wake, h.now.Mono)
 	}
 	h.now.Mono += retryPause
-	h.rep.atOnce = true
+	h.rep.completesAtOnce = true
 	if wake := h.srv.Flush(h.now); wake != h.now.Mono {
 		t.Errorf("the next turn is at %v, although the retry is due at %v", wake, h.now.Mono)
 	}
@@ -163,34 +163,34 @@ func TestClientUnblock(t *testing.T) {
 	for _, c := range []struct{ mode, want string }{
 		{"", "*-1\r\n"}, {"timeout", "*-1\r\n"}, {"ERROR", "-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n"},
 	} {
-		a.block("BLPOP", "q", "0")
+		a.expectBlocks("BLPOP", "q", "0")
 		b.expect(":1\r\n", strings.Fields("CLIENT UNBLOCK "+id+" "+c.mode)...)
-		h.rest(a)
-		if got := a.got(); got != c.want {
+		h.runUntilIdle(a)
+		if got := a.takeOutput(); got != c.want {
 			t.Errorf("%s: got %q, want %q", c.mode, got, c.want)
 		}
 	}
 	b.expect(":0\r\n", "CLIENT", "UNBLOCK", id)
 	b.expect("-ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR\r\n", "CLIENT", "UNBLOCK", id, "never")
 	// CLIENT UNBLOCK also works inside a transaction.
-	a.block("BLPOP", "q", "0")
+	a.expectBlocks("BLPOP", "q", "0")
 	b.do("MULTI")
 	b.do("CLIENT", "UNBLOCK", id)
 	b.do("SET", "k", "v")
 	b.expect("*2\r\n:1\r\n+OK\r\n", "EXEC")
-	h.rest(a, b)
-	if got := a.got(); got != "*-1\r\n" {
+	h.runUntilIdle(a, b)
+	if got := a.takeOutput(); got != "*-1\r\n" {
 		t.Errorf("unblocked in a transaction: %q", got)
 	}
 	// The push precedes CLIENT UNBLOCK in the log, so the blocked client gets the element.
-	a.block("BLPOP", "q", "0")
-	h.rep.atOnce = false
+	a.expectBlocks("BLPOP", "q", "0")
+	h.rep.completesAtOnce = false
 	b.send("CLIENT", "UNBLOCK", id)
 	h.turn(b)
-	h.foreign(7, "RPUSH", "q", "x")
-	h.rep.atOnce = true
-	h.rest(a, b)
-	if gotA, gotB := a.got(), b.got(); gotA != popped || gotB != ":0\r\n" {
+	h.applyFromNode(7, "RPUSH", "q", "x")
+	h.rep.completesAtOnce = true
+	h.runUntilIdle(a, b)
+	if gotA, gotB := a.takeOutput(), b.takeOutput(); gotA != poppedReply || gotB != ":0\r\n" {
 		t.Errorf("got %q and %q", gotA, gotB)
 	}
 }
@@ -202,28 +202,28 @@ func TestNodeWithBlockedClientsProvesLivenessAfterElection(t *testing.T) {
 	h.rep.origin = 5
 	h.srv.SetOrigin(5)
 	a := h.dial()
-	a.block("BLPOP", "q", "0")
-	h.rep.atOnce = false
+	a.expectBlocks("BLPOP", "q", "0")
+	h.rep.completesAtOnce = false
 	h.rep.term++
-	h.foreign(7, "RPUSH", "q", "x")
+	h.applyFromNode(7, "RPUSH", "q", "x")
 	if wake := h.srv.Flush(h.now); wake != h.now.Mono {
 		t.Errorf("the next turn is at %v, now is %v", wake, h.now.Mono)
 	}
 	h.turn()
 	h.turn()
-	if len(h.rep.queue) != 1 || h.rep.queue[0].Len() != 0 {
-		t.Fatalf("%d entries proposed", len(h.rep.queue))
+	if len(h.rep.proposed) != 1 || h.rep.proposed[0].Len() != 0 {
+		t.Fatalf("%d entries proposed", len(h.rep.proposed))
 	}
-	h.rep.failOne(ErrUncertain)
+	h.rep.failOldest(ErrUncertain)
 	h.turn()
-	if len(h.rep.queue) != 0 {
+	if len(h.rep.proposed) != 0 {
 		t.Fatal("it is tried again at once")
 	}
 	h.now.Mono += retryPause
-	h.rep.atOnce = true
+	h.rep.completesAtOnce = true
 	h.turn()
-	h.rest(a)
-	if got := a.got(); got != popped {
+	h.runUntilIdle(a)
+	if got := a.takeOutput(); got != poppedReply {
 		t.Errorf("got %q", got)
 	}
 }
@@ -231,15 +231,15 @@ func TestNodeWithBlockedClientsProvesLivenessAfterElection(t *testing.T) {
 // While the entry that marks a process as absent is in flight, further calls of MarkAbsent propose nothing.
 func TestMarkAbsentProposesOnceWhileItsEntryIsInFlight(t *testing.T) {
 	h := newHarness(t)
-	h.rep.atOnce = false
+	h.rep.completesAtOnce = false
 	h.srv.MarkAbsent(9)
 	h.srv.MarkAbsent(9)
 	h.turn()
 	h.srv.MarkAbsent(9)
-	if len(h.rep.queue) != 1 || h.rep.queue[0].Len() != 1 || h.srv.writes.batch.Len() != 0 {
-		t.Errorf("%d batches, the first of %d", len(h.rep.queue), h.rep.queue[0].Len())
+	if len(h.rep.proposed) != 1 || h.rep.proposed[0].Len() != 1 || h.srv.writes.batch.Len() != 0 {
+		t.Errorf("%d batches, the first of %d", len(h.rep.proposed), h.rep.proposed[0].Len())
 	}
-	if err := h.rep.applyOne(); err != nil {
+	if err := h.rep.applyOldest(); err != nil {
 		t.Fatal(err)
 	}
 	if len(h.srv.blocked.markingAbsent) != 0 {
@@ -252,12 +252,12 @@ func TestMarkAbsentProposesOnceWhileItsEntryIsInFlight(t *testing.T) {
 func TestBlockedCallEndsWhenSnapshotSkipsItsReply(t *testing.T) {
 	h := newHarness(t, "--close-clients-when-unavailable", "no")
 	a, b := h.dial(), h.dial()
-	a.block("BLPOP", "q", "0")
+	a.expectBlocks("BLPOP", "q", "0")
 	h.rep.eng = engine.New(engine.DefaultOptions())
 	h.rep.index = 0
 	h.srv.Restored()
-	h.rest(a, b)
-	if got := a.got(); got != "-"+string(errUncertain)+"\r\n" {
+	h.runUntilIdle(a, b)
+	if got := a.takeOutput(); got != "-"+string(errUncertain)+"\r\n" {
 		t.Errorf("got %q", got)
 	}
 	a.expect("+PONG\r\n", "PING")
@@ -284,17 +284,17 @@ func TestOrphanedBlockingCallStopsWaiting(t *testing.T) {
 func TestBlockedClientInputIsBoundedByFreeMemory(t *testing.T) {
 	h := newHarness(t, "--maxmemory", "1mb")
 	a := h.dial()
-	a.block("BLPOP", "q", "0")
+	a.expectBlocks("BLPOP", "q", "0")
 	pings := []byte(strings.Repeat("PING\r\n", 10_000))
 	most := 0
 	for turns := 0; !a.sock.closed && turns < 2000; turns++ {
 		a.sock.in, most = pings, max(most, a.in.Buffered())
 		h.turn(a)
 	}
-	if free := h.srv.replyMemory.free; most > free || !a.sock.closed {
+	if free := h.srv.replyMemory.freeBytes; most > free || !a.sock.closed {
 		t.Errorf("%d bytes were buffered where %d are free; closed: %v", most, free, a.sock.closed)
 	}
-	h.rest()
+	h.runUntilIdle()
 	if h.rep.eng.Blocked() != 0 {
 		t.Error("the call still waits in the engine")
 	}

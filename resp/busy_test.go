@@ -8,8 +8,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// suspended makes the engine call f at each point in the middle of an entry where the entry can be suspended.
-func (h *harness) suspended(f func()) {
+// onSuspend makes the engine call f at each point in the middle of an entry where the entry can be suspended.
+func (h *harness) onSuspend(f func()) {
 	h.rep.eng.OnPause(1, func(between bool) {
 		h.srv.Suspend(h.rep.applying, between)
 		if !between {
@@ -28,7 +28,7 @@ func TestClientsWhileAnEntryIsSuspended(t *testing.T) {
 	writer.do("SET", "k", "v")
 	writer.do("SET", "k", "w")
 	seen := 0
-	h.suspended(func() {
+	h.onSuspend(func() {
 		seen++
 		other.expect("+PONG\r\n", "PING")
 		other.expect(":1\r\n", "PUBLISH", "c", "m")
@@ -42,8 +42,8 @@ func TestClientsWhileAnEntryIsSuspended(t *testing.T) {
 		t.Fatalf("suspended %d times", seen)
 	}
 	h.srv.CaughtUp()
-	h.rest(waits)
-	if got := waits.got(); got != "$1\r\nw\r\n" {
+	h.runUntilIdle(waits)
+	if got := waits.takeOutput(); got != "$1\r\nw\r\n" {
 		t.Errorf("the read that waited: %q", got)
 	}
 }
@@ -54,13 +54,13 @@ func TestBusyErrorStartsAfterThreshold(t *testing.T) {
 	h.srv.Suspend(nil, false)
 	waits.expect("", "SET", "k", "v")
 	h.now.Mono += 299 * time.Millisecond
-	h.rest(waits)
-	if got := waits.got(); got != "" {
+	h.runUntilIdle(waits)
+	if got := waits.takeOutput(); got != "" {
 		t.Fatalf("before the threshold: %q", got)
 	}
 	h.now.Mono += time.Millisecond
-	h.rest(waits)
-	if got := waits.got(); !strings.HasPrefix(got, "-BUSY ") {
+	h.runUntilIdle(waits)
+	if got := waits.takeOutput(); !strings.HasPrefix(got, "-BUSY ") {
 		t.Errorf("the write that waited: %q", got)
 	}
 	late.expect("-"+string(errBusy)+"\r\n", "GET", "k")
@@ -81,7 +81,7 @@ func TestFunctionStatsAndKillIdentifyRunningScript(t *testing.T) {
 	idle := "*4\r\n$14\r\nrunning_script\r\n$-1\r\n" + engines
 	other.expect(idle, "FUNCTION", "STATS")
 	suspended := 0
-	h.suspended(func() {
+	h.onSuspend(func() {
 		suspended++
 		if suspended > 1 {
 			return
@@ -118,7 +118,7 @@ func TestLongReadOnlyScriptRerunsThroughLogInOrder(t *testing.T) {
 		c.expect("$1\r\nw\r\n", "EVAL_RO", long, "1", "k") // This first call caches the script.
 		c.expect("$1\r\nw\r\n", "EVAL_RO", long, "1", "k")
 		c.expect("+OK\r\n", "SET", "k", "v")
-		h.rep.atOnce = atOnce
+		h.rep.completesAtOnce = atOnce
 		for _, line := range []string{"GET k", "EVAL_RO", "PING", "GET k", "SET k w", "EVAL_RO", "MULTI", "GET k", "EVAL_RO", "EXEC", "SET k v", "MULTI", "EVAL_RO", "GET k", "EXEC"} {
 			words := strings.Fields(line)
 			if line == "EVAL_RO" {
@@ -128,16 +128,16 @@ func TestLongReadOnlyScriptRerunsThroughLogInOrder(t *testing.T) {
 		}
 		for range 10 {
 			h.turn(c)
-			for len(h.rep.queue) > 0 {
-				if err := h.rep.applyOne(); err != nil {
+			for len(h.rep.proposed) > 0 {
+				if err := h.rep.applyOldest(); err != nil {
 					t.Fatal(err)
 				}
 			}
-			h.rep.readsReady()
+			h.rep.completeReadRound()
 		}
 		want := "$1\r\nv\r\n$1\r\nv\r\n+PONG\r\n$1\r\nv\r\n+OK\r\n$1\r\nw\r\n" +
 			"+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n$1\r\nw\r\n$1\r\nw\r\n+OK\r\n+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n$1\r\nv\r\n$1\r\nv\r\n"
-		if got := c.got(); got != want {
+		if got := c.takeOutput(); got != want {
 			t.Errorf("at once %v: got %q, want %q", atOnce, got, want)
 		}
 		if ended != 2 {
@@ -150,23 +150,23 @@ func TestLongReadOnlyScriptRerunsThroughLogInOrder(t *testing.T) {
 func TestReadThatIsConfirmedDuringAnEntryWaitsForItsEnd(t *testing.T) {
 	h := newHarness(t)
 	writer, reader := h.dial(), h.dial()
-	h.rep.atOnce = false
+	h.rep.completesAtOnce = false
 	reader.send("GET", "k")
-	h.rest(reader)
+	h.runUntilIdle(reader)
 
 	isConfirmed := false
-	h.suspended(func() {
+	h.onSuspend(func() {
 		if !isConfirmed {
 			isConfirmed = true
-			h.rep.readsReady()
+			h.rep.completeReadRound()
 		}
 	})
-	writer.sendAll("MULTI|SET k half|SET k whole|EXEC")
+	writer.sendPipeline("MULTI|SET k half|SET k whole|EXEC")
 	h.commitAll(writer)
 	h.srv.CaughtUp()
-	h.rest(reader)
+	h.runUntilIdle(reader)
 
-	if got := reader.got(); got != "$5\r\nwhole\r\n" {
+	if got := reader.takeOutput(); got != "$5\r\nwhole\r\n" {
 		t.Errorf("the read sees a half-applied entry: %q", got)
 	}
 }

@@ -9,57 +9,57 @@ import "strings"
 // node first proves with a linearizable read that it has missed no change of users, and refuses the command if it
 // cannot. clearanceGroups lists the exceptions. A new command is therefore safe until somebody adds it there.
 
-// clearance says when a node may run a command without first proving that its ACL users are current. The zero clearance
+// proofRule says when a node may run a command without first proving that its ACL users are current. The zero clearance
 // always requires the proof.
-type clearance struct {
-	// skipsRead is true if a session with a confirmed login may run the command after a check against the node's local
+type proofRule struct {
+	// skipsProof is true if a session with a confirmed login may run the command after a check against the node's local
 	// users, without a linearizable read.
-	skipsRead bool
-	// unconfirmed says who may run the command while the node cannot find out whether its users are current.
-	unconfirmed reach
+	skipsProof bool
+	// unprovenAccess says who may run the command while the node cannot find out whether its users are current.
+	unprovenAccess unprovenAccess
 }
 
-// reach says which clients may run a command: no client, only the clients on this machine, or all clients.
-type reach uint8
+// unprovenAccess says which clients may run a command: no client, only the clients on this machine, or all clients.
+type unprovenAccess uint8
 
 const (
-	reachNobody      reach = iota
-	reachThisMachine       // clients on a loopback address or the Unix socket
-	reachAnybody
+	accessNobody      unprovenAccess = iota
+	accessThisMachine                // clients on a loopback address or the Unix socket
+	accessAnybody
 )
 
-// clearanceGroups assigns rules to whitespace-separated lists of commands. A command's rule also covers its
+// proofRuleGroups assigns rules to whitespace-separated lists of commands. A command's rule also covers its
 // subcommands, unless a subcommand is listed separately.
-var clearanceGroups = []struct {
-	rule  clearance
+var proofRuleGroups = []struct {
+	rule  proofRule
 	names string
 }{
 	// These commands change only the client's own connection, and reveal nothing about the data or other clients. The
 	// commands of a transaction are judged one by one.
-	{clearance{true, reachAnybody}, `ping echo time lolwut select quit reset command multi exec discard unwatch unsubscribe
+	{proofRule{true, accessAnybody}, `ping echo time lolwut select quit reset command multi exec discard unwatch unsubscribe
 		punsubscribe sunsubscribe readonly readwrite asking replconf client|id client|getname client|setname
 		client|setinfo client|no-evict client|no-touch client|capa client|reply client|caching client|getredir
 		client|trackinginfo client|maint_notifications acl|whoami foxtail|who sentinel`},
 	// These commands only prepare or follow a command of the engine, whose verdict is renewed. Pub/sub bypasses
 	// the log on purpose, so a read before each message or count would take away its speed.
-	{clearance{true, reachNobody}, `watch wait waitaof himport publish spublish pubsub|numsub pubsub|shardnumsub`},
+	{proofRule{true, accessNobody}, `watch wait waitaof himport publish spublish pubsub|numsub pubsub|shardnumsub`},
 	// An operator needs these commands to diagnose and repair a node without a quorum, or to end a long script. Nodes
 	// need FOXTAIL FOUND to bootstrap a cluster, and cluster clients need the topology to find another node.
 	// FOXTAIL JOIN admits nobody at such a node, but shows that a member has lost its data.
-	{clearance{false, reachAnybody}, `auth hello info role lastsave shutdown client slowlog commandlog latency memory module
+	{proofRule{false, accessAnybody}, `auth hello info role lastsave shutdown client slowlog commandlog latency memory module
 		config|get config|set config|resetstat raft|status raft|info raft|leader raft|history raft|recover
 		raft|server foxtail|version foxtail|found foxtail|join foxtail|nodes foxtail|shards foxtail|abandon
 		script|kill function|kill function|stats cluster`},
 	// These commands export data or secrets, or write files. A revoked password must not reach them over the network.
-	{clearance{false, reachThisMachine}, `sync psync save bgsave raft|backup raft|snapshot acl|list acl|users
+	{proofRule{false, accessThisMachine}, `sync psync save bgsave raft|backup raft|snapshot acl|list acl|users
 		acl|getuser acl|log acl|save config|rewrite debug`},
 	// Tracking reveals the names of the keys that change, as a subscription does.
-	{clearance{}, `client|tracking`},
+	{proofRule{}, `client|tracking`},
 }
 
-var clearances = func() map[string]clearance {
-	all := map[string]clearance{}
-	for _, group := range clearanceGroups {
+var proofRules = func() map[string]proofRule {
+	all := map[string]proofRule{}
+	for _, group := range proofRuleGroups {
 		for _, name := range strings.Fields(group.names) {
 			all[name] = group.rule
 		}
@@ -67,19 +67,19 @@ var clearances = func() map[string]clearance {
 	return all
 }()
 
-// clearanceNamed returns the rule of a session command, whose name has the form "ping" or "config|get".
-func clearanceNamed(name string) clearance {
+// proofRuleNamed returns the rule of a session command, whose name has the form "ping" or "config|get".
+func proofRuleNamed(name string) proofRule {
 	container, sub, _ := strings.Cut(name, "|")
-	if rule, isListed := clearances[name]; isListed {
+	if rule, isListed := proofRules[name]; isListed {
 		return rule
 	} else if sub == "help" {
-		return clearance{true, reachAnybody}
+		return proofRule{true, accessAnybody}
 	}
-	return clearances[container]
+	return proofRules[container]
 }
 
-// isAboutNodes reports whether a command asks other nodes only for their health and their shards. Every node answers
+// isNodeHealthQuery reports whether a command asks other nodes only for their health and their shards. Every node answers
 // such a question, because an operator needs the answers most when the nodes disagree about the users.
-func isAboutNodes(name string) bool {
+func isNodeHealthQuery(name string) bool {
 	return name == "raft|status" || name == "raft|history" || name == "foxtail|shards"
 }

@@ -15,10 +15,10 @@ import (
 // clientFilter chooses the clients of CLIENT LIST and CLIENT KILL: those that pass all its tests.
 type clientFilter struct {
 	// tests maps each option to its predicate. If an option is repeated, the last occurrence wins.
-	tests     map[string]clientTest
-	skipMe    bool
-	isOfID    bool // isOfID is true if the filter names exactly one ID, so that at most one client matches.
-	namesNoID bool // namesNoID is true if the filter names an ID below 1, which no client can have.
+	tests          map[string]clientTest
+	skipMe         bool
+	namesOneID     bool // isOfID is true if the filter names exactly one ID, so that at most one client matches.
+	namesInvalidID bool // namesNoID is true if the filter names an ID below 1, which no client can have.
 }
 
 type clientTest func(c *Conn) bool
@@ -39,7 +39,7 @@ func (f *clientFilter) matches(c, me *Conn) bool {
 func (f *clientFilter) parse(s *Server, args [][]byte, badID engine.Error) (e engine.Error) {
 	f.tests = map[string]clientTest{}
 	for len(args) >= 2 {
-		option := strings.ToLower(string(clip(args[0])))
+		option := strings.ToLower(string(truncateArg(args[0])))
 		// taken counts the option's values. Only ID and NOT-ID can have several.
 		taken := 1
 		name, negated := strings.CutPrefix(option, "not-")
@@ -53,14 +53,14 @@ func (f *clientFilter) parse(s *Server, args [][]byte, badID engine.Error) (e en
 		case option == "maxage":
 			test, e = testOfAge(option, args[1], func(c *Conn) time.Duration { return c.srv.now.Mono - c.created })
 		case option == "idle":
-			test, e = testOfAge(option, args[1], func(c *Conn) time.Duration { return c.srv.now.Mono - c.active })
+			test, e = testOfAge(option, args[1], func(c *Conn) time.Duration { return c.srv.now.Mono - c.activeAt })
 		case name == "id":
 			if test, taken = f.testOfIDs(args[1:]); taken == 0 {
 				return badID
 			}
-			f.isOfID = !negated && taken == 1
+			f.namesOneID = !negated && taken == 1
 		case name == "user" && s.authorizer.users.Named(string(args[1])) == nil:
-			return errorLine(fmt.Sprintf("ERR No such user '%s'", clip(args[1])))
+			return errorLine(fmt.Sprintf("ERR No such user '%s'", truncateArg(args[1])))
 		case name == "db":
 			test, e = testOfDB(option, args[1], s.lim.databases)
 		default:
@@ -116,7 +116,7 @@ func testOf(name string, arg []byte) (clientTest, engine.Error) {
 // clientType returns the predicate for the TYPE option. The type master matches no client, because other nodes connect
 // to a separate port.
 func clientType(arg []byte) (clientTest, engine.Error) {
-	switch strings.ToLower(string(clip(arg))) {
+	switch strings.ToLower(string(truncateArg(arg))) {
 	case "normal":
 		return func(c *Conn) bool { return !c.subs.Active() && !c.isReplica() }, ""
 	case "pubsub":
@@ -126,19 +126,19 @@ func clientType(arg []byte) (clientTest, engine.Error) {
 	case "master", "primary":
 		return func(*Conn) bool { return false }, ""
 	}
-	return nil, errorLine(fmt.Sprintf("ERR Unknown client type '%s'", clip(arg)))
+	return nil, errorLine(fmt.Sprintf("ERR Unknown client type '%s'", truncateArg(arg)))
 }
 
 // testOfLetters returns the predicate for the FLAGS or CAPA option, which matches clients that have every letter in
 // want. A letter that is not in known is an error.
-func testOfLetters(name, want, known string, of func(c *Conn) string) (clientTest, engine.Error) {
+func testOfLetters(name, want, known string, lettersOf func(c *Conn) string) (clientTest, engine.Error) {
 	if strings.Trim(want, known) != "" {
 		text := fmt.Sprintf("ERR Unknown %s found in the provided filter: %.128s", name, want)
 		return nil, errorLine(text)
 	}
 	letters := slices.DeleteFunc([]rune(known), func(r rune) bool { return !strings.ContainsRune(want, r) })
 	return func(c *Conn) bool {
-		has := of(c)
+		has := lettersOf(c)
 		return !slices.ContainsFunc(letters, func(r rune) bool { return !strings.ContainsRune(has, r) })
 	}, ""
 }
@@ -153,7 +153,7 @@ func (f *clientFilter) testOfIDs(args [][]byte) (test clientTest, taken int) {
 			break
 		}
 		ids[uint64(id)] = true
-		f.namesNoID = f.namesNoID || id < 1
+		f.namesInvalidID = f.namesInvalidID || id < 1
 	}
 	return func(c *Conn) bool { return ids[c.id] }, taken
 }

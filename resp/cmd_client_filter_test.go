@@ -11,13 +11,13 @@ import (
 func TestClientFilters(t *testing.T) {
 	h := newHarness(t)
 	a := h.dial()
-	a.sendAll("CLIENT SETNAME a|CLIENT SETINFO lib-name fox|CLIENT SETINFO lib-ver 1|SELECT 2|CLIENT CAPA redirect")
-	h.rest(a)
+	a.sendPipeline("CLIENT SETNAME a|CLIENT SETINFO lib-name fox|CLIENT SETINFO lib-ver 1|SELECT 2|CLIENT CAPA redirect")
+	h.runUntilIdle(a)
 	h.now.Mono += 10 * time.Second
 	b, me := h.dial(), h.dial()
 	b.sock.remote = "[::1]:5"
-	b.sendAll("CLIENT SETNAME b|SUBSCRIBE news")
-	h.rest(b)
+	b.sendPipeline("CLIENT SETNAME b|SUBSCRIBE news")
+	h.runUntilIdle(b)
 	me.do("CLIENT", "SETNAME", "me")
 	names := regexp.MustCompile(` name=(\w+)`)
 	for filter, want := range map[string]string{

@@ -5,12 +5,12 @@ import (
 	"testing"
 )
 
-// newCluster returns a harness for cluster-mode clients. The node is a follower of node 1, until a test clears
+// newClusterModeHarness returns a harness for cluster-mode clients. The node is a follower of node 1, until a test clears
 // h.rep.follows.
-func newCluster(t *testing.T) *harness {
+func newClusterModeHarness(t *testing.T) *harness {
 	h := newHarness(t, "--bind", "10.0.0.2", "--cluster-client-port", "7001")
-	h.face = Cluster
-	h.rep.follows = true
+	h.listenerMode = Cluster
+	h.rep.isFollower = true
 	leader, here := strings.Repeat("a", 40), strings.Repeat("b", 40)
 	h.rep.status = Status{NodeID: here, ClusterID: strings.Repeat("c", 40), Number: 2, Groups: []GroupStatus{{Group: 1, Leader: 1, Term: 7, Commit: 50, Members: []MemberStatus{
 		{ID: here, Number: 2, Host: "10.0.0.2", Port: 6379, BusPort: 16379, Active: true},
@@ -23,7 +23,7 @@ func newCluster(t *testing.T) *harness {
 }
 
 func TestClusterClientIsSentToTheLeader(t *testing.T) {
-	h := newCluster(t)
+	h := newClusterModeHarness(t)
 	c := h.dial()
 	c.expect("-MOVED 15495 10.0.0.1:7000\r\n", "SET", "a", "1")
 	c.expect("-MOVED 3300 10.0.0.1:7000\r\n", "MGET", "x{b}", "a")
@@ -45,7 +45,7 @@ func TestClusterClientIsSentToTheLeader(t *testing.T) {
 	c.expect("-MOVED 15495 10.0.0.1:7000\r\n", "GET", "a")
 	c.expect("-EXECABORT Transaction discarded because of previous errors.\r\n", "EXEC")
 
-	h.rep.follows = false
+	h.rep.isFollower = false
 	c.expect("+OK\r\n", "MSET", "a", "1", "b", "2") // The keys may be in different hash slots.
 	c.expect("-ERR Copying to another database is not allowed in cluster mode\r\n", "COPY", "a", "c", "REPLACE", "DB", "1")
 	c.expect(":1\r\n", "COPY", "a", "c", "DB", "0")
@@ -53,7 +53,7 @@ func TestClusterClientIsSentToTheLeader(t *testing.T) {
 
 // The expected replies have the format of Redis 7.0. The leader appears as a master, and the followers as its replicas.
 func TestClusterTopologyRepliesMatchRedis(t *testing.T) {
-	h := newCluster(t)
+	h := newClusterModeHarness(t)
 	c := h.dial()
 	a, b, d := strings.Repeat("a", 40), strings.Repeat("b", 40), strings.Repeat("d", 40)
 	for _, test := range []struct{ ask, want string }{
@@ -86,7 +86,7 @@ func TestClusterTopologyRepliesMatchRedis(t *testing.T) {
 			}
 		}
 	}
-	h.face = Standalone
+	h.listenerMode = Standalone
 	plain := h.dial()
 	plain.expect("-"+string(errNoCluster)+"\r\n", "CLUSTER", "SLOTS")
 	plain.expect("+OK\r\n", "SET", "a", "1")
@@ -103,11 +103,11 @@ func (s fixedShards) All() []Shard { return s.list }
 // An unpartitioned database 0 is on one shard, which owns all hash slots. The other shards appear as masters without
 // slots.
 func TestShardOfDatabase0OwnsAllSlots(t *testing.T) {
-	h := newCluster(t)
+	h := newClusterModeHarness(t)
 	id := func(digit string) string { return strings.Repeat(digit, 40) }
 	here := h.rep.status.Groups[0].Members
 	h.rep.status.Groups = append(h.rep.status.Groups, GroupStatus{Group: 0, Term: 5})
-	h.rep.places.Own = 2
+	h.rep.placement.Own = 2
 	h.srv.topology.shards = fixedShards{&stubShards{}, []Shard{{Number: 1, Members: []MemberStatus{
 		{ID: id("1"), Number: 11, Host: "10.0.1.1", ClusterPort: 7000, BusPort: 16379, Active: true, Serves: true},
 		{ID: id("2"), Number: 12, Host: "10.0.1.2", ClusterPort: 7000, BusPort: 16379, Active: true, Serves: true, Leads: true},
@@ -122,9 +122,9 @@ func TestShardOfDatabase0OwnsAllSlots(t *testing.T) {
 	leader.Leads = false
 	c.expect("$-1\r\n", "GET", "a") // Without a leader to redirect to, this node handles the request.
 	leader.Leads = true
-	h.rep.places.Moving[0] = true
+	h.rep.placement.Moving[0] = true
 	c.expect("$-1\r\n", "GET", "a") // Other nodes may not know the new owner yet, so there is no redirect.
-	h.rep.places.Moving[0] = false
+	h.rep.placement.Moving[0] = false
 	words := func(ask string) string { return strings.ReplaceAll(c.do(strings.Fields(ask)...), "\r\n", " ") }
 	if got := words("CLUSTER SLOTS"); !strings.HasPrefix(got, "*1 *4 :0 :16383 *4 $8 10.0.1.2 :7000 ") || strings.Contains(got, "10.0.0.") {
 		t.Errorf("CLUSTER SLOTS: %s", got)
@@ -145,9 +145,9 @@ func TestShardOfDatabase0OwnsAllSlots(t *testing.T) {
 		t.Errorf("CLUSTER INFO: %s", got)
 	}
 	c.expect("$40\r\n"+id("c")[:36]+"cccd\r\n", "CLUSTER", "MYSHARDID")
-	h.rep.places.Of[0] = 2
+	h.rep.placement.Of[0] = 2
 	c.expect(":0\r\n", "DEL", "a") // The leader has only just changed, so there is no redirect yet.
-	h.now.Mono += leaderSettles
+	h.now.Mono += leaderSettleTime
 	c.expect("-MOVED 15495 10.0.0.1:7000\r\n", "SET", "a", "1")
 	c.expect("$-1\r\n", "GET", "a")
 	if got := words("CLUSTER NODES"); strings.Count(got, " 0-16383") != 1 || !strings.Contains(got, "10.0.0.1:7000@16379 master - 0 0 5 connected 0-16383") {
@@ -158,14 +158,14 @@ func TestShardOfDatabase0OwnsAllSlots(t *testing.T) {
 // While no leader is known, every node accepts every command instead of redirecting it. A dropped write gets
 // CLUSTERDOWN, after which cluster-mode clients wait and retry.
 func TestClusterDoesNotRedirectWithoutLeader(t *testing.T) {
-	h := newCluster(t)
+	h := newClusterModeHarness(t)
 	h.rep.status.Groups[0].Leader = 0
-	h.rep.follows, h.rep.atOnce = false, false
+	h.rep.isFollower, h.rep.completesAtOnce = false, false
 	c := h.dial()
 	c.expect("", "SET", "a", "1")
-	h.rep.queue[0].Failed(ErrDropped)
+	h.rep.proposed[0].Failed(ErrDropped)
 	h.turn()
-	if got := c.got(); got != "-CLUSTERDOWN The cluster is down\r\n" {
+	if got := c.takeOutput(); got != "-CLUSTERDOWN The cluster is down\r\n" {
 		t.Errorf("got %q", got)
 	}
 	if got := c.do("CLUSTER", "SLOTS"); !strings.Contains(got, ":16383\r\n*4\r\n$8\r\n10.0.0.2\r\n") {
@@ -176,14 +176,14 @@ func TestClusterDoesNotRedirectWithoutLeader(t *testing.T) {
 // Client libraries give up after a few redirects, and redirects to a failed leader would use them up quickly. The node
 // therefore handles the write itself while the leader is unreachable.
 func TestClusterWaitsForTheNextLeader(t *testing.T) {
-	h := newCluster(t)
+	h := newClusterModeHarness(t)
 	h.rep.status.Groups[0].Members[1].Active = false
 	h.dial().expect("+OK\r\n", "SET", "a", "1")
 }
 
 // Cluster-mode clients parse everything before the last colon as the host, and do not understand brackets.
 func TestMovedOmitsIPv6Brackets(t *testing.T) {
-	h := newCluster(t)
+	h := newClusterModeHarness(t)
 	h.rep.status.Groups[0].Members[1].Host = "fd00::1"
 	h.dial().expect("-MOVED 15495 fd00::1:7000\r\n", "SET", "a", "1")
 }
@@ -204,8 +204,8 @@ func TestAdvertisedPortMatchesClientTLSMode(t *testing.T) {
 		{"yes", "10.0.0.2:26379", "7001", 7101, Sentinel},
 	} {
 		h := newHarness(t, "--bind", "10.0.0.2", "--port", "7002", "--tls-port", "7102", "--cluster-enabled", "yes", "--sentinel-port", "26379", "--tls-cluster", test.peersTLS)
-		h.face = test.face
-		h.rep.follows = true
+		h.listenerMode = test.face
+		h.rep.isFollower = true
 		h.rep.status = Status{NodeID: strings.Repeat("b", 40), Number: 2, Groups: []GroupStatus{{Group: 1, Leader: 1, Members: []MemberStatus{
 			{ID: strings.Repeat("a", 40), Number: 1, Host: "10.0.0.1", Port: test.leader, ClusterPort: test.leader, Active: true},
 			// This node has no port for cluster-mode clients.

@@ -7,7 +7,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-var _ = sessionCommand("command", -1, anytime|engine.CatConnection|light, cmdCommand).atSentinel(forUsers)
+var _ = sessionCommand("command", -1, anytime|engine.CatConnection|answersAtOnce, cmdCommand).atSentinel(sentinelForUsers)
 
 func cmdCommand(c *Conn, _ [][]byte, r engine.Reply) {
 	list := c.commands().list()
@@ -51,7 +51,7 @@ func (t *table) named(name []byte) *command { return visibleCommands{table: t}.n
 // named looks up a command or subcommand by its full name, such as "config|set", taking rename-command into account.
 // It returns nil for an unknown name.
 func (o visibleCommands) named(name []byte) *command {
-	parent, sub, nested := strings.Cut(string(clip(name)), "|")
+	parent, sub, nested := strings.Cut(string(truncateArg(name)), "|")
 	cmd := o.find([]byte(parent))
 	if cmd == nil || !nested {
 		return cmd
@@ -59,8 +59,8 @@ func (o visibleCommands) named(name []byte) *command {
 	return cmd.sub([]byte(sub))
 }
 
-var _ = sessionCommand("command|help", 2, anytime|engine.CatConnection|light, cmdHelp)
-var _ = sessionCommand("command|info", -2, anytime|engine.CatConnection|light, cmdCommandInfo)
+var _ = sessionCommand("command|help", 2, anytime|engine.CatConnection|answersAtOnce, cmdHelp)
+var _ = sessionCommand("command|info", -2, anytime|engine.CatConnection|answersAtOnce, cmdCommandInfo)
 
 func cmdCommandInfo(c *Conn, args [][]byte, r engine.Reply) {
 	if len(args) == 2 {
@@ -77,7 +77,7 @@ func cmdCommandInfo(c *Conn, args [][]byte, r engine.Reply) {
 	}
 }
 
-var _ = sessionCommand("command|docs", -2, anytime|engine.CatConnection|light, cmdCommandDocs)
+var _ = sessionCommand("command|docs", -2, anytime|engine.CatConnection|answersAtOnce, cmdCommandDocs)
 
 func cmdCommandDocs(c *Conn, args [][]byte, r engine.Reply) {
 	list := c.commands().list()
@@ -95,11 +95,11 @@ func cmdCommandDocs(c *Conn, args [][]byte, r engine.Reply) {
 	}
 }
 
-var _ = sessionCommand("command|count", 2, anytime|engine.CatConnection|light, cmdCommandCount)
+var _ = sessionCommand("command|count", 2, anytime|engine.CatConnection|answersAtOnce, cmdCommandCount)
 
 func cmdCommandCount(c *Conn, _ [][]byte, r engine.Reply) { r.Int(int64(len(c.commands().list()))) }
 
-var _ = sessionCommand("command|list", -2, anytime|engine.CatConnection|light, cmdCommandList)
+var _ = sessionCommand("command|list", -2, anytime|engine.CatConnection|answersAtOnce, cmdCommandList)
 
 // cmdCommandList omits internal and unsupported commands. COMMAND still describes them, because cluster-mode clients
 // refuse to send a command whose keys they cannot find.
@@ -134,7 +134,7 @@ func commandFilter(kind, arg []byte) func(*command) bool {
 	case engine.EqualFold(kind, "pattern"):
 		return func(c *command) bool { return engine.Match([]byte(strings.ToLower(string(arg))), []byte(c.name)) }
 	case engine.EqualFold(kind, "aclcat"):
-		cat := engine.CategoryNamed(string(clip(arg)))
+		cat := engine.CategoryNamed(string(truncateArg(arg)))
 		return func(c *command) bool { return c.row.Categories()&cat != 0 }
 	case engine.EqualFold(kind, "module"):
 		return func(*command) bool { return false }
@@ -161,7 +161,7 @@ func (o visibleCommands) subject(args [][]byte) (*command, engine.Error) {
 
 // withoutOnce returns the inner command if the request is wrapped in ONCE, and otherwise returns args unchanged.
 func (o visibleCommands) withoutOnce(args [][]byte) [][]byte {
-	if cmd := o.find(args[0]); cmd != nil && cmd.once && len(args) > 3 {
+	if cmd := o.find(args[0]); cmd != nil && cmd.isOnce && len(args) > 3 {
 		return args[3:]
 	}
 	return args
@@ -182,7 +182,7 @@ func (o visibleCommands) keysOf(args [][]byte) (*command, [][]byte, engine.Error
 	return nil, nil, "ERR Invalid arguments specified for command"
 }
 
-var _ = sessionCommand("command|getkeys", -4, anytime|engine.CatConnection|light, cmdCommandGetkeys)
+var _ = sessionCommand("command|getkeys", -4, anytime|engine.CatConnection|answersAtOnce, cmdCommandGetkeys)
 
 func cmdCommandGetkeys(c *Conn, args [][]byte, r engine.Reply) {
 	_, keys, e := c.commands().keysOf(c.commands().withoutOnce(args[2:]))
@@ -196,7 +196,7 @@ func cmdCommandGetkeys(c *Conn, args [][]byte, r engine.Reply) {
 	}
 }
 
-var _ = sessionCommand("command|getkeysandflags", -4, anytime|engine.CatConnection|light, cmdCommandGetkeysandflags)
+var _ = sessionCommand("command|getkeysandflags", -4, anytime|engine.CatConnection|answersAtOnce, cmdCommandGetkeysandflags)
 
 func cmdCommandGetkeysandflags(c *Conn, args [][]byte, r engine.Reply) {
 	args = c.commands().withoutOnce(args[2:])

@@ -98,7 +98,7 @@ func (m *meter) loggedCalls(log, count int) []stats.LoggedCall {
 	all = slices.Clone(all[len(all)-min(len(all), count):])
 	slices.Reverse(all)
 	for i := range all {
-		all[i].ID = int64(m.ids.unique(uint64(all[i].ID)))
+		all[i].ID = int64(m.ids.withNodeSuffix(uint64(all[i].ID)))
 	}
 	return all
 }
@@ -134,7 +134,7 @@ func cmdCommandlogLen(c *Conn, args [][]byte, r engine.Reply) {
 	c.askOthers(args, r, func(r engine.Reply, replies [][]string) {
 		n := len(c.srv.meter.logs[log].Entries())
 		for _, other := range replies {
-			n += sum(other)
+			n += sumOfTexts(other)
 		}
 		r.Int(int64(n))
 	})

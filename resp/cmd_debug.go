@@ -18,7 +18,7 @@ var _ = databaseCommand("debug", -2, admin, cmdDebug)
 // cmdDebug runs the safe subcommands of DEBUG: none harms the data, or crashes
 // or stops the node.
 func cmdDebug(c *Conn, args [][]byte, r engine.Reply) {
-	if mode := c.srv.lim.debug; mode != "yes" && !(mode == "local" && isLoopback(c.sock)) {
+	if mode := c.srv.lim.debugCommandMode; mode != "yes" && !(mode == "local" && isLoopback(c.sock)) {
 		r.Err(errDebug)
 		return
 	}
@@ -28,7 +28,7 @@ func cmdDebug(c *Conn, args [][]byte, r engine.Reply) {
 		return
 	}
 
-	switch sub := strings.ToLower(string(clip(args[1]))); {
+	switch sub := strings.ToLower(string(truncateArg(args[1]))); {
 	case sub == "clock-offset" && len(args) == 3:
 		debugClockOffset(c, args[2], r)
 	case sub == "fast-forward" && len(args) == 3:
@@ -41,16 +41,16 @@ func cmdDebug(c *Conn, args [][]byte, r engine.Reply) {
 		// These subcommands of Redis are accepted, and have no effect.
 		r.OK()
 	case sub == "protocol" && len(args) == 3:
-		debugProtocol(c, strings.ToLower(string(clip(args[2]))), r)
+		debugProtocol(c, strings.ToLower(string(truncateArg(args[2]))), r)
 	case sub == "log" && len(args) == 3:
-		c.srv.log.Info("DEBUG LOG", "message", string(clip(args[2])))
+		c.srv.log.Info("DEBUG LOG", "message", string(truncateArg(args[2])))
 		r.OK()
 	case sub == "error" && len(args) == 3:
-		r.Err(engine.Error(clip(args[2])))
+		r.Err(engine.Error(truncateArg(args[2])))
 	case sub == "help" && len(args) == 2:
 		cmdHelp(c, args, r)
 	default:
-		r.Err(engine.Error("ERR unknown subcommand or wrong number of arguments for '" + string(clip(args[1])) + "'. Try DEBUG HELP."))
+		r.Err(engine.Error("ERR unknown subcommand or wrong number of arguments for '" + string(truncateArg(args[1])) + "'. Try DEBUG HELP."))
 	}
 }
 
@@ -68,7 +68,7 @@ func debugRead(c *Conn, row *engine.Command, args [][]byte, r engine.Reply) {
 // debugSleep implements DEBUG SLEEP. It blocks only the calling connection, and not the server.
 func debugSleep(c *Conn, args [][]byte, r engine.Reply) {
 	// As in Redis, an invalid duration means 0 seconds and is not an error.
-	f, err := strconv.ParseFloat(string(clip(args[2])), 64)
+	f, err := strconv.ParseFloat(string(truncateArg(args[2])), 64)
 	if err != nil || !(f > 0) || c.inExec {
 		r.OK()
 		return

@@ -21,8 +21,8 @@ func fillForCursors(c *testConn) {
 	}
 }
 
-// pageOf checks that a reply is a cursor page with exactly the given key, and returns the ID of the cursor.
-func pageOf(t *testing.T, reply, key string) (id string) {
+// cursorOfPage checks that a reply is a cursor page with exactly the given key, and returns the ID of the cursor.
+func cursorOfPage(t *testing.T, reply, key string) (id string) {
 	t.Helper()
 	id = strings.TrimSpace(reply[strings.LastIndex(reply, ":")+1:])
 	if !strings.HasPrefix(reply, "*2\r\n") || strings.Count(reply, "d:") != 1 || !strings.Contains(reply, key) ||
@@ -32,7 +32,7 @@ func pageOf(t *testing.T, reply, key string) (id string) {
 	return id
 }
 
-func expectPart(t *testing.T, reply, part string) {
+func expectContains(t *testing.T, reply, part string) {
 	t.Helper()
 	if !strings.Contains(reply, part) {
 		t.Errorf("got %q, want %q in it", reply, part)
@@ -41,19 +41,19 @@ func expectPart(t *testing.T, reply, part string) {
 
 func TestCursorIsReadableFromAnyNode(t *testing.T) {
 	for _, proto := range []string{"2", "3"} {
-		l := newLinked(t, 2)
+		l := newLinkedNodes(t, 2)
 		a, b := l.nodes[0].dial(), l.nodes[1].dial()
 		fillForCursors(a)
 		a.do("HELLO", proto)
 		b.do("HELLO", proto)
-		id := pageOf(t, a.do(strings.Fields(openCursor)...), "d:1")
+		id := cursorOfPage(t, a.do(strings.Fields(openCursor)...), "d:1")
 		a.expect(":1\r\n", "DEL", "d:2") // The cursor reads from a snapshot, so it still returns d:2.
-		id = pageOf(t, l.ask(b, "FT.CURSOR", "READ", "i", id), "d:2")
-		id = pageOf(t, a.do("FT.CURSOR", "READ", "i", id), "d:3")
+		id = cursorOfPage(t, l.ask(b, "FT.CURSOR", "READ", "i", id), "d:2")
+		id = cursorOfPage(t, a.do("FT.CURSOR", "READ", "i", id), "d:3")
 		l.expect(b, "+OK\r\n", "FT.CURSOR", "DEL", "i", id)
 		l.expect(b, "-Cursor not found, id: "+id+"\r\n", "FT.CURSOR", "READ", "i", id)
 		l.nodes[1].srv.Lost(1)
-		expectPart(t, b.do("FT.CURSOR", "READ", "i", id), "cannot be reached")
+		expectContains(t, b.do("FT.CURSOR", "READ", "i", id), "cannot be reached")
 	}
 }
 
@@ -62,33 +62,33 @@ func TestCursorOfABackgroundRead(t *testing.T) {
 	c := h.dial()
 	c.send(strings.Fields(openCursor)...)
 	c.send("ECHO", "after")
-	for h.rest(c); h.srv.engine().Maintain(16); {
+	for h.runUntilIdle(c); h.srv.engine().Maintain(16); {
 	}
 	b.runAll(h, c)
-	page, isInOrder := strings.CutSuffix(c.got(), "$5\r\nafter\r\n")
-	id := pageOf(t, page, "d:1\r\n")
+	page, isInOrder := strings.CutSuffix(c.takeOutput(), "$5\r\nafter\r\n")
+	id := cursorOfPage(t, page, "d:1\r\n")
 	if !isInOrder || h.srv.cursors.Bytes() == 0 {
 		t.Errorf("got %q, and the cursors hold %d bytes", page, h.srv.cursors.Bytes())
 	}
 	c.send("FT.CURSOR", "READ", "i", id, "COUNT", "5000")
 	b.runAll(h, c)
-	if rest := c.got(); strings.Count(rest, "d:") != 2999 {
+	if rest := c.takeOutput(); strings.Count(rest, "d:") != 2999 {
 		t.Errorf("the second page has %d keys", strings.Count(rest, "d:"))
 	}
 }
 
 func TestCursorReportsALostPage(t *testing.T) {
-	l := newLinked(t, 2)
+	l := newLinkedNodes(t, 2)
 	a, b := l.nodes[0].dial(), l.nodes[1].dial()
 	fillForCursors(a)
-	id := pageOf(t, a.do(strings.Fields(openCursor)...), "d:1")
-	b.wait("FT.CURSOR", "READ", "i", id)
-	l.sent[0]()
-	l.sent = nil
-	b.h.now.Mono += cursorWait
-	b.h.rest(b)
-	expectPart(t, b.got(), "did not reply in time")
-	expectPart(t, l.ask(b, "FT.CURSOR", "READ", "i", id), "already sent")
+	id := cursorOfPage(t, a.do(strings.Fields(openCursor)...), "d:1")
+	b.expectPending("FT.CURSOR", "READ", "i", id)
+	l.inFlight[0]()
+	l.inFlight = nil
+	b.h.now.Mono += cursorReplyTimeout
+	b.h.runUntilIdle(b)
+	expectContains(t, b.takeOutput(), "did not reply in time")
+	expectContains(t, l.ask(b, "FT.CURSOR", "READ", "i", id), "already sent")
 }
 
 func TestCursorFollowsACL(t *testing.T) {
@@ -97,41 +97,41 @@ func TestCursorFollowsACL(t *testing.T) {
 	fillForCursors(admin)
 	admin.expect("+OK\r\n", strings.Fields("ACL SETUSER u on nopass ~d:* +@all")...)
 	c.expect("+OK\r\n", "AUTH", "u", "x")
-	others := pageOf(t, admin.do(strings.Fields(openCursor)...), "d:1")
-	expectPart(t, c.do("FT.CURSOR", "READ", "i", others), "-Cursor not found")
-	id := pageOf(t, c.do(strings.Fields(openCursor)...), "d:1")
-	id = pageOf(t, c.do("FT.CURSOR", "READ", "i", id), "d:2")
+	others := cursorOfPage(t, admin.do(strings.Fields(openCursor)...), "d:1")
+	expectContains(t, c.do("FT.CURSOR", "READ", "i", others), "-Cursor not found")
+	id := cursorOfPage(t, c.do(strings.Fields(openCursor)...), "d:1")
+	id = cursorOfPage(t, c.do("FT.CURSOR", "READ", "i", id), "d:2")
 	admin.expect("+OK\r\n", strings.Fields("ACL SETUSER u resetkeys ~e:*")...)
-	expectPart(t, c.do("FT.CURSOR", "READ", "i", id), "-NOPERM")
-	expectPart(t, c.do(strings.Fields(openCursor)...), "-NOPERM")
-	expectPart(t, c.do(strings.Fields("FT.HYBRID i SEARCH * VSIM @v $v")...), "-NOPERM")
+	expectContains(t, c.do("FT.CURSOR", "READ", "i", id), "-NOPERM")
+	expectContains(t, c.do(strings.Fields(openCursor)...), "-NOPERM")
+	expectContains(t, c.do(strings.Fields("FT.HYBRID i SEARCH * VSIM @v $v")...), "-NOPERM")
 }
 
 func TestTransactionsAndScriptsGetAllRows(t *testing.T) {
 	c := newHarness(t).dial()
 	fillForCursors(c)
 	all := c.do(strings.Fields(openCursor + "000")...)
-	expectPart(t, all, "d:4\r\n:0\r\n")
+	expectContains(t, all, "d:4\r\n:0\r\n")
 	c.expect(all, append([]string{"EVAL", "return redis.call(unpack(ARGV))", "0"}, strings.Fields(openCursor)...)...)
-	expectPart(t, c.do("EVAL", "return redis.call('FT.CURSOR', 'READ', 'i', 1)", "0"), "not allowed from script")
+	expectContains(t, c.do("EVAL", "return redis.call('FT.CURSOR', 'READ', 'i', 1)", "0"), "not allowed from script")
 	c.do("MULTI")
 	c.do(strings.Fields(openCursor)...)
 	c.do("FT.CURSOR", "READ", "i", "1")
 	c.expect("*2\r\n"+all+"-"+string(errNoMulti)+"\r\n", "EXEC")
 	session := strings.Split(c.do("ONCE", "NEW"), "\r\n")[1]
 	c.expect(all, strings.Fields("ONCE "+session+" 1 "+openCursor)...)
-	expectPart(t, c.do("ONCE", session, "2", "FT.CURSOR", "READ", "i", "1"), "-NOONCE")
+	expectContains(t, c.do("ONCE", session, "2", "FT.CURSOR", "READ", "i", "1"), "-NOONCE")
 }
 
 // cursorClient reads cursors over 3,000 documents, which is enough to make the queries run in the background. The
 // cursors keep a frozen view of the data instead of storing their rows, unless the test raises StoredMax.
 type cursorClient struct {
 	*testConn
-	jobs *backgrounds
+	jobs *backgroundJobs
 }
 
 func newCursorClient(h *harness) cursorClient {
-	c := cursorClient{h.dial(), &backgrounds{}}
+	c := cursorClient{h.dial(), &backgroundJobs{}}
 	h.srv.background = func(work, done func()) { *c.jobs = append(*c.jobs, func() { work(); done() }) }
 	h.srv.cursors.StoredMax = 0
 	c.ask("FT.CREATE i PREFIX 1 d: SCHEMA n NUMERIC t TEXT v VECTOR FLAT 6 TYPE INT8 DIM 2 DISTANCE_METRIC L2")
@@ -145,7 +145,7 @@ func newCursorClient(h *harness) cursorClient {
 func (c cursorClient) ask(words ...any) wire.Value {
 	c.send(strings.Split(strings.TrimSpace(fmt.Sprintln(words...)), " ")...) // A tab does not end an argument.
 	c.jobs.runAll(c.h, c.testConn)
-	v, err := wire.ReadReply(bufio.NewReader(strings.NewReader(c.got())), 0)
+	v, err := wire.ReadReply(bufio.NewReader(strings.NewReader(c.takeOutput())), 0)
 	if err != nil {
 		c.h.t.Fatal(words, err)
 	}
@@ -234,9 +234,9 @@ func TestCursorKeepsAViewInsteadOfRows(t *testing.T) {
 	if more := c.h.srv.cursors.Bytes() - 2*withoutFields; more > 100 || first.Elems[0].Elems[0].Int != 3000 {
 		t.Errorf("the fields take %d bytes, and the total is %d", more, first.Elems[0].Elems[0].Int)
 	}
-	expectPart(t, c.do("FT.INFO", "i"), "+global_total\r\n:2\r\n+index_capacity\r\n:0\r\n+index_total\r\n:2\r\n")
+	expectContains(t, c.do("FT.INFO", "i"), "+global_total\r\n:2\r\n+index_capacity\r\n:0\r\n+index_total\r\n:2\r\n")
 	c.ask("FT.CREATE other PREFIX 1 e: SCHEMA n NUMERIC")
-	expectPart(t, c.do("FT.INFO", "other"), "+global_total\r\n:2\r\n+index_capacity\r\n:0\r\n+index_total\r\n:0\r\n")
+	expectContains(t, c.do("FT.INFO", "other"), "+global_total\r\n:2\r\n+index_capacity\r\n:0\r\n+index_total\r\n:0\r\n")
 	for _, write := range []string{"HSET d:500 n 1 t x", "DEL d:600", "HSET d:7a n 1", "FT.DROPINDEX i", "FLUSHALL"} {
 		for c.ask(write); c.h.srv.engine().Maintain(16); {
 		}
@@ -247,28 +247,28 @@ func TestCursorKeepsAViewInsteadOfRows(t *testing.T) {
 }
 
 func TestCursorWhileItsPageIsLoaded(t *testing.T) {
-	l := newLinked(t, 2)
+	l := newLinkedNodes(t, 2)
 	c := newCursorClient(l.nodes[0])
 	far := l.nodes[1].dial()
 	id := fmt.Sprint(c.ask(openCursor).Elems[1].Int)
 	l.expect(far, "", "FT.CURSOR", "READ", "i", id)
-	expectPart(t, c.do("FT.CURSOR", "READ", "i", id), "already sent")
+	expectContains(t, c.do("FT.CURSOR", "READ", "i", id), "already sent")
 	for range 3 { // The other node keeps waiting for a slow page.
-		c.h.now.Mono += cursorWait / 2
-		far.h.now.Mono += cursorWait / 2
-		far.h.rest(far)
-		c.h.rest(c.testConn)
+		c.h.now.Mono += cursorReplyTimeout / 2
+		far.h.now.Mono += cursorReplyTimeout / 2
+		far.h.runUntilIdle(far)
+		c.h.runUntilIdle(c.testConn)
 		l.deliver()
 	}
 	c.jobs.runAll(c.h)
 	l.deliver()
-	id = pageOf(t, far.got(), "d:10\r\n")
+	id = cursorOfPage(t, far.takeOutput(), "d:10\r\n")
 
 	l.expect(far, "", "FT.CURSOR", "READ", "i", id)
 	c.expect("+OK\r\n", "FT.CURSOR", "DEL", "i", id)
 	c.jobs.runAll(c.h)
 	l.deliver()
-	expectPart(t, far.got(), "-Cursor not found")
+	expectContains(t, far.takeOutput(), "-Cursor not found")
 	if c.h.srv.cursors.Bytes() != 0 {
 		t.Errorf("the deleted cursor holds %d bytes", c.h.srv.cursors.Bytes())
 	}
@@ -280,11 +280,11 @@ func TestCursorThatRetainsTooMuchEndsWithAnError(t *testing.T) {
 	first := c.ask("FT.AGGREGATE i * LOAD * WITHCURSOR COUNT 3")
 	c.ask("FLUSHALL")
 	memory := &c.h.srv.replyMemory
-	memory.free = 1 << 20
+	memory.freeBytes = 1 << 20
 	if !memory.views.enforce() || c.h.srv.engine().Retained(nil).Certain != 0 {
 		t.Error("the view was not released")
 	}
-	expectPart(t, c.ask("FT.CURSOR READ i", first.Elems[1].Int).Str, "changed too much")
+	expectContains(t, c.ask("FT.CURSOR READ i", first.Elems[1].Int).Str, "changed too much")
 }
 
 func TestCursorOfASmallResultKeepsNoView(t *testing.T) {

@@ -13,7 +13,7 @@ func TestHimport(t *testing.T) {
 	const ok, queued = "+OK\r\n", "+QUEUED\r\n"
 	for _, db := range []string{"0", "3"} {
 		s := newShardPair(t)
-		c, other := s.here.dial(), s.here.dial()
+		c, other := s.local.dial(), s.local.dial()
 		s.expect(c, ok+ok+ok+ok+"*2\r\n$1\r\n1\r\n$1\r\n2\r\n",
 			"SELECT "+db, "HIMPORT PREPARE u a b", "HIMPORT SET h u 1 2", "HIMPORT PREPARE u c", "HMGET h a b")
 		s.expect(c, ok+"*2\r\n$1\r\nc\r\n$1\r\n3\r\n", "HIMPORT SET h u 3", "HGETALL h")
@@ -42,8 +42,8 @@ func TestHimportDoesNotWaitForEarlierCommits(t *testing.T) {
 		c.send("HIMPORT", "SET", fmt.Sprint("h", i), "u", "v")
 		c.send("HIMPORT", "DISCARD", "u")
 	}
-	h.rest(c)
-	if got := c.got(); got != strings.Repeat("+OK\r\n+OK\r\n:1\r\n", 20) {
+	h.runUntilIdle(c)
+	if got := c.takeOutput(); got != strings.Repeat("+OK\r\n+OK\r\n:1\r\n", 20) {
 		t.Errorf("replies: %q", got)
 	}
 	if entries := h.srv.engine().Applied() - before; entries != 1 {

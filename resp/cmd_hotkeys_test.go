@@ -68,7 +68,7 @@ func TestHotKeysReportsUsagePerKey(t *testing.T) {
 
 func TestHotKeysFiltersBySlot(t *testing.T) {
 	h := newHarness(t)
-	h.face = Cluster
+	h.listenerMode = Cluster
 	c := h.dial()
 	c.expect("+OK\r\n", strings.Fields("HOTKEYS START METRICS 1 NET SAMPLE 4 SLOTS 3 15495 6 5")...)
 	for range 1000 {

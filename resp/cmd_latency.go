@@ -56,7 +56,7 @@ func cmdLatencyGraph(c *Conn, args [][]byte, r engine.Reply) {
 	event := string(args[2])
 	s := c.srv.meter.latency.Spikes(event)
 	if s == nil {
-		r.Err(errorLine(fmt.Sprintf("ERR No samples available for event '%s'", clip(args[2]))))
+		r.Err(errorLine(fmt.Sprintf("ERR No samples available for event '%s'", truncateArg(args[2]))))
 		return
 	}
 	r.Verbatim("txt", []byte(s.Graph(event, c.srv.now.UnixMs/1000)))

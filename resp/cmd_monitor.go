@@ -21,7 +21,7 @@ type monitors struct {
 	line  []byte // line is a reusable buffer for formatting one command.
 }
 
-var _ = sessionCommand("monitor", 1, admin, cmdMonitor).lasting().settingUp()
+var _ = sessionCommand("monitor", 1, admin, cmdMonitor).outlastingRequest().settingUp()
 
 func cmdMonitor(c *Conn, _ [][]byte, r engine.Reply) {
 	if c.inExec {
@@ -46,11 +46,11 @@ func (c *Conn) endMonitor() {
 	}
 }
 
-// show shows a command to the monitors, except for administrators' commands, which may
+// publishCommand shows a command to the monitors, except for administrators' commands, which may
 // hold secrets.
-func (l *monitors) show(c *Conn, cmd *command, db int, args [][]byte) {
+func (l *monitors) publishCommand(c *Conn, cmd *command, db int, args [][]byte) {
 	if cmd.row != nil && cmd.row.Flags&engine.Admin == 0 {
-		l.showAll(nil, c.sock.RemoteAddr(), db, args, func(i int) bool { return cmd.isSecret(args, i) })
+		l.publishLine(nil, c.sock.RemoteAddr(), db, args, func(i int) bool { return cmd.isSecret(args, i) })
 	}
 }
 
@@ -58,13 +58,13 @@ func (l *monitors) show(c *Conn, cmd *command, db int, args [][]byte) {
 // client is skipped if it is a monitor, because a push must not land in the middle of its reply (invariant P1).
 func (l *monitors) onScriptCall(db int, args [][]byte) {
 	if l.execution.caller != nil {
-		l.showAll(l.execution.caller, "lua", db, args, func(int) bool { return false })
+		l.publishLine(l.execution.caller, "lua", db, args, func(int) bool { return false })
 	}
 }
 
-// showAll formats a command as a MONITOR line, with secret arguments redacted, and sends the line to every monitor
+// publishLine formats a command as a MONITOR line, with secret arguments redacted, and sends the line to every monitor
 // other than the connection except.
-func (l *monitors) showAll(except *Conn, from string, db int, args [][]byte, isSecret func(i int) bool) {
+func (l *monitors) publishLine(except *Conn, from string, db int, args [][]byte, isSecret func(i int) bool) {
 	// A line looks like this: +1700000000.123000 [0 127.0.0.1:50000] "GET" "key"
 	b := append(l.line[:0], '+')
 	b = strconv.AppendInt(b, l.now.UnixMs/1000, 10)
@@ -90,7 +90,7 @@ func (l *monitors) showAll(except *Conn, from string, db int, args [][]byte, isS
 		}
 	}
 
-	if cap(b) <= castBufferKept {
+	if cap(b) <= broadcastBufferKept {
 		l.line = b[:0]
 	}
 }

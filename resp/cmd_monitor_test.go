@@ -49,8 +49,8 @@ func TestMonitorLikeRedis(t *testing.T) {
 		}
 		want := lines(seen)
 		c.do(words...)
-		h.rest(m, c)
-		if got := lines(m.got()); got != want {
+		h.runUntilIdle(m, c)
+		if got := lines(m.takeOutput()); got != want {
 			t.Errorf("%q: got %q, want %q", words, got, want)
 		}
 	}
@@ -63,14 +63,14 @@ func TestMonitorShowsTransactionsAndEnds(t *testing.T) {
 	for _, words := range [][]string{{"MULTI"}, {"SET", "a", "1"}, {"GET", "a"}, {"EXEC"}} {
 		c.do(words...)
 	}
-	h.rest(m)
-	if got := m.got(); strings.Count(got, "\r\n") != 4 || !strings.Contains(got, `"SET" "a" "1"`) {
+	h.runUntilIdle(m)
+	if got := m.takeOutput(); strings.Count(got, "\r\n") != 4 || !strings.Contains(got, `"SET" "a" "1"`) {
 		t.Errorf("got %q", got)
 	}
 	m.expect("+RESET\r\n", "RESET")
 	c.do("GET", "a")
-	h.rest(m)
-	if got := m.got(); got != "" {
+	h.runUntilIdle(m)
+	if got := m.takeOutput(); got != "" {
 		t.Errorf("after RESET: %q", got)
 	}
 }
@@ -79,7 +79,7 @@ func TestSlowMonitorIsDisconnected(t *testing.T) {
 	h := newHarness(t, "--client-output-buffer-limit", "pubsub 10000 0 0")
 	m, c := h.dial(), h.dial()
 	m.do("MONITOR")
-	m.sock.room = 0
+	m.sock.writeCapacity = 0
 	for range 20 {
 		c.do("SET", "a", strings.Repeat("x", 1000))
 	}

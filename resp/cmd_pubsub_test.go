@@ -155,8 +155,8 @@ func TestSubscriptionsSurviveReplyOff(t *testing.T) {
 	c.expect(">3\r\n$9\r\nsubscribe\r\n$1\r\na\r\n:1\r\n", "SUBSCRIBE", "a")
 	c.expect("", "PING")
 	pub.expect(":1\r\n", "PUBLISH", "a", "x")
-	h.rest(c)
-	if got, want := c.got(), ">3\r\n$7\r\nmessage\r\n$1\r\na\r\n$1\r\nx\r\n"; got != want {
+	h.runUntilIdle(c)
+	if got, want := c.takeOutput(), ">3\r\n$7\r\nmessage\r\n$1\r\na\r\n$1\r\nx\r\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
@@ -164,23 +164,23 @@ func TestSubscriptionsSurviveReplyOff(t *testing.T) {
 // A PUBLISH that is pipelined behind a write delivers its message only after the write has been applied.
 func TestPublishWaitsForTheWriteBeforeIt(t *testing.T) {
 	h := newHarness(t)
-	h.rep.atOnce = false
+	h.rep.completesAtOnce = false
 	c, sub := h.dial(), h.dial()
 	sub.do("SUBSCRIBE", "a")
 	c.send("SET", "k", "1")
 	c.send("PUBLISH", "a", "x")
 	h.turn(c, sub)
-	if got := sub.got(); got != "" {
+	if got := sub.takeOutput(); got != "" {
 		t.Fatalf("received %q before the write was applied", got)
 	}
-	if err := h.rep.applyOne(); err != nil {
+	if err := h.rep.applyOldest(); err != nil {
 		t.Fatal(err)
 	}
-	h.rest(c, sub)
-	if got := sub.got(); !strings.Contains(got, "message") {
+	h.runUntilIdle(c, sub)
+	if got := sub.takeOutput(); !strings.Contains(got, "message") {
 		t.Errorf("received %q", got)
 	}
-	if got := c.got(); got != "+OK\r\n:1\r\n" {
+	if got := c.takeOutput(); got != "+OK\r\n:1\r\n" {
 		t.Errorf("answered %q", got)
 	}
 }
@@ -202,7 +202,7 @@ func TestSubscriptionOverheadCountsAsClientMemory(t *testing.T) {
 // not.
 func TestTransactionOfADeadClientIsPublished(t *testing.T) {
 	h := newHarness(t)
-	h.rep.atOnce = false
+	h.rep.completesAtOnce = false
 	c, sub := h.dial(), h.dial()
 	sub.do("SUBSCRIBE", "a")
 	for _, words := range [][]string{{"MULTI"}, {"SET", "k", "1"}, {"SELECT", "3"}, {"SUBSCRIBE", "b"}, {"PUBLISH", "a", "x"}, {"EXEC"}} {
@@ -210,11 +210,11 @@ func TestTransactionOfADeadClientIsPublished(t *testing.T) {
 	}
 	h.turn(c, sub)
 	c.Closed()
-	if err := h.rep.applyOne(); err != nil {
+	if err := h.rep.applyOldest(); err != nil {
 		t.Fatal(err)
 	}
-	h.rest(sub)
-	if got := sub.got(); !strings.Contains(got, "message") {
+	h.runUntilIdle(sub)
+	if got := sub.takeOutput(); !strings.Contains(got, "message") {
 		t.Errorf("received %q", got)
 	}
 	if n := h.srv.pushes.pubsub.TopicCount(pubsub.Channel); n != 1 {
@@ -228,13 +228,13 @@ func TestSlowSubscriberIsDisconnected(t *testing.T) {
 	slow.do("SUBSCRIBE", "a")
 	slow.do("PSUBSCRIBE", "a*", "*")
 	quick.do("PSUBSCRIBE", "*")
-	slow.sock.room = 0
+	slow.sock.writeCapacity = 0
 	message := strings.Repeat("x", 1000)
 	for i := range 20 {
 		pub.send("PUBLISH", "a", message)
-		h.rest(pub, quick)
-		pub.got()
-		if got := strings.Count(quick.got(), "pmessage"); got != 1 {
+		h.runUntilIdle(pub, quick)
+		pub.takeOutput()
+		if got := strings.Count(quick.takeOutput(), "pmessage"); got != 1 {
 			t.Fatalf("message %d was delivered %d times to the quick one", i, got)
 		}
 	}
@@ -280,7 +280,7 @@ func TestSubscriberChurnLeaksNoState(t *testing.T) {
 func TestPublishedMessagesReachOtherNodes(t *testing.T) {
 	h := newHarness(t)
 	var sent [][]byte
-	h.srv.peers.cast = func(b []byte) { sent = append(sent, append([]byte(nil), b...)) }
+	h.srv.peers.broadcast = func(b []byte) { sent = append(sent, append([]byte(nil), b...)) }
 	other := newHarness(t)
 	sub := other.dial()
 	sub.do("SUBSCRIBE", "a", "")
@@ -291,9 +291,9 @@ func TestPublishedMessagesReachOtherNodes(t *testing.T) {
 	for _, b := range sent {
 		other.srv.Deliver(b)
 	}
-	other.rest(sub)
+	other.runUntilIdle(sub)
 	want := "*3\r\n$7\r\nmessage\r\n$1\r\na\r\n$3\r\none\r\n*3\r\n$8\r\nsmessage\r\n$1\r\na\r\n$3\r\ntwo\r\n*3\r\n$7\r\nmessage\r\n$0\r\n\r\n$0\r\n\r\n"
-	if got := sub.got(); got != want {
+	if got := sub.takeOutput(); got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
@@ -302,7 +302,7 @@ func TestPublishedMessagesReachOtherNodes(t *testing.T) {
 // disconnected on every node, and the message is neither copied nor sent to other nodes.
 func TestOversizedMessageDisconnectsSubscribers(t *testing.T) {
 	h, other := newHarness(t), newHarness(t)
-	h.srv.peers.cast = func(b []byte) {
+	h.srv.peers.broadcast = func(b []byte) {
 		if len(b) > 100 {
 			t.Errorf("%d bytes go to the other nodes", len(b))
 		}
@@ -314,8 +314,8 @@ func TestOversizedMessageDisconnectsSubscribers(t *testing.T) {
 	elsewhere.do("SUBSCRIBE", "b")
 	pub.expect("+OK\r\n", "CONFIG", "SET", "client-output-buffer-limit", "pubsub 1000 0 0")
 	pub.expect(":1\r\n", "PUBLISH", "a", strings.Repeat("x", 1001))
-	h.rest(here)
-	other.rest(there, elsewhere)
+	h.runUntilIdle(here)
+	other.runUntilIdle(there, elsewhere)
 	if !here.sock.closed || !there.sock.closed || elsewhere.sock.closed {
 		t.Errorf("closed: %v here, %v there, %v on another channel; want the first two", here.sock.closed, there.sock.closed, elsewhere.sock.closed)
 	}
@@ -329,7 +329,7 @@ func TestOversizedMessageDisconnectsSubscribers(t *testing.T) {
 func TestSubscriptionsPropagateToAllNodes(t *testing.T) {
 	h, other := newHarness(t), newHarness(t)
 	other.rep.status.Number = 2
-	h.srv.peers.cast, other.srv.peers.cast = other.srv.Deliver, h.srv.Deliver
+	h.srv.peers.broadcast, other.srv.peers.broadcast = other.srv.Deliver, h.srv.Deliver
 	here, there, asks := h.dial(), other.dial(), h.dial()
 	there.do("SUBSCRIBE", "a", "b")
 	there.do("PSUBSCRIBE", "a*", "x*")
@@ -351,10 +351,10 @@ func TestSubscriptionsPropagateToAllNodes(t *testing.T) {
 	other.srv.Reached()
 	other.dial().do("PING")
 	count("2", "0")
-	other.srv.peers.cast = func([]byte) {} // The other node's next update is lost.
+	other.srv.peers.broadcast = func([]byte) {} // The other node's next update is lost.
 	there.do("UNSUBSCRIBE", "a")
 	count("2", "0")
-	other.srv.peers.cast = h.srv.Deliver
+	other.srv.peers.broadcast = h.srv.Deliver
 	other.srv.Reached()
 	other.dial().do("PING")
 	count("1", "0")
@@ -362,7 +362,7 @@ func TestSubscriptionsPropagateToAllNodes(t *testing.T) {
 
 // isLossNotice reports whether a message from another node says that the channel's subscribers have missed a message.
 func isLossNotice(data []byte, channel string) bool {
-	body, isOverflow := bytes.CutPrefix(data, []byte{castVersion, castOverflow})
+	body, isOverflow := bytes.CutPrefix(data, []byte{msgVersion, msgOverflow})
 	kind, name, _, err := pubsub.DecodeMessage(body)
 	return isOverflow && err == nil && kind == pubsub.Channel && string(name) == channel
 }
@@ -377,12 +377,12 @@ type lossRecorder struct {
 func (r *lossRecorder) Missed(class relay.Class) { r.hasLoss = r.hasLoss || class == relay.Any }
 
 func (r *lossRecorder) Deliver(message []byte) {
-	r.hasLoss = r.hasLoss || isLossNotice(append([]byte{castVersion}, message...), r.channel)
+	r.hasLoss = r.hasLoss || isLossNotice(append([]byte{msgVersion}, message...), r.channel)
 }
 
 // relaysLoss reports whether data is a relay frame that makes the subscribers of the channel miss a message.
 func relaysLoss(host relay.Host, data []byte, channel string) bool {
-	frame, isFrame := bytes.CutPrefix(data, []byte{castVersion, castRelay})
+	frame, isFrame := bytes.CutPrefix(data, []byte{msgVersion, msgRelayFrame})
 	if !isFrame {
 		return false
 	}
@@ -396,7 +396,7 @@ func relaysLoss(host relay.Host, data []byte, channel string) bool {
 // resendWithGap returns a relay frame that reports positions 1 to 5 of the stream as lost. The parameter lost is the
 // class of the messages in that gap.
 func resendWithGap(lost relay.Class) []byte {
-	return []byte{castVersion, castRelay, 0, 2, 9, 0, 9, 5, 5, 5, 0, 1, byte(lost), 0, 0}
+	return []byte{msgVersion, msgRelayFrame, 0, 2, 9, 0, 9, 5, 5, 5, 0, 1, byte(lost), 0, 0}
 }
 
 // FuzzDeliver computes its expected result with package relay itself, so this test checks the same outcomes against
@@ -409,7 +409,7 @@ func TestRelayedGapDisconnectsOnlyAffectedSubscribers(t *testing.T) {
 		c.do("SUBSCRIBE", "a")
 
 		h.srv.Deliver(resendWithGap(lost))
-		h.rest(c)
+		h.runUntilIdle(c)
 		if c.sock.closed != want {
 			t.Errorf("after a gap of class %d, closed is %v, want %v", lost, c.sock.closed, want)
 		}
@@ -420,14 +420,14 @@ func FuzzDeliver(f *testing.F) {
 	for _, lost := range []relay.Class{relay.None, relay.Events, relay.Any} {
 		f.Add(resendWithGap(lost))
 	}
-	f.Add([]byte{castVersion, castRelay, 0, 2, 9, 0, 9, 0, 1, 1, 0, 0, 0, 0, 0, 1, 4, castOverflow, 0, 1, 'a'})
-	f.Add([]byte{castVersion, 0, 1, 'a', 'x'})
-	f.Add([]byte{castVersion, castOverflow, 0, 1, 'b'})
-	f.Add([]byte{castVersion, castOverflow, 0, 1, 'a', 'x'})
-	f.Add([]byte{castVersion, castSubscriptions, 1, 0, 0, 0, 0, 0, 0, 0, 1, 0, 5, 1, 'a'})
-	f.Add([]byte{castVersion, 0, 200, 255, 255, 255, 255, 255, 255, 255, 255, 1})
+	f.Add([]byte{msgVersion, msgRelayFrame, 0, 2, 9, 0, 9, 0, 1, 1, 0, 0, 0, 0, 0, 1, 4, msgOverflow, 0, 1, 'a'})
+	f.Add([]byte{msgVersion, 0, 1, 'a', 'x'})
+	f.Add([]byte{msgVersion, msgOverflow, 0, 1, 'b'})
+	f.Add([]byte{msgVersion, msgOverflow, 0, 1, 'a', 'x'})
+	f.Add([]byte{msgVersion, msgSubscriptions, 1, 0, 0, 0, 0, 0, 0, 0, 1, 0, 5, 1, 'a'})
+	f.Add([]byte{msgVersion, 0, 200, 255, 255, 255, 255, 255, 255, 255, 255, 1})
 	f.Fuzz(func(t *testing.T, data []byte) {
-		if len(data) > 1 && data[1] == castQuestion {
+		if len(data) > 1 && data[1] == msgQuestion {
 			t.Skip("it may close the connection: see FuzzQuestion")
 		}
 		h := newHarness(t)
@@ -436,8 +436,8 @@ func FuzzDeliver(f *testing.F) {
 		missesMessage := isLossNotice(data, "a") || relaysLoss(&h.srv.pushes.relay, data, "a")
 
 		h.srv.Deliver(data)
-		h.rest(c)
-		c.got()
+		h.runUntilIdle(c)
+		c.takeOutput()
 
 		if missesMessage {
 			if !c.sock.closed {
@@ -451,7 +451,7 @@ func FuzzDeliver(f *testing.F) {
 
 func TestManySubscriptionsBeginAndEndInSteps(t *testing.T) {
 	h, peer := newHarness(t), newHarness(t)
-	h.srv.peers.cast = peer.srv.Deliver
+	h.srv.peers.broadcast = peer.srv.Deliver
 	c := h.dial()
 	hub := &h.srv.pushes.pubsub
 	names := numbers(3 * input.StepArgs)
@@ -476,7 +476,7 @@ func TestManySubscriptionsBeginAndEndInSteps(t *testing.T) {
 	c.send(append([]string{"SUBSCRIBE"}, names...)...)
 	c.send("PING")
 	settle("SUBSCRIBE", len(names))
-	if c.got() != want.String()+"*2\r\n$4\r\npong\r\n$0\r\n\r\n" {
+	if c.takeOutput() != want.String()+"*2\r\n$4\r\npong\r\n$0\r\n\r\n" {
 		t.Error("the confirmations are incomplete or out of order")
 	}
 	h.srv.Reached()
@@ -497,22 +497,22 @@ func TestLaterStepsOfSubscribeObeyChangedPermissions(t *testing.T) {
 	admin, c := h.dial(), h.dial()
 	admin.expect("+OK\r\n", "ACL", "SETUSER", "u", "on", "nopass", "+@all", "&*")
 	c.expect("+OK\r\n", "AUTH", "u", "p")
-	c.sock.room = 0
+	c.sock.writeCapacity = 0
 	c.do(append(append([]string{"SUBSCRIBE"}, numbers(50_000)...), "secret")...)
 	admin.expect("+OK\r\n", "ACL", "SETUSER", "u", "resetchannels", "&[0-9]*")
-	c.sock.room = -1
+	c.sock.writeCapacity = -1
 	for range 20 {
 		c.Writable()
 		h.turn(c)
 	}
-	if !c.sock.closed || strings.Contains(c.got(), "secret") {
+	if !c.sock.closed || strings.Contains(c.takeOutput(), "secret") {
 		t.Error("the client has subscribed to a channel that its user has lost")
 	}
 }
 
 func TestSubscribeInATransactionStopsAtTheOutputLimit(t *testing.T) {
 	h := newHarness(t)
-	h.srv.lim.pubsub.hard = 1000
+	h.srv.lim.pubsubOutput.hard = 1000
 	c := h.dial()
 	hub := &h.srv.pushes.pubsub
 	most := 0
@@ -531,14 +531,14 @@ func TestUnsubscribeInATransactionObeysTheOutputLimit(t *testing.T) {
 		c := h.dial()
 		c.do("HELLO", "3")
 		c.do(append([]string{"SUBSCRIBE"}, numbers(20_000)...)...)
-		h.srv.lim.pubsub.hard = limit
+		h.srv.lim.pubsubOutput.hard = limit
 		c.do("MULTI")
 		c.do("UNSUBSCRIBE")
 		c.send("EXEC")
 		for range 10 { // Each turn sends only a part of the output.
 			h.turn(c)
 		}
-		if got := c.got(); c.sock.closed != closes || strings.HasSuffix(got, ":0\r\n") == closes {
+		if got := c.takeOutput(); c.sock.closed != closes || strings.HasSuffix(got, ":0\r\n") == closes {
 			t.Errorf("limit %d: %d bytes of replies, and the connection is closed: %v", limit, len(got), c.sock.closed)
 		}
 	}
@@ -578,30 +578,30 @@ func TestLongWorkOnSubscriptionsIsAnnounced(t *testing.T) {
 	for _, name := range numbers(input.ManyArgs + 2*input.StepArgs) {
 		c.subs.Subscribe(pubsub.Channel, []byte(name))
 	}
-	h.rest()
+	h.runUntilIdle()
 	sent := map[byte]int{}
-	h.srv.peers.cast = func(message []byte) { sent[message[1]]++ }
+	h.srv.peers.broadcast = func(message []byte) { sent[message[1]]++ }
 	laterTurn := func(conns ...*testConn) (isAnnounced bool) {
 		clear(sent)
 		h.now.Mono += time.Second
 		h.turn(conns...)
-		return sent[castPatience] > 0
+		return sent[msgExtendTimeout] > 0
 	}
 	other.send("UNSUBSCRIBE")
-	if laterTurn(other) || other.got() == "" {
+	if laterTurn(other) || other.takeOutput() == "" {
 		t.Error("the UNSUBSCRIBE of a client without subscriptions was treated as long")
 	}
 	other.send("PUBSUB", "CHANNELS", "f*")
-	if !laterTurn(other) || other.got() != "" {
+	if !laterTurn(other) || other.takeOutput() != "" {
 		t.Error("PUBSUB CHANNELS was not announced one turn ahead")
 	}
-	h.rest(other)
-	if other.got() != "*1\r\n$5\r\nfirst\r\n" {
+	h.runUntilIdle(other)
+	if other.takeOutput() != "*1\r\n$5\r\nfirst\r\n" {
 		t.Error("PUBSUB CHANNELS has a wrong reply")
 	}
 	h.turn()
 	h.srv.Reached()
-	if !laterTurn() || sent[castSubscriptions] != 1 {
+	if !laterTurn() || sent[msgSubscriptions] != 1 {
 		t.Error("the full list has not begun with an announcement and one small step")
 	}
 	c.do("MULTI")
@@ -615,7 +615,7 @@ func TestLongWorkOnSubscriptionsIsAnnounced(t *testing.T) {
 			t.Fatalf("the cleanup is not announced with %d channels left", hub.TopicCount(pubsub.Channel))
 		}
 	}
-	h.rest()
+	h.runUntilIdle()
 	if laterTurn() {
 		t.Error("the announcements continue after the cleanup")
 	}

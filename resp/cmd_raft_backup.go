@@ -14,7 +14,7 @@ var _ = sessionCommand("raft|backup", -3, admin|engine.NoMulti, cmdRaftBackup)
 
 // cmdRaftBackup implements RAFT BACKUP, with which package backup downloads a snapshot and the log in chunks.
 func cmdRaftBackup(c *Conn, args [][]byte, r engine.Reply) {
-	what := strings.ToLower(string(clip(args[2])))
+	what := strings.ToLower(string(truncateArg(args[2])))
 	// SHARD number wraps another subcommand, which must not be SHARD again.
 	if len(args) > 4 && what == "shard" && !engine.EqualFold(args[4], "shard") {
 		backupOfShard(c, args, r)
@@ -78,17 +78,17 @@ func cmdRaftBackup(c *Conn, args [][]byte, r engine.Reply) {
 func backupOfShard(c *Conn, args [][]byte, r engine.Reply) {
 	number, err := strconv.ParseUint(string(args[3]), 10, 32)
 	shard := uint32(number)
-	l := &c.srv.topology
+	topo := &c.srv.topology
 	rest := slices.Concat(args[:2], args[4:])
 	switch {
-	case err == nil && shard == l.ownShard():
+	case err == nil && shard == topo.ownShard():
 		cmdRaftBackup(c, rest, r)
 	case err != nil, c.mode == Forwarded,
-		!slices.ContainsFunc(l.otherShards(), func(s Shard) bool { return s.Number == shard }):
+		!slices.ContainsFunc(topo.otherShards(), func(s Shard) bool { return s.Number == shard }):
 		r.Err("ERR there is no such shard")
 	case c.operator(r) != nil:
-		call := &forwardedCall{conn: c, shard: shard, db: c.db, cmd: c.last, args: engine.CloneArgs(rest), reads: true}
-		c.forwarder.push(c.forwarder.sessionTo(shard), call, c.last, argsMemory(rest), true)
+		call := &forwardedCall{conn: c, fixedShard: shard, db: c.db, cmd: c.lastCommand, args: engine.CloneArgs(rest), isSafeToResend: true}
+		c.forwarder.enqueueAndSend(c.forwarder.sessionTo(shard), call, c.lastCommand, argsMemory(rest), true)
 	}
 }
 
@@ -119,7 +119,7 @@ func noteBackup(op Operator, ago []byte, r engine.Reply) {
 // openSnapshot opens a snapshot for download, and replies with its description. wantsBase selects the oldest snapshot
 // from which the log continues.
 func openSnapshot(c *Conn, op Operator, wantsBase bool) {
-	finish := c.await()
+	finish := c.beginAsync()
 	open := op.OpenSnapshot
 	if base, ok := op.(backupOperator); ok && wantsBase {
 		open = func(done func(OpenSnapshot, error)) { done(base.OpenBase()) }

@@ -46,7 +46,7 @@ func (s *Server) ClusterStatus(replies [][]string) (members [][]string) {
 	}
 
 	st := s.replica.Status()
-	g := st.data()
+	g := st.dataGroup()
 	if len(g.Members) == 0 || g.Role == "removed" && g.member(st.Number) == nil { // This node is in no cluster.
 		return [][]string{append([]string{"id", st.NodeID, "state", "up"}, withoutPeers(parts[0])...)}
 	}
@@ -74,7 +74,7 @@ func (s *Server) ClusterStatus(replies [][]string) (members [][]string) {
 // slots.
 func (l *topology) shardFields(number uint32) []string {
 	fields := []string{"shard", fmt.Sprint(number)}
-	if l.places.Cut {
+	if l.placement.Cut {
 		fields = append(fields, "slots", strings.ReplaceAll(slotsText(l.slotsOf(number)), " ", ","))
 	}
 	return fields
@@ -104,7 +104,7 @@ var statusFields = []string{
 // NodeStatus returns this node's report for RAFT STATUS, as alternating field names and values. The report has the
 // node's ID, the INFO fields in statusFields, further diagnostic fields, and the node's view of each peer.
 func (s *Server) NodeStatus() (texts []string) {
-	source := &infoSource{Server: s, status: s.replica.Status(), data: s.engine().Stats()}
+	source := &infoSource{Server: s, status: s.replica.Status(), engineStats: s.engine().Stats()}
 	values := map[string]string{}
 	peers := []string{"raft_node_id", source.status.NodeID}
 	for _, section := range []func(*infoSource) []infoField{
@@ -128,21 +128,21 @@ func (s *Server) NodeStatus() (texts []string) {
 	}
 
 	keys := 0
-	for _, db := range source.data.DBs {
+	for _, db := range source.engineStats.DBs {
 		keys += db.Keys
 	}
 
-	if s.topology.places.Shards { // A backup uses this sum to detect that a database has moved to or from the shard.
+	if s.topology.placement.Shards { // A backup uses this sum to detect that a database has moved to or from the shard.
 		moves := uint64(0)
 		for number := range engine.Numbers {
 			moves += s.engine().LastMove(number)
 		}
-		texts = append(texts, "moves", fmt.Sprint(moves), "partitioned", fmt.Sprint(b2i(s.topology.places.Cut)))
+		texts = append(texts, "moves", fmt.Sprint(moves), "partitioned", fmt.Sprint(b2i(s.topology.placement.Cut)))
 	}
 
 	texts = append(texts, "keys", fmt.Sprint(keys), "memory_counted", fmt.Sprint(s.engine().MemoryUsed()),
 		"memory_full", fmt.Sprint(b2i(s.gate.Has(flow.MemoryFull))), "appendfsync", s.cfg.Str("appendfsync"))
-	if m := source.status.data().member(source.status.Number); m != nil && m.Memory > 0 {
+	if m := source.status.dataGroup().member(source.status.Number); m != nil && m.Memory > 0 {
 		texts = append(texts, "container_memory", fmt.Sprint(m.Memory))
 	}
 	if port := s.cfg.Int("http-port"); port != 0 {
@@ -151,30 +151,30 @@ func (s *Server) NodeStatus() (texts []string) {
 	if s.serving.awaitsIndexes() {
 		texts = append(texts, "awaits_indexes", "1")
 	}
-	if stalled := s.serving.progress.DiskStalled; stalled > s.serving.hold {
+	if stalled := s.serving.progress.DiskStalled; stalled > s.serving.failoverHold {
 		texts = append(texts, "disk_stalled_seconds", fmt.Sprint(int64(stalled.Seconds())))
 	}
 	texts = append(texts, s.longWork.statusFields()...)
 
-	members := source.status.data().Members
+	members := source.status.dataGroup().Members
 	for _, shard := range s.topology.otherShards() {
 		members = slices.Concat(members, shard.Members)
 	}
 	texts = append(texts, s.launches.fields(members)...)
 	texts = append(texts, s.authorizer.statusFields()...)
-	texts = append(texts, s.start.statusFields()...)
+	texts = append(texts, s.startup.statusFields()...)
 	texts = append(texts, maintenanceFields(&source.status, &s.topology)...)
 	texts = append(texts, standInFields(&source.status)...)
-	return slices.Concat(texts, s.observer.statusFields(&source.status), alarmFields(&source.status),
+	return slices.Concat(texts, s.statusSampler.statusFields(&source.status), alarmFields(&source.status),
 		clockFields(&source.status.Clocks), peers)
 }
 
 // peerPrefix is the name prefix of the INFO fields that describe other members.
 const peerPrefix = "raft_peer"
 
-// peerDown, followed by a node ID, is the name of the status field that gives the seconds since the reporting node
+// peerDownPrefix, followed by a node ID, is the name of the status field that gives the seconds since the reporting node
 // lost its connection to that node.
-const peerDown = peerPrefix + "_down_seconds:"
+const peerDownPrefix = peerPrefix + "_down_seconds:"
 
 // mergeStatus returns the RAFT STATUS fields of the member m. It combines this node's view, the member's own report,
 // and the other nodes' observations, such as the lag that the leader sees. parts holds one NodeStatus result per node.
@@ -236,7 +236,7 @@ func mergeStatus(g *GroupStatus, m *MemberStatus, parts [][]string) []string {
 	if seconds := downSeconds(m.ID, parts); state == "down" && seconds != "" {
 		fields = append(fields, "down_seconds", seconds)
 	}
-	if text := toldBy(parts, peerLaunch+m.ID); own == nil && text != "" {
+	if text := firstValueOf(parts, peerLaunchPrefix+m.ID); own == nil && text != "" {
 		fields = append(fields, "launch", text)
 	}
 	if m.Trouble != "" {
@@ -262,9 +262,9 @@ func mergeStatus(g *GroupStatus, m *MemberStatus, parts [][]string) []string {
 	return append(fields, own...)
 }
 
-// toldBy returns the first non-empty value of the named field in the nodes' status reports (parts), or "" if there is
+// firstValueOf returns the first non-empty value of the named field in the nodes' status reports (parts), or "" if there is
 // none.
-func toldBy(parts [][]string, name string) string {
+func firstValueOf(parts [][]string, name string) string {
 	for _, part := range parts {
 		if text := valueOf(part, name); text != "" {
 			return text
@@ -278,7 +278,7 @@ func toldBy(parts [][]string, name string) string {
 func downSeconds(id string, parts [][]string) (seconds string) {
 	least := int64(math.MaxInt64)
 	for _, part := range parts {
-		if n, err := strconv.ParseInt(valueOf(part, peerDown+id), 10, 64); err == nil && n < least {
+		if n, err := strconv.ParseInt(valueOf(part, peerDownPrefix+id), 10, 64); err == nil && n < least {
 			least, seconds = n, strconv.FormatInt(n, 10)
 		}
 	}
@@ -289,7 +289,7 @@ func downSeconds(id string, parts [][]string) (seconds string) {
 // is empty if the reporting node does not know it.
 func readPeer(name, text string) (id, addr string, active bool, lag string) {
 	if !strings.HasPrefix(name, peerPrefix) || strings.HasSuffix(name, "_trouble") ||
-		strings.HasPrefix(name, peerLaunch) {
+		strings.HasPrefix(name, peerLaunchPrefix) {
 		return "", "", false, ""
 	}
 	for pair := range strings.SplitSeq(text, ",") {

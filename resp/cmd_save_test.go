@@ -56,7 +56,7 @@ func TestRDBFileCountsAsReplacedOnlyIfRedisWroteIt(t *testing.T) {
 	}
 
 	h.dial().expect("+OK\r\n", "SAVE")
-	if savedHas(h, "used-mem") || IsRDBReplacedByRedis(dir, h.cfg.RDBFile()) {
+	if rdbFileContains(h, "used-mem") || IsRDBReplacedByRedis(dir, h.cfg.RDBFile()) {
 		t.Error("the node's own file looks like a file of Redis")
 	}
 	for _, path := range ofRedis {
@@ -66,8 +66,8 @@ func TestRDBFileCountsAsReplacedOnlyIfRedisWroteIt(t *testing.T) {
 	}
 }
 
-// savedHas reports whether the RDB file exists and contains the text.
-func savedHas(h *harness, text string) bool {
+// rdbFileContains reports whether the RDB file exists and contains the text.
+func rdbFileContains(h *harness, text string) bool {
 	data, _ := os.ReadFile(h.cfg.RDBFile())
 	return strings.Contains(string(data), text)
 }
@@ -106,7 +106,7 @@ func TestSavePointsWriteRDBFile(t *testing.T) {
 	step := func(d time.Duration, text string, want bool, info string) {
 		t.Helper()
 		passTime(h, d)
-		if got := c.do("INFO", "persistence"); savedHas(h, text) != want || !strings.Contains(got, info) {
+		if got := c.do("INFO", "persistence"); rdbFileContains(h, text) != want || !strings.Contains(got, info) {
 			t.Fatalf("want %q in the file: %v, and %s\n%s", text, want, info, got)
 		}
 	}
@@ -155,7 +155,7 @@ func TestSavePointsPreserveForeignRDBFile(t *testing.T) {
 		passTime(h, time.Second)
 	}
 	kept, _ := filepath.Glob(h.cfg.RDBFile() + ".*")
-	if len(kept) != 1 || !savedHas(h, "second") {
+	if len(kept) != 1 || !rdbFileContains(h, "second") {
 		t.Fatalf("kept %q", kept)
 	}
 	if data, err := os.ReadFile(kept[0]); err != nil || string(data) != "of Redis" {
@@ -185,9 +185,9 @@ func TestShutdownSavesAccordingToOptions(t *testing.T) {
 				t.Errorf("%v: calls %q", test, h.rep.operator.calls)
 			}
 		}
-		first := savedHas(h, "value")
-		if err := h.srv.SaveAtEnd(); err != nil || first != test.first || savedHas(h, "value") != test.atEnd {
-			t.Errorf("%v: %v, then %v, %v", test, first, savedHas(h, "value"), err)
+		first := rdbFileContains(h, "value")
+		if err := h.srv.SaveAtEnd(); err != nil || first != test.first || rdbFileContains(h, "value") != test.atEnd {
+			t.Errorf("%v: %v, then %v, %v", test, first, rdbFileContains(h, "value"), err)
 		}
 	}
 }
@@ -196,7 +196,7 @@ func TestLoadingNodeDoesNotSave(t *testing.T) {
 	h := newHarness(t, "--save", "1 0")
 	h.srv.SetLoading(true)
 	passTime(h, time.Hour)
-	if err := h.srv.SaveAtEnd(); err != nil || savedHas(h, "REDIS") {
+	if err := h.srv.SaveAtEnd(); err != nil || rdbFileContains(h, "REDIS") {
 		t.Errorf("a node that loads has saved: %v", err)
 	}
 }

@@ -14,8 +14,8 @@ func TestSentinelRepliesMatchRedisFormat(t *testing.T) {
 		{ID: a, Number: 1, Host: "10.0.0.1", Port: 6379, SentinelPort: 26379, Active: true},
 		{ID: strings.Repeat("c", 40), Number: 3, Host: "10.0.0.3", Port: 6379},
 	}}}}
-	h.face = Sentinel
-	h.rep.follows = true
+	h.listenerMode = Sentinel
+	h.rep.isFollower = true
 	c, listener := h.dial(), h.dial()
 	for _, test := range []struct{ ask, want string }{
 		{"SENTINEL GET-MASTER-ADDR-BY-NAME shop", "*2 $8 10.0.0.1 $4 6379 "},
@@ -37,17 +37,17 @@ func TestSentinelRepliesMatchRedisFormat(t *testing.T) {
 	listener.do("SUBSCRIBE", "+switch-master")
 	h.turn()
 	h.rep.status.Groups[0].Leader = 2
-	h.rep.follows = false
+	h.rep.isFollower = false
 	h.turn()
 	if listener.sock.out.Len() > 0 {
 		t.Error("the message comes before the logins that have waited for the election can finish")
 	}
 	h.now.Mono += switchDelay
 	h.turn()
-	if got, want := listener.got(), "*3 $7 message $14 +switch-master $32 shop 10.0.0.1 6379 10.0.0.2 6379 "; strings.ReplaceAll(got, "\r\n", " ") != want {
+	if got, want := listener.takeOutput(), "*3 $7 message $14 +switch-master $32 shop 10.0.0.1 6379 10.0.0.2 6379 "; strings.ReplaceAll(got, "\r\n", " ") != want {
 		t.Errorf("the subscriber got %q", got)
 	}
-	h.face = Standalone
+	h.listenerMode = Standalone
 	plain := h.dial()
 	plain.expect("-ERR unknown command 'SENTINEL', with args beginning with: 'MASTERS' "+sentinelAdvice+"\r\n",
 		"SENTINEL", "MASTERS")
@@ -63,7 +63,7 @@ func TestSentinelListsSentinelsThatAreDownLast(t *testing.T) {
 		{ID: "b", Number: 2, Host: "10.0.0.2", Port: 6379, SentinelPort: 26379, Active: true},
 		{ID: "c", Number: 3, Host: "10.0.0.3", Port: 6379, SentinelPort: 26379, Active: true},
 	}}}}
-	h.face = Sentinel
+	h.listenerMode = Sentinel
 
 	got := strings.ReplaceAll(h.dial().do("SENTINEL", "SENTINELS", "mymaster"), "\r\n", " ")
 	want := "*2 " +
@@ -101,7 +101,7 @@ func TestRoleAgreesWithSentinel(t *testing.T) {
 		}
 		h.rep.status = Status{NodeID: b, Number: 2,
 			Groups: []GroupStatus{{Group: 1, Leader: test.leader, Members: members}}}
-		h.rep.follows = test.leader != 2
+		h.rep.isFollower = test.leader != 2
 		c := h.dial()
 		if got := strings.ReplaceAll(c.do("ROLE"), "\r\n", " "); !strings.HasPrefix(got, test.want) {
 			t.Errorf("%+v: ROLE replies %q", test, got)
@@ -115,7 +115,7 @@ func TestRoleAgreesWithSentinel(t *testing.T) {
 // Most Redis Sentinel deployments have no password, so clients send credentials only to the data port.
 func TestSentinelNeedsNoPassword(t *testing.T) {
 	h := newHarness(t, "--sentinel-port", "26379", "--requirepass", "secret")
-	h.face = Sentinel
+	h.listenerMode = Sentinel
 	c, user := h.dial(), h.dial()
 	where := "*2\r\n$9\r\n127.0.0.1\r\n$4\r\n6379\r\n"
 	c.expect(where, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster")
@@ -142,7 +142,7 @@ func TestSentinelNeedsNoPassword(t *testing.T) {
 	user.expect("-NOPERM User few has no permissions to run the 'client|list' command\r\n", "CLIENT", "LIST")
 	user.expect("*3\r\n$9\r\nsubscribe\r\n$14\r\n+switch-master\r\n:1\r\n", "SUBSCRIBE", "+switch-master")
 
-	h.face = Standalone
+	h.listenerMode = Standalone
 	h.dial().expect("-"+string(errNoAuth)+"\r\n", "PING")
 	h.dial().expect("-"+string(errNoAuth)+"\r\n", "SUBSCRIBE", "a")
 }
@@ -151,7 +151,7 @@ func TestSentinelNeedsNoPassword(t *testing.T) {
 // could use unbounded memory.
 func TestSentinelForgetsSubscriptionsThatHaveEnded(t *testing.T) {
 	h := newHarness(t)
-	h.face = Sentinel
+	h.listenerMode = Sentinel
 	c := h.dial()
 	c.do("SUBSCRIBE", "channel")
 	c.do("UNSUBSCRIBE")

@@ -55,7 +55,7 @@ func (l *topology) replyShard(v *shardView, all []shardView, r engine.Reply) {
 	for _, f := range []struct {
 		name string
 		n    int64
-	}{{"keys", int64(keys)}, {"bytes", int64(bytes)}, {"commands_per_second", v.ops}} {
+	}{{"keys", int64(keys)}, {"bytes", int64(bytes)}, {"commands_per_second", v.commandsPerSec}} {
 		r.BulkString(f.name)
 		r.Int(f.n)
 	}
@@ -75,7 +75,7 @@ func (l *topology) replyShard(v *shardView, all []shardView, r engine.Reply) {
 
 	r.BulkString("slots")
 	slots := []slotRange(nil)
-	if l.places.Cut {
+	if l.placement.Cut {
 		slots = l.slotsOf(v.Number)
 	}
 	r.Array(len(slots))
@@ -109,12 +109,12 @@ func (g moveGroup) isContinuedBy(m balance.Move) bool {
 }
 
 func (g moveGroup) String() string {
-	return fmt.Sprintf("%s from shard %d to %d", nameOf(g.DB, g.last), g.From, g.To)
+	return fmt.Sprintf("%s from shard %d to %d", dataName(g.DB, g.last), g.From, g.To)
 }
 
-// nameOf returns the display name, such as "database 3" or "slots 0-255", for a database or for the slot blocks of
+// dataName returns the display name, such as "database 3" or "slots 0-255", for a database or for the slot blocks of
 // database 0 numbered first to last.
-func nameOf(first, last int) string {
+func dataName(first, last int) string {
 	if first < engine.PartsFrom {
 		return fmt.Sprint("database ", first)
 	}
@@ -123,14 +123,14 @@ func nameOf(first, last int) string {
 	return fmt.Sprint("slots ", slotRange{from, to})
 }
 
-// namesOf returns the names of the databases and slot ranges with the given sorted numbers. Adjacent slot ranges get
+// dataNames returns the names of the databases and slot ranges with the given sorted numbers. Adjacent slot ranges get
 // one name.
-func namesOf(numbers []int) (names []string) {
+func dataNames(numbers []int) (names []string) {
 	first := 0
 	for i, number := range numbers {
 		continues := number >= engine.PartsFrom && i+1 < len(numbers) && numbers[i+1] == number+1
 		if !continues {
-			names = append(names, nameOf(numbers[first], number))
+			names = append(names, dataName(numbers[first], number))
 			first = i + 1
 		}
 	}
@@ -185,7 +185,7 @@ func cmdFoxtailMove(c *Conn, args [][]byte, r engine.Reply) {
 	case engine.EqualFold(args[2], "db"):
 		numbers, e = s.topology.databaseToMove(args[3])
 	case engine.EqualFold(args[2], "slots"):
-		numbers, e = s.topology.partsToMove(string(args[3]), uint32(to))
+		numbers, e = s.topology.slotRangesToMove(string(args[3]), uint32(to))
 	}
 
 	isTarget := func(shard Shard) bool { return int64(shard.Number) == to }
@@ -214,7 +214,7 @@ func cmdFoxtailMove(c *Conn, args [][]byte, r engine.Reply) {
 			}
 
 			s.topology.logEvictions(warnings)
-			s.topology.wantMoves(moves, c.awaitOutcome())
+			s.topology.requestMoves(moves, c.awaitOutcome())
 		})
 	}
 }
@@ -230,9 +230,9 @@ func (l *topology) databaseToMove(arg []byte) ([]int, engine.Error) {
 	return []int{int(db)}, ""
 }
 
-// partsToMove parses a slot range such as "0-255", and returns the slot blocks (parts) in it that must move to reach
+// slotRangesToMove parses a slot range such as "0-255", and returns the slot blocks (parts) in it that must move to reach
 // the destination shard. Parts that are already on that shard and are not moving are omitted.
-func (l *topology) partsToMove(text string, to uint32) (parts []int, e engine.Error) {
+func (l *topology) slotRangesToMove(text string, to uint32) (parts []int, e engine.Error) {
 	var slots slotRange
 	if n, err := fmt.Sscanf(text, "%d-%d", &slots.first, &slots.last); n != 2 || err != nil || slots.String() != text {
 		return nil, errShardsSyntax
@@ -246,7 +246,7 @@ func (l *topology) partsToMove(text string, to uint32) (parts []int, e engine.Er
 	from, _ := engine.SlotsOf(first)
 	_, until := engine.SlotsOf(last)
 	switch whole := (slotRange{from, until}); {
-	case !l.places.Cut:
+	case !l.placement.Cut:
 		return nil, "ERR database 0 is not partitioned: use FOXTAIL MOVE DB 0, or partition it with FOXTAIL BALANCE"
 	case whole != slots:
 		return nil, engine.Error(fmt.Sprintf("ERR slots move in blocks of %d: the next larger range is %v",
@@ -254,7 +254,7 @@ func (l *topology) partsToMove(text string, to uint32) (parts []int, e engine.Er
 	}
 
 	for part := first; part <= last; part++ {
-		if l.shardOf(part) != to || l.places.Moving[part] {
+		if l.shardOf(part) != to || l.placement.Moving[part] {
 			parts = append(parts, part)
 		}
 	}
@@ -272,9 +272,9 @@ func errSilentShard(number uint32) engine.Error {
 	return engine.Error(fmt.Sprintf("ERR no node of shard %d has replied: try again once it is up", number))
 }
 
-// wantMoves requests the moves from the metadata Raft group one at a time, and stops at the first refusal. It calls
+// requestMoves requests the moves from the metadata Raft group one at a time, and stops at the first refusal. It calls
 // done with that error, or with nil when all moves were accepted.
-func (l *topology) wantMoves(moves []balance.Move, done func(error)) {
+func (l *topology) requestMoves(moves []balance.Move, done func(error)) {
 	began := 0
 	var next func(error)
 	next = func(err error) {
@@ -323,10 +323,10 @@ func (l *topology) errDown(shard uint32) engine.Error {
 // shardView combines the statistics that the nodes of one shard have reported for FOXTAIL SHARDS.
 type shardView struct {
 	Shard
-	leader *MemberStatus    // leader is nil if no node has replied as the leader.
-	heard  bool             // heard is true if any node of the shard has replied.
-	ops    int64            // commands per second, of all its nodes
-	dbs    []engine.DBStats // dbs has the statistics of the shard's databases and slot ranges, ordered by number.
+	leader         *MemberStatus    // leader is nil if no node has replied as the leader.
+	hasReplied     bool             // heard is true if any node of the shard has replied.
+	commandsPerSec int64            // commands per second, of all its nodes
+	dbs            []engine.DBStats // dbs has the statistics of the shard's databases and slot ranges, ordered by number.
 
 	// indexBytes has the size of the search indexes by database number. The largest size that a node reports counts,
 	// because each node builds its indexes at its own pace.
@@ -334,27 +334,27 @@ type shardView struct {
 
 	// arriving describes the part of a database that has been moved to this shard so far. It has no keys if nothing
 	// has arrived.
-	arriving arrivingRecord
-	isCut    bool // isCut is true if database 0 is partitioned in the shard's own state.
+	arriving      arrivingRecord
+	isPartitioned bool // isCut is true if database 0 is partitioned in the shard's own state.
 
-	replies   int            // replies counts the nodes that have replied.
-	uptime    time.Duration  // uptime is the shortest uptime among the nodes that have replied.
-	crossings []crossSlotUse // crossings lists the cross-slot commands that the nodes have seen.
+	replyCount    int            // replies counts the nodes that have replied.
+	uptime        time.Duration  // uptime is the shortest uptime among the nodes that have replied.
+	crossSlotUses []crossSlotUse // crossings lists the cross-slot commands that the nodes have seen.
 }
 
 // nodeRecord is the first record of a node's answer to FOXTAIL SHARDS. It is followed by an indexedRecord for each
 // non-empty database, an arrivingRecord if a database is moving to the node's shard, and the cross-slot commands that
 // the node has seen.
 type nodeRecord struct {
-	number, shard int64
-	leads         bool
-	ops           int64 // commands per second
-	uptimeSec     int64
-	cut           int // 1 if database 0 is partitioned in the node's state
+	number, shard  int64
+	leads          bool
+	commandsPerSec int64 // commands per second
+	uptimeSec      int64
+	isPartitioned  int // 1 if database 0 is partitioned in the node's state
 }
 
 func (n *nodeRecord) values() []any {
-	return []any{&n.number, &n.shard, &n.leads, &n.ops, &n.uptimeSec, peerrecord.AddedInt{Value: &n.cut}}
+	return []any{&n.number, &n.shard, &n.leads, &n.commandsPerSec, &n.uptimeSec, peerrecord.AddedInt{Value: &n.isPartitioned}}
 }
 
 type databaseRecord engine.DBStats
@@ -388,8 +388,8 @@ func answerShards(s *Server, _ [][]byte) []string {
 	_, leads := s.replica.Leader()
 	texts := []string{encodeRecord(&nodeRecord{
 		number: int64(s.replica.Status().Number), shard: int64(s.topology.ownShard()), leads: leads,
-		ops: int64(s.stats.CommandsPerSec()), uptimeSec: int64((s.now.Mono - s.started.Mono).Seconds()),
-		cut: b2i(s.engine().IsCut()),
+		commandsPerSec: int64(s.stats.CommandsPerSec()), uptimeSec: int64((s.now.Mono - s.started.Mono).Seconds()),
+		isPartitioned: b2i(s.engine().IsCut()),
 	})}
 	for _, db := range s.engine().Stats().DBs {
 		texts = append(texts, encodeRecord(&indexedRecord{databaseRecord(db), s.engine().Builds.Size(db.DB)}))
@@ -397,7 +397,7 @@ func answerShards(s *Server, _ [][]byte) []string {
 	if db, ms, ok := s.engine().Arriving(); ok {
 		texts = append(texts, encodeRecord(&arrivingRecord{db.DB, db.Keys, db.Bytes, db.Expires, ms}))
 	}
-	for _, x := range s.crossings() {
+	for _, x := range s.crossSlotUses() {
 		texts = append(texts, encodeRecord(&x))
 	}
 	return texts
@@ -429,17 +429,17 @@ func (l *topology) viewShards(replies [][]string) (list []shardView) {
 
 // addNode merges one node's answer into the shard's summary. The database statistics come from the leader, or from the
 // first answer if the leader has not replied.
-func (v *shardView) addNode(l *topology, node nodeRecord, records []string) {
-	if uptime := time.Duration(node.uptimeSec) * time.Second; !v.heard || uptime < v.uptime {
+func (v *shardView) addNode(topo *topology, node nodeRecord, records []string) {
+	if uptime := time.Duration(node.uptimeSec) * time.Second; !v.hasReplied || uptime < v.uptime {
 		v.uptime = uptime
 	}
 
-	counts := node.leads || !v.heard
-	v.heard = true
-	v.isCut = v.isCut || node.cut == 1
-	v.ops += node.ops
-	v.replies++
-	if counts {
+	usesStats := node.leads || !v.hasReplied
+	v.hasReplied = true
+	v.isPartitioned = v.isPartitioned || node.isPartitioned == 1
+	v.commandsPerSec += node.commandsPerSec
+	v.replyCount++
+	if usesStats {
 		v.dbs = nil
 	}
 	if v.indexBytes == nil {
@@ -457,15 +457,15 @@ func (v *shardView) addNode(l *topology, node nodeRecord, records []string) {
 		switch {
 		case !decodeRecord(text, &db):
 			if x := (crossSlotUse{}); decodeRecord(text, &x) {
-				v.crossings = append(v.crossings, x)
+				v.crossSlotUses = append(v.crossSlotUses, x)
 			}
 		case db.DB < 0 || db.DB >= engine.Numbers:
-		case l.shardOf(db.DB) == v.Number:
+		case topo.shardOf(db.DB) == v.Number:
 			v.indexBytes[db.DB] = max(v.indexBytes[db.DB], db.indexBytes)
-			if counts {
+			if usesStats {
 				v.dbs = append(v.dbs, engine.DBStats(db.databaseRecord))
 			}
-		case counts:
+		case usesStats:
 			// A database that belongs to another shard is taken as arriving here. Both kinds of record have the same
 			// form.
 			decodeRecord(text, &v.arriving)

@@ -10,8 +10,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// plain returns a reply as words, without its types and lengths.
-func plain(reply string) string {
+// replyAsWords returns a reply as words, without its types and lengths.
+func replyAsWords(reply string) string {
 	var words []string
 	for _, line := range strings.Split(strings.TrimSpace(reply), "\r\n") {
 		switch {
@@ -27,15 +27,15 @@ func plain(reply string) string {
 }
 
 func TestShardCommands(t *testing.T) {
-	l := newSharded(t, 3)
+	l := newShardedNodes(t, 3)
 	l.settle(time.Second)
 	shards := l.nodes[0].srv.topology.shards.(*stubShards)
-	for db := range shards.nodes[0].rep.places.Of {
-		shards.put(db, 1)
+	for db := range shards.nodes[0].rep.placement.Of {
+		shards.setPlacement(db, 1)
 	}
-	shards.put(4, 2)
+	shards.setPlacement(4, 2)
 	for i, h := range l.nodes {
-		h.rep.places.Shards = false // With sharding off, the writes stay on this node instead of being forwarded.
+		h.rep.placement.Shards = false // With sharding off, the writes stay on this node instead of being forwarded.
 		c := h.dial()
 		for db, size := range map[string]int{"1": 1000, "2": 1000, "4": 1000} {
 			if (db == "4") == (i == 1) && i < 2 {
@@ -45,13 +45,13 @@ func TestShardCommands(t *testing.T) {
 		}
 		c.do("SELECT", "4")
 		c.do("SET", "copy", "of what is moving") // Every node gets this key, but only shard 2 owns database 4.
-		h.rep.places.Shards = true
+		h.rep.placement.Shards = true
 	}
 	c := l.nodes[2].dial()
 	ask := func(command string) string {
 		now := c.do(strings.Fields(command)...)
 		l.deliver()
-		return plain(now + c.got())
+		return replyAsWords(now + c.takeOutput())
 	}
 	for _, test := range []struct{ command, want string }{
 		{"FOXTAIL SHARDS", "shard 1 leader fox1:6379 nodes fox1:6379 databases 1 2 keys 2 bytes N commands_per_second N moves [] slots [] " +
@@ -62,7 +62,7 @@ func TestShardCommands(t *testing.T) {
 		{"FOXTAIL BALANCE DRYRUN", "database 2 from shard 1 to 3"},
 		{"FOXTAIL BALANCE NOW", string(errShardsSyntax)},
 		{"FOXTAIL DRAIN SHARD 2 DRYRUN", "database 4 from shard 2 to 3"},
-		{"FOXTAIL DRAIN SHARD 1", string(errHomeStays)},
+		{"FOXTAIL DRAIN SHARD 1", string(errDrainFirstShard)},
 		{"FOXTAIL DRAIN SHARD 9", "ERR there is no shard 9"},
 		{"FOXTAIL MOVE DB 16 TO 2", "ERR DB index is out of range"},
 		{"FOXTAIL MOVE DB 1 TO 9", "ERR no such shard"},
@@ -92,7 +92,7 @@ func TestShardCommands(t *testing.T) {
 		t.Errorf("a database that does not fit: %q", got)
 	}
 	alone := newHarness(t).dial()
-	if got := plain(alone.do("FOXTAIL", "SHARDS")); !strings.HasPrefix(got, "shard 1 leader 127.0.0.1:6379 ") {
+	if got := replyAsWords(alone.do("FOXTAIL", "SHARDS")); !strings.HasPrefix(got, "shard 1 leader 127.0.0.1:6379 ") {
 		t.Errorf("one shard: %s", got)
 	}
 	alone.expect("-"+string(errOneShard)+"\r\n", "FOXTAIL", "BALANCE")
@@ -111,7 +111,7 @@ func TestAbandonShardValidatesArgumentsAndRuns(t *testing.T) {
 	}
 	op.done[0](nil)
 	h.turn(c)
-	if got := c.got(); got != "$8\r\ngiven up\r\n" {
+	if got := c.takeOutput(); got != "$8\r\ngiven up\r\n" {
 		t.Errorf("%q", got)
 	}
 }
@@ -139,7 +139,7 @@ func TestMovesNeedRoom(t *testing.T) {
 		{"second move", map[int]int{1: 60, 3: 60}, "FOXTAIL MOVE DB 1 TO 2", "FOXTAIL MOVE DB 3 TO 2"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			l := newSharded(t, 2)
+			l := newShardedNodes(t, 2)
 			l.settle(time.Second)
 			home := l.nodes[0]
 			for db, size := range test.sizesKB {
@@ -149,15 +149,15 @@ func TestMovesNeedRoom(t *testing.T) {
 			}
 
 			shards := home.srv.topology.shards.(*stubShards)
-			for db := range home.rep.places.Of {
-				shards.put(db, 1)
+			for db := range home.rep.placement.Of {
+				shards.setPlacement(db, 1)
 			}
-			shards.put(2, 2)
+			shards.setPlacement(2, 2)
 			c := home.dial()
 			ask := func(command string) string {
 				now := c.do(strings.Fields(command)...)
 				l.deliver()
-				return plain(now + c.got())
+				return replyAsWords(now + c.takeOutput())
 			}
 			ask(test.earlier)
 			running := len(shards.moves)
@@ -166,7 +166,7 @@ func TestMovesNeedRoom(t *testing.T) {
 			if got := ask(test.command); !strings.Contains(got, "more than maxmemory") {
 				t.Errorf("without room: %s", got)
 			}
-			if len(shards.moves) != running || home.rep.places.Cut {
+			if len(shards.moves) != running || home.rep.placement.Cut {
 				t.Errorf("the refused command has begun its plan: %v", shards.moves)
 			}
 
@@ -179,7 +179,7 @@ func TestMovesNeedRoom(t *testing.T) {
 }
 
 func TestAdjacentSlotRangesGetOneName(t *testing.T) {
-	got := strings.Join(namesOf([]int{14, 15, 16, 17, 19, 78, 79}), ", ")
+	got := strings.Join(dataNames([]int{14, 15, 16, 17, 19, 78, 79}), ", ")
 	if want := "database 14, database 15, slots 0-511, slots 768-1023, slots 15872-16383"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}

@@ -141,7 +141,7 @@ func TestTrackingMatchesRedis(t *testing.T) {
 // A RESP2 client can track keys with one connection, which redirects to its own ID and then subscribes.
 func TestTrackingRedirectsToOwnConnection(t *testing.T) {
 	const message = "*3\r\n$7\r\nmessage\r\n$20\r\n__redis__:invalidate\r\n"
-	ours := newTalk(t)
+	ours := newTranscriptRunner(t)
 	id := strings.Trim(ours.step("A", []string{"CLIENT", "ID"})["A"], ":\r\n")
 	ours.step("A", []string{"CLIENT", "TRACKING", "ON", "REDIRECT", id, "BCAST"})
 	ours.step("A", []string{"SUBSCRIBE", "__redis__:invalidate"})
@@ -158,7 +158,7 @@ func TestTrackingRedirectsToOwnConnection(t *testing.T) {
 func TestTrackingWithNoLoopKeepsAKeyThatIsReadAfterItsWrite(t *testing.T) {
 	const invalidation = ">2\r\n$10\r\ninvalidate\r\n*1\r\n$1\r\nk\r\n"
 	const script = "redis.call('set', 'k', 1) return redis.call('get', 'k')"
-	ours := newTalk(t)
+	ours := newTranscriptRunner(t)
 	session := strings.Fields(ours.step("A", []string{"ONCE", "NEW"})["A"])[1]
 
 	for name, requests := range map[string][][]string{
@@ -183,7 +183,7 @@ func TestTrackingWithNoLoopKeepsAKeyThatIsReadAfterItsWrite(t *testing.T) {
 // A client in BCAST mode makes every write reach the tracking table. The table must still store only keys that a client
 // has read.
 func TestTrackingWithNoLoopAddsNoKeyThatIsOnlyWritten(t *testing.T) {
-	ours := newTalk(t)
+	ours := newTranscriptRunner(t)
 	ours.step("B", []string{"HELLO", "3"})
 	ours.step("B", []string{"CLIENT", "TRACKING", "ON", "BCAST", "PREFIX", "other:"})
 	for _, request := range []string{"HELLO 3", "CLIENT TRACKING ON NOLOOP", "MULTI", "MSET a 1 b 2", "GET a", "EXEC"} {
@@ -199,9 +199,9 @@ func TestTrackingWithNoLoopAddsNoKeyThatIsOnlyWritten(t *testing.T) {
 // Redis.
 func TestTrackingRedirectLikeRedis(t *testing.T) {
 	redis := startOracle(t)
-	theirs := &oracleTalk{o: redis, conns: map[string]*oracleConn{}}
+	theirs := &oracleTranscriptRunner{o: redis, conns: map[string]*oracleConn{}}
 	defer theirs.close()
-	ours := newTalk(t)
+	ours := newTranscriptRunner(t)
 	both := func(name string, words ...string) {
 		t.Helper()
 		want, got := theirs.step(name, words), ours.step(name, words)
@@ -234,7 +234,7 @@ func TestTrackingRedirectLikeRedis(t *testing.T) {
 	both("A", "CLIENT", "TRACKINGINFO")
 }
 
-func invalidated(keys ...string) string {
+func invalidationPush(keys ...string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, ">2\r\n$10\r\ninvalidate\r\n*%d\r\n", len(keys))
 	for _, k := range keys {
@@ -253,8 +253,8 @@ func TestTrackingInvalidatesExpiredKeys(t *testing.T) {
 	h.rep.unixMs += 200
 	other := h.dial()
 	other.do("SET", "b", "1") // This entry advances the engine's clock, so the tracked key expires.
-	h.rest(c)
-	if got := c.got(); got != invalidated("a") {
+	h.runUntilIdle(c)
+	if got := c.takeOutput(); got != invalidationPush("a") {
 		t.Errorf("got %q", got)
 	}
 }
@@ -267,8 +267,8 @@ func TestSnapshotRestoreInvalidatesTrackedKeys(t *testing.T) {
 	c.do("CLIENT", "TRACKING", "ON")
 	c.do("GET", "a")
 	h.srv.Restored()
-	h.rest(c)
-	if got := c.got(); got != ">2\r\n$10\r\ninvalidate\r\n_\r\n" {
+	h.runUntilIdle(c)
+	if got := c.takeOutput(); got != ">2\r\n$10\r\ninvalidate\r\n_\r\n" {
 		t.Errorf("got %q", got)
 	}
 }
@@ -280,20 +280,20 @@ func TestDelayedReadIsTrackedWhenItRuns(t *testing.T) {
 	c, w := h.dial(), h.dial()
 	c.do("HELLO", "3")
 	c.do("CLIENT", "TRACKING", "ON")
-	h.rep.atOnce = false
+	h.rep.completesAtOnce = false
 	c.send("GET", "a")
 	w.send("SET", "a", "1")
 	h.turn(c, w)
-	h.rep.readsReady()
+	h.rep.completeReadRound()
 	h.turn(c, w)
-	if got := c.got(); got != "_\r\n" {
+	if got := c.takeOutput(); got != "_\r\n" {
 		t.Fatalf("GET answers %q", got)
 	}
-	if err := h.rep.applyOne(); err != nil {
+	if err := h.rep.applyOldest(); err != nil {
 		t.Fatal(err)
 	}
 	h.turn(c, w)
-	if got := c.got(); got != invalidated("a") {
+	if got := c.takeOutput(); got != invalidationPush("a") {
 		t.Errorf("got %q", got)
 	}
 }
@@ -314,8 +314,8 @@ func TestTrackingTableIsBounded(t *testing.T) {
 		t.Errorf("%d invalidations, want 40", pushed)
 	}
 	h.dial().do("CONFIG", "SET", "tracking-table-max-keys", "4")
-	h.rest(c)
-	if n := strings.Count(c.got(), "invalidate"); n != 6 {
+	h.runUntilIdle(c)
+	if n := strings.Count(c.takeOutput(), "invalidate"); n != 6 {
 		t.Errorf("%d invalidations as the table shrinks, want 6", n)
 	}
 }
@@ -353,7 +353,7 @@ func TestSlowTrackingClientGetsFullInvalidation(t *testing.T) {
 	c, w := h.dial(), h.dial()
 	c.do("HELLO", "3")
 	c.do("CLIENT", "TRACKING", "ON", "BCAST")
-	c.sock.room = 0
+	c.sock.writeCapacity = 0
 	key := strings.Repeat("k", 10000)
 	for i := range 500 {
 		w.do("SET", fmt.Sprint(key, i), "x")
@@ -364,15 +364,15 @@ func TestSlowTrackingClientGetsFullInvalidation(t *testing.T) {
 	if c.life.Is(flow.Closed) {
 		t.Fatal("it was closed")
 	}
-	c.sock.room = -1
-	h.rest(c)
-	got := c.got()
+	c.sock.writeCapacity = -1
+	h.runUntilIdle(c)
+	got := c.takeOutput()
 	if !strings.HasSuffix(got, ">2\r\n$10\r\ninvalidate\r\n_\r\n") || strings.Count(got, "_\r\n") != 1 {
 		t.Errorf("at the end it was not told: %q", got[max(0, len(got)-100):])
 	}
 	w.do("SET", "a", "1")
-	h.rest(c)
-	if got := c.got(); got != invalidated("a") {
+	h.runUntilIdle(c)
+	if got := c.takeOutput(); got != invalidationPush("a") {
 		t.Errorf("then: %q", got)
 	}
 }
@@ -389,18 +389,18 @@ func TestTrackingBroadcastMergesTheInvalidationsOfOneTurn(t *testing.T) {
 	}
 	c.send("SET", "a2", "1")
 	c.send("SET", "a1", "1")
-	h.rest(c, quiet, w)
-	if got, want := quiet.got(), invalidated("a2", "a1")+invalidated("b1"); got != want {
+	h.runUntilIdle(c, quiet, w)
+	if got, want := quiet.takeOutput(), invalidationPush("a2", "a1")+invalidationPush("b1"); got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	if got, want := c.got(), "+OK\r\n+OK\r\n"+invalidated("a1")+invalidated("b1"); got != want {
+	if got, want := c.takeOutput(), "+OK\r\n+OK\r\n"+invalidationPush("a1")+invalidationPush("b1"); got != want {
 		t.Errorf("the writer: got %q, want %q", got, want)
 	}
 }
 
 // The server tracks the keys that a script reads, not the keys that it declares, as Redis does since 7.2.
 func TestTrackingCoversKeysReadByScripts(t *testing.T) {
-	k := newTalk(t)
+	k := newTranscriptRunner(t)
 	k.step("A", []string{"HELLO", "3"})
 	k.step("A", []string{"CLIENT", "TRACKING", "on"})
 	for _, command := range []string{"EVAL", "EVAL_RO"} { // EVAL_RO runs as a read, without a log entry.
@@ -423,15 +423,15 @@ func TestTrackingTableShrinksAtOnce(t *testing.T) {
 	reader.do("CLIENT", "TRACKING", "on")
 	reader.do("MGET", "a", "b")
 	admin.expect("+OK\r\n", "CONFIG", "SET", "tracking-table-max-keys", "1")
-	h.rest(reader)
-	if got, want := reader.got(), ">2\r\n$10\r\ninvalidate\r\n*1\r\n$1\r\na\r\n"; got != want {
+	h.runUntilIdle(reader)
+	if got, want := reader.takeOutput(), ">2\r\n$10\r\ninvalidate\r\n*1\r\n$1\r\na\r\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
 func TestTrackingRedirectToAnotherNodeExplainsTheError(t *testing.T) {
 	const missing = "-ERR The client ID you want redirect to does not exist"
-	c := newLinked(t, 2).nodes[0].dial()
+	c := newLinkedNodes(t, 2).nodes[0].dial()
 
 	c.expect(missing+" on this node: the ID is from another node. Keep both connections on one node, "+
 		"or use RESP3 without REDIRECT\r\n", "CLIENT", "TRACKING", "ON", "REDIRECT", "77002")

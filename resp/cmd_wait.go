@@ -22,10 +22,10 @@ type acks struct {
 	*env
 	bell *turn.Bell
 
-	waiting   []*blockedCall         // the WAIT and WAITAOF calls, and the calls that only sleep
-	positions map[uint64]logPosition // the last reported log end of each other node, by node number
-	ask       time.Duration          // when to poll the other nodes next
-	pause     time.Duration          // the polling interval, which doubles up to askPauseMax
+	waiting    []*blockedCall         // the WAIT and WAITAOF calls, and the calls that only sleep
+	logEnds    map[uint64]logPosition // the last reported log end of each other node, by node number
+	nextPollAt time.Duration          // when to poll the other nodes next
+	pollPeriod time.Duration          // the polling interval, which doubles up to askPauseMax
 
 	status   Status // the cached result of statusOfEntry
 	statusAt statusMoment
@@ -39,9 +39,9 @@ type statusMoment struct {
 }
 
 func (a *acks) init(e *env) {
-	*a = acks{env: e, bell: e.flushing.AddIdle(a.turn), positions: map[uint64]logPosition{}}
-	e.peers.onMessage(castAsk, a.onAsk)
-	e.peers.onMessage(castHeld, a.onHeld)
+	*a = acks{env: e, bell: e.beforeFlush.AddIdle(a.turn), logEnds: map[uint64]logPosition{}}
+	e.peers.onMessage(msgLogEndRequest, a.onLogEndRequest)
+	e.peers.onMessage(msgLogEnd, a.onLogEnd)
 }
 
 // logPosition is the end of a node's log: the index and term of the last entry, and the last index on disk.
@@ -51,13 +51,13 @@ type logPosition struct{ index, term, durable uint64 }
 // this index and term.
 type acksWanted struct {
 	index, term     uint64
-	aof             bool  // the entries must be synced to disk (WAITAOF)
+	needsFsync      bool  // the entries must be synced to disk (WAITAOF)
 	local, replicas int64 // the required numbers of local copies (0 or 1) and of copies on other nodes
 }
 
 const (
-	askPauseFirst = time.Millisecond
-	askPauseMax   = 100 * time.Millisecond
+	pollPeriodFirst = time.Millisecond
+	pollPeriodMax   = 100 * time.Millisecond
 )
 
 const (
@@ -94,7 +94,7 @@ func cmdWaitaof(c *Conn, args [][]byte, r engine.Reply) {
 		r.Err("ERR value is out of range, must be positive")
 		return
 	}
-	waitForAcks(c, &acksWanted{aof: true, local: local, replicas: replicas}, args[3], r)
+	waitForAcks(c, &acksWanted{needsFsync: true, local: local, replicas: replicas}, args[3], r)
 }
 
 // actionOfWait decides how a pipelined WAIT or WAITAOF runs. If every commit already provides the requested number of
@@ -102,24 +102,24 @@ func cmdWaitaof(c *Conn, args [][]byte, r engine.Reply) {
 // because later commands must not run before its reply.
 func actionOfWait(c *Conn, args [][]byte) action {
 	// No node reports this index, so only the guarantees of a commit count.
-	w := acksWanted{index: math.MaxUint64, aof: len(args) == 4}
+	w := acksWanted{index: math.MaxUint64, needsFsync: len(args) == 4}
 	w.replicas, _ = value.ParseInt(args[len(args)-2]) // The command's handler reports an invalid number.
-	if w.aof {
+	if w.needsFsync {
 		w.local, _ = value.ParseInt(args[1])
 	}
 	a := &c.srv.acks
 	if w.replicas > 0 || w.local > 0 {
-		if !a.suffice(&w, a.statusOfEntry()) {
+		if !a.suffice(&w, a.cachedStatus()) {
 			return actionHold
 		}
 	}
-	return inItsPlace(c, args)
+	return queueInOrder(c, args)
 }
 
-// statusOfEntry returns the node's status, which is cached until the next event loop iteration or the next applied
+// cachedStatus returns the node's status, which is cached until the next event loop iteration or the next applied
 // entry. A status is expensive to build. The requests of a batch can share it because the log positions in it remain
 // valid lower bounds.
-func (a *acks) statusOfEntry() *Status {
+func (a *acks) cachedStatus() *Status {
 	if at := (statusMoment{a.now.Mono, a.engine().Begun()}); at != a.statusAt {
 		a.status, a.statusAt = a.replica.Status(), at
 	}
@@ -145,22 +145,22 @@ func waitForAcks(c *Conn, w *acksWanted, timeoutMs []byte, r engine.Reply) {
 		// Discard the cached status, so that statusOfEntry reads a fresh one.
 		s.acks.statusAt = statusMoment{}
 	}
-	st := s.acks.statusOfEntry()
+	st := s.acks.cachedStatus()
 	if w.local > 0 && !st.AppendOnly {
 		r.Err("ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled.")
 		return
 	}
 
-	w.index, w.term = s.engine().Begun(), st.data().LastTerm
+	w.index, w.term = s.engine().Begun(), st.dataGroup().LastTerm
 	if !mayBlock || s.acks.suffice(w, st) {
 		s.acks.reply(w, st, r)
 		return
 	}
 
-	c.block(flow.Acks, &blockedCall{acks: w}, timeout)
+	c.block(flow.Acks, &blockedCall{acksWanted: w}, timeout)
 	// Poll the other nodes for their log positions at once, and restart the backoff.
-	s.acks.ask = s.now.Mono
-	s.acks.pause = askPauseFirst
+	s.acks.nextPollAt = s.now.Mono
+	s.acks.pollPeriod = pollPeriodFirst
 }
 
 // parseTimeout parses a non-negative timeout in milliseconds. The result is capped at maxTimeout, which is longer than
@@ -193,16 +193,16 @@ func (c *Conn) block(w flow.Wait, call *blockedCall, timeout time.Duration) {
 	}
 	s.acks.waiting = append(s.acks.waiting, call)
 	s.acks.bell.Ring()
-	c.push(w, c.last, true).Op.blocked = call
+	c.enqueue(w, c.lastCommand, true).Op.blocked = call
 }
 
 // maxTimeout is the longest timeout, about 73 years. Adding it to the monotonic clock cannot overflow.
 const maxTimeout = time.Duration(1) << 61
 
-// count counts the copies of the log entry that w waits for. local is 1 if this node has the entry on disk, and others
+// countCopies counts the copies of the log entry that w waits for. local is 1 if this node has the entry on disk, and others
 // is the number of other nodes that are known to have the entry.
-func (a *acks) count(w *acksWanted, st *Status) (local, others int64) {
-	g := st.data()
+func (a *acks) countCopies(w *acksWanted, st *Status) (local, others int64) {
+	g := st.dataGroup()
 	if g.Durable >= w.index {
 		local = 1
 	}
@@ -221,9 +221,9 @@ func (a *acks) count(w *acksWanted, st *Status) (local, others int64) {
 			continue
 		}
 
-		h := a.positions[m.Number]
+		h := a.logEnds[m.Number]
 		hasEntry := h.term >= w.term && h.index >= w.index
-		isDurableEnough := !w.aof || h.durable >= w.index
+		isDurableEnough := !w.needsFsync || h.durable >= w.index
 		if hasEntry && isDurableEnough {
 			others++
 		}
@@ -231,9 +231,9 @@ func (a *acks) count(w *acksWanted, st *Status) (local, others int64) {
 
 	// An applied entry is committed, so a majority of the voters have it even if none has answered the poll. If every
 	// node syncs before it acknowledges an entry, that majority also has the entry on disk.
-	if voters > 0 && (!w.aof || st.SyncsAlways) {
+	if voters > 0 && (!w.needsFsync || st.SyncsAlways) {
 		others = max(others, int64(voters/2+1-self))
-		if w.aof && voters == 1 {
+		if w.needsFsync && voters == 1 {
 			local = max(local, int64(self))
 		}
 	}
@@ -241,13 +241,13 @@ func (a *acks) count(w *acksWanted, st *Status) (local, others int64) {
 }
 
 func (a *acks) suffice(w *acksWanted, st *Status) bool {
-	local, others := a.count(w, st)
+	local, others := a.countCopies(w, st)
 	return local >= w.local && others >= w.replicas
 }
 
 func (a *acks) reply(w *acksWanted, st *Status, r engine.Reply) {
-	local, others := a.count(w, st)
-	if !w.aof {
+	local, others := a.countCopies(w, st)
+	if !w.needsFsync {
 		r.Int(others)
 		return
 	}
@@ -260,18 +260,18 @@ func (a *acks) reply(w *acksWanted, st *Status, r engine.Reply) {
 // empty. Otherwise WAIT and WAITAOF get the current counts, and a sleeping call gets OK.
 func (call *blockedCall) finish(e engine.Error) {
 	s := call.conn.srv
-	call.forget()
-	if call.acks == nil {
-		call.took = int64(s.now.Mono - call.since)
+	call.unregisterAndCancel()
+	if call.acksWanted == nil {
+		call.executionNs = int64(s.now.Mono - call.since)
 	}
-	switch r := call.end(); {
+	switch r := call.endWait(); {
 	case e != "":
 		r.Err(e)
-	case call.acks == nil:
+	case call.acksWanted == nil:
 		r.OK()
 	default:
 		st := s.replica.Status()
-		s.acks.reply(call.acks, &st, r)
+		s.acks.reply(call.acksWanted, &st, r)
 	}
 }
 
@@ -288,53 +288,53 @@ func (a *acks) turn(now time.Duration) turn.Wake {
 	for _, call := range slices.Clone(a.waiting) {
 		// until is 0 for a call without a timeout, and acks is nil for a call other than WAIT or WAITAOF.
 		switch {
-		case call.until != 0 && now >= call.until, call.acks != nil && a.suffice(call.acks, &st):
+		case call.until != 0 && now >= call.until, call.acksWanted != nil && a.suffice(call.acksWanted, &st):
 			call.finish("")
 			continue
 		case call.until != 0:
 			wake = min(wake, call.until)
 		}
-		asks = asks || call.acks != nil
+		asks = asks || call.acksWanted != nil
 	}
 	if !asks {
 		return turn.Each(wake)
 	}
 
-	if now >= a.ask {
-		a.peers.cast(binary.LittleEndian.AppendUint64([]byte{castVersion, castAsk}, st.Number))
-		a.ask = now + a.pause
-		a.pause = min(2*a.pause, askPauseMax)
+	if now >= a.nextPollAt {
+		a.peers.broadcast(binary.LittleEndian.AppendUint64([]byte{msgVersion, msgLogEndRequest}, st.Number))
+		a.nextPollAt = now + a.pollPeriod
+		a.pollPeriod = min(2*a.pollPeriod, pollPeriodMax)
 	}
-	return turn.Each(min(wake, a.ask))
+	return turn.Each(min(wake, a.nextPollAt))
 }
 
-// onAsk answers another node's poll with the end of this node's log. asking is the encoded number of the polling node.
-func (a *acks) onAsk(asking []byte) error {
+// onLogEndRequest answers another node's poll with the end of this node's log. asking is the encoded number of the polling node.
+func (a *acks) onLogEndRequest(asking []byte) error {
 	if len(asking) != 8 {
-		return errNotWhole
+		return errTruncated
 	}
 	st := a.replica.Status()
 	if st.Number == 0 {
 		return nil
 	}
-	g := st.data()
-	b := append([]byte{castVersion, castHeld}, asking...)
+	g := st.dataGroup()
+	b := append([]byte{msgVersion, msgLogEnd}, asking...)
 	for _, x := range []uint64{st.Number, g.LastIndex, g.LastTerm, g.Durable} {
 		b = binary.LittleEndian.AppendUint64(b, x)
 	}
-	a.peers.cast(b)
+	a.peers.broadcast(b)
 	return nil
 }
 
-// onHeld records the log position that another node has sent in answer to this node's poll. It ignores answers that
+// onLogEnd records the log position that another node has sent in answer to this node's poll. It ignores answers that
 // are meant for other nodes.
-func (a *acks) onHeld(body []byte) error {
+func (a *acks) onLogEnd(body []byte) error {
 	var m struct{ Asking, From, Index, Term, Durable uint64 }
 	if n, err := binary.Decode(body, binary.LittleEndian, &m); err != nil || n != len(body) {
-		return errNotWhole
+		return errTruncated
 	}
 	if m.Asking == a.replica.Status().Number {
-		a.positions[m.From] = logPosition{index: m.Index, term: m.Term, durable: m.Durable}
+		a.logEnds[m.From] = logPosition{index: m.Index, term: m.Term, durable: m.Durable}
 	}
 	return nil
 }

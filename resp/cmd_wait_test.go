@@ -9,17 +9,17 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// wait sends a command, and fails the test if the server replies immediately.
-func (c *testConn) wait(words ...string) {
+// expectPending sends a command, and fails the test if the server replies immediately.
+func (c *testConn) expectPending(words ...string) {
 	c.h.t.Helper()
 	if got := c.do(words...); got != "" {
 		c.h.t.Fatalf("%q: got %q at once", words, got)
 	}
 }
 
-// threeNodes makes the harness a member of a three-node cluster, with every entry synced to its own log. The result
+// addTwoVoters makes the harness a member of a three-node cluster, with every entry synced to its own log. The result
 // collects the messages that the node sends to the other nodes.
-func threeNodes(h *harness) (told *[][]byte) {
+func addTwoVoters(h *harness) (told *[][]byte) {
 	g := &h.rep.status.Groups[0]
 	g.LastIndex, g.LastTerm, g.Durable = 1000, 3, 1000
 	for n := uint64(2); n <= 3; n++ {
@@ -27,12 +27,12 @@ func threeNodes(h *harness) (told *[][]byte) {
 	}
 	h.rep.status.SyncsAlways = true
 	told = &[][]byte{}
-	h.srv.peers.cast = func(data []byte) { *told = append(*told, append([]byte(nil), data...)) }
+	h.srv.peers.broadcast = func(data []byte) { *told = append(*told, append([]byte(nil), data...)) }
 	return told
 }
 
-func held(asker, node, index, term, durable uint64) []byte {
-	b := []byte{castVersion, castHeld}
+func logEndMessage(asker, node, index, term, durable uint64) []byte {
+	b := []byte{msgVersion, msgLogEnd}
 	for _, x := range []uint64{asker, node, index, term, durable} {
 		b = binary.LittleEndian.AppendUint64(b, x)
 	}
@@ -41,68 +41,68 @@ func held(asker, node, index, term, durable uint64) []byte {
 
 func TestWaitQueriesReplicasAndCountsAcks(t *testing.T) {
 	h := newHarness(t)
-	told := threeNodes(h)
+	told := addTwoVoters(h)
 	c := h.dial()
 	c.expect("+OK\r\n", "SET", "a", "1")
 	c.expect(":1\r\n", "WAIT", "1", "0") // A committed write is on a majority, which includes one follower.
-	c.wait("WAIT", "2", "0")
-	if len(*told) == 0 || (*told)[0][1] != castAsk {
+	c.expectPending("WAIT", "2", "0")
+	if len(*told) == 0 || (*told)[0][1] != msgLogEndRequest {
 		t.Fatalf("asked %v", *told)
 	}
 	at := h.rep.eng.Applied()
 	for _, answer := range [][]byte{
-		held(1, 2, at, 2, at),     // an earlier term, so the entry may be a different one
-		held(1, 2, at-1, 3, at-1), // an index before the write
-		held(9, 2, at, 3, at),     // addressed to another node
-		held(1, 7, at, 3, at),     // sent by a node that is not a member
-		held(1, 2, at, 3, at),     // valid, but only one of the two required followers
+		logEndMessage(1, 2, at, 2, at),     // an earlier term, so the entry may be a different one
+		logEndMessage(1, 2, at-1, 3, at-1), // an index before the write
+		logEndMessage(9, 2, at, 3, at),     // addressed to another node
+		logEndMessage(1, 7, at, 3, at),     // sent by a node that is not a member
+		logEndMessage(1, 2, at, 3, at),     // valid, but only one of the two required followers
 	} {
 		h.srv.Deliver(answer)
 		h.turn()
-		if got := c.got(); got != "" {
+		if got := c.takeOutput(); got != "" {
 			t.Fatalf("answered %q after %v", got, answer)
 		}
 	}
-	h.srv.Deliver(held(1, 3, at, 3, at-1)) // Node 3 has written the entry, but has not synced it.
+	h.srv.Deliver(logEndMessage(1, 3, at, 3, at-1)) // Node 3 has written the entry, but has not synced it.
 	h.turn()
-	if got := c.got(); got != ":2\r\n" {
+	if got := c.takeOutput(); got != ":2\r\n" {
 		t.Fatalf("got %q", got)
 	}
-	c.wait("WAITAOF", "1", "2", "0")
-	h.srv.Deliver(held(1, 3, at, 3, at))
+	c.expectPending("WAITAOF", "1", "2", "0")
+	h.srv.Deliver(logEndMessage(1, 3, at, 3, at))
 	h.turn()
-	if got := c.got(); got != "*2\r\n:1\r\n:2\r\n" {
+	if got := c.takeOutput(); got != "*2\r\n:1\r\n:2\r\n" {
 		t.Fatalf("got %q", got)
 	}
 }
 
 func TestWaitEndsAtTimeoutOrDisconnect(t *testing.T) {
 	h := newHarness(t)
-	threeNodes(h)
+	addTwoVoters(h)
 	c, other := h.dial(), h.dial()
-	c.wait("WAIT", "3", "50")
+	c.expectPending("WAIT", "3", "50")
 	h.now.Mono += 49 * time.Millisecond
 	h.turn()
-	if got := c.got(); got != "" {
+	if got := c.takeOutput(); got != "" {
 		t.Fatalf("too early: %q", got)
 	}
 	h.now.Mono += time.Millisecond
 	h.turn()
-	if got := c.got(); got != ":1\r\n" {
+	if got := c.takeOutput(); got != ":1\r\n" {
 		t.Fatalf("at its time: %q", got)
 	}
 	for mode, want := range map[string]string{"TIMEOUT": ":1\r\n", "ERROR": "-" + string(errUnblocked) + "\r\n"} {
-		c.wait("WAIT", "3", "0")
+		c.expectPending("WAIT", "3", "0")
 		other.expect(":1\r\n", "CLIENT", "UNBLOCK", fmt.Sprint(c.id), mode)
-		if got := c.got(); got != want {
+		if got := c.takeOutput(); got != want {
 			t.Errorf("%s: %q", mode, got)
 		}
 	}
-	c.wait("WAIT", "3", "0")
+	c.expectPending("WAIT", "3", "0")
 	c.sock.eof = true
 	h.turn(c)
-	h.now.Mono += silenceMax // A half-closed client may still want the reply.
-	h.rest()
+	h.now.Mono += halfClosedIdleMax // A half-closed client may still want the reply.
+	h.runUntilIdle()
 	if n := h.srv.Blocked(); n != 0 {
 		t.Errorf("%d wait after their client has gone", n)
 	}
@@ -131,12 +131,12 @@ func TestWaitRejectsInvalidArguments(t *testing.T) {
 func TestDebugSleepDoesNotBlockOtherClients(t *testing.T) {
 	h := newHarness(t, "--enable-debug-command", "yes")
 	c, other := h.dial(), h.dial()
-	c.wait("DEBUG", "SLEEP", "0.5")
+	c.expectPending("DEBUG", "SLEEP", "0.5")
 	other.expect("+PONG\r\n", "PING")
 	c.send("PING")
 	h.now.Mono += 500 * time.Millisecond
-	h.rest(c)
-	if got := c.got(); got != "+OK\r\n+PONG\r\n" {
+	h.runUntilIdle(c)
+	if got := c.takeOutput(); got != "+OK\r\n+PONG\r\n" {
 		t.Errorf("got %q", got)
 	}
 }

@@ -73,9 +73,9 @@ func TestFailedCallIsCountedOnce(t *testing.T) {
 	}
 	for _, end := range []string{"CLIENT UNBLOCK " + fmt.Sprint(b.id) + " ERROR", "DEL stream", "XADD stream * a b"} {
 		c.do("XGROUP", "CREATE", "stream", "g", "$", "MKSTREAM")
-		b.block("XREADGROUP", "GROUP", "g", "c", "BLOCK", "0", "STREAMS", "stream", ">")
+		b.expectBlocks("XREADGROUP", "GROUP", "g", "c", "BLOCK", "0", "STREAMS", "stream", ">")
 		c.do(strings.Fields(end)...)
-		if got := b.got(); (got[0] == '-') != (end[:4] != "XADD") {
+		if got := b.takeOutput(); (got[0] == '-') != (end[:4] != "XADD") {
 			t.Errorf("after %s: %q", end, got)
 		}
 	}
@@ -96,7 +96,7 @@ func TestFailedCallIsCountedOnce(t *testing.T) {
 }
 
 func TestSessionsOfTheNodesOwnHTTPPagesAreNotInTheSlowLog(t *testing.T) {
-	h := newLinked(t, 1).nodes[0]
+	h := newLinkedNodes(t, 1).nodes[0]
 	page, other := h.dial(), h.dial()
 	page.ServePage()
 	for _, c := range []*testConn{page, other} {

@@ -23,7 +23,7 @@ func TestUnauthenticatedClientThatNeverReadsIsClosed(t *testing.T) {
 		c := h.dial()
 		c.sock.in = []byte(test.sent)
 		if !test.reads {
-			c.sock.room = 0
+			c.sock.writeCapacity = 0
 		}
 		for range 100 {
 			h.turn(c)
@@ -38,7 +38,7 @@ func TestUnauthenticatedClientThatNeverReadsIsClosed(t *testing.T) {
 func TestHugeSoftLimitDurationDoesNotOverflow(t *testing.T) {
 	h := newHarness(t, "--client-output-buffer-limit", "normal", "0", "1", "10000000000")
 	c := h.dial()
-	c.sock.room = 0
+	c.sock.writeCapacity = 0
 	for range 3 {
 		h.now.Mono += time.Hour
 		c.sock.in = []byte("PING\r\n")
@@ -64,7 +64,7 @@ func TestPipelinedBarrierRepliesAreCoalesced(t *testing.T) {
 	turn := func(replies int) {
 		t.Helper()
 		h.turn(c)
-		if got := c.got(); got != strings.Repeat(reply, replies) {
+		if got := c.takeOutput(); got != strings.Repeat(reply, replies) {
 			t.Fatalf("a turn sends %q, want %d replies", got, replies)
 		}
 	}
@@ -78,9 +78,9 @@ func TestPipelinedBarrierRepliesAreCoalesced(t *testing.T) {
 	h.now.Mono += gatherTimeMax
 	turn(2) // gatherTimeMax has passed.
 	turn(0)
-	h.rep.atOnce = false
+	h.rep.completesAtOnce = false
 	turn(1) // The next BLPOP is proposed but not applied, so the reply is sent.
-	h.rep.atOnce = true
+	h.rep.completesAtOnce = true
 	turn(0)
 	turn(1) // The next BLPOP blocks, so the reply is sent.
 }

@@ -19,23 +19,23 @@ func TestFailedBatchDistinguishesDroppedFromUncertain(t *testing.T) {
 		{ErrUncertain, "-" + string(errUncertain)},
 	} {
 		h := newHarness(t)
-		h.rep.atOnce = false
+		h.rep.completesAtOnce = false
 		c := h.dial()
 		for _, w := range [][]string{{"SET", "a", "1"}, {"GET", "a"}, {"GET", "a"}, {"PING"}, {"INCR", "a"}, {"PING", "end"}} {
 			c.send(w...)
 		}
 		h.turn(c)
-		if got := c.got(); got != "" {
+		if got := c.takeOutput(); got != "" {
 			t.Fatalf("answered before the fate is known: %q", got)
 		}
-		h.rep.failOne(tc.err)
+		h.rep.failOldest(tc.err)
 		h.turn(c)
 		read := "-" + string(errMasterDown) + "\r\n"
 		want := tc.want + "\r\n" + read + read + "+PONG\r\n" + tc.want + "\r\n$3\r\nend\r\n"
-		if got := c.got(); got != want {
+		if got := c.takeOutput(); got != want {
 			t.Errorf("%v: got %q, want %q", tc.err, got, want)
 		}
-		h.rep.atOnce = true
+		h.rep.completesAtOnce = true
 		c.expect("+OK\r\n", "SET", "a", "5")
 	}
 }
@@ -44,7 +44,7 @@ func TestFailedBatchDistinguishesDroppedFromUncertain(t *testing.T) {
 // must keep their order.
 func TestRepliesKeepOrderWhenALaterBatchFailsFirst(t *testing.T) {
 	h := newHarness(t)
-	h.rep.atOnce = false
+	h.rep.completesAtOnce = false
 	c, other := h.dial(), h.dial()
 	c.send("SET", "a", "1")
 	h.turn(c)
@@ -56,33 +56,33 @@ func TestRepliesKeepOrderWhenALaterBatchFailsFirst(t *testing.T) {
 	h.rep.fail(1, ErrDropped)
 	h.turn(c, other)
 	failed := "-" + string(errMasterDown) + "\r\n"
-	if got := other.got(); got != failed {
+	if got := other.takeOutput(); got != failed {
 		t.Errorf("a client without an earlier write: got %q", got)
 	}
-	if got := c.got(); got != "" {
+	if got := c.takeOutput(); got != "" {
 		t.Fatalf("answered before the earlier write is settled: %q", got)
 	}
 	c.send("GET", "a") // This read must not attach itself to the failed batch, whose object is reused.
 	h.turn(c)
-	if err := h.rep.applyOne(); err != nil {
+	if err := h.rep.applyOldest(); err != nil {
 		t.Fatal(err)
 	}
 	h.turn(c)
-	if got, want := c.got(), "+OK\r\n"+failed+failed+"+PONG\r\n"; got != want {
+	if got, want := c.takeOutput(), "+OK\r\n"+failed+failed+"+PONG\r\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	h.rep.readsReady()
+	h.rep.completeReadRound()
 	h.turn(c)
-	if got, want := c.got(), "$1\r\n1\r\n"; got != want {
+	if got, want := c.takeOutput(), "$1\r\n1\r\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	h.rep.atOnce = true
+	h.rep.completesAtOnce = true
 	c.expect("$1\r\n1\r\n", "GET", "a")
 }
 
 func TestFailedReadDoesNotBlockLaterWrite(t *testing.T) {
 	h := newHarness(t)
-	h.rep.atOnce = false
+	h.rep.completesAtOnce = false
 	c := h.dial()
 	c.send("GET", "a")
 	c.send("PING")
@@ -90,18 +90,18 @@ func TestFailedReadDoesNotBlockLaterWrite(t *testing.T) {
 	h.turn(c)
 	h.srv.ReadsFailed(1)
 	h.turn(c)
-	if got, want := c.got(), "-"+string(errMasterDown)+"\r\n+PONG\r\n"; got != want {
+	if got, want := c.takeOutput(), "-"+string(errMasterDown)+"\r\n+PONG\r\n"; got != want {
 		t.Fatalf("got %q, want %q", got, want)
 	}
 	h.turn(c)
-	if len(h.rep.queue) != 1 {
+	if len(h.rep.proposed) != 1 {
 		t.Fatalf("the write behind the failed read was not proposed")
 	}
-	if err := h.rep.applyOne(); err != nil {
+	if err := h.rep.applyOldest(); err != nil {
 		t.Fatal(err)
 	}
 	h.turn(c)
-	if got := c.got(); got != "+OK\r\n" {
+	if got := c.takeOutput(); got != "+OK\r\n" {
 		t.Errorf("got %q", got)
 	}
 }
@@ -110,22 +110,22 @@ func TestFailedReadDoesNotBlockLaterWrite(t *testing.T) {
 // may be older than other acknowledged writes. The read needs its own ReadIndex round.
 func TestReadAfterProposedWriteNeedsOwnConfirmation(t *testing.T) {
 	h := newHarness(t)
-	h.rep.atOnce = false
+	h.rep.completesAtOnce = false
 	c := h.dial()
 	c.send("SET", "a", "1")
 	h.turn(c)
 	c.send("GET", "a")
 	h.turn(c)
-	if err := h.rep.applyOne(); err != nil {
+	if err := h.rep.applyOldest(); err != nil {
 		t.Fatal(err)
 	}
 	h.turn(c)
-	if got := c.got(); got != "+OK\r\n" {
+	if got := c.takeOutput(); got != "+OK\r\n" {
 		t.Fatalf("the read was answered without its ticket: %q", got)
 	}
-	h.rep.readsReady()
+	h.rep.completeReadRound()
 	h.turn(c)
-	if got := c.got(); got != "$1\r\n1\r\n" {
+	if got := c.takeOutput(); got != "$1\r\n1\r\n" {
 		t.Errorf("got %q", got)
 	}
 }
@@ -133,7 +133,7 @@ func TestReadAfterProposedWriteNeedsOwnConfirmation(t *testing.T) {
 // The reply to a disconnected client is discarded. It must not reach a new client that reuses the file descriptor.
 func TestReplyToKilledClientIsDiscarded(t *testing.T) {
 	h := newHarness(t)
-	h.rep.atOnce = false
+	h.rep.completesAtOnce = false
 	a, b := h.dial(), h.dial()
 	a.send("INCR", "n")
 	a.send("GET", "n")
@@ -141,14 +141,14 @@ func TestReplyToKilledClientIsDiscarded(t *testing.T) {
 	h.turn(a, b)
 	a.Closed()
 	next := h.dial()
-	if err := h.rep.applyOne(); err != nil {
+	if err := h.rep.applyOldest(); err != nil {
 		t.Fatal(err)
 	}
 	h.turn(b, next)
-	if got := b.got(); got != ":2\r\n" {
+	if got := b.takeOutput(); got != ":2\r\n" {
 		t.Errorf("the other client got %q", got)
 	}
-	if got := a.got() + next.got(); got != "" {
+	if got := a.takeOutput() + next.takeOutput(); got != "" {
 		t.Errorf("the dead client's answer went to somebody: %q", got)
 	}
 	if h.srv.Clients() != 2 {
@@ -158,7 +158,7 @@ func TestReplyToKilledClientIsDiscarded(t *testing.T) {
 
 func TestHalfClosedClientStillGetsReplies(t *testing.T) {
 	h := newHarness(t)
-	h.rep.atOnce = false
+	h.rep.completesAtOnce = false
 	c := h.dial()
 	c.send("SET", "a", "1")
 	c.send("GET", "a")
@@ -168,11 +168,11 @@ func TestHalfClosedClientStillGetsReplies(t *testing.T) {
 	if c.sock.closed {
 		t.Fatal("closed with a write under way")
 	}
-	if err := h.rep.applyOne(); err != nil {
+	if err := h.rep.applyOldest(); err != nil {
 		t.Fatal(err)
 	}
 	h.turn(c)
-	if got := c.got(); got != "+OK\r\n$1\r\n1\r\n" || !c.sock.closed {
+	if got := c.takeOutput(); got != "+OK\r\n$1\r\n1\r\n" || !c.sock.closed {
 		t.Errorf("got %q, closed %v", got, c.sock.closed)
 	}
 }
@@ -183,7 +183,7 @@ func TestSlowReaderGetsBackpressureAndAllReplies(t *testing.T) {
 	h := newHarness(t)
 	c := h.dial()
 	c.expect("+OK\r\n", "SET", "a", strings.Repeat("x", 100<<10))
-	c.sock.room = 0
+	c.sock.writeCapacity = 0
 	const asked = 200
 	for range asked {
 		c.send("GET", "a")
@@ -194,19 +194,19 @@ func TestSlowReaderGetsBackpressureAndAllReplies(t *testing.T) {
 	if n := c.out.Len(); n > unsentParseMax+200<<10 {
 		t.Errorf("%d bytes of answers wait", n)
 	}
-	if c.sock.readOn {
+	if c.sock.wantsRead {
 		t.Error("a stalled connection is still polled")
 	}
 	total := 0
 	for i := 0; i < 10000 && total < asked*(100<<10); i++ {
-		c.sock.room = 64 << 10
+		c.sock.writeCapacity = 64 << 10
 		h.turn(c)
-		total += len(c.got())
+		total += len(c.takeOutput())
 	}
 	if want := asked * (100<<10 + len("$102400\r\n\r\n")); total < want-(64<<10) {
 		t.Errorf("%d bytes arrived, want about %d", total, want)
 	}
-	if !c.sock.readOn {
+	if !c.sock.wantsRead {
 		t.Error("the connection is not polled again")
 	}
 }
@@ -215,7 +215,7 @@ func TestSmallSoftLimit(t *testing.T) {
 	h := newHarness(t, "--client-output-buffer-limit", "pubsub", "0", "100kb", "3")
 	reader, writer := h.dial(), h.dial()
 	reader.do("SUBSCRIBE", "c")
-	reader.sock.room = 0
+	reader.sock.writeCapacity = 0
 	writer.expect(":1\r\n", "PUBLISH", "c", strings.Repeat("x", 120<<10))
 	h.turn(reader)
 	for _, closed := range []bool{false, true} { // The soft limit must expire even without any traffic.
@@ -231,7 +231,7 @@ func TestOutputBufferLimitsCloseSlowClients(t *testing.T) {
 	h := newHarness(t, "--client-output-buffer-limit", "normal", "1mb", "300kb", "10")
 	c := h.dial()
 	c.expect("+OK\r\n", "SET", "a", strings.Repeat("x", 400<<10))
-	c.sock.room = 0
+	c.sock.writeCapacity = 0
 	c.send("GET", "a")
 	h.turn(c)
 	h.now.Mono += 5 * time.Second
@@ -245,7 +245,7 @@ func TestOutputBufferLimitsCloseSlowClients(t *testing.T) {
 		t.Error("not closed at the soft limit")
 	}
 	d := h.dial()
-	d.sock.room = 0
+	d.sock.writeCapacity = 0
 	for range 4 {
 		d.send("GET", "a")
 	}
@@ -259,7 +259,7 @@ func TestOutputBufferLimitsCloseSlowClients(t *testing.T) {
 // does not spin. The clients continue once the batch has been proposed.
 func TestPendingBatchPausesClientInputWithoutSpinning(t *testing.T) {
 	h := newHarness(t)
-	h.rep.atOnce = false
+	h.rep.completesAtOnce = false
 	var conns []*testConn
 	for range 4 {
 		conns = append(conns, h.dial())
@@ -271,24 +271,24 @@ func TestPendingBatchPausesClientInputWithoutSpinning(t *testing.T) {
 		}
 		h.turn(conns...)
 	}
-	if n := h.srv.writes.batch.Size(); n > h.srv.writes.max {
+	if n := h.srv.writes.batch.Size(); n > h.srv.writes.batchBytesMax {
 		t.Errorf("the waiting batch has %d bytes", n)
 	}
 	for i, c := range conns {
-		if c.sock.readOn {
+		if c.sock.wantsRead {
 			t.Errorf("connection %d is still polled", i)
 		}
 	}
 	answers := 0
 	for range 1000 {
-		for len(h.rep.queue) > 0 {
-			if err := h.rep.applyOne(); err != nil {
+		for len(h.rep.proposed) > 0 {
+			if err := h.rep.applyOldest(); err != nil {
 				t.Fatal(err)
 			}
 		}
 		h.turn(conns...)
 		for _, c := range conns {
-			answers += strings.Count(c.got(), "+OK\r\n")
+			answers += strings.Count(c.takeOutput(), "+OK\r\n")
 		}
 	}
 	if answers != 600 {
@@ -315,8 +315,8 @@ func TestAuth(t *testing.T) {
 
 	d := h.dial()
 	d.sock.in = []byte("*20\r\n")
-	h.rest(d)
-	if got := d.got(); got != "-ERR Protocol error: unauthenticated multibulk length\r\n" || !d.sock.closed {
+	h.runUntilIdle(d)
+	if got := d.takeOutput(); got != "-ERR Protocol error: unauthenticated multibulk length\r\n" || !d.sock.closed {
 		t.Errorf("a large frame before AUTH: %q, closed %v", got, d.sock.closed)
 	}
 	open := newHarness(t).dial()
@@ -352,8 +352,8 @@ func TestHTTPRequestOnRESPPortClosesConnection(t *testing.T) {
 		h := newHarness(t)
 		c := h.dial()
 		c.sock.in = []byte(text)
-		h.rest(c)
-		c.got()
+		h.runUntilIdle(c)
+		c.takeOutput()
 		if !c.sock.closed {
 			t.Errorf("%q: not closed", text)
 		}
@@ -389,15 +389,15 @@ func TestClientPauseHoldsCommandsUntilTimeoutOrUnpause(t *testing.T) {
 	}
 	h.now.Mono += 2 * time.Second
 	h.turn(c)
-	h.rest(c)
-	if got := c.got(); got != "+OK\r\n" {
+	h.runUntilIdle(c)
+	if got := c.takeOutput(); got != "+OK\r\n" {
 		t.Errorf("after the pause: %q", got)
 	}
 	d.expect("+OK\r\n", "CLIENT", "PAUSE", "100000")
 	c.expect("", "GET", "a")
 	d.expect("+OK\r\n", "CLIENT", "UNPAUSE")
-	h.rest(c)
-	if got := c.got(); got != "$1\r\n1\r\n" {
+	h.runUntilIdle(c)
+	if got := c.takeOutput(); got != "$1\r\n1\r\n" {
 		t.Errorf("after UNPAUSE: %q", got)
 	}
 }
@@ -504,13 +504,13 @@ func TestAdminCommandsReplyAfterClusterCompletesThem(t *testing.T) {
 	} {
 		c.send(strings.Fields(x.command)...)
 		c.send("PING")
-		h.rest(c)
-		if got := c.got(); got != "" || len(op.calls) != 1 || op.calls[0] != x.call {
+		h.runUntilIdle(c)
+		if got := c.takeOutput(); got != "" || len(op.calls) != 1 || op.calls[0] != x.call {
 			t.Fatalf("%s: replied %q before it is done, %q", x.command, got, op.calls)
 		}
 		op.done[0](x.err)
-		h.rest(c)
-		if got := c.got(); got != x.want+"+PONG\r\n" {
+		h.runUntilIdle(c)
+		if got := c.takeOutput(); got != x.want+"+PONG\r\n" {
 			t.Errorf("%s: got %q", x.command, got)
 		}
 		op.calls, op.done = nil, nil
@@ -545,7 +545,7 @@ func TestConfig(t *testing.T) {
 	c := h.dial()
 	c.expect("*2\r\n$10\r\nmaxclients\r\n$5\r\n10000\r\n", "CONFIG", "GET", "maxc*")
 	c.expect("+OK\r\n", "CONFIG", "SET", "maxclients", "5", "timeout", "7")
-	if h.srv.lim.maxClients != 5 || h.srv.lim.timeout != 7*time.Second {
+	if h.srv.lim.maxClients != 5 || h.srv.lim.idleTimeout != 7*time.Second {
 		t.Errorf("the server does not follow: %+v", h.srv.lim)
 	}
 	c.expect("-ERR Unknown option or number of arguments for CONFIG SET - 'nosuch'\r\n", "CONFIG", "SET", "nosuch", "1")
@@ -623,7 +623,7 @@ func TestCommandsAppearInSlowLogAndStatistics(t *testing.T) {
 	// With a threshold of 0, the slow log records every command. Blocked calls and sleeps are recorded when they end.
 	c.do("CONFIG", "SET", "slowlog-log-slower-than", "0")
 	c.do("SLOWLOG", "RESET")
-	h.srv.lim.debug = "yes"
+	h.srv.lim.debugCommandMode = "yes"
 	b := h.dial()
 	for range 20 {
 		c.do("SET", "a", "1")
@@ -633,7 +633,7 @@ func TestCommandsAppearInSlowLogAndStatistics(t *testing.T) {
 		t.Errorf("SLOWLOG LEN: %q", got)
 	}
 	c.do("SLOWLOG", "RESET")
-	b.block("BLPOP", "list", "0")
+	b.expectBlocks("BLPOP", "list", "0")
 	if got := c.do("SLOWLOG", "GET"); strings.Contains(got, "BLPOP") {
 		t.Errorf("a call that waits: %q", got)
 	}
@@ -641,8 +641,8 @@ func TestCommandsAppearInSlowLogAndStatistics(t *testing.T) {
 	c.send("DEBUG", "SLEEP", "3")
 	h.turn(c)
 	h.now.Mono += 3 * time.Second
-	h.rest(c)
-	c.got()
+	h.runUntilIdle(c)
+	c.takeOutput()
 	if got := c.do("SLOWLOG", "GET", "2"); !strings.Contains(got, ":3000000\r\n*3\r\n$5\r\nDEBUG\r\n") {
 		t.Errorf("a sleep: %q", got)
 	}

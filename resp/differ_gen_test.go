@@ -18,35 +18,35 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// move is one step of a differential test: a command that one client sends to both servers.
-type move struct {
-	client int
-	words  []string
-	pause  bool // The test pauses after this step, so that the command's key expires.
-	more   bool // The client's next command is pipelined with this one.
-	blind  bool // The pipeline is generated in advance, without looking at its replies.
+// differStep is one step of a differential test: a command that one client sends to both servers.
+type differStep struct {
+	client            int
+	words             []string
+	awaitsExpiry      bool // The test pauses after this step, so that the command's key expires.
+	continuesPipeline bool // The client's next command is pipelined with this one.
+	isBlind           bool // The pipeline is generated in advance, without looking at its replies.
 }
 
-// gen generates random commands from the command table. It follows the syntax in COMMAND DOCS, chooses values by the
+// commandGenerator generates random commands from the command table. It follows the syntax in COMMAND DOCS, chooses values by the
 // name of each argument, and chooses keys by the type that they currently hold.
-type gen struct {
+type commandGenerator struct {
 	r      *rand.Rand
 	server *product
 	// typeOf returns the current type of a key in a database.
 	typeOf   func(db int, key string) string
 	commands []*engine.Command
 	// blocked reports whether a client is waiting in a blocking command.
-	blocked func(client int) bool
-	dbOf    func(client int) int // returns the database that the client has selected
-	multi   [differClients]bool
-	watches [differClients]bool
-	db      [differClients]int
-	queue   []move // steps that are already generated and run next
-	lastID  int    // the last entry ID that consume has used in its stream
+	blocked    func(client int) bool
+	dbOf       func(client int) int // returns the database that the client has selected
+	inMulti    [differClients]bool
+	isWatching [differClients]bool
+	db         [differClients]int
+	queue      []differStep // steps that are already generated and run next
+	lastID     int          // the last entry ID that consume has used in its stream
 
-	client int // the client that is sending the current pipeline
-	burst  int // the number of commands left in that pipeline
-	blind  bool
+	pipelineClient int // the client that is sending the current pipeline
+	pipelineLeft   int // the number of commands left in that pipeline
+	isBlind        bool
 }
 
 // differProtos is the RESP version of each client. Only the clients from index mayBlock on may send commands that
@@ -54,9 +54,9 @@ type gen struct {
 var differProtos = [differClients]int{2, 3, 2, 3, 2}
 
 const (
-	differClients = 5
-	mayBlock      = 2
-	differDBs     = 3
+	differClients       = 5
+	firstBlockingClient = 2
+	differDBs           = 3
 )
 
 // notCompared lists the commands whose replies legitimately differ between two servers, with the reason for each.
@@ -72,27 +72,27 @@ var notCompared = map[string]string{
 	"clusterscan": "Valkey has it only in a cluster",
 }
 
-func newGen(r *rand.Rand, server *product) *gen {
-	g := &gen{r: r, server: server}
+func newCommandGenerator(r *rand.Rand, server *product) *commandGenerator {
+	g := &commandGenerator{r: r, server: server}
 	for _, c := range engine.Commands() {
 		g.add(c)
 	}
 	return g
 }
 
-// pools gives two command groups their own key prefixes, so that other commands do not touch their keys. Redis caches a
+// keyPrefixByGroup gives two command groups their own key prefixes, so that other commands do not touch their keys. Redis caches a
 // count in the header of a HyperLogLog, and the geo commands interpret any score as a position.
-var pools = map[string]string{"hyperloglog": "p", "geo": "g"}
+var keyPrefixByGroup = map[string]string{"hyperloglog": "p", "geo": "g"}
 
-// rare lists the commands that are generated seldom, because they delete the data that other commands work on.
-var rare = map[string]bool{"flushall": true, "flushdb": true, "swapdb": true, "del": true, "unlink": true, "script|flush": true, "function|flush": true, "function|delete": true}
+// rareCommands lists the commands that are generated seldom, because they delete the data that other commands work on.
+var rareCommands = map[string]bool{"flushall": true, "flushdb": true, "swapdb": true, "del": true, "unlink": true, "script|flush": true, "function|flush": true, "function|delete": true}
 
-func (g *gen) add(c *engine.Command) {
-	if notCompared[c.Name] != "" || !g.server.has(c) {
+func (g *commandGenerator) add(c *engine.Command) {
+	if notCompared[c.Name] != "" || !g.server.hasCommand(c) {
 		return
 	}
 	times := 4
-	if rare[c.Name] {
+	if rareCommands[c.Name] {
 		times = 1
 	}
 	if group := c.Doc().Group; group == "stream" || group == "sorted-set" {
@@ -103,53 +103,53 @@ func (g *gen) add(c *engine.Command) {
 	}
 }
 
-func (g *gen) pick(s ...string) string { return s[g.r.IntN(len(s))] }
-func (g *gen) chance(n int) bool       { return g.r.IntN(n) == 0 }
+func (g *commandGenerator) pick(s ...string) string { return s[g.r.IntN(len(s))] }
+func (g *commandGenerator) oneIn(n int) bool        { return g.r.IntN(n) == 0 }
 
 // next returns the next step, which is either queued or newly generated.
-func (g *gen) next() move {
-	var s move
+func (g *commandGenerator) next() differStep {
+	var s differStep
 	if len(g.queue) > 0 {
 		s = g.queue[0]
 		g.queue = g.queue[1:]
 	} else {
-		if g.burst <= 0 || g.blocked(g.client) {
-			g.burst = 1
-			g.blind = false
-			if !g.chance(2) {
-				g.burst, g.blind = 2+g.r.IntN(16), g.chance(3)
+		if g.pipelineLeft <= 0 || g.blocked(g.pipelineClient) {
+			g.pipelineLeft = 1
+			g.isBlind = false
+			if !g.oneIn(2) {
+				g.pipelineLeft, g.isBlind = 2+g.r.IntN(16), g.oneIn(3)
 			}
-			g.client = g.r.IntN(differClients)
-			for g.blocked(g.client) {
-				g.client = g.r.IntN(differClients)
+			g.pipelineClient = g.r.IntN(differClients)
+			for g.blocked(g.pipelineClient) {
+				g.pipelineClient = g.r.IntN(differClients)
 			}
 		}
-		s = (move{})
-		if g.burst == 1 {
-			s = g.watched(g.client)
+		s = (differStep{})
+		if g.pipelineLeft == 1 {
+			s = g.commandUnderWatch(g.pipelineClient)
 		}
 		if s.words == nil {
-			s = g.step(g.client)
+			s = g.step(g.pipelineClient)
 		}
 	}
-	g.burst--
-	if s.pause {
-		g.burst = 0
+	g.pipelineLeft--
+	if s.awaitsExpiry {
+		g.pipelineLeft = 0
 	}
-	s.more, s.blind = !s.pause && (g.burst > 0 || len(g.queue) > 0), g.blind
+	s.continuesPipeline, s.isBlind = !s.awaitsExpiry && (g.pipelineLeft > 0 || len(g.queue) > 0), g.isBlind
 	return s
 }
 
-// watched generates a command, together with a WATCH and a transaction of another client that reveal whether the
+// commandUnderWatch generates a command, together with a WATCH and a transaction of another client that reveal whether the
 // command modified one of its keys. The result has no words if no other client can do the watching.
-func (g *gen) watched(client int) move {
+func (g *commandGenerator) commandUnderWatch(client int) differStep {
 	watcher := g.r.IntN(differClients)
-	if g.multi[client] || watcher == client || g.multi[watcher] || g.watches[watcher] || g.blocked(watcher) {
-		return move{}
+	if g.inMulti[client] || watcher == client || g.inMulti[watcher] || g.isWatching[watcher] || g.blocked(watcher) {
+		return differStep{}
 	}
-	g.watches[watcher] = true // This makes unfit reject commands that differ under WATCH.
+	g.isWatching[watcher] = true // This makes unfit reject commands that differ under WATCH.
 	s := g.step(client)
-	g.watches[watcher] = false
+	g.isWatching[watcher] = false
 	var args [][]byte
 	for _, w := range s.words {
 		args = append(args, []byte(w))
@@ -162,66 +162,66 @@ func (g *gen) watched(client int) move {
 	if c != nil && c.Flags&engine.Write != 0 {
 		keys, _ = c.KeysOf(args, nil)
 	}
-	if g.multi[client] || len(keys) == 0 {
+	if g.inMulti[client] || len(keys) == 0 {
 		return s
 	}
-	steps := []move{{words: []string{"SELECT", strconv.Itoa(g.db[client])}}, {words: []string{"WATCH", string(keys[g.r.IntN(len(keys))])}}}
-	steps = append(steps, move{words: []string{"MULTI"}}, move{words: []string{"EXEC"}})
+	steps := []differStep{{words: []string{"SELECT", strconv.Itoa(g.db[client])}}, {words: []string{"WATCH", string(keys[g.r.IntN(len(keys))])}}}
+	steps = append(steps, differStep{words: []string{"MULTI"}}, differStep{words: []string{"EXEC"}})
 	for i := range steps {
 		steps[i].client = watcher
 	}
-	once := append([]move{s}, g.queue...)
+	once := append([]differStep{s}, g.queue...)
 	steps = slices.Insert(steps, 2, once...)
-	if g.chance(2) && !s.pause { // Repeat the command, because the second run often modifies nothing.
+	if g.oneIn(2) && !s.awaitsExpiry { // Repeat the command, because the second run often modifies nothing.
 		steps = append(once, steps...)
 	}
 	g.queue = steps[1:]
 	return steps[0]
 }
 
-func (g *gen) step(client int) move {
-	if !g.blind && !g.multi[client] {
+func (g *commandGenerator) step(client int) differStep {
+	if !g.isBlind && !g.inMulti[client] {
 		g.db[client] = g.dbOf(client)
 	}
-	do := func(words ...string) move { return move{client: client, words: words} }
+	do := func(words ...string) differStep { return differStep{client: client, words: words} }
 	switch n := g.r.IntN(200); {
-	case g.multi[client] && n < 30:
-		g.multi[client], g.watches[client] = false, false
+	case g.inMulti[client] && n < 30:
+		g.inMulti[client], g.isWatching[client] = false, false
 		if n < 4 {
 			return do("DISCARD")
 		}
 		return do(g.pick("EXEC", "exec"))
 	case n < 6:
-		g.multi[client] = true
+		g.inMulti[client] = true
 		return do("MULTI")
 	case n < 9:
-		if g.multi[client] && n > 6 { // WATCH inside MULTI is an error, so it is generated less often there.
+		if g.inMulti[client] && n > 6 { // WATCH inside MULTI is an error, so it is generated less often there.
 			break
 		}
-		g.watches[client] = true
+		g.isWatching[client] = true
 		return do("WATCH", g.key(client, ""), g.key(client, ""))
 	case n == 9:
-		g.watches[client] = g.watches[client] && g.multi[client]
+		g.isWatching[client] = g.isWatching[client] && g.inMulti[client]
 		return do("UNWATCH")
 	case n < 12:
 		g.db[client] = g.r.IntN(differDBs)
 		return do("SELECT", strconv.Itoa(g.db[client]))
 	case n < 22:
 		return do(g.script(client)...)
-	case n < 24 && !g.multi[client]:
-		return g.shortLife(client)
-	case n < 30 && g.anyBlocked() >= 0:
-		return do("CLIENT", "UNBLOCK", fmt.Sprintf("id-of-%d", g.anyBlocked()), g.pick("TIMEOUT", "ERROR"))
+	case n < 24 && !g.inMulti[client]:
+		return g.expireKey(client)
+	case n < 30 && g.firstBlockedClient() >= 0:
+		return do("CLIENT", "UNBLOCK", fmt.Sprintf("id-of-%d", g.firstBlockedClient()), g.pick("TIMEOUT", "ERROR"))
 	case n < 33:
-		return do(g.fill(client)...)
-	case n < 36 && !g.blind:
+		return do(g.bulkInsert(client)...)
+	case n < 36 && !g.isBlind:
 		return do(g.pubsub(client)...)
-	case n > 36 && n < 45 && !g.anyWatch() && g.anyBlocked() < 0:
-		return do(g.consume(client)...)
+	case n > 36 && n < 45 && !g.anyWatch() && g.firstBlockedClient() < 0:
+		return do(g.streamGroupCommand(client)...)
 	case n == 45 && g.server.documents(engine.Lookup([]byte("geosearch")), "BYPOLYGON"):
-		return do(g.polygon(client)...)
+		return do(g.polygonSearch(client)...)
 	case n == 36:
-		return do(g.session()...)
+		return do(g.sessionCommand()...)
 	}
 	words := g.command(client, nil)
 	if len(g.queue) == 0 {
@@ -230,17 +230,17 @@ func (g *gen) step(client int) move {
 	return do(words...)
 }
 
-func (g *gen) anyWatch() bool {
-	for i := range g.watches {
-		if g.watches[i] || g.multi[i] {
+func (g *commandGenerator) anyWatch() bool {
+	for i := range g.isWatching {
+		if g.isWatching[i] || g.inMulti[i] {
 			return true
 		}
 	}
 	return false
 }
 
-func (g *gen) anyBlocked() int {
-	for i := mayBlock; i < differClients; i++ {
+func (g *commandGenerator) firstBlockedClient() int {
+	for i := firstBlockingClient; i < differClients; i++ {
 		if g.blocked(i) {
 			return i
 		}
@@ -248,21 +248,21 @@ func (g *gen) anyBlocked() int {
 	return -1
 }
 
-// shortLife returns a step that makes a key expire before the following step.
-func (g *gen) shortLife(client int) move {
+// expireKey returns a step that makes a key expire before the following step.
+func (g *commandGenerator) expireKey(client int) differStep {
 	key := g.key(client, "")
-	expire := move{client: client, words: []string{"PEXPIRE", key, "1"}}
-	if g.chance(3) {
+	expire := differStep{client: client, words: []string{"PEXPIRE", key, "1"}}
+	if g.oneIn(3) {
 		expire.words = []string{"SET", key, "short", "PX", "1"}
 	}
-	expire.pause = true
+	expire.awaitsExpiry = true
 	return expire
 }
 
-// fill returns a command that adds many elements to one key, so that the key changes its encoding.
-func (g *gen) fill(client int) []string {
+// bulkInsert returns a command that adds many elements to one key, so that the key changes its encoding.
+func (g *commandGenerator) bulkInsert(client int) []string {
 	n := 1 + g.r.IntN(20)
-	if g.chance(2) {
+	if g.oneIn(2) {
 		n = 20 + g.r.IntN(700)
 	}
 	kind := g.pick("list", "hash", "set", "zset", "intset", "lex")
@@ -288,11 +288,11 @@ func (g *gen) fill(client int) []string {
 	return words
 }
 
-// consume returns a command for a capped stream with a consumer group. Independent random commands would rarely build
+// streamGroupCommand returns a command for a capped stream with a consumer group. Independent random commands would rarely build
 // such a stream.
-func (g *gen) consume(client int) []string {
-	if g.server.isRedisFrom(808) && !g.server.foxtail && !g.anyWatch() && g.chance(2) {
-		return g.consumeWithReferences(client)
+func (g *commandGenerator) streamGroupCommand(client int) []string {
+	if g.server.isRedisFrom(808) && !g.server.foxtail && !g.anyWatch() && g.oneIn(2) {
+		return g.streamReferenceCommands(client)
 	}
 	g.lastID++
 	id := func(back int) string { return strconv.Itoa(max(g.lastID-back, 1)) }
@@ -307,14 +307,14 @@ func (g *gen) consume(client int) []string {
 		return []string{"XINFO", "GROUPS", "s0"}
 	}
 	read := []string{"XREADGROUP", "GROUP", "g", "alice", "COUNT", g.pick("1", "2", "9"), "STREAMS", "s0", ">"}
-	g.queue = append(g.queue, move{client: client, words: read})
+	g.queue = append(g.queue, differStep{client: client, words: read})
 	// BeforeIt explains why the consumer is created first.
 	return []string{"XGROUP", "CREATECONSUMER", "s0", "g", "alice"}
 }
 
-// polygon returns a GEOADD, and queues a polygon search around the added points. A search with purely random arguments
+// polygonSearch returns a GEOADD, and queues a polygon search around the added points. A search with purely random arguments
 // would rarely find a point.
-func (g *gen) polygon(client int) []string {
+func (g *commandGenerator) polygonSearch(client int) []string {
 	points := func(words []string, n int, named bool) []string {
 		for range n {
 			words = append(words, fmt.Sprintf("%.3f", g.r.Float64()*50-20), fmt.Sprintf("%.3f", g.r.Float64()*60-10))
@@ -327,26 +327,26 @@ func (g *gen) polygon(client int) []string {
 	key := g.key(client, "geo")
 	n := 3 + g.r.IntN(5)
 	search := points([]string{"GEOSEARCH", key, "WITHDIST", "BYPOLYGON", strconv.Itoa(n)}, n, false)
-	g.queue = append(g.queue, move{client: client, words: search})
+	g.queue = append(g.queue, differStep{client: client, words: search})
 	return points([]string{"GEOADD", key}, 8, true)
 }
 
-func (g *gen) pubsub(client int) []string {
+func (g *commandGenerator) pubsub(client int) []string {
 	channel := func() string { return "c" + strconv.Itoa(g.r.IntN(3)) }
 	switch g.r.IntN(10) {
 	case 0:
-		if differProtos[client] == 3 && client < mayBlock {
-			if g.multi[client] { // In a transaction, a second reply would break the array of EXEC.
+		if differProtos[client] == 3 && client < firstBlockingClient {
+			if g.inMulti[client] { // In a transaction, a second reply would break the array of EXEC.
 				return []string{"SUBSCRIBE", channel()}
 			}
 			return []string{g.pick("SUBSCRIBE", "SSUBSCRIBE"), channel(), channel()}
 		}
 	case 1:
-		if differProtos[client] == 3 && client < mayBlock {
+		if differProtos[client] == 3 && client < firstBlockingClient {
 			return []string{"PSUBSCRIBE", g.pick("c*", "c[01]", "?1")}
 		}
 	case 2:
-		if g.multi[client] { // Name one channel, because Redis replies to several in hash table order.
+		if g.inMulti[client] { // Name one channel, because Redis replies to several in hash table order.
 			return strings.Fields(g.pick("UNSUBSCRIBE c0", "PUNSUBSCRIBE c*", "SUNSUBSCRIBE c0"))
 		}
 		return []string{g.pick("UNSUBSCRIBE", "PUNSUBSCRIBE", "SUNSUBSCRIBE")}
@@ -356,39 +356,39 @@ func (g *gen) pubsub(client int) []string {
 		return []string{"PUBSUB", "NUMPAT"}
 	}
 	// Redis 7.0 sends a publisher its own message before the reply, and 7.2 after it, so this client does not publish.
-	if client < mayBlock {
+	if client < firstBlockingClient {
 		return []string{"PUBSUB", "CHANNELS"}
 	}
 	return []string{g.pick("PUBLISH", "SPUBLISH"), channel(), g.value()}
 }
 
-// session returns a random command that the session handles without the engine. Some of these commands are invalid.
-func (g *gen) session() []string {
+// sessionCommand returns a random command that the session handles without the engine. Some of these commands are invalid.
+func (g *commandGenerator) sessionCommand() []string {
 	return strings.Fields(g.pick("PING", "PING x", "ECHO x", "ECHO", "CLIENT SETNAME n", "CLIENT GETNAME", "CLIENT NO-EVICT on", "SELECT 99", "SELECT x", "EXEC x", "DISCARD x",
 		"NOSUCH a b", "COMMAND GETKEYS MSET a 1 b 2", "COMMAND GETKEYS EVAL x 1 k", "COMMAND COUNT x", "GET", "CLIENT TRACKINGINFO", "READONLY x", "ASKING x", "WAIT x 0", "OBJECT NOSUCH k", "XGROUP"))
 }
 
 // command returns a random command from the engine's table. If only is not nil, the command must satisfy it.
-func (g *gen) command(client int, only func(*engine.Command) bool) []string {
+func (g *commandGenerator) command(client int, only func(*engine.Command) bool) []string {
 	for {
 		c := g.commands[g.r.IntN(len(g.commands))]
 		blocks := c.Flags&engine.Blocking != 0 && c.Doc().Group != "stream" // XREAD blocks only with BLOCK.
-		if blocks && (g.blind || client < mayBlock && !g.multi[client]) || only != nil && !only(c) {
+		if blocks && (g.isBlind || client < firstBlockingClient && !g.inMulti[client]) || only != nil && !only(c) {
 			continue
 		}
-		b := builder{gen: g, client: client, cmd: c, numkeys: -1}
+		b := argumentBuilder{commandGenerator: g, client: client, cmd: c, countIndex: -1}
 		b.out = append(b.out, strings.Split(c.Name, "|")...)
 		b.args(c.Doc().Args)
-		b.lexical()
-		if !g.server.foxtail && b.unfit() || g.server.disagreesOn(b.out) {
+		b.useEqualScoresKey()
+		if !g.server.foxtail && b.isIncomparable() || g.server.disagreesOn(b.out) {
 			continue
 		}
-		if g.chance(8) {
+		if g.oneIn(8) {
 			b.out[0] = strings.ToUpper(b.out[0])
 		}
-		g.beforeIt(client, b.out)
+		g.queuePrerequisites(client, b.out)
 		if len(g.queue) > 0 && only == nil { // beforeIt has queued commands that must run first.
-			g.queue = append(g.queue, move{client: client, words: b.out})
+			g.queue = append(g.queue, differStep{client: client, words: b.out})
 			b.out = g.queue[0].words
 			g.queue = g.queue[1:]
 		}
@@ -396,16 +396,16 @@ func (g *gen) command(client int, only func(*engine.Command) bool) []string {
 	}
 }
 
-// beforeIt queues the commands that must precede w for both servers to agree. SORT needs calmErrno. A stream command
+// queuePrerequisites queues the commands that must precede w for both servers to agree. SORT needs calmErrno. A stream command
 // needs XGROUP CREATECONSUMER on Redis 7.0, which unlike 7.2 does not create a consumer that receives no entries.
-func (g *gen) beforeIt(client int, w []string) {
+func (g *commandGenerator) queuePrerequisites(client int, w []string) {
 	create := func(key, group, consumer string) {
-		g.queue = append(g.queue, move{client: client, words: []string{"XGROUP", "CREATECONSUMER", key, group, consumer}})
+		g.queue = append(g.queue, differStep{client: client, words: []string{"XGROUP", "CREATECONSUMER", key, group, consumer}})
 	}
 	switch name := strings.ToLower(w[0]); {
-	case !g.server.is70() && strings.HasPrefix(name, "x"):
+	case !g.server.isBefore72() && strings.HasPrefix(name, "x"):
 	case name == "sort" || name == "sort_ro":
-		g.queue = append(g.queue, move{client: client, words: calmErrno})
+		g.queue = append(g.queue, differStep{client: client, words: resetErrnoCommand})
 	case (name == "xclaim" || name == "xautoclaim") && len(w) > 3:
 		create(w[1], w[2], w[3])
 	case name == "xreadgroup" && len(w) > 3:
@@ -420,22 +420,22 @@ func (g *gen) beforeIt(client int, w []string) {
 	}
 }
 
-// calmErrno is a command that resets errno in Redis, and is sent before each SORT. Redis refuses a numeric SORT if
+// resetErrnoCommand is a command that resets errno in Redis, and is sent before each SORT. Redis refuses a numeric SORT if
 // errno still says that an earlier number, even one in a Lua script, was out of range.
-var calmErrno = []string{"GEORADIUS_RO", "nokey", "0", "0", "1", "m"}
+var resetErrnoCommand = []string{"GEORADIUS_RO", "nokey", "0", "0", "1", "m"}
 
 // mutate occasionally makes a command invalid, to compare error replies.
-func (g *gen) mutate(w []string) []string {
-	if broken := g.broken(w); !g.server.disagreesOn(broken) {
+func (g *commandGenerator) mutate(w []string) []string {
+	if broken := g.corrupt(w); !g.server.disagreesOn(broken) {
 		return broken
 	}
 	return w
 }
 
-func (g *gen) broken(w []string) []string {
+func (g *commandGenerator) corrupt(w []string) []string {
 	name := strings.ToLower(w[0])
 	// Some commands stay intact, among them those that accept more arguments in Redis 7.2 than in 7.0.
-	if !g.chance(40) || len(w) < 2 || name == "spop" || name == "xgroup" || g.pooled(w) || strings.HasSuffix(name, "rank") || strings.HasSuffix(name, "scan") {
+	if !g.oneIn(40) || len(w) < 2 || name == "spop" || name == "xgroup" || g.usesOwnKeys(w) || strings.HasSuffix(name, "rank") || strings.HasSuffix(name, "scan") {
 
 		return w
 	}
@@ -461,25 +461,25 @@ func (g *gen) broken(w []string) []string {
 	return w
 }
 
-func (g *gen) pooled(w []string) bool {
+func (g *commandGenerator) usesOwnKeys(w []string) bool {
 	c := engine.Lookup([]byte(w[0]))
-	return c == nil || pools[c.Doc().Group] != ""
+	return c == nil || keyPrefixByGroup[c.Doc().Group] != ""
 }
 
 // key returns a random key, usually one that currently holds a value of the type kind.
-func (g *gen) key(client int, kind string) string {
-	if p := pools[kind]; p != "" {
+func (g *commandGenerator) key(client int, kind string) string {
+	if p := keyPrefixByGroup[kind]; p != "" {
 		return p + strconv.Itoa(g.r.IntN(3))
 	}
 	k := "k" + strconv.Itoa(g.r.IntN(7))
-	if kind == "stream" && g.chance(5) {
+	if kind == "stream" && g.oneIn(5) {
 		return "s0"
 	}
-	if kind == "" || g.chance(8) {
+	if kind == "" || g.oneIn(8) {
 		return k
 	}
 	for range 6 {
-		if t := g.typeOf(g.db[client], k); t == kind || t == "none" && g.chance(4) {
+		if t := g.typeOf(g.db[client], k); t == kind || t == "none" && g.oneIn(4) {
 			return k
 		}
 		k = "k" + strconv.Itoa(g.r.IntN(7))
@@ -487,7 +487,7 @@ func (g *gen) key(client int, kind string) string {
 	return k
 }
 
-func (g *gen) value() string {
+func (g *commandGenerator) value() string {
 	switch g.r.IntN(14) {
 	case 0:
 		return strings.Repeat(g.pick("x", "ab", "long "), g.r.IntN(100))
@@ -503,39 +503,39 @@ func (g *gen) value() string {
 	return "f" + strconv.Itoa(g.r.IntN(15))
 }
 
-// builder generates the arguments of one command.
-type builder struct {
-	*gen
-	client  int
-	cmd     *engine.Command
-	out     []string
-	numkeys int // the index in out of a count argument such as numkeys, or -1
-	keys    int // the number of keys in the last list of keys
+// argumentBuilder generates the arguments of one command.
+type argumentBuilder struct {
+	*commandGenerator
+	client     int
+	cmd        *engine.Command
+	out        []string
+	countIndex int // the index in out of a count argument such as numkeys, or -1
+	keyCount   int // the number of keys in the last list of keys
 }
 
-func (b *builder) args(as []engine.Arg) {
+func (b *argumentBuilder) args(as []engine.Arg) {
 	for i := range as {
 		b.arg(&as[i])
 	}
 }
 
-func (b *builder) arg(a *engine.Arg) {
-	if !b.server.takes(b.cmd, *a) || a.Optional && b.r.IntN(5) > 1 {
+func (b *argumentBuilder) arg(a *engine.Arg) {
+	if !b.server.hasArgument(b.cmd, *a) || a.Optional && b.r.IntN(5) > 1 {
 		return
 	}
 	times := 1
 	switch {
 	case !a.Multiple:
 	// Generate one ID or weight for each key.
-	case (a.Name == "id" || a.Name == "weight") && b.keys > 0 && !b.chance(30):
-		times = b.keys
-	case b.chance(3):
+	case (a.Name == "id" || a.Name == "weight") && b.keyCount > 0 && !b.oneIn(30):
+		times = b.keyCount
+	case b.oneIn(3):
 		times += b.r.IntN(3)
 	}
 	for i := range times {
 		if a.Token != "" && (i == 0 || a.MultipleToken) {
 			token := a.Token
-			if b.chance(10) {
+			if b.oneIn(10) {
 				token = strings.ToLower(token)
 			}
 			b.out = append(b.out, token)
@@ -545,7 +545,7 @@ func (b *builder) arg(a *engine.Arg) {
 		case "block":
 			b.args(a.Args)
 		case "oneof":
-			lacks := func(a engine.Arg) bool { return !b.server.takes(b.cmd, a) }
+			lacks := func(a engine.Arg) bool { return !b.server.hasArgument(b.cmd, a) }
 			known := slices.DeleteFunc(slices.Clone(a.Args), lacks)
 			b.arg(&known[b.r.IntN(len(known))])
 		case "key":
@@ -556,19 +556,19 @@ func (b *builder) arg(a *engine.Arg) {
 			b.out = append(b.out, b.key(b.client, kind))
 		default:
 			if isCount(a) {
-				b.numkeys = len(b.out)
+				b.countIndex = len(b.out)
 			}
 			b.out = append(b.out, b.word(a))
 		}
 	}
 	if a.Type == "key" {
-		b.keys = times
+		b.keyCount = times
 	}
-	if a.Multiple && b.numkeys >= 0 {
-		if !b.chance(30) {
-			b.out[b.numkeys] = strconv.Itoa(times)
+	if a.Multiple && b.countIndex >= 0 {
+		if !b.oneIn(30) {
+			b.out[b.countIndex] = strconv.Itoa(times)
 		}
-		b.numkeys = -1
+		b.countIndex = -1
 	}
 }
 
@@ -577,9 +577,9 @@ func isCount(a *engine.Arg) bool { return strings.HasPrefix(a.Name, "num") && a.
 
 var typeOfGroup = map[string]string{"string": "string", "bitmap": "string", "list": "list", "hash": "hash", "set": "set", "sorted-set": "zset", "stream": "stream"}
 
-// lexical makes a BYLEX command use a sorted set whose scores are all equal, because the reply is undefined for any
+// useEqualScoresKey makes a BYLEX command use a sorted set whose scores are all equal, because the reply is undefined for any
 // other.
-func (b *builder) lexical() {
+func (b *argumentBuilder) useEqualScoresKey() {
 	switch name := b.cmd.Name; {
 	case strings.HasSuffix(name, "bylex") || name == "zlexcount":
 		b.out[1] = "x" + strconv.Itoa(b.r.IntN(3))
@@ -592,16 +592,16 @@ func (b *builder) lexical() {
 	}
 }
 
-// unfit reports whether the generated command must be skipped, because its result may differ between the servers,
+// isIncomparable reports whether the generated command must be skipped, because its result may differ between the servers,
 // either randomly or by design.
-func (b *builder) unfit() bool {
+func (b *argumentBuilder) isIncomparable() bool {
 	has := func(word string) bool {
 		return bytes.Contains(bytes.ToUpper([]byte(" "+strings.Join(b.out, " ")+" ")), []byte(" "+word+" "))
 	}
-	if b.cmd.Flags&engine.DenyOOM != 0 && b.cmd.Flags&engine.Write != 0 && strings.Contains(b.cmd.Name, "store") && b.overwrites(b.out[1]) {
+	if b.cmd.Flags&engine.DenyOOM != 0 && b.cmd.Flags&engine.Write != 0 && strings.Contains(b.cmd.Name, "store") && b.mayOverwriteAwaitedKey(b.out[1]) {
 		return true
 	}
-	if b.cmd.Flags&engine.Blocking != 0 && b.keys > 1 && !b.server.is70() && !b.multi[b.client] &&
+	if b.cmd.Flags&engine.Blocking != 0 && b.keyCount > 1 && !b.server.isBefore72() && !b.inMulti[b.client] &&
 		(b.cmd.Doc().Group != "stream" || has("BLOCK")) {
 		// Since 7.2, Redis checks all keys of a blocked call again when it wakes the call. Foxtail checks only the key
 		// that woke the call.
@@ -609,7 +609,7 @@ func (b *builder) unfit() bool {
 	}
 	switch b.cmd.Name {
 	case "xinfo|consumers": // The reply has different fields since Redis 7.2.
-		return b.server.is70()
+		return b.server.isBefore72()
 	case "ltrim": // An LTRIM that removes nothing aborts a WATCH in Redis, but not in Valkey.
 		return b.server.valkey && b.anyWatch()
 	case "hsetex": // The servers disagree on whether an expiry time in the past modifies the key.
@@ -617,12 +617,12 @@ func (b *builder) unfit() bool {
 	case "vadd", "vrem", "vsetattr": // in Redis, a module's write aborts a WATCH even if it changes nothing
 		return b.anyWatch()
 	case "copy":
-		return b.overwrites(b.out[2])
+		return b.mayOverwriteAwaitedKey(b.out[2])
 	case "expire", "pexpire": // GT and LT compare times, and the servers' clocks may differ by a millisecond.
 		return has("GT") || has("LT")
 	case "sort", "sort_ro": // The order is undefined for a set, and for equal strings as weights.
 		kind := b.typeOf(b.db[b.client], b.out[1])
-		return has("BY") && (has("ALPHA") || b.blind || b.multi[b.client] || kind == "set" || kind == "zset" && has("ALPHA")) || has("STORE") && b.overwrites(b.out[len(b.out)-1])
+		return has("BY") && (has("ALPHA") || b.isBlind || b.inMulti[b.client] || kind == "set" || kind == "zset" && has("ALPHA")) || has("STORE") && b.mayOverwriteAwaitedKey(b.out[len(b.out)-1])
 	case "spop": // Without a large count, SPOP removes random members.
 		return len(b.out) < 3
 	case "scan", "sscan", "hscan", "zscan": // Only a scan that completes in one call is comparable.
@@ -640,9 +640,9 @@ func (b *builder) unfit() bool {
 	// An automatic ID depends on the clock. If the new entry is trimmed immediately, Redis 7.0 sends a blocked client
 	// an empty list.
 	case "xadd":
-		return has("*") || b.anyBlocked() >= 0 && (has("MINID") || has("MAXLEN"))
+		return has("*") || b.firstBlockedClient() >= 0 && (has("MINID") || has("MAXLEN"))
 	case "xread", "xreadgroup":
-		return has("BLOCK") && (b.blind || b.client < mayBlock) || has("GROUP") && b.anyWatch()
+		return has("BLOCK") && (b.isBlind || b.client < firstBlockingClient) || has("GROUP") && b.anyWatch()
 	case "xinfo|stream": // The reply to FULL has different fields since Redis 7.2.
 		return has("FULL")
 	case "georadius", "georadiusbymember", "geosearch", "geosearchstore", "georadius_ro", "georadiusbymember_ro":
@@ -651,15 +651,15 @@ func (b *builder) unfit() bool {
 	return false
 }
 
-// overwrites reports whether a command may overwrite an existing key while a client is blocked. Redis does not wake a
+// mayOverwriteAwaitedKey reports whether a command may overwrite an existing key while a client is blocked. Redis does not wake a
 // blocked client when a value replaces another one.
-func (b *builder) overwrites(key string) bool {
-	return b.anyBlocked() >= 0 && (b.blind || b.multi[b.client] || b.typeOf(b.db[b.client], key) != "none")
+func (b *argumentBuilder) mayOverwriteAwaitedKey(key string) bool {
+	return b.firstBlockedClient() >= 0 && (b.isBlind || b.inMulti[b.client] || b.typeOf(b.db[b.client], key) != "none")
 }
 
-func (b *builder) word(a *engine.Arg) string {
+func (b *argumentBuilder) word(a *engine.Arg) string {
 	c := b.cmd
-	if c.Name == "bitop" && b.server.documents(c, "ANDOR") && b.chance(2) {
+	if c.Name == "bitop" && b.server.documents(c, "ANDOR") && b.oneIn(2) {
 		return b.pick("DIFF", "DIFF1", "ANDOR", "ONE")
 	}
 	for _, name := range []string{c.Name + ":" + a.Name, c.Doc().Group + ":" + a.Name, a.Name} {
@@ -689,10 +689,10 @@ func (b *builder) word(a *engine.Arg) string {
 	return b.value()
 }
 
-// farMs and farSec are a Unix time in the distant future, so keys with this expiry time never expire during a test.
+// farFutureMs and farSec are a Unix time in the distant future, so keys with this expiry time never expire during a test.
 var (
-	farMs  = strconv.FormatInt(4_000_000_000_000, 10)
-	farSec = strconv.FormatInt(4_000_000_000, 10)
+	farFutureMs  = strconv.FormatInt(4_000_000_000_000, 10)
+	farFutureSec = strconv.FormatInt(4_000_000_000, 10)
 )
 
 // argWords lists the values that the generator uses for an argument. The map key is "command:argument",
@@ -700,14 +700,14 @@ var (
 var argWords = map[string][]string{
 	// SET gets no valid time in the past, because WATCH would notice the removal of the key later than in Redis
 	// (docs/reference/compatibility.md).
-	"set:unix-time-seconds":      {farSec, "4000000001", "0", "-5"},
-	"set:unix-time-milliseconds": {farMs, "4000000000001", "0", "-5"},
+	"set:unix-time-seconds":      {farFutureSec, "4000000001", "0", "-5"},
+	"set:unix-time-milliseconds": {farFutureMs, "4000000000001", "0", "-5"},
 
 	"milliseconds":           {"10000000", "100000000", "500000000", "0", "-1", "9223372036854775807"},
 	"seconds":                {"10000", "100000", "500000", "0", "-1", "9223372036854775807"},
 	"expire:seconds":         {"10000", "100000", "500000", "0", "-1", "50000"},
-	"unix-time-seconds":      {farSec, farSec, "4000000001", "1", "0", "-5"},
-	"unix-time-milliseconds": {farMs, farMs, "4000000000001", "1", "0", "-5"},
+	"unix-time-seconds":      {farFutureSec, farFutureSec, "4000000001", "1", "0", "-5"},
+	"unix-time-milliseconds": {farFutureMs, farFutureMs, "4000000000001", "1", "0", "-5"},
 	"timeout":                {"0", "10000", "9000.5", "-1", "x"},
 	"stream:milliseconds":    {"0", "10000000", "-1", "x"},
 	"cursor":                 {"0", "0", "0", "x"},
@@ -817,34 +817,34 @@ var argWords = map[string][]string{
 	},
 }
 
-// largeGen generates commands for a comparison with another Foxtail binary. Unlike gen, it includes commands with
+// largeValueGenerator generates commands for a comparison with another Foxtail binary. Unlike gen, it includes commands with
 // random or unordered replies, and builds values that are too large for the compact encodings.
-type largeGen struct {
-	*gen
+type largeValueGenerator struct {
+	*commandGenerator
 	node *oracle
 }
 
-// ofTheNode lists the engine commands that largeGen skips: those whose replies describe the server process, and those
+// nodeSpecificCommands lists the engine commands that largeGen skips: those whose replies describe the server process, and those
 // that only nodes may send.
-var ofTheNode = []string{
+var nodeSpecificCommands = []string{
 	"function|stats", "function|kill", "script|kill", "script|debug", "ft.info", "vinfo", "ft._relay", "ft._relaywrite",
 }
 
-func newLargeGen(r *rand.Rand, node *oracle) *largeGen {
-	g := &gen{r: r, server: node.product, blocked: func(int) bool { return false }}
+func newLargeValueGenerator(r *rand.Rand, node *oracle) *largeValueGenerator {
+	g := &commandGenerator{r: r, server: node.product, blocked: func(int) bool { return false }}
 	g.typeOf = func(_ int, key string) string { return strings.Trim(node.do("TYPE", key), "+\r\n") }
-	g.multi[0] = true // gen generates blocking commands for client 0 only inside MULTI.
+	g.inMulti[0] = true // gen generates blocking commands for client 0 only inside MULTI.
 	for _, c := range engine.Commands() {
-		if c.Do == nil || c.Flags&engine.Admin != 0 || slices.Contains(ofTheNode, c.Name) ||
+		if c.Do == nil || c.Flags&engine.Admin != 0 || slices.Contains(nodeSpecificCommands, c.Name) ||
 			strings.HasSuffix(c.Name, "|help") || !node.documents(c, c.Name) {
 			continue
 		}
 		g.commands = append(g.commands, c)
-		if !rare[c.Name] && largeKeys[c.Doc().Group] != "" {
+		if !rareCommands[c.Name] && largeKeys[c.Doc().Group] != "" {
 			g.commands = append(g.commands, slices.Repeat([]*engine.Command{c}, 7)...)
 		}
 	}
-	return &largeGen{g, node}
+	return &largeValueGenerator{g, node}
 }
 
 // largeKeys maps each command group to the placeholder (see largeGen.word) for keys with large values of that type.
@@ -897,13 +897,13 @@ var largeScripts = map[string]string{
 }
 
 // words returns the next random command.
-func (g *largeGen) words() []string {
+func (g *largeValueGenerator) words() []string {
 	defer func() { g.queue = nil }()
 	switch n := g.r.IntN(20); {
 	case n < 8:
 		return g.expand(g.pick(largeCommands...))
 	case n == 8:
-		return g.fill(0)
+		return g.bulkInsert(0)
 	case n == 9:
 		return g.script(0)
 	case n < 14:
@@ -913,7 +913,7 @@ func (g *largeGen) words() []string {
 }
 
 // enlarge replaces the keys of a generated command with keys that hold large values.
-func (g *largeGen) enlarge(words []string) []string {
+func (g *largeValueGenerator) enlarge(words []string) []string {
 	kind := largeKeys[rowOf(words).Doc().Group]
 	for i, w := range words {
 		if kind != "" && len(w) == 2 && strings.Contains("kpg", w[:1]) && w[1] <= '9' {
@@ -923,7 +923,7 @@ func (g *largeGen) enlarge(words []string) []string {
 	return words
 }
 
-func (g *largeGen) expand(command string) (words []string) {
+func (g *largeValueGenerator) expand(command string) (words []string) {
 	head, tail, _ := strings.Cut(command, " * ")
 	for _, w := range slices.Concat(strings.Fields(head), slices.Repeat(strings.Fields(tail), 1+g.amount(3000))) {
 		words = append(words, g.word(g.pick(strings.Split(w, "|")...)))
@@ -932,15 +932,15 @@ func (g *largeGen) expand(command string) (words []string) {
 }
 
 // amount returns a number below limit, which is often small or near the limit of an encoding.
-func (g *largeGen) amount(limit int) int {
-	if g.chance(4) {
+func (g *largeValueGenerator) amount(limit int) int {
+	if g.oneIn(4) {
 		return min(limit-1, 1<<(3+g.r.IntN(7))-2+g.r.IntN(4))
 	}
 	return g.r.IntN(1 + limit>>g.r.IntN(8))
 }
 
 // word returns a random value for a placeholder of largeCommands. Any other word is returned unchanged.
-func (g *largeGen) word(w string) string {
+func (g *largeValueGenerator) word(w string) string {
 	switch w {
 	case "A":
 		return g.word(g.pick("B", "P", "H", "L", "S", "Z", "G", "X"))
@@ -983,7 +983,7 @@ func (g *largeGen) word(w string) string {
 }
 
 // bitmap returns random bytes, or a run of zeros or ones with few exceptions.
-func (g *largeGen) bitmap() string {
+func (g *largeValueGenerator) bitmap() string {
 	b := []byte(strings.Repeat(g.pick("\x00", "\xff"), 1+g.amount(40_000)))
 	for range []int{0, 1, 5, len(b)}[g.r.IntN(4)] {
 		b[g.r.IntN(len(b))] = byte(g.r.Uint32())
@@ -1021,12 +1021,12 @@ type product struct {
 	arities map[string]int
 }
 
-var productVersion = regexp.MustCompile(`(redis|valkey)_version:(\d+)\.(\d+)`)
+var versionField = regexp.MustCompile(`(redis|valkey)_version:(\d+)\.(\d+)`)
 
 func productOf(o *oracle) *product {
 	p := &product{oracle: o, docs: map[string]string{}, arities: map[string]int{}}
 	// Valkey reports redis_version and then valkey_version, so the last match wins.
-	for _, m := range productVersion.FindAllStringSubmatch(o.do("INFO", "server"), -1) {
+	for _, m := range versionField.FindAllStringSubmatch(o.do("INFO", "server"), -1) {
 		major, _ := strconv.Atoi(m[2]) // The pattern matches only digits, so Atoi cannot fail.
 		minor, _ := strconv.Atoi(m[3])
 		p.valkey = m[1] == "valkey"
@@ -1035,8 +1035,8 @@ func productOf(o *oracle) *product {
 	return p
 }
 
-// is70 reports whether the server is older than Redis 7.2. The replies of such a server differ most from Foxtail's.
-func (p *product) is70() bool { return p.version < 702 }
+// isBefore72 reports whether the server is older than Redis 7.2. The replies of such a server differ most from Foxtail's.
+func (p *product) isBefore72() bool { return p.version < 702 }
 
 // countsTrimmed reports whether the server's consumer groups count stream entries that were trimmed before they were
 // read.
@@ -1053,28 +1053,30 @@ func (p *product) documents(c *engine.Command, word string) bool {
 	return strings.Contains(p.docs[c.Name], "\n"+strings.ToUpper(word)+"\r")
 }
 
-// has reports whether the server supports a command. A "since" version below 1.0 marks a command of Foxtail's own.
-func (p *product) has(c *engine.Command) bool { return c.Doc().Since >= "1" && p.documents(c, c.Name) }
+// hasCommand reports whether the server supports a command. A "since" version below 1.0 marks a command of Foxtail's own.
+func (p *product) hasCommand(c *engine.Command) bool {
+	return c.Doc().Since >= "1" && p.documents(c, c.Name)
+}
 
-// takes reports whether the server supports an argument of a command. For a choice, one supported alternative is
+// hasArgument reports whether the server supports an argument of a command. For a choice, one supported alternative is
 // enough.
-func (p *product) takes(c *engine.Command, a engine.Arg) bool {
+func (p *product) hasArgument(c *engine.Command, a engine.Arg) bool {
 	switch {
 	case a.Token != "":
 		return p.documents(c, a.Token)
 	case a.Type == "oneof":
-		return slices.ContainsFunc(a.Args, func(a engine.Arg) bool { return p.takes(c, a) })
+		return slices.ContainsFunc(a.Args, func(a engine.Arg) bool { return p.hasArgument(c, a) })
 	case a.Type == "block":
-		return p.takes(c, a.Args[0])
+		return p.hasArgument(c, a.Args[0])
 	}
 	return true
 }
 
-// restores reports whether the server's RESTORE accepts the RDB version of a payload from Foxtail's DUMP.
-func (p *product) restores(payload string) bool {
+// canRestore reports whether the server's RESTORE accepts the RDB version of a payload from Foxtail's DUMP.
+func (p *product) canRestore(payload string) bool {
 	switch payload[len(payload)-10] {
 	case 11:
-		return !p.is70()
+		return !p.isBefore72()
 	case 12:
 		return p.isRedisFrom(704)
 	}
@@ -1083,11 +1085,11 @@ func (p *product) restores(payload string) bool {
 
 // hasAny reports whether words contains any of the options, ignoring case.
 func hasAny(words []string, options ...string) bool {
-	return slices.ContainsFunc(options, func(option string) bool { return after(words, option) > 0 })
+	return slices.ContainsFunc(options, func(option string) bool { return indexAfter(words, option) > 0 })
 }
 
-// after returns the index that follows word in words, ignoring case, or 0 if the word is absent.
-func after(words []string, word string) int {
+// indexAfter returns the index that follows word in words, ignoring case, or 0 if the word is absent.
+func indexAfter(words []string, word string) int {
 	return 1 + slices.IndexFunc(words, func(w string) bool { return strings.EqualFold(w, word) })
 }
 
@@ -1105,12 +1107,12 @@ func fitsArity(words []string) bool {
 	return c != nil && c.ArityOK(len(words))
 }
 
-// takesNumberOf reports whether the server's arity for a command allows the given number of words.
-func (p *product) takesNumberOf(c *engine.Command, words int) bool {
+// acceptsArity reports whether the server's arity for a command allows the given number of words.
+func (p *product) acceptsArity(c *engine.Command, words int) bool {
 	if _, asked := p.arities[c.Name]; !asked {
-		if info, _ := parseReply(p.oracle.do("COMMAND", "INFO", c.Name)); len(info.sub[0].sub) > 1 {
+		if info, _ := parseReply(p.oracle.do("COMMAND", "INFO", c.Name)); len(info.elements[0].elements) > 1 {
 			// The text is an integer reply, so Atoi cannot fail.
-			p.arities[c.Name], _ = strconv.Atoi(info.sub[0].sub[1].text)
+			p.arities[c.Name], _ = strconv.Atoi(info.elements[0].elements[1].text)
 		}
 	}
 	return (&engine.Command{Arity: p.arities[c.Name]}).ArityOK(words)
@@ -1124,11 +1126,11 @@ func (p *product) disagreesOn(w []string) bool {
 		return false
 	}
 	// The arities differ if only one of the two servers has an option.
-	if p.takesNumberOf(c, len(w)) != c.ArityOK(len(w)) {
+	if p.acceptsArity(c, len(w)) != c.ArityOK(len(w)) {
 		return true
 	}
 	word := func(name string) string { // word returns the value that follows an option.
-		if at := after(w, name); at > 0 && at < len(w) {
+		if at := indexAfter(w, name); at > 0 && at < len(w) {
 			return w[at]
 		}
 		return ""
@@ -1144,12 +1146,12 @@ func (p *product) disagreesOn(w []string) bool {
 	case name == "bitcount" && len(w) == 3: // Foxtail, like Valkey, accepts a start without an end.
 		return !p.valkey
 	case name == "bitcount" && len(w) > 3: // Redis 7.0 checks the key before the range.
-		return p.is70() && !bitRange.MatchString(strings.Join(w[2:], " "))
+		return p.isBefore72() && !bitRange.MatchString(strings.Join(w[2:], " "))
 	case name == "bitpos" && len(w) > 3:
-		return p.is70() && !bitRange.MatchString(strings.Join(w[3:], " "))
+		return p.isBefore72() && !bitRange.MatchString(strings.Join(w[3:], " "))
 	// Redis 7.4 counts a negative offset from the end.
 	case strings.HasPrefix(name, "zr") && strings.HasPrefix(word("LIMIT"), "-"):
-		return !p.is70() && !p.isRedisFrom(808)
+		return !p.isBefore72() && !p.isRedisFrom(808)
 	case name == "lrem" && hasAny(w, "-9223372036854775808"): // Redis 8.2 and later refuse this count.
 		return p.isRedisFrom(802)
 	// Redis stores an infinite norm, and Foxtail refuses the DUMP of such a vector.
@@ -1193,14 +1195,14 @@ redis.register_function{function_name='peek', callback=function(keys, args) retu
 redis.register_function('fail', function(keys, args) return redis.error_reply('MINE failed ' .. #keys) end)
 `
 
-// inScript reports whether a generated script may call a command. Replies inside a script cannot be normalized, so the
+// isComparableInScript reports whether a generated script may call a command. Replies inside a script cannot be normalized, so the
 // command's reply must be identical on both servers.
-func (p *product) inScript(c *engine.Command) bool {
+func (p *product) isComparableInScript(c *engine.Command) bool {
 	if p.foxtail {
 		return true
 	}
 	name := c.Name
-	if _, ok := rules[name]; ok || c.Flags&(engine.NoScript|engine.Log) != 0 || c.Name == "spop" || c.Name == "xclaim" || c.Name == "xautoclaim" || c.Name == "xreadgroup" || strings.HasPrefix(c.Name, "xinfo|") || strings.HasPrefix(c.Name, "flush") || c.Name == "swapdb" {
+	if _, ok := comparisonRules[name]; ok || c.Flags&(engine.NoScript|engine.Log) != 0 || c.Name == "spop" || c.Name == "xclaim" || c.Name == "xautoclaim" || c.Name == "xreadgroup" || strings.HasPrefix(c.Name, "xinfo|") || strings.HasPrefix(c.Name, "flush") || c.Name == "swapdb" {
 		return false
 	}
 	// Valkey's Lua returns the fields of LCS IDX in another order.
@@ -1208,7 +1210,7 @@ func (p *product) inScript(c *engine.Command) bool {
 		return false
 	}
 	// Redis 7.0 refuses blocking commands in scripts, and XREAD replies with a map.
-	if c.Flags&engine.Blocking != 0 && (p.is70() || name == "xread") {
+	if c.Flags&engine.Blocking != 0 && (p.isBefore72() || name == "xread") {
 		return false
 	}
 	return c.Doc().Group != "scripting" && c.Doc().Group != "geo" && c.Doc().Group != "hyperloglog"
@@ -1230,25 +1232,25 @@ func luaString(s string) string {
 }
 
 // script returns an EVAL whose script calls random commands and uses Lua's libraries.
-func (g *gen) script(client int) []string {
+func (g *commandGenerator) script(client int) []string {
 	var b strings.Builder
-	if g.chance(10) {
+	if g.oneIn(10) {
 		b.WriteString("#!lua flags=" + g.pick("no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-oom,no-writes", "") + "\n")
 	}
 	b.WriteString("local r = {}\n")
-	if g.chance(6) {
+	if g.oneIn(6) {
 		b.WriteString("redis.setresp(3)\n")
 	}
 	calls := g.r.IntN(4)
 	for i := range calls {
-		words := g.command(client, g.server.inScript)
+		words := g.command(client, g.server.isComparableInScript)
 		// Valkey words the error for a wrong number of arguments differently.
 		if broken := g.mutate(words); !g.server.valkey || fitsArity(broken) {
 			words = broken
 		}
 		g.queue = g.queue[:0] // Drop the preparatory commands that beforeIt has queued.
 		if strings.HasPrefix(strings.ToLower(words[0]), "sort") {
-			fmt.Fprintf(&b, "redis.pcall('%s')\n", strings.Join(calmErrno, "', '"))
+			fmt.Fprintf(&b, "redis.pcall('%s')\n", strings.Join(resetErrnoCommand, "', '"))
 		}
 		for j := range words {
 			words[j] = luaString(words[j])
@@ -1278,7 +1280,7 @@ func (g *gen) script(client int) []string {
 	case 8:
 		b.WriteString("return {#KEYS, #ARGV, KEYS[1], ARGV[1], redis.sha1hex(ARGV[1] or '')}")
 	case 9:
-		fmt.Fprintf(&b, "local t = cmsgpack.unpack(%s) return type(t) == 'table' and cjson.encode(t) or tostring(t)", luaString(g.packed()))
+		fmt.Fprintf(&b, "local t = cmsgpack.unpack(%s) return type(t) == 'table' and cjson.encode(t) or tostring(t)", luaString(g.messagePack()))
 	default:
 		b.WriteString("return r")
 	}
@@ -1289,8 +1291,8 @@ func (g *gen) script(client int) []string {
 }
 
 // lua returns a random Lua expression, nested up to depth levels.
-func (g *gen) lua(depth int) string {
-	if depth == 0 || g.chance(5) {
+func (g *commandGenerator) lua(depth int) string {
+	if depth == 0 || g.oneIn(5) {
 		return g.pick("1", "2", "-3", "0.1", "1e15", "1e16", "123456789", "3.7", "'abc'", "'10'", "'0x1f'", "nil", "true", "KEYS[1]", "ARGV[1]", "1/0", "-1/0", "2^53", "'a,b,,c'", "'%d+'", "#ARGV", "{}")
 	}
 	x := func() string { return g.lua(depth - 1) }
@@ -1326,15 +1328,15 @@ func (g *gen) lua(depth int) string {
 }
 
 // json returns a random JSON text, which is sometimes invalid.
-func (g *gen) json(depth int) string {
-	if depth == 0 || g.chance(3) {
+func (g *commandGenerator) json(depth int) string {
+	if depth == 0 || g.oneIn(3) {
 		return g.pick("1", "-0", "1.5", "1e3", "true", "false", "null", `"abc"`, `"\u00e9\n\"\\"`, `"\ud83d\ude00"`, "12345678901234567890", "0.1", `""`, "[]", "{}", "nul", "01", `"\x"`, `"tab	"`, "1e400", " 2 ", `"\u0000"`)
 	}
 	var parts []string
 	for range g.r.IntN(4) {
 		parts = append(parts, g.json(depth-1))
 	}
-	if g.chance(2) {
+	if g.oneIn(2) {
 		return "[" + strings.Join(parts, ",") + "]"
 	}
 	for i := range parts[min(len(parts), 1):] {
@@ -1347,8 +1349,8 @@ func (g *gen) json(depth int) string {
 	return "{" + strings.Join(parts, ", ") + "}"
 }
 
-// packed returns a random MessagePack encoding, which is sometimes invalid.
-func (g *gen) packed() string {
+// messagePack returns a random MessagePack encoding, which is sometimes invalid.
+func (g *commandGenerator) messagePack() string {
 	return g.pick("\x01", "\xff", "\xc0", "\xc2", "\xc3", "\xcb\x3f\xf8\x00\x00\x00\x00\x00\x00", "\xca\x3f\xc0\x00\x00", "\xcd\x01\x00", "\xd3\xff\xff\xff\xff\xff\xff\xff\xfe", "\xcf\xff\xff\xff\xff\xff\xff\xff\xff",
 		"\xa3abc", "\xd9\x02hi", "\x93\x01\x02\x03", "\x81\xa1a\x01", "\x91\x91\x91\xc0", "\xc1", "\xd9", "", "\x92\x01", "\xdc\x00\x02\x01\x02", "\xde\x00\x01\x01\x02", "\xc4\x02ab", "\xd0\x80", "\xd1\x80\x00", "\x01\x02", "\xda\x00\x01x")
 }
@@ -1357,11 +1359,11 @@ func (g *gen) packed() string {
 // the same ID on both servers.
 const futureID = "9000000000000-"
 
-// consumeWithReferences generates several steps on a stream with two consumer groups, using the commands and options of
+// streamReferenceCommands generates several steps on a stream with two consumer groups, using the commands and options of
 // Redis 8.2 to 8.8. XREADGROUP claims only released entries, because the order of other entries depends on the clock.
-func (g *gen) consumeWithReferences(client int) []string {
+func (g *commandGenerator) streamReferenceCommands(client int) []string {
 	add := func(words ...string) {
-		g.queue = append(g.queue, move{client: client, words: strings.Fields(strings.Join(words, " "))})
+		g.queue = append(g.queue, differStep{client: client, words: strings.Fields(strings.Join(words, " "))})
 	}
 	number := func(n int) string { return strconv.Itoa(g.r.IntN(n)) }
 	id := func() string { return futureID + number(24) }
@@ -1406,10 +1408,10 @@ func (g *gen) consumeWithReferences(client int) []string {
 
 // withoutNegativeLag replaces a negative lag, which Redis reports after a wrong ENTRIESREAD, by Foxtail's 0.
 func (v reply) withoutNegativeLag() {
-	for i := range v.sub {
-		if i%2 == 1 && v.sub[i-1].text == "lag" && v.sub[i].kind == ':' && v.sub[i].text[0] == '-' {
-			v.sub[i].text = "0"
+	for i := range v.elements {
+		if i%2 == 1 && v.elements[i-1].text == "lag" && v.elements[i].kind == ':' && v.elements[i].text[0] == '-' {
+			v.elements[i].text = "0"
 		}
-		v.sub[i].withoutNegativeLag()
+		v.elements[i].withoutNegativeLag()
 	}
 }

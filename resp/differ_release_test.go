@@ -52,7 +52,7 @@ func TestDifferFoxtail(t *testing.T) {
 			replay := &logReplay{t: t, engine: engine.New(engine.DefaultOptions()), proto: 2 + int(seed%2)}
 			conn.do("DEL", "none") // This write commits after all entries that the node writes at startup.
 			replay.startedAt = appliedAt(conn)
-			replay.left = recordSession(conn, seed, replay.proto, min(left, sessionLength))
+			replay.pending = recordSession(conn, seed, replay.proto, min(left, sessionLength))
 			stop()
 			replay.run(dir)
 		})
@@ -105,8 +105,8 @@ func startFoxtailAt(t *testing.T, binary string) (dir string, o *oracle, stop fu
 	return node.Dir, o, stop
 }
 
-// recorded is a command with the reply that the reference binary gave.
-type recorded struct {
+// recordedCommand is a command with the reply that the reference binary gave.
+type recordedCommand struct {
 	words   []string
 	reply   string
 	applied uint64 // the node's applied index after the reply
@@ -126,13 +126,13 @@ func appliedAt(node *oracle) uint64 {
 var needsLog = regexp.MustCompile(`rand|ttl$|^(xinfo|xpending|getmeta|object\|idletime)`)
 
 // recordSession sends random commands to a node, and returns the commands with their replies.
-func recordSession(node *oracle, seed uint64, proto, length int) (record []recorded) {
+func recordSession(node *oracle, seed uint64, proto, length int) (record []recordedCommand) {
 	node.do("HELLO", strconv.Itoa(proto))
-	g := newLargeGen(rand.New(rand.NewPCG(seed, 1)), node)
+	g := newLargeValueGenerator(rand.New(rand.NewPCG(seed, 1)), node)
 	ask := func(words []string) {
-		x := recorded{words: words}
+		x := recordedCommand{words: words}
 		if c := rowOf(words); fitsArity(words) &&
-			(c.Flags&engine.Blocking != 0 || needsLog.MatchString(c.Name) || g.chance(8)) {
+			(c.Flags&engine.Blocking != 0 || needsLog.MatchString(c.Name) || g.oneIn(8)) {
 			node.do("MULTI") // A transaction with a write goes through the log, and never blocks.
 			node.do("DEL", "none")
 			node.do(words...)
@@ -150,7 +150,7 @@ func recordSession(node *oracle, seed uint64, proto, length int) (record []recor
 		}
 	}
 	keys, _ := parseReply(node.do("KEYS", "*"))
-	for _, key := range keys.sub {
+	for _, key := range keys.elements {
 		ask([]string{"DUMP", key.text})
 	}
 	return record
@@ -159,16 +159,16 @@ func recordSession(node *oracle, seed uint64, proto, length int) (record []recor
 // logReplay is a state machine that replays the reference node's log, and compares its own replies with the recorded
 // ones.
 type logReplay struct {
-	nobody
-	t      *testing.T
-	engine *engine.Engine
-	proto  int
-	out    wire.Writer
-	left   []recorded
+	discardReplies
+	t       *testing.T
+	engine  *engine.Engine
+	proto   int
+	out     wire.Writer
+	pending []recordedCommand
 
 	startedAt uint64 // the index of the last entry before the recorded commands
 
-	matched                   bool // left[0] is a read whose reply already matched before the last entry
+	matchedEarlier            bool // left[0] is a read whose reply already matched before the last entry
 	equal, refused, different int
 	errors                    int // how many of the equal replies are errors
 }
@@ -190,8 +190,8 @@ func (r *logReplay) run(dir string) {
 			return err
 		})
 	}
-	if err = errors.Join(err, log.Close()); err != nil || len(r.left) > 0 {
-		r.t.Fatalf("%d commands were not compared: %v", len(r.left), err)
+	if err = errors.Join(err, log.Close()); err != nil || len(r.pending) > 0 {
+		r.t.Fatalf("%d commands were not compared: %v", len(r.pending), err)
 	}
 	r.t.Logf("%d equal replies, of which %d are errors; %d refused by the session; %d different",
 		r.equal, r.errors, r.refused, r.different)
@@ -200,14 +200,14 @@ func (r *logReplay) run(dir string) {
 // compareUpTo compares the replies of all commands that the reference node had answered by the given log index.
 func (r *logReplay) compareUpTo(index uint64) {
 	if index <= r.startedAt {
-		r.take() // The node's own entries, such as its configuration, have replies too.
+		r.takeOutput() // The node's own entries, such as its configuration, have replies too.
 		return
 	}
 
-	for len(r.left) > 0 && r.left[0].applied <= index {
-		x := r.left[0]
-		got := r.take()
-		if got == "" && r.matched {
+	for len(r.pending) > 0 && r.pending[0].applied <= index {
+		x := r.pending[0]
+		got := r.takeOutput()
+		if got == "" && r.matchedEarlier {
 			got = x.reply
 		} else if got == "" {
 			got = r.view(x.words)
@@ -226,13 +226,13 @@ func (r *logReplay) compareUpTo(index uint64) {
 				r.t.Errorf("entry %d: %s", index, difference(x.words, got, x.reply))
 			}
 		}
-		r.left = r.left[1:]
-		r.matched = false
+		r.pending = r.pending[1:]
+		r.matchedEarlier = false
 	}
 	// The reference node may have applied an entry that expires keys between a read and the INFO that recorded its
 	// index. The read therefore also counts as equal if it matches before that entry.
-	if len(r.left) > 0 && !r.matched && r.out.Len() == 0 {
-		r.matched = r.view(r.left[0].words) == r.left[0].reply
+	if len(r.pending) > 0 && !r.matchedEarlier && r.out.Len() == 0 {
+		r.matchedEarlier = r.view(r.pending[0].words) == r.pending[0].reply
 	}
 }
 
@@ -247,10 +247,10 @@ func (r *logReplay) view(words []string) string {
 	} else if !c.Flags.Logged() && !c.Blocks(args) {
 		r.engine.View(0, c, args, 0, &r.out, 0)
 	}
-	return r.take()
+	return r.takeOutput()
 }
 
-func (r *logReplay) take() string {
+func (r *logReplay) takeOutput() string {
 	var b strings.Builder
 	for r.out.Len() > 0 {
 		n, _ := b.Write(r.out.Pending()) // A strings.Builder never returns an error.

@@ -79,10 +79,10 @@ func TestDiffer(t *testing.T) {
 func differSession(t *testing.T, redis *oracle, length int, seed uint64) bool {
 	d := newDiffer(t, redis)
 	r := rand.New(rand.NewPCG(seed, 1))
-	var steps []move
-	g := newGen(r, redis.product)
+	var steps []differStep
+	g := newCommandGenerator(r, redis.product)
 	g.typeOf = d.typeOf
-	g.blocked = func(client int) bool { return d.waiting[client] != nil }
+	g.blocked = func(client int) bool { return d.blockedIn[client] != nil }
 	g.dbOf = func(client int) int { return d.clients[client].db }
 	fault := ""
 	for len(steps) < length && fault == "" {
@@ -90,7 +90,7 @@ func differSession(t *testing.T, redis *oracle, length int, seed uint64) bool {
 		fault = d.do(steps[len(steps)-1])
 	}
 	if fault == "" {
-		fault = d.end(r)
+		fault = d.compareFinalState(r)
 	}
 	d.close()
 	if fault == "" {
@@ -101,7 +101,7 @@ func differSession(t *testing.T, redis *oracle, length int, seed uint64) bool {
 		t.Errorf("-differ-seed %d: %s", seed, fault)
 		return false
 	}
-	steps, fault = shrink(steps, fault, func(s []move) (int, string) { return replay(t, redis, s) })
+	steps, fault = shrink(steps, fault, func(s []differStep) (int, string) { return replay(t, redis, s) })
 	var b strings.Builder
 	for _, s := range steps {
 		fmt.Fprintln(&b, s)
@@ -114,13 +114,13 @@ func differSession(t *testing.T, redis *oracle, length int, seed uint64) bool {
 }
 
 // String formats the step for a failure message, with the command quoted as for redis-cli.
-func (s move) String() string {
+func (s differStep) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d>", s.client)
 	for _, w := range s.words {
 		fmt.Fprintf(&b, " %q", w)
 	}
-	for i, on := range []bool{s.more, s.blind, s.pause} {
+	for i, on := range []bool{s.continuesPipeline, s.isBlind, s.awaitsExpiry} {
 		if on {
 			b.WriteString([]string{" (and more)", " (unseen)", " (and a pause)"}[i])
 		}
@@ -130,26 +130,26 @@ func (s move) String() string {
 
 // differ sends the same commands from several clients to Foxtail and to redis-server, and compares the replies.
 type differ struct {
-	t       *testing.T
-	ours    *harness
-	clients [differClients]*testConn
-	look    *testConn // an extra connection that inspects Foxtail's keys
+	t         *testing.T
+	ours      *harness
+	clients   [differClients]*testConn
+	inspector *testConn // an extra connection that inspects Foxtail's keys
 
 	redis  *oracle
 	theirs [differClients]*rawConn
 
-	burst  []move                  // one client's pipeline, not yet sent to redis-server
-	toSend [2][]byte               // the encoded pipeline for Foxtail and for redis-server
-	heard  [differClients][]answer // what Foxtail's clients received since the last comparison
+	pipeline []differStep                  // one client's pipeline, not yet sent to redis-server
+	toSend   [2][]byte                     // the encoded pipeline for Foxtail and for redis-server
+	outputs  [differClients][]clientOutput // what Foxtail's clients received since the last comparison
 
-	queued  [differClients][][]string // the commands of each client's open transaction
-	waiting [differClients][]string   // the command in which each client is blocked
-	ids     [2][differClients]string
-	lookDB  int
+	queued      [differClients][][]string // the commands of each client's open transaction
+	blockedIn   [differClients][]string   // the command in which each client is blocked
+	ids         [2][differClients]string
+	inspectorDB int
 }
 
-// answer is what one client received while a command ran.
-type answer struct {
+// clientOutput is what one client received while a command ran.
+type clientOutput struct {
 	words  []string   // the client's own command, or nil if it sent none
 	queued [][]string // the commands of the client's open transaction
 	got    string
@@ -158,16 +158,16 @@ type answer struct {
 func newDiffer(t *testing.T, redis *oracle) *differ {
 	t.Helper()
 	d := &differ{t: t, ours: newHarness(t), redis: redis}
-	d.ours.rep.eng = newMixingEngine()
+	d.ours.rep.eng = newEngineWithRealisticSeed()
 	d.ours.rep.keepLog = true
-	d.tick()
+	d.syncClock()
 	for _, words := range [][]string{{"SELECT", "0"}, {"FLUSHALL"}, {"SCRIPT", "FLUSH"}, {"FUNCTION", "FLUSH"}} {
 		if got := redis.do(words...); got != "+OK\r\n" {
 			t.Fatalf("%q: %q", words, got)
 		}
 	}
-	d.look = d.ours.dial()
-	d.look.do("FLUSHALL") // The first write raises the cluster feature level.
+	d.inspector = d.ours.dial()
+	d.inspector.do("FLUSHALL") // The first write raises the cluster feature level.
 	for i, proto := range differProtos {
 		d.clients[i] = d.ours.dial()
 		d.theirs[i] = dialRaw(t, redis.conn.RemoteAddr().String())
@@ -184,33 +184,33 @@ func (d *differ) close() {
 	for i := range d.theirs {
 		d.theirs[i].Close()
 	}
-	d.fence()
+	d.waitForRedis()
 }
 
-// tick sets Foxtail's simulated clock to the real time, which redis-server uses.
-func (d *differ) tick() {
+// syncClock sets Foxtail's simulated clock to the real time, which redis-server uses.
+func (d *differ) syncClock() {
 	now := time.Now().UnixMilli()
 	d.ours.now = Instant{Mono: d.ours.now.Mono + time.Millisecond, UnixMs: now}
 	d.ours.rep.unixMs = now
 }
 
 func (d *differ) typeOf(db int, key string) string {
-	if db != d.lookDB {
-		d.look.do("SELECT", strconv.Itoa(db))
-		d.lookDB = db
+	if db != d.inspectorDB {
+		d.inspector.do("SELECT", strconv.Itoa(db))
+		d.inspectorDB = db
 	}
-	return strings.Trim(d.look.do("TYPE", key), "+\r\n")
+	return strings.Trim(d.inspector.do("TYPE", key), "+\r\n")
 }
 
 // do runs one step, and returns a description of any difference between the servers, or "". Foxtail runs the step
 // immediately unless the step is blind. redis-server receives the steps of a pipeline together.
-func (d *differ) do(s move) string {
-	if len(d.burst) > 0 && (d.burst[0].client != s.client || d.burst[0].blind != s.blind) {
+func (d *differ) do(s differStep) string {
+	if len(d.pipeline) > 0 && (d.pipeline[0].client != s.client || d.pipeline[0].isBlind != s.isBlind) {
 		if fault := d.flush(); fault != "" {
 			return fault
 		}
 	}
-	if d.waiting[s.client] != nil { // After shrinking, the step that unblocks this client may be missing.
+	if d.blockedIn[s.client] != nil { // After shrinking, the step that unblocks this client may be missing.
 		return ""
 	}
 	ours, theirs := s.words, s.words
@@ -219,68 +219,68 @@ func (d *differ) do(s move) string {
 		ours, theirs = append([]string{}, s.words...), append([]string{}, s.words...)
 		ours[2], theirs[2] = d.ids[0][i], d.ids[1][i]
 	}
-	d.burst = append(d.burst, s)
+	d.pipeline = append(d.pipeline, s)
 	d.toSend[0], d.toSend[1] = encode(d.toSend[0], ours), encode(d.toSend[1], theirs)
-	if !s.blind {
-		d.ask()
+	if !s.isBlind {
+		d.runOnFoxtail()
 	}
-	if s.more && d.waiting[s.client] == nil {
+	if s.continuesPipeline && d.blockedIn[s.client] == nil {
 		return ""
 	}
 	fault := d.flush()
-	if fault != "" || !s.pause {
+	if fault != "" || !s.awaitsExpiry {
 		return fault
 	}
 	// Let the key expire, and access it with a command, because Redis' background expiry may or may not have removed it
 	// yet.
 	time.Sleep(3 * time.Millisecond)
-	d.tick()
+	d.syncClock()
 	d.ours.rep.index++
 	// A real node also applies an empty entry when a key expires.
-	if err := d.ours.rep.eng.Apply(d.ours.rep.entry(nil), nobody{}); err != nil {
+	if err := d.ours.rep.eng.Apply(d.ours.rep.entry(nil), discardReplies{}); err != nil {
 		return err.Error()
 	}
-	return d.do(move{client: s.client, words: []string{"EXISTS", s.words[1]}})
+	return d.do(differStep{client: s.client, words: []string{"EXISTS", s.words[1]}})
 }
 
-// ask sends the pending commands to Foxtail, and records what each client receives.
-func (d *differ) ask() {
-	own := d.burst[0].client
-	d.tick()
+// runOnFoxtail sends the pending commands to Foxtail, and records what each client receives.
+func (d *differ) runOnFoxtail() {
+	own := d.pipeline[0].client
+	d.syncClock()
 	d.clients[own].sock.in = append(d.clients[own].sock.in, d.toSend[0]...)
 	d.toSend[0] = d.toSend[0][:0]
-	d.ours.rest(d.clients[:]...)
+	d.ours.runUntilIdle(d.clients[:]...)
 	for i := range d.clients {
-		got := d.clients[i].got()
-		steps := d.burst[len(d.burst)-1:]
-		if i == own && d.burst[0].blind { // Split the output into one reply for each step.
-			steps = d.burst
+		got := d.clients[i].takeOutput()
+		steps := d.pipeline[len(d.pipeline)-1:]
+		if i == own && d.pipeline[0].isBlind { // Split the output into one reply for each step.
+			steps = d.pipeline
 		}
 		for n, s := range steps {
-			a := answer{words: s.words, queued: d.queued[i], got: got}
+			a := clientOutput{words: s.words, queued: d.queued[i], got: got}
 			if i != own {
-				a.words = d.waiting[i]
+				a.words = d.blockedIn[i]
 			}
 			if n+1 < len(steps) {
 				a.got = got[:replyLen([]byte(got))]
 				got = got[len(a.got):]
 			}
 			if a.words != nil || a.got != "" {
-				d.heard[i] = append(d.heard[i], a)
-				d.follow(i, a.words, a.got)
+				d.outputs[i] = append(d.outputs[i], a)
+				d.updateClientState(i, a.words, a.got)
 			}
 		}
 	}
 }
 
-// follow updates the recorded state of client i after it has received got: whether it is blocked, and its open
+// updateClientState updates the recorded state of client i after it has received got: whether it is blocked, and its open
 // transaction.
-func (d *differ) follow(i int, words []string, got string) {
-	d.waiting[i] = nil
+func (d *differ) updateClientState(i int, words []string, got string) {
+	d.blockedIn[i] = nil
 	switch {
 	case words == nil:
 	case got == "":
-		d.waiting[i] = words
+		d.blockedIn[i] = words
 	case got == "+QUEUED\r\n":
 		d.queued[i] = append(d.queued[i], words)
 	default:
@@ -292,34 +292,34 @@ func (d *differ) follow(i int, words []string, got string) {
 
 // flush sends the pending pipeline to redis-server, and returns a description of any difference from Foxtail's replies.
 func (d *differ) flush() (fault string) {
-	if len(d.burst) == 0 {
+	if len(d.pipeline) == 0 {
 		return ""
 	}
 	if len(d.toSend[0]) > 0 {
-		d.ask()
+		d.runOnFoxtail()
 	}
-	d.theirs[d.burst[0].client].send(d.t, d.toSend[1])
+	d.theirs[d.pipeline[0].client].send(d.t, d.toSend[1])
 	d.toSend[1] = d.toSend[1][:0]
-	d.fence()
-	for i := range d.heard {
+	d.waitForRedis()
+	for i := range d.outputs {
 		expected := 0
-		for _, a := range d.heard[i] {
+		for _, a := range d.outputs[i] {
 			expected += countReplies(a.got)
 		}
 		if f := d.compare(i, d.received(i, expected)); f != "" && fault == "" {
 			fault = fmt.Sprintf("client %d in RESP%d, %s", i, differProtos[i], f)
 		}
-		clear(d.heard[i])
-		d.heard[i] = d.heard[i][:0]
+		clear(d.outputs[i])
+		d.outputs[i] = d.outputs[i][:0]
 	}
-	d.burst = d.burst[:0]
+	d.pipeline = d.pipeline[:0]
 	return fault
 }
 
 // compare returns a description of how the output of Foxtail's client i differs from want, which is the output of the
 // same client of redis-server.
 func (d *differ) compare(i int, want string) string {
-	for _, a := range d.heard[i] {
+	for _, a := range d.outputs[i] {
 		if strings.HasPrefix(want, a.got) {
 			want = want[len(a.got):]
 			continue
@@ -332,29 +332,29 @@ func (d *differ) compare(i int, want string) string {
 			a.words = []string{"a push"}
 		}
 		if !d.redis.sameReply(a.words, a.queued, a.got, want[:size]) {
-			return d.narrowed(a, want[:size])
+			return d.describeDifference(a, want[:size])
 		}
 		want = want[size:]
 	}
 	if want != "" {
 		words := []string(nil)
-		if n := len(d.heard[i]); n > 0 {
-			words = d.heard[i][n-1].words
+		if n := len(d.outputs[i]); n > 0 {
+			words = d.outputs[i][n-1].words
 		}
 		return difference(words, "", want)
 	}
 	return ""
 }
 
-// narrowed describes the difference between two replies. For EXEC, it describes only the first queued command whose
+// describeDifference describes the difference between two replies. For EXEC, it describes only the first queued command whose
 // replies differ.
-func (d *differ) narrowed(a answer, want string) string {
+func (d *differ) describeDifference(a clientOutput, want string) string {
 	g, _ := parseReply(a.got)
 	w, _ := parseReply(want)
-	if strings.EqualFold(a.words[0], "exec") && len(g.sub) == len(a.queued) && len(w.sub) == len(a.queued) {
+	if strings.EqualFold(a.words[0], "exec") && len(g.elements) == len(a.queued) && len(w.elements) == len(a.queued) {
 		for i, words := range a.queued {
-			if !d.redis.same(words, g.sub[i], w.sub[i]) {
-				return "in EXEC, " + difference(words, g.sub[i].canonical(0), w.sub[i].canonical(0))
+			if !d.redis.same(words, g.elements[i], w.elements[i]) {
+				return "in EXEC, " + difference(words, g.elements[i].canonical(0), w.elements[i].canonical(0))
 			}
 		}
 	}
@@ -371,54 +371,54 @@ func difference(words []string, got, want string) string {
 	return fmt.Sprintf("%.300q (from byte %d of %d and %d)\ngot  %.400q\nwant %.400q", words, from, len(got), len(want), got[from:], want[from:])
 }
 
-// end compares the final state of the two servers, after the last step.
-func (d *differ) end(r *rand.Rand) string {
+// compareFinalState compares the final state of the two servers, after the last step.
+func (d *differ) compareFinalState(r *rand.Rand) string {
 	if fault := d.flush(); fault != "" {
 		return fault
 	}
-	for i := range d.waiting { // Unblock all clients first, so that the data no longer changes.
-		if d.waiting[i] != nil {
-			if fault := d.all([]string{"RESET"}, []string{"CLIENT", "UNBLOCK", fmt.Sprintf("id-of-%d", i)}); fault != "" {
+	for i := range d.blockedIn { // Unblock all clients first, so that the data no longer changes.
+		if d.blockedIn[i] != nil {
+			if fault := d.runPipeline([]string{"RESET"}, []string{"CLIENT", "UNBLOCK", fmt.Sprintf("id-of-%d", i)}); fault != "" {
 				return fault
 			}
 		}
 	}
 	for db := range differDBs {
-		if fault := d.state(db); fault != "" {
+		if fault := d.compareDatabase(db); fault != "" {
 			return fmt.Sprintf("in the end, database %d: %s", db, fault)
 		}
 	}
-	return sameWhenRestored(r, d.ours.rep)
+	return compareWithRestoredReplica(r, d.ours.rep)
 }
 
-// all runs commands as one pipeline of client 0, and returns the first difference.
-func (d *differ) all(commands ...[]string) string {
+// runPipeline runs commands as one pipeline of client 0, and returns the first difference.
+func (d *differ) runPipeline(commands ...[]string) string {
 	for i, words := range commands {
-		if fault := d.do(move{words: words, more: i+1 < len(commands)}); fault != "" {
+		if fault := d.do(differStep{words: words, continuesPipeline: i+1 < len(commands)}); fault != "" {
 			return fault
 		}
 	}
 	return ""
 }
 
-// state compares all keys of a database. It also copies each key to the other server with DUMP and RESTORE, and
+// compareDatabase compares all keys of a database. It also copies each key to the other server with DUMP and RESTORE, and
 // compares the copies.
-func (d *differ) state(db int) string {
-	if fault := d.all([]string{"RESET"}, []string{"SELECT", strconv.Itoa(db)}, []string{"KEYS", "*"}); fault != "" {
+func (d *differ) compareDatabase(db int) string {
+	if fault := d.runPipeline([]string{"RESET"}, []string{"SELECT", strconv.Itoa(db)}, []string{"KEYS", "*"}); fault != "" {
 		return fault
 	}
 	d.redis.do("SELECT", strconv.Itoa(db))
 	keys, _ := parseReply(d.clients[0].do("KEYS", "*"))
 	var here, there [][]string
-	for _, key := range keys.sub {
+	for _, key := range keys.elements {
 		kind, to := d.typeOf(db, key.text), "copy of "+key.text
 		theirs, _ := parseReply(d.redis.do("DUMP", key.text))
 		ours, _ := parseReply(d.clients[0].do("DUMP", key.text))
 		if got := d.clients[0].do("RESTORE", to, "0", theirs.text, "REPLACE"); got != "+OK\r\n" {
 			return fmt.Sprintf("RESTORE of redis-server's DUMP %.200q: %q", theirs.text, got)
 		}
-		here = append(here, lookAt(kind, key.text)...)
-		if !d.redis.restores(ours.text) {
+		here = append(here, commandsToReadKey(kind, key.text)...)
+		if !d.redis.canRestore(ours.text) {
 			d.clients[0].do("DEL", to)
 			continue
 		}
@@ -427,14 +427,14 @@ func (d *differ) state(db int) string {
 		}
 		// Skip HyperLogLogs, because PFCOUNT of the copy may use a count that Redis has cached.
 		if !strings.HasPrefix(key.text, "p") {
-			there = append(there, lookAt(kind, to)...)
+			there = append(there, commandsToReadKey(kind, to)...)
 		}
 	}
-	return d.all(append(here, there...)...)
+	return d.runPipeline(append(here, there...)...)
 }
 
-// lookAt returns the commands that read the complete value and the expiry time of a key.
-func lookAt(kind, key string) [][]string {
+// commandsToReadKey returns the commands that read the complete value and the expiry time of a key.
+func commandsToReadKey(kind, key string) [][]string {
 	ttl := []string{"PEXPIRETIME", key}
 	switch kind {
 	case "string":
@@ -458,7 +458,7 @@ func lookAt(kind, key string) [][]string {
 
 // replay runs steps on empty servers, and returns the index of the first step that differs, with a description. The
 // index is len(steps) if only the final state differs, and -1 if nothing differs.
-func replay(t *testing.T, redis *oracle, steps []move) (int, string) {
+func replay(t *testing.T, redis *oracle, steps []differStep) (int, string) {
 	d := newDiffer(t, redis)
 	defer d.close()
 	for i, s := range steps {
@@ -466,20 +466,20 @@ func replay(t *testing.T, redis *oracle, steps []move) (int, string) {
 			return i, fault
 		}
 	}
-	if fault := d.end(rand.New(rand.NewPCG(1, 1))); fault != "" {
+	if fault := d.compareFinalState(rand.New(rand.NewPCG(1, 1))); fault != "" {
 		return len(steps) - 1, fault
 	}
 	return -1, ""
 }
 
 // shrink minimizes a failing list of steps. It removes ever smaller ranges of steps, as long as the rest still fails.
-func shrink(steps []move, fault string, fails func([]move) (int, string)) ([]move, string) {
+func shrink(steps []differStep, fault string, fails func([]differStep) (int, string)) ([]differStep, string) {
 	deadline := time.Now().Add(30 * time.Second)
 	for size := len(steps) / 2; size > 0 && time.Now().Before(deadline); {
 		dropped := false
 		for at := 0; at+size <= len(steps); {
-			less := append(append([]move{}, steps[:at]...), steps[at+size:]...)
-			if i, f := fails(less); i >= 0 && subject(f) == subject(fault) {
+			less := append(append([]differStep{}, steps[:at]...), steps[at+size:]...)
+			if i, f := fails(less); i >= 0 && commandOfDifference(f) == commandOfDifference(fault) {
 				steps = less[:i+1]
 				fault = f
 				dropped = true
@@ -494,17 +494,17 @@ func shrink(steps []move, fault string, fails func([]move) (int, string)) ([]mov
 	return steps, fault
 }
 
-// subject returns the name of the command in the description of a difference.
-func subject(fault string) string {
+// commandOfDifference returns the name of the command in the description of a difference.
+func commandOfDifference(fault string) string {
 	_, name, _ := strings.Cut(fault, `["`)
 	name, _, _ = strings.Cut(name, `"`)
 	return strings.ToLower(name)
 }
 
-// sameWhenRestored applies the log to a second engine, which is restored from its own snapshot at random entries. It
+// compareWithRestoredReplica applies the log to a second engine, which is restored from its own snapshot at random entries. It
 // returns a description of the difference if the final snapshots of the two engines are not equal.
-func sameWhenRestored(r *rand.Rand, rep *stubReplica) string {
-	replica := newMixingEngine()
+func compareWithRestoredReplica(r *rand.Rand, rep *stubReplica) string {
+	replica := newEngineWithRealisticSeed()
 	every := 1 + len(rep.log)/4
 	for i, entry := range rep.log {
 		if r.IntN(every) == 0 {
@@ -514,7 +514,7 @@ func sameWhenRestored(r *rand.Rand, rep *stubReplica) string {
 			}
 			replica = again
 		}
-		if err := replica.Apply(entry, nobody{}); err != nil {
+		if err := replica.Apply(entry, discardReplies{}); err != nil {
 			return fmt.Sprintf("entry %d: %v", i, err)
 		}
 	}
@@ -534,17 +534,17 @@ func snapshotOf(e *engine.Engine) []byte {
 	return b.Bytes()
 }
 
-// nobody discards the replies of an engine.
-type nobody struct{}
+// discardReplies discards the replies of an engine.
+type discardReplies struct{}
 
-func (nobody) Reply(int) engine.Reply      { return engine.Discard }
-func (nobody) Done()                       {}
-func (nobody) Blocked(int, uint64)         {}
-func (nobody) Unblock(uint64) engine.Reply { return engine.Discard }
+func (discardReplies) Reply(int) engine.Reply      { return engine.Discard }
+func (discardReplies) Done()                       {}
+func (discardReplies) Blocked(int, uint64)         {}
+func (discardReplies) Unblock(uint64) engine.Reply { return engine.Discard }
 
-// newMixingEngine returns an engine with a random-looking hash seed, as real nodes have. With the small seed of
+// newEngineWithRealisticSeed returns an engine with a random-looking hash seed, as real nodes have. With the small seed of
 // newEngine, short keys have similar hashes, and WATCH mistakes the deletion of one key for the deletion of another.
-func newMixingEngine() *engine.Engine {
+func newEngineWithRealisticSeed() *engine.Engine {
 	r := rand.New(rand.NewPCG(1, 1))
 	return engine.New(engine.Options{HashSeed: [4]uint64{r.Uint64(), r.Uint64(), r.Uint64(), r.Uint64()}})
 }
@@ -588,8 +588,8 @@ func (c *rawConn) send(t *testing.T, b []byte) {
 	}
 }
 
-// arrived appends the bytes that are available on the socket to c.buf, without blocking.
-func (c *rawConn) arrived(t *testing.T) {
+// readAvailable appends the bytes that are available on the socket to c.buf, without blocking.
+func (c *rawConn) readAvailable(t *testing.T) {
 	t.Helper()
 	var n int
 	var err error
@@ -612,10 +612,10 @@ func (c *rawConn) arrived(t *testing.T) {
 	}
 }
 
-// fence waits until redis-server has run all commands sent so far, and has written up to 64 KB of replies to each
+// waitForRedis waits until redis-server has run all commands sent so far, and has written up to 64 KB of replies to each
 // client. It sends two PINGs, because Redis reads the second only after it has finished the event loop iteration of the
 // first.
-func (d *differ) fence() {
+func (d *differ) waitForRedis() {
 	// The deadline is long, because a busy machine may pause this process.
 	if err := d.redis.conn.SetDeadline(time.Now().Add(10 * time.Minute)); err != nil {
 		d.t.Fatal(err)
@@ -629,19 +629,19 @@ func (d *differ) fence() {
 func (d *differ) received(i, expected int) string {
 	c := d.theirs[i]
 	for range 1000 {
-		c.arrived(d.t)
-		if n, whole := replies(c.buf); whole && n >= expected {
+		c.readAvailable(d.t)
+		if n, whole := countCompleteReplies(c.buf); whole && n >= expected {
 			break
 		}
-		d.fence()
+		d.waitForRedis()
 	}
 	got := string(c.buf)
 	c.buf = c.buf[:0]
 	return got
 }
 
-// replies counts the replies in b, and reports whether the last one is complete.
-func replies(b []byte) (n int, whole bool) {
+// countCompleteReplies counts the replies in b, and reports whether the last one is complete.
+func countCompleteReplies(b []byte) (n int, whole bool) {
 	for len(b) > 0 {
 		k := replyLen(b)
 		if k == 0 {
@@ -654,50 +654,50 @@ func replies(b []byte) (n int, whole bool) {
 }
 
 func countReplies(s string) int {
-	n, _ := replies([]byte(s))
+	n, _ := countCompleteReplies([]byte(s))
 	return n
 }
 
 // These rules say how a reply may differ between Foxtail and the other server. Replies without a rule are compared byte
 // for byte.
 const (
-	sorted  = iota + 1 // The elements may be in any order.
-	pairs              // The pairs of elements may be in any order.
-	scanned            // The elements after the cursor may be in any order.
-	scannedPairs
-	shape  // The elements are random, so only their number and types are compared.
-	near   // The value is a TTL or an expiry time, which depends on the clock.
-	number // Doubles are compared by value, because Redis 7.0 and 7.2 print them differently.
-	idle   // The idle times in XPENDING and XREADGROUP CLAIM are ignored.
-	rough  // The last digits of a distance may differ, because they depend on the math library.
-	deep   // The elements may be in any order, at every level of nesting.
-	places // Geo results may be in any order, and their distances and coordinates are rounded.
+	ruleAnyOrder      = iota + 1 // The elements may be in any order.
+	rulePairsAnyOrder            // The pairs of elements may be in any order.
+	ruleScan                     // The elements after the cursor may be in any order.
+	ruleScanPairs
+	ruleShapeOnly      // The elements are random, so only their number and types are compared.
+	ruleTime           // The value is a TTL or an expiry time, which depends on the clock.
+	ruleDouble         // Doubles are compared by value, because Redis 7.0 and 7.2 print them differently.
+	ruleIgnoreIdleTime // The idle times in XPENDING and XREADGROUP CLAIM are ignored.
+	ruleRoundedDouble  // The last digits of a distance may differ, because they depend on the math library.
+	ruleNestedAnyOrder // The elements may be in any order, at every level of nesting.
+	ruleGeoResults     // Geo results may be in any order, and their distances and coordinates are rounded.
 )
 
-var rules = map[string]int{
-	"keys": sorted, "smembers": sorted, "sinter": sorted, "sunion": sorted, "sdiff": sorted, "spop": sorted, "function|list": deep,
-	"pubsub|channels": sorted,
-	"hkeys":           sorted, "hvals": sorted, "hgetall": pairs,
-	"scan": scanned, "sscan": scanned, "hscan": scannedPairs, "zscan": scannedPairs,
-	"srandmember": shape, "hrandfield": shape, "zrandmember": shape,
-	"ttl": near, "pttl": near, "expiretime": near, "pexpiretime": near,
-	"httl": near, "hpttl": near, "hexpiretime": near, "hpexpiretime": near,
-	"xpending": idle, "xreadgroup": idle,
-	"geosearch": places, "georadius": places, "georadius_ro": places, "georadiusbymember": places, "georadiusbymember_ro": places,
-	"zincrby": number, "zscore": number, "zmscore": number, "zadd": number, "zrange": number, "zrevrange": number, "zrangebyscore": number,
-	"zrevrangebyscore": number, "zpopmin": number, "zpopmax": number, "zmpop": number, "bzmpop": number, "bzpopmin": number, "bzpopmax": number,
-	"zunion": number, "zinter": number, "zdiff": number, "geodist": number, "geopos": number,
+var comparisonRules = map[string]int{
+	"keys": ruleAnyOrder, "smembers": ruleAnyOrder, "sinter": ruleAnyOrder, "sunion": ruleAnyOrder, "sdiff": ruleAnyOrder, "spop": ruleAnyOrder, "function|list": ruleNestedAnyOrder,
+	"pubsub|channels": ruleAnyOrder,
+	"hkeys":           ruleAnyOrder, "hvals": ruleAnyOrder, "hgetall": rulePairsAnyOrder,
+	"scan": ruleScan, "sscan": ruleScan, "hscan": ruleScanPairs, "zscan": ruleScanPairs,
+	"srandmember": ruleShapeOnly, "hrandfield": ruleShapeOnly, "zrandmember": ruleShapeOnly,
+	"ttl": ruleTime, "pttl": ruleTime, "expiretime": ruleTime, "pexpiretime": ruleTime,
+	"httl": ruleTime, "hpttl": ruleTime, "hexpiretime": ruleTime, "hpexpiretime": ruleTime,
+	"xpending": ruleIgnoreIdleTime, "xreadgroup": ruleIgnoreIdleTime,
+	"geosearch": ruleGeoResults, "georadius": ruleGeoResults, "georadius_ro": ruleGeoResults, "georadiusbymember": ruleGeoResults, "georadiusbymember_ro": ruleGeoResults,
+	"zincrby": ruleDouble, "zscore": ruleDouble, "zmscore": ruleDouble, "zadd": ruleDouble, "zrange": ruleDouble, "zrevrange": ruleDouble, "zrangebyscore": ruleDouble,
+	"zrevrangebyscore": ruleDouble, "zpopmin": ruleDouble, "zpopmax": ruleDouble, "zmpop": ruleDouble, "bzmpop": ruleDouble, "bzpopmin": ruleDouble, "bzpopmax": ruleDouble,
+	"zunion": ruleDouble, "zinter": ruleDouble, "zdiff": ruleDouble, "geodist": ruleDouble, "geopos": ruleDouble,
 }
 
 // negativeNaN removes the sign of a NaN. In Redis the sign depends on the CPU, while Foxtail always prints "-nan". The
 // first pair handles MessagePack, where the length precedes the string.
 var negativeNaN = strings.NewReplacer("\xa4-nan", "\xa3nan", "-nan", "nan")
 
-// address matches the memory address that Lua prints for a table or function. Foxtail prints a counter instead.
-var address = regexp.MustCompile(`(table|function): 0x[0-9a-f]{12}`)
+// luaAddress matches the memory address that Lua prints for a table or function. Foxtail prints a counter instead.
+var luaAddress = regexp.MustCompile(`(table|function): 0x[0-9a-f]{12}`)
 
-// reworded pairs the error messages that another server words differently with Foxtail's messages.
-var reworded = []struct{ theirs, ours *regexp.Regexp }{
+// rewordedErrors pairs the error messages that another server words differently with Foxtail's messages.
+var rewordedErrors = []struct{ theirs, ours *regexp.Regexp }{
 	rewording("ERR Unbalanced (XREAD|'xread') list", "ERR Unbalanced 'xread(group)?' list"),
 	rewording("ERR timeout is negative", "ERR timeout is out of range"),
 	// The remaining messages are Valkey's.
@@ -717,9 +717,9 @@ var scriptName = regexp.MustCompile(`script: \w+, on @`)
 
 // reply is a parsed RESP value.
 type reply struct {
-	kind byte
-	text string
-	sub  []reply
+	kind     byte
+	text     string
+	elements []reply
 }
 
 // parseReply parses a whole reply and returns what follows it.
@@ -745,7 +745,7 @@ func parseReply(s string) (reply, string) {
 		for range n {
 			var e reply
 			e, rest = parseReply(rest)
-			v.sub = append(v.sub, e)
+			v.elements = append(v.elements, e)
 		}
 	}
 	return v, rest
@@ -753,16 +753,16 @@ func parseReply(s string) (reply, string) {
 
 // canonical formats a reply for comparison, without the parts that the rule allows to differ.
 func (v reply) canonical(rule int) string {
-	if v.sub == nil {
+	if v.elements == nil {
 		switch {
-		case rule == near && v.kind == ':' && len(v.text) > 2:
+		case rule == ruleTime && v.kind == ':' && len(v.text) > 2:
 			return ":a time"
-		case rule == shape && (v.kind == '$' || v.kind == ','):
+		case rule == ruleShapeOnly && (v.kind == '$' || v.kind == ','):
 			return "a value"
-		case (rule == number || rule == rough) && (v.kind == '$' || v.kind == ','):
+		case (rule == ruleDouble || rule == ruleRoundedDouble) && (v.kind == '$' || v.kind == ','):
 			if f, err := strconv.ParseFloat(v.text, 64); err == nil && !math.IsNaN(f) {
 				digits := 17
-				if rule == rough {
+				if rule == ruleRoundedDouble {
 					digits = 12
 				}
 				return string(v.kind) + strconv.FormatFloat(f, 'g', digits, 64)
@@ -772,24 +772,24 @@ func (v reply) canonical(rule int) string {
 	}
 	group, inner := 0, rule
 	switch rule {
-	case sorted, pairs:
-		group, inner = rule, number
-	case deep:
-		group = sorted
-	case places:
-		group, inner = sorted, rough
-	case scanned, scannedPairs:
-		inner = rule - scanned + sorted
-	case idle:
-		if len(v.sub) == 4 && v.sub[0].kind == '$' && v.sub[2].kind == ':' {
-			v.sub[2].text = "idle"
+	case ruleAnyOrder, rulePairsAnyOrder:
+		group, inner = rule, ruleDouble
+	case ruleNestedAnyOrder:
+		group = ruleAnyOrder
+	case ruleGeoResults:
+		group, inner = ruleAnyOrder, ruleRoundedDouble
+	case ruleScan, ruleScanPairs:
+		inner = rule - ruleScan + ruleAnyOrder
+	case ruleIgnoreIdleTime:
+		if len(v.elements) == 4 && v.elements[0].kind == '$' && v.elements[2].kind == ':' {
+			v.elements[2].text = "idle"
 		}
 	}
-	if v.kind == '%' && group == sorted {
-		group = pairs
+	if v.kind == '%' && group == ruleAnyOrder {
+		group = rulePairsAnyOrder
 	}
-	parts := make([]string, len(v.sub))
-	for i, e := range v.sub {
+	parts := make([]string, len(v.elements))
+	for i, e := range v.elements {
 		parts[i] = e.canonical(inner)
 	}
 	if group > 0 {
@@ -820,25 +820,25 @@ func (p *product) sameReply(words []string, queued [][]string, got, want string)
 	if got == want {
 		return true
 	}
-	got, want = address.ReplaceAllString(got, "$1: an address"), address.ReplaceAllString(want, "$1: an address")
+	got, want = luaAddress.ReplaceAllString(got, "$1: an address"), luaAddress.ReplaceAllString(want, "$1: an address")
 	if got == want {
 		return true
 	}
 	// Without arguments, Redis unsubscribes from the channels in hash table order.
 	if strings.HasSuffix(strings.ToLower(words[0]), "unsubscribe") {
-		return slices.Equal(unsubscribed(got), unsubscribed(want))
+		return slices.Equal(normalizeUnsubscribe(got), normalizeUnsubscribe(want))
 	}
 	g, gotRest := parseReply(got)
 	w, wantRest := parseReply(want)
 	if gotRest != "" || wantRest != "" {
-		return slices.Equal(pushesIn(got), pushesIn(want))
+		return slices.Equal(sortedMessages(got), sortedMessages(want))
 	}
 	if strings.EqualFold(words[0], "exec") && g.kind == '*' && w.kind == '*' {
-		if len(g.sub) != len(queued) || len(w.sub) != len(queued) {
+		if len(g.elements) != len(queued) || len(w.elements) != len(queued) {
 			return false
 		}
 		for i := range queued {
-			if !p.same(queued[i], g.sub[i], w.sub[i]) {
+			if !p.same(queued[i], g.elements[i], w.elements[i]) {
 				return false
 			}
 		}
@@ -847,24 +847,24 @@ func (p *product) sameReply(words []string, queued [][]string, got, want string)
 	return p.same(words, g, w)
 }
 
-// unsubscribed parses UNSUBSCRIBE replies. It returns the sorted channels, followed by the remaining subscription count
+// normalizeUnsubscribe parses UNSUBSCRIBE replies. It returns the sorted channels, followed by the remaining subscription count
 // of each reply.
-func unsubscribed(s string) (channels []string) {
+func normalizeUnsubscribe(s string) (channels []string) {
 	var counts []string
 	for s != "" {
 		var v reply
-		if v, s = parseReply(s); len(v.sub) != 3 {
+		if v, s = parseReply(s); len(v.elements) != 3 {
 			return []string{s}
 		}
-		channels, counts = append(channels, v.sub[0].canonical(0)+v.sub[1].canonical(0)), append(counts, v.sub[2].canonical(0))
+		channels, counts = append(channels, v.elements[0].canonical(0)+v.elements[1].canonical(0)), append(counts, v.elements[2].canonical(0))
 	}
 	slices.Sort(channels)
 	return append(channels, counts...)
 }
 
-// pushesIn returns the replies and push messages in s, sorted, because the order of messages is undefined if several
+// sortedMessages returns the replies and push messages in s, sorted, because the order of messages is undefined if several
 // patterns match a channel.
-func pushesIn(s string) (all []string) {
+func sortedMessages(s string) (all []string) {
 	for s != "" {
 		var v reply
 		v, s = parseReply(s)
@@ -880,8 +880,8 @@ func (p *product) same(words []string, g, w reply) bool {
 	}
 	if strings.EqualFold(words[0], "xinfo") {
 		// Foxtail lists the IDMP fields only if the stream has producers.
-		if len(w.sub) == len(g.sub)+12 && w.sub[14].text == "idmp-duration" {
-			w.sub = slices.Delete(w.sub, 14, 26)
+		if len(w.elements) == len(g.elements)+12 && w.elements[14].text == "idmp-duration" {
+			w.elements = slices.Delete(w.elements, 14, 26)
 		}
 		for _, v := range []reply{g, w} {
 			v.withoutFields("idle", "inactive")
@@ -891,12 +891,12 @@ func (p *product) same(words []string, g, w reply) bool {
 		}
 		w.withoutNegativeLag()
 	}
-	rule := rules[commandName(words)]
-	if rule == scannedPairs && hasAny(words, "NOVALUES", "NOSCORES") {
-		rule = scanned
+	rule := comparisonRules[commandName(words)]
+	if rule == ruleScanPairs && hasAny(words, "NOVALUES", "NOSCORES") {
+		rule = ruleScan
 	}
-	if rule == number && len(words) > 1 && strings.HasPrefix(strings.TrimPrefix(words[1], "copy of "), "g") {
-		rule = rough
+	if rule == ruleDouble && len(words) > 1 && strings.HasPrefix(strings.TrimPrefix(words[1], "copy of "), "g") {
+		rule = ruleRoundedDouble
 	}
 	return g.reword(w).canonical(rule) == w.canonical(rule)
 }
@@ -907,18 +907,18 @@ func errorsDiffer(c *engine.Command) bool { return c != nil && c.Doc().Since >= 
 
 // withoutFields sets the values of the named fields to null, at all levels of a reply.
 func (v reply) withoutFields(names ...string) {
-	for i := range v.sub {
-		if i%2 == 1 && slices.Contains(names, v.sub[i-1].text) {
-			v.sub[i] = reply{kind: '_'}
+	for i := range v.elements {
+		if i%2 == 1 && slices.Contains(names, v.elements[i-1].text) {
+			v.elements[i] = reply{kind: '_'}
 		}
-		v.sub[i].withoutFields(names...)
+		v.elements[i].withoutFields(names...)
 	}
 }
 
 // reword returns v with each error replaced by the other server's error in w, if the two are known to differ only in
 // wording.
 func (v reply) reword(w reply) reply {
-	for _, r := range reworded {
+	for _, r := range rewordedErrors {
 		if w.kind == '-' && v.kind == '-' && r.theirs.MatchString(w.text) && r.ours.MatchString(v.text) {
 			return w
 		}
@@ -926,9 +926,9 @@ func (v reply) reword(w reply) reply {
 	if v.kind == '-' && scriptName.ReplaceAllString(v.text, "script: on @") == w.text {
 		return w
 	}
-	if len(v.sub) == len(w.sub) {
-		for i := range v.sub {
-			v.sub[i] = v.sub[i].reword(w.sub[i])
+	if len(v.elements) == len(w.elements) {
+		for i := range v.elements {
+			v.elements[i] = v.elements[i].reword(w.elements[i])
 		}
 	}
 	return v

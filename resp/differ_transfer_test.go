@@ -33,8 +33,8 @@ func TestRandomDatabasesRoundTripThroughRedis(t *testing.T) {
 	}
 	defer here.Close()
 	through := &dataServer{t: t, Conn: here}
-	through.follow(first.Conn)
-	last.follow(here)
+	through.replicateFrom(first.Conn)
+	last.replicateFrom(here)
 	loaded := newDataServer(t)
 	keys := 0
 	for seed := *differSeed; seed < *differSeed+uint64(count); seed++ {
@@ -102,7 +102,7 @@ func (s *dataServer) waitFor(what, command, arg, text string) {
 	})
 }
 
-func (s *dataServer) follow(source *nodes.Conn) {
+func (s *dataServer) replicateFrom(source *nodes.Conn) {
 	s.t.Helper()
 	host, port, _ := strings.Cut(source.RemoteAddr().String(), ":")
 	s.ask("REPLICAOF", host, port)
@@ -116,7 +116,7 @@ func (s *dataServer) fill(seed uint64) {
 	multi := false
 	s.ask("SELECT", "0")
 	s.ask("FLUSHALL")
-	g := newGen(rand.New(rand.NewPCG(seed, 2)), s.product)
+	g := newCommandGenerator(rand.New(rand.NewPCG(seed, 2)), s.product)
 	g.blocked = func(int) bool { return false }
 	g.dbOf = func(int) int { return db }
 	g.typeOf = func(_ int, key string) string {

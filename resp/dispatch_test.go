@@ -58,7 +58,7 @@ func runRequests(t *testing.T, session string, requests [][]string, depth int) [
 	other.do("RPUSH", "list", "a")
 	other.do("SETRANGE", "large", fmt.Sprint(2*readReplyMax), "x")
 	listener.do("PSUBSCRIBE", "*")
-	if h.rep.atOnce = session != "tickets"; h.rep.atOnce {
+	if h.rep.completesAtOnce = session != "tickets"; h.rep.completesAtOnce {
 		c.do(strings.Fields(session)...)
 	}
 	for i, words := range requests {
@@ -66,25 +66,25 @@ func runRequests(t *testing.T, session string, requests [][]string, depth int) [
 		if (i+1)%depth != 0 {
 			continue
 		}
-		for busy := true; busy; busy = len(c.sock.in) > 0 || c.unparsed || !c.queue.Empty() || c.out.Len() > 0 {
+		for busy := true; busy; busy = len(c.sock.in) > 0 || c.hasUnparsedInput || !c.queue.Empty() || c.out.Len() > 0 {
 			h.turn(c)
-			for len(h.rep.queue) > 0 {
-				if err := h.rep.applyOne(); err != nil {
+			for len(h.rep.proposed) > 0 {
+				if err := h.rep.applyOldest(); err != nil {
 					t.Fatal(err)
 				}
 			}
-			for h.rep.readsReady(); len(*beside) > 0; *beside = (*beside)[1:] {
+			for h.rep.completeReadRound(); len(*beside) > 0; *beside = (*beside)[1:] {
 				(*beside)[0]()
 			}
 		}
 	}
-	h.rep.atOnce = true
+	h.rep.completesAtOnce = true
 	counts := regexp.MustCompile(`(cmdstat_\S+?|rejected_|failed_)calls=\d+|errorstat\S+|(total_commands|keyspace_)\S+`)
 	counted := counts.FindAllString(other.do("INFO", "everything"), -1)
 	if !c.replyOff { // With CLIENT REPLY OFF, the suppressed replies are not always counted.
 		counted = append(counted, fmt.Sprint(h.srv.meter.waits.Total))
 	}
-	return [3]string{c.got(), listener.got(), fmt.Sprint(counted)}
+	return [3]string{c.takeOutput(), listener.takeOutput(), fmt.Sprint(counted)}
 }
 
 // Pipelined ONCE requests take the fast path for a series only while their session and command stay the same. Pipelined

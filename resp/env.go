@@ -31,19 +31,19 @@ type env struct {
 	clock   func() time.Duration // the clock for timing commands (Options.Clock); may be nil
 
 	background func(work, done func()) // runs work off the event loop (Options.Background); may be nil
-	waitFor    func(*sync.Cond)
+	waitOnCond func(*sync.Cond)
 
-	proposing turn.List // the tasks that run just before a batch is proposed, unless the proposal must wait
-	flushing  turn.List // the tasks that run after entries are applied and before replies are sent
+	beforePropose turn.List // the tasks that run just before a batch is proposed, unless the proposal must wait
+	beforeFlush   turn.List // the tasks that run after entries are applied and before replies are sent
 }
 
 func newEnv(opt *Options) env {
 	e := env{
 		cfg: opt.Config, engine: opt.Engine, replica: opt.Replica, peers: newPeers(opt), log: opt.Log, rand: opt.Rand,
-		now: opt.Now, started: opt.Now, clock: opt.Clock, background: opt.Background, waitFor: opt.Wait,
+		now: opt.Now, started: opt.Now, clock: opt.Clock, background: opt.Background, waitOnCond: opt.Wait,
 	}
-	if e.waitFor == nil {
-		e.waitFor = (*sync.Cond).Wait
+	if e.waitOnCond == nil {
+		e.waitOnCond = (*sync.Cond).Wait
 	}
 	if e.log == nil {
 		e.log = slog.New(slog.DiscardHandler)

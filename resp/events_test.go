@@ -135,9 +135,9 @@ func TestKeyspaceEventsAreFilteredByClass(t *testing.T) {
 		b.do("SET", "a", "1")
 		b.do("DEL", "a")
 		b.do("GET", "a")
-		h.rest(a)
+		h.runUntilIdle(a)
 		var got []string
-		for _, m := range strings.Split(a.got(), "pmessage\r\n")[1:] {
+		for _, m := range strings.Split(a.takeOutput(), "pmessage\r\n")[1:] {
 			lines := strings.Split(m, "\r\n")
 			got = append(got, lines[3]+"="+lines[5])
 		}
@@ -176,9 +176,9 @@ func TestEventsBeginAndEndWithTheirSetting(t *testing.T) {
 	if err := h.rep.eng.Apply(h.rep.entry(b.Bytes()), h.srv.Foreign()); err != nil {
 		t.Fatal(err)
 	}
-	h.rest(c)
+	h.runUntilIdle(c)
 	const message = "*3\r\n$7\r\nmessage\r\n$18\r\n__keyevent@0__:set\r\n$3\r\n"
-	if got, want := c.got(), message+"kAE\r\n"+message+"k$E\r\n"; got != want {
+	if got, want := c.takeOutput(), message+"kAE\r\n"+message+"k$E\r\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
@@ -186,12 +186,12 @@ func TestEventsBeginAndEndWithTheirSetting(t *testing.T) {
 // eventsOf sends commands, which are separated by commas, and returns the events of the last one.
 func eventsOf(h *harness, writer, subscriber *testConn, commands string) string {
 	for command := range strings.SplitSeq(commands, ",") {
-		h.rest(subscriber)
-		subscriber.got()
+		h.runUntilIdle(subscriber)
+		subscriber.takeOutput()
 		writer.do(strings.Fields(command)...)
 	}
-	h.rest(subscriber)
-	return eventList(subscriber.got())
+	h.runUntilIdle(subscriber)
+	return eventList(subscriber.takeOutput())
 }
 
 // eventList returns the event and the key of each message from the channels of events.
@@ -200,8 +200,8 @@ func eventList(messages string) string {
 	for messages != "" {
 		var m reply
 		m, messages = parseReply(messages)
-		_, name, _ := strings.Cut(m.sub[2].text, ":")
-		events = append(events, name+":"+m.sub[3].text)
+		_, name, _ := strings.Cut(m.elements[2].text, ":")
+		events = append(events, name+":"+m.elements[3].text)
 	}
 	return strings.Join(events, " ")
 }
@@ -290,14 +290,14 @@ func TestDifferEvents(t *testing.T) {
 	subscriber.do("PSUBSCRIBE", "*")
 	both := func(command string) (got, want string) {
 		words := strings.Fields(command)
-		if at := after(words, "PAYLOAD"); at > 0 {
+		if at := indexAfter(words, "PAYLOAD"); at > 0 {
 			words[at-1] = payload.text
 		}
 		writer.do(words...)
-		h.rest(subscriber)
+		h.runUntilIdle(subscriber)
 		redis.do(words...)
-		d.fence()
-		return eventList(subscriber.got()), eventList(d.received(0, 0))
+		d.waitForRedis()
+		return eventList(subscriber.takeOutput()), eventList(d.received(0, 0))
 	}
 	for command := range strings.SplitSeq(eventCommands, ";") {
 		for target := range strings.SplitSeq(eventTargets, ";") {

@@ -34,7 +34,7 @@ type fullGreeting struct {
 // If the greeting is invalid or the server is shutting down, AcceptFar closes the socket and returns nil.
 func (s *Server) AcceptFar(sock Socket, greeting []byte) *Conn {
 	var g fullGreeting
-	if err := json.Unmarshal(greeting, &g); err != nil || s.draining.on {
+	if err := json.Unmarshal(greeting, &g); err != nil || s.draining.isActive {
 		sock.Close()
 		return nil
 	}
@@ -43,13 +43,13 @@ func (s *Server) AcceptFar(sock Socket, greeting []byte) *Conn {
 	switch c.name = g.Name; {
 	case g.User == "":
 		// The sending node acts for itself, with all permissions.
-		c.standing = confirmed
+		c.loginState = loginConfirmed
 	case g.Presented != nil:
 		// The sending node could not confirm the login, so the session stays unconfirmed until this node has done so.
 		s.authorizer.logIn(c, credentials{user: g.User, hash: *g.Presented}, false)
 	case g.Unverified && g.User == "default":
 		// This is how version 0.5 marks a client that gave no password.
-		s.authorizer.begin(c)
+		s.authorizer.logInAnonymously(c)
 	default:
 		// The sending node vouches for the login. Born distinguishes the user from a deleted one of the same name.
 		id := s.authorizer.permitOf(g.User).Identity
@@ -57,8 +57,8 @@ func (s *Server) AcceptFar(sock Socket, greeting []byte) *Conn {
 			id.Born = *g.Born
 		}
 		// If this node does not know the user, the node may be behind, so the session waits for a read.
-		vouched := credentials{user: g.User, vouchedFor: &id}
-		s.authorizer.logIn(c, vouched, s.authorizer.accepts(vouched))
+		vouched := credentials{user: g.User, confirmedByPeer: &id}
+		s.authorizer.logIn(c, vouched, s.authorizer.acceptsCredentials(vouched))
 	}
 	c.setProto(g.Proto)
 	return c
@@ -68,8 +68,8 @@ func (s *Server) AcceptFar(sock Socket, greeting []byte) *Conn {
 // address.
 type forwardSocket struct {
 	Socket
-	addr       string
-	takesPages bool
+	addr               string
+	acceptsCursorPages bool
 }
 
 // RemoteAddr implements Socket by returning the address of the client whose commands are forwarded.
@@ -89,8 +89,8 @@ func (cmd *command) setsUpForwarding() bool {
 // Interrupted ends the blocked call of a forwarded session at the request of the client's node, for example for CLIENT
 // UNBLOCK.
 func (c *Conn) Interrupted(mode engine.UnblockMode) {
-	if _, waits := c.srv.clients.unblock(c.id, mode); waits != 0 {
-		c.srv.blocked.end(waits, mode)
+	if _, engineID := c.srv.clients.unblock(c.id, mode); engineID != 0 {
+		c.srv.blocked.cancel(engineID, mode)
 	}
 }
 
@@ -98,7 +98,7 @@ func (c *Conn) Interrupted(mode engine.UnblockMode) {
 // encoded list of keys, or nil for all keys.
 func (c *Conn) invalidateForwarded(keys []byte) {
 	c.queueFlush()
-	c.out.Raw([]byte(invalidation))
+	c.out.Raw([]byte(invalidationPrefix))
 	if keys == nil {
 		keys = []byte("_\r\n")
 	}

@@ -27,19 +27,19 @@ func TestRangeFollowsACL(t *testing.T) {
 
 	c.send("SET", "a1", "x") // The following RANGE runs in the batch of this write.
 	c.send("RANGE", "-", "(b", "VALUES")
-	h.rest(c)
-	if got := c.got(); got != "+OK\r\n*4\r\n$2\r\na1\r\n$1\r\nx\r\n$2\r\na2\r\n$1\r\n2\r\n" {
+	h.runUntilIdle(c)
+	if got := c.takeOutput(); got != "+OK\r\n*4\r\n$2\r\na1\r\n$1\r\nx\r\n$2\r\na2\r\n$1\r\n2\r\n" {
 		t.Errorf("after a write: %q", got)
 	}
 
 	c.send("RANGE", "-", "+")
-	h.rest(c)
+	h.runUntilIdle(c)
 	if len(*background) != 1 {
 		t.Fatalf("%d reads in the background", len(*background))
 	}
 	(*background)[0]()
-	h.rest(c)
-	if got := c.got(); got != all {
+	h.runUntilIdle(c)
+	if got := c.takeOutput(); got != all {
 		t.Errorf("in the background: %.200q", got)
 	}
 }
@@ -48,8 +48,8 @@ func TestRangeFollowsACL(t *testing.T) {
 // result.
 func TestRangeMergesKeysAcrossShards(t *testing.T) {
 	s := newShardPair(t)
-	s.cut()
-	c := s.here.dial()
+	s.partitionDB0()
+	c := s.local.dial()
 	var keys []string
 	for i := range 200 {
 		keys = append(keys, fmt.Sprintf("key%03d", i))

@@ -44,23 +44,23 @@ func (cmd *command) firstFlushed() int {
 
 // The client's node.
 
-// flushCover records which data the shards have flushed for one call.
-type flushCover struct {
-	missing numberSet             // the data that no shard has flushed yet
-	marked  *numberSet            // the data of the reply that arrives next; nil if that reply has no mark
-	sentIn  *Placement            // the placement when the call was last sent
-	visits  map[uint32]*Placement // for each shard that has replied OK, sentIn of that visit
+// flushCoverage records which data the shards have flushed for one call.
+type flushCoverage struct {
+	missing          numberSet             // the data that no shard has flushed yet
+	ownedInNextReply *numberSet            // the data of the reply that arrives next; nil if that reply has no mark
+	placementAtSend  *Placement            // the placement when the call was last sent
+	visits           map[uint32]*Placement // for each shard that has replied OK, sentIn of that visit
 
 	isOnce bool
-	// replyHome is the database or slot range with which the stored reply of ONCE moves between shards.
-	replyHome int
+	// onceReplyNumber is the database or slot range with which the stored reply of ONCE moves between shards.
+	onceReplyNumber int
 }
 
-// newFlushCover returns the state of a flush that has visited no shard.
-func newFlushCover(call *forwardedCall) *flushCover {
-	f := &flushCover{visits: map[uint32]*Placement{}, isOnce: call.isOnce(), replyHome: call.db}
+// newFlushCoverage returns the state of a flush that has visited no shard.
+func newFlushCoverage(call *forwardedCall) *flushCoverage {
+	f := &flushCoverage{visits: map[uint32]*Placement{}, isOnce: call.isOnce(), onceReplyNumber: call.db}
 	if call.db == 0 {
-		f.replyHome = engine.PartOf(0)
+		f.onceReplyNumber = engine.PartOf(0)
 	}
 	for number := call.cmd.firstFlushed(); number < engine.Numbers; number++ {
 		f.missing[number] = true
@@ -69,31 +69,31 @@ func newFlushCover(call *forwardedCall) *flushCover {
 }
 
 // noteSent begins the visit to a shard.
-func (f *flushCover) noteSent(places *Placement) {
-	f.sentIn = places
-	f.marked = nil
+func (f *flushCoverage) noteSent(places *Placement) {
+	f.placementAtSend = places
+	f.ownedInNextReply = nil
 }
 
 // noteMark records the digits of a flushedMark.
-func (f *flushCover) noteMark(digits []byte) {
-	f.marked = new(numberSet)
+func (f *flushCoverage) noteMark(digits []byte) {
+	f.ownedInNextReply = new(numberSet)
 	for number := range min(len(digits), engine.Numbers) {
-		f.marked[number] = digits[number] == '1'
+		f.ownedInNextReply[number] = digits[number] == '1'
 	}
 }
 
 // noteOK ends the visit to a shard that has replied OK.
-func (f *flushCover) noteOK(shard uint32, places *Placement) {
-	f.visits[shard] = f.sentIn
+func (f *flushCoverage) noteOK(shard uint32, places *Placement) {
+	f.visits[shard] = f.placementAtSend
 	owns := func(number int) bool {
-		if f.marked != nil {
-			return f.marked[number]
+		if f.ownedInNextReply != nil {
+			return f.ownedInNextReply[number]
 		}
-		return f.sentIn.Of[number] == shard && places.Of[number] == shard
+		return f.placementAtSend.Of[number] == shard && places.Of[number] == shard
 	}
 
 	// A shard that has received the stored reply of an earlier shard repeats that reply, and flushes nothing.
-	hasReceivedReply := f.isOnce && owns(f.replyHome) && !f.missing[f.replyHome]
+	hasReceivedReply := f.isOnce && owns(f.onceReplyNumber) && !f.missing[f.onceReplyNumber]
 	if hasReceivedReply {
 		return
 	}
@@ -103,10 +103,10 @@ func (f *flushCover) noteOK(shard uint32, places *Placement) {
 	}
 }
 
-func (f *flushCover) isComplete() bool { return f.missing == numberSet{} }
+func (f *flushCoverage) isComplete() bool { return f.missing == numberSet{} }
 
 // nextShard returns the lowest shard that may flush some of the missing data, or 0 if the placement shows none.
-func (f *flushCover) nextShard(places *Placement) uint32 {
+func (f *flushCoverage) nextShard(places *Placement) uint32 {
 	var shards []uint32
 	for number, shard := range places.Of {
 		visit := f.visits[shard]
@@ -136,30 +136,30 @@ func (f *forwardSession) takeFlushedMark(message []byte) bool {
 func (fw *forwarder) continueFlush(r *request, message []byte) (done bool) {
 	c := fw.conn
 	call := r.Op.forwarded
-	places := c.srv.topology.places
-	call.flush.noteOK(call.at.shard, places)
+	places := c.srv.topology.placement
+	call.flush.noteOK(call.session.shard, places)
 	if call.flush.isComplete() {
-		call.finish(c, r.Op.silent, message)
+		call.finish(c, r.Op.suppressesReply, message)
 		return true
 	}
 
-	call.ran = true // A refusal by the next shard does not undo the flush.
+	call.mayHaveRun = true // A refusal by the next shard does not undo the flush.
 	call.chooseFlushShard(places)
 	if call.awaitsPlacement() {
-		fw.sendAgain(call)
+		fw.scheduleResend(call)
 		return false
 	}
-	return fw.sendToNextShard(call, fw.sessionForResend(call.shard))
+	return fw.sendToNextShard(call, fw.sessionForResend(call.fixedShard))
 }
 
 // chooseFlushShard prepares a flush for its next shard.
 func (call *forwardedCall) chooseFlushShard(places *Placement) {
-	call.shard = call.flush.nextShard(places)
+	call.fixedShard = call.flush.nextShard(places)
 	call.flush.noteSent(places)
 }
 
 // awaitsPlacement reports whether the call is a flush that knows no shard for its remaining data.
-func (call *forwardedCall) awaitsPlacement() bool { return call.flush != nil && call.shard == 0 }
+func (call *forwardedCall) awaitsPlacement() bool { return call.flush != nil && call.fixedShard == 0 }
 
 // The shard that flushes.
 
@@ -177,7 +177,7 @@ func (r flushReply) OK() {
 		digits[number] = '0' + byte(b2i(r.srv.engine().IsHere(number)))
 	}
 	lacksData := slices.Contains(digits[r.cmd.firstFlushed():], '0')
-	wantsOwnShard := r.conn.coversOwnShard(r.cmd) && r.srv.topology.places.Cut
+	wantsOwnShard := r.conn.coversOwnShard(r.cmd) && r.srv.topology.placement.Cut
 
 	switch {
 	case r.conn.mode == Forwarded:

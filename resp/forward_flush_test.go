@@ -17,7 +17,7 @@ func eachFlush(t *testing.T, test func(s *shardPair, c *testConn, flush string))
 	for _, flush := range []string{"FLUSHDB", "FLUSHALL"} {
 		t.Run(flush, func(t *testing.T) {
 			s, c := newPairWithKey(t)
-			s.place(3, 1)
+			s.setPlacement(3, 1)
 			test(s, c, flush)
 		})
 	}
@@ -26,8 +26,8 @@ func eachFlush(t *testing.T, test func(s *shardPair, c *testConn, flush string))
 // insideOnce creates a ONCE session, and returns the command line wrapped as the first request of that session.
 func (s *shardPair) insideOnce(c *testConn, line string) string {
 	c.send("ONCE", "NEW")
-	s.rest(c)
-	return "ONCE " + strings.Fields(c.got())[1] + " 1 " + line
+	s.runTurns(c)
+	return "ONCE " + strings.Fields(c.takeOutput())[1] + " 1 " + line
 }
 
 // handOver moves a slot range to another shard, and creates the given keys there. It does not update the placement, so
@@ -48,20 +48,20 @@ func (s *shardPair) handOver(part int, from, to *harness, keys ...string) {
 // drainSecond moves all slots of the second shard to the first shard.
 func (s *shardPair) drainSecond() {
 	for part := engine.PartsFrom + engine.Parts/2; part < engine.Numbers; part++ {
-		s.handOver(part, s.far, s.here)
-		s.place(part, 1)
+		s.handOver(part, s.remote, s.local)
+		s.setPlacement(part, 1)
 	}
 }
 
 // flushAround sends a flush, and calls between after the first shard has applied the flush and before the second does.
 func (s *shardPair) flushAround(c *testConn, flush string, between func()) {
 	s.t.Helper()
-	s.far.rep.atOnce = false
+	s.remote.rep.completesAtOnce = false
 	s.expect(c, "", flush)
 	between()
 
-	s.far.rep.atOnce = true
-	if err := s.far.rep.applyOne(); err != nil {
+	s.remote.rep.completesAtOnce = true
+	if err := s.remote.rep.applyOldest(); err != nil {
 		s.t.Fatal(err)
 	}
 }
@@ -70,18 +70,18 @@ func (s *shardPair) flushAround(c *testConn, flush string, between func()) {
 func (s *shardPair) expectTimeout(c *testConn) {
 	s.t.Helper()
 	s.expect(c, "")
-	s.here.now.Mono += forwardTimeout
+	s.local.now.Mono += forwardTimeout
 	s.expect(c, uncertainLine)
 }
 
 func TestFlushIsRepeatedIfAMoveEndsMeanwhile(t *testing.T) {
 	for _, older := range []uint32{0, 1, 2} {
 		eachFlush(t, func(s *shardPair, c *testConn, flush string) {
-			s.makeOlder(older)
+			s.useOldVersionAt(older)
 			s.flushAround(c, flush, func() {
-				s.handOver(partOfA, s.far, s.here, "a")
-				s.place(partOfA, 1)
-				s.rest(c)
+				s.handOver(partOfA, s.remote, s.local, "a")
+				s.setPlacement(partOfA, 1)
+				s.runTurns(c)
 			})
 			s.expect(c, "+OK\r\n$-1\r\n$-1\r\n", "GET a", "GET b")
 		})
@@ -97,12 +97,12 @@ func TestFlushAwaitsANewPlacement(t *testing.T) {
 				flush = s.insideOnce(c, flush)
 			}
 			s.drainSecond()
-			s.handOver(partOfB, s.here, s.far, "b")
+			s.handOver(partOfB, s.local, s.remote, "b")
 			s.expect(c, "", flush)
 
 			// The retry must not flush the first shard again, so this key survives.
-			s.expect(s.here.dial(), "+OK\r\n", "SET c 1")
-			s.place(partOfB, 2)
+			s.expect(s.local.dial(), "+OK\r\n", "SET c 1")
+			s.setPlacement(partOfB, 2)
 			s.expect(c, "+OK\r\n*1\r\n$1\r\nc\r\n", "KEYS *")
 		})
 	}
@@ -111,7 +111,7 @@ func TestFlushAwaitsANewPlacement(t *testing.T) {
 func TestFlushIsUncertainIfThePlacementStaysOutdated(t *testing.T) {
 	eachFlush(t, func(s *shardPair, c *testConn, flush string) {
 		s.drainSecond()
-		s.handOver(partOfB, s.here, s.far, "b")
+		s.handOver(partOfB, s.local, s.remote, "b")
 		c.sendLines(flush)
 		s.expectTimeout(c)
 	})
@@ -119,8 +119,8 @@ func TestFlushIsUncertainIfThePlacementStaysOutdated(t *testing.T) {
 
 func TestFlushIsUncertainAtANodeThatKnowsOneShard(t *testing.T) {
 	eachFlush(t, func(s *shardPair, c *testConn, flush string) {
-		s.here.rep.places = &Placement{}
-		s.rest(c)
+		s.local.rep.placement = &Placement{}
+		s.runTurns(c)
 		s.expect(c, uncertainLine, flush)
 	})
 }
@@ -128,11 +128,11 @@ func TestFlushIsUncertainAtANodeThatKnowsOneShard(t *testing.T) {
 func TestFlushInsideOnceAwaitsAHandoverAndRunsOnce(t *testing.T) {
 	eachFlush(t, func(s *shardPair, c *testConn, flush string) {
 		flush = s.insideOnce(c, flush)
-		s.apply(s.here, func(b *engine.BatchWriter) { b.Leave(3, partOfB) })
+		s.apply(s.local, func(b *engine.BatchWriter) { b.Leave(3, partOfB) })
 		s.expect(c, "", flush)
 
-		s.handOver(partOfB, s.here, s.far, "b")
-		s.place(partOfB, 2)
+		s.handOver(partOfB, s.local, s.remote, "b")
+		s.setPlacement(partOfB, 2)
 		s.expect(c, "+OK\r\n:0\r\n", "DBSIZE")
 		s.expect(c, "+OK\r\n+OK\r\n+OK\r\n:2\r\n", "SET a 1", "SET c 1", flush, "DBSIZE")
 	})
@@ -141,8 +141,8 @@ func TestFlushInsideOnceAwaitsAHandoverAndRunsOnce(t *testing.T) {
 func TestFlushInsideOnceReportsMissedData(t *testing.T) {
 	eachFlush(t, func(s *shardPair, c *testConn, flush string) {
 		s.flushAround(c, s.insideOnce(c, flush), func() {
-			s.handOver(partOfA, s.far, s.here, "a")
-			s.place(partOfA, 1)
+			s.handOver(partOfA, s.remote, s.local, "a")
+			s.setPlacement(partOfA, 1)
 		})
 		s.expectTimeout(c)
 		s.expect(c, "*1\r\n$1\r\na\r\n", "KEYS *")
@@ -153,7 +153,7 @@ func TestFlushInsideOnceReportsMissedData(t *testing.T) {
 // that stored OK without flushing, so the outcome must be reported as unknown.
 func TestFlushInsideOnceIsUncertainIfItsStoredReplyMoves(t *testing.T) {
 	eachFlush(t, func(s *shardPair, c *testConn, flush string) {
-		s.flushAround(c, s.insideOnce(c, flush), func() { s.handOver(engine.PartOf(0), s.here, s.far) })
+		s.flushAround(c, s.insideOnce(c, flush), func() { s.handOver(engine.PartOf(0), s.local, s.remote) })
 		s.expectTimeout(c)
 	})
 }
@@ -163,5 +163,5 @@ func TestClusterPortStillFlushesOneShard(t *testing.T) {
 	s.expect(c, "+OK\r\n", "SET a 1")
 	c.mode = Cluster
 	s.expect(c, "+OK\r\n", "FLUSHDB")
-	s.expect(s.here.dial(), "*1\r\n$1\r\na\r\n", "KEYS *")
+	s.expect(s.local.dial(), "*1\r\n$1\r\na\r\n", "KEYS *")
 }

@@ -67,24 +67,24 @@ func (cmd *command) readsAllSlots(db int) bool { return cmd.mergesReads && db ==
 
 // The client's node.
 
-// slotCover records which slot ranges the shards have read for one call.
-type slotCover struct {
+// slotCoverage records which slot ranges the shards have read for one call.
+type slotCoverage struct {
 	merged      slotSet // the ranges in forwardedCall.sofar
-	marked      slotSet // the ranges of the reply that arrives next; empty if that reply has no mark
+	inNextReply slotSet // the ranges of the reply that arrives next; empty if that reply has no mark
 	isUnchecked bool    // a shard has replied without a mark
 }
 
 // noteMerged is called when a shard's reply has been merged, and reports whether the call has certainly advanced.
-func (s *slotCover) noteMerged() (hasAdvanced bool) {
-	s.isUnchecked = s.isUnchecked || s.marked == 0
-	s.merged |= s.marked
-	s.marked = 0
+func (s *slotCoverage) noteMerged() (hasAdvanced bool) {
+	s.isUnchecked = s.isUnchecked || s.inNextReply == 0
+	s.merged |= s.inNextReply
+	s.inNextReply = 0
 	return !s.isUnchecked
 }
 
 // resume prepares a retry, and reports whether the merged replies remain valid. Otherwise the call must begin again.
-func (s *slotCover) resume() (keepsReplies bool) {
-	s.marked = 0
+func (s *slotCoverage) resume() (keepsReplies bool) {
+	s.inNextReply = 0
 	if s.isUnchecked {
 		s.merged = 0
 	}
@@ -97,10 +97,10 @@ func (call *forwardedCall) readsAllSlots() bool {
 
 // appendSkipSlots tells the remote session which slot ranges the call must omit, unless the session knows them already.
 func (f *forwardSession) appendSkipSlots(call *forwardedCall) {
-	if call.readsAllSlots() && f.skipped != call.cover.merged {
-		f.skipped = call.cover.merged
+	if call.readsAllSlots() && f.skipped != call.slotCoverage.merged {
+		f.skipped = call.slotCoverage.merged
 		f.out = client.AppendCommand(f.out, skipSlotsCommand, f.skipped.String())
-		call.skip++
+		call.repliesToSkip++
 	}
 }
 
@@ -119,9 +119,9 @@ func (f *forwardSession) takeSlotsMark(message []byte) bool {
 	}
 
 	call := f.calls[0]
-	call.cover.marked = slots
-	if !call.cover.isUnchecked {
-		call.after = f.conn.srv.topology.places.shardsOf(allSlots &^ call.cover.merged &^ slots)
+	call.slotCoverage.inNextReply = slots
+	if !call.slotCoverage.isUnchecked {
+		call.remainingShards = f.conn.srv.topology.placement.shardsOf(allSlots &^ call.slotCoverage.merged &^ slots)
 	}
 	return true
 }
@@ -170,9 +170,9 @@ func (c *Conn) checkSlots(cmd *command) (mark []byte, problem engine.Error) {
 	return nil, engine.ErrElsewhere
 }
 
-// viewAllSlots is view for a read of all slots outside a transaction. A transaction needs no check, because the engine
+// runReadOnAllSlots is view for a read of all slots outside a transaction. A transaction needs no check, because the engine
 // refuses it unless this shard has all slots. The callers choose between the two functions, which spares GET a call.
-func (c *Conn) viewAllSlots(w *replyWriter, cmd *command, args [][]byte, tracks bool, budget int) (done bool) {
+func (c *Conn) runReadOnAllSlots(w *replyWriter, cmd *command, args [][]byte, tracks bool, budget int) (done bool) {
 	mark, problem := c.checkSlots(cmd)
 	if problem != "" {
 		w.Err(problem)
@@ -181,7 +181,7 @@ func (c *Conn) viewAllSlots(w *replyWriter, cmd *command, args [][]byte, tracks 
 
 	start := w.Mark()
 	w.Raw(mark)
-	c.srv.engine().WithoutParts(uint64(c.skippedSlots), func() { done = c.view(w, cmd, 0, args, tracks, budget) })
+	c.srv.engine().WithoutParts(uint64(c.skippedSlots), func() { done = c.runReadOnState(w, cmd, 0, args, tracks, budget) })
 	if !done {
 		w.Rollback(start)
 	}

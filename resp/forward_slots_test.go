@@ -14,8 +14,8 @@ import (
 // the first shard, and "a" is on the second.
 var partOfB = engine.PartOf(engine.SlotOf([]byte("b")))
 
-// wholeReads lists the commands that read all hash slots, with their replies if only the key "b" exists.
-var wholeReads = []struct{ line, want string }{
+// allSlotReads lists the commands that read all hash slots, with their replies if only the key "b" exists.
+var allSlotReads = []struct{ line, want string }{
 	{"DBSIZE", ":1\r\n"},
 	{"KEYS *", "*1\r\n$1\r\nb\r\n"},
 	{"KEYS b", "*1\r\n$1\r\nb\r\n"},
@@ -23,10 +23,10 @@ var wholeReads = []struct{ line, want string }{
 	{"RANDOMKEY", "$1\r\nb\r\n"},
 }
 
-// arrive makes the second shard take over partOfB, and creates the key there. It does not update the placement.
-func (s *shardPair) arrive(key string) {
+// takeOverPartOfB makes the second shard take over partOfB, and creates the key there. It does not update the placement.
+func (s *shardPair) takeOverPartOfB(key string) {
 	s.t.Helper()
-	s.apply(s.far, func(b *engine.BatchWriter) {
+	s.apply(s.remote, func(b *engine.BatchWriter) {
 		b.Take(2, partOfB)
 		b.Command(0, [][]byte{[]byte("SET"), []byte(key), []byte("1")})
 	})
@@ -34,20 +34,20 @@ func (s *shardPair) arrive(key string) {
 
 func newPairWithKey(t *testing.T) (*shardPair, *testConn) {
 	s := newShardPair(t)
-	s.cut()
-	c := s.here.dial()
+	s.partitionDB0()
+	c := s.local.dial()
 	s.expect(c, "+OK\r\n", "SET b 1")
 	return s, c
 }
 
 func TestReadOfAllSlotsWaitsForSlotsThatNoShardOwns(t *testing.T) {
-	for _, read := range wholeReads {
+	for _, read := range allSlotReads {
 		s, c := newPairWithKey(t)
-		s.leave(s.here, partOfB)
+		s.giveUpDB(s.local, partOfB)
 		s.expect(c, "", read.line)
 
-		s.arrive("b")
-		s.place(partOfB, 2)
+		s.takeOverPartOfB("b")
+		s.setPlacement(partOfB, 2)
 		s.expect(c, read.want)
 	}
 }
@@ -55,9 +55,9 @@ func TestReadOfAllSlotsWaitsForSlotsThatNoShardOwns(t *testing.T) {
 // Both shards hold the key "b". A read of all slots sees that state if the key moves after the read has visited the
 // first shard, and before it visits the second.
 func TestReadOfAllSlotsCountsMovedSlotsOnce(t *testing.T) {
-	for _, read := range wholeReads {
+	for _, read := range allSlotReads {
 		s, c := newPairWithKey(t)
-		s.arrive("b")
+		s.takeOverPartOfB("b")
 		s.expect(c, read.want, read.line)
 	}
 }
@@ -67,27 +67,27 @@ func TestReadOfAllSlotsCountsMovedSlotsOnce(t *testing.T) {
 func TestMergedReplySurvivesLaterMessages(t *testing.T) {
 	for _, owner := range []uint32{1, 2} {
 		s := newShardPair(t)
-		s.cut()
-		c := s.here.dial()
+		s.partitionDB0()
+		c := s.local.dial()
 		last := engine.Numbers - 1
-		s.leave(s.far, last)
+		s.giveUpDB(s.remote, last)
 		s.expect(c, "", "RANDOMKEY")
 
-		s.place(last, owner)
+		s.setPlacement(last, owner)
 		s.expect(c, "")
-		s.apply([]*harness{s.here, s.far}[owner-1], func(b *engine.BatchWriter) { b.Take(2, last) })
+		s.apply([]*harness{s.local, s.remote}[owner-1], func(b *engine.BatchWriter) { b.Take(2, last) })
 		s.expect(c, "$-1\r\n")
 	}
 }
 
 func TestReadOfAllSlotsFailsIfSlotsStayWithoutOwner(t *testing.T) {
 	s, c := newPairWithKey(t)
-	s.leave(s.here, partOfB)
+	s.giveUpDB(s.local, partOfB)
 	s.expect(c, "", "DBSIZE")
 
-	s.here.now.Mono += forwardTimeout
-	s.rest(c)
-	if got := c.got(); !strings.HasPrefix(got, "-MASTERDOWN") {
+	s.local.now.Mono += forwardTimeout
+	s.runTurns(c)
+	if got := c.takeOutput(); !strings.HasPrefix(got, "-MASTERDOWN") {
 		t.Errorf("got %q, want -MASTERDOWN", got)
 	}
 }
@@ -95,22 +95,22 @@ func TestReadOfAllSlotsFailsIfSlotsStayWithoutOwner(t *testing.T) {
 func TestReadOfAllSlotsInsideOnceWaitsForSlotsToo(t *testing.T) {
 	s, c := newPairWithKey(t)
 	c.send("ONCE", "NEW")
-	s.rest(c)
-	session := strings.Fields(c.got())[1]
+	s.runTurns(c)
+	session := strings.Fields(c.takeOutput())[1]
 
-	s.leave(s.here, partOfB)
+	s.giveUpDB(s.local, partOfB)
 	s.expect(c, "", "ONCE "+session+" 1 DBSIZE")
-	s.arrive("b")
-	s.place(partOfB, 2)
+	s.takeOverPartOfB("b")
+	s.setPlacement(partOfB, 2)
 	s.expect(c, ":1\r\n")
 }
 
-// gather moves all slots of the second shard to the first shard.
-func (s *shardPair) gather() {
+// moveAllSlotsToFirst moves all slots of the second shard to the first shard.
+func (s *shardPair) moveAllSlotsToFirst() {
 	for part := engine.PartsFrom + engine.Parts/2; part < engine.Numbers; part++ {
-		s.apply(s.far, func(b *engine.BatchWriter) { b.Leave(2, part) })
-		s.apply(s.here, func(b *engine.BatchWriter) { b.Take(2, part) })
-		s.place(part, 1)
+		s.apply(s.remote, func(b *engine.BatchWriter) { b.Leave(2, part) })
+		s.apply(s.local, func(b *engine.BatchWriter) { b.Take(2, part) })
+		s.setPlacement(part, 1)
 	}
 }
 
@@ -118,12 +118,12 @@ func (s *shardPair) gather() {
 // for that range, and must still not count the SET that is pipelined behind it.
 func TestReadOfAllSlotsSeesNoLaterWriteOfItsConnection(t *testing.T) {
 	s, c := newPairWithKey(t)
-	s.gather()
-	s.leave(s.here, partOfB)
+	s.moveAllSlotsToFirst()
+	s.giveUpDB(s.local, partOfB)
 	s.expect(c, "", "DBSIZE", "SET c 1", "DBSIZE")
 
-	s.arrive("b")
-	s.place(partOfB, 2)
+	s.takeOverPartOfB("b")
+	s.setPlacement(partOfB, 2)
 	s.expect(c, ":1\r\n+OK\r\n:2\r\n")
 }
 
@@ -133,27 +133,27 @@ func TestReadOfAllSlotsWithOutdatedPlacement(t *testing.T) {
 	for _, shard := range []uint32{1, 2} {
 		s, c := newPairWithKey(t)
 		s.expect(c, "+OK\r\n", "SET a 1")
-		current := s.here.rep.places
+		current := s.local.rep.placement
 		outdated := &Placement{Own: 1, Shards: true}
 		for number := range outdated.Of {
 			outdated.Of[number] = shard
 		}
 
-		s.here.rep.places = outdated
+		s.local.rep.placement = outdated
 		s.expect(c, "", "DBSIZE")
-		s.here.rep.places = current
+		s.local.rep.placement = current
 		s.expect(c, ":2\r\n")
 
 		// The pipelined write goes either to the slots that the read still has to visit, or to those that it has
 		// visited.
 		for _, key := range []string{"{a}new", "{b}new"} {
 			s.expect(c, ":0\r\n", "DEL {a}none")
-			s.here.rep.places = outdated
+			s.local.rep.placement = outdated
 			c.sendLines("DBSIZE", "SET "+key+" 1")
-			s.rest(c)
-			s.here.rep.places = current
-			s.rest(c)
-			got := c.got()
+			s.runTurns(c)
+			s.local.rep.placement = current
+			s.runTurns(c)
+			got := c.takeOutput()
 			if got != ":2\r\n+OK\r\n" && got != "-"+string(errOvertaken)+"\r\n+OK\r\n" {
 				t.Errorf("shard %d, key %s: got %q, want 2 keys or a refusal", shard, key, got)
 			}
@@ -172,35 +172,35 @@ func TestClusterPortStillCountsOneShard(t *testing.T) {
 func TestClientsCannotSkipSlots(t *testing.T) {
 	s, c := newPairWithKey(t)
 	c.send(skipSlotsCommand, allSlots.String())
-	s.rest(c)
-	if got := c.got(); !rejectsSkipSlots([]byte(got)) {
+	s.runTurns(c)
+	if got := c.takeOutput(); !rejectsSkipSlots([]byte(got)) {
 		t.Errorf("got %q, want the error for an unknown command", got)
 	}
 }
 
-// olderSocket makes a forwarded session behave as if the remote node ran version 0.9.0, which does not know
+// oldVersionSocket makes a forwarded session behave as if the remote node ran version 0.9.0, which does not know
 // skipSlotsCommand and does not send the "+slots" and "+flushed" markers.
-type olderSocket struct{ *memoryPipe }
+type oldVersionSocket struct{ *memoryPipe }
 
-func (s olderSocket) Write(b []byte) (int, error) {
+func (s oldVersionSocket) Write(b []byte) (int, error) {
 	_, err := s.memoryPipe.Write(bytes.ReplaceAll(b, []byte(skipSlotsCommand), []byte("_skipslotz")))
 	return len(b), err
 }
 
-func (s olderSocket) Read(b []byte) (int, error) {
+func (s oldVersionSocket) Read(b []byte) (int, error) {
 	s.in = bytes.ReplaceAll(s.in, []byte("_skipslotz"), []byte(skipSlotsCommand))
 	s.in = bytes.ReplaceAll(s.in, []byte("+slots\r\n"), []byte("+other\r\n"))
 	s.in = bytes.ReplaceAll(s.in, []byte("+flushed\r\n"), []byte("+other\r\n"))
 	return s.memoryPipe.Read(b)
 }
 
-// makeOlder makes all new sessions to the given shard use an olderSocket.
-func (s *shardPair) makeOlder(older uint32) {
-	open := s.here.rep.open
-	s.here.rep.open = func(shard uint32, greeting []byte, owner SocketOwner) ForwardSocket {
+// useOldVersionAt makes all new sessions to the given shard use an olderSocket.
+func (s *shardPair) useOldVersionAt(older uint32) {
+	open := s.local.rep.openSession
+	s.local.rep.openSession = func(shard uint32, greeting []byte, owner SocketOwner) ForwardSocket {
 		sock := open(shard, greeting, owner)
 		if shard == older {
-			return olderSocket{sock.(*memoryPipe)}
+			return oldVersionSocket{sock.(*memoryPipe)}
 		}
 		return sock
 	}
@@ -209,10 +209,10 @@ func (s *shardPair) makeOlder(older uint32) {
 func TestReadOfAllSlotsIsAnsweredByShardsOfMixedVersions(t *testing.T) {
 	for _, older := range []uint32{1, 2} {
 		s := newShardPair(t)
-		s.cut()
-		s.makeOlder(older)
+		s.partitionDB0()
+		s.useOldVersionAt(older)
 
-		c := s.here.dial()
+		c := s.local.dial()
 		s.expect(c, "+OK\r\n+OK\r\n", "SET a 1", "SET b 1")
 		for range 2 {
 			s.expect(c, ":2\r\n*2\r\n$1\r\na\r\n$1\r\nb\r\n", "DBSIZE", "RANGE - +")
@@ -228,28 +228,28 @@ func TestWaitingBackgroundReadNoticesMovedSlots(t *testing.T) {
 		{"MULTI,KEYS *zzz,EXEC", "+OK\r\n+QUEUED\r\n-CROSSSLOT These databases are on different shards\r\n"},
 	} {
 		s, c := newPairWithKey(t)
-		s.gather()
+		s.moveAllSlotsToFirst()
 		for i := range engine.ShortRead {
 			c.send("SET", fmt.Sprint("{c}", i), "1")
 		}
 		c.send("SET", "{b}zzz", "1")
-		s.rest(c)
-		c.got()
+		s.runTurns(c)
+		c.takeOutput()
 
 		var jobs []func()
-		s.here.srv.background = func(work, done func()) { jobs = append(jobs, func() { work(); done() }) }
-		reads := &s.here.srv.backgroundReads
-		occupant := &readJob{isFrozen: true, scratch: s.here.srv.scratch.Apart()}
+		s.local.srv.background = func(work, done func()) { jobs = append(jobs, func() { work(); done() }) }
+		reads := &s.local.srv.backgroundReads
+		occupant := &readJob{isFrozen: true, scratch: s.local.srv.scratch.Apart()}
 		reads.running = slices.Repeat([]*readJob{occupant}, readsRunningMax)
 		c.sendLines(strings.Split(test.lines, ",")...)
-		s.rest(c)
+		s.runTurns(c)
 		if len(reads.waiting) != 1 {
 			t.Fatalf("%s: %d reads wait for the background, want 1", test.lines, len(reads.waiting))
 		}
 
-		s.leave(s.here, partOfB)
-		s.arrive("{b}zzz")
-		s.place(partOfB, 2)
+		s.giveUpDB(s.local, partOfB)
+		s.takeOverPartOfB("{b}zzz")
+		s.setPlacement(partOfB, 2)
 		reads.running = nil
 		reads.start()
 		for ; len(jobs) > 0; jobs = jobs[1:] {

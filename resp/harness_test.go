@@ -19,22 +19,22 @@ import (
 
 // stubSocket is an in-memory client socket. The server reads from in, and writes to out.
 type stubSocket struct {
-	in        []byte
-	eof       bool
-	out       bytes.Buffer
-	room      int // the number of bytes that Write still accepts; negative means unlimited
-	readOn    bool
-	writeOn   bool
-	corked    bool
-	ended     bool // CloseWrite was called
-	closed    bool
-	remote    string
-	local     string // the local address; empty means 127.0.0.1:6379
-	keepAlive int
+	in            []byte
+	eof           bool
+	out           bytes.Buffer
+	writeCapacity int // the number of bytes that Write still accepts; negative means unlimited
+	wantsRead     bool
+	wantsWrite    bool
+	corked        bool
+	isWriteClosed bool // CloseWrite was called
+	closed        bool
+	remote        string
+	local         string // the local address; empty means 127.0.0.1:6379
+	keepAlive     int
 }
 
 func newSocket() *stubSocket {
-	return &stubSocket{room: -1, readOn: true, remote: "127.0.0.1:40000"}
+	return &stubSocket{writeCapacity: -1, wantsRead: true, remote: "127.0.0.1:40000"}
 }
 
 func (s *stubSocket) Read(p []byte) (int, error) {
@@ -53,20 +53,20 @@ func (s *stubSocket) Read(p []byte) (int, error) {
 }
 
 func (s *stubSocket) Write(p []byte) (int, error) {
-	if s.closed || s.ended {
+	if s.closed || s.isWriteClosed {
 		return 0, io.ErrClosedPipe
 	}
-	if s.room >= 0 {
-		p = p[:min(len(p), s.room)]
-		s.room -= len(p)
+	if s.writeCapacity >= 0 {
+		p = p[:min(len(p), s.writeCapacity)]
+		s.writeCapacity -= len(p)
 	}
 	return s.out.Write(p)
 }
 
-func (s *stubSocket) WantRead(on bool)           { s.readOn = on }
-func (s *stubSocket) WantWrite(on bool)          { s.writeOn = on }
+func (s *stubSocket) WantRead(on bool)           { s.wantsRead = on }
+func (s *stubSocket) WantWrite(on bool)          { s.wantsWrite = on }
 func (s *stubSocket) Cork(on bool)               { s.corked = on }
-func (s *stubSocket) CloseWrite() error          { s.ended = true; return nil }
+func (s *stubSocket) CloseWrite() error          { s.isWriteClosed = true; return nil }
 func (s *stubSocket) Close() error               { s.closed = true; return nil }
 func (s *stubSocket) RemoteAddr() string         { return s.remote }
 func (s *stubSocket) LocalAddr() string          { return cmp.Or(s.local, "127.0.0.1:6379") }
@@ -77,51 +77,51 @@ func (s *stubSocket) SetKeepAlive(sec int) error { s.keepAlive = sec; return nil
 type stubReplica struct {
 	levelsBehind int // how many feature levels the entries are below engine.Level
 
-	eng      *engine.Engine
-	srv      *Server
-	index    uint64
-	term     uint64
-	origin   uint64
-	unixMs   int64
-	queue    []*Batch
-	ticket   uint64
-	atOnce   bool // Writes and reads complete immediately, as on a single node.
-	bare     bool // Every write gets OK without reaching the engine.
-	status   Status
-	operator stubOperator
-	stopping bool // Shutdown was called
-	cutOff   bool
-	follows  bool
-	applying *Batch
-	data     []byte // the buffer of the last entry, which the next entry reuses
-	places   *Placement
-	open     func(shard uint32, greeting []byte, owner SocketOwner) ForwardSocket
+	eng             *engine.Engine
+	srv             *Server
+	index           uint64
+	term            uint64
+	origin          uint64
+	unixMs          int64
+	proposed        []*Batch
+	ticket          uint64
+	completesAtOnce bool // Writes and reads complete immediately, as on a single node.
+	skipsEngine     bool // Every write gets OK without reaching the engine.
+	status          Status
+	operator        stubOperator
+	stopping        bool // Shutdown was called
+	isCutOff        bool
+	isFollower      bool
+	applying        *Batch
+	entryBuffer     []byte // the buffer of the last entry, which the next entry reuses
+	placement       *Placement
+	openSession     func(shard uint32, greeting []byte, owner SocketOwner) ForwardSocket
 
 	keepLog bool
 	log     []engine.Entry // the applied entries, if keepLog is set
 }
 
-func (r *stubReplica) Propose(b *Batch) { r.queue = append(r.queue, b) }
-func (r *stubReplica) InFlight() int    { return len(r.queue) }
+func (r *stubReplica) Propose(b *Batch) { r.proposed = append(r.proposed, b) }
+func (r *stubReplica) InFlight() int    { return len(r.proposed) }
 func (r *stubReplica) Status() Status   { return r.status }
 func (r *stubReplica) KillScript() bool { return false }
 func (r *stubReplica) Leader() (uint64, bool) {
-	return r.status.data().Leader, !r.follows
+	return r.status.dataGroup().Leader, !r.isFollower
 }
 
-func (r *stubReplica) Places() *Placement { return cmp.Or(r.places, noPlaces) }
+func (r *stubReplica) Places() *Placement { return cmp.Or(r.placement, noPlaces) }
 
 func (r *stubReplica) OpenSession(shard uint32, greeting []byte, owner SocketOwner) ForwardSocket {
-	if r.open == nil {
+	if r.openSession == nil {
 		return nil // No other shard is reachable.
 	}
-	return r.open(shard, greeting, owner)
+	return r.openSession(shard, greeting, owner)
 }
 
-func (r *stubReplica) IsCutOff(time.Duration) bool { return r.cutOff }
+func (r *stubReplica) IsCutOff(time.Duration) bool { return r.isCutOff }
 
 func (r *stubReplica) Read() (uint64, bool) {
-	if r.atOnce {
+	if r.completesAtOnce {
 		return 0, true
 	}
 	return r.ticket + 1, false
@@ -188,27 +188,27 @@ func (o *stubOperator) ReadLog(cluster string, term, index uint64) ([]byte, erro
 func (o *stubOperator) Reload() error              { return ErrUncertain }
 func (o *stubOperator) SetClockOffset(int64) error { return Refusal("ERR no") }
 
-// applyOne applies the oldest batch.
-func (r *stubReplica) applyOne() error {
-	b := r.queue[0]
-	r.queue = r.queue[:copy(r.queue, r.queue[1:])]
+// applyOldest applies the oldest batch.
+func (r *stubReplica) applyOldest() error {
+	b := r.proposed[0]
+	r.proposed = r.proposed[:copy(r.proposed, r.proposed[1:])]
 	r.index++
 	r.applying = b
-	if r.bare {
+	if r.skipsEngine {
 		for i := range b.Len() {
 			b.Reply(i).OK()
 		}
 		b.Done()
 		return nil
 	}
-	r.data = append(r.data[:0], b.Bytes(engine.Level-r.levelsBehind)...)
-	data := r.data
-	r.data = nil // A nested applyOne must not reuse the buffer while this entry is suspended.
+	r.entryBuffer = append(r.entryBuffer[:0], b.Bytes(engine.Level-r.levelsBehind)...)
+	data := r.entryBuffer
+	r.entryBuffer = nil // A nested applyOne must not reuse the buffer while this entry is suspended.
 	err := r.eng.Apply(r.entry(data), b)
 	for i := range data {
 		data[i] = '!' // A single in-memory node reuses the buffer, so the engine must not keep it.
 	}
-	r.data = data
+	r.entryBuffer = data
 	return err
 }
 
@@ -222,29 +222,29 @@ func (r *stubReplica) entry(data []byte) engine.Entry {
 	return entry
 }
 
-// failOne fails the oldest batch.
-func (r *stubReplica) failOne(err error) { r.fail(0, err) }
+// failOldest fails the oldest batch.
+func (r *stubReplica) failOldest(err error) { r.fail(0, err) }
 
 func (r *stubReplica) fail(i int, err error) {
-	b := r.queue[i]
-	r.queue = slices.Delete(r.queue, i, i+1)
+	b := r.proposed[i]
+	r.proposed = slices.Delete(r.proposed, i, i+1)
 	b.Failed(err)
 }
 
-// readsReady completes the current ReadIndex round, so that the waiting reads can run.
-func (r *stubReplica) readsReady() {
+// completeReadRound completes the current ReadIndex round, so that the waiting reads can run.
+func (r *stubReplica) completeReadRound() {
 	r.ticket++
 	r.srv.ReadsReady(r.ticket)
 }
 
 // harness is a Server with a stub replica and a simulated clock. The test runs the turns of its event loop.
 type harness struct {
-	face ListenerMode
-	t    testing.TB
-	srv  *Server
-	rep  *stubReplica
-	now  Instant
-	cfg  *config.Config
+	listenerMode ListenerMode
+	t            testing.TB
+	srv          *Server
+	rep          *stubReplica
+	now          Instant
+	cfg          *config.Config
 
 	// withholdsProofs stops turn from completing the ReadIndex rounds that logins and administrative commands wait for.
 	// The test must then complete them itself.
@@ -264,7 +264,7 @@ func newHarness(t testing.TB, flags ...string) *harness {
 		t.Fatal(err)
 	}
 	h := &harness{t: t, cfg: cfg, now: Instant{Mono: time.Second, UnixMs: 1_700_000_000_000}}
-	h.rep = &stubReplica{eng: newEngine(), unixMs: h.now.UnixMs, atOnce: true, places: &Placement{}}
+	h.rep = &stubReplica{eng: newEngine(), unixMs: h.now.UnixMs, completesAtOnce: true, placement: &Placement{}}
 	h.rep.status = Status{NodeID: strings.Repeat("a", 40), Number: 1, Ready: true, AppendOnly: true, Groups: []GroupStatus{{
 		Group: 1, Role: "leader", Term: 3, Leader: 1, Commit: 10, Applied: 10,
 		Members: []MemberStatus{{ID: strings.Repeat("a", 40), Number: 1, Host: "127.0.0.1", Port: 6379, BusPort: 16379, Voter: true, Match: 10, Active: true}},
@@ -284,21 +284,21 @@ func (h *harness) turn(conns ...*testConn) {
 	h.t.Helper()
 	h.srv.Begin(h.now)
 	for _, c := range conns {
-		if c.sock.readOn && (len(c.sock.in) > 0 || c.sock.eof) && !c.sock.closed {
+		if c.sock.wantsRead && (len(c.sock.in) > 0 || c.sock.eof) && !c.sock.closed {
 			c.Readable()
 		}
-		if c.sock.writeOn && c.sock.room != 0 && !c.sock.closed {
+		if c.sock.wantsWrite && c.sock.writeCapacity != 0 && !c.sock.closed {
 			c.Writable()
 		}
 	}
 	if !h.withholdsProofs && h.srv.gate.Holds(flow.Users) > 0 {
-		h.rep.readsReady()
-		h.srv.clients.process(&h.srv.reads.slice)
+		h.rep.completeReadRound()
+		h.srv.clients.process(&h.srv.reads.timeSlice)
 	}
 	h.srv.ProposeBatch()
-	if h.rep.atOnce {
-		for len(h.rep.queue) > 0 {
-			if err := h.rep.applyOne(); err != nil {
+	if h.rep.completesAtOnce {
+		for len(h.rep.proposed) > 0 {
+			if err := h.rep.applyOldest(); err != nil {
 				h.t.Fatal(err)
 			}
 		}
@@ -316,10 +316,10 @@ type testConn struct {
 func (h *harness) dial() *testConn {
 	h.t.Helper()
 	sock := newSocket()
-	atOnce := h.rep.atOnce
-	h.rep.atOnce = true // Most tests should not wait for the read that confirms a new session.
-	c := h.srv.Accept(sock, h.face)
-	h.rep.atOnce = atOnce
+	atOnce := h.rep.completesAtOnce
+	h.rep.completesAtOnce = true // Most tests should not wait for the read that confirms a new session.
+	c := h.srv.Accept(sock, h.listenerMode)
+	h.rep.completesAtOnce = atOnce
 	if c == nil {
 		h.t.Fatalf("turned away: %q", sock.out.String())
 	}
@@ -336,8 +336,8 @@ func (c *testConn) send(words ...string) {
 	c.sock.in = append(c.sock.in, b.String()...)
 }
 
-// got returns and clears the output that the client has received so far.
-func (c *testConn) got() string {
+// takeOutput returns and clears the output that the client has received so far.
+func (c *testConn) takeOutput() string {
 	s := c.sock.out.String()
 	c.sock.out.Reset()
 	return s
@@ -347,19 +347,19 @@ func (c *testConn) got() string {
 func (c *testConn) do(words ...string) string {
 	c.h.t.Helper()
 	c.send(words...)
-	c.h.rest(c)
-	return c.got()
+	c.h.runUntilIdle(c)
+	return c.takeOutput()
 }
 
-// rest runs turns until nothing is left to do for these connections.
-func (h *harness) rest(conns ...*testConn) {
+// runUntilIdle runs turns until nothing is left to do for these connections.
+func (h *harness) runUntilIdle(conns ...*testConn) {
 	h.t.Helper()
 	for range 100 {
 		h.turn(conns...)
-		busy := len(h.srv.clients.flushQueue) > 0 || h.srv.writes.batch.Len() > 0 && h.rep.atOnce
-		busy = busy || h.srv.flushing.Due() <= h.now.Mono || h.srv.writes.ends != nil
+		busy := len(h.srv.clients.flushQueue) > 0 || h.srv.writes.batch.Len() > 0 && h.rep.completesAtOnce
+		busy = busy || h.srv.beforeFlush.Due() <= h.now.Mono || h.srv.writes.cancellations != nil
 		for _, c := range conns {
-			busy = busy || len(c.sock.in) > 0 && c.sock.readOn && !c.sock.closed
+			busy = busy || len(c.sock.in) > 0 && c.sock.wantsRead && !c.sock.closed
 		}
 		if !busy {
 			return
@@ -380,9 +380,9 @@ func (c *testConn) expect(want string, words ...string) {
 // connections before the next one begins.
 func compareTranscript(t *testing.T, redis *oracle, proto int, lines string, flags ...string) {
 	t.Helper()
-	theirs := &oracleTalk{o: redis, conns: map[string]*oracleConn{}}
+	theirs := &oracleTranscriptRunner{o: redis, conns: map[string]*oracleConn{}}
 	defer theirs.close()
-	ours := newTalk(t, flags...)
+	ours := newTranscriptRunner(t, flags...)
 	steps := 0
 	for _, line := range strings.Split(strings.TrimSpace(lines), "\n") {
 		name, command, ok := strings.Cut(strings.TrimSpace(line), "> ")
@@ -398,7 +398,7 @@ func compareTranscript(t *testing.T, redis *oracle, proto int, lines string, fla
 		got := ours.step(name, words)
 		steps++
 		for c := range want {
-			if sameDenials(got[c]) != sameDenials(want[c]) {
+			if normalizeDenials(got[c]) != normalizeDenials(want[c]) {
 				t.Errorf("%s: %s receives\n got %q\nwant %q", line, c, got[c], want[c])
 			}
 		}
@@ -408,18 +408,18 @@ func compareTranscript(t *testing.T, redis *oracle, proto int, lines string, fla
 	}
 }
 
-// talk runs the steps of a transcript on Foxtail, with one connection for each name.
-type talk struct {
+// transcriptRunner runs the steps of a transcript on Foxtail, with one connection for each name.
+type transcriptRunner struct {
 	h     *harness
 	conns map[string]*testConn
 	order []*testConn
 }
 
-func newTalk(t *testing.T, flags ...string) *talk {
-	return &talk{h: newHarness(t, flags...), conns: map[string]*testConn{}}
+func newTranscriptRunner(t *testing.T, flags ...string) *transcriptRunner {
+	return &transcriptRunner{h: newHarness(t, flags...), conns: map[string]*testConn{}}
 }
 
-func (k *talk) step(name string, words []string) map[string]string {
+func (k *transcriptRunner) step(name string, words []string) map[string]string {
 	k.h.t.Helper()
 	c := k.conns[name]
 	if c == nil {
@@ -428,19 +428,19 @@ func (k *talk) step(name string, words []string) map[string]string {
 		k.order = append(k.order, c)
 	}
 	c.send(words...)
-	k.h.rest(k.order...)
+	k.h.runUntilIdle(k.order...)
 	got := map[string]string{}
 	for n, c := range k.conns {
-		got[n] = c.got()
+		got[n] = c.takeOutput()
 	}
 	return got
 }
 
-// oracleTalk runs the steps of a transcript on redis-server, with one connection for each name.
-type oracleTalk struct {
-	o     *oracle
-	conns map[string]*oracleConn
-	fence int
+// oracleTranscriptRunner runs the steps of a transcript on redis-server, with one connection for each name.
+type oracleTranscriptRunner struct {
+	o         *oracle
+	conns     map[string]*oracleConn
+	pingCount int
 }
 
 type oracleConn struct {
@@ -449,13 +449,13 @@ type oracleConn struct {
 	buf           []byte
 }
 
-func (k *oracleTalk) close() {
+func (k *oracleTranscriptRunner) close() {
 	for _, c := range k.conns {
 		c.Close()
 	}
 }
 
-func (k *oracleTalk) step(name string, words []string) map[string]string {
+func (k *oracleTranscriptRunner) step(name string, words []string) map[string]string {
 	t := k.o.t
 	t.Helper()
 	c := k.conns[name]
@@ -498,22 +498,22 @@ func (k *oracleTalk) step(name string, words []string) map[string]string {
 	}
 	// Read the sending connection first: once Redis has answered its PING, the command has had all its effects on the
 	// other connections.
-	got[name] = answer + k.fenced(c)
+	got[name] = answer + k.readUntilPing(c)
 	for n, other := range k.conns {
 		if other != c {
-			got[n] = k.fenced(other)
+			got[n] = k.readUntilPing(other)
 		}
 	}
 	return got
 }
 
-// fenced sends a PING, and returns everything that the connection receives before the reply to that PING.
-func (k *oracleTalk) fenced(c *oracleConn) string {
+// readUntilPing sends a PING, and returns everything that the connection receives before the reply to that PING.
+func (k *oracleTranscriptRunner) readUntilPing(c *oracleConn) string {
 	if c.multi || c.closed {
 		return ""
 	}
-	k.fence++
-	word := fmt.Sprintf("fence-%d", k.fence)
+	k.pingCount++
+	word := fmt.Sprintf("fence-%d", k.pingCount)
 	if _, err := fmt.Fprintf(c, "*2\r\n$4\r\nPING\r\n$%d\r\n%s\r\n", len(word), word); err != nil {
 		k.o.t.Fatal(err)
 	}
@@ -526,7 +526,7 @@ func (k *oracleTalk) fenced(c *oracleConn) string {
 	return strings.TrimSuffix(got, "*2\r\n$4\r\npong\r\n")
 }
 
-func (k *oracleTalk) oneReply(c *oracleConn) string {
+func (k *oracleTranscriptRunner) oneReply(c *oracleConn) string {
 	for {
 		if n := replyLen(c.buf); n > 0 {
 			reply := string(c.buf[:n])
@@ -537,7 +537,7 @@ func (k *oracleTalk) oneReply(c *oracleConn) string {
 	}
 }
 
-func (k *oracleTalk) read(c *oracleConn) {
+func (k *oracleTranscriptRunner) read(c *oracleConn) {
 	chunk := make([]byte, 64<<10)
 	n, err := c.Read(chunk)
 	if err != nil {

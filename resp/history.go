@@ -10,9 +10,9 @@ import (
 	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
-// observer reads the status of the replica once per second, for the history of the node, for the progress of the other
+// statusSampler reads the status of the replica once per second, for the history of the node, for the progress of the other
 // members, and for min-replicas-to-write.
-type observer struct {
+type statusSampler struct {
 	*env
 	meter   *meter
 	clients *clients
@@ -22,17 +22,17 @@ type observer struct {
 	minReplicas minReplicas
 }
 
-func (o *observer) init(e *env, meter *meter, clients *clients, topology *topology) {
-	*o = observer{env: e, meter: meter, clients: clients}
-	o.minReplicas = minReplicas{env: e, topology: topology, metAt: e.now.Mono}
+func (o *statusSampler) init(e *env, meter *meter, clients *clients, topology *topology) {
+	*o = statusSampler{env: e, meter: meter, clients: clients}
+	o.minReplicas = minReplicas{env: e, topology: topology, satisfiedAt: e.now.Mono}
 	o.history = history.New(history.Env{Now: e.turnTime, Measure: o.measure, SnapshotBytes: o.snapshotBytes})
-	e.flushing.Add(o.observe)
-	e.flushing.Add(func(time.Duration) turn.Wake { return turn.At(o.history.TakeSample()) })
+	e.beforeFlush.Add(o.observe)
+	e.beforeFlush.Add(func(time.Duration) turn.Wake { return turn.At(o.history.TakeSample()) })
 }
 
-func (o *observer) observe(now time.Duration) turn.Wake {
+func (o *statusSampler) observe(now time.Duration) turn.Wake {
 	st := o.replica.Status()
-	g := st.data()
+	g := st.dataGroup()
 	o.history.Observe(&history.Observation{
 		NodeID: st.NodeID, Number: st.Number, Members: historyMembers(g), Leader: g.Leader, Term: g.Term,
 		IsDiskFull: st.DiskError != "", IsMemoryFull: o.gate.Has(flow.MemoryFull),
@@ -51,7 +51,7 @@ func historyMembers(g *GroupStatus) []history.Member {
 	return members
 }
 
-func (o *observer) measure() (history.Counters, stats.Sample) {
+func (o *statusSampler) measure() (history.Counters, stats.Sample) {
 	counters := history.Counters{Requests: o.stats.Commands, Pages: o.meter.pageWaits.Total, Errors: o.stats.Errors,
 		Evicted: uint64(o.engine().Stats().EvictedKeys)}
 	o.meter.table.each(func(c *command) {
@@ -63,7 +63,7 @@ func (o *observer) measure() (history.Counters, stats.Sample) {
 		Waits: o.meter.waits.Take()}
 }
 
-func (o *observer) snapshotBytes() (size int64, ok bool) {
+func (o *statusSampler) snapshotBytes() (size int64, ok bool) {
 	if op := o.replica.Operator(); op != nil {
 		if list := op.Snapshots(); len(list) > 0 {
 			return list[len(list)-1].Bytes, true
@@ -73,8 +73,8 @@ func (o *observer) snapshotBytes() (size int64, ok bool) {
 }
 
 // statusFields returns the fields of RAFT STATUS that depend on earlier observations.
-func (o *observer) statusFields(st *Status) []string {
-	return append(o.history.DurationFields(historyMembers(st.data()), peerDown), o.progress.groupFields(o.now, st)...)
+func (o *statusSampler) statusFields(st *Status) []string {
+	return append(o.history.DurationFields(historyMembers(st.dataGroup()), peerDownPrefix), o.progress.groupFields(o.now, st)...)
 }
 
 var _ = sessionCommand("raft|history", -2, admin|engine.NoMulti, cmdRaftHistory).onAllNodes(answerRaftHistory)
@@ -87,7 +87,7 @@ func cmdRaftHistory(c *Conn, args [][]byte, r engine.Reply) {
 		return
 	}
 	c.askOthers(args, r, func(r engine.Reply, replies [][]string) {
-		history.Reply(r, append(replies, c.srv.observer.historySince(since)), c.srv.now.UnixMs)
+		history.Reply(r, append(replies, c.srv.statusSampler.historySince(since)), c.srv.now.UnixMs)
 	})
 }
 
@@ -96,11 +96,11 @@ func answerRaftHistory(s *Server, args [][]byte) []string {
 	if e != "" {
 		return nil
 	}
-	return s.observer.historySince(since)
+	return s.statusSampler.historySince(since)
 }
 
 // historySince returns this node's part of the reply to RAFT HISTORY.
-func (o *observer) historySince(unixSec int64) []string {
+func (o *statusSampler) historySince(unixSec int64) []string {
 	o.history.TakeSample()
 	return o.history.Encode(unixSec)
 }

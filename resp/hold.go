@@ -5,12 +5,12 @@ import "github.com/laurocaetano/foxtail/resp/internal/flow"
 // heldRequest stores a request that cannot start yet, for example during CLIENT PAUSE, and is dispatched again later.
 // A held request stops the parsing, so a connection has at most one, which is the newest request in its queue.
 type heldRequest struct {
-	args  [][]byte
-	size  int // size is the memory that args uses, in bytes.
-	place flow.Place
-	// then is the function that resumes a held request whose arguments are not in args. Such a request is either still
+	args      [][]byte
+	size      int // size is the memory that args uses, in bytes.
+	gatePlace flow.Place
+	// onResume is the function that resumes a held request whose arguments are not in args. Such a request is either still
 	// stored by the HTTP layer, or runs in several steps (inSteps).
-	then func()
+	onResume func()
 
 	// upload tracks the connection's large request, whether that request is held or not. The field may be nil.
 	upload *upload
@@ -19,43 +19,43 @@ type heldRequest struct {
 // hold sets a request aside and stops parsing. The request is dispatched again when the reason for the wait has ended
 // and all earlier requests have their replies. cmd and args are nil for a request that is still being received.
 func (c *Conn) hold(why flow.Wait, cmd *command, args [][]byte) {
-	if c.once != nil {
-		args = append(c.once[:3:3], args...)
+	if c.oncePrefix != nil {
+		args = append(c.oncePrefix[:3:3], args...)
 	}
 	if args != nil {
 		c.held.args, c.held.size = keepArgs(&c.in, args), argsMemory(args)
 	}
-	c.push(why, cmd, true)
-	c.srv.gate.Hold(c, &c.held.place, why)
-	c.unparsed = true
+	c.enqueue(why, cmd, true)
+	c.srv.gate.Hold(c, &c.held.gatePlace, why)
+	c.hasUnparsedInput = true
 }
 
-// wake is called by the gate when the condition that held the connection's request has ended. The request then waits
+// wakeHeld is called by the gate when the condition that held the connection's request has ended. The request then waits
 // only for the earlier requests of the connection.
-func (c *Conn) wake() {
+func (c *Conn) wakeHeld() {
 	c.queue.Move(c.queue.Back(), flow.Order)
 	c.queueFlush()
 }
 
-// release takes the held request out of the queue and out of the gate's list, and returns its arguments.
-func (c *Conn) release() (args [][]byte) {
+// releaseHeld takes the held request out of the queue and out of the gate's list, and returns its arguments.
+func (c *Conn) releaseHeld() (args [][]byte) {
 	args, c.held.args = c.held.args, nil
 	c.held.size = 0
-	c.held.then = nil
-	c.held.place.Leave()
+	c.held.onResume = nil
+	c.held.gatePlace.Leave()
 	c.queue.Withdraw()
 	c.queueFlush()
 	return args
 }
 
-// resume dispatches the connection's held request again.
-func (c *Conn) resume() {
-	if then := c.held.then; then != nil {
-		c.release()
-		then()
+// dispatchHeld dispatches the connection's held request again.
+func (c *Conn) dispatchHeld() {
+	if onResume := c.held.onResume; onResume != nil {
+		c.releaseHeld()
+		onResume()
 		return
 	}
-	now := c.queue.Times.SetArrived(c.queue.Front().Arrived())
-	c.dispatchTimed(c.release())
-	c.queue.Times.SetArrived(now)
+	previousArrival := c.queue.Times.SetArrived(c.queue.Front().Arrived())
+	c.dispatchTimed(c.releaseHeld())
+	c.queue.Times.SetArrived(previousArrival)
 }

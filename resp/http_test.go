@@ -21,10 +21,10 @@ import (
 
 // webClient is an HTTP client of the rest-port listener.
 type webClient struct {
-	h     *harness
-	front *rest.Front
-	sock  *stubSocket
-	slow  int // the bytes that the client reads in each turn; 0 means unlimited
+	h            *harness
+	front        *rest.Front
+	sock         *stubSocket
+	bytesPerTurn int // the bytes that the client reads in each turn; 0 means unlimited
 }
 
 func (h *harness) dialHTTP() *webClient {
@@ -37,20 +37,20 @@ func (c *webClient) turn() (busy bool) {
 	h := c.h
 	s := c.sock
 	h.srv.Begin(h.now)
-	if c.slow > 0 {
-		s.room = c.slow
+	if c.bytesPerTurn > 0 {
+		s.writeCapacity = c.bytesPerTurn
 	}
-	if s.writeOn && s.room != 0 && !s.closed {
+	if s.wantsWrite && s.writeCapacity != 0 && !s.closed {
 		c.front.Writable()
 	}
-	if s.readOn && (len(s.in) > 0 || s.eof) && !s.closed {
+	if s.wantsRead && (len(s.in) > 0 || s.eof) && !s.closed {
 		c.front.Readable()
 	}
 	h.turn()
-	return len(h.srv.clients.flushQueue) > 0 || h.srv.writes.batch.Len() > 0 && h.rep.atOnce ||
-		h.srv.flushing.Due() <= h.now.Mono || h.srv.writes.due() <= h.now.Mono ||
+	return len(h.srv.clients.flushQueue) > 0 || h.srv.writes.batch.Len() > 0 && h.rep.completesAtOnce ||
+		h.srv.beforeFlush.Due() <= h.now.Mono || h.srv.writes.nextProposalAt() <= h.now.Mono ||
 		h.srv.gate.Holds(flow.Users) > 0 && !h.withholdsProofs ||
-		!s.closed && (s.readOn && (len(s.in) > 0 || s.eof) || s.writeOn && (s.room != 0 || c.slow > 0))
+		!s.closed && (s.wantsRead && (len(s.in) > 0 || s.eof) || s.wantsWrite && (s.writeCapacity != 0 || c.bytesPerTurn > 0))
 }
 
 func (c *webClient) send(text string) {
@@ -106,17 +106,17 @@ func (c *webClient) do(line, body string, fields ...string) string {
 // expect sends a request and compares the response with want, in which "..." matches any text.
 func (c *webClient) expect(want, line, body string, fields ...string) {
 	c.h.t.Helper()
-	if got := c.do(line, body, fields...); !fitsDots(got, want) {
+	if got := c.do(line, body, fields...); !matchesPattern(got, want) {
 		c.h.t.Errorf("%s %.80s %q:\n got %.400s\nwant %.400s", line, body, fields, got, want)
 	}
 }
 
-func fitsDots(got, want string) bool {
+func matchesPattern(got, want string) bool {
 	before, after, dots := strings.Cut(want, "...")
 	return got == want || dots && strings.HasPrefix(got, before) && strings.HasSuffix(got, after)
 }
 
-const inBase64 = "Upstash-Encoding: base64"
+const base64Header = "Upstash-Encoding: base64"
 
 func TestHTTPServesUpstashProtocol(t *testing.T) {
 	c := newHarness(t).dialHTTP()
@@ -124,15 +124,15 @@ func TestHTTPServesUpstashProtocol(t *testing.T) {
 	c.expect(`200 {"result":"1.50"}`, "POST /", ` ["GET","a"] `)
 	c.expect(`200 {"result":5}`, "POST /", `["RPUSH","l",true,null,{"a": ["]"]},"\u00e4\ud83e\udd8a\n\"",""]`)
 	c.expect(`200 {"result":["true","null","{\"a\": [\"]\"]}","ä🦊\n\"",""]}`, "GET /lrange/l/0/-1", "")
-	c.expect(`200 {"result":["MS41MA==",null]}`, "GET /mget/a/none", "", inBase64)
-	c.expect(`200 {"result":"OK"}`, "POST /set/a%2Fb+c?EX=100&NX", "\xff\x00", inBase64)
+	c.expect(`200 {"result":["MS41MA==",null]}`, "GET /mget/a/none", "", base64Header)
+	c.expect(`200 {"result":"OK"}`, "POST /set/a%2Fb+c?EX=100&NX", "\xff\x00", base64Header)
 	c.expect("200 {\"result\":\"\ufffd\\u0000\"}", "GET /get/a%2fb+c", "")
 	c.expect(`200 {"result":100}`, "GET /ttl/a%2fb+c", "")
 	c.expect(`200 `, "HEAD /get/a", "")
 	c.expect(`200 {"result":"OK"}`, "PUT /set/empty", "")
-	c.expect(`200 {"result":"UE9ORw=="}`, "GET /ping", "", inBase64)
+	c.expect(`200 {"result":"UE9ORw=="}`, "GET /ping", "", base64Header)
 	c.expect(`200 {"result":[[],["T0s=",{"error":"NO good"}],-1]}`, "POST /",
-		`["EVAL","return {{}, {{ok='OK'}, {err='NO good'}}, -1}",0]`, inBase64)
+		`["EVAL","return {{}, {{ok='OK'}, {err='NO good'}}, -1}",0]`, base64Header)
 	c.expect("200 $4\r\n1.50\r\n", "GET /get/a", "", "Upstash-Response-Format: resp2")
 	c.expect("400 -WRONGTYPE...", "GET /get/l", "", "Upstash-Response-Format: resp2")
 	c.expect(`400 {"error":"WRONGTYPE Operation...value"}`, "GET /get/l", "")
@@ -144,7 +144,7 @@ func TestHTTPServesUpstashProtocol(t *testing.T) {
 		"POST /pipeline", `[["INCR","n"],["INCR","a"],["MGET","n"]]`)
 	c.expect("200 :2\r\n+PONG\r\n", "POST /pipeline", `[["INCR","n"],["PING"]]`, "Upstash-Response-Format: resp2")
 	c.expect(`200 [{"result":3},{"error":"WRONGTYPE..."},{"result":"OK"},{"result":["Mw=="]}]`,
-		"POST /multi-exec", `[["INCR","n"],["INCR","l"],["SET","b",1],["MGET","n"]]`, inBase64)
+		"POST /multi-exec", `[["INCR","n"],["INCR","l"],["SET","b",1],["MGET","n"]]`, base64Header)
 	c.expect(`400 {"error":"ERR wrong number of arguments for 'get' command"}`,
 		"POST /multi-exec", `[["INCR","n"],["GET"],["NONE"]]`)
 	c.expect(`400 {"error":"ERR EXEC is not allowed inside a transaction"}`,
@@ -216,7 +216,7 @@ func TestHTTPServesKeysAsResourcesWithETags(t *testing.T) {
 	c.expect(`200 {"keys":["p/a","p/b c"],"after":"p/b c"}`, "GET /kv/?prefix=p/&limit=2", "")
 	c.expect(`200 {"keys":["p/d"]}`, "GET /kv/?prefix=p/&limit=1&after=p/b+c", "")
 	c.expect(`200 {"keys":["cC9h"],"after":"Zm94dGFpbC1rZXk6cC9h"}`,
-		"GET /kv/?prefix=p/&limit=1&after=a", "", inBase64)
+		"GET /kv/?prefix=p/&limit=1&after=a", "", base64Header)
 	c.expect(`200 {"keys":[]}`, "GET /kv/?prefix=%ff%ff", "")
 	c.expect("400 ...", "GET /kv/?limit=10001", "")
 }
@@ -281,7 +281,7 @@ func TestHTTPAuthenticatesEachRequest(t *testing.T) {
 		t.Errorf("clients hold %d bytes", held)
 	}
 	c.send("x")
-	if got := c.response("PUT"); !fitsDots(got, `401 ..."}`) {
+	if got := c.response("PUT"); !matchesPattern(got, `401 ..."}`) {
 		t.Error(got)
 	}
 	c.expect("401 ... closes", "PUT /kv/a", "", "Content-Length: 100000000", "Expect: 100-continue")
@@ -300,7 +300,7 @@ func TestHTTPRejectsRequestsFromForeignWebPages(t *testing.T) {
 	c.expect(pong, "GET /ping", "", browser, "Authorization: Bearer any")
 	const byOtherName = "GET /ping HTTP/1.1\r\nHost: fox.example.org:8079\r\nAuthorization: Bearer secret\r\n\r\n"
 	c.send(byOtherName)
-	if !fitsDots(c.response("GET"), denied) {
+	if !matchesPattern(c.response("GET"), denied) {
 		t.Error("a stranger's name leads here")
 	}
 
@@ -352,12 +352,12 @@ func TestMalformedRequestsEndTheConnection(t *testing.T) {
 		}
 		c.send(request)
 		got := c.response("POST")
-		if !fitsDots(got, "400 ... closes") || c.sock.out.Len() > 0 || !c.sock.ended && !c.sock.closed {
+		if !matchesPattern(got, "400 ... closes") || c.sock.out.Len() > 0 || !c.sock.isWriteClosed && !c.sock.closed {
 			t.Errorf("%.90q: %s, and %q", request, got, &c.sock.out)
 		}
 	}
 	h.now.Mono += 2 * time.Second
-	h.rest()
+	h.runUntilIdle()
 	if h.srv.Clients() > 0 {
 		t.Errorf("%d clients that do not close are still there", h.srv.Clients())
 	}
@@ -377,7 +377,7 @@ func TestHTTPResponsesAreIndependentOfFragmentation(t *testing.T) {
 		{webRequest("GET /kv/big", ""), "200 " + text + " Etag=..."},
 		{webRequest("OPTIONS /", ""), "405 ..."},
 		{webRequest("POST /", `["GETSET","big",`+string(quoted)+`]`), `200 {"result":` + string(quoted) + `}`},
-		{webRequest("POST /multi-exec", `[["GET","big"],["PING"]]`, inBase64),
+		{webRequest("POST /multi-exec", `[["GET","big"],["PING"]]`, base64Header),
 			`200 [{"result":"` + encoded + `"},{"result":"UE9ORw=="}]`},
 		{webRequest("POST /", `["EVAL","return {ok=('x'):rep(700000)}",0]`),
 			`200 {"result":"` + strings.Repeat("x", 700000) + `"}`},
@@ -389,7 +389,7 @@ func TestHTTPResponsesAreIndependentOfFragmentation(t *testing.T) {
 	}
 	for _, slow := range []int{0, 1000, 100_000} {
 		c := newHarness(t).dialHTTP()
-		c.slow = slow
+		c.bytesPerTurn = slow
 		for _, step := range steps {
 			for request := step[0]; request != ""; c.turn() {
 				n := min(len(request), 1+random.IntN(1<<random.IntN(18)))
@@ -400,7 +400,7 @@ func TestHTTPResponsesAreIndependentOfFragmentation(t *testing.T) {
 		c.sock.eof = true
 		c.send("")
 		for _, step := range steps {
-			if got := c.response("POST"); !fitsDots(got, step[1]) {
+			if got := c.response("POST"); !matchesPattern(got, step[1]) {
 				t.Fatalf("%d bytes a turn, %.40q:\n got %.200s\nwant %.200s", slow, step[0], got, step[1])
 			}
 		}
@@ -415,14 +415,14 @@ func TestHTTPMemoryIsBounded(t *testing.T) {
 	h := newHarness(t, "--maxmemory-clients", "8mb")
 	h.dial().expect("+OK\r\n", "SET", "k", strings.Repeat("v", 100_000))
 	c := h.dialHTTP()
-	c.sock.room = 0
+	c.sock.writeCapacity = 0
 	c.send(webRequest("POST /pipeline", "["+strings.Repeat(`["GET","k"],`, 1000)+`["PING"]]`))
 	if held := h.srv.clients.memory(); held > 4<<20 || held < 1<<20 || c.sock.closed {
 		t.Errorf("a client that asks for 100 MB, and does not read, holds %d bytes", held)
 	}
 	c = h.dialHTTP()
 	c.send(webRequest("PUT /kv/k", "", "Content-Length: 100000000") + strings.Repeat("v", 10<<20))
-	if got := c.response("PUT"); !fitsDots(got, `503 {"error":"TRYAGAIN... closes`) {
+	if got := c.response("PUT"); !matchesPattern(got, `503 {"error":"TRYAGAIN... closes`) {
 		t.Error(got)
 	}
 }
@@ -431,20 +431,20 @@ func TestHTTPMemoryIsBounded(t *testing.T) {
 // outcome must therefore get status 504 instead of a closed connection.
 func TestUnknownOutcomeReturnsHTTPStatus(t *testing.T) {
 	h := newHarness(t)
-	h.rep.atOnce = false
+	h.rep.completesAtOnce = false
 	c := h.dialHTTP()
 	for _, line := range []string{"POST /incr/n", "PUT /kv/k"} {
 		c.expect("no response", line, "")
-		h.rep.queue[0].Failed(ErrUncertain)
-		h.rep.queue = nil
+		h.rep.proposed[0].Failed(ErrUncertain)
+		h.rep.proposed = nil
 		c.send("")
-		if !fitsDots(c.response("POST"), `504 {"error":"UNCERTAIN...`) {
+		if !matchesPattern(c.response("POST"), `504 {"error":"UNCERTAIN...`) {
 			t.Error(line, "is not uncertain")
 		}
 	}
 	c.expect("no response", "POST /pipeline", `[["PING"],["INCR","n"]]`)
 	h.dial().expect(":1\r\n", "CLIENT", "KILL", "TYPE", "normal")
-	if got := c.response("POST"); !fitsDots(got, `504 {"error":"UNCERTAIN... closes`) {
+	if got := c.response("POST"); !matchesPattern(got, `504 {"error":"UNCERTAIN... closes`) {
 		t.Error(got)
 	}
 }
@@ -457,7 +457,7 @@ func TestShutdownDrainsHTTPConnections(t *testing.T) {
 	h.srv.BeginShutdown()
 	busy.expect(`200 {"result":1} closes`, "POST /incr/n", "")
 	h.now.Mono += time.Second
-	h.rest()
+	h.runUntilIdle()
 	if got := blocked.response("POST"); got != `200 {"result":null} closes` {
 		t.Error(got)
 	}
@@ -501,7 +501,7 @@ func TestHTTPSubscribeStreamsServerSentEvents(t *testing.T) {
 	monitor.send(webRequest("GET /monitor", ""))
 	other.expect(":2\r\n", "PUBLISH", "b/c", "one\r\n\nevent: two\r")
 	h.now.Mono += 15 * time.Second
-	h.rest()
+	h.runUntilIdle()
 	other.expect(":3\r\n", "CLIENT", "KILL", "SKIPME", "yes")
 	const text = "one\ndata: \ndata: event: two\ndata: \n\n:\n\n"
 	for c, want := range map[*webClient]string{
@@ -509,7 +509,7 @@ func TestHTTPSubscribeStreamsServerSentEvents(t *testing.T) {
 		pattern:  "200 data: psubscribe,b*,1\n\ndata: pmessage,b*,b/c," + text,
 		monitor:  "200 data: OK\n\ndata: ...] \"PUBLISH\" \"b/c\" \"one\\r\\n\\nevent: two\\r\"\n\n:\n\n",
 	} {
-		if got := c.response("GET"); !fitsDots(got, want) {
+		if got := c.response("GET"); !matchesPattern(got, want) {
 			t.Errorf("\n got %q\nwant %q", got, want)
 		}
 	}
@@ -527,7 +527,7 @@ func TestHTTPSubscribeStreamsServerSentEvents(t *testing.T) {
 
 // upstashGet is a request of @upstash/redis on Node.js.
 var upstashGet = webRequest("POST /", `["get","key"]`, "connection: keep-alive", "Content-Type: application/json",
-	"authorization: Bearer secret", inBase64, "Upstash-Telemetry-Runtime: node@v20.20.2",
+	"authorization: Bearer secret", base64Header, "Upstash-Telemetry-Runtime: node@v20.20.2",
 	"Upstash-Telemetry-Platform: unknown", "Upstash-Telemetry-Sdk: @upstash/redis@v1.41.1", "upstash-sync-token: 1a",
 	"accept: */*", "accept-language: *", "sec-fetch-mode: cors", "user-agent: node", "pragma: no-cache",
 	"cache-control: no-cache", "accept-encoding: gzip, deflate")
@@ -666,7 +666,7 @@ func TestListingOfBinaryKeys(t *testing.T) {
 		return got
 	}
 	for _, limit := range []int{1, 2, 5, 100} {
-		for i, got := range [][]string{list(limit, false), list(limit, false, inBase64), list(limit, true, inBase64)} {
+		for i, got := range [][]string{list(limit, false), list(limit, false, base64Header), list(limit, true, base64Header)} {
 			if !slices.Equal(got, keys) {
 				t.Errorf("client %d, limit %d: %q", i, limit, got)
 			}
@@ -731,7 +731,7 @@ func TestHTTPRequestVariantsParseAcrossReads(t *testing.T) {
 			for piece := range slices.Chunk([]byte(request), size) {
 				c.send(string(piece))
 			}
-			if got := c.response(strings.Fields(request)[0]); !fitsDots(got, want) || c.sock.out.Len() > 0 {
+			if got := c.response(strings.Fields(request)[0]); !matchesPattern(got, want) || c.sock.out.Len() > 0 {
 				t.Errorf("%.90q in pieces of %d: %s, and %q", request, size, got, &c.sock.out)
 			}
 		}

@@ -17,9 +17,9 @@ const (
 	errStopping      engine.Error = "MASTERDOWN this node is shutting down, the command was not applied"
 	errUnblocked     engine.Error = "UNBLOCKED client unblocked via CLIENT UNBLOCK"
 
-	// silenceMax is how long a half-closed connection may be inactive before the event flow.Silence ends its waiting
+	// halfClosedIdleMax is how long a half-closed connection may be inactive before the event flow.Silence ends its waiting
 	// requests.
-	silenceMax = 2 * time.Second
+	halfClosedIdleMax = 2 * time.Second
 )
 
 // interrupts delivers events such as a disconnect or a shutdown to waiting requests, and repeats permanent events in
@@ -32,31 +32,31 @@ type interrupts struct {
 	busy    *busy
 	bell    *turn.Bell
 
-	// ending lists the connections that have had a permanent event, such as EOF, and are not closed yet.
-	ending []*Conn
+	// endingConns lists the connections that have had a permanent event, such as EOF, and are not closed yet.
+	endingConns []*Conn
 }
 
 func (x *interrupts) init(e *env, clients *clients, writes *writes, busy *busy) {
-	*x = interrupts{env: e, clients: clients, writes: writes, busy: busy, bell: e.flushing.AddIdle(x.turn)}
+	*x = interrupts{env: e, clients: clients, writes: writes, busy: busy, bell: e.beforeFlush.AddIdle(x.turn)}
 }
 
-// raise delivers an event to all connections. If the event cancels unproposed writes, raise also fails the server's
+// interruptAll delivers an event to all connections. If the event cancels unproposed writes, raise also fails the server's
 // internal operations that are not proposed yet.
-func (x *interrupts) raise(e flow.Event) {
+func (x *interrupts) interruptAll(e flow.Event) {
 	if flow.Entry.On(e) == flow.Recall {
-		x.writes.refuseAll(x.errorOf(e))
+		x.writes.refuseUnproposed(x.errorOf(e))
 	}
 	x.clients.each(func(c *Conn) { c.interrupt(e) })
 }
 
-// recallAfterPause refuses all writes that are not proposed yet, because some belong to clients that have left during a
+// refuseWritesAfterPause refuses all writes that are not proposed yet, because some belong to clients that have left during a
 // pause. A write cannot be taken out of its batch, so the other clients must retry theirs.
-func (x *interrupts) recallAfterPause() { x.writes.refuseAll(errMasterDown) }
+func (x *interrupts) refuseWritesAfterPause() { x.writes.refuseUnproposed(errMasterDown) }
 
 // noteEOF is called when the client has closed its side of the connection. It delivers the event flow.EOF, and starts
 // the inactivity timeout silenceMax.
 func (x *interrupts) noteEOF(c *Conn) {
-	c.active = x.now.Mono
+	c.activeAt = x.now.Mono
 	c.interrupt(flow.EOF)
 }
 
@@ -64,24 +64,24 @@ func (x *interrupts) noteEOF(c *Conn) {
 // enforces the deadlines of lingering and half-closed connections.
 func (x *interrupts) turn(now time.Duration) turn.Wake {
 	wake := turn.Never
-	for _, c := range x.ending {
+	for _, c := range x.endingConns {
 		for e := range flow.Events {
 			if c.life.Had(e) && !c.life.Is(flow.Closed) {
 				c.interrupt(e)
 			}
 		}
 
-		switch silentAt := c.active + silenceMax; {
+		switch silentAt := c.activeAt + halfClosedIdleMax; {
 		case c.life.Is(flow.Closed):
-		case c.life.Is(flow.Lingering) && now >= c.dropUntil:
+		case c.life.Is(flow.Lingering) && now >= c.lingerUntil:
 			c.kill()
 		case c.life.Is(flow.Lingering):
-			wake = min(wake, c.dropUntil)
+			wake = min(wake, c.lingerUntil)
 		case !c.life.Had(flow.EOF):
 		case c.mode == Forwarded: // Another node never half-closes a session, so its client has left.
 			c.interrupt(flow.Silence)
 		case c.flushQueued && c.out.Len() > 0: // Replies are about to be sent, which starts the time anew.
-			wake = min(wake, now+silenceMax)
+			wake = min(wake, now+halfClosedIdleMax)
 		case now >= silentAt:
 			c.interrupt(flow.Silence)
 		default:
@@ -89,8 +89,8 @@ func (x *interrupts) turn(now time.Duration) turn.Wake {
 		}
 	}
 
-	x.ending = slices.DeleteFunc(x.ending, func(c *Conn) bool { return c.life.Is(flow.Closed) })
-	if len(x.ending) == 0 {
+	x.endingConns = slices.DeleteFunc(x.endingConns, func(c *Conn) bool { return c.life.Is(flow.Closed) })
+	if len(x.endingConns) == 0 {
 		return turn.Idle()
 	}
 	return turn.Each(wake)
@@ -104,17 +104,17 @@ func (x *interrupts) errorOf(e flow.Event) engine.Error {
 	case flow.Outage, flow.OutageLate:
 		return errMasterDown
 	case flow.Busy:
-		return x.busy.err()
+		return x.busy.busyError()
 	case flow.Reload:
 		return errLoading
 	}
 	return errReadAbandoned
 }
 
-// woken is the result of CLIENT UNBLOCK. hasEnded is true if the blocked command was ended directly. A command that is
+// unblockResult is the result of CLIENT UNBLOCK. hasEnded is true if the blocked command was ended directly. A command that is
 // blocked in the engine can be ended only through the log, which orders the unblocking against arriving elements. In
 // that case engineID identifies the command, and the caller must propose the unblocking.
-type woken struct {
+type unblockResult struct {
 	hasEnded bool
 	engineID uint64
 }
@@ -122,10 +122,10 @@ type woken struct {
 // interrupt delivers an event, such as a disconnect or a shutdown, to the connection's unanswered requests. Each
 // request keeps waiting, fails or is dropped, as the table in package flow specifies. The result matters only for
 // CLIENT UNBLOCK.
-func (c *Conn) interrupt(e flow.Event) (result woken) {
+func (c *Conn) interrupt(e flow.Event) (result unblockResult) {
 	x := &c.srv.interrupts
 	if e.Lasts() && c.life.Note(e) {
-		x.ending = append(x.ending, c)
+		x.endingConns = append(x.endingConns, c)
 		x.bell.Ring()
 	}
 	if !c.queue.Concerns(e) {
@@ -143,33 +143,33 @@ func (c *Conn) interrupt(e flow.Event) (result woken) {
 			recalls = true
 		case r.Is(flow.Logged):
 			// A request in a batch stays queued, because its entry may still be applied. The connection closes instead.
-			if !c.queue.isDropped && e != flow.Close {
-				c.queue.isDropped = true
+			if !c.queue.clientLeftDuringEviction && e != flow.Close {
+				c.queue.clientLeftDuringEviction = true
 				c.life.Advance(flow.Closing)
 				c.queueFlush()
 			}
 		case r.Is(flow.Held):
 			x.endHeld(c, r, e)
 		case r.Is(flow.Queued):
-			c.queue.answer(r, x.errorOf(e))
+			c.queue.fail(r, x.errorOf(e))
 		case r.Is(flow.Blocked):
 			result = r.Op.blocked.interrupt(ending, e)
 		case r.Is(flow.Forwarded):
 			result.hasEnded = r.Op.forwarded.interrupt(ending, e)
 		case r.Is(flow.Running) && (i == 0 || e == flow.Close): // A later read has not started, and gets its own time.
 			r.Op.job.cancel(x.errorOf(e))
-		case r.Op.aside != nil:
-			r.Op.aside.Reset()
+		case r.Op.bufferedReply != nil:
+			r.Op.bufferedReply.Reset()
 		}
 	}
 	if recalls {
-		x.writes.refuseAll(x.errorOf(e))
+		x.writes.refuseUnproposed(x.errorOf(e))
 	}
 
 	// A lasting event is repeated in every turn, so a flush without news would keep the loop from ever sleeping.
 	before := len(c.queue.All())
 	if !c.life.Is(flow.Closed) {
-		c.drain()
+		c.answerQueued()
 		if len(c.queue.All()) != before {
 			c.queueFlush()
 		}
@@ -182,11 +182,11 @@ func (c *Conn) interrupt(e flow.Event) (result woken) {
 func (x *interrupts) endHeld(c *Conn, r *request, e flow.Event) {
 	cmd := r.Op.cmd
 	ending := r.Wait().On(e)
-	args := c.release()
+	args := c.releaseHeld()
 	if ending == flow.Drop || cmd == nil {
 		c.life.Advance(flow.Closing)
 	} else {
-		c.refuse(cmd, args, c.translate(x.errorOf(e)))
+		c.rejectOrClose(cmd, args, c.translateMasterDown(x.errorOf(e)))
 	}
 }
 
@@ -199,12 +199,12 @@ func unblockMode(e flow.Event) engine.UnblockMode {
 }
 
 // interrupt ends a call that is blocked at this node.
-func (call *blockedCall) interrupt(ending flow.Ending, e flow.Event) woken {
+func (call *blockedCall) interrupt(ending flow.Ending, e flow.Event) unblockResult {
 	c := call.conn
 	calls := &call.conn.srv.blocked
 	switch {
 	case ending == flow.Drop:
-		call.forget()
+		call.unregisterAndCancel()
 		c.queue.Withdraw()
 		c.life.Advance(flow.Closing)
 		c.queueFlush()
@@ -214,18 +214,18 @@ func (call *blockedCall) interrupt(ending flow.Ending, e flow.Event) woken {
 	case call.id == 0:
 		call.finish("")
 	case ending == flow.Wake:
-		return woken{engineID: call.id}
+		return unblockResult{engineID: call.id}
 	case ending == flow.Recheck:
-		call.recheck()
+		call.recheckPermission()
 	case ending == flow.GiveUp:
 		calls.abandon(call.id)
-	case !call.isExpiring:
+	case !call.isCanceling:
 		// End the call through the log, once, as its timeout would. isStopped marks a call that has no timeout.
-		call.isStopped = c.srv.engine().BlockedUntil(call.id) == 0
-		call.isExpiring = true
-		calls.drop(call.id)
+		call.isStoppedByShutdown = c.srv.engine().BlockedUntil(call.id) == 0
+		call.isCanceling = true
+		calls.cancelAsTimedOut(call.id)
 	}
-	return woken{hasEnded: true}
+	return unblockResult{hasEnded: true}
 }
 
 // interrupt ends a command that was forwarded to another shard, or that waits to be forwarded. It reports whether
@@ -234,23 +234,23 @@ func (call *forwardedCall) interrupt(ending flow.Ending, e flow.Event) (isWoken 
 	c := call.conn
 	switch ending {
 	case flow.GiveUp:
-		if call.at != nil {
-			call.at.lost()
+		if call.session != nil {
+			call.session.closeAndResolveCalls()
 		}
 		// With its deadline reached, the call fails instead of being resent.
-		call.until = c.srv.now.Mono
+		call.retryDeadline = c.srv.now.Mono
 		if call.isDropped { // The requests behind a dropped call never run.
 			c.life.Advance(flow.Closing)
 		}
 	case flow.Cancel:
 		// Only the end of the session stops the read. That would also leave the outcome of a later write unknown.
-		isWrite := func(other *forwardedCall) bool { return other.wait() != flow.RemoteRead }
-		f := call.at
-		isOldest := f != nil && f.isFirst() && len(f.calls) > 0 && f.calls[0] == call
+		isWrite := func(other *forwardedCall) bool { return other.waitReason() != flow.RemoteRead }
+		f := call.session
+		isOldest := f != nil && f.hasOldestRequest() && len(f.calls) > 0 && f.calls[0] == call
 		if isOldest && !slices.ContainsFunc(f.calls, isWrite) {
-			f.lost()
-			call.until = c.srv.now.Mono
-			call.canceled = c.srv.interrupts.errorOf(e)
+			f.closeAndResolveCalls()
+			call.retryDeadline = c.srv.now.Mono
+			call.cancelError = c.srv.interrupts.errorOf(e)
 		}
 	case flow.Drop:
 		// Only the other shard knows whether the call waits there. If it does not, its reply must reach the client. The
@@ -258,7 +258,7 @@ func (call *forwardedCall) interrupt(ending flow.Ending, e flow.Event) (isWoken 
 		call.isDropped = true
 		call.unblock(engine.UnblockError)
 	default:
-		call.isWoken = call.isWoken || ending == flow.Wake
+		call.isUnblockedByClient = call.isUnblockedByClient || ending == flow.Wake
 		call.unblock(unblockMode(e))
 	}
 	return ending == flow.Wake

@@ -21,29 +21,29 @@ import (
 // expected replies are written out here instead of derived from the table in package flow, so that the test detects a
 // wrong entry in that table.
 type waitCase struct {
-	stall   func(w *waitWorld) // creates the condition that the request waits for
-	lines   []string           // the commands to send; the last one is the request under test
-	release func(w *waitWorld) // ends the wait normally
-	reply   string             // the expected reply after release
-	// early has the expected reply for each event that ends the wait before release. "dropped" means that the request
+	stall   func(w *waitFixture) // creates the condition that the request waits for
+	lines   []string             // the commands to send; the last one is the request under test
+	release func(w *waitFixture) // ends the wait normally
+	reply   string               // the expected reply after release
+	// replyByEvent has the expected reply for each event that ends the wait before release. "dropped" means that the request
 	// gets no reply. "closed" means that it gets no reply, but still takes effect.
-	early    map[flow.Event]string
-	isRemote bool       // Database 0 is on the other shard.
-	not      []waitPath // the paths on which the wait cannot occur
+	replyByEvent  map[flow.Event]string
+	isRemote      bool       // Database 0 is on the other shard.
+	excludedPaths []waitPath // the paths on which the wait cannot occur
 }
 
-type ends = map[flow.Event]string
+type eventReplies = map[flow.Event]string
 
 var (
-	refusedWhenLeaving = ends{flow.ShutdownLate: "MASTERDOWN", flow.Outage: "MASTERDOWN", flow.OutageLate: "MASTERDOWN"}
-	refusedWithoutKeys = ends{flow.Outage: "MASTERDOWN", flow.OutageLate: "MASTERDOWN", flow.Busy: "BUSY",
+	refusedInShutdownOrOutage = eventReplies{flow.ShutdownLate: "MASTERDOWN", flow.Outage: "MASTERDOWN", flow.OutageLate: "MASTERDOWN"}
+	refusedWithoutKeys        = eventReplies{flow.Outage: "MASTERDOWN", flow.OutageLate: "MASTERDOWN", flow.Busy: "BUSY",
 		flow.Reload: "LOADING"}
-	unblocked  = ends{flow.Unblock: "nil", flow.UnblockError: "UNBLOCKED"}
-	largeValue = strings.Repeat("v", 1<<20+1)
+	unblockReplies = eventReplies{flow.Unblock: "nil", flow.UnblockError: "UNBLOCKED"}
+	largeValue     = strings.Repeat("v", 1<<20+1)
 )
 
-func merged(all ...ends) ends {
-	sum := ends{}
+func mergeEventReplies(all ...eventReplies) eventReplies {
+	sum := eventReplies{}
 	for _, some := range all {
 		for e, reply := range some {
 			sum[e] = reply
@@ -52,151 +52,151 @@ func merged(all ...ends) ends {
 	return sum
 }
 
-func stallLog(w *waitWorld)   { w.stallsLog = true }
-func stallReads(w *waitWorld) { w.stallsReads = true }
-func stallFar(w *waitWorld)   { w.stallsFar = true }
-func suspend(w *waitWorld)    { w.here.srv.Suspend(nil, true) }
+func stallLog(w *waitFixture)         { w.stallsLog = true }
+func stallReads(w *waitFixture)       { w.stallsReads = true }
+func stallRemoteShard(w *waitFixture) { w.stallsRemoteShard = true }
+func suspend(w *waitFixture)          { w.local.srv.Suspend(nil, true) }
 
 // outlastWait advances the clock past the timeout of WAIT in one step, and keeps the node from interpreting the jump as
 // a pause of its process.
-func outlastWait(w *waitWorld) {
-	w.here.now.Mono += 9 * time.Second
-	w.here.srv.resumption.awakeAt = w.here.now.Mono
+func outlastWait(w *waitFixture) {
+	w.local.now.Mono += 9 * time.Second
+	w.local.srv.resumption.awakeAt = w.local.now.Mono
 }
 
 var waitCases = map[flow.Wait]waitCase{
 	flow.Order: {stall: stallReads, lines: []string{"GET k", "INCR n"}, reply: "1",
-		early: refusedWithoutKeys},
-	flow.Pause: {stall: func(w *waitWorld) { w.operate("CLIENT PAUSE 100000 WRITE") }, lines: []string{"INCR n"},
-		release: func(w *waitWorld) { w.here.srv.pause.end() }, reply: "1",
-		early: ends{flow.Silence: "dropped", flow.Shutdown: "1", flow.ShutdownLate: "1", flow.Outage: "MASTERDOWN",
+		replyByEvent: refusedWithoutKeys},
+	flow.Pause: {stall: func(w *waitFixture) { w.doAsAdmin("CLIENT PAUSE 100000 WRITE") }, lines: []string{"INCR n"},
+		release: func(w *waitFixture) { w.local.srv.pause.end() }, reply: "1",
+		replyByEvent: eventReplies{flow.Silence: "dropped", flow.Shutdown: "1", flow.ShutdownLate: "1", flow.Outage: "MASTERDOWN",
 			flow.OutageLate: "MASTERDOWN"}},
 	flow.LongEntry: {stall: suspend, lines: []string{"INCR n"}, reply: "1",
-		early: merged(refusedWhenLeaving, ends{flow.Busy: "BUSY", flow.Reload: "LOADING"})},
-	flow.Contention: {stall: claimKey, lines: []string{"WATCH hot"}, reply: "OK", early: refusedWhenLeaving,
-		release: func(w *waitWorld) {
-			w.here.srv.Foreign().(engine.WatchSink).WatchesHeld(otherNode, []engine.Watch{{Key: []byte("hot")}})
+		replyByEvent: mergeEventReplies(refusedInShutdownOrOutage, eventReplies{flow.Busy: "BUSY", flow.Reload: "LOADING"})},
+	flow.Contention: {stall: claimKey, lines: []string{"WATCH hot"}, reply: "OK", replyByEvent: refusedInShutdownOrOutage,
+		release: func(w *waitFixture) {
+			w.local.srv.Foreign().(engine.WatchSink).WatchesHeld(otherNode, []engine.Watch{{Key: []byte("hot")}})
 		}},
-	flow.Memory: {stall: fillBatch, lines: []string{"INCR n"}, reply: "1", not: []waitPath{pathBehind},
-		early: merged(refusedWhenLeaving, ends{flow.Busy: "BUSY", flow.Reload: "LOADING"})},
+	flow.Memory: {stall: fillBatch, lines: []string{"INCR n"}, reply: "1", excludedPaths: []waitPath{pathBehindForwardedWrite},
+		replyByEvent: mergeEventReplies(refusedInShutdownOrOutage, eventReplies{flow.Busy: "BUSY", flow.Reload: "LOADING"})},
 	flow.Users: {stall: stallReads, lines: []string{"PUBSUB NUMPAT"}, reply: "0",
-		early: merged(refusedWhenLeaving, ends{flow.Busy: "BUSY", flow.Reload: "LOADING"})},
-	flow.Upload: {stall: func(w *waitWorld) { w.memory.isHeld = true }, lines: []string{"SET n " + largeValue},
-		reply: "OK", not: []waitPath{pathForwarded, pathHTTP},
-		early: ends{flow.ShutdownLate: "dropped", flow.Outage: "dropped", flow.OutageLate: "dropped"}},
-	flow.Turn: {stall: func(w *waitWorld) { w.memory.isHeld = true }, lines: []string{"SET first 1", "EXISTS first"},
-		reply: "1", early: ends{flow.Outage: "MASTERDOWN", flow.OutageLate: "MASTERDOWN", flow.Busy: "MASTERDOWN",
+		replyByEvent: mergeEventReplies(refusedInShutdownOrOutage, eventReplies{flow.Busy: "BUSY", flow.Reload: "LOADING"})},
+	flow.Upload: {stall: func(w *waitFixture) { w.heldReplica.isHeld = true }, lines: []string{"SET n " + largeValue},
+		reply: "OK", excludedPaths: []waitPath{pathForwarded, pathHTTP},
+		replyByEvent: eventReplies{flow.ShutdownLate: "dropped", flow.Outage: "dropped", flow.OutageLate: "dropped"}},
+	flow.Turn: {stall: func(w *waitFixture) { w.heldReplica.isHeld = true }, lines: []string{"SET first 1", "EXISTS first"},
+		reply: "1", replyByEvent: eventReplies{flow.Outage: "MASTERDOWN", flow.OutageLate: "MASTERDOWN", flow.Busy: "MASTERDOWN",
 			flow.Reload: "MASTERDOWN"}},
 	flow.Ticket: {stall: stallReads, lines: []string{"GET k"}, reply: "nil",
-		early: refusedWithoutKeys},
+		replyByEvent: refusedWithoutKeys},
 	flow.Entry: {stall: stallLog, lines: []string{"INCR n"}, reply: "1",
-		early: ends{flow.Close: "closed", flow.Outage: "UNCERTAIN", flow.OutageLate: "UNCERTAIN"}},
+		replyByEvent: eventReplies{flow.Close: "closed", flow.Outage: "UNCERTAIN", flow.OutageLate: "UNCERTAIN"}},
 	flow.Eviction: {stall: fillCache, lines: []string{"BF.RESERVE n 0.01 36000000"}, reply: "OK",
-		release: func(w *waitWorld) { w.write(w.here, "DEL", "filler") },
-		early:   merged(refusedWithoutKeys, ends{flow.EOF: "dropped", flow.Silence: "dropped"})},
+		release:      func(w *waitFixture) { w.applyForeign(w.local, "DEL", "filler") },
+		replyByEvent: mergeEventReplies(refusedWithoutKeys, eventReplies{flow.EOF: "dropped", flow.Silence: "dropped"})},
 	flow.Element: {lines: []string{"BLPOP jobs 0"},
-		release: func(w *waitWorld) { w.write(w.here, "RPUSH", "jobs", "j") },
-		reply:   "array", early: merged(unblocked, ends{flow.EOF: "dropped", flow.Silence: "dropped",
+		release: func(w *waitFixture) { w.applyForeign(w.local, "RPUSH", "jobs", "j") },
+		reply:   "array", replyByEvent: mergeEventReplies(unblockReplies, eventReplies{flow.EOF: "dropped", flow.Silence: "dropped",
 			flow.InputFull: "dropped", flow.Shutdown: "nil", flow.ShutdownLate: "nil", flow.Outage: "UNCERTAIN",
 			flow.OutageLate: "UNCERTAIN", flow.Rights: "NOPERM"})},
 	flow.Acks: {lines: []string{"WAIT 1 9000"}, release: outlastWait,
-		reply: "0", not: []waitPath{pathBehind}, early: ends{flow.Silence: "dropped", flow.Shutdown: "0",
+		reply: "0", excludedPaths: []waitPath{pathBehindForwardedWrite}, replyByEvent: eventReplies{flow.Silence: "dropped", flow.Shutdown: "0",
 			flow.ShutdownLate: "0", flow.Outage: "0", flow.OutageLate: "0", flow.Unblock: "0",
 			flow.UnblockError: "UNBLOCKED"}},
-	flow.Stop: {lines: []string{"SHUTDOWN NOSAVE"}, release: func(w *waitWorld) { w.here.srv.acks.refuseShutdown() },
-		reply: "ERR", not: []waitPath{pathBehind}, early: ends{flow.Silence: "dropped"}},
-	flow.LongRead: {stall: addLargeSet, lines: []string{"SMEMBERS set"}, reply: "array", not: []waitPath{pathBehind},
-		early: ends{flow.Silence: "later ERR", flow.OutageLate: "later MASTERDOWN"}},
+	flow.Stop: {lines: []string{"SHUTDOWN NOSAVE"}, release: func(w *waitFixture) { w.local.srv.acks.refuseShutdown() },
+		reply: "ERR", excludedPaths: []waitPath{pathBehindForwardedWrite}, replyByEvent: eventReplies{flow.Silence: "dropped"}},
+	flow.LongRead: {stall: addLargeSet, lines: []string{"SMEMBERS set"}, reply: "array", excludedPaths: []waitPath{pathBehindForwardedWrite},
+		replyByEvent: eventReplies{flow.Silence: "later ERR", flow.OutageLate: "later MASTERDOWN"}},
 	flow.Operation: {lines: []string{"RAFT SNAPSHOT NOW"},
-		release: func(w *waitWorld) { w.here.rep.operator.done[0](nil) },
-		reply:   "OK", not: []waitPath{pathBehind}},
-	flow.RemoteRead: {isRemote: true, stall: stallFar, lines: []string{"GET k"}, reply: "nil",
-		early: ends{flow.Silence: "ERR", flow.ShutdownLate: "MASTERDOWN", flow.OutageLate: "MASTERDOWN"}},
-	flow.RemoteWrite: {isRemote: true, stall: stallFar, lines: []string{"INCR n"}, reply: "1",
-		early: ends{flow.Close: "closed", flow.ShutdownLate: "UNCERTAIN", flow.OutageLate: "UNCERTAIN"}},
+		release: func(w *waitFixture) { w.local.rep.operator.done[0](nil) },
+		reply:   "OK", excludedPaths: []waitPath{pathBehindForwardedWrite}},
+	flow.RemoteRead: {isRemote: true, stall: stallRemoteShard, lines: []string{"GET k"}, reply: "nil",
+		replyByEvent: eventReplies{flow.Silence: "ERR", flow.ShutdownLate: "MASTERDOWN", flow.OutageLate: "MASTERDOWN"}},
+	flow.RemoteWrite: {isRemote: true, stall: stallRemoteShard, lines: []string{"INCR n"}, reply: "1",
+		replyByEvent: eventReplies{flow.Close: "closed", flow.ShutdownLate: "UNCERTAIN", flow.OutageLate: "UNCERTAIN"}},
 	flow.RemoteElement: {isRemote: true, lines: []string{"BLPOP jobs 0"}, reply: "array",
-		release: func(w *waitWorld) { w.write(w.far, "RPUSH", "jobs", "j") },
-		early: merged(unblocked, ends{flow.EOF: "dropped", flow.Silence: "dropped", flow.InputFull: "dropped",
+		release: func(w *waitFixture) { w.applyForeign(w.remote, "RPUSH", "jobs", "j") },
+		replyByEvent: mergeEventReplies(unblockReplies, eventReplies{flow.EOF: "dropped", flow.Silence: "dropped", flow.InputFull: "dropped",
 			flow.Shutdown: "nil", flow.ShutdownLate: "nil", flow.OutageLate: "UNCERTAIN", flow.Rights: "NOPERM"})},
-	flow.RemoteAcks: {isRemote: true, lines: []string{"WAIT 1 9000"}, reply: "0", not: []waitPath{pathBehind},
-		release: func(w *waitWorld) { w.far.now.Mono += 9 * time.Second },
-		early: ends{flow.Silence: "dropped", flow.Shutdown: "0", flow.ShutdownLate: "0", flow.OutageLate: "MASTERDOWN",
+	flow.RemoteAcks: {isRemote: true, lines: []string{"WAIT 1 9000"}, reply: "0", excludedPaths: []waitPath{pathBehindForwardedWrite},
+		release: func(w *waitFixture) { w.remote.now.Mono += 9 * time.Second },
+		replyByEvent: eventReplies{flow.Silence: "dropped", flow.Shutdown: "0", flow.ShutdownLate: "0", flow.OutageLate: "MASTERDOWN",
 			flow.Unblock: "0", flow.UnblockError: "UNBLOCKED"}},
 	flow.Replies: {stall: stallLog, lines: []string{"SET first 1", "ECHO hi"}, reply: "hi",
-		early: ends{flow.Outage: "hi", flow.OutageLate: "hi"}},
+		replyByEvent: eventReplies{flow.Outage: "hi", flow.OutageLate: "hi"}},
 }
 
 // claimKey gives another node priority on the contended key "hot" for the whole test, so that a local WATCH of that key
 // has to wait.
-func claimKey(w *waitWorld) {
-	n := &w.here.srv.contention
-	n.keys[watchHash(0, []byte("hot"))] = []claim{
-		{contender: contender{origin: otherNode}, failures: claimFailures, patience: time.Hour, until: time.Hour},
+func claimKey(w *waitFixture) {
+	n := &w.local.srv.contention
+	n.claimsByKey[watchHash(0, []byte("hot"))] = []claim{
+		{contender: contender{origin: otherNode}, failures: claimFailures, timeout: time.Hour, until: time.Hour},
 	}
 }
 
 // fillBatch makes the replica hold back writes, and fills the current batch, so that the next write has no room.
-func fillBatch(w *waitWorld) {
-	w.memory.isHeld = true
-	w.here.srv.writes.batch.enc.Command(0, [][]byte{[]byte("SET"), []byte("filler"), []byte(largeValue[:900<<10])})
-	w.here.srv.writes.own(nil)
+func fillBatch(w *waitFixture) {
+	w.heldReplica.isHeld = true
+	w.local.srv.writes.batch.enc.Command(0, [][]byte{[]byte("SET"), []byte("filler"), []byte(largeValue[:900<<10])})
+	w.local.srv.writes.registerInternalOp(nil)
 }
 
 // fillCache fills the node up to maxmemory under an eviction policy. No eviction runs, so writes that need memory wait.
-func fillCache(w *waitWorld) {
-	w.write(w.here, "BF.RESERVE", "filler", "0.01", "47000000")
-	w.operate("CONFIG SET maxmemory 64mb maxmemory-policy allkeys-random")
+func fillCache(w *waitFixture) {
+	w.applyForeign(w.local, "BF.RESERVE", "filler", "0.01", "47000000")
+	w.doAsAdmin("CONFIG SET maxmemory 64mb maxmemory-policy allkeys-random")
 }
 
-func addLargeSet(w *waitWorld) {
+func addLargeSet(w *waitFixture) {
 	w.stallsJobs = true
-	w.write(w.here, append([]string{"SADD", "set"}, numbers(5000)...)...)
+	w.applyForeign(w.local, append([]string{"SADD", "set"}, numbers(5000)...)...)
 }
 
 // trigger is one way to cause a flow.Event, such as a disconnect or a shutdown.
 type trigger struct {
 	name  string
-	cause func(w *waitWorld)
-	takes time.Duration // the time from the cause until the event occurs
+	cause func(w *waitFixture)
+	delay time.Duration // the time from the cause until the event occurs
 }
 
-func endInput(w *waitWorld) { w.sock.eof = true }
-func shutDown(w *waitWorld) { w.here.srv.BeginShutdown() }
-func loseQuorum(w *waitWorld) {
-	w.here.srv.disconnector.begin(givingUp{rep: w.here.rep}, causeNoQuorum)
+func endInput(w *waitFixture) { w.sock.eof = true }
+func shutDown(w *waitFixture) { w.local.srv.BeginShutdown() }
+func loseQuorum(w *waitFixture) {
+	w.local.srv.disconnector.begin(giveUpObserver{rep: w.local.rep}, causeNoQuorum)
 }
 
 var triggers = map[flow.Event][]trigger{
 	flow.EOF:     {{cause: endInput}},
-	flow.Silence: {{cause: endInput, takes: silenceMax}},
-	flow.InputFull: {{cause: func(w *waitWorld) {
-		w.here.srv.replyMemory.free = readAheadMin / 2
-		w.here.srv.replyMemory.refreshAt = time.Hour
+	flow.Silence: {{cause: endInput, delay: halfClosedIdleMax}},
+	flow.InputFull: {{cause: func(w *waitFixture) {
+		w.local.srv.replyMemory.freeBytes = readAheadMin / 2
+		w.local.srv.replyMemory.refreshAt = time.Hour
 		w.sock.in = append(w.sock.in, strings.Repeat("\r\n", readAheadMin)...)
-	}, takes: 200 * time.Millisecond}},
+	}, delay: 200 * time.Millisecond}},
 	flow.Close: {
-		{name: "reset", cause: func(w *waitWorld) { w.owner.Closed() }},
-		{name: "kill", cause: func(w *waitWorld) { w.operate("CLIENT KILL ID %d", w.conn.id) }},
-		{name: "deluser", cause: func(w *waitWorld) {
-			w.apply(w.here, func(b *engine.BatchWriter) { b.DelUsers([]string{"app"}) })
+		{name: "reset", cause: func(w *waitFixture) { w.owner.Closed() }},
+		{name: "kill", cause: func(w *waitFixture) { w.doAsAdmin("CLIENT KILL ID %d", w.conn.id) }},
+		{name: "deluser", cause: func(w *waitFixture) {
+			w.apply(w.local, func(b *engine.BatchWriter) { b.DelUsers([]string{"app"}) })
 		}},
 	},
 	flow.Shutdown:     {{cause: shutDown}},
-	flow.ShutdownLate: {{cause: shutDown, takes: leaveMax}},
+	flow.ShutdownLate: {{cause: shutDown, delay: drainTimeout}},
 	flow.Outage:       {{cause: loseQuorum}},
-	flow.OutageLate:   {{cause: loseQuorum, takes: dismissFarAfter}},
-	flow.Busy: {{cause: func(w *waitWorld) {
+	flow.OutageLate:   {{cause: loseQuorum, delay: outageRemoteTimeout}},
+	flow.Busy: {{cause: func(w *waitFixture) {
 		suspend(w)
-		w.here.srv.busy.since -= time.Hour
+		w.local.srv.busy.suspendedAt -= time.Hour
 	}}},
-	flow.Reload: {{cause: func(w *waitWorld) { Reload{w.here.srv}.Begin() }}},
-	flow.Rights: {{cause: func(w *waitWorld) {
-		for _, h := range []*harness{w.here, w.far} {
+	flow.Reload: {{cause: func(w *waitFixture) { Reload{w.local.srv}.Begin() }}},
+	flow.Rights: {{cause: func(w *waitFixture) {
+		for _, h := range []*harness{w.local, w.remote} {
 			w.apply(h, func(b *engine.BatchWriter) { b.SetUser("app", nil, []string{"-blpop"}) })
 		}
 	}}},
-	flow.Unblock:      {{cause: func(w *waitWorld) { w.operate("CLIENT UNBLOCK %d", w.conn.id) }}},
-	flow.UnblockError: {{cause: func(w *waitWorld) { w.operate("CLIENT UNBLOCK %d ERROR", w.conn.id) }}},
+	flow.Unblock:      {{cause: func(w *waitFixture) { w.doAsAdmin("CLIENT UNBLOCK %d", w.conn.id) }}},
+	flow.UnblockError: {{cause: func(w *waitFixture) { w.doAsAdmin("CLIENT UNBLOCK %d ERROR", w.conn.id) }}},
 }
 
 // The test combines every reason to wait with every event that can interrupt a wait, on every path of a request. It
@@ -212,18 +212,18 @@ func TestEveryWaitEndsAtEveryEventAsDefined(t *testing.T) {
 			if len(triggers[event]) == 0 {
 				t.Fatalf("the event %v has no trigger", event)
 			}
-			paths := []waitPath{pathLocal, pathBehind, pathForwarded, pathHTTP}
+			paths := []waitPath{pathLocal, pathBehindForwardedWrite, pathForwarded, pathHTTP}
 			// The default tier tries one path for each pair of a wait and an event.
 			for _, path := range tier.Sample([]waitPath{paths[(int(wait)+int(event))%len(paths)]}, paths) {
 				for _, by := range triggers[event] {
 					// A forwarded session is never forwarded again, and CLIENT KILL works only at the node of the
 					// client.
-					if slices.Contains(c.not, path) || path == pathForwarded && (c.isRemote || by.name == "kill") {
+					if slices.Contains(c.excludedPaths, path) || path == pathForwarded && (c.isRemote || by.name == "kill") {
 						continue
 					}
 					t.Run(fmt.Sprintf("%v/%v%s/%s", wait, event, by.name, path), func(t *testing.T) {
 						t.Parallel()
-						c.run(newWaitWorld(newShardPair(t), path), wait, event, by)
+						c.run(newWaitFixture(newShardPair(t), path), wait, event, by)
 					})
 				}
 			}
@@ -232,12 +232,12 @@ func TestEveryWaitEndsAtEveryEventAsDefined(t *testing.T) {
 }
 
 // begin sends the request, checks that it waits, and returns the number of replies that precede its reply.
-func (c waitCase) begin(w *waitWorld, wait flow.Wait) (before int) {
+func (c waitCase) begin(w *waitFixture, wait flow.Wait) (before int) {
 	lines := c.lines
 	if c.isRemote {
-		w.place(0, 2)
+		w.setPlacement(0, 2)
 	}
-	if w.path == pathBehind {
+	if w.path == pathBehindForwardedWrite {
 		lines = append([]string{"SELECT 3", "SET other 1", "SELECT 0"}, lines...)
 	}
 	w.send(lines...)
@@ -247,35 +247,35 @@ func (c waitCase) begin(w *waitWorld, wait flow.Wait) (before int) {
 	if w.path == pathHTTP && wait != flow.Users {
 		w.sock.in, request = request[:len(request)-1], request[len(request)-1:]
 	}
-	w.pass(10 * time.Millisecond)
+	w.advance(10 * time.Millisecond)
 	if c.stall != nil {
 		c.stall(w)
 	}
-	w.stallsFar = w.stallsFar || w.path == pathBehind
+	w.stallsRemoteShard = w.stallsRemoteShard || w.path == pathBehindForwardedWrite
 	w.sock.in = request
-	w.conn.placesSeen = w.here.srv.topology.changes
-	w.pass(50 * time.Millisecond)
+	w.conn.routedPlacementVersion = w.local.srv.topology.placementVersion
+	w.advance(50 * time.Millisecond)
 	if w.conn.queue.Empty() || w.conn.queue.Back().Wait() != wait {
 		w.t.Fatalf("the request does not wait for %v, and the replies are %q", wait, w.replies())
 	}
 	w.conn.watches.delayedUntil = time.Hour // Otherwise the delay of WATCH would end before the slower events occur.
 	isBlocked := slices.Contains([]flow.Wait{flow.Pause, flow.Element, flow.Acks, flow.Stop, flow.RemoteElement,
 		flow.RemoteAcks}, wait)
-	if flags, n := w.conn.flags(), w.here.srv.clients.blocked(); strings.Contains(flags, "b") != isBlocked ||
+	if flags, n := w.conn.flags(), w.local.srv.clients.blockedCount(); strings.Contains(flags, "b") != isBlocked ||
 		n != b2i(isBlocked && w.path != pathForwarded) {
 		w.t.Errorf("CLIENT LIST has the flags %q, and blocked_clients is %d", flags, n)
 	}
 	return len(lines) - 1
 }
 
-func (c waitCase) run(w *waitWorld, wait flow.Wait, event flow.Event, by trigger) {
+func (c waitCase) run(w *waitFixture, wait flow.Wait, event flow.Event, by trigger) {
 	t := w.t
 	before := c.begin(w, wait)
 	if event == flow.EOF && w.path == pathForwarded {
 		event = flow.Silence // Another node never half-closes a session.
 	}
-	want, isEarly := c.early[event]
-	if wait == flow.RemoteRead && event == flow.Silence && w.path == pathBehind {
+	want, isEarly := c.replyByEvent[event]
+	if wait == flow.RemoteRead && event == flow.Silence && w.path == pathBehindForwardedWrite {
 		// The read shares its forwarded session with the earlier write, so the session must stay open.
 		want, isEarly = "", false
 	}
@@ -290,7 +290,7 @@ func (c waitCase) run(w *waitWorld, wait flow.Wait, event flow.Event, by trigger
 		want = "dropped" // The server closes instead of replying, because no write precedes the call.
 	case by.name == "deluser" && wait == flow.Users && w.path == pathHTTP:
 		want = "HTTP" // The session has no user yet, and the request gets the status 401.
-	case by.name == "deluser" && wait == flow.Element && w.path != pathBehind:
+	case by.name == "deluser" && wait == flow.Element && w.path != pathBehindForwardedWrite:
 		// The entry that deletes the user fails the blocked call before the connection closes.
 		want, isEarly = "NOPERM", true
 	case by.name == "deluser" && wait == flow.Entry:
@@ -303,18 +303,18 @@ func (c waitCase) run(w *waitWorld, wait flow.Wait, event flow.Event, by trigger
 	isSilent := want == "dropped" || want == "closed"
 
 	by.cause(w)
-	w.pass(10 * time.Millisecond)
-	if w.path == pathBehind && wait != flow.RemoteRead && wait != flow.RemoteWrite {
-		w.stallsFar = false
+	w.advance(10 * time.Millisecond)
+	if w.path == pathBehindForwardedWrite && wait != flow.RemoteRead && wait != flow.RemoteWrite {
+		w.stallsRemoteShard = false
 	}
-	w.pass(by.takes + 100*time.Millisecond)
-	if isGone := w.sock.closed || w.sock.ended; isSilent && !isGone {
+	w.advance(by.delay + 100*time.Millisecond)
+	if isGone := w.sock.closed || w.sock.isWriteClosed; isSilent && !isGone {
 		t.Error("the connection is still open")
 	} else if got := w.replies(); !isSilent && (len(got) > before) != (isEarly && !isLater) {
 		t.Errorf("the replies before the ordinary end of the wait are %q, want %d before %q", got, before, want)
 	}
 
-	c.end(w)
+	c.resume(w)
 	switch got := w.replies(); {
 	case isSilent && len(got) > before && !slices.Equal(got, []string{"HTTP"}):
 		t.Errorf("the replies are %q, want none to the request", got)
@@ -324,7 +324,7 @@ func (c waitCase) run(w *waitWorld, wait flow.Wait, event flow.Event, by trigger
 	c.checkData(w, want)
 	// A shutdown gives the transaction time to reach its EXEC.
 	if wait == flow.Contention && event == flow.Shutdown {
-		w.pass(leaveMax)
+		w.advance(drainTimeout)
 	}
 	isSpared := (wait == flow.Stop || wait == flow.Operation) && (event == flow.Outage || event == flow.OutageLate)
 	if isLeaving := (event.Lasts() || event == flow.Silence) && !isSpared; isLeaving && !w.sock.closed {
@@ -333,33 +333,33 @@ func (c waitCase) run(w *waitWorld, wait flow.Wait, event flow.Event, by trigger
 
 	w.owner.Closed()
 	w.admin.Closed()
-	w.pass(retryPause + 100*time.Millisecond)
-	if left := append(leftovers(w.here), leftovers(w.far)...); len(left) > 0 {
+	w.advance(retryPause + 100*time.Millisecond)
+	if left := append(leakedState(w.local), leakedState(w.remote)...); len(left) > 0 {
 		t.Errorf("the clients have left behind %q", left)
 	}
 }
 
-// end resumes everything that the case or the event has stalled.
-func (c waitCase) end(w *waitWorld) {
-	w.stallsLog, w.stallsReads, w.stallsJobs, w.stallsFar, w.memory.isHeld = false, false, false, false, false
-	w.here.srv.SetLoading(false)
-	w.here.srv.CaughtUp()
-	w.pass(20 * time.Millisecond)
+// resume resumes everything that the case or the event has stalled.
+func (c waitCase) resume(w *waitFixture) {
+	w.stallsLog, w.stallsReads, w.stallsJobs, w.stallsRemoteShard, w.heldReplica.isHeld = false, false, false, false, false
+	w.local.srv.SetLoading(false)
+	w.local.srv.CaughtUp()
+	w.advance(20 * time.Millisecond)
 	if c.release != nil {
 		c.release(w)
 	}
-	w.pass(500 * time.Millisecond)
-	w.sock.eof = w.sock.eof || w.sock.ended // A client closes its side after the server has closed its own.
-	w.pass(20 * time.Millisecond)
+	w.advance(500 * time.Millisecond)
+	w.sock.eof = w.sock.eof || w.sock.isWriteClosed // A client closes its side after the server has closed its own.
+	w.advance(20 * time.Millisecond)
 }
 
 // checkData checks that the request has written its key, or popped an element of the list "jobs", if and only if the
 // reply says that the request ran.
-func (c waitCase) checkData(w *waitWorld, reply string) {
-	at := w.here
+func (c waitCase) checkData(w *waitFixture, reply string) {
+	at := w.local
 	request := strings.Fields(c.lines[len(c.lines)-1])
 	if c.isRemote {
-		at = w.far
+		at = w.remote
 	}
 	hasRun := reply == c.reply || reply == "closed"
 	switch {
@@ -377,16 +377,16 @@ func TestBulkLoadSurvivesEveryWaitForFlowControl(t *testing.T) {
 	for _, wait := range []flow.Wait{flow.Order, flow.LongEntry, flow.Contention, flow.Memory, flow.Upload, flow.Turn,
 		flow.Ticket, flow.Entry, flow.RemoteWrite} {
 		t.Run(wait.String(), func(t *testing.T) {
-			w := newWaitWorld(newShardPair(t), pathLocal)
+			w := newWaitFixture(newShardPair(t), pathLocal)
 			c := waitCases[wait]
 			before := c.begin(w, wait)
 			w.send(slices.Repeat([]string{"INCRBY total 1"}, writes)...)
 			w.sock.eof = true
-			w.pass(2 * silenceMax)
+			w.advance(2 * halfClosedIdleMax)
 			if w.conn.in.Buffered() > readAheadMin {
 				t.Errorf("%d bytes were read ahead, so TCP does not slow the client down", w.conn.in.Buffered())
 			}
-			c.end(w)
+			c.resume(w)
 			got := w.replies()
 			if len(got) != before+1+writes || got[len(got)-1] != fmt.Sprint(writes) || !w.sock.closed {
 				t.Errorf("%d replies, want %d; the connection is closed: %v", len(got), before+1+writes, w.sock.closed)
@@ -402,16 +402,16 @@ func TestInputBehindAnUnboundedWaitIsReadAhead(t *testing.T) {
 	for _, wait := range []flow.Wait{flow.Pause, flow.Element, flow.Acks, flow.RemoteElement, flow.RemoteAcks} {
 		for _, leaves := range []bool{false, true} {
 			t.Run(fmt.Sprint(wait, "/", leaves), func(t *testing.T) {
-				w := newWaitWorld(newShardPair(t), pathLocal)
+				w := newWaitFixture(newShardPair(t), pathLocal)
 				c := waitCases[wait]
 				c.begin(w, wait)
 				w.send(slices.Repeat([]string{"APPEND log " + strings.Repeat("x", 1000)}, writes)...)
 				w.sock.eof = leaves
-				w.pass(silenceMax + time.Second)
+				w.advance(halfClosedIdleMax + time.Second)
 				if len(w.sock.in) > 0 || w.sock.closed != leaves {
 					t.Errorf("%d bytes are unread, and the connection is closed: %v", len(w.sock.in), w.sock.closed)
 				}
-				c.end(w)
+				c.resume(w)
 				got := w.replies()
 				if leaves {
 					c.checkData(w, "dropped")
@@ -426,19 +426,19 @@ func TestInputBehindAnUnboundedWaitIsReadAhead(t *testing.T) {
 // The wait ends while a background job copies the input into a larger buffer. No request may run twice.
 func TestWaitEndsWhileTheInputBufferGrows(t *testing.T) {
 	const writes = 3000
-	w := newWaitWorld(newShardPair(t), pathLocal)
+	w := newWaitFixture(newShardPair(t), pathLocal)
 	c := waitCases[flow.Element]
 	c.begin(w, flow.Element)
 	w.stallsJobs = true
 	w.send(slices.Repeat([]string{"APPEND log " + strings.Repeat("x", 1000)}, writes)...)
-	w.pass(time.Second)
+	w.advance(time.Second)
 	if !w.conn.in.Growing() {
 		t.Fatal("the input buffer does not grow in the background")
 	}
 	c.release(w)
-	w.pass(100 * time.Millisecond)
+	w.advance(100 * time.Millisecond)
 	w.stallsJobs = false
-	w.pass(time.Second)
+	w.advance(time.Second)
 	if got := w.replies(); len(got) != 1+writes || got[writes] != fmt.Sprint(writes*1000) {
 		t.Errorf("%d replies, want %d", len(got), 1+writes)
 	}
@@ -455,7 +455,7 @@ func TestHeldArgumentsSurviveTheInputBehindThem(t *testing.T) {
 		c.expect("", "ECHO", strings.Repeat("e", 10_000))
 	}
 	admin.expect("+OK\r\n", "CLIENT", "UNPAUSE")
-	h.rest(c)
+	h.runUntilIdle(c)
 	admin.expect("$1\r\n0\r\n", "LINDEX", "list", "0")
 	admin.expect("$5\r\n59998\r\n", "LINDEX", "list", "-1")
 }
@@ -470,9 +470,9 @@ func TestInputOfAWaitingClientIsLimited(t *testing.T) {
 	blocked.expect("+OK\r\n", "AUTH", "p")
 	flood := strings.Repeat("PING\r\n", 400_000)
 
-	blocked.block("BLPOP", "jobs", "0")
+	blocked.expectBlocks("BLPOP", "jobs", "0")
 	blocked.sock.in = []byte(flood)
-	h.rest(blocked)
+	h.runUntilIdle(blocked)
 	web.send(webRequest("POST /", `["BLPOP","jobs","0"]`, "Authorization: Basic ZGVmYXVsdDpw") + flood)
 	if !blocked.sock.closed || !web.sock.closed || h.rep.eng.Blocked() != 0 {
 		t.Errorf("closed: %v, by HTTP: %v; %d calls wait", blocked.sock.closed, web.sock.closed, h.rep.eng.Blocked())
@@ -481,35 +481,35 @@ func TestInputOfAWaitingClientIsLimited(t *testing.T) {
 	admin.expect("+OK\r\n", "CLIENT", "PAUSE", "100000", "ALL")
 	stranger.send("AUTH", "guess")
 	stranger.sock.in = append(stranger.sock.in, flood...)
-	h.rest(stranger)
+	h.runUntilIdle(stranger)
 	if stranger.in.Buffered() > 2*readAheadMin {
 		t.Errorf("%d bytes were read from a client that has not logged in", stranger.in.Buffered())
 	}
 }
 
 func TestDisconnectedPipeliningHTTPClientPopsNothing(t *testing.T) {
-	w := newWaitWorld(newShardPair(t), pathHTTP)
+	w := newWaitFixture(newShardPair(t), pathHTTP)
 	c := waitCases[flow.Element]
 	c.begin(w, flow.Element)
 	for range 1000 {
 		w.send("PING")
 	}
 	w.sock.eof = true
-	w.pass(200 * time.Millisecond)
-	c.end(w)
+	w.advance(200 * time.Millisecond)
+	c.resume(w)
 	c.checkData(w, "dropped")
 }
 
 // A half-closed client pipelines BLPOPs for another shard, and only that shard knows whether a call blocks. The calls
 // that find an element must still get their replies.
 func TestHalfClosedClientGetsTheElementsThatAnotherShardHas(t *testing.T) {
-	w := newWaitWorld(newShardPair(t), pathLocal)
-	w.place(0, 2)
+	w := newWaitFixture(newShardPair(t), pathLocal)
+	w.setPlacement(0, 2)
 	w.send("RPUSH jobs a b", "BLPOP jobs 0", "BLPOP jobs 0", "BLPOP jobs 0", "SET n 1")
 	w.sock.eof = true
-	w.pass(time.Second)
+	w.advance(time.Second)
 	got := w.replies()
-	if !slices.Equal(got, []string{"2", "array", "array"}) || !w.sock.closed || w.exists(w.far, "n") {
+	if !slices.Equal(got, []string{"2", "array", "array"}) || !w.sock.closed || w.exists(w.remote, "n") {
 		t.Errorf("the replies are %q, and the connection is closed: %v", got, w.sock.closed)
 	}
 }
@@ -522,13 +522,13 @@ func TestInputThatWasReadAheadIsParsedOverSeveralTurns(t *testing.T) {
 	c.do("CLIENT", "REPLY", "OFF")
 	c.do("BLPOP", "jobs", "0")
 	c.sock.in = []byte(strings.Repeat("ECHO "+strings.Repeat("e", 100)+"\r\n", 40_000))
-	h.rest(c)
+	h.runUntilIdle(c)
 	admin.send("RPUSH", "jobs", "j")
 	h.turn(admin)
 	if c.in.Buffered() < 2*parseSizeMax {
 		t.Errorf("one turn has parsed all but %d bytes", c.in.Buffered())
 	}
-	h.rest(c)
+	h.runUntilIdle(c)
 	if c.in.Buffered() != 0 {
 		t.Errorf("%d bytes were never parsed", c.in.Buffered())
 	}
@@ -539,7 +539,7 @@ func TestInputThatWasReadAheadIsParsedOverSeveralTurns(t *testing.T) {
 func TestHeapStaysFlatWhileTheQueueIsNeverEmpty(t *testing.T) {
 	const rounds, reads = 10_000, 100
 	h := newHarness(t)
-	h.rep.atOnce = false
+	h.rep.completesAtOnce = false
 	c := h.dial()
 	for range reads {
 		c.send("GET", strings.Repeat("k", 100))
@@ -576,13 +576,13 @@ func TestHeapStaysFlatWhileTheQueueIsNeverEmpty(t *testing.T) {
 func TestSilenceTimeoutStartsAtEndOfInput(t *testing.T) {
 	for _, wait := range []flow.Wait{flow.Pause, flow.Acks, flow.RemoteRead, flow.RemoteAcks} {
 		t.Run(wait.String(), func(t *testing.T) {
-			w := newWaitWorld(newShardPair(t), pathLocal)
+			w := newWaitFixture(newShardPair(t), pathLocal)
 			c := waitCases[wait]
 			c.begin(w, wait)
-			w.pass(silenceMax + time.Second)
+			w.advance(halfClosedIdleMax + time.Second)
 			w.sock.eof = true
-			w.pass(silenceMax / 2)
-			c.end(w)
+			w.advance(halfClosedIdleMax / 2)
+			c.resume(w)
 			if got := w.replies(); !slices.Equal(got, []string{c.reply}) {
 				t.Errorf("the replies are %q, want %q", got, c.reply)
 			}
@@ -595,15 +595,15 @@ func TestSilenceTimeoutStartsAtEndOfInput(t *testing.T) {
 func TestRequestsBehindAnAbandonedCallAtAnotherShardNeverRun(t *testing.T) {
 	for _, isStalled := range []bool{false, true} {
 		t.Run(fmt.Sprint(isStalled), func(t *testing.T) {
-			w := newWaitWorld(newShardPair(t), pathLocal)
+			w := newWaitFixture(newShardPair(t), pathLocal)
 			c := waitCases[flow.RemoteElement]
 			c.begin(w, flow.RemoteElement)
 			w.send("SET n 1")
-			w.pass(silenceMax + time.Second)
-			w.sock.eof, w.stallsFar = true, isStalled
-			w.pass(silenceMax + time.Second)
-			c.end(w)
-			if w.exists(w.far, "n") || !w.sock.closed {
+			w.advance(halfClosedIdleMax + time.Second)
+			w.sock.eof, w.stallsRemoteShard = true, isStalled
+			w.advance(halfClosedIdleMax + time.Second)
+			c.resume(w)
+			if w.exists(w.remote, "n") || !w.sock.closed {
 				t.Errorf("the replies are %q, and the connection is closed: %v", w.replies(), w.sock.closed)
 			}
 		})
@@ -619,7 +619,7 @@ func TestPausedUploadKeepsItsMemoryReservation(t *testing.T) {
 	admin.expect("+OK\r\n", "CLIENT", "PAUSE", "100000", "WRITE")
 	for _, c := range []*testConn{first, second} {
 		c.send("SET", "k", strings.Repeat("x", size))
-		h.rest(c)
+		h.runUntilIdle(c)
 	}
 	if !first.queue.Has(flow.Pause) || second.in.BufferSize() >= size {
 		t.Errorf("the second client has an input of %d bytes", second.in.BufferSize())
@@ -637,10 +637,10 @@ func TestUploadsLeaveRoomForInputThatWasReadAhead(t *testing.T) {
 	const size = 7_800_000
 	h := newHarness(t, "--maxmemory", "1mb")
 	blocked, first, second := h.dial(), h.dial(), h.dial()
-	blocked.block("BLPOP", "jobs", "0")
+	blocked.expectBlocks("BLPOP", "jobs", "0")
 	blocked.sock.in = []byte(strings.Repeat("PING\r\n", size/6))
 	runTurns(h, blocked)
-	h.rest(blocked)
+	h.runUntilIdle(blocked)
 	if blocked.in.Buffered() < size {
 		t.Fatalf("only %d bytes were read ahead", blocked.in.Buffered())
 	}
@@ -660,7 +660,7 @@ func TestHeldArgumentCountsOnce(t *testing.T) {
 	admin, c := h.dial(), h.dial()
 	admin.expect("+OK\r\n", "CLIENT", "PAUSE", "100000", "WRITE")
 	c.send("SET", "k", strings.Repeat("x", 4<<20))
-	h.rest(c)
+	h.runUntilIdle(c)
 	if c.sock.closed || c.memory() < 4<<20 {
 		t.Errorf("the client counts with %d bytes, and is closed: %v", c.memory(), c.sock.closed)
 	}
@@ -669,16 +669,16 @@ func TestHeldArgumentCountsOnce(t *testing.T) {
 // A half-closed HTTP client has pipelined requests behind a paused one. If the pause is short, all of them must run.
 func TestHalfClosedHTTPPipelineSurvivesAShortPause(t *testing.T) {
 	const requests = 50
-	w := newWaitWorld(newShardPair(t), pathHTTP)
+	w := newWaitFixture(newShardPair(t), pathHTTP)
 	c := waitCases[flow.Pause]
 	c.begin(w, flow.Pause)
 	for range requests - 1 {
 		w.send("INCR n")
 	}
 	w.sock.eof = true
-	w.pass(silenceMax / 2)
-	c.end(w)
-	w.pass(time.Second)
+	w.advance(halfClosedIdleMax / 2)
+	c.resume(w)
+	w.advance(time.Second)
 	if got := strings.Count(w.sock.out.String(), "200 OK"); got != requests || !w.sock.closed {
 		t.Errorf("%d responses, want %d; the connection is closed: %v", got, requests, w.sock.closed)
 	}
@@ -688,35 +688,35 @@ func TestHalfClosedHTTPPipelineSurvivesAShortPause(t *testing.T) {
 type waitPath string
 
 const (
-	pathLocal     waitPath = "local"
-	pathBehind    waitPath = "behind"    // The request follows a write that waits for another shard.
-	pathForwarded waitPath = "forwarded" // The connection is the session of another node's client.
-	pathHTTP      waitPath = "http"
+	pathLocal                waitPath = "local"
+	pathBehindForwardedWrite waitPath = "behind"    // The request follows a write that waits for another shard.
+	pathForwarded            waitPath = "forwarded" // The connection is the session of another node's client.
+	pathHTTP                 waitPath = "http"
 )
 
-// waitWorld is a node with one client under test, and a second shard that owns database 3. The test can stall each
+// waitFixture is a node with one client under test, and a second shard that owns database 3. The test can stall each
 // thing that a request may wait for, such as the log, reads or the other shard.
-type waitWorld struct {
+type waitFixture struct {
 	*shardPair
-	path   waitPath
-	admin  *testConn
-	conn   *Conn
-	sock   *stubSocket
-	owner  SocketOwner // receives the events of sock
-	jobs   backgrounds
-	memory *heldReplica
+	path        waitPath
+	admin       *testConn
+	conn        *Conn
+	sock        *stubSocket
+	owner       SocketOwner // receives the events of sock
+	jobs        backgroundJobs
+	heldReplica *heldReplica
 
-	stallsLog, stallsReads, stallsJobs, stallsFar bool
+	stallsLog, stallsReads, stallsJobs, stallsRemoteShard bool
 }
 
-func newWaitWorld(s *shardPair, path waitPath) *waitWorld {
-	w := &waitWorld{shardPair: s, path: path, sock: newSocket()}
-	h := s.here
+func newWaitFixture(s *shardPair, path waitPath) *waitFixture {
+	w := &waitFixture{shardPair: s, path: path, sock: newSocket()}
+	h := s.local
 	w.admin = h.dial()
 	// The administrator's commands must work while reads are stalled.
-	w.admin.recency = recency{isProven: true, hasFront: true}
+	w.admin.recency = recency{isProven: true, isHTTP: true}
 	w.admin.expect("+OK\r\n", "ACL", "SETUSER", "app", "on", ">p", "~*", "&*", "+@all")
-	s.apply(s.far, func(b *engine.BatchWriter) { b.LoadUsers([]string{"user app on nopass ~* &* +@all"}) })
+	s.apply(s.remote, func(b *engine.BatchWriter) { b.LoadUsers([]string{"user app on nopass ~* &* +@all"}) })
 	switch path {
 	case pathForwarded:
 		w.conn = h.srv.AcceptFar(w.sock, []byte(`{"user":"app","proto":2}`))
@@ -731,17 +731,17 @@ func newWaitWorld(s *shardPair, path waitPath) *waitWorld {
 		w.sock = c.sock
 		w.owner = c.Conn
 	}
-	h.rep.atOnce = false
+	h.rep.completesAtOnce = false
 	h.rep.origin = ownNode
 	h.srv.SetOrigin(ownNode)
 	h.srv.background = func(work, done func()) { w.jobs = append(w.jobs, func() { work(); done() }) }
-	w.memory = &heldReplica{Replica: h.srv.replica}
-	h.srv.replica = w.memory
+	w.heldReplica = &heldReplica{Replica: h.srv.replica}
+	h.srv.replica = w.heldReplica
 	return w
 }
 
 // send has the client send commands, whose words are separated by spaces.
-func (w *waitWorld) send(lines ...string) {
+func (w *waitFixture) send(lines ...string) {
 	var commands [][]string
 	for _, line := range lines {
 		commands = append(commands, strings.Fields(line))
@@ -760,25 +760,25 @@ func (w *waitWorld) send(lines ...string) {
 		"Authorization: Basic YXBwOnA=", "Upstash-Response-Format: resp2")...)
 }
 
-// pass advances the simulated clock by d in steps of 10 ms, and runs turns at each step.
-func (w *waitWorld) pass(d time.Duration) {
+// advance advances the simulated clock by d in steps of 10 ms, and runs turns at each step.
+func (w *waitFixture) advance(d time.Duration) {
 	for ; d > 0; d -= 10 * time.Millisecond {
 		for range 3 {
 			w.turn()
 		}
-		w.here.now.Mono += 10 * time.Millisecond
-		w.far.now.Mono += 10 * time.Millisecond
+		w.local.now.Mono += 10 * time.Millisecond
+		w.remote.now.Mono += 10 * time.Millisecond
 	}
 }
 
-func (w *waitWorld) turn() {
-	h := w.here
+func (w *waitFixture) turn() {
+	h := w.local
 	h.srv.Begin(h.now)
-	if s := w.sock; !s.closed && s.readOn && (len(s.in) > 0 || s.eof) {
+	if s := w.sock; !s.closed && s.wantsRead && (len(s.in) > 0 || s.eof) {
 		w.owner.Readable()
 	}
 	for _, p := range w.pipes {
-		if !p.closed && p.readOn && (len(p.in) > 0 || p.eof) && !w.stallsFar {
+		if !p.closed && p.wantsRead && (len(p.in) > 0 || p.eof) && !w.stallsRemoteShard {
 			p.owner.Readable()
 		}
 	}
@@ -786,29 +786,29 @@ func (w *waitWorld) turn() {
 		w.admin.Readable()
 	}
 	h.srv.ProposeBatch()
-	for !w.stallsLog && len(h.rep.queue) > 0 {
-		if err := h.rep.applyOne(); err != nil {
+	for !w.stallsLog && len(h.rep.proposed) > 0 {
+		if err := h.rep.applyOldest(); err != nil {
 			w.t.Fatal(err)
 		}
 	}
 	if !w.stallsReads {
-		h.rep.readsReady()
+		h.rep.completeReadRound()
 	}
 	for !w.stallsJobs && len(w.jobs) > 0 {
 		w.jobs.runFirst()
 	}
 	h.srv.Flush(h.now)
-	w.far.turn()
+	w.remote.turn()
 }
 
-// operate sends a command on the administrator's connection, and lets the command run.
-func (w *waitWorld) operate(format string, args ...any) {
+// doAsAdmin sends a command on the administrator's connection, and lets the command run.
+func (w *waitFixture) doAsAdmin(format string, args ...any) {
 	w.admin.send(strings.Fields(fmt.Sprintf(format, args...))...)
-	w.pass(10 * time.Millisecond)
+	w.advance(10 * time.Millisecond)
 }
 
-// write applies a command that a client of another node has sent.
-func (w *waitWorld) write(at *harness, words ...string) {
+// applyForeign applies a command that a client of another node has sent.
+func (w *waitFixture) applyForeign(at *harness, words ...string) {
 	var args [][]byte
 	for _, word := range words {
 		args = append(args, []byte(word))
@@ -818,10 +818,10 @@ func (w *waitWorld) write(at *harness, words ...string) {
 
 // replies returns what the client has received, with one word for each reply: a number, "nil", "array", the status, or
 // the code of an error. An HTTP response that is an error counts as one reply.
-func (w *waitWorld) replies() (words []string) {
+func (w *waitFixture) replies() (words []string) {
 	text := w.sock.out.String()
 	if w.path == pathHTTP {
-		web := webClient{h: w.here, sock: newSocket()}
+		web := webClient{h: w.local, sock: newSocket()}
 		web.sock.out.WriteString(text)
 		status, body, _ := strings.Cut(strings.TrimSuffix(web.response("POST"), " closes"), " ")
 		text = body
@@ -854,37 +854,37 @@ func (w *waitWorld) replies() (words []string) {
 }
 
 // exists reports whether a key of database 0 exists at a shard.
-func (w *waitWorld) exists(at *harness, key string) bool {
-	reply := w.admin.newAside()
+func (w *waitFixture) exists(at *harness, key string) bool {
+	reply := w.admin.newReplyBuffer()
 	row := at.srv.table.find([]byte("exists")).row
 	at.rep.eng.View(0, row, [][]byte{[]byte("exists"), []byte(key)}, at.now.UnixMs, reply, 0)
 	return string(reply.Pending()) == ":1\r\n"
 }
 
-// givingUp is a stub Observer that implements only GiveUp, which the node calls in an outage.
-type givingUp struct {
+// giveUpObserver is a stub Observer that implements only GiveUp, which the node calls in an outage.
+type giveUpObserver struct {
 	Observer
 	rep *stubReplica
 }
 
-func (g givingUp) GiveUp() {
-	for len(g.rep.queue) > 0 {
-		g.rep.failOne(ErrUncertain)
+func (g giveUpObserver) GiveUp() {
+	for len(g.rep.proposed) > 0 {
+		g.rep.failOldest(ErrUncertain)
 	}
 }
 
-// leftovers returns the names of the server's collections and counters that are not empty. After all clients have
+// leakedState returns the names of the server's collections and counters that are not empty. After all clients have
 // disconnected, each of them is a leak.
-func leftovers(h *harness) (names []string) {
+func leakedState(h *harness) (names []string) {
 	s := h.srv
 	sizes := map[string]int{
-		"clients": len(s.clients.byID), "client memory": s.clients.bytes, "unsent replies": s.clients.unsent,
-		"copied replies": s.clients.copied, "flushes": len(s.clients.flushQueue), "ending": len(s.interrupts.ending),
+		"clients": len(s.clients.byID), "client memory": s.clients.memoryBytes, "unsent replies": s.clients.unsentBytes,
+		"copied replies": s.clients.copiedBytes, "flushes": len(s.clients.flushQueue), "ending": len(s.interrupts.endingConns),
 		"blocked calls": s.Blocked(), "calls in the engine": h.rep.eng.Blocked(), "tickets": len(s.reads.waiting),
-		"failed ends": len(s.blocked.failedEnds), "busy": len(s.busy.waiting), "retries": len(s.forwardRetries.waiting),
+		"failed ends": len(s.blocked.failedCancellations), "busy": len(s.busy.waiting), "retries": len(s.forwardRetries.waiting),
 		"uploads": s.writes.uploads.Len(), "questions": len(s.peerQueries.open), "postponed": len(s.writes.postponed),
-		"long reads": len(s.backgroundReads.running) + len(s.backgroundReads.waiting) + s.backgroundReads.frozen,
-		"long scans": len(s.backgroundReads.scans),
+		"long reads": len(s.backgroundReads.running) + len(s.backgroundReads.waiting) + s.backgroundReads.frozenCount,
+		"long scans": len(s.backgroundReads.waitingScans),
 	}
 	for w := range flow.Waits {
 		if w.State() == flow.Held {

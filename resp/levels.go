@@ -15,8 +15,8 @@ const (
 	// level, clients see the version of this level.
 	versionLevel = 4
 
-	// carriedLimitLevel is the feature level from which a batch carries the memory limit.
-	carriedLimitLevel = 5
+	// batchMemoryLimitLevel is the feature level from which a batch carries the memory limit.
+	batchMemoryLimitLevel = 5
 	// eventClassesLevel is the feature level from which all nodes know the keyspace event classes o and c.
 	eventClassesLevel = 5
 	// probeLevel is the feature level from which all nodes answer a query that asks for a health check.

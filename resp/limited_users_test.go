@@ -124,19 +124,19 @@ func TestWaitingScriptFollowsRevocation(t *testing.T) {
 				admin.do("SET", "blog:k", "private")
 				admin.do("SCRIPT", "LOAD", script)
 
-				h.rep.atOnce = false
+				h.rep.completesAtOnce = false
 				admin.do("ACL", "SETUSER", "shop", "resetkeys")
 				shop.exchange(requests...)
-				if len(h.rep.queue) != 1 || !shop.queue.HasReadThatMayLog() {
+				if len(h.rep.proposed) != 1 || !shop.queue.HasReadThatMayLog() {
 					t.Fatalf("%s: %q does not wait as a read behind the revocation", rules, requests)
 				}
-				if err := h.rep.applyOne(); err != nil {
+				if err := h.rep.applyOldest(); err != nil {
 					t.Fatal(err)
 				}
-				h.rep.readsReady()
-				h.rep.atOnce = true
-				h.rest(shop)
-				if got := shop.got(); !strings.Contains(got, "ACL failure in script") {
+				h.rep.completeReadRound()
+				h.rep.completesAtOnce = true
+				h.runUntilIdle(shop)
+				if got := shop.takeOutput(); !strings.Contains(got, "ACL failure in script") {
 					t.Errorf("%s: %q replies %q after the revocation", rules, requests, got)
 				}
 			}
@@ -153,13 +153,13 @@ func TestWaitingScriptRunsAsItsUserBeforeAnotherLogin(t *testing.T) {
 			admin.do("SET", "blog:k", "private")
 			admin.do("SCRIPT", "LOAD", script)
 
-			h.rep.atOnce = false
+			h.rep.completesAtOnce = false
 			shop.send("EVAL_RO", script, "0", "blog:k")
 			got := shop.do(strings.Fields(login)...)
-			h.rep.readsReady()
-			h.rep.atOnce = true
-			h.rest(shop)
-			got += shop.got()
+			h.rep.completeReadRound()
+			h.rep.completesAtOnce = true
+			h.runUntilIdle(shop)
+			got += shop.takeOutput()
 			if !strings.HasPrefix(got, "-ERR ACL failure in script") {
 				t.Errorf("%q before %s replies %q", script, login, got)
 			}
@@ -191,7 +191,7 @@ func TestFunctionStatsHidesArgumentsFromOtherUsers(t *testing.T) {
 			}
 
 			hasAsked := false
-			h.suspended(func() {
+			h.onSuspend(func() {
 				if hasAsked {
 					return
 				}
@@ -223,7 +223,7 @@ func TestSeriesChecksEachKeyOfLimitedUser(t *testing.T) {
 				return strings.Fields(fill.Replace(form))
 			}
 			allowed := shop.do(request(length, "shop:k")...)
-			if !shop.isPlain(shop.last) {
+			if !shop.isAdmittedWithAnyArgs(shop.lastCommand) {
 				t.Fatalf("%s of a limited user cannot start a series", form)
 			}
 
@@ -237,8 +237,8 @@ func TestSeriesChecksEachKeyOfLimitedUser(t *testing.T) {
 					want += allowed
 				}
 			}
-			h.rest(shop)
-			if got := shop.got(); got != want {
+			h.runUntilIdle(shop)
+			if got := shop.takeOutput(); got != want {
 				t.Fatalf("%s, with request %d denied: got %q, want %q", form, deniedAt, got, want)
 			}
 			admin.expect(":0\r\n", "EXISTS", "blog:k")

@@ -13,22 +13,22 @@ import (
 // Meanwhile, CONFIG GET hides secret directives from remote clients. A command for another shard is forwarded, and that
 // shard checks the password itself (authorizer.isJudgedElsewhere).
 
-// standing is the authentication state of a session.
-type standing uint8
+// loginState is the authentication state of a session.
+type loginState uint8
 
 const (
-	stranger    standing = iota // The client has not logged in.
-	unconfirmed                 // The login was checked against ACL users that may be out of date.
+	notLoggedIn      loginState = iota // The client has not logged in.
+	loginUnconfirmed                   // The login was checked against ACL users that may be out of date.
 	// The login was checked against the current ACL users, and survives a change of the password.
-	confirmed
+	loginConfirmed
 )
 
 // credentials holds the user name and the proof of identity with which a client logs in.
 type credentials struct {
 	user string
 	hash string // hash is the hash of the password, or "" if the client gave no password.
-	// vouchedFor is set instead of a password if another node has confirmed the login of its client.
-	vouchedFor *engine.Identity
+	// confirmedByPeer is set instead of a password if another node has confirmed the login of its client.
+	confirmedByPeer *engine.Identity
 }
 
 // anonymous is the credentials of a new connection.
@@ -40,33 +40,33 @@ func withPassword(user string, password []byte) credentials {
 
 // identity holds the authenticated user of a session and that user's permissions.
 type identity struct {
-	standing    standing
+	loginState  loginState
 	credentials credentials
-	// sinceLogin tracks the linearizable read after which an unconfirmed login is checked again.
-	sinceLogin recency
+	// loginRecency tracks the linearizable read after which an unconfirmed login is checked again.
+	loginRecency recency
 
 	permit   *engine.Permit  // nil: the session acts for another node, and may do everything
 	userName string          // userName is a copy of permit.User.
-	user     *engine.ACLUser // user holds the ACL rules (permit.Limits), or is nil if the user may do everything.
+	aclRules *engine.ACLUser // user holds the ACL rules (permit.Limits), or is nil if the user may do everything.
 }
 
-func (id *identity) bind(p *engine.Permit) {
+func (id *identity) setPermit(p *engine.Permit) {
 	id.permit = p
 	id.userName = p.User
-	id.user = p.Limits
+	id.aclRules = p.Limits
 }
 
-// hasProof reports whether the session is logged in as a user that requires a password.
-func (a *authorizer) hasProof(id *identity) bool {
+// isLoggedInWithPassword reports whether the session is logged in as a user that requires a password.
+func (a *authorizer) isLoggedInWithPassword(id *identity) bool {
 	u := a.users.Named(id.userName)
-	return id.standing != stranger && u != nil && !u.NoPass
+	return id.loginState != notLoggedIn && u != nil && !u.NoPass
 }
 
-// accepts reports whether the node's users let these credentials in.
-func (a *authorizer) accepts(cr credentials) bool {
+// acceptsCredentials reports whether the node's users let these credentials in.
+func (a *authorizer) acceptsCredentials(cr credentials) bool {
 	switch {
-	case cr.vouchedFor != nil:
-		return !a.engine().Gate.Permit(*cr.vouchedFor).Deleted
+	case cr.confirmedByPeer != nil:
+		return !a.engine().Gate.Permit(*cr.confirmedByPeer).Deleted
 	case cr.hash == "":
 		return !a.users.NeedPassword()
 	}
@@ -88,21 +88,21 @@ func (a *authorizer) permitOf(name string) *engine.Permit {
 // logIn authenticates a session with credentials that the caller has verified. If isCurrent is false, the node's users
 // may be out of date, and the session stays unconfirmed until a linearizable read allows a second check.
 func (a *authorizer) logIn(c *Conn, cr credentials, isCurrent bool) {
-	c.identity = identity{standing: confirmed, credentials: cr}
-	c.bind(a.permitOf(cr.user))
+	c.identity = identity{loginState: loginConfirmed, credentials: cr}
+	c.setPermit(a.permitOf(cr.user))
 	if !isCurrent {
-		c.standing = unconfirmed
+		c.loginState = loginUnconfirmed
 		a.unconfirmed[c.id] = c
-		a.prove(&c.sinceLogin, true)
+		a.proveRecency(&c.loginRecency, true)
 		a.bell.Ring()
 	}
 }
 
-// begin logs a new session in as the default user if that user needs no password. Otherwise the session starts
+// logInAnonymously logs a new session in as the default user if that user needs no password. Otherwise the session starts
 // unauthenticated.
-func (a *authorizer) begin(c *Conn) {
-	if a.accepts(anonymous) {
-		a.logIn(c, anonymous, a.prove(&c.recency, true) == proven)
+func (a *authorizer) logInAnonymously(c *Conn) {
+	if a.acceptsCredentials(anonymous) {
+		a.logIn(c, anonymous, a.proveRecency(&c.recency, true) == proofSucceeded)
 	} else {
 		a.logOut(&c.identity)
 	}
@@ -110,14 +110,14 @@ func (a *authorizer) begin(c *Conn) {
 
 func (a *authorizer) logOut(id *identity) {
 	*id = identity{credentials: anonymous}
-	id.bind(a.permitOf("default"))
+	id.setPermit(a.permitOf("default"))
 }
 
 // authenticate logs a session in with a password, or returns the error reply. The caller must first have waited for a
 // linearizable read, if one is possible, so that the password is checked against current users.
 func (a *authorizer) authenticate(c *Conn, cr credentials) engine.Error {
-	isCurrent := a.prove(&c.recency, true) == proven
-	isAccepted := a.accepts(cr)
+	isCurrent := a.proveRecency(&c.recency, true) == proofSucceeded
+	isAccepted := a.acceptsCredentials(cr)
 	switch {
 	case a.gate.Has(flow.Loading) && (!isAccepted || a.isPasswordlessLocalUser(cr.user)):
 		return a.loadingError() // The configuration does not know the user, or accepts any text as its password.
@@ -126,11 +126,11 @@ func (a *authorizer) authenticate(c *Conn, cr credentials) engine.Error {
 		return ""
 	}
 
-	a.noteDenial(c, "auth", "toplevel", "AUTH", string(clip([]byte(cr.user))))
+	a.noteDenial(c, "auth", "toplevel", "AUTH", string(truncateArg([]byte(cr.user))))
 	if isCurrent {
 		return errWrongPass
 	}
-	return c.translate(errUnprovenPassword)
+	return c.translateMasterDown(errUnprovenPassword)
 }
 
 // isPasswordlessLocalUser reports whether a user exists only in this node's configuration, and needs no password there.
@@ -145,55 +145,55 @@ func (a *authorizer) isPasswordlessLocalUser(name string) bool {
 const errUnprovenPassword engine.Error = "MASTERDOWN this node cannot check the login against the cluster now. " +
 	"By the last users that it knows: " + errWrongPass
 
-// confirm checks a session's credentials again, because the first check used ACL users that may have been out of date.
+// confirmLogin checks a session's credentials again, because the first check used ACL users that may have been out of date.
 // It confirms the login, logs the session out, or closes the connection.
 //
 // REQUIRES: the node's users are at least as recent as the session's login.
-func (a *authorizer) confirm(c *Conn) {
-	isDirectStranger := c.standing == stranger && c.mode != Forwarded
+func (a *authorizer) confirmLogin(c *Conn) {
+	isDirectWithoutLogin := c.loginState == notLoggedIn && c.mode != Forwarded
 	switch cr := c.credentials; {
-	case isDirectStranger && a.lim.protected && !isLoopback(c.sock):
+	case isDirectWithoutLogin && a.lim.protected && !isLoopback(c.sock):
 		// The connection was accepted because the node knew a password. Without one, protected mode refuses it.
-	case a.accepts(cr):
+	case a.acceptsCredentials(cr):
 		a.logIn(c, cr, true)
-	case cr == anonymous && !c.isReplica(), c.mode == Forwarded && cr.vouchedFor == nil:
+	case cr == anonymous && !c.isReplica(), c.mode == Forwarded && cr.confirmedByPeer == nil:
 		// The client gets -NOAUTH. If a forwarded session were closed, its writes would have an unknown outcome.
 		// A replica sends no further request that could be refused, so it is closed instead.
-		c.standing = stranger
+		c.loginState = notLoggedIn
 	default:
 		a.logOut(&c.identity)
-		c.expel()
+		c.closeUnauthorized()
 	}
 }
 
-// confirmAll checks again, oldest session first, each unconfirmed login whose linearizable read has completed. It
+// confirmLogins checks again, oldest session first, each unconfirmed login whose linearizable read has completed. It
 // confirms the login or ends the session.
-func (a *authorizer) confirmAll() {
-	a.forgetSettled()
+func (a *authorizer) confirmLogins() {
+	a.pruneUnconfirmed()
 	ids := make([]uint64, 0, len(a.unconfirmed))
 	for id, c := range a.unconfirmed {
 		// Tickets number the linearizable reads in order, so this read has either succeeded or failed.
-		if c.sinceLogin.ticket <= max(a.reads.readyTicket, a.reads.failedTicket) {
+		if c.loginRecency.ticket <= max(a.reads.readyTicket, a.reads.failedTicket) {
 			ids = append(ids, id)
 		}
 	}
 
 	slices.Sort(ids)
 	for _, id := range ids {
-		switch c := a.unconfirmed[id]; a.prove(&c.sinceLogin, true) {
-		case proven:
-			a.confirm(c)
+		switch c := a.unconfirmed[id]; a.proveRecency(&c.loginRecency, true) {
+		case proofSucceeded:
+			a.confirmLogin(c)
 			delete(a.unconfirmed, id)
-		case unproven:
-			c.sinceLogin.received() // The next turn asks again.
+		case proofUnavailable:
+			c.loginRecency.reset() // The next turn asks again.
 		}
 	}
 }
 
-// forgetSettled removes from a.unconfirmed the sessions that have been closed or are no longer unconfirmed.
-func (a *authorizer) forgetSettled() {
+// pruneUnconfirmed removes from a.unconfirmed the sessions that have been closed or are no longer unconfirmed.
+func (a *authorizer) pruneUnconfirmed() {
 	for id, c := range a.unconfirmed {
-		if c.standing != unconfirmed || c.life.Is(flow.Closed) {
+		if c.loginState != loginUnconfirmed || c.life.Is(flow.Closed) {
 			delete(a.unconfirmed, id)
 		}
 	}

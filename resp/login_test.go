@@ -20,11 +20,11 @@ func TestUnconfirmedSessionCannotMixSharedAndLocalDirectives(t *testing.T) {
 		"CONFIG SET loglevel debug requirepass mine",
 		"CONFIG SET loglevel debug maxmemory 1",
 	} {
-		if got := n.ask(c, line); !strings.HasPrefix(got, "-MASTERDOWN") {
+		if got := n.doWithFailingReads(c, line); !strings.HasPrefix(got, "-MASTERDOWN") {
 			t.Errorf("%s: got %q", line, got)
 		}
 	}
-	if len(n.rep.queue) > 0 || n.srv.writes.batch.Len() > 0 || n.srv.authorizer.users.CanLogin("default", []byte("mine")) {
+	if len(n.rep.proposed) > 0 || n.srv.writes.batch.Len() > 0 || n.srv.authorizer.users.CanLogin("default", []byte("mine")) {
 		t.Error("an unconfirmed session has proposed an operation")
 	}
 }
@@ -34,16 +34,16 @@ func TestNewPasswordEndsPasswordlessReplicationStream(t *testing.T) {
 	n.rep.status.Level = engine.Level
 	n.srv.background = func(_, _ func()) {} // The full synchronization never finishes.
 	n.cutOff()
-	n.pass(3 * time.Second)
+	n.advance(3 * time.Second)
 	replica, idle := n.client(Standalone), n.client(Standalone)
-	got := n.ask(replica, "SYNC")
+	got := n.doWithFailingReads(replica, "SYNC")
 	if !replica.isReplica() {
 		t.Fatalf("a client on the node's machine cannot start a stream: %q", got)
 	}
 	setPassword := func(b *engine.BatchWriter) { b.SetUser("default", nil, []string{hashRule("p")}) }
 	(&shardPair{t: t}).apply(n.harness, setPassword)
-	n.rep.works, n.rep.progress.HearsLeader = true, true
-	n.pass(2 * time.Second)
+	n.rep.isResponsive, n.rep.progress.HearsLeader = true, true
+	n.advance(2 * time.Second)
 	if !replica.sock.closed || idle.sock.closed {
 		t.Errorf("the stream is closed: %v; the idle connection is closed: %v", replica.sock.closed, idle.sock.closed)
 	}
@@ -53,52 +53,52 @@ func TestNewPasswordEndsPasswordlessReplicationStream(t *testing.T) {
 // request, and must not reuse the session that it confirmed for an earlier one.
 func TestEachUnconfirmedHTTPRequestLogsInAtTheOtherShard(t *testing.T) {
 	s := newShardPair(t)
-	s.place(0, 2)
-	for _, h := range []*harness{s.here, s.far} {
-		s.apply(h, setApp("on", hashRule("old"), hashRule("kept"), "~*", "+@all"))
+	s.setPlacement(0, 2)
+	for _, h := range []*harness{s.local, s.remote} {
+		s.apply(h, setAppUser("on", hashRule("old"), hashRule("kept"), "~*", "+@all"))
 	}
-	s.rest()
-	web := s.here.dialHTTP()
+	s.runTurns()
+	web := s.local.dialHTTP()
 	expect := func(password, want string) {
 		t.Helper()
 		login := "Authorization: Basic " + base64.StdEncoding.EncodeToString([]byte("app:"+password))
 		web.sock.in = append(web.sock.in, webRequest("POST /", `["INCR","n"]`, login)...)
 		for range 3 {
 			web.turn()
-			s.rest()
+			s.runTurns()
 		}
 		if got := web.response("POST"); !strings.HasPrefix(got, want) {
 			t.Errorf("with the password %q: got %s, want %s", password, got, want)
 		}
 	}
 	expect("old", "200")
-	s.here.rep.atOnce, s.here.rep.cutOff, s.here.withholdsProofs = false, true, true
-	s.apply(s.far, setApp("resetpass", hashRule("kept")))
-	s.rest()
+	s.local.rep.completesAtOnce, s.local.rep.isCutOff, s.local.withholdsProofs = false, true, true
+	s.apply(s.remote, setAppUser("resetpass", hashRule("kept")))
+	s.runTurns()
 	expect("old", "401")
 	expect("kept", "200")
 	expect("old", "401")
-	s.here.rep.atOnce, s.here.rep.cutOff, s.here.withholdsProofs = true, false, false
-	s.rest()
+	s.local.rep.completesAtOnce, s.local.rep.isCutOff, s.local.withholdsProofs = true, false, false
+	s.runTurns()
 	expect("kept", "200")
 }
 
 // A lagging node accepts a revoked password, but can still query the other nodes. Those nodes know that the password
 // was revoked, and must check the credentials themselves.
 func TestPeersAuthorizeQueriesOfUnconfirmedSession(t *testing.T) {
-	l := newLinked(t, 2)
+	l := newLinkedNodes(t, 2)
 	late := l.nodes[0]
 	current := l.nodes[1]
 	log := &shardPair{t: t}
 	for _, h := range l.nodes {
-		log.apply(h, setApp("on", hashRule("old"), hashRule("kept"), "+@all"))
+		log.apply(h, setAppUser("on", hashRule("old"), hashRule("kept"), "+@all"))
 	}
 	l.deliver()
 	earlier, other := late.dial(), current.dial()
 	earlier.expect("+OK\r\n", "AUTH", "app", "old")
 	other.expect("+OK\r\n", "CLIENT", "SETNAME", "elsewhere")
-	log.apply(current, setApp("resetpass", hashRule("kept"), "-client|kill"))
-	late.rep.atOnce, late.rep.cutOff, late.withholdsProofs = false, true, true
+	log.apply(current, setAppUser("resetpass", hashRule("kept"), "-client|kill"))
+	late.rep.completesAtOnce, late.rep.isCutOff, late.withholdsProofs = false, true, true
 	l.deliver()
 	revoked, kept := late.dial(), late.dial()
 	revoked.expect("+OK\r\n", "AUTH", "app", "old")
@@ -117,17 +117,17 @@ func TestPeersAuthorizeQueriesOfUnconfirmedSession(t *testing.T) {
 // round of the login precedes that change, so the reads behind the request need a new round.
 func TestReadAfterForwardedRequestNeedsNewReadRound(t *testing.T) {
 	s := newShardPair(t)
-	c := s.here.dial()
-	s.here.rep.atOnce, s.here.withholdsProofs = false, true
+	c := s.local.dial()
+	s.local.rep.completesAtOnce, s.local.withholdsProofs = false, true
 	s.expect(c, "", "AUTH default any", "SELECT 3", "BLPOP q 0", "SELECT 0", "GET k")
-	s.here.rep.readsReady()
+	s.local.rep.completeReadRound()
 	s.expect(c, "+OK\r\n+OK\r\n")
-	producer := s.far.dial()
+	producer := s.remote.dial()
 	producer.do("SELECT", "3")
 	producer.do("LPUSH", "q", "e")
 	s.expect(c, "*2\r\n$1\r\nq\r\n$1\r\ne\r\n+OK\r\n")
-	s.apply(s.here, func(b *engine.BatchWriter) { b.Command(0, [][]byte{[]byte("SET"), []byte("k"), []byte("1")}) })
-	s.here.rep.readsReady()
+	s.apply(s.local, func(b *engine.BatchWriter) { b.Command(0, [][]byte{[]byte("SET"), []byte("k"), []byte("1")}) })
+	s.local.rep.completeReadRound()
 	s.expect(c, "$1\r\n1\r\n")
 }
 

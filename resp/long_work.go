@@ -30,7 +30,7 @@ const (
 // components, so a step that fails or is abandoned disappears without a notification.
 type longWork struct {
 	*env
-	ofNode   func() []Work // Options.LongWork
+	nodeWork func() []Work // Options.LongWork
 	replicas *replicaStreams
 	topology *topology
 
@@ -45,19 +45,19 @@ type workStep struct {
 }
 
 func (l *longWork) init(e *env, ofNode func() []Work, replicas *replicaStreams, topology *topology) {
-	*l = longWork{env: e, ofNode: ofNode, replicas: replicas, topology: topology}
+	*l = longWork{env: e, nodeWork: ofNode, replicas: replicas, topology: topology}
 	if ofNode != nil {
-		e.flushing.Add(l.turn)
+		e.beforeFlush.Add(l.turn)
 	}
 }
 
 // current returns the running steps. Those that load data come first.
 func (l *longWork) current() []Work {
-	if l.ofNode == nil {
+	if l.nodeWork == nil {
 		return nil
 	}
 
-	all := l.ofNode()
+	all := l.nodeWork()
 	if keys := l.engine().Builds.KeysLeft(); keys > 0 {
 		all = append(all, Work{What: "building search indexes", Unit: "keys", Left: keys})
 	}
@@ -73,7 +73,7 @@ func (l *longWork) current() []Work {
 
 	for _, c := range l.replicas.conns {
 		// A stream with f.only set belongs to a move between shards, and not to a Redis replica.
-		if f := c.replicaStream; f.state == replicaSyncs && f.only == nil {
+		if f := c.replicaStream; f.state == replicaSyncs && f.movingDB == nil {
 			what := "sending a full synchronization to " + c.sock.RemoteAddr()
 			all = append(all, Work{What: what, Unit: "bytes", Done: f.fileBytes})
 		}

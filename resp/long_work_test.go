@@ -15,10 +15,10 @@ func TestLongWorkAppearsInTheLogTheStatusAndInfo(t *testing.T) {
 	work := []Work{{What: "loading a snapshot", Unit: "bytes", Done: 100, Total: 400}}
 	l := &n.srv.longWork
 	l.init(l.env, func() []Work { return slices.Clone(work) }, l.replicas, l.topology)
-	c := n.operator()
+	c := n.dialConfirmed()
 
 	n.srv.SetLoading(true)
-	n.pass(2100 * time.Millisecond)
+	n.advance(2100 * time.Millisecond)
 	const fields = "loading_total_bytes:400\r\nloading_rdb_used_mem:0\r\nloading_loaded_bytes:100\r\n" +
 		"loading_loaded_perc:25.00\r\nloading_eta_seconds:6\r\n"
 	if info := c.do("INFO", "persistence"); !strings.Contains(info, fields) {
@@ -28,7 +28,7 @@ func TestLongWorkAppearsInTheLogTheStatusAndInfo(t *testing.T) {
 	n.srv.SetLoading(false)
 	for _, left := range []int64{50, 30, 60} {
 		work = []Work{{What: "replaying the log", Unit: "entries", Left: left}}
-		n.pass(500 * time.Millisecond)
+		n.advance(500 * time.Millisecond)
 	}
 	const replay = "done=20,total=80,unit=entries,seconds=1,what=replaying the log"
 	if got := valueOf(n.srv.NodeStatus(), "work_0"); got != replay {
@@ -36,7 +36,7 @@ func TestLongWorkAppearsInTheLogTheStatusAndInfo(t *testing.T) {
 	}
 
 	work = nil
-	n.pass(time.Minute)
+	n.advance(time.Minute)
 	if got := valueOf(n.srv.NodeStatus(), "work_0"); got != "" || strings.Contains(c.do("INFO"), "loading_") {
 		t.Errorf("after the work, the status has %q, or INFO has loading fields", got)
 	}

@@ -50,7 +50,7 @@ func TestEvictionBeginsOneByteAboveMaxmemory(t *testing.T) {
 	h := newHarness(t, "--maxmemory-policy", "allkeys-lru")
 	c := h.dial()
 	c.expect("+OK\r\n", "SET", "k", strings.Repeat("x", 1000))
-	used := emptyBytes + h.rep.eng.MemoryUsed()
+	used := emptyNodeBytes + h.rep.eng.MemoryUsed()
 	for excess, exists := range []string{":1\r\n", ":0\r\n"} {
 		c.expect("+OK\r\n", "CONFIG", "SET", "maxmemory", fmt.Sprint(used-excess))
 		h.srv.EvictKeys()
@@ -113,14 +113,14 @@ func TestInfoReportsMemoryCountedForMaxMemory(t *testing.T) {
 		return n
 	}
 	used := field("used_memory")
-	if want := emptyBytes + h.rep.eng.MemoryUsed(); used != want || field("mem_not_counted_for_evict") != 0 {
+	if want := emptyNodeBytes + h.rep.eng.MemoryUsed(); used != want || field("mem_not_counted_for_evict") != 0 {
 		t.Errorf("%d bytes count, not %d", used, want)
 	}
 	c.expect("+OK\r\n", "CONFIG", "SET", "maxmemory", fmt.Sprint(used), "maxmemory-policy", "allkeys-lru")
-	h.lead(c)
+	h.runAsLeader(c)
 	c.expect(":1\r\n", "DBSIZE")
 	c.expect("+OK\r\n", "CONFIG", "SET", "maxmemory", fmt.Sprint(used*99/100))
-	h.lead(c)
+	h.runAsLeader(c)
 	c.expect(":0\r\n", "DBSIZE")
 }
 
@@ -150,7 +150,7 @@ func TestReadsOnAFullNodeReplyAsWithFreeMemory(t *testing.T) {
 	} {
 		h := newHarness(t)
 		c := h.dial()
-		jobs := &backgrounds{}
+		jobs := &backgroundJobs{}
 		c.expect("$-1\r\n", "EVAL", kind.fill, "0")
 		for c.do("SETRANGE", "ballast", "30000000", "x"); h.srv.engine().Maintain(16); {
 		}
@@ -172,7 +172,7 @@ func TestReadsOnAFullNodeReplyAsWithFreeMemory(t *testing.T) {
 func TestSortedSetOperationOnAViewDoesNotCopyTheMembersOfASet(t *testing.T) {
 	h := newHarness(t)
 	c := h.dial()
-	jobs := &backgrounds{}
+	jobs := &backgroundJobs{}
 	c.expect("$-1\r\n", "EVAL", `for i = 1, 8000 do redis.call('SADD', 's', ('x'):rep(2000) .. i) end`, "0")
 	h.srv.background = func(work, done func()) { *jobs = append(*jobs, func() { work(); done() }) }
 	var before, after runtime.MemStats
@@ -187,7 +187,7 @@ func TestSortedSetOperationOnAViewDoesNotCopyTheMembersOfASet(t *testing.T) {
 func TestFullCacheAnswersALargeSortWithoutStore(t *testing.T) {
 	h := newHarness(t, "--maxmemory-policy", "allkeys-lru")
 	c := h.dial()
-	jobs := &backgrounds{}
+	jobs := &backgroundJobs{}
 	c.expect("$-1\r\n", "EVAL", `local t = {} for i = 1, 1000 do t[i] = i end
 		for _ = 1, 500 do redis.call('RPUSH', 'l', unpack(t)) end`, "0")
 	c.expect("+OK\r\n", "CONFIG", "SET", "maxmemory", "4mb")
@@ -196,8 +196,8 @@ func TestFullCacheAnswersALargeSortWithoutStore(t *testing.T) {
 		t.Errorf("got %q", reply)
 	}
 	once := "ONCE " + strings.Fields(c.do("ONCE", "NEW"))[1] + " 1 SORT a"
-	c.sendAll("RPUSH a 2|SORT a|" + once + "|RPUSH a 1|SORT a store b|SORT b|" + once + "|MULTI|SORT b LIMIT 0 1|EXEC")
-	if got := h.lead(c); got != ":1 *1 $1 2 *1 $1 2 :2 :2 *2 $1 1 $1 2 *1 $1 2 +OK +QUEUED *1 *1 $1 1 " {
+	c.sendPipeline("RPUSH a 2|SORT a|" + once + "|RPUSH a 1|SORT a store b|SORT b|" + once + "|MULTI|SORT b LIMIT 0 1|EXEC")
+	if got := h.runAsLeader(c); got != ":1 *1 $1 2 *1 $1 2 :2 :2 *2 $1 1 $1 2 *1 $1 2 +OK +QUEUED *1 *1 $1 1 " {
 		t.Errorf("the pipeline got %q", got)
 	}
 }
@@ -213,16 +213,16 @@ func TestWriteWithoutItsOptionalDestinationBypassesTheLogUnderAMemoryLimit(t *te
 		admin.expect("+OK\r\n", "CLIENT", "PAUSE", "100000", "WRITE")
 		c.expect("", strings.Fields(read)...) // As in Redis, CLIENT PAUSE WRITE holds any command with the write flag.
 		admin.expect("+OK\r\n", "CLIENT", "UNPAUSE")
-		h.rest(c)
-		if c.got() != member {
+		h.runUntilIdle(c)
+		if c.takeOutput() != member {
 			t.Errorf("%s has a wrong reply after the pause", read)
 		}
-		h.rep.atOnce = false
-		c.sendAll(read)
-		if entries, got := h.commitAll(c), c.got(); entries != 0 || got != member {
+		h.rep.completesAtOnce = false
+		c.sendPipeline(read)
+		if entries, got := h.commitAll(c), c.takeOutput(); entries != 0 || got != member {
 			t.Errorf("%s: got %q with %d log entries", read, got, entries)
 		}
-		h.rep.atOnce = true
+		h.rep.completesAtOnce = true
 	}
 }
 
@@ -231,7 +231,7 @@ func TestWriteWithItsOptionalDestinationGoesThroughTheLogUnderAMemoryLimit(t *te
 	c := h.dial()
 	c.expect("+OK\r\n", "CONFIG", "SET", "maxmemory", "100mb")
 	c.expect(":1\r\n", "GEOADD", "g", "1", "1", "store")
-	h.rep.atOnce = false
+	h.rep.completesAtOnce = false
 	for _, write := range []string{
 		"SORT g BY store store store",
 		"SORT g BY limit GET by sToRe get",
@@ -240,8 +240,8 @@ func TestWriteWithItsOptionalDestinationGoesThroughTheLogUnderAMemoryLimit(t *te
 		"GEORADIUS g 1 1 5 km STOREDIST a STORE storedist ASC",
 		"GEORADIUSBYMEMBER g store 5 km store g", // The destination is the source.
 	} {
-		c.sendAll(write)
-		if entries, got := h.commitAll(c), c.got(); entries != 1 || got != ":1\r\n" {
+		c.sendPipeline(write)
+		if entries, got := h.commitAll(c), c.takeOutput(); entries != 1 || got != ":1\r\n" {
 			t.Errorf("%s: got %q with %d log entries", write, got, entries)
 		}
 	}

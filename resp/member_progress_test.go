@@ -12,8 +12,8 @@ import (
 // The leader samples the progress of its followers every second. A follower that is always slightly behind is healthy,
 // but one whose log does not advance is reported as behind.
 func TestLeaderDetectsStalledFollower(t *testing.T) {
-	l := newLinked(t, 3)
-	l.cluster(1, false)
+	l := newLinkedNodes(t, 3)
+	l.setMembers(1, false)
 	for _, h := range l.nodes {
 		h.rep.status.DiskFree = -1
 	}
@@ -26,7 +26,7 @@ func TestLeaderDetectsStalledFollower(t *testing.T) {
 			leader.Members[i].Match = leader.Commit - 5
 		}
 		leader.Members[2].Match = 100
-		l.pass(1)
+		l.advanceSeconds(1)
 	}
 	nodes := l.status(c)
 	if r := health.Judge(nodes); r.MayFail != 0 || !strings.Contains(r.Headline, "10.0.0.3 is behind") ||

@@ -24,15 +24,15 @@ type minReplicas struct {
 	*env
 	topology *topology
 
-	metAt     time.Duration // the last time at which the node had no reason to warn
-	hasWarned bool          // hasWarned is true if the warning has been logged since metAt.
+	satisfiedAt time.Duration // the last time at which the node had no reason to warn
+	hasWarned   bool          // hasWarned is true if the warning has been logged since metAt.
 }
 
 // guaranteed returns how many nodes besides the leader have every acknowledged write. Any node accepts writes for all
 // shards, so the smallest shard decides.
 func (m *minReplicas) guaranteed(st *Status) int64 {
 	voters := 0
-	for _, member := range st.data().Members {
+	for _, member := range st.dataGroup().Members {
 		voters += b2i(member.Voter)
 	}
 	for _, shard := range m.topology.otherShards() {
@@ -62,9 +62,9 @@ func (m *minReplicas) check(pairs []config.Pair) error {
 func (m *minReplicas) observe(st *Status) {
 	switch wanted := m.cfg.Int(minReplicasName); {
 	case wanted == 0 || !st.Ready || wanted <= m.guaranteed(st):
-		m.metAt = m.now.Mono
+		m.satisfiedAt = m.now.Mono
 		m.hasWarned = false
-	case !m.hasWarned && m.now.Mono-m.metAt >= minReplicasGrace:
+	case !m.hasWarned && m.now.Mono-m.satisfiedAt >= minReplicasGrace:
 		m.hasWarned = true
 		m.log.Warn(minReplicasName+" is not enforced, because the quorum has fewer replicas: "+
 			"add voters, or lower the value", "value", wanted, "replicas_in_quorum", m.guaranteed(st))

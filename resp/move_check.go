@@ -32,7 +32,7 @@ func (l *topology) checkMoves(list []shardView, moves []balance.Move) (warnings 
 
 // lacksPartitioning reports whether a shard has slot ranges of which the cluster metadata does not know.
 func (l *topology) lacksPartitioning(list []shardView) bool {
-	return !l.places.Cut && slices.ContainsFunc(list, func(v shardView) bool { return v.isCut })
+	return !l.placement.Cut && slices.ContainsFunc(list, func(v shardView) bool { return v.isPartitioned })
 }
 
 // checkRecoveredSource refuses a move out of a recovered shard while a third shard cannot report its databases. The

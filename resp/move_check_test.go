@@ -32,12 +32,12 @@ func TestMissedPartitioningIsRepeatedBeforeAnyMoveOfItsData(t *testing.T) {
 	l := &newHarness(t).srv.topology
 	list := []shardView{{Shard: Shard{Number: 1, Voters: 1}}, {Shard: Shard{Number: 2, Voters: 1}}}
 	list[0].addNode(l, nodeRecord{}, []string{encodeRecord(&databaseRecord{Keys: 1000, Bytes: 1 << 20})})
-	list[1].addNode(l, nodeRecord{cut: 1}, nil)
+	list[1].addNode(l, nodeRecord{isPartitioned: 1}, nil)
 
 	if _, got := l.checkMoves(list, []balance.Move{{From: 1, To: 2}}); got != errLacksPartitioning {
 		t.Errorf("the move of database 0 gets %q", got)
 	}
-	if plan, e := l.planBalance(list, true); e != "" || plan.cut == "" || plan.moves != nil {
+	if plan, e := l.planBalance(list, true); e != "" || plan.partitionReason == "" || plan.moves != nil {
 		t.Errorf("got the plan %+v and %q, want only the partitioning", plan, e)
 	}
 }

@@ -4,10 +4,10 @@ package resp
 // of those clients wait in memory until the copy is sent, and the move starts again if they exceed their limit.
 
 const (
-	// movePatienceBytes is the memory that writes may hold before the copy stops pausing. With a low limit for
+	// moveHeldBytesMax is the memory that writes may hold before the copy stops pausing. With a low limit for
 	// replicas, the pauses end at 1/movePatienceShare of that limit.
-	movePatienceBytes = 32 << 20
-	movePatienceShare = 8
+	moveHeldBytesMax = 32 << 20
+	moveHeldShare    = 8
 
 	// moveBacklogShare lets the backlog of a move reach this fraction of the shard's data. The time of a copy grows with
 	// the data, so a fixed limit would allow ever fewer writes per second. The manual asks to leave a tenth of
@@ -15,16 +15,16 @@ const (
 	moveBacklogShare = 10
 )
 
-// oldestKept returns the offset after which the backlog is kept for this replica. The offset is beyond the replica's
+// backlogStartOffset returns the offset after which the backlog is kept for this replica. The offset is beyond the replica's
 // own if the replica lags too far, and the replica is then disconnected.
-func (f *replicaStream) oldestKept() int64 {
+func (f *replicaStream) backlogStartOffset() int64 {
 	s := f.conn.srv
-	limit := s.lim.replica.hard
+	limit := s.lim.replicaOutput.hard
 	if limit <= 0 {
 		return f.offset
 	}
 
-	if f.only != nil {
+	if f.movingDB != nil {
 		limit = max(limit, int64(s.engine().MemoryUsed()/moveBacklogShare))
 	}
 	return max(f.offset, s.engine().FeedLog().Last()-limit)
@@ -32,14 +32,14 @@ func (f *replicaStream) oldestKept() int64 {
 
 // mayPause reports whether the copy w belongs to a database move, and few enough writes have piled up behind it.
 func (f *replicaStream) mayPause(w *fullSync) bool {
-	if f.only == nil || w.state == nil {
+	if f.movingDB == nil || w.state == nil {
 		return false
 	}
 
 	s := f.conn.srv
-	patience := int64(movePatienceBytes)
-	if limit := s.lim.replica.hard; limit > 0 {
-		patience = min(patience, limit/movePatienceShare)
+	heldBytesMax := int64(moveHeldBytesMax)
+	if limit := s.lim.replicaOutput.hard; limit > 0 {
+		heldBytesMax = min(heldBytesMax, limit/moveHeldShare)
 	}
 
 	held := s.engine().FeedLog().Last() - f.offset
@@ -47,5 +47,5 @@ func (f *replicaStream) mayPause(w *fullSync) bool {
 		old := s.engine().Retained(w.state)
 		held += int64(old.Certain + old.Possible)
 	}
-	return held < patience
+	return held < heldBytesMax
 }

@@ -8,13 +8,13 @@ import (
 func TestMoveStopsPausingWhenWritesPileUp(t *testing.T) {
 	large := strings.Repeat("x", 20_000)
 	for _, write := range [][]string{{"SET", "new", large}, {"SET", "old", "small"}} {
-		h, client := feedingHarness(t)
+		h, client := newHarnessWithFeed(t)
 		client.expect("+OK\r\n", "SET", "old", large)
-		f := resumedShard(h, 0).replicaStream
+		f := resumeAsShard(h, 0).replicaStream
 		w := &fullSync{state: h.rep.eng.Snapshot()}
 		began := h.rep.eng.FeedLog().Last()
 		mayPause := func() bool {
-			h.srv.lim.replica.hard = 80_000
+			h.srv.lim.replicaOutput.hard = 80_000
 			h.srv.lim.maxMemory = 1 << 30
 			f.offset = began
 			return f.mayPause(w)
@@ -32,18 +32,18 @@ func TestMoveStopsPausingWhenWritesPileUp(t *testing.T) {
 }
 
 func TestBacklogOfAMoveGrowsWithTheData(t *testing.T) {
-	h, client := feedingHarness(t)
-	f := resumedShard(h, 0).replicaStream
+	h, client := newHarnessWithFeed(t)
+	f := resumeAsShard(h, 0).replicaStream
 	client.expect("+OK\r\n", "SET", "key", strings.Repeat("x", 20_000))
-	h.srv.lim.replica.hard = 100
+	h.srv.lim.replicaOutput.hard = 100
 	f.offset = 0
 	last := h.rep.eng.FeedLog().Last()
 
-	if got, want := last-f.oldestKept(), int64(h.rep.eng.MemoryUsed()/10); got != want {
+	if got, want := last-f.backlogStartOffset(), int64(h.rep.eng.MemoryUsed()/10); got != want {
 		t.Errorf("%d bytes are kept for a move, want %d", got, want)
 	}
-	f.only = nil
-	if got := last - f.oldestKept(); got != 100 {
+	f.movingDB = nil
+	if got := last - f.backlogStartOffset(); got != 100 {
 		t.Errorf("%d bytes are kept for a Redis replica, want 100", got)
 	}
 }

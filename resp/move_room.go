@@ -19,7 +19,7 @@ func (l *topology) checkRoom(list []shardView, moves []balance.Move) (warnings [
 
 	for _, from := range list {
 		isSource := func(m balance.Move) bool { return m.From == from.Number && m.To != from.Number }
-		if !from.heard && l.canFill() && slices.ContainsFunc(moves, isSource) {
+		if !from.hasReplied && l.mayRefuseWritesWhenFull() && slices.ContainsFunc(moves, isSource) {
 			return nil, errSilentShard(from.Number) // the size of the data is unknown
 		}
 	}
@@ -30,19 +30,19 @@ func (l *topology) checkRoom(list []shardView, moves []balance.Move) (warnings [
 	})
 	for _, to := range list {
 		arriving := l.sizeArriving(list, moves, to.Number)
-		there := l.sizeArriving(list, running, to.Number)
+		targetSize := l.sizeArriving(list, running, to.Number)
 		for _, db := range to.dbs {
-			there.add(l.sizeOf(db, to.indexBytes[db.DB]))
+			targetSize.add(l.sizeOf(db, to.indexBytes[db.DB]))
 		}
 
-		switch excess := there.bytes + arriving.bytes - limit; {
+		switch excess := targetSize.bytes + arriving.bytes - limit; {
 		case arriving.bytes == 0:
-		case !to.heard && l.canFill():
+		case !to.hasReplied && l.mayRefuseWritesWhenFull():
 			return nil, errSilentShard(to.Number)
-		case !to.heard:
+		case !to.hasReplied:
 			warnings = append(warnings, fmt.Sprintf("shard %d has not reported its size, and may evict keys", to.Number))
-		case there.unevictable+arriving.unevictable > limit:
-			return nil, l.errNoRoom(to.Number, arriving, there)
+		case targetSize.unevictable+arriving.unevictable > limit:
+			return nil, l.errNoRoom(to.Number, arriving, targetSize)
 		case excess > 0:
 			warnings = append(warnings, fmt.Sprintf("shard %d will evict about %d bytes of keys to stay within "+
 				"maxmemory (%d). Raise maxmemory to keep those keys", to.Number, excess, limit))
@@ -51,19 +51,19 @@ func (l *topology) checkRoom(list []shardView, moves []balance.Move) (warnings [
 	return warnings, ""
 }
 
-// canFill reports whether a shard with too much data can refuse writes, because it may have no key to evict.
-func (l *topology) canFill() bool {
+// mayRefuseWritesWhenFull reports whether a shard with too much data can refuse writes, because it may have no key to evict.
+func (l *topology) mayRefuseWritesWhenFull() bool {
 	return l.lim.maxMemory > 0 && (l.lim.eviction.By == engine.EvictNone || l.lim.eviction.Volatile)
 }
 
-func (l *topology) errNoRoom(shard uint32, arriving, there dataSize) engine.Error {
+func (l *topology) errNoRoom(shard uint32, arriving, targetSize dataSize) engine.Error {
 	unit := "bytes"
 	if l.lim.eviction.Volatile {
 		unit = "bytes of keys without a TTL (an estimate)"
 	}
 	return engine.Error(fmt.Sprintf("ERR shard %d would get %d %s in addition to %d: "+
 		"that is more than maxmemory (%d). Raise maxmemory, or add a shard",
-		shard, arriving.unevictable, unit, there.unevictable, l.lim.maxMemory))
+		shard, arriving.unevictable, unit, targetSize.unevictable, l.lim.maxMemory))
 }
 
 // logEvictions logs the warnings of checkRoom for moves that are about to be requested.

@@ -13,7 +13,7 @@ import (
 
 // newIndexedShards returns two shards, each with an indexed database whose number is that of the shard.
 func newIndexedShards(t *testing.T) (home *harness, ask func(command string) string) {
-	l := newSharded(t, 2)
+	l := newShardedNodes(t, 2)
 	l.settle(time.Second)
 	for i, node := range l.nodes {
 		c := node.dial()
@@ -31,15 +31,15 @@ func newIndexedShards(t *testing.T) (home *harness, ask func(command string) str
 
 	home = l.nodes[0]
 	shards := home.srv.topology.shards.(*stubShards)
-	for db := range home.rep.places.Of {
-		shards.put(db, 1)
+	for db := range home.rep.placement.Of {
+		shards.setPlacement(db, 1)
 	}
-	shards.put(2, 2)
+	shards.setPlacement(2, 2)
 	c := home.dial()
 	return home, func(command string) string {
 		now := c.do(strings.Fields(command)...)
 		l.deliver()
-		return plain(now + c.got())
+		return replyAsWords(now + c.takeOutput())
 	}
 }
 
@@ -81,7 +81,7 @@ func TestBalancePlansWithSearchIndexes(t *testing.T) {
 func TestMoveFromASilentShardIsRefusedIfTheTargetCanFill(t *testing.T) {
 	home, _ := newIndexedShards(t)
 	home.srv.lim.maxMemory = 1 << 30
-	list := []shardView{{Shard: Shard{Number: 1}, heard: true}, {Shard: Shard{Number: 2}}}
+	list := []shardView{{Shard: Shard{Number: 1}, hasReplied: true}, {Shard: Shard{Number: 2}}}
 	moves := []balance.Move{{DB: 2, From: 2, To: 1}}
 	if _, got := home.srv.topology.checkRoom(list, moves); got != errSilentShard(2) {
 		t.Errorf("got %q, want %q", got, errSilentShard(2))
@@ -90,8 +90,8 @@ func TestMoveFromASilentShardIsRefusedIfTheTargetCanFill(t *testing.T) {
 
 // The leader has an older version, one follower has built the index, and the other follower has just restarted.
 func TestLargestReportedIndexSizeCounts(t *testing.T) {
-	l := &topology{places: &Placement{}}
-	v := shardView{Shard: Shard{Number: homeShard}}
+	l := &topology{placement: &Placement{}}
+	v := shardView{Shard: Shard{Number: firstShard}}
 	v.addNode(l, nodeRecord{leads: true}, []string{encodeRecord(&databaseRecord{DB: 1, Keys: 1, Bytes: 100})})
 	for _, bytes := range []int{700, 0} {
 		v.addNode(l, nodeRecord{}, []string{encodeRecord(&indexedRecord{databaseRecord{DB: 1}, bytes})})

@@ -28,7 +28,7 @@ func TestMovesCheckForRoomUnderEviction(t *testing.T) {
 		"room":         {true, 0, 160, "^database 2 from shard 2 to 1$", "^OK$"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			l := newSharded(t, 2)
+			l := newShardedNodes(t, 2)
 			l.settle(time.Second)
 			for i, node := range l.nodes {
 				c := node.dial()
@@ -43,10 +43,10 @@ func TestMovesCheckForRoomUnderEviction(t *testing.T) {
 
 			home := l.nodes[0]
 			shards := home.srv.topology.shards.(*stubShards)
-			for db := range home.rep.places.Of {
-				shards.put(db, 1)
+			for db := range home.rep.placement.Of {
+				shards.setPlacement(db, 1)
 			}
-			shards.put(2, 2)
+			shards.setPlacement(2, 2)
 			home.srv.lim.maxMemory = test.limitKB << 10
 			home.srv.lim.eviction.By = engine.EvictLRU
 			home.srv.lim.eviction.Volatile = test.isVolatile
@@ -55,7 +55,7 @@ func TestMovesCheckForRoomUnderEviction(t *testing.T) {
 			expect := func(command, want string) {
 				now := c.do(strings.Fields(command)...)
 				l.deliver()
-				if got := plain(now + c.got()); !regexp.MustCompile(want).MatchString(got) {
+				if got := replyAsWords(now + c.takeOutput()); !regexp.MustCompile(want).MatchString(got) {
 					t.Errorf("%s: got %q, want %s", command, got, want)
 				}
 			}

@@ -13,14 +13,14 @@ func TestReusedTransactionMemoryKeepsConnectionsApart(t *testing.T) {
 			"aaa": {"*-1\r\n", "*1\r\n$1\r\nb\r\n"},
 			"bbb": {"*1\r\n$1\r\na\r\n", "*-1\r\n"},
 		} {
-			a.sendAll("MSET a a b b|WATCH old older|" + ending + "|WATCH aaa")
-			h.rest(a)
-			b.sendAll("WATCH bbb|MULTI|GET b")
-			h.rest(b)
-			a.sendAll("SET " + changed + " 1|MULTI|GET a")
-			h.rest(a)
+			a.sendPipeline("MSET a a b b|WATCH old older|" + ending + "|WATCH aaa")
+			h.runUntilIdle(a)
+			b.sendPipeline("WATCH bbb|MULTI|GET b")
+			h.runUntilIdle(b)
+			a.sendPipeline("SET " + changed + " 1|MULTI|GET a")
+			h.runUntilIdle(a)
 			for i, c := range []*testConn{a, b} {
-				c.got()
+				c.takeOutput()
 				if got := c.do("EXEC"); got != want[i] {
 					t.Errorf("after %s and a change of %s, connection %d got %q", ending, changed, i, got)
 				}

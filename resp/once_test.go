@@ -38,8 +38,8 @@ func TestOnceReturnsStoredReplyOnRetry(t *testing.T) {
 		{"-" + string(errOnceData), id + " 9 CONFIG SET maxmemory 0"},
 		{"-" + string(errOnceData), id + " 9 FUNCTION FLUSH"},
 		{"-" + string(errOnceData), id + " 9 ONCE NEW"},
-		{"-" + string(errOnceAlone), id + " 9"},
-		{"-" + string(errOnceAlone), id},
+		{"-" + string(errOnceWithoutCommand), id + " 9"},
+		{"-" + string(errOnceWithoutCommand), id},
 		{"-ERR the ONCE number must be a positive integer", id + " -1 GET a"},
 		{"-NOSESSION The ONCE session has expired or belongs to another user, so this call did not run. Use ONCE NEW",
 			"x 1 GET a"},
@@ -51,8 +51,8 @@ func TestOnceReturnsStoredReplyOnRetry(t *testing.T) {
 	c.expect("+OK\r\n", "CLIENT", "PAUSE", "10", "WRITE")
 	c.expect("", "ONCE", id, "4", "INCR", "a")
 	h.now.Mono += 1e9
-	h.rest(c)
-	if got := c.got(); got != ":8\r\n" {
+	h.runUntilIdle(c)
+	if got := c.takeOutput(); got != ":8\r\n" {
 		t.Errorf("after CLIENT PAUSE: %q", got)
 	}
 	h.srv.gate.Set(flow.MemoryFull, true)
@@ -124,15 +124,15 @@ func TestOnceAppliesACLToWrappedCommand(t *testing.T) {
 // stored reply, and does not run twice.
 func TestOnceDeduplicatesAfterShardConnectionBreaks(t *testing.T) {
 	s := newShardPair(t)
-	c := s.here.dial()
+	c := s.local.dial()
 	id := c.newSession()
 	s.expect(c, "+OK\r\n:1\r\n:1\r\n", "SELECT 3", "ONCE "+id+" 1 INCR a", "ONCE "+id+" 1 INCR a")
 	c.send("ONCE", id, "2", "INCR", "a")
 	c.send("GET", "a")
-	s.here.turn(c)
+	s.local.turn(c)
 	near, there := s.pipes[0], s.pipes[1]
 	there.owner.Readable()
-	s.far.turn() // The other shard applies the write.
+	s.remote.turn() // The other shard applies the write.
 	near.in = nil
 	near.closed = true
 	near.owner.Closed()
@@ -141,22 +141,22 @@ func TestOnceDeduplicatesAfterShardConnectionBreaks(t *testing.T) {
 	s.expect(c, "+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n+OK\r\n:3\r\n", "MULTI", "ONCE "+id+" 3", "INCR a", "EXEC")
 
 	// If the other shard is unreachable for the retry, the outcome is unknown.
-	open := s.here.rep.open
-	s.here.rep.open = func(uint32, []byte, SocketOwner) ForwardSocket { return nil }
+	open := s.local.rep.openSession
+	s.local.rep.openSession = func(uint32, []byte, SocketOwner) ForwardSocket { return nil }
 	c.send("ONCE", id, "9", "INCR", "b")
-	s.here.turn(c)
+	s.local.turn(c)
 	s.pipes[len(s.pipes)-2].owner.Closed()
-	s.rest(c)
-	s.here.now.Mono += 11 * time.Second
+	s.runTurns(c)
+	s.local.now.Mono += 11 * time.Second
 	s.expect(c, "-"+string(errUncertain)+"\r\n")
-	s.here.rep.open = open
+	s.local.rep.openSession = open
 
 	// A write that arrives just as its database moves is sent to the new shard.
 	s.expect(c, "+OK\r\n", "SELECT 5")
 	c.send("ONCE", id, "4", "INCR", "a")
-	s.leave(s.here, 5)
-	s.here.turn(c)
-	s.place(5, 2)
+	s.giveUpDB(s.local, 5)
+	s.local.turn(c)
+	s.setPlacement(5, 2)
 	s.expect(c, ":1\r\n")
 	s.expect(c, ":1\r\n", "ONCE "+id+" 4 INCR a")
 }
@@ -165,20 +165,20 @@ func TestOnceDeduplicatesAfterShardConnectionBreaks(t *testing.T) {
 // still have been applied, so the outcome is unknown.
 func TestRefusedOnceRetryLeavesOutcomeUnknown(t *testing.T) {
 	s := newShardPair(t)
-	c := s.here.dial()
+	c := s.local.dial()
 	id := c.newSession()
 	s.expect(c, "+OK\r\n:1\r\n", "SELECT 3", "ONCE "+id+" 1 INCR a")
 	c.send("ONCE", id, "2", "INCR", "a")
-	s.here.turn(c)
+	s.local.turn(c)
 	near, there := s.pipes[0], s.pipes[1]
 	there.owner.Readable()
-	s.far.turn() // The other shard applies the write.
+	s.remote.turn() // The other shard applies the write.
 	near.in = nil
 	near.closed = true
 	near.owner.Closed()
 	for range 20 { // Advance the clock until the write is resent.
-		s.here.now.Mono += time.Millisecond
-		s.here.turn(c)
+		s.local.now.Mono += time.Millisecond
+		s.local.turn(c)
 	}
 	next := s.pipes[len(s.pipes)-2]
 	if next == near {
@@ -187,8 +187,8 @@ func TestRefusedOnceRetryLeavesOutcomeUnknown(t *testing.T) {
 	next.in = []byte("+OK\r\n-NOSPACE the disk is full: the write was not applied, " +
 		"reads still work\r\n") // the replies to SELECT and to the write
 	next.owner.Readable()
-	s.here.turn(c)
-	if got, want := c.got(), "-"+string(errUncertain)+"\r\n"; got != want {
+	s.local.turn(c)
+	if got, want := c.takeOutput(), "-"+string(errUncertain)+"\r\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

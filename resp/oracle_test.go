@@ -117,7 +117,7 @@ func TestCommandRepliesMatchRedis(t *testing.T) {
 		redis.do("HELLO", proto)
 		c.do("HELLO", proto)
 		h.srv.table.each(func(cmd *command) {
-			if cmd.row.Sub != nil || isNewer(cmd.row) {
+			if cmd.row.Sub != nil || differsFromRedis70(cmd.row) {
 				return // The two servers have different sets of subcommands.
 			}
 			for _, what := range []string{"INFO", "DOCS"} {
@@ -142,25 +142,25 @@ func TestCommandRepliesMatchRedis(t *testing.T) {
 // merges the history entries of the same version.
 func withoutProse(reply string) string {
 	reply = prose.ReplaceAllString(reply, "$1...")
-	return changes.ReplaceAllStringFunc(reply, func(history string) string {
-		versions := slices.Compact(change.FindAllString(history, -1))
+	return commandHistory.ReplaceAllStringFunc(reply, func(history string) string {
+		versions := slices.Compact(versionNumber.FindAllString(history, -1))
 		return "history " + strings.Join(versions, " ")
 	})
 }
 
 var (
-	prose   = regexp.MustCompile(`(\r\n(summary|complexity|replaced_by|notes)\r\n)\$\d+\r\n[^\r]*`)
-	changes = regexp.MustCompile(`history\r\n[*~]\d+\r\n(\*2\r\n\$\d+\r\n[\d.]+\r\n\$\d+\r\n[^\r]*\r\n)+`)
-	change  = regexp.MustCompile(`\d+\.\d+\.\d+`)
+	prose          = regexp.MustCompile(`(\r\n(summary|complexity|replaced_by|notes)\r\n)\$\d+\r\n[^\r]*`)
+	commandHistory = regexp.MustCompile(`history\r\n[*~]\d+\r\n(\*2\r\n\$\d+\r\n[\d.]+\r\n\$\d+\r\n[^\r]*\r\n)+`)
+	versionNumber  = regexp.MustCompile(`\d+\.\d+\.\d+`)
 )
 
-// inScripts72 lists the blocking commands that scripts may call since Redis 7.2. In a script, they do not block.
-var inScripts72 = map[string]bool{"blmove": true, "blpop": true, "brpop": true, "brpoplpush": true, "bzpopmax": true, "bzpopmin": true, "wait": true}
+// allowedInScriptsSince72 lists the blocking commands that scripts may call since Redis 7.2. In a script, they do not block.
+var allowedInScriptsSince72 = map[string]bool{"blmove": true, "blpop": true, "brpop": true, "brpoplpush": true, "bzpopmax": true, "bzpopmin": true, "wait": true}
 
-// isNewer reports whether a command was added or changed in Redis 7.2 or later, or has an option of Foxtail's own. The
+// differsFromRedis70 reports whether a command was added or changed in Redis 7.2 or later, or has an option of Foxtail's own. The
 // reference server may be Redis 7.0, which describes such a command differently.
-func isNewer(row *engine.Command) bool {
-	newer := row.Doc().Since >= "7.2" || row.Doc().Since < "1" || inScripts72[row.Name]
+func differsFromRedis70(row *engine.Command) bool {
+	newer := row.Doc().Since >= "7.2" || row.Doc().Since < "1" || allowedInScriptsSince72[row.Name]
 	for _, h := range row.Doc().History {
 		newer = newer || h[0] >= "7.2" || h[0] < "1"
 	}

@@ -47,7 +47,7 @@ const (
 // from single requests.
 func (p *pipelineEffects) noteInput(c *Conn, n int) {
 	if c.queue.Empty() && c.out.Len() == 0 && c.in.Buffered() == 0 {
-		if p.partBytes < pipelinePartMin || c.srv.now.Mono-c.active > pipelineGapMax {
+		if p.partBytes < pipelinePartMin || c.srv.now.Mono-c.activeAt > pipelineGapMax {
 			p.count = 0
 		}
 		p.partBytes = 0
@@ -55,11 +55,11 @@ func (p *pipelineEffects) noteInput(c *Conn, n int) {
 	p.partBytes += n
 }
 
-// areNone reports whether the client can repeat the whole pipeline without repeating an effect.
-func (p *pipelineEffects) areNone() bool { return p.count == 0 }
+// isEmpty reports whether the client can repeat the whole pipeline without repeating an effect.
+func (p *pipelineEffects) isEmpty() bool { return p.count == 0 }
 
-// areOne reports whether exactly one request may have taken effect.
-func (p *pipelineEffects) areOne() bool { return p.count == 1 }
+// hasExactlyOne reports whether exactly one request may have taken effect.
+func (p *pipelineEffects) hasExactlyOne() bool { return p.count == 1 }
 
 // mayExist reports whether any request may have taken effect.
 func (p *pipelineEffects) mayExist() bool { return p.count > 0 }
@@ -99,10 +99,10 @@ func (cmd *command) awaitsElement(args [][]byte) bool {
 	return cmd.row.Blocks(args) && cmd.row.Flags&(engine.CatList|engine.CatSortedSet|engine.CatStream) != 0
 }
 
-// translate adapts -MASTERDOWN to the state of the node and to the listener's clients. A node that is catching up after
+// translateMasterDown adapts -MASTERDOWN to the state of the node and to the listener's clients. A node that is catching up after
 // its start replies -LOADING, as Redis does, and the cluster port replies -CLUSTERDOWN. Clients retry both.
 // -LOADING asks the client to wait at this node, so a connection that the node is closing does not get that error.
-func (c *Conn) translate(e engine.Error) engine.Error {
+func (c *Conn) translateMasterDown(e engine.Error) engine.Error {
 	switch {
 	case codeOf(e) == "MASTERDOWN" && c.srv.serving.isCatchingUp() && !c.life.Had(flow.Outage):
 		return errLoading
@@ -114,18 +114,18 @@ func (c *Conn) translate(e engine.Error) engine.Error {
 
 // noteEffect counts a session command that other clients may notice in Conn.effects.
 func (c *Conn) noteEffect(cmd *command) {
-	if cmd.row.Flags&(publishes|engine.Admin) != 0 && !cmd.setsUp {
+	if cmd.row.Flags&(publishes|engine.Admin) != 0 && !cmd.setsUpConn {
 		c.effects.noteStarted()
 	}
 }
 
-// mayDismiss reports whether the node may end this connection because it cannot serve a request.
-func (c *Conn) mayDismiss() bool {
-	return !c.recency.hasFront && c.srv.cfg.Bool("close-clients-when-unavailable")
+// mayCloseInOutage reports whether the node may end this connection because it cannot serve a request.
+func (c *Conn) mayCloseInOutage() bool {
+	return !c.recency.isHTTP && c.srv.cfg.Bool("close-clients-when-unavailable")
 }
 
-// dismiss ends the connection from the given phase on, once the client has its replies.
-func (c *Conn) dismiss(from flow.Phase) {
+// closeAfterReplies ends the connection from the given phase on, once the client has its replies.
+func (c *Conn) closeAfterReplies(from flow.Phase) {
 	c.life.Dismiss(from)
 	c.queueFlush()
 }
@@ -133,13 +133,13 @@ func (c *Conn) dismiss(from flow.Phase) {
 // closesInPlaceOf closes the connection, and returns true, if the close takes the place of the error e for a request
 // of cmd. awaitsElement is the result of command.awaitsElement for the request.
 func (c *Conn) closesInPlaceOf(e engine.Error, cmd *command, awaitsElement bool) bool {
-	isStopped := e == errWaitStopped
+	isStopped := e == errBlockedAtShutdown
 	prefersClose := isStopped || awaitsElement || c.libName != ""
 	// A client may resend its requests after a close. Closing therefore requires that its pipeline has had no effects,
 	// apart from an abandoned blocking call.
-	isRefused := codeOf(e) == "MASTERDOWN" && prefersClose && c.effects.areNone()
-	isAbandoned := awaitsElement && c.srv.isAbandoned(e) && c.effects.areOne() // The call itself is the only effect.
-	mayClose := isStopped || c.mode == Standalone && c.mayDismiss()
+	isRefused := codeOf(e) == "MASTERDOWN" && prefersClose && c.effects.isEmpty()
+	isAbandoned := awaitsElement && c.srv.isAbandoned(e) && c.effects.hasExactlyOne() // The call itself is the only effect.
+	mayClose := isStopped || c.mode == Standalone && c.mayCloseInOutage()
 	// Operators and Foxtail's own client act on the errors.
 	wantsError := cmd.row != nil && cmd.row.Flags&engine.Admin != 0 || c.libName == ownLibrary
 
@@ -151,7 +151,7 @@ func (c *Conn) closesInPlaceOf(e engine.Error, cmd *command, awaitsElement bool)
 	}
 
 	c.out.countError(e)
-	c.dismiss(flow.Closing)
+	c.closeAfterReplies(flow.Closing)
 	return true
 }
 
@@ -163,19 +163,19 @@ func (c *Conn) mayForgetWatch() bool {
 	return c.isWatching() && !failsTransaction
 }
 
-// closesAt reports whether the connection ends at the oldest request of its queue, which has failed. That request then
+// closesAtFailure reports whether the connection ends at the oldest request of its queue, which has failed. That request then
 // stays in the queue, so that the requests behind it neither run nor reply.
-func (c *Conn) closesAt(op *operation) bool {
-	prefersClose := op.awaitsElement || op.err == errWaitStopped || c.libName != ""
-	if op.endsConn || op.silent || !prefersClose {
-		return op.endsConn
+func (c *Conn) closesAtFailure(op *operation) bool {
+	prefersClose := op.awaitsElement || op.err == errBlockedAtShutdown || c.libName != ""
+	if op.closesConn || op.suppressesReply || !prefersClose {
+		return op.closesConn
 	}
 	// In an outage of only another shard, no other node would serve the client better.
-	if l := &c.srv.topology; op.failedAt != 0 && l.isDown(op.failedAt) && l.serving.isAvailable() {
+	if topo := &c.srv.topology; op.failedShard != 0 && topo.isDown(op.failedShard) && topo.serving.isAvailable() {
 		return false
 	}
-	op.endsConn = c.closesInPlaceOf(c.translate(op.err), op.cmd, op.awaitsElement)
-	return op.endsConn
+	op.closesConn = c.closesInPlaceOf(c.translateMasterDown(op.err), op.cmd, op.awaitsElement)
+	return op.closesConn
 }
 
 // closesAtRefusal reports whether the connection closes in place of e, the refusal of the request that is being
@@ -184,10 +184,10 @@ func (c *Conn) closesAtRefusal(e engine.Error, cmd *command, args [][]byte) bool
 	switch {
 	case !isOutage(e) || c.refusedSetup != nil:
 		return false
-	case cmd.setsUp && (c.multi == nil || cmd.row.Flags&notQueued != 0): // Otherwise the transaction aborts.
+	case cmd.setsUpConn && (c.multi == nil || cmd.row.Flags&notQueued != 0): // Otherwise the transaction aborts.
 		return c.refuseSetup(e, cmd, c.mode == Standalone)
 	}
-	return !c.silent() && c.closesInPlaceOf(e, cmd, c.multi == nil && cmd.awaitsElement(args))
+	return !c.suppressesReply() && c.closesInPlaceOf(e, cmd, c.multi == nil && cmd.awaitsElement(args))
 }
 
 // refuseSetup keeps the requests behind a refused setup command from running, and ends the connection unless
@@ -198,15 +198,15 @@ func (c *Conn) refuseSetup(e engine.Error, cmd *command, mayOmitReply bool) (omi
 	c.refusedSetup = &refusedSetup{cmd, engine.Error(codeOf(e) + " this connection's " + name +
 		" was refused while the node could not serve, so the command was not applied: repeat " + name + " or reconnect")}
 	switch {
-	case c.mode != Forwarded && !c.mayDismiss():
+	case c.mode != Forwarded && !c.mayCloseInOutage():
 		return false
 	case c.effects.mayExist(): // The rest of the pipeline gets errors, so that the client does not repeat the pipeline.
-		c.dismiss(flow.InputEnded)
+		c.closeAfterReplies(flow.InputEnded)
 		return false
 	case mayOmitReply:
 		c.out.countError(e)
 	}
-	c.dismiss(flow.Closing)
+	c.closeAfterReplies(flow.Closing)
 	return mayOmitReply
 }
 
@@ -238,32 +238,32 @@ type disconnector struct {
 	clients *clients
 	bell    *turn.Bell
 
-	isDone bool // the clients have already been disconnected in the current outage
-	since  time.Duration
+	hasDisconnected bool // the clients have already been disconnected in the current outage
+	since           time.Duration
 }
 
 const (
 	// how long forwarded requests may still wait for other shards, which may be healthy
-	dismissFarAfter = 500 * time.Millisecond
+	outageRemoteTimeout = 500 * time.Millisecond
 	// the delay after which connections close even if they have unsent replies
-	dismissMax = time.Second
+	outageCloseTimeout = time.Second
 )
 
 func (d *disconnector) init(e *env, clients *clients) {
-	*d = disconnector{env: e, clients: clients, bell: e.flushing.AddIdle(d.turn)}
+	*d = disconnector{env: e, clients: clients, bell: e.beforeFlush.AddIdle(d.turn)}
 }
 
 // begin starts to close all present connections, unless that was done in this outage.
 func (d *disconnector) begin(node Observer, why cause) {
-	if d.isDone || !d.cfg.Bool("close-clients-when-unavailable") {
+	if d.hasDisconnected || !d.cfg.Bool("close-clients-when-unavailable") {
 		return
 	}
-	d.isDone = true
+	d.hasDisconnected = true
 	d.since = d.now.Mono
 
 	var conns []*Conn
 	d.clients.each(func(c *Conn) {
-		if !c.life.Had(flow.Outage) && !isOperating(c) {
+		if !c.life.Had(flow.Outage) && !isOperatorOrPeer(c) {
 			conns = append(conns, c)
 		}
 	})
@@ -288,10 +288,10 @@ func (d *disconnector) begin(node Observer, why cause) {
 	d.bell.Ring()
 }
 
-// isOperating reports whether a connection belongs to an operator or to another node. Such a connection stays open
+// isOperatorOrPeer reports whether a connection belongs to an operator or to another node. Such a connection stays open
 // during an outage, because it needs this particular node.
-func isOperating(c *Conn) bool {
-	if c.actsForNode() || c.last != nil && strings.HasPrefix(c.last.name, "raft|") {
+func isOperatorOrPeer(c *Conn) bool {
+	if c.actsForNode() || c.lastCommand != nil && strings.HasPrefix(c.lastCommand.name, "raft|") {
 		return true
 	}
 	if c.queue.Empty() {
@@ -304,10 +304,10 @@ func isOperating(c *Conn) bool {
 // turn enforces the deadlines of the connections that are being closed in an outage. It fails their forwarded requests
 // after dismissFarAfter, and closes them after dismissMax.
 func (d *disconnector) turn(now time.Duration) turn.Wake {
-	if now < d.since+dismissFarAfter {
-		return turn.At(d.since + dismissFarAfter)
+	if now < d.since+outageRemoteTimeout {
+		return turn.At(d.since + outageRemoteTimeout)
 	}
-	isOver := now >= d.since+dismissMax
+	isOver := now >= d.since+outageCloseTimeout
 	d.clients.each(func(c *Conn) {
 		switch {
 		case !c.life.Had(flow.Outage):
@@ -320,7 +320,7 @@ func (d *disconnector) turn(now time.Duration) turn.Wake {
 	if isOver {
 		return turn.Idle()
 	}
-	return turn.At(d.since + dismissMax)
+	return turn.At(d.since + outageCloseTimeout)
 }
 
 // closeFinished closes a connection whose replies have all been sent. In an outage the client may still be sending, so

@@ -15,10 +15,10 @@ import (
 // ended. It works only for single-line replies.
 func (c *testConn) outcome() string {
 	var words []string
-	for line := range strings.Lines(c.got()) {
+	for line := range strings.Lines(c.takeOutput()) {
 		words = append(words, strings.Fields(line)[0])
 	}
-	if c.sock.ended || c.sock.closed {
+	if c.sock.isWriteClosed || c.sock.closed {
 		words = append(words, "end")
 	}
 	return strings.Join(words, " ")
@@ -31,7 +31,7 @@ func (c *testConn) expectOutcome(want string) {
 	}
 }
 
-func (n *observedNode) library(face ListenerMode) *testConn {
+func (n *observedNode) dialAsRedisPy(face ListenerMode) *testConn {
 	c := n.client(face)
 	c.expect("+OK\r\n", "CLIENT", "SETINFO", "LIB-NAME", "redis-py")
 	return c
@@ -39,32 +39,32 @@ func (n *observedNode) library(face ListenerMode) *testConn {
 
 // failReads fails the read rounds that the requests sent so far wait for.
 func (n *observedNode) failReads() {
-	n.pass(20 * time.Millisecond)
+	n.advance(20 * time.Millisecond)
 	n.rep.ticket++
 	n.srv.ReadsFailed(n.rep.ticket)
-	n.pass(20 * time.Millisecond)
+	n.advance(20 * time.Millisecond)
 }
 
 // newLongCutOffNode returns a node that has lost its quorum, and has already closed its clients once.
 func newLongCutOffNode(t *testing.T, flags ...string) *observedNode {
 	n := newServingNode(t, flags...)
 	n.cutOff()
-	n.pass(5 * time.Second)
+	n.advance(5 * time.Second)
 	return n
 }
 
-func (n *observedNode) heal() {
-	n.rep.works, n.rep.progress.HearsLeader = true, true
-	n.pass(5 * time.Second)
+func (n *observedNode) regainQuorum() {
+	n.rep.isResponsive, n.rep.progress.HearsLeader = true, true
+	n.advance(5 * time.Second)
 }
 
 // In an outage, the server must not run later requests after it has refused a command that changes the session, such as
 // SELECT. Every such command must therefore have the flag setsUp.
 func TestCommandsThatChangeTheSessionAreMarkedAsSetup(t *testing.T) {
 	newHarness(t).srv.table.each(func(cmd *command) {
-		lasts := cmd.lasts || cmd.row.Flags&(repliesByPush|selectsDB) != 0 || cmd.row.Flags&engine.NoAuth != 0
+		lasts := cmd.outlastsRequest || cmd.row.Flags&(repliesByPush|selectsDB) != 0 || cmd.row.Flags&engine.NoAuth != 0
 		// No request follows QUIT or a refused SYNC. FOXTAIL WHO has the flag NoAuth, but does not change the session.
-		if lasts && !cmd.setsUp && !slices.Contains([]string{"quit", "sync", "psync", "foxtail|who"}, cmd.name) {
+		if lasts && !cmd.setsUpConn && !slices.Contains([]string{"quit", "sync", "psync", "foxtail|who"}, cmd.name) {
 			t.Errorf("%s is not marked as setting up its connection", cmd.name)
 		}
 	})
@@ -87,11 +87,11 @@ func TestRefusedSetupEndsTheConnection(t *testing.T) {
 		t.Run(line, func(t *testing.T) {
 			n := newLongCutOffNode(t)
 			c := n.client(Standalone)
-			n.srv.authorizer.begin(c.Conn)
+			n.srv.authorizer.logInAnonymously(c.Conn)
 			c.sendLines("SELECT 1", line, "SELECT 2")
 			n.failReads()
 			c.expectOutcome(want)
-			n.pass(time.Second)
+			n.advance(time.Second)
 			if c.sock.closed != strings.HasSuffix(want, "end") {
 				t.Errorf("the socket is closed: %v", c.sock.closed)
 			}
@@ -131,16 +131,16 @@ func TestRequestsBehindARefusedSetupAreRefusedUntilItIsRepeated(t *testing.T) {
 			reset.sendLines(line)
 			n.failReads()
 			c.expectOutcome("-MASTERDOWN -MASTERDOWN")
-			(&shardPair{t: t}).apply(n.harness, setApp("on", hashRule("p"), "~*", "+@all"))
-			n.heal()
+			(&shardPair{t: t}).apply(n.harness, setAppUser("on", hashRule("p"), "~*", "+@all"))
+			n.regainQuorum()
 			c.sendLines("SET k 1", "SET k 1", "ONCE NEW", "MULTI", "PING")
 			reset.sendLines("RESET", "INCR m")
-			n.pass(100 * time.Millisecond)
+			n.advance(100 * time.Millisecond)
 			c.expectOutcome("-MASTERDOWN -MASTERDOWN -MASTERDOWN -MASTERDOWN -MASTERDOWN")
 			reset.expectOutcome("-MASTERDOWN +RESET :1")
 			c.sendLines(line, "EXISTS k")
-			n.pass(100 * time.Millisecond)
-			if got := c.got(); !strings.HasPrefix(got, reply) || !strings.HasSuffix(got, ":0\r\n") {
+			n.advance(100 * time.Millisecond)
+			if got := c.takeOutput(); !strings.HasPrefix(got, reply) || !strings.HasSuffix(got, ":0\r\n") {
 				t.Errorf("after the command is repeated, the replies are %q", got)
 			}
 		})
@@ -168,7 +168,7 @@ func TestLoadingNodeDoesNotClaimToHaveNoPassword(t *testing.T) {
 			for _, login := range []string{"AUTH p", "AUTH app p", "HELLO 3 AUTH default p"} {
 				c := h.dial()
 				c.sendLines(login, "SELECT 1")
-				h.rest(c)
+				h.runUntilIdle(c)
 				c.expectOutcome(row.login)
 			}
 			remote := newSocket()
@@ -213,7 +213,7 @@ func TestCloseTakesThePlaceOfAnErrorOnlyIfARetryIsSafe(t *testing.T) {
 				n := newServingNode(t, "--close-clients-when-unavailable", closes)
 				// An empty entry tells the engine the feature level.
 				(&shardPair{t: t}).apply(n.harness, func(*engine.BatchWriter) {})
-				c := n.library(Standalone)
+				c := n.dialAsRedisPy(Standalone)
 				want := row.library
 				if kind != "library" {
 					want = row.other
@@ -224,9 +224,9 @@ func TestCloseTakesThePlaceOfAnErrorOnlyIfARetryIsSafe(t *testing.T) {
 				n.cutOff()
 				c.sendLines(strings.Split(row.pipeline, ", ")...)
 				n.failReads()
-				for len(n.rep.queue) > 0 {
-					n.rep.failOne(cmp.Or(row.fails, ErrDropped))
-					n.pass(20 * time.Millisecond)
+				for len(n.rep.proposed) > 0 {
+					n.rep.failOldest(cmp.Or(row.fails, ErrDropped))
+					n.advance(20 * time.Millisecond)
 				}
 				if kind == "directive" && want == "end" {
 					want = map[error]string{ErrDropped: down, ErrUncertain: "-UNCERTAIN"}[row.fails]
@@ -242,13 +242,13 @@ func TestCloseTakesThePlaceOfAnErrorOnlyIfARetryIsSafe(t *testing.T) {
 
 func TestAppliedWriteKeepsOnlyItsOwnPipelineOpen(t *testing.T) {
 	n := newServingNode(t)
-	c := n.library(Standalone)
+	c := n.dialAsRedisPy(Standalone)
 	n.cutOff()
 	c.sendLines("INCR n")
-	n.pass(20 * time.Millisecond)
+	n.advance(20 * time.Millisecond)
 	c.sendLines("GET n")
-	n.pass(20 * time.Millisecond)
-	if err := n.rep.applyOne(); err != nil {
+	n.advance(20 * time.Millisecond)
+	if err := n.rep.applyOldest(); err != nil {
 		t.Fatal(err)
 	}
 	n.failReads()
@@ -261,11 +261,11 @@ func TestAppliedWriteKeepsOnlyItsOwnPipelineOpen(t *testing.T) {
 func TestPipelineThatArrivesInPartsCountsAsOneInAnOutage(t *testing.T) {
 	for gap, want := range map[time.Duration]string{0: "-MASTERDOWN", time.Second: "end"} {
 		n := newServingNode(t)
-		c := n.library(Standalone)
+		c := n.dialAsRedisPy(Standalone)
 		c.sendLines("INCR n", "SET k "+strings.Repeat("v", 6000))
-		n.pass(30 * time.Millisecond)
+		n.advance(30 * time.Millisecond)
 		c.expectOutcome(":1 +OK")
-		n.pass(gap)
+		n.advance(gap)
 		n.cutOff()
 		c.sendLines("GET n")
 		n.failReads()
@@ -282,7 +282,7 @@ func TestOutageDisconnectsRedisPyThatWatchesKeys(t *testing.T) {
 			c := n.client(Standalone)
 			c.expect("+OK\r\n", "CLIENT", "SETINFO", "LIB-NAME", library)
 			c.sendLines("WATCH k")
-			n.pass(20 * time.Millisecond)
+			n.advance(20 * time.Millisecond)
 			c.expectOutcome("+OK")
 
 			n.cutOff()
@@ -300,7 +300,7 @@ func TestOutageSendsErrorToIoredisThatWatchesKeys(t *testing.T) {
 	c := n.client(Standalone)
 	c.expect("+OK\r\n", "CLIENT", "SETINFO", "LIB-NAME", "ioredis")
 	c.sendLines("WATCH k")
-	n.pass(20 * time.Millisecond)
+	n.advance(20 * time.Millisecond)
 	c.expectOutcome("+OK")
 	n.cutOff()
 	c.sendLines("GET k")
@@ -314,7 +314,7 @@ func TestOutageSendsErrorToIoredisThatWatchesKeys(t *testing.T) {
 func TestFoxtailClientGetsErrorsInsteadOfADisconnect(t *testing.T) {
 	n := newLongCutOffNode(t)
 	c := n.client(Standalone)
-	n.srv.authorizer.begin(c.Conn)
+	n.srv.authorizer.logInAnonymously(c.Conn)
 	c.sendLines("CLIENT SETINFO LIB-NAME foxtail", "GET k", "BRPOP q 0")
 	n.failReads()
 	c.expectOutcome("+OK -MASTERDOWN -MASTERDOWN")
@@ -322,14 +322,14 @@ func TestFoxtailClientGetsErrorsInsteadOfADisconnect(t *testing.T) {
 
 func TestWriteInFlightBehindARefusalKeepsTheConnectionOpen(t *testing.T) {
 	n := newServingNode(t)
-	c := n.library(Standalone)
+	c := n.dialAsRedisPy(Standalone)
 	n.cutOff()
 	for range 2 {
 		c.sendLines("INCR n")
-		n.pass(20 * time.Millisecond)
+		n.advance(20 * time.Millisecond)
 	}
-	n.rep.failOne(ErrDropped)
-	n.heal()
+	n.rep.failOldest(ErrDropped)
+	n.regainQuorum()
 	c.expectOutcome("-MASTERDOWN :1")
 }
 
@@ -348,8 +348,8 @@ func TestNodeWithoutQuorumDisconnectsClientLibraries(t *testing.T) {
 	} {
 		t.Run(row.line+"/"+row.face.String(), func(t *testing.T) {
 			n := newLongCutOffNode(t, "--cluster-client-port", "7000")
-			c := n.library(row.face)
-			n.srv.authorizer.begin(c.Conn)
+			c := n.dialAsRedisPy(row.face)
+			n.srv.authorizer.logInAnonymously(c.Conn)
 			c.sendLines(row.line)
 			n.failReads()
 			c.expectOutcome(row.want)
@@ -363,13 +363,13 @@ func TestBlockedClientIsDisconnectedWhenItsNodeIsMarkedAbsent(t *testing.T) {
 	worker := n.client(Standalone)
 	log := &shardPair{t: t}
 	worker.sendLines("BRPOP q 0")
-	n.pass(20 * time.Millisecond)
-	n.rep.works = false
+	n.advance(20 * time.Millisecond)
+	n.rep.isResponsive = false
 	n.rep.origin = otherNode
 	log.apply(n.harness, func(b *engine.BatchWriter) { b.Absent(ownNode) })
 	n.rep.unixMs += time.Minute.Milliseconds()
 	log.apply(n.harness, func(*engine.BatchWriter) {})
-	n.pass(20 * time.Millisecond)
+	n.advance(20 * time.Millisecond)
 	worker.expectOutcome("end")
 }
 
@@ -384,13 +384,13 @@ func (s listedShards) All() []Shard { return slices.Clone(s.all) }
 func TestBrokenSessionDisconnectsBlockedClientOnlyIfTheRemoteShardServes(t *testing.T) {
 	for serves, want := range map[bool]string{true: "end", false: "-UNCERTAIN"} {
 		s := newShardPair(t)
-		c := s.here.dial()
+		c := s.local.dial()
 		s.expect(c, "+OK\r\n", "SELECT 3", "BRPOP q 0")
 		other := Shard{Number: 2, Members: []MemberStatus{{Number: 5, Active: serves, Serves: serves}}}
-		s.here.srv.topology.shards = listedShards{all: []Shard{other}}
+		s.local.srv.topology.shards = listedShards{all: []Shard{other}}
 		s.pipes[0].owner.Closed()
-		s.here.srv.topology.shards = nil
-		s.rest(c)
+		s.local.srv.topology.shards = nil
+		s.runTurns(c)
 		c.expectOutcome(want)
 	}
 }
@@ -398,10 +398,10 @@ func TestBrokenSessionDisconnectsBlockedClientOnlyIfTheRemoteShardServes(t *test
 func TestNodeThatCatchesUpAfterItsStartIsLoading(t *testing.T) {
 	n := newObservedNode(t)
 	n.rep.progress.Behind, n.rep.progress.LeaderServes = true, true
-	n.pass(5 * time.Second)
-	c := n.library(Standalone)
+	n.advance(5 * time.Second)
+	c := n.dialAsRedisPy(Standalone)
 	for _, line := range []string{"PING", "GET k", "BRPOP q 0"} {
-		n.srv.authorizer.begin(c.Conn)
+		n.srv.authorizer.logInAnonymously(c.Conn)
 		c.sendLines(line)
 		n.failReads()
 		c.expectOutcome("-LOADING")
@@ -409,9 +409,9 @@ func TestNodeThatCatchesUpAfterItsStartIsLoading(t *testing.T) {
 	if info := c.do("INFO", "persistence"); !strings.Contains(info, "\nloading:1\r") {
 		t.Errorf("INFO lacks loading:1:\n%s", info)
 	}
-	n.heal()
-	n.rep.works = false
-	n.pass(2 * time.Second)
+	n.regainQuorum()
+	n.rep.isResponsive = false
+	n.advance(2 * time.Second)
 	n.expectState("-MASTERDOWN", "behind", "behind")
 }
 
@@ -419,11 +419,11 @@ func TestNodeThatCatchesUpAfterItsStartIsLoading(t *testing.T) {
 func TestStartingNodeSendsNoLoadingBeforeItDisconnects(t *testing.T) {
 	n := newObservedNode(t)
 	n.rep.progress.Behind, n.rep.progress.LeaderServes = true, true
-	c := n.library(Standalone)
-	n.pass(2 * time.Second)
+	c := n.dialAsRedisPy(Standalone)
+	n.advance(2 * time.Second)
 
 	c.sendLines("GET k")
-	n.pass(time.Second)
+	n.advance(time.Second)
 	n.failReads()
 
 	c.expectOutcome("end")

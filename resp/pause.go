@@ -14,7 +14,7 @@ type pause struct {
 	until time.Duration
 }
 
-func (p *pause) init(e *env) { *p = pause{env: e, bell: e.flushing.AddIdle(p.turn)} }
+func (p *pause) init(e *env) { *p = pause{env: e, bell: e.beforeFlush.AddIdle(p.turn)} }
 
 func (p *pause) turn(now time.Duration) turn.Wake {
 	if now < p.until {

@@ -26,7 +26,7 @@ func TestPauseWriteBlocksAllReplicatedCommands(t *testing.T) {
 	admin.expect("+OK\r\n", "CLIENT", "UNPAUSE")
 	h.turn(append(stopped, admin)...)
 	for i, c := range stopped {
-		if got := c.got(); got != want[i] {
+		if got := c.takeOutput(); got != want[i] {
 			t.Errorf("after the pause, command %d: %q, want %q", i, got, want[i])
 		}
 	}

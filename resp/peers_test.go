@@ -8,7 +8,7 @@ import (
 // Released versions send and read exactly these bytes, so the encoding must not change.
 func TestPeerRecordEncodingIsStable(t *testing.T) {
 	for text, want := range map[string]record{
-		"\x013\x012\x011\x0240\x0250\x011": &nodeRecord{number: 3, shard: 2, leads: true, ops: 40, uptimeSec: 50, cut: 1},
+		"\x013\x012\x011\x0240\x0250\x011": &nodeRecord{number: 3, shard: 2, leads: true, commandsPerSec: 40, uptimeSec: 50, isPartitioned: 1},
 		"\x011\x012\x013\x014\x015\x016": &databaseRecord{
 			DB: 1, Keys: 2, Bytes: 3, Expires: 4, AvgTTLMs: 5, SubExpiry: 6,
 		},
@@ -47,7 +47,7 @@ func TestOlderPeerRecordIsDecoded(t *testing.T) {
 
 func TestNodeRecordOfAnOlderVersionLacksThePartitioning(t *testing.T) {
 	var got nodeRecord
-	want := nodeRecord{number: 3, shard: 2, leads: true, ops: 40, uptimeSec: 50}
+	want := nodeRecord{number: 3, shard: 2, leads: true, commandsPerSec: 40, uptimeSec: 50}
 	if !decodeRecord("\x013\x012\x011\x0240\x0250", &got) || got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}

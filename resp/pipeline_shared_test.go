@@ -10,23 +10,23 @@ import (
 // behindProposedWrite returns a connection on which the commands are pipelined behind an INCR n that is proposed but
 // not applied. No ReadIndex round has completed.
 func (h *harness) behindProposedWrite(commands string) *testConn {
-	h.rep.atOnce = false
+	h.rep.completesAtOnce = false
 	c := h.dial()
 	c.send("INCR", "n")
-	h.rest(c)
-	c.sendAll(commands)
-	h.rest(c)
+	h.runUntilIdle(c)
+	c.sendPipeline(commands)
+	h.runUntilIdle(c)
 	return c
 }
 
 // applyProposed checks that want batches are in flight, and applies them without completing a ReadIndex round.
 func (h *harness) applyProposed(want int) {
 	h.t.Helper()
-	if got := len(h.rep.queue); got != want {
+	if got := len(h.rep.proposed); got != want {
 		h.t.Fatalf("%d batches are proposed, want %d", got, want)
 	}
 	for range want {
-		if err := h.rep.applyOne(); err != nil {
+		if err := h.rep.applyOldest(); err != nil {
 			h.t.Fatal(err)
 		}
 	}
@@ -35,7 +35,7 @@ func (h *harness) applyProposed(want int) {
 // applyUnnoticed lets the batches in flight take effect without any reply, as when a snapshot replaces their entries.
 func (h *harness) applyUnnoticed() {
 	h.t.Helper()
-	for _, b := range h.rep.queue {
+	for _, b := range h.rep.proposed {
 		h.rep.index++
 		if err := h.rep.eng.Apply(h.rep.entry(b.Bytes(engine.Level)), h.srv.Foreign()); err != nil {
 			h.t.Fatal(err)
@@ -46,8 +46,8 @@ func (h *harness) applyUnnoticed() {
 // expectReplies compares the new replies with want, in which each CRLF is written as a space.
 func (c *testConn) expectReplies(want string) {
 	c.h.t.Helper()
-	c.h.rest(c)
-	if got := strings.Join(strings.Fields(c.got()), " "); got != want {
+	c.h.runUntilIdle(c)
+	if got := strings.Join(strings.Fields(c.takeOutput()), " "); got != want {
 		c.h.t.Errorf("got %q, want %q", got, want)
 	}
 }
@@ -81,7 +81,7 @@ func TestWriteWaitsBehindAScriptOrManyReads(t *testing.T) {
 			h.applyProposed(1)
 
 			h.commitAll(c)
-			if got := c.got(); !strings.HasSuffix(got, "$1\r\n1\r\n:2\r\n") {
+			if got := c.takeOutput(); !strings.HasSuffix(got, "$1\r\n1\r\n:2\r\n") {
 				t.Errorf("got %q, want 1 and 2 at the end", got)
 			}
 			if c.readsHoldBackWrites() {
@@ -96,13 +96,13 @@ func TestReadDoesNotSeeALaterUncertainWrite(t *testing.T) {
 		h := newHarness(t)
 		c := h.behindProposedWrite("GET n|INCR n|GET n")
 		if isConfirmed {
-			h.rep.readsReady()
+			h.rep.completeReadRound()
 		}
 
 		h.applyUnnoticed()
-		h.rep.failOne(ErrUncertain)
-		h.rep.failOne(ErrUncertain)
-		h.rep.readsReady()
+		h.rep.failOldest(ErrUncertain)
+		h.rep.failOldest(ErrUncertain)
+		h.rep.completeReadRound()
 
 		c.expectReplies(string("-" + errUncertain + " -" + errMasterDown + " -" + errUncertain + " $1 2"))
 	}
@@ -115,7 +115,7 @@ func TestReadBeforeARefusedWriteAwaitsItsTicket(t *testing.T) {
 	h.applyProposed(1)
 	c.expectReplies(":1")
 
-	h.rep.readsReady()
+	h.rep.completeReadRound()
 	c.expectReplies("$1 1 -NOSPACE full")
 }
 
@@ -132,16 +132,16 @@ func TestWriteBehindAFailedReadGetsItsReply(t *testing.T) {
 func TestReadDoesNotSeeALaterWriteInASnapshot(t *testing.T) {
 	h := newHarness(t)
 	c := h.behindProposedWrite("GET n|INCR n")
-	if err := h.rep.applyOne(); err != nil {
+	if err := h.rep.applyOldest(); err != nil {
 		t.Fatal(err)
 	}
 	h.srv.Suspend(nil, true)
 
 	h.applyUnnoticed()
 	h.srv.Abandon()
-	h.rep.readsReady()
+	h.rep.completeReadRound()
 	h.srv.CaughtUp()
-	h.rep.failOne(ErrUncertain)
+	h.rep.failOldest(ErrUncertain)
 
 	c.expectReplies(string(":1 -" + errMasterDown + " -" + errUncertain))
 }
@@ -150,18 +150,18 @@ func TestReadDoesNotSeeALaterWriteInASnapshot(t *testing.T) {
 // applied. It must not see the second write, whose outcome becomes unknown.
 func TestReadBehindALongReadDoesNotSeeALaterUncertainWrite(t *testing.T) {
 	h, background := newBackgroundHarness(t)
-	h.rep.atOnce = false
+	h.rep.completesAtOnce = false
 	c := h.dial()
 	for _, commands := range []string{"INCR n|SINTERCARD 2 set set|GET n", "INCR n"} {
-		c.sendAll(commands)
-		h.rest(c)
+		c.sendPipeline(commands)
+		h.runUntilIdle(c)
 	}
-	if err := h.rep.applyOne(); err != nil {
+	if err := h.rep.applyOldest(); err != nil {
 		t.Fatal(err)
 	}
 
 	h.applyUnnoticed()
-	h.rep.failOne(ErrUncertain)
+	h.rep.failOldest(ErrUncertain)
 	(*background)[0]()
 
 	c.expectReplies(string(":1 :10000 -" + errMasterDown + " -" + errUncertain))

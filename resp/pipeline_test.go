@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// sendAll sends commands, which are separated by |.
-func (c *testConn) sendAll(commands string) {
+// sendPipeline sends commands, which are separated by |.
+func (c *testConn) sendPipeline(commands string) {
 	for line := range strings.SplitSeq(commands, "|") {
 		c.send(strings.Fields(line)...)
 	}
@@ -18,15 +18,15 @@ func (c *testConn) sendAll(commands string) {
 func (h *harness) commitAll(conns ...*testConn) (entries int) {
 	h.t.Helper()
 	for idle := 0; idle < 3; idle++ {
-		h.rest(conns...)
-		for ; len(h.rep.queue) > 0; entries++ {
-			if err := h.rep.applyOne(); err != nil {
+		h.runUntilIdle(conns...)
+		for ; len(h.rep.proposed) > 0; entries++ {
+			if err := h.rep.applyOldest(); err != nil {
 				h.t.Fatal(err)
 			}
 			idle = 0
 		}
 		if len(h.srv.reads.waiting) > 0 {
-			h.rep.readsReady()
+			h.rep.completeReadRound()
 			idle = 0
 		}
 	}
@@ -53,16 +53,16 @@ func TestPipelineTakesOneEntry(t *testing.T) {
 		c, one := h.dial(), twin.dial()
 		c.do("CLIENT", "TRACKING", "ON", "OPTIN")
 		one.do("CLIENT", "TRACKING", "ON", "OPTIN")
-		h.rep.atOnce = false
+		h.rep.completesAtOnce = false
 		pipeline, want := strings.Repeat("INCR n|"+between+"|", 5)+"GET n", ""
 		for line := range strings.SplitSeq(pipeline, "|") {
 			want += one.do(strings.Fields(line)...)
 		}
-		c.sendAll(pipeline)
+		c.sendPipeline(pipeline)
 		if entries := h.commitAll(c); entries != 1 {
 			t.Errorf("%s: %d entries", between, entries)
 		}
-		if got := c.got(); got != want {
+		if got := c.takeOutput(); got != want {
 			t.Errorf("%s: got %q, want %q", between, got, want)
 		}
 	}
@@ -82,11 +82,11 @@ func TestOrderDependentCommandsPausePipeline(t *testing.T) {
 	} {
 		between, want := x[0], x[1]
 		h := newHarness(t)
-		h.rep.atOnce = false
+		h.rep.completesAtOnce = false
 		c := h.dial()
-		c.sendAll("INCR n|" + between + "|INCR n")
+		c.sendPipeline("INCR n|" + between + "|INCR n")
 		h.commitAll(c)
-		if got := c.got(); got != ":1\r\n"+want {
+		if got := c.takeOutput(); got != ":1\r\n"+want {
 			t.Errorf("%s: got %q, want :1 and %q", between, got, want)
 		}
 	}
@@ -95,22 +95,22 @@ func TestOrderDependentCommandsPausePipeline(t *testing.T) {
 // A transaction that writes must not overtake an earlier read that waits for its ReadIndex round (rule S3 in doc.go).
 func TestTransactionDoesNotOvertakePendingRead(t *testing.T) {
 	h := newHarness(t)
-	h.rep.atOnce = false
+	h.rep.completesAtOnce = false
 	c := h.dial()
-	c.sendAll("GET n|MULTI|GET n|EXEC|MULTI|INCR n|EXEC")
-	h.rest(c)
-	if len(h.rep.queue) > 0 {
+	c.sendPipeline("GET n|MULTI|GET n|EXEC|MULTI|INCR n|EXEC")
+	h.runUntilIdle(c)
+	if len(h.rep.proposed) > 0 {
 		t.Fatal("the write is proposed before the reads have run")
 	}
 	h.commitAll(c)
-	if got, want := c.got(), "$-1\r\n+OK\r\n+QUEUED\r\n*1\r\n$-1\r\n+OK\r\n+QUEUED\r\n*1\r\n:1\r\n"; got != want {
+	if got, want := c.takeOutput(), "$-1\r\n+OK\r\n+QUEUED\r\n*1\r\n$-1\r\n+OK\r\n+QUEUED\r\n*1\r\n:1\r\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
 // messages returns the payloads of the pub/sub messages that a subscriber has received.
 func messages(c *testConn) (texts []string) {
-	for message := range strings.SplitSeq(c.got(), "*3\r\n$7\r\nmessage\r\n") {
+	for message := range strings.SplitSeq(c.takeOutput(), "*3\r\n$7\r\nmessage\r\n") {
 		if lines := strings.Fields(message); len(lines) > 0 {
 			texts = append(texts, lines[len(lines)-1])
 		}
@@ -125,12 +125,12 @@ func TestPublishKeepsOrderWithPipelinedWrites(t *testing.T) {
 		h := newHarness(t, "--notify-keyspace-events", "E$")
 		c, listener := h.dial(), h.dial()
 		listener.do("SUBSCRIBE", "c", "__keyevent@0__:set")
-		h.rep.atOnce = false
-		c.sendAll("SET 1 x|PUBLISH c 2|MULTI|SET 3 x|PUBLISH c 4|EXEC|PUBLISH c 5|MULTI|GET 1|PUBLISH c 6|EXEC|SET 7 x")
-		h.rest(c, listener)
-		c.sendAll("PUBLISH c 8|SET 9 x|PUBLISH c 10")
-		h.rest(c, listener)
-		if listener.got() != "" {
+		h.rep.completesAtOnce = false
+		c.sendPipeline("SET 1 x|PUBLISH c 2|MULTI|SET 3 x|PUBLISH c 4|EXEC|PUBLISH c 5|MULTI|GET 1|PUBLISH c 6|EXEC|SET 7 x")
+		h.runUntilIdle(c, listener)
+		c.sendPipeline("PUBLISH c 8|SET 9 x|PUBLISH c 10")
+		h.runUntilIdle(c, listener)
+		if listener.takeOutput() != "" {
 			t.Fatal("a message comes before the write that was sent before it")
 		}
 		if goes {
@@ -147,15 +147,15 @@ func TestPublishIsDeliveredBetweenFailedWrites(t *testing.T) {
 	h := newHarness(t)
 	c, listener := h.dial(), h.dial()
 	listener.do("SUBSCRIBE", "c")
-	h.rep.atOnce = false
-	c.sendAll("INCR n|PUBLISH c 1|MULTI|INCR n|PUBLISH c never|EXEC|MULTI|GET n|EXEC|PUBLISH c 2")
-	h.rest(c)
-	h.rep.failOne(ErrUncertain)
-	h.rest(c, listener)
+	h.rep.completesAtOnce = false
+	c.sendPipeline("INCR n|PUBLISH c 1|MULTI|INCR n|PUBLISH c never|EXEC|MULTI|GET n|EXEC|PUBLISH c 2")
+	h.runUntilIdle(c)
+	h.rep.failOldest(ErrUncertain)
+	h.runUntilIdle(c, listener)
 	uncertain, queued := "-"+string(errUncertain)+"\r\n", "+QUEUED\r\n"
 	want := uncertain + ":1\r\n+OK\r\n" + queued + queued + uncertain + "+OK\r\n" + queued +
 		"-" + string(errMasterDown) + "\r\n:1\r\n"
-	if got := c.got(); got != want {
+	if got := c.takeOutput(); got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	if got := messages(listener); !slices.Equal(got, []string{"1", "2"}) {
@@ -171,20 +171,20 @@ func TestPipelinedWaitCountsAcksForItsOwnEntry(t *testing.T) {
 	g := &h.rep.status.Groups[0]
 	g.Members = append(g.Members, MemberStatus{Number: 2, Voter: true}, MemberStatus{Number: 3, Voter: true})
 	for _, m := range g.Members[1:] {
-		h.srv.acks.positions[m.Number] = logPosition{index: h.rep.index, term: g.LastTerm}
+		h.srv.acks.logEnds[m.Number] = logPosition{index: h.rep.index, term: g.LastTerm}
 	}
-	h.rep.atOnce = false
-	c.sendAll("INCR a|WAIT 1 0|INCR a")
-	if entries, got := h.commitAll(c), c.got(); entries != 1 || got != ":2\r\n:1\r\n:3\r\n" {
+	h.rep.completesAtOnce = false
+	c.sendPipeline("INCR a|WAIT 1 0|INCR a")
+	if entries, got := h.commitAll(c), c.takeOutput(); entries != 1 || got != ":2\r\n:1\r\n:3\r\n" {
 		t.Errorf("%d entries, and %q", entries, got)
 	}
 }
 
 func TestForwardedPipelinedTransactionsAreBatched(t *testing.T) {
 	s := newShardPair(t)
-	c := s.here.dial()
+	c := s.local.dial()
 	s.expect(c, "+OK\r\n", "SELECT 3")
-	before := s.far.rep.index
+	before := s.remote.rep.index
 	var lines []string
 	want := ""
 	for _, n := range []string{"1", "2", "3"} {
@@ -192,8 +192,8 @@ func TestForwardedPipelinedTransactionsAreBatched(t *testing.T) {
 		want += "+OK\r\n+QUEUED\r\n*1\r\n:" + n + "\r\n:0\r\n"
 	}
 	s.expect(c, want, lines...)
-	if s.far.rep.index != before+1 {
-		t.Errorf("%d entries", s.far.rep.index-before)
+	if s.remote.rep.index != before+1 {
+		t.Errorf("%d entries", s.remote.rep.index-before)
 	}
 }
 
@@ -201,14 +201,14 @@ func TestForwardedPipelinedTransactionsAreBatched(t *testing.T) {
 // although the client has sent other commands since.
 func TestClientCachingAppliesToRetriedRead(t *testing.T) {
 	s := newShardPair(t)
-	c, writer := s.here.dial(), s.far.dial()
+	c, writer := s.local.dial(), s.remote.dial()
 	c.do("HELLO", "3")
 	s.expect(c, "+OK\r\n+OK\r\n", "CLIENT TRACKING ON OPTIN", "SELECT 3")
-	c.sendAll("CLIENT CACHING YES|MULTI|GET a|EXEC|PING")
-	s.here.turn(c)
+	c.sendPipeline("CLIENT CACHING YES|MULTI|GET a|EXEC|PING")
+	s.local.turn(c)
 	s.pipes[1].Close()
-	s.rest(c)
-	c.got()
+	s.runTurns(c)
+	c.takeOutput()
 	s.expect(writer, "+OK\r\n+OK\r\n", "SELECT 3", "SET a 1")
 	s.expect(c, ">2\r\n$10\r\ninvalidate\r\n*1\r\n$1\r\na\r\n")
 }
@@ -224,19 +224,19 @@ func TestHugeTimeoutsDoNotOverflow(t *testing.T) {
 // A read that waits for its ReadIndex round must not see a later write of its connection (rule S3 in doc.go).
 func TestWriteDoesNotOvertakePendingRead(t *testing.T) {
 	h := newHarness(t)
-	h.rep.atOnce = false
+	h.rep.completesAtOnce = false
 	c := h.dial()
 
 	c.send("GET", "n")
-	h.rest(c)
+	h.runUntilIdle(c)
 	c.send("INCR", "n")
-	h.rest(c)
-	if len(h.rep.queue) > 0 {
+	h.runUntilIdle(c)
+	if len(h.rep.proposed) > 0 {
 		t.Fatal("the write is proposed before the read has run")
 	}
 
 	h.commitAll(c)
-	if got, want := c.got(), "$-1\r\n:1\r\n"; got != want {
+	if got, want := c.takeOutput(), "$-1\r\n:1\r\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -10,14 +10,14 @@ import (
 	"github.com/laurocaetano/foxtail/resp/balance"
 )
 
-// cut partitions database 0. The first shard gets the slots up to 8191, which hold the keys "b" and "c". The second
+// partitionDB0 partitions database 0. The first shard gets the slots up to 8191, which hold the keys "b" and "c". The second
 // shard gets the other slots, which hold "a" and "d".
-func (s *shardPair) cut() {
+func (s *shardPair) partitionDB0() {
 	s.t.Helper()
-	for i, h := range []*harness{s.here, s.far} {
-		places := *h.rep.places
+	for i, h := range []*harness{s.local, s.remote} {
+		places := *h.rep.placement
 		places.Cut = true
-		h.rep.places = &places
+		h.rep.placement = &places
 		s.apply(h, func(b *engine.BatchWriter) {
 			b.Cut()
 			b.Divide(1000)
@@ -37,12 +37,12 @@ func (s *shardPair) cut() {
 // A client uses a partitioned database like any other, as long as all keys of each command are in one hash slot.
 func TestPartitionedDatabaseServesSingleSlotCommands(t *testing.T) {
 	s := newShardPair(t)
-	s.cut()
-	c := s.here.dial()
+	s.partitionDB0()
+	c := s.local.dial()
 	crossSlot := "-" + string(engine.ErrCrossSlot) + "\r\n"
 	s.expect(c, "+OK\r\n+OK\r\n+OK\r\n:2\r\n$1\r\n2\r\n$1\r\n1\r\n", "SET a 1", "SET b 1", "SET {a}x 7", "INCR a",
 		"GET a", "GET b")
-	if here, far := s.here.rep.eng.Stats().DBs, s.far.rep.eng.Stats().DBs; len(here) != 1 || here[0].Keys != 1 ||
+	if here, far := s.local.rep.eng.Stats().DBs, s.remote.rep.eng.Stats().DBs; len(here) != 1 || here[0].Keys != 1 ||
 		len(far) != 1 || far[0].Keys != 2 {
 		t.Fatalf("the keys are not where their slots are: %v %v", here, far)
 	}
@@ -55,8 +55,8 @@ func TestPartitionedDatabaseServesSingleSlotCommands(t *testing.T) {
 
 func TestTransactionInPartitionedDatabase(t *testing.T) {
 	s := newShardPair(t)
-	s.cut()
-	c := s.here.dial()
+	s.partitionDB0()
+	c := s.local.dial()
 	crossSlot := "-" + string(engine.ErrCrossSlot) + "\r\n"
 	for _, test := range []struct{ commands, want string }{
 		{"MULTI;INCR a;INCR {a}x;EXEC", "*2\r\n:1\r\n:1\r\n"},
@@ -74,8 +74,8 @@ func TestTransactionInPartitionedDatabase(t *testing.T) {
 		for _, line := range strings.Split(test.commands, ";") {
 			c.send(strings.Fields(line)...)
 		}
-		s.rest(c)
-		got := c.got()
+		s.runTurns(c)
+		got := c.takeOutput()
 		if i := strings.LastIndex(got, "+QUEUED\r\n"); !strings.HasPrefix(got[i+len("+QUEUED\r\n"):], test.want) {
 			t.Errorf("%s: %q, want %q", test.commands, got, test.want)
 		}
@@ -87,15 +87,15 @@ func TestTransactionInPartitionedDatabase(t *testing.T) {
 // slots.
 func TestDatabaseWideCommandsFanOutToAllShards(t *testing.T) {
 	s := newShardPair(t)
-	s.cut()
-	c := s.here.dial()
+	s.partitionDB0()
+	c := s.local.dial()
 	random := map[string]bool{}
 	s.expect(c, "$-1\r\n*0\r\n", "RANDOMKEY", "KEYS *")
 	s.expect(c, "+OK\r\n$1\r\na\r\n+OK\r\n", "SET a 1", "RANDOMKEY", "SET b 1")
 	for range 50 {
 		c.send("RANDOMKEY")
-		s.rest(c)
-		random[c.got()] = true
+		s.runTurns(c)
+		random[c.takeOutput()] = true
 	}
 	if len(random) != 2 {
 		t.Errorf("random keys: %v", random)
@@ -109,13 +109,13 @@ func TestDatabaseWideCommandsFanOutToAllShards(t *testing.T) {
 	for i := range n {
 		c.send("SET", fmt.Sprint("key", i), "1")
 	}
-	s.rest(c)
-	c.got()
+	s.runTurns(c)
+	c.takeOutput()
 	found := map[string]bool{}
 	for cursor := "0"; ; {
 		c.send("SCAN", cursor, "COUNT", "7")
-		s.rest(c)
-		lines := strings.Split(c.got(), "\r\n")
+		s.runTurns(c)
+		lines := strings.Split(c.takeOutput(), "\r\n")
 		for i := 5; i < len(lines); i += 2 {
 			found[lines[i]] = true
 		}
@@ -140,14 +140,14 @@ func TestCrossSlotUseIsRecordedBeforePartitioning(t *testing.T) {
 	} {
 		c.do(strings.Fields(line)...)
 	}
-	if got := fmt.Sprint(h.srv.crossings()); got != "[{MSET 127.0.0.1:40000}]" {
+	if got := fmt.Sprint(h.srv.crossSlotUses()); got != "[{MSET 127.0.0.1:40000}]" {
 		t.Errorf("noted: %s", got)
 	}
 	for _, line := range []string{"CLIENT SETNAME shop", "WATCH b", "MULTI", "SET a 1", "EXEC", "EVAL return{1} 2 a b",
 		"DEL a b"} {
 		c.do(strings.Fields(line)...)
 	}
-	if got := fmt.Sprint(h.srv.crossings()); got != "[{DEL 127.0.0.1:40000 shop} {EVAL 127.0.0.1:40000 shop} {EXEC "+
+	if got := fmt.Sprint(h.srv.crossSlotUses()); got != "[{DEL 127.0.0.1:40000 shop} {EVAL 127.0.0.1:40000 shop} {EXEC "+
 		"127.0.0.1:40000 shop} {MSET 127.0.0.1:40000}]" {
 		t.Errorf("noted: %s", got)
 	}
@@ -155,18 +155,18 @@ func TestCrossSlotUseIsRecordedBeforePartitioning(t *testing.T) {
 
 // Cluster-mode clients are redirected to the leader of the shard that owns the slot.
 func TestClusterSlotsMapToShardLeaders(t *testing.T) {
-	h := newCluster(t)
+	h := newClusterModeHarness(t)
 	id := func(digit string) string { return strings.Repeat(digit, 40) }
 	h.rep.status.Groups = append(h.rep.status.Groups, GroupStatus{Group: 0, Term: 5})
-	h.rep.places = &Placement{Own: 2, Shards: true, Cut: true}
-	for i := range h.rep.places.Of {
-		h.rep.places.Of[i] = 1 + uint32(i%2)
+	h.rep.placement = &Placement{Own: 2, Shards: true, Cut: true}
+	for i := range h.rep.placement.Of {
+		h.rep.placement.Of[i] = 1 + uint32(i%2)
 	}
 	for _, slot := range []int{3300, 7365, 15495} { // the slots of the keys b, c and a
-		h.rep.places.Of[engine.PartOf(slot)] = map[int]uint32{3300: 1, 7365: 2, 15495: 2}[slot]
+		h.rep.placement.Of[engine.PartOf(slot)] = map[int]uint32{3300: 1, 7365: 2, 15495: 2}[slot]
 	}
 	for part := engine.PartsFrom; part < engine.PartsFrom+10; part++ {
-		h.rep.places.Of[part] = 2
+		h.rep.placement.Of[part] = 2
 	}
 	h.srv.topology.shards = fixedShards{&stubShards{}, []Shard{{Number: 1, Members: []MemberStatus{
 		{ID: id("1"), Number: 11, Host: "10.0.1.1", ClusterPort: 7000, BusPort: 16379, Active: true, Serves: true,
@@ -179,7 +179,7 @@ func TestClusterSlotsMapToShardLeaders(t *testing.T) {
 	c.expect("$-1\r\n", "GET", "a")
 	c.expect("-MOVED 3300 10.0.1.1:7000\r\n", "GET", "b")
 	c.expect("-"+string(engine.ErrCrossSlot)+"\r\n", "MGET", "a", "b")
-	h.rep.follows = false
+	h.rep.isFollower = false
 	c.expect("+OK\r\n", "SET", "a", "1")
 	c.expect("-"+string(engine.ErrCrossSlot)+"\r\n", "MSET", "a", "1", "c", "1")
 	c.expect("+OK\r\n", "MULTI")
@@ -197,7 +197,7 @@ func TestClusterSlotsMapToShardLeaders(t *testing.T) {
 	covered := 0
 	for part := engine.PartsFrom; part < engine.Numbers; part++ {
 		first, last := engine.SlotsOf(part)
-		for _, r := range h.srv.topology.slotsOf(h.rep.places.Of[part]) {
+		for _, r := range h.srv.topology.slotsOf(h.rep.placement.Of[part]) {
 			covered += b2i(r.first <= first && last <= r.last &&
 				strings.Contains(slots, fmt.Sprintf(" :%d :%d *4 ", r.first, r.last)))
 		}
@@ -212,8 +212,8 @@ func TestClusterSlotsMapToShardLeaders(t *testing.T) {
 	if got := words("CLUSTER INFO"); !strings.Contains(got, "cluster_size:2 ") {
 		t.Errorf("CLUSTER INFO: %s", got)
 	}
-	for i := range h.rep.places.Of {
-		h.rep.places.Of[i] = 1
+	for i := range h.rep.placement.Of {
+		h.rep.placement.Of[i] = 1
 	}
 	for ask, want := range map[string]string{"DBSIZE": ":0 ", "KEYS *": "*0 ", "RANDOMKEY": "$-1 ", "FLUSHDB": "+OK ",
 		"SCAN 0": "*2 $1 0 *0 "} {
@@ -224,11 +224,11 @@ func TestClusterSlotsMapToShardLeaders(t *testing.T) {
 }
 
 func TestShardCommandsWithPartitionedDatabase(t *testing.T) {
-	l := newSharded(t, 2)
+	l := newShardedNodes(t, 2)
 	l.settle(time.Second)
 	shards := l.nodes[0].srv.topology.shards.(*stubShards)
-	for db := range shards.nodes[0].rep.places.Of {
-		shards.put(db, 1)
+	for db := range shards.nodes[0].rep.placement.Of {
+		shards.setPlacement(db, 1)
 	}
 	c, client := l.nodes[1].dial(), l.nodes[0].dial()
 	client.do("SET", "key", strings.Repeat("x", 100_000))
@@ -236,7 +236,7 @@ func TestShardCommandsWithPartitionedDatabase(t *testing.T) {
 	ask := func(command string) string {
 		now := c.do(strings.Fields(command)...)
 		l.deliver()
-		return plain(now + c.got())
+		return replyAsWords(now + c.takeOutput())
 	}
 	expect := func(command, want string) {
 		t.Helper()
@@ -248,7 +248,7 @@ func TestShardCommandsWithPartitionedDatabase(t *testing.T) {
 	expect("FOXTAIL BALANCE", "MGET (127.0.0.1:40000). Move")
 	expect("FOXTAIL BALANCE CUT DRYRUN",
 		"database 0 is partitioned by hash slot, as requested with CUT slots 8960-16383 from shard 1 to 2")
-	l.nodes[0].srv.table.find([]byte("mget")).crosses = ""
+	l.nodes[0].srv.table.find([]byte("mget")).crossSlotClient = ""
 	client.do("FOXTAIL", "CHANGES", "all", "MATCH", "*")
 	expect("FOXTAIL BALANCE", `FOXTAIL CHANGES (database 0 records its changes in "all"). Move`)
 	expect("FOXTAIL BALANCE CUT",
@@ -258,11 +258,11 @@ func TestShardCommandsWithPartitionedDatabase(t *testing.T) {
 	l.settle(time.Hour)
 	expect("FOXTAIL BALANCE DRYRUN", "no command has needed several slots in the 1h0m1s since the nodes started "+
 		"slots 8960-16383 from shard 1 to 2")
-	if shards.nodes[0].rep.places.Cut || len(shards.moves) > 0 {
+	if shards.nodes[0].rep.placement.Cut || len(shards.moves) > 0 {
 		t.Fatal("a dry run has an effect")
 	}
 	expect("FOXTAIL BALANCE", "slots 8960-16383 from shard 1 to 2")
-	if !shards.nodes[0].rep.places.Cut || len(shards.moves) != 29 {
+	if !shards.nodes[0].rep.placement.Cut || len(shards.moves) != 29 {
 		t.Fatalf("%d moves", len(shards.moves))
 	}
 	expect("FOXTAIL SHARDS", "databases 0 keys 1")
@@ -288,7 +288,7 @@ func TestScriptUsingUndeclaredKeysIsRecorded(t *testing.T) {
 			"[{EVAL return redis.call('SET', 'b', '1') a script that accesses undeclared keys}]"},
 	} {
 		c.do("EVAL", test.script, "1", test.key)
-		if got := fmt.Sprint(h.srv.crossings()); got != test.noted {
+		if got := fmt.Sprint(h.srv.crossSlotUses()); got != test.noted {
 			t.Errorf("%s: noted: %s", test.script, got)
 		}
 	}
@@ -298,14 +298,14 @@ func TestScriptUsingUndeclaredKeysIsRecorded(t *testing.T) {
 // contiguous ranges.
 func TestBalanceKeepsSlotsTogether(t *testing.T) {
 	h := newHarness(t)
-	h.srv.topology.places = &Placement{Own: 1, Shards: true, Cut: true}
+	h.srv.topology.placement = &Placement{Own: 1, Shards: true, Cut: true}
 	dbs := []engine.DBStats{}
 	for part := engine.PartsFrom; part < engine.Numbers; part++ {
 		dbs = append(dbs, engine.DBStats{DB: part, Bytes: 10_000 + part*37%900})
 	}
-	list := []shardView{{Shard: Shard{Number: 1, Voters: 1}, dbs: dbs, heard: true}}
+	list := []shardView{{Shard: Shard{Number: 1, Voters: 1}, dbs: dbs, hasReplied: true}}
 	for number := uint32(2); number <= 4; number++ {
-		list = append(list, shardView{Shard: Shard{Number: number, Voters: 1}, heard: true})
+		list = append(list, shardView{Shard: Shard{Number: number, Voters: 1}, hasReplied: true})
 	}
 	w, e := h.srv.topology.planBalance(list, false)
 	if groups := groupMoves(w.moves); e != "" || len(groups) != 3 {

@@ -13,58 +13,58 @@ import (
 	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
-// castBufferKept is the size up to which the buffer of a broadcast is reused.
-const castBufferKept = 64 << 10
+// broadcastBufferKept is the size up to which the buffer of a broadcast is reused.
+const broadcastBufferKept = 64 << 10
 
-// tellsShards reports whether this node is the leader of one of several shards. Such a leader sends other shards the
+// sendsToOtherShards reports whether this node is the leader of one of several shards. Such a leader sends other shards the
 // pub/sub messages that the relay stream does not carry: key-miss events, and all messages while the cluster has nodes
 // of version 0.4.
-func (p *pushes) tellsShards() bool {
-	if !p.topology.places.Shards {
+func (p *pushes) sendsToOtherShards() bool {
+	if !p.topology.placement.Shards {
 		return false
 	}
 	_, leads := p.replica.Leader()
 	return leads
 }
 
-// tellShards sends a pub/sub message directly to each node of another shard that has a subscriber for the channel.
-func (p *pushes) tellShards(k pubsub.Kind, channel, message []byte) {
+// sendToOtherShards sends a pub/sub message directly to each node of another shard that has a subscriber for the channel.
+func (p *pushes) sendToOtherShards(k pubsub.Kind, channel, message []byte) {
 	for _, number := range p.peers.others.Nodes() {
-		if p.shared.said[number].shard != p.topology.places.Own && p.peers.others.Receives(number, k, channel) {
-			p.peers.sendTo(number, pubsub.AppendMessage([]byte{castVersion}, k, channel, message))
+		if p.sharedState.announcements[number].shard != p.topology.placement.Own && p.peers.others.Receives(number, k, channel) {
+			p.peers.sendTo(number, pubsub.AppendMessage([]byte{msgVersion}, k, channel, message))
 		}
 	}
 }
 
-// tellShardsOfLosses makes the nodes of other shards disconnect the subscribers that have missed a message (P4).
-func (p *pushes) tellShardsOfLosses(l *pubsub.Losses) {
+// sendLossesToOtherShards makes the nodes of other shards disconnect the subscribers that have missed a message (P4).
+func (p *pushes) sendLossesToOtherShards(l *pubsub.Losses) {
 	for _, number := range p.peers.others.Nodes() {
-		if p.shared.said[number].shard == p.topology.places.Own {
+		if p.sharedState.announcements[number].shard == p.topology.placement.Own {
 			continue
 		}
 		for _, loss := range p.peers.others.LossesAt(number, l) {
-			p.peers.sendTo(number, pubsub.AppendLoss([]byte{castVersion, castOverflow}, loss))
+			p.peers.sendTo(number, pubsub.AppendLoss([]byte{msgVersion, msgOverflow}, loss))
 		}
 	}
 }
 
 // broadcast sends a message to the subscribers on the other nodes.
-func (p *pushes) broadcast(it pendingPush, channel, message []byte) {
-	b := append(p.castBuffer[:0], castVersion)
-	if it.kind == pushOverflow {
-		b = append(b, castOverflow)
+func (p *pushes) broadcast(item pendingPush, channel, message []byte) {
+	b := append(p.broadcastBuffer[:0], msgVersion)
+	if item.kind == pushOverflow {
+		b = append(b, msgOverflow)
 	}
-	p.castBuffer = pubsub.AppendMessage(b, it.topic, channel, message)
-	p.relay.publish(p.castBuffer)
-	p.trimCastBuffer()
+	p.broadcastBuffer = pubsub.AppendMessage(b, item.topic, channel, message)
+	p.relay.publish(p.broadcastBuffer)
+	p.trimBroadcastBuffer()
 }
 
 // relayLogged appends a message that a log entry has published to the relay stream, which carries this shard's
 // messages to the other shards.
-func (p *pushes) relayLogged(it *pendingPush, channel, message []byte) {
-	p.castBuffer = pubsub.AppendMessage(p.castBuffer[:0], it.topic, channel, message)
-	p.relay.shardStream().Add(p.engine().Begun(), it.class(), p.castBuffer)
-	p.trimCastBuffer()
+func (p *pushes) relayLogged(item *pendingPush, channel, message []byte) {
+	p.broadcastBuffer = pubsub.AppendMessage(p.broadcastBuffer[:0], item.topic, channel, message)
+	p.relay.shardStream().Add(p.engine().Begun(), item.class(), p.broadcastBuffer)
+	p.trimBroadcastBuffer()
 }
 
 // endRelayed is called after all buffered messages have been added to the relay stream for other shards. It records
@@ -74,20 +74,20 @@ func (p *pushes) endRelayed() {
 		p.relay.shardStream().Lose(p.engine().Begun(), n.lostClass, n.lost)
 	}
 	p.pending.relayed = relayedPushes{}
-	p.pending.keptRelayed = relayedPushes{}
+	p.pending.undoRelayed = relayedPushes{}
 	p.relay.bell.Ring()
 }
 
-func (p *pushes) trimCastBuffer() {
-	if cap(p.castBuffer) > castBufferKept {
-		p.castBuffer = nil
+func (p *pushes) trimBroadcastBuffer() {
+	if cap(p.broadcastBuffer) > broadcastBufferKept {
+		p.broadcastBuffer = nil
 	}
 }
 
 // onMessage delivers a pub/sub message from another node to the local subscribers. If data reports a lost or oversized
 // message instead, the affected subscribers are disconnected.
 func (p *pushes) onMessage(data []byte) error {
-	encoded, tooLarge := bytes.CutPrefix(data, []byte{castOverflow})
+	encoded, tooLarge := bytes.CutPrefix(data, []byte{msgOverflow})
 	if pattern, ok := pubsub.DecodeLostPattern(encoded); ok && tooLarge {
 		p.pubsub.Disconnect(pubsub.Pattern, pattern)
 		return nil
@@ -114,33 +114,33 @@ type relaying struct {
 	streams     *relay.Relay
 	bell        *turn.Bell
 
-	hasPeers     bool // hasPeers is true once this node has connected to any other node.
-	reached      bool // reached is true if a node has connected since the last call of turn.
-	tickAt       time.Duration
-	cutOff       int           // ticks for which this node has been cut off
-	subscribedAt time.Duration // when the first of the present subscribers arrived
+	hasPeers      bool // hasPeers is true once this node has connected to any other node.
+	hasNewPeer    bool // reached is true if a node has connected since the last call of turn.
+	tickAt        time.Duration
+	isolatedTicks int           // ticks for which this node has been cut off
+	subscribedAt  time.Duration // when the first of the present subscribers arrived
 
 	versions news.Versions
 
-	state *engine.Engine
-	// unrecorded is the index of a restored snapshot, whose entries' messages are missing from the shard's relay
+	seenEngine *engine.Engine
+	// unrelayedIndex is the index of a restored snapshot, whose entries' messages are missing from the shard's relay
 	// stream. It is 0 once the stream has recorded that gap.
-	unrecorded uint64
+	unrelayedIndex uint64
 }
 
 func (r *relaying) init(e *env, pushes *pushes, runID string, unreachable func() bool) {
 	*r = relaying{env: e, pushes: pushes, unreachable: unreachable}
 	process := fnv.New64a()
 	process.Write([]byte(runID))
-	r.streams = relay.New(r, []byte{castVersion, castRelay}, process.Sum64())
-	r.bell = e.flushing.AddIdle(r.turn)
-	r.peers.onMessage(castRelay, r.streams.Receive)
-	r.peers.onMessage(castRelays, r.versions.OnGreeting)
-	r.peers.onMessage(castSubscriptions, r.onSubscriptions)
+	r.streams = relay.New(r, []byte{msgVersion, msgRelayFrame}, process.Sum64())
+	r.bell = e.beforeFlush.AddIdle(r.turn)
+	r.peers.onMessage(msgRelayFrame, r.streams.Receive)
+	r.peers.onMessage(msgRelayGreeting, r.versions.OnGreeting)
+	r.peers.onMessage(msgSubscriptions, r.onSubscriptions)
 	r.peers.onLost(r.versions.Forget)
 	r.peers.onReached(func() {
 		r.hasPeers = true
-		r.reached = true
+		r.hasNewPeer = true
 		r.streams.Alone = false
 		r.bell.Ring()
 	})
@@ -151,7 +151,7 @@ func (r *relaying) init(e *env, pushes *pushes, runID string, unreachable func()
 func (r *relaying) turn(now time.Duration) turn.Wake {
 	s := r.streams
 	leader, leads := r.replica.Leader()
-	s.Alone = !r.hasPeers && leads && !r.gate.Has(flow.Loading) && !r.pushes.topology.places.Shards
+	s.Alone = !r.hasPeers && leads && !r.gate.Has(flow.Loading) && !r.pushes.topology.placement.Shards
 	s.Own.Flush()
 	if !r.hasPeers && (s.Alone || r.pushes.pubsub.Clients() == 0) {
 		s.Shard.Flush()
@@ -163,14 +163,14 @@ func (r *relaying) turn(now time.Duration) turn.Wake {
 	}
 	isTick := now >= r.tickAt
 	wake := turn.At
-	if r.pushes.topology.places.Shards {
+	if r.pushes.topology.placement.Shards {
 		s.SetShard(r.pushes.topology.ownShard())
 		r.followLog(leads, isTick)
 		wake = turn.Each // a new leader announces its position at once
 	}
 
-	if r.reached {
-		r.reached = false
+	if r.hasNewPeer {
+		r.hasNewPeer = false
 		s.Reached()
 	}
 	if isTick {
@@ -184,7 +184,7 @@ func (r *relaying) turn(now time.Duration) turn.Wake {
 // followLog advances the relay stream, which carries this shard's pub/sub messages to other shards, to the last
 // applied log entry. It also ensures that this node sends the stream only while it is the leader.
 func (r *relaying) followLog(leads, isTick bool) {
-	if !r.recordsLog() {
+	if !r.relaysLoggedMessages() {
 		return
 	}
 	s := r.shardStream()
@@ -200,10 +200,10 @@ func (r *relaying) followLog(leads, isTick bool) {
 	s.Advance(r.engine().Applied())
 }
 
-// recordsLog reports whether messages that log entries publish reach the other shards through this shard's relay
+// relaysLoggedMessages reports whether messages that log entries publish reach the other shards through this shard's relay
 // stream. That requires several shards and feature level relayLevel.
-func (r *relaying) recordsLog() bool {
-	return r.pushes.topology.places.Shards && r.engine().Level() >= relayLevel
+func (r *relaying) relaysLoggedMessages() bool {
+	return r.pushes.topology.placement.Shards && r.engine().Level() >= relayLevel
 }
 
 // shardStream returns the relay stream that carries this shard's pub/sub messages to other shards. It first records
@@ -212,30 +212,30 @@ func (r *relaying) shardStream() *relay.Source {
 	r.streams.SetShard(r.pushes.topology.ownShard())
 	s := &r.streams.Shard
 	s.Replaying = r.gate.Has(flow.Loading)
-	if r.unrecorded != 0 {
-		s.Skip(r.unrecorded)
-		r.unrecorded = 0
+	if r.unrelayedIndex != 0 {
+		s.Skip(r.unrelayedIndex)
+		r.unrelayedIndex = 0
 	}
 	return s
 }
 
-// adopt is called with the current engine. A new engine comes from a snapshot, whose entries this node has not
+// adoptEngine is called with the current engine. A new engine comes from a snapshot, whose entries this node has not
 // applied, so adopt notes a gap for the shard's relay stream. A state below relayLevel, such as the first state of a
 // new shard, leaves no gap, because the stream starts at that level.
-func (r *relaying) adopt(e *engine.Engine) {
-	if e == r.state {
+func (r *relaying) adoptEngine(e *engine.Engine) {
+	if e == r.seenEngine {
 		return
 	}
-	r.state = e
-	r.unrecorded = 0
+	r.seenEngine = e
+	r.unrelayedIndex = 0
 	if e.Level() >= relayLevel {
-		r.unrecorded = e.Applied()
+		r.unrelayedIndex = e.Applied()
 	}
 }
 
-// restored disconnects the subscribers if a snapshot has taken the place of log entries, which may have had messages.
-func (r *relaying) restored() {
-	if r.state != nil && r.engine().Applied() != r.state.Applied() {
+// onSnapshotRestored disconnects the subscribers if a snapshot has taken the place of log entries, which may have had messages.
+func (r *relaying) onSnapshotRestored() {
+	if r.seenEngine != nil && r.engine().Applied() != r.seenEngine.Applied() {
 		r.disconnect(relay.Any, "a snapshot has replaced log entries")
 	}
 }
@@ -243,11 +243,11 @@ func (r *relaying) restored() {
 // watchIsolation disconnects the subscribers of a node that stays cut off. No third node can tell such a node whether
 // it misses messages.
 func (r *relaying) watchIsolation(hasLeader bool) {
-	r.cutOff++
+	r.isolatedTicks++
 	if hasLeader || r.unreachable == nil || !r.unreachable() {
-		r.cutOff = 0
-	} else if r.cutOff > relay.PatienceTicks {
-		r.cutOff = 0
+		r.isolatedTicks = 0
+	} else if r.isolatedTicks > relay.PatienceTicks {
+		r.isolatedTicks = 0
 		r.pushes.tracking.InvalidateAll()
 		r.disconnect(relay.Any, "this node is cut off from other nodes")
 	}
@@ -260,11 +260,11 @@ func (r *relaying) disconnect(class relay.Class, cause string) {
 }
 
 // publish sends the other nodes an encoded message that a client of this node has published.
-func (r *relaying) publish(cast []byte) {
-	r.streams.Own.Add(0, relay.Any, cast[1:])
+func (r *relaying) publish(message []byte) {
+	r.streams.Own.Add(0, relay.Any, message[1:])
 	r.bell.Ring()
 	for _, node := range r.versions.Older {
-		r.peers.sendTo(node, cast)
+		r.peers.sendTo(node, message)
 	}
 }
 
@@ -278,7 +278,7 @@ func (r *relaying) onSubscriptions(body []byte) error {
 // relay.Host.
 func (r *relaying) Now() time.Duration { return r.now.Mono }
 
-func (r *relaying) Broadcast(frame []byte)                { r.peers.cast(frame) }
+func (r *relaying) Broadcast(frame []byte)                { r.peers.broadcast(frame) }
 func (r *relaying) SendTo(node uint64, frame []byte) bool { return r.peers.sendTo(node, frame) }
 func (r *relaying) Subscribed() (time.Duration, bool) {
 	return r.subscribedAt, r.pushes.pubsub.Clients() > 0

@@ -15,7 +15,7 @@ func TestSnapshotDisconnectsSubscribers(t *testing.T) {
 	sub.do("PSUBSCRIBE", "a*")
 	caching.do("SUBSCRIBE", "__redis__:invalidate")
 	h.srv.Restored() // This restore skips no entry, as after DEBUG RELOAD.
-	h.rest(sub)
+	h.runUntilIdle(sub)
 	if sub.sock.closed {
 		t.Fatal("the subscriber is disconnected without a gap")
 	}
@@ -24,7 +24,7 @@ func TestSnapshotDisconnectsSubscribers(t *testing.T) {
 	}
 	h.rep.eng = ahead.rep.eng
 	h.srv.Restored()
-	h.rest(sub, caching)
+	h.runUntilIdle(sub, caching)
 	if !sub.sock.closed || caching.sock.closed {
 		t.Errorf("closed: subscriber %v, tracking client %v; want only the first", sub.sock.closed, caching.sock.closed)
 	}
@@ -39,7 +39,7 @@ func TestGapInEventsSparesOtherSubscribers(t *testing.T) {
 		c := h.dial()
 		c.do(strings.Fields(line)...)
 		h.srv.pushes.relay.Missed(relay.Events)
-		h.rest(c)
+		h.runUntilIdle(c)
 		if c.sock.closed != want {
 			t.Errorf("%s: closed %v, want %v", line, c.sock.closed, want)
 		}
@@ -49,14 +49,14 @@ func TestGapInEventsSparesOtherSubscribers(t *testing.T) {
 func TestOlderNodeGetsPlainMessages(t *testing.T) {
 	h, modern := newHarness(t), newHarness(t)
 	modern.rep.status.Number = 2
-	modern.srv.peers.cast = h.srv.Deliver
+	modern.srv.peers.broadcast = h.srv.Deliver
 	modern.srv.Reached()
 	modern.turn()
 	// Node 3 announces that it relays messages, and is then downgraded.
-	h.srv.Deliver([]byte{castVersion, castRelays, 3, 0, 0, 0, 0, 0, 0, 0})
+	h.srv.Deliver([]byte{msgVersion, msgRelayGreeting, 3, 0, 0, 0, 0, 0, 0, 0})
 	h.srv.Lost(3)
 	new(pubsub.Hub).News(3, true, func(news []byte) {
-		h.srv.Deliver(append([]byte{castVersion, castSubscriptions}, news...))
+		h.srv.Deliver(append([]byte{msgVersion, msgSubscriptions}, news...))
 	})
 	got := map[uint64]string{}
 	h.srv.peers.sendTo = func(node uint64, data []byte) bool {
@@ -74,7 +74,7 @@ func TestIsolationDisconnectsSubscribers(t *testing.T) {
 	sub, other := h.dial(), h.dial()
 	sub.do("SUBSCRIBE", "a")
 	h.srv.Reached()
-	h.rep.follows = true
+	h.rep.isFollower = true
 	for _, phase := range []struct {
 		name           string
 		leader         uint64
@@ -92,7 +92,7 @@ func TestIsolationDisconnectsSubscribers(t *testing.T) {
 		h.srv.pushes.relay.unreachable = func() bool { return phase.silent }
 		for range phase.lasts / relay.TickPeriod {
 			h.now.Mono += relay.TickPeriod
-			h.rest(sub, other)
+			h.runUntilIdle(sub, other)
 		}
 		if sub.sock.closed != phase.closed || other.sock.closed {
 			t.Fatalf("after %s: subscriber closed %v, want %v; other client closed %v",

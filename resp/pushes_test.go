@@ -16,8 +16,8 @@ func TestExpensivePatternDisconnectsSubscriber(t *testing.T) {
 	costly.do("PSUBSCRIBE", pattern)
 	cheap.do("PSUBSCRIBE", "*a")
 	pub.expect(":1\r\n", "PUBLISH", channel, "x")
-	h.rest(costly, cheap)
-	if n := strings.Count(cheap.got(), "pmessage"); n != 1 || !costly.sock.closed || cheap.sock.closed {
+	h.runUntilIdle(costly, cheap)
+	if n := strings.Count(cheap.takeOutput(), "pmessage"); n != 1 || !costly.sock.closed || cheap.sock.closed {
 		t.Errorf("%d messages, closed: costly %v, cheap %v; want 1, true, false",
 			n, costly.sock.closed, cheap.sock.closed)
 	}
@@ -39,8 +39,8 @@ func TestManyPatternsAndNotifications(t *testing.T) {
 	costly.do(unanchored...)
 	prefixed.do(anchored...)
 	writer.expect("+OK\r\n", mset...)
-	h.rest(costly, prefixed)
-	if got := strings.Count(prefixed.got(), "pmessage"); got != n || !costly.sock.closed {
+	h.runUntilIdle(costly, prefixed)
+	if got := strings.Count(prefixed.takeOutput(), "pmessage"); got != n || !costly.sock.closed {
 		t.Errorf("%d messages, costly closed: %v; want %d, true", got, costly.sock.closed, n)
 	}
 }
@@ -68,12 +68,12 @@ func TestPendingPushesAreBounded(t *testing.T) {
 		want := ">2\r\n$10\r\ninvalidate\r\n_\r\n"
 		if undone {
 			p.pending.onUndo(true)
-			p.holdLogged(pubsub.Channel, []byte("other"), nil)
+			p.bufferLogged(pubsub.Channel, []byte("other"), nil)
 			want = ""
 		}
 		p.deliver()
-		h.rest(flooded, quiet, caching)
-		if got := caching.got(); got != want || flooded.sock.closed == undone || quiet.sock.closed {
+		h.runUntilIdle(flooded, quiet, caching)
+		if got := caching.takeOutput(); got != want || flooded.sock.closed == undone || quiet.sock.closed {
 			t.Errorf("undone %v: invalidation %q, closed: flooded %v, quiet %v",
 				undone, got, flooded.sock.closed, quiet.sock.closed)
 		}
@@ -83,7 +83,7 @@ func TestPendingPushesAreBounded(t *testing.T) {
 func TestLostMessageDisconnectsSubscribersOnAnotherShard(t *testing.T) {
 	h, other := newHarness(t), newHarness(t)
 	other.rep.status.Number = 2
-	other.srv.peers.cast = h.srv.Deliver
+	other.srv.peers.broadcast = h.srv.Deliver
 	byPattern, byName, quiet := other.dial(), other.dial(), other.dial()
 	byPattern.do("PSUBSCRIBE", "a*")
 	byName.do("SUBSCRIBE", "ab")
@@ -91,9 +91,9 @@ func TestLostMessageDisconnectsSubscribersOnAnotherShard(t *testing.T) {
 	var lost pubsub.Losses
 	h.srv.peers.others.Lose(&lost, pubsub.Channel, []byte("ab"))
 	for _, loss := range h.srv.peers.others.LossesAt(2, &lost) {
-		other.srv.Deliver(pubsub.AppendLoss([]byte{castVersion, castOverflow}, loss))
+		other.srv.Deliver(pubsub.AppendLoss([]byte{msgVersion, msgOverflow}, loss))
 	}
-	other.rest(byPattern, byName, quiet)
+	other.runUntilIdle(byPattern, byName, quiet)
 	if lost.Len() != 2 || !byPattern.sock.closed || !byName.sock.closed || quiet.sock.closed {
 		t.Errorf("%d losses, closed: %v, %v, %v; want 2 and the first two",
 			lost.Len(), byPattern.sock.closed, byName.sock.closed, quiet.sock.closed)

@@ -12,12 +12,12 @@ import (
 	"github.com/laurocaetano/foxtail/resp/internal/stream"
 )
 
-// backgrounds queues the server's background jobs until the test runs them.
-type backgrounds []func()
+// backgroundJobs queues the server's background jobs until the test runs them.
+type backgroundJobs []func()
 
-func newBackgroundHarness(t *testing.T) (*harness, *backgrounds) {
+func newBackgroundHarness(t *testing.T) (*harness, *backgroundJobs) {
 	h := newHarness(t)
-	b := &backgrounds{}
+	b := &backgroundJobs{}
 	h.srv.background = func(work, done func()) { *b = append(*b, func() { work(); done() }) }
 	var mset []string
 	for i := range 5000 {
@@ -46,8 +46,8 @@ func TestBackgroundReadKeepsOrderAndBlocksNoOtherClient(t *testing.T) {
 	c.send("KEYS", "*")
 	c.send("SMEMBERS", "set")
 	c.send("ECHO", "after")
-	h.rest(c)
-	if got := c.got(); got != "+OK\r\n" || len(*b) != 1 {
+	h.runUntilIdle(c)
+	if got := c.takeOutput(); got != "+OK\r\n" || len(*b) != 1 {
 		t.Fatalf("before the read has ended: %q, %d beside", got, len(*b))
 	}
 	other.expect("+OK\r\n", "SET", "later", "1")
@@ -60,8 +60,8 @@ func TestBackgroundReadKeepsOrderAndBlocksNoOtherClient(t *testing.T) {
 		run := (*b)[0]
 		*b = nil
 		run()
-		h.rest(c)
-		got := c.got()
+		h.runUntilIdle(c)
+		got := c.takeOutput()
 		if !strings.HasPrefix(got, want) || strings.Contains(want, "5002") && strings.Contains(got, "later") {
 			t.Errorf("got %.60q of %d bytes, want %q...", got, len(got), want)
 		}
@@ -78,18 +78,18 @@ func TestAbandonedBackgroundReadUsesNoReader(t *testing.T) {
 	c.expect("", "CLIENT", "REPLY", "OFF")
 	c.send("KEYS", "*")
 	c.send("CLIENT", "REPLY", "ON")
-	h.rest(c)
+	h.runUntilIdle(c)
 	gone := h.dial()
 	gone.send("KEYS", "*")
-	h.rest(gone)
+	h.runUntilIdle(gone)
 	gone.Closed()
 	for len(*b) > 0 {
 		run := (*b)[0]
 		*b = (*b)[1:]
 		run()
 	}
-	h.rest(c)
-	if got := c.got(); got != "+OK\r\n" {
+	h.runUntilIdle(c)
+	if got := c.takeOutput(); got != "+OK\r\n" {
 		t.Errorf("got %.60q", got)
 	}
 	if len(h.srv.backgroundReads.running) != 0 || len(h.srv.backgroundReads.waiting) != 0 {
@@ -105,8 +105,8 @@ func TestMgetWithLargeValuesRunsInBackground(t *testing.T) {
 	c.expect("+OK\r\n", "SET", "big", strings.Repeat("x", 60_000))
 	get := func(key string, n int) string {
 		c.send(append([]string{"MGET"}, strings.Fields(strings.Repeat(key+" ", n))...)...)
-		h.rest(c)
-		return c.got()
+		h.runUntilIdle(c)
+		return c.takeOutput()
 	}
 	if got := get("key:00001", 1000); got != "*1000\r\n"+strings.Repeat("$1\r\nv\r\n", 1000) || len(*b) != 0 {
 		t.Errorf("small values: got %.20q, %d beside", got, len(*b))
@@ -116,10 +116,10 @@ func TestMgetWithLargeValuesRunsInBackground(t *testing.T) {
 	}
 	(*b)[0]()
 	h.turn(c)
-	got := c.got()
+	got := c.takeOutput()
 	for part := got; part != ""; got += part { // Each write sends about half a megabyte.
 		c.Writable()
-		part = c.got()
+		part = c.takeOutput()
 	}
 	if want := "*100\r\n" + strings.Repeat("$60000\r\n"+strings.Repeat("x", 60_000)+"\r\n", 100); got != want {
 		t.Errorf("got %.20q of %d bytes", got, len(got))
@@ -140,15 +140,15 @@ func TestLongReadOnlyTransactionRunsInBackground(t *testing.T) {
 		c.send(strings.Fields(cmd)...)
 	}
 	c.send("ECHO", "after")
-	h.rest(c)
-	if got := c.got(); got != "+OK\r\n"+strings.Repeat("+QUEUED\r\n", 3) || len(*b) != 1 {
+	h.runUntilIdle(c)
+	if got := c.takeOutput(); got != "+OK\r\n"+strings.Repeat("+QUEUED\r\n", 3) || len(*b) != 1 {
 		t.Fatalf("before the reads have ended: %q, %d beside", got, len(*b))
 	}
 	other.expect(":1\r\n", "DEL", "key:00000")
 	other.expect(":1\r\n", "SADD", "set", "later")
 	(*b)[0]()
-	h.rest(c)
-	got := c.got()
+	h.runUntilIdle(c)
+	got := c.takeOutput()
 	if !strings.HasPrefix(got, "*3\r\n$1\r\nv\r\n*5001\r\n$9\r\nkey:00000\r\n") || !strings.Contains(got, "*10000\r\n") ||
 		strings.Contains(got, "later") || !strings.HasSuffix(got, "$5\r\nafter\r\n") {
 		t.Errorf("got %.60q of %d bytes", got, len(got))
@@ -159,15 +159,15 @@ func TestLongReadOnlyTransactionRunsInBackground(t *testing.T) {
 func TestWatchWaitsForTheLeader(t *testing.T) {
 	h, _ := newBackgroundHarness(t)
 	c := h.dial()
-	h.rep.atOnce = false
+	h.rep.completesAtOnce = false
 	c.send("WATCH", "key:00000")
 	h.turn(c)
-	if got := c.got(); got != "" {
+	if got := c.takeOutput(); got != "" {
 		t.Fatalf("before the leader is confirmed: %q", got)
 	}
-	h.rep.readsReady()
+	h.rep.completeReadRound()
 	h.turn(c)
-	if got := c.got(); got != "+OK\r\n" {
+	if got := c.takeOutput(); got != "+OK\r\n" {
 		t.Errorf("got %q", got)
 	}
 }
@@ -179,13 +179,13 @@ func (c *testConn) sendLines(lines ...string) {
 }
 
 // runAll runs background work until there is none left.
-func (b *backgrounds) runAll(h *harness, conns ...*testConn) {
-	for h.rest(conns...); len(*b) > 0; h.rest(conns...) {
+func (b *backgroundJobs) runAll(h *harness, conns ...*testConn) {
+	for h.runUntilIdle(conns...); len(*b) > 0; h.runUntilIdle(conns...) {
 		b.runFirst()
 	}
 }
 
-func (b *backgrounds) runFirst() {
+func (b *backgroundJobs) runFirst() {
 	run := (*b)[0]
 	*b = (*b)[1:]
 	run()
@@ -193,8 +193,8 @@ func (b *backgrounds) runFirst() {
 
 func wantNoJobs(t *testing.T, h *harness) {
 	t.Helper()
-	if b := &h.srv.backgroundReads; len(b.running)+len(b.scans)+b.frozen != 0 {
-		t.Errorf("%d reads still run, %d scans wait, and %d views are frozen", len(b.running), len(b.scans), b.frozen)
+	if b := &h.srv.backgroundReads; len(b.running)+len(b.waitingScans)+b.frozenCount != 0 {
+		t.Errorf("%d reads still run, %d scans wait, and %d views are frozen", len(b.running), len(b.waitingScans), b.frozenCount)
 	}
 }
 
@@ -207,22 +207,22 @@ func TestBackgroundReadsDoNotChangePipelineReplies(t *testing.T) {
 		var replies [2]string
 		for i := range replies {
 			h := newHarness(t)
-			b := &backgrounds{}
+			b := &backgroundJobs{}
 			c, other := h.dial(), h.dial()
 			for n := range 5000 {
 				c.sendLines(fmt.Sprintf(kind.add, n+1))
 			}
-			h.rest(c)
-			c.got()
+			h.runUntilIdle(c)
+			c.takeOutput()
 			if i == 1 {
 				h.srv.background = func(work, done func()) { *b = append(*b, func() { work(); done() }) }
 			}
 			add := func(n int) string { return fmt.Sprintf(kind.add, 6000+n) }
 			c.sendLines(add(1), kind.read, add(2), "EXISTS done", "PUBLISH ch m", kind.read, "MULTI", kind.read, "EXEC",
 				add(3), "DEL k", "SET done 1", kind.read)
-			h.rest(c)
+			h.runUntilIdle(c)
 			other.expect(":1\r\n", "EXISTS", "done")
-			if frozen := h.srv.backgroundReads.frozen; frozen != 3*i {
+			if frozen := h.srv.backgroundReads.frozenCount; frozen != 3*i {
 				t.Errorf("%s: %d views are frozen", kind.read, frozen)
 			}
 			b.runAll(h, c)
@@ -230,7 +230,7 @@ func TestBackgroundReadsDoNotChangePipelineReplies(t *testing.T) {
 				c.Writable()
 				b.runAll(h, c)
 			}
-			replies[i] = c.got()
+			replies[i] = c.takeOutput()
 			wantNoJobs(t, h)
 		}
 		if replies[0] != replies[1] {
@@ -246,9 +246,9 @@ func TestManyLongReadsHoldBackWrites(t *testing.T) {
 		c.sendLines("INCR n", "SMEMBERS set")
 	}
 	c.sendLines("BLPOP none 0")
-	h.rest(c)
-	if h.srv.backgroundReads.frozen != readsBeforeWriteMax {
-		t.Errorf("%d views are frozen", h.srv.backgroundReads.frozen)
+	h.runUntilIdle(c)
+	if h.srv.backgroundReads.frozenCount != readsBeforeWriteMax {
+		t.Errorf("%d views are frozen", h.srv.backgroundReads.frozenCount)
 	}
 	c.Closed()
 	b.runAll(h)
@@ -260,30 +260,30 @@ func TestLongReadInTransactionWithSessionCommands(t *testing.T) {
 	c, other := h.dial(), h.dial()
 	c.sendLines("MULTI", "ECHO a", "KEYS key:*0000", "ECHO b", "GET key:00000", "SELECT 1",
 		"GET key:00000", "EXEC", "DBSIZE")
-	h.rest(c)
-	if len(*b) != 1 || strings.Contains(c.got(), "*") {
+	h.runUntilIdle(c)
+	if len(*b) != 1 || strings.Contains(c.takeOutput(), "*") {
 		t.Fatalf("%d reads run in the background", len(*b))
 	}
 	other.expect(":1\r\n", "DEL", "key:00000")
 	b.runAll(h, c)
-	if got := c.got(); got != "*6\r\n$1\r\na\r\n*1\r\n$9\r\nkey:00000\r\n$1\r\nb\r\n$1\r\nv\r\n+OK\r\n$-1\r\n:0\r\n" {
+	if got := c.takeOutput(); got != "*6\r\n$1\r\na\r\n*1\r\n$9\r\nkey:00000\r\n$1\r\nb\r\n$1\r\nv\r\n+OK\r\n$-1\r\n:0\r\n" {
 		t.Errorf("got %q", got)
 	}
 	wantNoJobs(t, h)
 }
 
 func TestLongReadEndsWithItsClient(t *testing.T) {
-	wants := map[time.Duration]string{0: "*10000\r\n", silenceMax: "-" + string(errReadAbandoned)}
+	wants := map[time.Duration]string{0: "*10000\r\n", halfClosedIdleMax: "-" + string(errReadAbandoned)}
 	for waited, want := range wants {
 		h, b := newBackgroundHarness(t)
 		c := h.dial()
 		c.sendLines("SMEMBERS set", "PING")
-		h.rest(c)
+		h.runUntilIdle(c)
 		c.sock.eof = true
-		h.rest(c)
+		h.runUntilIdle(c)
 		h.now.Mono += waited
 		b.runAll(h, c)
-		if got := c.got(); !strings.HasPrefix(got, want) || !strings.HasSuffix(got, "+PONG\r\n") || !c.sock.closed {
+		if got := c.takeOutput(); !strings.HasPrefix(got, want) || !strings.HasSuffix(got, "+PONG\r\n") || !c.sock.closed {
 			t.Errorf("%v after the end of the input: got %.80q", waited, got)
 		}
 		wantNoJobs(t, h)
@@ -301,12 +301,12 @@ func TestNewReadPreemptsALongOne(t *testing.T) {
 	for _, j := range reads.running {
 		reads.cpus.Run(func() {
 			for range readTrialSlices {
-				j.run.Yield(reads.cpus)
+				j.goroutine.Yield(reads.cpus)
 			}
 		})
 	}
 	h.now.Mono += readsCheckPeriod
-	h.rest()
+	h.runUntilIdle()
 	(*b)[readsProtectedMax]() // This job has been preempted, so it returns immediately.
 	(*b)[readsProtectedMax] = func() {}
 	newest := reads.running[len(reads.running)-1]
@@ -315,7 +315,7 @@ func TestNewReadPreemptsALongOne(t *testing.T) {
 	}
 	b.runAll(h, conns...)
 	for i, c := range conns {
-		if got := c.got(); !strings.HasPrefix(got, "*10000\r\n") || strings.Count(got, "$") != 10000 {
+		if got := c.takeOutput(); !strings.HasPrefix(got, "*10000\r\n") || strings.Count(got, "$") != 10000 {
 			t.Errorf("client %d got %.40q", i, got)
 		}
 	}
@@ -341,7 +341,7 @@ func TestLongScansTakeTurnsUnderAMemoryLimit(t *testing.T) {
 
 	b.runAll(h, append(scanners, other)...)
 	for i, c := range scanners {
-		if got := c.got(); !strings.HasPrefix(got, "*2\r\n$1\r\n0\r\n*10001\r\n") {
+		if got := c.takeOutput(); !strings.HasPrefix(got, "*2\r\n$1\r\n0\r\n*10001\r\n") {
 			t.Errorf("client %d got %.40q", i, got)
 		}
 	}
@@ -361,12 +361,12 @@ func TestPipelineOfReadsYields(t *testing.T) {
 			c.sendLines("SINTERCARD 1 none")
 		}
 		h.turn(c)
-		got := c.got()
+		got := c.takeOutput()
 		if n := strings.Count(got, ":0"); n == 0 || n > 4 {
 			t.Errorf("after %s, %d reads ran in one turn", first, n)
 		}
-		h.rest(c)
-		if strings.Count(got+c.got(), ":0") != 50 {
+		h.runUntilIdle(c)
+		if strings.Count(got+c.takeOutput(), ":0") != 50 {
 			t.Errorf("after %s, some reads have no reply", first)
 		}
 	}
@@ -376,7 +376,7 @@ func TestPipelineOfReadsYields(t *testing.T) {
 // single turn would therefore delay the Raft heartbeats by 200 ms.
 func TestReadsOfManyClientsTakeTurns(t *testing.T) {
 	const clients, each = 200, 20
-	const perTurnMax = 2 * (int(roundSliceMax/time.Millisecond) + 2)
+	const perTurnMax = 2 * (int(allReadsSliceMax/time.Millisecond) + 2)
 	for name, test := range map[string]struct {
 		lines       []string
 		needsQuorum bool
@@ -399,21 +399,21 @@ func TestReadsOfManyClientsTakeTurns(t *testing.T) {
 			}
 			cheap := h.dial()
 			cheap.sendLines("GET none")
-			h.rep.atOnce = !test.needsQuorum
+			h.rep.completesAtOnce = !test.needsQuorum
 			if test.needsQuorum {
 				h.turn(append(conns, cheap)...)
-				h.rep.readsReady()
+				h.rep.completeReadRound()
 			}
 			replies := make([]int, clients)
 			for turns := 0; slices.Min(replies) < each; turns++ {
 				h.turn(append(conns, cheap)...)
-				h.rep.readsReady()
-				if got := cheap.got(); turns == 0 && got != "$-1\r\n" {
+				h.rep.completeReadRound()
+				if got := cheap.takeOutput(); turns == 0 && got != "$-1\r\n" {
 					t.Fatalf("the GET has the reply %q after one turn", got)
 				}
 				ran := 0
 				for i, c := range conns {
-					n := strings.Count(c.got(), ":0")
+					n := strings.Count(c.takeOutput(), ":0")
 					replies[i] += n
 					ran += n
 				}
@@ -431,15 +431,15 @@ func TestReadsOfManyClientsTakeTurns(t *testing.T) {
 // streamingNode is a node with so little free memory that it streams replies of more than 1 MB.
 type streamingNode struct {
 	*harness
-	jobs backgrounds
+	jobs backgroundJobs
 }
 
-func streamOn(h *harness) *streamingNode {
+func newStreamingNode(h *harness) *streamingNode {
 	n := &streamingNode{harness: h}
 	h.srv.background = func(work, done func()) { n.jobs = append(n.jobs, func() { work(); done() }) }
 	m := &h.srv.replyMemory
-	m.size = 4 << 20
-	m.free = 64 << 20
+	m.budgetBytes = 4 << 20
+	m.freeBytes = 64 << 20
 	m.refreshAt = time.Hour
 	return n
 }
@@ -447,21 +447,21 @@ func streamOn(h *harness) *streamingNode {
 // stall sends requests from a client that does not read, and checks that the server has suspended a streamed reply.
 func (n *streamingNode) stall(t *testing.T, c *testConn, lines ...string) {
 	t.Helper()
-	c.sock.room = 0
+	c.sock.writeCapacity = 0
 	c.sendLines(lines...)
 	n.jobs.runAll(n.harness, c)
-	if !c.out.IsStreaming() || c.counted > 4*stream.PieceBytes {
-		t.Fatalf("%.60q: streams: %v, and holds %d bytes", lines, c.out.IsStreaming(), c.counted)
+	if !c.out.IsStreaming() || c.countedBytes > 4*stream.PieceBytes {
+		t.Fatalf("%.60q: streams: %v, and holds %d bytes", lines, c.out.IsStreaming(), c.countedBytes)
 	}
 }
 
 // readAll lets the client read without limit, and returns all output.
 func (n *streamingNode) readAll(c *testConn) string {
-	c.sock.room = -1
-	for c.Writable(); !c.sock.closed && (!c.queue.Empty() || c.out.Len() > 0 || c.unparsed); c.Writable() {
+	c.sock.writeCapacity = -1
+	for c.Writable(); !c.sock.closed && (!c.queue.Empty() || c.out.Len() > 0 || c.hasUnparsedInput); c.Writable() {
 		n.jobs.runAll(n.harness, c)
 	}
-	return c.got()
+	return c.takeOutput()
 }
 
 var streamedValue = strings.Repeat("x", 60_000)
@@ -493,15 +493,15 @@ func TestStreamedReplyEqualsBufferedReply(t *testing.T) {
 				fmt.Fprintf(&text, "%xx", h.srv.rand.Uint64())
 			}
 			c.sendLines(fmt.Sprintf(kind.add, i, &text))
-			h.rest(c)
+			h.runUntilIdle(c)
 		}
-		c.got()
+		c.takeOutput()
 		var want []string
 		for _, read := range kind.reads {
-			reply, _ := exchange(&backgrounds{}, c, strings.Split(read, ";")...)
+			reply, _ := exchange(&backgroundJobs{}, c, strings.Split(read, ";")...)
 			want = append(want, reply)
 		}
-		n := streamOn(h)
+		n := newStreamingNode(h)
 		for i, read := range kind.reads {
 			n.stall(t, c, strings.Split(read, ";")...)
 			if got := n.readAll(c); got != want[i] {
@@ -513,7 +513,7 @@ func TestStreamedReplyEqualsBufferedReply(t *testing.T) {
 }
 
 func TestStreamShowsOneStateAndKeepsPushesBehindIt(t *testing.T) {
-	n := streamOn(newHarness(t))
+	n := newStreamingNode(newHarness(t))
 	c, other := n.dial(), n.dial()
 	c.do("HELLO", "3")
 	c.do("SUBSCRIBE", "news")
@@ -527,7 +527,7 @@ func TestStreamShowsOneStateAndKeepsPushesBehindIt(t *testing.T) {
 }
 
 func TestStalledStreamsDelayNoReadAndEndWithTheirClients(t *testing.T) {
-	n := streamOn(newHarness(t))
+	n := newStreamingNode(newHarness(t))
 	other := n.dial()
 	other.expect("+OK\r\n", "SET", "k", streamedValue)
 	var stalled []*testConn
@@ -549,13 +549,13 @@ func TestStalledStreamsDelayNoReadAndEndWithTheirClients(t *testing.T) {
 }
 
 func TestStreamThatRetainsTooMuchIsCutOff(t *testing.T) {
-	n := streamOn(newHarness(t, "--maxmemory", "100mb"))
+	n := newStreamingNode(newHarness(t, "--maxmemory", "100mb"))
 	c, writer := n.dial(), n.dial()
 	writer.expect("+OK\r\n", "SET", "k", streamedValue)
 	writer.expect(":20000001\r\n", "SETRANGE", "ballast", "20000000", "x")
 	n.stall(t, c, mget(40), "PING")
 	memory := &n.srv.replyMemory
-	memory.free = 1 << 20
+	memory.freeBytes = 1 << 20
 	if !memory.views.enforce() {
 		t.Fatal("a view of unchanged data was revoked")
 	}
@@ -568,7 +568,7 @@ func TestStreamThatRetainsTooMuchIsCutOff(t *testing.T) {
 }
 
 func TestRunawayReplyIsRefusedBeforeItsFirstByte(t *testing.T) {
-	n := streamOn(newHarness(t))
+	n := newStreamingNode(newHarness(t))
 	c := n.dial()
 	c.expect(":1\r\n", "SADD", "set", streamedValue)
 	got, allocated := exchange(&n.jobs, c, "SRANDMEMBER set -10000000", "CLIENT REPLY SKIP", "SRANDMEMBER set -40",
@@ -581,13 +581,13 @@ func TestRunawayReplyIsRefusedBeforeItsFirstByte(t *testing.T) {
 func TestLargeReplyOfAnotherShardIsRelayed(t *testing.T) {
 	for _, breaks := range []bool{false, true} {
 		s := newShardPair(t)
-		c := s.here.dial()
+		c := s.local.dial()
 		s.expect(c, "+OK\r\n+OK\r\n", "SELECT 3", "SET k "+streamedValue)
-		c.sock.room = 0
+		c.sock.writeCapacity = 0
 		c.sendLines(mget(130), "STRLEN k")
-		s.rest(c)
-		if !c.out.IsStreaming() || c.counted > 4*stream.PieceBytes {
-			t.Fatalf("streams: %v, and holds %d bytes", c.out.IsStreaming(), c.counted)
+		s.runTurns(c)
+		if !c.out.IsStreaming() || c.countedBytes > 4*stream.PieceBytes {
+			t.Fatalf("streams: %v, and holds %d bytes", c.out.IsStreaming(), c.countedBytes)
 		}
 		if breaks {
 			for _, p := range slices.Clone(s.pipes) {
@@ -595,9 +595,9 @@ func TestLargeReplyOfAnotherShardIsRelayed(t *testing.T) {
 				p.eof = true
 			}
 		}
-		c.sock.room = -1
-		s.rest(c)
-		got, whole := c.got(), mgetReply(130)+":60000\r\n"
+		c.sock.writeCapacity = -1
+		s.runTurns(c)
+		got, whole := c.takeOutput(), mgetReply(130)+":60000\r\n"
 		if c.sock.closed != breaks || (got != whole) != breaks || !strings.HasPrefix(whole, got) {
 			t.Errorf("breaks: %v: got %d of %d bytes, closed: %v", breaks, len(got), len(whole), c.sock.closed)
 		}

@@ -25,9 +25,9 @@ type timers interface {
 
 func timersOf(e *engine.Engine) timers { return e.Timers() }
 
-// dueMs checks for keys whose TTL has passed by the leader's estimated clock, but which no log entry has expired yet.
+// expiredUpToMs checks for keys whose TTL has passed by the leader's estimated clock, but which no log entry has expired yet.
 // It returns the Unix time up to which deadlines count as passed, or 0 if there is no such key.
-func (g *expiryGuard) dueMs() int64 {
+func (g *expiryGuard) expiredUpToMs() int64 {
 	e := g.srv.engine()
 	g.Observe(e.ClockMs(), g.srv.now.UnixMs)
 	firstMs, lastMs := timersOf(e).Held()
@@ -46,12 +46,12 @@ func (g *expiryGuard) maySeeExpired(cmd *command, db int, args [][]byte, upToMs 
 	return meets || mayMeet && !g.AdmitsUnknownKeys()
 }
 
-// delays reports whether the read at the front of q must wait for a log entry that expires a key which the read could
+// delaysOldestRead reports whether the read at the front of q must wait for a log entry that expires a key which the read could
 // see. A read that runs together with a batch of writes never waits, because the entry of that batch has just advanced
 // the time.
-func (g *expiryGuard) delays(q *queue) bool {
+func (g *expiryGuard) delaysOldestRead(q *queue) bool {
 	r := q.Front()
-	upToMs := g.dueMs()
+	upToMs := g.expiredUpToMs()
 	switch {
 	case upToMs == 0 || r.Op.batch != nil || g.IsOver(r.Op.expiry):
 		return false
@@ -80,6 +80,6 @@ func (g *expiryGuard) IsCached(upToMs int64) bool {
 // Propose implements logtime.Node. It proposes an empty log entry that bypasses write throttling, so that the reads
 // that wait for the entry are not throttled along with the writes.
 func (g *expiryGuard) Propose(done func(failed bool)) {
-	b := g.srv.writes.unblocking()
+	b := g.srv.writes.cancellationBatch()
 	b.whenDone = append(b.whenDone, done)
 }

@@ -17,14 +17,14 @@ type recency struct {
 	ticket uint64 // ticket identifies a linearizable read that started after the latest input arrived, or is 0.
 	// isProven is true if the state has every write that was acknowledged before the latest input arrived.
 	isProven bool
-	// hasFront is true for HTTP connections. There the HTTP layer reports when input arrives, which is earlier than
+	// isHTTP is true for HTTP connections. There the HTTP layer reports when input arrives, which is earlier than
 	// when the session reads the input.
-	hasFront bool
+	isHTTP bool
 }
 
-// received is called when new input has arrived. It forgets the earlier linearizable read, which does not cover the
+// reset is called when new input has arrived. It forgets the earlier linearizable read, which does not cover the
 // new requests.
-func (r *recency) received() {
+func (r *recency) reset() {
 	r.ticket = 0
 	r.isProven = false
 }
@@ -33,16 +33,16 @@ func (r *recency) received() {
 type proof uint8
 
 const (
-	proven   proof = iota
-	awaited        // The linearizable read is still in progress.
-	unproven       // The read has failed, or was not tried because the node cannot serve.
+	proofSucceeded   proof = iota
+	proofPending           // The linearizable read is still in progress.
+	proofUnavailable       // The read has failed, or was not tried because the node cannot serve.
 )
 
-// prospect is a node's prediction of whether a linearizable read would succeed, stall or be refused.
-type prospect uint8
+// readForecast is a node's prediction of whether a linearizable read would succeed, stall or be refused.
+type readForecast uint8
 
 const (
-	readsSucceed prospect = iota
+	readsSucceed readForecast = iota
 	// readsStall means that reads have failed lately, or wait for a long script or for disks. Logins and diagnostic
 	// commands then do not wait for a read.
 	readsStall
@@ -52,40 +52,40 @@ const (
 )
 
 const (
-	// loginPatience lets logins and diagnostic commands proceed without their linearizable read in two cases: a log
+	// loginProofTimeout lets logins and diagnostic commands proceed without their linearizable read in two cases: a log
 	// entry, such as a script, has run for this long, or the quorum's disks are stalled and the health check read
 	// (readProbe) has been pending for this long. The time is short because an operator must be able to log in and
 	// send SCRIPT KILL or INFO while reads are blocked.
-	loginPatience = 100 * time.Millisecond
-	// prospectPeriod is how often the node checks whether linearizable reads can succeed, while a login or a
+	loginProofTimeout = 100 * time.Millisecond
+	// readForecastPeriod is how often the node checks whether linearizable reads can succeed, while a login or a
 	// permission check waits for such a read.
-	prospectPeriod = 20 * time.Millisecond
+	readForecastPeriod = 20 * time.Millisecond
 )
 
-// prospect predicts whether a linearizable read that starts now would succeed, stall or be refused.
-func (v *serving) prospect() prospect {
+// forecastReads predicts whether a linearizable read that starts now would succeed, stall or be refused.
+func (v *serving) forecastReads() readForecast {
 	// AwaitsDisks alone does not show that reads are blocked: many reads need no disk, and the flag stays set for a
 	// short time after the disks have recovered. The health check read must therefore be late as well.
-	probeIsLate := v.probe.ticket != 0 && v.now.Mono-v.probe.startedAt >= loginPatience
+	probeIsLate := v.probe.ticket != 0 && v.now.Mono-v.probe.startedAt >= loginProofTimeout
 	awaitsDisks := v.progress.AwaitsDisks && probeIsLate
 
 	switch {
 	case v.gate.Has(flow.Loading | flow.Overdue):
 		return readsRefused
-	case v.readsFail || v.progress.Removed || awaitsDisks || v.busy.runsFor() >= loginPatience,
-		v.node == nil && v.replica.IsCutOff(v.now.Mono):
+	case v.readsFail || v.progress.Removed || awaitsDisks || v.busy.entryRunTime() >= loginProofTimeout,
+		v.observer == nil && v.replica.IsCutOff(v.now.Mono):
 		return readsStall
 	}
 	return readsSucceed
 }
 
-// prove reports whether the node's state is at least as recent as the connection input that r tracks, and starts a
+// proveRecency reports whether the node's state is at least as recent as the connection input that r tracks, and starts a
 // linearizable read if necessary. If isHurried is true and reads are stalling, prove returns unproven instead of
 // making the caller wait.
-func (a *authorizer) prove(r *recency, isHurried bool) proof {
-	prospect := a.serving.prospect()
+func (a *authorizer) proveRecency(r *recency, skipsStalledRead bool) proof {
+	forecast := a.serving.forecastReads()
 	needsRead := r.ticket == 0 && !r.isProven
-	isWorthWaiting := prospect == readsSucceed || prospect == readsStall && !isHurried
+	isWorthWaiting := forecast == readsSucceed || forecast == readsStall && !skipsStalledRead
 	if needsRead && isWorthWaiting {
 		r.ticket, r.isProven = a.replica.Read()
 	}
@@ -94,13 +94,13 @@ func (a *authorizer) prove(r *recency, isHurried bool) proof {
 	r.isProven = r.isProven || r.ticket != 0 && r.ticket <= a.reads.readyTicket
 	switch {
 	case r.isProven:
-		return proven
-	case r.ticket <= a.reads.failedTicket, prospect == readsRefused, prospect == readsStall && isHurried:
-		return unproven
+		return proofSucceeded
+	case r.ticket <= a.reads.failedTicket, forecast == readsRefused, forecast == readsStall && skipsStalledRead:
+		return proofUnavailable
 	}
 
 	a.bell.Ring()
-	return awaited
+	return proofPending
 }
 
 // onRead is called when a linearizable read has succeeded or failed. It wakes the requests and the unconfirmed logins
@@ -115,17 +115,17 @@ func (a *authorizer) onRead() {
 // turn checks unconfirmed logins again as soon as linearizable reads succeed. It also wakes the requests that wait for
 // a permission check whenever reads begin or cease to stall.
 func (a *authorizer) turn(now time.Duration) turn.Wake {
-	if prospect := a.serving.prospect(); prospect != a.prospect {
-		a.prospect = prospect
+	if forecast := a.serving.forecastReads(); forecast != a.readForecast {
+		a.readForecast = forecast
 		a.gate.Wake(flow.Users)
 	}
-	if a.prospect == readsSucceed {
-		a.confirmAll()
+	if a.readForecast == readsSucceed {
+		a.confirmLogins()
 	} else if len(a.unconfirmed) > 2*len(a.clients.byID) { // Clients come and go during a long outage.
-		a.forgetSettled()
+		a.pruneUnconfirmed()
 	}
 	if len(a.unconfirmed) == 0 && a.gate.Holds(flow.Users) == 0 {
 		return turn.Idle()
 	}
-	return turn.At(now + prospectPeriod)
+	return turn.At(now + readForecastPeriod)
 }

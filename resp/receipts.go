@@ -41,18 +41,18 @@ type receipts struct {
 	inFlight int           // the number of batches with reports that are neither applied nor failed
 }
 
-// popName identifies a pop that needs a receipt.
-type popName struct {
+// popID identifies a pop that needs a receipt.
+type popID struct {
 	id   uint64 // 0 if there is no such pop
 	node uint64 // the node that has run a forwarded pop; 0 for a pop of a local client
 }
 
 // popReply is the reply of a pop on its way to the client's socket.
 type popReply struct {
-	popName
-	conn  *Conn
-	end   uint64        // the value of Conn.bytesOut at which the reply is written; 0 until that is known
-	until time.Duration // when the engine will have returned the elements anyway
+	popID
+	conn      *Conn
+	endOffset uint64        // the value of Conn.bytesOut at which the reply is written; 0 until that is known
+	until     time.Duration // when the engine will have returned the elements anyway
 
 	askedAt time.Duration // when the socket was last asked for the acknowledgement
 }
@@ -83,8 +83,8 @@ func (l *receipts) init(s *Server) {
 		env: &s.env, writes: &s.writes, execution: &s.execution, blocked: &s.blocked, busy: &s.busy,
 		draining: &s.draining,
 	}
-	l.bell = l.flushing.AddIdle(l.turn)
-	l.peers.onMessage(castPopReport, l.receive)
+	l.bell = l.beforeFlush.AddIdle(l.turn)
+	l.peers.onMessage(msgPopReport, l.receive)
 }
 
 // OwesReceipts reports whether the log has yet to learn the fate of a pop's reply. A node that stops before that makes
@@ -108,28 +108,28 @@ func (l *receipts) onPop(pop engine.Pop) {
 
 	c := l.execution.caller
 	if pop.WasBlocked {
-		c = l.execution.served
+		c = l.execution.unblockedClient
 	}
 
 	switch {
 	case c == nil || c.life.Is(flow.Closed):
 		// The reply is reported as not sent, so that the engine puts the elements back.
-		l.report(popName{id: pop.ID}, false)
+		l.report(popID{id: pop.ID}, false)
 	case c.mode == Forwarded:
 		// The mark tells the client's own node to track the delivery.
-		c.out.Raw(appendPopMark(nil, popName{pop.ID, l.ownNumber()}))
+		c.out.Raw(appendPopMark(nil, popID{pop.ID, l.ownNumber()}))
 	default:
-		l.follow(c, popName{id: pop.ID})
+		l.trackReply(c, popID{id: pop.ID})
 	}
 }
 
-// follow starts to follow the reply of a pop. REQUIRES: no byte of the reply is in the output of c.
-func (l *receipts) follow(c *Conn, pop popName) {
+// trackReply starts to follow the reply of a pop. REQUIRES: no byte of the reply is in the output of c.
+func (l *receipts) trackReply(c *Conn, pop popID) {
 	// A node does not read from a connection while its pop is being committed, so the socket has to be asked. A client
 	// that has only closed its sending side looks the same, and must not get elements that return. Sending the reply
 	// would not tell the two apart, because a proxy acknowledges the bytes for a client that has left.
-	if hasLeft(c) {
-		c.cutOutput()
+	if hasClientClosed(c) {
+		c.closeBeforeLastReply()
 		l.report(pop, false)
 		return
 	}
@@ -139,7 +139,7 @@ func (l *receipts) follow(c *Conn, pop popName) {
 		sock.Retain()
 	}
 	until := l.now.Mono + engine.ReceiptTimeoutMs*time.Millisecond
-	l.replies = append(l.replies, popReply{popName: pop, conn: c, until: until})
+	l.replies = append(l.replies, popReply{popID: pop, conn: c, until: until})
 	l.wake()
 }
 
@@ -151,13 +151,13 @@ func (l *receipts) wake() {
 }
 
 // report passes on the fate of a pop's reply: to the log, or to the node that has run the pop.
-func (l *receipts) report(pop popName, isSent bool) {
+func (l *receipts) report(pop popID, isSent bool) {
 	if pop.node == 0 || pop.node == l.ownNumber() {
 		l.ready.add(pop.id, isSent)
 		l.wake()
 		return
 	}
-	message := binary.AppendUvarint([]byte{castVersion, castPopReport}, pop.id)
+	message := binary.AppendUvarint([]byte{msgVersion, msgPopReport}, pop.id)
 	if isSent {
 		message = append(message, 1)
 	} else {
@@ -172,9 +172,9 @@ func (l *receipts) receive(body []byte) error {
 	id := in.Uvarint()
 	isSent := in.Uvarint() == 1
 	if in.Failed {
-		return errNotWhole
+		return errTruncated
 	}
-	l.report(popName{id: id}, isSent)
+	l.report(popID{id: id}, isSent)
 	return nil
 }
 
@@ -183,16 +183,16 @@ func (l *receipts) receive(body []byte) error {
 func (l *receipts) turn(now time.Duration) turn.Wake {
 	wake := turn.Idle()
 	for i := range l.replies {
-		if r := &l.replies[i]; r.end == 0 && !l.locate(r) {
+		if r := &l.replies[i]; r.endOffset == 0 && !l.locateReplyEnd(r) {
 			// The end of this reply is not known yet. Look again in the next iteration, without waking the loop for it.
 			wake = turn.Each(turn.Never)
 		}
 	}
 
 	if l.reportAt != 0 && now >= l.reportAt {
-		l.collect()
-		if !l.ready.isEmpty() && l.writes.mayRetry() {
-			l.addTo(l.writes.unblocking()) // That batch is proposed even while writes are held or the disk is full.
+		l.collectReports()
+		if !l.ready.isEmpty() && l.writes.mayProposeInternal() {
+			l.addTo(l.writes.cancellationBatch()) // That batch is proposed even while writes are held or the disk is full.
 		}
 		l.reschedule()
 	}
@@ -203,9 +203,9 @@ func (l *receipts) turn(now time.Duration) turn.Wake {
 	return wake.Or(turn.At(l.reportAt))
 }
 
-// locate sets the end of a reply, and reports whether that was possible. The reply must be complete, and must have
+// locateReplyEnd sets the end of a reply, and reports whether that was possible. The reply must be complete, and must have
 // reached the output of its connection. The end may include some later replies.
-func (l *receipts) locate(r *popReply) bool {
+func (l *receipts) locateReplyEnd(r *popReply) bool {
 	c := r.conn
 	if c.out.Overflowed() || c.out.IsStreaming() || c.queue.Has(flow.Replies) {
 		return false
@@ -214,27 +214,27 @@ func (l *receipts) locate(r *popReply) bool {
 		return false
 	}
 
-	r.end = max(c.bytesOut+uint64(c.out.Len()), 1)
+	r.endOffset = max(c.bytesOut+uint64(c.out.Len()), 1)
 	return true
 }
 
-// collect reports the replies that have reached their clients, and those that will never leave this process.
-func (l *receipts) collect() {
+// collectReports reports the replies that have reached their clients, and those that will never leave this process.
+func (l *receipts) collectReports() {
 	pending := l.replies[:0]
 	for _, r := range l.replies {
 		// r.end is the output position at which the reply ends, or 0 while unknown. A reply that is still undecided at
 		// r.until needs no report, because the engine then returns the elements anyway.
-		isWritten := r.end != 0 && r.conn.bytesOut >= r.end && isFlushed(r.conn.sock)
+		isWritten := r.endOffset != 0 && r.conn.bytesOut >= r.endOffset && isFlushed(r.conn.sock)
 		switch {
 		case isWritten && r.pollAcknowledgement(l.now.Mono):
-			l.report(r.popName, true)
+			l.report(r.popID, true)
 		case !isWritten && r.conn.life.Is(flow.Closed):
-			l.report(r.popName, false)
+			l.report(r.popID, false)
 		case l.now.Mono < r.until:
 			pending = append(pending, r)
 			continue
 		}
-		l.release(r.conn)
+		l.releaseSocket(r.conn)
 	}
 
 	clear(l.replies[len(pending):])
@@ -252,21 +252,21 @@ func (r *popReply) pollAcknowledgement(now time.Duration) bool {
 
 	// The acknowledgement comes with the client's next request, or some 40 ms later. Asking for every batch would
 	// multiply the system calls by the number of busy workers.
-	if c.active < r.askedAt && now < r.askedAt+receiptDelay {
+	if c.activeAt < r.askedAt && now < r.askedAt+receiptDelay {
 		return false
 	}
 	r.askedAt = now
 
 	// The reply has arrived if only bytes that were sent after it are unacknowledged.
-	laterBytes := c.bytesOut - r.end
-	if c.recency.hasFront { // An HTTP response may be shorter than the replies that bytesOut counts.
+	laterBytes := c.bytesOut - r.endOffset
+	if c.recency.isHTTP { // An HTTP response may be shorter than the replies that bytesOut counts.
 		laterBytes = 0
 	}
 	return uint64(sock.Unacknowledged()) <= laterBytes
 }
 
-// release gives up the socket that follow has retained for one reply.
-func (l *receipts) release(c *Conn) {
+// releaseSocket gives up the socket that follow has retained for one reply.
+func (l *receipts) releaseSocket(c *Conn) {
 	if sock, ok := transportOf(c).(acknowledgingSocket); ok {
 		if err := sock.Release(); err != nil {
 			l.log.Warn("closing a client's socket has failed", "client", c.sock.RemoteAddr(), "error", err)
@@ -308,9 +308,9 @@ func (l *receipts) reschedule() {
 	}
 }
 
-// join adds the reports that are ready to a batch that is about to be proposed.
-func (l *receipts) join(b *Batch) {
-	l.collect()
+// addReadyTo adds the reports that are ready to a batch that is about to be proposed.
+func (l *receipts) addReadyTo(b *Batch) {
+	l.collectReports()
 	if !l.ready.isEmpty() {
 		l.addTo(b)
 		l.reschedule()
@@ -323,11 +323,11 @@ func (l *receipts) addTo(b *Batch) {
 	report := l.ready
 	l.ready = popReport{}
 	b.enc.Receipts(report.sent, report.unsent)
-	b.own(nil, b.srv.writes.internalCommand, -1)
+	b.registerOp(nil, b.srv.writes.internalCommand, -1)
 	l.inFlight++
 	b.whenDone = append(b.whenDone, func(failed bool) {
 		l.inFlight--
-		if failed && !l.draining.on {
+		if failed && !l.draining.isActive {
 			l.ready.sent = append(l.ready.sent, report.sent...)
 			l.ready.unsent = append(l.ready.unsent, report.unsent...)
 			l.wake()
@@ -342,7 +342,7 @@ const (
 	popMarkFields = ":%d\r\n:%d\r\n"
 )
 
-func appendPopMark(dst []byte, pop popName) []byte {
+func appendPopMark(dst []byte, pop popID) []byte {
 	return fmt.Appendf(dst, popMark+popMarkFields, pop.id, pop.node)
 }
 
@@ -355,7 +355,7 @@ func (f *forwardSession) takePopMark(message []byte) bool {
 		if _, err := fmt.Sscanf(string(fields), popMarkFields, &pop.id, &pop.node); err != nil {
 			f.conn.srv.log.Warn("another node has sent a malformed mark of a pop, so its elements will return",
 				"error", err)
-			*pop = popName{}
+			*pop = popID{}
 		}
 	}
 	return isMark

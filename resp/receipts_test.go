@@ -7,24 +7,24 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// keepPops enables "pop-delivery at-least-once", and gives the server an origin that differs from that of other nodes'
+// enableAtLeastOncePops enables "pop-delivery at-least-once", and gives the server an origin that differs from that of other nodes'
 // entries.
-func (h *harness) keepPops() *harness {
+func (h *harness) enableAtLeastOncePops() *harness {
 	h.rep.origin = 77
 	h.srv.SetOrigin(h.rep.origin)
 	h.srv.writes.batch.enc.SetSettings(map[string]string{"pop-delivery": "at-least-once"})
-	h.srv.writes.own(nil)
-	h.rest()
+	h.srv.writes.registerInternalOp(nil)
+	h.runUntilIdle()
 	return h
 }
 
-// awaitReports advances the clock by receiptDelay, after which the node proposes its pending delivery receipts.
-func (h *harness) awaitReports(conns ...*testConn) {
+// passReceiptDelay advances the clock by receiptDelay, after which the node proposes its pending delivery receipts.
+func (h *harness) passReceiptDelay(conns ...*testConn) {
 	h.now.Mono += receiptDelay
-	h.rest(conns...)
+	h.runUntilIdle(conns...)
 }
 
-func (h *harness) hasPops(copies int, returned uint64) {
+func (h *harness) expectPopStats(copies int, returned uint64) {
 	h.t.Helper()
 	if s := h.rep.eng.Stats(); s.PopCopies != copies || s.PopsReturned != returned {
 		h.t.Errorf("%d copies and %d returns, want %d and %d", s.PopCopies, s.PopsReturned, copies, returned)
@@ -35,7 +35,7 @@ func (h *harness) hasPops(copies int, returned uint64) {
 // peer.
 type bufferedSocket struct {
 	*stubSocket
-	holds bool
+	hasUnflushed bool
 
 	unacknowledged, retains int
 }
@@ -48,60 +48,60 @@ func (s *bufferedSocket) Release() error {
 	return nil
 }
 
-func (s *bufferedSocket) IsFlushed() bool { return !s.holds }
+func (s *bufferedSocket) IsFlushed() bool { return !s.hasUnflushed }
 
-func (c *testConn) buffer() *bufferedSocket {
+func (c *testConn) useBufferedSocket() *bufferedSocket {
 	s := &bufferedSocket{stubSocket: c.sock}
 	c.Conn.sock = s
 	return s
 }
 
 func TestReceiptJoinsTheNextBatch(t *testing.T) {
-	h := newHarness(t).keepPops()
+	h := newHarness(t).enableAtLeastOncePops()
 	a := h.dial()
-	a.block("BLPOP", "q", "0")
-	h.foreign(7, "RPUSH", "q", "x")
-	h.rest(a)
-	if got := a.got(); got != popped || !h.srv.OwesReceipts() {
+	a.expectBlocks("BLPOP", "q", "0")
+	h.applyFromNode(7, "RPUSH", "q", "x")
+	h.runUntilIdle(a)
+	if got := a.takeOutput(); got != poppedReply || !h.srv.OwesReceipts() {
 		t.Errorf("got %q; the server owes a receipt: %v", got, h.srv.OwesReceipts())
 	}
 	before := h.rep.index
 	a.expect("+OK\r\n", "SET", "k", "v")
-	h.awaitReports(a)
-	h.hasPops(0, 0)
+	h.passReceiptDelay(a)
+	h.expectPopStats(0, 0)
 	if entries := h.rep.index - before; entries != 1 || h.srv.OwesReceipts() {
 		t.Errorf("%d entries; the server owes a receipt: %v", entries, h.srv.OwesReceipts())
 	}
 }
 
 func TestClientThatLeavesAfterItsReplyKeepsTheElement(t *testing.T) {
-	h := newHarness(t).keepPops()
+	h := newHarness(t).enableAtLeastOncePops()
 	a := h.dial()
-	h.foreign(7, "RPUSH", "q", "x")
-	a.expect(popped, "BLPOP", "q", "0")
+	h.applyFromNode(7, "RPUSH", "q", "x")
+	a.expect(poppedReply, "BLPOP", "q", "0")
 	a.Closed()
-	h.awaitReports()
-	h.hasPops(0, 0)
+	h.passReceiptDelay()
+	h.expectPopStats(0, 0)
 }
 
 func TestReceiptWaitsForTheLastByte(t *testing.T) {
-	h := newHarness(t).keepPops()
+	h := newHarness(t).enableAtLeastOncePops()
 	a := h.dial()
-	sock := a.buffer()
-	h.foreign(7, "RPUSH", "q", "x")
-	a.sock.room = len(popped) - 1
+	sock := a.useBufferedSocket()
+	h.applyFromNode(7, "RPUSH", "q", "x")
+	a.sock.writeCapacity = len(poppedReply) - 1
 	a.do("BLPOP", "q", "0")
-	h.awaitReports(a)
-	h.hasPops(1, 0)
-	a.sock.room = 1
-	sock.holds = true
+	h.passReceiptDelay(a)
+	h.expectPopStats(1, 0)
+	a.sock.writeCapacity = 1
+	sock.hasUnflushed = true
 	a.send("PING") // Later replies that are still unsent do not delay the receipt.
-	h.rest(a)
-	h.awaitReports(a)
-	h.hasPops(1, 0)
-	sock.holds = false
-	h.awaitReports(a)
-	h.hasPops(0, 0)
+	h.runUntilIdle(a)
+	h.passReceiptDelay(a)
+	h.expectPopStats(1, 0)
+	sock.hasUnflushed = false
+	h.passReceiptDelay(a)
+	h.expectPopStats(0, 0)
 }
 
 func TestPoppedElementIsRequeuedAtOnceIfItsClientHasDisconnected(t *testing.T) {
@@ -109,53 +109,53 @@ func TestPoppedElementIsRequeuedAtOnceIfItsClientHasDisconnected(t *testing.T) {
 		"before the commit":     func(_ *harness, a *testConn) { a.Closed() },
 		"unnoticed by the node": func(_ *harness, a *testConn) { a.sock.eof = true },
 		"in the middle of the reply": func(h *harness, a *testConn) {
-			a.sock.room = 3
-			h.rep.atOnce = true
+			a.sock.writeCapacity = 3
+			h.rep.completesAtOnce = true
 			h.turn()
 			a.Closed()
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			h := newHarness(t).keepPops()
+			h := newHarness(t).enableAtLeastOncePops()
 			a := h.dial()
-			h.foreign(7, "RPUSH", "q", "x")
-			h.rep.atOnce = false
+			h.applyFromNode(7, "RPUSH", "q", "x")
+			h.rep.completesAtOnce = false
 			a.send("BLPOP", "q", "0")
 			h.turn(a)
 			leave(h, a)
-			h.rep.atOnce = true
-			h.rest()
-			h.awaitReports()
-			h.hasPops(0, 1)
+			h.rep.completesAtOnce = true
+			h.runUntilIdle()
+			h.passReceiptDelay()
+			h.expectPopStats(0, 1)
 		})
 	}
 }
 
 func TestFailedReceiptIsProposedAgain(t *testing.T) {
-	h := newHarness(t).keepPops()
+	h := newHarness(t).enableAtLeastOncePops()
 	a := h.dial()
-	h.foreign(7, "RPUSH", "q", "x")
-	a.expect(popped, "BLPOP", "q", "0")
-	h.rep.atOnce = false
-	h.awaitReports()
-	h.rep.failOne(ErrUncertain)
-	h.rep.atOnce = true
-	h.awaitReports()
-	h.hasPops(1, 0)
+	h.applyFromNode(7, "RPUSH", "q", "x")
+	a.expect(poppedReply, "BLPOP", "q", "0")
+	h.rep.completesAtOnce = false
+	h.passReceiptDelay()
+	h.rep.failOldest(ErrUncertain)
+	h.rep.completesAtOnce = true
+	h.passReceiptDelay()
+	h.expectPopStats(1, 0)
 	h.now.Mono += retryPause
-	h.rest()
-	h.hasPops(0, 0)
+	h.runUntilIdle()
+	h.expectPopStats(0, 0)
 }
 
 func TestUnreadPopReplyIsNotTrackedAfterTheReceiptTimeout(t *testing.T) {
-	h := newHarness(t).keepPops()
+	h := newHarness(t).enableAtLeastOncePops()
 	a := h.dial()
-	h.foreign(7, "RPUSH", "q", "x")
-	a.sock.room = 0
+	h.applyFromNode(7, "RPUSH", "q", "x")
+	a.sock.writeCapacity = 0
 	a.do("BLPOP", "q", "0")
 	h.now.Mono += engine.ReceiptTimeoutMs * time.Millisecond
-	h.rest()
-	h.hasPops(1, 0)
+	h.runUntilIdle()
+	h.expectPopStats(1, 0)
 	if h.srv.OwesReceipts() {
 		t.Error("the server still follows the reply")
 	}
@@ -163,65 +163,65 @@ func TestUnreadPopReplyIsNotTrackedAfterTheReceiptTimeout(t *testing.T) {
 
 func TestForwardedPopIsConfirmedByTheNodeOfTheClient(t *testing.T) {
 	s := newShardPair(t)
-	s.far.rep.status.Number = 2
-	s.far.keepPops()
-	s.here.srv.peers.sendTo = func(node uint64, data []byte) bool {
+	s.remote.rep.status.Number = 2
+	s.remote.enableAtLeastOncePops()
+	s.local.srv.peers.sendTo = func(node uint64, data []byte) bool {
 		if node == 2 {
-			s.far.srv.Deliver(data)
+			s.remote.srv.Deliver(data)
 		}
 		return true
 	}
-	a := s.here.dial()
+	a := s.local.dial()
 	s.expect(a, "+OK\r\n:2\r\n", "SELECT 3", "RPUSH q x x")
-	s.expect(a, popped, "BLPOP q 0")
-	s.far.awaitReports()
-	s.far.hasPops(0, 0)
+	s.expect(a, poppedReply, "BLPOP q 0")
+	s.remote.passReceiptDelay()
+	s.remote.expectPopStats(0, 0)
 
-	a.sock.room = 0
+	a.sock.writeCapacity = 0
 	s.expect(a, "", "BLPOP q 0")
-	s.far.awaitReports()
-	s.far.hasPops(1, 0)
+	s.remote.passReceiptDelay()
+	s.remote.expectPopStats(1, 0)
 	a.Closed()
-	s.rest()
-	s.far.awaitReports()
-	s.far.hasPops(0, 1)
+	s.runTurns()
+	s.remote.passReceiptDelay()
+	s.remote.expectPopStats(0, 1)
 }
 
 func TestReceiptWaitsForTheAcknowledgement(t *testing.T) {
-	h := newHarness(t, "--maxclients", "1").keepPops()
+	h := newHarness(t, "--maxclients", "1").enableAtLeastOncePops()
 	a := h.dial()
-	sock := a.buffer()
-	h.foreign(7, "RPUSH", "q", "x")
+	sock := a.useBufferedSocket()
+	h.applyFromNode(7, "RPUSH", "q", "x")
 
 	sock.unacknowledged = len("+OK\r\n") + 1
-	a.expect(popped, "BLPOP", "q", "0")
+	a.expect(poppedReply, "BLPOP", "q", "0")
 	a.expect("+OK\r\n", "QUIT")
-	h.awaitReports()
-	h.hasPops(1, 0)
+	h.passReceiptDelay()
+	h.expectPopStats(1, 0)
 	if !sock.closed || sock.retains != 1 || h.srv.Accept(newSocket(), Standalone) != nil {
 		t.Errorf("the socket does not count toward maxclients; closed: %v, retains: %d", sock.closed, sock.retains)
 	}
 
 	sock.unacknowledged-- // Only the reply to QUIT is left.
-	h.awaitReports()
-	h.hasPops(0, 0)
+	h.passReceiptDelay()
+	h.expectPopStats(0, 0)
 	if sock.retains != 0 || h.srv.Accept(newSocket(), Standalone) == nil {
 		t.Errorf("the socket is not released; retains: %d", sock.retains)
 	}
 }
 
 func TestUnacknowledgedReplyGetsNoReceipt(t *testing.T) {
-	h := newHarness(t).keepPops()
+	h := newHarness(t).enableAtLeastOncePops()
 	a := h.dial()
-	sock := a.buffer()
-	h.foreign(7, "RPUSH", "q", "x")
+	sock := a.useBufferedSocket()
+	h.applyFromNode(7, "RPUSH", "q", "x")
 
 	sock.unacknowledged = 1
-	a.expect(popped, "BLPOP", "q", "0")
+	a.expect(poppedReply, "BLPOP", "q", "0")
 	h.now.Mono += engine.ReceiptTimeoutMs * time.Millisecond
-	h.rest()
+	h.runUntilIdle()
 
-	h.hasPops(1, 0)
+	h.expectPopStats(1, 0)
 	if h.srv.OwesReceipts() || sock.retains != 0 {
 		t.Errorf("the server still follows the reply; retains: %d", sock.retains)
 	}
@@ -230,20 +230,20 @@ func TestUnacknowledgedReplyGetsNoReceipt(t *testing.T) {
 func TestHalfClosedClientGetsNoElementThatWillBeRequeued(t *testing.T) {
 	for _, db := range []string{"0", "3"} {
 		s := newShardPair(t)
-		s.far.rep.status.Number = 2
-		s.here.srv.peers.sendTo = func(_ uint64, data []byte) bool {
-			s.far.srv.Deliver(data)
+		s.remote.rep.status.Number = 2
+		s.local.srv.peers.sendTo = func(_ uint64, data []byte) bool {
+			s.remote.srv.Deliver(data)
 			return true
 		}
-		owner := map[string]*harness{"0": s.here, "3": s.far}[db].keepPops()
-		a := s.here.dial()
+		owner := map[string]*harness{"0": s.local, "3": s.remote}[db].enableAtLeastOncePops()
+		a := s.local.dial()
 		s.expect(a, "+OK\r\n", "SELECT "+db)
 
 		a.sock.eof = true
 		s.expect(a, ":2\r\n", "RPUSH q x y", "BLPOP q 0", "BLPOP q 0")
-		owner.awaitReports()
+		owner.passReceiptDelay()
 
-		owner.hasPops(0, 1)
+		owner.expectPopStats(0, 1)
 		if !a.sock.closed {
 			t.Errorf("database %s: the connection stays open", db)
 		}
@@ -252,15 +252,15 @@ func TestHalfClosedClientGetsNoElementThatWillBeRequeued(t *testing.T) {
 
 func TestHalfClosedClientGetsTheRepliesOfAnotherShardBeforeItsPop(t *testing.T) {
 	s := newShardPair(t)
-	s.here.keepPops()
-	a := s.here.dial()
+	s.local.enableAtLeastOncePops()
+	a := s.local.dial()
 	s.expect(a, ":1\r\n+OK\r\n", "RPUSH q x", "SELECT 3")
 
 	a.sock.eof = true
 	s.expect(a, ":1\r\n+OK\r\n", "INCR n", "SELECT 0", "BLPOP q 0")
-	s.here.awaitReports()
+	s.local.passReceiptDelay()
 
-	s.here.hasPops(0, 1)
+	s.local.expectPopStats(0, 1)
 	if !a.sock.closed {
 		t.Error("the connection stays open")
 	}

@@ -27,21 +27,21 @@ func newRenameTable(pairs []string, isCommand func(name string) bool) (*renameTa
 	r := &renameTable{}
 	for i := 0; i+1 < len(pairs); i += 2 {
 		old := pairs[i]
-		now := strings.ToLower(pairs[i+1])
+		newName := strings.ToLower(pairs[i+1])
 		name := strings.ToLower(old)
 		if known := r.names.Find([]byte(old)); !isCommand(old) || known != nil {
 			return nil, fmt.Errorf("rename-command: there is no command '%s'", old)
 		}
 
 		// An entry without a real name makes the old name unknown to clients.
-		r.names.Add(name, &renamedCommand{removed: now == `""`})
-		if now == `""` {
+		r.names.Add(name, &renamedCommand{removed: newName == `""`})
+		if newName == `""` {
 			continue
 		}
-		if isCommand(now) || r.names.Find([]byte(now)) != nil || len(now) > engine.NameMax {
-			return nil, fmt.Errorf("rename-command: the name '%s' is already in use, or too long", now)
+		if isCommand(newName) || r.names.Find([]byte(newName)) != nil || len(newName) > engine.NameMax {
+			return nil, fmt.Errorf("rename-command: the name '%s' is already in use, or too long", newName)
 		}
-		r.names.Add(now, &renamedCommand{real: []byte(name)})
+		r.names.Add(newName, &renamedCommand{real: []byte(name)})
 	}
 	return r, nil
 }

@@ -44,9 +44,9 @@ func TestRenamedCommandsAreDescribed(t *testing.T) {
 	c.expect("-ERR Invalid command specified\r\n", "COMMAND", "GETKEYS", "set", "a", "1")
 	all, _ := parseReply(plain.do("COMMAND"))
 	left, _ := parseReply(c.do("COMMAND"))
-	c.expect(fmt.Sprintf(":%d\r\n", len(left.sub)), "COMMAND", "COUNT")
-	if len(left.sub) != len(all.sub)-1 {
-		t.Errorf("%d of %d commands are left", len(left.sub), len(all.sub))
+	c.expect(fmt.Sprintf(":%d\r\n", len(left.elements)), "COMMAND", "COUNT")
+	if len(left.elements) != len(all.elements)-1 {
+		t.Errorf("%d of %d commands are left", len(left.elements), len(all.elements))
 	}
 }
 

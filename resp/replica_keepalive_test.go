@@ -22,11 +22,11 @@ func TestReplicaGetsNewlinesUntilItsCopyBegins(t *testing.T) {
 	replica := h.dial()
 	replica.expect("+OK\r\n", "REPLCONF", "capa", "eof")
 	got := replica.do("PSYNC", "?", "-1")
-	for ; replica.replicaStream.state != replicaLoads; got += replica.got() {
+	for ; replica.replicaStream.state != replicaLoads; got += replica.takeOutput() {
 		h.now.Mono += time.Second
-		h.rest(replica)
+		h.runUntilIdle(replica)
 		(<-posts)()
-		h.rest(replica)
+		h.runUntilIdle(replica)
 	}
 
 	want := regexp.MustCompile(`(?s)^\n\+FULLRESYNC \w+ \d+\r\n\n+\$EOF:\w{40}\r\nREDIS.*\w{40}$`)

@@ -25,9 +25,9 @@ func TestReplicaGetsFullSyncThenResumableStream(t *testing.T) {
 	client.expect("+OK\r\n", "SET", "a", "1")
 	tool.expect("+OK\r\n", "REPLCONF", "rdb-only", "1")
 	file := tool.do("PSYNC", "?", "-1")
-	for ; !tool.sock.closed; file += tool.got() {
+	for ; !tool.sock.closed; file += tool.takeOutput() {
 		(<-posts)()
-		h.rest(tool)
+		h.runUntilIdle(tool)
 	}
 	if id, _ := h.rep.eng.FeedState(); id != "" ||
 		!strings.HasPrefix(file, "+FULLRESYNC "+strings.Repeat("a", 40)+" ") || !strings.Contains(file, "REDIS0010") {
@@ -39,18 +39,18 @@ func TestReplicaGetsFullSyncThenResumableStream(t *testing.T) {
 	tool = h.dial() // This client acts like redis-cli --functions-rdb.
 	tool.expect("-ERR Unsupported rdb-filter-only option: keys\r\n", "REPLCONF", "rdb-filter-only", "keys")
 	tool.expect("+OK\r\n", "REPLCONF", "rdb-only", "1", "rdb-filter-only", "functions")
-	for file = tool.do("SYNC"); !tool.sock.closed; file += tool.got() {
+	for file = tool.do("SYNC"); !tool.sock.closed; file += tool.takeOutput() {
 		(<-posts)()
-		h.rest(tool)
+		h.runUntilIdle(tool)
 	}
 	if !strings.Contains(file, library) || strings.Contains(file, "secret") {
 		t.Errorf("who wants only the functions gets %q", file)
 	}
 	replica.expect("+OK\r\n", "REPLCONF", "listening-port", "7000", "capa", "eof", "capa", "psync2")
 	got := replica.do("PSYNC", "?", "-1")
-	for ; replica.replicaStream.state != replicaLoads; got += replica.got() {
+	for ; replica.replicaStream.state != replicaLoads; got += replica.takeOutput() {
 		(<-posts)()
-		h.rest(replica)
+		h.runUntilIdle(replica)
 	}
 	var id, mark string
 	if _, err := fmt.Sscanf(got, "+FULLRESYNC %s 0\r\n$EOF:%s\r\n", &id, &mark); err != nil ||
@@ -59,8 +59,8 @@ func TestReplicaGetsFullSyncThenResumableStream(t *testing.T) {
 	}
 
 	client.expect("+OK\r\n", "SET", "b", "2")
-	h.rest(replica)
-	if got := replica.got(); got != "" {
+	h.runUntilIdle(replica)
+	if got := replica.takeOutput(); got != "" {
 		t.Errorf("while it loads its copy, a replica gets %q", got)
 	}
 	const stream = "*2\r\n$6\r\nSELECT\r\n$1\r\n0\r\n*3\r\n$3\r\nSET\r\n$1\r\nb\r\n$1\r\n2\r\n"
@@ -74,7 +74,7 @@ func TestReplicaGetsFullSyncThenResumableStream(t *testing.T) {
 	}
 	for range 5 {
 		h.now.Mono += time.Second
-		h.rest(client, replica)
+		h.runUntilIdle(client, replica)
 		client.do("PING")
 	}
 	if got := client.do("CLIENT", "LIST", "TYPE", "replica"); strings.Count(got, "flags=S") != 2 {
@@ -101,22 +101,22 @@ func TestPartitionedNodeServesNoStaleDatabaseCopy(t *testing.T) {
 		h := newHarness(t)
 		h.srv.background = func(work, _ func()) { go work() }
 		h.rep.status.Level = 2
-		h.rep.atOnce = false
+		h.rep.completesAtOnce = false
 		sock := newSocket()
 		node := &testConn{Conn: h.srv.AcceptFar(sock, []byte(`{"proto":2}`)), h: h, sock: sock}
 		node.expect("+OK\r\n", "REPLCONF", "capa", "eof", "capa", "psync2", "database", "3")
 		node.expect("", "PSYNC", "?", "-1")
 		h.turn(node)
-		if err := h.rep.applyOne(); err != nil { // This entry starts the replication stream.
+		if err := h.rep.applyOldest(); err != nil { // This entry starts the replication stream.
 			t.Fatal(err)
 		}
-		h.rest(node)
+		h.runUntilIdle(node)
 		if !isCutOff {
-			h.rep.readsReady()
+			h.rep.completeReadRound()
 		}
 		h.now.Mono += 2 * time.Second
-		h.rest(node)
-		if got := node.got(); strings.HasPrefix(got, "+FULLRESYNC") == isCutOff || sock.closed != isCutOff {
+		h.runUntilIdle(node)
+		if got := node.takeOutput(); strings.HasPrefix(got, "+FULLRESYNC") == isCutOff || sock.closed != isCutOff {
 			t.Errorf("cut off %v: closed %v, %q", isCutOff, sock.closed, got)
 		}
 		h.srv.Close()
@@ -127,14 +127,14 @@ func TestNodeThatCannotReadRefusesSync(t *testing.T) {
 	h := newHarness(t)
 	h.srv.background = func(_, _ func()) { t.Error("a copy has begun") }
 	h.rep.status.Level = 2
-	h.rep.atOnce = false
+	h.rep.completesAtOnce = false
 	tool := h.dial()
 	tool.expect("+OK\r\n", "REPLCONF", "rdb-only", "1")
 	tool.expect("", "SYNC")
 
 	h.srv.ReadsFailed(tool.replicaStream.ticket)
-	h.rest(tool)
-	if got := tool.got(); got != "-"+string(errMayBeStale)+"\r\n" {
+	h.runUntilIdle(tool)
+	if got := tool.takeOutput(); got != "-"+string(errMayBeStale)+"\r\n" {
 		t.Errorf("got %q, want %s", got, errMayBeStale)
 	}
 }
@@ -152,61 +152,61 @@ func exportFile(h *harness) string {
 	tool := h.dial()
 	tool.expect("+OK\r\n", "REPLCONF", "rdb-only", "1")
 	file := tool.do("SYNC")
-	for ; !tool.sock.closed; file += tool.got() {
+	for ; !tool.sock.closed; file += tool.takeOutput() {
 		(<-posts)()
-		h.rest(tool)
+		h.runUntilIdle(tool)
 	}
 	return file
 }
 
 func TestExportHasExactlyTheDataOfItsShard(t *testing.T) {
 	s := newShardPair(t)
-	s.here.rep.status.Level = 2
-	s.expect(s.here.dial(), "+OK\r\n+OK\r\n+OK\r\n", "SET staying 1", "SELECT 2", "SET moving 1")
-	if file := exportFile(s.here); !strings.Contains(file, "staying") || !strings.Contains(file, "moving") {
+	s.local.rep.status.Level = 2
+	s.expect(s.local.dial(), "+OK\r\n+OK\r\n+OK\r\n", "SET staying 1", "SELECT 2", "SET moving 1")
+	if file := exportFile(s.local); !strings.Contains(file, "staying") || !strings.Contains(file, "moving") {
 		t.Errorf("before the move: got %q, want both keys", file)
 	}
 
-	s.leave(s.here, 2)
-	if got := exportFile(s.here); got != "-"+string(errChangingShards)+"\r\n" {
+	s.giveUpDB(s.local, 2)
+	if got := exportFile(s.local); got != "-"+string(errChangingShards)+"\r\n" {
 		t.Errorf("between the shards: got %q, want %s", got, errChangingShards)
 	}
 
-	s.place(2, 2) // The first shard still has its old copy.
-	if file := exportFile(s.here); !strings.Contains(file, "staying") || strings.Contains(file, "moving") {
+	s.setPlacement(2, 2) // The first shard still has its old copy.
+	if file := exportFile(s.local); !strings.Contains(file, "staying") || strings.Contains(file, "moving") {
 		t.Errorf("after the move: got %q, want only the key that has stayed", file)
 	}
 }
 
 func TestExportIsRefusedWhileASlotRangeIsBetweenShards(t *testing.T) {
 	s := newShardPair(t)
-	s.here.rep.status.Level = 2
-	s.apply(s.here, func(b *engine.BatchWriter) { b.Cut() })
-	s.leave(s.here, engine.Numbers-1)
+	s.local.rep.status.Level = 2
+	s.apply(s.local, func(b *engine.BatchWriter) { b.Cut() })
+	s.giveUpDB(s.local, engine.Numbers-1)
 
-	if got := exportFile(s.here); got != "-"+string(errChangingShards)+"\r\n" {
+	if got := exportFile(s.local); got != "-"+string(errChangingShards)+"\r\n" {
 		t.Errorf("got %q, want %s", got, errChangingShards)
 	}
 }
 
-// resumedShard connects as another shard, and asks to resume the replication stream of database 0 after the offset.
-func resumedShard(h *harness, offset int64) *testConn {
+// resumeAsShard connects as another shard, and asks to resume the replication stream of database 0 after the offset.
+func resumeAsShard(h *harness, offset int64) *testConn {
 	sock := newSocket()
 	node := &testConn{Conn: h.srv.AcceptFar(sock, []byte(`{"proto":2}`)), h: h, sock: sock}
 	node.expect("+OK\r\n", "REPLCONF", "capa", "eof", "capa", "psync2", "database", "0")
 	id, _ := h.rep.eng.FeedState()
 	node.send("PSYNC", id, fmt.Sprint(offset+1))
-	h.rest(node)
+	h.runUntilIdle(node)
 	return node
 }
 
-// feedingHarness returns a server whose replication stream contains one write, and a client of that server.
-func feedingHarness(t *testing.T) (*harness, *testConn) {
+// newHarnessWithFeed returns a server whose replication stream contains one write, and a client of that server.
+func newHarnessWithFeed(t *testing.T) (*harness, *testConn) {
 	h := newHarness(t)
 	t.Cleanup(h.srv.Close)
 	h.srv.background = func(work, _ func()) { go work() }
 	h.rep.status.Level = 2
-	h.srv.replicaStreams.wish(engine.FeedOn)
+	h.srv.replicaStreams.proposeFeedChange(engine.FeedOn)
 	client := h.dial()
 	client.expect("+OK\r\n", "SET", "a", "1")
 	return h, client
@@ -215,14 +215,14 @@ func feedingHarness(t *testing.T) (*harness, *testConn) {
 // An offset in the middle of a command must come from a different stream, so the shard gets a full synchronization
 // instead of a continuation.
 func TestShardDoesNotResumeInsideACommand(t *testing.T) {
-	h, _ := feedingHarness(t)
-	if got := resumedShard(h, 0).got(); !strings.HasPrefix(got, "+CONTINUE") {
+	h, _ := newHarnessWithFeed(t)
+	if got := resumeAsShard(h, 0).takeOutput(); !strings.HasPrefix(got, "+CONTINUE") {
 		t.Errorf("at the start of a command: %q", got)
 	}
-	node := resumedShard(h, h.rep.eng.FeedLog().Last()-3)
-	h.now.Mono += 2 * feedAheadMax
-	h.rest(node)
-	if got := node.got(); !strings.HasPrefix(got, "+FULLRESYNC") {
+	node := resumeAsShard(h, h.rep.eng.FeedLog().Last()-3)
+	h.now.Mono += 2 * replicaAheadTimeout
+	h.runUntilIdle(node)
+	if got := node.takeOutput(); !strings.HasPrefix(got, "+FULLRESYNC") {
 		t.Errorf("inside a command: %q", got)
 	}
 }
@@ -230,21 +230,21 @@ func TestShardDoesNotResumeInsideACommand(t *testing.T) {
 // While the node is loading, it does not close the connections of a replication stream that has ended. Those
 // connections must not receive the bytes of the next stream.
 func TestNewStreamIsNotSentUnderTheOldID(t *testing.T) {
-	h, _ := feedingHarness(t)
-	node := resumedShard(h, 0)
-	if got := node.got(); !strings.Contains(got, "SET") {
+	h, _ := newHarnessWithFeed(t)
+	node := resumeAsShard(h, 0)
+	if got := node.takeOutput(); !strings.Contains(got, "SET") {
 		t.Fatalf("the stream begins with %q", got)
 	}
 	h.srv.SetLoading(true)
 	h.rep.term++
 	h.srv.writes.batch.enc.Feed(engine.FeedPing)
-	h.srv.writes.own(nil)
+	h.srv.writes.registerInternalOp(nil)
 	before := h.rep.eng.FeedLog().Last()
 	h.now.Mono += time.Second
-	h.rest(node)
+	h.runUntilIdle(node)
 	node.Writable()
-	h.rest(node)
-	if got := node.got(); got != "" || h.rep.eng.FeedLog().Last() == before {
+	h.runUntilIdle(node)
+	if got := node.takeOutput(); got != "" || h.rep.eng.FeedLog().Last() == before {
 		t.Errorf("the shard gets %q; the feed grew from %d to %d", got, before, h.rep.eng.FeedLog().Last())
 	}
 }

@@ -19,10 +19,10 @@ import (
 
 // replicaVersion is what is known of the version of a replica.
 type replicaVersion struct {
-	hasChannel bool   // hasChannel is true if the replica announces rdb-channel-repl, which is new in Redis 8.0.
-	isFoxtail  bool   // isFoxtail is true for a Foxtail replica, which stops with an error at an unknown command.
-	storesFile bool   // storesFile is true if the client only stores the RDB file, for an unknown reader.
-	loaded     uint16 // loaded is the version of the RDB file from the replica's last full synchronization.
+	hasRDBChannel    bool   // hasChannel is true if the replica announces rdb-channel-repl, which is new in Redis 8.0.
+	isFoxtail        bool   // isFoxtail is true for a Foxtail replica, which stops with an error at an unknown command.
+	storesFile       bool   // storesFile is true if the client only stores the RDB file, for an unknown reader.
+	loadedRDBVersion uint16 // loaded is the version of the RDB file from the replica's last full synchronization.
 
 	isValkey      bool
 	valkeyRelease int // 901 for Valkey 9.1
@@ -51,16 +51,16 @@ func (r *replicaVersion) bounds(e *engine.Engine) (least, most uint16) {
 		return engine.Redis72, engine.Redis72
 	case declared != 0:
 		return declared, declared
-	case r.hasChannel:
+	case r.hasRDBChannel:
 		// The capability rdb-channel-repl is new in Redis 8.0. r.loaded comes from the last file that the replica got.
-		return max(engine.Redis74, r.loaded), engine.Redis812
+		return max(engine.Redis74, r.loadedRDBVersion), engine.Redis812
 	}
-	return max(engine.Redis70, r.loaded), engine.Redis74
+	return max(engine.Redis70, r.loadedRDBVersion), engine.Redis74
 }
 
-// obstacle returns a message if the replication stream after offset has a command for which the replica may be too
+// stopReason returns a message if the replication stream after offset has a command for which the replica may be too
 // old. It returns "" if the stream can be sent.
-func (r *replicaVersion) obstacle(e *engine.Engine, offset int64) string {
+func (r *replicaVersion) stopReason(e *engine.Engine, offset int64) string {
 	needed := e.FeedLog().Versions.After(offset)
 	if needed == engine.Redis70 {
 		return ""
@@ -108,16 +108,16 @@ const loadedVersionsMax = 1024
 // note remembers the RDB version that the replica at host and port has loaded. It is called for each REPLCONF ACK,
 // which a replica sends only after it has loaded the file.
 func (l loadedVersions) note(host, port string, r *replicaVersion) {
-	if r.loaded != 0 && port != "" {
+	if r.loadedRDBVersion != 0 && port != "" {
 		if len(l) >= loadedVersionsMax {
 			clear(l)
 		}
-		l[[2]string{host, port}] = r.loaded
+		l[[2]string{host, port}] = r.loadedRDBVersion
 	}
 }
 
 // recall sets r.loaded to the RDB version that the replica at host and port loaded over an earlier connection, or to
 // 0.
 func (l loadedVersions) recall(host, port string, r *replicaVersion) {
-	r.loaded = l[[2]string{host, port}]
+	r.loadedRDBVersion = l[[2]string{host, port}]
 }

@@ -17,15 +17,15 @@ func newReplica(t *testing.T) (c *testConn, step func(func(b *engine.BatchWriter
 	h.rep.status.Level = engine.Level
 	step = func(add func(b *engine.BatchWriter, began uint64)) {
 		add(&h.srv.writes.batch.enc, h.rep.eng.Following().Began)
-		h.srv.writes.own(nil)
+		h.srv.writes.registerInternalOp(nil)
 		h.srv.ProposeBatch()
 	}
 	c = h.dial()
 	c.expect("+OK\r\n", "REPLICAOF", "127.0.0.1", "1")
 	step((*engine.BatchWriter).BeginCopy)
-	h.rest()
+	h.runUntilIdle()
 	step(func(b *engine.BatchWriter, began uint64) { b.EndCopy(began, 0, 0, "id") })
-	h.rest()
+	h.runUntilIdle()
 	return c, step
 }
 
@@ -34,14 +34,14 @@ func TestReplicaofNoOneFailsAfterAReplicationError(t *testing.T) {
 		c, step := newReplica(t)
 		c.send("REPLICAOF", "NO", "ONE")
 		if when == "while ending" {
-			c.h.rest(c)
+			c.h.runUntilIdle(c)
 		}
 		step(func(b *engine.BatchWriter, began uint64) { b.StopFollowing(began, "unknown command") })
 		if when == "applied" {
-			c.h.rest()
+			c.h.runUntilIdle()
 		}
-		c.h.rest(c)
-		if got := c.got(); !strings.HasPrefix(got, "-ERR ") || !strings.Contains(got, "unknown command") ||
+		c.h.runUntilIdle(c)
+		if got := c.takeOutput(); !strings.HasPrefix(got, "-ERR ") || !strings.Contains(got, "unknown command") ||
 			!strings.Contains(got, "NO WAIT") {
 			t.Errorf("the fault is %s: got %q", when, got)
 		}
@@ -60,9 +60,9 @@ func TestReplicaofNoOneFailsWhileThePrimaryRefusesTheLogin(t *testing.T) {
 	h.srv.SetSource(SourceLink{Status: "connect", Error: "WRONGPASS", Began: began})
 	h.srv.SetSource(SourceLink{Status: "connecting"})
 	c.expect("", "REPLICAOF", "NO", "ONE")
-	h.now.Mono += heldMax
-	h.rest(c)
-	if !strings.Contains(c.got(), "(WRONGPASS)") || h.rep.eng.Following().Ending {
+	h.now.Mono += copyWaitTimeout
+	h.runUntilIdle(c)
+	if !strings.Contains(c.takeOutput(), "(WRONGPASS)") || h.rep.eng.Following().Ending {
 		t.Error("the cutover is not refused")
 	}
 	h.srv.SetSource(SourceLink{Status: "connect", Error: "connection refused", Began: began, Absent: true})
@@ -75,10 +75,10 @@ func TestReplicaofNoOneFailsWhileThePrimaryRefusesTheLogin(t *testing.T) {
 func TestReplicaofNoWaitAbandonsAnUnresponsivePrimary(t *testing.T) {
 	c, _ := newReplica(t)
 	c.expect("", "REPLICAOF", "NO", "WAIT")
-	c.h.now.Mono += abandonPause
-	c.h.rest(c)
-	c.h.rest(c)
-	if got := c.got(); got != "+OK\r\n" {
+	c.h.now.Mono += noWaitStallTimeout
+	c.h.runUntilIdle(c)
+	c.h.runUntilIdle(c)
+	if got := c.takeOutput(); got != "+OK\r\n" {
 		t.Fatalf("got %q, want OK", got)
 	}
 	c.expect("+OK\r\n", "SET", "k", "v")
@@ -94,7 +94,7 @@ func TestSaveAndSyncAreRefusedDuringAFullSynchronization(t *testing.T) {
 		} else {
 			h.srv.SetSource(SourceLink{Status: "sync"})
 		}
-		h.rest()
+		h.runUntilIdle()
 
 		for _, command := range []string{"SAVE", "BGSAVE", "SYNC"} {
 			c.expectError("LOADING", command)
@@ -115,17 +115,17 @@ func TestNoDataIsExportedWhileRedisDelaysTheFirstSynchronization(t *testing.T) {
 	}
 }
 
-// wantedMoves is a stub of Shards that returns a fixed list of moves.
-type wantedMoves struct {
+// fixedMoves is a stub of Shards that returns a fixed list of moves.
+type fixedMoves struct {
 	Shards
 	moves []balance.Move
 }
 
-func (w wantedMoves) Moves() []balance.Move { return w.moves }
+func (w fixedMoves) Moves() []balance.Move { return w.moves }
 
 func TestFailingMoveIsReportedAsWaitingWithItsError(t *testing.T) {
 	var m failingMoves
-	moves := wantedMoves{moves: []balance.Move{{DB: 2, From: 1, To: 2}, {DB: 3, From: 1, To: 2}}}
+	moves := fixedMoves{moves: []balance.Move{{DB: 2, From: 1, To: 2}, {DB: 3, From: 1, To: 2}}}
 	waiting := func(now time.Duration) []WaitingMove {
 		list := []Shard{{Number: 1}, {Number: 2}}
 		m.addTo(list, moves, now)
@@ -136,7 +136,7 @@ func TestFailingMoveIsReportedAsWaitingWithItsError(t *testing.T) {
 	if got := waiting(time.Second); !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
-	if got := waiting(2 * sourceKnown); got != nil {
+	if got := waiting(2 * linkReportLifetime); got != nil {
 		t.Errorf("after the node has become silent: %v", got)
 	}
 	m.note(SourceLink{Shard: 2, Moves: true, DB: 3}, 0)

@@ -18,16 +18,16 @@ type resumption struct {
 	clients    *clients
 	interrupts *interrupts
 
-	election time.Duration // the election timeout
-	awakeAt  time.Duration // when the event loop last ran
-	dueAt    time.Duration // when the event loop had to run again
+	electionTimeout time.Duration // the election timeout
+	awakeAt         time.Duration // when the event loop last ran
+	dueAt           time.Duration // when the event loop had to run again
 
-	// isChecking is true while connections from the time of the pause may still be accepted. Each read is then
+	// checksForDeparted is true while connections from the time of the pause may still be accepted. Each read is then
 	// preceded by a check.
-	isChecking  bool
-	resumedAt   time.Duration
-	acceptedAt  time.Duration
-	hasAccepted bool // this turn has accepted a connection
+	checksForDeparted bool
+	resumedAt         time.Duration
+	acceptedAt        time.Duration
+	hasAccepted       bool // this turn has accepted a connection
 }
 
 // backlogSilence is the time without a new connection after which the backlog of the listeners counts as empty.
@@ -38,7 +38,7 @@ type peerWatcher interface{ HasPeerClosed() bool }
 
 func (r *resumption) init(e *env, clients *clients, interrupts *interrupts) {
 	*r = resumption{env: e, clients: clients, interrupts: interrupts, awakeAt: e.now.Mono, dueAt: e.now.Mono}
-	r.election = durationOf(e.cfg.Int("cluster-node-timeout"), time.Millisecond)
+	r.electionTimeout = durationOf(e.cfg.Int("cluster-node-timeout"), time.Millisecond)
 }
 
 // NoteAwake tells the server the monotonic time in the middle of a turn. The event loop calls it before ProposeBatch,
@@ -47,9 +47,9 @@ func (s *Server) NoteAwake(now time.Duration) { s.resumption.noteAwake(now) }
 
 // begin starts a turn.
 func (r *resumption) begin(now time.Duration) {
-	if r.isChecking {
+	if r.checksForDeparted {
 		isBacklogEmpty := !r.hasAccepted && now-r.acceptedAt >= backlogSilence
-		r.isChecking = !isBacklogEmpty && now-r.resumedAt < 2*r.election
+		r.checksForDeparted = !isBacklogEmpty && now-r.resumedAt < 2*r.electionTimeout
 		r.hasAccepted = false
 	}
 	r.noteAwake(now)
@@ -61,18 +61,18 @@ func (r *resumption) begin(now time.Duration) {
 func (r *resumption) noteAwake(now time.Duration) {
 	gap := now - r.awakeAt
 	r.awakeAt = now
-	if gap < 2*r.election || now-r.dueAt < r.election || !r.hasPeers() {
+	if gap < 2*r.electionTimeout || now-r.dueAt < r.electionTimeout || !r.hasPeers() {
 		return
 	}
 
-	r.isChecking = true
+	r.checksForDeparted = true
 	r.resumedAt = now
 	r.noteAccepted(now)
 
 	var departed []*Conn
 	hasWrites := false
 	r.clients.each(func(c *Conn) {
-		if hasLeft(c) {
+		if hasClientClosed(c) {
 			departed = append(departed, c)
 			hasWrites = hasWrites || c.queue.Has(flow.Entry)
 		}
@@ -84,22 +84,22 @@ func (r *resumption) noteAwake(now time.Duration) {
 	r.log.Warn("this node was paused, and drops the requests of the clients that have left meanwhile",
 		"pause", gap.Round(time.Millisecond), "clients", len(departed))
 	for _, c := range departed {
-		abort(c)
+		closeAndDiscardInput(c)
 	}
 	if hasWrites {
-		r.interrupts.recallAfterPause()
+		r.interrupts.refuseWritesAfterPause()
 	}
 }
 
 func (r *resumption) hasPeers() bool {
 	status := r.replica.Status()
-	return len(status.data().Members) > 1 || r.replica.Places().Shards
+	return len(status.dataGroup().Members) > 1 || r.replica.Places().Shards
 }
 
 func (r *resumption) noteAccepted(now time.Duration) { r.acceptedAt, r.hasAccepted = now, true }
 
-// hasLeft reports whether the client has closed its connection, or its side of the connection.
-func hasLeft(c *Conn) bool {
+// hasClientClosed reports whether the client has closed its connection, or its side of the connection.
+func hasClientClosed(c *Conn) bool {
 	watcher, ok := transportOf(c).(peerWatcher)
 	return ok && watcher.HasPeerClosed()
 }
@@ -115,8 +115,8 @@ func transportOf(c *Conn) Socket {
 	return c.sock
 }
 
-// abort closes a connection, and discards its input.
-func abort(c *Conn) {
+// closeAndDiscardInput closes a connection, and discards its input.
+func closeAndDiscardInput(c *Conn) {
 	if front, isHTTP := c.sock.(*rest.Front); isHTTP {
 		front.Closed()
 	}

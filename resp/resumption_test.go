@@ -22,7 +22,7 @@ func (n *observedNode) expectCount(want string) {
 	n.t.Helper()
 	c := n.client(Standalone)
 	c.sendLines("INCRBY n 0")
-	n.pass(100 * time.Millisecond)
+	n.advance(100 * time.Millisecond)
 	c.expectOutcome(want)
 }
 
@@ -44,21 +44,21 @@ func TestResumedNodeRunsNothingForClientsThatHaveLeft(t *testing.T) {
 	web.sock.in = []byte(webRequest("POST /", `["INCRBY","n","100"]`))
 	web.sock.eof = true
 	n.now.Mono += 3 * time.Second
-	n.pass(10 * time.Millisecond)
+	n.advance(10 * time.Millisecond)
 	web.front.Readable()
 	// A forwarded session learns of its close only when the peer connection is read.
 	forwarded.sendAndLeave("INCRBY n 1000")
 	for range 20 { // These connections have waited in the listener's backlog.
 		n.client(Standalone).sendAndLeave("INCRBY n 10000")
-		n.pass(10 * time.Millisecond)
+		n.advance(10 * time.Millisecond)
 	}
 	departed.expectOutcome("end")
 	patient.expectOutcome(":1")
-	n.pass(100 * time.Millisecond)
+	n.advance(100 * time.Millisecond)
 
 	halfClosed := n.client(Standalone)
 	halfClosed.sendAndLeave("INCR n")
-	n.pass(50 * time.Millisecond)
+	n.advance(50 * time.Millisecond)
 	halfClosed.expectOutcome(":2 end")
 }
 
@@ -95,26 +95,26 @@ func TestNoEntryOvertakesAFailedCancellation(t *testing.T) {
 			first, second := n.client(Standalone), n.client(Standalone)
 			first.sendLines("BRPOP jobs 0")
 			second.sendLines("BRPOP other 0")
-			n.pass(20 * time.Millisecond)
-			n.rep.works, first.sock.eof = false, true
-			n.pass(20 * time.Millisecond)
-			n.rep.failOne(ErrDropped)
+			n.advance(20 * time.Millisecond)
+			n.rep.isResponsive, first.sock.eof = false, true
+			n.advance(20 * time.Millisecond)
+			n.rep.failOldest(ErrDropped)
 			n.rep.origin = otherNode
 			(&shardPair{t: t}).apply(n.harness, func(b *engine.BatchWriter) {
 				b.Absent(ownNode)
 				b.Command(0, [][]byte{[]byte("LPUSH"), []byte("jobs"), []byte("j")})
 			})
-			n.rep.works = true
+			n.rep.isResponsive = true
 			n.rep.origin = ownNode
 			if next == "a write" {
 				n.expectCount(":0")
 			} else {
 				second.sock.eof = true
 			}
-			n.pass(100 * time.Millisecond)
+			n.advance(100 * time.Millisecond)
 			c := n.client(Standalone)
 			c.sendLines("LLEN jobs")
-			n.pass(100 * time.Millisecond)
+			n.advance(100 * time.Millisecond)
 			c.expectOutcome(":1")
 		})
 	}

@@ -40,9 +40,9 @@ func TestScriptAfterScriptDebugIsRefused(t *testing.T) {
 		for place, shard := range map[string]uint32{"own shard": 1, "other shard": 2} {
 			t.Run(place+": "+requests, func(t *testing.T) {
 				s := newShardPair(t)
-				s.place(0, shard)
-				s.apply(s.here, (*engine.BatchWriter).Sync) // This entry raises the feature level.
-				c := s.here.dial()
+				s.setPlacement(0, shard)
+				s.apply(s.local, (*engine.BatchWriter).Sync) // This entry raises the feature level.
+				c := s.local.dial()
 				s.expect(c, ":7\r\n", "EVAL "+read+" 0")
 
 				s.expect(c, want, strings.Split(requests, "; ")...)

@@ -22,7 +22,7 @@ func (w *replyWriter) noteError(e engine.Error) {
 		w.scriptFailed = true
 		s.execution.scriptError = e
 	} else if w == s.execution.writer {
-		s.execution.noteMisplaced(e)
+		s.execution.noteRemoteDataError(e)
 	}
 }
 

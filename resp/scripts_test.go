@@ -42,12 +42,12 @@ func TestScriptErrorIsNotReportedAsRejection(t *testing.T) {
 
 func TestErrorOfAScriptAtAnotherShard(t *testing.T) {
 	s := newShardPair(t)
-	s.place(0, 2)
-	s.apply(s.here, (*engine.BatchWriter).Sync) // This entry raises the feature level.
-	web := s.here.dialHTTP()
+	s.setPlacement(0, 2)
+	s.apply(s.local, (*engine.BatchWriter).Sync) // This entry raises the feature level.
+	web := s.local.dialHTTP()
 	status := func(body string) string {
 		web.send(webRequest("POST /", body))
-		s.rest()
+		s.runTurns()
 		return web.response("POST")[:3]
 	}
 	for _, text := range []engine.Error{errBusy, engine.ErrElsewhere} {
@@ -55,8 +55,8 @@ func TestErrorOfAScriptAtAnotherShard(t *testing.T) {
 			t.Errorf("status %s for a script that has written and returns %s", got, text)
 		}
 	}
-	s.expect(s.here.dial(), "$1\r\n2\r\n", "GET n")
-	s.far.srv.SetLoading(true)
+	s.expect(s.local.dial(), "$1\r\n2\r\n", "GET n")
+	s.remote.srv.SetLoading(true)
 	if got := status(evalBody("return 1")); got != "503" {
 		t.Errorf("status %s for a script that the other shard has refused", got)
 	}
@@ -64,13 +64,13 @@ func TestErrorOfAScriptAtAnotherShard(t *testing.T) {
 
 func TestRefusalByTheSecondShardIsUncertain(t *testing.T) {
 	s := newShardPair(t)
-	s.leave(s.here, 3)
-	c := s.here.dial()
+	s.giveUpDB(s.local, 3)
+	c := s.local.dial()
 	s.expect(c, "+OK\r\n", "SET a 1")
-	s.far.srv.SetLoading(true)
+	s.remote.srv.SetLoading(true)
 	c.send("FLUSHALL")
-	s.rest(c)
-	if !strings.HasPrefix(c.got(), "-UNCERTAIN ") {
+	s.runTurns(c)
+	if !strings.HasPrefix(c.takeOutput(), "-UNCERTAIN ") {
 		t.Error("FLUSHALL is reported as not applied after it has emptied the first shard")
 	}
 	s.expect(c, "$-1\r\n", "GET a")
@@ -80,7 +80,7 @@ func TestRefusalByTheSecondShardIsUncertain(t *testing.T) {
 // client's next write, because the write would then be forwarded and run a second time.
 func TestAnotherClientsMisplacedReadRepeatsNoWrite(t *testing.T) {
 	s := newShardPair(t)
-	writer, reader := s.here.dial(), s.here.dial()
+	writer, reader := s.local.dial(), s.local.dial()
 	s.expect(writer, ":1\r\n", "INCR n")
 	reader.out.Err(engine.ErrElsewhere)
 	s.expect(writer, ":2\r\n", "INCR n")
@@ -90,7 +90,7 @@ func TestAnotherClientsMisplacedReadRepeatsNoWrite(t *testing.T) {
 const publishToLast = "return redis.call('publish', ARGV[#ARGV], 'm')"
 
 func TestScriptCountsSubscribersOfAllNodes(t *testing.T) {
-	l := newLinked(t, 2)
+	l := newLinkedNodes(t, 2)
 	c, near, far := l.nodes[0].dial(), l.nodes[0].dial(), l.nodes[1].dial()
 	c.expect(":0\r\n", "EVAL", publishToLast, "0", "news")
 	near.do("SUBSCRIBE", "news")
@@ -106,7 +106,7 @@ func TestScriptCountsSubscribersOfAllNodes(t *testing.T) {
 	c.do("ACL", "SETUSER", "u", "on", ">p", "&news", "+@all")
 	c.do("AUTH", "u", "p")
 	c.expect(":3\r\n", "FCALL", "f", "0", "news")
-	expectPart(t, c.do("FCALL", "f", "0", "night"), "channel")
+	expectContains(t, c.do("FCALL", "f", "0", "night"), "channel")
 }
 
 // The server matches the arguments of a script against subscribed patterns, because the script may publish to them.
@@ -121,7 +121,7 @@ func TestScriptArgumentsDisconnectNoSubscriber(t *testing.T) {
 	for i := range 500 {
 		words = append(words, fmt.Sprint(strings.Repeat("a", 1000), i))
 	}
-	expectPart(t, c.do(append(words, "news")...), ":1\r\n")
-	expectPart(t, listener.got(), "message")
+	expectContains(t, c.do(append(words, "news")...), ":1\r\n")
+	expectContains(t, listener.takeOutput(), "message")
 	c.expect(":1\r\n", "PUBSUB", "NUMPAT")
 }

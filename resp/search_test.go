@@ -7,7 +7,7 @@ import (
 )
 
 // newSearchHarness returns a server with 3000 hashes, and an index over them that is not built yet.
-func newSearchHarness(t *testing.T) (*harness, *backgrounds) {
+func newSearchHarness(t *testing.T) (*harness, *backgroundJobs) {
 	h, b := newBackgroundHarness(t)
 	c := h.dial()
 	c.expect("$-1\r\n", "EVAL", "for i = 1, 3000 do redis.call('HSET', 'd:' .. i, 'n', i) end", "0")
@@ -22,23 +22,23 @@ func TestQueryWaitsForIndex(t *testing.T) {
 	c.send("HSET", "d:0", "n", "0")
 	c.send("FT.SEARCH", "i", "*", "LIMIT", "0", "0")
 	c.send("ECHO", "after")
-	h.rest(c)
+	h.runUntilIdle(c)
 	for _, line := range []string{"MULTI", "FT.SEARCH i * LIMIT 0 0", "EXISTS d:1", "EXEC"} {
 		multi.send(strings.Fields(line)...)
 	}
-	h.rest(multi)
-	if got := c.got() + multi.got(); got != ":1\r\n+OK\r\n+QUEUED\r\n+QUEUED\r\n" || len(*b) != 0 {
+	h.runUntilIdle(multi)
+	if got := c.takeOutput() + multi.takeOutput(); got != ":1\r\n+OK\r\n+QUEUED\r\n+QUEUED\r\n" || len(*b) != 0 {
 		t.Fatalf("before the index is complete: %q, %d beside", got, len(*b))
 	}
 	other.expect(":2\r\n", "DEL", "d:1", "d:999")
 	for h.srv.engine().Maintain(16) {
 	}
-	for h.rest(c); len(*b) > 0; h.rest(c) {
+	for h.runUntilIdle(c); len(*b) > 0; h.runUntilIdle(c) {
 		run := (*b)[0]
 		*b = (*b)[1:]
 		run()
 	}
-	if got := c.got() + multi.got(); got != "*1\r\n:2999\r\n$5\r\nafter\r\n*2\r\n*1\r\n:2999\r\n:0\r\n" {
+	if got := c.takeOutput() + multi.takeOutput(); got != "*1\r\n:2999\r\n$5\r\nafter\r\n*2\r\n*1\r\n:2999\r\n:0\r\n" {
 		t.Errorf("got %q", got)
 	}
 }
@@ -47,17 +47,17 @@ func TestQueryStopsWaitingForIndex(t *testing.T) {
 	h, _ := newSearchHarness(t)
 	c, other := h.dial(), h.dial()
 	c.send("FT.SEARCH", "i", "*")
-	h.rest(c)
+	h.runUntilIdle(c)
 	h.now.Mono += indexWaitMax
-	h.rest(c)
-	if got := c.got(); !strings.HasPrefix(got, "-LOADING The index is still being built") {
+	h.runUntilIdle(c)
+	if got := c.takeOutput(); !strings.HasPrefix(got, "-LOADING The index is still being built") {
 		t.Errorf("got %q", got)
 	}
 	c.send("FT.SEARCH", "i", "*")
-	h.rest(c)
+	h.runUntilIdle(c)
 	other.expect("+OK\r\n", "FT.DROPINDEX", "i")
-	h.rest(c)
-	if len(h.srv.backgroundReads.indexing) != 0 {
+	h.runUntilIdle(c)
+	if len(h.srv.backgroundReads.awaitingIndex) != 0 {
 		t.Error("a query waits for an index that is gone")
 	}
 }

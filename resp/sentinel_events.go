@@ -23,16 +23,16 @@ type sentinel struct {
 	table *table
 	hub   pubsub.Hub // the Sentinel channels, which are separate from ordinary pub/sub
 
-	sampleAt time.Duration // when the next sample is due; 0 while there are no subscribers
-	leader   uint64        // the number of the leader at the last sample, whose change makes a sample due at once
-	listed   []instance    // the instances of the last sample
-	master   endpoint      // the master that was announced last
+	sampleAt  time.Duration // when the next sample is due; 0 while there are no subscribers
+	leader    uint64        // the number of the leader at the last sample, whose change makes a sample due at once
+	instances []instance    // the instances of the last sample
+	master    endpoint      // the master that was announced last
 
-	// owesSwitch is true if the replies have named no master or another one since the last announcement. The next
+	// mustAnnounceMaster is true if the replies have named no master or another one since the last announcement. The next
 	// master is then announced even if it is the same node.
-	owesSwitch bool
-	candidate  endpoint      // the master that the replies name at present; zero if that one cannot be announced
-	namedAt    time.Duration // since when the replies name the candidate
+	mustAnnounceMaster bool
+	candidate          endpoint      // the master that the replies name at present; zero if that one cannot be announced
+	candidateSince     time.Duration // since when the replies name the candidate
 }
 
 // endpoint is the address of a data port or of a Sentinel port.
@@ -62,7 +62,7 @@ const (
 func (n *sentinel) init(e *env, topology *topology) {
 	n.env = e
 	n.topology = topology
-	n.hub.OnNews = e.flushing.AddIdle(n.turn).Ring
+	n.hub.OnNews = e.beforeFlush.AddIdle(n.turn).Ring
 }
 
 func (n *sentinel) turn(now time.Duration) turn.Wake {
@@ -84,27 +84,27 @@ func (n *sentinel) turn(now time.Duration) turn.Wake {
 
 // sample publishes the changes since the last sample.
 func (n *sentinel) sample(now time.Duration) {
-	nodes, st := n.topology.present()
+	nodes, st := n.topology.sentinelNodes()
 	listed := instancesOf(nodes, st.Number)
 	if isFirst := n.sampleAt == 0; isFirst {
-		n.listed = listed
+		n.instances = listed
 		n.master = endpoint{nodes[0].Host, nodes[0].Port}
-		n.owesSwitch = false
+		n.mustAnnounceMaster = false
 	}
 
-	for _, old := range n.listed {
+	for _, old := range n.instances {
 		if !slices.Contains(listed, old) {
 			n.publishAbout("+sdown", old)
 		}
 	}
 	for _, current := range listed {
 		// The replies omit a node that is down, so a node that returns is new to some subscribers.
-		if !slices.Contains(n.listed, current) {
-			n.introduce(current)
+		if !slices.Contains(n.instances, current) {
+			n.publishNewInstance(current)
 			n.publishAbout("-sdown", current)
 		}
 	}
-	n.listed = listed
+	n.instances = listed
 
 	n.followMaster(&nodes[0], now)
 }
@@ -127,23 +127,23 @@ func (n *sentinel) followMaster(named *MemberStatus, now time.Duration) {
 	// A node without a leader names itself for a while, although it may be cut off.
 	isElecting := n.leader == 0 && n.topology.shardOf(0) == n.topology.ownShard()
 	if isElecting || !named.isAvailable() {
-		n.owesSwitch = true
+		n.mustAnnounceMaster = true
 		n.candidate = endpoint{}
 		return
 	}
 
 	// A new candidate restarts the delay. owesSwitch stays set, so even a return to the old master is announced.
 	if address := (endpoint{named.Host, named.Port}); address != n.candidate {
-		n.owesSwitch = n.owesSwitch || address != n.master
+		n.mustAnnounceMaster = n.mustAnnounceMaster || address != n.master
 		n.candidate = address
-		n.namedAt = now
+		n.candidateSince = now
 	}
 
 	delay := substituteDelay
 	if named.Number == n.leader || named.Leads {
 		delay = switchDelay
 	}
-	if n.owesSwitch && now >= n.namedAt+delay {
+	if n.mustAnnounceMaster && now >= n.candidateSince+delay {
 		n.switchMaster()
 	}
 }
@@ -152,17 +152,17 @@ func (n *sentinel) followMaster(named *MemberStatus, now time.Duration) {
 func (n *sentinel) switchMaster() {
 	n.publish("+switch-master", "%s %v %v", n.cfg.Str("sentinel-master-name"), n.master, n.candidate)
 	n.master = n.candidate
-	n.owesSwitch = false
+	n.mustAnnounceMaster = false
 
-	for _, in := range n.listed {
+	for _, in := range n.instances {
 		if in.sentinelID == "" {
-			n.introduce(in)
+			n.publishNewInstance(in)
 		}
 	}
 }
 
-// introduce publishes the event for a new Sentinel or a new replica.
-func (n *sentinel) introduce(in instance) {
+// publishNewInstance publishes the event for a new Sentinel or a new replica.
+func (n *sentinel) publishNewInstance(in instance) {
 	switch {
 	case in.sentinelID != "":
 		n.publishAbout("+sentinel", in)

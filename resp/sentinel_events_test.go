@@ -23,17 +23,17 @@ func listenToSentinel(t *testing.T, leader uint64) sentinelListener {
 		{ID: "b", Number: 2, Host: "10.0.0.2", Port: 6379, Active: true},
 		{ID: "c", Number: 3, Host: "10.0.0.3", Port: 6379, SentinelPort: 26379, Active: true},
 	}}}}
-	h.rep.follows = true
-	h.face = Sentinel
+	h.rep.isFollower = true
+	h.listenerMode = Sentinel
 
 	l := sentinelListener{h.dial(), &h.rep.status.Groups[0]}
 	l.do("PSUBSCRIBE", "*")
-	l.hears(time.Second)
+	l.expectEvents(time.Second)
 	return l
 }
 
-// hears advances the clock by within, and checks that the listener received exactly the wanted events.
-func (l sentinelListener) hears(within time.Duration, want ...string) {
+// expectEvents advances the clock by within, and checks that the listener received exactly the wanted events.
+func (l sentinelListener) expectEvents(within time.Duration, want ...string) {
 	l.h.t.Helper()
 	for range within / samplePeriod {
 		l.h.now.Mono += samplePeriod
@@ -41,7 +41,7 @@ func (l sentinelListener) hears(within time.Duration, want ...string) {
 	}
 
 	var got []string
-	for in := bufio.NewReader(strings.NewReader(l.got())); ; {
+	for in := bufio.NewReader(strings.NewReader(l.takeOutput())); ; {
 		message, err := client.ReadReply(in, 0)
 		if err != nil {
 			break
@@ -61,10 +61,10 @@ func TestSentinelAnnouncesNodesThatLeaveAndReturn(t *testing.T) {
 	l := listenToSentinel(t, 1)
 
 	l.group.Members[2].Active = false
-	l.hears(time.Second, "+sdown"+replica, "+sdown"+sentinel)
+	l.expectEvents(time.Second, "+sdown"+replica, "+sdown"+sentinel)
 
 	l.group.Members[2].Active = true
-	l.hears(time.Second, "+slave"+replica, "-sdown"+replica, "+sentinel"+sentinel, "-sdown"+sentinel)
+	l.expectEvents(time.Second, "+slave"+replica, "-sdown"+replica, "+sentinel"+sentinel, "-sdown"+sentinel)
 }
 
 func TestSentinelAnnouncesTheLeaderAfterEachTimeWithoutOne(t *testing.T) {
@@ -75,20 +75,20 @@ func TestSentinelAnnouncesTheLeaderAfterEachTimeWithoutOne(t *testing.T) {
 	l := listenToSentinel(t, 0)
 
 	l.group.Leader = 1
-	l.hears(time.Second, "+switch-master shop 10.0.0.2 6379 10.0.0.1 6379", second, third)
+	l.expectEvents(time.Second, "+switch-master shop 10.0.0.2 6379 10.0.0.1 6379", second, third)
 
 	l.group.Leader = 0
-	l.hears(2 * substituteDelay)
+	l.expectEvents(2 * substituteDelay)
 
 	l.group.Leader = 1
-	l.hears(time.Second, "+switch-master shop 10.0.0.1 6379 10.0.0.1 6379", second, third)
+	l.expectEvents(time.Second, "+switch-master shop 10.0.0.1 6379 10.0.0.1 6379", second, third)
 }
 
 func TestSentinelSwitchesMasterWhenTheLeaderStaysUnavailable(t *testing.T) {
 	l := listenToSentinel(t, 1)
 
 	l.group.Members[0].Serving.Unavailable = true
-	l.hears(substituteDelay, "+sdown master shop 10.0.0.1 6379")
-	l.hears(time.Second, "+switch-master shop 10.0.0.1 6379 10.0.0.2 6379",
+	l.expectEvents(substituteDelay, "+sdown master shop 10.0.0.1 6379")
+	l.expectEvents(time.Second, "+switch-master shop 10.0.0.1 6379 10.0.0.2 6379",
 		"+slave slave 10.0.0.3:6379 10.0.0.3 6379 @ shop 10.0.0.2 6379")
 }

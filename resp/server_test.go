@@ -29,9 +29,9 @@ func TestPipelineRepliesInOrderAndReadsOwnWrites(t *testing.T) {
 	for _, w := range [][]string{{"SET", "a", "1"}, {"GET", "a"}, {"PING"}, {"INCR", "a"}, {"GET", "a"}, {"NOSUCH"}, {"ECHO", "x"}, {"GET", "a"}} {
 		c.send(w...)
 	}
-	h.rest(c)
+	h.runUntilIdle(c)
 	want := "+OK\r\n$1\r\n1\r\n+PONG\r\n:2\r\n$1\r\n2\r\n-ERR unknown command 'NOSUCH', with args beginning with: \r\n$1\r\nx\r\n$1\r\n2\r\n"
-	if got := c.got(); got != want {
+	if got := c.takeOutput(); got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
@@ -46,7 +46,7 @@ func TestGetAndSetDoNotAllocateInSessionLayer(t *testing.T) {
 	c.send("GET", "key")
 	get := c.sock.in
 	c.sock.in = nil
-	h.rep.bare = true // Bypass the engine, whose allocations have their own tests.
+	h.rep.skipsEngine = true // Bypass the engine, whose allocations have their own tests.
 	for name, in := range map[string][]byte{"SET": set, "GET": get} {
 		run := func() {
 			c.sock.in = in

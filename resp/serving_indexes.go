@@ -31,7 +31,7 @@ func (w indexWait) next(p *Progress, isBuilt bool) indexWait {
 
 // lacksIndexes reports whether the node is available, and has not built its search indexes since its start.
 func (v *serving) lacksIndexes() bool {
-	if v.indexes == indexWaitOver || v.node == nil || !v.isAvailable() {
+	if v.indexes == indexWaitOver || v.observer == nil || !v.isAvailable() {
 		return false
 	}
 

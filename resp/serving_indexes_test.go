@@ -37,7 +37,7 @@ func TestStartingFollowerIsReadyOnlyWithItsIndexes(t *testing.T) {
 			n.rep.eng.Maintain(16)
 			n.applyForeign("SETRANGE", "ballast", "40000000", "x")
 			n.client(Standalone).sendLines("CONFIG SET maxmemory 1mb")
-			n.pass(time.Second)
+			n.advance(time.Second)
 			if err := n.srv.Ready(); err != nil {
 				n.t.Errorf("at the memory limit: %v", err)
 			}
@@ -48,8 +48,8 @@ func TestStartingFollowerIsReadyOnlyWithItsIndexes(t *testing.T) {
 			n := newObservedNode(t)
 			n.applyForeign("EVAL", "for i = 1, 5000 do redis.call('hset', i, 't', 'word') end", "0")
 			n.applyForeign("FT.CREATE", "x", "SCHEMA", "t", "TEXT")
-			n.rep.works = true
-			n.pass(10 * time.Second)
+			n.rep.isResponsive = true
+			n.advance(10 * time.Second)
 			n.expectState("-LOADING", "ok", "ok")
 			if n.rep.announced != (ServingState{}) || valueOf(n.srv.NodeStatus(), "awaits_indexes") != "1" {
 				t.Errorf("the node announces %+v, and reports %q", n.rep.announced, n.srv.NodeStatus())
@@ -57,18 +57,18 @@ func TestStartingFollowerIsReadyOnlyWithItsIndexes(t *testing.T) {
 
 			library := n.client(Standalone)
 			library.sendLines("CLIENT SETINFO LIB-NAME redis-py", "PING", "EXISTS 1", "INCR n")
-			n.pass(time.Second)
-			if got := library.got(); !strings.HasSuffix(got, string(errLoading)+"\r\n:1\r\n:1\r\n") {
+			n.advance(time.Second)
+			if got := library.takeOutput(); !strings.HasSuffix(got, string(errLoading)+"\r\n:1\r\n:1\r\n") {
 				t.Errorf("a library gets %q", got)
 			}
 
 			endWait(n)
-			n.pass(time.Second)
+			n.advance(time.Second)
 			n.expectState("+PONG", "ok", "ok")
 
 			n.rep.progress.Leads = false
 			n.applyForeign("FT.CREATE", "later", "SCHEMA", "t", "TEXT")
-			n.pass(time.Second)
+			n.advance(time.Second)
 			n.expectState("+PONG", "ok", "ok")
 		})
 	}
@@ -80,13 +80,13 @@ func TestFormerLeaderAwaitsItsIndexesOnlyBesideABetterLeader(t *testing.T) {
 		n.applyForeign("EVAL", "for i = 1, 5000 do redis.call('hset', i, 't', 'word') end", "0")
 		n.applyForeign("FT.CREATE", "x", "SCHEMA", "t", "TEXT")
 		n.rep.progress.Leads = isFirstLeader
-		n.rep.works = true
-		n.pass(10 * time.Second)
+		n.rep.isResponsive = true
+		n.advance(10 * time.Second)
 		n.expectState(want, "ok", "ok")
 
 		for _, leads := range []bool{true, false} {
 			n.rep.progress.Leads = leads
-			n.pass(time.Second)
+			n.advance(time.Second)
 			n.expectState("+PONG", "ok", "ok")
 			if n.srv.LacksIndexes() == isFirstLeader {
 				t.Errorf("LacksIndexes and being the first leader are both %v", isFirstLeader)
@@ -94,7 +94,7 @@ func TestFormerLeaderAwaitsItsIndexesOnlyBesideABetterLeader(t *testing.T) {
 		}
 
 		n.rep.progress.LeaderHasIndexes = true
-		n.pass(time.Second)
+		n.advance(time.Second)
 		n.expectState(want, "ok", "ok")
 	}
 }

@@ -19,34 +19,34 @@ func scriptToLoad(cmd *command, args [][]byte) string {
 	return lua.SHA1Hex(string(args[2]))
 }
 
-// isReload reports whether an applied change has only loaded a script that all shards had already. A shard that has
+// isRepeatedScriptLoad reports whether an applied change has only loaded a script that all shards had already. A shard that has
 // been down since this node started counts as having the older scripts, and fetches any missing script on its return.
-func (h *shared) isReload(change *sharedChange) bool {
+func (h *sharedState) isRepeatedScriptLoad(change *sharedChange) bool {
 	version, isLoaded := h.engine().LoadedScript(change.script)
-	if !isLoaded || version > change.before {
+	if !isLoaded || version > change.previousVersion {
 		return false
 	}
 
 	return !slices.ContainsFunc(h.topology.otherShards(), func(shard Shard) bool {
-		newest, isKnown := h.newest[shard.Number]
+		newest, isKnown := h.newestVersions[shard.Number]
 		return isKnown && newest < version
 	})
 }
 
-// reloadsWithoutHome reports whether this node answers a request instead of the first shard, because that shard is
+// answersScriptLoadLocally reports whether this node answers a request instead of the first shard, because that shard is
 // down and the request loads a script that this node has received from there. A node without a quorum of its own does
 // not answer, because it cannot know of a SCRIPT FLUSH or a revoked permission.
-func (s *Server) reloadsWithoutHome(cmd *command, args [][]byte) bool {
-	mayAnswer := cmd.shared && s.serving.isAvailable() && !s.gate.Has(flow.Applying)
+func (s *Server) answersScriptLoadLocally(cmd *command, args [][]byte) bool {
+	mayAnswer := cmd.changesSharedState && s.serving.isAvailable() && !s.gate.Has(flow.Applying)
 	if !mayAnswer {
 		return false
 	}
 
-	isHomeUp := slices.ContainsFunc(s.topology.allShards(), func(shard Shard) bool {
-		return shard.Number == homeShard &&
+	isFirstShardUp := slices.ContainsFunc(s.topology.allShards(), func(shard Shard) bool {
+		return shard.Number == firstShard &&
 			slices.ContainsFunc(shard.Members, func(m MemberStatus) bool { return m.isAvailable() })
 	})
-	if isHomeUp {
+	if isFirstShardUp {
 		return false
 	}
 
@@ -54,8 +54,8 @@ func (s *Server) reloadsWithoutHome(cmd *command, args [][]byte) bool {
 	return isLoaded
 }
 
-// answerReload replies to a SCRIPT LOAD for which reloadsWithoutHome is true.
-func (c *Conn) answerReload(cmd *command, args [][]byte) {
+// answerScriptLoad replies to a SCRIPT LOAD for which reloadsWithoutHome is true.
+func (c *Conn) answerScriptLoad(cmd *command, args [][]byte) {
 	c.countCall(cmd, c.in.CommandSize(), args)
 	c.reply(func(r engine.Reply) { r.BulkString(scriptToLoad(cmd, args)) })
 }

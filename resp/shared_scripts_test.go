@@ -7,14 +7,14 @@ import (
 )
 
 func TestKnownScriptLoadsWhileAShardIsDown(t *testing.T) {
-	l := newSharded(t, 3)
+	l := newShardedNodes(t, 3)
 	l.settle(time.Second)
 	c := l.nodes[0].dial()
 	expectLater := func(want string, args ...string) {
 		t.Helper()
 		got := c.do(args...)
 		l.settle(3 * time.Second)
-		got += c.got()
+		got += c.takeOutput()
 		if !strings.HasPrefix(got, want) {
 			t.Fatalf("%q: got %q, want %q", args, got, want)
 		}
@@ -24,7 +24,7 @@ func TestKnownScriptLoadsWhileAShardIsDown(t *testing.T) {
 	expectLater(":2", "EVAL", "return 2", "0")
 
 	l.nodes[1].srv.peers.sendTo = func(uint64, []byte) bool { return false }
-	delete(l.nodes[0].srv.shared.said, 2)
+	delete(l.nodes[0].srv.sharedState.announcements, 2)
 	c.expect(known, "SCRIPT", "LOAD", "return 1")
 
 	for range 2 {

@@ -24,10 +24,10 @@ type stubShards struct {
 	followers []MemberStatus // additional members of the last shard
 }
 
-// put records in the placement of every node that a database is on the given shard.
-func (s *stubShards) put(db int, shard uint32) {
+// setPlacement records in the placement of every node that a database is on the given shard.
+func (s *stubShards) setPlacement(db int, shard uint32) {
 	for _, h := range s.nodes {
-		h.rep.places.Of[db] = shard
+		h.rep.placement.Of[db] = shard
 	}
 }
 
@@ -40,13 +40,13 @@ func (s *stubShards) Move(db int, to uint32, done func(error)) {
 		done(errors.New("no such shard"))
 		return
 	}
-	s.moves = append(s.moves, balance.Move{DB: db, From: max(s.nodes[0].rep.places.Of[db], 1), To: to})
+	s.moves = append(s.moves, balance.Move{DB: db, From: max(s.nodes[0].rep.placement.Of[db], 1), To: to})
 	done(nil)
 }
 
 func (s *stubShards) Cut(done func(error)) {
 	for _, h := range s.nodes {
-		h.rep.places.Cut = true
+		h.rep.placement.Cut = true
 	}
 	done(nil)
 }
@@ -61,15 +61,15 @@ func (s *stubShards) All() (list []Shard) {
 	return list
 }
 
-// newSharded returns n shards with one node each. Messages between the nodes arrive when the test calls deliver.
-func newSharded(t *testing.T, n int) *linked {
-	l := newLinked(t, n)
+// newShardedNodes returns n shards with one node each. Messages between the nodes arrive when the test calls deliver.
+func newShardedNodes(t *testing.T, n int) *linkedNodes {
+	l := newLinkedNodes(t, n)
 	shards := &stubShards{nodes: l.nodes}
 	for i, h := range l.nodes {
 		h.srv.topology.shards = shards
-		h.rep.places = &Placement{Own: uint32(i + 1), Shards: true}
-		for db := range h.rep.places.Of {
-			h.rep.places.Of[db] = uint32(i + 1) // Each node owns every database, so nothing is forwarded.
+		h.rep.placement = &Placement{Own: uint32(i + 1), Shards: true}
+		for db := range h.rep.placement.Of {
+			h.rep.placement.Of[db] = uint32(i + 1) // Each node owns every database, so nothing is forwarded.
 		}
 		h.turn()
 		h.rep.status.Level = engine.Level
@@ -81,7 +81,7 @@ func newSharded(t *testing.T, n int) *linked {
 }
 
 // settle advances the clock of every node by d in ten steps, and delivers all messages after each step.
-func (l *linked) settle(d time.Duration) {
+func (l *linkedNodes) settle(d time.Duration) {
 	for range 10 {
 		for _, h := range l.nodes {
 			h.now.Mono += d / 10
@@ -93,7 +93,7 @@ func (l *linked) settle(d time.Duration) {
 // A change of users is acknowledged only when every shard has applied it, so a deleted user can no longer log in at any
 // shard.
 func TestSharedChangeIsAcknowledgedAfterAllShardsApply(t *testing.T) {
-	l := newSharded(t, 3)
+	l := newShardedNodes(t, 3)
 	first, other := l.nodes[0].dial(), l.nodes[2].dial()
 	other.expect("-"+string(errLoading)+"\r\n", "GET", "x") // This shard has not received the users yet.
 	l.settle(time.Second)
@@ -114,7 +114,7 @@ func TestSharedChangeIsAcknowledgedAfterAllShardsApply(t *testing.T) {
 				t.Errorf("%s: %q, before the others have it", test.command, got)
 			}
 			l.settle(time.Second)
-			got = first.got()
+			got = first.takeOutput()
 		}
 		if !strings.HasPrefix(got, test.want) {
 			t.Errorf("%s: %q, want %q", test.command, got, test.want)
@@ -138,18 +138,18 @@ func shaOf(t *testing.T, script string) string {
 // If a shard is unreachable, a change of users gets UNCERTAIN, and the error names that shard. The shard receives the
 // change later.
 func TestSharedChangeReportsUnreachableShards(t *testing.T) {
-	l := newSharded(t, 3)
+	l := newShardedNodes(t, 3)
 	l.settle(time.Second)
 	first, other := l.nodes[0].dial(), l.nodes[1].dial()
 	send := l.nodes[1].srv.peers.sendTo
 	l.nodes[1].srv.peers.sendTo = func(uint64, []byte) bool { return false }
 	first.do("ACL", "SETUSER", "bob", "on", ">p")
 	l.settle(time.Second)
-	if got := first.got(); got != "" {
+	if got := first.takeOutput(); got != "" {
 		t.Errorf("%q, though a shard lacks the change", got)
 	}
 	l.settle(2 * time.Second)
-	if got := first.got(); !strings.HasPrefix(got, "-UNCERTAIN ") || !strings.Contains(got, "shard 2 ") {
+	if got := first.takeOutput(); !strings.HasPrefix(got, "-UNCERTAIN ") || !strings.Contains(got, "shard 2 ") {
 		t.Errorf("%q", got)
 	}
 	other.expect("-"+string(errWrongPass)+"\r\n", "AUTH", "bob", "p")
@@ -163,7 +163,7 @@ func TestSharedChangeReportsUnreachableShards(t *testing.T) {
 // A restarted follower accepts logins before it announces that it serves, so a change of users must wait for that
 // follower too.
 func TestSharedChangeWaitsForARestartedFollower(t *testing.T) {
-	l := newSharded(t, 2)
+	l := newShardedNodes(t, 2)
 	l.settle(time.Second)
 	home := l.nodes[0].srv
 	client := l.nodes[0].dial()
@@ -171,7 +171,7 @@ func TestSharedChangeWaitsForARestartedFollower(t *testing.T) {
 	shards := home.topology.shards.(*stubShards)
 	shards.followers = []MemberStatus{{Number: number, Active: true}}
 	catchUp := func() {
-		home.shared.said[number] = sharedNode{shard: 2, version: home.engine().SharedVersion(true)}
+		home.sharedState.announcements[number] = announcedState{shard: 2, version: home.engine().SharedVersion(true)}
 	}
 	users := 0
 	change := func() {
@@ -181,7 +181,7 @@ func TestSharedChangeWaitsForARestartedFollower(t *testing.T) {
 	expectAfter := func(d time.Duration, want, when string) {
 		t.Helper()
 		l.settle(d)
-		if got := client.got(); got != want {
+		if got := client.takeOutput(); got != want {
 			t.Fatalf("%s: %q, want %q", when, got, want)
 		}
 	}
@@ -208,7 +208,7 @@ func TestSharedChangeWaitsForARestartedFollower(t *testing.T) {
 
 // changesShared decides which commands change the cluster metadata. Sessions forward those commands to the first shard.
 func TestChangesSharedSelectsCommandsForFirstShard(t *testing.T) {
-	l := newSharded(t, 2)
+	l := newShardedNodes(t, 2)
 	l.settle(time.Second)
 	s := l.nodes[1].srv
 	c := l.nodes[1].dial()
@@ -231,7 +231,7 @@ func TestChangesSharedSelectsCommandsForFirstShard(t *testing.T) {
 			t.Errorf("%s: %v", line, got)
 		}
 	}
-	l.nodes[0].srv.topology.shards.(*stubShards).put(3, 2)
+	l.nodes[0].srv.topology.shards.(*stubShards).setPlacement(3, 2)
 	l.nodes[0].dial().expect("-ERR REPLICAOF requires all databases to be on shard 1: "+
 		"FOXTAIL SHARDS shows where they are\r\n",
 		"REPLICAOF", "host", "1")
@@ -244,7 +244,7 @@ func TestChangesSharedSelectsCommandsForFirstShard(t *testing.T) {
 // A node that is in the middle of a long entry still learns that the cluster metadata has a newer version, and applies
 // that version afterwards.
 func TestSharedStateUpdateArrivesDuringLongScript(t *testing.T) {
-	l := newSharded(t, 2)
+	l := newShardedNodes(t, 2)
 	l.settle(time.Second)
 	first, other := l.nodes[0].dial(), l.nodes[1].dial()
 	l.nodes[1].srv.gate.Set(flow.Applying, true)
@@ -252,7 +252,7 @@ func TestSharedStateUpdateArrivesDuringLongScript(t *testing.T) {
 	l.settle(time.Second)
 	l.nodes[1].srv.gate.Set(flow.Applying, false)
 	l.settle(300 * time.Millisecond)
-	if got := first.got(); got != "+OK\r\n" {
+	if got := first.takeOutput(); got != "+OK\r\n" {
 		t.Errorf("%q", got)
 	}
 	other.expect("+OK\r\n", "AUTH", "bob", "p")
@@ -263,7 +263,7 @@ func TestSharedStateUpdateArrivesDuringLongScript(t *testing.T) {
 func TestSharedStateConvergesDespiteMessageLoss(t *testing.T) {
 	seed := rand.Uint64()
 	r := rand.New(rand.NewPCG(seed, 1))
-	l := newSharded(t, 4)
+	l := newShardedNodes(t, 4)
 	l.settle(time.Second)
 	ok, late := 0, 0
 	for i := range 200 {
@@ -272,7 +272,7 @@ func TestSharedStateConvergesDespiteMessageLoss(t *testing.T) {
 			h.srv.peers.sendTo = func(node uint64, data []byte) bool {
 				data = bytes.Clone(data)
 				if r.IntN(100) >= loss {
-					l.sent = append(l.sent, func() { l.nodes[node-1].srv.Deliver(data) })
+					l.inFlight = append(l.inFlight, func() { l.nodes[node-1].srv.Deliver(data) })
 				}
 				return r.IntN(100) >= loss
 			}
@@ -288,7 +288,7 @@ func TestSharedStateConvergesDespiteMessageLoss(t *testing.T) {
 		reply := ""
 		for reply == "" {
 			l.settle(50 * time.Millisecond)
-			reply = c.got()
+			reply = c.takeOutput()
 		}
 		c.kill()
 		if strings.HasPrefix(reply, "-UNCERTAIN") {
@@ -309,7 +309,7 @@ func TestSharedStateConvergesDespiteMessageLoss(t *testing.T) {
 	for _, h := range l.nodes {
 		h.srv.peers.sendTo = func(node uint64, data []byte) bool {
 			data = bytes.Clone(data)
-			l.sent = append(l.sent, func() { l.nodes[node-1].srv.Deliver(data) })
+			l.inFlight = append(l.inFlight, func() { l.nodes[node-1].srv.Deliver(data) })
 			return true
 		}
 		h.srv.Reached()

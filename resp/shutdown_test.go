@@ -28,8 +28,8 @@ func TestShutdownValidatesOptionsAndCanBeAborted(t *testing.T) {
 	c.expect("", "SHUTDOWN", "nosave")
 	other.expect(":0\r\n", "CLIENT", "UNBLOCK", fmt.Sprint(c.id))
 	other.expect("+OK\r\n", "SHUTDOWN", "ABORT")
-	h.rest(c)
-	if got := c.got(); got != "-"+string(errShutdown)+"\r\n" {
+	h.runUntilIdle(c)
+	if got := c.takeOutput(); got != "-"+string(errShutdown)+"\r\n" {
 		t.Errorf("an aborted SHUTDOWN gets %q", got)
 	}
 
@@ -49,11 +49,11 @@ func TestClientThatSentShutdownStaysConnectedWhileOthersDrain(t *testing.T) {
 		t.Error("the server is drained while another client is connected")
 	}
 
-	passTime(h, leaveMax)
-	passTime(h, 2*silenceMax)
-	h.rest(c, other)
-	if got := c.got(); got != "" || c.sock.closed || c.sock.ended {
-		t.Errorf("the client of SHUTDOWN gets %q, and is closed: %v", got, c.sock.closed || c.sock.ended)
+	passTime(h, drainTimeout)
+	passTime(h, 2*halfClosedIdleMax)
+	h.runUntilIdle(c, other)
+	if got := c.takeOutput(); got != "" || c.sock.closed || c.sock.isWriteClosed {
+		t.Errorf("the client of SHUTDOWN gets %q, and is closed: %v", got, c.sock.closed || c.sock.isWriteClosed)
 	}
 	if !h.srv.IsDrained() || h.srv.Clients() != 1 {
 		t.Errorf("the server has %d clients, want 1; it is drained: %v", h.srv.Clients(), h.srv.IsDrained())
@@ -78,10 +78,10 @@ func TestShutdownInMemorySaves(t *testing.T) {
 	}
 }
 
-// leaveFor advances the clock by d during a shutdown, and runs turns until the server is idle.
-func (h *harness) leaveFor(d time.Duration, conns ...*testConn) {
+// advanceAndRun advances the clock by d during a shutdown, and runs turns until the server is idle.
+func (h *harness) advanceAndRun(d time.Duration, conns ...*testConn) {
 	h.now.Mono += d
-	h.rest(conns...)
+	h.runUntilIdle(conns...)
 }
 
 // During a shutdown, a connection is closed right after a reply, or after it has been idle for a while. It is never
@@ -91,49 +91,49 @@ func TestShutdownEndsConnectionsBetweenRequests(t *testing.T) {
 	idle, busy, half, multi, watch := h.dial(), h.dial(), h.dial(), h.dial(), h.dial()
 	all := []*testConn{idle, busy, half, multi, watch}
 	idle.expect("+PONG\r\n", "PING")
-	h.leaveFor(time.Second, all...)
+	h.advanceAndRun(time.Second, all...)
 	busy.expect("+PONG\r\n", "PING")
 	multi.expect("+OK\r\n", "MULTI")
 	watch.expect("+OK\r\n", "WATCH", "a")
 
 	h.srv.BeginShutdown()
 	half.sock.in = []byte("*2\r\n$3\r\nGET\r\n")
-	h.rest(all...)
+	h.runUntilIdle(all...)
 	busy.send("SET", "a", "1")
 	busy.send("GET", "a")
 	half.sock.in = append(half.sock.in, "$1\r\nb\r\n"...)
-	h.rest(all...)
+	h.runUntilIdle(all...)
 	for name, c := range map[string]struct {
 		c    *testConn
 		want string
 	}{"busy": {busy, "+OK\r\n$1\r\n1\r\n"}, "half a request": {half, "$-1\r\n"}} {
-		if got := c.c.got(); got != c.want || !c.c.sock.ended || c.c.sock.closed {
-			t.Errorf("%s: got %q, want %q and the end; ended %v, closed %v", name, got, c.want, c.c.sock.ended,
+		if got := c.c.takeOutput(); got != c.want || !c.c.sock.isWriteClosed || c.c.sock.closed {
+			t.Errorf("%s: got %q, want %q and the end; ended %v, closed %v", name, got, c.want, c.c.sock.isWriteClosed,
 				c.c.sock.closed)
 		}
 	}
 	busy.send("SET", "a", "too late")
-	h.rest(all...)
+	h.runUntilIdle(all...)
 	busy.sock.eof = true
-	h.leaveFor(leaveDropFor/2, all...)
+	h.advanceAndRun(lingerTime/2, all...)
 	if !busy.sock.closed || len(busy.sock.in) > 0 || half.sock.closed {
 		t.Errorf("the client closes: closed %v, %q unread; the other one: closed %v", busy.sock.closed, busy.sock.in,
 			half.sock.closed)
 	}
 
-	h.leaveFor(leaveIdle/2, all...)
+	h.advanceAndRun(drainIdleTimeout/2, all...)
 	if !idle.sock.closed {
 		t.Error("an idle connection goes on")
 	}
 
 	multi.expect("+QUEUED\r\n", "GET", "a")
 	multi.expect("*1\r\n$1\r\n1\r\n", "EXEC")
-	if watch.sock.ended || watch.sock.closed || !multi.sock.ended {
-		t.Errorf("after WATCH: ended %v, closed %v; after EXEC: ended %v", watch.sock.ended, watch.sock.closed,
-			multi.sock.ended)
+	if watch.sock.isWriteClosed || watch.sock.closed || !multi.sock.isWriteClosed {
+		t.Errorf("after WATCH: ended %v, closed %v; after EXEC: ended %v", watch.sock.isWriteClosed, watch.sock.closed,
+			multi.sock.isWriteClosed)
 	}
-	h.leaveFor(leaveMax, all...)
-	h.leaveFor(leaveDropFor, all...)
+	h.advanceAndRun(drainTimeout, all...)
+	h.advanceAndRun(lingerTime, all...)
 	if h.srv.Clients() != 0 {
 		t.Errorf("%d clients are left", h.srv.Clients())
 	}
@@ -147,24 +147,24 @@ func TestShutdownEndsConnectionsBetweenRequests(t *testing.T) {
 func TestContinuousPipelineDoesNotBlockShutdown(t *testing.T) {
 	h := newHarness(t)
 	c := h.dial()
-	h.rep.atOnce = false
+	h.rep.completesAtOnce = false
 	c.send("INCR", "a")
 	h.turn(c)
 	h.srv.BeginShutdown()
 	sent := 1
 	for ; !c.life.Reached(flow.InputEnded) && sent < 1000; sent++ {
 		c.send("INCR", "a")
-		h.now.Mono += leavePause
+		h.now.Mono += drainCheckPeriod
 		h.turn(c)
-		if err := h.rep.applyOne(); err != nil {
+		if err := h.rep.applyOldest(); err != nil {
 			t.Fatal(err)
 		}
 	}
-	h.rep.atOnce = true
-	h.rest(c)
-	if got, late := c.got(), h.now.Mono-h.srv.draining.since; !c.sock.ended ||
-		!strings.HasSuffix(got, fmt.Sprintf(":%d\r\n", sent)) || late > leaveMax+leavePause {
-		t.Errorf("after %v: ended %v, %d requests, replies %q", late, c.sock.ended, sent, got)
+	h.rep.completesAtOnce = true
+	h.runUntilIdle(c)
+	if got, late := c.takeOutput(), h.now.Mono-h.srv.draining.since; !c.sock.isWriteClosed ||
+		!strings.HasSuffix(got, fmt.Sprintf(":%d\r\n", sent)) || late > drainTimeout+drainCheckPeriod {
+		t.Errorf("after %v: ended %v, %d requests, replies %q", late, c.sock.isWriteClosed, sent, got)
 	}
 }
 
@@ -181,9 +181,9 @@ func TestShutdownEndsBlockedCallsAndSubscriptions(t *testing.T) {
 	}
 	sub.do("SUBSCRIBE", "news")
 	h.srv.BeginShutdown()
-	h.rest(pop, stream, sub)
-	if a, b := pop.got(), stream.got(); a != "*-1\r\n" || b != "*-1\r\n" || !pop.sock.ended || !stream.sock.ended {
-		t.Errorf("BLPOP ends with %q, XREAD with %q; ended %v, %v", a, b, pop.sock.ended, stream.sock.ended)
+	h.runUntilIdle(pop, stream, sub)
+	if a, b := pop.takeOutput(), stream.takeOutput(); a != "*-1\r\n" || b != "*-1\r\n" || !pop.sock.isWriteClosed || !stream.sock.isWriteClosed {
+		t.Errorf("BLPOP ends with %q, XREAD with %q; ended %v, %v", a, b, pop.sock.isWriteClosed, stream.sock.isWriteClosed)
 	}
 	if !sub.sock.closed {
 		t.Error("a subscriber goes on")
@@ -212,34 +212,34 @@ func TestShutdownSendsMovingNotification(t *testing.T) {
 		dial("go-redis", "on", "moving-endpoint-type", "none"),
 		dial("node-redis", "ON", "moving-endpoint-type", "internal-ip"), dial("redis-py", "OFF"), dial("redis-py", "ON")
 	watch.do("WATCH", "a")
-	h.face = Cluster
+	h.listenerMode = Cluster
 	cluster := dial("redis-py", "ON")
 	all := []*testConn{told, nowhere, stays, off, watch, cluster}
 	h.srv.BeginShutdown()
-	h.rest(all...)
-	begin := fmt.Sprintf(">4\r\n$6\r\nMOVING\r\n:%d\r\n", h.srv.draining.to.seq)
-	if got, want := told.got(), begin+":15\r\n$13\r\n10.0.0.3:6379\r\n"; got != want {
+	h.runUntilIdle(all...)
+	begin := fmt.Sprintf(">4\r\n$6\r\nMOVING\r\n:%d\r\n", h.srv.draining.destination.seq)
+	if got, want := told.takeOutput(), begin+":15\r\n$13\r\n10.0.0.3:6379\r\n"; got != want {
 		t.Errorf("with an address: got %q, want %q", got, want)
 	}
-	if got, want := nowhere.got(), begin+":2\r\n_\r\n"; got != want {
+	if got, want := nowhere.takeOutput(), begin+":2\r\n_\r\n"; got != want {
 		t.Errorf("without one: got %q, want %q", got, want)
 	}
 	for name, c := range map[string]*testConn{"a client that would stay there": stays, "one that has said OFF": off,
 		"one that watches": watch, "one of Redis Cluster": cluster} {
-		if got := c.got(); got != "" {
+		if got := c.takeOutput(); got != "" {
 			t.Errorf("%s gets %q", name, got)
 		}
 	}
 	told.expect("_\r\n", "GET", "a")
-	h.leaveFor(leaveIdle, all...)
-	if told.sock.ended || told.sock.closed || !stays.sock.closed {
-		t.Errorf("a client on its way: ended %v, closed %v; one that is not told: closed %v", told.sock.ended,
+	h.advanceAndRun(drainIdleTimeout, all...)
+	if told.sock.isWriteClosed || told.sock.closed || !stays.sock.closed {
+		t.Errorf("a client on its way: ended %v, closed %v; one that is not told: closed %v", told.sock.isWriteClosed,
 			told.sock.closed, stays.sock.closed)
 	}
 	if got := watch.do("UNWATCH"); !strings.Contains(got, "MOVING") {
 		t.Errorf("after UNWATCH, a client gets %q", got)
 	}
-	h.leaveFor(redirectIdle, all...)
+	h.advanceAndRun(redirectIdle, all...)
 	if !told.sock.closed {
 		t.Error("a connection that is not used any more goes on")
 	}
@@ -267,8 +267,8 @@ func TestMovingEndpointChoosesWhoIsRedirected(t *testing.T) {
 		c.expect("+OK\r\n", "CLIENT", "SETINFO", "lib-name", test.lib)
 		c.expect("+OK\r\n", "CLIENT", "MAINT_NOTIFICATIONS", "ON")
 		h.srv.BeginShutdown()
-		h.rest(c)
-		if got := c.got(); !strings.HasSuffix(got, test.want) || test.want == "" && got != "" {
+		h.runUntilIdle(c)
+		if got := c.takeOutput(); !strings.HasSuffix(got, test.want) || test.want == "" && got != "" {
 			t.Errorf("%+v: got %q", test, got)
 		}
 	}
@@ -283,17 +283,17 @@ func TestSingleNodeShutdownDrainsOnlyActiveClients(t *testing.T) {
 	idle, busy, told := h.dial(), h.dial(), h.dial()
 	told.do("HELLO", "3")
 	told.expect("+OK\r\n", "CLIENT", "MAINT_NOTIFICATIONS", "ON", "moving-endpoint-type", "none")
-	h.leaveFor(leaveAlone, idle, busy, told)
+	h.advanceAndRun(drainSingleNodeTimeout, idle, busy, told)
 	busy.expect("+PONG\r\n", "PING")
 	h.srv.BeginShutdown()
-	h.rest(idle, busy, told)
-	if !idle.sock.closed || busy.sock.closed || busy.sock.ended {
-		t.Errorf("idle: closed %v; at work: closed %v, ended %v", idle.sock.closed, busy.sock.closed, busy.sock.ended)
+	h.runUntilIdle(idle, busy, told)
+	if !idle.sock.closed || busy.sock.closed || busy.sock.isWriteClosed {
+		t.Errorf("idle: closed %v; at work: closed %v, ended %v", idle.sock.closed, busy.sock.closed, busy.sock.isWriteClosed)
 	}
 	busy.expect("+PONG\r\n", "PING")
-	h.leaveFor(leaveAlone, busy, told)
-	if !busy.sock.ended || !told.sock.ended && !told.sock.closed {
-		t.Errorf("at work: ended %v; told to come again: ended %v", busy.sock.ended, told.sock.ended)
+	h.advanceAndRun(drainSingleNodeTimeout, busy, told)
+	if !busy.sock.isWriteClosed || !told.sock.isWriteClosed && !told.sock.closed {
+		t.Errorf("at work: ended %v; told to come again: ended %v", busy.sock.isWriteClosed, told.sock.isWriteClosed)
 	}
 }
 
@@ -311,20 +311,20 @@ func TestShutdownWaitsForUnwatch(t *testing.T) {
 		c.expect("+OK\r\n", "WATCH", "a")
 	}
 	h.srv.BeginShutdown()
-	h.rest(all...)
+	h.runUntilIdle(all...)
 	for _, c := range all {
 		commit(c)
-		if c.sock.ended || c.sock.closed {
+		if c.sock.isWriteClosed || c.sock.closed {
 			t.Fatal("the connection ends with the reply to EXEC")
 		}
 	}
 	unwatches.expect("+OK\r\n", "UNWATCH")
 	repeats.expect("+OK\r\n", "WATCH", "a")
 	commit(repeats)
-	h.leaveFor(leaveIdle, all...)
-	if !unwatches.sock.ended || !repeats.sock.ended || !stops.sock.closed {
-		t.Errorf("ended: %v after UNWATCH, %v after another transaction, %v when idle", unwatches.sock.ended,
-			repeats.sock.ended, stops.sock.closed)
+	h.advanceAndRun(drainIdleTimeout, all...)
+	if !unwatches.sock.isWriteClosed || !repeats.sock.isWriteClosed || !stops.sock.closed {
+		t.Errorf("ended: %v after UNWATCH, %v after another transaction, %v when idle", unwatches.sock.isWriteClosed,
+			repeats.sock.isWriteClosed, stops.sock.closed)
 	}
 }
 
@@ -335,23 +335,23 @@ func TestShutdownDuringExecWaitsForUnwatch(t *testing.T) {
 	c := h.dial()
 	c.expect("+OK\r\n", "WATCH", "a")
 	c.expect("+OK\r\n", "MULTI")
-	h.rep.atOnce = false
+	h.rep.completesAtOnce = false
 	c.send("EXEC")
 	h.turn(c)
 	h.srv.BeginShutdown()
-	h.rep.atOnce = true
-	h.rest(c)
-	if got := c.got(); got != "*0\r\n" || c.sock.ended || c.sock.closed {
-		t.Fatalf("EXEC: got %q, and the connection has ended: %v", got, c.sock.ended || c.sock.closed)
+	h.rep.completesAtOnce = true
+	h.runUntilIdle(c)
+	if got := c.takeOutput(); got != "*0\r\n" || c.sock.isWriteClosed || c.sock.closed {
+		t.Fatalf("EXEC: got %q, and the connection has ended: %v", got, c.sock.isWriteClosed || c.sock.closed)
 	}
 	c.expect("+OK\r\n", "UNWATCH")
-	if !c.sock.ended {
+	if !c.sock.isWriteClosed {
 		t.Error("the connection does not end with the reply to UNWATCH")
 	}
 }
 
 func TestShutdownClosesCallsWithoutTimeoutWhereSafe(t *testing.T) {
-	const refusal = "-" + string(errWaitStopped) + "\r\n"
+	const refusal = "-" + string(errBlockedAtShutdown) + "\r\n"
 	tests := []struct {
 		setup, pipeline string
 		want            string // the replies to the pipeline
@@ -377,33 +377,33 @@ func TestShutdownClosesCallsWithoutTimeoutWhereSafe(t *testing.T) {
 			s := newShardPair(t)
 			var conns []*testConn
 			for _, test := range tests {
-				c := s.here.dial()
+				c := s.local.dial()
 				c.sendLines("SELECT "+route.db, test.setup)
-				s.rest(c)
-				c.got()
+				s.runTurns(c)
+				c.takeOutput()
 
 				c.sendLines(strings.Split(test.pipeline, ";")...)
-				s.rest(c)
+				s.runTurns(c)
 				conns = append(conns, c)
 			}
 
-			stopping := s.here
+			stopping := s.local
 			if route.stopsFar {
-				stopping = s.far
+				stopping = s.remote
 			}
 			stopping.srv.BeginShutdown()
-			s.rest(conns...)
+			s.runTurns(conns...)
 
 			for i, test := range tests {
 				c := conns[i]
 				isAnswered := strings.HasSuffix(test.want, "*-1\r\n") || test.want == refusal
 				staysOpen := route.stopsFar && isAnswered || test.setup == "WATCH k" // A shutdown waits for the EXEC.
-				isOpen := !c.sock.closed && !c.sock.ended
-				if got := c.got(); got != test.want || isOpen != staysOpen {
+				isOpen := !c.sock.closed && !c.sock.isWriteClosed
+				if got := c.takeOutput(); got != test.want || isOpen != staysOpen {
 					t.Errorf("%s: got %q, want %q; the connection is open: %v", test.pipeline, got, test.want, isOpen)
 				}
 			}
-			if left := s.here.rep.eng.Blocked() + s.far.rep.eng.Blocked(); left > 0 {
+			if left := s.local.rep.eng.Blocked() + s.remote.rep.eng.Blocked(); left > 0 {
 				t.Errorf("%d calls can still take an element", left)
 			}
 		})
@@ -412,19 +412,19 @@ func TestShutdownClosesCallsWithoutTimeoutWhereSafe(t *testing.T) {
 
 func TestShutdownDeliversWhatWasPoppedBeforeTheCallEnded(t *testing.T) {
 	h := newHarness(t, "--close-clients-when-unavailable", "no")
-	h.face = Cluster
+	h.listenerMode = Cluster
 	served, unserved := h.dial(), h.dial()
-	served.block("BLPOP", "q", "0")
-	unserved.block("BLPOP", "q", "0")
+	served.expectBlocks("BLPOP", "q", "0")
+	unserved.expectBlocks("BLPOP", "q", "0")
 
 	h.srv.BeginShutdown()
-	h.foreign(7, "RPUSH", "q", "x")
-	h.rest(served, unserved)
+	h.applyFromNode(7, "RPUSH", "q", "x")
+	h.runUntilIdle(served, unserved)
 
-	if got := served.got(); got != popped {
+	if got := served.takeOutput(); got != poppedReply {
 		t.Errorf("the served call got %q", got)
 	}
-	if got := unserved.got(); got != "" || !unserved.sock.closed {
+	if got := unserved.takeOutput(); got != "" || !unserved.sock.closed {
 		t.Errorf("the other call got %q; its connection is closed: %v", got, unserved.sock.closed)
 	}
 }

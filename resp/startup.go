@@ -27,26 +27,26 @@ type nodeStart struct {
 	loading    *loading
 	bell       *turn.Bell
 
-	file     startup.File  // the configuration with which the node was started
-	lastRead startup.File  // the configuration as currentDifferences has last read it
-	lastEdit time.Time     // the modification time of the configuration file at that moment
-	notes    startup.Notes // the cluster's notes, as of the last applied change of settings
-	record   startup.Record
-	saved    string            // the text of the record on disk
-	save     func(text string) // keeps the record for the next start; nil until SetStart
-	isFirst  bool              // the data directory was empty
+	file         startup.File  // the configuration with which the node was started
+	lastRead     startup.File  // the configuration as currentDifferences has last read it
+	lastEdit     time.Time     // the modification time of the configuration file at that moment
+	notes        startup.Notes // the cluster's notes, as of the last applied change of settings
+	record       startup.Record
+	saved        string            // the text of the record on disk
+	save         func(text string) // keeps the record for the next start; nil until SetStart
+	isFirstStart bool              // the data directory was empty
 
-	// plannedAt is the feature level at which the node's lines were proposed, or 0. A node proposes its lines again
+	// proposedLevel is the feature level at which the node's lines were proposed, or 0. A node proposes its lines again
 	// when the level reaches engine.ConfigureLevel.
-	plannedAt int
-	isBusy    bool // an operation or a survey is in flight
+	proposedLevel int
+	isInFlight    bool // an operation or a survey is in flight
 	// isDelayingStart is true while the node keeps loading until its password and its users are applied.
 	isDelayingStart bool
 
 	password startup.Password // password is the requirepass with which the node was started.
-	// isPasswordOpen is true until the password's proposal has been applied or found unnecessary.
-	isPasswordOpen bool
-	onUserReset    func() // Options.OnUserReset; nil once the reset is applied
+	// isPasswordPending is true until the password's proposal has been applied or found unnecessary.
+	isPasswordPending bool
+	onUserReset       func() // Options.OnUserReset; nil once the reset is applied
 
 	survey memberSurvey
 
@@ -63,7 +63,7 @@ const (
 
 func (p *nodeStart) init(e *env, authorizer *authorizer, topology *topology, writes *writes, loading *loading) {
 	*p = nodeStart{env: e, authorizer: authorizer, topology: topology, writes: writes, loading: loading}
-	p.bell = e.proposing.AddIdle(p.turn)
+	p.bell = e.beforePropose.AddIdle(p.turn)
 	p.notes = startup.ReadNotes(nil)
 	p.password = startup.NewPassword(e.cfg.Str("requirepass"), e.cfg.Given("requirepass"))
 	loading.start = p
@@ -90,23 +90,23 @@ func (p *nodeStart) onSettings(settings map[string]string) {
 // last is the text most recently passed to save. It is empty at the first start, and "restored" at the first start of
 // a restored directory.
 func (s *Server) SetStart(last string, save func(given string)) {
-	p := &s.start
-	p.record = startup.Parse(last, p.file)
-	p.saved = last
-	p.save = save
-	p.isFirst = last == ""
-	p.plannedAt = 0
-	p.isPasswordOpen = true
-	p.wake()
+	start := &s.startup
+	start.record = startup.Parse(last, start.file)
+	start.saved = last
+	start.save = save
+	start.isFirstStart = last == ""
+	start.proposedLevel = 0
+	start.isPasswordPending = true
+	start.wake()
 }
 
 func (p *nodeStart) wake() { p.bell.Ring() }
 
-// describe describes this node for package startup. The node that bootstraps a cluster has the number 1.
-func (p *nodeStart) describe() startup.Start {
+// describeStart describes this node for package startup. The node that bootstraps a cluster has the number 1.
+func (p *nodeStart) describeStart() startup.Start {
 	status := p.replica.Status()
-	s := startup.Start{NodeID: status.NodeID, File: p.file, IsInMemory: p.isFirst && !p.cfg.Bool("appendonly")}
-	if p.isFirst && status.Number == 1 {
+	s := startup.Start{NodeID: status.NodeID, File: p.file, IsInMemory: p.isFirstStart && !p.cfg.Bool("appendonly")}
+	if p.isFirstStart && status.Number == 1 {
 		// A bootstrap needs a majority of the other listed nodes.
 		listed := strings.Count(p.cfg.Str("join"), ",") + 1
 		s.Founders = min(listed, (listed-1)/2+2)
@@ -122,12 +122,12 @@ func (p *nodeStart) awaitsBootstrapNode() bool { return p.notes.Author == "" && 
 func (p *nodeStart) isJoining() bool {
 	status := p.replica.Status()
 	isOlder := func(m MemberStatus) bool { return m.Level > 0 && m.Level < engine.ConfigureLevel }
-	return p.isFirst && status.Number != 1 && !slices.ContainsFunc(p.members(&status), isOlder)
+	return p.isFirstStart && status.Number != 1 && !slices.ContainsFunc(p.members(&status), isOlder)
 }
 
 // members returns the members of all shards.
 func (p *nodeStart) members(status *Status) []MemberStatus {
-	members := p.topology.withAdmitted(status.data()).Members
+	members := p.topology.withAdmitted(status.dataGroup()).Members
 	for _, shard := range p.topology.otherShards() {
 		members = slices.Concat(members, shard.Members)
 	}
@@ -144,11 +144,11 @@ func (p *nodeStart) importsUsers() bool { return !p.record.HasLines() && !p.isJo
 func (p *nodeStart) delaysServing() bool {
 	was := p.isDelayingStart
 	p.isDelayingStart = false
-	if p.isPasswordOpen {
-		n := p.node()
-		proposal, ok := p.proposal(n)
+	if p.isPasswordPending {
+		node := p.describeNode()
+		proposal, ok := p.passwordProposal(node)
 		isUnconditional := ok && proposal.Condition == engine.ProposeAlways
-		p.isDelayingStart = n.IsAlone && (p.hasUserChanges() || isUnconditional)
+		p.isDelayingStart = node.IsAlone && (p.hasUserChanges() || isUnconditional)
 	}
 
 	if p.isDelayingStart && !was {
@@ -165,7 +165,7 @@ func (p *nodeStart) hasUserChanges() bool {
 // turn takes the next step, once the node knows the current settings, users and members.
 func (p *nodeStart) turn(now time.Duration) turn.Wake {
 	switch {
-	case p.save == nil || p.isBusy:
+	case p.save == nil || p.isInFlight:
 		return turn.Idle()
 	case p.isDelayingStart:
 		// A loading node makes no linearizable read, but a sole member that leads has applied the whole log.
@@ -176,23 +176,23 @@ func (p *nodeStart) turn(now time.Duration) turn.Wake {
 		return turn.Idle()
 	}
 
-	p.authorizer.changes.begin(p.engine())
+	p.authorizer.userChanges.begin(p.engine())
 	p.proposeLines()
-	if !p.isBusy && p.isPasswordOpen {
+	if !p.isInFlight && p.isPasswordPending {
 		p.proposePassword()
 	}
 
 	// A survey asks the other members for their configuration. isBusy is set while a survey or a proposal is in flight.
-	isSurveyDue := !p.isBusy && !p.isDelayingStart && p.continueSurvey(now)
+	isSurveyDue := !p.isInFlight && !p.isDelayingStart && p.continueSurvey(now)
 	switch {
-	case p.isBusy:
+	case p.isInFlight:
 	case p.isDelayingStart:
 		return turn.At(now + startPoll)
 	case p.engine().Level() < settingsLevel: // A new cluster is about to raise its level.
 		return turn.Each(turn.Never)
 	case isSurveyDue:
 		return turn.At(max(p.survey.askAt, now+startPoll))
-	case p.plannedAt < engine.ConfigureLevel:
+	case p.proposedLevel < engine.ConfigureLevel:
 		// The configuration is proposed again when the cluster reaches that feature level.
 		return turn.At(now + levelPoll)
 	}
@@ -201,9 +201,9 @@ func (p *nodeStart) turn(now time.Duration) turn.Wake {
 
 // whenApplied calls done when the operation that was just added is applied. After a failure, the next turn tries again.
 func (p *nodeStart) whenApplied(done func()) {
-	p.isBusy = true
-	p.writes.own(func(failed bool) {
-		p.isBusy = false
+	p.isInFlight = true
+	p.writes.registerInternalOp(func(failed bool) {
+		p.isInFlight = false
 		if !failed {
 			done()
 		}
@@ -215,18 +215,18 @@ func (p *nodeStart) whenApplied(done func()) {
 // that shard manages both.
 func (p *nodeStart) proposeLines() {
 	level := p.engine().Level()
-	if level < settingsLevel || min(level, engine.ConfigureLevel) <= p.plannedAt || p.awaitsBootstrapNode() {
+	if level < settingsLevel || min(level, engine.ConfigureLevel) <= p.proposedLevel || p.awaitsBootstrapNode() {
 		return
 	}
 	var lines map[string]string
-	if p.topology.isHome() {
-		lines = p.describe().Plan(&p.record, p.engine())
+	if p.topology.isFirstShard() {
+		lines = p.describeStart().Plan(&p.record, p.engine())
 	}
 	p.propose(lines, func() {
-		p.plannedAt = level
+		p.proposedLevel = level
 		p.logDifferingUsers()
 		p.record.KeepLines(p.file, p.engine(), level)
-		p.keepRecord()
+		p.persistRecord()
 		p.logDifferences()
 	})
 }
@@ -275,9 +275,9 @@ func (p *nodeStart) logLines(lines map[string]string) {
 
 // onUsersFile is called when ACL LOAD or ACL SAVE has made the users and the lines of the aclfile equal.
 func (p *nodeStart) onUsersFile(lines []string) {
-	if p.plannedAt > 0 && len(startup.DifferingUsers(p.authorizer.users.All(), lines)) == 0 {
+	if p.proposedLevel > 0 && len(startup.DifferingUsers(p.authorizer.users.All(), lines)) == 0 {
 		p.record.KeepUsers(lines, p.engine())
-		p.keepRecord()
+		p.persistRecord()
 	}
 }
 
@@ -295,18 +295,18 @@ func (p *nodeStart) rewriteFile() error {
 		return nil
 	}
 
-	if p.plannedAt > 0 {
+	if p.proposedLevel > 0 {
 		p.record.KeepRewritten(startup.NewFile(rewritten, nil), p.engine())
 		p.record.KeepRewrittenDefault(usersBefore, users)
-		p.keepRecord()
+		p.persistRecord()
 	}
 	return p.checkRewrittenLogins(rewritten, users)
 }
 
-// keepRecord persists the record of this start's configuration, which the next start compares with its own. An
+// persistRecord persists the record of this start's configuration, which the next start compares with its own. An
 // unchanged record is not written.
-func (p *nodeStart) keepRecord() {
-	p.record.BeginHistory(p.node(), p.engine())
+func (p *nodeStart) persistRecord() {
+	p.record.BeginHistory(p.describeNode(), p.engine())
 	if text := p.record.String(); text != p.saved {
 		p.saved = text
 		p.save(text)
@@ -328,7 +328,7 @@ type memberSurvey struct {
 }
 
 const (
-	surveyWait     = time.Second // how long a survey waits for a connected member
+	surveyTimeout  = time.Second // how long a survey waits for a connected member
 	surveyPauseMax = 2 * time.Second
 )
 
@@ -345,12 +345,12 @@ func (p *nodeStart) withholdsEviction() bool {
 // needsSurvey reports whether the replies of the members could change anything now.
 func (p *nodeStart) needsSurvey() bool {
 	switch {
-	case p.plannedAt == 0:
+	case p.proposedLevel == 0:
 		return false
-	case !p.topology.isHome():
+	case !p.topology.isFirstShard():
 		return p.withholdsEviction()
 	}
-	return !p.survey.isSettled && p.describe().NeedsSurvey(&p.notes, p.engine())
+	return !p.survey.isSettled && p.describeStart().NeedsSurvey(&p.notes, p.engine())
 }
 
 // continueSurvey acts on the result of a survey, or starts a survey. It reports whether a later turn has more to do.
@@ -373,12 +373,12 @@ func (p *nodeStart) continueSurvey(now time.Duration) bool {
 
 	survey := *s.result
 	s.isLimitConfirmed = p.notes.Founders == 0 && survey.Confirms(p.file, p.topology.ownShard())
-	if !p.topology.isHome() {
+	if !p.topology.isFirstShard() {
 		s.result = nil
 		return !s.isLimitConfirmed
 	}
 
-	if lines := p.describe().Agree(survey, p.engine()); lines != nil {
+	if lines := p.describeStart().Agree(survey, p.engine()); lines != nil {
 		p.propose(lines, func() {}) // The next turn continues with the same survey.
 		return true
 	}
@@ -406,15 +406,15 @@ func (p *nodeStart) askMembers() {
 
 		survey := startup.NewSurvey(append(replies, s.ownStatus()), shardOf)
 		s.result = &survey
-		p.isBusy = false
+		p.isInFlight = false
 	}
 
-	p.isBusy = true
-	q := &peerQuery{wait: surveyWait, end: func(_ engine.Reply, replies [][]string) {
+	p.isInFlight = true
+	q := &peerQuery{messageTimeout: surveyTimeout, onReplies: func(_ engine.Reply, replies [][]string) {
 		end(replies)
 		p.wake()
 	}}
-	q.send(s.queries, p.peers.others.Nodes(), [][]byte{[]byte("RAFT"), []byte("STATUS")}, surveyWait)
+	q.send(s.queries, p.peers.others.Nodes(), [][]byte{[]byte("RAFT"), []byte("STATUS")}, surveyTimeout)
 	if !q.await(s.queries) {
 		// There is no other node to wait for.
 		end(nil)
@@ -470,7 +470,7 @@ func (p *nodeStart) logDifferences() {
 // statusFields returns the RAFT STATUS fields on this node's configuration, as alternating names and values. Package
 // health and the surveys of other nodes read these fields.
 func (p *nodeStart) statusFields() []string {
-	texts := p.file.SurveyFields(p.plannedAt > 0 && p.plannedAt >= min(p.engine().Level(), engine.ConfigureLevel))
+	texts := p.file.SurveyFields(p.proposedLevel > 0 && p.proposedLevel >= min(p.engine().Level(), engine.ConfigureLevel))
 	if list := p.currentDifferences(); list != nil {
 		text, _ := json.Marshal(list) // cannot fail for strings
 		texts = append(texts, "directives_differ", string(text))
@@ -485,7 +485,7 @@ func (p *nodeStart) statusFields() []string {
 // restarting the node, so the files are read again after an edit of the main file, and before a difference is reported.
 // If the configuration is invalid now, the last one counts: the next start reports the error.
 func (p *nodeStart) currentDifferences() [][3]string {
-	if p.plannedAt == 0 {
+	if p.proposedLevel == 0 {
 		// The startup has not proposed this node's configuration yet.
 		return nil
 	}
@@ -518,12 +518,12 @@ func (p *nodeStart) countDifferences() int {
 
 	p.recountAt = p.now.Mono + recountPause
 	p.differenceCount = len(p.currentDifferences())
-	if directive, _ := p.authorizer.differingFile(); directive != "" {
+	if directive, _ := p.authorizer.differingUsersDirective(); directive != "" {
 		p.differenceCount++
 	}
 	return p.differenceCount
 }
 
 func infoConfig(s *infoSource) []infoField {
-	return []infoField{{"config_differences", s.start.countDifferences()}}
+	return []infoField{{"config_differences", s.startup.countDifferences()}}
 }

@@ -36,7 +36,7 @@ func TestRewriteNamesTheLoginsThatARestartWouldRevive(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			c := newFileCluster(t)
-			c.common = test.file
+			c.commonLines = test.file
 			c.do("0")
 			conn := c.running[0].dial()
 			conn.expect("+OK\r\n", "AUTH", "default", "a")
@@ -65,7 +65,7 @@ func TestRewriteNamesTheLoginsThatARestartWouldRevive(t *testing.T) {
 			}
 
 			c.running[0].srv.SetLoading(true)
-			if err := c.running[0].srv.start.rewriteFile(); err != nil {
+			if err := c.running[0].srv.startup.rewriteFile(); err != nil {
 				t.Errorf("while the node loads: %v", err)
 			}
 		})

@@ -42,7 +42,7 @@ func TestRequirepassAndACLAsRedis(t *testing.T) {
 			requirepass = step[3]
 		}
 		for _, words := range append([][]string{step}, probes...) {
-			got, want := sizes.ReplaceAllString(c.do(words...), ""), sizes.ReplaceAllString(o.do(words...), "")
+			got, want := versionDependentACLParts.ReplaceAllString(c.do(words...), ""), versionDependentACLParts.ReplaceAllString(o.do(words...), "")
 			if got != want {
 				t.Fatalf("step %d, %q: after it, %q\n got %q\nwant %q", i, step, words, got, want)
 			}
@@ -55,13 +55,13 @@ func TestRequirepassDirectiveFollowsTheLog(t *testing.T) {
 	h := newHarness(t, "--requirepass", "old")
 	c := h.dial()
 	c.expect("+OK\r\n", "AUTH", "old")
-	h.rep.atOnce = false
+	h.rep.completesAtOnce = false
 	c.send("CONFIG", "SET", "requirepass", "dropped")
 	h.turn(c)
-	h.rep.failOne(ErrDropped)
-	h.rep.atOnce = true
-	h.rest(c)
-	if reply, got := c.got(), h.cfg.Str("requirepass"); reply[0] != '-' || got != "old" {
+	h.rep.failOldest(ErrDropped)
+	h.rep.completesAtOnce = true
+	h.runUntilIdle(c)
+	if reply, got := c.takeOutput(), h.cfg.Str("requirepass"); reply[0] != '-' || got != "old" {
 		t.Errorf("after a dropped CONFIG SET, the reply is %q and requirepass is %q, want an error and old", reply, got)
 	}
 	c.send("CONFIG", "SET", "requirepass", "new")
@@ -73,13 +73,13 @@ func TestPendingStartupPasswordDoesNotSpin(t *testing.T) {
 	h := newHarness(t, "--requirepass", "new")
 	h.srv.loading.upToDate = true
 	h.srv.SetStart("old", func(string) {})
-	h.rep.queue = make([]*Batch, batchesInFlight)
+	h.rep.proposed = make([]*Batch, batchesInFlight)
 	h.srv.Begin(h.now)
 	h.srv.ProposeBatch()
 	if wake := h.srv.Flush(h.now); wake <= h.now.Mono {
 		t.Errorf("the next turn is due at %v, now it is %v", wake, h.now.Mono)
 	}
-	h.rep.queue = nil
+	h.rep.proposed = nil
 	if wake := h.srv.Flush(h.now); wake > h.now.Mono {
 		t.Errorf("the next turn is due at %v, and there is work now, at %v", wake, h.now.Mono)
 	}
@@ -93,7 +93,7 @@ func TestSharedSettingsAreReplicatedThroughLog(t *testing.T) {
 	saved := ""
 	before := engine.HashPassword(nil) + "\nmaxmemory 0\nmaxmemory-policy noeviction"
 	h.srv.SetStart(before, func(given string) { saved = given })
-	h.rest()
+	h.runUntilIdle()
 	h.turn()
 	if values, _ := h.rep.eng.Settings(); values["maxmemory"] != "1073741824" {
 		t.Errorf("after the start: %v", values)
@@ -119,17 +119,17 @@ func TestSharedSettingsAreReplicatedThroughLog(t *testing.T) {
 // fileCluster is a passwordCluster whose nodes keep running, have configuration files, and exchange messages.
 type fileCluster struct {
 	*passwordCluster
-	running  map[int]*harness
-	messages []func()
-	common   string         // lines that every node's configuration file has
-	replaced map[int]uint64 // added to a node's number: 10 for each time it was replaced
+	running       map[int]*harness
+	messages      []func()
+	commonLines   string         // lines that every node's configuration file has
+	numberOffsets map[int]uint64 // added to a node's number: 10 for each time it was replaced
 
 	hasUserLines bool // Users are defined in the configuration file instead of an aclfile.
 }
 
 func newFileCluster(t *testing.T) *fileCluster {
 	return &fileCluster{passwordCluster: newPasswordCluster(t), running: map[int]*harness{},
-		replaced: map[int]uint64{}}
+		numberOffsets: map[int]uint64{}}
 }
 
 // start starts a node. A line "NAME=VALUE" is a directive, and "USER:RULE,RULE" is a line of the node's aclfile.
@@ -152,19 +152,19 @@ func (c *fileCluster) start(node int, lines []string) {
 		directives += users
 	}
 	path := filepath.Join(c.dir, strconv.Itoa(node))
-	for suffix, text := range map[string]string{".conf": directives + c.common, ".acl": users} {
+	for suffix, text := range map[string]string{".conf": directives + c.commonLines, ".acl": users} {
 		if err := os.WriteFile(path+suffix, []byte(text), 0o600); err != nil {
 			c.t.Fatal(err)
 		}
 	}
 	h := c.server(node, path+".conf")
-	h.rep.status.Number += c.replaced[node]
+	h.rep.status.Number += c.numberOffsets[node]
 	h.srv.peers.sendTo = func(number uint64, data []byte) bool {
 		data = bytes.Clone(data)
 		c.messages = append(c.messages, func() { c.running[int(number)%10-1].srv.Deliver(data) })
 		return true
 	}
-	h.srv.peers.cast = func(data []byte) {
+	h.srv.peers.broadcast = func(data []byte) {
 		for other := range c.running {
 			if other != node {
 				h.srv.peers.sendTo(uint64(other+1), data)
@@ -174,7 +174,7 @@ func (c *fileCluster) start(node int, lines []string) {
 	c.running[node] = h
 	c.announceMembers()
 	h.srv.SetLoading(true)
-	h.srv.SetStart(c.records[node], func(text string) { c.records[node] = text })
+	h.srv.SetStart(c.startRecords[node], func(text string) { c.startRecords[node] = text })
 	h.srv.SetLoading(false)
 }
 
@@ -185,7 +185,7 @@ func (c *fileCluster) announceMembers() {
 		members = append(members, MemberStatus{ID: status.NodeID, Number: status.Number, Level: c.state.Level()})
 	}
 	for _, h := range c.running {
-		h.rep.status.data().Members = members
+		h.rep.status.dataGroup().Members = members
 		h.setLevel(c.state.Level())
 		h.srv.Reached()
 	}
@@ -218,11 +218,11 @@ func (c *fileCluster) do(steps string) {
 		case err == nil:
 			c.start(node, words[1:])
 		case words[0] == "wipe":
-			delete(c.records, n)
+			delete(c.startRecords, n)
 			for _, h := range c.running {
 				h.srv.Lost(c.running[n].rep.status.Number)
 			}
-			c.replaced[n] += 10
+			c.numberOffsets[n] += 10
 		case words[0] == "level":
 			if n < c.state.Level() {
 				c.state = newEngine()
@@ -231,10 +231,10 @@ func (c *fileCluster) do(steps string) {
 			c.announceMembers()
 		case words[0] == "founders":
 			for i := range n {
-				c.common += fmt.Sprintf("join 127.0.0.1:%d\n", i+1)
+				c.commonLines += fmt.Sprintf("join 127.0.0.1:%d\n", i+1)
 			}
 		case words[0] == "memory":
-			c.common += "appendonly no\nsave \"\"\n"
+			c.commonLines += "appendonly no\nsave \"\"\n"
 		case words[0] == "restore":
 			c.restore()
 			clear(c.running)
@@ -248,8 +248,8 @@ func (c *fileCluster) do(steps string) {
 	}
 }
 
-// reporting returns the numbers of the nodes whose status has the field, concatenated into one string.
-func (c *fileCluster) reporting(field string) (nodes string) {
+// nodesWithField returns the numbers of the nodes whose status has the field, concatenated into one string.
+func (c *fileCluster) nodesWithField(field string) (nodes string) {
 	for _, node := range slices.Sorted(maps.Keys(c.running)) {
 		if valueOf(c.running[node].srv.NodeStatus(), field) != "" {
 			nodes += strconv.Itoa(node)
@@ -311,7 +311,7 @@ func TestDirectivesAtStart(t *testing.T) {
 					t.Errorf("after %s, node %d has %q, want %q", test.steps, node, got, test.want)
 				}
 			}
-			if got := c.reporting("directives_differ"); got != test.differing {
+			if got := c.nodesWithField("directives_differ"); got != test.differing {
 				t.Errorf("after %s, the nodes %q report a difference, want %q", test.steps, got, test.differing)
 			}
 		})
@@ -356,7 +356,7 @@ func TestUsersAtStart(t *testing.T) {
 			if got := strings.Join(logins, " "); got != test.want {
 				t.Errorf("after %s, the logins are %q, want %q", test.steps, got, test.want)
 			}
-			if got := c.reporting("users_differing"); got != test.differing {
+			if got := c.nodesWithField("users_differing"); got != test.differing {
 				t.Errorf("after %s, the nodes %q report a difference, want %q", test.steps, got, test.differing)
 			}
 		}
@@ -408,7 +408,7 @@ func TestNoEvictionUntilAllInitialNodesConfirmTheLimit(t *testing.T) {
 		c.run()
 		return h.dial().do("DBSIZE")
 	}
-	if got := keysAfterEviction(); got != ":1\r\n" || c.reporting("directives_differ") != "0" {
+	if got := keysAfterEviction(); got != ":1\r\n" || c.nodesWithField("directives_differ") != "0" {
 		t.Errorf("with one founding node, DBSIZE is %q, want 1 and a report of the policy", got)
 	}
 	c.do("1" + cache)
@@ -424,15 +424,15 @@ func TestStartupDirectiveDoesNotUndoAConcurrentConfigSet(t *testing.T) {
 	c.do("0 maxmemory=1; 1 maxmemory=1")
 	c.start(1, []string{"maxmemory=2"})
 	late := c.running[1]
-	late.srv.loading.upToDate, late.rep.atOnce = true, false
+	late.srv.loading.upToDate, late.rep.completesAtOnce = true, false
 	late.turn()
-	if len(late.rep.queue) != 1 {
-		t.Fatalf("the node has proposed %d batches, want 1", len(late.rep.queue))
+	if len(late.rep.proposed) != 1 {
+		t.Fatalf("the node has proposed %d batches, want 1", len(late.rep.proposed))
 	}
 	delete(c.running, 1)
 	c.do("CONFIG SET maxmemory 2; CONFIG SET maxmemory 3")
 	c.running[1] = late
-	late.rep.atOnce = true
+	late.rep.completesAtOnce = true
 	c.run()
 	if settings, _ := c.state.Settings(); settings["maxmemory"] != "3" {
 		t.Errorf("maxmemory is %s, want 3", settings["maxmemory"])

@@ -32,7 +32,7 @@ func TestNoUserLineChangesAccessSilently(t *testing.T) {
 			c.running[0].srv.log = slog.New(slog.NewTextHandler(&log, nil))
 			c.run()
 
-			if got := c.valid("a", "b"); len(got) != 1 || got[0] != test.valid {
+			if got := c.validPasswords("a", "b"); len(got) != 1 || got[0] != test.valid {
 				t.Errorf("the valid passwords are %q, want %q", got, test.valid)
 			}
 			has := func(text string) bool { return strings.Contains(log.String(), text) }
@@ -71,7 +71,7 @@ func TestStatusFollowsCorrectedUserLines(t *testing.T) {
 		if err := os.WriteFile(c.running[0].cfg.File(), []byte(corrected), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if c.reporting("users_differ_from") != "" {
+		if c.nodesWithField("users_differ_from") != "" {
 			t.Errorf("the file %q still counts as different", corrected)
 		}
 	}
@@ -102,7 +102,7 @@ func TestStatusNamesARequirepassThatAUserLineOverrides(t *testing.T) {
 		c := newFileCluster(t)
 		c.hasUserLines = true
 		c.do("0 requirepass=a " + lines)
-		if got, _ := c.running[0].srv.authorizer.differingFile(); got != want {
+		if got, _ := c.running[0].srv.authorizer.differingUsersDirective(); got != want {
 			t.Errorf("%s: the differing directive is %q, want %q", lines, got, want)
 		}
 	}

@@ -25,16 +25,16 @@ const (
 // passwordCluster simulates a cluster with one Server for each node. All servers apply their entries to one shared
 // engine.
 type passwordCluster struct {
-	t       *testing.T
-	dir     string
-	state   *engine.Engine
-	members int
-	epoch   int            // counts the restores, each of which gives the nodes new IDs
-	records map[int]string // by node: the directives that the node saved at its previous start
+	t            *testing.T
+	dir          string
+	state        *engine.Engine
+	members      int
+	restoreCount int            // counts the restores, each of which gives the nodes new IDs
+	startRecords map[int]string // by node: the directives that the node saved at its previous start
 }
 
 func newPasswordCluster(t *testing.T) *passwordCluster {
-	c := &passwordCluster{t: t, dir: t.TempDir(), state: newEngine(), members: 1, records: map[int]string{}}
+	c := &passwordCluster{t: t, dir: t.TempDir(), state: newEngine(), members: 1, startRecords: map[int]string{}}
 	c.raiseLevel(engine.Level)
 	return c
 }
@@ -54,32 +54,32 @@ func (h *harness) setLevel(level int) {
 func (c *passwordCluster) server(node int, flags ...string) *harness {
 	h := newHarness(c.t, append(flags, "--dir", c.dir)...)
 	h.rep.eng, h.rep.index = c.state, c.state.Applied()
-	h.rep.status.NodeID = fmt.Sprintf("%020d%020d", c.epoch, node)
+	h.rep.status.NodeID = fmt.Sprintf("%020d%020d", c.restoreCount, node)
 	h.rep.status.Number = uint64(node + 1)
 	h.setLevel(c.state.Level())
-	group := h.rep.status.data()
+	group := h.rep.status.dataGroup()
 	for len(group.Members) < c.members {
 		group.Members = append(group.Members, MemberStatus{Number: uint64(len(group.Members) + 1), Voter: true})
 	}
 	return h
 }
 
-// begin starts a node with the given requirepass, and returns before the node's first turn.
-func (c *passwordCluster) begin(node int, requirepass string, flags ...string) *harness {
+// startWithoutTurn starts a node with the given requirepass, and returns before the node's first turn.
+func (c *passwordCluster) startWithoutTurn(node int, requirepass string, flags ...string) *harness {
 	if requirepass != noLine {
 		flags = append(flags, "--requirepass", requirepass)
 	}
 	c.members = max(c.members, node+1)
 	h := c.server(node, flags...)
 	h.srv.SetLoading(true)
-	h.srv.SetStart(c.records[node], func(text string) { c.records[node] = text })
+	h.srv.SetStart(c.startRecords[node], func(text string) { c.startRecords[node] = text })
 	h.srv.SetLoading(false)
 	return h
 }
 
 // start starts a node, and runs it until it has nothing more to propose. A node with a new number joins the cluster.
 func (c *passwordCluster) start(node int, requirepass string, flags ...string) *harness {
-	h := c.begin(node, requirepass, flags...)
+	h := c.startWithoutTurn(node, requirepass, flags...)
 	for range 8 {
 		h.turn()
 	}
@@ -111,13 +111,13 @@ func (c *passwordCluster) reload() {
 // restore turns the current state into a new cluster of one node, as foxtail restore does.
 func (c *passwordCluster) restore() {
 	c.reload()
-	c.epoch++
+	c.restoreCount++
 	c.members = 1
-	c.records = map[int]string{0: "restored"}
+	c.startRecords = map[int]string{0: "restored"}
 }
 
-// valid returns the candidate passwords with which a client can log in, or only noPassword if any password works.
-func (c *passwordCluster) valid(candidates ...string) (valid []string) {
+// validPasswords returns the candidate passwords with which a client can log in, or only noPassword if any password works.
+func (c *passwordCluster) validPasswords(candidates ...string) (valid []string) {
 	conn := c.server(0).dial()
 	if conn.do("AUTH", "default", "a password that was never set") == "+OK\r\n" {
 		return []string{noPassword}
@@ -159,9 +159,9 @@ func TestRequirepassAtStart(t *testing.T) {
 			for step := range strings.FieldsSeq(test.steps) {
 				switch what, value, _ := strings.Cut(step, "="); what {
 				case "set":
-					c.command(c.valid("a", "b", "c")[0], "CONFIG", "SET", "requirepass", value)
+					c.command(c.validPasswords("a", "b", "c")[0], "CONFIG", "SET", "requirepass", value)
 				case "add":
-					c.command(c.valid("a", "b", "c")[0], "ACL", "SETUSER", "default", ">"+value)
+					c.command(c.validPasswords("a", "b", "c")[0], "ACL", "SETUSER", "default", ">"+value)
 				case "shrink":
 					c.members = 1
 				case "restore":
@@ -170,7 +170,7 @@ func TestRequirepassAtStart(t *testing.T) {
 					c.start(int(what[0]-'0'), strings.Replace(value, "-", noLine, 1))
 				}
 			}
-			if got := strings.Join(c.valid("a", "b", "c"), " "); got != test.want {
+			if got := strings.Join(c.validPasswords("a", "b", "c"), " "); got != test.want {
 				t.Errorf("after %s, the valid passwords are %q, want %q", test.steps, got, test.want)
 			}
 		})
@@ -185,7 +185,7 @@ func TestJoiningNodeSetsNoPassword(t *testing.T) {
 	for range 2 {
 		c.start(1, "a", "--join-user", "node", "--join-password", "p")
 	}
-	if got := c.valid("a"); !slices.Equal(got, []string{noPassword}) {
+	if got := c.validPasswords("a"); !slices.Equal(got, []string{noPassword}) {
 		t.Errorf("the valid passwords are %q, want a cluster without a password", got)
 	}
 }
@@ -198,7 +198,7 @@ func TestSingleNodeLoadsUntilItsNewPasswordIsApplied(t *testing.T) {
 		c.start(0, "old")
 		replayed := c.state
 		c.state = newEngine() // The node has loaded its snapshot, but has not yet replayed its log.
-		h := c.begin(0, line)
+		h := c.startWithoutTurn(0, line)
 		c.state, h.rep.eng, h.rep.index = replayed, replayed, replayed.Applied()
 		for turns := 0; h.srv.loading.lacksUsers; turns++ {
 			if turns == 8 {
@@ -206,7 +206,7 @@ func TestSingleNodeLoadsUntilItsNewPasswordIsApplied(t *testing.T) {
 			}
 			h.turn()
 		}
-		if got, want := c.valid("old", "new"), strings.TrimPrefix(line, noLine); !slices.Equal(got, []string{want}) {
+		if got, want := c.validPasswords("old", "new"), strings.TrimPrefix(line, noLine); !slices.Equal(got, []string{want}) {
 			t.Errorf("%s: the node serves clients while the passwords are %q, want %q", line, got, want)
 		}
 	}
@@ -219,7 +219,7 @@ func TestUpgradeMovesThePasswordIntoTheLog(t *testing.T) {
 	c.state = newEngine()
 	c.members = 3
 	c.raiseLevel(5)
-	c.records[1], c.records[2] = engine.HashPassword([]byte("a")), engine.HashPassword([]byte("a"))
+	c.startRecords[1], c.startRecords[2] = engine.HashPassword([]byte("a")), engine.HashPassword([]byte("a"))
 	without, with := c.start(1, noLine), c.start(2, "a")
 	if c.state.UsersChanged() != 0 {
 		t.Fatal("a node has changed the users at level 5")
@@ -231,7 +231,7 @@ func TestUpgradeMovesThePasswordIntoTheLog(t *testing.T) {
 		h.now.Mono += levelPoll
 		h.turn()
 	}
-	if got := c.valid("a"); !slices.Equal(got, []string{"a"}) {
+	if got := c.validPasswords("a"); !slices.Equal(got, []string{"a"}) {
 		t.Errorf("at level 6, the valid passwords are %q, want a", got)
 	}
 }
@@ -242,9 +242,9 @@ func TestUpgradeRevivesNoPassword(t *testing.T) {
 	for previous, want := range map[string]string{"a": "c", "c": "b"} {
 		c := newPasswordCluster(t)
 		c.command("", "CONFIG", "SET", "requirepass", "c")
-		c.records[1] = engine.HashPassword([]byte(previous))
+		c.startRecords[1] = engine.HashPassword([]byte(previous))
 		c.start(1, "b")
-		if got := c.valid("a", "b", "c"); !slices.Equal(got, []string{want}) {
+		if got := c.validPasswords("a", "b", "c"); !slices.Equal(got, []string{want}) {
 			t.Errorf("the cluster had c, and a file went from %s to b: got %q, want %s", previous, got, want)
 		}
 	}
@@ -265,7 +265,7 @@ func TestACLFileAndRequirepass(t *testing.T) {
 			}
 			c.start(0, "a", "--aclfile", path)
 			c.start(0, "b", "--aclfile", path)
-			if got := strings.Join(c.valid("a", "b", "c"), " "); got != test.want || c.state.User("app") == nil {
+			if got := strings.Join(c.validPasswords("a", "b", "c"), " "); got != test.want || c.state.User("app") == nil {
 				t.Errorf("the valid passwords are %q, want %q; the user app is %v", got, test.want, c.state.User("app"))
 			}
 		})
@@ -275,12 +275,12 @@ func TestACLFileAndRequirepass(t *testing.T) {
 // passwordModel implements the documented rules for requirepass, as a reference for the server. Its times are step
 // numbers.
 type passwordModel struct {
-	valid     []string        // the passwords that currently work, sorted
-	lostAt    map[string]int  // when each password was last removed
-	revoked   map[string]bool // the passwords that a command has removed
-	source    int             // the node whose file set the password, or -1
-	nodes     []modelNode
-	isRestore bool // the next start is the first after a restore
+	valid      []string        // the passwords that currently work, sorted
+	removedAt  map[string]int  // when each password was last removed
+	revoked    map[string]bool // the passwords that a command has removed
+	sourceNode int             // the node whose file set the password, or -1
+	nodes      []modelNode
+	isRestore  bool // the next start is the first after a restore
 }
 
 type modelNode struct {
@@ -295,12 +295,12 @@ func (m *passwordModel) change(now int, to []string, source int) {
 	}
 	for _, password := range m.valid {
 		if !slices.Contains(to, password) {
-			m.lostAt[password] = now
+			m.removedAt[password] = now
 			m.revoked[password] = source < 0 && password != noPassword
 		}
 	}
 	m.valid = to
-	m.source = source
+	m.sourceNode = source
 }
 
 func (m *passwordModel) start(now, node int, line string) {
@@ -313,14 +313,14 @@ func (m *passwordModel) start(now, node int, line string) {
 			m.change(now, []string{value}, 0)
 		}
 		if node == 0 && !m.isRestore {
-			clear(m.lostAt)
+			clear(m.removedAt)
 		}
 		return
 	}
 	n := &m.nodes[node]
 	isEdited := hasLine && (value != n.value || value == noPassword && !n.hadLine)
-	isStale := m.lostAt[value] > n.since || m.revoked[value]
-	follows := len(m.nodes) == 1 && m.source == 0
+	isStale := m.removedAt[value] > n.since || m.revoked[value]
+	follows := len(m.nodes) == 1 && m.sourceNode == 0
 	if !slices.Contains(m.valid, value) && (follows && (hasLine || n.hadLine) || isEdited && !isStale) {
 		m.change(now, []string{value}, node)
 	}
@@ -338,7 +338,7 @@ func TestPasswordsAgreeWithModel(t *testing.T) {
 	for seed := range tier.Sample[uint64](3, 12) {
 		r := rand.New(rand.NewPCG(seed, 59))
 		c := newPasswordCluster(t)
-		m := &passwordModel{valid: []string{noPassword}, lostAt: map[string]int{}, revoked: map[string]bool{}}
+		m := &passwordModel{valid: []string{noPassword}, removedAt: map[string]int{}, revoked: map[string]bool{}}
 		anyLine := func() string { return append([]string{noLine}, passwords...)[r.IntN(len(passwords)+1)] }
 		var files, trace []string
 		for now := 1; now <= 30; now++ {
@@ -357,7 +357,7 @@ func TestPasswordsAgreeWithModel(t *testing.T) {
 				}
 				files = []string{anyLine()}
 				m.nodes = nil
-				m.source = -1
+				m.sourceNode = -1
 				start(0)
 			case kind == 1 && len(files) < 3: // A joining node needs a valid password.
 				files = append(files, m.valid[r.IntN(len(m.valid))])
@@ -379,7 +379,7 @@ func TestPasswordsAgreeWithModel(t *testing.T) {
 				files[node] = anyLine()
 				start(node)
 			}
-			if got := c.valid(passwords...); !slices.Equal(got, m.valid) {
+			if got := c.validPasswords(passwords...); !slices.Equal(got, m.valid) {
 				t.Fatalf("seed %d: the valid passwords are %q, want %q, after:\n%s", seed, got, m.valid,
 					strings.Join(trace, "\n"))
 			}
@@ -408,7 +408,7 @@ func TestClientConnectedDuringLoadingIsNotAuthenticated(t *testing.T) {
 	h.rep.eng = known
 	h.srv.SetLoading(false)
 	h.turn()
-	if early.standing != stranger {
+	if early.loginState != notLoggedIn {
 		t.Error("a client that came before the users were known is logged in")
 	}
 	early.expect("-"+string(errNoAuth)+"\r\n", "GET", "a")
@@ -422,22 +422,22 @@ func TestClientConnectedDuringLoadingIsNotAuthenticated(t *testing.T) {
 // change stays logged in, as in Redis. A connection that was accepted afterwards must log in.
 func TestPasswordlessLoginIsDecidedAtAcceptTime(t *testing.T) {
 	h := newHarness(t)
-	h.rep.atOnce, h.withholdsProofs = false, true
+	h.rep.completesAtOnce, h.withholdsProofs = false, true
 	accept := func() *testConn {
 		sock := newSocket()
 		return &testConn{Conn: h.srv.Accept(sock, Standalone), h: h, sock: sock}
 	}
 	before := accept()
-	h.rep.readsReady()
+	h.rep.completeReadRound()
 	h.turn()
 	after, user := accept(), accept()
 	after.expect("", "SET", "intruder", "1")
 	user.expect("", "AUTH", "secret")
 	(&shardPair{t: t}).apply(h, func(b *engine.BatchWriter) { b.SetUser("default", nil, []string{hashRule("secret")}) })
-	h.rep.readsReady()
-	h.rep.atOnce = true
-	h.rest(after, user)
-	if got := after.got() + user.got(); got != "-"+string(errNoAuth)+"\r\n+OK\r\n" {
+	h.rep.completeReadRound()
+	h.rep.completesAtOnce = true
+	h.runUntilIdle(after, user)
+	if got := after.takeOutput() + user.takeOutput(); got != "-"+string(errNoAuth)+"\r\n+OK\r\n" {
 		t.Errorf("the replies are %q", got)
 	}
 	before.expect(":0\r\n", "EXISTS", "intruder")
@@ -507,7 +507,7 @@ func TestACLFileUsersLogInWhileLoading(t *testing.T) {
 	early.expect("+OK\r\n", "AUTH", "node", "old")
 	early.expect("-"+string(engine.NoPermCommand("node", "client|id"))+"\r\n", "CLIENT", "ID")
 	h.srv.writes.batch.enc.LoadUsers([]string{"user default off", "user node on >new +@all"})
-	h.srv.writes.own(nil)
+	h.srv.writes.registerInternalOp(nil)
 	h.turn()
 	h.srv.SetLoading(false)
 	h.turn()

@@ -156,8 +156,8 @@ type MemberStatus struct {
 	StandsInFor string
 }
 
-// data returns the status of the group with this node's keys.
-func (s *Status) data() *GroupStatus {
+// dataGroup returns the status of the group with this node's keys.
+func (s *Status) dataGroup() *GroupStatus {
 	for i := range s.Groups {
 		if s.Groups[i].Group != 0 {
 			return &s.Groups[i]

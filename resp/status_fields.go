@@ -53,7 +53,7 @@ func infoTLS(s *infoSource) (fields []infoField) {
 }
 
 // maintenanceFields are the fields of RAFT STATUS about certificates, disks, the archive, moves and REPLICAOF.
-func maintenanceFields(st *Status, l *topology) (texts []string) {
+func maintenanceFields(st *Status, topo *topology) (texts []string) {
 	add := func(name string, value any) { texts = append(texts, name, fmt.Sprint(value)) }
 	for _, c := range st.Certificates {
 		add("tls_"+c.Kind+"_cert_expires_in_seconds", c.secondsLeft())
@@ -66,7 +66,7 @@ func maintenanceFields(st *Status, l *topology) (texts []string) {
 	}
 
 	var full []string
-	for _, m := range st.data().Members {
+	for _, m := range st.dataGroup().Members {
 		if m.DiskFull {
 			full = append(full, m.ID)
 		}
@@ -87,8 +87,8 @@ func maintenanceFields(st *Status, l *topology) (texts []string) {
 	}
 
 	stuck := st.Stuck
-	if st.data().Role == "leader" && stuck.Reason == "" {
-		stuck = l.waitingMove()
+	if st.dataGroup().Role == "leader" && stuck.Reason == "" {
+		stuck = topo.waitingMove()
 	}
 	if stuck.Reason == "" {
 		return texts
@@ -98,7 +98,7 @@ func maintenanceFields(st *Status, l *topology) (texts []string) {
 	add("stuck_seconds", int64(stuck.For/time.Second))
 	add("stuck_failures", stuck.Failures)
 	if stuck.From != 0 {
-		add("stuck_move", nameOf(stuck.DB, stuck.DB))
+		add("stuck_move", dataName(stuck.DB, stuck.DB))
 		add("stuck_move_from", stuck.From)
 	}
 	return texts
@@ -164,26 +164,26 @@ type launches struct {
 const (
 	// launchMax is the maximum size, in bytes, of the text that describes how one node was started.
 	launchMax = 16 << 10
-	// peerLaunch, followed by a node ID, names the RAFT STATUS field that says how an unreachable node was started.
-	peerLaunch = peerPrefix + "_launch:"
+	// peerLaunchPrefix, followed by a node ID, names the RAFT STATUS field that says how an unreachable node was started.
+	peerLaunchPrefix = peerPrefix + "_launch:"
 )
 
 func (l *launches) init(e *env, own string) {
 	*l = launches{env: e, own: own, others: map[uint64]string{}}
-	e.peers.onMessage(castLaunch, l.onMessage)
+	e.peers.onMessage(msgLaunch, l.onMessage)
 	if own != "" && len(own) <= launchMax {
-		e.peers.onReached(l.tell)
+		e.peers.onReached(l.broadcast)
 	}
 }
 
-func (l *launches) tell() {
-	b := binary.LittleEndian.AppendUint64([]byte{castVersion, castLaunch}, l.replica.Status().Number)
-	l.peers.cast(append(b, l.own...))
+func (l *launches) broadcast() {
+	b := binary.LittleEndian.AppendUint64([]byte{msgVersion, msgLaunch}, l.replica.Status().Number)
+	l.peers.broadcast(append(b, l.own...))
 }
 
 func (l *launches) onMessage(body []byte) error {
 	if len(body) < 8 || len(body) > 8+launchMax {
-		return errNotWhole
+		return errTruncated
 	}
 	l.others[binary.LittleEndian.Uint64(body)] = string(body[8:])
 	return nil
@@ -197,7 +197,7 @@ func (l *launches) fields(members []MemberStatus) (texts []string) {
 	}
 	for _, m := range members {
 		if text := l.others[m.Number]; text != "" && !m.Active {
-			texts = append(texts, peerLaunch+m.ID, text)
+			texts = append(texts, peerLaunchPrefix+m.ID, text)
 		}
 	}
 	return texts

@@ -11,8 +11,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/health"
 )
 
-// cluster gives all nodes the same member list and leader. If lastDown is true, the last member is marked as down.
-func (l *linked) cluster(leader uint64, lastDown bool) {
+// setMembers gives all nodes the same member list and leader. If lastDown is true, the last member is marked as down.
+func (l *linkedNodes) setMembers(leader uint64, lastDown bool) {
 	for i, h := range l.nodes {
 		st := &h.rep.status
 		g := &st.Groups[0]
@@ -31,12 +31,12 @@ func (l *linked) cluster(leader uint64, lastDown bool) {
 	}
 }
 
-func (l *linked) status(c *testConn) []health.Node {
+func (l *linkedNodes) status(c *testConn) []health.Node {
 	c.h.t.Helper()
 	text := c.do("RAFT", "STATUS")
 	l.deliver()
 	if text == "" { // The reply had to wait for the other nodes.
-		text = c.got()
+		text = c.takeOutput()
 	}
 	v, err := client.ReadReply(bufio.NewReader(strings.NewReader(text)), 0)
 	if err != nil {
@@ -50,8 +50,8 @@ func (l *linked) status(c *testConn) []health.Node {
 }
 
 func TestRaftStatusReportsHungAndDownNodes(t *testing.T) {
-	l := newLinked(t, 3)
-	l.cluster(2, false)
+	l := newLinkedNodes(t, 3)
+	l.setMembers(2, false)
 	c := l.nodes[0].dial()
 	c.do("SET", "a", "1")
 	nodes := l.status(c)
@@ -66,15 +66,15 @@ func TestRaftStatusReportsHungAndDownNodes(t *testing.T) {
 	}
 
 	// The last node hangs: its peer connection stays open, but it does not answer. Later the connection closes too.
-	c.wait("RAFT", "STATUS")
-	l.sent = l.sent[:1]
+	c.expectPending("RAFT", "STATUS")
+	l.inFlight = l.inFlight[:1]
 	l.deliver()
-	l.nodes[0].now.Mono += 2 * replyWait
+	l.nodes[0].now.Mono += 2 * peerReplyTimeout
 	l.nodes[0].turn(c)
-	if got := c.got(); strings.Count(got, "$5\r\nstate\r\n$2\r\nup\r\n") != 2 || strings.Count(got, "silent") != 1 {
+	if got := c.takeOutput(); strings.Count(got, "$5\r\nstate\r\n$2\r\nup\r\n") != 2 || strings.Count(got, "silent") != 1 {
 		t.Errorf("one node hangs: %q", got)
 	}
-	l.cluster(2, true)
+	l.setMembers(2, true)
 	l.nodes[0].srv.Lost(3)
 	l.nodes[1].srv.Lost(3)
 	if nodes = l.status(c); nodes[2].State != health.Down || nodes[2].Lag != 20 || nodes[0].Fields["unreached"] != "10.0.0.3:6379" {
@@ -90,7 +90,7 @@ func TestRaftStatusReportsHungAndDownNodes(t *testing.T) {
 
 // A starting node has no member list yet, but must still report its own status.
 func TestRaftStatusWithoutCluster(t *testing.T) {
-	l := newLinked(t, 1)
+	l := newLinkedNodes(t, 1)
 	l.nodes[0].rep.status.Groups = nil
 	l.nodes[0].now.Mono += time.Second
 	if nodes := l.status(l.nodes[0].dial()); len(nodes) != 1 || nodes[0].State != health.Up || nodes[0].Fields["foxtail_version"] == "" {
@@ -99,7 +99,7 @@ func TestRaftStatusWithoutCluster(t *testing.T) {
 }
 
 // history sends RAFT HISTORY, which queries all nodes, and returns the samples and the events of the reply.
-func (l *linked) history(c *testConn, words ...string) (samples, events []client.Value) {
+func (l *linkedNodes) history(c *testConn, words ...string) (samples, events []client.Value) {
 	c.h.t.Helper()
 	v, err := client.ReadReply(bufio.NewReader(strings.NewReader(l.ask(c, append([]string{"RAFT", "HISTORY"}, words...)...))), 0)
 	if err != nil || len(v.Elems) != 4 {
@@ -108,8 +108,8 @@ func (l *linked) history(c *testConn, words ...string) (samples, events []client
 	return v.Elems[1].Elems, v.Elems[3].Elems
 }
 
-// pass advances the clocks of all nodes one second at a time, and delivers their messages.
-func (l *linked) pass(seconds int) {
+// advanceSeconds advances the clocks of all nodes one second at a time, and delivers their messages.
+func (l *linkedNodes) advanceSeconds(seconds int) {
 	for range seconds {
 		for _, h := range l.nodes {
 			h.now.Mono += time.Second
@@ -120,17 +120,17 @@ func (l *linked) pass(seconds int) {
 }
 
 func TestRaftHistoryRecordsSamplesAndEvents(t *testing.T) {
-	l := newLinked(t, 3)
-	l.cluster(2, false)
+	l := newLinkedNodes(t, 3)
+	l.setMembers(2, false)
 	a, b := l.nodes[0].dial(), l.nodes[1].dial()
-	l.pass(15)
-	before := len(firstOf(l.history(a)))
+	l.advanceSeconds(15)
+	before := len(onlySamples(l.history(a)))
 	for range 3 {
 		a.do("SET", "k", "v")
 		b.do("GET", "k")
 	}
 	b.do("NOSUCH")
-	l.pass(10)
+	l.advanceSeconds(10)
 	samples, events := l.history(a)
 	if len(samples) != before+1 || len(events) != 0 {
 		t.Fatalf("after ten seconds: %+v, %+v", samples[before:], events)
@@ -145,16 +145,16 @@ func TestRaftHistoryRecordsSamplesAndEvents(t *testing.T) {
 
 	// Both remaining nodes notice that the third is down, but the history must show one event. The same holds when the
 	// node returns.
-	l.cluster(2, true)
+	l.setMembers(2, true)
 	l.nodes[0].srv.Lost(3)
 	l.nodes[1].srv.Lost(3)
-	l.pass(20)
+	l.advanceSeconds(20)
 	down := l.status(a)[2].Int("down_seconds")
-	l.cluster(1, false)
+	l.setMembers(1, false)
 	for _, h := range l.nodes {
 		h.rep.status.Groups[0].Term++
 	}
-	l.pass(2)
+	l.advanceSeconds(2)
 	_, events = l.history(a)
 	var got []string
 	for _, e := range events {
@@ -169,48 +169,48 @@ func TestRaftHistoryRecordsSamplesAndEvents(t *testing.T) {
 // While RAFT HISTORY waits for the other nodes, other clients reuse the buffer that held its arguments. The reply must
 // not depend on that buffer.
 func TestRaftHistoryKeepsOwnSamplesWhileOthersSend(t *testing.T) {
-	l := newLinked(t, 3)
-	l.cluster(2, false)
+	l := newLinkedNodes(t, 3)
+	l.setMembers(2, false)
 	asker, other := l.nodes[0].dial(), l.nodes[0].dial()
 	other.do("SET", "k", "v")
-	l.pass(25)
+	l.advanceSeconds(25)
 	want := l.ask(asker, "RAFT", "HISTORY", "0")
 
-	asker.wait("RAFT", "HISTORY", "0")
+	asker.expectPending("RAFT", "HISTORY", "0")
 	other.do("ECHO", strings.Repeat("x", 100))
 	l.deliver()
 
-	if got := asker.got(); got != want {
+	if got := asker.takeOutput(); got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
-func firstOf(samples, _ []client.Value) []client.Value { return samples }
+func onlySamples(samples, _ []client.Value) []client.Value { return samples }
 
 // The measured wait of a request includes the time until its entry is applied, and the time spent in CLIENT PAUSE.
 func TestWaitTimeIncludesCommitAndClientPause(t *testing.T) {
 	h := newHarness(t)
-	h.rep.atOnce = false
+	h.rep.completesAtOnce = false
 	c := h.dial()
 	c.send("SET", "k", "v")
 	c.send("PING")
 	h.turn(c)
 	h.now.Mono += 40 * time.Millisecond
-	if err := h.rep.applyOne(); err != nil {
+	if err := h.rep.applyOldest(); err != nil {
 		t.Fatal(err)
 	}
 	h.turn(c)
 	if w := &h.srv.meter.waits; w.Total != 2 || w.Sum != 80*time.Millisecond {
 		t.Errorf("%d replies in %v", w.Total, w.Sum)
 	}
-	h.rep.atOnce = true
+	h.rep.completesAtOnce = true
 	d := h.dial()
 	d.do("CLIENT", "PAUSE", "50")
 	before := h.srv.meter.waits
 	c.send("SET", "k", "v")
 	h.turn(c)
 	h.now.Mono += 60 * time.Millisecond
-	h.rest(c)
+	h.runUntilIdle(c)
 	if w := &h.srv.meter.waits; w.Total != before.Total+1 || w.Sum-before.Sum != 60*time.Millisecond {
 		t.Errorf("%d replies in %v", w.Total-before.Total, w.Sum-before.Sum)
 	}

@@ -27,12 +27,12 @@ func TestCommandTableFlagsAreConsistent(t *testing.T) {
 		isJoined := cmd.isRelayed() || row.Has(engine.ByCursor)
 		// The session runs FT.CURSOR itself, and only scripts use the Spread field of its row.
 		if row.Spread != nil && cmd.name != cursorCommand &&
-			(!cmd.data || !isJoined && joinFuncs[row.Spread.Join] == nil) {
+			(!cmd.usesSelectedDB || !isJoined && joinFuncs[row.Spread.Join] == nil) {
 			t.Errorf("%s: the replies of several shards can't become one", cmd.name)
 		}
 		if slices.ContainsFunc(row.Keys, func(k engine.KeySpec) bool { return k.Flags&engine.KeyNotKey == 0 }) &&
 			// A write without the flag data is one that the session only refuses.
-			!cmd.data && row.Flags&engine.Write == 0 {
+			!cmd.usesSelectedDB && row.Flags&engine.Write == 0 {
 			t.Errorf("%s has keys, and does not run where they are", cmd.name)
 		}
 	})
@@ -45,7 +45,7 @@ func TestSentinelPortExposesOnlyListedCommands(t *testing.T) {
 		if !cmd.isSub {
 			there = append(there, cmd.name)
 		}
-		if cmd.sentinel == forAll && !strings.HasPrefix(cmd.name, "sentinel|") {
+		if cmd.sentinelAccess == sentinelForAll && !strings.HasPrefix(cmd.name, "sentinel|") {
 			open = append(open, cmd.name)
 		}
 	})

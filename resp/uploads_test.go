@@ -17,7 +17,7 @@ import (
 func occupyBudget(h *harness) *testConn {
 	c := h.dial()
 	c.sock.in = fmt.Appendf(nil, "*2\r\n$6\r\nEXISTS\r\n$%d\r\n%s", 17<<20, make([]byte, 256<<10))
-	h.rest(c)
+	h.runUntilIdle(c)
 	return c
 }
 
@@ -93,7 +93,7 @@ func TestStalledUploadEndsOnlyWhileOthersWait(t *testing.T) {
 		holder.sock.in = []byte("x")
 		passUploadTime(h, time.Second, holder, next)
 	}
-	if got := next.got(); !holder.sock.closed || got != ":0\r\n" {
+	if got := next.takeOutput(); !holder.sock.closed || got != ":0\r\n" {
 		t.Errorf("the waiting client got %q; the stalled connection is closed: %v", got, holder.sock.closed)
 	}
 }
@@ -120,15 +120,15 @@ func TestManyArgumentsAreAnnouncedAndSplitInTheBackground(t *testing.T) {
 	var extra time.Duration
 	h.srv.background = func(work, done func()) { jobs = append(jobs, work, done) }
 	h.srv.writes.uploads.Extend = func(d, _ time.Duration) { extra = d }
-	h.rep.atOnce = false // The read stays queued until its ReadIndex round completes.
+	h.rep.completesAtOnce = false // The read stays queued until its ReadIndex round completes.
 	c.send(slices.Concat([]string{"EXISTS", large}, slices.Repeat([]string{"k"}, input.ManyArgs), []string{large})...)
 	for range 200 {
-		h.rep.readsReady()
+		h.rep.completeReadRound()
 		for h.turn(c); len(jobs) > 0; jobs = jobs[1:] {
 			jobs[0]()
 		}
 	}
-	if got, want := c.got(), fmt.Sprintf(":%d\r\n", input.ManyArgs+2); got != want || extra < time.Second/2 {
+	if got, want := c.takeOutput(), fmt.Sprintf(":%d\r\n", input.ManyArgs+2); got != want || extra < time.Second/2 {
 		t.Errorf("got %q, want %q; the election timeout is longer by %v", got, want, extra)
 	}
 }
@@ -138,7 +138,7 @@ func TestManyArgumentsAreAnnouncedAndSplitInTheBackground(t *testing.T) {
 func writePipeline(h *harness, commands int) (c *testConn, replies string) {
 	c, text := h.dial(), strings.Repeat("e", 10_000)
 	c.sock.in = []byte(strings.Repeat(string(client.AppendCommand(nil, "ECHO", text)), commands))
-	c.sock.room = 0
+	c.sock.writeCapacity = 0
 	return c, strings.Repeat("$10000\r\n"+text+"\r\n", commands)
 }
 
@@ -150,8 +150,8 @@ func runPipelines(h *harness, d time.Duration, conns ...*testConn) {
 		h.now.Mono += tick
 		h.turn(conns...)
 		for _, c := range conns {
-			if len(c.sock.in) == 0 && c.sock.writeOn {
-				c.sock.room = -1
+			if len(c.sock.in) == 0 && c.sock.wantsWrite {
+				c.sock.writeCapacity = -1
 				c.Writable()
 			}
 		}
@@ -167,8 +167,8 @@ func TestPipelinesThatAreWrittenBeforeAnyReplyIsReadTakeTurns(t *testing.T) {
 	}
 	for range 100 {
 		runPipelines(h, input.TurnPeriod, conns...)
-		if h.srv.clients.bytes > h.srv.replyMemory.free {
-			t.Fatalf("the clients hold %d bytes", h.srv.clients.bytes)
+		if h.srv.clients.memoryBytes > h.srv.replyMemory.freeBytes {
+			t.Fatalf("the clients hold %d bytes", h.srv.clients.memoryBytes)
 		}
 	}
 	for i, c := range conns {
@@ -200,7 +200,7 @@ func TestPipelineOfASlowReaderIsNotReadAhead(t *testing.T) {
 	h := newHarness(t)
 	c, _ := writePipeline(h, 500)
 	for range 100 {
-		c.sock.room = 1000
+		c.sock.writeCapacity = 1000
 		c.Writable()
 		runPipelines(h, input.TurnPeriod/4, c)
 	}
@@ -218,16 +218,16 @@ const (
 // input buffer reached.
 func sendLarge(c *testConn, name string, mb int) (reply string, buffer int) {
 	c.sock.in = fmt.Appendf(nil, "*3\r\n$%d\r\n%s\r\n$1\r\nk\r\n$%d\r\n", len(name), name, mb<<20)
-	c.h.rest(c)
+	c.h.runUntilIdle(c)
 	piece := make([]byte, 1<<20)
 	for range mb {
 		c.sock.in = piece
-		c.h.rest(c)
+		c.h.runUntilIdle(c)
 		buffer = max(buffer, c.in.BufferSize())
 	}
 	c.sock.in = []byte("\r\n")
-	c.h.rest(c)
-	return c.got(), buffer
+	c.h.runUntilIdle(c)
+	return c.takeOutput(), buffer
 }
 
 func TestOversizedRequestIsNotBuffered(t *testing.T) {
@@ -251,8 +251,8 @@ func TestOversizedRequestIsNotBuffered(t *testing.T) {
 	c.expect("*-1\r\n", "EXEC")
 
 	c.sock.in = []byte("*600001\r\n$3\r\nDEL\r\n" + strings.Repeat("$1\r\na\r\n", 600000) + "PING\r\n")
-	c.h.rest(c)
-	if got := c.got(); got != oversizedReply+"+PONG\r\n" {
+	c.h.runUntilIdle(c)
+	if got := c.takeOutput(); got != oversizedReply+"+PONG\r\n" {
 		t.Errorf("many short arguments: got %q", got)
 	}
 

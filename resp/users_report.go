@@ -127,13 +127,13 @@ type userFiles struct {
 	lines    []string         // of aclfile, or the user lines
 }
 
-// differing returns the directive that contradicts the users of the cluster (requirepass, aclfile or user), and the
+// differingDirective returns the directive that contradicts the users of the cluster (requirepass, aclfile or user), and the
 // names of the users concerned. The results are empty if there is none. users include the user default, and readLines
 // reads aclfile or the user lines.
 //
 // An operator corrects a file without restarting the node, so differing reads a file again before it reports the file.
 // If the file is unreadable now, the last content counts: the next start reports the error.
-func (f *userFiles) differing(cfg *config.Config, users []*engine.ACLUser,
+func (f *userFiles) differingDirective(cfg *config.Config, users []*engine.ACLUser,
 	readLines func() ([]string, error)) (directive, names string) {
 	source := "user"
 	if cfg.Str("aclfile") != "" {
@@ -161,8 +161,8 @@ func (f *userFiles) differing(cfg *config.Config, users []*engine.ACLUser,
 		return f.password.IsGiven && !f.password.IsAcceptedBy(user) && !isOverrideIntended
 	}
 	if differs() {
-		if now, err := cfg.LoadAgain(); err == nil {
-			f.password = startup.NewPassword(now.Str("requirepass"), now.Given("requirepass"))
+		if reloaded, err := cfg.LoadAgain(); err == nil {
+			f.password = startup.NewPassword(reloaded.Str("requirepass"), reloaded.Given("requirepass"))
 		}
 	}
 	if differs() {
@@ -171,12 +171,12 @@ func (f *userFiles) differing(cfg *config.Config, users []*engine.ACLUser,
 	return "", ""
 }
 
-// differingFile returns the results of userFiles.differing, which are empty while the node is loading.
-func (a *authorizer) differingFile() (directive, names string) {
+// differingUsersDirective returns the results of userFiles.differing, which are empty while the node is loading.
+func (a *authorizer) differingUsersDirective() (directive, names string) {
 	if a.files == nil {
 		return "", ""
 	}
-	return a.files.differing(a.cfg, a.users.All(), a.readFileAgain)
+	return a.files.differingDirective(a.cfg, a.users.All(), a.rereadConfiguredUsers)
 }
 
 // statusFields returns the RAFT STATUS fields that report problems with users, as alternating names and values.
@@ -188,7 +188,7 @@ func (a *authorizer) statusFields() (texts []string) {
 	if names := usersWithoutPassword(a.cfg, a.users.All()); names != "" {
 		texts = append(texts, "users_without_password", names)
 	}
-	if directive, names := a.differingFile(); directive != "" {
+	if directive, names := a.differingUsersDirective(); directive != "" {
 		texts = append(texts, "users_differ_from", directive, "users_differing", names)
 	}
 	return texts

@@ -15,7 +15,7 @@ func TestChangesOfUsersAreLoggedWithTheirOrigin(t *testing.T) {
 	if err := os.WriteFile(path, []byte("user admin on >sesame +@all\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	h := newPasswordCluster(t).begin(0, "sesame", "--aclfile", path)
+	h := newPasswordCluster(t).startWithoutTurn(0, "sesame", "--aclfile", path)
 	var log strings.Builder
 	h.srv.log = slog.New(slog.NewTextHandler(&log, nil))
 	for range 8 {

@@ -17,37 +17,37 @@ import (
 // event loop to copy the links that it changes.
 type graphBuilder struct {
 	*env
-	writes   *writes
-	places   *backgroundReads
-	draining *draining
-	bell     *turn.Bell // bell wakes the event loop at restUntil.
+	writes          *writes
+	backgroundReads *backgroundReads
+	draining        *draining
+	bell            *turn.Bell // bell wakes the event loop at restUntil.
 
 	job       *engine.LinkJob // job is the current job, or nil.
 	steps     int             // steps counts the steps whose edits the job has proposed.
 	isWorking bool            // a step is under way
-	isOver    bool            // no more steps begin; the job ends when its edits have their outcomes
+	isEnding  bool            // no more steps begin; the job ends when its edits have their outcomes
 	// hasFailed is true if some proposed edits were rejected or may not have been applied.
-	hasFailed bool
-	underWay  int // underWay counts the proposals of edits that are in flight.
-	restUntil time.Duration
+	hasFailed     bool
+	editsInFlight int // underWay counts the proposals of edits that are in flight.
+	pausedUntil   time.Duration
 }
 
 const (
 	// linkEditsMax is the maximum number of proposals of graph edits in flight. It also bounds the work that they add
 	// to one event loop iteration.
 	linkEditsMax = 4
-	// linkShare is the number of steps after which a graph-building job yields to another vector set that needs work.
-	linkShare = 64
-	// linkRest is the pause after a graph-building job that failed or found little to do. The pause lets the graph
+	// linkStepsBeforeYield is the number of steps after which a graph-building job yields to another vector set that needs work.
+	linkStepsBeforeYield = 64
+	// linkPause is the pause after a graph-building job that failed or found little to do. The pause lets the graph
 	// edits for several single writes share one log entry.
-	linkRest = 20 * time.Millisecond
+	linkPause = 20 * time.Millisecond
 )
 
-func (l *graphBuilder) init(e *env, writes *writes, places *backgroundReads, leaving *draining) {
-	*l = graphBuilder{env: e, writes: writes, places: places, draining: leaving}
-	l.bell = e.flushing.AddIdle(func(now time.Duration) turn.Wake {
-		if now < l.restUntil {
-			return turn.At(l.restUntil)
+func (l *graphBuilder) init(e *env, writes *writes, reads *backgroundReads, draining *draining) {
+	*l = graphBuilder{env: e, writes: writes, backgroundReads: reads, draining: draining}
+	l.bell = e.beforeFlush.AddIdle(func(now time.Duration) turn.Wake {
+		if now < l.pausedUntil {
+			return turn.At(l.pausedUntil)
 		}
 		return turn.Idle()
 	})
@@ -66,14 +66,14 @@ func (l *graphBuilder) advance() {
 func (l *graphBuilder) hasStep() bool {
 	e := l.engine()
 	if l.job != nil {
-		l.isOver = l.isOver || l.hasFailed || !l.mayWork() || !e.Links.IsWanted(l.job)
-		if !l.isOver || l.underWay > 0 {
-			return !l.isOver && l.underWay < linkEditsMax
+		l.isEnding = l.isEnding || l.hasFailed || !l.mayWork() || !e.Links.IsWanted(l.job)
+		if !l.isEnding || l.editsInFlight > 0 {
+			return !l.isEnding && l.editsInFlight < linkEditsMax
 		}
 		l.end()
 	}
 
-	if !e.Links.NeedWork() || l.now.Mono < l.restUntil || !l.mayWork() {
+	if !e.Links.NeedWork() || l.now.Mono < l.pausedUntil || !l.mayWork() {
 		return false
 	}
 	l.job = e.Links.NextJob()
@@ -82,34 +82,34 @@ func (l *graphBuilder) hasStep() bool {
 
 func (l *graphBuilder) mayWork() bool {
 	_, leads := l.replica.Leader()
-	return leads && !l.draining.on && l.writes.mayRetry()
+	return leads && !l.draining.isActive && l.writes.mayProposeInternal()
 }
 
 func (l *graphBuilder) end() {
 	if l.hasFailed || l.steps <= 1 {
-		l.restUntil = l.now.Mono + linkRest
+		l.pausedUntil = l.now.Mono + linkPause
 		l.bell.Ring()
 	}
 	l.job = nil
 	l.steps = 0
-	l.isOver = false
+	l.isEnding = false
 	l.hasFailed = false
 }
 
 // step computes the job's next batch of graph edits in the background, and then proposes the batch.
 func (l *graphBuilder) step() {
 	// A job regularly gives way if other vector sets are waiting for links.
-	if l.steps > 0 && l.steps%linkShare == 0 && l.engine().Links.HasRivals(l.job) {
-		l.isOver = true
+	if l.steps > 0 && l.steps%linkStepsBeforeYield == 0 && l.engine().Links.HasRivals(l.job) {
+		l.isEnding = true
 		return
 	}
 
 	job := l.job
 	var edits []byte
 	l.isWorking = true
-	l.places.lend(func() { edits = job.Work() }, func() {
+	l.backgroundReads.runShortTask(func() { edits = job.Work() }, func() {
 		l.isWorking = false
-		if l.isOver = edits == nil || l.hasFailed || !l.mayWork(); !l.isOver {
+		if l.isEnding = edits == nil || l.hasFailed || !l.mayWork(); !l.isEnding {
 			l.propose(edits)
 		}
 		if l.background != nil {
@@ -120,14 +120,14 @@ func (l *graphBuilder) step() {
 
 func (l *graphBuilder) propose(edits []byte) {
 	l.steps++
-	l.underWay++
-	b := l.writes.batchFor(min(len(edits), l.writes.max))
+	l.editsInFlight++
+	b := l.writes.batchFor(min(len(edits), l.writes.batchBytesMax))
 	b.enc.Links(l.job, edits)
-	l.writes.own(func(failed bool) {
-		l.underWay--
+	l.writes.registerInternalOp(func(failed bool) {
+		l.editsInFlight--
 		l.hasFailed = l.hasFailed || failed
 	})
-	b.holdReply(linksReply{engine.Discard, l})
+	b.captureReply(linksReply{engine.Discard, l})
 }
 
 // linksReply receives the engine's reply to proposed graph edits, in order to detect that the edits were rejected.

@@ -8,33 +8,33 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// linking is a server that builds the graph of a vector set. The test runs the background steps, each of which adds one
+// graphHarness is a server that builds the graph of a vector set. The test runs the background steps, each of which adds one
 // vector to the graph.
-type linking struct {
+type graphHarness struct {
 	*harness
 	c     *testConn
-	steps backgrounds
+	steps backgroundJobs
 }
 
-// newLinking returns a node that has just become the leader. Each of the keys is a vector set with the given number of
+// newGraphHarness returns a node that has just become the leader. Each of the keys is a vector set with the given number of
 // vectors.
-func newLinking(t *testing.T, vectors int, keys ...string) *linking {
-	l := &linking{harness: newHarness(t)}
+func newGraphHarness(t *testing.T, vectors int, keys ...string) *graphHarness {
+	l := &graphHarness{harness: newHarness(t)}
 	l.rep.eng = engine.New(engine.Options{HashSeed: [4]uint64{1}, LinksFrom: 8, LinkSteps: 1})
 	l.srv.background = func(work, done func()) { l.steps = append(l.steps, func() { work(); done() }) }
 	l.c = l.dial()
-	l.rep.follows = true
+	l.rep.isFollower = true
 	for _, key := range keys {
 		script := "for i = 1, %d do redis.call('VADD', KEYS[1], 'VALUES', 3, i %% 7, i %% 11, 1, i) end"
 		l.c.expect("$-1\r\n", "EVAL", fmt.Sprintf(script, vectors), "1", key)
 	}
 	l.wantSteps(0, "at a follower")
-	l.rep.follows = false
+	l.rep.isFollower = false
 	l.turn()
 	return l
 }
 
-func (l *linking) wantSteps(n int, when string) {
+func (l *graphHarness) wantSteps(n int, when string) {
 	l.t.Helper()
 	if len(l.steps) != n {
 		l.t.Fatalf("%s: %d steps are under way, want %d", when, len(l.steps), n)
@@ -42,21 +42,21 @@ func (l *linking) wantSteps(n int, when string) {
 }
 
 // step runs the oldest background job.
-func (l *linking) step() {
+func (l *graphHarness) step() {
 	run := l.steps[0]
 	l.steps = l.steps[1:]
 	run()
 }
 
 // finish runs turns and background jobs until the graph is built and the server is idle.
-func (l *linking) finish() {
+func (l *graphHarness) finish() {
 	l.t.Helper()
 	for range 1000 {
-		l.rest(l.c)
+		l.runUntilIdle(l.c)
 		if len(l.steps) > 0 {
 			l.step()
-		} else if l.now.Mono < l.srv.graphBuilder.restUntil {
-			l.now.Mono = l.srv.flushing.Due()
+		} else if l.now.Mono < l.srv.graphBuilder.pausedUntil {
+			l.now.Mono = l.srv.beforeFlush.Due()
 		} else {
 			break
 		}
@@ -68,15 +68,15 @@ func (l *linking) finish() {
 }
 
 func TestGraphBuilderContinuesWhileEditsAreInFlight(t *testing.T) {
-	l := newLinking(t, 20, "v")
-	l.rep.atOnce = false
+	l := newGraphHarness(t, 20, "v")
+	l.rep.completesAtOnce = false
 	for range linkEditsMax {
 		l.wantSteps(1, "no edits are applied")
 		l.step()
 		l.turn()
 	}
 	l.wantSteps(0, "enough edits are under way")
-	l.rep.atOnce = true
+	l.rep.completesAtOnce = true
 	l.finish()
 
 	index := l.rep.index
@@ -88,33 +88,33 @@ func TestGraphBuilderContinuesWhileEditsAreInFlight(t *testing.T) {
 }
 
 func TestGraphBuilderPausesAfterARefusal(t *testing.T) {
-	l := newLinking(t, 20, "v")
-	l.rep.atOnce = false
+	l := newGraphHarness(t, 20, "v")
+	l.rep.completesAtOnce = false
 	l.step()
 	l.turn()
-	l.rep.failOne(Refusal("NOSPACE the disk is full"))
+	l.rep.failOldest(Refusal("NOSPACE the disk is full"))
 	l.step()
 	for range 3 {
-		l.now.Mono += 2 * linkRest
+		l.now.Mono += 2 * linkPause
 		l.turn()
 		l.wantSteps(0, "after a refusal")
 	}
-	if wake := l.srv.Flush(l.now); wake <= l.now.Mono || wake > l.now.Mono+retryPause || len(l.rep.queue) > 0 {
-		t.Errorf("the next turn is in %v, and %d batches are proposed", wake-l.now.Mono, len(l.rep.queue))
+	if wake := l.srv.Flush(l.now); wake <= l.now.Mono || wake > l.now.Mono+retryPause || len(l.rep.proposed) > 0 {
+		t.Errorf("the next turn is in %v, and %d batches are proposed", wake-l.now.Mono, len(l.rep.proposed))
 	}
 	l.now.Mono += retryPause
-	l.rep.atOnce = true
+	l.rep.completesAtOnce = true
 	l.finish()
 }
 
 func TestGraphBuilderStopsWhenItCannotContinue(t *testing.T) {
-	for name, stop := range map[string]func(l *linking){
-		"another node leads": func(l *linking) { l.rep.follows = true },
-		"shutdown":           func(l *linking) { l.srv.BeginShutdown() },
-		"the set is gone":    func(l *linking) { l.c.expect(":1\r\n", "DEL", "v") },
-		"a suspended entry":  func(l *linking) { l.srv.Suspend(nil, true) },
+	for name, stop := range map[string]func(l *graphHarness){
+		"another node leads": func(l *graphHarness) { l.rep.isFollower = true },
+		"shutdown":           func(l *graphHarness) { l.srv.BeginShutdown() },
+		"the set is gone":    func(l *graphHarness) { l.c.expect(":1\r\n", "DEL", "v") },
+		"a suspended entry":  func(l *graphHarness) { l.srv.Suspend(nil, true) },
 	} {
-		l := newLinking(t, 20, "v")
+		l := newGraphHarness(t, 20, "v")
 		l.wantSteps(1, "at the leader")
 		stop(l)
 		l.step()
@@ -125,7 +125,7 @@ func TestGraphBuilderStopsWhenItCannotContinue(t *testing.T) {
 // Graph edits of a former leader are applied first, and make the new leader's edits obsolete. The new leader must start
 // a new job.
 func TestGraphBuilderRestartsAfterFormerLeaderEdits(t *testing.T) {
-	l := newLinking(t, 20, "v")
+	l := newGraphHarness(t, 20, "v")
 	var b engine.BatchWriter
 	former := l.rep.eng.Links.NextJob()
 	for range 10 {
@@ -147,13 +147,13 @@ func TestGraphBuilderRestartsAfterFormerLeaderEdits(t *testing.T) {
 }
 
 func TestGraphBuilderIsFairToVectorSets(t *testing.T) {
-	l := newLinking(t, 2*linkShare, "v", "w")
-	for range linkShare + 4 {
+	l := newGraphHarness(t, 2*linkStepsBeforeYield, "v", "w")
+	for range linkStepsBeforeYield + 4 {
 		l.step()
-		l.rest()
+		l.runUntilIdle()
 	}
 	for _, key := range []string{"v", "w"} {
-		if info := l.c.do("VINFO", key); strings.HasSuffix(info, fmt.Sprintf(":%d\r\n", 2*linkShare)) {
+		if info := l.c.do("VINFO", key); strings.HasSuffix(info, fmt.Sprintf(":%d\r\n", 2*linkStepsBeforeYield)) {
 			t.Errorf("%s has had no turn: %q", key, info)
 		}
 	}
@@ -162,20 +162,20 @@ func TestGraphBuilderIsFairToVectorSets(t *testing.T) {
 
 // Long background reads and the steps of the graph builder must not starve each other.
 func TestGraphBuilderRunsConcurrentlyWithLongReads(t *testing.T) {
-	l := newLinking(t, 20, "v")
+	l := newGraphHarness(t, 20, "v")
 	l.c.do(append([]string{"SADD", "set"}, numbers(5000)...)...)
 	readers := []*testConn{l.dial(), l.dial()}
 	for _, c := range readers {
 		c.send("SMEMBERS", "set")
 	}
-	l.rest(readers...)
+	l.runUntilIdle(readers...)
 	l.wantSteps(3, "one of the linker and two reads")
 	l.step()
-	l.rest(readers...)
+	l.runUntilIdle(readers...)
 	l.wantSteps(3, "after a step of the linker")
 	l.step()
-	l.rest(readers...)
-	if l.rep.eng.Stats().LinkEdits != 1 || readers[0].got() == "" {
+	l.runUntilIdle(readers...)
+	if l.rep.eng.Stats().LinkEdits != 1 || readers[0].takeOutput() == "" {
 		t.Error("the first read has not run between two steps")
 	}
 }

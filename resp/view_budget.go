@@ -52,24 +52,24 @@ type viewBudget struct {
 }
 
 type viewHolder struct {
-	began     viewMemory
-	giveUp    func()
-	isRevoked bool
+	memoryAtStart viewMemory
+	giveUp        func()
+	isRevoked     bool
 }
 
 // hold puts a view under the budget. enforce calls giveUp at most once, and the holder must then call release as soon
 // as no goroutine reads the view. release also releases the view.
 func (b *viewBudget) hold(view *engine.ReadView, giveUp func()) (release func()) {
-	forget := b.watch(giveUp)
+	forget := b.track(giveUp)
 	return func() {
 		forget()
 		view.Release()
 	}
 }
 
-// watch is hold for a holder that releases its view, or passes the view on, by itself.
-func (b *viewBudget) watch(giveUp func()) (forget func()) {
-	h := &viewHolder{began: b.measure(), giveUp: giveUp}
+// track is hold for a holder that releases its view, or passes the view on, by itself.
+func (b *viewBudget) track(giveUp func()) (forget func()) {
+	h := &viewHolder{memoryAtStart: b.measure(), giveUp: giveUp}
 	b.holders = append(b.holders, h)
 	return func() { b.holders = slices.DeleteFunc(b.holders, func(other *viewHolder) bool { return other == h }) }
 }
@@ -82,7 +82,7 @@ func (b *viewBudget) enforce() (isSettled bool) {
 		if oldest.isRevoked {
 			return false
 		}
-		if !viewsExceedBudget(oldest.began, b.measure()) {
+		if !viewsExceedBudget(oldest.memoryAtStart, b.measure()) {
 			break
 		}
 		oldest.isRevoked = true

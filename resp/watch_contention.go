@@ -24,16 +24,16 @@ type contention struct {
 	blocked *blockedCalls // provides the origin ID of this process
 	bell    *turn.Bell
 
-	keys    map[uint64][]claim // by a hash of database and key, the oldest claim first
-	retryAt time.Duration      // when the gate admits the delayed WATCH commands again
+	claimsByKey map[uint64][]claim // by a hash of database and key, the oldest claim first
+	retryAt     time.Duration      // when the gate admits the delayed WATCH commands again
 }
 
 // contender identifies a group of clients that compete for a watched key: all clients of the node with the given
 // origin ID. Transactions that were forwarded from other shards are slower, so the node that runs them counts them as
 // a separate contender (isRelayed). Other nodes cannot tell them apart.
 type contender struct {
-	origin    uint64
-	isRelayed bool
+	origin      uint64
+	isForwarded bool
 }
 
 // contenderOf returns the group of clients in which c competes for watched keys. The clients of the node with the
@@ -48,7 +48,7 @@ type claim struct {
 	contender contender
 	failures  int
 	failedAt  time.Duration
-	patience  time.Duration // how long other nodes wait for the contender's next attempt
+	timeout   time.Duration // how long other nodes wait for the contender's next attempt
 	until     time.Duration
 }
 
@@ -79,8 +79,8 @@ type Leadership interface {
 }
 
 func (n *contention) init(e *env, blocked *blockedCalls) {
-	*n = contention{env: e, blocked: blocked, keys: map[uint64][]claim{}, retryAt: turn.Never}
-	n.bell = e.flushing.AddIdle(n.turn)
+	*n = contention{env: e, blocked: blocked, claimsByKey: map[uint64][]claim{}, retryAt: turn.Never}
+	n.bell = e.beforeFlush.AddIdle(n.turn)
 }
 
 var watchHashes = crc64.MakeTable(crc64.ECMA)
@@ -90,12 +90,12 @@ func watchHash(db int, key []byte) uint64 { return crc64.Update(uint64(db), watc
 // WatchesHeld implements engine.WatchSink by recording that a local client's transaction found its watched keys
 // unchanged.
 func (b *Batch) WatchesHeld(origin uint64, watches []engine.Watch) {
-	b.srv.contention.noteCommits(contenderOf(origin, b.ops[b.current-1].conn), watches)
+	b.srv.contention.noteCommits(contenderOf(origin, b.ops[b.currentOpPlusOne-1].conn), watches)
 }
 
 // WatchFailed implements engine.WatchSink by recording which changed key aborted a local client's transaction.
 func (b *Batch) WatchFailed(origin uint64, changed engine.Watch) {
-	b.srv.contention.noteFailure(watchHash(changed.DB, changed.Key), contenderOf(origin, b.ops[b.current-1].conn))
+	b.srv.contention.noteFailure(watchHash(changed.DB, changed.Key), contenderOf(origin, b.ops[b.currentOpPlusOne-1].conn))
 }
 
 // WatchesHeld implements engine.WatchSink by recording that a transaction without a local client found its watched
@@ -112,7 +112,7 @@ func (f foreignSink) WatchFailed(origin uint64, changed engine.Watch) {
 // noteCommits removes a contender's priority claims on the watched keys after its transaction has committed, and wakes
 // the WATCH commands that were delayed.
 func (n *contention) noteCommits(by contender, watches []engine.Watch) {
-	if len(n.keys) == 0 {
+	if len(n.claimsByKey) == 0 {
 		return
 	}
 	for _, w := range watches[:min(len(watches), claimKeysMax)] {
@@ -127,7 +127,7 @@ func (n *contention) noteCommits(by contender, watches []engine.Watch) {
 // noteCommit ends the claim of a contender whose transaction has committed. A claim gives a node whose transactions
 // keep failing priority on a watched key. key is the hash of that key.
 func (n *contention) noteCommit(key uint64, by contender) {
-	claims := n.keys[key]
+	claims := n.claimsByKey[key]
 	i := slices.IndexFunc(claims, func(c claim) bool { return c.contender == by })
 	if i < 0 {
 		return
@@ -135,15 +135,15 @@ func (n *contention) noteCommit(key uint64, by contender) {
 
 	wasFirst := n.claimant(claims) == &claims[i]
 	if claims = slices.Delete(claims, i, i+1); len(claims) == 0 {
-		delete(n.keys, key)
+		delete(n.claimsByKey, key)
 		return
 	}
-	n.keys[key] = claims
+	n.claimsByKey[key] = claims
 
 	for j := range claims {
 		// The other claimants had to wait, so their time begins now.
-		if c := &claims[j]; wasFirst && n.now.Mono-c.failedAt < 3*c.patience {
-			c.until = n.now.Mono + c.patience
+		if c := &claims[j]; wasFirst && n.now.Mono-c.failedAt < 3*c.timeout {
+			c.until = n.now.Mono + c.timeout
 		}
 	}
 }
@@ -153,29 +153,29 @@ func (n *contention) noteCommit(key uint64, by contender) {
 func (n *contention) noteFailure(key uint64, by contender) {
 	now := n.now.Mono
 	isOld := func(c claim) bool { return now-c.failedAt > claimForgetTime }
-	claims, isKnown := n.keys[key]
-	if !isKnown && len(n.keys) >= contendedKeysMax {
-		clear(n.keys) // keys that stay contended are back after two failures
+	claims, isKnown := n.claimsByKey[key]
+	if !isKnown && len(n.claimsByKey) >= contendedKeysMax {
+		clear(n.claimsByKey) // keys that stay contended are back after two failures
 	}
 	claims = slices.DeleteFunc(claims, isOld)
 
 	first := claim{contender: by, failures: 1, failedAt: now}
 	trip := n.roundTrip()
-	patienceMax := min(claimRoundTrips*trip+claimSlack, claimTimeMax)
+	timeoutMax := min(claimRoundTrips*trip+claimSlack, claimTimeMax)
 	switch i := slices.IndexFunc(claims, func(c claim) bool { return c.contender == by }); {
-	case i >= 0 && now-claims[i].failedAt > patienceMax: // the claim would expire before the next attempt
+	case i >= 0 && now-claims[i].failedAt > timeoutMax: // the claim would expire before the next attempt
 		claims[i] = first
 	case i >= 0:
 		// The failures of a node's many clients come in bursts, so the time between two is no measure of an attempt.
 		c := &claims[i]
-		c.patience = min(max(c.patience, (now-c.failedAt)*3/2, attemptRoundTrips*trip), patienceMax)
+		c.timeout = min(max(c.timeout, (now-c.failedAt)*3/2, attemptRoundTrips*trip), timeoutMax)
 		c.failures++
 		c.failedAt = now
-		c.until = now + c.patience
+		c.until = now + c.timeout
 	case len(claims) < claimsMax:
 		claims = append(claims, first)
 	}
-	n.keys[key] = claims
+	n.claimsByKey[key] = claims
 }
 
 func (n *contention) roundTrip() time.Duration {
@@ -197,17 +197,17 @@ func (n *contention) claimant(claims []claim) *claim {
 	return nil
 }
 
-// delays reports whether a WATCH must wait because another node's transactions keep failing on one of the keys and
+// delaysWatch reports whether a WATCH must wait because another node's transactions keep failing on one of the keys and
 // have priority. If so, it schedules a retry.
-func (n *contention) delays(c *Conn, args [][]byte) bool {
-	if len(n.keys) == 0 || c.multi != nil {
+func (n *contention) delaysWatch(c *Conn, args [][]byte) bool {
+	if len(n.claimsByKey) == 0 || c.multi != nil {
 		return false
 	}
 
 	var other *claim
 	own := contenderOf(n.blocked.origin, c)
 	for _, key := range args[1:min(len(args), 1+claimKeysMax)] {
-		if first := n.claimant(n.keys[watchHash(c.db, key)]); first != nil && first.contender != own {
+		if first := n.claimant(n.claimsByKey[watchHash(c.db, key)]); first != nil && first.contender != own {
 			other = first
 		}
 	}
@@ -216,7 +216,7 @@ func (n *contention) delays(c *Conn, args [][]byte) bool {
 	}
 
 	if c.watches.delayedUntil == 0 { // enough for two claimants, each with a failed attempt
-		c.watches.delayedUntil = n.now.Mono + min(4*other.patience, 2*claimTimeMax)
+		c.watches.delayedUntil = n.now.Mono + min(4*other.timeout, 2*claimTimeMax)
 	}
 	if n.now.Mono >= c.watches.delayedUntil {
 		return false

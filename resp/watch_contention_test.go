@@ -20,28 +20,28 @@ const (
 	watchAttempt = 80 * time.Millisecond
 )
 
-// contended is a leader with one client, whose WATCH transactions compete with those of other nodes' clients.
-type contended struct {
+// contentionHarness is a leader with one client, whose WATCH transactions compete with those of other nodes' clients.
+type contentionHarness struct {
 	*harness
 	t *testing.T
 	c *testConn
 }
 
-func newContended(t *testing.T) contended {
+func newContentionHarness(t *testing.T) contentionHarness {
 	h := newHarness(t)
 	h.srv.replica = leadingReplica{h.rep}
 	h.rep.origin = ownNode
 	h.srv.SetOrigin(ownNode)
-	return contended{h, t, h.dial()}
+	return contentionHarness{h, t, h.dial()}
 }
 
-func (n contended) pass(d time.Duration) {
+func (n contentionHarness) advance(d time.Duration) {
 	n.now.Mono += d
-	n.rest(n.c)
+	n.runUntilIdle(n.c)
 }
 
-// exec tells the server that a transaction of the node origin, which watched the key "hot", has committed or aborted.
-func (n contended) exec(origin uint64, commits bool) {
+// reportExec tells the server that a transaction of the node origin, which watched the key "hot", has committed or aborted.
+func (n contentionHarness) reportExec(origin uint64, commits bool) {
 	sink := n.srv.Foreign().(engine.WatchSink)
 	hot := engine.Watch{Key: []byte("hot")}
 	if commits {
@@ -49,26 +49,26 @@ func (n contended) exec(origin uint64, commits bool) {
 	} else {
 		sink.WatchFailed(origin, hot)
 	}
-	n.rest(n.c)
+	n.runUntilIdle(n.c)
 }
 
-func (n contended) starve(origins ...uint64) {
+func (n contentionHarness) starve(origins ...uint64) {
 	for range claimFailures {
-		n.pass(watchAttempt)
+		n.advance(watchAttempt)
 		for _, origin := range origins {
-			n.exec(origin, false)
+			n.reportExec(origin, false)
 		}
 	}
 }
 
-func (n contended) watch(keys ...string) {
+func (n contentionHarness) watch(keys ...string) {
 	n.c.send(append([]string{"WATCH"}, keys...)...)
-	n.rest(n.c)
+	n.runUntilIdle(n.c)
 }
 
-func (n contended) granted(when string, want bool) {
+func (n contentionHarness) expectWatchAnswered(when string, want bool) {
 	n.t.Helper()
-	if got := n.c.got(); (got == "+OK\r\n") != want {
+	if got := n.c.takeOutput(); (got == "+OK\r\n") != want {
 		n.t.Fatalf("%s: the reply to WATCH is %q", when, got)
 	}
 	if want {
@@ -77,68 +77,68 @@ func (n contended) granted(when string, want bool) {
 }
 
 func TestWatchWaitsOnlyForANodeThatKeepsFailing(t *testing.T) {
-	n := newContended(t)
-	n.rep.atOnce = false // ReadIndex rounds never complete.
-	n.exec(otherNode, false)
+	n := newContentionHarness(t)
+	n.rep.completesAtOnce = false // ReadIndex rounds never complete.
+	n.reportExec(otherNode, false)
 	n.watch("hot")
-	n.granted("after one failure, and without a read round", true)
+	n.expectWatchAnswered("after one failure, and without a read round", true)
 
 	n.starve(otherNode, thirdNode)
 	n.watch("cold")
-	n.granted("for another key", true)
+	n.expectWatchAnswered("for another key", true)
 	n.watch("hot")
-	n.granted("while two nodes starve", false)
-	n.exec(otherNode, true)
-	n.granted("while one node starves", false)
-	n.exec(thirdNode, true)
-	n.granted("after both have committed", true)
+	n.expectWatchAnswered("while two nodes starve", false)
+	n.reportExec(otherNode, true)
+	n.expectWatchAnswered("while one node starves", false)
+	n.reportExec(thirdNode, true)
+	n.expectWatchAnswered("after both have committed", true)
 
 	n.starve(otherNode)
 	n.watch("hot")
-	n.pass(watchAttempt)
-	n.granted("during the next attempt", false)
-	n.pass(watchAttempt)
-	n.granted("after the other client has given up", true)
+	n.advance(watchAttempt)
+	n.expectWatchAnswered("during the next attempt", false)
+	n.advance(watchAttempt)
+	n.expectWatchAnswered("after the other client has given up", true)
 
-	n.pass(claimForgetTime)
+	n.advance(claimForgetTime)
 	n.starve(ownNode)
 	n.watch("hot")
-	n.granted("while this node starves", true)
-	n.exec(ownNode, true)
+	n.expectWatchAnswered("while this node starves", true)
+	n.reportExec(ownNode, true)
 
 	n.starve(otherNode)
 	n.watch("hot")
 	for range 7 { // The other node keeps failing because of writes that use no WATCH.
-		n.pass(watchAttempt)
-		n.exec(otherNode, false)
+		n.advance(watchAttempt)
+		n.reportExec(otherNode, false)
 	}
-	n.granted("while the other node never commits", true)
+	n.expectWatchAnswered("while the other node never commits", true)
 }
 
 func TestWatchPriorityOutlastsABurstOfAborts(t *testing.T) {
-	n := newContended(t)
+	n := newContentionHarness(t)
 	for range 100 {
-		n.exec(otherNode, false)
+		n.reportExec(otherNode, false)
 	}
-	n.pass(watchAttempt)
+	n.advance(watchAttempt)
 	n.watch("hot")
-	n.granted("during the next attempt of the other node's clients", false)
+	n.expectWatchAnswered("during the next attempt of the other node's clients", false)
 }
 
 func TestSlowWatchClientGetsNoPriority(t *testing.T) {
-	n := newContended(t)
+	n := newContentionHarness(t)
 	for range 3 {
-		n.pass(700 * time.Millisecond)
-		n.exec(otherNode, false)
+		n.advance(700 * time.Millisecond)
+		n.reportExec(otherNode, false)
 		n.watch("hot")
-		n.granted("beside a client that could not use a claim", true)
+		n.expectWatchAnswered("beside a client that could not use a claim", true)
 	}
 }
 
 // A forwarded client watches many keys, and its transactions keep aborting because a local client changes one of them.
 // Only a WATCH of that changed key has to wait for the starving client.
 func TestForwardedClientGetsWatchPriorityOnlyForChangedKeys(t *testing.T) {
-	n := newContended(t)
+	n := newContentionHarness(t)
 	relayed := n.dial()
 	watch := []string{"WATCH"}
 	relayed.mode = Forwarded
@@ -153,12 +153,12 @@ func TestForwardedClientGetsWatchPriorityOnlyForChangedKeys(t *testing.T) {
 		relayed.expect("*-1\r\n", "EXEC")
 	}
 	n.watch("unchanged0")
-	n.granted("for a key that has not changed", true)
+	n.expectWatchAnswered("for a key that has not changed", true)
 	n.watch(watch[1:]...)
-	n.granted("while the relayed client starves", false)
+	n.expectWatchAnswered("while the relayed client starves", false)
 	relayed.expect("+OK\r\n", watch...)
 	relayed.expect("+OK\r\n", "MULTI")
 	relayed.expect("*0\r\n", "EXEC")
-	n.rest(n.c)
-	n.granted("after the relayed client has committed", true)
+	n.runUntilIdle(n.c)
+	n.expectWatchAnswered("after the relayed client has committed", true)
 }

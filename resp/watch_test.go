@@ -13,19 +13,19 @@ import (
 func TestExecAbortsAfterRefusedWatch(t *testing.T) {
 	for code, refuse := range map[string]func(h *harness, c *testConn){
 		"-MASTERDOWN": func(h *harness, c *testConn) {
-			h.rep.atOnce = false
+			h.rep.completesAtOnce = false
 			h.turn(c)
-			h.rep.atOnce = true
+			h.rep.completesAtOnce = true
 			h.srv.ReadsFailed(h.rep.ticket + 1)
 		},
 		"-BUSY": func(h *harness, c *testConn) {
-			h.rep.atOnce = false
+			h.rep.completesAtOnce = false
 			h.turn(c)
 			h.srv.Suspend(nil, true)
 			h.srv.busy.turn(h.now.Mono + maxTimeout/2)
 			h.srv.Resume()
 			h.srv.CaughtUp()
-			h.rep.atOnce = true
+			h.rep.completesAtOnce = true
 		},
 		"-NOPERM": func(h *harness, _ *testConn) { h.dial().expect("+OK\r\n", "ACL", "SETUSER", "default", "-watch") },
 	} {
@@ -35,9 +35,9 @@ func TestExecAbortsAfterRefusedWatch(t *testing.T) {
 			c.send(strings.Fields(line)...)
 		}
 		refuse(h, c)
-		h.rest(c)
+		h.runUntilIdle(c)
 		const rest = "\r\n+OK\r\n+QUEUED\r\n*-1\r\n+OK\r\n+QUEUED\r\n*1\r\n:1\r\n"
-		if got := c.got(); !strings.HasPrefix(got, code) || !strings.HasSuffix(got, rest) {
+		if got := c.takeOutput(); !strings.HasPrefix(got, code) || !strings.HasSuffix(got, rest) {
 			t.Errorf("%s: got %q", code, got)
 		}
 	}
@@ -59,12 +59,12 @@ func TestRefusedWatchLastsUntilUnwatch(t *testing.T) {
 
 func TestExecAbortsAfterAnotherShardRefusesWatch(t *testing.T) {
 	s := newShardPair(t)
-	c := s.here.dial()
+	c := s.local.dial()
 	s.expect(c, "+OK\r\n", "SELECT 3")
 	s.expect(c, "+OK\r\n", "SET n 1")
-	s.far.srv.gate.Set(flow.Loading, true)
+	s.remote.srv.gate.Set(flow.Loading, true)
 	s.expect(c, "-"+string(errLoading)+"\r\n", "WATCH n")
-	s.far.srv.gate.Set(flow.Loading, false)
+	s.remote.srv.gate.Set(flow.Loading, false)
 	s.expect(c, "+OK\r\n+QUEUED\r\n*-1\r\n", "MULTI", "INCR n", "EXEC")
 	s.expect(c, "+OK\r\n+QUEUED\r\n*1\r\n:2\r\n", "MULTI", "INCR n", "EXEC")
 }
@@ -98,26 +98,26 @@ func TestExecAbortsAfterForwardedWatchIsLost(t *testing.T) {
 			s.pipes[0].owner.Closed()
 		}},
 		{"the database leaves", "+OK\r\n+QUEUED\r\n*-1\r\n", []string{"MULTI", "INCR a", "EXEC"}, func(s *shardPair) {
-			s.leave(s.far, 3)
-			s.place(3, 1)
+			s.giveUpDB(s.remote, 3)
+			s.setPlacement(3, 1)
 		}},
 		{"the database leaves, inside ONCE", "+OK\r\n+QUEUED\r\n+QUEUED\r\n-" + string(errOnceMoved) + "\r\n",
 			[]string{"MULTI", "ONCE", "INCR a", "EXEC"}, func(s *shardPair) {
-				s.leave(s.far, 3)
-				s.place(3, 1)
+				s.giveUpDB(s.remote, 3)
+				s.setPlacement(3, 1)
 			}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := newShardPair(t)
-			client, other := s.here.dial(), s.far.dial()
+			client, other := s.local.dial(), s.remote.dial()
 			s.expect(client, "+OK\r\n+OK\r\n", "SELECT 3", "SET a 1")
 			client.send("ONCE", "NEW")
-			s.rest(client)
-			session := strings.Fields(client.got())[1]
+			s.runTurns(client)
+			session := strings.Fields(client.takeOutput())[1]
 			s.expect(client, "+OK\r\n", "WATCH a")
 			other.send("SELECT", "3")
 			other.send("SET", "a", "2")
-			s.far.turn(other)
+			s.remote.turn(other)
 			for _, line := range c.commands {
 				if line == "ONCE" {
 					client.send("ONCE", session, "1")
@@ -125,7 +125,7 @@ func TestExecAbortsAfterForwardedWatchIsLost(t *testing.T) {
 				}
 				client.send(strings.Fields(line)...)
 			}
-			s.here.turn(client)
+			s.local.turn(client)
 			c.happens(s)
 			s.expect(client, c.want)
 		})
@@ -141,13 +141,13 @@ func TestExecAbortsBehindAnUnappliedWrite(t *testing.T) {
 	watcher.do("MULTI")
 	watcher.do("SET", "k", "watcher")
 
-	h.rep.atOnce = false
+	h.rep.completesAtOnce = false
 	writer.send("SET", "k", "writer")
 	h.turn(writer)
 	watcher.send("EXEC")
 	h.commitAll(watcher, writer)
 
-	if got := watcher.got(); got != "*-1\r\n" {
+	if got := watcher.takeOutput(); got != "*-1\r\n" {
 		t.Errorf("EXEC replies %q, want an abort", got)
 	}
 }

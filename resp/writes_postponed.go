@@ -22,26 +22,26 @@ type postponedBatch struct {
 	wait *memory.Wait // UsedMax is 0 if the writes were postponed only to keep their order.
 }
 
-// withdrawal returns a batch that cancels the eviction for a postponed write that will never be retried. The leader
+// evictionCancellation returns a batch that cancels the eviction for a postponed write that will never be retried. The leader
 // would otherwise keep that memory free, even after the client has repeated the write on another connection. Any
 // operation that is marked by MayPostpone cancels its connection's request for memory, so the batch holds only an
 // empty transaction with that mark.
-func (p postponedBatch) withdrawal() *Batch {
+func (p postponedBatch) evictionCancellation() *Batch {
 	b := p.srv.writes.newBatch()
 	b.enc.MayPostpone(p.ops[0].conn.id, 0, p.srv.lim.eviction, nil)
 	b.enc.Exec(0, nil, nil)
-	b.own(nil, b.srv.writes.internalCommand, -1)
+	b.registerOp(nil, b.srv.writes.internalCommand, -1)
 	return b
 }
 
-// markSender tags the next operation in the batch with the connection's id, which allows the engine to postpone the
+// markPostponable tags the next operation in the batch with the connection's id, which allows the engine to postpone the
 // operation until eviction has freed memory. It tags an operation that may need much memory or, to preserve the order,
 // that follows a tagged one. It reports whether it added the tag.
-func (b *Batch) markSender(q *queue, id uint64, row *engine.Command) bool {
+func (b *Batch) markPostponable(q *queue, id uint64, row *engine.Command) bool {
 	// While a series of tagged writes is in flight, markedSince is the log index that was next to be applied when the
 	// series began. The nil command makes MayPostpone add the tag unconditionally.
-	if q.markedSince != 0 && q.Has(flow.Entry) {
-		since := q.markedSince
+	if q.postponableSinceIndex != 0 && q.Has(flow.Entry) {
+		since := q.postponableSinceIndex
 		// If the previous write is in the same batch, the engine itself knows whether that write was postponed.
 		if last := q.LastWrite(); last != nil && last.Op.batch == b {
 			since = 0
@@ -50,31 +50,31 @@ func (b *Batch) markSender(q *queue, id uint64, row *engine.Command) bool {
 		return b.enc.MayPostpone(id, since, b.srv.lim.eviction, nil)
 	}
 
-	q.markedSince = 0
-	if b.srv.memory.mayLackRoom && b.enc.MayPostpone(id, 0, b.srv.lim.eviction, row) {
-		q.markedSince = b.srv.engine().Applied() + 1
+	q.postponableSinceIndex = 0
+	if b.srv.memory.marksPostponable && b.enc.MayPostpone(id, 0, b.srv.lim.eviction, row) {
+		q.postponableSinceIndex = b.srv.engine().Applied() + 1
 		b.srv.memory.marks.Count()
 	}
-	return q.markedSince != 0
+	return q.postponableSinceIndex != 0
 }
 
-// markedEntriesMax limits, in log entries, how long a connection keeps marking all its writes as postponable. See
+// postponableEntriesMax limits, in log entries, how long a connection keeps marking all its writes as postponable. See
 // mustEndMarking.
-const markedEntriesMax = 1024
+const postponableEntriesMax = 1024
 
-// mustEndMarking reports whether a new write must wait until the connection's earlier writes have been applied.
+// mustEndPostponableSeries reports whether a new write must wait until the connection's earlier writes have been applied.
 //
 // While a write that the engine may postpone is in flight, all later writes of the connection are marked as
 // postponable too, which makes them more expensive to apply. Without this wait, a connection that always has a write
 // in flight would bear that cost for ever after a single script.
-func (w *writes) mustEndMarking(q *queue) bool {
-	return q.markedSince != 0 && q.Has(flow.Entry) && w.engine().Applied() > q.markedSince+markedEntriesMax
+func (w *writes) mustEndPostponableSeries(q *queue) bool {
+	return q.postponableSinceIndex != 0 && q.Has(flow.Entry) && w.engine().Applied() > q.postponableSinceIndex+postponableEntriesMax
 }
 
-// endsAtFront reports whether the connection closes without a reply to the oldest request in q: the client left while
+// closesAtOldest reports whether the connection closes without a reply to the oldest request in q: the client left while
 // that write waited for eviction, or the close takes the place of an error. REQUIRES: q is not empty.
-func (q *queue) endsAtFront() bool {
-	return q.isDropped && q.Front().Wait() == flow.Eviction || q.Front().Op.endsConn
+func (q *queue) closesAtOldest() bool {
+	return q.clientLeftDuringEviction && q.Front().Wait() == flow.Eviction || q.Front().Op.closesConn
 }
 
 // postpone is called by the engine (engine.Gate.Observe) when operation i of a batch must wait for eviction. If this
@@ -91,31 +91,31 @@ func (w *writes) postpone(sink engine.Sink, i, usedMax int, ahead func(*engine.E
 	q := &o.conn.queue
 	// postponedAt caches the position of the connection's retry batch. If the position is stale, this operation is the
 	// first that the entry postpones for the connection.
-	if q.postponedAt >= len(b.postponed) || b.postponed[q.postponedAt].ops[0].conn != o.conn {
-		q.postponedAt = len(b.postponed)
-		if b.current == i+1 { // A skipped operation has not begun.
-			b.waits = true
-			b.timing = false
+	if q.postponedPosition >= len(b.postponed) || b.postponed[q.postponedPosition].ops[0].conn != o.conn {
+		q.postponedPosition = len(b.postponed)
+		if b.currentOpPlusOne == i+1 { // A skipped operation has not begun.
+			b.opHasBlocked = true
+			b.isTimingOp = false
 		}
-		again := &Batch{srv: w.srv, large: b.large, hasBlobs: b.large}
-		b.postponed = append(b.postponed, postponedBatch{again, &memory.Wait{UsedMax: usedMax, Ahead: ahead}})
+		retry := &Batch{srv: w.srv, large: b.large, hasBlobs: b.large}
+		b.postponed = append(b.postponed, postponedBatch{retry, &memory.Wait{UsedMax: usedMax, Ahead: ahead}})
 	}
 
-	again := b.postponed[q.postponedAt].Batch
-	again.limitMemory()
+	retry := b.postponed[q.postponedPosition].Batch
+	retry.encodeMemoryLimit()
 	if o.argsAt >= 0 {
-		o.argsAt = int32(again.Size())
+		o.argsAt = int32(retry.Size())
 	}
 	if b.large {
-		again.encodeLarge(b.Size(), func() { encode(&again.enc) })
+		retry.encodeLarge(b.Size(), func() { encode(&retry.enc) })
 	} else {
-		encode(&again.enc)
+		encode(&retry.enc)
 	}
 
-	if at := slices.IndexFunc(b.execs, func(x ownedExec) bool { return x.op == i }); at >= 0 {
-		again.execs = append(again.execs, ownedExec{len(again.ops), b.execs[at].exec})
+	if at := slices.IndexFunc(b.sessionExecs, func(x indexedExec) bool { return x.op == i }); at >= 0 {
+		retry.sessionExecs = append(retry.sessionExecs, indexedExec{len(retry.ops), b.sessionExecs[at].exec})
 	}
-	again.ops = append(again.ops, o)
+	retry.ops = append(retry.ops, o)
 }
 
 // takePostponed is called after batch b has been applied. It points the requests whose writes the engine postponed to
@@ -141,7 +141,7 @@ func (w *writes) takePostponed(b *Batch) {
 			}
 		}
 		w.postponed = append(w.postponed, p)
-		w.roomBell.Ring()
+		w.postponedBell.Ring()
 	}
 }
 
@@ -153,21 +153,21 @@ func (w *writes) retryPostponed(now time.Duration) turn.Wake {
 		return turn.Idle()
 	}
 
-	isRoomTaken := w.isRetrying
+	isRoomTaken := w.isRetryingPostponed
 	var due []*Batch
 	w.postponed = slices.DeleteFunc(w.postponed, func(p postponedBatch) bool {
 		c := p.ops[0].conn
 		if c.life.Is(flow.Closed) {
 			// The leader would keep memory free for this write unless the request for that memory is withdrawn.
 			if p.wait.UsedMax != 0 {
-				due = append(due, p.withdrawal())
+				due = append(due, p.evictionCancellation())
 			}
 			return true
 		}
 
 		r := c.queue.Front()
 		isNext := r.Op.batch == p.Batch && r.Is(flow.Logged)
-		if !isNext || c.queue.endsAtFront() || w.gate.Has(flow.WritesPaused|flow.WritesHeld|flow.Applying) {
+		if !isNext || c.queue.closesAtOldest() || w.gate.Has(flow.WritesPaused|flow.WritesHeld|flow.Applying) {
 			return false
 		}
 
@@ -178,8 +178,8 @@ func (w *writes) retryPostponed(now time.Duration) turn.Wake {
 				return false
 			}
 			c.queue.Move(r, flow.Entry)
-			w.isRetrying = true
-			p.whenDone = append(p.whenDone, func(bool) { w.isRetrying = false })
+			w.isRetryingPostponed = true
+			p.whenDone = append(p.whenDone, func(bool) { w.isRetryingPostponed = false })
 		}
 
 		due = append(due, p.Batch)
@@ -192,8 +192,8 @@ func (w *writes) retryPostponed(now time.Duration) turn.Wake {
 
 	// A single node applies an entry at the end of the turn that proposed it, so no event would start the turn in which
 	// the node takes the next step of eviction.
-	if applied := w.engine().Applied(); len(due) > 0 || applied != w.roomCheckedAt {
-		w.roomCheckedAt = applied
+	if applied := w.engine().Applied(); len(due) > 0 || applied != w.postponedCheckedIndex {
+		w.postponedCheckedIndex = applied
 		return turn.At(now)
 	}
 	return turn.Each(now + retryPause)

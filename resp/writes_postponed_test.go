@@ -36,14 +36,14 @@ func fullCache(t *testing.T, policy string, expiring int) (*harness, *testConn) 
 
 func addMegabyte(c *testConn, key string) { c.expect("+OK\r\n", "BF.RESERVE", key, "0.01", "755000") }
 
-// lead runs several turns with eviction, as a leader does, and returns the replies to c as one line.
-func (h *harness) lead(c *testConn) string {
+// runAsLeader runs several turns with eviction, as a leader does, and returns the replies to c as one line.
+func (h *harness) runAsLeader(c *testConn) string {
 	for range 8 {
-		h.rest(c)
+		h.runUntilIdle(c)
 		h.srv.EvictKeys()
 	}
-	h.rest(c)
-	return strings.ReplaceAll(c.got(), "\r\n", " ")
+	h.runUntilIdle(c)
+	return strings.ReplaceAll(c.takeOutput(), "\r\n", " ")
 }
 
 func TestFullCacheMakesRoomForALargeWrite(t *testing.T) {
@@ -64,8 +64,8 @@ func TestFullCacheMakesRoomForALargeWrite(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			h, c := fullCache(t, "volatile-lru", 63)
-			c.sendAll(tt.requests)
-			if got := h.lead(c); got != tt.want || h.srv.stats.Errors > 0 {
+			c.sendPipeline(tt.requests)
+			if got := h.runAsLeader(c); got != tt.want || h.srv.stats.Errors > 0 {
 				t.Errorf("got %q and %d errors, want %q", got, h.srv.stats.Errors, tt.want)
 			}
 			if n := h.rep.eng.Stats().EvictedKeys; n < 8 || n > 50 {
@@ -88,10 +88,10 @@ func TestWriteThatCannotFitEvictsNothing(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			h, c := fullCache(t, "volatile-lru", tt.expiring)
-			c.sendAll(tt.requests + "|DBSIZE")
+			c.sendPipeline(tt.requests + "|DBSIZE")
 			// NUL stands for a space inside an argument, because sendAll splits at spaces.
 			c.sock.in = []byte(strings.ReplaceAll(string(c.sock.in), "\x00", " "))
-			if got := h.lead(c); !strings.Contains(got, "OOM ") || !strings.HasSuffix(got, " :63 ") {
+			if got := h.runAsLeader(c); !strings.Contains(got, "OOM ") || !strings.HasSuffix(got, " :63 ") {
 				t.Errorf("got %q", got)
 			}
 			c.expect(":63\r\n", "DBSIZE")
@@ -104,30 +104,30 @@ func TestWriteThatCannotFitEvictsNothing(t *testing.T) {
 func TestRoomIsKeptForAPostponedWrite(t *testing.T) {
 	h, c := fullCache(t, "allkeys-lrm", 0)
 	other := h.dial()
-	c.sendAll(growLarge)
-	h.rest(c)
-	c.sendAll("DEL big")
-	h.rest(c)
-	h.srv.writes.isRetrying = true // Delay the retry, as a slow follower would.
+	c.sendPipeline(growLarge)
+	h.runUntilIdle(c)
+	c.sendPipeline("DEL big")
+	h.runUntilIdle(c)
+	h.srv.writes.isRetryingPostponed = true // Delay the retry, as a slow follower would.
 	for i := range 60 {
 		addMegabyte(other, fmt.Sprint("new:", i))
-		h.lead(other)
+		h.runAsLeader(other)
 	}
-	h.srv.writes.isRetrying = false
+	h.srv.writes.isRetryingPostponed = false
 	h.commitAll(c)
-	if got := c.got(); got != ":50331648\r\n:1\r\n" {
+	if got := c.takeOutput(); got != ":50331648\r\n:1\r\n" {
 		t.Errorf("got %q", got)
 	}
 }
 
 func TestPostponedWriteIsRefusedIfNothingIsEvicted(t *testing.T) {
 	h, c := fullCache(t, "allkeys-lru", 0)
-	c.sendAll(growLarge + "|INCR n")
+	c.sendPipeline(growLarge + "|INCR n")
 	for range 20 {
 		h.commitAll(c)
 		h.now.Mono += memory.StallTime
 	}
-	if got := h.lead(c); !strings.HasPrefix(got, "-OOM ") || !strings.HasSuffix(got, " :1 ") {
+	if got := h.runAsLeader(c); !strings.HasPrefix(got, "-OOM ") || !strings.HasSuffix(got, " :1 ") {
 		t.Errorf("got %q", got)
 	}
 	c.expect(":64\r\n", "DBSIZE")
@@ -140,7 +140,7 @@ func TestPostponedWriteIsCheckedAgainstNewPermissions(t *testing.T) {
 	c.expect("+OK\r\n", "AUTH", "app", "secret")
 	c.expect("", strings.Fields(growLarge)...)
 	admin.expect("+OK\r\n", "ACL", "SETUSER", "app", "-setrange")
-	if got := h.lead(c); !strings.HasPrefix(got, "-NOPERM ") {
+	if got := h.runAsLeader(c); !strings.HasPrefix(got, "-NOPERM ") {
 		t.Errorf("got %q", got)
 	}
 }
@@ -148,8 +148,8 @@ func TestPostponedWriteIsCheckedAgainstNewPermissions(t *testing.T) {
 func TestPostponedWriteInsideOnceRunsOnce(t *testing.T) {
 	h, c := fullCache(t, "volatile-lru", 63)
 	request := "ONCE " + strings.Fields(c.do("ONCE", "NEW"))[1] + " 1 BF.RESERVE big 0.01 36000000"
-	c.sendAll(request + "|" + request)
-	if got := h.lead(c); got != "+OK +OK " {
+	c.sendPipeline(request + "|" + request)
+	if got := h.runAsLeader(c); got != "+OK +OK " {
 		t.Errorf("got %q", got)
 	}
 }
@@ -163,7 +163,7 @@ func TestSourceOfAPostponedCopyIsNotEvicted(t *testing.T) {
 		addMegabyte(c, fmt.Sprint("old:", i))
 	}
 	c.expect("", "COPY", "source", "copy")
-	if got := h.lead(c); got != ":1 " {
+	if got := h.runAsLeader(c); got != ":1 " {
 		t.Errorf("got %q", got)
 	}
 }
@@ -179,13 +179,13 @@ func TestRequestsBehindAPostponedWriteEndWithTheirClient(t *testing.T) {
 			subscriber, other := h.dial(), h.dial()
 			subscriber.do("SUBSCRIBE", "news")
 			other.expect(":1\r\n", "RPUSH", "jobs", "job")
-			h.rep.atOnce = false
-			c.sendAll(growLarge + "|PUBLISH news written|BLPOP jobs 0")
-			h.rest(c)
+			h.rep.completesAtOnce = false
+			c.sendPipeline(growLarge + "|PUBLISH news written|BLPOP jobs 0")
+			h.runUntilIdle(c)
 			leave(h, c)
 			h.commitAll(subscriber)
-			h.rep.atOnce = true
-			if got := h.lead(subscriber); got != "" || !c.sock.closed || len(h.srv.writes.postponed) > 0 {
+			h.rep.completesAtOnce = true
+			if got := h.runAsLeader(subscriber); got != "" || !c.sock.closed || len(h.srv.writes.postponed) > 0 {
 				t.Errorf("the subscriber got %q, the socket is closed: %v, and %d batches wait", got, c.sock.closed,
 					len(h.srv.writes.postponed))
 			}
@@ -200,21 +200,21 @@ func TestRequestsBehindAPostponedWriteEndWithTheirClient(t *testing.T) {
 func TestBatchesInFlightKeepTheirOrderBehindAPostponedWrite(t *testing.T) {
 	h, c := fullCache(t, "volatile-lru", 63)
 	other := h.dial()
-	h.rep.atOnce = false
+	h.rep.completesAtOnce = false
 	for _, requests := range [][2]string{{growLarge, "SETRANGE k 0 a"}, {"DEL big|EXISTS big", "APPEND k b|STRLEN k"}} {
-		c.sendAll(requests[0])
-		other.sendAll(requests[1])
-		h.rest(c, other)
+		c.sendPipeline(requests[0])
+		other.sendPipeline(requests[1])
+		h.runUntilIdle(c, other)
 	}
-	if len(h.rep.queue) != 2 {
-		t.Fatalf("%d batches are in flight, want 2", len(h.rep.queue))
+	if len(h.rep.proposed) != 2 {
+		t.Fatalf("%d batches are in flight, want 2", len(h.rep.proposed))
 	}
 	h.commitAll(c, other)
-	if got := other.got() + c.got(); got != ":1\r\n:2\r\n:2\r\n" {
+	if got := other.takeOutput() + c.takeOutput(); got != ":1\r\n:2\r\n:2\r\n" {
 		t.Errorf("got %q before eviction", got)
 	}
-	h.rep.atOnce = true
-	if got := h.lead(c); got != largeReply+":1 :0 " {
+	h.rep.completesAtOnce = true
+	if got := h.runAsLeader(c); got != largeReply+":1 :0 " {
 		t.Errorf("got %q", got)
 	}
 }
@@ -226,10 +226,10 @@ func TestEvictionForAPostponedWriteEndsWithItsClient(t *testing.T) {
 	c.expect("", strings.Fields(growLarge)...)
 	c.kill()
 	again := h.dial()
-	h.lead(again)
+	h.runAsLeader(again)
 	again.expect(":63\r\n", "DBSIZE")
-	again.sendAll(growLarge)
-	if got, evicted := h.lead(again), h.rep.eng.Stats().EvictedKeys; got != largeReply || evicted > 50 {
+	again.sendPipeline(growLarge)
+	if got, evicted := h.runAsLeader(again), h.rep.eng.Stats().EvictedKeys; got != largeReply || evicted > 50 {
 		t.Errorf("got %q, and %d keys of 1 MB were evicted for 48 MB", got, evicted)
 	}
 }
@@ -248,10 +248,10 @@ func TestRepeatOfAnAbandonedWriteDoesNotEmptyTheCache(t *testing.T) {
 	for _, isRoomMade := range []bool{false, true} {
 		h, again := abandonedWrite(t)
 		if isRoomMade {
-			h.lead(again)
+			h.runAsLeader(again)
 		}
-		again.sendAll(growLarge)
-		if got, evicted := h.lead(again), h.rep.eng.Stats().EvictedKeys; got != largeReply || evicted > 50 {
+		again.sendPipeline(growLarge)
+		if got, evicted := h.runAsLeader(again), h.rep.eng.Stats().EvictedKeys; got != largeReply || evicted > 50 {
 			t.Errorf("got %q, and %d keys of 1 MB were evicted for 48 MB", got, evicted)
 		}
 	}
@@ -259,13 +259,13 @@ func TestRepeatOfAnAbandonedWriteDoesNotEmptyTheCache(t *testing.T) {
 
 func TestMemoryReservedForAnAbandonedWriteIsSoonReleased(t *testing.T) {
 	h, other := abandonedWrite(t)
-	h.lead(other)
+	h.runAsLeader(other)
 	before := h.rep.eng.Stats().EvictedKeys
 	h.now.UnixMs += 3_001
 	for i := range 10 {
 		addMegabyte(other, fmt.Sprint("new:", i))
 	}
-	h.lead(other)
+	h.runAsLeader(other)
 	if before < 10 || h.rep.eng.Stats().EvictedKeys != before {
 		t.Errorf("the evicted keys have grown from %d to %d", before, h.rep.eng.Stats().EvictedKeys)
 	}
@@ -276,9 +276,9 @@ func TestLargeWritesThatFillAnEmptyCacheWaitForRoom(t *testing.T) {
 	c := h.dial()
 	c.expect(":0\r\n", "DEL", "a")
 	for i := range 3 {
-		c.sendAll(fmt.Sprint("BF.RESERVE large-filter:", i, " 0.01 36000000"))
+		c.sendPipeline(fmt.Sprint("BF.RESERVE large-filter:", i, " 0.01 36000000"))
 	}
-	if got := h.lead(c); got != "+OK +OK +OK " {
+	if got := h.runAsLeader(c); got != "+OK +OK +OK " {
 		t.Errorf("got %q", got)
 	}
 }
@@ -293,47 +293,47 @@ func TestPostponedCopiesDoNotProtectTheWholeCache(t *testing.T) {
 	for i, c := range clients {
 		c.expect("", "COPY", fmt.Sprint("large-filter:", i), fmt.Sprint("copy:", i))
 	}
-	if got := h.lead(clients[0]); got != ":1 " {
+	if got := h.runAsLeader(clients[0]); got != ":1 " {
 		t.Errorf("got %q", got)
 	}
 }
 
-// loseRoom postpones a large write, and lets another client use up the freed memory the given number of times. It
+// replyAfterLosingRoom postpones a large write, and lets another client use up the freed memory the given number of times. It
 // returns the reply to the postponed write.
-func loseRoom(t *testing.T, times int) string {
+func replyAfterLosingRoom(t *testing.T, times int) string {
 	h, c := fullCache(t, "allkeys-lru", 0)
 	other := h.dial()
 	c.expect("", "BF.RESERVE", "big", "0.01", "36000000")
-	h.rep.atOnce = false
+	h.rep.completesAtOnce = false
 	for i := range times {
 		// The other write follows the eviction in the log, but is applied only after the retry was proposed.
 		h.srv.EvictKeys()
-		h.rest(c)
-		other.sendAll(fmt.Sprint("BF.RESERVE new:", i, " 0.01 45000000"))
-		h.rest(other)
-		if err := h.rep.applyOne(); err != nil {
+		h.runUntilIdle(c)
+		other.sendPipeline(fmt.Sprint("BF.RESERVE new:", i, " 0.01 45000000"))
+		h.runUntilIdle(other)
+		if err := h.rep.applyOldest(); err != nil {
 			t.Fatal(err)
 		}
 		h.commitAll(c, other)
-		if got := other.got(); got != "+OK\r\n" {
+		if got := other.takeOutput(); got != "+OK\r\n" {
 			t.Fatalf("got %q in round %d", got, i)
 		}
-		if got := c.got(); got != "" {
+		if got := c.takeOutput(); got != "" {
 			return got
 		}
 	}
-	h.rep.atOnce = true
-	return h.lead(c)
+	h.rep.completesAtOnce = true
+	return h.runAsLeader(c)
 }
 
 func TestWriteWhoseRoomIsAlwaysTakenIsRefused(t *testing.T) {
-	if got := loseRoom(t, 128); !strings.HasPrefix(got, "-OOM ") {
+	if got := replyAfterLosingRoom(t, 128); !strings.HasPrefix(got, "-OOM ") {
 		t.Errorf("got %q", got)
 	}
 }
 
 func TestWriteWhoseRoomIsTakenManyTimesStillRuns(t *testing.T) {
-	if got := loseRoom(t, 100); got != "+OK " {
+	if got := replyAfterLosingRoom(t, 100); got != "+OK " {
 		t.Errorf("got %q", got)
 	}
 }
@@ -375,7 +375,7 @@ func TestCacheEvictsOnlyIfTheWholeResultFits(t *testing.T) {
 				if waits := len(h.srv.writes.postponed) > 0; waits != fits || strings.HasPrefix(got, "-OOM") == fits {
 					t.Fatalf("the reply is %q, and the write waits for eviction: %v", got, waits)
 				}
-				h.lead(c)
+				h.runAsLeader(c)
 				c.expect(fmt.Sprint(":", 1000*b2i(fits), "\r\n"), tt.count, "to")
 			})
 		}
@@ -385,8 +385,8 @@ func TestCacheEvictsOnlyIfTheWholeResultFits(t *testing.T) {
 // appender is a client that appends to its own key, so that the lengths in the replies show the order of its writes.
 type appender struct {
 	*testConn
-	key   string
-	added []int // for each request, the bytes that it appends, or -1 if it lacks memory
+	key           string
+	appendedBytes []int // for each request, the bytes that it appends, or -1 if it lacks memory
 }
 
 func (a *appender) sendAny(rng *rand.Rand) {
@@ -395,7 +395,7 @@ func (a *appender) sendAny(rng *rand.Rand) {
 	switch n := rng.IntN(30); {
 	case n == 0:
 		added = -1
-		a.sendAll(growLarge)
+		a.sendPipeline(growLarge)
 	case n < 5:
 		added = 0
 		a.send("STRLEN", a.key)
@@ -404,20 +404,20 @@ func (a *appender) sendAny(rng *rand.Rand) {
 	default:
 		a.send("APPEND", a.key, text)
 	}
-	a.added = append(a.added, added)
+	a.appendedBytes = append(a.appendedBytes, added)
 }
 
 func (a *appender) check(t *testing.T) {
-	replies := strings.Split(a.got(), "\r\n")
+	replies := strings.Split(a.takeOutput(), "\r\n")
 	length := 0
-	if replies = replies[:len(replies)-1]; len(replies) != len(a.added) && !a.sock.closed {
-		t.Fatalf("%s has %d replies for %d requests", a.key, len(replies), len(a.added))
+	if replies = replies[:len(replies)-1]; len(replies) != len(a.appendedBytes) && !a.sock.closed {
+		t.Fatalf("%s has %d replies for %d requests", a.key, len(replies), len(a.appendedBytes))
 	}
 	for i, reply := range replies {
-		if strings.HasPrefix(reply, "-MASTERDOWN ") || a.added[i] < 0 && strings.HasPrefix(reply, "-OOM ") {
+		if strings.HasPrefix(reply, "-MASTERDOWN ") || a.appendedBytes[i] < 0 && strings.HasPrefix(reply, "-OOM ") {
 			continue
 		}
-		length += a.added[i]
+		length += a.appendedBytes[i]
 		if reply != fmt.Sprint(":", length) {
 			t.Fatalf("reply %d for %s is %q, want %d", i, a.key, reply, length)
 		}
@@ -433,7 +433,7 @@ func TestPipelinesKeepTheirOrderWhenPostponedBatchesFail(t *testing.T) {
 
 func checkPostponedOrder(t *testing.T, rng *rand.Rand) {
 	h, _ := fullCache(t, "volatile-lru", 63)
-	h.rep.atOnce = false
+	h.rep.completesAtOnce = false
 	clients := make([]appender, 6)
 	conns := make([]*testConn, 6)
 	for i := range clients {
@@ -448,12 +448,12 @@ func checkPostponedOrder(t *testing.T, rng *rand.Rand) {
 			a.sendAny(rng)
 		case n < 120:
 			h.now.Mono += memory.StallTime
-			h.rep.readsReady()
-		case len(h.rep.queue) == 0:
+			h.rep.completeReadRound()
+		case len(h.rep.proposed) == 0:
 		case n < 130:
-			h.rep.fail(rng.IntN(len(h.rep.queue)), ErrDropped)
+			h.rep.fail(rng.IntN(len(h.rep.proposed)), ErrDropped)
 		default:
-			if err := h.rep.applyOne(); err != nil {
+			if err := h.rep.applyOldest(); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -466,14 +466,14 @@ func checkPostponedOrder(t *testing.T, rng *rand.Rand) {
 	for i := range clients {
 		clients[i].check(t)
 	}
-	names := leftovers(h)
-	if len(h.srv.writes.postponed) > 0 || h.srv.writes.isRetrying {
+	names := leakedState(h)
+	if len(h.srv.writes.postponed) > 0 || h.srv.writes.isRetryingPostponed {
 		t.Errorf("writes still wait: %v", names)
 	}
 }
 
-// withTake defines the Lua function take(key, mb), which creates a key of mb megabytes.
-const withTake = "local function take(key, mb) return redis.call('bf.reserve', key, 0.01, mb * 755000) end "
+// luaTakeFunction defines the Lua function take(key, mb), which creates a key of mb megabytes.
+const luaTakeFunction = "local function take(key, mb) return redis.call('bf.reserve', key, 0.01, mb * 755000) end "
 
 func TestScriptWithSeveralLargeWritesRunsOrEvictsNothing(t *testing.T) {
 	for _, tt := range []struct {
@@ -496,7 +496,7 @@ func TestScriptWithSeveralLargeWritesRunsOrEvictsNothing(t *testing.T) {
 			t.Run(fmt.Sprint(tt.name, "/", inMulti), func(t *testing.T) {
 				h, c := fullCache(t, "volatile-lru", 63)
 				h.rep.eng.OnLong(0, func(engine.LongScript, bool) engine.Verdict { return engine.Keep })
-				request := []string{"EVAL", withTake + tt.script + " return redis.call('incr', 'n')", "0"}
+				request := []string{"EVAL", luaTakeFunction + tt.script + " return redis.call('incr', 'n')", "0"}
 				want := ":1 "
 				if inMulti {
 					c.expect("+OK\r\n", "MULTI")
@@ -504,7 +504,7 @@ func TestScriptWithSeveralLargeWritesRunsOrEvictsNothing(t *testing.T) {
 					request = []string{"EXEC"}
 					want = "*1 :1 "
 				}
-				got := c.do(request...) + h.lead(c)
+				got := c.do(request...) + h.runAsLeader(c)
 				if tt.fits && got != want || !tt.fits && strings.Count(got, "OOM ") != 1 {
 					t.Errorf("got %q", got)
 				}
@@ -519,7 +519,7 @@ func TestScriptWithSeveralLargeWritesRunsOrEvictsNothing(t *testing.T) {
 func TestScriptThatIsKilledInItsTrialRunChangesNothing(t *testing.T) {
 	h, c := fullCache(t, "volatile-lru", 63)
 	h.rep.eng.OnLong(100_000, func(engine.LongScript, bool) engine.Verdict { return engine.Kill })
-	got := c.do("EVAL", withTake+"take('a', 48) redis.call('incr', 'n') while true do end", "0") + h.lead(c)
+	got := c.do("EVAL", luaTakeFunction+"take('a', 48) redis.call('incr', 'n') while true do end", "0") + h.runAsLeader(c)
 	if !strings.HasPrefix(got, "-ERR Script killed") || strings.Count(got, "\n") != 1 {
 		t.Errorf("got %q", got)
 	}
@@ -530,9 +530,9 @@ func TestScriptThatIsKilledInItsTrialRunChangesNothing(t *testing.T) {
 // A script that makes a large write must still be able to wait in later runs.
 func TestFrequentScriptWithALargeWriteCanStillWait(t *testing.T) {
 	h, c := fullCache(t, "volatile-lru", 63)
-	script := withTake + "local n = redis.call('incr', 'n') take(n, 60) redis.call('expire', n, 1000) return n"
+	script := luaTakeFunction + "local n = redis.call('incr', 'n') take(n, 60) redis.call('expire', n, 1000) return n"
 	for n := 1; n <= 20; n++ {
-		if got := c.do("EVAL", script, "0") + h.lead(c); strings.TrimSpace(got) != fmt.Sprint(":", n) {
+		if got := c.do("EVAL", script, "0") + h.runAsLeader(c); strings.TrimSpace(got) != fmt.Sprint(":", n) {
 			t.Fatalf("run %d got %q", n, got)
 		}
 	}
@@ -540,11 +540,11 @@ func TestFrequentScriptWithALargeWriteCanStillWait(t *testing.T) {
 
 func TestTrialRunOfAScriptWithoutASavepointIsUndone(t *testing.T) {
 	h, c := fullCache(t, "volatile-lru", 63)
-	script := withTake + "if ARGV[1] then take('a', 48) end return redis.call('incr', 'n')"
+	script := luaTakeFunction + "if ARGV[1] then take('a', 48) end return redis.call('incr', 'n')"
 	for range 20 {
 		c.do("EVAL", script, "0")
 	}
-	if got := c.do("EVAL", script, "0", "large") + h.lead(c); got != ":21 " {
+	if got := c.do("EVAL", script, "0", "large") + h.runAsLeader(c); got != ":21 " {
 		t.Errorf("got %q", got)
 	}
 }
@@ -555,7 +555,7 @@ func TestExpensiveCommandsShortenATrialRun(t *testing.T) {
 	calls := 0
 	h.rep.eng.OnScriptCall(func(int, [][]byte) { calls++ })
 	script := "while redis.call('exists', 'big') == 0 do redis." + callLarge + " end return 7"
-	if got := c.do("EVAL", script, "0") + h.lead(c); got != ":7 " || calls < 5 || calls > 1000 {
+	if got := c.do("EVAL", script, "0") + h.runAsLeader(c); got != ":7 " || calls < 5 || calls > 1000 {
 		t.Errorf("got %q after %d commands", got, calls)
 	}
 }

@@ -49,15 +49,15 @@ func TestOthersAreServedWhileWritesAreHeld(t *testing.T) {
 	}
 	gathered := h.srv.writes.batch.Size()
 
-	reader.sendAll("PING|GET k|MULTI|GET k|EXEC")
-	late.sendAll("PING|SET k new|GET k")
-	tx.sendAll("MULTI|INCR n|EXEC")
+	reader.sendPipeline("PING|GET k|MULTI|GET k|EXEC")
+	late.sendPipeline("PING|SET k new|GET k")
+	tx.sendPipeline("MULTI|INCR n|EXEC")
 	large.send("SET", "large", strings.Repeat("y", 300_000))
 	runTurns(h, all...)
 	check := func(when string, want ...string) {
 		t.Helper()
 		for i, c := range all {
-			if got := c.got(); got != want[i] {
+			if got := c.takeOutput(); got != want[i] {
 				t.Errorf("%s, client %d got %.80q, want %.80q", when, i, got, want[i])
 			}
 		}
@@ -83,7 +83,7 @@ func TestLargeWriteWaitsWhileWritesAreHeld(t *testing.T) {
 	held := holdWrites(h)
 	c.send("SET", "k", strings.Repeat("x", 5<<20))
 	runTurns(h, c)
-	if c.got() != "" || c.in.BufferSize() > 1<<20 {
+	if c.takeOutput() != "" || c.in.BufferSize() > 1<<20 {
 		t.Fatalf("the write was received: its input has %d bytes", c.in.BufferSize())
 	}
 	held.isHeld = false
@@ -92,12 +92,12 @@ func TestLargeWriteWaitsWhileWritesAreHeld(t *testing.T) {
 	}
 	held.isHeld = true
 	runTurns(h, c)
-	if c.in.Lacking() == 0 || c.got() != "" {
+	if c.in.Lacking() == 0 || c.takeOutput() != "" {
 		t.Fatal("a write that had begun was received")
 	}
 	held.isHeld = false
 	runTurns(h, c)
-	if c.got() != "+OK\r\n" {
+	if c.takeOutput() != "+OK\r\n" {
 		t.Error("the write was not applied")
 	}
 }
@@ -107,7 +107,7 @@ func TestIdleConnectionDoesNotRetainLastValue(t *testing.T) {
 	for _, inTransaction := range []bool{false, true} {
 		h := newHarness(t)
 		c := h.dial()
-		h.rep.atOnce = false
+		h.rep.completesAtOnce = false
 		if inTransaction {
 			c.send("MULTI")
 		}
@@ -116,12 +116,12 @@ func TestIdleConnectionDoesNotRetainLastValue(t *testing.T) {
 			c.send("EXEC")
 		}
 		runTurns(h, c)
-		buffer := weak.Make(&h.rep.queue[0].Buffer()[0])
-		if err := h.rep.applyOne(); err != nil {
+		buffer := weak.Make(&h.rep.proposed[0].Buffer()[0])
+		if err := h.rep.applyOldest(); err != nil {
 			t.Fatal(err)
 		}
-		clear(h.rep.queue[:1])
-		h.rep.atOnce = true
+		clear(h.rep.proposed[:1])
+		h.rep.completesAtOnce = true
 		h.dial().expect("+OK\r\n", "SET", "k", "small")
 		runtime.GC()
 		if buffer.Value() != nil {
@@ -134,14 +134,14 @@ func TestIdleConnectionDoesNotRetainLastValue(t *testing.T) {
 func TestBlockedCallsEndWhileWritesAreHeld(t *testing.T) {
 	h := newHarness(t)
 	gone, waiting, writer, operator := h.dial(), h.dial(), h.dial(), h.dial()
-	gone.block("BLPOP", "q", "0")
-	waiting.block("BLPOP", "q", "0")
+	gone.expectBlocks("BLPOP", "q", "0")
+	waiting.expectBlocks("BLPOP", "q", "0")
 	holdWrites(h)
 	writer.send("SET", "k", "v")
 	gone.Closed()
 	operator.send("CLIENT", "UNBLOCK", strconv.FormatUint(waiting.id, 10))
 	runTurns(h, writer, operator, waiting)
-	got, want := writer.got()+operator.got()+waiting.got(), ":1\r\n*-1\r\n"
+	got, want := writer.takeOutput()+operator.takeOutput()+waiting.takeOutput(), ":1\r\n*-1\r\n"
 	if got != want || h.rep.eng.Blocked() != 0 {
 		t.Errorf("the clients got %q, want %q, and %d calls still wait", got, want, h.rep.eng.Blocked())
 	}

@@ -20,17 +20,17 @@ var onlyIn = map[string][]string{
 	"Gate.IsOpen": {"gate.go"},
 	"Gate.Hold":   {"hold.go"},
 	// Only interrupt.go handles the events that interrupt requests, and ends those requests.
-	"Wait.On":                 {"interrupt.go"},
-	"Life.Note":               {"interrupt.go"},
-	"writes.refuseAll":        {"interrupt.go"},
-	"blockedCall.interrupt":   {"interrupt.go"},
-	"forwardedCall.interrupt": {"interrupt.go"},
-	"blockedCall.recheck":     {"interrupt.go"},
+	"Wait.On":                       {"interrupt.go"},
+	"Life.Note":                     {"interrupt.go"},
+	"writes.refuseUnproposed":       {"interrupt.go"},
+	"blockedCall.interrupt":         {"interrupt.go"},
+	"forwardedCall.interrupt":       {"interrupt.go"},
+	"blockedCall.recheckPermission": {"interrupt.go"},
 }
 
 // connFlags are the only boolean fields that Conn may have. What a request waits for, and how far a connection has
 // closed, belong in the state machines of package flow instead.
-var connFlags = []string{"inExec", "unparsed", "flushQueued", "missedInvalidations", "isMonitor", "redirected",
+var connFlags = []string{"inExec", "hasUnparsedInput", "flushQueued", "missedInvalidations", "isMonitor", "redirected",
 	"lastWriteIsUncertain"}
 
 // The compiler keeps other packages from assigning the private fields of package flow. This test forbids the other ways

@@ -21,18 +21,18 @@ var inFlow = []row{
 		{"resp/internal/flow", "Queue.Watch", `return Always`, `return Briefly`},
 	}, test("resp", "TestInputBehindAnUnboundedWaitIsReadAhead/Pause", "bytes are unread")},
 	{"refused-setup-is-ignored", []change{
-		{"resp", "Conn.closesAtRefusal", `case cmd.setsUp &&`, `case false &&`},
+		{"resp", "Conn.closesAtRefusal", `case cmd.setsUpConn &&`, `case false &&`},
 	}, test("resp", "TestRefusedSetupEndsTheConnection", `want "\+OK end"`)},
 	{"write-behind-refused-login", []change{
 		{"resp", "Conn.isSetUp", `&& c.refusedSetup == nil`, ``},
 	}, test("resp", "TestRequestsBehindARefusedSetupAreRefusedUntilItIsRepeated", `is "\+OK .* want "-MASTERDOWN`)},
 	{"close-repeats-a-write", []change{
-		{"resp", "Conn.closesInPlaceOf", `&& c.effects.areNone()`, ``},
+		{"resp", "Conn.closesInPlaceOf", `&& c.effects.isEmpty()`, ``},
 	}, test("resp", "TestCloseTakesThePlaceOfAnErrorOnlyIfARetryIsSafe", `the outcome is "-UNCERTAIN end"`)},
 	{"backlog-outlives-pause", []change{
-		{"resp", "Conn.Readable", `c.srv.resumption.isChecking &&`, `false &&`},
+		{"resp", "Conn.Readable", `c.srv.resumption.checksForDeparted &&`, `false &&`},
 	}, test("resp", "TestResumedNodeRunsNothingForClientsThatHaveLeft", `want ":2 end"`)},
 	{"entry-overtakes-cancellation", []change{
-		{"resp", "writes.proposeEnds", `w.srv.blocked.repeatEnds()`, ``},
+		{"resp", "writes.proposeCancellations", `w.srv.blocked.repeatCancellations()`, ``},
 	}, test("resp", "TestNoEntryOvertakesAFailedCancellation", `the outcome is ":0", want ":1"`)},
 }

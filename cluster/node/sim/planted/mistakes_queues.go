@@ -15,7 +15,7 @@ var inQueues = []row{
 		{core, "Engine.Snapshot", `e.data.popped.clone()`, `poppedState{last: e.data.popped.last}`},
 	}, test(core, "TestUnconfirmedPopsSurviveASnapshot", "the restored state differs")},
 	{"receipt-before-the-last-byte", []change{
-		{"resp", "receipts.collect", `r.conn.bytesOut >= r.end &&`, ``},
+		{"resp", "receipts.collectReports", `r.conn.bytesOut >= r.endOffset &&`, ``},
 	}, test("resp", "TestReceiptWaitsForTheLastByte", "0 copies and 0 returns, want 1")},
 	{"receipt-by-the-forwarded-session", []change{
 		{"resp", "receipts.onPop", `case c.mode == Forwarded:`, `case false:`},
@@ -24,6 +24,6 @@ var inQueues = []row{
 		{"resp", "receipts.addTo", `b.enc.Receipts(report.sent,`, `b.enc.Receipts(nil,`},
 	}, test("resp", "TestReceiptJoinsTheNextBatch", "1 copies and 0 returns, want 0")},
 	{"departed-worker-keeps-waiting", []change{
-		{"resp", "blockedCall.forget", `s.blocked.drop(call.id)`, ``},
+		{"resp", "blockedCall.unregisterAndCancel", `s.blocked.cancelAsTimedOut(call.id)`, ``},
 	}, test("resp", "TestDisconnectedBlockedClientPopsNothing", "1 calls wait, 0 clients")},
 }

@@ -12,13 +12,13 @@ var inUsers = []row{
 		{core, "Gate.usersChanged", `call.User == ""`, `true`},
 	}, test(core, "TestChangeOfUsersEndsBlockedCalls", "want one refused call")},
 	{"login-without-a-ticket", []change{
-		{"resp", "authorizer.authorize", `cmd.clearance.skipsRead || !mayLogIn`, `mayLogIn || true`},
-		{"resp", "authorizer.authenticate", `a.prove(&c.recency, true) == proven`, `true`},
+		{"resp", "authorizer.authorize", `cmd.proofRule.skipsProof || !mayLogIn`, `mayLogIn || true`},
+		{"resp", "authorizer.authenticate", `a.proveRecency(&c.recency, true) == proofSucceeded`, `true`},
 	}, test("resp", "TestLaggingNodeAuthorizesLikeCurrentNode/once", `password added:\s+got .reply:-NOAUTH`)},
 	{"unconfirmed-session-is-not-checked-again", []change{
-		{"resp", "authorizer.confirm", `case a.accepts(cr):`, `case true:`},
+		{"resp", "authorizer.confirmLogin", `case a.acceptsCredentials(cr):`, `case true:`},
 	}, test("resp", "TestUnconfirmedSessionIsJudgedAgainWhenTheNodeServes", "the revoked session is closed: false")},
 	{"read-is-not-checked-again", []change{
-		{"resp", "authorizer.isOutdated", `op.permit != nil &&`, `false &&`},
+		{"resp", "authorizer.hasOutdatedPermit", `op.permit != nil &&`, `false &&`},
 	}, test("resp", "TestLaggingNodeAuthorizesLikeCurrentNode/forwarded", "want .reply:-NOPERM")},
 }
