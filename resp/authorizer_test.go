@@ -98,12 +98,14 @@ func TestACLRepliesMatchRedis(t *testing.T) {
 	})
 }
 
-// normalizeDenials normalizes a reply, so that the differently worded permission errors of Redis 7.0 and 7.2 compare equal.
+// normalizeDenials normalizes a reply, so that the differently worded permission errors of Redis 7.0 and 7.2 compare
+// equal.
 func normalizeDenials(reply string) string {
 	return versionDependentACLParts.ReplaceAllString(denials.ReplaceAllString(reply, "denied"), "")
 }
 
-// versionDependentACLParts matches the flag sanitize-payload, which Redis 7.0 does not list, and the RESP lengths that the flag changes.
+// versionDependentACLParts matches the flag sanitize-payload, which Redis 7.0 does not list, and the RESP lengths that
+// the flag changes.
 var versionDependentACLParts = regexp.MustCompile(`\$\d+\r\n|flags\r\n\*\d+|sanitize-payload(?: |\r\n)`)
 
 var denials = regexp.MustCompile(`(?:\$\d+\r\n)?(?:(?:User \S+|[Tt]his user) has no permissions|No permissions to access a (?:key|channel)|ACL failure in script: (?:User \S+ has no permissions to run the '\S+' command|No permissions to access a (?:key|channel)))(?: to access one of the (?:key|channel)s used as arguments)?|The user executing the script can't (?:run this command or subcommand|access at least one of the keys mentioned in the command arguments|publish to the channel mentioned in the command)`)
@@ -383,7 +385,7 @@ func (n *laggingNode) request(session string) {
 	}
 }
 
-// outcome sends the request of the cell to a new node and returns the outcome. If isLate is set, the node applies the
+// outcome sends the request of the case to a new node and returns the outcome. If isLate is set, the node applies the
 // change of users only after the request has arrived. Otherwise the node applies the change first.
 func (cell permissionCase) outcome(t *testing.T, dir string, isLate bool) permissionOutcome {
 	n := &laggingNode{harness: newHarness(t, "--dir", dir), testCase: cell}
@@ -469,7 +471,7 @@ func (cell permissionCase) check(t *testing.T, dir string, cmd *command) {
 		return // The forwarding node checks the password, not the node under test.
 	case isOwnAffair && (cell.state == "behind" || cell.path == "forwarded"),
 		cmd.setsUpForwarding() && cell.path == "forwarded":
-		return // clearanceGroups exempts these commands from waiting for the current users.
+		return // proofRuleGroups exempts these commands from waiting for the current users.
 	case cell.state == "restarted" && (cmd.name == "quit" || cmd.name == "foxtail|who"):
 		// These commands need no login, but the lagging node closes the connection because of the login before them.
 		return
@@ -492,7 +494,8 @@ func (cell permissionCase) check(t *testing.T, dir string, cmd *command) {
 	}
 }
 
-// sampleRequest returns a request for a command whose arguments are all "k", or numbers where a command needs them to run.
+// sampleRequest returns a request for a command whose arguments are all "k", or numbers where a command needs them to
+// run.
 func sampleRequest(cmd *command) []string {
 	if words, isSpecial := map[string]string{
 		"blpop": "BLPOP jobs 0", "config|set": "CONFIG SET maxmemory-samples 7", "acl|setuser": "ACL SETUSER new on",
@@ -562,7 +565,8 @@ func newCutOffNode(t *testing.T) *observedNode {
 	return n
 }
 
-// doWithFailingReads sends a command, makes the node's pending linearizable reads fail, and returns the beginning of the reply.
+// doWithFailingReads sends a command, makes the node's pending linearizable reads fail, and returns the beginning of
+// the reply.
 func (n *observedNode) doWithFailingReads(c *testConn, line string) string {
 	c.send(strings.Fields(line)...)
 	n.advance(20 * time.Millisecond)

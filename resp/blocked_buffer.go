@@ -10,7 +10,8 @@ var (
 	_ engine.BufferingSink = foreignSink{}
 )
 
-// BufferReply implements engine.BufferingSink by returning a buffer for the reply to the blocked call with the given ID.
+// BufferReply implements engine.BufferingSink by returning a buffer for the reply to the blocked call with the given
+// ID.
 func (b *Batch) BufferReply(id uint64) (buffer engine.Reply, moveTo func(client engine.Reply)) {
 	return b.srv.bufferReply(id)
 }
@@ -39,7 +40,7 @@ type unblockedReplyBuffer struct {
 	err engine.Error // the error that is the whole reply, or ""
 }
 
-// Err implements engine.Reply. The error is left to failingReply, which also updates the statistics.
+// Err implements engine.Reply. The error is left to blockedCallReply, which also updates the statistics.
 func (b *unblockedReplyBuffer) Err(e engine.Error) { b.err = e }
 
 // moveTo hands the reply to client, which is a result of blockedCalls.unblock, and empties the buffer.

@@ -2,20 +2,19 @@ package resp
 
 import "strings"
 
-// A clearance says how current a node's users must be before the node runs a command that sessions handle.
+// A proofRule says how current a node's users must be before the node runs a command that sessions handle.
 //
 // The engine's commands need no such rule, because their verdict is renewed where they take effect: for a write in the
 // log, and for a read when its ticket is ready. A session command takes effect at once, on one node. So by default the
 // node first proves with a linearizable read that it has missed no change of users, and refuses the command if it
-// cannot. clearanceGroups lists the exceptions. A new command is therefore safe until somebody adds it there.
+// cannot. proofRuleGroups lists the exceptions. A new command is therefore safe until somebody adds it there.
 
-// proofRule says when a node may run a command without first proving that its ACL users are current. The zero clearance
+// proofRule says when a node may run a command without first proving that its ACL users are current. The zero proofRule
 // always requires the proof.
 type proofRule struct {
 	// skipsProof is true if a session with a confirmed login may run the command after a check against the node's local
 	// users, without a linearizable read.
-	skipsProof bool
-	// unprovenAccess says who may run the command while the node cannot find out whether its users are current.
+	skipsProof     bool
 	unprovenAccess unprovenAccess
 }
 
@@ -78,8 +77,8 @@ func proofRuleNamed(name string) proofRule {
 	return proofRules[container]
 }
 
-// isNodeHealthQuery reports whether a command asks other nodes only for their health and their shards. Every node answers
-// such a question, because an operator needs the answers most when the nodes disagree about the users.
+// isNodeHealthQuery reports whether a command asks other nodes only for their health and their shards. Every node
+// answers such a question, because an operator needs the answers most when the nodes disagree about the users.
 func isNodeHealthQuery(name string) bool {
 	return name == "raft|status" || name == "raft|history" || name == "foxtail|shards"
 }

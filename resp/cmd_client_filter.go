@@ -17,8 +17,8 @@ type clientFilter struct {
 	// tests maps each option to its predicate. If an option is repeated, the last occurrence wins.
 	tests          map[string]clientTest
 	skipMe         bool
-	namesOneID     bool // isOfID is true if the filter names exactly one ID, so that at most one client matches.
-	namesInvalidID bool // namesNoID is true if the filter names an ID below 1, which no client can have.
+	namesOneID     bool // namesOneID is true if the filter names exactly one ID, so that at most one client matches.
+	namesInvalidID bool // namesInvalidID is true if the filter names an ID below 1, which no client can have.
 }
 
 type clientTest func(c *Conn) bool

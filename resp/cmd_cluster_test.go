@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// newClusterModeHarness returns a harness for cluster-mode clients. The node is a follower of node 1, until a test clears
-// h.rep.follows.
+// newClusterModeHarness returns a harness for cluster-mode clients. The node is a follower of node 1, until a test
+// clears h.rep.isFollower.
 func newClusterModeHarness(t *testing.T) *harness {
 	h := newHarness(t, "--bind", "10.0.0.2", "--cluster-client-port", "7001")
 	h.listenerMode = Cluster

@@ -230,8 +230,8 @@ func (l *topology) databaseToMove(arg []byte) ([]int, engine.Error) {
 	return []int{int(db)}, ""
 }
 
-// slotRangesToMove parses a slot range such as "0-255", and returns the slot blocks (parts) in it that must move to reach
-// the destination shard. Parts that are already on that shard and are not moving are omitted.
+// slotRangesToMove parses a slot range such as "0-255", and returns the slot blocks (parts) in it that must move to
+// reach the destination shard. Parts that are already on that shard and are not moving are omitted.
 func (l *topology) slotRangesToMove(text string, to uint32) (parts []int, e engine.Error) {
 	var slots slotRange
 	if n, err := fmt.Sscanf(text, "%d-%d", &slots.first, &slots.last); n != 2 || err != nil || slots.String() != text {
@@ -323,9 +323,9 @@ func (l *topology) errDown(shard uint32) engine.Error {
 // shardView combines the statistics that the nodes of one shard have reported for FOXTAIL SHARDS.
 type shardView struct {
 	Shard
-	leader         *MemberStatus    // leader is nil if no node has replied as the leader.
-	hasReplied     bool             // heard is true if any node of the shard has replied.
-	commandsPerSec int64            // commands per second, of all its nodes
+	leader         *MemberStatus // leader is nil if no node has replied as the leader.
+	hasReplied     bool
+	commandsPerSec int64            // the sum over all its nodes
 	dbs            []engine.DBStats // dbs has the statistics of the shard's databases and slot ranges, ordered by number.
 
 	// indexBytes has the size of the search indexes by database number. The largest size that a node reports counts,
@@ -335,11 +335,11 @@ type shardView struct {
 	// arriving describes the part of a database that has been moved to this shard so far. It has no keys if nothing
 	// has arrived.
 	arriving      arrivingRecord
-	isPartitioned bool // isCut is true if database 0 is partitioned in the shard's own state.
+	isPartitioned bool
 
-	replyCount    int            // replies counts the nodes that have replied.
-	uptime        time.Duration  // uptime is the shortest uptime among the nodes that have replied.
-	crossSlotUses []crossSlotUse // crossings lists the cross-slot commands that the nodes have seen.
+	replyCount    int
+	uptime        time.Duration // uptime is the shortest uptime among the nodes that have replied.
+	crossSlotUses []crossSlotUse
 }
 
 // nodeRecord is the first record of a node's answer to FOXTAIL SHARDS. It is followed by an indexedRecord for each
@@ -348,7 +348,7 @@ type shardView struct {
 type nodeRecord struct {
 	number, shard  int64
 	leads          bool
-	commandsPerSec int64 // commands per second
+	commandsPerSec int64
 	uptimeSec      int64
 	isPartitioned  int // 1 if database 0 is partitioned in the node's state
 }

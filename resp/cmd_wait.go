@@ -24,10 +24,10 @@ type acks struct {
 
 	waiting    []*blockedCall         // the WAIT and WAITAOF calls, and the calls that only sleep
 	logEnds    map[uint64]logPosition // the last reported log end of each other node, by node number
-	nextPollAt time.Duration          // when to poll the other nodes next
-	pollPeriod time.Duration          // the polling interval, which doubles up to askPauseMax
+	nextPollAt time.Duration
+	pollPeriod time.Duration // the polling interval, which doubles up to pollPeriodMax
 
-	status   Status // the cached result of statusOfEntry
+	status   Status // the cached result of cachedStatus
 	statusAt statusMoment
 }
 
@@ -142,7 +142,7 @@ func waitForAcks(c *Conn, w *acksWanted, timeoutMs []byte, r engine.Reply) {
 
 	mayBlock := c.queue.Empty() // Otherwise the command is in a transaction or a running pipeline.
 	if mayBlock {
-		// Discard the cached status, so that statusOfEntry reads a fresh one.
+		// Discard the cached status, so that cachedStatus reads a fresh one.
 		s.acks.statusAt = statusMoment{}
 	}
 	st := s.acks.cachedStatus()
@@ -199,8 +199,8 @@ func (c *Conn) block(w flow.Wait, call *blockedCall, timeout time.Duration) {
 // maxTimeout is the longest timeout, about 73 years. Adding it to the monotonic clock cannot overflow.
 const maxTimeout = time.Duration(1) << 61
 
-// countCopies counts the copies of the log entry that w waits for. local is 1 if this node has the entry on disk, and others
-// is the number of other nodes that are known to have the entry.
+// countCopies counts the copies of the log entry that w waits for. local is 1 if this node has the entry on disk, and
+// others is the number of other nodes that are known to have the entry.
 func (a *acks) countCopies(w *acksWanted, st *Status) (local, others int64) {
 	g := st.dataGroup()
 	if g.Durable >= w.index {
@@ -286,7 +286,7 @@ func (a *acks) turn(now time.Duration) turn.Wake {
 	asks := false
 	wake := turn.Never
 	for _, call := range slices.Clone(a.waiting) {
-		// until is 0 for a call without a timeout, and acks is nil for a call other than WAIT or WAITAOF.
+		// until is 0 for a call without a timeout, and acksWanted is nil for a call other than WAIT or WAITAOF.
 		switch {
 		case call.until != 0 && now >= call.until, call.acksWanted != nil && a.suffice(call.acksWanted, &st):
 			call.finish("")
@@ -308,7 +308,8 @@ func (a *acks) turn(now time.Duration) turn.Wake {
 	return turn.Each(min(wake, a.nextPollAt))
 }
 
-// onLogEndRequest answers another node's poll with the end of this node's log. asking is the encoded number of the polling node.
+// onLogEndRequest answers another node's poll with the end of this node's log. asking is the encoded number of the
+// polling node.
 func (a *acks) onLogEndRequest(asking []byte) error {
 	if len(asking) != 8 {
 		return errTruncated

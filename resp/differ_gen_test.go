@@ -27,8 +27,8 @@ type differStep struct {
 	isBlind           bool // The pipeline is generated in advance, without looking at its replies.
 }
 
-// commandGenerator generates random commands from the command table. It follows the syntax in COMMAND DOCS, chooses values by the
-// name of each argument, and chooses keys by the type that they currently hold.
+// commandGenerator generates random commands from the command table. It follows the syntax in COMMAND DOCS, chooses
+// values by the name of each argument, and chooses keys by the type that they currently hold.
 type commandGenerator struct {
 	r      *rand.Rand
 	server *product
@@ -49,8 +49,8 @@ type commandGenerator struct {
 	isBlind        bool
 }
 
-// differProtos is the RESP version of each client. Only the clients from index mayBlock on may send commands that
-// block.
+// differProtos is the RESP version of each client. Only the clients from index firstBlockingClient on may send commands
+// that block.
 var differProtos = [differClients]int{2, 3, 2, 3, 2}
 
 const (
@@ -80,8 +80,8 @@ func newCommandGenerator(r *rand.Rand, server *product) *commandGenerator {
 	return g
 }
 
-// keyPrefixByGroup gives two command groups their own key prefixes, so that other commands do not touch their keys. Redis caches a
-// count in the header of a HyperLogLog, and the geo commands interpret any score as a position.
+// keyPrefixByGroup gives two command groups their own key prefixes, so that other commands do not touch their keys.
+// Redis caches a count in the header of a HyperLogLog, and the geo commands interpret any score as a position.
 var keyPrefixByGroup = map[string]string{"hyperloglog": "p", "geo": "g"}
 
 // rareCommands lists the commands that are generated seldom, because they delete the data that other commands work on.
@@ -140,8 +140,8 @@ func (g *commandGenerator) next() differStep {
 	return s
 }
 
-// commandUnderWatch generates a command, together with a WATCH and a transaction of another client that reveal whether the
-// command modified one of its keys. The result has no words if no other client can do the watching.
+// commandUnderWatch generates a command, together with a WATCH and a transaction of another client that reveal whether
+// the command modified one of its keys. The result has no words if no other client can do the watching.
 func (g *commandGenerator) commandUnderWatch(client int) differStep {
 	watcher := g.r.IntN(differClients)
 	if g.inMulti[client] || watcher == client || g.inMulti[watcher] || g.isWatching[watcher] || g.blocked(watcher) {
@@ -288,8 +288,8 @@ func (g *commandGenerator) bulkInsert(client int) []string {
 	return words
 }
 
-// streamGroupCommand returns a command for a capped stream with a consumer group. Independent random commands would rarely build
-// such a stream.
+// streamGroupCommand returns a command for a capped stream with a consumer group. Independent random commands would
+// rarely build such a stream.
 func (g *commandGenerator) streamGroupCommand(client int) []string {
 	if g.server.isRedisFrom(808) && !g.server.foxtail && !g.anyWatch() && g.oneIn(2) {
 		return g.streamReferenceCommands(client)
@@ -312,8 +312,8 @@ func (g *commandGenerator) streamGroupCommand(client int) []string {
 	return []string{"XGROUP", "CREATECONSUMER", "s0", "g", "alice"}
 }
 
-// polygonSearch returns a GEOADD, and queues a polygon search around the added points. A search with purely random arguments
-// would rarely find a point.
+// polygonSearch returns a GEOADD, and queues a polygon search around the added points. A search with purely random
+// arguments would rarely find a point.
 func (g *commandGenerator) polygonSearch(client int) []string {
 	points := func(words []string, n int, named bool) []string {
 		for range n {
@@ -362,7 +362,8 @@ func (g *commandGenerator) pubsub(client int) []string {
 	return []string{g.pick("PUBLISH", "SPUBLISH"), channel(), g.value()}
 }
 
-// sessionCommand returns a random command that the session handles without the engine. Some of these commands are invalid.
+// sessionCommand returns a random command that the session handles without the engine. Some of these commands are
+// invalid.
 func (g *commandGenerator) sessionCommand() []string {
 	return strings.Fields(g.pick("PING", "PING x", "ECHO x", "ECHO", "CLIENT SETNAME n", "CLIENT GETNAME", "CLIENT NO-EVICT on", "SELECT 99", "SELECT x", "EXEC x", "DISCARD x",
 		"NOSUCH a b", "COMMAND GETKEYS MSET a 1 b 2", "COMMAND GETKEYS EVAL x 1 k", "COMMAND COUNT x", "GET", "CLIENT TRACKINGINFO", "READONLY x", "ASKING x", "WAIT x 0", "OBJECT NOSUCH k", "XGROUP"))
@@ -387,7 +388,7 @@ func (g *commandGenerator) command(client int, only func(*engine.Command) bool) 
 			b.out[0] = strings.ToUpper(b.out[0])
 		}
 		g.queuePrerequisites(client, b.out)
-		if len(g.queue) > 0 && only == nil { // beforeIt has queued commands that must run first.
+		if len(g.queue) > 0 && only == nil { // queuePrerequisites has queued commands that must run first.
 			g.queue = append(g.queue, differStep{client: client, words: b.out})
 			b.out = g.queue[0].words
 			g.queue = g.queue[1:]
@@ -396,8 +397,9 @@ func (g *commandGenerator) command(client int, only func(*engine.Command) bool) 
 	}
 }
 
-// queuePrerequisites queues the commands that must precede w for both servers to agree. SORT needs calmErrno. A stream command
-// needs XGROUP CREATECONSUMER on Redis 7.0, which unlike 7.2 does not create a consumer that receives no entries.
+// queuePrerequisites queues the commands that must precede w for both servers to agree. SORT needs resetErrnoCommand. A
+// stream command needs XGROUP CREATECONSUMER on Redis 7.0, which unlike 7.2 does not create a consumer that receives no
+// entries.
 func (g *commandGenerator) queuePrerequisites(client int, w []string) {
 	create := func(key, group, consumer string) {
 		g.queue = append(g.queue, differStep{client: client, words: []string{"XGROUP", "CREATECONSUMER", key, group, consumer}})
@@ -420,8 +422,8 @@ func (g *commandGenerator) queuePrerequisites(client int, w []string) {
 	}
 }
 
-// resetErrnoCommand is a command that resets errno in Redis, and is sent before each SORT. Redis refuses a numeric SORT if
-// errno still says that an earlier number, even one in a Lua script, was out of range.
+// resetErrnoCommand is a command that resets errno in Redis, and is sent before each SORT. Redis refuses a numeric SORT
+// if errno still says that an earlier number, even one in a Lua script, was out of range.
 var resetErrnoCommand = []string{"GEORADIUS_RO", "nokey", "0", "0", "1", "m"}
 
 // mutate occasionally makes a command invalid, to compare error replies.
@@ -577,8 +579,8 @@ func isCount(a *engine.Arg) bool { return strings.HasPrefix(a.Name, "num") && a.
 
 var typeOfGroup = map[string]string{"string": "string", "bitmap": "string", "list": "list", "hash": "hash", "set": "set", "sorted-set": "zset", "stream": "stream"}
 
-// useEqualScoresKey makes a BYLEX command use a sorted set whose scores are all equal, because the reply is undefined for any
-// other.
+// useEqualScoresKey makes a BYLEX command use a sorted set whose scores are all equal, because the reply is undefined
+// for any other.
 func (b *argumentBuilder) useEqualScoresKey() {
 	switch name := b.cmd.Name; {
 	case strings.HasSuffix(name, "bylex") || name == "zlexcount":
@@ -592,8 +594,8 @@ func (b *argumentBuilder) useEqualScoresKey() {
 	}
 }
 
-// isIncomparable reports whether the generated command must be skipped, because its result may differ between the servers,
-// either randomly or by design.
+// isIncomparable reports whether the generated command must be skipped, because its result may differ between the
+// servers, either randomly or by design.
 func (b *argumentBuilder) isIncomparable() bool {
 	has := func(word string) bool {
 		return bytes.Contains(bytes.ToUpper([]byte(" "+strings.Join(b.out, " ")+" ")), []byte(" "+word+" "))
@@ -651,8 +653,8 @@ func (b *argumentBuilder) isIncomparable() bool {
 	return false
 }
 
-// mayOverwriteAwaitedKey reports whether a command may overwrite an existing key while a client is blocked. Redis does not wake a
-// blocked client when a value replaces another one.
+// mayOverwriteAwaitedKey reports whether a command may overwrite an existing key while a client is blocked. Redis does
+// not wake a blocked client when a value replaces another one.
 func (b *argumentBuilder) mayOverwriteAwaitedKey(key string) bool {
 	return b.firstBlockedClient() >= 0 && (b.isBlind || b.inMulti[b.client] || b.typeOf(b.db[b.client], key) != "none")
 }
@@ -689,7 +691,8 @@ func (b *argumentBuilder) word(a *engine.Arg) string {
 	return b.value()
 }
 
-// farFutureMs and farSec are a Unix time in the distant future, so keys with this expiry time never expire during a test.
+// farFutureMs and farFutureSec are a Unix time in the distant future, so keys with this expiry time never expire during
+// a test.
 var (
 	farFutureMs  = strconv.FormatInt(4_000_000_000_000, 10)
 	farFutureSec = strconv.FormatInt(4_000_000_000, 10)
@@ -817,15 +820,15 @@ var argWords = map[string][]string{
 	},
 }
 
-// largeValueGenerator generates commands for a comparison with another Foxtail binary. Unlike gen, it includes commands with
-// random or unordered replies, and builds values that are too large for the compact encodings.
+// largeValueGenerator generates commands for a comparison with another Foxtail binary. Unlike commandGenerator, it
+// includes commands with random or unordered replies, and builds values that are too large for the compact encodings.
 type largeValueGenerator struct {
 	*commandGenerator
 	node *oracle
 }
 
-// nodeSpecificCommands lists the engine commands that largeGen skips: those whose replies describe the server process, and those
-// that only nodes may send.
+// nodeSpecificCommands lists the engine commands that largeValueGenerator skips: those whose replies describe the
+// server process, and those that only nodes may send.
 var nodeSpecificCommands = []string{
 	"function|stats", "function|kill", "script|kill", "script|debug", "ft.info", "vinfo", "ft._relay", "ft._relaywrite",
 }
@@ -833,7 +836,7 @@ var nodeSpecificCommands = []string{
 func newLargeValueGenerator(r *rand.Rand, node *oracle) *largeValueGenerator {
 	g := &commandGenerator{r: r, server: node.product, blocked: func(int) bool { return false }}
 	g.typeOf = func(_ int, key string) string { return strings.Trim(node.do("TYPE", key), "+\r\n") }
-	g.inMulti[0] = true // gen generates blocking commands for client 0 only inside MULTI.
+	g.inMulti[0] = true // The generator produces blocking commands for client 0 only inside MULTI.
 	for _, c := range engine.Commands() {
 		if c.Do == nil || c.Flags&engine.Admin != 0 || slices.Contains(nodeSpecificCommands, c.Name) ||
 			strings.HasSuffix(c.Name, "|help") || !node.documents(c, c.Name) {
@@ -847,15 +850,16 @@ func newLargeValueGenerator(r *rand.Rand, node *oracle) *largeValueGenerator {
 	return &largeValueGenerator{g, node}
 }
 
-// largeKeys maps each command group to the placeholder (see largeGen.word) for keys with large values of that type.
+// largeKeys maps each command group to the placeholder (see largeValueGenerator.word) for keys with large values of
+// that type.
 var largeKeys = map[string]string{
 	"string": "B", "bitmap": "B", "hyperloglog": "P", "hash": "H", "list": "L", "set": "S", "sorted-set": "Z",
 	"geo": "G", "stream": "X", "generic": "A",
 }
 
 // largeCommands has templates of valid commands that work on large values. A one-letter word is a placeholder (see
-// largeGen.word), "a|b" is a random choice, and the words after * are repeated up to 3000 times. BYLEX ranges use a key
-// with equal scores, because their result is undefined for any other.
+// largeValueGenerator.word), "a|b" is a random choice, and the words after * are repeated up to 3000 times. BYLEX
+// ranges use a key with equal scores, because their result is undefined for any other.
 var largeCommands = []string{
 	"SET B b", "APPEND B b", "SETRANGE B o b", "SETBIT B o 0|1", "BITCOUNT B i i BYTE|BIT", "BITCOUNT B",
 	"BITPOS B 0|1 i i BYTE|BIT", "BITPOS B 0|1", "BITOP AND|OR|XOR|DIFF|DIFF1|ANDOR|ONE B B B", "BITOP NOT B B",
@@ -1035,7 +1039,8 @@ func productOf(o *oracle) *product {
 	return p
 }
 
-// isBefore72 reports whether the server is older than Redis 7.2. The replies of such a server differ most from Foxtail's.
+// isBefore72 reports whether the server is older than Redis 7.2. The replies of such a server differ most from
+// Foxtail's.
 func (p *product) isBefore72() bool { return p.version < 702 }
 
 // countsTrimmed reports whether the server's consumer groups count stream entries that were trimmed before they were
@@ -1053,7 +1058,8 @@ func (p *product) documents(c *engine.Command, word string) bool {
 	return strings.Contains(p.docs[c.Name], "\n"+strings.ToUpper(word)+"\r")
 }
 
-// hasCommand reports whether the server supports a command. A "since" version below 1.0 marks a command of Foxtail's own.
+// hasCommand reports whether the server supports a command. A "since" version below 1.0 marks a command of Foxtail's
+// own.
 func (p *product) hasCommand(c *engine.Command) bool {
 	return c.Doc().Since >= "1" && p.documents(c, c.Name)
 }
@@ -1195,8 +1201,8 @@ redis.register_function{function_name='peek', callback=function(keys, args) retu
 redis.register_function('fail', function(keys, args) return redis.error_reply('MINE failed ' .. #keys) end)
 `
 
-// isComparableInScript reports whether a generated script may call a command. Replies inside a script cannot be normalized, so the
-// command's reply must be identical on both servers.
+// isComparableInScript reports whether a generated script may call a command. Replies inside a script cannot be
+// normalized, so the command's reply must be identical on both servers.
 func (p *product) isComparableInScript(c *engine.Command) bool {
 	if p.foxtail {
 		return true
@@ -1248,7 +1254,7 @@ func (g *commandGenerator) script(client int) []string {
 		if broken := g.mutate(words); !g.server.valkey || fitsArity(broken) {
 			words = broken
 		}
-		g.queue = g.queue[:0] // Drop the preparatory commands that beforeIt has queued.
+		g.queue = g.queue[:0] // Drop the preparatory commands that queuePrerequisites has queued.
 		if strings.HasPrefix(strings.ToLower(words[0]), "sort") {
 			fmt.Fprintf(&b, "redis.pcall('%s')\n", strings.Join(resetErrnoCommand, "', '"))
 		}
@@ -1359,8 +1365,9 @@ func (g *commandGenerator) messagePack() string {
 // the same ID on both servers.
 const futureID = "9000000000000-"
 
-// streamReferenceCommands generates several steps on a stream with two consumer groups, using the commands and options of
-// Redis 8.2 to 8.8. XREADGROUP claims only released entries, because the order of other entries depends on the clock.
+// streamReferenceCommands generates several steps on a stream with two consumer groups, using the commands and options
+// of Redis 8.2 to 8.8. XREADGROUP claims only released entries, because the order of other entries depends on the
+// clock.
 func (g *commandGenerator) streamReferenceCommands(client int) []string {
 	add := func(words ...string) {
 		g.queue = append(g.queue, differStep{client: client, words: strings.Fields(strings.Join(words, " "))})

@@ -168,7 +168,7 @@ type logReplay struct {
 
 	startedAt uint64 // the index of the last entry before the recorded commands
 
-	matchedEarlier            bool // left[0] is a read whose reply already matched before the last entry
+	matchedEarlier            bool // pending[0] is a read whose reply already matched before the last entry
 	equal, refused, different int
 	errors                    int // how many of the equal replies are errors
 }

@@ -28,7 +28,7 @@ import (
 //
 // -differ-server selects a server other than the one on PATH: Redis 7.0 or later, or Valkey. The tests use only the
 // commands and options that both servers have. The permitted differences and their reasons are in the comparison of
-// replies below, and in notCompared, unfit, disagreesOn and calmErrno.
+// replies below, and in notCompared, unfit, disagreesOn and resetErrnoCommand.
 var (
 	differCommands = flag.Int("differ-commands", 2500, "random commands that are compared with the other server")
 	differSurvey   = flag.Bool("differ-survey", false, "list all differences, and shrink none")
@@ -273,8 +273,8 @@ func (d *differ) runOnFoxtail() {
 	}
 }
 
-// updateClientState updates the recorded state of client i after it has received got: whether it is blocked, and its open
-// transaction.
+// updateClientState updates the recorded state of client i after it has received got: whether it is blocked, and its
+// open transaction.
 func (d *differ) updateClientState(i int, words []string, got string) {
 	d.blockedIn[i] = nil
 	switch {
@@ -346,8 +346,8 @@ func (d *differ) compare(i int, want string) string {
 	return ""
 }
 
-// describeDifference describes the difference between two replies. For EXEC, it describes only the first queued command whose
-// replies differ.
+// describeDifference describes the difference between two replies. For EXEC, it describes only the first queued command
+// whose replies differ.
 func (d *differ) describeDifference(a clientOutput, want string) string {
 	g, _ := parseReply(a.got)
 	w, _ := parseReply(want)
@@ -401,8 +401,8 @@ func (d *differ) runPipeline(commands ...[]string) string {
 	return ""
 }
 
-// compareDatabase compares all keys of a database. It also copies each key to the other server with DUMP and RESTORE, and
-// compares the copies.
+// compareDatabase compares all keys of a database. It also copies each key to the other server with DUMP and RESTORE,
+// and compares the copies.
 func (d *differ) compareDatabase(db int) string {
 	if fault := d.runPipeline([]string{"RESET"}, []string{"SELECT", strconv.Itoa(db)}, []string{"KEYS", "*"}); fault != "" {
 		return fault
@@ -501,8 +501,8 @@ func commandOfDifference(fault string) string {
 	return strings.ToLower(name)
 }
 
-// compareWithRestoredReplica applies the log to a second engine, which is restored from its own snapshot at random entries. It
-// returns a description of the difference if the final snapshots of the two engines are not equal.
+// compareWithRestoredReplica applies the log to a second engine, which is restored from its own snapshot at random
+// entries. It returns a description of the difference if the final snapshots of the two engines are not equal.
 func compareWithRestoredReplica(r *rand.Rand, rep *stubReplica) string {
 	replica := newEngineWithRealisticSeed()
 	every := 1 + len(rep.log)/4
@@ -542,8 +542,8 @@ func (discardReplies) Done()                       {}
 func (discardReplies) Blocked(int, uint64)         {}
 func (discardReplies) Unblock(uint64) engine.Reply { return engine.Discard }
 
-// newEngineWithRealisticSeed returns an engine with a random-looking hash seed, as real nodes have. With the small seed of
-// newEngine, short keys have similar hashes, and WATCH mistakes the deletion of one key for the deletion of another.
+// newEngineWithRealisticSeed returns an engine with a random-looking hash seed, as real nodes have. With the small seed
+// of newEngine, short keys have similar hashes, and WATCH mistakes the deletion of one key for the deletion of another.
 func newEngineWithRealisticSeed() *engine.Engine {
 	r := rand.New(rand.NewPCG(1, 1))
 	return engine.New(engine.Options{HashSeed: [4]uint64{r.Uint64(), r.Uint64(), r.Uint64(), r.Uint64()}})
@@ -612,9 +612,9 @@ func (c *rawConn) readAvailable(t *testing.T) {
 	}
 }
 
-// waitForRedis waits until redis-server has run all commands sent so far, and has written up to 64 KB of replies to each
-// client. It sends two PINGs, because Redis reads the second only after it has finished the event loop iteration of the
-// first.
+// waitForRedis waits until redis-server has run all commands sent so far, and has written up to 64 KB of replies to
+// each client. It sends two PINGs, because Redis reads the second only after it has finished the event loop iteration
+// of the first.
 func (d *differ) waitForRedis() {
 	// The deadline is long, because a busy machine may pause this process.
 	if err := d.redis.conn.SetDeadline(time.Now().Add(10 * time.Minute)); err != nil {
@@ -847,8 +847,8 @@ func (p *product) sameReply(words []string, queued [][]string, got, want string)
 	return p.same(words, g, w)
 }
 
-// normalizeUnsubscribe parses UNSUBSCRIBE replies. It returns the sorted channels, followed by the remaining subscription count
-// of each reply.
+// normalizeUnsubscribe parses UNSUBSCRIBE replies. It returns the sorted channels, followed by the remaining
+// subscription count of each reply.
 func normalizeUnsubscribe(s string) (channels []string) {
 	var counts []string
 	for s != "" {
@@ -862,8 +862,8 @@ func normalizeUnsubscribe(s string) (channels []string) {
 	return append(channels, counts...)
 }
 
-// sortedMessages returns the replies and push messages in s, sorted, because the order of messages is undefined if several
-// patterns match a channel.
+// sortedMessages returns the replies and push messages in s, sorted, because the order of messages is undefined if
+// several patterns match a channel.
 func sortedMessages(s string) (all []string) {
 	for s != "" {
 		var v reply

@@ -16,8 +16,8 @@ import (
 //
 // Inside ONCE, each shard flushes only once, so the call misses data that moves to a shard that has replied.
 //
-// Versions up to 0.9.1 ignore the mark, and send none. Such a shard is trusted for the data that the placement has given
-// to the shard both before and after the visit.
+// Versions up to 0.9.1 ignore the mark, and send none. Such a shard is trusted for the data that the placement has
+// given to the shard both before and after the visit.
 
 // flushedMark begins the push that precedes a shard's OK. A digit for each database and slot range follows, which is 1
 // if the shard owns that data, and then CRLF.
@@ -46,10 +46,10 @@ func (cmd *command) firstFlushed() int {
 
 // flushCoverage records which data the shards have flushed for one call.
 type flushCoverage struct {
-	missing          numberSet             // the data that no shard has flushed yet
-	ownedInNextReply *numberSet            // the data of the reply that arrives next; nil if that reply has no mark
-	placementAtSend  *Placement            // the placement when the call was last sent
-	visits           map[uint32]*Placement // for each shard that has replied OK, sentIn of that visit
+	missing          numberSet  // the data that no shard has flushed yet
+	ownedInNextReply *numberSet // the data of the reply that arrives next; nil if that reply has no mark
+	placementAtSend  *Placement
+	visits           map[uint32]*Placement // for each shard that has replied OK, placementAtSend of that visit
 
 	isOnce bool
 	// onceReplyNumber is the database or slot range with which the stored reply of ONCE moves between shards.

@@ -20,8 +20,8 @@ import (
 // No range is read again, so continuous moves cannot starve a long read. A range that no shard owns is awaited as it is
 // by GET, and the read fails after forwardTimeout without progress.
 //
-// Versions up to 0.9.0 reject the command, and neither send nor expect the mark. Once such a shard has replied, the read
-// visits the remaining shards unchecked.
+// Versions up to 0.9.0 reject the command, and neither send nor expect the mark. Once such a shard has replied, the
+// read visits the remaining shards unchecked.
 
 const (
 	// skipSlotsCommand takes a slotSet, and lasts until it is sent again. It has no row in the command table, so that
@@ -69,7 +69,7 @@ func (cmd *command) readsAllSlots(db int) bool { return cmd.mergesReads && db ==
 
 // slotCoverage records which slot ranges the shards have read for one call.
 type slotCoverage struct {
-	merged      slotSet // the ranges in forwardedCall.sofar
+	merged      slotSet // the ranges in forwardedCall.mergedReply
 	inNextReply slotSet // the ranges of the reply that arrives next; empty if that reply has no mark
 	isUnchecked bool    // a shard has replied without a mark
 }
@@ -109,8 +109,8 @@ func rejectsSkipSlots(message []byte) bool {
 	return bytes.HasPrefix(message, []byte("-ERR unknown command '"+skipSlotsCommand+"'"))
 }
 
-// takeSlotsMark reports whether a push from another shard is a slotsMark. If so, the shards of the ranges that are still
-// missing become the remaining shards of the oldest call.
+// takeSlotsMark reports whether a push from another shard is a slotsMark. If so, the shards of the ranges that are
+// still missing become the remaining shards of the oldest call.
 func (f *forwardSession) takeSlotsMark(message []byte) bool {
 	text, isMark := bytes.CutPrefix(message, []byte(slotsMark))
 	slots, isSet := parseSlotSet(bytes.TrimSpace(text))
@@ -170,8 +170,9 @@ func (c *Conn) checkSlots(cmd *command) (mark []byte, problem engine.Error) {
 	return nil, engine.ErrElsewhere
 }
 
-// runReadOnAllSlots is view for a read of all slots outside a transaction. A transaction needs no check, because the engine
-// refuses it unless this shard has all slots. The callers choose between the two functions, which spares GET a call.
+// runReadOnAllSlots is runReadOnState for a read of all slots outside a transaction. A transaction needs no check,
+// because the engine refuses it unless this shard has all slots. The callers choose between the two functions, which
+// spares GET a call.
 func (c *Conn) runReadOnAllSlots(w *replyWriter, cmd *command, args [][]byte, tracks bool, budget int) (done bool) {
 	mark, problem := c.checkSlots(cmd)
 	if problem != "" {

@@ -23,7 +23,8 @@ var allSlotReads = []struct{ line, want string }{
 	{"RANDOMKEY", "$1\r\nb\r\n"},
 }
 
-// takeOverPartOfB makes the second shard take over partOfB, and creates the key there. It does not update the placement.
+// takeOverPartOfB makes the second shard take over partOfB, and creates the key there. It does not update the
+// placement.
 func (s *shardPair) takeOverPartOfB(key string) {
 	s.t.Helper()
 	s.apply(s.remote, func(b *engine.BatchWriter) {
@@ -194,7 +195,7 @@ func (s oldVersionSocket) Read(b []byte) (int, error) {
 	return s.memoryPipe.Read(b)
 }
 
-// useOldVersionAt makes all new sessions to the given shard use an olderSocket.
+// useOldVersionAt makes all new sessions to the given shard use an oldVersionSocket.
 func (s *shardPair) useOldVersionAt(older uint32) {
 	open := s.local.rep.openSession
 	s.local.rep.openSession = func(shard uint32, greeting []byte, owner SocketOwner) ForwardSocket {

@@ -73,7 +73,7 @@ func (s *stubSocket) LocalAddr() string          { return cmp.Or(s.local, "127.0
 func (s *stubSocket) SetKeepAlive(sec int) error { s.keepAlive = sec; return nil }
 
 // stubReplica replaces Raft in tests. It applies proposed batches to one engine, either in the same turn or when the
-// test calls applyOne.
+// test calls applyOldest.
 type stubReplica struct {
 	levelsBehind int // how many feature levels the entries are below engine.Level
 
@@ -203,7 +203,7 @@ func (r *stubReplica) applyOldest() error {
 	}
 	r.entryBuffer = append(r.entryBuffer[:0], b.Bytes(engine.Level-r.levelsBehind)...)
 	data := r.entryBuffer
-	r.entryBuffer = nil // A nested applyOne must not reuse the buffer while this entry is suspended.
+	r.entryBuffer = nil // A nested applyOldest must not reuse the buffer while this entry is suspended.
 	err := r.eng.Apply(r.entry(data), b)
 	for i := range data {
 		data[i] = '!' // A single in-memory node reuses the buffer, so the engine must not keep it.
@@ -492,7 +492,7 @@ func (k *oracleTranscriptRunner) step(name string, words []string) map[string]st
 	}
 	got := map[string]string{}
 	if answer == "" && strings.EqualFold(words[0], "client") && len(words) > 1 && (strings.EqualFold(words[1], "caching") || strings.EqualFold(words[1], "trackinginfo")) {
-		// CLIENT CACHING applies only to the next command, so the PING of fenced must not follow it.
+		// CLIENT CACHING applies only to the next command, so the PING of readUntilPing must not follow it.
 		got[name] = k.oneReply(c)
 		return got
 	}

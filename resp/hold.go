@@ -8,8 +8,8 @@ type heldRequest struct {
 	args      [][]byte
 	size      int // size is the memory that args uses, in bytes.
 	gatePlace flow.Place
-	// onResume is the function that resumes a held request whose arguments are not in args. Such a request is either still
-	// stored by the HTTP layer, or runs in several steps (inSteps).
+	// onResume is the function that resumes a held request whose arguments are not in args. Such a request is either
+	// still stored by the HTTP layer, or runs in several steps (inSteps).
 	onResume func()
 
 	// upload tracks the connection's large request, whether that request is held or not. The field may be nil.
@@ -30,8 +30,8 @@ func (c *Conn) hold(why flow.Wait, cmd *command, args [][]byte) {
 	c.hasUnparsedInput = true
 }
 
-// wakeHeld is called by the gate when the condition that held the connection's request has ended. The request then waits
-// only for the earlier requests of the connection.
+// wakeHeld is called by the gate when the condition that held the connection's request has ended. The request then
+// waits only for the earlier requests of the connection.
 func (c *Conn) wakeHeld() {
 	c.queue.Move(c.queue.Back(), flow.Order)
 	c.queueFlush()
@@ -48,7 +48,6 @@ func (c *Conn) releaseHeld() (args [][]byte) {
 	return args
 }
 
-// dispatchHeld dispatches the connection's held request again.
 func (c *Conn) dispatchHeld() {
 	if onResume := c.held.onResume; onResume != nil {
 		c.releaseHeld()

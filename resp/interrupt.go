@@ -17,8 +17,8 @@ const (
 	errStopping      engine.Error = "MASTERDOWN this node is shutting down, the command was not applied"
 	errUnblocked     engine.Error = "UNBLOCKED client unblocked via CLIENT UNBLOCK"
 
-	// halfClosedIdleMax is how long a half-closed connection may be inactive before the event flow.Silence ends its waiting
-	// requests.
+	// halfClosedIdleMax is how long a half-closed connection may be inactive before the event flow.Silence ends its
+	// waiting requests.
 	halfClosedIdleMax = 2 * time.Second
 )
 
@@ -40,8 +40,8 @@ func (x *interrupts) init(e *env, clients *clients, writes *writes, busy *busy) 
 	*x = interrupts{env: e, clients: clients, writes: writes, busy: busy, bell: e.beforeFlush.AddIdle(x.turn)}
 }
 
-// interruptAll delivers an event to all connections. If the event cancels unproposed writes, raise also fails the server's
-// internal operations that are not proposed yet.
+// interruptAll delivers an event to all connections. If the event cancels unproposed writes, interruptAll also fails
+// the server's internal operations that are not proposed yet.
 func (x *interrupts) interruptAll(e flow.Event) {
 	if flow.Entry.On(e) == flow.Recall {
 		x.writes.refuseUnproposed(x.errorOf(e))
@@ -49,12 +49,12 @@ func (x *interrupts) interruptAll(e flow.Event) {
 	x.clients.each(func(c *Conn) { c.interrupt(e) })
 }
 
-// refuseWritesAfterPause refuses all writes that are not proposed yet, because some belong to clients that have left during a
-// pause. A write cannot be taken out of its batch, so the other clients must retry theirs.
+// refuseWritesAfterPause refuses all writes that are not proposed yet, because some belong to clients that have left
+// during a pause. A write cannot be taken out of its batch, so the other clients must retry theirs.
 func (x *interrupts) refuseWritesAfterPause() { x.writes.refuseUnproposed(errMasterDown) }
 
 // noteEOF is called when the client has closed its side of the connection. It delivers the event flow.EOF, and starts
-// the inactivity timeout silenceMax.
+// the inactivity timeout halfClosedIdleMax.
 func (x *interrupts) noteEOF(c *Conn) {
 	c.activeAt = x.now.Mono
 	c.interrupt(flow.EOF)
@@ -111,9 +111,9 @@ func (x *interrupts) errorOf(e flow.Event) engine.Error {
 	return errReadAbandoned
 }
 
-// unblockResult is the result of CLIENT UNBLOCK. hasEnded is true if the blocked command was ended directly. A command that is
-// blocked in the engine can be ended only through the log, which orders the unblocking against arriving elements. In
-// that case engineID identifies the command, and the caller must propose the unblocking.
+// unblockResult is the result of CLIENT UNBLOCK. hasEnded is true if the blocked command was ended directly. A command
+// that is blocked in the engine can be ended only through the log, which orders the unblocking against arriving
+// elements. In that case engineID identifies the command, and the caller must propose the unblocking.
 type unblockResult struct {
 	hasEnded bool
 	engineID uint64
@@ -220,7 +220,7 @@ func (call *blockedCall) interrupt(ending flow.Ending, e flow.Event) unblockResu
 	case ending == flow.GiveUp:
 		calls.abandon(call.id)
 	case !call.isCanceling:
-		// End the call through the log, once, as its timeout would. isStopped marks a call that has no timeout.
+		// End the call through the log, once, as its timeout would.
 		call.isStoppedByShutdown = c.srv.engine().BlockedUntil(call.id) == 0
 		call.isCanceling = true
 		calls.cancelAsTimedOut(call.id)

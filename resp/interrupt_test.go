@@ -25,8 +25,8 @@ type waitCase struct {
 	lines   []string             // the commands to send; the last one is the request under test
 	release func(w *waitFixture) // ends the wait normally
 	reply   string               // the expected reply after release
-	// replyByEvent has the expected reply for each event that ends the wait before release. "dropped" means that the request
-	// gets no reply. "closed" means that it gets no reply, but still takes effect.
+	// replyByEvent has the expected reply for each event that ends the wait before release. "dropped" means that the
+	// request gets no reply. "closed" means that it gets no reply, but still takes effect.
 	replyByEvent  map[flow.Event]string
 	isRemote      bool       // Database 0 is on the other shard.
 	excludedPaths []waitPath // the paths on which the wait cannot occur
@@ -571,8 +571,8 @@ func TestHeapStaysFlatWhileTheQueueIsNeverEmpty(t *testing.T) {
 	runtime.KeepAlive(c)
 }
 
-// A half-closed client gets silenceMax to receive its reply. That time starts when its input ends, however long the
-// request has already waited.
+// A half-closed client gets halfClosedIdleMax to receive its reply. That time starts when its input ends, however long
+// the request has already waited.
 func TestSilenceTimeoutStartsAtEndOfInput(t *testing.T) {
 	for _, wait := range []flow.Wait{flow.Pause, flow.Acks, flow.RemoteRead, flow.RemoteAcks} {
 		t.Run(wait.String(), func(t *testing.T) {

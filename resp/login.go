@@ -9,16 +9,15 @@ import (
 
 // A login is a linearizable read. AUTH, HELLO, a connection without a password, RESET, HTTP and forwarded sessions all
 // get their identity from authorizer.logIn. If the node cannot prove that its users are current, the session is
-// unconfirmed: it may only diagnose and repair (clearance.go), and is judged again as soon as the node can read.
+// unconfirmed: it may only diagnose and repair (proof_rule.go), and is judged again as soon as the node can read.
 // Meanwhile, CONFIG GET hides secret directives from remote clients. A command for another shard is forwarded, and that
-// shard checks the password itself (authorizer.isJudgedElsewhere).
+// shard checks the password itself (authorizer.isAuthorizedByRemoteShard).
 
-// loginState is the authentication state of a session.
 type loginState uint8
 
 const (
-	notLoggedIn      loginState = iota // The client has not logged in.
-	loginUnconfirmed                   // The login was checked against ACL users that may be out of date.
+	notLoggedIn      loginState = iota
+	loginUnconfirmed            // The login was checked against ACL users that may be out of date.
 	// The login was checked against the current ACL users, and survives a change of the password.
 	loginConfirmed
 )
@@ -47,7 +46,7 @@ type identity struct {
 
 	permit   *engine.Permit  // nil: the session acts for another node, and may do everything
 	userName string          // userName is a copy of permit.User.
-	aclRules *engine.ACLUser // user holds the ACL rules (permit.Limits), or is nil if the user may do everything.
+	aclRules *engine.ACLUser // aclRules holds the ACL rules (permit.Limits), or is nil if the user may do everything.
 }
 
 func (id *identity) setPermit(p *engine.Permit) {
@@ -98,8 +97,8 @@ func (a *authorizer) logIn(c *Conn, cr credentials, isCurrent bool) {
 	}
 }
 
-// logInAnonymously logs a new session in as the default user if that user needs no password. Otherwise the session starts
-// unauthenticated.
+// logInAnonymously logs a new session in as the default user if that user needs no password. Otherwise the session
+// starts unauthenticated.
 func (a *authorizer) logInAnonymously(c *Conn) {
 	if a.acceptsCredentials(anonymous) {
 		a.logIn(c, anonymous, a.proveRecency(&c.recency, true) == proofSucceeded)
@@ -145,8 +144,8 @@ func (a *authorizer) isPasswordlessLocalUser(name string) bool {
 const errUnprovenPassword engine.Error = "MASTERDOWN this node cannot check the login against the cluster now. " +
 	"By the last users that it knows: " + errWrongPass
 
-// confirmLogin checks a session's credentials again, because the first check used ACL users that may have been out of date.
-// It confirms the login, logs the session out, or closes the connection.
+// confirmLogin checks a session's credentials again, because the first check used ACL users that may have been out of
+// date. It confirms the login, logs the session out, or closes the connection.
 //
 // REQUIRES: the node's users are at least as recent as the session's login.
 func (a *authorizer) confirmLogin(c *Conn) {

@@ -72,7 +72,7 @@ func (l *longWork) current() []Work {
 	}
 
 	for _, c := range l.replicas.conns {
-		// A stream with f.only set belongs to a move between shards, and not to a Redis replica.
+		// A stream with movingDB set belongs to a move between shards, and not to a Redis replica.
 		if f := c.replicaStream; f.state == replicaSyncs && f.movingDB == nil {
 			what := "sending a full synchronization to " + c.sock.RemoteAddr()
 			all = append(all, Work{What: what, Unit: "bytes", Done: f.fileBytes})

@@ -25,7 +25,7 @@ type minReplicas struct {
 	topology *topology
 
 	satisfiedAt time.Duration // the last time at which the node had no reason to warn
-	hasWarned   bool          // hasWarned is true if the warning has been logged since metAt.
+	hasWarned   bool          // hasWarned is true if the warning has been logged since satisfiedAt.
 }
 
 // guaranteed returns how many nodes besides the leader have every acknowledged write. Any node accepts writes for all

@@ -5,18 +5,18 @@ package resp
 
 const (
 	// moveHeldBytesMax is the memory that writes may hold before the copy stops pausing. With a low limit for
-	// replicas, the pauses end at 1/movePatienceShare of that limit.
+	// replicas, the pauses end at 1/moveHeldShare of that limit.
 	moveHeldBytesMax = 32 << 20
 	moveHeldShare    = 8
 
-	// moveBacklogShare lets the backlog of a move reach this fraction of the shard's data. The time of a copy grows with
-	// the data, so a fixed limit would allow ever fewer writes per second. The manual asks to leave a tenth of
+	// moveBacklogShare lets the backlog of a move reach this fraction of the shard's data. The time of a copy grows
+	// with the data, so a fixed limit would allow ever fewer writes per second. The manual asks to leave a tenth of
 	// maxmemory unused.
 	moveBacklogShare = 10
 )
 
-// backlogStartOffset returns the offset after which the backlog is kept for this replica. The offset is beyond the replica's
-// own if the replica lags too far, and the replica is then disconnected.
+// backlogStartOffset returns the offset after which the backlog is kept for this replica. The offset is beyond the
+// replica's own if the replica lags too far, and the replica is then disconnected.
 func (f *replicaStream) backlogStartOffset() int64 {
 	s := f.conn.srv
 	limit := s.lim.replicaOutput.hard

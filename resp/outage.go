@@ -16,7 +16,7 @@ import (
 //   - the refusal of a command that sets up the connection, such as SUBSCRIBE or AUTH (refuseSetup);
 //   - -MASTERDOWN for a client that has named its library, and the errors with which an outage ends a blocking pop of
 //     any client (closesInPlaceOf);
-//   - errWaitStopped, at every port, and whatever close-clients-when-unavailable says.
+//   - errBlockedAtShutdown, at every port, and whatever close-clients-when-unavailable says.
 //
 // After a close, libraries repeat their request, and many repeat its whole pipeline. The node therefore sends the error
 // instead if any other request of the pipeline may have taken effect (Conn.effects). It also sends the error if the
@@ -58,7 +58,6 @@ func (p *pipelineEffects) noteInput(c *Conn, n int) {
 // isEmpty reports whether the client can repeat the whole pipeline without repeating an effect.
 func (p *pipelineEffects) isEmpty() bool { return p.count == 0 }
 
-// hasExactlyOne reports whether exactly one request may have taken effect.
 func (p *pipelineEffects) hasExactlyOne() bool { return p.count == 1 }
 
 // mayExist reports whether any request may have taken effect.
@@ -99,9 +98,10 @@ func (cmd *command) awaitsElement(args [][]byte) bool {
 	return cmd.row.Blocks(args) && cmd.row.Flags&(engine.CatList|engine.CatSortedSet|engine.CatStream) != 0
 }
 
-// translateMasterDown adapts -MASTERDOWN to the state of the node and to the listener's clients. A node that is catching up after
-// its start replies -LOADING, as Redis does, and the cluster port replies -CLUSTERDOWN. Clients retry both.
-// -LOADING asks the client to wait at this node, so a connection that the node is closing does not get that error.
+// translateMasterDown adapts -MASTERDOWN to the state of the node and to the listener's clients. A node that is
+// catching up after its start replies -LOADING, as Redis does, and the cluster port replies -CLUSTERDOWN. Clients retry
+// both. -LOADING asks the client to wait at this node, so a connection that the node is closing does not get that
+// error.
 func (c *Conn) translateMasterDown(e engine.Error) engine.Error {
 	switch {
 	case codeOf(e) == "MASTERDOWN" && c.srv.serving.isCatchingUp() && !c.life.Had(flow.Outage):
@@ -163,8 +163,8 @@ func (c *Conn) mayForgetWatch() bool {
 	return c.isWatching() && !failsTransaction
 }
 
-// closesAtFailure reports whether the connection ends at the oldest request of its queue, which has failed. That request then
-// stays in the queue, so that the requests behind it neither run nor reply.
+// closesAtFailure reports whether the connection ends at the oldest request of its queue, which has failed. That
+// request then stays in the queue, so that the requests behind it neither run nor reply.
 func (c *Conn) closesAtFailure(op *operation) bool {
 	prefersClose := op.awaitsElement || op.err == errBlockedAtShutdown || c.libName != ""
 	if op.closesConn || op.suppressesReply || !prefersClose {
@@ -302,7 +302,7 @@ func isOperatorOrPeer(c *Conn) bool {
 }
 
 // turn enforces the deadlines of the connections that are being closed in an outage. It fails their forwarded requests
-// after dismissFarAfter, and closes them after dismissMax.
+// after outageRemoteTimeout, and closes them after outageCloseTimeout.
 func (d *disconnector) turn(now time.Duration) turn.Wake {
 	if now < d.since+outageRemoteTimeout {
 		return turn.At(d.since + outageRemoteTimeout)

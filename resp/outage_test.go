@@ -59,7 +59,7 @@ func (n *observedNode) regainQuorum() {
 }
 
 // In an outage, the server must not run later requests after it has refused a command that changes the session, such as
-// SELECT. Every such command must therefore have the flag setsUp.
+// SELECT. Every such command must therefore have the flag setsUpConn.
 func TestCommandsThatChangeTheSessionAreMarkedAsSetup(t *testing.T) {
 	newHarness(t).srv.table.each(func(cmd *command) {
 		lasts := cmd.outlastsRequest || cmd.row.Flags&(repliesByPush|selectsDB) != 0 || cmd.row.Flags&engine.NoAuth != 0

@@ -16,9 +16,9 @@ import (
 // broadcastBufferKept is the size up to which the buffer of a broadcast is reused.
 const broadcastBufferKept = 64 << 10
 
-// sendsToOtherShards reports whether this node is the leader of one of several shards. Such a leader sends other shards the
-// pub/sub messages that the relay stream does not carry: key-miss events, and all messages while the cluster has nodes
-// of version 0.4.
+// sendsToOtherShards reports whether this node is the leader of one of several shards. Such a leader sends other shards
+// the pub/sub messages that the relay stream does not carry: key-miss events, and all messages while the cluster has
+// nodes of version 0.4.
 func (p *pushes) sendsToOtherShards() bool {
 	if !p.topology.placement.Shards {
 		return false
@@ -27,7 +27,8 @@ func (p *pushes) sendsToOtherShards() bool {
 	return leads
 }
 
-// sendToOtherShards sends a pub/sub message directly to each node of another shard that has a subscriber for the channel.
+// sendToOtherShards sends a pub/sub message directly to each node of another shard that has a subscriber for the
+// channel.
 func (p *pushes) sendToOtherShards(k pubsub.Kind, channel, message []byte) {
 	for _, number := range p.peers.others.Nodes() {
 		if p.sharedState.announcements[number].shard != p.topology.placement.Own && p.peers.others.Receives(number, k, channel) {
@@ -115,7 +116,7 @@ type relaying struct {
 	bell        *turn.Bell
 
 	hasPeers      bool // hasPeers is true once this node has connected to any other node.
-	hasNewPeer    bool // reached is true if a node has connected since the last call of turn.
+	hasNewPeer    bool // hasNewPeer is true if a node has connected since the last call of turn.
 	tickAt        time.Duration
 	isolatedTicks int           // ticks for which this node has been cut off
 	subscribedAt  time.Duration // when the first of the present subscribers arrived
@@ -200,8 +201,8 @@ func (r *relaying) followLog(leads, isTick bool) {
 	s.Advance(r.engine().Applied())
 }
 
-// relaysLoggedMessages reports whether messages that log entries publish reach the other shards through this shard's relay
-// stream. That requires several shards and feature level relayLevel.
+// relaysLoggedMessages reports whether messages that log entries publish reach the other shards through this shard's
+// relay stream. That requires several shards and feature level relayLevel.
 func (r *relaying) relaysLoggedMessages() bool {
 	return r.pushes.topology.placement.Shards && r.engine().Level() >= relayLevel
 }
@@ -220,8 +221,8 @@ func (r *relaying) shardStream() *relay.Source {
 }
 
 // adoptEngine is called with the current engine. A new engine comes from a snapshot, whose entries this node has not
-// applied, so adopt notes a gap for the shard's relay stream. A state below relayLevel, such as the first state of a
-// new shard, leaves no gap, because the stream starts at that level.
+// applied, so adoptEngine notes a gap for the shard's relay stream. A state below relayLevel, such as the first state
+// of a new shard, leaves no gap, because the stream starts at that level.
 func (r *relaying) adoptEngine(e *engine.Engine) {
 	if e == r.seenEngine {
 		return
@@ -233,7 +234,8 @@ func (r *relaying) adoptEngine(e *engine.Engine) {
 	}
 }
 
-// onSnapshotRestored disconnects the subscribers if a snapshot has taken the place of log entries, which may have had messages.
+// onSnapshotRestored disconnects the subscribers if a snapshot has taken the place of log entries, which may have had
+// messages.
 func (r *relaying) onSnapshotRestored() {
 	if r.seenEngine != nil && r.engine().Applied() != r.seenEngine.Applied() {
 		r.disconnect(relay.Any, "a snapshot has replaced log entries")

@@ -25,8 +25,8 @@ type timers interface {
 
 func timersOf(e *engine.Engine) timers { return e.Timers() }
 
-// expiredUpToMs checks for keys whose TTL has passed by the leader's estimated clock, but which no log entry has expired yet.
-// It returns the Unix time up to which deadlines count as passed, or 0 if there is no such key.
+// expiredUpToMs checks for keys whose TTL has passed by the leader's estimated clock, but which no log entry has
+// expired yet. It returns the Unix time up to which deadlines count as passed, or 0 if there is no such key.
 func (g *expiryGuard) expiredUpToMs() int64 {
 	e := g.srv.engine()
 	g.Observe(e.ClockMs(), g.srv.now.UnixMs)
@@ -37,7 +37,8 @@ func (g *expiryGuard) expiredUpToMs() int64 {
 	return 0
 }
 
-// maySeeExpired reports whether a read could see a key that has expired by upToMs, which is the result of dueMs.
+// maySeeExpired reports whether a read could see a key that has expired by upToMs, which is the result of
+// expiredUpToMs.
 func (g *expiryGuard) maySeeExpired(cmd *command, db int, args [][]byte, upToMs int64) bool {
 	if cmd == g.srv.writes.watchCommand {
 		cmd = g.srv.table.find(args[0])
@@ -46,9 +47,9 @@ func (g *expiryGuard) maySeeExpired(cmd *command, db int, args [][]byte, upToMs 
 	return meets || mayMeet && !g.AdmitsUnknownKeys()
 }
 
-// delaysOldestRead reports whether the read at the front of q must wait for a log entry that expires a key which the read could
-// see. A read that runs together with a batch of writes never waits, because the entry of that batch has just advanced
-// the time.
+// delaysOldestRead reports whether the read at the front of q must wait for a log entry that expires a key which the
+// read could see. A read that runs together with a batch of writes never waits, because the entry of that batch has
+// just advanced the time.
 func (g *expiryGuard) delaysOldestRead(q *queue) bool {
 	r := q.Front()
 	upToMs := g.expiredUpToMs()

@@ -79,9 +79,9 @@ func (v *serving) forecastReads() readForecast {
 	return readsSucceed
 }
 
-// proveRecency reports whether the node's state is at least as recent as the connection input that r tracks, and starts a
-// linearizable read if necessary. If isHurried is true and reads are stalling, prove returns unproven instead of
-// making the caller wait.
+// proveRecency reports whether the node's state is at least as recent as the connection input that r tracks, and starts
+// a linearizable read if necessary. If skipsStalledRead is true and reads are stalling, proveRecency returns
+// proofUnavailable instead of making the caller wait.
 func (a *authorizer) proveRecency(r *recency, skipsStalledRead bool) proof {
 	forecast := a.serving.forecastReads()
 	needsRead := r.ticket == 0 && !r.isProven

@@ -18,7 +18,7 @@ import (
 // elements at once. Without a report, the elements return after engine.ReceiptTimeoutMs.
 //
 // The reply to a forwarded pop has not reached the client when it leaves the node that ran the pop. That node therefore
-// puts a mark in front of the reply. The client's node follows the reply, and sends its report back (castPopReport).
+// puts a mark in front of the reply. The client's node follows the reply, and sends its report back (msgPopReport).
 
 // receiptDelay is how long a report waits for a batch of other writes, before it gets a log entry of its own. A longer
 // delay would save entries, but would repeat more jobs when the node dies.
@@ -41,7 +41,6 @@ type receipts struct {
 	inFlight int           // the number of batches with reports that are neither applied nor failed
 }
 
-// popID identifies a pop that needs a receipt.
 type popID struct {
 	id   uint64 // 0 if there is no such pop
 	node uint64 // the node that has run a forwarded pop; 0 for a pop of a local client
@@ -123,7 +122,7 @@ func (l *receipts) onPop(pop engine.Pop) {
 	}
 }
 
-// trackReply starts to follow the reply of a pop. REQUIRES: no byte of the reply is in the output of c.
+// trackReply starts to track the reply of a pop. REQUIRES: no byte of the reply is in the output of c.
 func (l *receipts) trackReply(c *Conn, pop popID) {
 	// A node does not read from a connection while its pop is being committed, so the socket has to be asked. A client
 	// that has only closed its sending side looks the same, and must not get elements that return. Sending the reply
@@ -203,8 +202,8 @@ func (l *receipts) turn(now time.Duration) turn.Wake {
 	return wake.Or(turn.At(l.reportAt))
 }
 
-// locateReplyEnd sets the end of a reply, and reports whether that was possible. The reply must be complete, and must have
-// reached the output of its connection. The end may include some later replies.
+// locateReplyEnd sets the end of a reply, and reports whether that was possible. The reply must be complete, and must
+// have reached the output of its connection. The end may include some later replies.
 func (l *receipts) locateReplyEnd(r *popReply) bool {
 	c := r.conn
 	if c.out.Overflowed() || c.out.IsStreaming() || c.queue.Has(flow.Replies) {
@@ -222,7 +221,7 @@ func (l *receipts) locateReplyEnd(r *popReply) bool {
 func (l *receipts) collectReports() {
 	pending := l.replies[:0]
 	for _, r := range l.replies {
-		// r.end is the output position at which the reply ends, or 0 while unknown. A reply that is still undecided at
+		// A reply that is still undecided at
 		// r.until needs no report, because the engine then returns the elements anyway.
 		isWritten := r.endOffset != 0 && r.conn.bytesOut >= r.endOffset && isFlushed(r.conn.sock)
 		switch {
@@ -265,7 +264,7 @@ func (r *popReply) pollAcknowledgement(now time.Duration) bool {
 	return uint64(sock.Unacknowledged()) <= laterBytes
 }
 
-// releaseSocket gives up the socket that follow has retained for one reply.
+// releaseSocket gives up the socket that trackReply has retained for one reply.
 func (l *receipts) releaseSocket(c *Conn) {
 	if sock, ok := transportOf(c).(acknowledgingSocket); ok {
 		if err := sock.Release(); err != nil {

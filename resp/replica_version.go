@@ -19,10 +19,10 @@ import (
 
 // replicaVersion is what is known of the version of a replica.
 type replicaVersion struct {
-	hasRDBChannel    bool   // hasChannel is true if the replica announces rdb-channel-repl, which is new in Redis 8.0.
+	hasRDBChannel    bool   // hasRDBChannel is true if the replica announces rdb-channel-repl, which is new in Redis 8.0.
 	isFoxtail        bool   // isFoxtail is true for a Foxtail replica, which stops with an error at an unknown command.
 	storesFile       bool   // storesFile is true if the client only stores the RDB file, for an unknown reader.
-	loadedRDBVersion uint16 // loaded is the version of the RDB file from the replica's last full synchronization.
+	loadedRDBVersion uint16 // loadedRDBVersion is the version of the RDB file from the replica's last full synchronization.
 
 	isValkey      bool
 	valkeyRelease int // 901 for Valkey 9.1
@@ -52,7 +52,8 @@ func (r *replicaVersion) bounds(e *engine.Engine) (least, most uint16) {
 	case declared != 0:
 		return declared, declared
 	case r.hasRDBChannel:
-		// The capability rdb-channel-repl is new in Redis 8.0. r.loaded comes from the last file that the replica got.
+		// The capability rdb-channel-repl is new in Redis 8.0. r.loadedRDBVersion comes from the last file that the
+		// replica got.
 		return max(engine.Redis74, r.loadedRDBVersion), engine.Redis812
 	}
 	return max(engine.Redis70, r.loadedRDBVersion), engine.Redis74
@@ -116,8 +117,8 @@ func (l loadedVersions) note(host, port string, r *replicaVersion) {
 	}
 }
 
-// recall sets r.loaded to the RDB version that the replica at host and port loaded over an earlier connection, or to
-// 0.
+// recall sets r.loadedRDBVersion to the RDB version that the replica at host and port loaded over an earlier
+// connection, or to 0.
 func (l loadedVersions) recall(host, port string, r *replicaVersion) {
 	r.loadedRDBVersion = l[[2]string{host, port}]
 }

@@ -18,7 +18,7 @@ type resumption struct {
 	clients    *clients
 	interrupts *interrupts
 
-	electionTimeout time.Duration // the election timeout
+	electionTimeout time.Duration
 	awakeAt         time.Duration // when the event loop last ran
 	dueAt           time.Duration // when the event loop had to run again
 
@@ -115,7 +115,6 @@ func transportOf(c *Conn) Socket {
 	return c.sock
 }
 
-// closeAndDiscardInput closes a connection, and discards its input.
 func closeAndDiscardInput(c *Conn) {
 	if front, isHTTP := c.sock.(*rest.Front); isHTTP {
 		front.Closed()

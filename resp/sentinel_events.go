@@ -12,7 +12,7 @@ import (
 )
 
 // Many Sentinel clients ask for the nodes once, and then rely on events. While there are subscribers, the node
-// therefore samples the list from which SENTINEL replies (topology.present), and publishes each difference.
+// therefore samples the list from which SENTINEL replies (topology.sentinelNodes), and publishes each difference.
 
 // sentinel holds the state of the Redis Sentinel emulation: its command table, its subscribers, and the nodes that the
 // subscribers know.
@@ -28,11 +28,11 @@ type sentinel struct {
 	instances []instance    // the instances of the last sample
 	master    endpoint      // the master that was announced last
 
-	// mustAnnounceMaster is true if the replies have named no master or another one since the last announcement. The next
-	// master is then announced even if it is the same node.
+	// mustAnnounceMaster is true if the replies have named no master or another one since the last announcement. The
+	// next master is then announced even if it is the same node.
 	mustAnnounceMaster bool
-	candidate          endpoint      // the master that the replies name at present; zero if that one cannot be announced
-	candidateSince     time.Duration // since when the replies name the candidate
+	candidate          endpoint // the master that the replies name at present; zero if that one cannot be announced
+	candidateSince     time.Duration
 }
 
 // endpoint is the address of a data port or of a Sentinel port.
@@ -132,7 +132,8 @@ func (n *sentinel) followMaster(named *MemberStatus, now time.Duration) {
 		return
 	}
 
-	// A new candidate restarts the delay. owesSwitch stays set, so even a return to the old master is announced.
+	// A new candidate restarts the delay. mustAnnounceMaster stays set, so even a return to the old master is
+	// announced.
 	if address := (endpoint{named.Host, named.Port}); address != n.candidate {
 		n.mustAnnounceMaster = n.mustAnnounceMaster || address != n.master
 		n.candidate = address

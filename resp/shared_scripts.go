@@ -19,8 +19,9 @@ func scriptToLoad(cmd *command, args [][]byte) string {
 	return lua.SHA1Hex(string(args[2]))
 }
 
-// isRepeatedScriptLoad reports whether an applied change has only loaded a script that all shards had already. A shard that has
-// been down since this node started counts as having the older scripts, and fetches any missing script on its return.
+// isRepeatedScriptLoad reports whether an applied change has only loaded a script that all shards had already. A shard
+// that has been down since this node started counts as having the older scripts, and fetches any missing script on its
+// return.
 func (h *sharedState) isRepeatedScriptLoad(change *sharedChange) bool {
 	version, isLoaded := h.engine().LoadedScript(change.script)
 	if !isLoaded || version > change.previousVersion {
@@ -33,9 +34,9 @@ func (h *sharedState) isRepeatedScriptLoad(change *sharedChange) bool {
 	})
 }
 
-// answersScriptLoadLocally reports whether this node answers a request instead of the first shard, because that shard is
-// down and the request loads a script that this node has received from there. A node without a quorum of its own does
-// not answer, because it cannot know of a SCRIPT FLUSH or a revoked permission.
+// answersScriptLoadLocally reports whether this node answers a request instead of the first shard, because that shard
+// is down and the request loads a script that this node has received from there. A node without a quorum of its own
+// does not answer, because it cannot know of a SCRIPT FLUSH or a revoked permission.
 func (s *Server) answersScriptLoadLocally(cmd *command, args [][]byte) bool {
 	mayAnswer := cmd.changesSharedState && s.serving.isAvailable() && !s.gate.Has(flow.Applying)
 	if !mayAnswer {
@@ -54,7 +55,7 @@ func (s *Server) answersScriptLoadLocally(cmd *command, args [][]byte) bool {
 	return isLoaded
 }
 
-// answerScriptLoad replies to a SCRIPT LOAD for which reloadsWithoutHome is true.
+// answerScriptLoad replies to a SCRIPT LOAD for which answersScriptLoadLocally is true.
 func (c *Conn) answerScriptLoad(cmd *command, args [][]byte) {
 	c.countCall(cmd, c.in.CommandSize(), args)
 	c.reply(func(r engine.Reply) { r.BulkString(scriptToLoad(cmd, args)) })

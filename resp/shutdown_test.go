@@ -143,7 +143,7 @@ func TestShutdownEndsConnectionsBetweenRequests(t *testing.T) {
 	}
 }
 
-// A client that always has a request in flight cannot delay a shutdown beyond leaveMax.
+// A client that always has a request in flight cannot delay a shutdown beyond drainTimeout.
 func TestContinuousPipelineDoesNotBlockShutdown(t *testing.T) {
 	h := newHarness(t)
 	c := h.dial()

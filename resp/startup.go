@@ -182,7 +182,7 @@ func (p *nodeStart) turn(now time.Duration) turn.Wake {
 		p.proposePassword()
 	}
 
-	// A survey asks the other members for their configuration. isBusy is set while a survey or a proposal is in flight.
+	// A survey asks the other members for their configuration.
 	isSurveyDue := !p.isInFlight && !p.isDelayingStart && p.continueSurvey(now)
 	switch {
 	case p.isInFlight:

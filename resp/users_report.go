@@ -127,12 +127,12 @@ type userFiles struct {
 	lines    []string         // of aclfile, or the user lines
 }
 
-// differingDirective returns the directive that contradicts the users of the cluster (requirepass, aclfile or user), and the
-// names of the users concerned. The results are empty if there is none. users include the user default, and readLines
-// reads aclfile or the user lines.
+// differingDirective returns the directive that contradicts the users of the cluster (requirepass, aclfile or user),
+// and the names of the users concerned. The results are empty if there is none. users include the user default, and
+// readLines reads aclfile or the user lines.
 //
-// An operator corrects a file without restarting the node, so differing reads a file again before it reports the file.
-// If the file is unreadable now, the last content counts: the next start reports the error.
+// An operator corrects a file without restarting the node, so differingDirective reads a file again before it reports
+// the file. If the file is unreadable now, the last content counts: the next start reports the error.
 func (f *userFiles) differingDirective(cfg *config.Config, users []*engine.ACLUser,
 	readLines func() ([]string, error)) (directive, names string) {
 	source := "user"
@@ -171,7 +171,8 @@ func (f *userFiles) differingDirective(cfg *config.Config, users []*engine.ACLUs
 	return "", ""
 }
 
-// differingUsersDirective returns the results of userFiles.differing, which are empty while the node is loading.
+// differingUsersDirective returns the results of userFiles.differingDirective, which are empty while the node is
+// loading.
 func (a *authorizer) differingUsersDirective() (directive, names string) {
 	if a.files == nil {
 		return "", ""

@@ -20,7 +20,7 @@ type graphBuilder struct {
 	writes          *writes
 	backgroundReads *backgroundReads
 	draining        *draining
-	bell            *turn.Bell // bell wakes the event loop at restUntil.
+	bell            *turn.Bell // bell wakes the event loop at pausedUntil.
 
 	job       *engine.LinkJob // job is the current job, or nil.
 	steps     int             // steps counts the steps whose edits the job has proposed.
@@ -28,7 +28,7 @@ type graphBuilder struct {
 	isEnding  bool            // no more steps begin; the job ends when its edits have their outcomes
 	// hasFailed is true if some proposed edits were rejected or may not have been applied.
 	hasFailed     bool
-	editsInFlight int // underWay counts the proposals of edits that are in flight.
+	editsInFlight int
 	pausedUntil   time.Duration
 }
 
@@ -36,7 +36,8 @@ const (
 	// linkEditsMax is the maximum number of proposals of graph edits in flight. It also bounds the work that they add
 	// to one event loop iteration.
 	linkEditsMax = 4
-	// linkStepsBeforeYield is the number of steps after which a graph-building job yields to another vector set that needs work.
+	// linkStepsBeforeYield is the number of steps after which a graph-building job yields to another vector set that
+	// needs work.
 	linkStepsBeforeYield = 64
 	// linkPause is the pause after a graph-building job that failed or found little to do. The pause lets the graph
 	// edits for several single writes share one log entry.

@@ -30,7 +30,7 @@ type contention struct {
 
 // contender identifies a group of clients that compete for a watched key: all clients of the node with the given
 // origin ID. Transactions that were forwarded from other shards are slower, so the node that runs them counts them as
-// a separate contender (isRelayed). Other nodes cannot tell them apart.
+// a separate contender (isForwarded). Other nodes cannot tell them apart.
 type contender struct {
 	origin      uint64
 	isForwarded bool
@@ -149,7 +149,7 @@ func (n *contention) noteCommit(key uint64, by contender) {
 }
 
 // noteFailure records that a contender's transaction has failed on the watched key with the given hash. Repeated
-// failures give the contender a claim, whose patience is how long other nodes delay WATCH for its next attempt.
+// failures give the contender a claim, whose timeout is how long other nodes delay WATCH for its next attempt.
 func (n *contention) noteFailure(key uint64, by contender) {
 	now := n.now.Mono
 	isOld := func(c claim) bool { return now-c.failedAt > claimForgetTime }

@@ -22,10 +22,10 @@ type postponedBatch struct {
 	wait *memory.Wait // UsedMax is 0 if the writes were postponed only to keep their order.
 }
 
-// evictionCancellation returns a batch that cancels the eviction for a postponed write that will never be retried. The leader
-// would otherwise keep that memory free, even after the client has repeated the write on another connection. Any
-// operation that is marked by MayPostpone cancels its connection's request for memory, so the batch holds only an
-// empty transaction with that mark.
+// evictionCancellation returns a batch that cancels the eviction for a postponed write that will never be retried. The
+// leader would otherwise keep that memory free, even after the client has repeated the write on another connection. Any
+// operation that is marked by MayPostpone cancels its connection's request for memory, so the batch holds only an empty
+// transaction with that mark.
 func (p postponedBatch) evictionCancellation() *Batch {
 	b := p.srv.writes.newBatch()
 	b.enc.MayPostpone(p.ops[0].conn.id, 0, p.srv.lim.eviction, nil)
@@ -34,12 +34,12 @@ func (p postponedBatch) evictionCancellation() *Batch {
 	return b
 }
 
-// markPostponable tags the next operation in the batch with the connection's id, which allows the engine to postpone the
-// operation until eviction has freed memory. It tags an operation that may need much memory or, to preserve the order,
-// that follows a tagged one. It reports whether it added the tag.
+// markPostponable tags the next operation in the batch with the connection's id, which allows the engine to postpone
+// the operation until eviction has freed memory. It tags an operation that may need much memory or, to preserve the
+// order, that follows a tagged one. It reports whether it added the tag.
 func (b *Batch) markPostponable(q *queue, id uint64, row *engine.Command) bool {
-	// While a series of tagged writes is in flight, markedSince is the log index that was next to be applied when the
-	// series began. The nil command makes MayPostpone add the tag unconditionally.
+	// While a series of tagged writes is in flight, postponableSinceIndex is the log index that was next to be applied
+	// when the series began. The nil command makes MayPostpone add the tag unconditionally.
 	if q.postponableSinceIndex != 0 && q.Has(flow.Entry) {
 		since := q.postponableSinceIndex
 		// If the previous write is in the same batch, the engine itself knows whether that write was postponed.
@@ -59,10 +59,11 @@ func (b *Batch) markPostponable(q *queue, id uint64, row *engine.Command) bool {
 }
 
 // postponableEntriesMax limits, in log entries, how long a connection keeps marking all its writes as postponable. See
-// mustEndMarking.
+// mustEndPostponableSeries.
 const postponableEntriesMax = 1024
 
-// mustEndPostponableSeries reports whether a new write must wait until the connection's earlier writes have been applied.
+// mustEndPostponableSeries reports whether a new write must wait until the connection's earlier writes have been
+// applied.
 //
 // While a write that the engine may postpone is in flight, all later writes of the connection are marked as
 // postponable too, which makes them more expensive to apply. Without this wait, a connection that always has a write
@@ -71,8 +72,8 @@ func (w *writes) mustEndPostponableSeries(q *queue) bool {
 	return q.postponableSinceIndex != 0 && q.Has(flow.Entry) && w.engine().Applied() > q.postponableSinceIndex+postponableEntriesMax
 }
 
-// closesAtOldest reports whether the connection closes without a reply to the oldest request in q: the client left while
-// that write waited for eviction, or the close takes the place of an error. REQUIRES: q is not empty.
+// closesAtOldest reports whether the connection closes without a reply to the oldest request in q: the client left
+// while that write waited for eviction, or the close takes the place of an error. REQUIRES: q is not empty.
 func (q *queue) closesAtOldest() bool {
 	return q.clientLeftDuringEviction && q.Front().Wait() == flow.Eviction || q.Front().Op.closesConn
 }
@@ -89,8 +90,8 @@ func (w *writes) postpone(sink engine.Sink, i, usedMax int, ahead func(*engine.E
 
 	o := b.ops[i]
 	q := &o.conn.queue
-	// postponedAt caches the position of the connection's retry batch. If the position is stale, this operation is the
-	// first that the entry postpones for the connection.
+	// postponedPosition caches the position of the connection's retry batch. If the position is stale, this operation
+	// is the first that the entry postpones for the connection.
 	if q.postponedPosition >= len(b.postponed) || b.postponed[q.postponedPosition].ops[0].conn != o.conn {
 		q.postponedPosition = len(b.postponed)
 		if b.currentOpPlusOne == i+1 { // A skipped operation has not begun.

@@ -89,7 +89,7 @@ func TestWriteThatCannotFitEvictsNothing(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			h, c := fullCache(t, "volatile-lru", tt.expiring)
 			c.sendPipeline(tt.requests + "|DBSIZE")
-			// NUL stands for a space inside an argument, because sendAll splits at spaces.
+			// NUL stands for a space inside an argument, because sendPipeline splits at spaces.
 			c.sock.in = []byte(strings.ReplaceAll(string(c.sock.in), "\x00", " "))
 			if got := h.runAsLeader(c); !strings.Contains(got, "OOM ") || !strings.HasSuffix(got, " :63 ") {
 				t.Errorf("got %q", got)
@@ -298,8 +298,8 @@ func TestPostponedCopiesDoNotProtectTheWholeCache(t *testing.T) {
 	}
 }
 
-// replyAfterLosingRoom postpones a large write, and lets another client use up the freed memory the given number of times. It
-// returns the reply to the postponed write.
+// replyAfterLosingRoom postpones a large write, and lets another client use up the freed memory the given number of
+// times. It returns the reply to the postponed write.
 func replyAfterLosingRoom(t *testing.T, times int) string {
 	h, c := fullCache(t, "allkeys-lru", 0)
 	other := h.dial()
