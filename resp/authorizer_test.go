@@ -31,16 +31,24 @@ func TestACLRepliesMatchRedis(t *testing.T) {
 		{"ACL GETUSER u", ""}, {"ACL GETUSER v", ""}, {"ACL GETUSER none", ""},
 		{"ACL USERS", "*3\r\n$7\r\ndefault\r\n$1\r\nu\r\n$1\r\nv\r\n"},
 		{"ACL CAT nope", "-ERR Unknown category 'nope'\r\n"},
-		{"ACL SETUSER u +nosuch", "-ERR Error in ACL SETUSER modifier '+nosuch': Unknown command or category name in ACL\r\n"},
-		{"ACL SETUSER u foo", ""}, {"ACL SETUSER u +@nosuch", ""}, {"ACL SETUSER u #abc", ""}, {"ACL SETUSER u <zz", ""}, {"ACL SETUSER u !abc", ""},
-		{"ACL SETUSER u (+get", ""}, {"ACL SETUSER u %X~a", ""}, {"ACL SETUSER f +get|foo", ""}, {"ACL LIST", ""}, {"ACL DRYRUN f get foo", ""}, {"ACL DELUSER f", ""}, {"ACL SETUSER u -config|foo", ""},
-		{"ACL SETUSER u +config|get|x", ""}, {"ACL SETUSER u (on)", ""}, {"ACL SETUSER u allkeys ~x", ""}, {"ACL SETUSER u &x allchannels &y", ""},
-		{"ACL SETUSER u %RW~z %~y", ""}, {"ACL LIST", ""}, {"ACL DELUSER default", ""}, {"ACL DELUSER v nobody", ":1\r\n"},
+		{"ACL SETUSER u +nosuch",
+			"-ERR Error in ACL SETUSER modifier '+nosuch': Unknown command or category name in ACL\r\n"},
+		{"ACL SETUSER u foo", ""}, {"ACL SETUSER u +@nosuch", ""}, {"ACL SETUSER u #abc", ""},
+		{"ACL SETUSER u <zz", ""}, {"ACL SETUSER u !abc", ""},
+		{"ACL SETUSER u (+get", ""}, {"ACL SETUSER u %X~a", ""}, {"ACL SETUSER f +get|foo", ""}, {"ACL LIST", ""},
+		{"ACL DRYRUN f get foo", ""}, {"ACL DELUSER f", ""}, {"ACL SETUSER u -config|foo", ""},
+		{"ACL SETUSER u +config|get|x", ""}, {"ACL SETUSER u (on)", ""}, {"ACL SETUSER u allkeys ~x", ""},
+		{"ACL SETUSER u &x allchannels &y", ""},
+		{"ACL SETUSER u %RW~z %~y", ""}, {"ACL LIST", ""}, {"ACL DELUSER default", ""},
+		{"ACL DELUSER v nobody", ":1\r\n"},
 		{"ACL GENPASS 0", ""}, {"ACL GENPASS 5000", ""}, {"ACL GENPASS x", ""},
 		{"ACL SETUSER v (+get ~a*) (+set ~b*) (%W~w +mset) +publish &news", "+OK\r\n"}, {"ACL LIST", ""},
-		{"ACL DRYRUN nobody get a", "-ERR User 'nobody' not found\r\n"}, {"ACL DRYRUN v get b", ""}, {"ACL DRYRUN v get a", "+OK\r\n"},
-		{"ACL DRYRUN v nosuch", ""}, {"ACL DRYRUN v get", ""}, {"ACL DRYRUN v incr a", ""}, {"ACL DRYRUN v set bb 1", ""}, {"ACL DRYRUN v set a 1", ""},
-		{"ACL DRYRUN v mset w 1", ""}, {"ACL DRYRUN v mset w 1 x 2", ""}, {"ACL DRYRUN v publish news x", ""}, {"ACL DRYRUN v publish other x", ""},
+		{"ACL DRYRUN nobody get a", "-ERR User 'nobody' not found\r\n"}, {"ACL DRYRUN v get b", ""},
+		{"ACL DRYRUN v get a", "+OK\r\n"},
+		{"ACL DRYRUN v nosuch", ""}, {"ACL DRYRUN v get", ""}, {"ACL DRYRUN v incr a", ""},
+		{"ACL DRYRUN v set bb 1", ""}, {"ACL DRYRUN v set a 1", ""},
+		{"ACL DRYRUN v mset w 1", ""}, {"ACL DRYRUN v mset w 1 x 2", ""}, {"ACL DRYRUN v publish news x", ""},
+		{"ACL DRYRUN v publish other x", ""},
 		{"ACL DRYRUN v auth x y", ""},
 		{"ACL LOAD", ""}, {"ACL SAVE", ""}, {"ACL LOG x", ""}, {"ACL LOG RESET", "+OK\r\n"}, {"ACL LOG -1", "*0\r\n"},
 		{"ACL SETUSER w on nopass +get +acl|whoami ~a*", "+OK\r\n"},
@@ -48,20 +56,28 @@ func TestACLRepliesMatchRedis(t *testing.T) {
 		{"ACL WHOAMI", "$1\r\nw\r\n"}, {"SET a 1", "-NOPERM User w has no permissions to run the 'set' command\r\n"},
 		{"GET b", "-NOPERM No permissions to access a key\r\n"}, {"GET a", "$-1\r\n"},
 		{"MULTI", ""}, {"CONFIG GET x", ""}, {"ACL SETUSER w +@all", ""}, {"AUTH default x", "+OK\r\n"},
-		{"ACL SETUSER w -@all +@read -get", "+OK\r\n"}, {"ACL LIST", ""}, {"ACL SETUSER w -@all +config -config|get", "+OK\r\n"}, {"ACL LIST", ""}, {"ACL SETUSER w +@all -@all", ""}, {"ACL LIST", ""},
-		{"ACL SETUSER w +multi +exec +set ~a*", ""}, {"HELLO 2 AUTH w x SETNAME n", "skip"}, {"MULTI", "+OK\r\n"}, {"SET b 1", ""}, {"EXEC", "-EXECABORT Transaction discarded because of previous errors.\r\n"},
+		{"ACL SETUSER w -@all +@read -get", "+OK\r\n"}, {"ACL LIST", ""}, {"ACL SETUSER w -@all +config -config|get",
+			"+OK\r\n"}, {"ACL LIST", ""}, {"ACL SETUSER w +@all -@all", ""}, {"ACL LIST", ""},
+		{"ACL SETUSER w +multi +exec +set ~a*", ""}, {"HELLO 2 AUTH w x SETNAME n", "skip"}, {"MULTI", "+OK\r\n"},
+		{"SET b 1", ""}, {"EXEC", "-EXECABORT Transaction discarded because of previous errors.\r\n"},
 		{"SET a 1", "+OK\r\n"}, {"AUTH default x", "+OK\r\n"}, {"ACL DELUSER u v w", ":3\r\n"},
 		{"ACL CAT a b", ""}, {"ACL GENPASS 1 2", ""}, {"ACL LOG 1 2", ""},
-		{"ACL SETUSER rw on nopass +@all %R~r* %W~w*", "+OK\r\n"}, {"ACL DRYRUN rw SET w 1", "+OK\r\n"}, {"ACL DRYRUN rw SET w 1 GET", ""}, {"ACL DRYRUN rw SET r 1", ""},
-		{"ACL DRYRUN rw BITFIELD r GET u4 0 OVERFLOW WRAP", "+OK\r\n"}, {"ACL DRYRUN rw BITFIELD r GET u4 0 SET u4 0 1", ""}, {"ACL DRYRUN rw BITFIELD w GET u4 0", ""},
-		{"ACL DRYRUN rw BITFIELD r GET u4", ""}, {"COMMAND GETKEYSANDFLAGS BITFIELD r GET u4 0", ""}, {"COMMAND GETKEYSANDFLAGS BITFIELD r INCRBY u4 0 1", ""},
-		{"ACL SETUSER rw (+mget ~m*)", "+OK\r\n"}, {"ACL DRYRUN rw MGET m1 m2 r1 x", ""}, {"ACL DRYRUN rw MGET r1 m1 m2 x", ""}, {"ACL DELUSER rw", ":1\r\n"},
-		{"ACL SETUSER s on nopass +@all ~k*", "+OK\r\n"}, {"AUTH s x", "+OK\r\n"}, {"SORT k BY nosort", "*0\r\n"}, {"SORT k LIMIT 0 1 STORE kk", ":0\r\n"},
+		{"ACL SETUSER rw on nopass +@all %R~r* %W~w*", "+OK\r\n"}, {"ACL DRYRUN rw SET w 1", "+OK\r\n"},
+		{"ACL DRYRUN rw SET w 1 GET", ""}, {"ACL DRYRUN rw SET r 1", ""},
+		{"ACL DRYRUN rw BITFIELD r GET u4 0 OVERFLOW WRAP", "+OK\r\n"},
+		{"ACL DRYRUN rw BITFIELD r GET u4 0 SET u4 0 1", ""}, {"ACL DRYRUN rw BITFIELD w GET u4 0", ""},
+		{"ACL DRYRUN rw BITFIELD r GET u4", ""}, {"COMMAND GETKEYSANDFLAGS BITFIELD r GET u4 0", ""},
+		{"COMMAND GETKEYSANDFLAGS BITFIELD r INCRBY u4 0 1", ""},
+		{"ACL SETUSER rw (+mget ~m*)", "+OK\r\n"}, {"ACL DRYRUN rw MGET m1 m2 r1 x", ""},
+		{"ACL DRYRUN rw MGET r1 m1 m2 x", ""}, {"ACL DELUSER rw", ":1\r\n"},
+		{"ACL SETUSER s on nopass +@all ~k*", "+OK\r\n"}, {"AUTH s x", "+OK\r\n"}, {"SORT k BY nosort", "*0\r\n"},
+		{"SORT k LIMIT 0 1 STORE kk", ":0\r\n"},
 		{"SORT k STORE other", "-NOPERM No permissions to access a key\r\n"},
 		{"SORT k BY k*", "-ERR BY option of SORT denied due to insufficient ACL permissions.\r\n"},
 		{"SORT_RO k GET #", "-ERR GET option of SORT denied due to insufficient ACL permissions.\r\n"},
 		{"COMMAND GETKEYSANDFLAGS SORT k LIMIT store 1 STORE kk", ""}, {"AUTH default x", "+OK\r\n"},
-		{"ACL SETUSER s ~*", "+OK\r\n"}, {"AUTH s x", "+OK\r\n"}, {"SORT_RO k BY k* GET #", "*0\r\n"}, {"AUTH default x", "+OK\r\n"}, {"ACL DELUSER s", ":1\r\n"},
+		{"ACL SETUSER s ~*", "+OK\r\n"}, {"AUTH s x", "+OK\r\n"}, {"SORT_RO k BY k* GET #", "*0\r\n"},
+		{"AUTH default x", "+OK\r\n"}, {"ACL DELUSER s", ":1\r\n"},
 	}
 	h := newHarness(t)
 	c := h.dial()
@@ -173,7 +189,8 @@ func TestACLChangesApplyToExistingConnections(t *testing.T) {
 	expect(a, "+OK\r\n", "ACL", "SETUSER", "u", "resetchannels", "(&a)", "(&b?)", "resetkeys", "~other")
 	h.runUntilIdle(a, channel, pattern, pop, keep)
 	if !pattern.sock.closed || !channel.sock.closed || keep.sock.closed || pop.sock.closed {
-		t.Errorf("closed: channel %v, pattern %v, allowed channel %v, blocked %v", channel.sock.closed, pattern.sock.closed, keep.sock.closed, pop.sock.closed)
+		t.Errorf("closed: channel %v, pattern %v, allowed channel %v, blocked %v", channel.sock.closed,
+			pattern.sock.closed, keep.sock.closed, pop.sock.closed)
 	}
 	if got := pop.takeOutput(); got != "-"+string(engine.NoPermKey)+"\r\n" {
 		t.Errorf("blocked: %q", got)
@@ -277,11 +294,13 @@ var usersChanges = []usersChange{
 		b.DelUsers([]string{"app"})
 		b.SetUser("app", nil, []string{"on", hashRule("other"), "~*", "&*", "+@all"})
 	}},
-	{name: "commands removed", user: "app", password: "p", apply: setAppUser("-@all", "+multi", "+exec", "+eval", "+once")},
+	{name: "commands removed", user: "app", password: "p",
+		apply: setAppUser("-@all", "+multi", "+exec", "+eval", "+once")},
 	{name: "keys removed", user: "app", password: "p", apply: setAppUser("resetkeys")},
 	{name: "channels removed", user: "app", password: "p", apply: setAppUser("resetchannels")},
 	{name: "database removed", user: "app", password: "p", apply: setAppUser("db=1")},
-	{name: "rights granted", initialRules: "-@all +multi +exec +once", user: "app", password: "p", apply: setAppUser("+@all")},
+	{name: "rights granted", initialRules: "-@all +multi +exec +once", user: "app", password: "p",
+		apply: setAppUser("+@all")},
 }
 
 var requestPaths = []string{"alone", "series", "multi", "script", "once", "http", "forwarded", "cluster"}

@@ -49,8 +49,8 @@ func (a *upload) beginBlob() {
 	c.updateMemoryTotals() // Count the buffer now, because other connections may check the limit in the same iteration.
 }
 
-// preallocationMax returns how many bytes may be allocated in advance for an argument whose length a client has announced,
-// within client-query-buffer-limit and maxmemory-clients.
+// preallocationMax returns how many bytes may be allocated in advance for an argument whose length a client has
+// announced, within client-query-buffer-limit and maxmemory-clients.
 func (l *clients) preallocationMax() int64 {
 	if l.lim.maxMemoryClients <= 0 {
 		return l.lim.queryBuffer

@@ -18,8 +18,8 @@ func longList() (push []string, reply string) {
 
 var popAll = strings.Fields("BLMPOP 0 1 q LEFT COUNT 10000")
 
-// suspendMidReply applies a command of another node until the entry is suspended with 300 KB of a reply to a blocked call in
-// the buffer. finish applies the rest of the entry.
+// suspendMidReply applies a command of another node until the entry is suspended with 300 KB of a reply to a blocked
+// call in the buffer. finish applies the rest of the entry.
 func (h *harness) suspendMidReply(words ...string) (finish func()) {
 	h.t.Helper()
 	next, stop := iter.Pull(func(yield func(struct{}) bool) {

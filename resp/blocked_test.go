@@ -31,7 +31,8 @@ func (h *harness) applyFromNode(origin uint64, words ...string) {
 		b.Command(0, args)
 	}
 	h.rep.index++
-	entry := engine.Entry{Index: h.rep.index, Term: 1 + h.rep.term, UnixMs: h.rep.unixMs, Seed: 1, Origin: origin, Data: b.Bytes()}
+	entry := engine.Entry{Index: h.rep.index, Term: 1 + h.rep.term, UnixMs: h.rep.unixMs, Seed: 1, Origin: origin,
+		Data: b.Bytes()}
 	if err := h.rep.eng.Apply(entry, h.srv.Foreign()); err != nil {
 		h.t.Fatal(err)
 	}
@@ -79,7 +80,9 @@ func TestDisconnectedBlockedClientPopsNothing(t *testing.T) {
 	for name, leave := range map[string]func(h *harness, a, b *testConn){
 		"end of stream": func(h *harness, a, _ *testConn) { a.sock.eof = true; h.turn(a) },
 		"reset":         func(h *harness, a, _ *testConn) { a.Closed() },
-		"CLIENT KILL":   func(h *harness, a, b *testConn) { b.expect(":1\r\n", "CLIENT", "KILL", "ID", fmt.Sprint(a.id)) },
+		"CLIENT KILL": func(h *harness, a, b *testConn) {
+			b.expect(":1\r\n", "CLIENT", "KILL", "ID", fmt.Sprint(a.id))
+		},
 		"with input behind": func(h *harness, a, _ *testConn) {
 			a.send("PING")
 			h.turn(a)
@@ -270,7 +273,8 @@ func TestOrphanedBlockingCallStopsWaiting(t *testing.T) {
 	var b engine.BatchWriter
 	b.Command(0, [][]byte{[]byte("BLPOP"), []byte("q"), []byte("0")})
 	h.rep.index++
-	if err := h.rep.eng.Apply(engine.Entry{Index: h.rep.index, Term: 1, UnixMs: h.rep.unixMs, Data: b.Bytes()}, h.srv.Orphan()); err != nil {
+	if err := h.rep.eng.Apply(engine.Entry{Index: h.rep.index, Term: 1, UnixMs: h.rep.unixMs, Data: b.Bytes()},
+		h.srv.Orphan()); err != nil {
 		t.Fatal(err)
 	}
 	h.turn()

@@ -119,7 +119,8 @@ func TestLongReadOnlyScriptRerunsThroughLogInOrder(t *testing.T) {
 		c.expect("$1\r\nw\r\n", "EVAL_RO", long, "1", "k")
 		c.expect("+OK\r\n", "SET", "k", "v")
 		h.rep.completesAtOnce = atOnce
-		for _, line := range []string{"GET k", "EVAL_RO", "PING", "GET k", "SET k w", "EVAL_RO", "MULTI", "GET k", "EVAL_RO", "EXEC", "SET k v", "MULTI", "EVAL_RO", "GET k", "EXEC"} {
+		for _, line := range []string{"GET k", "EVAL_RO", "PING", "GET k", "SET k w", "EVAL_RO", "MULTI", "GET k",
+			"EVAL_RO", "EXEC", "SET k v", "MULTI", "EVAL_RO", "GET k", "EXEC"} {
 			words := strings.Fields(line)
 			if line == "EVAL_RO" {
 				words = append(words, long, "1", "k")

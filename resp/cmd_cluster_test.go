@@ -12,13 +12,15 @@ func newClusterModeHarness(t *testing.T) *harness {
 	h.listenerMode = Cluster
 	h.rep.isFollower = true
 	leader, here := strings.Repeat("a", 40), strings.Repeat("b", 40)
-	h.rep.status = Status{NodeID: here, ClusterID: strings.Repeat("c", 40), Number: 2, Groups: []GroupStatus{{Group: 1, Leader: 1, Term: 7, Commit: 50, Members: []MemberStatus{
-		{ID: here, Number: 2, Host: "10.0.0.2", Port: 6379, BusPort: 16379, Active: true},
-		{ID: leader, Number: 1, Host: "10.0.0.1", Port: 6379, BusPort: 16379, ClusterPort: 7000, Active: true, Serves: true},
-		{ID: strings.Repeat("d", 40), Number: 3, Host: "10.0.0.3", Port: 6379, BusPort: 16379, ClusterPort: 7000},
-		// This node has no port for cluster-mode clients.
-		{ID: strings.Repeat("e", 40), Number: 4, Host: "10.0.0.4", Port: 6379, BusPort: 16379, Active: true},
-	}}}}
+	h.rep.status = Status{NodeID: here, ClusterID: strings.Repeat("c", 40), Number: 2,
+		Groups: []GroupStatus{{Group: 1, Leader: 1, Term: 7, Commit: 50, Members: []MemberStatus{
+			{ID: here, Number: 2, Host: "10.0.0.2", Port: 6379, BusPort: 16379, Active: true},
+			{ID: leader, Number: 1, Host: "10.0.0.1", Port: 6379, BusPort: 16379, ClusterPort: 7000,
+				Active: true, Serves: true},
+			{ID: strings.Repeat("d", 40), Number: 3, Host: "10.0.0.3", Port: 6379, BusPort: 16379, ClusterPort: 7000},
+			// This node has no port for cluster-mode clients.
+			{ID: strings.Repeat("e", 40), Number: 4, Host: "10.0.0.4", Port: 6379, BusPort: 16379, Active: true},
+		}}}}
 	return h
 }
 
@@ -47,7 +49,8 @@ func TestClusterClientIsSentToTheLeader(t *testing.T) {
 
 	h.rep.isFollower = false
 	c.expect("+OK\r\n", "MSET", "a", "1", "b", "2") // The keys may be in different hash slots.
-	c.expect("-ERR Copying to another database is not allowed in cluster mode\r\n", "COPY", "a", "c", "REPLACE", "DB", "1")
+	c.expect("-ERR Copying to another database is not allowed in cluster mode\r\n", "COPY", "a", "c",
+		"REPLACE", "DB", "1")
 	c.expect(":1\r\n", "COPY", "a", "c", "DB", "0")
 }
 
@@ -57,7 +60,8 @@ func TestClusterTopologyRepliesMatchRedis(t *testing.T) {
 	c := h.dial()
 	a, b, d := strings.Repeat("a", 40), strings.Repeat("b", 40), strings.Repeat("d", 40)
 	for _, test := range []struct{ ask, want string }{
-		{"CLUSTER SLOTS", "*1 *4 :0 :16383 *4 $8 10.0.0.1 :7000 $40 " + a + " *0 *4 $8 10.0.0.2 :7001 $40 " + b + " *0 "},
+		{"CLUSTER SLOTS",
+			"*1 *4 :0 :16383 *4 $8 10.0.0.1 :7000 $40 " + a + " *0 *4 $8 10.0.0.2 :7001 $40 " + b + " *0 "},
 		{"CLUSTER MYID", "$40 " + b + " "},
 		{"CLUSTER MYSHARDID", "$40 " + strings.Repeat("c", 40) + " "},
 		{"CLUSTER REPLICAS " + a, "*2 $130 " + b + " 10.0.0.2:7001@16379 myself,slave " + a + " 0 0 7 connected " +
@@ -72,8 +76,9 @@ func TestClusterTopologyRepliesMatchRedis(t *testing.T) {
 		}
 	}
 	for ask, want := range map[string][]string{
-		"CLUSTER NODES":    {a + " 10.0.0.1:7000@16379 master - 0 0 7 connected 0-16383\n", " myself,slave "},
-		"CLUSTER SHARDS":   {"role\r\n$6\r\nmaster", "role\r\n$7\r\nreplica", "health\r\n$4\r\nfail", "replication-offset\r\n:50"},
+		"CLUSTER NODES": {a + " 10.0.0.1:7000@16379 master - 0 0 7 connected 0-16383\n", " myself,slave "},
+		"CLUSTER SHARDS": {"role\r\n$6\r\nmaster", "role\r\n$7\r\nreplica", "health\r\n$4\r\nfail",
+			"replication-offset\r\n:50"},
 		"CLUSTER INFO":     {"cluster_state:ok\r\n", "cluster_known_nodes:3\r\n"},
 		"INFO replication": {"role:slave\r\nmaster_host:10.0.0.1\r\nmaster_port:7000\r\n"},
 		"INFO cluster":     {"cluster_enabled:1\r\n"},
@@ -110,7 +115,8 @@ func TestShardOfDatabase0OwnsAllSlots(t *testing.T) {
 	h.rep.placement.Own = 2
 	h.srv.topology.shards = fixedShards{&stubShards{}, []Shard{{Number: 1, Members: []MemberStatus{
 		{ID: id("1"), Number: 11, Host: "10.0.1.1", ClusterPort: 7000, BusPort: 16379, Active: true, Serves: true},
-		{ID: id("2"), Number: 12, Host: "10.0.1.2", ClusterPort: 7000, BusPort: 16379, Active: true, Serves: true, Leads: true},
+		{ID: id("2"), Number: 12, Host: "10.0.1.2", ClusterPort: 7000, BusPort: 16379, Active: true,
+			Serves: true, Leads: true},
 		// This former leader has failed.
 		{ID: id("3"), Number: 13, Host: "10.0.1.3", ClusterPort: 7000, BusPort: 16379, Leads: true},
 	}}, {Number: 2, Members: here}}}
@@ -126,7 +132,8 @@ func TestShardOfDatabase0OwnsAllSlots(t *testing.T) {
 	c.expect("$-1\r\n", "GET", "a") // Other nodes may not know the new owner yet, so there is no redirect.
 	h.rep.placement.Moving[0] = false
 	words := func(ask string) string { return strings.ReplaceAll(c.do(strings.Fields(ask)...), "\r\n", " ") }
-	if got := words("CLUSTER SLOTS"); !strings.HasPrefix(got, "*1 *4 :0 :16383 *4 $8 10.0.1.2 :7000 ") || strings.Contains(got, "10.0.0.") {
+	if got := words("CLUSTER SLOTS"); !strings.HasPrefix(got, "*1 *4 :0 :16383 *4 $8 10.0.1.2 :7000 ") ||
+		strings.Contains(got, "10.0.0.") {
 		t.Errorf("CLUSTER SLOTS: %s", got)
 	}
 	if got, want := words("CLUSTER NODES"), id("2")+` 10.0.1.2:7000@16379 master - 0 0 5 connected 0-16383
@@ -138,7 +145,8 @@ func TestShardOfDatabase0OwnsAllSlots(t *testing.T) {
 `; !strings.HasSuffix(got, want+" ") {
 		t.Errorf("CLUSTER NODES:\n%s\nwant\n%s", got, want)
 	}
-	if got := words("CLUSTER SHARDS"); strings.Count(got, "$5 slots *2 :0 :16383 ") != 1 || strings.Count(got, "$5 slots *0 ") != 1 || strings.Count(got, "$6 master ") != 2 {
+	if got := words("CLUSTER SHARDS"); strings.Count(got, "$5 slots *2 :0 :16383 ") != 1 ||
+		strings.Count(got, "$5 slots *0 ") != 1 || strings.Count(got, "$6 master ") != 2 {
 		t.Errorf("CLUSTER SHARDS: %s", got)
 	}
 	if got := words("CLUSTER INFO"); !strings.Contains(got, "cluster_known_nodes:6 cluster_size:1 ") {
@@ -150,7 +158,8 @@ func TestShardOfDatabase0OwnsAllSlots(t *testing.T) {
 	h.now.Mono += leaderSettleTime
 	c.expect("-MOVED 15495 10.0.0.1:7000\r\n", "SET", "a", "1")
 	c.expect("$-1\r\n", "GET", "a")
-	if got := words("CLUSTER NODES"); strings.Count(got, " 0-16383") != 1 || !strings.Contains(got, "10.0.0.1:7000@16379 master - 0 0 5 connected 0-16383") {
+	if got := words("CLUSTER NODES"); strings.Count(got, " 0-16383") != 1 ||
+		!strings.Contains(got, "10.0.0.1:7000@16379 master - 0 0 5 connected 0-16383") {
 		t.Errorf("after database 0 has moved: %s", got)
 	}
 }
@@ -203,14 +212,17 @@ func TestAdvertisedPortMatchesClientTLSMode(t *testing.T) {
 		{"no", "10.0.0.2:26379", "7001", 7001, Sentinel},
 		{"yes", "10.0.0.2:26379", "7001", 7101, Sentinel},
 	} {
-		h := newHarness(t, "--bind", "10.0.0.2", "--port", "7002", "--tls-port", "7102", "--cluster-enabled", "yes", "--sentinel-port", "26379", "--tls-cluster", test.peersTLS)
+		h := newHarness(t, "--bind", "10.0.0.2", "--port", "7002", "--tls-port", "7102", "--cluster-enabled", "yes",
+			"--sentinel-port", "26379", "--tls-cluster", test.peersTLS)
 		h.listenerMode = test.face
 		h.rep.isFollower = true
-		h.rep.status = Status{NodeID: strings.Repeat("b", 40), Number: 2, Groups: []GroupStatus{{Group: 1, Leader: 1, Members: []MemberStatus{
-			{ID: strings.Repeat("a", 40), Number: 1, Host: "10.0.0.1", Port: test.leader, ClusterPort: test.leader, Active: true},
-			// This node has no port for cluster-mode clients.
-			{ID: strings.Repeat("c", 40), Number: 3, Host: "10.0.0.3", Port: 7003, Active: true},
-		}}}}
+		h.rep.status = Status{NodeID: strings.Repeat("b", 40), Number: 2,
+			Groups: []GroupStatus{{Group: 1, Leader: 1, Members: []MemberStatus{
+				{ID: strings.Repeat("a", 40), Number: 1, Host: "10.0.0.1", Port: test.leader,
+					ClusterPort: test.leader, Active: true},
+				// This node has no port for cluster-mode clients.
+				{ID: strings.Repeat("c", 40), Number: 3, Host: "10.0.0.3", Port: 7003, Active: true},
+			}}}}
 		c := h.dial()
 		c.sock.local = test.local
 		ask := []string{"SET", "a", "1"}

@@ -7,7 +7,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-var _ = sessionCommand("command", -1, anytime|engine.CatConnection|answersAtOnce, cmdCommand).atSentinel(sentinelForUsers)
+var _ = sessionCommand("command", -1, anytime|engine.CatConnection|answersAtOnce, cmdCommand).
+	atSentinel(sentinelForUsers)
 
 func cmdCommand(c *Conn, _ [][]byte, r engine.Reply) {
 	list := c.commands().list()
@@ -196,7 +197,8 @@ func cmdCommandGetkeys(c *Conn, args [][]byte, r engine.Reply) {
 	}
 }
 
-var _ = sessionCommand("command|getkeysandflags", -4, anytime|engine.CatConnection|answersAtOnce, cmdCommandGetkeysandflags)
+var _ = sessionCommand("command|getkeysandflags", -4, anytime|engine.CatConnection|answersAtOnce,
+	cmdCommandGetkeysandflags)
 
 func cmdCommandGetkeysandflags(c *Conn, args [][]byte, r engine.Reply) {
 	args = c.commands().withoutOnce(args[2:])

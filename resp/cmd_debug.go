@@ -37,7 +37,8 @@ func cmdDebug(c *Conn, args [][]byte, r engine.Reply) {
 		debugSleep(c, args, r)
 	case sub == "reload":
 		debugReload(c, args, r)
-	case sub == "set-active-expire" && len(args) == 3, sub == "quicklist-packed-threshold" && len(args) == 3, sub == "jmap":
+	case sub == "set-active-expire" && len(args) == 3,
+		sub == "quicklist-packed-threshold" && len(args) == 3, sub == "jmap":
 		// These subcommands of Redis are accepted, and have no effect.
 		r.OK()
 	case sub == "protocol" && len(args) == 3:
@@ -50,7 +51,8 @@ func cmdDebug(c *Conn, args [][]byte, r engine.Reply) {
 	case sub == "help" && len(args) == 2:
 		cmdHelp(c, args, r)
 	default:
-		r.Err(engine.Error("ERR unknown subcommand or wrong number of arguments for '" + string(truncateArg(args[1])) + "'. Try DEBUG HELP."))
+		r.Err(engine.Error("ERR unknown subcommand or wrong number of arguments for '" + string(truncateArg(args[1])) +
+			"'. Try DEBUG HELP."))
 	}
 }
 

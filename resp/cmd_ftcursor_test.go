@@ -236,7 +236,8 @@ func TestCursorKeepsAViewInsteadOfRows(t *testing.T) {
 	}
 	expectContains(t, c.do("FT.INFO", "i"), "+global_total\r\n:2\r\n+index_capacity\r\n:0\r\n+index_total\r\n:2\r\n")
 	c.ask("FT.CREATE other PREFIX 1 e: SCHEMA n NUMERIC")
-	expectContains(t, c.do("FT.INFO", "other"), "+global_total\r\n:2\r\n+index_capacity\r\n:0\r\n+index_total\r\n:0\r\n")
+	expectContains(t, c.do("FT.INFO", "other"),
+		"+global_total\r\n:2\r\n+index_capacity\r\n:0\r\n+index_total\r\n:0\r\n")
 	for _, write := range []string{"HSET d:500 n 1 t x", "DEL d:600", "HSET d:7a n 1", "FT.DROPINDEX i", "FLUSHALL"} {
 		for c.ask(write); c.h.srv.engine().Maintain(16); {
 		}

@@ -32,8 +32,10 @@ func TestMonitorLikeRedis(t *testing.T) {
 		return strings.Join(out, "\n")
 	}
 	for _, words := range [][]string{
-		{"SET", "a", "x\r\n\t\a\b\"\\\x00\xff y"}, {"get", "a"}, {"SELECT", "3"}, {"GET", "a"}, {"AUTH", "secret"}, {"AUTH", "me", "secret"},
-		{"HELLO", "2", "AUTH", "me", "secret", "SETNAME", "x"}, {"CONFIG", "SET", "maxclients", "9999"}, {"nosuch"}, {"GET"}, {"PUBLISH", "a", "b"},
+		{"SET", "a", "x\r\n\t\a\b\"\\\x00\xff y"}, {"get", "a"}, {"SELECT", "3"}, {"GET", "a"}, {"AUTH", "secret"},
+		{"AUTH", "me", "secret"},
+		{"HELLO", "2", "AUTH", "me", "secret", "SETNAME", "x"}, {"CONFIG", "SET", "maxclients", "9999"}, {"nosuch"},
+		{"GET"}, {"PUBLISH", "a", "b"},
 		{"EVAL", "redis.call('SELECT', 4) redis.call('SET', KEYS[1], 'x') redis.pcall('GET') return redis.call('get', 'a')", "1", "k"},
 		{"EVAL_RO", "return redis.call('get', 'a')", "0"}, {"EVAL_RO", "return redis.call('get', 'a')", "0"},
 	} {

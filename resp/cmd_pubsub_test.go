@@ -205,7 +205,8 @@ func TestTransactionOfADeadClientIsPublished(t *testing.T) {
 	h.rep.completesAtOnce = false
 	c, sub := h.dial(), h.dial()
 	sub.do("SUBSCRIBE", "a")
-	for _, words := range [][]string{{"MULTI"}, {"SET", "k", "1"}, {"SELECT", "3"}, {"SUBSCRIBE", "b"}, {"PUBLISH", "a", "x"}, {"EXEC"}} {
+	for _, words := range [][]string{{"MULTI"}, {"SET", "k", "1"}, {"SELECT", "3"}, {"SUBSCRIBE", "b"},
+		{"PUBLISH", "a", "x"}, {"EXEC"}} {
 		c.send(words...)
 	}
 	h.turn(c, sub)
@@ -273,7 +274,8 @@ func TestSubscriberChurnLeaksNoState(t *testing.T) {
 	}
 	p := &h.srv.pushes.pubsub
 	if p.TopicCount(pubsub.Channel)+p.TopicCount(pubsub.Pattern)+p.Clients() != 0 {
-		t.Errorf("left behind: %d channels, %d patterns, %d clients", p.TopicCount(pubsub.Channel), p.TopicCount(pubsub.Pattern), p.Clients())
+		t.Errorf("left behind: %d channels, %d patterns, %d clients", p.TopicCount(pubsub.Channel),
+			p.TopicCount(pubsub.Pattern), p.Clients())
 	}
 }
 
@@ -317,7 +319,8 @@ func TestOversizedMessageDisconnectsSubscribers(t *testing.T) {
 	h.runUntilIdle(here)
 	other.runUntilIdle(there, elsewhere)
 	if !here.sock.closed || !there.sock.closed || elsewhere.sock.closed {
-		t.Errorf("closed: %v here, %v there, %v on another channel; want the first two", here.sock.closed, there.sock.closed, elsewhere.sock.closed)
+		t.Errorf("closed: %v here, %v there, %v on another channel; want the first two", here.sock.closed,
+			there.sock.closed, elsewhere.sock.closed)
 	}
 	if n := cap(h.srv.pushes.pending.bytes); n > 1000 {
 		t.Errorf("%d bytes were copied", n)
@@ -403,7 +406,8 @@ func resendWithGap(lost relay.Class) []byte {
 // fixed values.
 func TestRelayedGapDisconnectsOnlyAffectedSubscribers(t *testing.T) {
 	const unknown = relay.Any + 1
-	for lost, want := range map[relay.Class]bool{relay.None: false, relay.Events: false, relay.Any: true, unknown: true} {
+	for lost, want := range map[relay.Class]bool{relay.None: false, relay.Events: false, relay.Any: true,
+		unknown: true} {
 		h := newHarness(t)
 		c := h.dial()
 		c.do("SUBSCRIBE", "a")

@@ -87,7 +87,8 @@ func backupOfShard(c *Conn, args [][]byte, r engine.Reply) {
 		!slices.ContainsFunc(topo.otherShards(), func(s Shard) bool { return s.Number == shard }):
 		r.Err("ERR there is no such shard")
 	case c.operator(r) != nil:
-		call := &forwardedCall{conn: c, fixedShard: shard, db: c.db, cmd: c.lastCommand, args: engine.CloneArgs(rest), isSafeToResend: true}
+		call := &forwardedCall{conn: c, fixedShard: shard, db: c.db, cmd: c.lastCommand, args: engine.CloneArgs(rest),
+			isSafeToResend: true}
 		c.forwarder.enqueueAndSend(c.forwarder.sessionTo(shard), call, c.lastCommand, argsMemory(rest), true)
 	}
 }
@@ -133,7 +134,8 @@ func openSnapshot(c *Conn, op Operator, wantsBase bool) {
 			r.Map(5)
 			r.BulkString("cluster")
 			r.BulkString(s.Cluster)
-			for _, f := range []infoField{{"term", s.Term}, {"index", s.Index}, {"time", s.UnixMs}, {"bytes", s.Bytes}} {
+			for _, f := range []infoField{{"term", s.Term}, {"index", s.Index}, {"time", s.UnixMs},
+				{"bytes", s.Bytes}} {
 				r.BulkString(f.name)
 				r.BulkString(f.text())
 			}

@@ -94,10 +94,12 @@ var statusFields = []string{
 	"raft_role", "raft_term", "raft_leader", "raft_applied_index",
 	"connected_clients", "blocked_clients", "maxclients",
 	"used_memory_dataset", "maxmemory", "maxmemory_policy", "used_memory_rss", "total_system_memory",
-	"aof_enabled", "aof_last_write_status", "aof_current_size", "rdb_last_save_time", "rdb_bgsave_in_progress", "rdb_last_bgsave_status", "archive_last_error",
+	"aof_enabled", "aof_last_write_status", "aof_current_size", "rdb_last_save_time", "rdb_bgsave_in_progress",
+	"rdb_last_bgsave_status", "archive_last_error",
 	"raft_fsync_mean_usec", "raft_fsync_worst_usec", "raft_disk_slow", "raft_disk_free_bytes", "raft_state_differs",
 	"raft_brake_cause", "raft_brake_member", "raft_outpaced", "raft_unpaced", "raft_state_unfinished_seconds",
-	"total_commands_processed", "instantaneous_ops_per_sec", "total_error_replies", "keyspace_hits", "keyspace_misses", "expired_keys", "evicted_keys",
+	"total_commands_processed", "instantaneous_ops_per_sec", "total_error_replies", "keyspace_hits", "keyspace_misses",
+	"expired_keys", "evicted_keys",
 	"master_host", "master_port", "master_link_status", "master_link_error", // the link to the REPLICAOF source
 }
 
@@ -172,8 +174,8 @@ func (s *Server) NodeStatus() (texts []string) {
 // peerPrefix is the name prefix of the INFO fields that describe other members.
 const peerPrefix = "raft_peer"
 
-// peerDownPrefix, followed by a node ID, is the name of the status field that gives the seconds since the reporting node
-// lost its connection to that node.
+// peerDownPrefix, followed by a node ID, is the name of the status field that gives the seconds since the reporting
+// node lost its connection to that node.
 const peerDownPrefix = peerPrefix + "_down_seconds:"
 
 // mergeStatus returns the RAFT STATUS fields of the member m. It combines this node's view, the member's own report,
@@ -220,7 +222,8 @@ func mergeStatus(g *GroupStatus, m *MemberStatus, parts [][]string) []string {
 		lag = "0"
 	}
 
-	fields := []string{"id", m.ID, "address", m.addr(), "role", role, "state", state, "voter", fmt.Sprint(b2i(m.Voter)), "number", fmt.Sprint(m.Number)}
+	fields := []string{"id", m.ID, "address", m.addr(), "role", role, "state", state, "voter", fmt.Sprint(b2i(m.Voter)),
+		"number", fmt.Sprint(m.Number)}
 	if m.Name != "" {
 		fields = append(fields, "name", m.Name)
 	}
@@ -262,8 +265,8 @@ func mergeStatus(g *GroupStatus, m *MemberStatus, parts [][]string) []string {
 	return append(fields, own...)
 }
 
-// firstValueOf returns the first non-empty value of the named field in the nodes' status reports (parts), or "" if there is
-// none.
+// firstValueOf returns the first non-empty value of the named field in the nodes' status reports (parts), or "" if
+// there is none.
 func firstValueOf(parts [][]string, name string) string {
 	for _, part := range parts {
 		if text := valueOf(part, name); text != "" {

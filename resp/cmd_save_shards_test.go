@@ -10,9 +10,9 @@ import (
 	"github.com/laurocaetano/foxtail/resp/balance"
 )
 
-// newPairDuringHandover returns two shards, of which the first is in the middle of moving database 2 to the second. The first
-// shard has saved an RDB file with the key "first", and has then written the key "second". args are the directives of
-// the first shard.
+// newPairDuringHandover returns two shards, of which the first is in the middle of moving database 2 to the second. The
+// first shard has saved an RDB file with the key "first", and has then written the key "second". args are the
+// directives of the first shard.
 func newPairDuringHandover(t *testing.T, args ...string) *shardPair {
 	s := &shardPair{t: t, local: newHarness(t, args...), remote: newHarness(t)}
 	s.setPlacement(3, 2)
@@ -89,7 +89,8 @@ func TestOnlyTheDestinationOfACopyRefusesExports(t *testing.T) {
 	} {
 		s := newShardPair(t)
 		s.local.rep.status.Level = 2
-		s.local.srv.topology.shards = &stubShards{nodes: []*harness{s.local, s.remote}, moves: []balance.Move{test.move}}
+		s.local.srv.topology.shards = &stubShards{nodes: []*harness{s.local, s.remote},
+			moves: []balance.Move{test.move}}
 		s.expect(s.local.dial(), "+OK\r\n+OK\r\n", "SET staying 1", "SAVE")
 
 		file := exportFile(s.local)

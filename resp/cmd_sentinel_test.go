@@ -21,7 +21,8 @@ func TestSentinelRepliesMatchRedisFormat(t *testing.T) {
 		{"SENTINEL GET-MASTER-ADDR-BY-NAME shop", "*2 $8 10.0.0.1 $4 6379 "},
 		{"SENTINEL get-master-addr-by-name other", "*-1 "},
 		{"SENTINEL MASTER other", "-ERR No such master with that name "},
-		{"SENTINEL SENTINELS shop", "*1 *10 $4 name $40 " + a + " $2 ip $8 10.0.0.1 $4 port $5 26379 $5 runid $40 " + a + " $5 flags $8 sentinel "},
+		{"SENTINEL SENTINELS shop", "*1 *10 $4 name $40 " + a + " $2 ip $8 10.0.0.1 $4 port $5 26379 $5 runid $40 " +
+			a + " $5 flags $8 sentinel "},
 		{"SENTINEL CKQUORUM shop", "+OK 2 usable Sentinels. Quorum and failover authorization can be reached "},
 		{"ROLE", "*2 $8 sentinel *1 $4 shop "},
 		{"GET a", "-ERR unknown command 'GET', with args beginning with: 'a'  "},
@@ -30,7 +31,8 @@ func TestSentinelRepliesMatchRedisFormat(t *testing.T) {
 			t.Errorf("%s:\n%q\nwant\n%q", test.ask, got, test.want)
 		}
 	}
-	if got := c.do("SENTINEL", "REPLICAS", "shop"); !strings.HasPrefix(got, "*1\r\n") || !strings.Contains(got, "10.0.0.2:6379") {
+	if got := c.do("SENTINEL", "REPLICAS", "shop"); !strings.HasPrefix(got, "*1\r\n") ||
+		!strings.Contains(got, "10.0.0.2:6379") {
 		t.Errorf("replicas: %q", got)
 	}
 
@@ -120,7 +122,8 @@ func TestSentinelNeedsNoPassword(t *testing.T) {
 	where := "*2\r\n$9\r\n127.0.0.1\r\n$4\r\n6379\r\n"
 	c.expect(where, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster")
 	c.expect("+OK\r\n", "CLIENT", "SETINFO", "LIB-NAME", "redis-py")
-	for _, ask := range []string{"ACL LIST", "CLIENT LIST", "CLIENT KILL ID 1", "INFO", "COMMAND", "CLIENT TRACKING ON"} {
+	for _, ask := range []string{"ACL LIST", "CLIENT LIST", "CLIENT KILL ID 1", "INFO", "COMMAND",
+		"CLIENT TRACKING ON"} {
 		c.expect("-"+string(errNoAuth)+"\r\n", strings.Fields(ask)...)
 	}
 	if got := c.do("HELLO", "3"); !strings.Contains(got, "sentinel") {

@@ -325,8 +325,9 @@ type shardView struct {
 	Shard
 	leader         *MemberStatus // leader is nil if no node has replied as the leader.
 	hasReplied     bool
-	commandsPerSec int64            // the sum over all its nodes
-	dbs            []engine.DBStats // dbs has the statistics of the shard's databases and slot ranges, ordered by number.
+	commandsPerSec int64 // the sum over all its nodes
+	// dbs has the statistics of the shard's databases and slot ranges, ordered by number.
+	dbs []engine.DBStats
 
 	// indexBytes has the size of the search indexes by database number. The largest size that a node reports counts,
 	// because each node builds its indexes at its own pace.
@@ -354,7 +355,8 @@ type nodeRecord struct {
 }
 
 func (n *nodeRecord) values() []any {
-	return []any{&n.number, &n.shard, &n.leads, &n.commandsPerSec, &n.uptimeSec, peerrecord.AddedInt{Value: &n.isPartitioned}}
+	return []any{&n.number, &n.shard, &n.leads, &n.commandsPerSec, &n.uptimeSec,
+		peerrecord.AddedInt{Value: &n.isPartitioned}}
 }
 
 type databaseRecord engine.DBStats

@@ -84,7 +84,8 @@ func TestShardCommands(t *testing.T) {
 			t.Errorf("%s:\ngot  %s\nwant %s", test.command, got, test.want)
 		}
 	}
-	if got := ask("FOXTAIL SHARDS"); !strings.Contains(got, "moves database 2 from shard 1 to 3 database 1 from shard 1 to 2 slots [] shard 2") {
+	if got := ask("FOXTAIL SHARDS"); !strings.Contains(got,
+		"moves database 2 from shard 1 to 3 database 1 from shard 1 to 2 slots [] shard 2") {
 		t.Errorf("%s", got)
 	}
 	l.nodes[2].srv.lim.maxMemory = 1000

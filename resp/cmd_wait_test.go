@@ -125,7 +125,8 @@ func TestWaitRejectsInvalidArguments(t *testing.T) {
 		c.expect("-"+string(x.want)+"\r\n", x.words...)
 	}
 	h.rep.status.AppendOnly = false
-	c.expect("-ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled.\r\n", "WAITAOF", "1", "0", "0")
+	c.expect("-ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled.\r\n",
+		"WAITAOF", "1", "0", "0")
 }
 
 func TestDebugSleepDoesNotBlockOtherClients(t *testing.T) {

@@ -81,7 +81,8 @@ func TestFailedCallIsCountedOnce(t *testing.T) {
 	}
 	info := c.do("INFO", "commandstats")
 	for name, want := range map[string][2]int{
-		"incr": {4, 4}, "get": {2, 0}, "lpush": {2, 2}, "client|unblock": {5, 4}, "strlen": {8, 0}, "exec": {8, 0}, "xreadgroup": {3, 2}, "del": {1, 0}, "xadd": {1, 0},
+		"incr": {4, 4}, "get": {2, 0}, "lpush": {2, 2}, "client|unblock": {5, 4}, "strlen": {8, 0}, "exec": {8, 0},
+		"xreadgroup": {3, 2}, "del": {1, 0}, "xadd": {1, 0},
 	} {
 		calls, failed := 0, -1
 		if i := strings.Index(info, "cmdstat_"+name+":"); i >= 0 {

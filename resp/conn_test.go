@@ -21,7 +21,8 @@ func TestFailedBatchDistinguishesDroppedFromUncertain(t *testing.T) {
 		h := newHarness(t)
 		h.rep.completesAtOnce = false
 		c := h.dial()
-		for _, w := range [][]string{{"SET", "a", "1"}, {"GET", "a"}, {"GET", "a"}, {"PING"}, {"INCR", "a"}, {"PING", "end"}} {
+		for _, w := range [][]string{{"SET", "a", "1"}, {"GET", "a"}, {"GET", "a"}, {"PING"}, {"INCR", "a"},
+			{"PING", "end"}} {
 			c.send(w...)
 		}
 		h.turn(c)
@@ -328,7 +329,8 @@ func TestMaxClientsAndProtectedModeRejectConnections(t *testing.T) {
 	h := newHarness(t, "--maxclients", "1")
 	h.dial()
 	sock := newSocket()
-	if h.srv.Accept(sock, Standalone) != nil || sock.out.String() != "-ERR max number of clients reached\r\n" || !sock.closed {
+	if h.srv.Accept(sock, Standalone) != nil ||
+		sock.out.String() != "-ERR max number of clients reached\r\n" || !sock.closed {
 		t.Errorf("second client: %q, closed %v", sock.out.String(), sock.closed)
 	}
 	h = newHarness(t)
@@ -348,7 +350,8 @@ func TestMaxClientsAndProtectedModeRejectConnections(t *testing.T) {
 }
 
 func TestHTTPRequestOnRESPPortClosesConnection(t *testing.T) {
-	for _, text := range []string{"POST / HTTP/1.1\r\nHost: x\r\n\r\n", "GET / HTTP/1.1\r\nHost: x\r\n\r\nSET a 1\r\n"} {
+	for _, text := range []string{"POST / HTTP/1.1\r\nHost: x\r\n\r\n",
+		"GET / HTTP/1.1\r\nHost: x\r\n\r\nSET a 1\r\n"} {
 		h := newHarness(t)
 		c := h.dial()
 		c.sock.in = []byte(text)
@@ -424,7 +427,8 @@ func TestMultiQueuesCommandsAndAbortsOnErrors(t *testing.T) {
 		t.Error("an aborted transaction selected a database")
 	}
 	c.expect("+OK\r\n", "MULTI")
-	for _, w := range [][]string{{"PING"}, {"SELECT", "2"}, {"SET", "b", "1"}, {"ECHO", "x"}, {"INCR", "b"}, {"GET", "b"}} {
+	for _, w := range [][]string{{"PING"}, {"SELECT", "2"}, {"SET", "b", "1"}, {"ECHO", "x"}, {"INCR", "b"},
+		{"GET", "b"}} {
 		c.expect("+QUEUED\r\n", w...)
 	}
 	c.expect("*6\r\n+PONG\r\n+OK\r\n+OK\r\n$1\r\nx\r\n:2\r\n$1\r\n2\r\n", "EXEC")
@@ -458,10 +462,12 @@ func TestClient(t *testing.T) {
 	c.expect("-ERR unknown subcommand 'nosuch'. Try CLIENT HELP.\r\n", "CLIENT", "nosuch")
 	c.expect("+OK\r\n", "CLIENT", "SETINFO", "LIB-NAME", "redis-py")
 	c.expect("-ERR Unrecognized option 'x'\r\n", "CLIENT", "SETINFO", "x", "y")
-	c.expect("-ERR lib-ver cannot contain spaces, newlines or special characters.\r\n", "CLIENT", "SETINFO", "lib-ver", "a b")
+	c.expect("-ERR lib-ver cannot contain spaces, newlines or special characters.\r\n", "CLIENT", "SETINFO",
+		"lib-ver", "a b")
 	c.expect("-ERR Client names cannot contain spaces, newlines or special characters.\r\n", "CLIENT", "SETNAME", "a b")
 	list := c.do("CLIENT", "LIST")
-	if strings.Count(list, "id=") != 2 || !strings.Contains(list, "lib-name=redis-py") || !strings.Contains(list, "cmd=client|list") {
+	if strings.Count(list, "id=") != 2 || !strings.Contains(list, "lib-name=redis-py") ||
+		!strings.Contains(list, "cmd=client|list") {
 		t.Errorf("CLIENT LIST: %q", list)
 	}
 	c.expect(":1\r\n", "CLIENT", "KILL", "ID", fmt.Sprint(d.id))
@@ -517,8 +523,10 @@ func TestAdminCommandsReplyAfterClusterCompletesThem(t *testing.T) {
 	}
 	c.expect("*1\r\n*6\r\n$5\r\nindex\r\n:7\r\n$4\r\nterm\r\n:2\r\n$5\r\nbytes\r\n:99\r\n", "RAFT", "SNAPSHOT", "LIST")
 	c.expect("$7\r\nabc 2 7\r\n", "RAFT", "BACKUP", "LOG", "2", "7", "abc")
-	for _, words := range []string{"LOG 2 7", "READ 2 7", "SNAPSHOT 2", "nosuch", "LOG x 7 abc", "READ 2 7 -1", "READ 2 7 x"} {
-		if got := c.do(append([]string{"RAFT", "BACKUP"}, strings.Fields(words)...)...); !strings.HasPrefix(got, "-ERR ") {
+	for _, words := range []string{"LOG 2 7", "READ 2 7", "SNAPSHOT 2", "nosuch", "LOG x 7 abc", "READ 2 7 -1",
+		"READ 2 7 x"} {
+		if got := c.do(append([]string{"RAFT", "BACKUP"}, strings.Fields(words)...)...); !strings.HasPrefix(got,
+			"-ERR ") {
 			t.Errorf("RAFT BACKUP %s: %q", words, got)
 		}
 	}
@@ -569,7 +577,8 @@ func TestInfoReturnsRequestedSections(t *testing.T) {
 	for _, want := range []string{
 		"# Server\r\nredis_version:7.4.0\r\n", "foxtail_version:0.0.0-test", "connected_clients:1\r\n",
 		"keyspace_hits:1\r\n", "keyspace_misses:1\r\n",
-		"role:master\r\n", "cmdstat_get:calls=2,", "rejected_calls=1", "errorstat_ERR:count=2\r\n", "db0:keys=1,expires=0", "# Raft\r\n",
+		"role:master\r\n", "cmdstat_get:calls=2,", "rejected_calls=1", "errorstat_ERR:count=2\r\n",
+		"db0:keys=1,expires=0", "# Raft\r\n",
 		"raft_role:leader\r\n", "cluster_enabled:0\r\n", "loading:0\r\n", "aof_enabled:1\r\n",
 	} {
 		if !strings.Contains(all, want) {
@@ -606,7 +615,8 @@ func TestCommandsAppearInSlowLogAndStatistics(t *testing.T) {
 	c.do("DEL", "a", strings.Repeat("k", 200))
 	c.do("KEYS", "*")
 	got := c.do("SLOWLOG", "GET", "2")
-	if !strings.Contains(got, "$4\r\nKEYS\r\n") || !strings.Contains(got, "(72 more bytes)") || !strings.Contains(got, ":20000\r\n") {
+	if !strings.Contains(got, "$4\r\nKEYS\r\n") || !strings.Contains(got, "(72 more bytes)") ||
+		!strings.Contains(got, ":20000\r\n") {
 		t.Errorf("SLOWLOG GET: %q", got)
 	}
 	for range 100 {

@@ -61,12 +61,16 @@ const (
 
 // notCompared lists the commands whose replies legitimately differ between two servers, with the reason for each.
 var notCompared = map[string]string{
-	"randomkey": "a random key", "restore-asking": "part of Redis Cluster", "memory|usage": "tells how memory is laid out",
+	"randomkey": "a random key", "restore-asking": "part of Redis Cluster",
+	"memory|usage":    "tells how memory is laid out",
 	"object|idletime": "counts from the last read there", "object|freq": "counts by chance",
 	"object|refcount": "tells how Redis shares memory",
-	"object|encoding": "7.2 has listpacks where 7.0 has not: compared apart from this", "dbsize": "counts expired keys until they are found",
-	"dump": "compared by being restored", "restore": "the same", "debug|sleep": "takes its time", "script|debug": "begins a debugger",
-	"function|dump": "compared by being restored", "function|restore": "the same", "function|stats": "names engines' memory", "script|kill": "depends on the moment",
+	"object|encoding": "7.2 has listpacks where 7.0 has not: compared apart from this",
+	"dbsize":          "counts expired keys until they are found",
+	"dump":            "compared by being restored", "restore": "the same", "debug|sleep": "takes its time",
+	"script|debug":  "begins a debugger",
+	"function|dump": "compared by being restored", "function|restore": "the same",
+	"function|stats": "names engines' memory", "script|kill": "depends on the moment",
 	"function|kill": "the same", "xgroup|help": "each server has its own words", "xinfo|help": "the same",
 	"function|help": "the same", "script|help": "the same", "object|help": "the same",
 	"clusterscan": "Valkey has it only in a cluster",
@@ -85,7 +89,8 @@ func newCommandGenerator(r *rand.Rand, server *product) *commandGenerator {
 var keyPrefixByGroup = map[string]string{"hyperloglog": "p", "geo": "g"}
 
 // rareCommands lists the commands that are generated seldom, because they delete the data that other commands work on.
-var rareCommands = map[string]bool{"flushall": true, "flushdb": true, "swapdb": true, "del": true, "unlink": true, "script|flush": true, "function|flush": true, "function|delete": true}
+var rareCommands = map[string]bool{"flushall": true, "flushdb": true, "swapdb": true, "del": true, "unlink": true,
+	"script|flush": true, "function|flush": true, "function|delete": true}
 
 func (g *commandGenerator) add(c *engine.Command) {
 	if notCompared[c.Name] != "" || !g.server.hasCommand(c) {
@@ -165,7 +170,8 @@ func (g *commandGenerator) commandUnderWatch(client int) differStep {
 	if g.inMulti[client] || len(keys) == 0 {
 		return s
 	}
-	steps := []differStep{{words: []string{"SELECT", strconv.Itoa(g.db[client])}}, {words: []string{"WATCH", string(keys[g.r.IntN(len(keys))])}}}
+	steps := []differStep{{words: []string{"SELECT", strconv.Itoa(g.db[client])}},
+		{words: []string{"WATCH", string(keys[g.r.IntN(len(keys))])}}}
 	steps = append(steps, differStep{words: []string{"MULTI"}}, differStep{words: []string{"EXEC"}})
 	for i := range steps {
 		steps[i].client = watcher
@@ -266,7 +272,8 @@ func (g *commandGenerator) bulkInsert(client int) []string {
 		n = 20 + g.r.IntN(700)
 	}
 	kind := g.pick("list", "hash", "set", "zset", "intset", "lex")
-	words := []string{map[string]string{"list": "RPUSH", "hash": "HSET", "set": "SADD", "zset": "ZADD", "intset": "SADD", "lex": "ZADD"}[kind], g.key(client, strings.TrimPrefix(kind, "int"))}
+	words := []string{map[string]string{"list": "RPUSH", "hash": "HSET", "set": "SADD", "zset": "ZADD",
+		"intset": "SADD", "lex": "ZADD"}[kind], g.key(client, strings.TrimPrefix(kind, "int"))}
 	if kind == "lex" {
 		words[1] = "x" + strconv.Itoa(g.r.IntN(3))
 	}
@@ -365,8 +372,10 @@ func (g *commandGenerator) pubsub(client int) []string {
 // sessionCommand returns a random command that the session handles without the engine. Some of these commands are
 // invalid.
 func (g *commandGenerator) sessionCommand() []string {
-	return strings.Fields(g.pick("PING", "PING x", "ECHO x", "ECHO", "CLIENT SETNAME n", "CLIENT GETNAME", "CLIENT NO-EVICT on", "SELECT 99", "SELECT x", "EXEC x", "DISCARD x",
-		"NOSUCH a b", "COMMAND GETKEYS MSET a 1 b 2", "COMMAND GETKEYS EVAL x 1 k", "COMMAND COUNT x", "GET", "CLIENT TRACKINGINFO", "READONLY x", "ASKING x", "WAIT x 0", "OBJECT NOSUCH k", "XGROUP"))
+	return strings.Fields(g.pick("PING", "PING x", "ECHO x", "ECHO", "CLIENT SETNAME n", "CLIENT GETNAME",
+		"CLIENT NO-EVICT on", "SELECT 99", "SELECT x", "EXEC x", "DISCARD x",
+		"NOSUCH a b", "COMMAND GETKEYS MSET a 1 b 2", "COMMAND GETKEYS EVAL x 1 k", "COMMAND COUNT x", "GET",
+		"CLIENT TRACKINGINFO", "READONLY x", "ASKING x", "WAIT x 0", "OBJECT NOSUCH k", "XGROUP"))
 }
 
 // command returns a random command from the engine's table. If only is not nil, the command must satisfy it.
@@ -402,7 +411,8 @@ func (g *commandGenerator) command(client int, only func(*engine.Command) bool) 
 // entries.
 func (g *commandGenerator) queuePrerequisites(client int, w []string) {
 	create := func(key, group, consumer string) {
-		g.queue = append(g.queue, differStep{client: client, words: []string{"XGROUP", "CREATECONSUMER", key, group, consumer}})
+		g.queue = append(g.queue,
+			differStep{client: client, words: []string{"XGROUP", "CREATECONSUMER", key, group, consumer}})
 	}
 	switch name := strings.ToLower(w[0]); {
 	case !g.server.isBefore72() && strings.HasPrefix(name, "x"):
@@ -437,7 +447,8 @@ func (g *commandGenerator) mutate(w []string) []string {
 func (g *commandGenerator) corrupt(w []string) []string {
 	name := strings.ToLower(w[0])
 	// Some commands stay intact, among them those that accept more arguments in Redis 7.2 than in 7.0.
-	if !g.oneIn(40) || len(w) < 2 || name == "spop" || name == "xgroup" || g.usesOwnKeys(w) || strings.HasSuffix(name, "rank") || strings.HasSuffix(name, "scan") {
+	if !g.oneIn(40) || len(w) < 2 || name == "spop" || name == "xgroup" || g.usesOwnKeys(w) ||
+		strings.HasSuffix(name, "rank") || strings.HasSuffix(name, "scan") {
 
 		return w
 	}
@@ -449,7 +460,8 @@ func (g *commandGenerator) corrupt(w []string) []string {
 	case 1:
 		return append(w, g.pick("extra", "1", "COUNT", "WITHSCORES", "LIMIT", "GET"))
 	case 2:
-		w[i] = g.pick("", "nan", "-1", "0", "abc", "inf", "9223372036854775808", "-9223372036854775808", "9223372036854775807", "1.5x", "-0", "+1", " 1", "1e3", "0x10")
+		w[i] = g.pick("", "nan", "-1", "0", "abc", "inf", "9223372036854775808", "-9223372036854775808",
+			"9223372036854775807", "1.5x", "-0", "+1", " 1", "1e3", "0x10")
 		// Redis 7.0 accepts such a large BLOCK or RANK value, but 7.2 refuses it.
 		if (strings.HasPrefix(name, "xread") || name == "lpos") && len(w[i]) > 18 {
 			w[i] = "x"
@@ -498,7 +510,8 @@ func (g *commandGenerator) value() string {
 	case 3:
 		return ""
 	case 4:
-		return g.pick("1.5", "0.1", "-2.25e3", "abc\r\n\x00\xff", "1e400", "nan", "3.0", "+5", " 7", "10000000000000000000000")
+		return g.pick("1.5", "0.1", "-2.25e3", "abc\r\n\x00\xff", "1e400", "nan", "3.0", "+5", " 7",
+			"10000000000000000000000")
 	case 5, 6, 7:
 		return strconv.Itoa(g.r.IntN(300) - 50)
 	}
@@ -577,7 +590,8 @@ func (b *argumentBuilder) arg(a *engine.Arg) {
 // isCount reports whether an argument says how many keys, fields or the like follow.
 func isCount(a *engine.Arg) bool { return strings.HasPrefix(a.Name, "num") && a.Name != "num-matches" }
 
-var typeOfGroup = map[string]string{"string": "string", "bitmap": "string", "list": "list", "hash": "hash", "set": "set", "sorted-set": "zset", "stream": "stream"}
+var typeOfGroup = map[string]string{"string": "string", "bitmap": "string", "list": "list", "hash": "hash",
+	"set": "set", "sorted-set": "zset", "stream": "stream"}
 
 // useEqualScoresKey makes a BYLEX command use a sorted set whose scores are all equal, because the reply is undefined
 // for any other.
@@ -600,7 +614,8 @@ func (b *argumentBuilder) isIncomparable() bool {
 	has := func(word string) bool {
 		return bytes.Contains(bytes.ToUpper([]byte(" "+strings.Join(b.out, " ")+" ")), []byte(" "+word+" "))
 	}
-	if b.cmd.Flags&engine.DenyOOM != 0 && b.cmd.Flags&engine.Write != 0 && strings.Contains(b.cmd.Name, "store") && b.mayOverwriteAwaitedKey(b.out[1]) {
+	if b.cmd.Flags&engine.DenyOOM != 0 && b.cmd.Flags&engine.Write != 0 && strings.Contains(b.cmd.Name, "store") &&
+		b.mayOverwriteAwaitedKey(b.out[1]) {
 		return true
 	}
 	if b.cmd.Flags&engine.Blocking != 0 && b.keyCount > 1 && !b.server.isBefore72() && !b.inMulti[b.client] &&
@@ -624,7 +639,8 @@ func (b *argumentBuilder) isIncomparable() bool {
 		return has("GT") || has("LT")
 	case "sort", "sort_ro": // The order is undefined for a set, and for equal strings as weights.
 		kind := b.typeOf(b.db[b.client], b.out[1])
-		return has("BY") && (has("ALPHA") || b.isBlind || b.inMulti[b.client] || kind == "set" || kind == "zset" && has("ALPHA")) || has("STORE") && b.mayOverwriteAwaitedKey(b.out[len(b.out)-1])
+		return has("BY") && (has("ALPHA") || b.isBlind || b.inMulti[b.client] || kind == "set" ||
+			kind == "zset" && has("ALPHA")) || has("STORE") && b.mayOverwriteAwaitedKey(b.out[len(b.out)-1])
 	case "spop": // Without a large count, SPOP removes random members.
 		return len(b.out) < 3
 	case "scan", "sscan", "hscan", "zscan": // Only a scan that completes in one call is comparable.
@@ -1208,7 +1224,9 @@ func (p *product) isComparableInScript(c *engine.Command) bool {
 		return true
 	}
 	name := c.Name
-	if _, ok := comparisonRules[name]; ok || c.Flags&(engine.NoScript|engine.Log) != 0 || c.Name == "spop" || c.Name == "xclaim" || c.Name == "xautoclaim" || c.Name == "xreadgroup" || strings.HasPrefix(c.Name, "xinfo|") || strings.HasPrefix(c.Name, "flush") || c.Name == "swapdb" {
+	if _, ok := comparisonRules[name]; ok || c.Flags&(engine.NoScript|engine.Log) != 0 || c.Name == "spop" ||
+		c.Name == "xclaim" || c.Name == "xautoclaim" || c.Name == "xreadgroup" || strings.HasPrefix(c.Name, "xinfo|") ||
+		strings.HasPrefix(c.Name, "flush") || c.Name == "swapdb" {
 		return false
 	}
 	// Valkey's Lua returns the fields of LCS IDX in another order.
@@ -1241,7 +1259,8 @@ func luaString(s string) string {
 func (g *commandGenerator) script(client int) []string {
 	var b strings.Builder
 	if g.oneIn(10) {
-		b.WriteString("#!lua flags=" + g.pick("no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-oom,no-writes", "") + "\n")
+		b.WriteString("#!lua flags=" + g.pick("no-writes", "allow-oom", "allow-stale", "no-cluster",
+			"allow-oom,no-writes", "") + "\n")
 	}
 	b.WriteString("local r = {}\n")
 	if g.oneIn(6) {
@@ -1280,13 +1299,17 @@ func (g *commandGenerator) script(client int) []string {
 	case 5:
 		fmt.Fprintf(&b, "return cjson.encode(cjson.decode(%s))", luaString(g.json(3)))
 	case 6:
-		fmt.Fprintf(&b, "return {struct.unpack('>I2sBi4', struct.pack('>I2sBi4', %d, %s, %d, %d))}", g.r.IntN(70000), luaString(g.value()), g.r.IntN(300), g.r.IntN(1<<31))
+		fmt.Fprintf(&b, "return {struct.unpack('>I2sBi4', struct.pack('>I2sBi4', %d, %s, %d, %d))}", g.r.IntN(70000),
+			luaString(g.value()), g.r.IntN(300), g.r.IntN(1<<31))
 	case 7:
-		fmt.Fprintf(&b, "return {bit.tohex(%d), bit.band(%d, %d), bit.%s(%d, %d), bit.bnot(%d)}", g.r.Int32(), g.r.Int64N(1<<40), g.r.Int32(), g.pick("lshift", "rshift", "arshift", "rol", "bxor"), g.r.Int32(), g.r.IntN(40), g.r.Int32())
+		fmt.Fprintf(&b, "return {bit.tohex(%d), bit.band(%d, %d), bit.%s(%d, %d), bit.bnot(%d)}", g.r.Int32(),
+			g.r.Int64N(1<<40), g.r.Int32(), g.pick("lshift", "rshift", "arshift", "rol", "bxor"), g.r.Int32(),
+			g.r.IntN(40), g.r.Int32())
 	case 8:
 		b.WriteString("return {#KEYS, #ARGV, KEYS[1], ARGV[1], redis.sha1hex(ARGV[1] or '')}")
 	case 9:
-		fmt.Fprintf(&b, "local t = cmsgpack.unpack(%s) return type(t) == 'table' and cjson.encode(t) or tostring(t)", luaString(g.messagePack()))
+		fmt.Fprintf(&b, "local t = cmsgpack.unpack(%s) return type(t) == 'table' and cjson.encode(t) or tostring(t)",
+			luaString(g.messagePack()))
 	default:
 		b.WriteString("return r")
 	}
@@ -1299,7 +1322,8 @@ func (g *commandGenerator) script(client int) []string {
 // lua returns a random Lua expression, nested up to depth levels.
 func (g *commandGenerator) lua(depth int) string {
 	if depth == 0 || g.oneIn(5) {
-		return g.pick("1", "2", "-3", "0.1", "1e15", "1e16", "123456789", "3.7", "'abc'", "'10'", "'0x1f'", "nil", "true", "KEYS[1]", "ARGV[1]", "1/0", "-1/0", "2^53", "'a,b,,c'", "'%d+'", "#ARGV", "{}")
+		return g.pick("1", "2", "-3", "0.1", "1e15", "1e16", "123456789", "3.7", "'abc'", "'10'", "'0x1f'", "nil",
+			"true", "KEYS[1]", "ARGV[1]", "1/0", "-1/0", "2^53", "'a,b,,c'", "'%d+'", "#ARGV", "{}")
 	}
 	x := func() string { return g.lua(depth - 1) }
 	switch g.r.IntN(16) {
@@ -1308,7 +1332,8 @@ func (g *commandGenerator) lua(depth int) string {
 	case 3:
 		return "(" + x() + g.pick(" == ", " < ", " <= ", " ~= ", " and ", " or ") + x() + ")"
 	case 4:
-		return "string.format('" + g.pick("%d", "%5.2f", "%s", "%q", "%x", "%g", "%-8s|", "%05d", "%e", "%i", "%c", "%.3s", "%%") + "', " + x() + ")"
+		return "string.format('" + g.pick("%d", "%5.2f", "%s", "%q", "%x", "%g", "%-8s|", "%05d", "%e", "%i", "%c",
+			"%.3s", "%%") + "', " + x() + ")"
 	case 5:
 		return "string." + g.pick("upper", "lower", "len", "reverse", "byte") + "(" + x() + ")"
 	case 6:
@@ -1316,27 +1341,33 @@ func (g *commandGenerator) lua(depth int) string {
 	case 7:
 		return "string.rep(" + x() + ", " + strconv.Itoa(g.r.IntN(4)) + ")"
 	case 8:
-		return "string." + g.pick("find", "match") + "(" + x() + ", " + g.pick("'%d+'", "'(%a)(%w*)'", "'[^,]*'", "'^a'", "'b$'", "'%'", "'('", "'.-c'", "'()'", "'%b()'", "'%f[%w]'") + ")"
+		return "string." + g.pick("find", "match") + "(" + x() + ", " + g.pick("'%d+'", "'(%a)(%w*)'", "'[^,]*'",
+			"'^a'", "'b$'", "'%'", "'('", "'.-c'", "'()'", "'%b()'", "'%f[%w]'") + ")"
 	case 9:
-		return "string.gsub(" + x() + ", " + g.pick("'%w'", "','", "''", "'(a)(b)'") + ", " + g.pick("'<%0>'", "'%1'", "''", "{a='x'}", "string.upper", "'%2'") + ")"
+		return "string.gsub(" + x() + ", " + g.pick("'%w'", "','", "''", "'(a)(b)'") + ", " + g.pick("'<%0>'", "'%1'",
+			"''", "{a='x'}", "string.upper", "'%2'") + ")"
 	case 10:
 		return "tonumber(" + x() + g.pick("", "", ", 16", ", 2", ", 36") + ")"
 	case 11:
-		return "math." + g.pick("floor", "ceil", "abs", "sqrt", "fmod", "max", "min", "modf", "frexp", "ldexp", "pow") + "(" + x() + ", " + x() + ")"
+		return "math." + g.pick("floor", "ceil", "abs", "sqrt", "fmod", "max", "min", "modf", "frexp", "ldexp",
+			"pow") + "(" + x() + ", " + x() + ")"
 	case 12:
 		return "#" + g.pick("{1,2,3}", "{1,nil,3}", "{n=1}", "'abc'", "{{},{}}")
 	case 13:
 		return "table.concat({" + x() + ", " + x() + ", " + x() + "}, " + g.pick("','", "''", "1") + ")"
 	case 14:
-		return "(function() local t = {" + x() + ", " + x() + ", " + x() + "} table." + g.pick("sort(t)", "insert(t, 1, 5)", "remove(t)", "remove(t, 1)", "insert(t, 'z')") + " return cjson.encode(t) end)()"
+		return "(function() local t = {" + x() + ", " + x() + ", " + x() + "} table." + g.pick("sort(t)",
+			"insert(t, 1, 5)", "remove(t)", "remove(t, 1)", "insert(t, 'z')") + " return cjson.encode(t) end)()"
 	}
-	return g.pick("type", "select", "unpack", "next", "cjson.encode", "cmsgpack.pack", "redis.sha1hex", "rawlen", "assert", "error") + "(" + x() + ")"
+	return g.pick("type", "select", "unpack", "next", "cjson.encode", "cmsgpack.pack", "redis.sha1hex", "rawlen",
+		"assert", "error") + "(" + x() + ")"
 }
 
 // json returns a random JSON text, which is sometimes invalid.
 func (g *commandGenerator) json(depth int) string {
 	if depth == 0 || g.oneIn(3) {
-		return g.pick("1", "-0", "1.5", "1e3", "true", "false", "null", `"abc"`, `"\u00e9\n\"\\"`, `"\ud83d\ude00"`, "12345678901234567890", "0.1", `""`, "[]", "{}", "nul", "01", `"\x"`, `"tab	"`, "1e400", " 2 ", `"\u0000"`)
+		return g.pick("1", "-0", "1.5", "1e3", "true", "false", "null", `"abc"`, `"\u00e9\n\"\\"`, `"\ud83d\ude00"`,
+			"12345678901234567890", "0.1", `""`, "[]", "{}", "nul", "01", `"\x"`, `"tab	"`, "1e400", " 2 ", `"\u0000"`)
 	}
 	var parts []string
 	for range g.r.IntN(4) {
@@ -1357,8 +1388,12 @@ func (g *commandGenerator) json(depth int) string {
 
 // messagePack returns a random MessagePack encoding, which is sometimes invalid.
 func (g *commandGenerator) messagePack() string {
-	return g.pick("\x01", "\xff", "\xc0", "\xc2", "\xc3", "\xcb\x3f\xf8\x00\x00\x00\x00\x00\x00", "\xca\x3f\xc0\x00\x00", "\xcd\x01\x00", "\xd3\xff\xff\xff\xff\xff\xff\xff\xfe", "\xcf\xff\xff\xff\xff\xff\xff\xff\xff",
-		"\xa3abc", "\xd9\x02hi", "\x93\x01\x02\x03", "\x81\xa1a\x01", "\x91\x91\x91\xc0", "\xc1", "\xd9", "", "\x92\x01", "\xdc\x00\x02\x01\x02", "\xde\x00\x01\x01\x02", "\xc4\x02ab", "\xd0\x80", "\xd1\x80\x00", "\x01\x02", "\xda\x00\x01x")
+	return g.pick("\x01", "\xff", "\xc0", "\xc2", "\xc3", "\xcb\x3f\xf8\x00\x00\x00\x00\x00\x00",
+		"\xca\x3f\xc0\x00\x00", "\xcd\x01\x00", "\xd3\xff\xff\xff\xff\xff\xff\xff\xfe",
+		"\xcf\xff\xff\xff\xff\xff\xff\xff\xff",
+		"\xa3abc", "\xd9\x02hi", "\x93\x01\x02\x03", "\x81\xa1a\x01", "\x91\x91\x91\xc0", "\xc1", "\xd9", "",
+		"\x92\x01", "\xdc\x00\x02\x01\x02", "\xde\x00\x01\x01\x02", "\xc4\x02ab", "\xd0\x80", "\xd1\x80\x00",
+		"\x01\x02", "\xda\x00\x01x")
 }
 
 // futureID is the prefix of the entry IDs in the stream s1. Its time is in the future, so that XADD with "*" generates

@@ -284,7 +284,8 @@ func (d *differ) updateClientState(i int, words []string, got string) {
 	case got == "+QUEUED\r\n":
 		d.queued[i] = append(d.queued[i], words)
 	default:
-		if name := strings.ToLower(words[0]); name == "multi" && got == "+OK\r\n" || name == "exec" || name == "discard" || name == "reset" {
+		if name := strings.ToLower(words[0]); name == "multi" && got == "+OK\r\n" || name == "exec" ||
+			name == "discard" || name == "reset" {
 			d.queued[i] = nil
 		}
 	}
@@ -368,7 +369,8 @@ func difference(words []string, got, want string) string {
 		same++
 	}
 	from := max(same-60, 0)
-	return fmt.Sprintf("%.300q (from byte %d of %d and %d)\ngot  %.400q\nwant %.400q", words, from, len(got), len(want), got[from:], want[from:])
+	return fmt.Sprintf("%.300q (from byte %d of %d and %d)\ngot  %.400q\nwant %.400q", words, from, len(got), len(want),
+		got[from:], want[from:])
 }
 
 // compareFinalState compares the final state of the two servers, after the last step.
@@ -378,7 +380,8 @@ func (d *differ) compareFinalState(r *rand.Rand) string {
 	}
 	for i := range d.blockedIn { // Unblock all clients first, so that the data no longer changes.
 		if d.blockedIn[i] != nil {
-			if fault := d.runPipeline([]string{"RESET"}, []string{"CLIENT", "UNBLOCK", fmt.Sprintf("id-of-%d", i)}); fault != "" {
+			if fault := d.runPipeline([]string{"RESET"},
+				[]string{"CLIENT", "UNBLOCK", fmt.Sprintf("id-of-%d", i)}); fault != "" {
 				return fault
 			}
 		}
@@ -404,7 +407,8 @@ func (d *differ) runPipeline(commands ...[]string) string {
 // compareDatabase compares all keys of a database. It also copies each key to the other server with DUMP and RESTORE,
 // and compares the copies.
 func (d *differ) compareDatabase(db int) string {
-	if fault := d.runPipeline([]string{"RESET"}, []string{"SELECT", strconv.Itoa(db)}, []string{"KEYS", "*"}); fault != "" {
+	if fault := d.runPipeline([]string{"RESET"}, []string{"SELECT", strconv.Itoa(db)},
+		[]string{"KEYS", "*"}); fault != "" {
 		return fault
 	}
 	d.redis.do("SELECT", strconv.Itoa(db))
@@ -675,7 +679,8 @@ const (
 )
 
 var comparisonRules = map[string]int{
-	"keys": ruleAnyOrder, "smembers": ruleAnyOrder, "sinter": ruleAnyOrder, "sunion": ruleAnyOrder, "sdiff": ruleAnyOrder, "spop": ruleAnyOrder, "function|list": ruleNestedAnyOrder,
+	"keys": ruleAnyOrder, "smembers": ruleAnyOrder, "sinter": ruleAnyOrder, "sunion": ruleAnyOrder,
+	"sdiff": ruleAnyOrder, "spop": ruleAnyOrder, "function|list": ruleNestedAnyOrder,
 	"pubsub|channels": ruleAnyOrder,
 	"hkeys":           ruleAnyOrder, "hvals": ruleAnyOrder, "hgetall": rulePairsAnyOrder,
 	"scan": ruleScan, "sscan": ruleScan, "hscan": ruleScanPairs, "zscan": ruleScanPairs,
@@ -683,9 +688,12 @@ var comparisonRules = map[string]int{
 	"ttl": ruleTime, "pttl": ruleTime, "expiretime": ruleTime, "pexpiretime": ruleTime,
 	"httl": ruleTime, "hpttl": ruleTime, "hexpiretime": ruleTime, "hpexpiretime": ruleTime,
 	"xpending": ruleIgnoreIdleTime, "xreadgroup": ruleIgnoreIdleTime,
-	"geosearch": ruleGeoResults, "georadius": ruleGeoResults, "georadius_ro": ruleGeoResults, "georadiusbymember": ruleGeoResults, "georadiusbymember_ro": ruleGeoResults,
-	"zincrby": ruleDouble, "zscore": ruleDouble, "zmscore": ruleDouble, "zadd": ruleDouble, "zrange": ruleDouble, "zrevrange": ruleDouble, "zrangebyscore": ruleDouble,
-	"zrevrangebyscore": ruleDouble, "zpopmin": ruleDouble, "zpopmax": ruleDouble, "zmpop": ruleDouble, "bzmpop": ruleDouble, "bzpopmin": ruleDouble, "bzpopmax": ruleDouble,
+	"geosearch": ruleGeoResults, "georadius": ruleGeoResults, "georadius_ro": ruleGeoResults,
+	"georadiusbymember": ruleGeoResults, "georadiusbymember_ro": ruleGeoResults,
+	"zincrby": ruleDouble, "zscore": ruleDouble, "zmscore": ruleDouble, "zadd": ruleDouble, "zrange": ruleDouble,
+	"zrevrange": ruleDouble, "zrangebyscore": ruleDouble,
+	"zrevrangebyscore": ruleDouble, "zpopmin": ruleDouble, "zpopmax": ruleDouble, "zmpop": ruleDouble,
+	"bzmpop": ruleDouble, "bzpopmin": ruleDouble, "bzpopmax": ruleDouble,
 	"zunion": ruleDouble, "zinter": ruleDouble, "zdiff": ruleDouble, "geodist": ruleDouble, "geopos": ruleDouble,
 }
 
@@ -856,7 +864,8 @@ func normalizeUnsubscribe(s string) (channels []string) {
 		if v, s = parseReply(s); len(v.elements) != 3 {
 			return []string{s}
 		}
-		channels, counts = append(channels, v.elements[0].canonical(0)+v.elements[1].canonical(0)), append(counts, v.elements[2].canonical(0))
+		channels, counts = append(channels, v.elements[0].canonical(0)+v.elements[1].canonical(0)),
+			append(counts, v.elements[2].canonical(0))
 	}
 	slices.Sort(channels)
 	return append(channels, counts...)

@@ -12,7 +12,8 @@ func TestRangeFollowsACL(t *testing.T) {
 	h, background := newBackgroundHarness(t) // The harness has the keys key:00000 to key:04999.
 	admin, c := h.dial(), h.dial()
 	admin.expect("+OK\r\n", "MSET", "a1", "1", "a2", "2", "b1", "3", "c1", "4", "c2", "5")
-	admin.expect("+OK\r\n", "ACL", "SETUSER", "u", "on", "nopass", "~a*", "%W~b*", "+@all", "(%R~c* +range)", "(~key* +get)")
+	admin.expect("+OK\r\n", "ACL", "SETUSER", "u", "on", "nopass", "~a*", "%W~b*", "+@all", "(%R~c* +range)",
+		"(~key* +get)")
 	c.expect("+OK\r\n", "AUTH", "u", "x")
 	const all = "*4\r\n$2\r\na1\r\n$2\r\na2\r\n$2\r\nc1\r\n$2\r\nc2\r\n"
 	const unfiltered = "*5\r\n$2\r\na1\r\n$2\r\na2\r\n$2\r\nb1\r\n$2\r\nc1\r\n$2\r\nc2\r\n"

@@ -182,7 +182,9 @@ func (c *Conn) runReadOnAllSlots(w *replyWriter, cmd *command, args [][]byte, tr
 
 	start := w.Mark()
 	w.Raw(mark)
-	c.srv.engine().WithoutParts(uint64(c.skippedSlots), func() { done = c.runReadOnState(w, cmd, 0, args, tracks, budget) })
+	c.srv.engine().WithoutParts(uint64(c.skippedSlots), func() {
+		done = c.runReadOnState(w, cmd, 0, args, tracks, budget)
+	})
 	if !done {
 		w.Rollback(start)
 	}

@@ -15,9 +15,12 @@ func FuzzSession(f *testing.F) {
 	for _, s := range []string{
 		"PING\r\n", "*1\r\n$4\r\nPING\r\n", "*2000000000\r\n", "*1\r\n$9223372036854775807\r\n", "*0\r\n*-1\r\n\r\n",
 		"MULTI\r\nSET a 1\r\nSELECT 3\r\nGET a\r\nEXEC\r\n", "WATCH a\r\nMULTI\r\nEXEC\r\nUNWATCH\r\nRESET\r\n",
-		"HELLO 3 AUTH default x SETNAME y\r\nCLIENT LIST\r\nCOMMAND DOCS get config|set |\r\n", "CLIENT REPLY OFF\r\nSET a 1\r\nCLIENT REPLY ON\r\n",
-		"CLIENT PAUSE 100 ALL\r\nGET a\r\nCLIENT UNPAUSE\r\n", "CLIENT KILL SKIPME no\r\n", "COMMAND GETKEYS SET\r\nCOMMAND GETKEYSANDFLAGS MSET a\r\n",
-		"CONFIG SET maxclients 1 timeout x\r\nCONFIG GET *\r\nINFO all\r\nLATENCY HISTOGRAM\r\nSLOWLOG GET -1\r\n", "RAFT SERVER ADD a b c\r\nFOXTAIL JOIN x\r\n",
+		"HELLO 3 AUTH default x SETNAME y\r\nCLIENT LIST\r\nCOMMAND DOCS get config|set |\r\n",
+		"CLIENT REPLY OFF\r\nSET a 1\r\nCLIENT REPLY ON\r\n",
+		"CLIENT PAUSE 100 ALL\r\nGET a\r\nCLIENT UNPAUSE\r\n", "CLIENT KILL SKIPME no\r\n",
+		"COMMAND GETKEYS SET\r\nCOMMAND GETKEYSANDFLAGS MSET a\r\n",
+		"CONFIG SET maxclients 1 timeout x\r\nCONFIG GET *\r\nINFO all\r\nLATENCY HISTOGRAM\r\nSLOWLOG GET -1\r\n",
+		"RAFT SERVER ADD a b c\r\nFOXTAIL JOIN x\r\n",
 		"COMMAND LIST FILTERBY PATTERN \\x5b\r\nCLIENT SETINFO lib-name \"a\\nb\"\r\nPOST / HTTP\r\n",
 	} {
 		f.Add([]byte(s), uint8(7))
@@ -82,7 +85,8 @@ func TestHelpRepliesAndSessionCommandsHaveHandlers(t *testing.T) {
 		}
 		name := strings.ToUpper(cmd.name)
 		got := c.do(name, "HELP")
-		if !strings.HasPrefix(got, "*") || !strings.Contains(got, "+"+name+" has these subcommands:\r\n+HELP\r\n+    Lists these subcommands.\r\n") {
+		if !strings.HasPrefix(got, "*") ||
+			!strings.Contains(got, "+"+name+" has these subcommands:\r\n+HELP\r\n+    Lists these subcommands.\r\n") {
 			t.Errorf("%s HELP: %q", name, got)
 		}
 		for _, sub := range cmd.subs {
@@ -95,13 +99,15 @@ func TestHelpRepliesAndSessionCommandsHaveHandlers(t *testing.T) {
 	})
 	for _, proto := range []string{"2", "3"} {
 		c.do("HELLO", proto)
-		for _, kind := range []string{"string", "integer", "double", "null", "array", "set", "map", "true", "false", "verbatim", "bignum", "nosuch"} {
+		for _, kind := range []string{"string", "integer", "double", "null", "array", "set", "map", "true", "false",
+			"verbatim", "bignum", "nosuch"} {
 			got := c.do("DEBUG", "PROTOCOL", kind)
 			if replyLen([]byte(got)) != len(got) || got == "" || (got[0] == '-') != (kind == "nosuch") {
 				t.Errorf("DEBUG PROTOCOL %s in RESP%s: %q", kind, proto, got)
 			}
 		}
-		more := map[string]string{"2attrib": "$39\r\nSome real reply following the attribute\r\n", "2push": "-ERR RESP2 is not supported by this command\r\n",
+		more := map[string]string{"2attrib": "$39\r\nSome real reply following the attribute\r\n",
+			"2push":   "-ERR RESP2 is not supported by this command\r\n",
 			"3attrib": "|1\r\n$14\r\nkey-popularity\r\n*2\r\n$7\r\nkey:123\r\n:90\r\n$39\r\nSome real reply following the attribute\r\n",
 			"3push":   ">2\r\n$16\r\nserver-cpu-usage\r\n:42\r\n$40\r\nSome real reply following the push reply\r\n"}
 		for _, kind := range []string{"attrib", "push"} {
@@ -110,8 +116,10 @@ func TestHelpRepliesAndSessionCommandsHaveHandlers(t *testing.T) {
 			}
 		}
 	}
-	for _, words := range [][]string{{"LOLWUT"}, {"TIME"}, {"LASTSAVE"}, {"BGSAVE"}, {"BGREWRITEAOF"}, {"LATENCY", "HISTOGRAM"}, {"FOXTAIL", "SHARDS"}, {"FOXTAIL", "NODES"},
-		{"RAFT", "SERVER", "LIST"}, {"RAFT", "INFO", "raft_t*"}, {"CLIENT", "INFO"}, {"COMMAND"}, {"COMMAND", "DOCS"}, {"COMMAND", "LIST", "FILTERBY", "ACLCAT", "fast"}, {"CONFIG", "GET", "*"}} {
+	for _, words := range [][]string{{"LOLWUT"}, {"TIME"}, {"LASTSAVE"}, {"BGSAVE"}, {"BGREWRITEAOF"},
+		{"LATENCY", "HISTOGRAM"}, {"FOXTAIL", "SHARDS"}, {"FOXTAIL", "NODES"},
+		{"RAFT", "SERVER", "LIST"}, {"RAFT", "INFO", "raft_t*"}, {"CLIENT", "INFO"}, {"COMMAND"}, {"COMMAND", "DOCS"},
+		{"COMMAND", "LIST", "FILTERBY", "ACLCAT", "fast"}, {"CONFIG", "GET", "*"}} {
 		if got := c.do(words...); replyLen([]byte(got)) != len(got) || got == "" || got[0] == '-' {
 			t.Errorf("%q: %.200q", words, got)
 		}
@@ -126,7 +134,8 @@ func TestCommandMixesEngineAndSessionSubcommands(t *testing.T) {
 		t.Fatal(err)
 	}
 	memory := tab.find([]byte("memory"))
-	if usage, stats := memory.sub([]byte("Usage")), memory.sub([]byte("STATS")); usage.kind != kindRead || stats.run == nil || len(memory.row.Sub) != len(memory.subs) {
+	if usage, stats := memory.sub([]byte("Usage")), memory.sub([]byte("STATS")); usage.kind != kindRead ||
+		stats.run == nil || len(memory.row.Sub) != len(memory.subs) {
 		t.Errorf("merged: %+v", memory)
 	}
 }

@@ -214,7 +214,8 @@ func (r *stubReplica) applyOldest() error {
 
 // entry returns a log entry with the current index, term and time, and records it if keepLog is set.
 func (r *stubReplica) entry(data []byte) engine.Entry {
-	entry := engine.Entry{Index: r.index, Term: 1 + r.term, UnixMs: r.unixMs, Seed: r.index * 77, Origin: r.origin, Data: data}
+	entry := engine.Entry{Index: r.index, Term: 1 + r.term, UnixMs: r.unixMs, Seed: r.index * 77,
+		Origin: r.origin, Data: data}
 	if r.keepLog {
 		entry.Data = bytes.Clone(data)
 		r.log = append(r.log, entry)
@@ -265,12 +266,15 @@ func newHarness(t testing.TB, flags ...string) *harness {
 	}
 	h := &harness{t: t, cfg: cfg, now: Instant{Mono: time.Second, UnixMs: 1_700_000_000_000}}
 	h.rep = &stubReplica{eng: newEngine(), unixMs: h.now.UnixMs, completesAtOnce: true, placement: &Placement{}}
-	h.rep.status = Status{NodeID: strings.Repeat("a", 40), Number: 1, Ready: true, AppendOnly: true, Groups: []GroupStatus{{
-		Group: 1, Role: "leader", Term: 3, Leader: 1, Commit: 10, Applied: 10,
-		Members: []MemberStatus{{ID: strings.Repeat("a", 40), Number: 1, Host: "127.0.0.1", Port: 6379, BusPort: 16379, Voter: true, Match: 10, Active: true}},
-	}}}
+	h.rep.status = Status{NodeID: strings.Repeat("a", 40), Number: 1, Ready: true, AppendOnly: true,
+		Groups: []GroupStatus{{
+			Group: 1, Role: "leader", Term: 3, Leader: 1, Commit: 10, Applied: 10,
+			Members: []MemberStatus{{ID: strings.Repeat("a", 40), Number: 1, Host: "127.0.0.1", Port: 6379,
+				BusPort: 16379, Voter: true, Match: 10, Active: true}},
+		}}}
 	h.srv, err = NewServer(Options{
-		Config: cfg, Engine: func() *engine.Engine { return h.rep.eng }, Replica: h.rep, Now: h.now, Version: "0.0.0-test",
+		Config: cfg, Engine: func() *engine.Engine { return h.rep.eng }, Replica: h.rep, Now: h.now,
+		Version: "0.0.0-test",
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -491,7 +495,8 @@ func (k *oracleTranscriptRunner) step(name string, words []string) map[string]st
 		answer = k.oneReply(c)
 	}
 	got := map[string]string{}
-	if answer == "" && strings.EqualFold(words[0], "client") && len(words) > 1 && (strings.EqualFold(words[1], "caching") || strings.EqualFold(words[1], "trackinginfo")) {
+	if answer == "" && strings.EqualFold(words[0], "client") && len(words) > 1 &&
+		(strings.EqualFold(words[1], "caching") || strings.EqualFold(words[1], "trackinginfo")) {
 		// CLIENT CACHING applies only to the next command, so the PING of readUntilPing must not follow it.
 		got[name] = k.oneReply(c)
 		return got

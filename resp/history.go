@@ -10,8 +10,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
-// statusSampler reads the status of the replica once per second, for the history of the node, for the progress of the other
-// members, and for min-replicas-to-write.
+// statusSampler reads the status of the replica once per second, for the history of the node, for the progress of the
+// other members, and for min-replicas-to-write.
 type statusSampler struct {
 	*env
 	meter   *meter
@@ -74,7 +74,8 @@ func (o *statusSampler) snapshotBytes() (size int64, ok bool) {
 
 // statusFields returns the fields of RAFT STATUS that depend on earlier observations.
 func (o *statusSampler) statusFields(st *Status) []string {
-	return append(o.history.DurationFields(historyMembers(st.dataGroup()), peerDownPrefix), o.progress.groupFields(o.now, st)...)
+	return append(o.history.DurationFields(historyMembers(st.dataGroup()), peerDownPrefix),
+		o.progress.groupFields(o.now, st)...)
 }
 
 var _ = sessionCommand("raft|history", -2, admin|engine.NoMulti, cmdRaftHistory).onAllNodes(answerRaftHistory)

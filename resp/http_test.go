@@ -50,7 +50,8 @@ func (c *webClient) turn() (busy bool) {
 	return len(h.srv.clients.flushQueue) > 0 || h.srv.writes.batch.Len() > 0 && h.rep.completesAtOnce ||
 		h.srv.beforeFlush.Due() <= h.now.Mono || h.srv.writes.nextProposalAt() <= h.now.Mono ||
 		h.srv.gate.Holds(flow.Users) > 0 && !h.withholdsProofs ||
-		!s.closed && (s.wantsRead && (len(s.in) > 0 || s.eof) || s.wantsWrite && (s.writeCapacity != 0 || c.bytesPerTurn > 0))
+		!s.closed &&
+			(s.wantsRead && (len(s.in) > 0 || s.eof) || s.wantsWrite && (s.writeCapacity != 0 || c.bytesPerTurn > 0))
 }
 
 func (c *webClient) send(text string) {
@@ -666,7 +667,8 @@ func TestListingOfBinaryKeys(t *testing.T) {
 		return got
 	}
 	for _, limit := range []int{1, 2, 5, 100} {
-		for i, got := range [][]string{list(limit, false), list(limit, false, base64Header), list(limit, true, base64Header)} {
+		for i, got := range [][]string{list(limit, false), list(limit, false, base64Header),
+			list(limit, true, base64Header)} {
 			if !slices.Equal(got, keys) {
 				t.Errorf("client %d, limit %d: %q", i, limit, got)
 			}

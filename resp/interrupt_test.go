@@ -35,9 +35,10 @@ type waitCase struct {
 type eventReplies = map[flow.Event]string
 
 var (
-	refusedInShutdownOrOutage = eventReplies{flow.ShutdownLate: "MASTERDOWN", flow.Outage: "MASTERDOWN", flow.OutageLate: "MASTERDOWN"}
-	refusedWithoutKeys        = eventReplies{flow.Outage: "MASTERDOWN", flow.OutageLate: "MASTERDOWN", flow.Busy: "BUSY",
-		flow.Reload: "LOADING"}
+	refusedInShutdownOrOutage = eventReplies{flow.ShutdownLate: "MASTERDOWN", flow.Outage: "MASTERDOWN",
+		flow.OutageLate: "MASTERDOWN"}
+	refusedWithoutKeys = eventReplies{flow.Outage: "MASTERDOWN", flow.OutageLate: "MASTERDOWN",
+		flow.Busy: "BUSY", flow.Reload: "LOADING"}
 	unblockReplies = eventReplies{flow.Unblock: "nil", flow.UnblockError: "UNBLOCKED"}
 	largeValue     = strings.Repeat("v", 1<<20+1)
 )
@@ -69,59 +70,72 @@ var waitCases = map[flow.Wait]waitCase{
 		replyByEvent: refusedWithoutKeys},
 	flow.Pause: {stall: func(w *waitFixture) { w.doAsAdmin("CLIENT PAUSE 100000 WRITE") }, lines: []string{"INCR n"},
 		release: func(w *waitFixture) { w.local.srv.pause.end() }, reply: "1",
-		replyByEvent: eventReplies{flow.Silence: "dropped", flow.Shutdown: "1", flow.ShutdownLate: "1", flow.Outage: "MASTERDOWN",
-			flow.OutageLate: "MASTERDOWN"}},
+		replyByEvent: eventReplies{flow.Silence: "dropped", flow.Shutdown: "1", flow.ShutdownLate: "1",
+			flow.Outage: "MASTERDOWN", flow.OutageLate: "MASTERDOWN"}},
 	flow.LongEntry: {stall: suspend, lines: []string{"INCR n"}, reply: "1",
-		replyByEvent: mergeEventReplies(refusedInShutdownOrOutage, eventReplies{flow.Busy: "BUSY", flow.Reload: "LOADING"})},
-	flow.Contention: {stall: claimKey, lines: []string{"WATCH hot"}, reply: "OK", replyByEvent: refusedInShutdownOrOutage,
-		release: func(w *waitFixture) {
+		replyByEvent: mergeEventReplies(refusedInShutdownOrOutage,
+			eventReplies{flow.Busy: "BUSY", flow.Reload: "LOADING"})},
+	flow.Contention: {stall: claimKey, lines: []string{"WATCH hot"}, reply: "OK",
+		replyByEvent: refusedInShutdownOrOutage, release: func(w *waitFixture) {
 			w.local.srv.Foreign().(engine.WatchSink).WatchesHeld(otherNode, []engine.Watch{{Key: []byte("hot")}})
 		}},
-	flow.Memory: {stall: fillBatch, lines: []string{"INCR n"}, reply: "1", excludedPaths: []waitPath{pathBehindForwardedWrite},
-		replyByEvent: mergeEventReplies(refusedInShutdownOrOutage, eventReplies{flow.Busy: "BUSY", flow.Reload: "LOADING"})},
+	flow.Memory: {stall: fillBatch, lines: []string{"INCR n"}, reply: "1",
+		excludedPaths: []waitPath{pathBehindForwardedWrite},
+		replyByEvent: mergeEventReplies(refusedInShutdownOrOutage,
+			eventReplies{flow.Busy: "BUSY", flow.Reload: "LOADING"})},
 	flow.Users: {stall: stallReads, lines: []string{"PUBSUB NUMPAT"}, reply: "0",
-		replyByEvent: mergeEventReplies(refusedInShutdownOrOutage, eventReplies{flow.Busy: "BUSY", flow.Reload: "LOADING"})},
+		replyByEvent: mergeEventReplies(refusedInShutdownOrOutage,
+			eventReplies{flow.Busy: "BUSY", flow.Reload: "LOADING"})},
 	flow.Upload: {stall: func(w *waitFixture) { w.heldReplica.isHeld = true }, lines: []string{"SET n " + largeValue},
 		reply: "OK", excludedPaths: []waitPath{pathForwarded, pathHTTP},
 		replyByEvent: eventReplies{flow.ShutdownLate: "dropped", flow.Outage: "dropped", flow.OutageLate: "dropped"}},
-	flow.Turn: {stall: func(w *waitFixture) { w.heldReplica.isHeld = true }, lines: []string{"SET first 1", "EXISTS first"},
-		reply: "1", replyByEvent: eventReplies{flow.Outage: "MASTERDOWN", flow.OutageLate: "MASTERDOWN", flow.Busy: "MASTERDOWN",
-			flow.Reload: "MASTERDOWN"}},
+	flow.Turn: {stall: func(w *waitFixture) { w.heldReplica.isHeld = true },
+		lines: []string{"SET first 1", "EXISTS first"},
+		reply: "1", replyByEvent: eventReplies{flow.Outage: "MASTERDOWN", flow.OutageLate: "MASTERDOWN",
+			flow.Busy: "MASTERDOWN", flow.Reload: "MASTERDOWN"}},
 	flow.Ticket: {stall: stallReads, lines: []string{"GET k"}, reply: "nil",
 		replyByEvent: refusedWithoutKeys},
 	flow.Entry: {stall: stallLog, lines: []string{"INCR n"}, reply: "1",
 		replyByEvent: eventReplies{flow.Close: "closed", flow.Outage: "UNCERTAIN", flow.OutageLate: "UNCERTAIN"}},
 	flow.Eviction: {stall: fillCache, lines: []string{"BF.RESERVE n 0.01 36000000"}, reply: "OK",
-		release:      func(w *waitFixture) { w.applyForeign(w.local, "DEL", "filler") },
-		replyByEvent: mergeEventReplies(refusedWithoutKeys, eventReplies{flow.EOF: "dropped", flow.Silence: "dropped"})},
+		release: func(w *waitFixture) { w.applyForeign(w.local, "DEL", "filler") },
+		replyByEvent: mergeEventReplies(refusedWithoutKeys,
+			eventReplies{flow.EOF: "dropped", flow.Silence: "dropped"})},
 	flow.Element: {lines: []string{"BLPOP jobs 0"},
 		release: func(w *waitFixture) { w.applyForeign(w.local, "RPUSH", "jobs", "j") },
-		reply:   "array", replyByEvent: mergeEventReplies(unblockReplies, eventReplies{flow.EOF: "dropped", flow.Silence: "dropped",
+		reply:   "array",
+		replyByEvent: mergeEventReplies(unblockReplies, eventReplies{flow.EOF: "dropped", flow.Silence: "dropped",
 			flow.InputFull: "dropped", flow.Shutdown: "nil", flow.ShutdownLate: "nil", flow.Outage: "UNCERTAIN",
 			flow.OutageLate: "UNCERTAIN", flow.Rights: "NOPERM"})},
 	flow.Acks: {lines: []string{"WAIT 1 9000"}, release: outlastWait,
-		reply: "0", excludedPaths: []waitPath{pathBehindForwardedWrite}, replyByEvent: eventReplies{flow.Silence: "dropped", flow.Shutdown: "0",
+		reply: "0", excludedPaths: []waitPath{pathBehindForwardedWrite},
+		replyByEvent: eventReplies{flow.Silence: "dropped", flow.Shutdown: "0",
 			flow.ShutdownLate: "0", flow.Outage: "0", flow.OutageLate: "0", flow.Unblock: "0",
 			flow.UnblockError: "UNBLOCKED"}},
 	flow.Stop: {lines: []string{"SHUTDOWN NOSAVE"}, release: func(w *waitFixture) { w.local.srv.acks.refuseShutdown() },
-		reply: "ERR", excludedPaths: []waitPath{pathBehindForwardedWrite}, replyByEvent: eventReplies{flow.Silence: "dropped"}},
-	flow.LongRead: {stall: addLargeSet, lines: []string{"SMEMBERS set"}, reply: "array", excludedPaths: []waitPath{pathBehindForwardedWrite},
-		replyByEvent: eventReplies{flow.Silence: "later ERR", flow.OutageLate: "later MASTERDOWN"}},
+		reply: "ERR", excludedPaths: []waitPath{pathBehindForwardedWrite},
+		replyByEvent: eventReplies{flow.Silence: "dropped"}},
+	flow.LongRead: {stall: addLargeSet, lines: []string{"SMEMBERS set"}, reply: "array",
+		excludedPaths: []waitPath{pathBehindForwardedWrite},
+		replyByEvent:  eventReplies{flow.Silence: "later ERR", flow.OutageLate: "later MASTERDOWN"}},
 	flow.Operation: {lines: []string{"RAFT SNAPSHOT NOW"},
 		release: func(w *waitFixture) { w.local.rep.operator.done[0](nil) },
 		reply:   "OK", excludedPaths: []waitPath{pathBehindForwardedWrite}},
 	flow.RemoteRead: {isRemote: true, stall: stallRemoteShard, lines: []string{"GET k"}, reply: "nil",
-		replyByEvent: eventReplies{flow.Silence: "ERR", flow.ShutdownLate: "MASTERDOWN", flow.OutageLate: "MASTERDOWN"}},
+		replyByEvent: eventReplies{flow.Silence: "ERR", flow.ShutdownLate: "MASTERDOWN",
+			flow.OutageLate: "MASTERDOWN"}},
 	flow.RemoteWrite: {isRemote: true, stall: stallRemoteShard, lines: []string{"INCR n"}, reply: "1",
 		replyByEvent: eventReplies{flow.Close: "closed", flow.ShutdownLate: "UNCERTAIN", flow.OutageLate: "UNCERTAIN"}},
 	flow.RemoteElement: {isRemote: true, lines: []string{"BLPOP jobs 0"}, reply: "array",
 		release: func(w *waitFixture) { w.applyForeign(w.remote, "RPUSH", "jobs", "j") },
-		replyByEvent: mergeEventReplies(unblockReplies, eventReplies{flow.EOF: "dropped", flow.Silence: "dropped", flow.InputFull: "dropped",
-			flow.Shutdown: "nil", flow.ShutdownLate: "nil", flow.OutageLate: "UNCERTAIN", flow.Rights: "NOPERM"})},
-	flow.RemoteAcks: {isRemote: true, lines: []string{"WAIT 1 9000"}, reply: "0", excludedPaths: []waitPath{pathBehindForwardedWrite},
-		release: func(w *waitFixture) { w.remote.now.Mono += 9 * time.Second },
-		replyByEvent: eventReplies{flow.Silence: "dropped", flow.Shutdown: "0", flow.ShutdownLate: "0", flow.OutageLate: "MASTERDOWN",
-			flow.Unblock: "0", flow.UnblockError: "UNBLOCKED"}},
+		replyByEvent: mergeEventReplies(unblockReplies,
+			eventReplies{flow.EOF: "dropped", flow.Silence: "dropped", flow.InputFull: "dropped",
+				flow.Shutdown: "nil", flow.ShutdownLate: "nil", flow.OutageLate: "UNCERTAIN", flow.Rights: "NOPERM"})},
+	flow.RemoteAcks: {isRemote: true, lines: []string{"WAIT 1 9000"}, reply: "0",
+		excludedPaths: []waitPath{pathBehindForwardedWrite},
+		release:       func(w *waitFixture) { w.remote.now.Mono += 9 * time.Second },
+		replyByEvent: eventReplies{flow.Silence: "dropped", flow.Shutdown: "0", flow.ShutdownLate: "0",
+			flow.OutageLate: "MASTERDOWN", flow.Unblock: "0", flow.UnblockError: "UNBLOCKED"}},
 	flow.Replies: {stall: stallLog, lines: []string{"SET first 1", "ECHO hi"}, reply: "hi",
 		replyByEvent: eventReplies{flow.Outage: "hi", flow.OutageLate: "hi"}},
 }
@@ -218,7 +232,8 @@ func TestEveryWaitEndsAtEveryEventAsDefined(t *testing.T) {
 				for _, by := range triggers[event] {
 					// A forwarded session is never forwarded again, and CLIENT KILL works only at the node of the
 					// client.
-					if slices.Contains(c.excludedPaths, path) || path == pathForwarded && (c.isRemote || by.name == "kill") {
+					if slices.Contains(c.excludedPaths, path) ||
+						path == pathForwarded && (c.isRemote || by.name == "kill") {
 						continue
 					}
 					t.Run(fmt.Sprintf("%v/%v%s/%s", wait, event, by.name, path), func(t *testing.T) {
@@ -341,7 +356,8 @@ func (c waitCase) run(w *waitFixture, wait flow.Wait, event flow.Event, by trigg
 
 // resume resumes everything that the case or the event has stalled.
 func (c waitCase) resume(w *waitFixture) {
-	w.stallsLog, w.stallsReads, w.stallsJobs, w.stallsRemoteShard, w.heldReplica.isHeld = false, false, false, false, false
+	w.stallsLog, w.stallsReads, w.stallsJobs, w.stallsRemoteShard, w.heldReplica.isHeld = false, false,
+		false, false, false
 	w.local.srv.SetLoading(false)
 	w.local.srv.CaughtUp()
 	w.advance(20 * time.Millisecond)
@@ -879,9 +895,11 @@ func leakedState(h *harness) (names []string) {
 	s := h.srv
 	sizes := map[string]int{
 		"clients": len(s.clients.byID), "client memory": s.clients.memoryBytes, "unsent replies": s.clients.unsentBytes,
-		"copied replies": s.clients.copiedBytes, "flushes": len(s.clients.flushQueue), "ending": len(s.interrupts.endingConns),
+		"copied replies": s.clients.copiedBytes, "flushes": len(s.clients.flushQueue),
+		"ending":        len(s.interrupts.endingConns),
 		"blocked calls": s.Blocked(), "calls in the engine": h.rep.eng.Blocked(), "tickets": len(s.reads.waiting),
-		"failed ends": len(s.blocked.failedCancellations), "busy": len(s.busy.waiting), "retries": len(s.forwardRetries.waiting),
+		"failed ends": len(s.blocked.failedCancellations), "busy": len(s.busy.waiting),
+		"retries": len(s.forwardRetries.waiting),
 		"uploads": s.writes.uploads.Len(), "questions": len(s.peerQueries.open), "postponed": len(s.writes.postponed),
 		"long reads": len(s.backgroundReads.running) + len(s.backgroundReads.waiting) + s.backgroundReads.frozenCount,
 		"long scans": len(s.backgroundReads.waitingScans),

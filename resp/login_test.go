@@ -24,7 +24,8 @@ func TestUnconfirmedSessionCannotMixSharedAndLocalDirectives(t *testing.T) {
 			t.Errorf("%s: got %q", line, got)
 		}
 	}
-	if len(n.rep.proposed) > 0 || n.srv.writes.batch.Len() > 0 || n.srv.authorizer.users.CanLogin("default", []byte("mine")) {
+	if len(n.rep.proposed) > 0 || n.srv.writes.batch.Len() > 0 ||
+		n.srv.authorizer.users.CanLogin("default", []byte("mine")) {
 		t.Error("an unconfirmed session has proposed an operation")
 	}
 }

@@ -96,7 +96,8 @@ func TestContainerLimitsTheFirstWritesAfterLoading(t *testing.T) {
 }
 
 func TestTinyMaxmemoryRejectsFirstWrite(t *testing.T) {
-	newHarness(t, "--maxmemory", "1").dial().expect("-OOM command not allowed when used memory > 'maxmemory'.\r\n", "SET", "a", "1")
+	newHarness(t, "--maxmemory", "1").dial().expect("-OOM command not allowed when used memory > 'maxmemory'.\r\n",
+		"SET", "a", "1")
 }
 
 // As in Redis, used_memory minus mem_not_counted_for_evict is the figure that is compared with maxmemory.
@@ -196,7 +197,8 @@ func TestFullCacheAnswersALargeSortWithoutStore(t *testing.T) {
 		t.Errorf("got %q", reply)
 	}
 	once := "ONCE " + strings.Fields(c.do("ONCE", "NEW"))[1] + " 1 SORT a"
-	c.sendPipeline("RPUSH a 2|SORT a|" + once + "|RPUSH a 1|SORT a store b|SORT b|" + once + "|MULTI|SORT b LIMIT 0 1|EXEC")
+	c.sendPipeline("RPUSH a 2|SORT a|" + once + "|RPUSH a 1|SORT a store b|SORT b|" + once +
+		"|MULTI|SORT b LIMIT 0 1|EXEC")
 	if got := h.runAsLeader(c); got != ":1 *1 $1 2 *1 $1 2 :2 :2 *2 $1 1 $1 2 *1 $1 2 +OK +QUEUED *1 *1 $1 1 " {
 		t.Errorf("the pipeline got %q", got)
 	}

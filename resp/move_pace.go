@@ -43,7 +43,8 @@ func (f *replicaStream) mayPause(w *fullSync) bool {
 	}
 
 	held := s.engine().FeedLog().Last() - f.offset
-	if s.lim.maxMemory > 0 { // Old values then slow the writes or end the copy, and a small write can retain a large value.
+	if s.lim.maxMemory > 0 {
+		// Old values then slow the writes or end the copy, and a small write can retain a large value.
 		old := s.engine().Retained(w.state)
 		held += int64(old.Certain + old.Possible)
 	}

@@ -40,7 +40,8 @@ func (l *topology) checkRoom(list []shardView, moves []balance.Move) (warnings [
 		case !to.hasReplied && l.mayRefuseWritesWhenFull():
 			return nil, errSilentShard(to.Number)
 		case !to.hasReplied:
-			warnings = append(warnings, fmt.Sprintf("shard %d has not reported its size, and may evict keys", to.Number))
+			warnings = append(warnings,
+				fmt.Sprintf("shard %d has not reported its size, and may evict keys", to.Number))
 		case targetSize.unevictable+arriving.unevictable > limit:
 			return nil, l.errNoRoom(to.Number, arriving, targetSize)
 		case excess > 0:
@@ -51,7 +52,8 @@ func (l *topology) checkRoom(list []shardView, moves []balance.Move) (warnings [
 	return warnings, ""
 }
 
-// mayRefuseWritesWhenFull reports whether a shard with too much data can refuse writes, because it may have no key to evict.
+// mayRefuseWritesWhenFull reports whether a shard with too much data can refuse writes, because it may have no key to
+// evict.
 func (l *topology) mayRefuseWritesWhenFull() bool {
 	return l.lim.maxMemory > 0 && (l.lim.eviction.By == engine.EvictNone || l.lim.eviction.Volatile)
 }

@@ -122,7 +122,8 @@ func TestCommandRepliesMatchRedis(t *testing.T) {
 			}
 			for _, what := range []string{"INFO", "DOCS"} {
 				want := redis.do("COMMAND", what, cmd.name)
-				if unknown := map[string]bool{"*1\r\n$-1\r\n": true, "*1\r\n_\r\n": true, "*0\r\n": true, "%0\r\n": true, "*1\r\n*0\r\n": true}; unknown[want] {
+				if unknown := map[string]bool{"*1\r\n$-1\r\n": true, "*1\r\n_\r\n": true, "*0\r\n": true,
+					"%0\r\n": true, "*1\r\n*0\r\n": true}; unknown[want] {
 					return
 				}
 				got := c.do("COMMAND", what, cmd.name)
@@ -154,11 +155,13 @@ var (
 	versionNumber  = regexp.MustCompile(`\d+\.\d+\.\d+`)
 )
 
-// allowedInScriptsSince72 lists the blocking commands that scripts may call since Redis 7.2. In a script, they do not block.
-var allowedInScriptsSince72 = map[string]bool{"blmove": true, "blpop": true, "brpop": true, "brpoplpush": true, "bzpopmax": true, "bzpopmin": true, "wait": true}
+// allowedInScriptsSince72 lists the blocking commands that scripts may call since Redis 7.2. In a script, they do not
+// block.
+var allowedInScriptsSince72 = map[string]bool{"blmove": true, "blpop": true, "brpop": true, "brpoplpush": true,
+	"bzpopmax": true, "bzpopmin": true, "wait": true}
 
-// differsFromRedis70 reports whether a command was added or changed in Redis 7.2 or later, or has an option of Foxtail's own. The
-// reference server may be Redis 7.0, which describes such a command differently.
+// differsFromRedis70 reports whether a command was added or changed in Redis 7.2 or later, or has an option of
+// Foxtail's own. The reference server may be Redis 7.0, which describes such a command differently.
 func differsFromRedis70(row *engine.Command) bool {
 	newer := row.Doc().Since >= "7.2" || row.Doc().Since < "1" || allowedInScriptsSince72[row.Name]
 	for _, h := range row.Doc().History {
@@ -173,29 +176,50 @@ func TestSessionCommandErrorsMatchRedis(t *testing.T) {
 	h := newHarness(t)
 	c := h.dial()
 	for _, line := range []string{
-		"PING a b", "ECHO", "SELECT a", "SELECT -1", "SELECT 99", "SELECT 99999999999", "HELLO 4", "HELLO x", "HELLO 2 foo", "HELLO 2 AUTH x",
-		"HELLO 2 SETNAME", "HELLO 2 AUTH default x foo", "AUTH x", "AUTH a b", "AUTH a b c", "AUTH", "CLIENT", "CLIENT nosuch",
-		"CLIENT KILL", "CLIENT KILL a b", "CLIENT KILL 1:1", "CLIENT KILL ID x", "CLIENT KILL ID 0", "CLIENT KILL TYPE x", "CLIENT KILL TYPE pubsub",
-		"CLIENT KILL ID 999", "CLIENT KILL USER x", "CLIENT KILL SKIPME x", "CLIENT KILL ID 1 x", "CLIENT LIST x", "CLIENT LIST TYPE x",
-		"CLIENT LIST TYPE master", "CLIENT LIST ID x", "CLIENT LIST ID 999", "CLIENT PAUSE x", "CLIENT PAUSE -1", "CLIENT PAUSE 1 x",
-		"CLIENT UNBLOCK x", "CLIENT UNBLOCK 1 x", "CLIENT UNBLOCK 99", "CLIENT NO-EVICT x", "CLIENT NO-EVICT on", "CLIENT GETREDIR",
-		"CLIENT REPLY x", "CLIENT TRACKINGINFO", "CLIENT GETNAME", "CLIENT SETNAME x", "CLIENT GETNAME", "CLIENT SETNAME \x01",
-		"COMMAND x", "COMMAND GETKEYS", "COMMAND GETKEYS PING", "COMMAND GETKEYS nosuch x", "COMMAND GETKEYS GET", "COMMAND GETKEYS GET a b", "COMMAND GETKEYS MSET a b c d",
-		"COMMAND GETKEYS EVAL x 5 a", "COMMAND GETKEYS FCALL f x a", "COMMAND GETKEYS ZUNION 5 a", "COMMAND GETKEYSANDFLAGS EVAL x 5 a", "COMMAND GETKEYSANDFLAGS SET a b", "COMMAND GETKEYSANDFLAGS MSET a b c d", "COMMAND GETKEYSANDFLAGS COPY a b",
-		"COMMAND LIST x", "COMMAND LIST FILTERBY x y", "COMMAND LIST FILTERBY MODULE x", "COMMAND LIST FILTERBY ACLCAT x",
-		"COMMAND INFO nosuch", "COMMAND DOCS nosuch", "COMMAND INFO config|nosuch", "CONFIG", "CONFIG x", "CONFIG GET", "CONFIG GET nosuch",
-		"CONFIG SET", "CONFIG SET a", "CONFIG SET a b", "CONFIG SET maxclients 1 a", "CONFIG SET maxclients x", "CONFIG SET maxclients 0",
+		"PING a b", "ECHO", "SELECT a", "SELECT -1", "SELECT 99", "SELECT 99999999999", "HELLO 4", "HELLO x",
+		"HELLO 2 foo", "HELLO 2 AUTH x",
+		"HELLO 2 SETNAME", "HELLO 2 AUTH default x foo", "AUTH x", "AUTH a b", "AUTH a b c", "AUTH", "CLIENT",
+		"CLIENT nosuch",
+		"CLIENT KILL", "CLIENT KILL a b", "CLIENT KILL 1:1", "CLIENT KILL ID x", "CLIENT KILL ID 0",
+		"CLIENT KILL TYPE x", "CLIENT KILL TYPE pubsub",
+		"CLIENT KILL ID 999", "CLIENT KILL USER x", "CLIENT KILL SKIPME x", "CLIENT KILL ID 1 x", "CLIENT LIST x",
+		"CLIENT LIST TYPE x",
+		"CLIENT LIST TYPE master", "CLIENT LIST ID x", "CLIENT LIST ID 999", "CLIENT PAUSE x", "CLIENT PAUSE -1",
+		"CLIENT PAUSE 1 x",
+		"CLIENT UNBLOCK x", "CLIENT UNBLOCK 1 x", "CLIENT UNBLOCK 99", "CLIENT NO-EVICT x", "CLIENT NO-EVICT on",
+		"CLIENT GETREDIR",
+		"CLIENT REPLY x", "CLIENT TRACKINGINFO", "CLIENT GETNAME", "CLIENT SETNAME x", "CLIENT GETNAME",
+		"CLIENT SETNAME \x01",
+		"COMMAND x", "COMMAND GETKEYS", "COMMAND GETKEYS PING", "COMMAND GETKEYS nosuch x", "COMMAND GETKEYS GET",
+		"COMMAND GETKEYS GET a b", "COMMAND GETKEYS MSET a b c d",
+		"COMMAND GETKEYS EVAL x 5 a", "COMMAND GETKEYS FCALL f x a", "COMMAND GETKEYS ZUNION 5 a",
+		"COMMAND GETKEYSANDFLAGS EVAL x 5 a", "COMMAND GETKEYSANDFLAGS SET a b", "COMMAND GETKEYSANDFLAGS MSET a b c d",
+		"COMMAND GETKEYSANDFLAGS COPY a b",
+		"COMMAND LIST x", "COMMAND LIST FILTERBY x y", "COMMAND LIST FILTERBY MODULE x",
+		"COMMAND LIST FILTERBY ACLCAT x",
+		"COMMAND INFO nosuch", "COMMAND DOCS nosuch", "COMMAND INFO config|nosuch", "CONFIG", "CONFIG x", "CONFIG GET",
+		"CONFIG GET nosuch",
+		"CONFIG SET", "CONFIG SET a", "CONFIG SET a b", "CONFIG SET maxclients 1 a", "CONFIG SET maxclients x",
+		"CONFIG SET maxclients 0",
 		"CONFIG SET maxclients 100 maxclients 100", "CONFIG SET slowlog-max-len -1", "CONFIG SET proto-max-bulk-len x",
-		"CONFIG SET protected-mode x", "CONFIG SET save x", "CONFIG SET client-output-buffer-limit x", "CONFIG SET databases 3", "CONFIG REWRITE",
+		"CONFIG SET protected-mode x", "CONFIG SET save x", "CONFIG SET client-output-buffer-limit x",
+		"CONFIG SET databases 3", "CONFIG REWRITE",
 		"CONFIG RESETSTAT", "CONFIG GET hash-max-ziplist-v*", "CONFIG GET client-o*-limit", "CONFIG GET timeout",
-		"SLOWLOG", "SLOWLOG x", "SLOWLOG GET x", "SLOWLOG GET -2", "SLOWLOG LEN", "SLOWLOG RESET", "SLOWLOG GET", "LATENCY x", "LATENCY LATEST",
-		"LATENCY HISTORY x", "LATENCY RESET", "CLUSTER", "CLUSTER x", "CLUSTER SLOTS", "CLUSTER HELP", "CLUSTER INFO", "CLUSTER KEYSLOT a",
-		"READONLY", "READWRITE", "ASKING", "DEBUG", "DEBUG SLEEP 0", "MULTI x", "EXEC", "DISCARD", "WATCH", "UNWATCH", "UNWATCH x", "ROLE x", "SHUTDOWN x", "SHUTDOWN SAVE NOSAVE",
+		"SLOWLOG", "SLOWLOG x", "SLOWLOG GET x", "SLOWLOG GET -2", "SLOWLOG LEN", "SLOWLOG RESET", "SLOWLOG GET",
+		"LATENCY x", "LATENCY LATEST",
+		"LATENCY HISTORY x", "LATENCY RESET", "CLUSTER", "CLUSTER x", "CLUSTER SLOTS", "CLUSTER HELP", "CLUSTER INFO",
+		"CLUSTER KEYSLOT a",
+		"READONLY", "READWRITE", "ASKING", "DEBUG", "DEBUG SLEEP 0", "MULTI x", "EXEC", "DISCARD", "WATCH", "UNWATCH",
+		"UNWATCH x", "ROLE x", "SHUTDOWN x", "SHUTDOWN SAVE NOSAVE",
 		"BGSAVE x", "TIME x", "MEMORY x", "nosuch", "nosuch a b c", "INFO nosuch", "RESET x", "SHUTDOWN ABORT",
-		"MULTI", "WATCH a", "MULTI", "GET", "EXEC", "MULTI", "PING", "SELECT 1", "SET a 1", "SELECT 99", "INCR a", "ECHO x", "GET a", "EXEC", "GET a", "SELECT 0",
+		"MULTI", "WATCH a", "MULTI", "GET", "EXEC", "MULTI", "PING", "SELECT 1", "SET a 1", "SELECT 99", "INCR a",
+		"ECHO x", "GET a", "EXEC", "GET a", "SELECT 0",
 		"WATCH a", "SET a 2", "MULTI", "GET a", "EXEC", "MULTI", "DISCARD", "RESET",
-		"MULTI", "EXEC x", "EXEC", "WATCH a", "SET a 3", "EXEC x", "MULTI", "GET a", "EXEC", "MULTI", "SSUBSCRIBE a", "EXEC",
-		"EVAL_RO return{} 0", "SCRIPT EXISTS 8f0732537dcef5e06b4e8371446724937f2bc51f", "EVALSHA_RO 8f0732537dcef5e06b4e8371446724937f2bc51f 0", "MULTI", "EVAL_RO return{{}} 0", "EXEC", "EVALSHA_RO 2821c64eb99704d2f0b9dd168659fa1cc47227c4 0", "QUIT now",
+		"MULTI", "EXEC x", "EXEC", "WATCH a", "SET a 3", "EXEC x", "MULTI", "GET a", "EXEC", "MULTI",
+		"SSUBSCRIBE a", "EXEC",
+		"EVAL_RO return{} 0", "SCRIPT EXISTS 8f0732537dcef5e06b4e8371446724937f2bc51f",
+		"EVALSHA_RO 8f0732537dcef5e06b4e8371446724937f2bc51f 0", "MULTI", "EVAL_RO return{{}} 0", "EXEC",
+		"EVALSHA_RO 2821c64eb99704d2f0b9dd168659fa1cc47227c4 0", "QUIT now",
 	} {
 		words := strings.Split(line, " ")
 		want := redis.do(words...)
@@ -223,7 +247,9 @@ func TestSessionScriptsOnRedis(t *testing.T) {
 				t.Fatal(err)
 			}
 			redis := startOracle(t).conn.RemoteAddr().String()
-			b := transcript.NewRemote(transcript.Server{Proto: 2, Dial: func(string) (transcript.Stream, error) { return net.Dial("tcp", redis) }})
+			b := transcript.NewRemote(transcript.Server{Proto: 2, Dial: func(string) (transcript.Stream, error) {
+				return net.Dial("tcp", redis)
+			}})
 			defer b.Close()
 			rep, err := f.Run(b, transcript.Options{Redis: true})
 			for _, m := range rep.Mismatches {

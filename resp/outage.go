@@ -138,7 +138,8 @@ func (c *Conn) closesInPlaceOf(e engine.Error, cmd *command, awaitsElement bool)
 	// A client may resend its requests after a close. Closing therefore requires that its pipeline has had no effects,
 	// apart from an abandoned blocking call.
 	isRefused := codeOf(e) == "MASTERDOWN" && prefersClose && c.effects.isEmpty()
-	isAbandoned := awaitsElement && c.srv.isAbandoned(e) && c.effects.hasExactlyOne() // The call itself is the only effect.
+	// The call itself is the only effect.
+	isAbandoned := awaitsElement && c.srv.isAbandoned(e) && c.effects.hasExactlyOne()
 	mayClose := isStopped || c.mode == Standalone && c.mayCloseInOutage()
 	// Operators and Foxtail's own client act on the errors.
 	wantsError := cmd.row != nil && cmd.row.Flags&engine.Admin != 0 || c.libName == ownLibrary
@@ -196,7 +197,8 @@ func (c *Conn) closesAtRefusal(e engine.Error, cmd *command, args [][]byte) bool
 func (c *Conn) refuseSetup(e engine.Error, cmd *command, mayOmitReply bool) (omitsReply bool) {
 	name := strings.ToUpper(strings.ReplaceAll(cmd.name, "|", " "))
 	c.refusedSetup = &refusedSetup{cmd, engine.Error(codeOf(e) + " this connection's " + name +
-		" was refused while the node could not serve, so the command was not applied: repeat " + name + " or reconnect")}
+		" was refused while the node could not serve, so the command was not applied: repeat " + name +
+		" or reconnect")}
 	switch {
 	case c.mode != Forwarded && !c.mayCloseInOutage():
 		return false

@@ -10,7 +10,8 @@ func TestPauseWriteBlocksAllReplicatedCommands(t *testing.T) {
 	admin.expect("+OK\r\n", "CLIENT", "PAUSE", "100000", "WRITE")
 	var stopped []*testConn
 	want := []string{"+OK\r\n", ":0\r\n", ":0\r\n", ":0\r\n", ":1\r\n"}
-	for _, words := range [][]string{{"SET", "k", "v"}, {"PFCOUNT", "h"}, {"PUBLISH", "c", "m"}, {"SPUBLISH", "c", "m"}, {"EVAL", "return 1", "0"}} {
+	for _, words := range [][]string{{"SET", "k", "v"}, {"PFCOUNT", "h"}, {"PUBLISH", "c", "m"}, {"SPUBLISH", "c", "m"},
+		{"EVAL", "return 1", "0"}} {
 		c := h.dial()
 		c.expect("", words...)
 		stopped = append(stopped, c)

@@ -103,7 +103,8 @@ func TestTransactionDoesNotOvertakePendingRead(t *testing.T) {
 		t.Fatal("the write is proposed before the reads have run")
 	}
 	h.commitAll(c)
-	if got, want := c.takeOutput(), "$-1\r\n+OK\r\n+QUEUED\r\n*1\r\n$-1\r\n+OK\r\n+QUEUED\r\n*1\r\n:1\r\n"; got != want {
+	if got, want := c.takeOutput(),
+		"$-1\r\n+OK\r\n+QUEUED\r\n*1\r\n$-1\r\n+OK\r\n+QUEUED\r\n*1\r\n:1\r\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/balance"
 )
 
-// partitionDB0 partitions database 0. The first shard gets the slots up to 8191, which hold the keys "b" and "c". The second
-// shard gets the other slots, which hold "a" and "d".
+// partitionDB0 partitions database 0. The first shard gets the slots up to 8191, which hold the keys "b" and "c". The
+// second shard gets the other slots, which hold "a" and "d".
 func (s *shardPair) partitionDB0() {
 	s.t.Helper()
 	for i, h := range []*harness{s.local, s.remote} {

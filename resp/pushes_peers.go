@@ -31,7 +31,8 @@ func (p *pushes) sendsToOtherShards() bool {
 // channel.
 func (p *pushes) sendToOtherShards(k pubsub.Kind, channel, message []byte) {
 	for _, number := range p.peers.others.Nodes() {
-		if p.sharedState.announcements[number].shard != p.topology.placement.Own && p.peers.others.Receives(number, k, channel) {
+		if p.sharedState.announcements[number].shard != p.topology.placement.Own &&
+			p.peers.others.Receives(number, k, channel) {
 			p.peers.sendTo(number, pubsub.AppendMessage([]byte{msgVersion}, k, channel, message))
 		}
 	}

@@ -104,7 +104,8 @@ func TestLostMessageDisconnectsSubscribersOnAnotherShard(t *testing.T) {
 // the leader would delay telling the node about the writes of other nodes.
 func TestNodeReportsWhetherClientsAreListening(t *testing.T) {
 	for _, words := range [][]string{
-		{"BLPOP", "q", "0"}, {"SUBSCRIBE", "c"}, {"PSUBSCRIBE", "c*"}, {"SSUBSCRIBE", "c"}, {"CLIENT", "TRACKING", "ON", "BCAST"}, {"MONITOR"},
+		{"BLPOP", "q", "0"}, {"SUBSCRIBE", "c"}, {"PSUBSCRIBE", "c*"}, {"SSUBSCRIBE", "c"},
+		{"CLIENT", "TRACKING", "ON", "BCAST"}, {"MONITOR"},
 	} {
 		h := newHarness(t)
 		c := h.dial()

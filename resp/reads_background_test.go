@@ -149,7 +149,8 @@ func TestLongReadOnlyTransactionRunsInBackground(t *testing.T) {
 	(*b)[0]()
 	h.runUntilIdle(c)
 	got := c.takeOutput()
-	if !strings.HasPrefix(got, "*3\r\n$1\r\nv\r\n*5001\r\n$9\r\nkey:00000\r\n") || !strings.Contains(got, "*10000\r\n") ||
+	if !strings.HasPrefix(got, "*3\r\n$1\r\nv\r\n*5001\r\n$9\r\nkey:00000\r\n") ||
+		!strings.Contains(got, "*10000\r\n") ||
 		strings.Contains(got, "later") || !strings.HasSuffix(got, "$5\r\nafter\r\n") {
 		t.Errorf("got %.60q of %d bytes", got, len(got))
 	}
@@ -194,7 +195,8 @@ func (b *backgroundJobs) runFirst() {
 func wantNoJobs(t *testing.T, h *harness) {
 	t.Helper()
 	if b := &h.srv.backgroundReads; len(b.running)+len(b.waitingScans)+b.frozenCount != 0 {
-		t.Errorf("%d reads still run, %d scans wait, and %d views are frozen", len(b.running), len(b.waitingScans), b.frozenCount)
+		t.Errorf("%d reads still run, %d scans wait, and %d views are frozen", len(b.running),
+			len(b.waitingScans), b.frozenCount)
 	}
 }
 
@@ -283,7 +285,8 @@ func TestLongReadEndsWithItsClient(t *testing.T) {
 		h.runUntilIdle(c)
 		h.now.Mono += waited
 		b.runAll(h, c)
-		if got := c.takeOutput(); !strings.HasPrefix(got, want) || !strings.HasSuffix(got, "+PONG\r\n") || !c.sock.closed {
+		if got := c.takeOutput(); !strings.HasPrefix(got, want) || !strings.HasSuffix(got, "+PONG\r\n") ||
+			!c.sock.closed {
 			t.Errorf("%v after the end of the input: got %.80q", waited, got)
 		}
 		wantNoJobs(t, h)

@@ -191,7 +191,8 @@ func (l *receipts) turn(now time.Duration) turn.Wake {
 	if l.reportAt != 0 && now >= l.reportAt {
 		l.collectReports()
 		if !l.ready.isEmpty() && l.writes.mayProposeInternal() {
-			l.addTo(l.writes.cancellationBatch()) // That batch is proposed even while writes are held or the disk is full.
+			// That batch is proposed even while writes are held or the disk is full.
+			l.addTo(l.writes.cancellationBatch())
 		}
 		l.reschedule()
 	}

@@ -7,8 +7,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// enableAtLeastOncePops enables "pop-delivery at-least-once", and gives the server an origin that differs from that of other nodes'
-// entries.
+// enableAtLeastOncePops enables "pop-delivery at-least-once", and gives the server an origin that differs from that of
+// other nodes' entries.
 func (h *harness) enableAtLeastOncePops() *harness {
 	h.rep.origin = 77
 	h.srv.SetOrigin(h.rep.origin)

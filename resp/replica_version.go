@@ -19,10 +19,12 @@ import (
 
 // replicaVersion is what is known of the version of a replica.
 type replicaVersion struct {
-	hasRDBChannel    bool   // hasRDBChannel is true if the replica announces rdb-channel-repl, which is new in Redis 8.0.
-	isFoxtail        bool   // isFoxtail is true for a Foxtail replica, which stops with an error at an unknown command.
-	storesFile       bool   // storesFile is true if the client only stores the RDB file, for an unknown reader.
-	loadedRDBVersion uint16 // loadedRDBVersion is the version of the RDB file from the replica's last full synchronization.
+	// hasRDBChannel is true if the replica announces rdb-channel-repl, which is new in Redis 8.0.
+	hasRDBChannel bool
+	isFoxtail     bool // isFoxtail is true for a Foxtail replica, which stops with an error at an unknown command.
+	storesFile    bool // storesFile is true if the client only stores the RDB file, for an unknown reader.
+	// loadedRDBVersion is the version of the RDB file from the replica's last full synchronization.
+	loadedRDBVersion uint16
 
 	isValkey      bool
 	valkeyRelease int // 901 for Valkey 9.1

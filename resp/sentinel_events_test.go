@@ -18,11 +18,12 @@ type sentinelListener struct {
 
 func listenToSentinel(t *testing.T, leader uint64) sentinelListener {
 	h := newHarness(t, "--bind", "10.0.0.2", "--sentinel-port", "26379", "--sentinel-master-name", "shop")
-	h.rep.status = Status{NodeID: "b", Number: 2, Groups: []GroupStatus{{Group: 1, Leader: leader, Members: []MemberStatus{
-		{ID: "a", Number: 1, Host: "10.0.0.1", Port: 6379, Active: true},
-		{ID: "b", Number: 2, Host: "10.0.0.2", Port: 6379, Active: true},
-		{ID: "c", Number: 3, Host: "10.0.0.3", Port: 6379, SentinelPort: 26379, Active: true},
-	}}}}
+	h.rep.status = Status{NodeID: "b", Number: 2,
+		Groups: []GroupStatus{{Group: 1, Leader: leader, Members: []MemberStatus{
+			{ID: "a", Number: 1, Host: "10.0.0.1", Port: 6379, Active: true},
+			{ID: "b", Number: 2, Host: "10.0.0.2", Port: 6379, Active: true},
+			{ID: "c", Number: 3, Host: "10.0.0.3", Port: 6379, SentinelPort: 26379, Active: true},
+		}}}}
 	h.rep.isFollower = true
 	h.listenerMode = Sentinel
 

@@ -26,7 +26,8 @@ func TestBasicCommandsReplyCorrectly(t *testing.T) {
 func TestPipelineRepliesInOrderAndReadsOwnWrites(t *testing.T) {
 	h := newHarness(t)
 	c := h.dial()
-	for _, w := range [][]string{{"SET", "a", "1"}, {"GET", "a"}, {"PING"}, {"INCR", "a"}, {"GET", "a"}, {"NOSUCH"}, {"ECHO", "x"}, {"GET", "a"}} {
+	for _, w := range [][]string{{"SET", "a", "1"}, {"GET", "a"}, {"PING"}, {"INCR", "a"}, {"GET", "a"}, {"NOSUCH"},
+		{"ECHO", "x"}, {"GET", "a"}} {
 		c.send(w...)
 	}
 	h.runUntilIdle(c)
@@ -67,7 +68,8 @@ func TestGetAndSetDoNotAllocateInSessionLayer(t *testing.T) {
 func TestPipelinesDoNotAllocate(t *testing.T) {
 	value := strings.Repeat("v", 64)
 	for _, words := range [][]string{
-		{"PING"}, {"GET", "key"}, {"SET", "key", value}, {"INCR", "counter"}, {"MGET", "key", "counter"}, {"MSET", "key", value, "other", value},
+		{"PING"}, {"GET", "key"}, {"SET", "key", value}, {"INCR", "counter"}, {"MGET", "key", "counter"},
+		{"MSET", "key", value, "other", value},
 	} {
 		h := newHarness(t)
 		c := h.dial()

@@ -9,7 +9,8 @@ import (
 func TestRefusedConfigSetLeavesNoCachedValue(t *testing.T) {
 	h := newHarness(t)
 	h.cfg.OnChange("hz", func(string) error { return errors.New("refused") })
-	if got := h.dial().do("CONFIG", "SET", "hz", "1", "protected-mode", "no"); !strings.Contains(got, "'hz') - refused") {
+	if got := h.dial().do("CONFIG", "SET", "hz", "1", "protected-mode", "no"); !strings.Contains(got,
+		"'hz') - refused") {
 		t.Fatalf("CONFIG SET replied %q", got)
 	}
 	if !h.srv.lim.protected {

@@ -316,7 +316,8 @@ func TestSharedStateConvergesDespiteMessageLoss(t *testing.T) {
 	}
 	l.settle(time.Second)
 	for j, h := range l.nodes {
-		got, want := fmt.Sprint(h.srv.authorizer.users.Describe()), fmt.Sprint(l.nodes[0].srv.authorizer.users.Describe())
+		got, want := fmt.Sprint(h.srv.authorizer.users.Describe()),
+			fmt.Sprint(l.nodes[0].srv.authorizer.users.Describe())
 		if got != want {
 			t.Errorf("seed %d: shard %d has\n%s, not\n%s", seed, j+1, got, want)
 		}

@@ -73,7 +73,8 @@ func TestShutdownInMemorySaves(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.expect("", "SHUTDOWN", "SAVE")
-	if _, err := os.Stat(filepath.Join(h.cfg.Str("dir"), "dump.rdb")); err != nil || !slices.Equal(h.rep.operator.calls, []string{"shutdown false"}) {
+	if _, err := os.Stat(filepath.Join(h.cfg.Str("dir"), "dump.rdb")); err != nil ||
+		!slices.Equal(h.rep.operator.calls, []string{"shutdown false"}) {
 		t.Errorf("%v, calls %q", err, h.rep.operator.calls)
 	}
 }
@@ -182,8 +183,10 @@ func TestShutdownEndsBlockedCallsAndSubscriptions(t *testing.T) {
 	sub.do("SUBSCRIBE", "news")
 	h.srv.BeginShutdown()
 	h.runUntilIdle(pop, stream, sub)
-	if a, b := pop.takeOutput(), stream.takeOutput(); a != "*-1\r\n" || b != "*-1\r\n" || !pop.sock.isWriteClosed || !stream.sock.isWriteClosed {
-		t.Errorf("BLPOP ends with %q, XREAD with %q; ended %v, %v", a, b, pop.sock.isWriteClosed, stream.sock.isWriteClosed)
+	if a, b := pop.takeOutput(), stream.takeOutput(); a != "*-1\r\n" || b != "*-1\r\n" || !pop.sock.isWriteClosed ||
+		!stream.sock.isWriteClosed {
+		t.Errorf("BLPOP ends with %q, XREAD with %q; ended %v, %v", a, b, pop.sock.isWriteClosed,
+			stream.sock.isWriteClosed)
 	}
 	if !sub.sock.closed {
 		t.Error("a subscriber goes on")
@@ -288,7 +291,8 @@ func TestSingleNodeShutdownDrainsOnlyActiveClients(t *testing.T) {
 	h.srv.BeginShutdown()
 	h.runUntilIdle(idle, busy, told)
 	if !idle.sock.closed || busy.sock.closed || busy.sock.isWriteClosed {
-		t.Errorf("idle: closed %v; at work: closed %v, ended %v", idle.sock.closed, busy.sock.closed, busy.sock.isWriteClosed)
+		t.Errorf("idle: closed %v; at work: closed %v, ended %v", idle.sock.closed, busy.sock.closed,
+			busy.sock.isWriteClosed)
 	}
 	busy.expect("+PONG\r\n", "PING")
 	h.advanceAndRun(drainSingleNodeTimeout, busy, told)

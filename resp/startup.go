@@ -470,7 +470,8 @@ func (p *nodeStart) logDifferences() {
 // statusFields returns the RAFT STATUS fields on this node's configuration, as alternating names and values. Package
 // health and the surveys of other nodes read these fields.
 func (p *nodeStart) statusFields() []string {
-	texts := p.file.SurveyFields(p.proposedLevel > 0 && p.proposedLevel >= min(p.engine().Level(), engine.ConfigureLevel))
+	texts := p.file.SurveyFields(p.proposedLevel > 0 &&
+		p.proposedLevel >= min(p.engine().Level(), engine.ConfigureLevel))
 	if list := p.currentDifferences(); list != nil {
 		text, _ := json.Marshal(list) // cannot fail for strings
 		texts = append(texts, "directives_differ", string(text))

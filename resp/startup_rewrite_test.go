@@ -40,7 +40,8 @@ func TestRewriteNamesTheLoginsThatARestartWouldRevive(t *testing.T) {
 			c.do("0")
 			conn := c.running[0].dial()
 			conn.expect("+OK\r\n", "AUTH", "default", "a")
-			for command := range strings.SplitSeq(strings.TrimSuffix("CONFIG SET timeout 77;"+test.commands, ";"), ";") {
+			for command := range strings.SplitSeq(strings.TrimSuffix("CONFIG SET timeout 77;"+test.commands, ";"),
+				";") {
 				if reply := conn.do(strings.Fields(command)...); reply[0] == '-' {
 					t.Fatalf("%s: %s", command, reply)
 				}

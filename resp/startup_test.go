@@ -42,7 +42,8 @@ func TestRequirepassAndACLAsRedis(t *testing.T) {
 			requirepass = step[3]
 		}
 		for _, words := range append([][]string{step}, probes...) {
-			got, want := versionDependentACLParts.ReplaceAllString(c.do(words...), ""), versionDependentACLParts.ReplaceAllString(o.do(words...), "")
+			got, want := versionDependentACLParts.ReplaceAllString(c.do(words...), ""),
+				versionDependentACLParts.ReplaceAllString(o.do(words...), "")
 			if got != want {
 				t.Fatalf("step %d, %q: after it, %q\n got %q\nwant %q", i, step, words, got, want)
 			}
@@ -260,7 +261,8 @@ func (c *fileCluster) nodesWithField(field string) (nodes string) {
 
 func TestDirectivesAtStart(t *testing.T) {
 	expand := strings.NewReplacer(" m", " maxmemory=", " lru", " maxmemory-policy=allkeys-lru",
-		" none", " maxmemory-policy=noeviction", " SET", " CONFIG SET maxmemory", " POLICY", " CONFIG SET maxmemory-policy")
+		" none", " maxmemory-policy=noeviction", " SET", " CONFIG SET maxmemory", " POLICY",
+		" CONFIG SET maxmemory-policy")
 	for _, test := range []struct{ name, steps, want, differing string }{
 		{"a joining node adopts the values", "0 m1 lru; 1", "1 allkeys-lru", "1"},
 		{"a joining node adopts the defaults", "0; 1 m1 lru", "0 noeviction", "1"},
@@ -297,7 +299,8 @@ func TestDirectivesAtStart(t *testing.T) {
 		{"a later node adopts the founders' policy", "founders 2; 0 m1 lru; 1 m1 lru; 2", "1 allkeys-lru", "2"},
 		{"a missing founder leaves no node its own values",
 			"founders 3; 0 m1 lru; 1 hll-sparse-max-bytes=1; POLICY allkeys-lru; SET 1", "1 allkeys-lru", "1"},
-		{"an upgrade keeps a common policy", "level 6; founders 2; 0 m1 lru; 1 m1 lru; level 7; 2", "1 allkeys-lru", "2"},
+		{"an upgrade keeps a common policy", "level 6; founders 2; 0 m1 lru; 1 m1 lru; level 7; 2",
+			"1 allkeys-lru", "2"},
 		{"an upgrade spreads no policy", "level 6; founders 2; 0; 1 m1 lru; level 7", "0 noeviction", "1"},
 		{"an edit during an upgrade applies at once", "level 6; founders 2; 0 m1; 1 m1; 1 m2", "2 noeviction", "0"},
 		{"an edit during an upgrade reaches empty nodes",
@@ -326,7 +329,8 @@ func TestUsersAtStart(t *testing.T) {
 		{"only edited lines apply",
 			"0 a:>p b:>p c:>p; ACL SETUSER a >q; ACL SETUSER d on >p; 0 a:>p b:>q", "a:p a:q b:q d:p", "0"},
 		{"an unchanged line revives no user", "0 a:>p; ACL DELUSER a; 0 a:>p", "", "0"},
-		{"a late rollout revives no user", "0 a:>p; 1 a:>p; 0 a:>p b:nopass; ACL DELUSER b; 1 a:>p b:nopass", "a:p", "01"},
+		{"a late rollout revives no user",
+			"0 a:>p; 1 a:>p; 0 a:>p b:nopass; ACL DELUSER b; 1 a:>p b:nopass", "a:p", "01"},
 		{"a late rollout deletes no new user", "0 a:>p; 1 a:>p; 0 b:>p; ACL SETUSER a on >q; 1 b:>p", "a:q b:p", "01"},
 		{"an empty aclfile deletes no user", "0 a:>p; 1 a:>p; 1 :", "a:p", "1"},
 		{"empty aclfiles of in-memory nodes delete no user",

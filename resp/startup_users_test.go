@@ -116,7 +116,8 @@ func (c *passwordCluster) restore() {
 	c.startRecords = map[int]string{0: "restored"}
 }
 
-// validPasswords returns the candidate passwords with which a client can log in, or only noPassword if any password works.
+// validPasswords returns the candidate passwords with which a client can log in, or only noPassword if any password
+// works.
 func (c *passwordCluster) validPasswords(candidates ...string) (valid []string) {
 	conn := c.server(0).dial()
 	if conn.do("AUTH", "default", "a password that was never set") == "+OK\r\n" {
@@ -206,7 +207,8 @@ func TestSingleNodeLoadsUntilItsNewPasswordIsApplied(t *testing.T) {
 			}
 			h.turn()
 		}
-		if got, want := c.validPasswords("old", "new"), strings.TrimPrefix(line, noLine); !slices.Equal(got, []string{want}) {
+		if got, want := c.validPasswords("old", "new"),
+			strings.TrimPrefix(line, noLine); !slices.Equal(got, []string{want}) {
 			t.Errorf("%s: the node serves clients while the passwords are %q, want %q", line, got, want)
 		}
 	}
@@ -265,7 +267,8 @@ func TestACLFileAndRequirepass(t *testing.T) {
 			}
 			c.start(0, "a", "--aclfile", path)
 			c.start(0, "b", "--aclfile", path)
-			if got := strings.Join(c.validPasswords("a", "b", "c"), " "); got != test.want || c.state.User("app") == nil {
+			if got := strings.Join(c.validPasswords("a", "b", "c"), " "); got != test.want ||
+				c.state.User("app") == nil {
 				t.Errorf("the valid passwords are %q, want %q; the user app is %v", got, test.want, c.state.User("app"))
 			}
 		})
@@ -483,7 +486,8 @@ func TestInvalidACLFilePreventsStartup(t *testing.T) {
 	if err := os.WriteFile(path, []byte("user alice +nosuch\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	for file, want := range map[string]string{path: ":1: Unknown command or category name in ACL", path + ".none": "no such file or directory"} {
+	for file, want := range map[string]string{path: ":1: Unknown command or category name in ACL",
+		path + ".none": "no such file or directory"} {
 		cfg, err := config.Load([]string{"--aclfile", file}, nil)
 		if err != nil {
 			t.Fatal(err)

@@ -164,7 +164,8 @@ type launches struct {
 const (
 	// launchMax is the maximum size, in bytes, of the text that describes how one node was started.
 	launchMax = 16 << 10
-	// peerLaunchPrefix, followed by a node ID, names the RAFT STATUS field that says how an unreachable node was started.
+	// peerLaunchPrefix, followed by a node ID, names the RAFT STATUS field that says how an unreachable node was
+	// started.
 	peerLaunchPrefix = peerPrefix + "_launch:"
 )
 

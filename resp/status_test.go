@@ -25,7 +25,8 @@ func (l *linkedNodes) setMembers(leader uint64, lastDown bool) {
 		}
 		for j := range l.nodes {
 			g.Members = append(g.Members, MemberStatus{
-				ID: fmt.Sprint("id", j+1), Number: uint64(j + 1), Host: fmt.Sprint("10.0.0.", j+1), Port: 6379, Voter: true, Active: !lastDown || j < len(l.nodes)-1, Lag: uint64(10 * j),
+				ID: fmt.Sprint("id", j+1), Number: uint64(j + 1), Host: fmt.Sprint("10.0.0.", j+1), Port: 6379,
+				Voter: true, Active: !lastDown || j < len(l.nodes)-1, Lag: uint64(10 * j),
 			})
 		}
 	}
@@ -57,11 +58,13 @@ func TestRaftStatusReportsHungAndDownNodes(t *testing.T) {
 	nodes := l.status(c)
 	for i, n := range nodes {
 		role := []string{"follower", "leader", "follower"}[i]
-		if n.Address != fmt.Sprintf("10.0.0.%d:6379", i+1) || n.State != health.Up || n.Role != role || !n.Voter || n.Fields["foxtail_version"] != "0.0.0-test" || n.Fields["unreached"] != "" {
+		if n.Address != fmt.Sprintf("10.0.0.%d:6379", i+1) || n.State != health.Up || n.Role != role || !n.Voter ||
+			n.Fields["foxtail_version"] != "0.0.0-test" || n.Fields["unreached"] != "" {
 			t.Errorf("node %d: %+v", i+1, n)
 		}
 	}
-	if len(nodes) != 3 || nodes[0].Lag != 0 || nodes[1].Lag != 0 || nodes[2].Lag != 20 || nodes[0].Int("keys") != 1 || nodes[0].Int("connected_clients") != 1 || nodes[1].Int("connected_clients") != 0 {
+	if len(nodes) != 3 || nodes[0].Lag != 0 || nodes[1].Lag != 0 || nodes[2].Lag != 20 || nodes[0].Int("keys") != 1 ||
+		nodes[0].Int("connected_clients") != 1 || nodes[1].Int("connected_clients") != 0 {
 		t.Errorf("got %+v", nodes)
 	}
 
@@ -71,13 +74,15 @@ func TestRaftStatusReportsHungAndDownNodes(t *testing.T) {
 	l.deliver()
 	l.nodes[0].now.Mono += 2 * peerReplyTimeout
 	l.nodes[0].turn(c)
-	if got := c.takeOutput(); strings.Count(got, "$5\r\nstate\r\n$2\r\nup\r\n") != 2 || strings.Count(got, "silent") != 1 {
+	if got := c.takeOutput(); strings.Count(got, "$5\r\nstate\r\n$2\r\nup\r\n") != 2 ||
+		strings.Count(got, "silent") != 1 {
 		t.Errorf("one node hangs: %q", got)
 	}
 	l.setMembers(2, true)
 	l.nodes[0].srv.Lost(3)
 	l.nodes[1].srv.Lost(3)
-	if nodes = l.status(c); nodes[2].State != health.Down || nodes[2].Lag != 20 || nodes[0].Fields["unreached"] != "10.0.0.3:6379" {
+	if nodes = l.status(c); nodes[2].State != health.Down || nodes[2].Lag != 20 ||
+		nodes[0].Fields["unreached"] != "10.0.0.3:6379" {
 		t.Errorf("one node is down: %+v", nodes)
 	}
 
@@ -93,7 +98,8 @@ func TestRaftStatusWithoutCluster(t *testing.T) {
 	l := newLinkedNodes(t, 1)
 	l.nodes[0].rep.status.Groups = nil
 	l.nodes[0].now.Mono += time.Second
-	if nodes := l.status(l.nodes[0].dial()); len(nodes) != 1 || nodes[0].State != health.Up || nodes[0].Fields["foxtail_version"] == "" {
+	if nodes := l.status(l.nodes[0].dial()); len(nodes) != 1 || nodes[0].State != health.Up ||
+		nodes[0].Fields["foxtail_version"] == "" {
 		t.Errorf("got %+v", nodes)
 	}
 }
@@ -101,7 +107,8 @@ func TestRaftStatusWithoutCluster(t *testing.T) {
 // history sends RAFT HISTORY, which queries all nodes, and returns the samples and the events of the reply.
 func (l *linkedNodes) history(c *testConn, words ...string) (samples, events []client.Value) {
 	c.h.t.Helper()
-	v, err := client.ReadReply(bufio.NewReader(strings.NewReader(l.ask(c, append([]string{"RAFT", "HISTORY"}, words...)...))), 0)
+	v, err := client.ReadReply(bufio.NewReader(strings.NewReader(l.ask(c,
+		append([]string{"RAFT", "HISTORY"}, words...)...))), 0)
 	if err != nil || len(v.Elems) != 4 {
 		c.h.t.Fatalf("got %+v, %v", v, err)
 	}

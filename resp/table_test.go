@@ -87,10 +87,12 @@ func TestScriptsRejectSessionCommandsAsNotAllowed(t *testing.T) {
 	h := newHarness(t)
 	c := h.dial()
 	h.srv.table.each(func(cmd *command) {
-		if cmd.isSub || cmd.row.Flags&engine.NoScript == 0 && (cmd.subs == nil || cmd.subs[0].row.Flags&engine.NoScript == 0) {
+		if cmd.isSub ||
+			cmd.row.Flags&engine.NoScript == 0 && (cmd.subs == nil || cmd.subs[0].row.Flags&engine.NoScript == 0) {
 			return
 		}
-		if got := c.do("EVAL", "return redis.pcall('"+cmd.name+"', 'x')", "0"); strings.Contains(got, "Unknown Redis command") && cmd.subs == nil {
+		if got := c.do("EVAL", "return redis.pcall('"+cmd.name+"', 'x')", "0"); strings.Contains(got,
+			"Unknown Redis command") && cmd.subs == nil {
 			t.Errorf("%s in a script: %s", cmd.name, got)
 		}
 	})

@@ -8,16 +8,16 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// graphHarness is a server that builds the graph of a vector set. The test runs the background steps, each of which adds one
-// vector to the graph.
+// graphHarness is a server that builds the graph of a vector set. The test runs the background steps, each of which
+// adds one vector to the graph.
 type graphHarness struct {
 	*harness
 	c     *testConn
 	steps backgroundJobs
 }
 
-// newGraphHarness returns a node that has just become the leader. Each of the keys is a vector set with the given number of
-// vectors.
+// newGraphHarness returns a node that has just become the leader. Each of the keys is a vector set with the given
+// number of vectors.
 func newGraphHarness(t *testing.T, vectors int, keys ...string) *graphHarness {
 	l := &graphHarness{harness: newHarness(t)}
 	l.rep.eng = engine.New(engine.Options{HashSeed: [4]uint64{1}, LinksFrom: 8, LinkSteps: 1})

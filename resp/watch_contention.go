@@ -95,7 +95,8 @@ func (b *Batch) WatchesHeld(origin uint64, watches []engine.Watch) {
 
 // WatchFailed implements engine.WatchSink by recording which changed key aborted a local client's transaction.
 func (b *Batch) WatchFailed(origin uint64, changed engine.Watch) {
-	b.srv.contention.noteFailure(watchHash(changed.DB, changed.Key), contenderOf(origin, b.ops[b.currentOpPlusOne-1].conn))
+	b.srv.contention.noteFailure(watchHash(changed.DB, changed.Key),
+		contenderOf(origin, b.ops[b.currentOpPlusOne-1].conn))
 }
 
 // WatchesHeld implements engine.WatchSink by recording that a transaction without a local client found its watched

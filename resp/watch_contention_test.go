@@ -40,7 +40,8 @@ func (n contentionHarness) advance(d time.Duration) {
 	n.runUntilIdle(n.c)
 }
 
-// reportExec tells the server that a transaction of the node origin, which watched the key "hot", has committed or aborted.
+// reportExec tells the server that a transaction of the node origin, which watched the key "hot", has committed or
+// aborted.
 func (n contentionHarness) reportExec(origin uint64, commits bool) {
 	sink := n.srv.Foreign().(engine.WatchSink)
 	hot := engine.Watch{Key: []byte("hot")}

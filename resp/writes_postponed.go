@@ -69,7 +69,8 @@ const postponableEntriesMax = 1024
 // postponable too, which makes them more expensive to apply. Without this wait, a connection that always has a write
 // in flight would bear that cost for ever after a single script.
 func (w *writes) mustEndPostponableSeries(q *queue) bool {
-	return q.postponableSinceIndex != 0 && q.Has(flow.Entry) && w.engine().Applied() > q.postponableSinceIndex+postponableEntriesMax
+	return q.postponableSinceIndex != 0 && q.Has(flow.Entry) &&
+		w.engine().Applied() > q.postponableSinceIndex+postponableEntriesMax
 }
 
 // closesAtOldest reports whether the connection closes without a reply to the oldest request in q: the client left

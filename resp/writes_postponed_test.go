@@ -519,7 +519,8 @@ func TestScriptWithSeveralLargeWritesRunsOrEvictsNothing(t *testing.T) {
 func TestScriptThatIsKilledInItsTrialRunChangesNothing(t *testing.T) {
 	h, c := fullCache(t, "volatile-lru", 63)
 	h.rep.eng.OnLong(100_000, func(engine.LongScript, bool) engine.Verdict { return engine.Kill })
-	got := c.do("EVAL", luaTakeFunction+"take('a', 48) redis.call('incr', 'n') while true do end", "0") + h.runAsLeader(c)
+	got := c.do("EVAL", luaTakeFunction+"take('a', 48) redis.call('incr', 'n') while true do end",
+		"0") + h.runAsLeader(c)
 	if !strings.HasPrefix(got, "-ERR Script killed") || strings.Count(got, "\n") != 1 {
 		t.Errorf("got %q", got)
 	}
