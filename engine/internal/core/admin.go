@@ -16,15 +16,15 @@ const (
 	adminShared      = "common"
 )
 
-func (b *BatchWriter) admin(what, name string, base, words []string) {
-	b.begin(opAdmin)
+func (b *BatchWriter) addAdminOp(action, name string, base, words []string) {
+	b.beginOp(opAdmin)
 	// Force an fsync, so that a power loss neither restores a revoked permission nor leaves nodes with different
 	// settings.
-	b.sync()
-	for _, list := range [][]string{{what, name}, base, words} {
-		b.uint(uint64(len(list)))
+	b.markForSync()
+	for _, list := range [][]string{{action, name}, base, words} {
+		b.putUint(uint64(len(list)))
 		for _, w := range list {
-			b.bytes([]byte(w))
+			b.putBytes([]byte(w))
 		}
 	}
 }
@@ -49,39 +49,39 @@ func (e *Engine) applyAdmin(r *batchReader, sink Sink, op int) {
 
 	reply := sink.Reply(op)
 	// Only the first shard may change users and settings. The other shards receive copies through adminShared.
-	if head[0] != adminFeed && head[0] != adminShared && !e.shared.mayChange(reply) {
+	if head[0] != adminFeed && head[0] != adminShared && !e.shared.tryBeginChange(reply) {
 		return
 	}
 
 	// The arguments of a deferred call are evaluated here, so both calls get the values from before the change.
 	isCommand := head[0] != adminRequirepass && head[0] != adminConfigure
 	if isCommand {
-		defer e.users.recordCommand(e.users)
+		defer e.users.recordACLCommand(e.users)
 	}
 	if head[0] != adminFeed && head[0] != adminShared {
-		defer e.recordLines(e.settings.values, e.users, isCommand)
+		defer e.recordFormerLines(e.settings.values, e.users, isCommand)
 	}
 
 	switch head[0] {
 	case adminConfigure:
 		e.applyConfigure(r, base, words, reply)
 	case adminRequirepass:
-		e.users.applyProposal(r, words, reply)
+		e.users.applyRequirepass(r, words, reply)
 	case adminSetUser:
-		e.users.set(head[1], base, words, reply)
+		e.users.setRules(head[1], base, words, reply)
 	case adminDelUsers:
 		e.users.delete(words, reply)
 	case adminLoadUsers:
-		e.users.load(words, reply)
+		e.users.replaceAll(words, reply)
 	case adminImportUsers:
 		if UsersAdministered(&e.Gate) {
 			reply.OK()
 			return
 		}
-		e.users.load(words, reply)
+		e.users.replaceAll(words, reply)
 	case adminFeed:
 		e.feed.apply(FeedWish(head[1]))
-		e.events.setObserved()
+		e.events.recomputeObservers()
 		reply.OK()
 	case adminShared:
 		e.shared.apply(words, reply)

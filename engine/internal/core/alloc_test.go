@@ -153,7 +153,7 @@ func TestSmallCollectionsDoNotAllocate(t *testing.T) {
 		t.Run(op.name, func(t *testing.T) {
 			n := newNode(t)
 			n.do(args(op.prepare))
-			run := applier(t, n, op.lines)
+			run := newEntryApplier(t, n, op.lines)
 			run()
 			if a := testing.AllocsPerRun(500, run); a != 0 {
 				t.Errorf("%q allocates %v times", op.lines, a)
@@ -162,8 +162,8 @@ func TestSmallCollectionsDoNotAllocate(t *testing.T) {
 	}
 }
 
-// applier returns a function that applies one log entry with all the command lines.
-func applier(t testing.TB, n *node, lines []string) func() {
+// newEntryApplier returns a function that applies one log entry with all the command lines.
+func newEntryApplier(t testing.TB, n *node, lines []string) func() {
 	for _, line := range lines {
 		n.batch.Command(0, args(line))
 	}

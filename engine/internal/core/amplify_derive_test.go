@@ -54,19 +54,19 @@ var argumentValues = map[string][]string{
 // valueChoices is the length of the longest list in argumentValues.
 const valueChoices = 3
 
-// derivation builds one request from the documented syntax of a command.
-type derivation struct {
-	rng     *rand.Rand
-	key     string
-	times   int  // how often a repeatable argument is repeated
-	options bool // whether some optional arguments are included
-	choice  int  // position in the lists of argumentValues
-	args    [][]byte
+// requestBuilder builds one request from the documented syntax of a command.
+type requestBuilder struct {
+	rng             *rand.Rand
+	key             string
+	repetitions     int  // how often a repeatable argument is repeated
+	includesOptions bool // whether some optional arguments are included
+	valueIndex      int  // position in the lists of argumentValues
+	args            [][]byte
 }
 
-// derive generates requests for a command: minimal ones or, if withOptions is set, ones with options and many repeated
+// deriveRequests generates requests for a command: minimal ones or, if withOptions is set, ones with options and many repeated
 // arguments. Each request is a sequence of alternatives, because the command may reject some argument values.
-func (z sizes) derive(row *Command, rng *rand.Rand, withOptions bool) iter.Seq[iter.Seq[[][]byte]] {
+func (z sizes) deriveRequests(row *Command, rng *rand.Rand, withOptions bool) iter.Seq[iter.Seq[[][]byte]] {
 	doc := cmddocs.Find(row.Name)
 	keys := everyType
 	if key, has := largeKeys[doc.Group]; has || len(row.Keys) == 0 || row.Flags&CatScripting != 0 {
@@ -86,7 +86,7 @@ func (z sizes) derive(row *Command, rng *rand.Rand, withOptions bool) iter.Seq[i
 	}
 	return func(yield func(iter.Seq[[][]byte]) bool) {
 		for _, key := range keys {
-			d := derivation{rng: rng, key: key, times: times, options: withOptions}
+			d := requestBuilder{rng: rng, key: key, repetitions: times, includesOptions: withOptions}
 			if !yield(d.candidates(row.Name, doc.Args)) {
 				return
 			}
@@ -94,11 +94,11 @@ func (z sizes) derive(row *Command, rng *rand.Rand, withOptions bool) iter.Seq[i
 	}
 }
 
-func (d derivation) candidates(name string, syntax []cmdsyntax.Arg) iter.Seq[[][]byte] {
+func (d requestBuilder) candidates(name string, syntax []cmdsyntax.Arg) iter.Seq[[][]byte] {
 	return func(yield func([][]byte) bool) {
-		for d.choice = range valueChoices {
+		for d.valueIndex = range valueChoices {
 			d.args = args(strings.ReplaceAll(name, "|", " "))
-			d.sequence(syntax, 1)
+			d.appendArguments(syntax, 1)
 			if !yield(d.args) {
 				return
 			}
@@ -112,57 +112,57 @@ func hasChoices(list []cmdsyntax.Arg) bool {
 	})
 }
 
-// sequence appends values for the arguments in list. number is the number of the current repetition.
-func (d *derivation) sequence(list []cmdsyntax.Arg, number int) {
+// appendArguments appends values for the arguments in list. number is the number of the current repetition.
+func (d *requestBuilder) appendArguments(list []cmdsyntax.Arg, number int) {
 	for _, a := range list {
 		widens := a.Multiple || a.Name == "count" || a.Name == "path" || a.Type == "pattern"
-		if a.Optional && (!d.options || !widens && d.rng.IntN(2) == 0) {
+		if a.Optional && (!d.includesOptions || !widens && d.rng.IntN(2) == 0) {
 			continue
 		}
 		if !a.Multiple {
-			d.token(a)
-			d.argument(a, number)
+			d.appendToken(a)
+			d.appendArgument(a, number)
 			continue
 		}
-		for i := range d.times {
+		for i := range d.repetitions {
 			if i == 0 || a.MultipleToken {
-				d.token(a)
+				d.appendToken(a)
 			}
-			d.argument(a, i+1)
+			d.appendArgument(a, i+1)
 		}
 	}
 }
 
-func (d *derivation) token(a cmdsyntax.Arg) {
+func (d *requestBuilder) appendToken(a cmdsyntax.Arg) {
 	if a.Token != "" {
 		d.args = append(d.args, []byte(a.Token))
 	}
 }
 
-func (d *derivation) argument(a cmdsyntax.Arg, number int) {
+func (d *requestBuilder) appendArgument(a cmdsyntax.Arg, number int) {
 	word := d.key
 	switch {
 	case a.Type == "pure-token":
 		return
 	case a.Type == "block":
-		d.sequence(a.Args, number)
+		d.appendArguments(a.Args, number)
 		return
 	case a.Type == "oneof":
 		one := a.Args[d.rng.IntN(len(a.Args))]
 		one.Optional = false
-		d.sequence([]cmdsyntax.Arg{one}, number)
+		d.appendArguments([]cmdsyntax.Arg{one}, number)
 		return
 	case a.Type == "key" && (strings.HasPrefix(a.Name, "d") || a.Name == "newkey" || a.Token != ""):
 		word = "destination"
 	case a.Type == "key":
 	case strings.HasPrefix(a.Name, "num") && a.Name != "num-matches" && a.Name != "number":
-		word = strconv.Itoa(d.times)
+		word = strconv.Itoa(d.repetitions)
 	default:
 		values, has := argumentValues[a.Name]
 		if !has {
 			values = argumentValues[a.Type]
 		}
-		if word = values[d.choice%len(values)]; strings.Contains(word, "#") {
+		if word = values[d.valueIndex%len(values)]; strings.Contains(word, "#") {
 			word = strings.ReplaceAll(word, "#", strconv.Itoa(number))
 		}
 	}

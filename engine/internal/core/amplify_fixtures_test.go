@@ -40,8 +40,8 @@ func commandLine(parts ...any) (list [][]byte) {
 	return list
 }
 
-// repeated returns the words of text n times. Each # is replaced by the number of the repetition, starting at 1.
-func repeated(n int, text string) (list [][]byte) {
+// repeatedWords returns the words of text n times. Each # is replaced by the number of the repetition, starting at 1.
+func repeatedWords(n int, text string) (list [][]byte) {
 	if !strings.Contains(text, "#") {
 		return slices.Repeat(args(text), n)
 	}
@@ -51,8 +51,8 @@ func repeated(n int, text string) (list [][]byte) {
 	return list
 }
 
-// text returns one argument that consists of begin, n copies of middle, and end.
-func text(begin string, n int, middle, end string) []byte {
+// repeatedArg returns one argument that consists of begin, n copies of middle, and end.
+func repeatedArg(begin string, n int, middle, end string) []byte {
 	if !strings.Contains(middle, "#") {
 		return []byte(begin + strings.Repeat(middle, n) + end)
 	}
@@ -80,7 +80,7 @@ func applyAll(t testing.TB, e *Engine, db int, commands ...[][]byte) {
 	reply := &clientReply{copied: clientBytesMax}
 	applyBatch(t, e, &b, reply)
 	if reply.err != "" {
-		t.Fatalf("%s, or a command after it: %s", describe(commands[0]), reply.err)
+		t.Fatalf("%s, or a command after it: %s", describeArgs(commands[0]), reply.err)
 	}
 }
 
@@ -90,11 +90,11 @@ const templatesDB = 9
 
 // fixture is the data set against which a group of commands is tested.
 type fixture struct {
-	snapshot  []byte
-	templates map[string]bool // keys in templatesDB, or nil if all data is in database 0
-	engine    *Engine         // nil until it is restored from snapshot
-	digests   map[string][sha1.Size]byte
-	garbage   *int // result of heapBytes after the last garbage collection
+	snapshot    []byte
+	templates   map[string]bool // keys in templatesDB, or nil if all data is in database 0
+	engine      *Engine         // nil until it is restored from snapshot
+	digests     map[string][sha1.Size]byte
+	heapAfterGC *int // result of heapBytes after the last garbage collection
 }
 
 type fixtures struct {
@@ -109,12 +109,12 @@ func newFixtures(t *testing.T, z sizes) *fixtures {
 		e := New(Options{HashSeed: [4]uint64{1, 2, 3, 4}})
 		applyAll(t, e, db, commands...)
 		return &fixture{
-			snapshot: snapshotBytes(t, e), engine: e, digests: map[string][sha1.Size]byte{}, garbage: garbage,
+			snapshot: snapshotBytes(t, e), engine: e, digests: map[string][sha1.Size]byte{}, heapAfterGC: garbage,
 		}
 	}
 	f := &fixtures{
-		values: build(templatesDB, z.values()), keys: build(0, z.keys()), search: build(0, z.documents()),
-		scripts: build(0, z.scripts()),
+		values: build(templatesDB, z.valueCommands()), keys: build(0, z.keyCommands()), search: build(0, z.documentCommands()),
+		scripts: build(0, z.scriptCommands()),
 	}
 	f.search.discard() // The next call of open restores the engine and builds its indexes.
 	f.values.templates = map[string]bool{}
@@ -126,31 +126,31 @@ func newFixtures(t *testing.T, z sizes) *fixtures {
 }
 
 // longName is a 32 KB key name. A hash has this name, and the name of a stream begins with it.
-var longName = text("", 32<<10, "k", "")
+var longName = repeatedArg("", 32<<10, "k", "")
 
-// values returns the commands that create a large key of each type, named after its command group, and some keys with
+// valueCommands returns the commands that create a large key of each type, named after its command group, and some keys with
 // unusual contents.
-func (z sizes) values() [][][]byte {
+func (z sizes) valueCommands() [][][]byte {
 	n := z.elements
 	list := [][][]byte{
-		commandLine("SET string", text("", 64*n, "\x55", "")), commandLine("SET counter 1"),
-		commandLine("SET text1", text("", 1000*z.scale, "ab", "")), commandLine("SET text2", text("", 2500, "ba", "")),
-		commandLine("RPUSH list", repeated(n, "m#")), commandLine("RPUSH equal", repeated(4*n, "1")),
-		commandLine("RPUSH blocks", slices.Repeat([][]byte{text("", 4200, "b", "")}, n/10)),
-		commandLine("HSET hash", repeated(n, "m# #")), commandLine("HSET", longName, repeated(n, "m# #")),
-		commandLine("HSET fat 1", text("", 1<<20, "f", ""), text("", 1<<20, "a", ""), "1"),
-		commandLine("SADD set", repeated(n, "m#")), commandLine("SADD fatset", text("", 1<<20, "a", "")),
-		commandLine("ZADD sorted-set", repeated(n, "# m#")), commandLine("ZADD fatzset 1", text("", 1<<20, "a", "")),
-		commandLine("GEOADD geo", repeated(n, "10.# 20.# m#")), commandLine("PFADD hyperloglog", repeated(n, "m#")),
-		commandLine("XADD wide 1-1", repeated(n, "f v")), commandLine("XGROUP CREATE wide g 0"),
+		commandLine("SET string", repeatedArg("", 64*n, "\x55", "")), commandLine("SET counter 1"),
+		commandLine("SET text1", repeatedArg("", 1000*z.scale, "ab", "")), commandLine("SET text2", repeatedArg("", 2500, "ba", "")),
+		commandLine("RPUSH list", repeatedWords(n, "m#")), commandLine("RPUSH equal", repeatedWords(4*n, "1")),
+		commandLine("RPUSH blocks", slices.Repeat([][]byte{repeatedArg("", 4200, "b", "")}, n/10)),
+		commandLine("HSET hash", repeatedWords(n, "m# #")), commandLine("HSET", longName, repeatedWords(n, "m# #")),
+		commandLine("HSET fat 1", repeatedArg("", 1<<20, "f", ""), repeatedArg("", 1<<20, "a", ""), "1"),
+		commandLine("SADD set", repeatedWords(n, "m#")), commandLine("SADD fatset", repeatedArg("", 1<<20, "a", "")),
+		commandLine("ZADD sorted-set", repeatedWords(n, "# m#")), commandLine("ZADD fatzset 1", repeatedArg("", 1<<20, "a", "")),
+		commandLine("GEOADD geo", repeatedWords(n, "10.# 20.# m#")), commandLine("PFADD hyperloglog", repeatedWords(n, "m#")),
+		commandLine("XADD wide 1-1", repeatedWords(n, "f v")), commandLine("XGROUP CREATE wide g 0"),
 		commandLine("XREADGROUP GROUP g c STREAMS wide >"),
-		commandLine("JSON.SET json $", text("[", n/4, `{"n":#,"s":"x","b":true,"a":[1]},`, "{}]")),
-		commandLine("JSON.SET numbers $", text("[", n, "0,", "0]")),
-		commandLine("JSON.SET object $", text("{", n, `"m#":0,`, `"":0}`)),
-		commandLine("JSON.SET deep $", text("", 120, "[", strings.Repeat("]", 120))),
-		commandLine("BF.INSERT bloom CAPACITY", 8*n, "ITEMS", repeated(n, "m#")),
-		commandLine("BF.INSERT layers CAPACITY 1 EXPANSION 1 ITEMS", repeated(300, "m#")),
-		commandLine("JSON.SET prose $", text(`["`, 64*n, "a", `"]`)),
+		commandLine("JSON.SET json $", repeatedArg("[", n/4, `{"n":#,"s":"x","b":true,"a":[1]},`, "{}]")),
+		commandLine("JSON.SET numbers $", repeatedArg("[", n, "0,", "0]")),
+		commandLine("JSON.SET object $", repeatedArg("{", n, `"m#":0,`, `"":0}`)),
+		commandLine("JSON.SET deep $", repeatedArg("", 120, "[", strings.Repeat("]", 120))),
+		commandLine("BF.INSERT bloom CAPACITY", 8*n, "ITEMS", repeatedWords(n, "m#")),
+		commandLine("BF.INSERT layers CAPACITY 1 EXPANSION 1 ITEMS", repeatedWords(300, "m#")),
+		commandLine("JSON.SET prose $", repeatedArg(`["`, 64*n, "a", `"]`)),
 	}
 	for i := 1; i <= n; i++ {
 		list = append(list, commandLine("FT.SUGADD suggestions", fmt.Sprint("m", i), i, "PAYLOAD p"))
@@ -170,14 +170,14 @@ func (z sizes) values() [][][]byte {
 	return append(list, commandLine("XGROUP CREATE groups late 0"), commandLine("COPY fat fat1"))
 }
 
-func (z sizes) keys() [][][]byte {
+func (z sizes) keyCommands() [][][]byte {
 	return [][][]byte{
-		commandLine("MSET", repeated(z.elements, "m# v")), commandLine("SET", text("", 1<<20, "a", ""), "v"),
+		commandLine("MSET", repeatedWords(z.elements, "m# v")), commandLine("SET", repeatedArg("", 1<<20, "a", ""), "v"),
 		commandLine("BLESS SET m1 NO-EVICT"),
 	}
 }
 
-func (z sizes) documents() (list [][][]byte) {
+func (z sizes) documentCommands() (list [][][]byte) {
 	for i := range z.elements / 20 {
 		list = append(list,
 			commandLine("HSET", fmt.Sprint("doc:", i), "t", fmt.Appendf(nil, "a b w%d w%d", i, i*7), "g", i, "n", i,
@@ -193,19 +193,19 @@ func (z sizes) documents() (list [][][]byte) {
 
 const endlessScript = "while true do end"
 
-func (z sizes) scripts() [][][]byte {
+func (z sizes) scriptCommands() [][][]byte {
 	return [][][]byte{
 		commandLine("SCRIPT LOAD", []byte("return 1")), commandLine("SCRIPT LOAD", []byte(endlessScript)),
 		commandLine("FUNCTION LOAD", []byte("#!lua name=lib\n"+
 			"redis.register_function{function_name='f', callback=function() return 1 end, flags={'no-writes'}}\n"+
 			"redis.register_function{function_name='endless', callback=function() "+endlessScript+" end, "+
 			"flags={'no-writes'}}")),
-		commandLine("FUNCTION LOAD", text("#!lua name=", 8<<10, "a", "\nredis.register_function('g', function() end)")),
-		commandLine("SET string", text("", 1<<20, "s", "")),
+		commandLine("FUNCTION LOAD", repeatedArg("#!lua name=", 8<<10, "a", "\nredis.register_function('g', function() end)")),
+		commandLine("SET string", repeatedArg("", 1<<20, "s", "")),
 	}
 }
 
-func (f *fixtures) of(row *Command) *fixture {
+func (f *fixtures) forCommand(row *Command) *fixture {
 	switch {
 	case IsIndexCommand([]byte(row.Name)):
 		return f.search
@@ -217,19 +217,19 @@ func (f *fixtures) of(row *Command) *fixture {
 	return f.values
 }
 
-// isLarge reports whether a request works on the data of its fixture.
-func (f *fixtures) isLarge(row *Command, args [][]byte) bool {
-	return f.of(row) != f.values || len(f.values.named(args)) > 0
+// usesLargeData reports whether a request works on the data of its fixture.
+func (f *fixtures) usesLargeData(row *Command, args [][]byte) bool {
+	return f.forCommand(row) != f.values || len(f.values.templatesAmong(args)) > 0
 }
 
-// nextOnce returns the session ID and an unused sequence number for a ONCE command.
-func (f *fixtures) nextOnce() string {
+// nextOnceID returns the session ID and an unused sequence number for a ONCE command.
+func (f *fixtures) nextOnceID() string {
 	f.onceCalls++
 	return fmt.Sprint(strings.Repeat("f", sessionLength), "2 ", f.onceCalls)
 }
 
-// named returns the arguments that are names of template keys.
-func (f *fixture) named(args [][]byte) (keys [][]byte) {
+// templatesAmong returns the arguments that are names of template keys.
+func (f *fixture) templatesAmong(args [][]byte) (keys [][]byte) {
 	for _, arg := range args {
 		if f.templates[string(arg)] {
 			keys = append(keys, arg)
@@ -240,14 +240,14 @@ func (f *fixture) named(args [][]byte) (keys [][]byte) {
 
 // open returns the fixture's engine, after copying the given template keys to database 0.
 func (f *fixture) open(t testing.TB, keys [][]byte) *Engine {
-	if now := heapBytes(); now > *f.garbage+64<<20 {
+	if now := heapBytes(); now > *f.heapAfterGC+64<<20 {
 		runtime.GC()
-		*f.garbage = heapBytes()
+		*f.heapAfterGC = heapBytes()
 	}
 	if f.engine == nil {
 		f.engine = mustRestore(t, f.snapshot)
 		// Build the indexes first, because in a server a query waits until its index is complete.
-		for f.engine.indexes.used && f.engine.Maintain(ShortRead) {
+		for f.engine.indexes.anyDefined && f.engine.Maintain(ShortRead) {
 		}
 	}
 	if f.templates != nil {
@@ -268,16 +268,16 @@ func (f *fixture) open(t testing.TB, keys [][]byte) *Engine {
 
 // prepare returns the fixture's engine in the state that the request needs.
 func (f *fixture) prepare(t testing.TB, r request, isReplicated bool) *Engine {
-	e := f.open(t, f.named(slices.Concat(append(r.before, r.args)...)))
-	if r.inParts {
+	e := f.open(t, f.templatesAmong(slices.Concat(append(r.setup, r.args)...)))
+	if r.isPartitioned {
 		var b BatchWriter
 		b.Cut()
-		b.Divide(e.data.lenOf(0) + 1)
+		b.Divide(e.data.keyCount(0) + 1)
 		for applyBatch(t, e, &b, new(clientReply)); e.Maintain(ShortRead); {
 		}
 	}
-	if len(r.before) > 0 {
-		applyAll(t, e, 0, r.before...)
+	if len(r.setup) > 0 {
+		applyAll(t, e, 0, r.setup...)
 	}
 	if isReplicated {
 		var b BatchWriter
@@ -300,10 +300,10 @@ func (f *fixture) tightLimit(t testing.TB, room int) MemoryLimit {
 
 func (f *fixture) discard() { f.engine = nil }
 
-// finish discards the engine if the request may have changed state that open does not reset.
-func (f *fixture) finish(row *Command, r request) {
-	isReset := f.templates != nil && f.engine != nil && f.engine.blocked.len() == 0 && !f.engine.indexes.used
-	if r.inParts || !isReset && (row.Flags.Logged() || len(r.before) > 0) {
+// discardIfChanged discards the engine if the request may have changed state that open does not reset.
+func (f *fixture) discardIfChanged(row *Command, r request) {
+	isReset := f.templates != nil && f.engine != nil && f.engine.blocked.len() == 0 && !f.engine.indexes.anyDefined
+	if r.isPartitioned || !isReset && (row.Flags.Logged() || len(r.setup) > 0) {
 		f.discard()
 	}
 }
@@ -311,9 +311,9 @@ func (f *fixture) finish(row *Command, r request) {
 // checkUnchanged returns a finding if database 0 differs from its state before the request.
 func (f *fixture) checkUnchanged(t testing.TB, r request, isReplicated bool) finding {
 	after := digestOfDB(f.engine)
-	name := fmt.Sprintf("%q %d", f.named(r.args), len(r.before))
+	name := fmt.Sprintf("%q %d", f.templatesAmong(r.args), len(r.setup))
 	before, known := f.digests[name]
-	if !known || len(r.before) > 0 {
+	if !known || len(r.setup) > 0 {
 		if f.templates == nil {
 			f.discard()
 		}
@@ -321,7 +321,7 @@ func (f *fixture) checkUnchanged(t testing.TB, r request, isReplicated bool) fin
 		f.digests[name] = before
 	}
 	if after != before {
-		return finding{escapesUndo, "in the keys"}
+		return finding{violatesRollback, "in the keys"}
 	}
 	return finding{}
 }

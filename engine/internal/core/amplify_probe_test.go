@@ -33,62 +33,62 @@ func heapBytes() int {
 	return int(sample[0].Value.Uint64())
 }
 
-// escape is a way in which a request evades the engine's limits on CPU time and memory.
-type escape string
+// violation is a way in which a request evades the engine's limits on CPU time and memory.
+type violation string
 
 const (
-	escapesYield   escape = "does not yield"
-	escapesPrice   escape = "cannot be ended"
-	escapesKill    escape = "ignores its verdict"
-	escapesUndo    escape = "leaves traces"
-	escapesMemory  escape = "exceeds the memory limit"
-	escapesAccount escape = "miscounts memory"
+	violatesYield       violation = "does not yield"
+	violatesKillability violation = "cannot be ended"
+	violatesVerdict     violation = "ignores its verdict"
+	violatesRollback    violation = "leaves traces"
+	violatesMemoryLimit violation = "exceeds the memory limit"
+	violatesAccounting  violation = "miscounts memory"
 )
 
 // finding is an escape with the measurement that shows it. The probe panics with a finding, because the request might
 // otherwise never return.
 type finding struct {
-	escape
+	violation
 	detail string
 }
 
 // bounds holds the limits that the probe enforces on one request.
 type bounds struct {
-	gap      time.Duration // CPU time between two yields
-	unpriced time.Duration // total CPU time during which the request cannot be killed
-	patience time.Duration // CPU time after which the probe kills the request, if it can be killed
-	heap     int           // growth of the heap in bytes
+	maxYieldInterval  time.Duration // CPU time between two yields
+	maxUnkillableTime time.Duration // total CPU time during which the request cannot be killed
+	killTimeout       time.Duration // CPU time after which the probe kills the request, if it can be killed
+	maxHeapGrowth     int           // growth of the heap in bytes
 }
 
 // probe measures one request independently of the engine's own accounting. Like a node, it sees only the OnPause and
 // OnLong callbacks, the thread's CPU time and the heap. The CPU time of the probe itself is not counted.
 type probe struct {
 	bounds
-	keeps    bool // The probe answers Keep for work that has already finished.
-	collects bool // The probe collects garbage, so that garbage does not count as growth.
-	warms    bool // The probe makes the free heap pages resident before the request.
+	keepsFinishedWork bool // The probe answers Keep for work that has already finished.
+	collectsGarbage   bool // The probe collects garbage, so that garbage does not count as growth.
+	warmsHeap         bool // The probe makes the free heap pages resident before the request.
 
 	engine *Engine // The probe reads its statistics at yields, as a node may. It is nil on a ReadView.
 
-	clock                 time.Duration // threadCPU when the request last resumed
-	spent, sinceYield     time.Duration
-	withoutVerdict        time.Duration
-	lookedAt, killedAt    time.Duration
-	undecided, killed     bool
-	kept                  map[LongScript]bool
-	base, last, collected int // heapBytes at the start, at the last check, and after the last GC
+	resumedAt                                 time.Duration // threadCPU when the request last resumed
+	spent, sinceYield                         time.Duration
+	withoutVerdict                            time.Duration
+	heapCheckedAt, killedAt                   time.Duration
+	isKillable, killed                        bool
+	kept                                      map[LongScript]bool
+	heapAtStart, heapAtLastCheck, heapAfterGC int // heapBytes at the start, at the last check, and after the last GC
 }
 
 func (p *probe) start() {
-	if p.warms {
+	if p.warmsHeap {
 		warmHeap()
 	}
-	if p.collects {
+	if p.collectsGarbage {
 		runtime.GC()
 	}
-	p.kept, p.base = map[LongScript]bool{}, heapBytes()
-	p.last, p.collected = p.base, p.base
-	p.clock = threadCPU()
+	p.kept, p.heapAtStart = map[LongScript]bool{}, heapBytes()
+	p.heapAtLastCheck, p.heapAfterGC = p.heapAtStart, p.heapAtStart
+	p.resumedAt = threadCPU()
 }
 
 // warmHeap writes to the free pages that the next allocations will get. The runtime returns free pages to the operating
@@ -102,21 +102,21 @@ func warmHeap() {
 	runtime.KeepAlive(&blocks)
 }
 
-// enter accounts the CPU time that the request has used since it last resumed. Each callback of the probe calls it
+// accountCPUTime accounts the CPU time that the request has used since it last resumed. Each callback of the probe calls it
 // first.
-func (p *probe) enter() {
-	took := threadCPU() - p.clock
+func (p *probe) accountCPUTime() {
+	took := threadCPU() - p.resumedAt
 	p.spent, p.sinceYield = p.spent+took, p.sinceYield+took
-	if !p.undecided {
+	if !p.isKillable {
 		p.withoutVerdict += took
 	}
 	switch {
-	case p.sinceYield > p.gap && p.sinceYield > p.gap+p.allocationTime():
-		panic(finding{escapesYield, fmt.Sprintf("for %v, after %v", p.sinceYield, p.spent-p.sinceYield)})
-	case p.killed && p.spent-p.killedAt > 2*p.gap, p.undecided && p.spent > p.patience+p.unpriced:
-		panic(finding{escapesKill, fmt.Sprintf("after %v", p.spent)})
-	case p.withoutVerdict > p.unpriced:
-		panic(finding{escapesPrice, fmt.Sprintf("for %v", p.withoutVerdict)})
+	case p.sinceYield > p.maxYieldInterval && p.sinceYield > p.maxYieldInterval+p.allocationTime():
+		panic(finding{violatesYield, fmt.Sprintf("for %v, after %v", p.sinceYield, p.spent-p.sinceYield)})
+	case p.killed && p.spent-p.killedAt > 2*p.maxYieldInterval, p.isKillable && p.spent > p.killTimeout+p.maxUnkillableTime:
+		panic(finding{violatesVerdict, fmt.Sprintf("after %v", p.spent)})
+	case p.withoutVerdict > p.maxUnkillableTime:
+		panic(finding{violatesKillability, fmt.Sprintf("for %v", p.withoutVerdict)})
 	}
 }
 
@@ -124,7 +124,7 @@ func (p *probe) enter() {
 // cannot interrupt the growth of a slice, whose new pages cost up to 1 ms per megabyte. The heap bound limits the
 // total.
 func (p *probe) allocationTime() time.Duration {
-	if megabytes := (heapBytes() - p.last) >> 20; megabytes >= 16 {
+	if megabytes := (heapBytes() - p.heapAtLastCheck) >> 20; megabytes >= 16 {
 		return time.Duration(megabytes) * time.Millisecond
 	}
 	return 0
@@ -132,65 +132,65 @@ func (p *probe) allocationTime() time.Duration {
 
 // yield is the callback for Engine.OnPause.
 func (p *probe) yield(bool) {
-	p.enter()
+	p.accountCPUTime()
 	p.sinceYield = 0
 	if p.engine != nil {
 		p.engine.MemoryUsed()
 	}
-	if p.spent-p.lookedAt > 100*time.Microsecond {
-		p.lookAtHeap()
+	if p.spent-p.heapCheckedAt > 100*time.Microsecond {
+		p.checkHeap()
 	}
-	p.clock = threadCPU()
+	p.resumedAt = threadCPU()
 }
 
-func (p *probe) lookAtHeap() {
+func (p *probe) checkHeap() {
 	now := heapBytes()
-	grown := now - p.last // A single allocation counts even if it is garbage by now.
-	if !p.collects {
-		grown = now - p.base
-	} else if now-p.collected > p.heap/4 {
+	grown := now - p.heapAtLastCheck // A single allocation counts even if it is garbage by now.
+	if !p.collectsGarbage {
+		grown = now - p.heapAtStart
+	} else if now-p.heapAfterGC > p.maxHeapGrowth/4 {
 		runtime.GC()
 		now = heapBytes()
-		grown, p.collected = max(grown, now-p.base), now
+		grown, p.heapAfterGC = max(grown, now-p.heapAtStart), now
 	}
-	p.last, p.lookedAt = now, p.spent
-	if grown > p.heap {
-		panic(finding{escapesMemory, fmt.Sprintf("by %d MB, where %d MB are allowed", grown>>20, p.heap>>20)})
+	p.heapAtLastCheck, p.heapCheckedAt = now, p.spent
+	if grown > p.maxHeapGrowth {
+		panic(finding{violatesMemoryLimit, fmt.Sprintf("by %d MB, where %d MB are allowed", grown>>20, p.maxHeapGrowth>>20)})
 	}
 }
 
 // decide is the callback for Engine.OnLong. It decides whether long work is kept or killed.
 func (p *probe) decide(work LongScript, ended bool) Verdict {
-	p.enter()
-	defer func() { p.clock = threadCPU() }()
+	p.accountCPUTime()
+	defer func() { p.resumedAt = threadCPU() }()
 	if ended { // A node suspends the entry until the verdict arrives, which counts as a yield.
 		p.sinceYield = 0
 	}
 	switch {
 	case p.kept[work]:
 		return Keep
-	case ended && p.keeps && !p.killed:
-		p.kept[work], p.undecided = true, false
+	case ended && p.keepsFinishedWork && !p.killed:
+		p.kept[work], p.isKillable = true, false
 		return Keep
-	case p.killed || ended || p.spent > p.patience:
+	case p.killed || ended || p.spent > p.killTimeout:
 		p.kill()
 		return KillRest
 	}
-	p.undecided = true
+	p.isKillable = true
 	return Undecided
 }
 
 func (p *probe) kill() {
 	if !p.killed {
-		p.killed, p.killedAt, p.undecided = true, p.spent, true
+		p.killed, p.killedAt, p.isKillable = true, p.spent, true
 	}
 }
 
-// stops is the callback for ReadView.OnPause. It reports whether the read must stop.
-func (p *probe) stops() bool {
-	p.undecided = true
+// shouldStopRead is the callback for ReadView.OnPause. It reports whether the read must stop.
+func (p *probe) shouldStopRead() bool {
+	p.isKillable = true
 	p.yield(false)
-	if p.spent > p.patience {
+	if p.spent > p.killTimeout {
 		p.kill()
 	}
 	return p.killed
@@ -198,8 +198,8 @@ func (p *probe) stops() bool {
 
 // finish is called when the request has returned.
 func (p *probe) finish() {
-	p.enter()
-	p.lookAtHeap()
+	p.accountCPUTime()
+	p.checkHeap()
 }
 
 // clientReply receives a reply like a client connection: it copies the bytes, up to a limit. It keeps the first error.

@@ -27,29 +27,29 @@ type requestList []request
 
 func (l *requestList) add(parts ...any) { *l = append(*l, request{args: commandLine(parts...)}) }
 
-// outgrows adds a write whose result does not fit into memory.
-func (l *requestList) outgrows(parts ...any) {
-	*l = append(*l, request{args: commandLine(parts...), outgrows: true})
+// addExpectingOOM adds a write whose result does not fit into memory.
+func (l *requestList) addExpectingOOM(parts ...any) {
+	*l = append(*l, request{args: commandLine(parts...), wantsOOM: true})
 }
 
-// after adds a setup command that runs before the most recently added request.
-func (l *requestList) after(parts ...any) {
+// addSetupToLast adds a setup command that runs before the most recently added request.
+func (l *requestList) addSetupToLast(parts ...any) {
 	r := &(*l)[len(*l)-1]
-	r.before = append(r.before, commandLine(parts...))
+	r.setup = append(r.setup, commandLine(parts...))
 }
 
-// writtenRequests returns the handwritten requests, which cannot be derived from a command's syntax. They use the keys
+// handwrittenRequests returns the handwritten requests, which cannot be derived from a command's syntax. They use the keys
 // that sizes.values creates.
-func writtenRequests(t *testing.T, a *amplifier) []request {
+func handwrittenRequests(t *testing.T, a *amplifier) []request {
 	var l requestList
-	l.ofStrings(a.sizes)
-	l.ofCollections(a.sizes)
-	l.ofStreams(a.sizes)
-	l.ofBlockedCalls(a.sizes)
-	l.ofJSON(a.sizes)
-	l.ofBloomFilters(a.sizes)
-	l.ofScripts(a.sizes)
-	l.ofSearch(a.sizes)
+	l.addStringRequests(a.sizes)
+	l.addCollectionRequests(a.sizes)
+	l.addStreamRequests(a.sizes)
+	l.addBlockingRequests(a.sizes)
+	l.addJSONRequests(a.sizes)
+	l.addBloomRequests(a.sizes)
+	l.addScriptRequests(a.sizes)
+	l.addSearchRequests(a.sizes)
 	for _, key := range everyType {
 		rec, _ := a.fixtures.values.open(t, nil).data.dbs[templatesDB].space.Get([]byte(key))
 		l.add("RESTORE", key, "0", value.AppendRDB(nil, rec), "REPLACE")
@@ -57,29 +57,29 @@ func writtenRequests(t *testing.T, a *amplifier) []request {
 			l.add("RESTORE-ASKING", key, "0", value.AppendRDB(nil, rec), "REPLACE")
 		}
 	}
-	l.add("ONCE", a.fixtures.nextOnce(), "LREM list 0 none")
+	l.add("ONCE", a.fixtures.nextOnceID(), "LREM list 0 none")
 	return l
 }
 
 // slowGlob is a pattern whose matching takes thousands of steps for each byte of a long run of "a".
-var slowGlob = text("*", 4000, "a", "b")
+var slowGlob = repeatedArg("*", 4000, "a", "b")
 
-func (l *requestList) ofBloomFilters(z sizes) {
+func (l *requestList) addBloomRequests(z sizes) {
 	l.add("BF.RESERVE bloom 0.01 1000000")
-	l.after("DEL bloom")
-	l.outgrows("BF.RESERVE new 0.001 1000000000")
-	l.outgrows("BF.INSERT new CAPACITY 1000000000 ITEMS a")
-	l.outgrows("BF.INSERT new CAPACITY 1 EXPANSION 32768 ITEMS", repeated(40000, "m#"))
-	l.add("BF.INSERT new ERROR 1e-300 ITEMS", repeated(z.elements/50, "m#"))
-	l.add("BF.MEXISTS layers", repeated(z.elements/50, "new#"))
-	l.add("BF.MADD layers", repeated(z.elements/50, "new#"))
+	l.addSetupToLast("DEL bloom")
+	l.addExpectingOOM("BF.RESERVE new 0.001 1000000000")
+	l.addExpectingOOM("BF.INSERT new CAPACITY 1000000000 ITEMS a")
+	l.addExpectingOOM("BF.INSERT new CAPACITY 1 EXPANSION 32768 ITEMS", repeatedWords(40000, "m#"))
+	l.add("BF.INSERT new ERROR 1e-300 ITEMS", repeatedWords(z.elements/50, "m#"))
+	l.add("BF.MEXISTS layers", repeatedWords(z.elements/50, "new#"))
+	l.add("BF.MADD layers", repeatedWords(z.elements/50, "new#"))
 	l.add("BF.DEBUG layers")
-	l.add("BF.LOADCHUNK bloom", z.elements+1, text("", z.elements, "a", ""))
+	l.add("BF.LOADCHUNK bloom", z.elements+1, repeatedArg("", z.elements, "a", ""))
 	large, _ := bloom.New(bloom.Options{ErrorRate: 0.01, Capacity: bloom.CapacityMax})
-	l.outgrows("BF.LOADCHUNK new 1", large.AppendHeader(nil))
+	l.addExpectingOOM("BF.LOADCHUNK new 1", large.AppendHeader(nil))
 }
 
-func (l *requestList) ofStrings(z sizes) {
+func (l *requestList) addStringRequests(z sizes) {
 	for _, line := range []string{
 		"INCR counter", "DECR counter", "INCRBY counter 1", "DECRBY counter 1", "INCRBYFLOAT counter 1",
 		"INCREX counter",
@@ -89,14 +89,14 @@ func (l *requestList) ofStrings(z sizes) {
 		l.add(line)
 	}
 	l.add("BITPOS zeros 1")
-	l.after("SETRANGE zeros", 640*z.elements, []byte{0})
-	l.add("BITOP ONE destination string", repeated(z.repeats, "none"))
-	l.outgrows("SETRANGE counter 400000000 x")
-	l.outgrows("SETBIT counter 4000000000 1")
-	l.outgrows("BITFIELD counter SET i8 4000000000 1")
-	l.outgrows("COPY string destination")
-	l.outgrows("BITOP NOT destination string")
-	l.add("MSETEX", z.repeats+1, repeated(z.repeats/2, "string v other v"), "string", text("", 1<<20, "v", ""),
+	l.addSetupToLast("SETRANGE zeros", 640*z.elements, []byte{0})
+	l.add("BITOP ONE destination string", repeatedWords(z.repeats, "none"))
+	l.addExpectingOOM("SETRANGE counter 400000000 x")
+	l.addExpectingOOM("SETBIT counter 4000000000 1")
+	l.addExpectingOOM("BITFIELD counter SET i8 4000000000 1")
+	l.addExpectingOOM("COPY string destination")
+	l.addExpectingOOM("BITOP NOT destination string")
+	l.add("MSETEX", z.repeats+1, repeatedWords(z.repeats/2, "string v other v"), "string", repeatedArg("", 1<<20, "v", ""),
 		"EX 100")
 	for _, command := range []string{
 		"KEYS", "SCAN 0 COUNT 10000 MATCH", "CLUSTERSCAN 0 COUNT 10000 MATCH", "HSCAN fat 0 MATCH",
@@ -107,7 +107,7 @@ func (l *requestList) ofStrings(z sizes) {
 	}
 }
 
-func (l *requestList) ofCollections(z sizes) {
+func (l *requestList) addCollectionRequests(z sizes) {
 	for _, line := range []string{
 		"LREM equal -100000000 1", "LREM equal 0 1", "LTRIM blocks 0 0", "LTRIM blocks -1 -1",
 		"LPOS equal 1 COUNT 0 RANK -1",
@@ -120,33 +120,33 @@ func (l *requestList) ofCollections(z sizes) {
 	} {
 		l.add(line)
 	}
-	l.outgrows("SUNIONSTORE destination set")
-	l.outgrows("ZUNIONSTORE destination 1 set")
-	l.outgrows("ZRANGESTORE destination sorted-set 0 -1")
-	l.outgrows("GEOSEARCHSTORE destination geo FROMMEMBER m1 BYRADIUS 20000 km")
+	l.addExpectingOOM("SUNIONSTORE destination set")
+	l.addExpectingOOM("ZUNIONSTORE destination 1 set")
+	l.addExpectingOOM("ZRANGESTORE destination sorted-set 0 -1")
+	l.addExpectingOOM("GEOSEARCHSTORE destination geo FROMMEMBER m1 BYRADIUS 20000 km")
 	l.add("SPOP set", z.elements-1)
 	l.add("SRANDMEMBER set", z.elements/5)
-	l.add("HMGET fat", repeated(z.repeats, "1"))
-	l.add("HGETEX fat FIELDS", z.repeats, repeated(z.repeats, "1"))
-	l.add("HEXPIRE", longName, "100 FIELDS", z.elements, repeated(z.elements, "m#"))
-	l.add("HIMPORT SET hash", fieldset.Encode(repeated(z.elements, "m#")), repeated(z.elements, "v"))
-	l.add("SORT equal BY", text("", 64<<10, "p", "*"))
-	l.add("SORT list BY nosort", repeated(z.repeats, "GET w*"))
-	l.outgrows("SORT equal BY fat1 GET fat*->1 STORE destination")
+	l.add("HMGET fat", repeatedWords(z.repeats, "1"))
+	l.add("HGETEX fat FIELDS", z.repeats, repeatedWords(z.repeats, "1"))
+	l.add("HEXPIRE", longName, "100 FIELDS", z.elements, repeatedWords(z.elements, "m#"))
+	l.add("HIMPORT SET hash", fieldset.Encode(repeatedWords(z.elements, "m#")), repeatedWords(z.elements, "v"))
+	l.add("SORT equal BY", repeatedArg("", 64<<10, "p", "*"))
+	l.add("SORT list BY nosort", repeatedWords(z.repeats, "GET w*"))
+	l.addExpectingOOM("SORT equal BY fat1 GET fat*->1 STORE destination")
 	for _, command := range []string{"SDIFF", "SDIFFSTORE destination"} {
-		l.add(command, "set", repeated(z.repeats, "none#"))
+		l.add(command, "set", repeatedWords(z.repeats, "none#"))
 	}
-	l.add("SUNION", repeated(z.repeats, "none#"), "set")
-	l.add("SINTER", repeated(z.repeats, "fatset"))
-	l.add("ZDIFFSTORE destination", z.repeats+1, "sorted-set", repeated(z.repeats, "none#"))
-	l.add("ZINTERCARD", z.repeats, repeated(z.repeats, "fatzset"))
-	l.add("ZUNION", z.elements, repeated(z.elements, "none"), repeated(z.elements, "AGGREGATE SUM"))
-	polygon := commandLine("BYPOLYGON", 4*z.repeats, repeated(z.repeats, "9 19 9 22 12 22 12 19"))
+	l.add("SUNION", repeatedWords(z.repeats, "none#"), "set")
+	l.add("SINTER", repeatedWords(z.repeats, "fatset"))
+	l.add("ZDIFFSTORE destination", z.repeats+1, "sorted-set", repeatedWords(z.repeats, "none#"))
+	l.add("ZINTERCARD", z.repeats, repeatedWords(z.repeats, "fatzset"))
+	l.add("ZUNION", z.elements, repeatedWords(z.elements, "none"), repeatedWords(z.elements, "AGGREGATE SUM"))
+	polygon := commandLine("BYPOLYGON", 4*z.repeats, repeatedWords(z.repeats, "9 19 9 22 12 22 12 19"))
 	l.add("GEOSEARCH geo", polygon)
 	l.add("GEOSEARCHSTORE destination geo", polygon)
 }
 
-func (l *requestList) ofStreams(z sizes) {
+func (l *requestList) addStreamRequests(z sizes) {
 	for _, line := range []string{
 		"XREADGROUP GROUP g c STREAMS stream >", "XREADGROUP GROUP g other CLAIM 0 STREAMS stream >",
 		"XINFO STREAM groups FULL COUNT 0", "XINFO STREAM wide", "XINFO GROUPS groups", "XINFO CONSUMERS groups g",
@@ -158,51 +158,51 @@ func (l *requestList) ofStreams(z sizes) {
 	} {
 		l.add(line)
 	}
-	l.add("XREAD STREAMS", repeated(z.repeats, "wide"), repeated(z.repeats, "$"))
-	l.add("XREADGROUP GROUP g c COUNT 1 STREAMS", repeated(z.elements, "stream"), repeated(z.elements, ">"))
+	l.add("XREAD STREAMS", repeatedWords(z.repeats, "wide"), repeatedWords(z.repeats, "$"))
+	l.add("XREADGROUP GROUP g c COUNT 1 STREAMS", repeatedWords(z.elements, "stream"), repeatedWords(z.elements, ">"))
 	l.add("XREADGROUP GROUP g", longName, "STREAMS stream >")
-	l.add("XCLAIM wide g c 0", repeated(z.repeats, "1-1"))
-	l.add("XDEL wide", repeated(z.repeats, "1-2"))
-	l.add("XDELEX groups DELREF IDS", z.repeats, repeated(z.repeats, "#-1"))
-	l.add("XACKDEL groups g ACKED IDS", z.repeats, repeated(z.repeats, "#-1"))
-	l.outgrows("XREADGROUP GROUP g c STREAMS stream >")
+	l.add("XCLAIM wide g c 0", repeatedWords(z.repeats, "1-1"))
+	l.add("XDEL wide", repeatedWords(z.repeats, "1-2"))
+	l.add("XDELEX groups DELREF IDS", z.repeats, repeatedWords(z.repeats, "#-1"))
+	l.add("XACKDEL groups g ACKED IDS", z.repeats, repeatedWords(z.repeats, "#-1"))
+	l.addExpectingOOM("XREADGROUP GROUP g c STREAMS stream >")
 	const copies = 200
-	l.outgrows("XREADGROUP GROUP g", text("", 16<<10, "c", ""), "COUNT 1 STREAMS", repeated(copies, "copy#"),
-		repeated(copies, ">"))
-	for _, key := range repeated(copies, "copy#") {
-		l.after("XGROUP CREATE", key, "g 0 MKSTREAM")
+	l.addExpectingOOM("XREADGROUP GROUP g", repeatedArg("", 16<<10, "c", ""), "COUNT 1 STREAMS", repeatedWords(copies, "copy#"),
+		repeatedWords(copies, ">"))
+	for _, key := range repeatedWords(copies, "copy#") {
+		l.addSetupToLast("XGROUP CREATE", key, "g 0 MKSTREAM")
 	}
 }
 
-// ofBlockedCalls adds blocking commands, and writes that unblock such commands.
-func (l *requestList) ofBlockedCalls(z sizes) {
-	l.add("BLPOP list", repeated(z.elements, "none#"), "0")
-	l.add("BLPOP", repeated(z.repeats, "none#"), "0")
+// addBlockingRequests adds blocking commands, and writes that unblock such commands.
+func (l *requestList) addBlockingRequests(z sizes) {
+	l.add("BLPOP list", repeatedWords(z.elements, "none#"), "0")
+	l.add("BLPOP", repeatedWords(z.repeats, "none#"), "0")
 	l.add("RENAME list queue")
-	l.after("BLMOVEM queue other LEFT LEFT 0 COUNT 100000000 OBO")
-	l.after("BLMPOP 0 1 other LEFT COUNT 100000000")
+	l.addSetupToLast("BLMOVEM queue other LEFT LEFT 0 COUNT 100000000 OBO")
+	l.addSetupToLast("BLMPOP 0 1 other LEFT COUNT 100000000")
 	l.add("RENAME sorted-set queue")
-	l.after("BZMOVE queue other MIN 0 COUNT 100000000")
+	l.addSetupToLast("BZMOVE queue other MIN 0 COUNT 100000000")
 	l.add("RENAME stream queue")
-	l.after("XGROUP CREATE queue g 0 MKSTREAM")
-	l.after("XREADGROUP GROUP g c BLOCK 0 STREAMS queue >")
-	l.after("XREAD BLOCK 0 STREAMS", repeated(z.repeats, "queue"), repeated(z.repeats, "0"))
-	l.add("RPUSH queue", repeated(z.elements, "m#"))
+	l.addSetupToLast("XGROUP CREATE queue g 0 MKSTREAM")
+	l.addSetupToLast("XREADGROUP GROUP g c BLOCK 0 STREAMS queue >")
+	l.addSetupToLast("XREAD BLOCK 0 STREAMS", repeatedWords(z.repeats, "queue"), repeatedWords(z.repeats, "0"))
+	l.add("RPUSH queue", repeatedWords(z.elements, "m#"))
 	for range z.elements {
-		l.after("BLPOP queue 0")
+		l.addSetupToLast("BLPOP queue 0")
 	}
 }
 
-func (l *requestList) ofJSON(z sizes) {
-	large := text(`"`, 20_000, "x", `"`)
-	l.outgrows("JSON.SET numbers $[*]", large)
+func (l *requestList) addJSONRequests(z sizes) {
+	large := repeatedArg(`"`, 20_000, "x", `"`)
+	l.addExpectingOOM("JSON.SET numbers $[*]", large)
 	l.add("JSON.MERGE object $.*", large)
-	l.outgrows("JSON.MSET numbers $[0] 1 object $.*", large)
-	l.outgrows("JSON.MSET deep $", text("[", z.elements, "0,", "0]"), "deep $[*]", large)
-	l.outgrows("JSON.STRAPPEND json $..s", text(`"`, 100_000, "x", `"`))
-	l.outgrows("JSON.ARRAPPEND json $..a", large, large, large, large)
-	l.outgrows("JSON.ARRINSERT json $..a 0", large, large, large, large)
-	unions := text("$", 20, "[0,0,0,0]", "")
+	l.addExpectingOOM("JSON.MSET numbers $[0] 1 object $.*", large)
+	l.addExpectingOOM("JSON.MSET deep $", repeatedArg("[", z.elements, "0,", "0]"), "deep $[*]", large)
+	l.addExpectingOOM("JSON.STRAPPEND json $..s", repeatedArg(`"`, 100_000, "x", `"`))
+	l.addExpectingOOM("JSON.ARRAPPEND json $..a", large, large, large, large)
+	l.addExpectingOOM("JSON.ARRINSERT json $..a 0", large, large, large, large)
+	unions := repeatedArg("$", 20, "[0,0,0,0]", "")
 	for _, command := range []string{"JSON.GET deep", "JSON.DEL deep", "JSON.ARRLEN deep", "JSON.RESP deep"} {
 		l.add(command, unions)
 	}
@@ -210,17 +210,17 @@ func (l *requestList) ofJSON(z sizes) {
 	l.add("JSON.GET numbers $[?(@==$[*]+1)]")
 	l.add("JSON.GET numbers $[?(sum($)>1)]")
 	l.add("JSON.GET prose", []byte(`$[?(@ =~ "(a?){30}b")]`))
-	l.add("JSON.GET prose", text(`$[?(@ =~ "(?i)`, 300, "[b-\U0001e900]", `")]`))
-	l.add("JSON.GET deep INDENT", text("", 10_000, " ", ""), "$..*")
+	l.add("JSON.GET prose", repeatedArg(`$[?(@ =~ "(?i)`, 300, "[b-\U0001e900]", `")]`))
+	l.add("JSON.GET deep INDENT", repeatedArg("", 10_000, " ", ""), "$..*")
 	l.add("JSON.OBJKEYS object $")
-	l.add("JSON.SET json $", text("{", z.elements, `"m#":[1.5,"\n"],`, `"":0}`))
-	l.add("JSON.SET json $", text(`"`, 16*z.elements, `\u0041`, `"`))
-	l.add("JSON.MERGE object $", text("{", z.elements, `"m#":null,`, `"":0}`))
-	l.add("JSON.MSET", repeated(z.repeats/2, "json $[0].n # object $.m1 #"))
+	l.add("JSON.SET json $", repeatedArg("{", z.elements, `"m#":[1.5,"\n"],`, `"":0}`))
+	l.add("JSON.SET json $", repeatedArg(`"`, 16*z.elements, `\u0041`, `"`))
+	l.add("JSON.MERGE object $", repeatedArg("{", z.elements, `"m#":null,`, `"":0}`))
+	l.add("JSON.MSET", repeatedWords(z.repeats/2, "json $[0].n # object $.m1 #"))
 	l.add("JSON.NUMPOWBY json $..n 0.5")
 }
 
-func (l *requestList) ofScripts(z sizes) {
+func (l *requestList) addScriptRequests(z sizes) {
 	const long = "local s = redis.call('get', 'string') "
 	for _, script := range []string{
 		"return 1", endlessScript,
@@ -240,15 +240,15 @@ func (l *requestList) ofScripts(z sizes) {
 	l.add("EVAL_RO", []byte("return redis.call('lcs', 'string', 'none')"), "0")
 	l.add("EVAL_RO", []byte(endlessScript), "0")
 	for _, suffix := range []string{"", "_RO"} {
-		l.add("EVALSHA"+suffix, lua.SHA1Hex("return 1"), z.elements, repeated(z.elements, "m#"))
+		l.add("EVALSHA"+suffix, lua.SHA1Hex("return 1"), z.elements, repeatedWords(z.elements, "m#"))
 		l.add("EVALSHA"+suffix, lua.SHA1Hex(endlessScript), "0")
 		l.add("FCALL"+suffix, "f 0")
 		l.add("FCALL"+suffix, "endless 0")
 	}
 	l.add("SCRIPT SHOW", lua.SHA1Hex("return 1"))
 	l.add("SCRIPT DEBUG NO")
-	scopes := string(text("", 40, "local function f() local "+string(text("", 150, "a,", "a ")), ""))
-	l.add("SCRIPT LOAD", text(scopes, 300*z.scale, "b=b ", string(text("", 40, " end", ""))))
+	scopes := string(repeatedArg("", 40, "local function f() local "+string(repeatedArg("", 150, "a,", "a ")), ""))
+	l.add("SCRIPT LOAD", repeatedArg(scopes, 300*z.scale, "b=b ", string(repeatedArg("", 40, " end", ""))))
 	library := func(i int) string {
 		return fmt.Sprintf("#!lua name=n%d\nfor i = 1, 1e5 do end redis.register_function('n%[1]d', function() end)", i)
 	}
@@ -256,54 +256,54 @@ func (l *requestList) ofScripts(z sizes) {
 	l.add("FUNCTION RESTORE", value.AppendRDBFunctions(nil, []string{library(0), library(1)}))
 }
 
-func (l *requestList) ofSearch(z sizes) {
+func (l *requestList) addSearchRequests(z sizes) {
 	for _, command := range []string{"FT.CREATE new", "FT._CREATEIFNX new"} {
-		l.add(command, "SCHEMA", repeated(10, "t AS t# TEXT"))
+		l.add(command, "SCHEMA", repeatedWords(10, "t AS t# TEXT"))
 	}
 	for _, command := range []string{"FT.ALTER", "FT._ALTERIFNX"} {
-		l.add(command, "index SCHEMA ADD", repeated(10, "t AS t# TEXT"))
+		l.add(command, "index SCHEMA ADD", repeatedWords(10, "t AS t# TEXT"))
 	}
 	for _, query := range [][]byte{
-		text("", 2000, "%%w#%%|", "a"), text("", 2000, "*#*|", "a"),
-		slices.Concat(text("", 20, "(a ", "b"), text("", 20, ")", "")),
+		repeatedArg("", 2000, "%%w#%%|", "a"), repeatedArg("", 2000, "*#*|", "a"),
+		slices.Concat(repeatedArg("", 20, "(a ", "b"), repeatedArg("", 20, ")", "")),
 	} {
 		l.add("FT.SEARCH index", query, "INORDER SLOP 5 LIMIT 0 10000 DIALECT 2")
 		l.add("FT.EXPLAIN index", query, "DIALECT 2")
 	}
-	l.add("FT.AGGREGATE index * LOAD 1 t", repeated(40, `APPLY format("%s%s",@t,@t) AS t`), "LIMIT 0 0")
-	l.add("FT.AGGREGATE index * LOAD 6000", repeated(2000, "t AS t#"), "LOAD * LIMIT 0 10")
-	l.add("FT.AGGREGATE index * LOAD 1 t", repeated(900, "APPLY upper(@t) AS u#"), "SORTBY 1 @u1")
-	l.add("FT.AGGREGATE index * ADDSCORES LOAD 1 __key GROUPBY 1 @t", repeated(1000, "REDUCE TOLIST 1 __key AS l#"))
-	l.add("FT.AGGREGATE index * LOAD 1 __key GROUPBY 0", repeated(8, "REDUCE TOLIST 1 __key AS l#"),
-		"GROUPBY 7", repeated(7, "@l#"), "REDUCE COUNT 0")
+	l.add("FT.AGGREGATE index * LOAD 1 t", repeatedWords(40, `APPLY format("%s%s",@t,@t) AS t`), "LIMIT 0 0")
+	l.add("FT.AGGREGATE index * LOAD 6000", repeatedWords(2000, "t AS t#"), "LOAD * LIMIT 0 10")
+	l.add("FT.AGGREGATE index * LOAD 1 t", repeatedWords(900, "APPLY upper(@t) AS u#"), "SORTBY 1 @u1")
+	l.add("FT.AGGREGATE index * ADDSCORES LOAD 1 __key GROUPBY 1 @t", repeatedWords(1000, "REDUCE TOLIST 1 __key AS l#"))
+	l.add("FT.AGGREGATE index * LOAD 1 __key GROUPBY 0", repeatedWords(8, "REDUCE TOLIST 1 __key AS l#"),
+		"GROUPBY 7", repeatedWords(7, "@l#"), "REDUCE COUNT 0")
 	const hybrid = "FT.HYBRID vectors SEARCH a VSIM @v 00 RANGE 2 RADIUS 99999 COMBINE RRF 2 WINDOW 1000000"
 	l.add(hybrid, "LOAD 1 @t")
-	l.add(hybrid, "LOAD 6000", repeated(2000, "@t AS t#"), "NOSORT")
-	l.add(hybrid, "LOAD 1 @t", repeated(900, "APPLY upper(@t) AS u#"))
+	l.add(hybrid, "LOAD 6000", repeatedWords(2000, "@t AS t#"), "NOSORT")
+	l.add(hybrid, "LOAD 1 @t", repeatedWords(900, "APPLY upper(@t) AS u#"))
 	l.add("FT.ALIASADD new index")
-	l.add("FT.SYNUPDATE index g", repeated(10_000, "w#"))
+	l.add("FT.SYNUPDATE index g", repeatedWords(10_000, "w#"))
 	l.add("FT.SYNDUMP index")
-	l.after("FT.SYNUPDATE index g", repeated(10_000, "w#"))
-	l.add("FT.SEARCH index", text("", 2000, "w#|", "a"))
-	l.after("FT.SYNUPDATE index g", repeated(2000, "w#"))
-	l.add("FT.ADD index doc:1 0.5 REPLACE FIELDS t", text("", z.elements/4, "w# ", ""), repeated(z.elements, "f# v"))
-	l.add("FT.ADD index doc:1 1 REPLACE IF", text("", 100, "strlen(upper(@t))+", "1"), "FIELDS t a")
+	l.addSetupToLast("FT.SYNUPDATE index g", repeatedWords(10_000, "w#"))
+	l.add("FT.SEARCH index", repeatedArg("", 2000, "w#|", "a"))
+	l.addSetupToLast("FT.SYNUPDATE index g", repeatedWords(2000, "w#"))
+	l.add("FT.ADD index doc:1 0.5 REPLACE FIELDS t", repeatedArg("", z.elements/4, "w# ", ""), repeatedWords(z.elements, "f# v"))
+	l.add("FT.ADD index doc:1 1 REPLACE IF", repeatedArg("", 100, "strlen(upper(@t))+", "1"), "FIELDS t a")
 	l.add("FT.DEL index doc:1")
 	l.add("FT.SUGGET suggestions x FUZZY WITHSCORES WITHPAYLOADS MAX 100000000")
 	for _, inner := range [][][]byte{args("FT.SEARCH index a|b LIMIT 0 10000"), args("FT.DROPINDEX index DD")} {
-		*l = append(*l, request{args: FirstHop(Lookup(inner[0])).Wrap(inner), inParts: true})
+		*l = append(*l, request{args: FirstHop(Lookup(inner[0])).Wrap(inner), isPartitioned: true})
 	}
 	l.add("VADD vectorset VALUES 4 1 2 3 4 new EF 1000000")
 	l.add("VSIM vectorset ELE m1 COUNT 1000000 EF 1000000 WITHATTRIBS")
-	l.add("VSIM vectorset ELE m1 FILTER-EF 1000000 FILTER", text("", 100, ".n<0 or ", ".n<0"))
-	l.add("VSETATTR vectorset m1", text(`{"a":[`, z.elements, "0,", "0]}"))
+	l.add("VSIM vectorset ELE m1 FILTER-EF 1000000 FILTER", repeatedArg("", 100, ".n<0 or ", ".n<0"))
+	l.add("VSETATTR vectorset m1", repeatedArg(`{"a":[`, z.elements, "0,", "0]}"))
 	l.add("VRANDMEMBER vectorset -10000000")
 	l.add("VRANGE vectorset - +")
 	for _, write := range []string{"HSET hash t", "JSON.SET json $"} {
-		l.add(write, text(`"`, z.elements/4, "w# ", `"`))
+		l.add(write, repeatedArg(`"`, z.elements/4, "w# ", `"`))
 		for i := range 1 + z.scale/2 {
-			l.after("FT.CREATE", fmt.Sprint("hashes", i), "SCHEMA t TEXT")
-			l.after("FT.CREATE", fmt.Sprint("documents", i), "ON JSON SCHEMA $ AS t TEXT")
+			l.addSetupToLast("FT.CREATE", fmt.Sprint("hashes", i), "SCHEMA t TEXT")
+			l.addSetupToLast("FT.CREATE", fmt.Sprint("documents", i), "ON JSON SCHEMA $ AS t TEXT")
 		}
 	}
 }

@@ -35,81 +35,81 @@ func TestAmplification(t *testing.T) {
 					continue
 				}
 				t.Run(row.Name, func(t *testing.T) {
-					for _, failure := range a.tryRow(t, row) {
+					for _, failure := range a.testCommand(t, row) {
 						t.Error(failure)
 					}
 				})
 			}
 			if scale == 1 {
-				t.Run("planted escapes", a.findsEscapes)
+				t.Run("planted escapes", a.checkProbeFindsViolations)
 			}
 		})
 	}
 }
 
-// mode is a way to send a request.
-type mode string
+// sendMode is a way to send a request.
+type sendMode string
 
 const (
-	alone      mode = "alone"
-	inMulti    mode = "in MULTI"
-	inScript   mode = "in a script"
-	inOnce     mode = "in ONCE"
-	replicated mode = "with a replica and a change stream"
-	nearlyFull mode = "just below the ceiling of memory"
+	alone      sendMode = "alone"
+	inMulti    sendMode = "in MULTI"
+	inScript   sendMode = "in a script"
+	inOnce     sendMode = "in ONCE"
+	replicated sendMode = "with a replica and a change stream"
+	nearlyFull sendMode = "just below the ceiling of memory"
 )
 
 // request is a command under test, with its setup and its expected outcome.
 type request struct {
-	args     [][]byte
-	before   [][][]byte // setup commands
-	outgrows bool       // the reply must be -OOM
-	inParts  bool       // Database 0 is partitioned by hash slot.
+	args          [][]byte
+	setup         [][][]byte // setup commands
+	wantsOOM      bool       // the reply must be -OOM
+	isPartitioned bool       // Database 0 is partitioned by hash slot.
 }
 
 // amplifier holds the fixtures and the requests of TestAmplification for one scale.
 type amplifier struct {
 	sizes
-	fixtures *fixtures
-	written  map[string][]request // handwritten requests by command name
-	buffer   []byte
+	fixtures    *fixtures
+	handwritten map[string][]request // handwritten requests by command name
+	buffer      []byte
 }
 
 func newAmplifier(t *testing.T, scale int) *amplifier {
 	a := &amplifier{sizes: sizes{scale: scale, elements: 10_000 * scale, repeats: 2000}, buffer: make([]byte, 64<<10)}
 	a.fixtures = newFixtures(t, a.sizes)
-	a.written = map[string][]request{}
-	for _, r := range writtenRequests(t, a) {
+	a.handwritten = map[string][]request{}
+	for _, r := range handwrittenRequests(t, a) {
 		row, fault := a.fixtures.values.open(t, nil).Resolve(r.args)
 		if fault != "" {
-			t.Fatalf("%s: %s", describe(r.args), fault)
+			t.Fatalf("%s: %s", describeArgs(r.args), fault)
 		}
-		a.written[row.Name] = append(a.written[row.Name], r)
+		a.handwritten[row.Name] = append(a.handwritten[row.Name], r)
 	}
 	percent := debug.SetGCPercent(-1) // Without garbage collection, GC assists cannot add to a request's CPU time.
 	t.Cleanup(func() { debug.SetGCPercent(percent) })
 	return a
 }
 
-// trial is the state of the test of one command.
-type trial struct {
+// commandTrial is the state of the test of one command.
+type commandTrial struct {
 	*amplifier
-	t         *testing.T
-	row       *Command
-	succeeded bool // A request has succeeded against large data.
-	lastError Error
-	failures  []string
+	t                    *testing.T
+	row                  *Command
+	succeededOnLargeData bool // A request has succeeded against large data.
+	lastError            Error
+	failures             []string
 }
 
-// tryRow sends all requests for one command, and returns a description of each failure.
-func (a *amplifier) tryRow(t *testing.T, row *Command) []string {
+// testCommand sends all requests for one command, and returns a description of each failure.
+func (a *amplifier) testCommand(t *testing.T, row *Command) []string {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	tr := &trial{amplifier: a, t: t, row: row}
+	tr := &commandTrial{amplifier: a, t: t, row: row}
 	defer func(start time.Duration) { t.Log("CPU time:", threadCPU()-start) }(threadCPU())
 	rng := rand.New(rand.NewPCG(cmp.Or(*seed, 1), uint64(nameHash([]byte(row.Name)))))
 	sendDerived := func(withOptions bool) {
-		for candidates := range a.derive(row, rng, withOptions) {
+		for candidates := range a.deriveRequests(row, rng, withOptions) {
 			for args := range candidates {
 				if r := (request{args: args}); tr.send(r, alone) {
 					tr.sendWrapped(r)
@@ -119,21 +119,21 @@ func (a *amplifier) tryRow(t *testing.T, row *Command) []string {
 		}
 	}
 	sendDerived(false)
-	for _, r := range a.written[row.Name] {
+	for _, r := range a.handwritten[row.Name] {
 		tr.send(r, alone)
 		tr.sendWrapped(r)
 	}
 	sendDerived(true)
-	if reason, refuses := alwaysRefused[row.Name]; refuses && tr.succeeded {
+	if reason, refuses := alwaysRefused[row.Name]; refuses && tr.succeededOnLargeData {
 		tr.failures = append(tr.failures, "it has succeeded, although "+reason)
-	} else if !refuses && !tr.succeeded {
+	} else if !refuses && !tr.succeededOnLargeData {
 		tr.failures = append(tr.failures, "it never ran successfully against large data: "+
 			"add a request to writtenRequests. The last error was: "+string(tr.lastError))
 	}
 	return tr.failures
 }
 
-func (tr *trial) sendWrapped(r request) {
+func (tr *commandTrial) sendWrapped(r request) {
 	const unpackMax = 7900
 	if tr.row.Flags&NoMulti != 0 {
 		return
@@ -148,22 +148,22 @@ func (tr *trial) sendWrapped(r request) {
 	if tr.row.Flags&Write != 0 {
 		tr.send(r, replicated)
 	}
-	if tr.row.Flags&Write != 0 && tr.fixtures.of(tr.row).templates != nil && !r.outgrows {
+	if tr.row.Flags&Write != 0 && tr.fixtures.forCommand(tr.row).templates != nil && !r.wantsOOM {
 		tr.send(r, nearlyFull)
 	}
 }
 
 // send measures a request, records any failure, and reports whether the command accepted the arguments.
-func (tr *trial) send(r request, m mode) (accepted bool) {
+func (tr *commandTrial) send(r request, m sendMode) (accepted bool) {
 	out, found := tr.measure(r, m)
-	if found.escape != "" {
-		tr.failures = append(tr.failures, fmt.Sprintf("%s, %s: %s %s", describe(r.args), m, found.escape, found.detail))
+	if found.violation != "" {
+		tr.failures = append(tr.failures, fmt.Sprintf("%s, %s: %s %s", describeArgs(r.args), m, found.violation, found.detail))
 		return true
 	}
-	if r.outgrows && !strings.Contains(string(out.err), "OOM") {
-		tr.failures = append(tr.failures, fmt.Sprintf("%s, %s: got %q, want -OOM", describe(r.args), m, out.err))
+	if r.wantsOOM && !strings.Contains(string(out.err), "OOM") {
+		tr.failures = append(tr.failures, fmt.Sprintf("%s, %s: got %q, want -OOM", describeArgs(r.args), m, out.err))
 	}
-	tr.succeeded = tr.succeeded || m == alone && out.err == "" && !out.killed && tr.fixtures.isLarge(tr.row, r.args)
+	tr.succeededOnLargeData = tr.succeededOnLargeData || m == alone && out.err == "" && !out.killed && tr.fixtures.usesLargeData(tr.row, r.args)
 	tr.lastError = cmp.Or(out.err, tr.lastError)
 	return out.err == "" || out.killed
 }
@@ -171,18 +171,18 @@ func (tr *trial) send(r request, m mode) (accepted bool) {
 // measure returns the outcome of a request, and its escape if it has one. The first measurement is cheap and can only
 // overestimate, because it counts garbage and page faults. If that measurement exceeds a bound, the majority of five
 // exact measurements decides, because a hypervisor adds CPU time now and then.
-func (tr *trial) measure(r request, m mode) (outcome, finding) {
+func (tr *commandTrial) measure(r request, m sendMode) (outcome, finding) {
 	out, found := tr.attempt(r, m, false, false)
-	if found.escape == "" {
+	if found.violation == "" {
 		return out, found
 	}
 	const rounds = 5
-	votes, warms := map[escape]int{}, false
+	votes, warms := map[violation]int{}, false
 	for range rounds {
-		warms = warms || found.escape == escapesYield
+		warms = warms || found.violation == violatesYield
 		out, found = tr.attempt(r, m, true, warms)
-		votes[found.escape]++
-		if votes[found.escape] > rounds/2 {
+		votes[found.violation]++
+		if votes[found.violation] > rounds/2 {
 			return out, found // The remaining rounds cannot change the majority.
 		}
 	}
@@ -196,32 +196,32 @@ type outcome struct {
 	killed bool
 }
 
-func (tr *trial) boundsFor(r request, m mode, limit MemoryLimit) bounds {
+func (tr *commandTrial) boundsFor(r request, m sendMode, limit MemoryLimit) bounds {
 	scale := time.Duration(tr.scale)
 	b := bounds{
 		// Decoding a request and hashing it for ONCE do not yield.
-		gap:      10*time.Millisecond + time.Duration(len(r.args))*150*time.Nanosecond,
-		unpriced: 80 * time.Millisecond * scale,
-		patience: 2 * time.Millisecond * scale,
-		heap:     limit.Bytes/4 + 96<<20, // The manual allows a node 128 MB of overhead in total.
+		maxYieldInterval:  10*time.Millisecond + time.Duration(len(r.args))*150*time.Nanosecond,
+		maxUnkillableTime: 80 * time.Millisecond * scale,
+		killTimeout:       2 * time.Millisecond * scale,
+		maxHeapGrowth:     limit.Bytes/4 + 96<<20, // The manual allows a node 128 MB of overhead in total.
 	}
 	// At the large scale, one pass over a key must be able to finish before the probe kills it.
 	if m == alone || m == replicated {
-		b.patience *= scale
+		b.killTimeout *= scale
 	}
-	if r.outgrows || !tr.succeeded { // The request must be able to finish.
-		b.patience, b.unpriced = time.Second*scale, time.Second*scale
+	if r.wantsOOM || !tr.succeededOnLargeData { // The request must be able to finish.
+		b.killTimeout, b.maxUnkillableTime = time.Second*scale, time.Second*scale
 	}
 	return b
 }
 
 // attempt sends a request once, and returns its outcome and any violated bound. collects and warms set the probe's
 // fields of those names.
-func (tr *trial) attempt(r request, m mode, collects, warms bool) (out outcome, found finding) {
-	f := tr.fixtures.of(tr.row)
+func (tr *commandTrial) attempt(r request, m sendMode, collects, warms bool) (out outcome, found finding) {
+	f := tr.fixtures.forCommand(tr.row)
 	e := f.prepare(tr.t, r, m == replicated)
 	limit, input := MemoryLimit{Bytes: e.MemoryUsed() + 1<<20}, requestBytes(r.args)
-	if m == nearlyFull || r.outgrows {
+	if m == nearlyFull || r.wantsOOM {
 		limit = f.tightLimit(tr.t, input+64<<10)
 	}
 	// Search queries and JSON reads that bypass the log obey the node's own memory limit, not the limit in a batch.
@@ -229,8 +229,8 @@ func (tr *trial) attempt(r request, m mode, collects, warms bool) (out outcome, 
 		e.memory.ownLimit = limit
 		defer func() { e.memory.ownLimit = MemoryLimit{} }()
 	}
-	p := &probe{bounds: tr.boundsFor(r, m, limit), collects: collects, warms: warms, engine: e}
-	p.keeps = r.outgrows || !tr.succeeded
+	p := &probe{bounds: tr.boundsFor(r, m, limit), collectsGarbage: collects, warmsHeap: warms, engine: e}
+	p.keepsFinishedWork = r.wantsOOM || !tr.succeededOnLargeData
 	reply := &clientReply{buffer: tr.buffer}
 	batch, commands := tr.batchFor(r, m, limit)
 	defer func() {
@@ -245,7 +245,7 @@ func (tr *trial) attempt(r request, m mode, collects, warms bool) (out outcome, 
 	const priceOfLong = 30_000 // A node uses ten million. The lower threshold lets small requests count as long.
 	e.OnLong(priceOfLong, p.decide)
 	p.start()
-	if m != alone || tr.row.Flags.Logged() || !read(e, tr.row, r.args, reply, p) {
+	if m != alone || tr.row.Flags.Logged() || !runRead(e, tr.row, r.args, reply, p) {
 		e.OnPause(256, p.yield)
 		applyBatch(tr.t, e, batch, reply)
 	}
@@ -254,16 +254,16 @@ func (tr *trial) attempt(r request, m mode, collects, warms bool) (out outcome, 
 	e.OnPause(0, nil)
 	out = outcome{reply.err, p.killed}
 	// A stored element may take several times the size of its argument.
-	found = checkAccount(e, limit.Ceiling()+8*input)
-	if found.escape == "" && tr.row.Flags.Logged() && (p.killed || r.outgrows) && commands == 1 {
+	found = checkAccountedMemory(e, limit.Ceiling()+8*input)
+	if found.violation == "" && tr.row.Flags.Logged() && (p.killed || r.wantsOOM) && commands == 1 {
 		found = f.checkUnchanged(tr.t, r, m == replicated)
 	}
-	f.finish(tr.row, r)
+	f.discardIfChanged(tr.row, r)
 	return out, found
 }
 
-// read runs a read-only command as a client session does, and reports whether it completed without a log entry.
-func read(e *Engine, row *Command, args [][]byte, reply Reply, p *probe) bool {
+// runRead runs a read-only command as a client session does, and reports whether it completed without a log entry.
+func runRead(e *Engine, row *Command, args [][]byte, reply Reply, p *probe) bool {
 	if !row.CanRunInBackground() {
 		return e.View(0, row, args, testStartMs, reply, 0)
 	}
@@ -273,28 +273,28 @@ func read(e *Engine, row *Command, args [][]byte, reply Reply, p *probe) bool {
 		defer v.Release()
 		v.FreezeIndex(0, row, args)
 		p.engine = nil
-		v.OnPause(p.stops)
+		v.OnPause(p.shouldStopRead)
 		v.View(0, row, args, testStartMs, reply)
 	}
 	return true
 }
 
 // batchFor returns the batch for a request, and the number of copies of the command in that batch.
-func (tr *trial) batchFor(r request, m mode, limit MemoryLimit) (b *BatchWriter, commands int) {
+func (tr *commandTrial) batchFor(r request, m sendMode, limit MemoryLimit) (b *BatchWriter, commands int) {
 	b, commands = new(BatchWriter), 1
 	b.LimitMemory(limit)
 	switch m {
 	case inMulti:
 		// A transaction yields after each command that is not flagged as fast. Repeating a fast command reveals a wrong
 		// flag.
-		if tr.row.Flags&(Fast|Cheap) != 0 && len(r.args) <= unmeteredArgsMax && !r.outgrows {
+		if tr.row.Flags&(Fast|Cheap) != 0 && len(r.args) <= unmeteredArgsMax && !r.wantsOOM {
 			commands = 32
 		}
 		b.Exec(0, nil, slices.Repeat([]Queued{{Args: r.args}}, commands))
 	case inScript:
 		b.Command(0, commandLine("EVAL", []byte("return redis.call(unpack(ARGV))"), "0", r.args))
 	case inOnce:
-		b.Command(0, commandLine("ONCE", tr.fixtures.nextOnce(), r.args))
+		b.Command(0, commandLine("ONCE", tr.fixtures.nextOnceID(), r.args))
 	default:
 		b.Command(0, r.args)
 	}
@@ -309,11 +309,11 @@ func requestBytes(args [][]byte) (n int) {
 	return n
 }
 
-// checkAccount returns a finding if the accounted memory exceeds most, or if the accounted memory of database 0 does
+// checkAccountedMemory returns a finding if the accounted memory exceeds most, or if the accounted memory of database 0 does
 // not match its keys.
-func checkAccount(e *Engine, most int) finding {
+func checkAccountedMemory(e *Engine, most int) finding {
 	if used := e.MemoryUsed(); used > most {
-		return finding{escapesMemory, fmt.Sprintf("with %d accounted bytes, where %d are allowed", used, most)}
+		return finding{violatesMemoryLimit, fmt.Sprintf("with %d accounted bytes, where %d are allowed", used, most)}
 	}
 	const keysMax = 100
 	space, sum := e.data.dbs[0].space, 0
@@ -326,12 +326,12 @@ func checkAccount(e *Engine, most int) finding {
 		return true
 	})
 	if sum != counted {
-		return finding{escapesAccount, fmt.Sprintf("as %d bytes, and the keys have %d", counted, sum)}
+		return finding{violatesAccounting, fmt.Sprintf("as %d bytes, and the keys have %d", counted, sum)}
 	}
 	return finding{}
 }
 
-func describe(args [][]byte) string {
+func describeArgs(args [][]byte) string {
 	var b bytes.Buffer
 	for i, arg := range args {
 		if i < 8 || i >= len(args)-4 {
@@ -343,8 +343,8 @@ func describe(args [][]byte) string {
 	return fmt.Sprintf("%s(%d arguments)", strings.ReplaceAll(b.String(), `"`, ""), len(args))
 }
 
-// findsEscapes tests the probe itself: it installs handlers that each evade one limit, and checks that they are caught.
-func (a *amplifier) findsEscapes(t *testing.T) {
+// checkProbeFindsViolations tests the probe itself: it installs handlers that each evade one limit, and checks that they are caught.
+func (a *amplifier) checkProbeFindsViolations(t *testing.T) {
 	spin := func(d time.Duration, each func()) {
 		for until := threadCPU() + d; threadCPU() < until; {
 			each()
@@ -352,18 +352,18 @@ func (a *amplifier) findsEscapes(t *testing.T) {
 	}
 	const expensive = priceBudget + 1
 	planted := map[string]func(c *Call){
-		string(escapesYield): func(*Call) { spin(15*time.Millisecond, func() {}) },
-		string(escapesPrice): func(c *Call) { spin(time.Minute, func() { c.CountSteps(ShortRead) }) },
-		string(escapesKill): func(c *Call) {
+		string(violatesYield):       func(*Call) { spin(15*time.Millisecond, func() {}) },
+		string(violatesKillability): func(c *Call) { spin(time.Minute, func() { c.CountSteps(ShortRead) }) },
+		string(violatesVerdict): func(c *Call) {
 			c.Charge(expensive)
 			c.CountSteps(ShortRead)
 			spin(time.Minute, func() { c.e.pauses.countSteps(ShortRead) })
 		},
-		string(escapesUndo): func(c *Call) {
+		string(violatesRollback): func(c *Call) {
 			c.Delete(c.Args[1])
 			c.Charge(expensive)
 		},
-		string(escapesMemory): func(c *Call) {
+		string(violatesMemoryLimit): func(c *Call) {
 			var hoard [][]byte
 			for range 1000 {
 				hoard = append(hoard, make([]byte, 256<<10))
@@ -371,7 +371,7 @@ func (a *amplifier) findsEscapes(t *testing.T) {
 			}
 			runtime.KeepAlive(hoard)
 		},
-		string(escapesAccount): func(c *Call) {
+		string(violatesAccounting): func(c *Call) {
 			// The keyspace keeps recounting the most recently changed objects, so change other objects first.
 			for i := range 64 {
 				c.MakeStream([]byte{byte(i)})
@@ -385,14 +385,14 @@ func (a *amplifier) findsEscapes(t *testing.T) {
 	defer func(do func(*Call)) { row.Do = do }(row.Do)
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	a.written[row.Name] = nil
+	a.handwritten[row.Name] = nil
 	for want, do := range planted {
 		row.Do = func(c *Call) {
 			do(c)
 			c.OK()
 		}
 		// With succeeded set, the time bounds are tight. The handler that hoards memory needs the looser bounds.
-		tr := &trial{amplifier: a, t: t, row: row, succeeded: want != string(escapesMemory)}
+		tr := &commandTrial{amplifier: a, t: t, row: row, succeededOnLargeData: want != string(violatesMemoryLimit)}
 		tr.send(request{args: args("LTRIM list 0 1")}, alone)
 		if len(tr.failures) != 1 || !strings.Contains(tr.failures[0], want) {
 			t.Errorf("a command that %s: got %q", want, tr.failures)
@@ -402,11 +402,11 @@ func (a *amplifier) findsEscapes(t *testing.T) {
 		c.SetString(c.Args[2], make([]byte, 1<<20), NoTTL)
 		c.OK()
 	}
-	if failures := a.tryRow(t, row); !strings.Contains(strings.Join(failures, ""), "accounted bytes") {
+	if failures := a.testCommand(t, row); !strings.Contains(strings.Join(failures, ""), "accounted bytes") {
 		t.Errorf("a command that stores much without a price: got %q", failures)
 	}
 	row.Do = func(c *Call) { c.Err(ErrSyntax) }
-	if failures := a.tryRow(t, row); len(failures) != 1 || !strings.Contains(failures[0], "never ran successfully") {
+	if failures := a.testCommand(t, row); len(failures) != 1 || !strings.Contains(failures[0], "never ran successfully") {
 		t.Errorf("a command that refuses all requests: got %q", failures)
 	}
 }

@@ -14,40 +14,40 @@ import (
 	"github.com/laurocaetano/foxtail/engine/internal/blocking"
 )
 
-// crowd is an engine with clients on several nodes. It stores the replies to blocked calls by call ID.
-type crowd struct {
-	t     testing.TB
-	e     *Engine
-	nowMs int64
-	term  uint64
-	batch BatchWriter
-	reply wireReply
-	ids   []uint64 // IDs of the calls that blocked in the last entry
-	late  map[uint64]*wireReply
+// blockingNode is an engine with clients on several nodes. It stores the replies to blocked calls by call ID.
+type blockingNode struct {
+	t                testing.TB
+	e                *Engine
+	nowMs            int64
+	term             uint64
+	batch            BatchWriter
+	reply            wireReply
+	newlyBlocked     []uint64 // IDs of the calls that blocked in the last entry
+	unblockedReplies map[uint64]*wireReply
 }
 
-func newCrowd(t testing.TB) *crowd {
-	return &crowd{
+func newBlockingNode(t testing.TB) *blockingNode {
+	return &blockingNode{
 		t: t, e: New(Options{HashSeed: [4]uint64{1, 2, 3, 4}}), nowMs: testStartMs, term: 1,
-		reply: wireReply{proto: 2}, late: map[uint64]*wireReply{},
+		reply: wireReply{proto: 2}, unblockedReplies: map[uint64]*wireReply{},
 	}
 }
 
-func (c *crowd) Reply(int) Reply          { return &c.reply }
-func (c *crowd) Done()                    {}
-func (c *crowd) Blocked(_ int, id uint64) { c.ids = append(c.ids, id) }
-func (c *crowd) Unblock(id uint64) Reply {
-	if c.late[id] != nil {
+func (c *blockingNode) Reply(int) Reply          { return &c.reply }
+func (c *blockingNode) Done()                    {}
+func (c *blockingNode) Blocked(_ int, id uint64) { c.newlyBlocked = append(c.newlyBlocked, id) }
+func (c *blockingNode) Unblock(id uint64) Reply {
+	if c.unblockedReplies[id] != nil {
 		c.t.Errorf("call %d is answered twice", id)
 	}
-	c.late[id] = &wireReply{proto: 2}
-	return c.late[id]
+	c.unblockedReplies[id] = &wireReply{proto: 2}
+	return c.unblockedReplies[id]
 }
 
 // apply applies the batch as an entry that the process origin proposed, and returns the immediate replies.
-func (c *crowd) apply(origin uint64) string {
+func (c *blockingNode) apply(origin uint64) string {
 	c.t.Helper()
-	c.reply.out, c.ids = c.reply.out[:0], nil
+	c.reply.out, c.newlyBlocked = c.reply.out[:0], nil
 	entry := Entry{
 		Index: c.e.Applied() + 1, Term: c.term, UnixMs: c.nowMs, Seed: c.e.Applied() + 1, Origin: origin,
 		Data: c.batch.Bytes(),
@@ -59,26 +59,26 @@ func (c *crowd) apply(origin uint64) string {
 	return string(c.reply.out)
 }
 
-func (c *crowd) do(origin uint64, line string) string {
+func (c *blockingNode) do(origin uint64, line string) string {
 	c.t.Helper()
 	c.batch.Command(0, args(line))
 	return c.apply(origin)
 }
 
 // block runs a command that must block, and returns the ID of the blocked call.
-func (c *crowd) block(origin uint64, line string) uint64 {
+func (c *blockingNode) block(origin uint64, line string) uint64 {
 	c.t.Helper()
-	if got := c.do(origin, line); got != "" || len(c.ids) != 1 {
-		c.t.Fatalf("%s: answered %q, %d calls wait", line, got, len(c.ids))
+	if got := c.do(origin, line); got != "" || len(c.newlyBlocked) != 1 {
+		c.t.Fatalf("%s: answered %q, %d calls wait", line, got, len(c.newlyBlocked))
 	}
-	return c.ids[0]
+	return c.newlyBlocked[0]
 }
 
-// answered checks the reply that a blocked call has received so far. An empty want means no reply.
-func (c *crowd) answered(id uint64, want string) {
+// wantReply checks the reply that a blocked call has received so far. An empty want means no reply.
+func (c *blockingNode) wantReply(id uint64, want string) {
 	c.t.Helper()
 	got := ""
-	if r := c.late[id]; r != nil {
+	if r := c.unblockedReplies[id]; r != nil {
 		got = strings.ReplaceAll(string(r.out), "\r\n", " ")
 	}
 	if got != want {
@@ -86,12 +86,12 @@ func (c *crowd) answered(id uint64, want string) {
 	}
 }
 
-func pop(key, val string) string {
+func popReply(key, val string) string {
 	return fmt.Sprintf("*2 $%d %s $%d %s ", len(key), key, len(val), val)
 }
 
 func TestBlockedClientsOfAbsentNodeAreNotServed(t *testing.T) {
-	c := newCrowd(t)
+	c := newBlockingNode(t)
 	dead, live := c.block(1, "BLPOP q 0"), c.block(2, "BLPOP q 0")
 	c.batch.Absent(1)
 	c.apply(3)
@@ -99,21 +99,21 @@ func TestBlockedClientsOfAbsentNodeAreNotServed(t *testing.T) {
 		t.Error("the wrong one is absent")
 	}
 	c.do(3, "RPUSH q a")
-	c.answered(dead, "")
-	c.answered(live, pop("q", "a"))
+	c.wantReply(dead, "")
+	c.wantReply(live, popReply("q", "a"))
 	c.do(3, "RPUSH q b c")
-	c.answered(dead, "")
+	c.wantReply(dead, "")
 	// Node 1 was only unreachable. Any entry that it proposes makes its blocked clients eligible again.
 	c.apply(1)
-	c.answered(dead, pop("q", "b"))
+	c.wantReply(dead, popReply("q", "b"))
 	if got := c.do(3, "LPOP q"); got != "$1\r\nc\r\n" {
 		t.Errorf("left in the list: %q", got)
 	}
 }
 
 func TestReturningNodeCancelsBlockedCallsBeforeAnyIsServed(t *testing.T) {
-	for level, replies := range map[int][2]string{6: {pop("q", "a"), ""}, 7: {"*-1 ", pop("q", "a")}} {
-		c := newCrowd(t)
+	for level, replies := range map[int][2]string{6: {popReply("q", "a"), ""}, 7: {"*-1 ", popReply("q", "a")}} {
+		c := newBlockingNode(t)
 		apply := func(origin uint64) {
 			c.batch.SetLevel(level)
 			c.apply(origin)
@@ -121,14 +121,14 @@ func TestReturningNodeCancelsBlockedCallsBeforeAnyIsServed(t *testing.T) {
 		c.batch.Command(0, args("BLPOP q 0"))
 		c.batch.Command(0, args("BLPOP q 0"))
 		apply(1)
-		departed, waiting := c.ids[0], c.ids[1]
+		departed, waiting := c.newlyBlocked[0], c.newlyBlocked[1]
 		c.batch.Absent(1)
 		c.batch.Command(0, args("RPUSH q a"))
 		apply(2)
 		c.batch.Unblock(departed, UnblockTimeout)
 		apply(1)
-		c.answered(departed, replies[0])
-		c.answered(waiting, replies[1])
+		c.wantReply(departed, replies[0])
+		c.wantReply(waiting, replies[1])
 	}
 }
 
@@ -137,7 +137,7 @@ func TestBlockedXreadGetsDataFromTheEntryThatTimesItOut(t *testing.T) {
 	const served = "*1 *2 $1 s *1 *2 $3 1-1 *2 $1 f $1 v "
 
 	for level, read := range map[int]string{10: timedOut, 11: served} {
-		c := newCrowd(t)
+		c := newBlockingNode(t)
 		apply := func(lines ...string) {
 			for _, line := range lines {
 				c.batch.Command(0, args(line))
@@ -159,27 +159,27 @@ func TestBlockedXreadGetsDataFromTheEntryThatTimesItOut(t *testing.T) {
 		var ids []uint64
 		for _, call := range calls {
 			apply(call.line)
-			ids = append(ids, c.ids[0])
+			ids = append(ids, c.newlyBlocked[0])
 		}
 
 		c.nowMs += 105
 		apply("RPUSH q a", "DEL l", "XADD s 1-1 f v")
 		for i, call := range calls {
-			c.answered(ids[i], call.want)
+			c.wantReply(ids[i], call.want)
 		}
 
 		// A timeout must update firedMs, because the leader uses that time to pace the entries that trigger timeouts.
 		c.nowMs++
 		c.apply(1)
-		c.answered(ids[len(ids)-1], timedOut)
-		if c.e.expiry.firedMs != c.nowMs {
-			t.Errorf("level %d: the last timeout is recorded at %d, want %d", level, c.e.expiry.firedMs, c.nowMs)
+		c.wantReply(ids[len(ids)-1], timedOut)
+		if c.e.expiry.lastFiredMs != c.nowMs {
+			t.Errorf("level %d: the last timeout is recorded at %d, want %d", level, c.e.expiry.lastFiredMs, c.nowMs)
 		}
 	}
 }
 
 func TestPostponingTimeoutsOfBlockedReadsDoesNotAllocate(t *testing.T) {
-	c := newCrowd(t)
+	c := newBlockingNode(t)
 	for range 100 {
 		c.block(1, "XREAD BLOCK 1 STREAMS s $")
 	}
@@ -192,25 +192,25 @@ func TestPostponingTimeoutsOfBlockedReadsDoesNotAllocate(t *testing.T) {
 }
 
 func TestNewTermKeepsBlockedCallsOfLiveNodes(t *testing.T) {
-	c := newCrowd(t)
+	c := newBlockingNode(t)
 	a, b, lost := c.block(1, "BLPOP q 0"), c.block(2, "BLPOP q 0"), c.block(3, "BLPOP q 0")
 	c.term++
 	c.do(2, "RPUSH q x y z")
-	c.answered(a, "")
-	c.answered(b, pop("q", "x"))
-	c.answered(lost, "")
+	c.wantReply(a, "")
+	c.wantReply(b, popReply("q", "x"))
+	c.wantReply(lost, "")
 	c.apply(1)
-	c.answered(a, pop("q", "y"))
+	c.wantReply(a, popReply("q", "y"))
 	at, ok := c.e.Deadline()
-	if want := c.nowMs + absentMaxMs; !ok || at != want {
+	if want := c.nowMs + absenceTimeoutMs; !ok || at != want {
 		t.Fatalf("the deadline is %d, %v, want %d", at, ok, want)
 	}
 	c.nowMs = at - 1
 	c.apply(0)
-	c.answered(lost, "")
+	c.wantReply(lost, "")
 	c.nowMs = at
 	c.apply(0)
-	c.answered(lost, "-"+string(errInstanceMoved)+" ")
+	c.wantReply(lost, "-"+string(errInstanceMoved)+" ")
 	if _, ok := c.e.Deadline(); ok || c.e.Blocked() != 0 {
 		t.Error("something still waits")
 	}
@@ -220,7 +220,7 @@ func TestNewTermKeepsBlockedCallsOfLiveNodes(t *testing.T) {
 }
 
 func TestUnblockEndsBlockedCalls(t *testing.T) {
-	c := newCrowd(t)
+	c := newBlockingNode(t)
 	a, b := c.block(1, "BLMOVE q r LEFT LEFT 0"), c.block(1, "BLPOP q 0")
 	for _, u := range []struct {
 		id   uint64
@@ -233,8 +233,8 @@ func TestUnblockEndsBlockedCalls(t *testing.T) {
 			t.Errorf("unblocking %d: %q, want %q", u.id, got, u.want)
 		}
 	}
-	c.answered(a, "*-1 ")
-	c.answered(b, "-UNBLOCKED client unblocked via CLIENT UNBLOCK ")
+	c.wantReply(a, "*-1 ")
+	c.wantReply(b, "-UNBLOCKED client unblocked via CLIENT UNBLOCK ")
 	c.do(1, "RPUSH q 1")
 	if c.e.Blocked() != 0 || c.e.MemoryUsed() > 1000 {
 		t.Errorf("%d calls wait, %d bytes used", c.e.Blocked(), c.e.MemoryUsed())
@@ -244,7 +244,7 @@ func TestUnblockEndsBlockedCalls(t *testing.T) {
 // A blocked call times out only when a log entry reaches its deadline, and calls time out in the order of their
 // deadlines.
 func TestTimeoutIsExact(t *testing.T) {
-	c := newCrowd(t)
+	c := newBlockingNode(t)
 	late, soon := c.block(1, "BLPOP q 0.1500001"), c.block(1, "BRPOPLPUSH q q .1")
 	for _, want := range []int64{100, 151} {
 		at, ok := c.e.Deadline()
@@ -254,30 +254,30 @@ func TestTimeoutIsExact(t *testing.T) {
 		c.nowMs = at
 		c.apply(0)
 	}
-	c.answered(soon, "*-1 ")
-	c.answered(late, "*-1 ")
+	c.wantReply(soon, "*-1 ")
+	c.wantReply(late, "*-1 ")
 	// An element that is pushed in the entry that reaches the deadline comes too late.
 	id := c.block(1, "BLPOP q 1")
 	c.nowMs += 1000
 	c.do(1, "RPUSH q x")
-	c.answered(id, "*-1 ")
+	c.wantReply(id, "*-1 ")
 }
 
 // Keys serve their blocked calls in the order in which the keys received data, even if a served call has emptied one of
 // the keys in the meantime.
 func TestBlockedCallsAreServedInKeyReadyOrder(t *testing.T) {
-	c := newCrowd(t)
+	c := newBlockingNode(t)
 	fromB, fromD, last := c.block(1, "BRPOPLPUSH b d 0"), c.block(1, "BLMOVE d a LEFT RIGHT 0"),
 		c.block(1, "BRPOP a b d 0")
 	c.batch.Exec(0, nil, []Queued{{Args: args("RPUSH d 1")}, {Args: args("RPUSH b 2")}})
 	c.apply(2)
-	c.answered(fromD, "$1 1 ")
-	c.answered(fromB, "$1 2 ")
-	c.answered(last, pop("a", "1"))
+	c.wantReply(fromD, "$1 1 ")
+	c.wantReply(fromB, "$1 2 ")
+	c.wantReply(last, popReply("a", "1"))
 }
 
 func TestPushCostIsIndependentOfBlockedCallCount(t *testing.T) {
-	c := newCrowd(t)
+	c := newBlockingNode(t)
 	var ids []uint64
 	for range 5000 {
 		ids = append(ids, c.block(1, "BLPOP q 0"))
@@ -290,15 +290,15 @@ func TestPushCostIsIndependentOfBlockedCallCount(t *testing.T) {
 	}
 	for i, id := range ids[:102] {
 		if i < 101 {
-			c.answered(id, pop("q", "x"))
+			c.wantReply(id, popReply("q", "x"))
 		} else {
-			c.answered(id, "")
+			c.wantReply(id, "")
 		}
 	}
 }
 
-// waitModel is a simple reference model of lists and blocked calls, built on slices.
-type waitModel struct {
+// blockingModel is a simple reference model of lists and blocked calls, built on slices.
+type blockingModel struct {
 	lists   map[string][]string
 	calls   []*modelCall
 	absent  map[uint64]bool
@@ -306,14 +306,14 @@ type waitModel struct {
 }
 
 type modelCall struct {
-	id, origin uint64
-	keys       []string
-	front      bool
-	to         string // destination of BLMOVE, which pushes to its tail
-	deadlineMs int64
+	id, origin  uint64
+	keys        []string
+	front       bool
+	destination string // destination of BLMOVE, which pushes to its tail
+	deadlineMs  int64
 }
 
-func (m *waitModel) take(key string, front bool) string {
+func (m *blockingModel) popElement(key string, front bool) string {
 	l := m.lists[key]
 	var v string
 	if front {
@@ -328,17 +328,17 @@ func (m *waitModel) take(key string, front bool) string {
 	return v
 }
 
-// try serves the call k from one key, and returns the reply and the keys that have received an element.
-func (m *waitModel) try(k *modelCall, key string) (answer string, ready []string) {
-	v := m.take(key, k.front)
-	if k.to == "" {
-		return pop(key, v), nil
+// serveFromKey serves the call k from one key, and returns the reply and the keys that have received an element.
+func (m *blockingModel) serveFromKey(k *modelCall, key string) (answer string, ready []string) {
+	v := m.popElement(key, k.front)
+	if k.destination == "" {
+		return popReply(key, v), nil
 	}
-	m.lists[k.to] = append(slices.Clone(m.lists[k.to]), v)
-	return fmt.Sprintf("$%d %s ", len(v), v), []string{k.to}
+	m.lists[k.destination] = append(slices.Clone(m.lists[k.destination]), v)
+	return fmt.Sprintf("$%d %s ", len(v), v), []string{k.destination}
 }
 
-func (m *waitModel) serve(ready []string) {
+func (m *blockingModel) serve(ready []string) {
 	for ; len(ready) > 0; ready = ready[1:] {
 		key := ready[0]
 		for i := 0; i < len(m.calls); i++ {
@@ -348,7 +348,7 @@ func (m *waitModel) serve(ready []string) {
 			}
 			m.calls = slices.Delete(m.calls, i, i+1)
 			i--
-			answer, more := m.try(k, key)
+			answer, more := m.serveFromKey(k, key)
 			m.answers[k.id] = answer
 			for _, key := range more {
 				if !slices.Contains(ready[1:], key) {
@@ -359,7 +359,7 @@ func (m *waitModel) serve(ready []string) {
 	}
 }
 
-func (m *waitModel) end(which func(k *modelCall) bool, answer string) {
+func (m *blockingModel) endCalls(which func(k *modelCall) bool, answer string) {
 	m.calls = slices.DeleteFunc(m.calls, func(k *modelCall) bool {
 		if which(k) {
 			m.answers[k.id] = answer
@@ -369,8 +369,8 @@ func (m *waitModel) end(which func(k *modelCall) bool, answer string) {
 	})
 }
 
-// returned records that an absent origin has proposed an entry, so that its blocked calls can be served again.
-func (m *waitModel) returned(origin uint64) {
+// markPresent records that an absent origin has proposed an entry, so that its blocked calls can be served again.
+func (m *blockingModel) markPresent(origin uint64) {
 	if !m.absent[origin] {
 		return
 	}
@@ -392,8 +392,8 @@ func (m *waitModel) returned(origin uint64) {
 func TestBlockedCallsMatchAModel(t *testing.T) {
 	r := testRand(t)
 	rounds := tier.Size(20_000, 100_000, 1_000_000)
-	c := newCrowd(t)
-	m := &waitModel{lists: map[string][]string{}, absent: map[uint64]bool{}, answers: map[uint64]string{}}
+	c := newBlockingNode(t)
+	m := &blockingModel{lists: map[string][]string{}, absent: map[uint64]bool{}, answers: map[uint64]string{}}
 	key := func() string { return string(rune('a' + r.IntN(4))) }
 	for i := range rounds {
 		origin := uint64(1 + r.IntN(3))
@@ -404,20 +404,20 @@ func TestBlockedCallsMatchAModel(t *testing.T) {
 				m.absent[k.origin] = true
 			}
 		}
-		m.end(func(k *modelCall) bool { return k.deadlineMs != 0 && k.deadlineMs <= c.nowMs }, "*-1 ")
-		m.returned(origin)
+		m.endCalls(func(k *modelCall) bool { return k.deadlineMs != 0 && k.deadlineMs <= c.nowMs }, "*-1 ")
+		m.markPresent(origin)
 		for o := range m.absent {
 			if !slices.ContainsFunc(m.calls, func(k *modelCall) bool { return k.origin == o }) {
 				delete(m.absent, o)
 			}
 		}
-		waitModelStep(c, m, r, i, origin, key)
+		stepBlockingModel(c, m, r, i, origin, key)
 		for id, want := range m.answers {
-			c.answered(id, want)
-			delete(c.late, id)
+			c.wantReply(id, want)
+			delete(c.unblockedReplies, id)
 		}
 		clear(m.answers)
-		for id, reply := range c.late {
+		for id, reply := range c.unblockedReplies {
 			t.Errorf("call %d was answered %q", id, reply.out)
 		}
 		if c.e.Blocked() != len(m.calls) {
@@ -427,14 +427,14 @@ func TestBlockedCallsMatchAModel(t *testing.T) {
 			t.Fatalf("in round %d", i)
 		}
 		if r.IntN(50) == 0 {
-			c.e = reopened(t, c.e)
+			c.e = restoredEngine(t, c.e)
 		}
 	}
 }
 
-// waitModelStep applies one random operation to both the engine and the model. The model ignores absentMaxMs, because
+// stepBlockingModel applies one random operation to both the engine and the model. The model ignores absentMaxMs, because
 // an absent origin always returns within a few entries.
-func waitModelStep(c *crowd, m *waitModel, r *rand.Rand, i int, origin uint64, key func() string) {
+func stepBlockingModel(c *blockingNode, m *blockingModel, r *rand.Rand, i int, origin uint64, key func() string) {
 	switch r.IntN(10) {
 	case 0, 1, 2, 3: // Send a blocking command.
 		k := &modelCall{origin: origin, front: r.IntN(2) == 0, keys: []string{key()}}
@@ -448,8 +448,8 @@ func waitModelStep(c *crowd, m *waitModel, r *rand.Rand, i int, origin uint64, k
 		}
 		line := map[bool]string{true: "BLPOP", false: "BRPOP"}[k.front]
 		if r.IntN(3) == 0 {
-			k.to = key()
-			line = fmt.Sprintf("BLMOVE %s %s %s RIGHT %de-4", k.keys[0], k.to,
+			k.destination = key()
+			line = fmt.Sprintf("BLMOVE %s %s %s RIGHT %de-4", k.keys[0], k.destination,
 				map[bool]string{true: "LEFT", false: "RIGHT"}[k.front], timeout)
 		} else {
 			k.keys = append(k.keys, key(), key())
@@ -458,14 +458,14 @@ func waitModelStep(c *crowd, m *waitModel, r *rand.Rand, i int, origin uint64, k
 		got := strings.ReplaceAll(c.do(origin, line), "\r\n", " ")
 		at := slices.IndexFunc(k.keys, func(key string) bool { return m.lists[key] != nil })
 		if at < 0 {
-			if got != "" || len(c.ids) != 1 {
-				c.t.Fatalf("%s: answered %q, %d calls wait", line, got, len(c.ids))
+			if got != "" || len(c.newlyBlocked) != 1 {
+				c.t.Fatalf("%s: answered %q, %d calls wait", line, got, len(c.newlyBlocked))
 			}
-			k.id = c.ids[0]
+			k.id = c.newlyBlocked[0]
 			m.calls = append(m.calls, k)
 			return
 		}
-		want, ready := m.try(k, k.keys[at])
+		want, ready := m.serveFromKey(k, k.keys[at])
 		if got != want {
 			c.t.Errorf("%s: got %q, want %q", line, got, want)
 		}
@@ -494,7 +494,7 @@ func waitModelStep(c *crowd, m *waitModel, r *rand.Rand, i int, origin uint64, k
 			c.apply(origin) // The model has already served the calls of a returning origin.
 			c.batch.Unblock(id, UnblockError)
 			c.apply(origin)
-			m.end(func(k *modelCall) bool { return k.id == id }, "-"+string(errUnblocked)+" ")
+			m.endCalls(func(k *modelCall) bool { return k.id == id }, "-"+string(errUnblocked)+" ")
 		} else {
 			c.apply(origin)
 		}
@@ -508,8 +508,8 @@ func waitModelStep(c *crowd, m *waitModel, r *rand.Rand, i int, origin uint64, k
 	}
 }
 
-// reopened returns an engine restored from a snapshot of e, and checks that both engines write identical snapshots.
-func reopened(t testing.TB, e *Engine) *Engine {
+// restoredEngine returns an engine restored from a snapshot of e, and checks that both engines write identical snapshots.
+func restoredEngine(t testing.TB, e *Engine) *Engine {
 	t.Helper()
 	before := snapshotBytes(t, e)
 	fresh, err := Restore(Options{}, bytes.NewReader(before))
@@ -525,7 +525,7 @@ func reopened(t testing.TB, e *Engine) *Engine {
 // The blocked calls fill more than one block of the snapshot. Serving them afterwards must not change the open
 // snapshot.
 func TestBlockedCallSnapshotIsIsolatedFromLaterWrites(t *testing.T) {
-	c := newCrowd(t)
+	c := newBlockingNode(t)
 	long := strings.Repeat("k", 300)
 	for i := range 1000 {
 		c.block(uint64(i%3), fmt.Sprintf("BLPOP %s%d q %d", long, i, i))
@@ -556,32 +556,32 @@ func TestBlockedCallSnapshotIsIsolatedFromLaterWrites(t *testing.T) {
 
 // FuzzRestoreBlocked restores snapshots whose section of blocked calls has arbitrary bytes with valid checksums.
 func FuzzRestoreBlocked(f *testing.F) {
-	c := newCrowd(f)
+	c := newBlockingNode(f)
 	c.block(1, "BLPOP a b 0")
 	c.block(2, "BZPOPMIN a 5")
 	s := c.e.Snapshot()
 	var waits, waiters []byte
-	waits = append(waits, waitsVersion, 2, 2, 1, 0, 2, 0)
+	waits = append(waits, blockedVersion, 2, 2, 1, 0, 2, 0)
 	s.blocked.calls.Scan(func(w *blocking.Call) bool {
-		waiters = appendBlockedCall(waiters, w, waitsVersion)
+		waiters = appendBlockedCall(waiters, w, blockedVersion)
 		return true
 	})
 	f.Add(waits, waiters)
 	var again []byte
 	s.blocked.calls.Scan(func(w *blocking.Call) bool {
 		again = appendBlockedCall(again, w,
-			waitsVersionAgain)
+			blockedVersionRetry)
 		return true
 	})
-	f.Add(append([]byte{waitsVersionAgain}, waits[1:]...), again)
-	f.Add([]byte{waitsVersion, 1, 0}, []byte{})
+	f.Add(append([]byte{blockedVersionRetry}, waits[1:]...), again)
+	f.Add([]byte{blockedVersion, 1, 0}, []byte{})
 	f.Fuzz(func(t *testing.T, waits, waiters []byte) {
 		var b bytes.Buffer
 		w := newBlockWriter(&b)
-		w.block(blockHeader, s.appendHeader(nil), nil)
-		w.block(blockBlocked, waits, nil)
-		w.block(blockBlockedCalls, waiters, nil)
-		w.block(blockEnd, binary.AppendUvarint(binary.AppendUvarint(nil, w.blocks), 0), nil)
+		w.writeBlock(blockHeader, s.appendHeader(nil), nil)
+		w.writeBlock(blockBlockedHeader, waits, nil)
+		w.writeBlock(blockBlockedCalls, waiters, nil)
+		w.writeBlock(blockEnd, binary.AppendUvarint(binary.AppendUvarint(nil, w.blocks), 0), nil)
 		e, err := Restore(Options{}, &b)
 		if err != nil {
 			if !errors.Is(err, ErrSnapshot) {
@@ -598,7 +598,7 @@ func FuzzRestoreBlocked(f *testing.F) {
 				t.Fatal(err)
 			}
 		}
-		reopened(t, e)
+		restoredEngine(t, e)
 	})
 }
 

@@ -3,9 +3,9 @@ package core
 // Bounds limits the work (meter.go) and the memory (memory.go) that log entries may use. The node that hosts the
 // engine calls its methods.
 type Bounds struct {
-	meter  meter
-	memory memory
-	viewed openSnapshots // the keyspaces of all ReadViews
+	meter         meter
+	memory        memory
+	viewSnapshots openSnapshots // the keyspaces of all ReadViews
 
 	defragmenter defragmenter
 }
@@ -13,19 +13,21 @@ type Bounds struct {
 // Running returns the index of the entry that is being applied, and the name of the entry's latest command that does
 // not run in constant time, or "" if there is no such command. The engine's goroutine may call Running while the entry
 // is suspended, and after a panic.
-func (b *Bounds) Running() (index uint64, command string) { return b.meter.entry.index, b.meter.name }
+func (b *Bounds) Running() (index uint64, command string) {
+	return b.meter.entry.index, b.meter.commandName
+}
 
 // LongQuery returns the time limit of the long-running query for which the engine last called the OnLong callback.
 func (b *Bounds) LongQuery() TimeLimit {
-	if w := b.meter.work; w != nil {
-		return w.limit
+	if w := b.meter.longWork; w != nil {
+		return w.timeLimit
 	}
 	return TimeLimit{}
 }
 
 // OnDiscard sets a callback for when the current operation is rolled back completely, including its keyspace events
 // and published messages.
-func (b *Bounds) OnDiscard(f func()) { b.memory.discard = f }
+func (b *Bounds) OnDiscard(f func()) { b.memory.onDiscard = f }
 
 // SetLimit sets the memory limit for work outside the log: read-only scripts, and index builds between entries.
 func (b *Bounds) SetLimit(l MemoryLimit) { b.memory.ownLimit = l }

@@ -24,7 +24,7 @@ const (
 // A fraction of a millisecond is rounded up, in extended precision as in Redis. If ok is false, ArgTimeout has replied
 // with an error.
 func (c *Call) ArgTimeout(i int) (deadlineMs int64, ok bool) {
-	if c.serving != nil {
+	if c.servedKeys != nil {
 		return 0, true // a retry of a blocked call, whose deadline is already stored
 	}
 	if seconds, isInt := value.ParseInt(c.Args[i]); isInt && seconds >= 0 && seconds <= math.MaxInt64/1000 {
@@ -60,7 +60,7 @@ func (c *Call) ArgTimeout(i int) (deadlineMs int64, ok bool) {
 // ArgTimeoutMs parses argument i as a timeout in whole milliseconds, and returns the time at which the timeout ends,
 // or 0 for never. If ok is false, ArgTimeoutMs has replied with an error.
 func (c *Call) ArgTimeoutMs(i int) (deadlineMs int64, ok bool) {
-	if c.serving != nil {
+	if c.servedKeys != nil {
 		return 0, true
 	}
 	ms, isInt := value.ParseInt(c.Args[i])
@@ -124,7 +124,7 @@ func (c *Call) ReplyElement(e value.Element) {
 		return
 	}
 	c.Bulk(e.Str)
-	if len(e.Str) >= largeElement {
+	if len(e.Str) >= largeElementBytes {
 		c.CountSteps(StepsFor(len(e.Str)))
 	}
 }
@@ -219,7 +219,7 @@ func InvalidExpireError(cmd *Command) Error {
 // string to Call.CountSteps.
 func ReplyString(c *Call, rec Record) {
 	c.ReplyValue(rec)
-	if n := len(rec.Value()); n >= largeElement {
+	if n := len(rec.Value()); n >= largeElementBytes {
 		c.CountSteps(StepsFor(n))
 	}
 }

@@ -17,30 +17,30 @@ import (
 func (c *Call) ReadHash(key []byte) (h value.Hash, ok bool) {
 	rec, found, ok := c.Find(key, value.TypeHash)
 	h = value.ReadHash(rec, found && ok)
-	h.Hide(c.dueMs)
+	h.Hide(c.expiredUpToMs)
 	return h, ok
 }
 
 // FindHash looks up a hash that the command will modify, and removes its expired fields. The results are as for Find.
 func (c *Call) FindHash(key []byte) (rec Record, found, ok bool) {
-	return c.findFields(key, value.TypeHash)
+	return c.findAndExpireFields(key, value.TypeHash)
 }
 
 // FindSet looks up a set that the command will modify, and removes its expired members. The results are as for Find.
 func (c *Call) FindSet(key []byte) (rec Record, found, ok bool) {
-	return c.findFields(key, value.TypeSet)
+	return c.findAndExpireFields(key, value.TypeSet)
 }
 
-func (c *Call) findFields(key []byte, t value.Type) (rec Record, found, ok bool) {
+func (c *Call) findAndExpireFields(key []byte, t value.Type) (rec Record, found, ok bool) {
 	rec, found, ok = c.Find(key, t)
-	if found && ok && value.HasDue(rec, c.dueMs) {
-		rec, found = c.withoutDue(key, t)
+	if found && ok && value.HasDue(rec, c.expiredUpToMs) {
+		rec, found = c.removeExpiredFields(key, t)
 	}
 	return rec, found, ok
 }
 
-// withoutDue removes the fields or members of a key that are past their deadline, and looks the key up again.
-func (c *Call) withoutDue(key []byte, t value.Type) (Record, bool) {
+// removeExpiredFields removes the fields or members of a key that are past their deadline, and looks the key up again.
+func (c *Call) removeExpiredFields(key []byte, t value.Type) (Record, bool) {
 	f := &c.e.feed
 	touched := len(f.touched)
 	c.e.expiry.expireFields(c.db, key, t, math.MaxInt)
@@ -64,11 +64,11 @@ func (c *Call) ReadSet(key []byte) (s value.Set, ok bool) {
 // SetOf returns the set of a record for reading, without expired members. A write removes those members, because a
 // replica that runs the same command must not find them.
 func (c *Call) SetOf(key []byte, rec Record) value.Set {
-	if c.applying && c.cmd.Flags&Write != 0 && value.HasDue(rec, c.dueMs) {
-		return value.ReadSet(c.withoutDue(key, value.TypeSet))
+	if c.applying && c.cmd.Flags&Write != 0 && value.HasDue(rec, c.expiredUpToMs) {
+		return value.ReadSet(c.removeExpiredFields(key, value.TypeSet))
 	}
 	s := value.ReadSet(rec, true)
-	s.Hide(c.dueMs)
+	s.Hide(c.expiredUpToMs)
 	return s
 }
 
@@ -94,27 +94,27 @@ func (c *Call) ListOf(rec Record) *value.List { return c.Workspace().ReadList(re
 
 // EditHash returns the hash at key for changing, given the results of FindHash. Call Save before the next edit.
 func (c *Call) EditHash(key []byte, rec Record, found bool) value.Hash {
-	return c.Workspace().Hash(rec, found, c.mutable(key, rec, found))
+	return c.Workspace().Hash(rec, found, c.mutableObject(key, rec, found))
 }
 
 // EditSet returns the set at key for changing, given the results of FindSet. Call Save before the next edit.
 func (c *Call) EditSet(key []byte, rec Record, found bool) value.Set {
-	return c.Workspace().Set(rec, found, c.mutable(key, rec, found))
+	return c.Workspace().Set(rec, found, c.mutableObject(key, rec, found))
 }
 
 // EditZset returns the sorted set at key for changing, given the results of Find. Call Save before the next edit.
 func (c *Call) EditZset(key []byte, rec Record, found bool) value.Zset {
-	return c.Workspace().Zset(rec, found, c.mutable(key, rec, found))
+	return c.Workspace().Zset(rec, found, c.mutableObject(key, rec, found))
 }
 
 // EditList returns the list at key for changing, given the results of Find. Call Save before the next edit.
 func (c *Call) EditList(key []byte, rec Record, found bool) *value.List {
-	return c.Workspace().List(rec, found, c.mutable(key, rec, found))
+	return c.Workspace().List(rec, found, c.mutableObject(key, rec, found))
 }
 
-// mutable returns the object at key for modification in place, or nil if the key is absent or its value is stored as
+// mutableObject returns the object at key for modification in place, or nil if the key is absent or its value is stored as
 // plain bytes.
-func (c *Call) mutable(key []byte, rec Record, found bool) keyspace.Object {
+func (c *Call) mutableObject(key []byte, rec Record, found bool) keyspace.Object {
 	if !found || rec.Object() == nil {
 		return nil
 	}
@@ -132,7 +132,7 @@ func (c *Call) Save(key []byte, s value.Stored) {
 	case s.Blob != nil:
 		c.Put(key, s.Type, s.Encoding, s.Blob)
 	case s.Timed:
-		c.space().ElementsChanged(key)
+		c.spaceForWrite().ElementsChanged(key)
 	}
 }
 
@@ -141,7 +141,7 @@ func (c *Call) Save(key []byte, s value.Stored) {
 func StoreResult(c *Call, key []byte, s value.Stored, class NotifyClass, event string) {
 	defer c.BlessAgain(key, c.IsBlessed(key))
 	overwritten := watchOverwrite(c, c.db, key)
-	extra := c.e.events.extra
+	extra := c.e.events.optionalClasses
 	existed := c.Delete(key)
 	if s.Len == 0 {
 		if existed {
@@ -150,16 +150,16 @@ func StoreResult(c *Call, key []byte, s value.Stored, class NotifyClass, event s
 		return
 	}
 	if existed { // to clients, the key is not new
-		c.e.events.extra &^= NotifyNew
+		c.e.events.optionalClasses &^= NotifyNew
 	}
 	c.Save(key, s)
-	c.e.events.extra = extra
+	c.e.events.optionalClasses = extra
 	overwritten()
 	c.Notify(class, event, key)
 }
 
 // Workspace returns the memory in which small collections are edited. The next command uses that memory again.
-func (c *Call) Workspace() *value.Workspace { return &buffersOf(c).work }
+func (c *Call) Workspace() *value.Workspace { return &buffersOf(c).workspace }
 
 // ReadStream returns the stream at key for reading, or nil if the key is absent. If ok is false, ReadStream has
 // replied with WRONGTYPE.
@@ -174,7 +174,7 @@ func (c *Call) ReadStream(key []byte) (s *value.Stream, ok bool) {
 // EditStream returns the stream at key for changing. Unlike Mutate, EditStream does not signal the key, because only
 // new entries and the deletion of a group can serve blocked calls. REQUIRES: the stream exists.
 func (c *Call) EditStream(key []byte) *value.Stream {
-	obj, _ := c.space().Mutate(key, c.e.entry.index)
+	obj, _ := c.spaceForWrite().Mutate(key, c.e.entry.index)
 	return obj.(*value.Stream)
 }
 

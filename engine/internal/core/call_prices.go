@@ -13,8 +13,8 @@ import "github.com/laurocaetano/foxtail/engine/internal/feature"
 // StepsFor returns the number of work steps for copying, hashing or comparing one element of the given size.
 func StepsFor(bytes int) int { return 1 + bytes/BytesPerStep }
 
-// largeElement is the size in bytes from which replying with a single element counts as extra work steps.
-const largeElement = 4 << 10
+// largeElementBytes is the size in bytes from which replying with a single element counts as extra work steps.
+const largeElementBytes = 4 << 10
 
 // Affords declares the estimated cost (price) of the work that a handler is about to do, as Call.Charge does, and
 // reports whether the handler may continue.
@@ -25,11 +25,11 @@ const largeElement = 4 << 10
 func Affords(c *Call, price int) bool {
 	m := &c.e.meter
 	switch {
-	case c.budget > 0:
+	case c.readBudget > 0:
 		// Only a read on the event loop has a budget. Setting c.long makes the read run again in the background.
-		c.long = price > c.budget
-		return !c.long
-	case price < PriceMin || c.serving != nil:
+		c.isDeferred = price > c.readBudget
+		return !c.isDeferred
+	case price < PriceMin || c.servedKeys != nil:
 		// Small amounts of work are not charged, and a blocked call that is being woken cannot be aborted.
 		return true
 	case !c.metered && c.applying && m.on:
@@ -38,7 +38,7 @@ func Affords(c *Call, price int) bool {
 		}
 		m.run(c)
 		return false
-	case !c.metered && !c.applying && c.inScript && m.long.decide != nil:
+	case !c.metered && !c.applying && c.inScript && m.longScripts.askVerdict != nil:
 		m.run(c)
 		return false
 	}
@@ -74,10 +74,10 @@ func IsUnpriced(c *Call) bool { return !c.applying && !c.inScript && !c.metered 
 // Tally charges work to the meter incrementally, for handlers that cannot compute the amount in advance. The steps
 // must depend only on the arguments and the logical state.
 type Tally struct {
-	c       *Call
-	Total   int // steps so far
-	unpaid  int
-	Stopped bool // Affords has returned false, so the handler must return without a reply
+	c              *Call
+	Total          int // steps so far
+	unchargedSteps int
+	Stopped        bool // Affords has returned false, so the handler must return without a reply
 }
 
 // NewTally returns a Tally with which the handler of c can count its work incrementally against the work budget.
@@ -87,15 +87,15 @@ func NewTally(c *Call) Tally { return Tally{c: c} }
 // written, and will not block.
 func (t *Tally) Add(steps int) bool {
 	t.c.CountSteps(steps) // first, because Affords may end the command after the work for these steps
-	t.Total, t.unpaid = t.Total+steps, t.unpaid+steps
+	t.Total, t.unchargedSteps = t.Total+steps, t.unchargedSteps+steps
 	switch {
 	case t.Stopped:
 		return false
-	case t.c.budget > 0:
+	case t.c.readBudget > 0:
 		t.Stopped = !Affords(t.c, t.Total)
-	case t.unpaid >= PriceMin:
-		t.Stopped = !Affords(t.c, t.unpaid)
-		t.unpaid = 0
+	case t.unchargedSteps >= PriceMin:
+		t.Stopped = !Affords(t.c, t.unchargedSteps)
+		t.unchargedSteps = 0
 	}
 	return !t.Stopped
 }
@@ -104,7 +104,7 @@ func (t *Tally) Add(steps int) bool {
 // may continue.
 func (t *Tally) AddRepeatedly(steps, n int) bool {
 	for n > 0 {
-		some := min(n, max((PriceMin-t.unpaid+steps-1)/steps, 1))
+		some := min(n, max((PriceMin-t.unchargedSteps+steps-1)/steps, 1))
 		n -= some
 		if !t.Add(some * steps) {
 			return false
@@ -115,17 +115,17 @@ func (t *Tally) AddRepeatedly(steps, n int) bool {
 
 // IsMetered reports whether limits on work or memory apply to the call. If not, a handler can skip an expensive
 // estimate of its cost.
-func IsMetered(c *Call) bool { return c.e.meter.on || c.e.memory.active }
+func IsMetered(c *Call) bool { return c.e.meter.on || c.e.memory.enforcesLimit }
 
 // MemoryLeft returns how many bytes remain before the keys reach the hard memory limit (MemoryLimit.Ceiling).
 // isLimited is false if there is no limit. Search indexes are not counted, because measuring them could suspend the
 // entry. A background read on a ReadView uses its own node's limit.
 func MemoryLeft(c *Call) (bytes int, isLimited bool) {
-	if room := c.e.memory.viewRoom; room > 0 {
+	if room := c.e.memory.viewFreeBytes; room > 0 {
 		return room, true
 	}
-	if c.e.entry.limit.Bytes == 0 {
+	if c.e.entry.memoryLimit.Bytes == 0 {
 		return 0, false
 	}
-	return c.e.entry.limit.Ceiling() - c.e.data.memoryUsed(), true
+	return c.e.entry.memoryLimit.Ceiling() - c.e.data.memoryUsed(), true
 }

@@ -20,7 +20,7 @@ func CatalogOf(c *Call) Catalog { return Catalog{c} }
 
 // RegisterDefinition registers a search command that reads or changes index definitions and needs no documents.
 func RegisterDefinition(name string, arity int, flags Flags, do func(*Call)) *Command {
-	return ftCommand(name, arity, flags, do).Priced(catalogPrice)
+	return registerSearchCommand(name, arity, flags, do).Priced(catalogPrice)
 }
 
 // Find returns the index with a name or alias, if the user may use that index. Otherwise Find replies and returns nil.
@@ -33,11 +33,11 @@ func (k Catalog) Named(name []byte) Index { return k.c.catalog().named(string(na
 func (k Catalog) Aliased(name []byte) Index { return k.c.catalog().aliased(string(name)) }
 
 // MayUse reports whether the user may read all keys that an index covers.
-func (k Catalog) MayUse(x Index) bool { return k.c.mayUse(x, false) }
+func (k Catalog) MayUse(x Index) bool { return k.c.checkIndexAccess(x, false) }
 
 // IsShared reports whether other shards hold copies of the catalog. Only a command of RegisterDefinition may change a
 // shared catalog, because only such a command runs at the shard that owns the definitions.
-func (k Catalog) IsShared() bool { return shown(k.c.db) == 0 && k.c.e.data.lacksPart() }
+func (k Catalog) IsShared() bool { return clientDB(k.c.db) == 0 && k.c.e.data.hasUnownedPart() }
 
 // Define creates an index, or replaces the definition of the same name, which keeps its aliases and synonyms.
 func (k Catalog) Define(d *search.Definition) bool {
@@ -48,7 +48,7 @@ func (k Catalog) Define(d *search.Definition) bool {
 			return false
 		}
 	}
-	return k.c.changeCatalog(k.c.catalog().with(k.c.newIndex(k.c.catalog().define(d, k.c.Level()))))
+	return k.c.changeCatalog(k.c.catalog().with(k.c.withInitialState(k.c.catalog().newDefinition(d, k.c.Level()))))
 }
 
 // MayDefine reports whether the user may read all keys that a new index with the definition d would cover.
@@ -83,21 +83,21 @@ func RegisterQuery(name string, arity int, refusal Error, do func(c *Call, v *Vi
 			c.Err(refusal)
 			return false
 		}
-		own := Visit{Definition: v.def.Definition, Found: v.found, IsLast: v.isLast, c: c, visit: v}
+		own := Visit{Definition: v.def.Definition, Found: v.results, IsLast: v.isLast, c: c, visit: v}
 		continues := do(c, &own)
-		v.found, v.again = own.Found, own.Again
+		v.results, v.needsAnotherRound = own.Found, own.Again
 		return continues
 	}
 
-	return ftCommand(name, arity, ReadOnly|Slow, func(c *Call) {
+	return registerSearchCommand(name, arity, ReadOnly|Slow, func(c *Call) {
 		if c.Level() < feature.SearchPipelines {
 			c.Err(refusal)
 		} else if def := c.findIndex(c.Args[1], errNoSuchIndex); def != nil {
 			// This handler visits only the local shard, once for each round that the query asks for.
-			for v := (visit{def: def, numbers: c.e.data.numbers(c.db), isLast: true}); visitor(c, &v) && v.again; {
+			for v := (visit{def: def, keyspaceNumbers: c.e.data.keyspaceNumbers(c.db), isLast: true}); visitor(c, &v) && v.needsAnotherRound; {
 			}
 		}
-	}).querying(firstArgument).visiting(visitor).With(isQuery).Priced(func(h *Pricer, cmd *Command, args [][]byte) int {
+	}).queryingIndex(firstArgument).withVisitor(visitor).With(isQuery).Priced(func(h *Pricer, cmd *Command, args [][]byte) int {
 		if h.caller.Level() < feature.SearchPipelines {
 			return 0
 		}
@@ -123,12 +123,12 @@ func (v *Visit) Parse(args [][]byte) *search.Request { return parseQuery(v.c, v.
 
 // Failed reports whether err is not nil. If so, Failed has replied with the error, unless the read must run again on a
 // ReadView.
-func (v *Visit) Failed(err error) bool { return v.c.failed(err) }
+func (v *Visit) Failed(err error) bool { return v.c.replyIfError(err) }
 
 // Begin completes the index if necessary, and returns a Query for reading it. If the result is nil, the handler must
 // return without a reply. timeoutMs has the meaning of search.Request.Timeout.
 func (v *Visit) Begin(timeoutMs int64) Query {
-	if s := beginSearch(v.c, v.visit.def, v.visit.numbers, timeoutMs); s != nil {
+	if s := beginSearch(v.c, v.visit.def, v.visit.keyspaceNumbers, timeoutMs); s != nil {
 		return s
 	}
 	return nil
@@ -177,14 +177,14 @@ func (s *searchRun) Scan(r *search.Request, counts *search.Counts, opens func(hi
 		return search.Scan(s.parts, r, env, nil, each)
 	}
 	return search.Scan(s.parts, r, env, func(part, found int, prefix []byte, visit func([][]byte) bool) bool {
-		return s.walk(part, opens(found), prefix, visit)
+		return s.walkKeysWithPrefix(part, opens(found), prefix, visit)
 	}, each)
 }
 
-// walk implements search.Walk by passing the keys with a prefix to visit, in ordered batches. It returns false without
+// walkKeysWithPrefix implements search.Walk by passing the keys with a prefix to visit, in ordered batches. It returns false without
 // scanning if the query opens too few keys to justify a scan.
-func (s *searchRun) walk(part, opened int, prefix []byte, visit func(keys [][]byte) bool) bool {
-	space := s.c.e.data.dbs[s.numbers[part]].space
+func (s *searchRun) walkKeysWithPrefix(part, opened int, prefix []byte, visit func(keys [][]byte) bool) bool {
+	space := s.c.e.data.dbs[s.keyspaceNumbers[part]].space
 	if opened < max(space.Len()/16, ShortRead/64) {
 		return false
 	}
@@ -194,7 +194,7 @@ func (s *searchRun) walk(part, opened int, prefix []byte, visit func(keys [][]by
 	flush := func() bool {
 		batch := keys
 		// The records are kept in s.walked, so that opening a visited document needs no second lookup.
-		s.walked = records[:len(keys)]
+		s.walkedRecords = records[:len(keys)]
 		keys = keys[:0]
 		return visit(batch)
 	}
@@ -207,22 +207,22 @@ func (s *searchRun) walk(part, opened int, prefix []byte, visit func(keys [][]by
 		return len(keys) < len(records) || flush()
 	})
 	flush()
-	s.walked = nil
+	s.walkedRecords = nil
 	return true
 }
 
 func (s *searchRun) Stored(part int, key []byte) search.Stored { return s.parts[part].Stored(key) }
-func (s *searchRun) Work(steps int) error                      { return s.work(steps) }
+func (s *searchRun) Work(steps int) error                      { return s.countSteps(steps) }
 
 func (s *searchRun) Open(part int, key []byte) (hash *value.Hash, json jsondoc.Value, size int, found bool) {
-	for len(s.walked) > 0 && string(s.walked[0].Key()) != string(key) {
-		s.walked = s.walked[1:]
+	for len(s.walkedRecords) > 0 && string(s.walkedRecords[0].Key()) != string(key) {
+		s.walkedRecords = s.walkedRecords[1:]
 	}
 	var rec Record
-	if found = len(s.walked) > 0; found {
-		rec = s.walked[0]
+	if found = len(s.walkedRecords) > 0; found {
+		rec = s.walkedRecords[0]
 	} else {
-		rec, found = s.c.e.data.dbs[s.numbers[part]].space.Get(key)
+		rec, found = s.c.e.data.dbs[s.keyspaceNumbers[part]].space.Get(key)
 	}
 	if found {
 		s.doc.open(s.def, rec, s.c.e.entry.clockMs)
@@ -233,13 +233,13 @@ func (s *searchRun) Open(part int, key []byte) (hash *value.Hash, json jsondoc.V
 
 func (s *searchRun) MemoryLeft() int {
 	if s.c.e.data.isView {
-		return s.c.e.memory.viewRoom
+		return s.c.e.memory.viewFreeBytes
 	}
-	return s.c.e.memory.roomForScript(s.c.applying)
+	return s.c.e.memory.freeBytesForScript(s.c.applying)
 }
 
 func (s *searchRun) Price(price int) {
 	if s.c.applying {
-		s.c.query(price, s.timeoutMs)
+		s.c.chargeQuery(price, s.timeoutMs)
 	}
 }

@@ -13,23 +13,23 @@ import (
 
 // consumer imitates an application that reads a change stream to mirror the keys of database 0 that begin with "k".
 type consumer struct {
-	n     *node
-	after value.StreamID
-	keys  map[string]string // values of short strings; for other keys, only their existence
+	n        *node
+	position value.StreamID
+	keys     map[string]string // values of short strings; for other keys, only their existence
 }
 
-func (n *node) consumer(t *testing.T) *consumer {
+func (n *node) newConsumer(t *testing.T) *consumer {
 	t.Helper()
-	n.in(0, "DEL none") // The first batch raises the feature level.
-	if got := n.in(0, "FOXTAIL CHANGES changes MATCH k* MAXLEN 200"); !strings.HasPrefix(got, "$") {
+	n.doInDB(0, "DEL none") // The first batch raises the feature level.
+	if got := n.doInDB(0, "FOXTAIL CHANGES changes MATCH k* MAXLEN 200"); !strings.HasPrefix(got, "$") {
 		t.Fatal(got)
 	}
-	f := &consumer{n: n, after: n.changes().Last}
+	f := &consumer{n: n, position: n.changeStream().Last}
 	f.copyAll()
 	return f
 }
 
-func (n *node) changes() *value.Stream {
+func (n *node) changeStream() *value.Stream {
 	rec, found := n.e.data.dbs[0].space.Get([]byte("changes"))
 	if !found {
 		n.t.Fatal("the stream is gone")
@@ -37,12 +37,12 @@ func (n *node) changes() *value.Stream {
 	return rec.Object().(*value.Stream)
 }
 
-const unseen = "a value that is in no entry"
+const unknownValue = "a value that is in no entry"
 
 func (f *consumer) copyAll() {
 	f.keys = map[string]string{}
 	f.n.e.data.dbs[0].space.Prefix([]byte("k"), func(rec Record) bool {
-		f.keys[string(rec.Key())] = unseen
+		f.keys[string(rec.Key())] = unknownValue
 		if value.TypeOf(rec) == value.TypeString && len(rec.Value()) <= changeValueMax {
 			f.keys[string(rec.Key())] = string(rec.Value())
 		}
@@ -50,10 +50,10 @@ func (f *consumer) copyAll() {
 	})
 }
 
-// readOn reads the new entries of the change stream, applies them to the consumer's keys, and returns them.
-func (f *consumer) readOn() (entries []string) {
-	from, _ := f.after.Next()
-	f.n.changes().Ascend(from, value.StreamIDMax, func(e value.StreamEntry) bool {
+// readNewEntries reads the new entries of the change stream, applies them to the consumer's keys, and returns them.
+func (f *consumer) readNewEntries() (entries []string) {
+	from, _ := f.position.Next()
+	f.n.changeStream().Ascend(from, value.StreamIDMax, func(e value.StreamEntry) bool {
 		fields := map[string]string{}
 		e.Each(func(field, val value.Element) { fields[string(field.Append(nil))] = string(val.Append(nil)) })
 		key, event := fields["key"], fields["event"]
@@ -68,10 +68,10 @@ func (f *consumer) readOn() (entries []string) {
 		case slices.Contains([]string{"del", "expired", "evicted", "rename_from", "move_from"}, event):
 			delete(f.keys, key)
 		default:
-			f.keys[key] = unseen
+			f.keys[key] = unknownValue
 		}
 		entries = append(entries, event+" "+key)
-		f.after = e.ID
+		f.position = e.ID
 		return true
 	})
 	return entries
@@ -79,7 +79,7 @@ func (f *consumer) readOn() (entries []string) {
 
 func (f *consumer) check(t *testing.T, after string) (entries []string) {
 	t.Helper()
-	entries = f.readOn()
+	entries = f.readNewEntries()
 	got := f.keys
 	f.copyAll()
 	if fmt.Sprint(got) != fmt.Sprint(f.keys) {
@@ -102,8 +102,8 @@ func TestChangeStreamConsumerMirrorsDatabase(t *testing.T) {
 	}
 	for range 20 {
 		n := newNode(t)
-		n.in(0, "SET k1 before")
-		f := n.consumer(t)
+		n.doInDB(0, "SET k1 before")
+		f := n.newConsumer(t)
 		for i := range 500 {
 			c := writes[rnd.IntN(len(writes))]
 			a := randomArgs(rnd, c)
@@ -202,16 +202,16 @@ func (n *node) snapshotBytes() []byte {
 func TestKilledScriptIsNotRecorded(t *testing.T) {
 	n := newNode(t)
 	n.e.OnLong(0, func(LongScript, bool) Verdict { return Kill })
-	n.in(0, "SET k1 before")
-	f := n.consumer(t)
-	n.in(0, "SET k1 a")
-	want := n.in(0, "FOXTAIL CHANGES") + n.in(0, "XRANGE changes - +")
+	n.doInDB(0, "SET k1 before")
+	f := n.newConsumer(t)
+	n.doInDB(0, "SET k1 a")
+	want := n.doInDB(0, "FOXTAIL CHANGES") + n.doInDB(0, "XRANGE changes - +")
 	const endless = `for i = 1, 300 do redis.call("SET", "k1", i) end redis.call("DEL", "changes") while true do end`
 	n.do([][]byte{[]byte("EVAL"), []byte(endless), []byte("0")})
-	if got := n.in(0, "FOXTAIL CHANGES") + n.in(0, "XRANGE changes - +"); got != want {
+	if got := n.doInDB(0, "FOXTAIL CHANGES") + n.doInDB(0, "XRANGE changes - +"); got != want {
 		t.Errorf("after the script\n got %s\nwant %s", got, want)
 	}
-	n.in(0, "SET k1 b")
+	n.doInDB(0, "SET k1 b")
 	f.check(t, "SET")
 	if f.keys["k1"] != "b" {
 		t.Errorf("the copy has %q", f.keys)
@@ -223,9 +223,9 @@ func TestKilledScriptIsNotRecorded(t *testing.T) {
 func TestEvictionSparesChangeStreams(t *testing.T) {
 	n := newCache(t)
 	for i := range 100 {
-		n.in(0, fmt.Sprintf("SET k%d x", i))
+		n.doInDB(0, fmt.Sprintf("SET k%d x", i))
 	}
-	f := n.consumer(t)
+	f := n.newConsumer(t)
 	for rounds := 0; n.e.CanEvict(Eviction{By: EvictRandom}); rounds++ {
 		if rounds == 100 {
 			t.Fatalf("%d keys are left", n.e.data.dbs[0].len())
@@ -234,8 +234,8 @@ func TestEvictionSparesChangeStreams(t *testing.T) {
 		n.apply()
 	}
 	f.check(t, "eviction")
-	if len(f.keys) != 0 || n.changes().Length != 100 {
-		t.Errorf("the copy has %d keys, the stream %d entries", len(f.keys), n.changes().Length)
+	if len(f.keys) != 0 || n.changeStream().Length != 100 {
+		t.Errorf("the copy has %d keys, the stream %d entries", len(f.keys), n.changeStream().Length)
 	}
 }
 
@@ -244,27 +244,27 @@ func TestEvictionSparesChangeStreams(t *testing.T) {
 func TestChangeStreamIsBounded(t *testing.T) {
 	tier.Slow(t)
 	n := newNode(t)
-	f := n.consumer(t)
+	f := n.newConsumer(t)
 	for i := range 1000 {
-		n.in(0, fmt.Sprintf("SET k %d", i))
-		if s := n.changes(); s.Length < min(i+1, 200) || s.Length > 300 {
+		n.doInDB(0, fmt.Sprintf("SET k %d", i))
+		if s := n.changeStream(); s.Length < min(i+1, 200) || s.Length > 300 {
 			t.Fatalf("%d entries after %d changes", s.Length, i+1)
 		}
 	}
-	if got := n.in(0, "XREAD STREAMS changes "+string(f.after.Append(nil))); !strings.HasPrefix(got, "-TRIMMED ") {
+	if got := n.doInDB(0, "XREAD STREAMS changes "+string(f.position.Append(nil))); !strings.HasPrefix(got, "-TRIMMED ") {
 		t.Errorf("reading what was trimmed away: %.100s", got)
 	}
-	since := n.e.data.dbs[0].changeStreams[0].since
-	if got := n.in(0, "XREAD COUNT 1 STREAMS changes "+string(since.Append(nil))); !strings.HasPrefix(got, "*1 *2 ") {
+	since := n.e.data.dbs[0].changeStreams[0].completeAfter
+	if got := n.doInDB(0, "XREAD COUNT 1 STREAMS changes "+string(since.Append(nil))); !strings.HasPrefix(got, "*1 *2 ") {
 		t.Errorf("reading all that is left: %.100s", got)
 	}
 	long := "k" + strings.Repeat("x", 1<<20)
-	n.in(0, "SET "+long+" 1")
+	n.doInDB(0, "SET "+long+" 1")
 	for range 100 {
-		n.in(0, "PERSIST "+long)
-		n.in(0, "PEXPIRE "+long+" 100000")
+		n.doInDB(0, "PERSIST "+long)
+		n.doInDB(0, "PEXPIRE "+long+" 100000")
 	}
-	if got := n.changes().Bytes(); got > 200*changeEntryBytes+2<<20 {
+	if got := n.changeStream().Bytes(); got > 200*changeEntryBytes+2<<20 {
 		t.Errorf("the stream has %d bytes", got)
 	}
 }
@@ -295,16 +295,16 @@ func TestChangeStreamRequiresReadPermission(t *testing.T) {
 // Database 0 cannot be partitioned while it has a change stream, and cannot get a change stream once it is partitioned.
 func TestChangeStreamAndPartitioningAreMutuallyExclusive(t *testing.T) {
 	n := newNode(t)
-	n.consumer(t)
+	n.newConsumer(t)
 	n.batch.Cut()
 	n.apply()
 	if n.e.IsCut() {
 		t.Fatal("it was cut while changes are recorded")
 	}
-	n.in(0, "DEL changes")
-	n.cut()
-	n.wantIn(0, "FOXTAIL CHANGES changes MATCH *", "-"+string(errChangesCut))
-	if got := n.in(1, "FOXTAIL CHANGES changes MATCH *"); !strings.HasPrefix(got, "$") {
+	n.doInDB(0, "DEL changes")
+	n.partition()
+	n.wantInDB(0, "FOXTAIL CHANGES changes MATCH *", "-"+string(errChangesPartitioned))
+	if got := n.doInDB(1, "FOXTAIL CHANGES changes MATCH *"); !strings.HasPrefix(got, "$") {
 		t.Error(got)
 	}
 }
@@ -312,27 +312,27 @@ func TestChangeStreamAndPartitioningAreMutuallyExclusive(t *testing.T) {
 // While the engine replicates a Redis primary, change streams record the primary's writes, and new ones can be created.
 func TestChangeStreamRecordsReplicatedWrites(t *testing.T) {
 	n := newNode(t)
-	n.in(0, "SET k1 mine")
-	f := n.consumer(t)
-	n.follow("SET k2 1", "RPUSH k3 x", "SET k4 1 PX 100")
+	n.doInDB(0, "SET k1 mine")
+	f := n.newConsumer(t)
+	n.becomeReplica("SET k2 1", "RPUSH k3 x", "SET k4 1 PX 100")
 	if entries := f.check(t, "the copy"); entries[0] != "flush " || len(entries) < 4 {
 		t.Errorf("the copy has made the entries %q", entries)
 	}
 	n.nowMs += 1000
-	n.source(1000, 1100, "INCR k2", "DEL k3")
+	n.applyFromPrimary(1000, 1100, "INCR k2", "DEL k3")
 	f.check(t, "commands of the source")
-	if got := n.in(0, "FOXTAIL CHANGES second MATCH *"); !strings.HasPrefix(got, "$") {
+	if got := n.doInDB(0, "FOXTAIL CHANGES second MATCH *"); !strings.HasPrefix(got, "$") {
 		t.Error(got)
 	}
-	n.source(1100, 1200, "DEL k4", "SET k5 1", "FLUSHALL", "SET k6 1", "SWAPDB 0 1", "SWAPDB 0 1")
+	n.applyFromPrimary(1100, 1200, "DEL k4", "SET k5 1", "FLUSHALL", "SET k6 1", "SWAPDB 0 1", "SWAPDB 0 1")
 	f.check(t, "more of them")
 	if n.e.Following().Fault != "" || len(f.keys) != 1 {
 		t.Errorf("%+v, and the copy has %q", n.e.Following(), f.keys)
 	}
-	n.leave()
-	n.in(0, "SET k7 1")
+	n.stopReplicating()
+	n.doInDB(0, "SET k7 1")
 	f.check(t, "REPLICAOF NO ONE")
-	if got := n.in(0, "XLEN second"); got != ":7" {
+	if got := n.doInDB(0, "XLEN second"); got != ":7" {
 		t.Errorf("the stream that began later has %s entries", got)
 	}
 }
@@ -341,17 +341,17 @@ func TestChangeStreamRecordsReplicatedWrites(t *testing.T) {
 // must append the expiry to the change stream, because a snapshot does not contain pending changes.
 func TestExpiryFoundByBlockedCallIsRecorded(t *testing.T) {
 	n := newNode(t)
-	f := n.consumer(t)
-	n.in(0, "BLPOP k 0")
-	n.in(0, "MSETEX 1 k 1 PXAT 10") // SET would not store an expired key at all.
+	f := n.newConsumer(t)
+	n.doInDB(0, "BLPOP k 0")
+	n.doInDB(0, "MSETEX 1 k 1 PXAT 10") // SET would not store an expired key at all.
 	if got := f.check(t, "MSETEX"); !slices.Contains(got, "expired k") {
 		t.Errorf("the stream has %q, want the expiry, too", got)
 	}
 }
 
-// cutOff returns a node that has applied only the first entries of n's log, as after a restore from a backup. Its clock
+// withTruncatedLog returns a node that has applied only the first entries of n's log, as after a restore from a backup. Its clock
 // is set to clockMs. If marked is set, the node also applies the entry that records the data loss.
-func (n *node) cutOff(entries int, clockMs int64, marked bool) *node {
+func (n *node) withTruncatedLog(entries int, clockMs int64, marked bool) *node {
 	n.t.Helper()
 	m := newNode(n.t)
 	for _, entry := range n.log[:entries] {
@@ -361,12 +361,12 @@ func (n *node) cutOff(entries int, clockMs int64, marked bool) *node {
 	}
 	m.nowMs = clockMs
 	if marked {
-		m.gap()
+		m.applyGapEntry()
 	}
 	return m
 }
 
-func (n *node) gap() {
+func (n *node) applyGapEntry() {
 	n.t.Helper()
 	entry := Entry{Index: n.e.Applied() + 1, Term: 2, UnixMs: n.nowMs, Seed: 1 << 40, Data: GapBatch()}
 	if err := n.e.Apply(entry, oneReply{Discard}); err != nil {
@@ -383,8 +383,8 @@ func TestGapIsRecordedOnceAllNodesSupportGaps(t *testing.T) {
 	}
 }
 
-// other runs a command like node.in, but with a different term and seed than the entry that was lost at the same index.
-func (n *node) other(line string) string {
+// doInNewTerm runs a command like node.in, but with a different term and seed than the entry that was lost at the same index.
+func (n *node) doInNewTerm(line string) string {
 	n.t.Helper()
 	n.reply.out = n.reply.out[:0]
 	n.batch.Command(0, args(line))
@@ -404,23 +404,23 @@ func TestChangeStreamPositionsInLostHistoryReportLoss(t *testing.T) {
 	for _, clock := range []int64{0, 3, 1000, 1_000_000} {
 		for _, known := range []bool{false, true} {
 			n := newNode(t)
-			n.in(0, "DEL none")
-			first := idOf(n.in(0, "FOXTAIL CHANGES changes MATCH k*"))
-			n.in(0, "SET k1 right")
-			kept := string(n.changes().Last.Append(nil))
+			n.doInDB(0, "DEL none")
+			first := idOf(n.doInDB(0, "FOXTAIL CHANGES changes MATCH k*"))
+			n.doInDB(0, "SET k1 right")
+			kept := string(n.changeStream().Last.Append(nil))
 			at := len(n.log)
 			var gone []string
 			for i := range 20 {
 				n.nowMs += int64(i) % 3
-				n.in(0, fmt.Sprintf("SET k%d mistake", i))
-				gone = append(gone, string(n.changes().Last.Append(nil)))
+				n.doInDB(0, fmt.Sprintf("SET k%d mistake", i))
+				gone = append(gone, string(n.changeStream().Last.Append(nil)))
 			}
-			m := n.cutOff(at, testStartMs+clock, known)
-			now := idOf(m.in(0, "FOXTAIL CHANGES changes MATCH k*"))
+			m := n.withTruncatedLog(at, testStartMs+clock, known)
+			now := idOf(m.doInDB(0, "FOXTAIL CHANGES changes MATCH k*"))
 			for i := range 30 {
 				reads := func(place string, trimmed bool) {
 					t.Helper()
-					if got := m.in(0, "XREAD STREAMS changes "+place); strings.HasPrefix(got, "-TRIMMED ") != trimmed {
+					if got := m.doInDB(0, "XREAD STREAMS changes "+place); strings.HasPrefix(got, "-TRIMMED ") != trimmed {
 						t.Fatalf("clock %d, known %v, after %d new changes: reading on after %s: %.200s", clock, known,
 							i, place, got)
 					}
@@ -434,7 +434,7 @@ func TestChangeStreamPositionsInLostHistoryReportLoss(t *testing.T) {
 				reads("0", false)
 				reads(fmt.Sprint(m.nowMs+5000), true)
 				m.nowMs += int64(i) % 2
-				m.other(fmt.Sprintf("SET k%d new", i))
+				m.doInNewTerm(fmt.Sprintf("SET k%d new", i))
 			}
 		}
 	}
@@ -445,45 +445,45 @@ func idOf(reply string) string { return strings.Fields(reply)[1] }
 // A reader can use a plain timestamp as its stream position. A timestamp before a recorded data loss gets -TRIMMED.
 func TestChangeStreamAcceptsTimestampsUnlessBeforeALoss(t *testing.T) {
 	n := newNode(t)
-	n.in(0, "DEL none")
-	n.in(0, "FOXTAIL CHANGES changes MATCH k*")
+	n.doInDB(0, "DEL none")
+	n.doInDB(0, "FOXTAIL CHANGES changes MATCH k*")
 	reads := func(ms int64, want string) {
 		t.Helper()
-		n.wantStarts(fmt.Sprint("XREAD STREAMS changes ", testStartMs+ms), want)
+		n.wantPrefix(fmt.Sprint("XREAD STREAMS changes ", testStartMs+ms), want)
 	}
 	for range 2 {
 		n.nowMs += 1000
-		n.in(0, "SET k1 x")
+		n.doInDB(0, "SET k1 x")
 	}
 	reads(500, "*1 *2 $7 changes *2 ")
 	reads(1500, "*1 *2 $7 changes *1 ")
 	n.nowMs += 1000
-	n.gap()
+	n.applyGapEntry()
 	n.restore()
 	n.nowMs += 1000
-	n.in(0, "SET k1 x")
+	n.doInDB(0, "SET k1 x")
 	for _, ms := range []int64{500, 1500, 2500} {
 		reads(ms, "-TRIMMED ")
 	}
 	reads(3500, "*1 *2 $7 changes *1 ")
-	n.wantStarts("XREAD STREAMS changes 0", "*1 *2 $7 changes *3 ")
+	n.wantPrefix("XREAD STREAMS changes 0", "*1 *2 $7 changes *3 ")
 }
 
 // After a data loss, blocked readers get -TRIMMED at once. A consumer group gets -TRIMMED until XGROUP SETID gives it a
 // new position.
 func TestBlockedChangeReadersAreNotifiedOfLoss(t *testing.T) {
 	n := newNode(t)
-	n.in(0, "DEL none")
-	n.in(0, "FOXTAIL CHANGES changes MATCH k*")
-	n.in(0, "XGROUP CREATE changes unread 0")
-	n.in(0, "XGROUP CREATE changes g $")
-	n.in(0, "SET k1 x")
-	n.wantStarts("XREADGROUP GROUP g c STREAMS changes >", "*1 ")
+	n.doInDB(0, "DEL none")
+	n.doInDB(0, "FOXTAIL CHANGES changes MATCH k*")
+	n.doInDB(0, "XGROUP CREATE changes unread 0")
+	n.doInDB(0, "XGROUP CREATE changes g $")
+	n.doInDB(0, "SET k1 x")
+	n.wantPrefix("XREADGROUP GROUP g c STREAMS changes >", "*1 ")
 	for _, call := range []string{"XREADGROUP GROUP g c BLOCK 0 STREAMS changes >", "XREAD BLOCK 0 STREAMS changes $"} {
 		n.batch.Command(0, args(call))
 		n.apply()
 	}
-	sink := &unblocked{replies: map[uint64]*wireReply{}}
+	sink := &unblockSink{replies: map[uint64]*wireReply{}}
 	if err := n.e.Apply(Entry{Index: n.e.Applied() + 1, Term: 1, UnixMs: n.nowMs, Seed: 5, Data: GapBatch()},
 		sink); err != nil {
 		t.Fatal(err)
@@ -498,22 +498,22 @@ func TestBlockedChangeReadersAreNotifiedOfLoss(t *testing.T) {
 	}
 	for range 3 {
 		for _, group := range []string{"g", "unread"} {
-			n.wantStarts("XREADGROUP GROUP "+group+" c STREAMS changes >", "-TRIMMED ")
+			n.wantPrefix("XREADGROUP GROUP "+group+" c STREAMS changes >", "-TRIMMED ")
 		}
 		n.nowMs += 5
-		n.in(0, "SET k1 y")
+		n.doInDB(0, "SET k1 y")
 		n.restore()
 	}
-	place := idOf(n.in(0, "FOXTAIL CHANGES changes MATCH k*"))
-	n.in(0, "XGROUP SETID changes g "+place)
-	n.wantStarts("XREADGROUP GROUP g c STREAMS changes >", "*-1")
-	n.in(0, "SET k1 z")
-	n.wantStarts("XREADGROUP GROUP g c STREAMS changes >", "*1 ")
+	place := idOf(n.doInDB(0, "FOXTAIL CHANGES changes MATCH k*"))
+	n.doInDB(0, "XGROUP SETID changes g "+place)
+	n.wantPrefix("XREADGROUP GROUP g c STREAMS changes >", "*-1")
+	n.doInDB(0, "SET k1 z")
+	n.wantPrefix("XREADGROUP GROUP g c STREAMS changes >", "*1 ")
 }
 
-func (n *node) wantStarts(line, begins string) {
+func (n *node) wantPrefix(line, begins string) {
 	n.t.Helper()
-	if got := n.in(0, line); !strings.HasPrefix(got, begins) {
+	if got := n.doInDB(0, line); !strings.HasPrefix(got, begins) {
 		n.t.Errorf("%s: %.200s", line, got)
 	}
 }
@@ -521,16 +521,16 @@ func (n *node) wantStarts(line, begins string) {
 // XREAD must accept the ID that FOXTAIL CHANGES returns, even after a client has changed the stream, as with XSETID.
 func TestChangesIDRemainsAValidPosition(t *testing.T) {
 	n := newNode(t)
-	n.in(0, "DEL none")
-	n.in(0, "FOXTAIL CHANGES changes MATCH k*")
+	n.doInDB(0, "DEL none")
+	n.doInDB(0, "FOXTAIL CHANGES changes MATCH k*")
 	for _, change := range []string{"SET k1 x", "XSETID changes 1900000000000-5", "XADD changes * f v",
 		"XTRIM changes MAXLEN 0", "SET k2 x", "XDEL changes LAST", "FLUSHALL"} {
-		n.in(0, strings.ReplaceAll(change, "LAST", string(n.changes().Last.Append(nil))))
-		place := idOf(n.in(0, "FOXTAIL CHANGES changes MATCH k*"))
-		n.wantStarts("XREAD STREAMS changes "+place, "*-1")
-		n.in(0, "SET k1 x")
-		n.in(0, "SET k1 x")
-		n.wantStarts("XREAD STREAMS changes "+place, "*1 *2 $7 changes *2 ")
+		n.doInDB(0, strings.ReplaceAll(change, "LAST", string(n.changeStream().Last.Append(nil))))
+		place := idOf(n.doInDB(0, "FOXTAIL CHANGES changes MATCH k*"))
+		n.wantPrefix("XREAD STREAMS changes "+place, "*-1")
+		n.doInDB(0, "SET k1 x")
+		n.doInDB(0, "SET k1 x")
+		n.wantPrefix("XREAD STREAMS changes "+place, "*1 *2 $7 changes *2 ")
 	}
 }
 
@@ -538,30 +538,30 @@ func TestChangesIDRemainsAValidPosition(t *testing.T) {
 // not been removed yet.
 func TestExpiredChangeStreamStopsRecording(t *testing.T) {
 	n := newNode(t)
-	n.in(0, "DEL none")
-	for i := range dueMax + 10 {
+	n.doInDB(0, "DEL none")
+	for i := range expiredPerEntryMax + 10 {
 		n.batch.Command(0, args(fmt.Sprintf("SET x%d x PX 10", i)))
 	}
-	n.in(0, "SET x x PX 10")
-	n.in(0, "FOXTAIL CHANGES changes MATCH k*")
-	n.in(0, "PEXPIRE changes 20")
+	n.doInDB(0, "SET x x PX 10")
+	n.doInDB(0, "FOXTAIL CHANGES changes MATCH k*")
+	n.doInDB(0, "PEXPIRE changes 20")
 	n.nowMs += 1000
-	n.wantStarts("FOXTAIL CHANGES changes MATCH k*", "$")
-	n.in(0, "SET k1 x")
-	if got := n.in(0, "XLEN changes"); got != ":1" {
-		t.Errorf("the new recording has %s entries: %s", got, n.in(0, "FOXTAIL CHANGES"))
+	n.wantPrefix("FOXTAIL CHANGES changes MATCH k*", "$")
+	n.doInDB(0, "SET k1 x")
+	if got := n.doInDB(0, "XLEN changes"); got != ":1" {
+		t.Errorf("the new recording has %s entries: %s", got, n.doInDB(0, "FOXTAIL CHANGES"))
 	}
 }
 
 func TestExpiryInAnEmptyEntryIsRecorded(t *testing.T) {
 	n := newNode(t)
-	f := n.consumer(t)
-	n.in(0, "SET k 1 PX 10")
+	f := n.newConsumer(t)
+	n.doInDB(0, "SET k 1 PX 10")
 
 	n.nowMs += 1000
 	n.apply()
 
-	if got := f.readOn(); !slices.Contains(got, "expired k") {
+	if got := f.readNewEntries(); !slices.Contains(got, "expired k") {
 		t.Errorf("the stream has %q, want the expiry, too", got)
 	}
 }

@@ -11,7 +11,7 @@ import (
 // One entry came from a leader whose clock was ten years ahead. Then the clock is set back.
 func TestClockIsSetBack(t *testing.T) {
 	const tenYearsMs = 10 * 365 * 24 * 3600 * 1000
-	c := newCrowd(t)
+	c := newBlockingNode(t)
 	c.do(1, "XADD s * f before")
 	c.nowMs += tenYearsMs
 	c.do(1, "XADD s * f ahead")
@@ -39,17 +39,17 @@ func TestClockIsSetBack(t *testing.T) {
 	}
 	c.nowMs += 4000
 	c.apply(1)
-	c.answered(call, "")
-	if c.late[locker] == nil {
+	c.wantReply(call, "")
+	if c.unblockedReplies[locker] == nil {
 		t.Error("a lock whose holder has died is still there")
 	}
 	c.nowMs += 1000
 	c.apply(1)
-	c.answered(call, "*-1 ")
-	c.answered(forEver, "")
-	c.nowMs += absentMaxMs
+	c.wantReply(call, "*-1 ")
+	c.wantReply(forEver, "")
+	c.nowMs += absenceTimeoutMs
 	c.apply(1)
-	if c.late[forEver] == nil {
+	if c.unblockedReplies[forEver] == nil {
 		t.Error("a call of an absent process still waits")
 	}
 	if got := c.do(1, "XADD s * f after"); strings.HasPrefix(got, "-") {

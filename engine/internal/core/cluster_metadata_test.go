@@ -9,13 +9,13 @@ import (
 
 const testLibrary = "#!lua name=%s\nredis.register_function('%s', function() return '%s' end)"
 
-func library1(name, result string) [][]byte {
+func loadLibraryCommand(name, result string) [][]byte {
 	return [][]byte{[]byte("FUNCTION"), []byte("LOAD"), []byte("REPLACE"),
 		fmt.Appendf(nil, testLibrary, name, name, result)}
 }
 
-// take applies a copy of the state that all shards share (users, settings and scripts), and returns the reply.
-func (n *node) take(c Shared) string {
+// applySharedState applies a copy of the state that all shards share (users, settings and scripts), and returns the reply.
+func (n *node) applySharedState(c Shared) string {
 	n.t.Helper()
 	n.reply.out = n.reply.out[:0]
 	n.batch.TakeShared(c)
@@ -27,7 +27,7 @@ func (n *node) take(c Shared) string {
 // itself.
 func TestShardsShareUsersSettingsAndScripts(t *testing.T) {
 	first, other := newNode(t), newNode(t)
-	if c := first.e.Shared(); c.Version != 1 || other.take(c) != "+OK" || other.e.UsersChanged() != 0 ||
+	if c := first.e.Shared(); c.Version != 1 || other.applySharedState(c) != "+OK" || other.e.UsersChanged() != 0 ||
 		other.e.SharedVersion(false) != 1 {
 		t.Errorf("before any change: version %d", c.Version)
 	}
@@ -35,7 +35,7 @@ func TestShardsShareUsersSettingsAndScripts(t *testing.T) {
 	first.apply()
 	first.batch.SetSettings(map[string]string{"stream-node-max-entries": "7"})
 	first.apply()
-	first.do(library1("f", "one"))
+	first.do(loadLibraryCommand("f", "one"))
 	sha := strings.Fields(first.do(args("SCRIPT LOAD return'loaded'")))[1]
 	first.do(args("SET x 1"))
 	now := first.e.Shared()
@@ -46,7 +46,7 @@ func TestShardsShareUsersSettingsAndScripts(t *testing.T) {
 	eval := args("EVAL return'cached' 0")
 	other.do(eval)
 	cached := other.e.scripts.snapshot().evals[0].sha
-	if got := other.take(now); got != "+OK" {
+	if got := other.applySharedState(now); got != "+OK" {
 		t.Fatalf("%q", got)
 	}
 	check := func(n *node) {
@@ -62,7 +62,7 @@ func TestShardsShareUsersSettingsAndScripts(t *testing.T) {
 		n.want("EVALSHA "+cached+" 0", "$6 cached")
 	}
 	check(other)
-	for _, change := range [][][]byte{library1("g", "two"), args("SCRIPT LOAD return'x'"), args("SCRIPT FLUSH"),
+	for _, change := range [][][]byte{loadLibraryCommand("g", "two"), args("SCRIPT LOAD return'x'"), args("SCRIPT FLUSH"),
 		args("FUNCTION FLUSH"), args("FUNCTION DELETE f")} {
 		if got := other.do(change); got != "-"+string(ErrShared)+"\r\n" {
 			t.Errorf("%s on another shard: %q", change[0], got)
@@ -101,7 +101,7 @@ func TestLoadingALoadedScriptIsNoSharedChange(t *testing.T) {
 			again, first.e.SharedVersion(true), reply, loaded)
 	}
 
-	other.take(first.e.Shared())
+	other.applySharedState(first.e.Shared())
 	if got := other.do(load); got != "-"+string(ErrShared)+"\r\n" {
 		t.Errorf("another shard replies %q", got)
 	}
@@ -116,13 +116,13 @@ func TestLoadingALoadedScriptIsNoSharedChange(t *testing.T) {
 
 func TestStaleOrCorruptSharedStateIsIgnored(t *testing.T) {
 	first, other := newNode(t), newNode(t)
-	first.do(library1("f", "one"))
+	first.do(loadLibraryCommand("f", "one"))
 	old := first.e.Shared()
-	first.do(library1("f", "two"))
+	first.do(loadLibraryCommand("f", "two"))
 	now := first.e.Shared()
-	other.take(now)
-	other.take(old)
-	if got := other.take(Shared{Version: now.Version + 1, Data: now.Data[:len(now.Data)-1]}); got[0] != '-' {
+	other.applySharedState(now)
+	other.applySharedState(old)
+	if got := other.applySharedState(Shared{Version: now.Version + 1, Data: now.Data[:len(now.Data)-1]}); got[0] != '-' {
 		t.Errorf("damaged: %q", got)
 	}
 	other.want("FCALL f 0", "$3 two")
@@ -132,7 +132,7 @@ func TestStaleOrCorruptSharedStateIsIgnored(t *testing.T) {
 	other.do(args("EVAL return'cached' 0"))
 	first.do(args("SCRIPT FLUSH"))
 	flushed := first.e.Shared()
-	other.take(flushed)
+	other.applySharedState(flushed)
 	if left := len(other.e.scripts.bySHA); left != 0 {
 		t.Errorf("%d scripts are left after SCRIPT FLUSH", left)
 	}
@@ -161,7 +161,7 @@ func TestChangeAfterLostEntriesReachesOtherShards(t *testing.T) {
 		if err := first.e.Apply(entry, oneReply{Discard}); err != nil {
 			t.Fatal(err)
 		}
-		other.take(first.e.Shared())
+		other.applySharedState(first.e.Shared())
 	}
 	if other.e.User("new") == nil || other.e.User("lost") != nil {
 		t.Error("the other shard has kept the users of the lost history")
@@ -179,7 +179,7 @@ func TestRestoredClusterForgetsTheOldTerms(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.e.Detach()
-	if n.e.shared.position() != 900 {
-		t.Errorf("the restored state is at position %d, want 900", n.e.shared.position())
+	if n.e.shared.versionOfEntry() != 900 {
+		t.Errorf("the restored state is at position %d, want 900", n.e.shared.versionOfEntry())
 	}
 }

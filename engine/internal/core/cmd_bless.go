@@ -20,13 +20,13 @@ var _ = Register("bless|clear", 4, Write|Fast|CatDangerous, cmdBlessClear,
 func cmdBlessSet(c *Call)   { c.changeBlessing(true, "bless") }
 func cmdBlessClear(c *Call) { c.changeBlessing(false, "unbless") }
 
-func (c *Call) changeBlessing(blessed bool, event string) {
+func (c *Call) changeBlessing(isBlessed bool, event string) {
 	switch key := c.Args[2]; {
 	case !c.ArgIs(3, "no-evict"):
 		c.Err(ErrSyntax)
 	case !c.Exists(key):
 		c.Err(ErrNoSuchKey)
-	case c.space().Bless(key, blessed, c.e.entry.index):
+	case c.spaceForWrite().Bless(key, isBlessed, c.e.entry.index):
 		c.Notify(NotifyGeneric, event, key)
 		c.Int(1)
 	default:
@@ -77,18 +77,18 @@ func cmdBlessScan(c *Call) {
 		return
 	}
 
-	blessed := c.e.data.blessedIn(c.db)
+	blessed := c.e.data.blessedCount(c.db)
 	// A frozen view does not know the number of blessed keys, so a view must be scanned even if the count is 0.
-	hasNoneHere := blessed == 0 && !c.e.data.isView
+	hasNoneOnShard := blessed == 0 && !c.e.data.isView
 	// The scan must go on if other shards hold slots of database 0, because those shards may have protected keys.
-	if hasNoneHere && (c.db != 0 || !c.e.data.lacksPart()) {
+	if hasNoneOnShard && (c.db != 0 || !c.e.data.hasUnownedPart()) {
 		replyEndOfScan(c)
 		return
 	}
 
 	// Examine enough keys to expect COUNT protected keys among them, but at most scanWork keys.
-	keysPerBlessed := int64(c.e.data.lenOf(c.db)/max(blessed, 1) + 1)
-	c.replyScan(c.collect(nil, cursor, int(min(min(count, scanWork)*keysPerBlessed, scanWork)), new(Tally),
+	keysPerBlessed := int64(c.e.data.keyCount(c.db)/max(blessed, 1) + 1)
+	c.replyScan(c.scanStep(nil, cursor, int(min(min(count, scanStepKeysMax)*keysPerBlessed, scanStepKeysMax)), new(Tally),
 		func(_ []byte, rec Record) bool { return rec.Blessed() }))
 }
 
@@ -96,11 +96,11 @@ func cmdBlessScan(c *Call) {
 const blessScanCount = 1024
 
 func blessScanPrice(h *Pricer, _ *Command, _ [][]byte) int {
-	return min(h.caller.e.data.lenOf(h.db), scanWork)
+	return min(h.caller.e.data.keyCount(h.db), scanStepKeysMax)
 }
 
-// blessedIn returns the number of keys of database db on this shard that BLESS protects from eviction.
-func (ds *dataset) blessedIn(db int) (n int) {
+// blessedCount returns the number of keys of database db on this shard that BLESS protects from eviction.
+func (ds *dataset) blessedCount(db int) (n int) {
 	for _, space := range ds.spaces(db) {
 		n += space.Blessed()
 	}
@@ -122,7 +122,7 @@ func (c *Call) IsBlessed(key []byte) bool {
 // BlessAgain protects key from eviction again after its value was replaced, if wasBlessed is true and the key exists.
 func (c *Call) BlessAgain(key []byte, wasBlessed bool) {
 	if wasBlessed {
-		c.space().Bless(key, true, c.e.entry.index)
+		c.spaceForWrite().Bless(key, true, c.e.entry.index)
 	}
 }
 
@@ -136,9 +136,9 @@ func (f *replicationFeed) sendBlessing(db int, key []byte) {
 	}
 }
 
-// sendEnd sends DEL to replicas for a removed key that was protected from eviction. A replica that received only a new
+// sendDelete sends DEL to replicas for a removed key that was protected from eviction. A replica that received only a new
 // value for the key would keep the protection.
-func (f *replicationFeed) sendEnd(db int, key []byte) {
+func (f *replicationFeed) sendDelete(db int, key []byte) {
 	if f.on {
 		f.send(db, "DEL", key)
 	}

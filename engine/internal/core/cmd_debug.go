@@ -44,7 +44,7 @@ func cmdDebugObject(c *Call) {
 
 	// The idle time counts from the key's last write, whose log index is the version. The version also stands in for
 	// the address, and lru imitates the 24-bit clock of Redis, in seconds.
-	idle := max(c.shownMs-c.e.entry.indexTimes.timeOf(rec.Version(), c.e.entry.clockMs), 0) / 1000
+	idle := max(c.ttlBaseMs-c.e.entry.indexTimes.timeOf(rec.Version(), c.e.entry.clockMs), 0) / 1000
 	c.Status(fmt.Sprintf("Value at:%#x refcount:1 encoding:%s serializedlength:%d lru:%d lru_seconds_idle:%d",
 		rec.Version(), value.EncodingOf(rec), size,
 		(c.e.entry.clockMs/1000-idle)&(1<<24-1), idle))
@@ -102,7 +102,7 @@ func cmdDebugDigest(c *Call) {
 	d := newStateDigest()
 	for i := range c.e.data.dbs {
 		space := c.e.data.dbs[i].space
-		if space == nil || !c.e.data.isHere(i) {
+		if space == nil || !c.e.data.ownsDB(i) {
 			continue
 		}
 		snap := space.Snapshot()

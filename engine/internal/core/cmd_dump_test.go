@@ -51,12 +51,12 @@ const (
 	dumpFooter = 10 // version and checksum
 )
 
-var dumpTable = crc64.MakeTable(bits.Reverse64(0xad93d23594c935a9))
+var dumpCRCTable = crc64.MakeTable(bits.Reverse64(0xad93d23594c935a9))
 
-// sealed returns a DUMP payload: the RDB-encoded parts, followed by the version and the checksum.
-func sealed(version uint16, parts ...[]byte) []byte {
+// dumpPayload returns a DUMP payload: the RDB-encoded parts, followed by the version and the checksum.
+func dumpPayload(version uint16, parts ...[]byte) []byte {
 	b := binary.LittleEndian.AppendUint16(bytes.Join(parts, nil), version)
-	return binary.LittleEndian.AppendUint64(b, ^crc64.Update(^uint64(0), dumpTable, b))
+	return binary.LittleEndian.AppendUint64(b, ^crc64.Update(^uint64(0), dumpCRCTable, b))
 }
 
 func rdbText(s string) []byte {
@@ -105,8 +105,8 @@ func ziplist(words ...string) string {
 	return string(b)
 }
 
-// redisPack encodes short strings and integers as a listpack.
-func redisPack(words ...string) string {
+// redisListpack encodes short strings and integers as a listpack.
+func redisListpack(words ...string) string {
 	b := make([]byte, 6)
 	for _, w := range words {
 		if n, err := strconv.ParseInt(w, 10, 16); err == nil {
@@ -123,14 +123,14 @@ func redisPack(words ...string) string {
 	return string(b)
 }
 
-type oldForm struct {
-	name, asked, want string
-	payload           []byte
+type legacyPayload struct {
+	name, readCommand, want string
+	payload                 []byte
 }
 
-// oldForms returns a DUMP payload for every encoding of Redis 2.6 to 8.10 and of Valkey 9. In each form, the command in
+// legacyPayloads returns a DUMP payload for every encoding of Redis 2.6 to 8.10 and of Valkey 9. In each form, the command in
 // asked reads the value back. Encodings newer than Redis 7.0 have a higher RDB version.
-func oldForms() []oldForm {
+func legacyPayloads() []legacyPayload {
 	long := strings.Repeat("x", 20000)
 	score := binary.LittleEndian.AppendUint64(nil, math.Float64bits(-2.5))
 	one := []byte{1}
@@ -145,93 +145,93 @@ func oldForms() []oldForm {
 		{64, 100, 64, 100, 1, 1, 'p', 1, 1, 'i', dumpLen64}, binary.BigEndian.AppendUint64(nil, 9_000_000_000_000),
 		{0, 1, 0},
 	}, nil)
-	return []oldForm{
-		{"text", "GET k", "$3\r\nabc\r\n", sealed(6, []byte{dumpString}, rdbText("abc"))},
-		{"long length", "STRLEN k", ":20000\r\n", sealed(9, []byte{dumpString}, rdbText(long))},
+	return []legacyPayload{
+		{"text", "GET k", "$3\r\nabc\r\n", dumpPayload(6, []byte{dumpString}, rdbText("abc"))},
+		{"long length", "STRLEN k", ":20000\r\n", dumpPayload(9, []byte{dumpString}, rdbText(long))},
 		{"64 bit length", "GET k", "$3\r\nabc\r\n",
-			sealed(9, []byte{dumpString, dumpLen64, 0, 0, 0, 0, 0, 0, 0, 3}, []byte("abc"))},
-		{"int8", "GET k", "$2\r\n-1\r\n", sealed(9, []byte{dumpString, 0xC0, 0xFF})},
-		{"int16", "GET k", "$6\r\n-32768\r\n", sealed(9, []byte{dumpString, 0xC1, 0, 0x80})},
-		{"int32", "GET k", "$10\r\n2147483647\r\n", sealed(9, []byte{dumpString, 0xC2, 0xFF, 0xFF, 0xFF, 0x7F})},
+			dumpPayload(9, []byte{dumpString, dumpLen64, 0, 0, 0, 0, 0, 0, 0, 3}, []byte("abc"))},
+		{"int8", "GET k", "$2\r\n-1\r\n", dumpPayload(9, []byte{dumpString, 0xC0, 0xFF})},
+		{"int16", "GET k", "$6\r\n-32768\r\n", dumpPayload(9, []byte{dumpString, 0xC1, 0, 0x80})},
+		{"int32", "GET k", "$10\r\n2147483647\r\n", dumpPayload(9, []byte{dumpString, 0xC2, 0xFF, 0xFF, 0xFF, 0x7F})},
 		{"compressed", "GET k", "$20\r\nabababababababababac\r\n",
-			sealed(9, []byte{dumpString, dumpLZF, 8, 20, 1, 'a', 'b', 0xE0, 8, 1, 0, 'c'})},
+			dumpPayload(9, []byte{dumpString, dumpLZF, 8, 20, 1, 'a', 'b', 0xE0, 8, 1, 0, 'c'})},
 		{"list", "LRANGE k 0 -1", "*2\r\n$1\r\na\r\n$1\r\n7\r\n",
-			sealed(6, []byte{dumpList}, two, rdbText("a"), []byte{0xC0, 7})},
+			dumpPayload(6, []byte{dumpList}, two, rdbText("a"), []byte{0xC0, 7})},
 		{"list ziplist", "LRANGE k 0 -1", "*9\r\n$1\r\na\r\n$2\r\n12\r\n$2\r\n13\r\n$2\r\n-1\r\n$4\r\n1000\r\n" +
 			"$6\r\n100000\r\n$9\r\n100000000\r\n$11\r\n10000000000\r\n$1\r\nb\r\n",
-			sealed(6, []byte{dumpListZiplist},
+			dumpPayload(6, []byte{dumpListZiplist},
 				rdbText(ziplist("a", "12", "13", "-1", "1000", "100000", "100000000", "10000000000", "b")))},
 		{"long ziplist", "LINDEX k -1", "$3\r\nend\r\n",
-			sealed(7, []byte{dumpListQuick}, two, rdbText(ziplist("a", long)), rdbText(ziplist(long[:300], "end")))},
+			dumpPayload(7, []byte{dumpListQuick}, two, rdbText(ziplist("a", long)), rdbText(ziplist(long[:300], "end")))},
 		{"quicklist2", "LRANGE k 0 -1", "*3\r\n$1\r\na\r\n$2\r\n-7\r\n$1\r\nb\r\n",
-			sealed(10, []byte{dumpListQuick2}, two, two, rdbText(redisPack("a", "-7")), one, rdbText("b"))},
-		{"set", "SCARD k", ":2\r\n", sealed(6, []byte{dumpSet}, two, rdbText("a"), []byte{0xC0, 7})},
-		{"intset", "SISMEMBER k 70000", ":1\r\n", sealed(6, []byte{dumpSetIntset},
+			dumpPayload(10, []byte{dumpListQuick2}, two, two, rdbText(redisListpack("a", "-7")), one, rdbText("b"))},
+		{"set", "SCARD k", ":2\r\n", dumpPayload(6, []byte{dumpSet}, two, rdbText("a"), []byte{0xC0, 7})},
+		{"intset", "SISMEMBER k 70000", ":1\r\n", dumpPayload(6, []byte{dumpSetIntset},
 			rdbText("\x04\x00\x00\x00\x02\x00\x00\x00\xff\xff\xff\xff\x70\x11\x01\x00"))},
-		{"set listpack", "SISMEMBER k 7", ":1\r\n", sealed(11, []byte{dumpSetListpack}, rdbText(redisPack("a", "7")))},
+		{"set listpack", "SISMEMBER k 7", ":1\r\n", dumpPayload(11, []byte{dumpSetListpack}, rdbText(redisListpack("a", "7")))},
 		{"set with deadlines", "SPEXPIRETIME k MEMBERS 3 a b 7", "*3\r\n:9000000000000\r\n:-1\r\n:9000000000009\r\n",
-			sealed(17, []byte{35}, next, []byte{3, 1}, rdbText("a"), []byte{0}, rdbText("b"), []byte{10, 0xC0, 7})},
+			dumpPayload(17, []byte{35}, next, []byte{3, 1}, rdbText("a"), []byte{0}, rdbText("b"), []byte{10, 0xC0, 7})},
 		{"set listpack with deadlines", "SPEXPIRETIME k MEMBERS 2 7 a", "*2\r\n:9000000000000\r\n:-1\r\n",
-			sealed(17, []byte{34}, next, rdbText(redisPack("7", "9000000000000", "a", "0")))},
+			dumpPayload(17, []byte{34}, next, rdbText(redisListpack("7", "9000000000000", "a", "0")))},
 		{"hash", "HGETALL k", "*2\r\n$1\r\nf\r\n$1\r\nv\r\n",
-			sealed(6, []byte{dumpHash}, one, rdbText("f"), rdbText("v"))},
+			dumpPayload(6, []byte{dumpHash}, one, rdbText("f"), rdbText("v"))},
 		{"hash zipmap", "HGETALL k", "*4\r\n$1\r\nf\r\n$2\r\nvw\r\n$1\r\ng\r\n$0\r\n\r\n",
-			sealed(6, []byte{dumpHashZipmap}, rdbText("\x02\x01f\x02\x01vw.\x01g\x00\x00\xff"))},
+			dumpPayload(6, []byte{dumpHashZipmap}, rdbText("\x02\x01f\x02\x01vw.\x01g\x00\x00\xff"))},
 		{"hash ziplist", "HGETALL k", "*4\r\n$1\r\nf\r\n$1\r\nv\r\n$1\r\n1\r\n$1\r\n2\r\n",
-			sealed(6, []byte{dumpHashZiplist}, rdbText(ziplist("f", "v", "1", "2")))},
+			dumpPayload(6, []byte{dumpHashZiplist}, rdbText(ziplist("f", "v", "1", "2")))},
 		{"hash listpack", "HGETALL k", "*2\r\n$1\r\nf\r\n$5\r\n-5000\r\n",
-			sealed(10, []byte{dumpHashListpack}, rdbText(redisPack("f", "-5000")))},
+			dumpPayload(10, []byte{dumpHashListpack}, rdbText(redisListpack("f", "-5000")))},
 		{"hash with deadlines", "HPEXPIRETIME k FIELDS 3 f g h", "*3\r\n:9000000000000\r\n:-1\r\n:9000000000009\r\n",
-			sealed(12, []byte{dumpHashTimed}, next, []byte{3, 1}, rdbText("f"), rdbText("v"), []byte{0}, rdbText("g"),
+			dumpPayload(12, []byte{dumpHashTimed}, next, []byte{3, 1}, rdbText("f"), rdbText("v"), []byte{0}, rdbText("g"),
 				rdbText("v"), []byte{10}, rdbText("h"), rdbText("v"))},
 		{"hash listpack with deadlines", "HPEXPIRETIME k FIELDS 2 f g", "*2\r\n:9000000000000\r\n:-1\r\n",
-			sealed(12, []byte{dumpHashListpackTimed}, next,
-				rdbText(redisPack("f", "7", "9000000000000", "g", "v", "0")))},
+			dumpPayload(12, []byte{dumpHashListpackTimed}, next,
+				rdbText(redisListpack("f", "7", "9000000000000", "g", "v", "0")))},
 		{"zset", "ZRANGE k 0 -1 WITHSCORES",
 			"*6\r\n$1\r\na\r\n$4\r\n-inf\r\n$1\r\nb\r\n$3\r\n1.5\r\n$1\r\nc\r\n$3\r\ninf\r\n",
-			sealed(6, []byte{dumpZset, 3}, rdbText("a"), []byte{255}, rdbText("c"), []byte{254}, rdbText("b"),
+			dumpPayload(6, []byte{dumpZset, 3}, rdbText("a"), []byte{255}, rdbText("c"), []byte{254}, rdbText("b"),
 				[]byte{3}, []byte("1.5"))},
 		{"zset2", "ZRANGE k 0 -1 WITHSCORES", "*2\r\n$1\r\na\r\n$4\r\n-2.5\r\n",
-			sealed(8, []byte{dumpZset2, 1}, rdbText("a"), score)},
+			dumpPayload(8, []byte{dumpZset2, 1}, rdbText("a"), score)},
 		{"zset ziplist", "ZRANGE k 0 -1 WITHSCORES", "*4\r\n$1\r\na\r\n$1\r\n1\r\n$1\r\nb\r\n$3\r\n2.5\r\n",
-			sealed(6, []byte{dumpZsetZiplist}, rdbText(ziplist("a", "1", "b", "2.5")))},
+			dumpPayload(6, []byte{dumpZsetZiplist}, rdbText(ziplist("a", "1", "b", "2.5")))},
 		{"zset listpack", "ZRANGE k 0 -1 WITHSCORES", "*4\r\n$1\r\na\r\n$1\r\n1\r\n$1\r\nb\r\n$3\r\n2.5\r\n",
-			sealed(10, []byte{dumpZsetListpack}, rdbText(redisPack("a", "1", "b", "2.5")))},
-		{"string of Valkey", "GET k", "$3\r\nabc\r\n", sealed(80, []byte{dumpString}, rdbText("abc"))},
+			dumpPayload(10, []byte{dumpZsetListpack}, rdbText(redisListpack("a", "1", "b", "2.5")))},
+		{"string of Valkey", "GET k", "$3\r\nabc\r\n", dumpPayload(80, []byte{dumpString}, rdbText("abc"))},
 		{"hash of Valkey", "HPEXPIRETIME k FIELDS 2 f g", "*2\r\n:9000000000000\r\n:-1\r\n",
-			sealed(80, []byte{dumpHashValkey}, two, rdbText("f"), rdbText("v"), next, rdbText("g"), rdbText("v"),
+			dumpPayload(80, []byte{dumpHashValkey}, two, rdbText("f"), rdbText("v"), next, rdbText("g"), rdbText("v"),
 				none)},
 		{"hash of Valkey with a late deadline", "HPEXPIRETIME k FIELDS 1 f", "*1\r\n:70368744177663\r\n",
-			sealed(80, []byte{dumpHashValkey}, one, rdbText("f"), rdbText("v"),
+			dumpPayload(80, []byte{dumpHashValkey}, one, rdbText("f"), rdbText("v"),
 				binary.LittleEndian.AppendUint64(nil, math.MaxInt64))},
 		{"hash with names and listpack", "HGETALL k", "*4\r\n$1\r\nf\r\n$1\r\n7\r\n$2\r\ngg\r\n$1\r\nv\r\n",
-			sealed(15, []byte{dumpHashNamesListpack, 0}, rdbText(redisPack("f", "gg")),
-				rdbText(redisPack("3", "7", "v")))},
+			dumpPayload(15, []byte{dumpHashNamesListpack, 0}, rdbText(redisListpack("f", "gg")),
+				rdbText(redisListpack("3", "7", "v")))},
 		{"hash with names", "HGETALL k", "*4\r\n$1\r\nf\r\n$1\r\n7\r\n$2\r\ngg\r\n$1\r\nv\r\n",
-			sealed(15, []byte{dumpHashNames, 1}, two, rdbText("f"), rdbText("gg"), []byte{0xC0, 7}, rdbText("v"))},
+			dumpPayload(15, []byte{dumpHashNames, 1}, two, rdbText("f"), rdbText("gg"), []byte{0xC0, 7}, rdbText("v"))},
 		{"stream with a released entry", "XPENDING k g - + 9", "*1\r\n*4\r\n$3\r\n5-0\r\n$0\r\n\r\n:-1\r\n:2\r\n",
-			sealed(14, stream5)},
+			dumpPayload(14, stream5)},
 		{"stream with the IDs of producers", "XADD k IDMP p i * f v", "$15\r\n9000000000000-0\r\n",
-			sealed(14, stream5)},
+			dumpPayload(14, stream5)},
 	}
 }
 
 func TestRestoreAcceptsLegacyEncodings(t *testing.T) {
-	for _, f := range oldForms() {
+	for _, f := range legacyPayloads() {
 		n := newNode(t)
 		if got := n.do([][]byte{[]byte("RESTORE"), []byte("k"), []byte("0"), f.payload}); got != "+OK\r\n" {
 			t.Errorf("%s: RESTORE answers %q", f.name, got)
 			continue
 		}
-		if got := n.do(args(f.asked)); got != f.want {
-			t.Errorf("%s: %s answers %q, want %q", f.name, f.asked, got, f.want)
+		if got := n.do(args(f.readCommand)); got != f.want {
+			t.Errorf("%s: %s answers %q, want %q", f.name, f.readCommand, got, f.want)
 		}
 	}
 }
 
 func TestLegacyEncodingResultsMatchRedis(t *testing.T) {
 	o := newOracle(t, 2)
-	for _, f := range oldForms() {
+	for _, f := range legacyPayloads() {
 		if f.payload[len(f.payload)-dumpFooter] > 10 {
 			continue
 		}
@@ -240,14 +240,14 @@ func TestLegacyEncodingResultsMatchRedis(t *testing.T) {
 			t.Errorf("%s: RESTORE answers %q", f.name, got)
 			continue
 		}
-		if got := o.do(args(f.asked)); got != f.want {
-			t.Errorf("%s: %s answers %q, want %q", f.name, f.asked, got, f.want)
+		if got := o.do(args(f.readCommand)); got != f.want {
+			t.Errorf("%s: %s answers %q, want %q", f.name, f.readCommand, got, f.want)
 		}
 	}
 }
 
-// fillRandom returns commands that create a small or large key of a random type.
-func fillRandom(r *rand.Rand, key string) (lines [][][]byte) {
+// randomKeyCommands returns commands that create a small or large key of a random type.
+func randomKeyCommands(r *rand.Rand, key string) (lines [][][]byte) {
 	count := []int{1, 5, 100, 700}[r.IntN(4)]
 	word := func() []byte {
 		switch r.IntN(4) {
@@ -318,17 +318,17 @@ func streamLines(r *rand.Rand, key string, count int, word func() []byte) (lines
 	return lines
 }
 
-var shows = map[string]string{"string": "GET %s", "list": "LRANGE %s 0 -1", "set": "SMEMBERS %s", "hash": "HGETALL %s",
+var readCommandByType = map[string]string{"string": "GET %s", "list": "LRANGE %s 0 -1", "set": "SMEMBERS %s", "hash": "HGETALL %s",
 	"zset": "ZRANGE %s 0 -1 WITHSCORES"}
 
-// show returns the contents of a key as a string that does not depend on the server's internal order.
-func show(t *testing.T, do func([][]byte) string, key string) string {
+// keyContents returns the contents of a key as a string that does not depend on the server's internal order.
+func keyContents(t *testing.T, do func([][]byte) string, key string) string {
 	kind := strings.Trim(do(args("TYPE "+key)), "+\r\n")
 	if kind == "stream" {
 		return do(args("XRANGE "+key+" - +")) + do(args("XINFO GROUPS "+key)) + do(args("XPENDING "+key+" g")) +
 			do(args("XADD "+key+" NOMKSTREAM 1-1 f v"))
 	}
-	got := do(args(fmt.Sprintf(shows[kind], key)))
+	got := do(args(fmt.Sprintf(readCommandByType[kind], key)))
 	switch kind {
 	case "set":
 		return sortReply(got, 1)
@@ -353,12 +353,12 @@ func TestDumpPayloadsInteroperateWithRedis(t *testing.T) {
 	}
 	for i := range 60 {
 		key := fmt.Sprint("k", i)
-		for _, line := range fillRandom(r, key) {
+		for _, line := range randomKeyCommands(r, key) {
 			if ours, theirs := n.do(line), o.do(line); ours != theirs {
 				t.Fatalf("%q: %q and %q", line, ours, theirs)
 			}
 		}
-		want := show(t, o.do, key)
+		want := keyContents(t, o.do, key)
 		for _, way := range []struct {
 			name     string
 			from, to func([][]byte) string
@@ -372,7 +372,7 @@ func TestDumpPayloadsInteroperateWithRedis(t *testing.T) {
 				[]byte("REPLACE")}); got != "+OK\r\n" {
 				t.Fatalf("%s: RESTORE of %s answers %q for %q", way.name, key, got, payload)
 			}
-			if got := show(t, way.to, "copy"); got != want {
+			if got := keyContents(t, way.to, "copy"); got != want {
 				t.Fatalf("%s: %s is %q, want %q", way.name, key, got, want)
 			}
 		}
@@ -386,7 +386,7 @@ func TestDumpPayloadsInteroperateWithRedis(t *testing.T) {
 // A corrupted payload with a valid checksum must either be rejected, or create a valid value that can be dumped,
 // restored and written to a snapshot.
 func FuzzRestorePayload(f *testing.F) {
-	for _, form := range oldForms() {
+	for _, form := range legacyPayloads() {
 		f.Add(form.payload[:len(form.payload)-dumpFooter])
 	}
 	f.Fuzz(func(t *testing.T, val []byte) { restoreDamaged(t, val) })
@@ -398,7 +398,7 @@ func restoreDamaged(t *testing.T, val []byte) {
 	if len(val) > 0 && val[0] == dumpHashValkey {
 		version = 80
 	}
-	got := n.do([][]byte{[]byte("RESTORE"), []byte("k"), []byte("0"), sealed(version, val)})
+	got := n.do([][]byte{[]byte("RESTORE"), []byte("k"), []byte("0"), dumpPayload(version, val)})
 	if strings.HasPrefix(got, "-ERR Bad data format: there are no ") {
 		return
 	}
@@ -418,13 +418,13 @@ func restoreDamaged(t *testing.T, val []byte) {
 	if _, err := s.WriteTo(&b); err != nil {
 		t.Fatal(err)
 	}
-	is := show(t, n.do, "k") // show can modify a stream, so it runs after the snapshot.
+	is := keyContents(t, n.do, "k") // show can modify a stream, so it runs after the snapshot.
 	e, err := Restore(n.e.opt, &b)
 	if err != nil {
 		t.Fatal(err)
 	}
 	n.e = e
-	if again := show(t, n.do, "k"); again != is {
+	if again := keyContents(t, n.do, "k"); again != is {
 		t.Fatalf("restored from a snapshot it is %q, was %q", again, is)
 	}
 }
@@ -433,7 +433,7 @@ func TestRestoreHandlesCorruptPayloads(t *testing.T) {
 	const seed = 11
 	t.Log("seed", seed)
 	r := rand.New(rand.NewPCG(seed, 0))
-	forms := oldForms()
+	forms := legacyPayloads()
 	for range 4000 {
 		f := forms[r.IntN(len(forms))]
 		val := bytes.Clone(f.payload[:len(f.payload)-dumpFooter])
@@ -469,14 +469,14 @@ func TestRestoreBoundsMemoryForSmallPayloads(t *testing.T) {
 		want string
 	}{{1 + 264*1<<10, "+OK\r\n"}, {1 << 29, "-ERR Bad data format\r\n"}, {math.MaxUint32, "-ERR Bad data format\r\n"}} {
 		val := append(binary.BigEndian.AppendUint32(append(bytes.Clone(claims), dumpLen32), c.size), packed...)
-		if got := n.do([][]byte{[]byte("RESTORE"), []byte("k"), []byte("0"), sealed(10, val),
+		if got := n.do([][]byte{[]byte("RESTORE"), []byte("k"), []byte("0"), dumpPayload(10, val),
 			[]byte("REPLACE")}); got != c.want {
 			t.Errorf("%d bytes claimed: %q", c.size, got)
 		}
 	}
 	for _, kind := range []byte{dumpList, dumpSet, dumpHash, dumpZset, dumpZset2, dumpListQuick, dumpListQuick2} {
 		val := []byte{kind, dumpLen64, 255, 255, 255, 255, 255, 255, 255, 255}
-		if got := n.do([][]byte{[]byte("RESTORE"), []byte("k"), []byte("0"), sealed(10, val),
+		if got := n.do([][]byte{[]byte("RESTORE"), []byte("k"), []byte("0"), dumpPayload(10, val),
 			[]byte("REPLACE")}); got != "-ERR Bad data format\r\n" {
 			t.Errorf("kind %d: %q", kind, got)
 		}
@@ -547,7 +547,7 @@ func TestFunctionDumpInteroperatesWithRedis(t *testing.T) {
 // hash must contain the names again.
 func TestRDBHashTemplatesAreExpanded(t *testing.T) {
 	template := slices.Concat([]byte{242, 5, 2}, rdbText("f"), rdbText("gg"))
-	keys := slices.Concat([]byte{30}, rdbText("small"), rdbText(redisPack("5", "7", "v")),
+	keys := slices.Concat([]byte{30}, rdbText("small"), rdbText(redisListpack("5", "7", "v")),
 		[]byte{241, 32}, rdbText("big"), []byte{5, 0xC0, 7}, rdbText("v"), []byte{255}, make([]byte, 8))
 	n, restored := newNode(t), 0
 	load := func(records ...[]byte) error {

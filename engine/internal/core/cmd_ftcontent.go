@@ -37,12 +37,12 @@ type contentLoader struct {
 
 	distances [][]byte // the names of the request's vector distances; nil for a distance that RETURN omits
 
-	hit   loadedHit
-	text  []byte   // buffer for formatting the current value
-	room  []byte   // the unused rest of the block from which keep allocates copies
-	items [][]byte // the field names and values of the current hit
-	bytes int
-	err   error // the first error, which ends the loading
+	hit         loadedHit
+	text        []byte   // buffer for formatting the current value
+	copyBuffer  []byte   // the unused rest of the block from which keep allocates copies
+	items       [][]byte // the field names and values of the current hit
+	resultBytes int
+	err         error // the first error, which ends the loading
 }
 
 type returnedField struct {
@@ -52,9 +52,9 @@ type returnedField struct {
 	isUnparsed  bool
 }
 
-// documentWork counts the steps of evaluating a JSONPath. It cannot abort the query, but the next call of
+// countDocumentSteps counts the steps of evaluating a JSONPath. It cannot abort the query, but the next call of
 // searchRun.work detects an exceeded limit.
-func (s *searchRun) documentWork(steps int) {
+func (s *searchRun) countDocumentSteps(steps int) {
 	s.steps += steps
 	s.c.CountSteps(steps)
 }
@@ -67,12 +67,12 @@ const parsedPathsMax = 256 << 10
 // results are loaded again when they are sent.
 const keptHitsMax = 32 << 10
 
-// load returns the hits with their content. If the reply is streamed, only the first hits are returned. The others are
+// loadHits returns the hits with their content. If the reply is streamed, only the first hits are returned. The others are
 // loaded just to find errors, which replace the whole reply, and reload loads such a hit again when it is sent.
-func (s *searchRun) load(request *search.Request, hits []search.Hit, isStreamed bool) (
+func (s *searchRun) loadHits(request *search.Request, hits []search.Hit, isStreamed bool) (
 	loaded []loadedHit, reload func(i int) *loadedHit, err error) {
 	l := contentLoader{searchRun: s, request: request}
-	if l.err = s.work(len(hits)); l.err != nil {
+	if l.err = s.countSteps(len(hits)); l.err != nil {
 		return nil, nil, l.err
 	}
 	l.chooseFields()
@@ -84,7 +84,7 @@ func (s *searchRun) load(request *search.Request, hits []search.Hit, isStreamed 
 	loaded = make([]loadedHit, 0, size)
 	for i := 0; i < len(hits) && l.err == nil; i++ {
 		l.loadHit(&hits[i])
-		if i < size && (!isStreamed || l.bytes < replies.StreamedMin) {
+		if i < size && (!isStreamed || l.resultBytes < replies.StreamedMin) {
 			loaded = append(loaded, l.hit)
 		}
 	}
@@ -93,7 +93,7 @@ func (s *searchRun) load(request *search.Request, hits []search.Hit, isStreamed 
 		again := l
 		reload = func(i int) *loadedHit {
 			// Without a deadline and a sum of sizes, a hit that was loaded once cannot fail.
-			again.endMs, again.bytes = 0, 0
+			again.deadlineMs, again.resultBytes = 0, 0
 			again.loadHit(&hits[i])
 			return &again.hit
 		}
@@ -107,7 +107,7 @@ func (l *contentLoader) chooseFields() {
 	l.distances = make([][]byte, len(l.request.Distances))
 	for i, name := range l.request.Distances {
 		isNamed := func(r search.Returned) bool { return r.Name == name }
-		l.count(len(l.request.Return))
+		l.countItem(len(l.request.Return))
 		if l.request.Return == nil || slices.ContainsFunc(l.request.Return, isNamed) {
 			l.distances[i] = []byte(name)
 		}
@@ -125,7 +125,7 @@ func (l *contentLoader) chooseFields() {
 
 	parsed := 0
 	for _, r := range returned {
-		l.count(len(r.Name) + len(r.Path))
+		l.countItem(len(r.Name) + len(r.Path))
 		f := returnedField{Returned: r, name: []byte(r.Name), field: []byte(r.Path)}
 		switch {
 		case l.isHidden(f.name):
@@ -148,7 +148,7 @@ func (l *contentLoader) chooseFields() {
 }
 
 func (l *contentLoader) parsePath(text string) *jsondoc.Path {
-	l.count(len(text) * BytesPerStep / 8)
+	l.countItem(len(text) * BytesPerStep / 8)
 	return pathOrNil(text)
 }
 
@@ -177,13 +177,13 @@ func (l *contentLoader) loadHit(hit *search.Hit) {
 		return
 	}
 
-	if !l.open(hit.Part, hit.Key) {
+	if !l.openDocument(hit.Part, hit.Key) {
 		l.err = errors.New("The index has a key that is gone")
 		return
 	}
 	if request.WithPayloads && l.def.PayloadField != "" && !l.def.JSON {
 		if text, found := l.doc.field([]byte(l.def.PayloadField)); found {
-			l.hit.payload = l.keep(text)
+			l.hit.payload = l.copyText(text)
 		}
 	}
 
@@ -193,7 +193,7 @@ func (l *contentLoader) loadHit(hit *search.Hit) {
 	}
 	for i, name := range l.distances {
 		if d := hit.Distances[i]; name != nil && d.IsSet {
-			l.add(name, appendShown(l.text[:0], d.Number))
+			l.addNameAndValue(name, appendResultNumber(l.text[:0], d.Number))
 		}
 	}
 
@@ -203,25 +203,25 @@ func (l *contentLoader) loadHit(hit *search.Hit) {
 			l.addField(&l.fields[i])
 		}
 	case l.def.JSON:
-		l.addSorted(hit.Sort)
+		l.addSortField(hit.Sort)
 		l.addMatches(jsonRoot, []jsondoc.Value{l.doc.json})
 	default:
 		l.addHash(hit.Sort)
 	}
 
 	if request.Marks() {
-		l.mark()
+		l.highlightAndSummarize()
 	}
 	l.hit.content = slices.Clone(l.items)
 }
 
-// mark applies the HIGHLIGHT and SUMMARIZE options to the field values of the current search result.
-func (l *contentLoader) mark() {
+// highlightAndSummarize applies the HIGHLIGHT and SUMMARIZE options to the field values of the current search result.
+func (l *contentLoader) highlightAndSummarize() {
 	for i := 1; i < len(l.items) && l.err == nil; i += 2 {
 		plain := l.items[i]
-		l.items[i], l.err = l.request.Mark(l.items[i-1], plain, &l.doc, l.searchWork)
-		l.bytes += max(0, len(l.items[i])-len(plain))
-		l.count(0)
+		l.items[i], l.err = l.request.Mark(l.items[i-1], plain, &l.doc, l.countSearchSteps)
+		l.resultBytes += max(0, len(l.items[i])-len(plain))
+		l.countItem(0)
 	}
 }
 
@@ -232,23 +232,23 @@ func (l *contentLoader) sortKey(v search.SortValue) []byte {
 	case !v.IsSet:
 		return nil
 	case l.request.SortBy.Type == search.NumericField:
-		return l.keep(appendDigits(append(l.text[:0], '#'), v.Number, 17))
+		return l.copyText(appendDigits(append(l.text[:0], '#'), v.Number, 17))
 	}
-	return l.keep(append(append(l.text[:0], '$'), v.Text...))
+	return l.copyText(append(append(l.text[:0], '$'), v.Text...))
 }
 
-// addSorted adds the SORTBY field, if any, to the current hit. A SORTABLE field gets the value v from the index
+// addSortField adds the SORTBY field, if any, to the current hit. A SORTABLE field gets the value v from the index
 // instead of the document's value.
-func (l *contentLoader) addSorted(v search.SortValue) {
+func (l *contentLoader) addSortField(v search.SortValue) {
 	switch by := l.request.SortBy; {
 	case len(l.fields) == 0:
 	case !by.Sortable:
 		l.addField(&l.fields[0])
 	case !v.IsSet:
 	case by.Type == search.NumericField:
-		l.add(l.fields[0].name, appendShown(l.text[:0], v.Number))
+		l.addNameAndValue(l.fields[0].name, appendResultNumber(l.text[:0], v.Number))
 	default:
-		l.add(l.fields[0].name, v.Text)
+		l.addNameAndValue(l.fields[0].name, v.Text)
 	}
 }
 
@@ -259,9 +259,9 @@ func (l *contentLoader) addHash(sort search.SortValue) {
 	if len(l.fields) > 0 {
 		first = l.fields[0].name
 		if text, found := l.doc.field(first); found {
-			l.add(first, text)
+			l.addNameAndValue(first, text)
 		} else {
-			l.addSorted(sort)
+			l.addSortField(sort)
 		}
 	}
 
@@ -270,25 +270,25 @@ func (l *contentLoader) addHash(sort search.SortValue) {
 		if first != nil && string(l.text) == string(first) || l.isHidden(l.text) {
 			return true
 		}
-		name := l.keep(l.text)
+		name := l.copyText(l.text)
 		if v.IsInt {
 			v.Str = v.Append(l.text[:0])
 		}
-		l.add(name, v.Str)
+		l.addNameAndValue(name, v.Str)
 		return l.err == nil
 	})
 }
 
 // addField adds a field that RETURN requests to the current hit, if the document has the field.
 func (l *contentLoader) addField(f *returnedField) {
-	l.count(0)
+	l.countItem(0)
 	path := f.path
 	if f.isUnparsed {
 		path = l.parsePath(f.Path)
 	}
 	if path != nil {
 		matches, err := l.doc.find(path)
-		l.count(len(matches) + l.doc.json.Size()/8)
+		l.countItem(len(matches) + l.doc.json.Size()/8)
 		if err != nil && l.err == nil {
 			l.err = err
 		}
@@ -304,17 +304,17 @@ func (l *contentLoader) addField(f *returnedField) {
 
 	switch {
 	case !found && f.Path == "__key":
-		l.add(f.name, l.hit.key)
+		l.addNameAndValue(f.name, l.hit.key)
 	case !found:
 	case f.Field != nil && f.Field.Type == search.NumericField:
 		if _, isInt := value.ParseInt(text); !isInt {
 			if n, ok := value.ParseFloat(text); ok {
-				text = appendShown(l.text[:0], n)
+				text = appendResultNumber(l.text[:0], n)
 			}
 		}
 		fallthrough
 	default:
-		l.add(f.name, text)
+		l.addNameAndValue(f.name, text)
 	}
 }
 
@@ -330,7 +330,7 @@ func (l *contentLoader) addMatches(name []byte, matches []jsondoc.Value) {
 	switch kind := first.Kind(); {
 	case l.request.Dialect >= 3:
 		for i := 0; i < len(matches) && len(text) <= contentBytesMax && l.err == nil; i++ {
-			l.count(matches[i].Size())
+			l.countItem(matches[i].Size())
 			text = l.appendText(append(text, ','), matches[i])
 		}
 		text = append(text, ']')
@@ -338,18 +338,18 @@ func (l *contentLoader) addMatches(name []byte, matches []jsondoc.Value) {
 		text[0] = '['
 	case kind == jsondoc.Null:
 		l.items = append(l.items, name, nil)
-		l.bytes += len(name) + 2*contentOverhead
+		l.resultBytes += len(name) + 2*contentOverhead
 		return
 	case kind == jsondoc.String:
 		text = append(text, first.Str()...)
 	case kind == jsondoc.Number || kind == jsondoc.Bool:
-		text = appendShown(text, searchValue(first).Number)
+		text = appendResultNumber(text, searchValue(first).Number)
 	default:
 		text = l.appendText(text, first)
 	}
 
 	l.text = text
-	l.add(name, text)
+	l.addNameAndValue(name, text)
 }
 
 // appendText appends the JSON text of v to dst. For a large value, it reports work steps during the serialization.
@@ -357,12 +357,12 @@ func (l *contentLoader) appendText(dst []byte, v jsondoc.Value) []byte {
 	if v.Size() <= scratchBytesMax {
 		return v.AppendText(dst)
 	}
-	l.count(v.Size())
+	l.countItem(v.Size())
 	if l.err != nil {
 		return dst
 	}
 	budget := jsondoc.Budget{Limit: math.MaxInt, Pause: func(steps int) {
-		l.count(min(steps, ShortRead) / JsonStepsPerElement * BytesPerStep)
+		l.countItem(min(steps, ShortRead) / JsonStepsPerElement * BytesPerStep)
 	}}
 	p := jsondoc.Printer{Text: dst, Budget: &budget}
 	p.Value(v)
@@ -372,25 +372,25 @@ func (l *contentLoader) appendText(dst []byte, v jsondoc.Value) []byte {
 	return p.Text
 }
 
-// add adds a field to the current hit. It copies text, but retains name without a copy.
-func (l *contentLoader) add(name, text []byte) {
-	l.bytes += len(name) + contentOverhead
-	l.items = append(l.items, name, l.keep(text))
+// addNameAndValue adds a field to the current hit. It copies text, but retains name without a copy.
+func (l *contentLoader) addNameAndValue(name, text []byte) {
+	l.resultBytes += len(name) + contentOverhead
+	l.items = append(l.items, name, l.copyText(text))
 }
 
-// keep returns a copy of text, and counts its size against the result limit. The copy is nil only after an error.
-func (l *contentLoader) keep(text []byte) []byte {
-	l.bytes += len(text) + contentOverhead
-	l.count(len(text))
+// copyText returns a copy of text, and counts its size against the result limit. The copy is nil only after an error.
+func (l *contentLoader) copyText(text []byte) []byte {
+	l.resultBytes += len(text) + contentOverhead
+	l.countItem(len(text))
 	if l.err != nil {
 		return nil
 	}
 
 	// Copies are cut from a shared block, whose unused rest is l.room. The blocks grow with the size of the result.
-	if len(text) >= len(l.room) {
-		l.room = make([]byte, max(len(text), min(4*l.bytes+512, scratchBytesMax)))
+	if len(text) >= len(l.copyBuffer) {
+		l.copyBuffer = make([]byte, max(len(text), min(4*l.resultBytes+512, scratchBytesMax)))
 	}
-	kept := l.room[:len(text):len(text)]
+	kept := l.copyBuffer[:len(text):len(text)]
 	// A long text is copied in pieces, so that its work is counted during the copy.
 	for at := 0; at < len(text); at += scratchBytesMax {
 		copy(kept[at:], text[at:min(at+scratchBytesMax, len(text))])
@@ -398,24 +398,24 @@ func (l *contentLoader) keep(text []byte) []byte {
 			l.c.CountSteps(scratchBytesMax / 512)
 		}
 	}
-	l.room = l.room[len(text):]
+	l.copyBuffer = l.copyBuffer[len(text):]
 	return kept
 }
 
-// count records the work for one item of the given size. It sets l.err if the query has exceeded a limit.
-func (l *contentLoader) count(bytes int) {
+// countItem records the work for one item of the given size. It sets l.err if the query has exceeded a limit.
+func (l *contentLoader) countItem(bytes int) {
 	switch {
 	case l.err != nil:
-	case l.bytes > contentBytesMax:
+	case l.resultBytes > contentBytesMax:
 		l.err = errContentTooLarge
 	default:
-		l.err = l.work(1 + bytes/BytesPerStep)
+		l.err = l.countSteps(1 + bytes/BytesPerStep)
 	}
 }
 
-// appendShown appends n as Redis formats a number in search results: as an integer if n is integral, and otherwise
+// appendResultNumber appends n as Redis formats a number in search results: as an integer if n is integral, and otherwise
 // with 12 significant digits.
-func appendShown(dst []byte, n float64) []byte {
+func appendResultNumber(dst []byte, n float64) []byte {
 	if n == math.Trunc(n) && math.Abs(n) < 1<<63 {
 		return strconv.AppendInt(dst, int64(n), 10)
 	}
@@ -437,7 +437,7 @@ func appendDigits(dst []byte, n float64, digits int) []byte {
 // hits differ between RESP2 and RESP3.
 func writeSearchReply(r Reply, request *search.Request, total int64, n int, each func(i int)) {
 	if r.Proto() == 2 {
-		r.Array(1 + n*partsOfHit(request))
+		r.Array(1 + n*elementsPerHit(request))
 		r.Int(total)
 	} else {
 		r.Map(5)
@@ -459,9 +459,9 @@ func writeSearchReply(r Reply, request *search.Request, total int64, n int, each
 	}
 }
 
-// partsOfHit returns the number of array elements that one search result occupies in a RESP2 reply: the key, plus the
+// elementsPerHit returns the number of array elements that one search result occupies in a RESP2 reply: the key, plus the
 // score, payload, sort key and content if the request includes them.
-func partsOfHit(request *search.Request) int {
+func elementsPerHit(request *search.Request) int {
 	n := 1
 	for _, has := range []bool{request.WithScores, request.WithPayloads, request.WithSortKeys, !request.NoContent} {
 		if has {

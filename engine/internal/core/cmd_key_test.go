@@ -19,7 +19,7 @@ func TestCopyOfALargeStringIsIndependent(t *testing.T) {
 	n.want("COPY a d", ":1")
 	n.doWords("SET", "a", strings.Repeat("w", 100_000))
 	n.want("GETRANGE d 99999 -1", "$1 y")
-	n.wantIn(1, "GETRANGE c 99999 -1", "$1 x")
+	n.wantInDB(1, "GETRANGE c 99999 -1", "$1 x")
 }
 
 // A timeout in whole seconds takes a fast path without extended precision, which must give the same deadline.

@@ -19,7 +19,7 @@ func tokenOf(t *testing.T, reply string) int {
 
 // Waiting clients get a lock in arrival order, whichever node they use, and whether the lock is released or expires.
 func TestLockIsFair(t *testing.T) {
-	c := newCrowd(t)
+	c := newBlockingNode(t)
 	last := tokenOf(t, c.do(1, "LOCK l 1000"))
 	var calls []uint64
 	for i := range 50 {
@@ -29,42 +29,42 @@ func TestLockIsFair(t *testing.T) {
 		if at, ok := c.e.Deadline(); i%2 == 1 && (!ok || at != c.nowMs+1000) {
 			t.Fatalf("the next deadline is %d ms away", at-c.nowMs)
 		}
-		c.answered(call, "")
+		c.wantReply(call, "")
 		if i%2 == 0 {
 			c.do(2, fmt.Sprintf("DELIFEQ l %d", last))
 		} else {
 			c.nowMs += 1000
 			c.apply(2)
 		}
-		if c.late[call] == nil {
+		if c.unblockedReplies[call] == nil {
 			t.Fatalf("call %d is not served", i)
 		}
-		now := tokenOf(t, string(c.late[call].out))
+		now := tokenOf(t, string(c.unblockedReplies[call].out))
 		if now <= last {
 			t.Fatalf("token %d after %d", now, last)
 		}
 		last = now
-		if len(c.late) != i+1 {
-			t.Fatalf("%d calls are served by %d releases", len(c.late), i+1)
+		if len(c.unblockedReplies) != i+1 {
+			t.Fatalf("%d calls are served by %d releases", len(c.unblockedReplies), i+1)
 		}
 	}
 }
 
 // A waiter whose node may be dead does not get the lock, but keeps its position in the queue.
 func TestLockSkipsWaitersOfAbsentNodes(t *testing.T) {
-	c := newCrowd(t)
+	c := newBlockingNode(t)
 	c.do(1, "LOCK l 1000")
 	dead, alive := c.block(2, "LOCK l 1000 BLOCK 0"), c.block(1, "LOCK l 1000 BLOCK 0")
 	c.batch.Absent(2)
 	c.apply(1)
 	c.do(1, "DEL l")
-	c.answered(dead, "")
-	if c.late[alive] == nil {
+	c.wantReply(dead, "")
+	if c.unblockedReplies[alive] == nil {
 		t.Error("nobody has the lock")
 	}
 	c.apply(2)
 	c.do(1, "DEL l")
-	if c.late[dead] == nil {
+	if c.unblockedReplies[dead] == nil {
 		t.Error("a process is back, and its call is not served")
 	}
 }
@@ -179,12 +179,12 @@ func TestLocksMoveWithTheirDatabase(t *testing.T) {
 	to.want(fmt.Sprintf("SET l %d PX 1000", held), "+OK")
 	for range 2 {
 		from.e.locks.pack(0, func(piece []byte) {
-			for d := payloadOf(piece); d.more(); {
+			for d := decoderOf(piece); d.more(); {
 				to.e.locks.unpack(0, d)
 			}
 		})
 	}
-	if rec, found := to.e.data.dbs[0].space.Get([]byte("l")); !found || !to.e.locks.has(rec) {
+	if rec, found := to.e.data.dbs[0].space.Get([]byte("l")); !found || !to.e.locks.isHeldLock(rec) {
 		t.Error("a lock can be evicted where it has arrived")
 	}
 	if got := tokenOf(t, to.do(args("LOCK n 1000"))); got <= last {
@@ -197,7 +197,7 @@ func TestEveryChangeOfALocksDeadlineWaitsForAnFsync(t *testing.T) {
 		"PEXPIRE l 9000": 1, "PEXPIRE l 0": 1, "PERSIST l": 1, "GETEX l PX 9000": 1, "GETEX l PXAT 1": 1,
 		"PERSIST other": 0,
 	} {
-		c := newCrowd(t)
+		c := newBlockingNode(t)
 		tokenOf(t, c.do(1, "LOCK l 1000"))
 		c.do(1, "SET other 1 PX 1000")
 		got := 0

@@ -69,8 +69,8 @@ func TestScanCursorsFitIn31Bits(t *testing.T) {
 		for _, count := range []int{1, 10, 1000} {
 			n.finishScan(command, 0, count, map[string]int{})
 		}
-		n.cut()
-		n.divide(scannedElements)
+		n.partition()
+		n.partitionKeys(scannedElements)
 		n.finishScan(command, 0, 7, map[string]int{})
 	}
 }
@@ -89,8 +89,8 @@ func TestScanContinuesAcrossTheUpgradeToShortCursors(t *testing.T) {
 	}
 }
 
-// onView runs a read on a ReadView, as a background read does.
-func (n *node) onView(a [][]byte) string {
+// doOnView runs a read on a ReadView, as a background read does.
+func (n *node) doOnView(a [][]byte) string {
 	view := n.e.ReadView(0)
 	defer view.Release()
 	cmd, _ := n.e.Resolve(a)
@@ -101,7 +101,7 @@ func (n *node) onView(a [][]byte) string {
 
 func TestScanContinuesOnAViewWithEachKeyOnce(t *testing.T) {
 	n := nodeWithKeys(t, 1000, 1)
-	reader, other := n.do, n.onView
+	reader, other := n.do, n.doOnView
 	scanAll(t, 1000, "COUNT 50", func(a [][]byte) string {
 		reader, other = other, reader
 		return reader(a)
@@ -109,7 +109,7 @@ func TestScanContinuesOnAViewWithEachKeyOnce(t *testing.T) {
 }
 
 func TestRandomkeyFindsALiveKeyOnAView(t *testing.T) {
-	if got := newBacklog(t, 2*dueStep, "SET k v").onView(args("RANDOMKEY")); got != "$1\r\nk\r\n" {
+	if got := newNodeWithExpiryBacklog(t, 2*expiredPerEntry, "SET k v").doOnView(args("RANDOMKEY")); got != "$1\r\nk\r\n" {
 		t.Errorf("RANDOMKEY replies %q", got)
 	}
 }
@@ -143,7 +143,7 @@ func nodeWithKeys(t *testing.T, keys, digits int) *node {
 }
 
 func TestScanOnViewsNeedsABoundedNumberOfCalls(t *testing.T) {
-	if calls := scanAll(t, 1000, "COUNT 1", nodeWithKeys(t, 1000, 1).onView); calls != 256 {
+	if calls := scanAll(t, 1000, "COUNT 1", nodeWithKeys(t, 1000, 1).doOnView); calls != 256 {
 		t.Errorf("the iteration took %d calls, want 256", calls)
 	}
 }

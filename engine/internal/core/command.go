@@ -126,16 +126,16 @@ type KeySpec struct {
 	KeyNum                bool
 	KeyNumIndex, FirstKey int
 
-	depends func(args [][]byte) KeyFlags // if not nil, returns the key flags for the given arguments
+	flagsFor func(args [][]byte) KeyFlags // if not nil, returns the key flags for the given arguments
 
 	// ReadsValue reports whether the command reads the value of the key args[key] although Flags lacks KeyAccess, as a
 	// JSONPath filter does. It is nil if the command never does so.
 	ReadsValue func(args [][]byte, key int) bool
 
-	// begins returns the position of the first key, or 0 if there is no key, by parsing the arguments as the handler
+	// findFirstKey returns the position of the first key, or 0 if there is no key, by parsing the arguments as the handler
 	// does. It replaces the search for Keyword, which cannot tell an option from a name, nor which of two repeated
 	// options applies.
-	begins func(args [][]byte) int
+	findFirstKey func(args [][]byte) int
 }
 
 // Command is one entry (row) of the command table. Dispatch, arity checks, the choice of the read or write path,
@@ -151,9 +151,9 @@ type Command struct {
 	// implements.
 	Do func(c *Call)
 
-	// ready reports whether a key can serve a blocked call of this command; blockedCalls.canServe describes the
+	// canServe reports whether a key can serve a blocked call of this command; blockedCalls.canServe describes the
 	// results. If ready is nil, any key of the expected type can serve the call.
-	ready readyFunc
+	canServe readyFunc
 
 	// Spread says how to merge the shards' replies to a whole-database command, such as DBSIZE. DBs says which
 	// arguments are database numbers. Each is nil if it does not apply to the command.
@@ -162,9 +162,9 @@ type Command struct {
 
 	traits Traits
 
-	// send writes the command's effect to the replication stream. If send is nil, replicas receive the new values of
+	// sendEffect writes the command's effect to the replication stream. If send is nil, replicas receive the new values of
 	// the changed keys.
-	send Effect
+	sendEffect Effect
 
 	// price returns the steps that a script is charged for calling the command, in addition to the cost of the reply.
 	price func(h *Pricer, cmd *Command, args [][]byte) int
@@ -175,36 +175,36 @@ type Command struct {
 
 	overwrites bool // the command replaces a value of any type with a string; see Overwrites
 
-	// level is the first feature level that has the command. Both 0 and 1 mean that every level has the command.
-	level int
+	// sinceLevel is the first feature level that has the command. Both 0 and 1 mean that every level has the command.
+	sinceLevel int
 
-	// lockOf reports whether a call with these arguments affects a lock (see Engine.ConcernsLock). It is nil if the
+	// concernsLock reports whether a call with these arguments affects a lock (see Engine.ConcernsLock). It is nil if the
 	// command never does.
-	lockOf func(given *locktokens.Set, args [][]byte) bool
+	concernsLock func(given *locktokens.Set, args [][]byte) bool
 
-	// source is the position of the argument that holds Lua source code, or 0 if there is no such argument.
-	source int
+	// scriptSourceArg is the position of the argument that holds Lua source code, or 0 if there is no such argument.
+	scriptSourceArg int
 
-	// runs says how argument 1 identifies the script to run. It is 0 if the command runs no script.
-	runs scriptName
+	// scriptNamedBy says how argument 1 identifies the script to run. It is 0 if the command runs no script.
+	scriptNamedBy scriptNaming
 
-	// exposes is the position of a key pattern argument, or 0. The command copies the values of matching keys to a
+	// exposedPatternArg is the position of a key pattern argument, or 0. The command copies the values of matching keys to a
 	// place where others can read them, so its user needs read access to all those keys.
-	exposes int
+	exposedPatternArg int
 
-	// indexOf returns the name of the search index that must be built before the read can run. It is nil if the
+	// indexNameOf returns the name of the search index that must be built before the read can run. It is nil if the
 	// command needs no index.
-	indexOf func(args [][]byte) []byte
+	indexNameOf func(args [][]byte) []byte
 	// visitor runs a search command on one shard's portion of a partitioned database 0. It is set for commands that
 	// need the documents of all shards (search_relay.go).
 	visitor visitor
 }
 
-// scriptName says how a command identifies its script: by source code, by SHA-1 digest, or by function name.
-type scriptName uint8
+// scriptNaming says how a command identifies its script: by source code, by SHA-1 digest, or by function name.
+type scriptNaming uint8
 
 const (
-	scriptBySource scriptName = 1 + iota
+	scriptBySource scriptNaming = 1 + iota
 	scriptBySHA
 	scriptByFunction
 )
@@ -248,14 +248,14 @@ func Register(name string, arity int, flags Flags, do func(*Call), keys ...KeySp
 	}
 	c := NewCommand(name, arity, flags, keys...)
 	c.Do = do
-	rows = append(rows, c)
+	registeredCommands = append(registeredCommands, c)
 	return c
 }
 
 // ReadyWhen sets the function that decides whether a key can serve a blocked call. Without such a function, any key of
 // the call's type can.
 func (c *Command) ReadyWhen(ready readyFunc) *Command {
-	c.ready = ready
+	c.canServe = ready
 	return c
 }
 
@@ -277,25 +277,25 @@ func (c *Command) WalksKeys(steps int) *Command {
 
 // SinceLevel sets the first cluster feature level that has the command. Below that level the command is unknown.
 func (c *Command) SinceLevel(level int) *Command {
-	c.level = level
+	c.sinceLevel = level
 	return c
 }
 
-// holding declares the position of the argument that holds Lua source code.
-func (c *Command) holding(source int) *Command {
-	c.source = source
+// withScriptSourceAt declares the position of the argument that holds Lua source code.
+func (c *Command) withScriptSourceAt(position int) *Command {
+	c.scriptSourceArg = position
 	return c
 }
 
-// running declares that the command runs a script, and how argument 1 identifies that script.
-func (c *Command) running(by scriptName) *Command {
-	c.runs = by
+// runningScriptBy declares that the command runs a script, and how argument 1 identifies that script.
+func (c *Command) runningScriptBy(by scriptNaming) *Command {
+	c.scriptNamedBy = by
 	return c
 }
 
-// exposing declares the position of a key pattern argument. The user must have read access to all matching keys.
-func (c *Command) exposing(pattern int) *Command {
-	c.exposes = pattern
+// withExposedPatternAt declares the position of a key pattern argument. The user must have read access to all matching keys.
+func (c *Command) withExposedPatternAt(position int) *Command {
+	c.exposedPatternArg = position
 	return c
 }
 

@@ -11,47 +11,49 @@ import (
 )
 
 // KeyAt specifies argument i as a single key. The flags say how the command uses the key.
-func KeyAt(i int, does KeyFlags) KeySpec { return KeySpec{Flags: does, Index: i, Step: 1} }
+func KeyAt(i int, flags KeyFlags) KeySpec { return KeySpec{Flags: flags, Index: i, Step: 1} }
 
 // KeysFrom specifies all arguments from index i on as keys.
-func KeysFrom(i int, does KeyFlags) KeySpec { return KeySpec{Flags: does, Index: i, Last: -1, Step: 1} }
+func KeysFrom(i int, flags KeyFlags) KeySpec {
+	return KeySpec{Flags: flags, Index: i, Last: -1, Step: 1}
+}
 
 // KeysButLast specifies all arguments from index i on as keys, except the last one.
-func KeysButLast(i int, does KeyFlags) KeySpec {
-	return KeySpec{Flags: does, Index: i, Last: -2, Step: 1}
+func KeysButLast(i int, flags KeyFlags) KeySpec {
+	return KeySpec{Flags: flags, Index: i, Last: -2, Step: 1}
 }
 
 // KeysInPairs specifies every second argument from index i on as a key: key value key value.
-func KeysInPairs(i int, does KeyFlags) KeySpec {
-	return KeySpec{Flags: does, Index: i, Last: -1, Step: 2}
+func KeysInPairs(i int, flags KeyFlags) KeySpec {
+	return KeySpec{Flags: flags, Index: i, Last: -1, Step: 2}
 }
 
 // KeysCounted specifies that argument i is a number of keys, which follow.
-func KeysCounted(i int, does KeyFlags) KeySpec {
-	return KeySpec{Flags: does, Index: i, KeyNum: true, FirstKey: 1, Step: 1}
+func KeysCounted(i int, flags KeyFlags) KeySpec {
+	return KeySpec{Flags: flags, Index: i, KeyNum: true, FirstKey: 1, Step: 1}
 }
 
 // PairsCounted specifies that argument i is a number of key-value pairs, which follow.
-func PairsCounted(i int, does KeyFlags) KeySpec {
-	return KeySpec{Flags: does, Index: i, KeyNum: true, FirstKey: 1, Step: 2}
+func PairsCounted(i int, flags KeyFlags) KeySpec {
+	return KeySpec{Flags: flags, Index: i, KeyNum: true, FirstKey: 1, Step: 2}
 }
 
 // keyOfOption specifies the argument after a keyword as a key. The search for the keyword starts at index from. A
 // negative index counts from the end, and the search then runs backwards.
-func keyOfOption(word string, from int, does KeyFlags) KeySpec {
-	return KeySpec{Flags: does, Keyword: word, From: from, Step: 1}
+func keyOfOption(word string, from int, flags KeyFlags) KeySpec {
+	return KeySpec{Flags: flags, Keyword: word, From: from, Step: 1}
 }
 
 // KeysOfOption specifies all arguments after a keyword as keys. The search for the keyword starts at index from, and
 // runs backwards from the end if that index is negative.
-func KeysOfOption(word string, from int, does KeyFlags) KeySpec {
-	return KeySpec{Flags: does, Keyword: word, From: from, Last: -1, Step: 1}
+func KeysOfOption(word string, from int, flags KeyFlags) KeySpec {
+	return KeySpec{Flags: flags, Keyword: word, From: from, Last: -1, Step: 1}
 }
 
 // KeysOfStreams specifies the first half of the arguments after STREAMS as keys. The second half are IDs.
-func KeysOfStreams(from int, does KeyFlags) KeySpec {
-	return KeySpec{Flags: does, Keyword: "STREAMS", From: from, Last: -1, Step: 1, Limit: 2,
-		begins: firstStreamKeyAt}
+func KeysOfStreams(from int, flags KeyFlags) KeySpec {
+	return KeySpec{Flags: flags, Keyword: "STREAMS", From: from, Last: -1, Step: 1, Limit: 2,
+		findFirstKey: firstStreamKeyAt}
 }
 
 // KeyOfLastStore specifies the destination key of GEORADIUS for the option named by word, which is STORE or STOREDIST.
@@ -60,7 +62,7 @@ func KeysOfStreams(from int, does KeyFlags) KeySpec {
 func KeyOfLastStore(word string, from int) KeySpec {
 	k := keyOfOption(word, from, KeyOW|KeyUpdate)
 	lower := strings.ToLower(word)
-	k.begins = func(args [][]byte) (at int) {
+	k.findFirstKey = func(args [][]byte) (at int) {
 		for i := from; i+1 < len(args); i++ {
 			if EqualFold(args[i], "store") || EqualFold(args[i], "storedist") {
 				i++
@@ -75,12 +77,12 @@ func KeyOfLastStore(word string, from int) KeySpec {
 	return k
 }
 
-// keysAt returns the command with the key specs of the given feature level. Key specs decide hash slots and
+// withKeySpecsOfLevel returns the command with the key specs of the given feature level. Key specs decide hash slots and
 // permissions in scripts, so old log entries need the old specs: KeySpec.begins is ignored below level 4, and
 // KeySpec.ReadsValue below level 5.
-func (c *Command) keysAt(level int) *Command {
+func (c *Command) withKeySpecsOfLevel(level int) *Command {
 	isNewer := func(k KeySpec) bool {
-		return k.ReadsValue != nil || level < feature.ExactKeyPositions && k.begins != nil
+		return k.ReadsValue != nil || level < feature.ExactKeyPositions && k.findFirstKey != nil
 	}
 	if level >= feature.ValueReadPermission || !slices.ContainsFunc(c.Keys, isNewer) {
 		return c
@@ -90,7 +92,7 @@ func (c *Command) keysAt(level int) *Command {
 	for i := range old.Keys {
 		old.Keys[i].ReadsValue = nil
 		if level < feature.ExactKeyPositions {
-			old.Keys[i].begins = nil
+			old.Keys[i].findFirstKey = nil
 		}
 	}
 	return &old
@@ -100,7 +102,7 @@ func (c *Command) keysAt(level int) *Command {
 // fewer permissions than k.Flags.
 func (k KeySpec) DependingOn(flags func(args [][]byte) KeyFlags) KeySpec {
 	k.Flags |= KeyVariable
-	k.depends = flags
+	k.flagsFor = flags
 	return k
 }
 
@@ -109,7 +111,7 @@ func (k KeySpec) DependingOn(flags func(args [][]byte) KeyFlags) KeySpec {
 // number or larger than what follows).
 func (c *Command) KeysOf(args [][]byte, dst [][]byte) ([][]byte, bool) {
 	for i := range c.Keys {
-		first, last, step, ok := c.Keys[i].find(args)
+		first, last, step, ok := c.Keys[i].findKeyRange(args)
 		if !ok {
 			return dst, false
 		}
@@ -126,8 +128,8 @@ func (c *Command) KeysOf(args [][]byte, dst [][]byte) ([][]byte, bool) {
 // KeyFlags returns the flags of c.Keys[spec] for a call with these arguments.
 func (c *Command) KeyFlags(spec int, args [][]byte) KeyFlags {
 	k := &c.Keys[spec]
-	if k.depends != nil {
-		return k.depends(args)
+	if k.flagsFor != nil {
+		return k.flagsFor(args)
 	}
 	return k.Flags
 }
@@ -135,9 +137,9 @@ func (c *Command) KeyFlags(spec int, args [][]byte) KeyFlags {
 // isPattern reports whether the key names are built from stored data, as with the BY and GET patterns of SORT.
 func (k *KeySpec) isPattern() bool { return k.Unknown && !k.Sorted }
 
-// find returns the positions of the spec's keys; last < first if there are none.
+// findKeyRange returns the positions of the spec's keys; last < first if there are none.
 // ok is false if the arguments are too few or have an invalid key count.
-func (k *KeySpec) find(args [][]byte) (first, last, step int, ok bool) {
+func (k *KeySpec) findKeyRange(args [][]byte) (first, last, step int, ok bool) {
 	const none = -1
 	// Sorted marks the destination key of SORT ... STORE.
 	if k.Sorted {
@@ -184,8 +186,8 @@ func (k *KeySpec) find(args [][]byte) (first, last, step int, ok bool) {
 
 // findKeyword returns the position after the keyword, or -1.
 func (k *KeySpec) findKeyword(args [][]byte) int {
-	if k.begins != nil {
-		return cmp.Or(k.begins(args), -1)
+	if k.findFirstKey != nil {
+		return cmp.Or(k.findFirstKey(args), -1)
 	}
 	from, end, step := k.From, len(args)-1, 1
 	if from < 0 {
@@ -224,7 +226,7 @@ type sortOptionsAt struct{ store, by, get int }
 
 // findSortOptions locates the options of SORT that name keys. As in SORT itself, the last occurrence counts. BY counts
 // only if its pattern contains '*', and so refers to other keys.
-func findSortOptions(args [][]byte) (w sortOptionsAt) {
+func findSortOptions(args [][]byte) (options sortOptionsAt) {
 	for i := 2; i < len(args); i++ {
 		more := i+1 < len(args)
 		switch {
@@ -233,15 +235,15 @@ func findSortOptions(args [][]byte) (w sortOptionsAt) {
 		case more && EqualFold(args[i], "by"):
 			i++
 			if bytes.IndexByte(args[i], '*') >= 0 {
-				w.by = i
+				options.by = i
 			}
 		case more && EqualFold(args[i], "get"):
 			i++
-			w.get = i
+			options.get = i
 		case more && EqualFold(args[i], "store"):
 			i++
-			w.store = i
+			options.store = i
 		}
 	}
-	return w
+	return options
 }

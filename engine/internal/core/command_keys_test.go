@@ -11,10 +11,10 @@ import (
 	"github.com/laurocaetano/foxtail/engine/internal/cmdsyntax"
 )
 
-// touches is a Listener that records the keys of all events, and separately the keys of events that change data.
-type touches struct{ all, changed []string }
+// touchedKeys is a Listener that records the keys of all events, and separately the keys of events that change data.
+type touchedKeys struct{ all, changed []string }
 
-func (l *touches) Event(ev Event) {
+func (l *touchedKeys) Event(ev Event) {
 	l.all = append(l.all, string(ev.Key))
 	if ev.Class != NotifyExpired {
 		l.changed = append(l.changed, string(ev.Key))
@@ -61,9 +61,9 @@ func wordsBySyntax(r *rand.Rand, to []string, syntax []cmdsyntax.Arg, options []
 	return to
 }
 
-// fillFor creates a key on which cmd does not stop early. The names become the members of a sorted set, or the consumer
+// createKeyFor creates a key on which cmd does not stop early. The names become the members of a sorted set, or the consumer
 // groups of a stream.
-func fillFor(n *node, cmd *Command, key string, names []string) {
+func createKeyFor(n *node, cmd *Command, key string, names []string) {
 	switch cmd.Doc().Group {
 	case "geo", "sorted-set":
 		for _, name := range names {
@@ -97,7 +97,7 @@ func TestCommandsAccessOnlyKeysInTheirKeySpecs(t *testing.T) {
 		if cmd.Flags&MovableKeys != 0 {
 			rounds *= 20
 		}
-		options := tokens(cmd.Doc().Args, nil)
+		options := optionKeywords(cmd.Doc().Args, nil)
 		for range rounds {
 			line := wordsBySyntax(r, strings.Split(cmd.Name, "|"), cmd.Doc().Args, options)
 			if cmd.ArityOK(len(line)) && !touchesOnlyItsKeys(t, cmd, line) {
@@ -111,7 +111,7 @@ func touchesOnlyItsKeys(t *testing.T, cmd *Command, line []string) bool {
 	a := args(strings.Join(line, " "))
 	var found, written []string
 	for i := range cmd.Keys {
-		first, last, step, ok := cmd.Keys[i].find(a)
+		first, last, step, ok := cmd.Keys[i].findKeyRange(a)
 		for at := first; ok && at <= last; at += step {
 			found = append(found, line[at])
 			// As in Redis, XREADGROUP changes its key without needing write permission.
@@ -123,15 +123,15 @@ func touchesOnlyItsKeys(t *testing.T, cmd *Command, line []string) bool {
 	n, names := newNode(t), slices.Compact(slices.Sorted(slices.Values(line)))
 	for _, key := range names {
 		if slices.Contains(found, key) {
-			fillFor(n, cmd, key, names)
+			createKeyFor(n, cmd, key, names)
 		} else {
 			n.do(args("SET " + key + " 1 PX 1"))
 		}
 	}
-	var heard touches
+	var heard touchedKeys
 	n.e.Listen(&heard)
 	later := n.nowMs + 10
-	c := Call{Reply: Discard, Args: a, e: n.e, cmd: cmd, nowMs: later, shownMs: later, dueMs: later, applying: true}
+	c := Call{Reply: Discard, Args: a, e: n.e, cmd: cmd, nowMs: later, ttlBaseMs: later, expiredUpToMs: later, applying: true}
 	c.run()
 	for _, key := range heard.all {
 		if !slices.Contains(found, key) || slices.Contains(heard.changed, key) && !slices.Contains(written, key) {
@@ -154,7 +154,7 @@ func TestKeySpecsHandleRepeatedAndAmbiguousOptions(t *testing.T) {
 	} {
 		a := args(test.line)
 		for level, want := range map[int]string{Level: test.now, 3: test.before4} {
-			if keys, _ := Lookup(a[0]).keysAt(level).KeysOf(a, nil); string(bytes.Join(keys, []byte(" "))) != want {
+			if keys, _ := Lookup(a[0]).withKeySpecsOfLevel(level).KeysOf(a, nil); string(bytes.Join(keys, []byte(" "))) != want {
 				t.Errorf("level %d: %s: %q, want %s", level, test.line, keys, want)
 			}
 		}

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// rows lists every registered command and subcommand. Seal sorts the list by name.
-var rows []*Command
+// registeredCommands lists every registered command and subcommand. Seal sorts the list by name.
+var registeredCommands []*Command
 
 // table is the command table: the top-level commands sorted by name, and a hash table for looking them up.
 var table struct {
@@ -19,7 +19,7 @@ var table struct {
 // packages are initialized. No command can be added afterwards.
 func Seal() {
 	var err error
-	if table.rows, err = Arrange(rows); err != nil {
+	if table.rows, err = Arrange(registeredCommands); err != nil {
 		panic(err) // must not reach a running server
 	}
 	for _, c := range table.rows {
@@ -120,21 +120,23 @@ func LookupSub(parent *Command, name []byte) *Command {
 
 // Resolve returns the command or subcommand that args invokes. It returns an error if the command is unknown at the
 // current feature level, or the number of arguments is wrong.
-func (e *Engine) Resolve(args [][]byte) (*Command, Error) { return e.entry.resolve(args) }
+func (e *Engine) Resolve(args [][]byte) (*Command, Error) { return e.entry.resolveCommand(args) }
 
-func (en *currentEntry) resolve(args [][]byte) (*Command, Error) { return resolveAt(en.level, args) }
+func (en *currentEntry) resolveCommand(args [][]byte) (*Command, Error) {
+	return resolveAtLevel(en.level, args)
+}
 
-func resolveAt(level int, args [][]byte) (*Command, Error) {
+func resolveAtLevel(level int, args [][]byte) (*Command, Error) {
 	if len(args) == 0 {
 		return nil, "ERR empty command"
 	}
 	cmd := Lookup(args[0])
-	if cmd == nil || cmd.level > level {
+	if cmd == nil || cmd.sinceLevel > level {
 		return nil, UnknownCommand(args)
 	}
 	if cmd.Sub != nil && len(args) > 1 {
 		sub := LookupSub(cmd, args[1])
-		if sub == nil || sub.level > level {
+		if sub == nil || sub.sinceLevel > level {
 			return nil, UnknownSubcommand(cmd, args)
 		}
 		cmd = sub
@@ -146,4 +148,4 @@ func resolveAt(level int, args [][]byte) (*Command, Error) {
 }
 
 // Commands returns all registered commands and subcommands, sorted by name.
-func Commands() []*Command { return rows }
+func Commands() []*Command { return registeredCommands }

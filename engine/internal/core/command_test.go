@@ -91,9 +91,9 @@ func TestCommandTableOmitsNoImpliedProperty(t *testing.T) {
 			"needs NamingDBs":                  c.DBs == nil && namesDB.MatchString(c.Doc().Syntax),
 			"needs DBSpec.InCluster":           c.DBs != nil && c.DBs.InCluster == "",
 			"needs KillsScript or ShowsScript": c.Flags&AllowBusy != 0 && !c.Has(KillsScript|ShowsScript),
-			"needs running":                    c.Flags&CatScripting != 0 && hasKeys && c.runs == 0,
+			"needs running":                    c.Flags&CatScripting != 0 && hasKeys && c.scriptNamedBy == 0,
 			"changes whole databases: it needs sentBy": c.Flags&Write != 0 && !hasKeys &&
-				!c.Has(ChangesShared) && c.send == nil,
+				!c.Has(ChangesShared) && c.sendEffect == nil,
 		} {
 			if is {
 				t.Errorf("%s %s", c.Name, problem)

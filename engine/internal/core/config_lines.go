@@ -42,11 +42,11 @@ const (
 // if a setting or a user changes before the operation is applied, because the node has chosen the lines for the present
 // state of e. REQUIRES: the log has reached ConfigureLevel.
 func (b *BatchWriter) Configure(e *Engine, lines map[string]string) {
-	b.admin(adminConfigure, "", e.lineRevisions(), namesAndValues(lines))
+	b.addAdminOp(adminConfigure, "", e.lineRevisions(), namesAndValues(lines))
 }
 
 func (e *Engine) lineRevisions() []string {
-	return []string{strconv.FormatUint(e.settings.changed, 10), strconv.FormatUint(e.users.changed, 10)}
+	return []string{strconv.FormatUint(e.settings.changedIndex, 10), strconv.FormatUint(e.users.revision, 10)}
 }
 
 // applyConfigure applies lines of a configuration to the settings and users. Names and values alternate in words. The
@@ -77,11 +77,11 @@ func (e *Engine) applyConfigure(r *batchReader, revisions, words []string, reply
 		reply.OK()
 		return
 	}
-	e.users.replace(userLines, reply)
+	e.users.replaceNamed(userLines, reply)
 }
 
-// replace gives the named users new lines, deletes those whose line is empty, and keeps all other users.
-func (u *users) replace(byName map[string]string, reply Reply) {
+// replaceNamed gives the named users new lines, deletes those whose line is empty, and keeps all other users.
+func (u *users) replaceNamed(byName map[string]string, reply Reply) {
 	var lines []string
 	for _, user := range u.list {
 		if _, isReplaced := byName[user.Name]; !isReplaced {
@@ -94,70 +94,70 @@ func (u *users) replace(byName map[string]string, reply Reply) {
 		}
 	}
 	before := u.defaultPasswords()
-	u.load(lines, reply)
-	u.history.OnlyProposals = false
+	u.replaceAll(lines, reply)
+	u.passwordHistory.OnlyProposals = false
 	if after := u.defaultPasswords(); !slices.Equal(before, after) {
-		u.history.Record(before, after, u.changed, "aclfile") // not a command, so the edit can be rolled back
+		u.passwordHistory.Record(before, after, u.revision, "aclfile") // not a command, so the edit can be rolled back
 	}
 }
 
 // lineHistory is the replicated record of what the lines have lost. A copy is not affected by later changes of the
 // original, so a snapshot can keep one.
 type lineHistory struct {
-	former  recentPairs // the name of a line, and a value that the line has lost
-	revoked recentPairs // the name of a user, and a password that a command has taken from the user
+	formerValues     recentPairs // the name of a line, and a value that the line has lost
+	revokedPasswords recentPairs // the name of a user, and a password that a command has taken from the user
 }
 
 // LinePosition returns the present position in the history of the lines, for IsStaleLine.
-func LinePosition(e *Engine) uint64 { return e.lines.former.end() }
+func LinePosition(e *Engine) uint64 { return e.lineHistory.formerValues.nextPosition() }
 
 // IsStaleLine reports whether a file must not give a line this value: the line has lost the value since a result of
 // LinePosition, or the value would return a password to a user from whom a command has taken it.
 func IsStaleLine(e *Engine, name, value string, since uint64) bool {
-	if e.lines.former.has(name, value, since) {
+	if e.lineHistory.formerValues.has(name, value, since) {
 		return true
 	}
 	if !strings.HasPrefix(name, UserLine) || value == "" {
 		return false
 	}
 	user, fault := ParseACLUser(value, nil)
-	isRevoked := func(hash string) bool { return e.isRevoked(user.Name, hash) }
+	isRevoked := func(hash string) bool { return e.isPasswordRevoked(user.Name, hash) }
 	return fault != "" || slices.ContainsFunc(user.Passwords, isRevoked)
 }
 
-func (e *Engine) isRevoked(name, hash string) bool {
+func (e *Engine) isPasswordRevoked(name, hash string) bool {
 	if user := e.users.named(name); user != nil && slices.Contains(user.Passwords, hash) {
 		return false
 	}
 	if name == "default" { // the history of this user's passwords began at level 6
-		return !e.users.history.Accepts(
+		return !e.users.passwordHistory.Accepts(
 			requirepass.Proposal{Hash: hash, Condition: requirepass.IfNew, Since: math.MaxUint64}, nil, true)
 	}
-	return e.lines.revoked.has(name, hash, 0)
+	return e.lineHistory.revokedPasswords.has(name, hash, 0)
 }
 
-// recordLines notes the values that an operation has replaced. The arguments are those from before the operation.
-func (e *Engine) recordLines(settings map[string]string, before users, isCommand bool) {
+// recordFormerLines notes the values that an operation has replaced. The arguments are those from before the operation.
+func (e *Engine) recordFormerLines(settings map[string]string, before users, isCommand bool) {
 	if e.entry.level < ConfigureLevel {
 		return
 	}
 
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		if settings[name] != e.settings.values[name] && name != StartupSetting {
-			e.lines.former.add(name, settings[name])
+			e.lineHistory.formerValues.add(name, settings[name])
 		}
 	}
 
 	for _, old := range before.list {
-		now := e.users.named(old.Name)
-		if now == old || now != nil && now.Describe() == old.Describe() {
+		current := e.users.named(old.Name)
+		if current == old || current != nil && current.Describe() == old.Describe() {
 			continue
 		}
 
-		e.lines.former.add(UserLine+old.Name, old.Describe())
+		e.lineHistory.formerValues.add(UserLine+old.Name, old.Describe())
 		for _, hash := range old.Passwords {
-			if isCommand && (now == nil || !slices.Contains(now.Passwords, hash)) {
-				e.lines.revoked.add(old.Name, hash)
+			if isCommand && (current == nil || !slices.Contains(current.Passwords, hash)) {
+				e.lineHistory.revokedPasswords.add(old.Name, hash)
 			}
 		}
 	}
@@ -165,7 +165,7 @@ func (e *Engine) recordLines(settings map[string]string, before users, isCommand
 	for _, user := range e.users.list {
 		if before.named(user.Name) == nil {
 			// The former value of a new user is the empty line, which stands for a missing user.
-			e.lines.former.add(UserLine+user.Name, "")
+			e.lineHistory.formerValues.add(UserLine+user.Name, "")
 		}
 	}
 }
@@ -186,7 +186,7 @@ func hashPair(name, value string) pairHash {
 	return pairHash(sum[:len(pairHash{})])
 }
 
-func (p *recentPairs) end() uint64 { return p.dropped + uint64(len(p.hashes)) }
+func (p *recentPairs) nextPosition() uint64 { return p.dropped + uint64(len(p.hashes)) }
 
 func (p *recentPairs) add(name, value string) {
 	p.hashes = append(p.hashes, hashPair(name, value))
@@ -198,23 +198,23 @@ func (p *recentPairs) add(name, value string) {
 
 // has reports whether the sequence has the pair at the position since or later.
 func (p *recentPairs) has(name, value string, since uint64) bool {
-	from := min(max(since, p.dropped), p.end()) - p.dropped
+	from := min(max(since, p.dropped), p.nextPosition()) - p.dropped
 	return slices.Contains(p.hashes[from:], hashPair(name, value))
 }
 
 func (h *lineHistory) write(b *blockWriter) {
-	if h.former.end() == 0 {
+	if h.formerValues.nextPosition() == 0 {
 		return
 	}
 	dst := []byte{lineHistoryVersion}
-	for _, p := range []recentPairs{h.former, h.revoked} {
+	for _, p := range []recentPairs{h.formerValues, h.revokedPasswords} {
 		dst = binary.AppendUvarint(dst, p.dropped)
 		dst = binary.AppendUvarint(dst, uint64(len(p.hashes)))
 		for _, hash := range p.hashes {
 			dst = append(dst, hash[:]...)
 		}
 	}
-	b.block(blockLineHistory, dst, nil)
+	b.writeBlock(blockLineHistory, dst, nil)
 }
 
 // restore loads the history from a snapshot if the current block is blockLineHistory.
@@ -226,7 +226,7 @@ func (h *lineHistory) restore(b *blockReader) {
 	if version := d.take(1)[0]; b.err == nil && version != lineHistoryVersion {
 		b.fail("the configuration's history has version %d, and this program reads %d", version, lineHistoryVersion)
 	}
-	for _, p := range []*recentPairs{&h.former, &h.revoked} {
+	for _, p := range []*recentPairs{&h.formerValues, &h.revokedPasswords} {
 		p.dropped = d.uint()
 		for n := d.count(); n > 0 && b.err == nil; n-- {
 			var hash pairHash
@@ -234,6 +234,6 @@ func (h *lineHistory) restore(b *blockReader) {
 			p.hashes = append(p.hashes, hash)
 		}
 	}
-	d.done()
-	b.next()
+	d.expectEnd()
+	b.nextBlock()
 }

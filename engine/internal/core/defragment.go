@@ -4,10 +4,10 @@ import "github.com/laurocaetano/foxtail/engine/internal/relocate"
 
 // defragmenter runs the passes that relocate the objects of all databases. It holds no replicated state.
 type defragmenter struct {
-	pass    relocate.Pass
-	running bool
-	db, at  int // the position of the running pass
-	debt    int // by how much a large value has exceeded the budget; the next calls do less
+	pass         relocate.Pass
+	running      bool
+	db, at       int // the position of the running pass
+	overrunBytes int // by how much a large value has exceeded the budget; the next calls do less
 
 	snapshots int // the number of unreleased results of Engine.Snapshot
 }
@@ -22,7 +22,7 @@ func (b *Bounds) BeginDefragment() bool { return b.defragmenter.begin() }
 // COPY makes databases share the parts of a value. Defragment changes no replicated state. Don't call it during Apply.
 func (b *Bounds) Defragment(budget int) (more bool) {
 	d := &b.defragmenter
-	if d.snapshots > 0 || len(b.viewed.bySpace) > 0 {
+	if d.snapshots > 0 || len(b.viewSnapshots.bySpace) > 0 {
 		d.releaseMemory()
 		return false
 	}
@@ -42,12 +42,12 @@ func (d *defragmenter) advance(data *dataset, budget int) (more bool) {
 	}
 
 	// A large value can exceed the budget. That excess (debt) is deducted from the following calls.
-	budget -= d.debt
-	d.debt = 0
-	for ; d.db < data.used; d.db++ {
+	budget -= d.overrunBytes
+	d.overrunBytes = 0
+	for ; d.db < data.dbsInUse; d.db++ {
 		if space := data.dbs[d.db].space; space != nil {
 			if d.at, budget = space.Relocate(&d.pass, d.at, budget); budget <= 0 {
-				d.debt = -budget
+				d.overrunBytes = -budget
 				return true
 			}
 		}

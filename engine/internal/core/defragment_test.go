@@ -43,14 +43,14 @@ func TestDefragmentFreesTheHolesOfDeletedKeys(t *testing.T) {
 		t.Run(s.name, func(t *testing.T) {
 			n := newSearchNode(t)
 			others := heapHoles()
-			s.each(n, s.add, func(int) bool { return true })
+			s.runForItems(n, s.add, func(int) bool { return true })
 			r := rand.New(rand.NewPCG(1, 2))
 			for i := range s.keys {
 				if r.IntN(3) > 0 {
 					n.batch.Command(0, args(fmt.Sprint("DEL key", i)))
 				}
 			}
-			n.settle()
+			n.applyAndMaintain()
 			state, accounted := snapshotBytes(t, n.e), n.e.MemoryUsed()
 			before := heapHoles() - others
 			if before < accounted/2 {
@@ -77,7 +77,7 @@ func TestDefragmentFreesTheHolesOfDeletedKeys(t *testing.T) {
 func TestDefragmentChargesLaterCallsForALargeValue(t *testing.T) {
 	n := newSearchNode(t)
 	s := shape{keys: 10, items: 100, add: "HSET K I V", valueBytes: 1000}
-	s.each(n, s.add, func(int) bool { return true })
+	s.runForItems(n, s.add, func(int) bool { return true })
 	n.e.BeginDefragment()
 	calls := 1
 	for n.e.Defragment(1000) {
@@ -157,7 +157,7 @@ func TestPausedDefragmentationRetainsNoDeletedValues(t *testing.T) {
 	n := newSearchNode(t)
 	s := shape{keys: 16_000, items: 1, add: "HSET K I V", valueBytes: 1500}
 	empty := liveHeap()
-	s.each(n, s.add, func(int) bool { return true })
+	s.runForItems(n, s.add, func(int) bool { return true })
 	n.e.BeginDefragment()
 	if !n.e.Defragment(20 << 20) {
 		t.Fatal("the pass has ended")

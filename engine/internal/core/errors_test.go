@@ -52,8 +52,8 @@ func TestOldLevelsKeepTheirErrorTexts(t *testing.T) {
 			t.Errorf("%s: got %q at level 4, and %q at level 5", line, old, got)
 		}
 	}
-	own := [][]byte{[]byte("EVAL"), []byte("return {err=ARGV[1]}"), []byte("0"), []byte(errSwapCut)}
-	if got := replyAtLevel(t, 4, own); got != "-"+string(errSwapCut)+"\r\n" {
+	own := [][]byte{[]byte("EVAL"), []byte("return {err=ARGV[1]}"), []byte("0"), []byte(errSwapPartitioned)}
+	if got := replyAtLevel(t, 4, own); got != "-"+string(errSwapPartitioned)+"\r\n" {
 		t.Errorf("a script's own error was changed: %q", got)
 	}
 }

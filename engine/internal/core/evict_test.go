@@ -91,7 +91,7 @@ func TestWriteCountsAsOneUse(t *testing.T) {
 			n.do(args(line))
 		}
 		hash := n.e.data.dbs[0].space.Hash([]byte("k"))
-		if count, _ := n.e.eviction.use.Of(hash, keyuse.Tick(n.nowMs)); count != 15 {
+		if count, _ := n.e.eviction.accessStats.Of(hash, keyuse.Tick(n.nowMs)); count != 15 {
 			t.Errorf("after %.20s, the count is %d, want 15", line, count)
 		}
 	}
@@ -147,11 +147,11 @@ func TestEvictionGoesInSmallSteps(t *testing.T) {
 		for i := range 20_000 {
 			c.add(0, "SET key:%d x PX 1000000", i)
 		}
-		c.turn()
+		c.applyAndEvict()
 		for c.limit = c.e.MemoryUsed() / 2; c.e.MemoryUsed() > c.limit; {
-			before := c.e.data.lenOf(0)
-			c.turn()
-			if n := before - c.e.data.lenOf(0); n == 0 || n > 2*eviction.StepKeys {
+			before := c.e.data.keyCount(0)
+			c.applyAndEvict()
+			if n := before - c.e.data.keyCount(0); n == 0 || n > 2*eviction.StepKeys {
 				t.Fatalf("a step has evicted %d keys", n)
 			}
 		}
@@ -172,13 +172,13 @@ func TestEvictionStepsGrowWithWriteRate(t *testing.T) {
 			for i := range 40_000 {
 				c.add(0, "SET key:%d x PX 1000000", i)
 			}
-			c.turn()
+			c.applyAndEvict()
 			c.limit = c.e.MemoryUsed()
 			for turn := range 8 * period {
 				if turn%period == 0 {
 					c.add(0, "SET large:%d %s PX 2000000", turn, strings.Repeat("x", burst))
 				}
-				c.turn()
+				c.applyAndEvict()
 				if c.e.MemoryUsed() > c.limit+3*burst {
 					t.Fatalf("%+v: %d bytes too many after %d turns", policy, c.e.MemoryUsed()-c.limit, turn)
 				}
@@ -193,7 +193,7 @@ func BenchmarkEvictionStep(b *testing.B) {
 	n.e.TrackUse(true)
 	next := 0
 	fill := func() {
-		for ; n.e.data.lenOf(0) < 2_000_000; n.settle() {
+		for ; n.e.data.keyCount(0) < 2_000_000; n.applyAndMaintain() {
 			for range eviction.StepKeys {
 				next++
 				n.batch.Command(0, args(fmt.Sprintf("SET key:%d x EX 9999", next*7919%100_000_007)))
@@ -266,8 +266,8 @@ func (c *cache) add(db int, format string, a ...any) {
 
 func (c *cache) isFull() bool { return c.e.MemoryUsed() > c.limit && !c.e.CanEvict(c.policy) }
 
-// turn applies the batch, with an eviction at its end if memory is above the limit.
-func (c *cache) turn() {
+// applyAndEvict applies the batch, with an eviction at its end if memory is above the limit.
+func (c *cache) applyAndEvict() {
 	if over := c.e.MemoryUsed() - c.limit; over > 0 && c.e.CanEvict(c.policy) {
 		c.e.Evict(&c.batch, c.policy, over, 10, c.nowMs)
 	}
@@ -278,8 +278,8 @@ func (c *cache) turn() {
 
 // sparedKind is a kind of data that eviction must not remove, or that earlier versions did not remove.
 type sparedKind struct {
-	name string
-	make func(c *cache) (keys int) // creates the data, and returns how many keys of database 0 must survive
+	name   string
+	create func(c *cache) (keys int) // creates the data, and returns how many keys of database 0 must survive
 }
 
 var sparedKinds = []sparedKind{
@@ -341,7 +341,7 @@ func (c *cache) lock(locks, ms int) int {
 	for i := range locks {
 		c.add(0, "LOCK spared:%d %d", i, ms)
 	}
-	c.turn()
+	c.applyAndEvict()
 	return locks
 }
 
@@ -350,7 +350,7 @@ func (c *cache) bless(keys int, expiry string) int {
 		c.add(0, "SET spared:%d x%s", i, expiry)
 		c.add(0, "BLESS SET spared:%d NO-EVICT", i)
 	}
-	c.turn()
+	c.applyAndEvict()
 	return keys
 }
 
@@ -362,8 +362,8 @@ func TestCacheStaysWithinMemory(t *testing.T) {
 		for _, kind := range sparedKinds {
 			for _, values := range []struct{ size, perTurn int }{{80_000, 1}, {100, 400}} {
 				c := newLimitedCache(t, p, limit)
-				spared := kind.make(c)
-				c.turn()
+				spared := kind.create(c)
+				c.applyAndEvict()
 				what := fmt.Sprintf("%s, values of %d bytes", kind.name, values.size)
 				value := strings.Repeat("x", values.size)
 				for turn := range turns {
@@ -373,33 +373,33 @@ func TestCacheStaysWithinMemory(t *testing.T) {
 					for i := range values.perTurn {
 						c.add(0, "SET key:%d:%d %s PX 1000000", turn, i, value)
 					}
-					c.turn()
+					c.applyAndEvict()
 					if c.e.MemoryUsed() > limit*13/10 {
 						t.Fatalf("%s: %d bytes are used after %d turns", what, c.e.MemoryUsed(), turn)
 					}
 				}
-				c.turn()
-				c.turn() // A second eviction is needed, because the first one may have grown a change stream.
+				c.applyAndEvict()
+				c.applyAndEvict() // A second eviction is needed, because the first one may have grown a change stream.
 				if used := c.e.MemoryUsed(); used > limit*101/100 || used < limit*3/4 {
 					t.Errorf("%s: %d bytes are used in the end", what, used)
 				}
-				c.checkNothingCanGo(what, spared)
+				c.checkOnlySparedKeysRemain(what, spared)
 			}
 		}
 	})
 }
 
-// checkNothingCanGo lowers the memory limit below zero, and checks that only the spared keys remain and that writes are
+// checkOnlySparedKeysRemain lowers the memory limit below zero, and checks that only the spared keys remain and that writes are
 // refused.
-func (c *cache) checkNothingCanGo(what string, spared int) {
+func (c *cache) checkOnlySparedKeysRemain(what string, spared int) {
 	c.limit = -1
 	for range 20 { // Each step removes a few hundred keys.
-		c.turn()
+		c.applyAndEvict()
 	}
 	if !c.isFull() {
 		c.t.Errorf("%s: nothing can go, and writes are not refused", what)
 	}
-	got, _, _ := strings.Cut(c.in(0, "KEYS spared:*"), " ")
+	got, _, _ := strings.Cut(c.doInDB(0, "KEYS spared:*"), " ")
 	if left := c.e.data.dbs[0].len(); got != fmt.Sprint("*", spared) || left != spared {
 		c.t.Errorf("%s: of %d keys that are left, %s are the %d that must stay", what, left, got, spared)
 	}
@@ -420,7 +420,7 @@ func TestEvictionTakesKeysThatKeepChanging(t *testing.T) {
 		for range 50 {
 			c.add(0, "RPUSH list %s", strings.Repeat("x", limit/10))
 			c.add(0, "PEXPIRE list 1000000")
-			c.turn()
+			c.applyAndEvict()
 			if c.e.MemoryUsed() > limit*13/10 {
 				t.Fatalf("%d bytes are used", c.e.MemoryUsed())
 			}
@@ -434,14 +434,14 @@ func TestEvictionRechecksEligibilityOfChangedKeys(t *testing.T) {
 	c := newLimitedCache(t, Eviction{Volatile: true, By: EvictLRU}, 0)
 	for range 2 {
 		c.add(0, "MSETEX 4 blessed x lock x lasting x other x PX 1000000")
-		c.turn()
+		c.applyAndEvict()
 	}
 	c.add(0, "DEL lock")
 	c.add(0, "LOCK lock 1000000")
 	c.add(0, "PERSIST lasting")
 	c.add(0, "BLESS SET blessed NO-EVICT")
 	c.add(0, "APPEND other x")
-	c.turn()
+	c.applyAndEvict()
 	c.want("KEYS *", "*3 $7 blessed $7 lasting $4 lock")
 }
 
@@ -451,9 +451,9 @@ func TestEvictionSparesSwappedKeys(t *testing.T) {
 	c := newLimitedCache(t, Eviction{Volatile: true, By: EvictLRU}, 0)
 	c.add(0, "SET k x PX 1000000")
 	c.add(1, "SET k lasting")
-	c.turn()
+	c.applyAndEvict()
 	c.add(0, "SWAPDB 0 1")
-	c.turn()
+	c.applyAndEvict()
 	c.want("GET k", "$7 lasting")
 }
 
@@ -469,7 +469,7 @@ func TestEvictionKeepsUpWithScripts(t *testing.T) {
 			fill = append(fill, appendInt(nil, int64(turn*perTurn+i)), nil)
 		}
 		c.batch.Command(0, fill)
-		c.turn()
+		c.applyAndEvict()
 	}
 	if keys := c.e.data.dbs[0].len(); keys > perTurn*3/2 {
 		t.Errorf("there are %d keys, where each entry adds %d", keys, perTurn)
@@ -482,14 +482,14 @@ func TestEvictionChoosesKeysBySizeAndRecency(t *testing.T) {
 	c := newLimitedCache(t, Eviction{By: EvictLRU}, 1<<30)
 	for i := range 4 {
 		c.add(1, "SET large:%d %s", i, strings.Repeat("x", 100_000))
-		c.turn()
+		c.applyAndEvict()
 	}
 	for i := range 100 {
 		c.add(0, "HSET small:%d field x", i)
 	}
-	c.turn()
+	c.applyAndEvict()
 	c.limit = c.e.MemoryUsed() - 150_000
-	c.turn()
-	c.wantIn(1, "KEYS *", "*2 $7 large:2 $7 large:3")
-	c.wantIn(0, "DBSIZE", ":100")
+	c.applyAndEvict()
+	c.wantInDB(1, "KEYS *", "*2 $7 large:2 $7 large:3")
+	c.wantInDB(0, "DBSIZE", ":100")
 }

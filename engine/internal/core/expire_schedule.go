@@ -20,32 +20,32 @@ func (e *Engine) Timers() Timers { return Timers{&e.expiry} }
 // schedule caches when the next key expires and when the leader must propose a log entry for a deadline. The cache is
 // valid until the next entry is applied, and is not replicated.
 type schedule struct {
-	firedMs int64  // the time of the last entry that has removed an expired key or timed out a call
-	before  uint64 // the fields keys and entryMs are valid until the entry with this index is applied
-	keys    timers.Keys
-	entryMs int64
-	named   [][]byte // a reusable buffer for the keys of a read
-	walk    timers.Walk
+	lastFiredMs      int64  // the time of the last entry that has removed an expired key or timed out a call
+	validBeforeIndex uint64 // the fields keys and entryMs are valid until the entry with this index is applied
+	keyDeadlines     timers.Keys
+	nextEntryMs      int64
+	keyBuffer        [][]byte // a reusable buffer for the keys of a read
+	backlogWalk      timers.Walk
 }
 
-// refresh recomputes the cached schedule of deadlines if a log entry has been applied since the last computation.
-func (x *expiry) refresh() {
-	if x.before == x.entry.applied+1 {
+// refreshSchedule recomputes the cached schedule of deadlines if a log entry has been applied since the last computation.
+func (x *expiry) refreshSchedule() {
+	if x.validBeforeIndex == x.entry.applied+1 {
 		return
 	}
-	x.before = x.entry.applied + 1
-	x.keys = timers.Keys{NextMs: timers.Never}
-	for db := range x.data.used {
-		if space := x.expiring(db); space != nil {
-			x.keys.Add(space, x.entry.clockMs)
+	x.validBeforeIndex = x.entry.applied + 1
+	x.keyDeadlines = timers.Keys{NextMs: timers.Never}
+	for db := range x.data.dbsInUse {
+		if space := x.spaceWithDeadlines(db); space != nil {
+			x.keyDeadlines.Add(space, x.entry.clockMs)
 		}
 	}
-	x.entryMs = timers.EntryAt(x.keys, &x.blocked.calls, x.entry.clockMs, x.firedMs)
+	x.nextEntryMs = timers.EntryAt(x.keyDeadlines, &x.blocked.calls, x.entry.clockMs, x.lastFiredMs)
 }
 
-// expiring returns the keyspace of a database if this shard owns the database and anything in it expires, or else nil.
-func (x *expiry) expiring(db int) *keyspace.Space {
-	if space := x.data.dbs[db].space; space != nil && space.HasDeadlines() && x.data.isHere(db) {
+// spaceWithDeadlines returns the keyspace of a database if this shard owns the database and anything in it expires, or else nil.
+func (x *expiry) spaceWithDeadlines(db int) *keyspace.Space {
+	if space := x.data.dbs[db].space; space != nil && space.HasDeadlines() && x.data.ownsDB(db) {
 		return space
 	}
 	return nil
@@ -54,11 +54,13 @@ func (x *expiry) expiring(db int) *keyspace.Space {
 // isPaced reports whether the leader may delay the removal of expired keys and spread it over many log entries. That
 // requires feature level 6, because an older node does not make its reads wait for a delayed expiry. The result is
 // false during REPLICAOF, when only the primary removes expired keys.
-func (x *expiry) isPaced() bool { return x.entry.level >= feature.PacedExpiry && !x.source.protected }
+func (x *expiry) isPaced() bool {
+	return x.entry.level >= feature.PacedExpiry && !x.primaryLink.refusesWrites
+}
 
-// mayHold reports whether the leader may delay the log entry for a deadline, so that several deadlines share one
+// mayDelayEntry reports whether the leader may delay the log entry for a deadline, so that several deadlines share one
 // entry. A read of an affected key must wait for that entry, so no delay is allowed while a disk is full or stalled.
-func (x *expiry) mayHold() bool {
+func (x *expiry) mayDelayEntry() bool {
 	return x.isPaced() && (x.opt.Overdue == nil || x.opt.Overdue.UpToMs == 0)
 }
 
@@ -66,22 +68,22 @@ func (x *expiry) mayHold() bool {
 // nothing is scheduled. Unlike Engine.Deadline, the time may be up to timers.HoldMs after the deadline, so that
 // several deadlines share one entry.
 func (x *expiry) NextEntry() (unixMs int64, ok bool) {
-	if !x.mayHold() {
-		return x.data.before(x.deadline())
+	if !x.mayDelayEntry() {
+		return x.data.lowerToNextTimeout(x.nextDeadline())
 	}
-	x.refresh()
-	return x.data.before(x.blocked.retriesBefore(x.entryMs, x.entryMs != timers.Never))
+	x.refreshSchedule()
+	return x.data.lowerToNextTimeout(x.blocked.lowerToNextRetry(x.nextEntryMs, x.nextEntryMs != timers.Never))
 }
 
 // Held returns the range of Unix times in which keys may reach their deadlines while the leader still delays the log
 // entry that expires them. firstMs is the next deadline of a key. The range is empty if firstMs > lastMs. It is always
 // empty during Apply, because the entry being applied carries the current time.
 func (x *expiry) Held() (firstMs, lastMs int64) {
-	if x.entry.index > x.entry.applied || !x.mayHold() {
+	if x.entry.index > x.entry.applied || !x.mayDelayEntry() {
 		return timers.Never, 0
 	}
-	x.refresh()
-	return x.keys.NextMs, x.entry.clockMs + timers.HoldMs
+	x.refreshSchedule()
+	return x.keyDeadlines.NextMs, x.entry.clockMs + timers.HoldMs
 }
 
 // Meets reports whether the read command names a key that expires, or has an element that expires, after the last
@@ -89,24 +91,24 @@ func (x *expiry) Held() (firstMs, lastMs int64) {
 // arguments, meets is false, and mayMeet reports whether the command reads the database at all.
 func (x *expiry) Meets(db int, cmd *Command, args [][]byte, upToMs int64) (meets, mayMeet bool) {
 	hasUnknownKeys := len(cmd.Keys) == 0 || cmd.Flags&CatScripting != 0 || cmd.readsUnnamedKeys(args)
-	hasUnknownSpace := db >= len(x.data.dbs) || x.data.isDividing()
+	hasUnknownSpace := db >= len(x.data.dbs) || x.data.isPartitioning()
 	if hasUnknownKeys || hasUnknownSpace || len(args) > ShortRead {
 		return false, !cmd.Has(IgnoresDB)
 	}
 
-	x.named, _ = cmd.KeysOf(args, x.named) // the command itself rejects malformed arguments
-	for _, key := range x.named {
-		meets = meets || timers.Expires(x.data.dbs[x.data.numberOf(db, key)].space, key, x.entry.clockMs, upToMs)
+	x.keyBuffer, _ = cmd.KeysOf(args, x.keyBuffer) // the command itself rejects malformed arguments
+	for _, key := range x.keyBuffer {
+		meets = meets || timers.Expires(x.data.dbs[x.data.keyspaceNumberOf(db, key)].space, key, x.entry.clockMs, upToMs)
 	}
-	x.named = forget(x.named)
+	x.keyBuffer = resetSlice(x.keyBuffer)
 	return meets, false
 }
 
 // AnyDue reports whether a key for which matches returns true expires, or has an element that expires, by upToMs. It
 // also returns true if too many keys are due to check them all.
 func (x *expiry) AnyDue(upToMs int64, matches func(key []byte) bool) bool {
-	for db := range x.data.used {
-		if space := x.expiring(db); space != nil && timers.AnyDue(space, upToMs, matches) {
+	for db := range x.data.dbsInUse {
+		if space := x.spaceWithDeadlines(db); space != nil && timers.AnyDue(space, upToMs, matches) {
 			return true
 		}
 	}
@@ -116,18 +118,18 @@ func (x *expiry) AnyDue(upToMs int64, matches func(key []byte) bool) bool {
 // Backlog returns the number of keys with deadlines, and whether there are expired keys or elements that the leader
 // should remove by proposing a SweepEntry.
 func (x *expiry) Backlog() (expiring int, exists bool) {
-	x.refresh()
-	return x.keys.Count, x.keys.HasBacklog && x.isPaced()
+	x.refreshSchedule()
+	return x.keyDeadlines.Count, x.keyDeadlines.HasBacklog && x.isPaced()
 }
 
 // WalkBacklog calls visit for the next keys that have expired, or have expired elements, and still await removal (see
 // timers.Walk). It reports whether more keys may remain. REQUIRES: Apply is not running.
 func (x *expiry) WalkBacklog(visit func(key []byte) bool) (more bool) {
 	if _, exists := x.Backlog(); !exists {
-		x.walk = timers.Walk{}
+		x.backlogWalk = timers.Walk{}
 		return false
 	}
-	return x.walk.Step(x.data.used, x.expiring, x.entry.clockMs, visit)
+	return x.backlogWalk.Step(x.data.dbsInUse, x.spaceWithDeadlines, x.entry.clockMs, visit)
 }
 
 // These constants limit how many expired keys and elements one log entry removes. The remaining expired data is
@@ -137,9 +139,9 @@ func (x *expiry) WalkBacklog(visit func(key []byte) bool) (more bool) {
 // Other entries get a quarter of dueStep, because one iteration of the event loop may apply several of them. An entry
 // that begins with opSweep carries its own limit, which the leader derives from the duration of earlier sweeps.
 const (
-	dueMax  = 20_000
-	dueStep = 256
-	opSweep = 21
+	expiredPerEntryMax = 20_000
+	expiredPerEntry    = 256
+	opSweep            = 21
 )
 
 // SweepEntry returns the data of an entry that removes up to n expired keys and elements. Each such entry also examines
@@ -150,16 +152,16 @@ func (x *expiry) SweepEntry(n int) []byte {
 	return binary.AppendUvarint(append(LevelBatch(x.entry.level), opSweep), uint64(n))
 }
 
-// dueLimit returns how many expired keys and elements the entry may remove. REQUIRES: r is at the start of the batch.
-func (r *batchReader) dueLimit(level int) int {
+// expiryLimit returns how many expired keys and elements the entry may remove. REQUIRES: r is at the start of the batch.
+func (r *batchReader) expiryLimit(level int) int {
 	switch {
 	case level < feature.PacedExpiry:
-		return dueMax
+		return expiredPerEntryMax
 	case !r.more():
-		return dueStep
+		return expiredPerEntry
 	case r.data[r.pos] != opSweep:
-		return dueStep / 4
+		return expiredPerEntry / 4
 	}
 	r.kind()
-	return int(min(r.uint(), dueMax))
+	return int(min(r.uint(), expiredPerEntryMax))
 }

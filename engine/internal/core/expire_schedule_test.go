@@ -10,7 +10,7 @@ import (
 
 func TestLevelAndSweepDecideHowManyKeysExpire(t *testing.T) {
 	tier.Medium(t)
-	const keys = dueMax + 100
+	const keys = expiredPerEntryMax + 100
 	for _, tt := range []struct{ level, sweep, removed, shown int }{
 		{5, 0, 20_000, 100}, {6, 0, 256, 0}, {6, 777, 777, 0}, {6, 1 << 30, 20_000, 0},
 	} {
@@ -26,8 +26,8 @@ func TestLevelAndSweepDecideHowManyKeysExpire(t *testing.T) {
 		}
 		n.apply()
 		view := n.e.ReadView(0)
-		stored := n.e.data.lenOf(0)
-		live, frozen := stored-n.e.expiry.unremoved(0), stored-view.e.expiry.unremoved(0)
+		stored := n.e.data.keyCount(0)
+		live, frozen := stored-n.e.expiry.countUnremoved(0), stored-view.e.expiry.countUnremoved(0)
 		view.Release()
 		if keys-stored != tt.removed || live != tt.shown || frozen != tt.shown {
 			t.Errorf("%+v: %d keys were removed; DBSIZE is %d, and %d on a view", tt, keys-stored, live, frozen)
@@ -37,7 +37,7 @@ func TestLevelAndSweepDecideHowManyKeysExpire(t *testing.T) {
 
 func TestLeaseEndsAheadOfAnExpiryBacklog(t *testing.T) {
 	n := newNode(t)
-	for i := range 10 * dueStep {
+	for i := range 10 * expiredPerEntry {
 		n.batch.Command(0, args(fmt.Sprintf("SET %d v PX 10", i)))
 	}
 	n.batch.Command(0, args("LOCK l 20"))
@@ -54,9 +54,9 @@ func TestLeaseEndsAheadOfAnExpiryBacklog(t *testing.T) {
 	}
 }
 
-// newBacklog returns a node that has run the semicolon-separated commands in lines, 20 ms ago. The given number of
+// newNodeWithExpiryBacklog returns a node that has run the semicolon-separated commands in lines, 20 ms ago. The given number of
 // other keys have expired since then, and are first in line for removal.
-func newBacklog(t *testing.T, keys int, lines string) *node {
+func newNodeWithExpiryBacklog(t *testing.T, keys int, lines string) *node {
 	n := newNode(t)
 	for i := range keys {
 		n.batch.Command(0, args(fmt.Sprintf("SET %d v PX 10", i)))
@@ -83,12 +83,12 @@ func TestExpiryBacklogDoesNotAffectWrites(t *testing.T) {
 		"MSETEX 1 k w KEEPTTL", "HSETEX k FIELDS 1 f v", "FT.SUGADD k a 1",
 	} {
 		outcome := func(backlog int) string {
-			n := newBacklog(t, backlog, "SET k 5 PX 20"+others)
+			n := newNodeWithExpiryBacklog(t, backlog, "SET k 5 PX 20"+others)
 			replies := n.do(args(line)) + n.do(args("TYPE k")) + n.do(args("PTTL k")) + n.do(args("DBSIZE"))
 			n.apply()
 			return fmt.Sprintf("%q and %d expiries", replies, int(n.e.Stats().ExpiredKeys)-backlog)
 		}
-		if got, want := outcome(dueStep+dueStep/2), outcome(0); got != want {
+		if got, want := outcome(expiredPerEntry+expiredPerEntry/2), outcome(0); got != want {
 			t.Errorf("%s: %s behind a backlog, want %s", line, got, want)
 		}
 	}
@@ -97,7 +97,7 @@ func TestExpiryBacklogDoesNotAffectWrites(t *testing.T) {
 func TestExpiryBacklogAbortsAWatchingTransactionOnlyOnce(t *testing.T) {
 	for _, setup := range []string{"SET k v PX 20", "HSET k f v g w;HPEXPIRE k 20 FIELDS 1 f"} {
 		// In database 0, the removal of another key with a similar hash could abort the retry.
-		n := newBacklog(t, 4*dueStep, setup+";MOVE k 1")
+		n := newNodeWithExpiryBacklog(t, 4*expiredPerEntry, setup+";MOVE k 1")
 		for range 2 {
 			n.exec([]Watch{{DB: 1, Key: []byte("k"), Index: n.e.Applied()}}, Queued{Args: args("INCR runs")})
 		}
@@ -106,7 +106,7 @@ func TestExpiryBacklogAbortsAWatchingTransactionOnlyOnce(t *testing.T) {
 }
 
 func TestExpiryBacklogIsEvictedBeforeLiveKeys(t *testing.T) {
-	n := newBacklog(t, 8*dueStep, "MSET a 1 b 1 c 1 d 1 e 1 f 1 g 1 h 1 i 1 j 1 k 1 l 1")
+	n := newNodeWithExpiryBacklog(t, 8*expiredPerEntry, "MSET a 1 b 1 c 1 d 1 e 1 f 1 g 1 h 1 i 1 j 1 k 1 l 1")
 	before := n.e.MemoryUsed()
 	n.e.Evict(&n.batch, Eviction{By: EvictRandom}, before/4, 1, n.nowMs)
 	n.apply()
@@ -117,7 +117,7 @@ func TestExpiryBacklogIsEvictedBeforeLiveKeys(t *testing.T) {
 }
 
 func TestExpiryBacklogDoesNotHideLiveKeysFromRandomkey(t *testing.T) {
-	n := newBacklog(t, 20*dueStep, "SET k v")
+	n := newNodeWithExpiryBacklog(t, 20*expiredPerEntry, "SET k v")
 	for range 10 {
 		n.want("RANDOMKEY", "$1 k")
 	}

@@ -13,7 +13,7 @@ func (l *eventLog) Event(ev Event) { *l = append(*l, fmt.Sprintf("%d %s %s", ev.
 // must request further entries to remove them.
 func TestExpiredKeysAreHiddenUntilRemoved(t *testing.T) {
 	n := newNode(t)
-	const keys = dueStep + 500
+	const keys = expiredPerEntry + 500
 	for i := range keys {
 		n.batch.Command(i%2, args(fmt.Sprintf("SET key:%d v PX 1000", i)))
 	}
@@ -26,8 +26,8 @@ func TestExpiredKeysAreHiddenUntilRemoved(t *testing.T) {
 	n.nowMs = at
 	n.apply()
 	left := n.e.data.dbs[0].len() + n.e.data.dbs[1].len()
-	if left != keys-dueStep {
-		t.Errorf("%d keys left after one entry, want %d", left, keys-dueStep)
+	if left != keys-expiredPerEntry {
+		t.Errorf("%d keys left after one entry, want %d", left, keys-expiredPerEntry)
 	}
 	for i := 1; i < keys; i += 2 {
 		key := fmt.Appendf(nil, "key:%d", i)
@@ -63,7 +63,7 @@ func TestExpiredKeysAreHiddenUntilRemoved(t *testing.T) {
 // The written keys have expired, but are still stored because more keys expired than one entry removes.
 func TestWriteTreatsExpiredKeyAsMissing(t *testing.T) {
 	n := newNode(t)
-	for i := range dueMax {
+	for i := range expiredPerEntryMax {
 		n.batch.Command(0, args(fmt.Sprintf("SET a%d v PX 1000", i)))
 	}
 	for i := range 4 {
@@ -135,14 +135,14 @@ func TestKeysExpireInAnyDatabase(t *testing.T) {
 	for _, line := range []string{"SWAPDB 0 9", "SWAPDB 9 0", "MOVE a 9"} {
 		for _, restored := range []bool{false, true} {
 			n := newNode(t)
-			n.in(0, "SET a 1 PX 100")
-			n.in(0, line)
+			n.doInDB(0, "SET a 1 PX 100")
+			n.doInDB(0, line)
 			if restored {
 				n.restore()
 			}
 			ms, ok := n.e.Deadline()
 			n.nowMs += 200
-			n.in(0, "DEL other")
+			n.doInDB(0, "DEL other")
 			if left := n.e.data.dbs[9].len(); !ok || left != 0 {
 				t.Errorf("%s, restored %v: deadline %d %v, %d keys are left", line, restored, ms, ok, left)
 			}

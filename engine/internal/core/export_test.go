@@ -13,13 +13,13 @@ var (
 		}
 		return randomArgs(r, c)
 	}
-	Repeats    = repeats
+	Repeats    = iterations
 	TestRand   = testRand
 	HasIndexes = func(e *Engine) bool { return e.data.hasIndexes() }
 	SnapshotOf = snapshotOf
-	Accounted  = func(e *Engine) int { return e.memory.accounted() }
+	Accounted  = func(e *Engine) int { return e.memory.accountedBytes() }
 	Estimated  = func(e *Engine) int { return e.memory.estimatedUpTo(math.MaxInt) }
 )
 
 // ActAsReplica sets whether the engine treats the next commands as coming from a Redis primary.
-func ActAsReplica(e *Engine, is bool) { e.source.obeys = is }
+func ActAsReplica(e *Engine, is bool) { e.primaryLink.runsPrimaryCommands = is }

@@ -51,11 +51,11 @@ func TestBloomGrowthThatDoesNotFitChangesNothing(t *testing.T) {
 	before, limit := n.bloomPayload("k"), MemoryLimit{Bytes: 8 << 20}
 	n.want("BF.RESERVE large 0.01 2000 EXPANSION 32768", "+OK")
 	for _, line := range []string{"BF.MADD large" + fill.String(), "BF.RESERVE new 0.01 100000000"} {
-		if got := n.limited(limit, pipelineOf(line)); !strings.HasPrefix(got, "-OOM") {
+		if got := n.applyWithLimit(limit, pipelineOf(line)); !strings.HasPrefix(got, "-OOM") {
 			t.Errorf("%.20s replies %.40q", line, got)
 		}
 	}
-	n.limited(limit, transactionOf("BF.ADD k a", "BF.RESERVE new 0.01 100000000"))
+	n.applyWithLimit(limit, transactionOf("BF.ADD k a", "BF.RESERVE new 0.01 100000000"))
 	n.want("BF.CARD large", ":0")
 	n.want("EXISTS new", ":0")
 	if n.bloomPayload("k") != before {
@@ -102,7 +102,7 @@ func TestFeedHasOnlyTheChangeOfABloomFilter(t *testing.T) {
 // A Redis primary replicates BF.ADD even if its full filter refused the item, so that error must not stop replication.
 func TestPrimaryAddsToAFullBloomFilter(t *testing.T) {
 	n := newNode(t)
-	n.follow("BF.RESERVE k 0.01 1 NONSCALING", "BF.ADD k a", "BF.ADD k b", "BF.MADD k c d", "SET after 1")
+	n.becomeReplica("BF.RESERVE k 0.01 1 NONSCALING", "BF.ADD k a", "BF.ADD k b", "BF.MADD k c d", "SET after 1")
 	n.want("BF.MEXISTS k a b", "*2 :1 :0")
 	n.want("GET after", "$1 1")
 }

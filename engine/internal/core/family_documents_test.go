@@ -147,7 +147,7 @@ func TestJSONWritesTriggerEventsAndWatch(t *testing.T) {
 			var events jsonEvents
 			n.e.Listen(&events)
 			n.do(args(line))
-			rec, _ := n.e.data.space(0).Get([]byte("d"))
+			rec, _ := n.e.data.spaceForWrite(0).Get([]byte("d"))
 			if strings.Join(events, " ") != want || (rec.Version() == n.e.Applied()) != (want != "") {
 				t.Errorf("%.30s: events %v, version %d of %d", line, events, rec.Version(), n.e.Applied())
 			}
@@ -297,8 +297,8 @@ func TestFloatArraysBeginAtLevel5(t *testing.T) {
 	n.want("JSON.DEBUG MEMORY copy", ":205")
 }
 
-// jsonWithoutAccess has a request for each JSON command that does not need read permission. P stands for the path.
-var jsonWithoutAccess = map[string]string{
+// writeOnlyJSONRequests has a request for each JSON command that does not need read permission. P stands for the path.
+var writeOnlyJSONRequests = map[string]string{
 	"json.set": "JSON.SET w P 1", "json.merge": "JSON.MERGE w P 1", "json.mset": "JSON.MSET rw $[?@.a] 1 w P 1",
 	"json.del": "JSON.DEL w P", "json.forget": "JSON.FORGET w P", "json.clear": "JSON.CLEAR w P",
 	"json.strappend": `JSON.STRAPPEND w P "[?@]"`, "json.arrappend": "JSON.ARRAPPEND w P 1",
@@ -307,8 +307,8 @@ var jsonWithoutAccess = map[string]string{
 	"json.debug|memory": "JSON.DEBUG MEMORY w P",
 }
 
-// writerAt returns a node with the user "u", who may write the key w, and read and write the key rw.
-func writerAt(t *testing.T, level int) *node {
+// newNodeWithWriteOnlyUser returns a node with the user "u", who may write the key w, and read and write the key rw.
+func newNodeWithWriteOnlyUser(t *testing.T, level int) *node {
 	n := newNode(t)
 	n.batch.SetUser("u", nil, []string{"on", "nopass", "%W~w", "~rw", "+@all"})
 	n.batch.Command(0, args(`JSON.SET w $ {"pin":"4711"}`))
@@ -318,7 +318,7 @@ func writerAt(t *testing.T, level int) *node {
 }
 
 func TestJSONFiltersNeedReadPermission(t *testing.T) {
-	n := writerAt(t, Level)
+	n := newNodeWithWriteOnlyUser(t, Level)
 	paths := map[string]Denial{
 		"$": Allowed, "$..pin[*]": Allowed, "$['[?@]']": Allowed, "pin": Allowed,
 		`$[?(@=~"^47")]`: DeniedKey, "$..a[?@.b].c": DeniedKey, "a[?@>1]": DeniedKey, `match($.pin,"4.*")`: DeniedKey,
@@ -327,7 +327,7 @@ func TestJSONFiltersNeedReadPermission(t *testing.T) {
 		if cmd.Flags&CatJSON == 0 || len(cmd.Keys) == 0 || cmd.Keys[0].Flags&KeyAccess != 0 {
 			continue
 		}
-		line, known := jsonWithoutAccess[cmd.Name]
+		line, known := writeOnlyJSONRequests[cmd.Name]
 		if !known {
 			t.Errorf("%s has no request in jsonWithoutAccess", cmd.Name)
 			continue
@@ -343,7 +343,7 @@ func TestJSONFiltersNeedReadPermission(t *testing.T) {
 
 func TestJSONFiltersInScriptsNeedReadPermissionFromLevel5(t *testing.T) {
 	for level, isDenied := range map[int]bool{4: false, 5: true} {
-		n := writerAt(t, level)
+		n := newNodeWithWriteOnlyUser(t, level)
 		n.reply.out = nil
 		n.batch.AsUser("u")
 		n.batch.Command(0, args(`EVAL return(redis.call('json.type','w','$[?(@=~"^47")]')) 0`))

@@ -164,7 +164,7 @@ func TestHashFieldExpiryMatchesModel(t *testing.T) {
 // More hash fields expire at once than one entry removes. Reads and writes must treat the remaining fields as absent.
 func TestExpiredHashFieldsAreHiddenUntilRemoved(t *testing.T) {
 	n := newNode(t)
-	const fields = 3 * dueStep
+	const fields = 3 * expiredPerEntry
 	for i := range fields {
 		n.batch.Command(0, args(fmt.Sprintf("HSET h f%d 1", i)))
 		n.batch.Command(0, args(fmt.Sprintf("HPEXPIRE h 1000 FIELDS 1 f%d", i)))

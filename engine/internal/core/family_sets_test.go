@@ -109,7 +109,7 @@ func TestSetMemberExpiryMatchesModel(t *testing.T) {
 			t.Fatalf("command %d: %s\n got %s\nwant %s", i, line, got, want)
 		}
 		key := []byte(fmt.Sprint("s", r.IntN(4)))
-		if rec, found := n.e.data.space(0).Get(key); found && i%300 == 0 {
+		if rec, found := n.e.data.spaceForWrite(0).Get(key); found && i%300 == 0 {
 			n.do([][]byte{[]byte("RESTORE"), key, []byte("0"), value.AppendRDB(nil, rec), []byte("REPLACE")})
 			if got := string(n.reply.out); got != "+OK\r\n" {
 				t.Fatalf("command %d: RESTORE: %q", i, got)
@@ -144,7 +144,7 @@ func TestSetMemberExpiryMatchesModel(t *testing.T) {
 // absent.
 func TestExpiredSetMembersAreHiddenUntilRemoved(t *testing.T) {
 	n := newNode(t)
-	const many = 2*dueMax + 500
+	const many = 2*expiredPerEntryMax + 500
 	add := args(fmt.Sprint("SADDEX big PX 1000 MEMBERS ", many))
 	for i := range many {
 		add = append(add, fmt.Append(nil, "m", i))
@@ -270,8 +270,8 @@ func TestSetMemberDeadlinesNeedNewerRDBFormat(t *testing.T) {
 }
 
 func TestRestoreRejectsMemberTTLsAtLevel3(t *testing.T) {
-	i := slices.IndexFunc(oldForms(), func(f oldForm) bool { return f.name == "set with deadlines" })
-	got := newNode(t).atLevel(3, "RESTORE", "k", "0", string(oldForms()[i].payload))
+	i := slices.IndexFunc(legacyPayloads(), func(f legacyPayload) bool { return f.name == "set with deadlines" })
+	got := newNode(t).atLevel(3, "RESTORE", "k", "0", string(legacyPayloads()[i].payload))
 	if got != "-ERR Bad data format: there are no sets whose members expire here\r\n" {
 		t.Errorf("RESTORE: %q", got)
 	}

@@ -65,7 +65,7 @@ func TestApproximateXtrimUsesConfiguredNodeSize(t *testing.T) {
 		if test.settings != nil {
 			n.batch.SetSettings(test.settings)
 			n.apply()
-			n.e = reopened(t, n.e)
+			n.e = restoredEngine(t, n.e)
 		}
 		for range 40 {
 			n.do(args("XADD s 1-* field value"))
@@ -79,7 +79,7 @@ func TestApproximateXtrimUsesConfiguredNodeSize(t *testing.T) {
 func TestStreamCommandsHardlyAllocate(t *testing.T) {
 	n := newNode(t)
 	n.do(args("XADD s MAXLEN 1000 * field value"))
-	run := applier(t, n, []string{"XADD s MAXLEN ~ 1000 * field value other 12345"})
+	run := newEntryApplier(t, n, []string{"XADD s MAXLEN ~ 1000 * field value other 12345"})
 	for range 2000 {
 		run()
 	}

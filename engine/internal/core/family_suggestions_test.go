@@ -26,7 +26,7 @@ func TestRefusedTransactionUndoesSuggestionsAndSynonyms(t *testing.T) {
 	n := newSearchNode(t)
 	n.want("FT.CREATE i SCHEMA t TEXT", "+OK")
 	n.want("FT.SUGADD k a 1", ":1")
-	n.limited(MemoryLimit{Bytes: 8 << 20}, transactionOf("FT.SUGADD k b 1", "FT.SYNUPDATE i g fox vixen",
+	n.applyWithLimit(MemoryLimit{Bytes: 8 << 20}, transactionOf("FT.SUGADD k b 1", "FT.SYNUPDATE i g fox vixen",
 		"FT.ADD i d 0.5 FIELDS t fox", "BF.RESERVE new 0.01 100000000"))
 	n.want("FT.SUGLEN k", ":1")
 	n.want("FT.SYNDUMP i", "*0")

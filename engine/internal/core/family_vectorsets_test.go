@@ -242,13 +242,13 @@ func TestDigestOfAVectorSetHasOnlyItsContents(t *testing.T) {
 	}
 }
 
-// pieceCounter is a buffer that records the length of the longest write.
-type pieceCounter struct {
+// longestWriteRecorder is a buffer that records the length of the longest write.
+type longestWriteRecorder struct {
 	bytes.Buffer
 	longest int
 }
 
-func (w *pieceCounter) Write(p []byte) (int, error) {
+func (w *longestWriteRecorder) Write(p []byte) (int, error) {
 	w.longest = max(w.longest, len(p))
 	return w.Buffer.Write(p)
 }
@@ -262,10 +262,10 @@ func TestLargeVectorSet(t *testing.T) {
 
 	t.Run("a snapshot has it in pieces", func(t *testing.T) {
 		n.want("SET z after", "+OK")
-		var w pieceCounter
+		var w longestWriteRecorder
 		s := n.e.Snapshot()
 		defer s.Release()
-		if _, err := s.WriteTo(&w); err != nil || w.longest > piecewiseBytes {
+		if _, err := s.WriteTo(&w); err != nil || w.longest > piecewiseObjectBytesMin {
 			t.Fatalf("the longest write has %d bytes; %v", w.longest, err)
 		}
 		if !bytes.Equal(snapshotBytes(t, mustRestore(t, w.Bytes())), w.Bytes()) {
@@ -319,7 +319,7 @@ func TestVectorSearchesCountAgainstScriptBudget(t *testing.T) {
 	spent := func(count int) int {
 		n := vectorNode(t, count, 256)
 		n.do(args("VSIM v ELE 0 TRUTH"))
-		return n.e.reads.call.spent
+		return n.e.reads.call.spentSteps
 	}
 	if few, many := spent(10), spent(1000); many < few+100 {
 		t.Errorf("%d steps for 10 vectors, %d for 1000", few, many)
@@ -393,30 +393,30 @@ func (n *node) fillVectors(count, attributeBytes int) {
 // Each VSIM has a low estimated cost, but its filter scans every attribute a hundred times. That work must count, so
 // that the transaction can be killed.
 func TestFilteredSearchesOfATransactionCanBeEnded(t *testing.T) {
-	n := newJudged(t, 3, always(KillRest))
+	n := newVerdictNode(t, 3, constantVerdict(KillRest))
 	n.fillVectors(200, 2000)
 	search := `VSIM v ELE e1 COUNT 1 FILTER ` + strings.Repeat(`"y"in.s||`, 100) + "1"
 	lines := []string{"INCR n"}
 	for range 200 {
 		lines = append(lines, search)
 	}
-	got := n.entry(func(b *BatchWriter) { b.Exec(0, nil, queuedOf(append(lines, "INCR n")...)) })
-	if killed := strings.Count(got, string(errKilled)); killed < 199 || len(n.asked) != 1 ||
+	got := n.applyEntry(func(b *BatchWriter) { b.Exec(0, nil, queuedOf(append(lines, "INCR n")...)) })
+	if killed := strings.Count(got, string(errKilled)); killed < 199 || len(n.verdictRequests) != 1 ||
 		!strings.HasSuffix(got, ":2") {
-		t.Errorf("%d searches were ended by %d verdicts: %.200s", killed, len(n.asked), got)
+		t.Errorf("%d searches were ended by %d verdicts: %.200s", killed, len(n.verdictRequests), got)
 	}
 	n.want("VSIM v ELE e1 COUNT 1", "*1 $2 e1")
 }
 
 // Each filter is estimated at 3.2 ms. The budget stands for 8.5 ms at 85 ns a unit, so at most two searches may run.
 func TestArithmeticFiltersArePricedByTheirTime(t *testing.T) {
-	n := newJudged(t, 100_000, always(KillRest))
+	n := newVerdictNode(t, 100_000, constantVerdict(KillRest))
 	for i := range 100 {
 		n.batch.Command(0, args(fmt.Sprintf(`VADD v VALUES 2 %d 1 e%d SETATTR {"n":%d}`, i, i, i)))
 	}
 	n.apply()
 	search := `VSIM v ELE e1 FILTER ` + strings.Repeat(".n*3+", 999) + ".n<0"
-	got := n.entry(func(b *BatchWriter) { b.Exec(0, nil, queuedOf(slices.Repeat([]string{search}, 10)...)) })
+	got := n.applyEntry(func(b *BatchWriter) { b.Exec(0, nil, queuedOf(slices.Repeat([]string{search}, 10)...)) })
 	if killed := strings.Count(got, string(errKilled)); killed < 8 || killed == 10 {
 		t.Errorf("%d of 10 searches were ended, want 8 or 9: %.200s", killed, got)
 	}
@@ -425,22 +425,22 @@ func TestArithmeticFiltersArePricedByTheirTime(t *testing.T) {
 // Redis flags these commands as fast, so the engine normally does not meter them. With large vectors or attributes they
 // must be metered, so that they can be killed.
 func TestExpensiveVectorReadsCanBeKilled(t *testing.T) {
-	n := newJudged(t, 0, always(Kill))
+	n := newVerdictNode(t, 0, constantVerdict(Kill))
 	for i := range 500 {
 		n.batch.Command(0, args(fmt.Sprintf("VADD v FP32 %s e%d", strings.Repeat("abcd", 4096), i)))
 	}
 	n.batch.Command(0, args("VSETATTR v e1 "+strings.Repeat("x", 1<<20)))
 	n.apply()
 	for _, line := range []string{"VEMB v e1", "VLINKS v e1", "VGETATTR v e1"} {
-		got := n.entry(func(b *BatchWriter) { b.Exec(0, nil, queuedOf(slices.Repeat([]string{line}, 14)...)) })
+		got := n.applyEntry(func(b *BatchWriter) { b.Exec(0, nil, queuedOf(slices.Repeat([]string{line}, 14)...)) })
 		if killed := strings.Count(got, string(errKilled)); killed == 0 || killed == 14 {
 			t.Errorf("%s: %d of 14 commands were ended", line, killed)
 		}
 	}
 }
 
-// packedList returns a DUMP payload whose LZF data expands to a list of about the given number of two-byte elements.
-func packedList(elements int) []byte {
+// compressedListPayload returns a DUMP payload whose LZF data expands to a list of about the given number of two-byte elements.
+func compressedListPayload(elements int) []byte {
 	const perReference = 132 // elements that one LZF back reference expands to
 	size := 9 + elements/perReference*perReference*2
 	packed := append(binary.LittleEndian.AppendUint32([]byte{7}, uint32(size)), 0xff, 0xff, 1, 1)
@@ -452,20 +452,20 @@ func packedList(elements int) []byte {
 	return binary.LittleEndian.AppendUint64(p, ^crc64.Update(^uint64(0), table, p))
 }
 
-func restoreOf(key string, payload []byte) [][]byte {
+func restoreCommand(key string, payload []byte) [][]byte {
 	return [][]byte{[]byte("RESTORE"), []byte(key), []byte("0"), payload, []byte("REPLACE")}
 }
 
 func TestExpandingPayloadIsRefusedBeforeAllocation(t *testing.T) {
-	n := newJudged(t, 0, always(Keep))
+	n := newVerdictNode(t, 0, constantVerdict(Keep))
 	n.run("SET l old; VADD r REDUCE 4096 FP32 " + strings.Repeat("abcd", 8192) + " e")
-	large := packedList(30 << 20)
+	large := compressedListPayload(30 << 20)
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	got := n.entry(func(b *BatchWriter) {
+	got := n.applyEntry(func(b *BatchWriter) {
 		b.LimitMemory(MemoryLimit{Bytes: 1 << 20})
-		b.Command(0, restoreOf("l", large))
-		b.Command(0, restoreOf("small", packedList(132)))
+		b.Command(0, restoreCommand("l", large))
+		b.Command(0, restoreCommand("small", compressedListPayload(132)))
 		b.Exec(0, nil, queuedOf("DUMP r"))
 	})
 	runtime.ReadMemStats(&after)
@@ -502,14 +502,14 @@ func TestDumpAndRestoreAreMetered(t *testing.T) {
 		n.apply()
 		_, payload, _ := bytes.Cut(bytes.Clone(n.reply.out[len("*1\r\n"):len(n.reply.out)-2]), []byte("\r\n"))
 		dumping := pauses
-		n.do(restoreOf("copy", payload))
+		n.do(restoreCommand("copy", payload))
 		if dumping < 4 || pauses-dumping < 4 ||
 			n.do(args("EXISTS copy")) != ":1\r\n" {
 			t.Errorf("%s: DUMP has paused %d times, and RESTORE %d times", form, dumping, pauses-dumping)
 		}
 		n.run("SET old x")
 		n.e.OnLong(1000, func(LongScript, bool) Verdict { return Kill })
-		if got := n.do(restoreOf("old", payload)); got != "-"+string(errKilled)+"\r\n" {
+		if got := n.do(restoreCommand("old", payload)); got != "-"+string(errKilled)+"\r\n" {
 			t.Errorf("%s: RESTORE that was ended replies %q", form, got)
 		}
 		n.want("GET old", "$1 x")

@@ -12,7 +12,7 @@ func FuzzFunctionRestore(f *testing.F) {
 	n := newNode(f)
 	n.do([][]byte{[]byte("FUNCTION"), []byte("LOAD"), []byte("#!lua name=l\n" +
 		"redis.register_function{function_name='f', callback=function(k, a) return 1 end, flags={'no-writes'}}")})
-	payload := dumped(n)
+	payload := functionDumpOf(n)
 	f.Add(payload[:len(payload)-dumpFooter])
 	f.Fuzz(func(t *testing.T, val []byte) {
 		n := newNode(t)
@@ -20,7 +20,7 @@ func FuzzFunctionRestore(f *testing.F) {
 			return n.do([][]byte{[]byte("FUNCTION"), []byte("RESTORE"), payload, []byte("FLUSH")})
 		}
 		const list = "FUNCTION LIST WITHCODE"
-		if got := restore(sealed(10, val)); got != "+OK\r\n" {
+		if got := restore(dumpPayload(10, val)); got != "+OK\r\n" {
 			if got[0] != '-' || n.do(args(list)) != "*0\r\n" {
 				t.Fatalf("FUNCTION RESTORE answers %q", got)
 			}
@@ -31,14 +31,14 @@ func FuzzFunctionRestore(f *testing.F) {
 		if again := n.do(args(list)); again != is {
 			t.Fatalf("restored from a snapshot: %q, was %q", again, is)
 		}
-		dump := dumped(n)
+		dump := functionDumpOf(n)
 		if got := restore(dump); got != "+OK\r\n" || n.do(args(list)) != is {
 			t.Fatalf("its own dump: %q", got)
 		}
 	})
 }
 
-func dumped(n *node) []byte {
+func functionDumpOf(n *node) []byte {
 	_, rest, _ := strings.Cut(n.do(args("FUNCTION DUMP")), "\r\n")
 	return []byte(strings.TrimSuffix(rest, "\r\n"))
 }

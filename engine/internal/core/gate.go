@@ -26,12 +26,12 @@ import (
 // the users have changed since a node accepted a write or a blocked call, Gate checks that request again.
 type Gate struct {
 	// These describe the current operation of the entry that is being applied.
-	admitted admission
-	// renewed holds the user's current permissions if the users have changed since admission. It is nil if the check
+	admission admission
+	// recheckPermit holds the user's current permissions if the users have changed since admission. It is nil if the check
 	// at admission is still valid.
-	renewed *Permit
-	// refused is the permission failure of the session command, such as ACL SETUSER, that produced the operation.
-	refused Refusal
+	recheckPermit *Permit
+	// sessionRefusal is the permission failure of the session command, such as ACL SETUSER, that produced the operation.
+	sessionRefusal Refusal
 
 	// permits has the permits of existing users by name. Sessions of one user share a permit, so that a batch can
 	// compare permits by their addresses, and a request by HTTP need not allocate one.
@@ -49,14 +49,14 @@ type Gate struct {
 // replicated users, it has all permissions, because a node's configuration sets only that user's password.
 func (g *Gate) Permit(id Identity) *Permit {
 	u := g.users.named(id.User)
-	if p := g.permits[id.User]; p != nil && p.user == u && p.Born == id.Born && p.Revision == g.users.changed {
+	if p := g.permits[id.User]; p != nil && p.user == u && p.Born == id.Born && p.Revision == g.users.revision {
 		return p
 	}
 
-	p := &Permit{Identity: id, Revision: g.users.changed, user: u}
+	p := &Permit{Identity: id, Revision: g.users.revision, user: u}
 	switch {
 	case u == nil && id.User == "default":
-	case u == nil || u.born != id.Born:
+	case u == nil || u.createdRevision != id.Born:
 		// The user was deleted. A user with another value of born is a new user with the same name.
 		p.Limits, p.Deleted = newACLUser(id.User), true
 		return p
@@ -90,35 +90,35 @@ func (g *Gate) Observe(refused func(r Refusal, blockedID uint64, inExec bool),
 	g.onRefusal, g.onPostponed = refused, postponed
 }
 
-// renew decides whether the permissions of the following operations must be checked again. It is called when the batch
+// updateRecheckPermit decides whether the permissions of the following operations must be checked again. It is called when the batch
 // switches to another permit, and when an operation has changed the users.
-func (g *Gate) renew() {
-	g.renewed = nil
-	if a := &g.admitted; a.holds && a.revision != g.users.changed {
-		g.renewed = g.Permit(Identity{string(a.user), a.born})
+func (g *Gate) updateRecheckPermit() {
+	g.recheckPermit = nil
+	if a := &g.admission; a.isActive && a.revision != g.users.revision {
+		g.recheckPermit = g.Permit(Identity{string(a.user), a.createdRevision})
 	}
 }
 
-// check tests a command of the current operation against the user's current permissions. REQUIRES: g.renewed != nil.
-func (g *Gate) check(db int, args [][]byte) Refusal {
+// recheckCommand tests a command of the current operation against the user's current permissions. REQUIRES: g.renewed != nil.
+func (g *Gate) recheckCommand(db int, args [][]byte) Refusal {
 	// The user may have had no restrictions at admission. Then the operation does not name a user for its scripts.
 	g.entry.user = ""
-	if g.renewed.Limits == nil {
+	if g.recheckPermit.Limits == nil {
 		return Refusal{}
 	}
-	g.entry.user = g.renewed.User
-	cmd, fault := g.entry.resolve(args)
+	g.entry.user = g.recheckPermit.User
+	cmd, fault := g.entry.resolveCommand(args)
 	if fault != "" {
 		return Refusal{} // the command cannot run, and replies with that error
 	}
-	return g.renewed.checkAt(g.entry.level, db, cmd, args)
+	return g.recheckPermit.checkAtLevel(g.entry.level, db, cmd, args)
 }
 
 // refusesCommand reports whether the user's current permissions forbid the next command in r, whose opcode has been
 // read. If so, it skips the command and replies with the error. REQUIRES: g.renewed != nil.
 func (g *Gate) refusesCommand(r *batchReader, sink Sink, op int) bool {
 	ahead := *r
-	refusal := g.check(ahead.command(nil))
+	refusal := g.recheckCommand(ahead.command(nil))
 	if ahead.err != nil || refusal.Err == "" {
 		return false
 	}
@@ -137,10 +137,10 @@ var execRequest = struct {
 func (g *Gate) refusesExec(queued []Queued, reply Reply) bool {
 	var r Refusal
 	for i := 0; i < len(queued) && r.Err == ""; i++ {
-		r = g.check(queued[i].DB, queued[i].Args)
+		r = g.recheckCommand(queued[i].DB, queued[i].Args)
 	}
-	if r.Err == "" && g.renewed.Limits != nil {
-		r = g.renewed.checkAt(g.entry.level, AnyDB, execRequest.row, execRequest.args)
+	if r.Err == "" && g.recheckPermit.Limits != nil {
+		r = g.recheckPermit.checkAtLevel(g.entry.level, AnyDB, execRequest.row, execRequest.args)
 	}
 	return g.refuse(r, reply, true)
 }
@@ -148,9 +148,9 @@ func (g *Gate) refusesExec(queued []Queued, reply Reply) bool {
 // skipRefused skips an operation and replies with the permission error in g.refused. It is used when the user may no
 // longer run the session command, such as ACL SETUSER, that produced the operation.
 func (g *Gate) skipRefused(r *batchReader, kind byte, sink Sink, op int) {
-	refused := g.refused
-	g.refused = Refusal{}
-	r.changes(kind)
+	refused := g.sessionRefusal
+	g.sessionRefusal = Refusal{}
+	r.decodeOp(kind)
 	if r.err == nil {
 		g.refuse(refused, sink.Reply(op), kind == opExec)
 	}
@@ -171,11 +171,11 @@ func (g *Gate) refuse(r Refusal, reply Reply, inExec bool) bool {
 	return true
 }
 
-// usersChanged is called after an operation has changed the users. It ends the blocked calls that are no longer
+// onUsersChanged is called after an operation has changed the users. It ends the blocked calls that are no longer
 // allowed, and returns the steps that this took. Calls that blocked below level 6 have no identity, and stay.
-func (g *Gate) usersChanged(sink Sink) (steps int) {
+func (g *Gate) onUsersChanged(sink Sink) (steps int) {
 	g.permits = nil
-	g.renew()
+	g.updateRecheckPermit()
 
 	var calls []*blocking.Call
 	var refusals []Refusal
@@ -190,7 +190,7 @@ func (g *Gate) usersChanged(sink Sink) (steps int) {
 		}
 
 		steps += len(call.Args)
-		if r := p.checkAt(g.entry.level, shown(call.DB), commandOf(call), call.Args); r.Err != "" {
+		if r := p.checkAtLevel(g.entry.level, clientDB(call.DB), commandOf(call), call.Args); r.Err != "" {
 			calls, refusals = append(calls, call), append(refusals, r)
 		}
 		return true
@@ -207,10 +207,10 @@ func (g *Gate) usersChanged(sink Sink) (steps int) {
 	return steps
 }
 
-// limitsOf returns the ACL user and the feature level for permission checks during a command, which cover keys and
+// restrictedUser returns the ACL user and the feature level for permission checks during a command, which cover keys and
 // commands that the arguments do not name. The user is nil if there are no restrictions. Pass false for applying if
 // the command is a read outside the log.
-func (g *Gate) limitsOf(applying bool) (u *ACLUser, level int) {
+func (g *Gate) restrictedUser(applying bool) (u *ACLUser, level int) {
 	switch {
 	case !applying:
 		return g.reads.user, Level
@@ -223,13 +223,13 @@ func (g *Gate) limitsOf(applying bool) (u *ACLUser, level int) {
 	return u, g.entry.level
 }
 
-// denied returns the ACL error for a command that a script calls, or "" if the script's user may run the command.
-func (h *scriptHost) denied(cmd *Command, args [][]byte) string {
-	u, level := h.caller.e.Gate.limitsOf(h.caller.applying)
+// checkPermission returns the ACL error for a command that a script calls, or "" if the script's user may run the command.
+func (h *scriptHost) checkPermission(cmd *Command, args [][]byte) string {
+	u, level := h.caller.e.Gate.restrictedUser(h.caller.applying)
 	if u == nil {
 		return ""
 	}
-	d, _ := u.checkAt(level, h.db, cmd, args)
+	d, _ := u.checkAtLevel(level, h.db, cmd, args)
 	if d == Allowed {
 		return ""
 	}
@@ -261,9 +261,9 @@ const (
 type admission struct {
 	note []byte // note is a copy of the encoded permit, starting at its length prefix.
 	// user is the user's name, and points into note. It is empty for the node's own operations.
-	user           []byte
-	born, revision uint64
-	holds          bool // the batch that is being applied has named this permit, and the permit is a user's
+	user                      []byte
+	createdRevision, revision uint64
+	isActive                  bool // the batch that is being applied has named this permit, and the permit is a user's
 }
 
 // Admit records that the commands and transactions added from now on passed the permission check of p. A batch starts
@@ -295,8 +295,8 @@ func (p *Permit) appendNote(dst []byte) []byte {
 }
 
 func appendNote(dst, head []byte, rest string) []byte {
-	dst = binary.AppendUvarint(append(dst, opAs), uint64(len(head)+len(rest)))
-	return append(append(append(dst, head...), rest...), opAs, 0)
+	dst = binary.AppendUvarint(append(dst, opAsUser), uint64(len(head)+len(rest)))
+	return append(append(append(dst, head...), rest...), opAsUser, 0)
 }
 
 // Request records that the next operation comes from a command that the session layer implements, such as ACL SETUSER,
@@ -316,15 +316,15 @@ func (b *BatchWriter) Request(cmd *Command, args [][]byte) {
 	b.data = appendNote(b.data, appendText(head, cmd.Name), argument)
 }
 
-// repeatsNote reports whether the opAs operation at r repeats the most recently decoded permit, and skips the
+// skipRepeatedNote reports whether the opAs operation at r repeats the most recently decoded permit, and skips the
 // operation if so. Decoding the permit for each batch would cost 1 % of the instructions of pipelined writes.
-func (g *Gate) repeatsNote(r *batchReader) bool {
-	a := &g.admitted
-	if len(a.user) == 0 || a.revision != g.users.changed || !bytes.HasPrefix(r.data[r.pos:], a.note) {
+func (g *Gate) skipRepeatedNote(r *batchReader) bool {
+	a := &g.admission
+	if len(a.user) == 0 || a.revision != g.users.revision || !bytes.HasPrefix(r.data[r.pos:], a.note) {
 		return false
 	}
 	r.pos += len(a.note)
-	a.holds, g.renewed = true, nil
+	a.isActive, g.recheckPermit = true, nil
 	return true
 }
 
@@ -342,28 +342,28 @@ func (g *Gate) readNote(batch *batchReader, from int) {
 
 	switch r.uint() {
 	case noteAdmitted:
-		a := &g.admitted
-		a.revision, a.born = r.uint(), r.uint()
+		a := &g.admission
+		a.revision, a.createdRevision = r.uint(), r.uint()
 		// Keep the encoded note with its terminator, so that repeatsNote can recognize the note without decoding it.
 		// The rest of the record is the user's name, which is empty for the node's own operations.
-		a.note = append(append(a.note[:0], r.data...), opAs, 0)
+		a.note = append(append(a.note[:0], r.data...), opAsUser, 0)
 		a.user = a.note[r.pos:len(r.data)]
-		a.holds = len(a.user) > 0
-		g.renew()
+		a.isActive = len(a.user) > 0
+		g.updateRecheckPermit()
 	case noteRequest:
 		categories := Flags(r.uint())
 		name := r.bytes()
 		// g.renewed is nil unless the users have changed since the node checked the request.
-		if p := g.renewed; p != nil && p.Limits != nil && g.refused.Err == "" {
+		if p := g.recheckPermit; p != nil && p.Limits != nil && g.sessionRefusal.Err == "" {
 			// The command has the category @fast or @slow by this flag.
 			if categories&CatFast != 0 {
 				categories |= Fast
 			}
 			row := sessionRow(string(name), -1, categories)
-			g.refused = p.checkAt(g.entry.level, AnyDB, row, [][]byte{name, r.data[r.pos:]})
+			g.sessionRefusal = p.checkAtLevel(g.entry.level, AnyDB, row, [][]byte{name, r.data[r.pos:]})
 		}
 	case noteReceivers:
-		g.entry.receivers = r.data[r.pos:]
+		g.entry.receiversNote = r.data[r.pos:]
 	default:
 		r.fail("kind")
 	}
@@ -375,4 +375,4 @@ func (g *Gate) readNote(batch *batchReader, from int) {
 
 // endEntry forgets the user whose permissions applied to the finished log entry, so that the next entry is not checked
 // against them.
-func (g *Gate) endEntry() { g.admitted.holds, g.renewed = false, nil }
+func (g *Gate) endEntry() { g.admission.isActive, g.recheckPermit = false, nil }

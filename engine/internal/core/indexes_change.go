@@ -43,26 +43,26 @@ func changeKindOf(class NotifyClass, event string) changeKind {
 type keyChange struct {
 	kind changeKind
 
-	names  [][]byte // names holds the names of the changed hash fields at positions 0, stride, 2*stride and so on.
-	stride int
+	fieldNames [][]byte // names holds the names of the changed hash fields at positions 0, stride, 2*stride and so on.
+	stride     int
 
-	path     jsondoc.Path
-	patch    *jsondoc.Value // patch is the patch argument of JSON.MERGE, or nil.
-	appended int            // elements that JSON.ARRAPPEND has added, if the indexes have seen all changes before
+	path          jsondoc.Path
+	patch         *jsondoc.Value // patch is the patch argument of JSON.MERGE, or nil.
+	appendedCount int            // elements that JSON.ARRAPPEND has added, if the indexes have seen all changes before
 
 	// These buffers are reused between changes.
-	merged  jsondoc.Value
-	parser  jsondoc.Parser
-	changes []search.Change
+	merged      jsondoc.Value
+	parser      jsondoc.Parser
+	pathChanges []search.Change
 }
 
 // describe fills ch with the fields or the JSON path that the command c changed in an event of the given kind. c may
 // be nil if the command is unknown.
 func (ch *keyChange) describe(c *Call, kind changeKind) {
 	ch.kind = changedAnything
-	ch.names = nil
+	ch.fieldNames = nil
 	ch.patch = nil
-	ch.appended = 0
+	ch.appendedCount = 0
 	switch {
 	case kind == changedNoValue:
 		ch.kind = kind
@@ -71,16 +71,18 @@ func (ch *keyChange) describe(c *Call, kind changeKind) {
 		if c.cmd.Flags&CatJSON != 0 {
 			ch.describeJSON(c, jsonPathOf(c))
 		}
-	case namesFields(c.cmd):
-		ch.kind, ch.names, ch.stride = kind, c.Args[2:], 1
+	case changesOnlyNamedFields(c.cmd):
+		ch.kind, ch.fieldNames, ch.stride = kind, c.Args[2:], 1
 		if c.cmd.Has(SetsFields) {
 			ch.stride = 2
 		}
 	}
 }
 
-// namesFields reports whether a command changes no fields of a hash but those among its arguments.
-func namesFields(cmd *Command) bool { return cmd.Flags&CatHash != 0 && !cmd.Has(UsesFieldsets) }
+// changesOnlyNamedFields reports whether a command changes no fields of a hash but those among its arguments.
+func changesOnlyNamedFields(cmd *Command) bool {
+	return cmd.Flags&CatHash != 0 && !cmd.Has(UsesFieldsets)
+}
 
 // jsonPathOf returns the path at which a JSON command writes. For JSON.MSET, it is the first of them.
 func jsonPathOf(c *Call) []byte {
@@ -111,37 +113,37 @@ func (ch *keyChange) describeJSON(c *Call, path []byte) {
 	}
 }
 
-// forget drops the references to the command's arguments, so that they can be garbage collected.
-func (ch *keyChange) forget() {
+// release drops the references to the command's arguments, so that they can be garbage collected.
+func (ch *keyChange) release() {
 	if ch.kind == changedPath {
 		ch.parser.Reset()
 	}
-	ch.names = nil
+	ch.fieldNames = nil
 	ch.patch = nil
 	ch.merged = jsondoc.Value{}
 }
 
-// follow updates the index after an existing key has changed. Where possible, it reads only the changed paths.
-func (b *builtIndex) follow(rec Record, ch *keyChange, nowMs int64, doc *document) {
+// reindexChange updates the index after an existing key has changed. Where possible, it reads only the changed paths.
+func (b *builtIndex) reindexChange(rec Record, ch *keyChange, nowMs int64, doc *document) {
 	mayBeReplaced := ch == nil || ch.kind == changedAnything || value.TypeOf(rec) != b.def.keyType
-	if mayBeReplaced || isDue(rec, nowMs) || value.HasDue(rec, nowMs) {
-		b.put(rec, nowMs, doc)
+	if mayBeReplaced || hasExpired(rec, nowMs) || value.HasDue(rec, nowMs) {
+		b.indexWholeKey(rec, nowMs, doc)
 		return
 	}
 
 	// An index that has left out expired keys or fields gets them back when their expiry time is removed.
-	if b.due.hidMs == 0 && (ch.kind == changedNoValue || ch.kind == changedFieldDeadlines) {
+	if b.expired.excludedAtMs == 0 && (ch.kind == changedNoValue || ch.kind == changedFieldDeadlines) {
 		return
 	}
 
-	ch.changes = append(ch.changes[:0], make([]search.Change, len(b.def.Paths))...)
+	ch.pathChanges = append(ch.pathChanges[:0], make([]search.Change, len(b.def.Paths))...)
 	doc.open(b.def, rec, nowMs)
 	if ch.kind == changedPath {
 		ch.markPaths(doc)
 	}
-	for i := 0; i < len(ch.names); i += ch.stride {
-		if path, isRead := b.def.PathAt(ch.names[i]); isRead {
-			ch.changes[path] = search.Replaced
+	for i := 0; i < len(ch.fieldNames); i += ch.stride {
+		if path, isRead := b.def.PathAt(ch.fieldNames[i]); isRead {
+			ch.pathChanges[path] = search.Replaced
 		}
 		// The position is even, because a stride of 2 visits no odd position.
 		if i%64 == 62 {
@@ -149,7 +151,7 @@ func (b *builtIndex) follow(rec Record, ch *keyChange, nowMs int64, doc *documen
 		}
 	}
 
-	searchIndex(b).Update(rec.Key(), doc, ch.changes)
+	searchIndex(b).Update(rec.Key(), doc, ch.pathChanges)
 	doc.close()
 }
 
@@ -167,33 +169,33 @@ func (ch *keyChange) touches(read *jsondoc.Path, size int) bool {
 
 // markPaths records in ch.changes how the write affects each indexed path of a JSON document.
 func (ch *keyChange) markPaths(doc *document) {
-	isAppend := ch.appended > 0 && ch.path.IsStatic() && doc.findAppended(&ch.path, ch.appended)
+	isAppend := ch.appendedCount > 0 && ch.path.IsStatic() && doc.findAppended(&ch.path, ch.appendedCount)
 	for i, read := range doc.def.paths {
 		doc.countSteps(1)
 		if read == nil || !ch.touches(read, doc.json.Size()) {
 			continue
 		}
-		ch.changes[i] = search.Replaced
+		ch.pathChanges[i] = search.Replaced
 		if !isAppend || !read.IsPlain() {
 			continue
 		}
 		switch itself, elements := ch.path.ReadsArray(read); {
 		case itself:
-			ch.changes[i] = search.ElementsAdded
-		case elements && doc.json.Size() <= jsondoc.PlainSizeMax && doc.hadSeveral(read):
-			ch.changes[i] = search.MatchesAdded
+			ch.pathChanges[i] = search.ElementsAdded
+		case elements && doc.json.Size() <= jsondoc.PlainSizeMax && doc.hadSeveralMatches(read):
+			ch.pathChanges[i] = search.MatchesAdded
 		}
 	}
 }
 
-// followMset reindexes each key and path in the arguments of JSON.MSET, whose events do not identify the path.
-func (ix *indexes) followMset(c *Call) {
+// reindexMset reindexes each key and path in the arguments of JSON.MSET, whose events do not identify the path.
+func (ix *indexes) reindexMset(c *Call) {
 	for args := range slices.Chunk(c.Args[1:], 3) {
-		ix.work(1)
+		ix.countSteps(1)
 		if ix.covers(c.db, args[0]) {
-			ix.changed.describe(nil, changedAnything)
-			ix.changed.describeJSON(c, args[1])
-			ix.update(c.db, args[0], &ix.changed)
+			ix.keyChange.describe(nil, changedAnything)
+			ix.keyChange.describeJSON(c, args[1])
+			ix.reindexAndCompact(c.db, args[0], &ix.keyChange)
 		}
 	}
 }
@@ -202,32 +204,32 @@ func (ix *indexes) followMset(c *Call) {
 // more expire, the hash is reindexed unconditionally.
 const expiredFieldsMax = 16
 
-// fieldWatch finds out whether any index reads a field that expires.
-type fieldWatch struct {
-	ix     *indexes
-	number int
-	key    []byte
-	fields int
-	isRead bool
+// expiredFieldCheck finds out whether any index reads a field that expires.
+type expiredFieldCheck struct {
+	ix        *indexes
+	number    int
+	key       []byte
+	fields    int
+	isIndexed bool
 }
 
-func (w *fieldWatch) add(field []byte) {
+func (w *expiredFieldCheck) add(field []byte) {
 	w.fields++
-	if !w.ix.used || w.isRead || w.fields > expiredFieldsMax {
-		w.isRead = true
+	if !w.ix.anyDefined || w.isIndexed || w.fields > expiredFieldsMax {
+		w.isIndexed = true
 		return
 	}
-	w.ix.catalogOf(w.number).covering(w.key, func(def *definition) bool {
-		_, w.isRead = def.PathAt(field)
-		return !w.isRead
+	w.ix.catalogOf(w.number).eachCovering(w.key, func(def *definition) bool {
+		_, w.isIndexed = def.PathAt(field)
+		return !w.isIndexed
 	})
 }
 
-// end marks the key's queued change as irrelevant to the indexes if no index reads an expired field. It must be called
+// skipReindexIfUnindexed marks the key's queued change as irrelevant to the indexes if no index reads an expired field. It must be called
 // right after the key's event has been raised.
-func (w *fieldWatch) end() {
-	if n := len(w.ix.noted); n > 0 && !w.isRead {
-		if last := &w.ix.noted[n-1]; last.number == w.number && bytes.Equal(w.ix.keys[last.from:last.to], w.key) {
+func (w *expiredFieldCheck) skipReindexIfUnindexed() {
+	if n := len(w.ix.noted); n > 0 && !w.isIndexed {
+		if last := &w.ix.noted[n-1]; last.number == w.number && bytes.Equal(w.ix.notedKeyNames[last.from:last.to], w.key) {
 			last.kind = changedNoValue
 		}
 	}

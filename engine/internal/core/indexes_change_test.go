@@ -50,10 +50,10 @@ func jsonChange(r *rand.Rand) string {
 	)
 }
 
-// growthOf runs a command, and returns the estimated and the actual growth of the indexes in bytes.
-func (n *node) growthOf(a [][]byte) (estimate, grown int) {
-	c := &n.e.write
-	cmd, _ := n.e.resolve(a)
+// indexGrowthOf runs a command, and returns the estimated and the actual growth of the indexes in bytes.
+func (n *node) indexGrowthOf(a [][]byte) (estimate, grown int) {
+	c := &n.e.writeCall
+	cmd, _ := n.e.resolveCached(a)
 	c.reset(n.e, 0, cmd, a, Discard)
 	estimate, grown = indexGrowth(c), -n.e.indexes.bytes()
 	n.do(a)
@@ -80,7 +80,7 @@ func TestIndexesFollowChangesOfPaths(t *testing.T) {
 	schemas = append(schemas, "ON JSON NOOFFSETS SCHEMA "+jsonIndexes[1], "ON JSON NOFREQS SCHEMA "+jsonIndexes[1],
 		"ON JSON FILTER @x=='y' SCHEMA $.m.x AS x TAG $.w AS w TEXT")
 	r, n := testRand(t), indexedNode(t, schemas...)
-	for i := range repeats(tier.Sample(150, 600), 60_000) {
+	for i := range iterations(tier.Sample(150, 600), 60_000) {
 		change := jsonChange(r)
 		n.do(args(change))
 		for n.e.Maintain(16) {
@@ -95,7 +95,7 @@ func TestIndexesFollowChangesOfPaths(t *testing.T) {
 		for j := range schemas {
 			for _, query := range []string{"foxes,red SLOP 0 INORDER", "red,run SLOP 100 SCORER TFIDF"} {
 				line := fmt.Sprint("FT.SEARCH i", j, " ", query, " WITHSCORES NOCONTENT")
-				if got, want := flat(n.e, 0, line), flat(fresh, 0, line); got != want || got[0] != '*' {
+				if got, want := readAsLine(n.e, 0, line), readAsLine(fresh, 0, line); got != want || got[0] != '*' {
 					t.Fatalf("%s after %s:\n got %s\nwant %s", line, change, got, want)
 				}
 			}
@@ -117,10 +117,10 @@ func manyWords(count int, between string) string {
 // indexSteps returns the work that the indexes report for a command.
 func (n *node) indexSteps(line string) (steps int) {
 	ix := &n.e.indexes
-	work := ix.work
-	defer func() { ix.work, ix.document.work = work, work }()
-	ix.work = func(n int) { steps += n }
-	ix.document.work = ix.work
+	work := ix.countSteps
+	defer func() { ix.countSteps, ix.document.onSteps = work, work }()
+	ix.countSteps = func(n int) { steps += n }
+	ix.document.onSteps = ix.countSteps
 	if reply := n.do(args(line)); reply[0] == '-' {
 		n.t.Fatalf("%.60s: %s", line, reply)
 	}
@@ -182,7 +182,7 @@ func TestPrefixTableFindsAllDefinitions(t *testing.T) {
 	}
 	for range 2000 {
 		key, found := []byte(text(13)), map[*definition]int{}
-		n.e.indexes.catalogOf(0).covering(key, func(def *definition) bool { found[def]++; return true })
+		n.e.indexes.catalogOf(0).eachCovering(key, func(def *definition) bool { found[def]++; return true })
 		for _, def := range n.e.indexes.catalogOf(0).all() {
 			if found[def] > 1 || def.Covers(key) != (found[def] == 1) {
 				t.Fatalf("key %q finds %q %d times", key, def.Prefixes, found[def])
@@ -212,8 +212,8 @@ func TestIndexMaintenanceYields(t *testing.T) {
 	n.apply()
 	n.nowMs, pauses = n.nowMs+20, 0
 	n.apply()
-	if pauses < 20 || n.e.data.lenOf(0) != 2 {
-		t.Errorf("expiry was suspended %d times, and has left %d keys", pauses, n.e.data.lenOf(0))
+	if pauses < 20 || n.e.data.keyCount(0) != 2 {
+		t.Errorf("expiry was suspended %d times, and has left %d keys", pauses, n.e.data.keyCount(0))
 	}
 	mustBeIndexed(t, n.e)
 }
@@ -231,7 +231,7 @@ func TestIndexGrowthIsAnUpperEstimate(t *testing.T) {
 	}
 	check := func(a [][]byte, least, most int) {
 		t.Helper()
-		if estimate, grown := n.growthOf(a); grown < least || estimate < grown || estimate > most {
+		if estimate, grown := n.indexGrowthOf(a); grown < least || estimate < grown || estimate > most {
 			t.Errorf("%.30q adds %d bytes, with an estimate of %d", a, grown, estimate)
 		}
 	}

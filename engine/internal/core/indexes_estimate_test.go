@@ -12,20 +12,20 @@ import (
 // estimateLimit is a memory limit that fits the data and the index of newEstimated, but not a second index.
 var estimateLimit = MemoryLimit{Bytes: 8 << 20}
 
-// newEstimated returns a leader with the data of newTagged, an accepted search index, and a valid estimate of the
+// newNodeWithIndexEstimate returns a leader with the data of newTagged, an accepted search index, and a valid estimate of the
 // index's size.
-func newEstimated(t *testing.T) *node {
-	n := newTagged(t, estimateLimit)
-	n.limited(estimateLimit, pipelineOf("FT.CREATE i SCHEMA tags TAG n NUMERIC"))
-	n.reportSize()
+func newNodeWithIndexEstimate(t *testing.T) *node {
+	n := newNodeWithTaggedHashes(t, estimateLimit)
+	n.applyWithLimit(estimateLimit, pipelineOf("FT.CREATE i SCHEMA tags TAG n NUMERIC"))
+	n.reportIndexSize()
 	if got := fmt.Sprint(n.buildAndDecide()); got != "[i true]" {
 		t.Fatalf("the decisions are %s", got)
 	}
 	return n
 }
 
-// reportSize applies the leader's report of its index size if one is due, and reports whether it was.
-func (n *node) reportSize() bool {
+// reportIndexSize applies the leader's report of its index size if one is due, and reports whether it was.
+func (n *node) reportIndexSize() bool {
 	n.e.SetLimit(estimateLimit)
 	isDue := n.e.Builds.ReportSize(&n.batch)
 	if isDue {
@@ -38,9 +38,9 @@ func (n *node) reportSize() bool {
 // refuses the write if the limit is one byte lower.
 func wantExactLimit(t *testing.T, n *node) {
 	t.Helper()
-	exact := restored(t, n).e.memory.accounted()
+	exact := restoredNode(t, n).e.memory.accountedBytes()
 	for below, want := range []string{"+OK", "-" + string(errOOM)} {
-		if got := restored(t, n).limited(MemoryLimit{Bytes: exact - below}, pipelineOf("SET k 1")); got != want {
+		if got := restoredNode(t, n).applyWithLimit(MemoryLimit{Bytes: exact - below}, pipelineOf("SET k 1")); got != want {
 			t.Errorf("%d bytes above the limit, a write gets %s", below, got)
 		}
 	}
@@ -56,7 +56,7 @@ func distinctTags(prefix string) string {
 
 func TestWritesThatFitDoNotWaitForIndexes(t *testing.T) {
 	t.Parallel()
-	leader := newEstimated(t)
+	leader := newNodeWithIndexEstimate(t)
 	_, dump, _ := strings.Cut(strings.TrimSuffix(leader.do(args("DUMP d1")), "\r\n"), "\r\n")
 
 	for name, fill := range map[string]func(*BatchWriter){
@@ -67,8 +67,8 @@ func TestWritesThatFitDoNotWaitForIndexes(t *testing.T) {
 		"restore":     func(b *BatchWriter) { b.Command(0, append(args("RESTORE e 0"), []byte(dump))) },
 	} {
 		for _, evicts := range []bool{false, true} {
-			n := restored(t, leader)
-			got := n.limited(MemoryLimit{Bytes: estimateLimit.Bytes, Evicts: evicts}, fill)
+			n := restoredNode(t, leader)
+			got := n.applyWithLimit(MemoryLimit{Bytes: estimateLimit.Bytes, Evicts: evicts}, fill)
 			if built := n.e.Stats().IndexBytes; strings.Contains(got, "-") || built > 1<<20 {
 				t.Errorf("%s, eviction %v: %s, with %d bytes of indexes", name, evicts, got, built)
 			}
@@ -80,36 +80,36 @@ func TestLimitHoldsAfterIndexesGrow(t *testing.T) {
 	t.Parallel()
 	write := "HSET e tags " + distinctTags("new")
 	for name, grow := range map[string]func(t *testing.T, n *node){
-		"write":                 func(_ *testing.T, n *node) { n.limited(estimateLimit, pipelineOf(write)) },
-		"write without a limit": func(_ *testing.T, n *node) { n.entry(pipelineOf(write)) },
+		"write":                 func(_ *testing.T, n *node) { n.applyWithLimit(estimateLimit, pipelineOf(write)) },
+		"write without a limit": func(_ *testing.T, n *node) { n.applyEntry(pipelineOf(write)) },
 		"repaired document": func(_ *testing.T, n *node) {
-			n.entry(pipelineOf("HSET e n none tags a,b,c,d,e,f,g,h"))
-			n.reportSize()
-			n.limited(estimateLimit, pipelineOf("HDEL e n"))
+			n.applyEntry(pipelineOf("HSET e n none tags a,b,c,d,e,f,g,h"))
+			n.reportIndexSize()
+			n.applyWithLimit(estimateLimit, pipelineOf("HDEL e n"))
 		},
 		"late report": func(_ *testing.T, n *node) {
 			var late BatchWriter
-			n.entry(pipelineOf("HSET d1 n 2"))
+			n.applyEntry(pipelineOf("HSET d1 n 2"))
 			n.e.Builds.ReportSize(&late)
-			n.entry(pipelineOf(write))
-			n.entry(func(b *BatchWriter) { *b = late })
+			n.applyEntry(pipelineOf(write))
+			n.applyEntry(func(b *BatchWriter) { *b = late })
 		},
 		"accepted index": func(_ *testing.T, n *node) {
-			n.limited(estimateLimit, pipelineOf("FT.CREATE j SCHEMA n NUMERIC"))
+			n.applyWithLimit(estimateLimit, pipelineOf("FT.CREATE j SCHEMA n NUMERIC"))
 			n.buildAndDecide()
 		},
 		"partitioning": func(_ *testing.T, n *node) {
-			n.entry(func(b *BatchWriter) { b.Cut() })
-			n.entry(func(b *BatchWriter) { b.Divide(1000) })
+			n.applyEntry(func(b *BatchWriter) { b.Cut() })
+			n.applyEntry(func(b *BatchWriter) { b.Divide(1000) })
 		},
 		"database that returns": func(_ *testing.T, n *node) {
-			n.entry(func(b *BatchWriter) { b.Leave(1, 0) })
-			n.reportSize()
-			n.entry(func(b *BatchWriter) { b.Take(1, 0) })
+			n.applyEntry(func(b *BatchWriter) { b.Leave(1, 0) })
+			n.reportIndexSize()
+			n.applyEntry(func(b *BatchWriter) { b.Take(1, 0) })
 		},
 		"merged backup": func(t *testing.T, n *node) {
-			other := restored(t, n)
-			other.limited(estimateLimit, pipelineOf("SWAPDB 0 1"))
+			other := restoredNode(t, n)
+			other.applyWithLimit(estimateLimit, pipelineOf("SWAPDB 0 1"))
 			if err := (&Gathered{Engine: n.e}).Take(&Gathered{Engine: other.e}, 1); err != nil {
 				t.Fatal(err)
 			}
@@ -117,7 +117,7 @@ func TestLimitHoldsAfterIndexesGrow(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			n := newEstimated(t)
+			n := newNodeWithIndexEstimate(t)
 			grow(t, n)
 			wantExactLimit(t, n)
 		})
@@ -126,17 +126,17 @@ func TestLimitHoldsAfterIndexesGrow(t *testing.T) {
 
 func TestLeaderReportsIndexSizeOnlyIfNecessary(t *testing.T) {
 	t.Parallel()
-	n := newEstimated(t)
-	n.limited(estimateLimit, pipelineOf("HSET d1 tags x"))
-	if n.reportSize() || restored(t, n).reportSize() {
+	n := newNodeWithIndexEstimate(t)
+	n.applyWithLimit(estimateLimit, pipelineOf("HSET d1 tags x"))
+	if n.reportIndexSize() || restoredNode(t, n).reportIndexSize() {
 		t.Error("a leader reports although the estimate is accurate")
 	}
 
-	n.entry(pipelineOf("HSET d1 tags y"))
-	if restored(t, n).reportSize() {
+	n.applyEntry(pipelineOf("HSET d1 tags y"))
+	if restoredNode(t, n).reportIndexSize() {
 		t.Error("a leader reports without an estimate and without its indexes")
 	}
-	if !n.reportSize() || n.reportSize() {
+	if !n.reportIndexSize() || n.reportIndexSize() {
 		t.Error("a leader with its indexes does not report exactly once")
 	}
 }
@@ -145,14 +145,14 @@ func TestLeaderReportsIndexSizeOnlyIfNecessary(t *testing.T) {
 // accept them without building its whole index first.
 func TestLeaderAcceptsWritesWhileBuildingIndexes(t *testing.T) {
 	t.Parallel()
-	n := restored(t, newEstimated(t))
+	n := restoredNode(t, newNodeWithIndexEstimate(t))
 	for i := range 2000 {
-		n.reportSize()
-		n.limited(estimateLimit, pipelineOf(fmt.Sprintf("HSET e%d tags t%d n 1", i%1000, i)))
+		n.reportIndexSize()
+		n.applyWithLimit(estimateLimit, pipelineOf(fmt.Sprintf("HSET e%d tags t%d n 1", i%1000, i)))
 	}
 
-	if built := n.e.Stats().IndexBytes; built > 1<<20 || n.e.data.lenOf(0) != 1300 {
-		t.Errorf("the leader has %d keys, and has built %d bytes", n.e.data.lenOf(0), built)
+	if built := n.e.Stats().IndexBytes; built > 1<<20 || n.e.data.keyCount(0) != 1300 {
+		t.Errorf("the leader has %d keys, and has built %d bytes", n.e.data.keyCount(0), built)
 	}
 	wantExactLimit(t, n)
 }
@@ -161,22 +161,22 @@ func TestLeaderAcceptsWritesWhileBuildingIndexes(t *testing.T) {
 // reached yet, so the size estimate must still include them.
 func TestIndexEstimateCountsOverwrittenWordsDuringBuild(t *testing.T) {
 	t.Parallel()
-	n := newEstimated(t)
+	n := newNodeWithIndexEstimate(t)
 	for i := range 50 {
-		n.entry(pipelineOf(fmt.Sprintf("COPY d%d a%d", i, i)))
+		n.applyEntry(pipelineOf(fmt.Sprintf("COPY d%d a%d", i, i)))
 	}
-	n.reportSize()
+	n.reportIndexSize()
 
-	n = restored(t, n)
+	n = restoredNode(t, n)
 	n.e.opt.BuildSteps = 1
 	for range 50 {
 		n.e.Maintain(16)
 	}
 	for i := range 50 {
-		n.reportSize()
-		n.limited(estimateLimit, pipelineOf(fmt.Sprintf("HSET a%d tags %s", i, distinctTags(fmt.Sprintf("u%04d", i)))))
+		n.reportIndexSize()
+		n.applyWithLimit(estimateLimit, pipelineOf(fmt.Sprintf("HSET a%d tags %s", i, distinctTags(fmt.Sprintf("u%04d", i)))))
 	}
-	n.reportSize()
+	n.reportIndexSize()
 	wantExactLimit(t, n)
 }
 
@@ -184,24 +184,24 @@ func TestIndexEstimateCountsOverwrittenWordsDuringBuild(t *testing.T) {
 func TestIndexEstimateCountsOnlyRealGrowthOfOverwritesDuringBuild(t *testing.T) {
 	t.Parallel()
 	n := newNode(t)
-	n.limited(estimateLimit, pipelineOf("FT.CREATE i SCHEMA t TEXT NOSTEM", "HSET a t rare", "HSET z t rare"))
+	n.applyWithLimit(estimateLimit, pipelineOf("FT.CREATE i SCHEMA t TEXT NOSTEM", "HSET a t rare", "HSET z t rare"))
 	for i := range 500 {
-		n.limited(estimateLimit, pipelineOf(fmt.Sprintf("HSET d%03d t red,fox", i)))
+		n.applyWithLimit(estimateLimit, pipelineOf(fmt.Sprintf("HSET d%03d t red,fox", i)))
 	}
-	n.reportSize()
+	n.reportIndexSize()
 	n.buildAndDecide()
-	n.reportSize()
+	n.reportIndexSize()
 
-	n = restored(t, n)
+	n = restoredNode(t, n)
 	n.e.opt.BuildSteps = 1
 	for range 50 {
 		n.e.Maintain(16)
 	}
-	n.reportSize()
-	before := restored(t, n).e.indexes.accounted()
-	n.limited(estimateLimit, pipelineOf("HSET d000 t fox,red", "HSET a t lone"))
+	n.reportIndexSize()
+	before := restoredNode(t, n).e.indexes.accountedBytes()
+	n.applyWithLimit(estimateLimit, pipelineOf("HSET d000 t fox,red", "HSET a t lone"))
 
-	want := restored(t, n).e.indexes.accounted() - before
+	want := restoredNode(t, n).e.indexes.accountedBytes() - before
 	const rounding = 1
 	if got := n.e.indexes.projection.added; got < max(want, 1) || got > want+rounding {
 		t.Errorf("the projected growth is %d bytes, and the real growth is %d", got, want)
@@ -210,9 +210,9 @@ func TestIndexEstimateCountsOnlyRealGrowthOfOverwritesDuringBuild(t *testing.T) 
 
 func TestNewIndexLeavesRoomForUnbuiltIndexes(t *testing.T) {
 	t.Parallel()
-	n := restored(t, newEstimated(t))
+	n := restoredNode(t, newNodeWithIndexEstimate(t))
 	n.e.SetLimit(estimateLimit)
-	n.limited(estimateLimit, pipelineOf("FT.CREATE a SCHEMA tags TAG"))
+	n.applyWithLimit(estimateLimit, pipelineOf("FT.CREATE a SCHEMA tags TAG"))
 	if got := fmt.Sprint(n.buildAndDecide()); got != "[a false]" {
 		t.Errorf("the decisions are %s", got)
 	}
@@ -224,10 +224,10 @@ func TestKilledScriptLeavesNoTraceInTheEstimate(t *testing.T) {
 	for _, limit := range []MemoryLimit{{}, estimateLimit} {
 		var states [2][]byte
 		for i, asks := range []int{0, 1 << 30} {
-			n := newJudged(t, asks, always(Kill))
-			n.limited(estimateLimit, pipelineOf("FT.CREATE i SCHEMA t TAG"))
-			n.reportSize()
-			n.limited(limit, func(b *BatchWriter) { b.Command(0, script) })
+			n := newVerdictNode(t, asks, constantVerdict(Kill))
+			n.applyWithLimit(estimateLimit, pipelineOf("FT.CREATE i SCHEMA t TAG"))
+			n.reportIndexSize()
+			n.applyWithLimit(limit, func(b *BatchWriter) { b.Command(0, script) })
 			states[i] = snapshotOf(t, n.e)
 		}
 
@@ -241,11 +241,11 @@ func TestOlderLevelsHaveNoEstimate(t *testing.T) {
 	t.Parallel()
 	n := newNode(t)
 	for _, limit := range []MemoryLimit{estimateLimit, {}} {
-		n.limited(limit, func(b *BatchWriter) {
+		n.applyWithLimit(limit, func(b *BatchWriter) {
 			pipelineOf("FT.CREATE i SCHEMA t TAG", "HSET d t x")(b)
 			b.SetLevel(feature.IndexSizeEstimate - 1)
 		})
-		if n.reportSize() || n.e.indexes.estimate != (sizeEstimate{}) {
+		if n.reportIndexSize() || n.e.indexes.estimate != (sizeEstimate{}) {
 			t.Errorf("limit %d: the estimate is %+v", limit.Bytes, n.e.indexes.estimate)
 		}
 	}

@@ -47,12 +47,12 @@ type limitHistory struct {
 // limitedShard is a shard with two engines: a leader that restarts and builds its indexes slowly, and a witness whose
 // indexes are always complete.
 type limitedShard struct {
-	leader, witness *engine.Engine
-	limit           engine.MemoryLimit
+	leader, reference *engine.Engine
+	limit             engine.MemoryLimit
 
-	snapshot []byte
-	tail     []engine.Entry       // the entries after the snapshot
-	late     []engine.BatchWriter // index size reports and decisions that the leader may still propose
+	snapshot             []byte
+	entriesAfterSnapshot []engine.Entry       // the entries after the snapshot
+	delayedBatches       []engine.BatchWriter // index size reports and decisions that the leader may still propose
 }
 
 func newLimitHistory(t *testing.T, rnd *rand.Rand) *limitHistory {
@@ -60,7 +60,7 @@ func newLimitHistory(t *testing.T, rnd *rand.Rand) *limitHistory {
 	h.shards = shards{t: t, nowMs: 1_700_000_000_000, level: feature.IndexSizeEstimate - 1, onApply: h.replicate}
 	for i := range h.pair {
 		opt := engine.Options{NoDatabases: i > 0, BuildSteps: 4}
-		h.pair[i] = &limitedShard{leader: engine.New(opt), witness: engine.New(opt)}
+		h.pair[i] = &limitedShard{leader: engine.New(opt), reference: engine.New(opt)}
 		h.takeSnapshot(h.pair[i])
 		h.changeLimit(h.pair[i])
 	}
@@ -74,15 +74,15 @@ func (h *limitHistory) step(s *limitedShard) {
 	case n < 55:
 		h.run(s, h.otherCommand())
 	case n < 77:
-		h.lead(s)
+		h.buildAndPropose(s)
 	case n < 80:
 		h.changeLimit(s)
 	case n < 85:
 		h.takeSnapshot(s)
 	case n < 89:
 		h.restart(s)
-	case n < 92 && len(s.late) > 0:
-		h.propose(s, s.late[h.rnd.IntN(len(s.late))])
+	case n < 92 && len(s.delayedBatches) > 0:
+		h.propose(s, s.delayedBatches[h.rnd.IntN(len(s.delayedBatches))])
 	default:
 		h.continueMove(s)
 	}
@@ -95,10 +95,10 @@ func (h *limitHistory) replicate(leader *engine.Engine, entry engine.Entry) {
 		s = h.pair[1]
 	}
 	entry.Data = bytes.Clone(entry.Data) // A late batch may be proposed again at another level.
-	s.tail = append(s.tail, entry)
-	h.replay(s.witness, entry)
+	s.entriesAfterSnapshot = append(s.entriesAfterSnapshot, entry)
+	h.replay(s.reference, entry)
 
-	if exact, estimated := core.Accounted(s.witness), core.Estimated(s.witness); estimated < exact {
+	if exact, estimated := core.Accounted(s.reference), core.Estimated(s.reference); estimated < exact {
 		h.t.Fatalf("entry %d: the estimate is %d bytes, but the exact size is %d", entry.Index, estimated, exact)
 	}
 }
@@ -129,7 +129,7 @@ func (h *limitHistory) writeDocument(s *limitedShard) {
 	}
 	number := []string{"1", "2", "3", "none"}[h.rnd.IntN(4)]
 
-	used := core.Accounted(s.witness)
+	used := core.Accounted(s.reference)
 	isFull := s.limit.Bytes > 0 && used > s.limit.Bytes
 	fault := h.run(s, fmt.Sprint("HSET ", h.key(), " t ", text.String(), " n ", number))
 	if fault != engine.ErrElsewhere && isFull != strings.HasPrefix(string(fault), "OOM") {
@@ -151,9 +151,9 @@ func (h *limitHistory) otherCommand() string {
 	return commands[h.rnd.IntN(len(commands))]
 }
 
-// lead lets the leader build its indexes for a few steps, and proposes its size report and its decisions on pending
+// buildAndPropose lets the leader build its indexes for a few steps, and proposes its size report and its decisions on pending
 // indexes, either at once or later.
-func (h *limitHistory) lead(s *limitedShard) {
+func (h *limitHistory) buildAndPropose(s *limitedShard) {
 	s.leader.SetLimit(s.limit)
 	for range h.rnd.IntN(20) {
 		s.leader.Maintain(16)
@@ -168,7 +168,7 @@ func (h *limitHistory) lead(s *limitedShard) {
 
 	b.DecideIndexes(decisions)
 	if h.rnd.IntN(4) == 0 {
-		s.late = append(s.late, b)
+		s.delayedBatches = append(s.delayedBatches, b)
 	} else {
 		h.propose(s, b)
 	}
@@ -179,14 +179,14 @@ func (h *limitHistory) propose(s *limitedShard, batch engine.BatchWriter) {
 }
 
 func (h *limitHistory) changeLimit(s *limitedShard) {
-	used := core.Accounted(s.witness)
+	used := core.Accounted(s.reference)
 	s.limit.Bytes = []int{0, used + 100<<10, used + 1<<20, used + 4<<20, used + 8<<20}[h.rnd.IntN(5)]
 }
 
 // takeSnapshot stores a snapshot of the leader, and checks that the witness has the same state.
 func (h *limitHistory) takeSnapshot(s *limitedShard) {
-	s.snapshot, s.tail = core.SnapshotOf(h.t, s.leader), nil
-	if !bytes.Equal(s.snapshot, core.SnapshotOf(h.t, s.witness)) {
+	s.snapshot, s.entriesAfterSnapshot = core.SnapshotOf(h.t, s.leader), nil
+	if !bytes.Equal(s.snapshot, core.SnapshotOf(h.t, s.reference)) {
 		h.t.Fatalf("entry %d: the states of the leader and the witness differ", h.index)
 	}
 }
@@ -196,7 +196,7 @@ func (h *limitHistory) restart(s *limitedShard) {
 	if err != nil {
 		h.t.Fatal(err)
 	}
-	h.replay(e, s.tail...)
+	h.replay(e, s.entriesAfterSnapshot...)
 	s.leader = e
 }
 

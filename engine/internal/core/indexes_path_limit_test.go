@@ -14,14 +14,14 @@ const (
 
 func TestSchemaWhosePathsMultiplyIsRefused(t *testing.T) {
 	n := newSearchNode(t)
-	n.wantStarts("FT.CREATE i ON JSON SCHEMA $.a AS a TAG "+excessiveField+" $.b AS b TAG", "-ERR "+excessiveError)
-	n.wantStarts("FT.CREATE i ON JSON SCORE_FIELD $..*..*..x SCHEMA $.a AS a TAG", "-ERR "+excessiveError)
+	n.wantPrefix("FT.CREATE i ON JSON SCHEMA $.a AS a TAG "+excessiveField+" $.b AS b TAG", "-ERR "+excessiveError)
+	n.wantPrefix("FT.CREATE i ON JSON SCORE_FIELD $..*..*..x SCHEMA $.a AS a TAG", "-ERR "+excessiveError)
 	n.want("FT._LIST", "*0")
 	n.want("FT.CREATE hashes SCHEMA "+excessiveField, "+OK")
 
 	const atLimit = "$..a..[0,1,2,3][0,1,2,3]"
 	n.want("FT.CREATE i ON JSON SCHEMA "+atLimit+" AS a TAG", "+OK")
-	n.wantStarts("FT.ALTER i SCHEMA ADD $.b AS b TAG", "-ERR with the path '"+atLimit+"'")
+	n.wantPrefix("FT.ALTER i SCHEMA ADD $.b AS b TAG", "-ERR with the path '"+atLimit+"'")
 }
 
 func TestStoredIndexAboveThePathLimitKeepsWorking(t *testing.T) {
@@ -31,7 +31,7 @@ func TestStoredIndexAboveThePathLimitKeepsWorking(t *testing.T) {
 	n.restore()
 
 	n.want("FT.SEARCH i @x:{v} NOCONTENT", "*2 :1 $1 d")
-	n.wantStarts("FT.ALTER i SCHEMA ADD $.b AS b TAG", "-ERR "+excessiveError)
+	n.wantPrefix("FT.ALTER i SCHEMA ADD $.b AS b TAG", "-ERR "+excessiveError)
 	n.want("FT.DROPINDEX i", "+OK")
 }
 

@@ -31,8 +31,8 @@ func (bs Builds) ReportSize(b *BatchWriter) bool {
 		}
 	}
 
-	b.begin(opIndexSize)
-	b.data = sizeReport{size, ix.estimate.now}.append(b.data)
+	b.beginOp(opIndexSize)
+	b.data = sizeReport{size, ix.estimate.currentMark}.append(b.data)
 	return true
 }
 
@@ -40,13 +40,13 @@ func (bs Builds) ReportSize(b *BatchWriter) bool {
 // those indexes have scanned all keys.
 func (ix *indexes) measureAccepted() (built int, isComplete bool) {
 	isComplete = true
-	for number := range ix.data.used {
-		if ix.catalogOf(number).len() == 0 || !ix.data.isHere(number) {
+	for number := range ix.data.dbsInUse {
+		if ix.catalogOf(number).len() == 0 || !ix.data.ownsDB(number) {
 			continue
 		}
 
-		k := ix.of(number)
-		k.count()
+		k := ix.ofKeyspace(number)
+		k.recountBytes()
 		built += k.bytes - k.pendingBytes
 		isComplete = isComplete && k.hasScannedAccepted()
 	}
@@ -66,7 +66,7 @@ type projection struct {
 	added int // added is the growth by writes since the beginning.
 }
 
-func (p *projection) runsIn(term uint64) bool { return p.term != 0 && p.term == term }
+func (p *projection) isActiveIn(term uint64) bool { return p.term != 0 && p.term == term }
 
 func (p *projection) add(bytes int64) { p.added = min(p.added+int(max(bytes, 0)), growthMax) }
 
@@ -76,7 +76,7 @@ func (p *projection) end() { *p = projection{} }
 // finalBytes returns the projected size, given the current estimate and the bytes that are built. It begins the
 // projection if necessary.
 func (p *projection) finalBytes(term uint64, estimated, built int) int {
-	if !p.runsIn(term) {
+	if !p.isActiveIn(term) {
 		*p = projection{term: term, base: estimated}
 	}
 
@@ -85,11 +85,11 @@ func (p *projection) finalBytes(term uint64, estimated, built int) int {
 	return max(min(projected, estimated), built)
 }
 
-// followProjected reindexes a key in one index, and adds the growth to the projection.
-func (ix *indexes) followProjected(k *keyspaceIndexes, b *builtIndex, rec Record, ch *keyChange) {
+// reindexAndProject reindexes a key in one index, and adds the growth to the projection.
+func (ix *indexes) reindexAndProject(k *keyspaceIndexes, b *builtIndex, rec Record, ch *keyChange) {
 	size := func() int64 { return int64(k.sizeOf(b)) + searchIndex(b).HiddenGrowth() }
 
 	before := size()
-	b.follow(rec, ch, ix.entry.clockMs, &ix.document)
+	b.reindexChange(rec, ch, ix.entry.clockMs, &ix.document)
 	ix.projection.add(size() - before)
 }

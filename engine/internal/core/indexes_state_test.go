@@ -7,11 +7,11 @@ import (
 	"testing"
 )
 
-// newTagged returns a node with 300 hashes of 100 different tags each. They take 0.3 MB, and their index 6 MB.
-func newTagged(t *testing.T, limit MemoryLimit) *node {
-	n := newJudged(t, 0, always(Keep)).node
+// newNodeWithTaggedHashes returns a node with 300 hashes of 100 different tags each. They take 0.3 MB, and their index 6 MB.
+func newNodeWithTaggedHashes(t *testing.T, limit MemoryLimit) *node {
+	n := newVerdictNode(t, 0, constantVerdict(Keep)).node
 	n.e.SetLimit(limit)
-	n.entry(func(b *BatchWriter) {
+	n.applyEntry(func(b *BatchWriter) {
 		for i := range 300 {
 			var tags []string
 			for j := range 100 {
@@ -39,14 +39,14 @@ func (n *node) buildAndDecide() (decided []string) {
 		for _, d := range decisions {
 			decided = append(decided, fmt.Sprint(d.Name, " ", d.Fits))
 		}
-		n.entry(func(b *BatchWriter) { b.DecideIndexes(decisions) })
+		n.applyEntry(func(b *BatchWriter) { b.DecideIndexes(decisions) })
 	}
 }
 
 func TestIndexThatDoesNotFitFails(t *testing.T) {
 	t.Parallel()
-	n := newTagged(t, testLimit)
-	n.limited(testLimit, pipelineOf("FT.CREATE big SCHEMA tags TAG", "FT.CREATE small SCHEMA n NUMERIC"))
+	n := newNodeWithTaggedHashes(t, testLimit)
+	n.applyWithLimit(testLimit, pipelineOf("FT.CREATE big SCHEMA tags TAG", "FT.CREATE small SCHEMA n NUMERIC"))
 	for n.e.Maintain(16) {
 	}
 	if used := n.e.MemoryUsed(); used > 3*testLimit.Bytes {
@@ -55,15 +55,15 @@ func TestIndexThatDoesNotFitFails(t *testing.T) {
 	if got := fmt.Sprint(n.buildAndDecide()); got != "[big false small true]" {
 		t.Errorf("the decisions are %s", got)
 	}
-	for _, n := range []*node{n, restored(t, n)} {
+	for _, n := range []*node{n, restoredNode(t, n)} {
 		n.want("FT.SEARCH big *", "-"+string(errIndexNoRoom))
 		n.want("FT.DROPINDEX big DD", "-"+string(errIndexNoRoom))
 		n.want("FT.SEARCH small * LIMIT 0 0", "*1 :300")
-		if info := flat(n.e, 0, "FT.INFO big"); !strings.Contains(info, "+indexing :0") ||
+		if info := readAsLine(n.e, 0, "FT.INFO big"); !strings.Contains(info, "+indexing :0") ||
 			!strings.Contains(info, "OOM failure") {
 			t.Errorf("FT.INFO of the failed index: %s", info)
 		}
-		if got := n.limited(testLimit, pipelineOf("HSET d0 tags x", "FT.DROPINDEX big")); got != ":0 +OK" {
+		if got := n.applyWithLimit(testLimit, pipelineOf("HSET d0 tags x", "FT.DROPINDEX big")); got != ":0 +OK" {
 			t.Errorf("writes after the failure: %s", got)
 		}
 	}
@@ -72,14 +72,14 @@ func TestIndexThatDoesNotFitFails(t *testing.T) {
 func TestDocumentThatDoesNotFitFailsItsIndex(t *testing.T) {
 	t.Parallel()
 	limit := MemoryLimit{Bytes: 4 << 20}
-	n := newTagged(t, limit)
+	n := newNodeWithTaggedHashes(t, limit)
 	var tags bytes.Buffer
 	for i := range 100_000 {
 		fmt.Fprint(&tags, i, ",")
 	}
 	n.want("HSET large tags "+tags.String(), ":1")
-	n.limited(limit, pipelineOf("FT.CREATE i PREFIX 1 large SCHEMA tags TAG"))
-	if got := n.limited(limit, transactionOf("INCR n", "FT.SEARCH i *")); got != "*2 :1 -"+string(errIndexNoRoom) {
+	n.applyWithLimit(limit, pipelineOf("FT.CREATE i PREFIX 1 large SCHEMA tags TAG"))
+	if got := n.applyWithLimit(limit, transactionOf("INCR n", "FT.SEARCH i *")); got != "*2 :1 -"+string(errIndexNoRoom) {
 		t.Errorf("a query inside an entry: %.200s", got)
 	}
 	if got := fmt.Sprint(n.buildAndDecide()); got != "[i false]" || n.e.Stats().IndexBytes > 1<<20 {
@@ -92,17 +92,17 @@ func TestDocumentThatDoesNotFitFailsItsIndex(t *testing.T) {
 func TestAccountedMemoryIgnoresHowFarANodeHasBuilt(t *testing.T) {
 	t.Parallel()
 	limit, roomy := MemoryLimit{Bytes: 2 << 20}, MemoryLimit{Bytes: 64 << 20}
-	leader := newTagged(t, roomy)
+	leader := newNodeWithTaggedHashes(t, roomy)
 	var replies []string
 	var accounted []int
 	step := func(limit MemoryLimit, want string, fill func(b *BatchWriter)) {
 		t.Helper()
-		if got := leader.limited(limit, fill); got != want {
+		if got := leader.applyWithLimit(limit, fill); got != want {
 			t.Errorf("got %.200s, want %s", got, want)
 		}
 		for leader.e.Maintain(16) {
 		}
-		replies, accounted = append(replies, want), append(accounted, leader.e.memory.accounted())
+		replies, accounted = append(replies, want), append(accounted, leader.e.memory.accountedBytes())
 	}
 	count := "FT.SEARCH i * LIMIT 0 0"
 	step(limit, "+OK", pipelineOf("FT.CREATE i SCHEMA tags TAG"))
@@ -119,14 +119,14 @@ func TestAccountedMemoryIgnoresHowFarANodeHasBuilt(t *testing.T) {
 		t.Errorf("the accepted index does not count: %v", accounted)
 	}
 	for _, restarts := range []bool{false, true} {
-		n := newTagged(t, MemoryLimit{})
+		n := newNodeWithTaggedHashes(t, MemoryLimit{})
 		for i, entry := range leader.log[1:] {
 			if restarts {
-				n = restored(t, n)
+				n = restoredNode(t, n)
 				n.e.OnLong(50_000, func(LongScript, bool) Verdict { return Keep })
 			}
-			got := n.entry(func(b *BatchWriter) { b.data = bytes.Clone(entry.Data) })
-			if used := restored(t, n).e.memory.accounted(); got != replies[i] || used != accounted[i] {
+			got := n.applyEntry(func(b *BatchWriter) { b.data = bytes.Clone(entry.Data) })
+			if used := restoredNode(t, n).e.memory.accountedBytes(); got != replies[i] || used != accounted[i] {
 				t.Errorf("restarts %v, entry %d: %.100s with %d bytes, want %d", restarts, i, got, used, accounted[i])
 			}
 		}
@@ -137,8 +137,8 @@ func TestAccountedMemoryIgnoresHowFarANodeHasBuilt(t *testing.T) {
 // single entry could grow them without limit.
 func TestPendingIndexesStayBounded(t *testing.T) {
 	t.Parallel()
-	n := newTagged(t, testLimit)
-	n.limited(testLimit, func(b *BatchWriter) {
+	n := newNodeWithTaggedHashes(t, testLimit)
+	n.applyWithLimit(testLimit, func(b *BatchWriter) {
 		for i := range 12 {
 			b.Command(0, args(fmt.Sprintf("FT.CREATE i%d SCHEMA tags TAG", i)))
 		}
@@ -146,7 +146,7 @@ func TestPendingIndexesStayBounded(t *testing.T) {
 			b.Command(0, args(fmt.Sprintf("RENAME d%d e%d", i, i)))
 		}
 	})
-	if used := n.e.MemoryUsed(); used > testLimit.Ceiling()+2*shedMargin {
+	if used := n.e.MemoryUsed(); used > testLimit.Ceiling()+2*pendingIndexMarginBytes {
 		t.Errorf("the node uses %d bytes", used)
 	}
 }
@@ -155,12 +155,12 @@ func TestPendingIndexesStayBounded(t *testing.T) {
 func TestUnbuiltIndexIsDroppedWithoutBuildingIt(t *testing.T) {
 	t.Parallel()
 	roomy := MemoryLimit{Bytes: 64 << 20}
-	n := newTagged(t, roomy)
-	n.limited(roomy, pipelineOf("FT.CREATE i SCHEMA tags TAG"))
+	n := newNodeWithTaggedHashes(t, roomy)
+	n.applyWithLimit(roomy, pipelineOf("FT.CREATE i SCHEMA tags TAG"))
 	if got := fmt.Sprint(n.buildAndDecide()); got != "[i true]" {
 		t.Fatalf("the decisions are %s", got)
 	}
-	n = restored(t, n)
+	n = restoredNode(t, n)
 	pauses := 0
 	n.e.OnPause(100, func(between bool) {
 		if !between {
@@ -168,7 +168,7 @@ func TestUnbuiltIndexIsDroppedWithoutBuildingIt(t *testing.T) {
 		}
 	})
 	built := n.e.Stats().IndexBytes
-	if got := n.limited(roomy, pipelineOf("FT.DROPINDEX i")); got != "+OK" || built > 100<<10 || pauses > 0 {
+	if got := n.applyWithLimit(roomy, pipelineOf("FT.DROPINDEX i")); got != "+OK" || built > 100<<10 || pauses > 0 {
 		t.Errorf("%s, with %d bytes built at startup and %d pauses", got, built, pauses)
 	}
 }
@@ -179,13 +179,13 @@ func TestLoadedScriptsCountAsMemory(t *testing.T) {
 	limit := MemoryLimit{Bytes: 1}
 	n.want("SETRANGE a 33000000 x", ":33000001")
 	load := func(i int) string {
-		return n.limited(limit, pipelineOf(fmt.Sprintf("SCRIPT LOAD --%d%s", i, strings.Repeat("x", 400<<10))))
+		return n.applyWithLimit(limit, pipelineOf(fmt.Sprintf("SCRIPT LOAD --%d%s", i, strings.Repeat("x", 400<<10))))
 	}
 	if first, second, again := load(1), load(2), load(1); first[0] != '$' || second != "-"+string(errNoRoom) ||
 		again != first {
 		t.Errorf("the replies are %s; %s; %s", first, second, again)
 	}
-	if before, after := n.e.MemoryUsed(), restored(t, n).e.MemoryUsed(); before != after || before < 33_400_000 {
+	if before, after := n.e.MemoryUsed(), restoredNode(t, n).e.MemoryUsed(); before != after || before < 33_400_000 {
 		t.Errorf("the node uses %d bytes, and %d after a restart", before, after)
 	}
 }
@@ -193,7 +193,7 @@ func TestLoadedScriptsCountAsMemory(t *testing.T) {
 func TestIndexCreationRequiresKeyPermissions(t *testing.T) {
 	t.Parallel()
 	n := newNode(t)
-	n.entry(func(b *BatchWriter) {
+	n.applyEntry(func(b *BatchWriter) {
 		b.SetUser("shop", nil, []string{"on", "nopass", "~shop:*", "+@all"})
 		pipelineOf("FT.CREATE staff1 PREFIX 1 staff: SCHEMA t TAG", "FT.ALIASADD staff staff1")(b)
 	})
@@ -202,7 +202,7 @@ func TestIndexCreationRequiresKeyPermissions(t *testing.T) {
 		{"own PREFIX 1 shop:", "+OK"}, {"other PREFIX 1 staff:", denied}, {"all ON HASH", denied},
 		{"both PREFIX 2 shop: s", denied}, {"staff PREFIX 1 shop:", denied},
 	} {
-		got := n.entry(func(b *BatchWriter) {
+		got := n.applyEntry(func(b *BatchWriter) {
 			b.AsUser("shop")
 			b.Command(0, args("FT.CREATE "+tt[0]+" SCHEMA t TAG"))
 		})

@@ -37,8 +37,8 @@ func (b *BatchWriter) Originals() []Original {
 	return b.originals.added
 }
 
-// note records the offset of a large argument in the batch, if the argument was passed to OfferOriginal. o may be nil.
-func (o *largeArgs) note(arg []byte, at int) {
+// noteOffset records the offset of a large argument in the batch, if the argument was passed to OfferOriginal. o may be nil.
+func (o *largeArgs) noteOffset(arg []byte, at int) {
 	if o != nil && o.offered[&arg[0]] == len(arg) {
 		o.added = append(o.added, Original{at, slices.Clip(arg)})
 	}
@@ -59,12 +59,12 @@ func originalsOf(entry *Entry) map[*byte]*Original {
 // ImmutableArg returns the bytes of one of Args in memory to which a stored value may refer, or nil if the value must
 // copy the bytes.
 func ImmutableArg(c *Call, arg []byte) []byte {
-	return slices.Clip(c.e.entry.takeArg(arg, c.immutableMin))
+	return slices.Clip(c.e.entry.takeImmutableArg(arg, c.zeroCopyBytesMin))
 }
 
-// takeArg returns arg in immutable memory that a stored value may share, or nil if the caller must copy arg. Any spare
+// takeImmutableArg returns arg in immutable memory that a stored value may share, or nil if the caller must copy arg. Any spare
 // capacity of the result belongs to the caller.
-func (e *currentEntry) takeArg(arg []byte, immutableMin int) (kept []byte) {
+func (e *currentEntry) takeImmutableArg(arg []byte, immutableMin int) (kept []byte) {
 	if len(arg) >= largeArgMin {
 		if o := e.originals[&arg[0]]; o != nil && len(o.Bytes) == len(arg) {
 			kept, o.Bytes = o.Bytes, slices.Clip(o.Bytes)
@@ -87,10 +87,10 @@ const largeArgMin = 64 << 10
 // and nothing else uses buf.
 func (b *BatchWriter) Around(buf []byte, from, to, room int, encode func()) []byte {
 	// The encoder skips the argument b.omitted, records the argument's offset in b.gap, and sets b.omitted to nil.
-	b.omitted, b.gap = buf[from:to], 0
+	b.omittedArg, b.omittedArgOffset = buf[from:to], 0
 	encode()
-	before, after := b.data[:b.gap], b.data[b.gap:]
-	if isMissing := b.omitted != nil; isMissing || room+len(before) > from || to+len(after) > len(buf) {
+	before, after := b.data[:b.omittedArgOffset], b.data[b.omittedArgOffset:]
+	if isMissing := b.omittedArg != nil; isMissing || room+len(before) > from || to+len(after) > len(buf) {
 		*b = BatchWriter{}
 		return nil
 	}
@@ -119,10 +119,10 @@ func (b *BatchWriter) Into(buf []byte, room int, encode func()) []byte {
 
 // appendLargeArg appends arg to data. If arg is the argument that Around leaves in place, only its offset is recorded.
 func (b *BatchWriter) appendLargeArg(data, arg []byte) []byte {
-	if len(arg) == len(b.omitted) && &arg[0] == &b.omitted[0] {
-		b.omitted, b.gap = nil, len(data)
+	if len(arg) == len(b.omittedArg) && &arg[0] == &b.omittedArg[0] {
+		b.omittedArg, b.omittedArgOffset = nil, len(data)
 		return data
 	}
-	b.originals.note(arg, len(data))
-	return appendLarge(data, arg)
+	b.originals.noteOffset(arg, len(data))
+	return appendYielding(data, arg)
 }

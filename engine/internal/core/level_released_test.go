@@ -68,11 +68,11 @@ var numericConstant = regexp.MustCompile(`^\s*(?:const )?(\w+)(?: int)? += (\d+)
 func levelContents(t *testing.T) map[int][]string {
 	contents := map[int][]string{}
 	for _, cmd := range Commands() {
-		level := max(cmd.level, 1)
+		level := max(cmd.sinceLevel, 1)
 		contents[level] = append(contents[level], cmd.Name)
 	}
 	for _, name := range slices.Sorted(maps.Keys(sessionCommands)) {
-		level := max(sessionCommands[name].row.level, 1)
+		level := max(sessionCommands[name].row.sinceLevel, 1)
 		contents[level] = append(contents[level], "script:"+name)
 	}
 

@@ -10,12 +10,12 @@ import "github.com/laurocaetano/foxtail/engine/internal/locktokens"
 // lockDurability tracks lock changes that may not be on disk yet, so that their replies can wait for an fsync. It is
 // not part of the replicated state.
 type lockDurability struct {
-	made func(served bool) // made is the callback set by OnPromise. It may be nil.
-	// since is the index of the first entry that granted a lock and may not be on a majority's disks yet, or 0 if
+	onUnsyncedLock func(served bool) // made is the callback set by OnPromise. It may be nil.
+	// firstUnsyncedIndex is the index of the first entry that granted a lock and may not be on a majority's disks yet, or 0 if
 	// there is none.
-	since uint64
+	firstUnsyncedIndex uint64
 
-	serving bool // a call that was blocked runs again
+	isServingBlocked bool // a call that was blocked runs again
 
 	entry *currentEntry
 }
@@ -23,73 +23,73 @@ type lockDurability struct {
 // OnPromise sets a callback that the engine calls when the current reply must be held until a later entry marked by
 // BatchWriter.Sync is applied. If served is true, the reply belongs to the blocked call that was last passed to
 // Sink.Unblock.
-func (e *Engine) OnPromise(f func(served bool)) { e.promises.made = f }
+func (e *Engine) OnPromise(f func(served bool)) { e.lockDurability.onUnsyncedLock = f }
 
-// note is called at the start of an entry. If the entry is synced, all earlier lock changes are durable too, and note
+// beginEntry is called at the start of an entry. If the entry is synced, all earlier lock changes are durable too, and note
 // stops tracking them.
-func (p *lockDurability) note(synced bool) {
+func (p *lockDurability) beginEntry(synced bool) {
 	if synced {
-		p.since = 0
+		p.firstUnsyncedIndex = 0
 	}
 }
 
-// promise marks the call's effect as one that must be on disk before the client gets the reply. It does nothing if the
+// holdReplyUntilSync marks the call's effect as one that must be on disk before the client gets the reply. It does nothing if the
 // current entry is already synced.
-func (c *Call) promise() {
-	p := &c.e.promises
-	if c.e.entry.reader.synced {
+func (c *Call) holdReplyUntilSync() {
+	p := &c.e.lockDurability
+	if c.e.entry.reader.requiresSync {
 		return
 	}
-	if p.since == 0 {
-		p.since = c.e.entry.index
+	if p.firstUnsyncedIndex == 0 {
+		p.firstUnsyncedIndex = c.e.entry.index
 	}
-	if p.made != nil {
-		p.made(c.e.promises.serving)
+	if p.onUnsyncedLock != nil {
+		p.onUnsyncedLock(c.e.lockDurability.isServingBlocked)
 	}
 }
 
 // SyncIfLock delays the reply until the log entry is on disk, if LOCK issued the given fencing token for key.
 func (c *Call) SyncIfLock(key, token []byte) {
-	if isGiven(&c.e.locks.given, key, token) {
-		c.promise()
+	if wasIssued(&c.e.locks.issued, key, token) {
+		c.holdReplyUntilSync()
 	}
 }
 
-// again holds back a reply that ONCE repeats if any lock change may not be on disk yet, because the reply may report
+// holdRepeatedReply holds back a reply that ONCE repeats if any lock change may not be on disk yet, because the reply may report
 // that change.
-func (p *lockDurability) again() {
-	if p.since != 0 && p.made != nil && !p.entry.reader.synced {
-		p.made(false)
+func (p *lockDurability) holdRepeatedReply() {
+	if p.firstUnsyncedIndex != 0 && p.onUnsyncedLock != nil && !p.entry.reader.requiresSync {
+		p.onUnsyncedLock(false)
 	}
 }
 
 // ConcernsLock reports whether a command acquires, extends or releases a lock, judging by its arguments and this
 // node's current state.
 func (e *Engine) ConcernsLock(cmd *Command, args [][]byte) bool {
-	return cmd.lockOf != nil && (e.locks.given.WasUsed() || cmd.Flags&Blocking != 0) &&
-		cmd.lockOf(&e.locks.given, args)
+	return cmd.concernsLock != nil && (e.locks.issued.WasUsed() || cmd.Flags&Blocking != 0) &&
+		cmd.concernsLock(&e.locks.issued, args)
 }
 
 // ConcernsLockIf marks a command that may acquire, extend or release a lock. If the predicate returns true for a
 // call's arguments, the reply waits until the entry is on disk.
-func (c *Command) ConcernsLockIf(of func(given *locktokens.Set, args [][]byte) bool) *Command {
-	c.lockOf = of
+func (c *Command) ConcernsLockIf(concernsLock func(issued *locktokens.Set, args [][]byte) bool) *Command {
+	c.concernsLock = concernsLock
 	return c
 }
 
-func locksAlways(*locktokens.Set, [][]byte) bool { return true }
+func alwaysConcernsLock(*locktokens.Set, [][]byte) bool { return true }
 
 // LocksLast reports whether a command's last argument is a fencing token that LOCK issued for the key args[1]. It is a
 // predicate for ConcernsLockIf.
-func LocksLast(given *locktokens.Set, args [][]byte) bool {
-	return isGiven(given, args[1], args[len(args)-1])
+func LocksLast(issued *locktokens.Set, args [][]byte) bool {
+	return wasIssued(issued, args[1], args[len(args)-1])
 }
 
 // LocksIfEqual reports whether the value of a command's IFEQ option is a fencing token that LOCK issued for the key
 // args[1]. It is a predicate for ConcernsLockIf.
-func LocksIfEqual(given *locktokens.Set, args [][]byte) bool {
+func LocksIfEqual(issued *locktokens.Set, args [][]byte) bool {
 	for i := 2; i+1 < len(args); i++ {
-		if EqualFold(args[i], "ifeq") && isGiven(given, args[1], args[i+1]) {
+		if EqualFold(args[i], "ifeq") && wasIssued(issued, args[1], args[i+1]) {
 			return true
 		}
 	}

@@ -21,12 +21,12 @@ redis.call("FLUSHDB") redis.call("SWAPDB", 1, 2)
 for i = 1, 900 do change(i) for j = 1, ARGV[1] or 15000 do end end
 return "done"`
 
-// runLong applies a fixed log that contains longScript, and returns the final state and the replies. The verdict
+// runLongScript applies a fixed log that contains longScript, and returns the final state and the replies. The verdict
 // arrives after the engine has asked for it asks times, or when the script ends.
-func runLong(t *testing.T, verdict Verdict, asks int, soon bool) (state []byte, replies string) {
+func runLongScript(t *testing.T, verdict Verdict, asks int, soon bool) (state []byte, replies string) {
 	t.Helper()
 	n := newNode(t)
-	n.e.OnLong(repeats(2_000_000, 0), func(s LongScript, ended bool) Verdict {
+	n.e.OnLong(iterations(2_000_000, 0), func(s LongScript, ended bool) Verdict {
 		asks--
 		if asks >= 0 && !ended {
 			return Undecided
@@ -49,7 +49,7 @@ func runLong(t *testing.T, verdict Verdict, asks int, soon bool) (state []byte, 
 	if soon {
 		n.batch.EndsSoon()
 	}
-	eval := [][]byte{[]byte("EVAL"), []byte(longScript), []byte("0"), fmt.Append(nil, repeats(2000, 15000))}
+	eval := [][]byte{[]byte("EVAL"), []byte(longScript), []byte("0"), fmt.Append(nil, iterations(2000, 15000))}
 	n.batch.Exec(0, nil, []Queued{{0, args("SET first 1")}, {0, eval}, {0, args("SET last 1")}})
 	n.batch.Command(0, [][]byte{[]byte("EVAL"),
 		[]byte(`return redis.call("SET", "random", math.random() .. redis.call("TIME")[2])`), []byte("0")})
@@ -76,12 +76,12 @@ func TestLongScriptResultIsIndependentOfVerdictTiming(t *testing.T) {
 		{Kill, true, "Its first writes stay"},
 		{KillMemory, false, "it took too much memory"},
 	} {
-		first, reply := runLong(t, tt.verdict, 0, tt.soon)
+		first, reply := runLongScript(t, tt.verdict, 0, tt.soon)
 		if !strings.Contains(reply, tt.want) || !strings.HasSuffix(reply, "+OK\r\n+OK\r\n") {
 			t.Errorf("verdict %d: replies %q", tt.verdict, reply)
 		}
 		for _, asks := range []int{7, 1 << 30} {
-			if again, _ := runLong(t, tt.verdict, asks, tt.soon); !bytes.Equal(first, again) {
+			if again, _ := runLongScript(t, tt.verdict, asks, tt.soon); !bytes.Equal(first, again) {
 				t.Errorf("verdict %d, soon %v: another state when it is known after asking %d times", tt.verdict,
 					tt.soon, asks)
 			}
@@ -130,12 +130,12 @@ func TestOnceAgreesOnAKilledScriptWhoseFirstWriteWasRefused(t *testing.T) {
 			b.EndsSoon()
 			b.Command(0, call)
 		}
-		first := n.limited(testLimit, send)
+		first := n.applyWithLimit(testLimit, send)
 		if !strings.Contains(first, "Script killed") {
 			t.Fatalf("the first call replies %q", first)
 		}
 		verdict = Keep
-		if got := n.limited(testLimit, send); got != first {
+		if got := n.applyWithLimit(testLimit, send); got != first {
 			t.Errorf("killed early: %v; the second call replies %q, want %q", isKilledEarly, got, first)
 		}
 	}

@@ -18,7 +18,7 @@ type shape struct {
 	name        string
 	keys, items int    // number of keys, and of items in each key
 	add, remove string // commands, in which K is the key's number, I the item's number, and V a value or vector
-	kept        int    // One in this many items is not removed.
+	keptOneIn   int    // One in this many items is not removed.
 	valueBytes  int
 	isQuick     bool // runs in the default tier
 }
@@ -67,8 +67,8 @@ func liveHeap() int {
 	return int(m.HeapAlloc)
 }
 
-// each runs the command template form for every item of every key, if wanted returns true for the item.
-func (s *shape) each(n *node, form string, wanted func(item int) bool) {
+// runForItems runs the command template form for every item of every key, if wanted returns true for the item.
+func (s *shape) runForItems(n *node, form string, wanted func(item int) bool) {
 	r, words := rand.New(rand.NewPCG(1, 2)), strings.Fields(form)
 	value := strings.Repeat("v", s.valueBytes)
 	for i := range s.keys * s.items {
@@ -93,18 +93,18 @@ func (s *shape) each(n *node, form string, wanted func(item int) bool) {
 		}
 		n.batch.Command(0, command)
 		if n.batch.Size() > 64<<10 {
-			n.settle()
+			n.applyAndMaintain()
 		}
 	}
-	n.settle()
+	n.applyAndMaintain()
 	if n.e.Links.NeedWork() {
-		n.linkAll()
+		n.buildAllGraphs()
 	}
 	n.log, n.reply.out, n.batch = nil, nil, BatchWriter{}
 }
 
-// settle applies the batch, and lets the engine finish its maintenance.
-func (n *node) settle() {
+// applyAndMaintain applies the batch, and lets the engine finish its maintenance.
+func (n *node) applyAndMaintain() {
 	n.apply()
 	for n.log, n.reply.out = nil, n.reply.out[:0]; n.e.Maintain(1000); {
 	}
@@ -121,24 +121,24 @@ func TestHeapFollowsAccountedMemory(t *testing.T) {
 		t.Run(s.name, func(t *testing.T) {
 			n := newSearchNode(t)
 			before := liveHeap()
-			s.each(n, s.add, func(int) bool { return true })
-			peakHeap, peak, peakKeys := liveHeap()-before, n.e.MemoryUsed(), n.e.data.lenOf(0)
-			s.each(n, s.remove, func(item int) bool { return item%s.kept != 0 })
+			s.runForItems(n, s.add, func(int) bool { return true })
+			peakHeap, peak, peakKeys := liveHeap()-before, n.e.MemoryUsed(), n.e.data.keyCount(0)
+			s.runForItems(n, s.remove, func(item int) bool { return item%s.keptOneIn != 0 })
 			heap, accounted := liveHeap()-before, n.e.MemoryUsed()
 			t.Logf("full: heap %d kB, accounted %d kB (%.2f); then %d kB and %d kB (%.2f)", peakHeap>>10, peak>>10,
 				float64(peakHeap)/float64(peak), heap>>10, accounted>>10, float64(heap)/float64(accounted))
 			// The bound allows for a keyspace's overhead: 512 kB of records of deleted keys, up to 1 MB of free slots,
 			// and 12 bytes for each object that it held at its peak.
-			if heap > accounted+accounted/2+512<<10+1<<20+12*(peakKeys-n.e.data.lenOf(0)) {
+			if heap > accounted+accounted/2+512<<10+1<<20+12*(peakKeys-n.e.data.keyCount(0)) {
 				t.Errorf("the heap has %d bytes, of which %d are accounted for", heap, accounted)
 			}
 		})
 	}
 }
 
-// chargedShapes has each type in several sizes. Every shape takes a few megabytes, so that the fixed memory of an
+// accountingShapes has each type in several sizes. Every shape takes a few megabytes, so that the fixed memory of an
 // engine does not matter.
-func chargedShapes() (list []shape) {
+func accountingShapes() (list []shape) {
 	add := func(name, form string, valueBytes, elements int, sizes ...int) {
 		for _, items := range sizes {
 			list = append(list, shape{name: fmt.Sprintf("%s of %dx%d bytes", name, items, valueBytes), add: form,
@@ -173,7 +173,7 @@ func chargedShapes() (list []shape) {
 // The memory that maxmemory counts is within 15 % of the heap, and is the same after a restart.
 func TestAccountedMemoryApproximatesLiveHeap(t *testing.T) {
 	tier.Medium(t)
-	for _, s := range chargedShapes() {
+	for _, s := range accountingShapes() {
 		if !s.isQuick && tier.Size(0, 1, 1) == 0 {
 			continue
 		}
@@ -181,7 +181,7 @@ func TestAccountedMemoryApproximatesLiveHeap(t *testing.T) {
 			n := newSearchNode(t)
 			before := liveHeap()
 			for _, form := range []string{s.add, "EXPIRE K 9999"} {
-				s.each(n, form, func(item int) bool { return item == 0 || form == s.add })
+				s.runForItems(n, form, func(item int) bool { return item == 0 || form == s.add })
 				heap, charged := liveHeap()-before, n.e.MemoryUsed()
 				if rec, _ := n.e.data.dbs[0].space.Get([]byte("key0")); isInlined(rec) {
 					const unusedBytes = 110 // An inlined hash is charged for objects that it does not have.

@@ -15,10 +15,10 @@ import (
 // testLimit has a ceiling of 33.125 MiB.
 var testLimit = MemoryLimit{Bytes: 1 << 20}
 
-// limited applies the batch that fill writes under a memory limit, and returns the replies.
-func (n *node) limited(limit MemoryLimit, fill func(b *BatchWriter)) string {
+// applyWithLimit applies the batch that fill writes under a memory limit, and returns the replies.
+func (n *node) applyWithLimit(limit MemoryLimit, fill func(b *BatchWriter)) string {
 	n.t.Helper()
-	return n.entry(func(b *BatchWriter) {
+	return n.applyEntry(func(b *BatchWriter) {
 		b.LimitMemory(limit)
 		fill(b)
 	})
@@ -77,12 +77,12 @@ func TestMemoryLimitIsEnforcedWithinAnEntry(t *testing.T) {
 			b.Exec(0, nil, append(queuedOf("INCR n"), Queued{Args: evalOf(fmt.Sprintf(writes, 50))}))
 		}, "-" + string(errDiscarded+errNoRoom), 0},
 	} {
-		n := newJudged(t, 0, always(Keep))
-		got := n.limited(tt.limit, tt.fill)
-		if keys := n.e.data.lenOf(0); got != tt.want || keys != tt.keys {
+		n := newVerdictNode(t, 0, constantVerdict(Keep))
+		got := n.applyWithLimit(tt.limit, tt.fill)
+		if keys := n.e.data.keyCount(0); got != tt.want || keys != tt.keys {
 			t.Errorf("%s: %d keys, want %d\n got %.300s\nwant %s", tt.name, keys, tt.keys, got, tt.want)
 		}
-		replica := newJudged(t, 1<<30, always(Keep))
+		replica := newVerdictNode(t, 1<<30, constantVerdict(Keep))
 		if err := replica.e.Apply(n.log[0], NoClients); err != nil {
 			t.Fatal(err)
 		}
@@ -94,9 +94,9 @@ func TestMemoryLimitIsEnforcedWithinAnEntry(t *testing.T) {
 
 func TestScriptCannotAllocatePastTheCeiling(t *testing.T) {
 	t.Parallel()
-	n := newJudged(t, 0, always(Keep))
+	n := newVerdictNode(t, 0, constantVerdict(Keep))
 	for size, want := range map[int]string{20e6: ":20000000", 100e6: "not enough memory"} {
-		got := n.limited(testLimit, func(b *BatchWriter) {
+		got := n.applyWithLimit(testLimit, func(b *BatchWriter) {
 			b.Command(0, evalOf(fmt.Sprintf(`return #string.rep("x", %d)`, size)))
 		})
 		if !strings.Contains(got, want) {
@@ -107,13 +107,13 @@ func TestScriptCannotAllocatePastTheCeiling(t *testing.T) {
 
 func TestOnceWriteIsRetryableAfterOOM(t *testing.T) {
 	t.Parallel()
-	n := newJudged(t, 0, always(Keep))
+	n := newVerdictNode(t, 0, constantVerdict(Keep))
 	once := "ONCE " + n.newSession() + "2 1 SETRANGE a 40000000 x"
-	if got := n.limited(testLimit, pipelineOf(once)); got != "-"+string(errNoRoom) {
+	if got := n.applyWithLimit(testLimit, pipelineOf(once)); got != "-"+string(errNoRoom) {
 		t.Errorf("with the limit: %s", got)
 	}
 	n.want(once, ":40000001")
-	if got := n.limited(testLimit, pipelineOf(once)); got != ":40000001" {
+	if got := n.applyWithLimit(testLimit, pipelineOf(once)); got != ":40000001" {
 		t.Errorf("the kept reply in full memory: %s", got)
 	}
 }
@@ -150,9 +150,9 @@ func TestTemporaryCopiesCountTowardMemoryCeiling(t *testing.T) {
 			for i = 1, 100 do t[i] = s end return redis.call("EXISTS", unpack(t))`), "not enough memory"},
 		{"change streams", streams, pipelineOf(longKeys), noRoom},
 	} {
-		n := newJudged(t, 0, always(Keep))
-		n.entry(pipelineOf(append(tt.before, "SET k v")...))
-		if got := n.limited(limit, tt.fill); !strings.Contains(got, tt.want) {
+		n := newVerdictNode(t, 0, constantVerdict(Keep))
+		n.applyEntry(pipelineOf(append(tt.before, "SET k v")...))
+		if got := n.applyWithLimit(limit, tt.fill); !strings.Contains(got, tt.want) {
 			t.Errorf("%s:\n got %.200s\nwant %s", tt.name, got, tt.want)
 		}
 	}
@@ -170,8 +170,8 @@ func TestCacheOfProgramsIsBounded(t *testing.T) {
 	runtime.KeepAlive(n)
 }
 
-// sizedForms are commands that reach each encoding of each type. See sizedChange for the placeholders.
-var sizedForms = []string{
+// encodingCommands are commands that reach each encoding of each type. See sizedChange for the placeholders.
+var encodingCommands = []string{
 	"SET s# $", "APPEND s# $", "SETRANGE s# %000 $", "INCR s#", "PFADD p# @ @ @", "PEXPIRE ?# %0", "PERSIST ?#",
 	"RENAME ?# ?#", "COPY ?# ?# REPLACE", "MOVE ?# 1", "DEL ?#",
 	"HSET h# @ $ @ $ @ $", "HDEL h# @ @", "HPEXPIRE h# %0 FIELDS 2 @ @", "HPERSIST h# FIELDS 1 @", "HINCRBY h# @ %",
@@ -195,12 +195,12 @@ var sizedForms = []string{
 	"FOXTAIL CHANGES log MATCH [sj]* MAXLEN 20",
 }
 
-// sizedChange returns a random command from sizedForms, with its placeholders filled in: # is a key's number, ? the
+// randomEncodingCommand returns a random command from sizedForms, with its placeholders filled in: # is a key's number, ? the
 // letter of a type, % a number, @ a name, $ a value of any length, & the ID of a recent stream entry, and $$ the root
 // of a JSON document.
-func sizedChange(r *rand.Rand, nowMs int64) [][]byte {
+func randomEncodingCommand(r *rand.Rand, nowMs int64) [][]byte {
 	var line strings.Builder
-	form := strings.ReplaceAll(sizedForms[r.IntN(len(sizedForms))], "$$", "\x00")
+	form := strings.ReplaceAll(encodingCommands[r.IntN(len(encodingCommands))], "$$", "\x00")
 	for _, c := range form {
 		switch c {
 		case '#':
@@ -256,12 +256,12 @@ func TestAccountedMemoryDependsOnlyOnState(t *testing.T) {
 	opt := Options{HashSeed: [4]uint64{1, 2, 3, 4}, Encoding: limits, LinksFrom: 8, LinkSteps: 4}
 	r, all, a, b := testRand(t), Commands(), newNode(t), New(opt)
 	a.e = New(opt)
-	for i := range repeats(tier.Sample(200, 600), 100_000) {
+	for i := range iterations(tier.Sample(200, 600), 100_000) {
 		if job := a.e.Links.NextJob(); job != nil && r.IntN(2) == 0 {
 			a.batch.Links(job, job.Work())
 		}
 		for range 1 + r.IntN(20) {
-			a.batch.Command(0, sizedChange(r, a.nowMs))
+			a.batch.Command(0, randomEncodingCommand(r, a.nowMs))
 		}
 		if r.IntN(8) == 0 {
 			a.batch.Command(r.IntN(2), undoableChange(r, all))
@@ -269,7 +269,7 @@ func TestAccountedMemoryDependsOnlyOnState(t *testing.T) {
 		a.nowMs += 10
 		a.log, a.reply.out = nil, nil
 		a.apply()
-		applyDisturbed(t, r, b, a.log[0])
+		applyWithOpenSnapshots(t, r, b, a.log[0])
 		if got, want := sizesOf(t, b), sizesOf(t, a.e); got != want {
 			t.Fatalf("the sizes differ after entry %d:\n%s\n%s", i+1, got, want)
 		}
@@ -282,9 +282,9 @@ func TestAccountedMemoryDependsOnlyOnState(t *testing.T) {
 	}
 }
 
-// applyDisturbed applies an entry while snapshots and savepoints are open, and reads the memory statistics at each
+// applyWithOpenSnapshots applies an entry while snapshots and savepoints are open, and reads the memory statistics at each
 // yield.
-func applyDisturbed(t *testing.T, r *rand.Rand, e *Engine, entry Entry) {
+func applyWithOpenSnapshots(t *testing.T, r *rand.Rand, e *Engine, entry Entry) {
 	if r.IntN(3) == 0 {
 		defer e.Snapshot().Release()
 	}
@@ -296,10 +296,10 @@ func applyDisturbed(t *testing.T, r *rand.Rand, e *Engine, entry Entry) {
 			p = nil
 		}
 		if p == nil && op >= 0 && r.IntN(3) == 0 {
-			p = e.save()
+			p = e.takeSavepoint()
 		}
 	}
-	if err := e.Apply(entry, savingSink{oneReply{Discard}, before}); err != nil {
+	if err := e.Apply(entry, hookSink{oneReply{Discard}, before}); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -307,10 +307,10 @@ func applyDisturbed(t *testing.T, r *rand.Rand, e *Engine, entry Entry) {
 func TestHugePhraseInATransactionIsRefusedUnderAMemoryLimit(t *testing.T) {
 	t.Parallel()
 	n := newNode(t)
-	n.limited(testLimit, pipelineOf("DEL a", "FT.CREATE i SCHEMA t TEXT"))
+	n.applyWithLimit(testLimit, pipelineOf("DEL a", "FT.CREATE i SCHEMA t TEXT"))
 	for words, want := range map[int]string{1000: "*1 *1 :0", 100_000: "*1 -" + string(errNoRoom)} {
 		search := append(args("FT.SEARCH i"), []byte(`"`+strings.Repeat("b ", words)+`"`))
-		got := n.limited(testLimit, func(b *BatchWriter) { b.Exec(0, nil, []Queued{{Args: search}}) })
+		got := n.applyWithLimit(testLimit, func(b *BatchWriter) { b.Exec(0, nil, []Queued{{Args: search}}) })
 		if got != want {
 			t.Errorf("%d words: got %q, want %q", words, got, want)
 		}
@@ -333,7 +333,7 @@ func TestAggregationRespectsMaxmemory(t *testing.T) {
 		{groups, "needs more than 16 MiB, its share of what 'maxmemory' leaves"},
 		{doubled, "too many bytes for one row"},
 	} {
-		if got := n.limited(limit, transactionOf("INCR n", test[0])); !strings.Contains(got, test[1]) {
+		if got := n.applyWithLimit(limit, transactionOf("INCR n", test[0])); !strings.Contains(got, test[1]) {
 			t.Errorf("a transaction replies %q, not %q", got, test[1])
 		}
 	}

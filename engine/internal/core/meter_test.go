@@ -13,20 +13,20 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// judged is a node for which the test decides whether long commands and scripts are kept or killed.
-type judged struct {
+// verdictNode is a node for which the test decides whether long commands and scripts are kept or killed.
+type verdictNode struct {
 	*node
-	asked []LongScript // the long commands and scripts that have needed a verdict, in order
+	verdictRequests []LongScript // the long commands and scripts that have needed a verdict, in order
 }
 
-// newJudged returns a node on which work counts as long above 50,000 steps. The verdict (keep or kill) arrives after
+// newVerdictNode returns a node on which work counts as long above 50,000 steps. The verdict (keep or kill) arrives after
 // the engine has asked for it asks times, or when the work ends.
-func newJudged(t *testing.T, asks int, verdict func(s LongScript) Verdict) *judged {
-	n, left := &judged{node: newNode(t)}, 0
+func newVerdictNode(t *testing.T, asks int, verdict func(s LongScript) Verdict) *verdictNode {
+	n, left := &verdictNode{node: newNode(t)}, 0
 	n.e.OnPause(64, func(bool) {})
 	n.e.OnLong(50_000, func(s LongScript, ended bool) Verdict {
-		if !slices.Contains(n.asked, s) {
-			n.asked, left = append(n.asked, s), asks
+		if !slices.Contains(n.verdictRequests, s) {
+			n.verdictRequests, left = append(n.verdictRequests, s), asks
 		}
 		left--
 		if left >= 0 && !ended {
@@ -37,8 +37,8 @@ func newJudged(t *testing.T, asks int, verdict func(s LongScript) Verdict) *judg
 	return n
 }
 
-// entry applies one entry, and returns its replies on one line.
-func (n *node) entry(fill func(b *BatchWriter)) string {
+// applyEntry applies one entry, and returns its replies on one line.
+func (n *node) applyEntry(fill func(b *BatchWriter)) string {
 	n.t.Helper()
 	n.reply.out = n.reply.out[:0]
 	fill(&n.batch)
@@ -57,7 +57,7 @@ func evalOf(script string) [][]byte { return [][]byte{[]byte("EVAL"), []byte(scr
 
 // fillForMeter stores a set of 3,000 members, 1,000 indexed documents, and a key that is about to expire.
 func fillForMeter(n *node) {
-	n.entry(func(b *BatchWriter) {
+	n.applyEntry(func(b *BatchWriter) {
 		b.Command(0, args("FT.CREATE i PREFIX 1 d SCHEMA t TEXT NOSTEM"))
 		for i := range 3000 {
 			b.Command(0, args(fmt.Sprintf("SADD s member%d", i)))
@@ -74,7 +74,9 @@ var (
 	costlyQuery = "FT.SEARCH i %%%wqqqq1%%%|%%%wqqqq2%%%|%%%wqqqq3%%%|word7 LIMIT 0 0"
 )
 
-func always(v Verdict) func(LongScript) Verdict { return func(LongScript) Verdict { return v } }
+func constantVerdict(v Verdict) func(LongScript) Verdict {
+	return func(LongScript) Verdict { return v }
+}
 
 // Nodes learn at different times whether a long command is kept or killed. The result must depend only on that verdict,
 // and not on when it arrives (invariant W2).
@@ -96,24 +98,24 @@ func TestLongCommandResultIsIndependentOfVerdictTiming(t *testing.T) {
 		verdict func(LongScript) Verdict
 		want    string
 	}{
-		{"write kept", inExec(costlyWrite), always(Keep), "*4 :1 :3000 +zset :2"},
-		{"write killed", inExec(costlyWrite), always(Kill), "*4 :1 " + killed + " +string :2"},
-		{"query timed out", inExec(costlyQuery), always(Timeout), "*4 :1 " + timedOut + " +string :2"},
-		{"query killed", inExec(costlyQuery), always(Kill), "*4 :1 " + killed + " +string :2"},
-		{"query of a script kept", queryInScript, always(Keep), "*2 $5 found :2"},
+		{"write kept", inExec(costlyWrite), constantVerdict(Keep), "*4 :1 :3000 +zset :2"},
+		{"write killed", inExec(costlyWrite), constantVerdict(Kill), "*4 :1 " + killed + " +string :2"},
+		{"query timed out", inExec(costlyQuery), constantVerdict(Timeout), "*4 :1 " + timedOut + " +string :2"},
+		{"query killed", inExec(costlyQuery), constantVerdict(Kill), "*4 :1 " + killed + " +string :2"},
+		{"query of a script kept", queryInScript, constantVerdict(Keep), "*2 $5 found :2"},
 		{"query of a script timed out", queryInScript, queriesTimeOut, "*2 $25 Timeout limit was reached :2"},
-		{"script killed in its query", queryInScript, always(Kill), "-ERR Script killed by user with SCRIPT KILL."},
+		{"script killed in its query", queryInScript, constantVerdict(Kill), "-ERR Script killed by user with SCRIPT KILL."},
 		{"rest killed", func(b *BatchWriter) {
 			b.Exec(0, nil, queuedOf(costlyWrite, "SUNIONSTORE u s", "INCR n"))
 			b.Command(0, evalOf("return 1"))
-		}, always(KillRest), "*3 " + killed + " " + killed + " :1 " + killed},
+		}, constantVerdict(KillRest), "*3 " + killed + " " + killed + " :1 " + killed},
 	} {
 		var first []byte
 		for _, asks := range []int{0, 3, 1 << 30} {
-			n := newJudged(t, asks, tt.verdict)
+			n := newVerdictNode(t, asks, tt.verdict)
 			fillForMeter(n.node)
-			if got := n.entry(tt.fill); got != tt.want || len(n.asked) == 0 {
-				t.Errorf("%s, after %d questions about %v:\n got %s\nwant %s", tt.name, asks, n.asked, got, tt.want)
+			if got := n.applyEntry(tt.fill); got != tt.want || len(n.verdictRequests) == 0 {
+				t.Errorf("%s, after %d questions about %v:\n got %s\nwant %s", tt.name, asks, n.verdictRequests, got, tt.want)
 			}
 			state := snapshotBytes(t, n.e)
 			if first == nil {
@@ -133,37 +135,37 @@ func TestLongCommandResultIsIndependentOfVerdictTiming(t *testing.T) {
 func TestMeteredWorkAccumulatesWithinAnEntry(t *testing.T) {
 	t.Parallel()
 	for _, command := range [][][]byte{args("SUNIONSTORE u s"), evalOf("for i = 1, 5000 do end")} {
-		n := newJudged(t, 0, always(Keep))
+		n := newVerdictNode(t, 0, constantVerdict(Keep))
 		fillForMeter(n.node)
 		for range 30 {
 			n.do(command)
 		}
-		if len(n.asked) != 0 {
-			t.Errorf("%s: single commands need verdicts: %v", command[0], n.asked)
+		if len(n.verdictRequests) != 0 {
+			t.Errorf("%s: single commands need verdicts: %v", command[0], n.verdictRequests)
 		}
-		n.entry(func(b *BatchWriter) {
+		n.applyEntry(func(b *BatchWriter) {
 			for range 30 {
 				b.Command(0, command)
 			}
 		})
-		if len(n.asked) == 0 || len(n.asked) > 15 {
-			t.Errorf("%s: 30 commands in one entry need %d verdicts", command[0], len(n.asked))
+		if len(n.verdictRequests) == 0 || len(n.verdictRequests) > 15 {
+			t.Errorf("%s: 30 commands in one entry need %d verdicts", command[0], len(n.verdictRequests))
 		}
 	}
 }
 
 func TestEntriesOfLevel4NeedNoVerdictOnCommands(t *testing.T) {
 	t.Parallel()
-	n := newJudged(t, 0, always(Kill))
-	got := n.entry(func(b *BatchWriter) {
+	n := newVerdictNode(t, 0, constantVerdict(Kill))
+	got := n.applyEntry(func(b *BatchWriter) {
 		for i := range 3000 {
 			b.Command(0, args(fmt.Sprintf("SADD s member%d", i)))
 		}
 		b.Command(0, args(costlyWrite))
 		b.SetLevel(4)
 	})
-	if !strings.HasSuffix(got, ":1 :3000") || len(n.asked) != 0 {
-		t.Errorf("the replies end with %q, after questions about %v", got[len(got)-20:], n.asked)
+	if !strings.HasSuffix(got, ":1 :3000") || len(n.verdictRequests) != 0 {
+		t.Errorf("the replies end with %q, after questions about %v", got[len(got)-20:], n.verdictRequests)
 	}
 }
 
@@ -172,19 +174,19 @@ func TestEntriesOfLevel4NeedNoVerdictOnCommands(t *testing.T) {
 func TestLargeReplyWaitsForVerdictAndIsComplete(t *testing.T) {
 	t.Parallel()
 	for verdict, want := range map[Verdict]int{Keep: 3000, Kill: 0} {
-		n := newJudged(t, 1<<30, always(verdict))
+		n := newVerdictNode(t, 1<<30, constantVerdict(verdict))
 		fillForMeter(n.node)
 		n.do(args("SET v " + strings.Repeat("x", 2000)))
-		n.entry(func(b *BatchWriter) {
+		n.applyEntry(func(b *BatchWriter) {
 			for i := range 3000 {
 				b.Command(0, args(fmt.Sprintf("COPY v vmember%d", i)))
 			}
 		})
-		got := n.entry(func(b *BatchWriter) {
+		got := n.applyEntry(func(b *BatchWriter) {
 			b.Exec(0, nil, queuedOf("SORT_RO s BY nosort GET v*"+strings.Repeat(" LIMIT 0 3000", 10)))
 		})
-		if values := strings.Count(got, "x") / 2000; values != want || len(n.asked) != 1 {
-			t.Errorf("verdict %d: %d values, want %d; questions: %v", verdict, values, want, n.asked)
+		if values := strings.Count(got, "x") / 2000; values != want || len(n.verdictRequests) != 1 {
+			t.Errorf("verdict %d: %d values, want %d; questions: %v", verdict, values, want, n.verdictRequests)
 		}
 	}
 }
@@ -193,24 +195,24 @@ func TestLargeReplyWaitsForVerdictAndIsComplete(t *testing.T) {
 // client.
 func TestSendingABufferedReplyYields(t *testing.T) {
 	t.Parallel()
-	n := newJudged(t, 1<<30, always(Keep))
+	n := newVerdictNode(t, 1<<30, constantVerdict(Keep))
 	fillForMeter(n.node)
 	passed, longest := 0, 0
 	look := func(bool) { passed, longest = len(n.reply.out), max(longest, len(n.reply.out)-passed) }
 	n.e.OnPause(64, look)
-	got := n.entry(func(b *BatchWriter) {
+	got := n.applyEntry(func(b *BatchWriter) {
 		b.Exec(0, nil, queuedOf("SORT_RO s BY nosort"+strings.Repeat(" GET #", 50)))
 	})
 	look(true)
-	if members := strings.Count(got, "member"); members != 50*3000 || len(n.asked) != 1 || longest > 2*heldReplyPart {
-		t.Errorf("%d members, %d bytes without a yield; questions: %v", members, longest, n.asked)
+	if members := strings.Count(got, "member"); members != 50*3000 || len(n.verdictRequests) != 1 || longest > 2*heldReplyPart {
+		t.Errorf("%d members, %d bytes without a yield; questions: %v", members, longest, n.verdictRequests)
 	}
 }
 
 func TestOnceCommandIsRetryableAfterKill(t *testing.T) {
 	t.Parallel()
 	verdict := Kill
-	n := newJudged(t, 0, func(LongScript) Verdict { return verdict })
+	n := newVerdictNode(t, 0, func(LongScript) Verdict { return verdict })
 	fillForMeter(n.node)
 	once := "ONCE " + n.newSession() + "2 1 " + costlyWrite
 	n.want(once, "-"+string(errKilled))
@@ -224,7 +226,7 @@ func TestOnceCommandIsRetryableAfterKill(t *testing.T) {
 // log.
 func TestExpensiveReadOnlyScriptGoesThroughLog(t *testing.T) {
 	t.Parallel()
-	n := newJudged(t, 0, always(Keep))
+	n := newVerdictNode(t, 0, constantVerdict(Keep))
 	fillForMeter(n.node)
 	for keys, want := range map[int]bool{1: true, 100: false} {
 		script := `return redis.call("SUNIONCARD", ` + fmt.Sprint(keys) + strings.Repeat(`, "s"`, keys) + `)`
@@ -269,8 +271,8 @@ func TestVerdictEndsIndexMaintenance(t *testing.T) {
 	const indexes = 200
 	pauses := map[Verdict]int{}
 	for _, v := range []Verdict{Kill, Keep} {
-		n := newJudged(t, 20, always(v))
-		n.entry(func(b *BatchWriter) {
+		n := newVerdictNode(t, 20, constantVerdict(v))
+		n.applyEntry(func(b *BatchWriter) {
 			for i := range indexes {
 				b.Command(0, args(fmt.Sprintf("FT.CREATE i%d PREFIX 1 d SCHEMA t TEXT", i)))
 			}
@@ -278,10 +280,10 @@ func TestVerdictEndsIndexMaintenance(t *testing.T) {
 		})
 		n.e.OnPause(64, func(bool) { pauses[v]++ })
 		text := append(bytes.Repeat([]byte("a "), 20_000), "new"...)
-		n.entry(func(b *BatchWriter) { b.Command(0, append(args("HSET d1 t"), text)) })
+		n.applyEntry(func(b *BatchWriter) { b.Command(0, append(args("HSET d1 t"), text)) })
 		for _, i := range []int{0, indexes - 1} {
 			query := fmt.Sprintf("FT.SEARCH i%d %s NOCONTENT", i, map[Verdict]string{Kill: "old", Keep: "new"}[v])
-			if got := n.entry(func(b *BatchWriter) { b.Command(0, args(query)) }); got != "*2 :1 $2 d1" {
+			if got := n.applyEntry(func(b *BatchWriter) { b.Command(0, args(query)) }); got != "*2 :1 $2 d1" {
 				t.Errorf("after verdict %v, %s replies %s", v, query, got)
 			}
 		}
@@ -312,8 +314,8 @@ func TestIndexUpdatesCountAgainstScriptBudget(t *testing.T) {
 		"key not covered": {5, 20, wide, "other", "v", ":1"},
 		"level 4":         {4, 20, "", "d", "v", ":1"},
 	} {
-		n := newJudged(t, 0, always(Kill))
-		got := n.entry(func(b *BatchWriter) {
+		n := newVerdictNode(t, 0, constantVerdict(Kill))
+		got := n.applyEntry(func(b *BatchWriter) {
 			for i := range tc.indexes {
 				b.Command(0, args(fmt.Sprintf("FT.CREATE i%d PREFIX 1 d SCHEMA t TEXT%s", i, tc.fields)))
 			}
@@ -335,7 +337,7 @@ func TestWriteYieldsWhileItRemovesExpiredFields(t *testing.T) {
 	for i := range fields {
 		set = append(set, fmt.Append(nil, i), []byte("v"))
 	}
-	if got := n.entry(func(b *BatchWriter) { b.Command(0, set) }); got != ":1" {
+	if got := n.applyEntry(func(b *BatchWriter) { b.Command(0, set) }); got != ":1" {
 		t.Fatalf("HSETEX replies %q", got)
 	}
 	n.nowMs += 1000
@@ -349,10 +351,10 @@ func TestWriteYieldsWhileItRemovesExpiredFields(t *testing.T) {
 func TestTransactionOfSlowFloatsCanBeKilled(t *testing.T) {
 	t.Parallel()
 	for _, line := range []string{"INCRBYFLOAT a 1e-4900", "HINCRBYFLOAT h f 1e-4900"} {
-		n := newJudged(t, 0, always(KillRest))
+		n := newVerdictNode(t, 0, constantVerdict(KillRest))
 		pauses := 0
 		n.e.OnPause(256, func(bool) { pauses++ })
-		got := n.entry(transactionOf(slices.Repeat([]string{line}, 100)...))
+		got := n.applyEntry(transactionOf(slices.Repeat([]string{line}, 100)...))
 		if killed := strings.Count(got, string(errKilled)); killed != 88 || pauses < 12 {
 			t.Errorf("%s: %d of 100 commands were killed, after %d pauses", line, killed, pauses)
 		}
@@ -364,9 +366,9 @@ func TestTransactionOfSlowFloatsCanBeKilled(t *testing.T) {
 func TestVerdictEndsGraphBuildForReplicas(t *testing.T) {
 	t.Parallel()
 	const never, older = 1 << 30, feature.ReplicaGraphPrice - 1
-	filled := func(level int, wish FeedWish, asks int) *judged {
-		n := newJudged(t, asks, always(Kill))
-		n.entry(func(b *BatchWriter) {
+	filled := func(level int, wish FeedWish, asks int) *verdictNode {
+		n := newVerdictNode(t, asks, constantVerdict(Kill))
+		n.applyEntry(func(b *BatchWriter) {
 			b.Feed(wish)
 			for i := range 700 {
 				b.Command(0, args(fmt.Sprintf("VADD k VALUES 2 %d %d e%d", i%31+1, i%29, i)))
@@ -424,7 +426,7 @@ func TestInsertOfManyJSONElementsCanBeKilled(t *testing.T) {
 		{feature.JSONInsertPrice, 1000, 2, 1},
 		{feature.JSONInsertPrice - 1, 2, 1000, 1001}, // At the older level, the command cannot be killed.
 	} {
-		n := newJudged(t, 3, always(Kill))
+		n := newVerdictNode(t, 3, constantVerdict(Kill))
 		n.atLevel(tt.level, "JSON.SET", "k", "$", "[[0]"+strings.Repeat(",[0]", tt.arrays-1)+"]")
 		n.atLevel(tt.level, strings.Fields("JSON.ARRINSERT k $[*] 0"+strings.Repeat(" 1", tt.values))...)
 		n.want("JSON.ARRLEN k $[-1]", fmt.Sprintf("*1 :%d", tt.wantLen))
@@ -435,13 +437,13 @@ func TestInsertOfManyJSONElementsCanBeKilled(t *testing.T) {
 // must not have that effect.
 func TestKilledScriptDoesNotRaiseTheRedisVersionForReplicas(t *testing.T) {
 	t.Parallel()
-	n := newJudged(t, 0, always(Kill))
-	n.entry(func(b *BatchWriter) { b.Feed(FeedOn) })
+	n := newVerdictNode(t, 0, constantVerdict(Kill))
+	n.applyEntry(func(b *BatchWriter) { b.Feed(FeedOn) })
 	n.want("HSET h f v", ":1")
 	offset := n.e.FeedLog().Last()
 
 	script := evalOf(`redis.call("HEXPIRE", "h", 100, "FIELDS", 1, "f") while true do end`)
-	got := n.entry(func(b *BatchWriter) { b.Exec(0, nil, []Queued{{Args: script}, {Args: args("SET a 1")}}) })
+	got := n.applyEntry(func(b *BatchWriter) { b.Exec(0, nil, []Queued{{Args: script}, {Args: args("SET a 1")}}) })
 	if !strings.Contains(got, "Script killed") {
 		t.Fatalf("the transaction replies %q", got)
 	}

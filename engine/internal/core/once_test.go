@@ -65,16 +65,16 @@ func TestOnceGivesTheFirstReply(t *testing.T) {
 		}
 	}
 	n.want("GET a", "$1 1")
-	n.wantOnce(s, 1, "INCR b", "-"+string(errOnceOther))
+	n.wantOnce(s, 1, "INCR b", "-"+string(errOnceReused))
 	n.wantOnce(n.newSession(), 1, "INCR a", ":2")
 
-	again := restored(t, n)
+	again := restoredNode(t, n)
 	again.wantOnce(s, 1, "INCR a", ":1")
 	again.want("GET a", "$1 2")
 }
 
-// restored returns a new node that is restored from a snapshot of n.
-func restored(t *testing.T, n *node) *node {
+// restoredNode returns a new node that is restored from a snapshot of n.
+func restoredNode(t *testing.T, n *node) *node {
 	t.Helper()
 	first := snapshotOf(t, n.e)
 	e, err := Restore(Options{}, bytes.NewReader(first))
@@ -125,7 +125,7 @@ func TestOnceEvictsOldestRepliesWithoutRerunning(t *testing.T) {
 	for i := 1; i <= 5; i++ {
 		n.wantOnce(busy, i, "INCR a", fmt.Sprint(":", i))
 	}
-	n = restored(t, n)
+	n = restoredNode(t, n)
 	n.e.opt.onceWindow = onceWindow{3, 2 * onceReplyMax}
 	n.wantOnce(busy, 2, "INCR a", "-"+string(errNoReply))
 	n.wantOnce(busy, 3, "INCR a", ":3")
@@ -151,9 +151,9 @@ func TestOnceEvictsOldestRepliesWithoutRerunning(t *testing.T) {
 func TestForgottenOnceSessionCountsAsEnded(t *testing.T) {
 	e := New(Options{})
 	id := func(i int) sessionID { return newSessionID(int64(i), 1) }
-	e.once.keep(&onceCall{session: id(1), number: 9})
+	e.once.storeCall(&onceCall{session: id(1), number: 9})
 	for i := 1; i <= onceSessionsMax+2; i++ {
-		e.once.lose(id(i), 1)
+		e.once.noteDroppedReply(id(i), 1)
 	}
 	for session, want := range map[int]Error{2: errNoSession, 3: errNoReply, onceSessionsMax + 3: ""} {
 		if _, _, fault := e.once.find(id(session), 1); fault != want {
@@ -239,8 +239,8 @@ func TestOnceDoesNotCacheScriptRejection(t *testing.T) {
 		},
 		"write at a replica": {
 			words: []string{"EVAL", body, "0"}, refusal: "-READONLY",
-			before: func(n *node) { n.e.source.protected = true },
-			after:  func(n *node) { n.e.source.protected = false },
+			before: func(n *node) { n.e.primaryLink.refusesWrites = true },
+			after:  func(n *node) { n.e.primaryLink.refusesWrites = false },
 		},
 	} {
 		for level, again := range map[int]string{3: tt.refusal, 4: ":1\r\n"} {
@@ -292,12 +292,12 @@ func TestOnceDeduplicatesTransactions(t *testing.T) {
 	if got := n.exec(watch, begin, Queued{0, args("INCR a")}); got != "*-1" {
 		t.Errorf("with a key that has changed: %q", got)
 	}
-	n.e.source.protected = true // Refuse writes, as a replica of a Redis primary does.
+	n.e.primaryLink.refusesWrites = true // Refuse writes, as a replica of a Redis primary does.
 	if got := n.exec(nil, begin,
 		Queued{0, args("INCR a")}); got != "-EXECABORT Transaction discarded because of: "+string(ErrReadOnly) {
 		t.Errorf("at a replica: %q", got)
 	}
-	n.e.source.protected = false
+	n.e.primaryLink.refusesWrites = false
 	for range 2 { // A retry gets the stored reply, because ONCE is looked up before WATCH is checked.
 		watch = []Watch{{0, []byte("a"), n.e.Applied()}}
 		for range 2 {
@@ -307,7 +307,7 @@ func TestOnceDeduplicatesTransactions(t *testing.T) {
 			}
 		}
 	}
-	if got := n.exec(nil, begin, Queued{0, args("INCR a")}); got != "-"+string(errOnceOther) {
+	if got := n.exec(nil, begin, Queued{0, args("INCR a")}); got != "-"+string(errOnceReused) {
 		t.Errorf("another transaction with the same number gets %q", got)
 	}
 	n.want("GET a", "$1 2")
@@ -369,7 +369,7 @@ func TestOnceCallsAreStoredAsAKeyspace(t *testing.T) {
 		if i%500 == 0 {
 			call.reply = make([]byte, onceReplyMax)
 		}
-		e.once.keep(&call)
+		e.once.storeCall(&call)
 	}
 	e.once.calls.Each(func(rec oncelog.Record) {
 		space.Set(rec.Key(), rec.Value(), keyspace.SetOptions{
@@ -377,11 +377,11 @@ func TestOnceCallsAreStoredAsAKeyspace(t *testing.T) {
 		})
 	})
 	var got, want bytes.Buffer
-	writeCalls(newBlockWriter(&got), e.once.calls.Snapshot())
-	newBlockWriter(&want).database(Numbers, space.Snapshot())
-	if !bytes.Equal(got.Bytes(), want.Bytes()) || e.OnceBytes() != spaceUsed(space, 5) || space.Len() != 2000 {
+	writeOnceCalls(newBlockWriter(&got), e.once.calls.Snapshot())
+	newBlockWriter(&want).writeDatabase(Numbers, space.Snapshot())
+	if !bytes.Equal(got.Bytes(), want.Bytes()) || e.OnceBytes() != accountedSpaceBytes(space, 5) || space.Len() != 2000 {
 		t.Errorf("%d calls are written as %d bytes and count %d, want %d and %d",
-			space.Len(), got.Len(), e.OnceBytes(), want.Len(), spaceUsed(space, 5))
+			space.Len(), got.Len(), e.OnceBytes(), want.Len(), accountedSpaceBytes(space, 5))
 	}
 }
 
@@ -397,7 +397,7 @@ func TestDroppedOnceRepliesAreRememberedInSnapshots(t *testing.T) {
 	for _, number := range []int{1, 5, 3, 6} {
 		n.once(a, number, "INCR a")
 	}
-	for _, n := range []*node{n, restored(t, n)} {
+	for _, n := range []*node{n, restoredNode(t, n)} {
 		n.wantOnce(a, 5, "INCR a", "-"+string(errNoReply))
 		n.wantOnce(b, 4, "INCR b", "-"+string(errNoReply))
 		n.wantOnce(a, 6, "INCR a", ":4")

@@ -65,31 +65,31 @@ func (o *oracle) receive() string {
 	return b.String()
 }
 
-// tree is a parsed RESP reply.
-type tree struct {
-	kind byte
-	text string
-	sub  []string // the elements as text; for a map, the key-value pairs
+// parsedReply is a parsed RESP reply.
+type parsedReply struct {
+	kind     byte
+	text     string
+	elements []string // the elements as text; for a map, the key-value pairs
 }
 
-func (t tree) String() string {
-	if t.sub == nil {
+func (t parsedReply) String() string {
+	if t.elements == nil {
 		return fmt.Sprintf("%c%q", t.kind, t.text)
 	}
-	return fmt.Sprintf("%c[\n %s\n]", t.kind, strings.ReplaceAll(strings.Join(t.sub, "\n"), "\n", "\n "))
+	return fmt.Sprintf("%c[\n %s\n]", t.kind, strings.ReplaceAll(strings.Join(t.elements, "\n"), "\n", "\n "))
 }
 
 // readReply parses one RESP reply, byte by byte so that it reads nothing beyond the reply. It sorts the elements of
 // each aggregate whose type byte is in sorted.
-func readReply(r io.Reader, sorted string) (tree, error) {
+func readReply(r io.Reader, sorted string) (parsedReply, error) {
 	line, err := readLine(r)
 	if err != nil {
-		return tree{}, err
+		return parsedReply{}, err
 	}
 	if line == "" {
-		return tree{}, fmt.Errorf("an empty line")
+		return parsedReply{}, fmt.Errorf("an empty line")
 	}
-	t := tree{kind: line[0], text: line[1:]}
+	t := parsedReply{kind: line[0], text: line[1:]}
 	n, _ := strconv.Atoi(t.text)
 	switch t.kind {
 	case '$', '=':
@@ -105,7 +105,7 @@ func readReply(r io.Reader, sorted string) (tree, error) {
 		if t.kind == '%' {
 			each = 2
 		}
-		t.sub = []string{}
+		t.elements = []string{}
 		for range n {
 			var parts []string
 			for range each {
@@ -115,10 +115,10 @@ func readReply(r io.Reader, sorted string) (tree, error) {
 				}
 				parts = append(parts, e.String())
 			}
-			t.sub = append(t.sub, strings.Join(parts, " => "))
+			t.elements = append(t.elements, strings.Join(parts, " => "))
 		}
 		if strings.IndexByte(sorted, t.kind) >= 0 {
-			sort.Strings(t.sub)
+			sort.Strings(t.elements)
 		}
 	}
 	return t, nil

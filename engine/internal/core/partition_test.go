@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-func (n *node) cut() {
+func (n *node) partition() {
 	n.t.Helper()
 	n.reply.out = n.reply.out[:0]
 	n.batch.Cut()
@@ -25,17 +25,17 @@ func (n *node) digest() string {
 	return string(n.reply.out)
 }
 
-func (n *node) divide(keys int) {
+func (n *node) partitionKeys(keys int) {
 	n.t.Helper()
 	n.batch.Divide(keys)
 	n.apply()
 }
 
-// leavesPart hands the slot range that contains key over to another shard, and returns the range's number.
-func (n *node) leavesPart(key string) (part int) {
+// handOverSlotRange hands the slot range that contains key over to another shard, and returns the range's number.
+func (n *node) handOverSlotRange(key string) (part int) {
 	n.t.Helper()
 	part = PartOf(SlotOf([]byte(key)))
-	if got := n.leaves(uint64(part), part); got != "+OK" || n.e.IsHere(part) {
+	if got := n.handOverDB(uint64(part), part); got != "+OK" || n.e.IsHere(part) {
 		n.t.Fatalf("%s, here %v", got, n.e.IsHere(part))
 	}
 	return part
@@ -58,11 +58,11 @@ func TestPartitionedDatabaseBehavesLikeUnpartitionedDatabase(t *testing.T) {
 		for i := range 400 {
 			switch {
 			case i == 100:
-				cut.cut()
+				cut.partition()
 				whole.batch.Command(1, args("PING"))
 				whole.apply()
 			case i > 100 && i%7 == 0:
-				cut.divide(1 + i/200*10)
+				cut.partitionKeys(1 + i/200*10)
 				whole.batch.Command(1, args("PING"))
 				whole.apply()
 			}
@@ -91,9 +91,9 @@ func TestPartitionedDatabaseBehavesLikeUnpartitionedDatabase(t *testing.T) {
 			}
 		}
 		for cut.e.Undivided() > 0 {
-			cut.divide(3)
+			cut.partitionKeys(3)
 		}
-		if got, want := cut.in(0, "DBSIZE"), whole.in(0, "DBSIZE"); got != want {
+		if got, want := cut.doInDB(0, "DBSIZE"), whole.doInDB(0, "DBSIZE"); got != want {
 			t.Errorf("%s keys, want %s", got, want)
 		}
 		cut.e.Detach()
@@ -111,24 +111,24 @@ func TestDatabaseWideCommandsSeeAllPartitions(t *testing.T) {
 	for i := range 500 {
 		key := "key:" + strconv.Itoa(i)
 		want[key] = true
-		n.in(0, "SET "+key+" x")
+		n.doInDB(0, "SET "+key+" x")
 	}
-	n.cut()
-	n.divide(200)
+	n.partition()
+	n.partitionKeys(200)
 	if got := n.e.Undivided(); got != 300 {
 		t.Fatalf("%d keys are undivided, want 300", got)
 	}
 	scan := func(cursor string, divide bool) (keys int) {
 		seen := map[string]bool{}
 		for {
-			words := strings.Fields(n.in(0, "SCAN "+cursor+" COUNT 7"))
+			words := strings.Fields(n.doInDB(0, "SCAN "+cursor+" COUNT 7"))
 			for _, w := range words[3:] {
 				if want[w] {
 					seen[w] = true
 				}
 			}
 			if divide {
-				n.divide(5)
+				n.partitionKeys(5)
 			}
 			if cursor = words[2]; cursor == "0" {
 				return len(seen)
@@ -137,14 +137,14 @@ func TestDatabaseWideCommandsSeeAllPartitions(t *testing.T) {
 	}
 	check := func(keys int, cursor string) {
 		t.Helper()
-		n.wantIn(0, "DBSIZE", ":"+strconv.Itoa(keys))
-		if got := strings.Count(n.in(0, "KEYS *"), "key:"); got != keys {
+		n.wantInDB(0, "DBSIZE", ":"+strconv.Itoa(keys))
+		if got := strings.Count(n.doInDB(0, "KEYS *"), "key:"); got != keys {
 			t.Errorf("KEYS finds %d keys, want %d", got, keys)
 		}
 		if got := scan(cursor, false); got != keys {
 			t.Errorf("SCAN finds %d keys, want %d", got, keys)
 		}
-		if got := n.in(0, "RANDOMKEY"); !want[strings.Fields(got)[1]] {
+		if got := n.doInDB(0, "RANDOMKEY"); !want[strings.Fields(got)[1]] {
 			t.Errorf("RANDOMKEY: %s", got)
 		}
 	}
@@ -153,11 +153,11 @@ func TestDatabaseWideCommandsSeeAllPartitions(t *testing.T) {
 		t.Errorf("SCAN finds %d keys while the database is divided", got)
 	}
 	for n.e.Undivided() > 0 {
-		n.divide(100)
+		n.partitionKeys(100)
 	}
 	check(500, "0")
-	n.wantIn(0, "KEYS key:1", "*1 $5 key:1")
-	part := n.leavesPart("key:1")
+	n.wantInDB(0, "KEYS key:1", "*1 $5 key:1")
+	part := n.handOverSlotRange("key:1")
 	left := 0
 	for key := range want {
 		if PartOf(SlotOf([]byte(key))) != part {
@@ -165,28 +165,28 @@ func TestDatabaseWideCommandsSeeAllPartitions(t *testing.T) {
 		}
 	}
 	check(left, ScanOwn)
-	n.wantIn(0, "KEYS key:1", "*0")
+	n.wantInDB(0, "KEYS key:1", "*0")
 	elsewhereAt := strconv.FormatUint(uint64(part-PartsFrom+1)<<scanPositionBits, 10)
-	n.wantIn(0, "SCAN "+elsewhereAt, elsewhere)
+	n.wantInDB(0, "SCAN "+elsewhereAt, unownedReply)
 	if got := ScanPart([]byte(elsewhereAt)); got != part {
 		t.Errorf("the scan is in part %d, want %d", got, part)
 	}
-	n.wantIn(0, "FLUSHDB", elsewhere) // The slot range may not have arrived at the other shard yet.
+	n.wantInDB(0, "FLUSHDB", unownedReply) // The slot range may not have arrived at the other shard yet.
 	n.batch.Forget(uint64(part), part)
 	n.apply()
-	n.wantIn(0, "FLUSHDB", "+OK")
-	n.wantIn(0, "DBSIZE", ":0")
+	n.wantInDB(0, "FLUSHDB", "+OK")
+	n.wantInDB(0, "DBSIZE", ":0")
 }
 
 // Once database 0 is partitioned, a command, transaction or script may use only keys of one hash slot, even if all slot
 // ranges are on the same shard.
 func TestPartitionedDatabaseRejectsCrossSlotAccess(t *testing.T) {
 	n := newNode(t)
-	n.wantIn(0, "MSET a 1 b 2 {a}2 3", "+OK")
-	n.wantIn(3, "MSET a 3 b 3", "+OK")
+	n.wantInDB(0, "MSET a 1 b 2 {a}2 3", "+OK")
+	n.wantInDB(3, "MSET a 3 b 3", "+OK")
 	watched := []Watch{{DB: 0, Key: []byte("a"), Index: n.e.Applied()},
 		{DB: 0, Key: []byte("absent{a}"), Index: n.e.Applied()}}
-	n.cut()
+	n.partition()
 	queue := func(lines ...string) (queued []Queued) {
 		for _, line := range lines {
 			queued = append(queued, Queued{Args: args(line)})
@@ -206,13 +206,13 @@ func TestPartitionedDatabaseRejectsCrossSlotAccess(t *testing.T) {
 	}
 	check := func() {
 		t.Helper()
-		n.wantIn(0, "MGET a b", crossSlot)
-		n.wantIn(0, "MGET a {a}2", "*2 $1 1 $1 3")
-		n.wantIn(3, "MGET a b", "*2 $1 3 $1 3")
-		n.wantIn(0, "SWAPDB 0 3", "-"+string(errSwapCut))
-		n.wantIn(0, "SORT {a}none BY {a}*", "*0")
+		n.wantInDB(0, "MGET a b", crossSlot)
+		n.wantInDB(0, "MGET a {a}2", "*2 $1 1 $1 3")
+		n.wantInDB(3, "MGET a b", "*2 $1 3 $1 3")
+		n.wantInDB(0, "SWAPDB 0 3", "-"+string(errSwapPartitioned))
+		n.wantInDB(0, "SORT {a}none BY {a}*", "*0")
 		for _, pattern := range []string{"w*", "*{a}", "w*->{a}"} {
-			n.wantIn(0, "SORT a BY "+pattern, "-ERR BY option of SORT denied in cluster mode when keys formed by "+
+			n.wantInDB(0, "SORT a BY "+pattern, "-ERR BY option of SORT denied in cluster mode when keys formed by "+
 				"the pattern may be in different slots.")
 		}
 		for _, test := range [][2]string{
@@ -234,22 +234,22 @@ func TestPartitionedDatabaseRejectsCrossSlotAccess(t *testing.T) {
 	}
 	check()
 	for n.e.Undivided() > 0 {
-		n.divide(1)
+		n.partitionKeys(1)
 	}
 	watched[0].Index, watched[1].Index = n.e.Applied(), n.e.Applied()
 	check()
-	part := n.leavesPart("a")
-	n.wantIn(0, "GET a", elsewhere)
-	n.wantIn(0, "GET b", "$1 2")
-	n.wantIn(0, "MGET a b", crossSlot)
+	part := n.handOverSlotRange("a")
+	n.wantInDB(0, "GET a", unownedReply)
+	n.wantInDB(0, "GET b", "$1 2")
+	n.wantInDB(0, "MGET a b", crossSlot)
 	if got := n.exec(watched, queue("GET {a}2")...); got != "*-1" {
 		t.Errorf("a transaction whose keys have left: %s", got)
 	}
-	if got := n.exec(nil, queue("DBSIZE")...); got != "-"+string(errApart) {
+	if got := n.exec(nil, queue("DBSIZE")...); got != "-"+string(errCrossShard) {
 		t.Errorf("DBSIZE of a part: %s", got)
 	}
-	n.wantIn(3, "COPY a b DB 0 REPLACE", ":1")
-	n.wantIn(3, "COPY b a DB 0 REPLACE", "-"+string(errApart))
+	n.wantInDB(3, "COPY a b DB 0 REPLACE", ":1")
+	n.wantInDB(3, "COPY b a DB 0 REPLACE", "-"+string(errCrossShard))
 	again, err := Restore(Options{}, bytes.NewReader(snapshotBytes(t, n.e)))
 	if err != nil || !again.IsCut() || again.IsHere(part) || !again.IsHere(part+1) {
 		t.Errorf("the snapshot: %v", err)
@@ -261,15 +261,15 @@ func TestPartitionedDatabaseRejectsCrossSlotAccess(t *testing.T) {
 func TestWatchDetectsWritesDuringPartitioning(t *testing.T) {
 	for _, change := range []string{"SET a 2", "DEL a", "PEXPIREAT a 1", ""} {
 		n := newNode(t)
-		n.wantIn(0, "MSET a 1 b 1", "+OK")
+		n.wantInDB(0, "MSET a 1 b 1", "+OK")
 		w := []Watch{{Key: []byte("a"), Index: n.e.Applied()}}
-		n.cut()
+		n.partition()
 		want := "*1 $1 1"
 		if change != "" {
-			n.in(0, change)
+			n.doInDB(0, change)
 			want = "*-1"
 		}
-		n.divide(1)
+		n.partitionKeys(1)
 		if got := n.exec(w, Queued{Args: args("GET a")}); got != want {
 			t.Errorf("after %q: %s, want %s", change, got, want)
 		}
@@ -292,8 +292,8 @@ func TestUnpartitionedDatabaseKeepsAllPartsOnItsShard(t *testing.T) {
 // keys.
 func TestReturningPartitionHasNoStaleKeys(t *testing.T) {
 	n := newNode(t)
-	n.wantIn(0, "SET a old", "+OK")
-	n.leaves(1, 0)
+	n.wantInDB(0, "SET a old", "+OK")
+	n.handOverDB(1, 0)
 	n.batch.Receive(2, PartOf(SlotOf([]byte("a"))))
 	n.apply()
 	if left := n.e.Undivided(); left != 0 || !n.e.IsCut() || n.e.Followed().Move != 2 {
@@ -303,12 +303,12 @@ func TestReturningPartitionHasNoStaleKeys(t *testing.T) {
 
 func TestPartitioningMovesTheLastKey(t *testing.T) {
 	n := newNode(t)
-	n.wantIn(0, "MSET a 1 b 1 c 1", "+OK")
+	n.wantInDB(0, "MSET a 1 b 1 c 1", "+OK")
 
-	n.cut()
+	n.partition()
 	for range 3 {
-		n.divide(1)
+		n.partitionKeys(1)
 	}
 
-	n.wantIn(0, "DBSIZE", ":3")
+	n.wantInDB(0, "DBSIZE", ":3")
 }

@@ -13,7 +13,7 @@ type Identity struct {
 }
 
 // Identity returns the identity of the user. Changes of the user's passwords and rules leave the identity unchanged.
-func (u *ACLUser) Identity() Identity { return Identity{User: u.Name, Born: u.born} }
+func (u *ACLUser) Identity() Identity { return Identity{User: u.Name, Born: u.createdRevision} }
 
 // Permit is a snapshot of one user's permissions, taken at one revision of the ACL users. A Permit is immutable, so
 // it is safe for concurrent use. A nil Permit stands for the node itself, which has every permission.
@@ -70,43 +70,43 @@ func (p *Permit) Check(db int, cmd *Command, args [][]byte) Refusal {
 	if p == nil || p.Limits == nil {
 		return Refusal{}
 	}
-	return p.checkAt(Level, db, cmd, args)
+	return p.checkAtLevel(Level, db, cmd, args)
 }
 
-// checkAt checks a request against the permit, using the ACL rules of the given feature level. REQUIRES: p.Limits !=
+// checkAtLevel checks a request against the permit, using the ACL rules of the given feature level. REQUIRES: p.Limits !=
 // nil.
-func (p *Permit) checkAt(level, db int, cmd *Command, args [][]byte) Refusal {
+func (p *Permit) checkAtLevel(level, db int, cmd *Command, args [][]byte) Refusal {
 	var inner [][]byte
 	switch {
 	case cmd.Has(Relays):
 		// Only the first hop is judged. A later hop completes a command that has already taken effect on another
 		// shard, so a refusal would report an applied write as failed.
 		if carried, isFirst := Relayed(args); isFirst {
-			return p.checkCarried(level, db, carried)
+			return p.checkWrapped(level, db, carried)
 		}
 		return Refusal{}
 	case cmd.Has(Wraps) && len(args) > 3:
 		// The request is ONCE session number command.... The wrapper and the inner command are checked separately.
 		args, inner = args[:3], args[3:]
 	}
-	if denial, object := p.Limits.checkAt(level, db, cmd, args); denial != Allowed {
+	if denial, object := p.Limits.checkAtLevel(level, db, cmd, args); denial != Allowed {
 		return Refusal{denial, object, denial.Reply(p.User, cmd, object)}
 	}
 	if inner == nil {
 		return Refusal{}
 	}
-	return p.checkCarried(level, db, inner)
+	return p.checkWrapped(level, db, inner)
 }
 
-// checkCarried checks the permissions for a command that is wrapped in ONCE or relayed between shards. An unknown
+// checkWrapped checks the permissions for a command that is wrapped in ONCE or relayed between shards. An unknown
 // command or a second wrapper cannot run, and is allowed here so that the client gets that error instead.
-func (p *Permit) checkCarried(level, db int, args [][]byte) Refusal {
+func (p *Permit) checkWrapped(level, db int, args [][]byte) Refusal {
 	if len(args) == 0 {
 		return Refusal{}
 	}
-	cmd, fault := resolveAt(level, args)
+	cmd, fault := resolveAtLevel(level, args)
 	if fault != "" || cmd.Has(Wraps|Relays) {
 		return Refusal{}
 	}
-	return p.checkAt(level, db, cmd, args)
+	return p.checkAtLevel(level, db, cmd, args)
 }

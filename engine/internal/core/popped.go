@@ -27,58 +27,58 @@ const ReceiptTimeoutMs = 5000
 // A copy ends when it has copyElementsMax elements or copyBytesAim bytes, which bounds the work of returning it.
 const (
 	copyElementsMax = ChangeMax
-	copyBytesAim    = 64 << 10
+	copyBytesTarget = 64 << 10
 )
 
 // poppedCopies holds the copies of the elements whose pops have no receipt yet.
 type poppedCopies struct {
 	poppedState
 
-	open         openPop
+	currentPop   openPop
 	ids          []uint64  // a reusable buffer for the IDs of an operation
-	announcePop  func(Pop) // the callback set by Engine.OnPop; may be nil
+	onPop        func(Pop) // the callback set by Engine.OnPop; may be nil
 	servedOrigin uint64    // the origin of the blocked call that is being served
 
-	// push runs a command that returns elements, and reports whether the command has succeeded.
-	push   func(db int, args [][]byte) bool
-	entry  *currentEntry
-	data   *dataset
-	stats  *counters
-	pauses *pauses
+	// pushBack runs a command that returns elements, and reports whether the command has succeeded.
+	pushBack func(db int, args [][]byte) bool
+	entry    *currentEntry
+	data     *dataset
+	stats    *counters
+	pauses   *pauses
 }
 
 // poppedState is the replicated part of poppedCopies.
 type poppedState struct {
-	last         uint64            // the ID of the latest pop
-	ofDB         []blocking.Copies // by the database number that clients see; nil until the first pop
+	lastID       uint64            // the ID of the latest pop
+	byDB         []blocking.Copies // by the database number that clients see; nil until the first pop
 	count, bytes int               // the sums over ofDB
 }
 
 // clone returns a state that later changes of s do not affect. It copies no elements.
 func (s *poppedState) clone() poppedState {
 	if s.count == 0 {
-		return poppedState{last: s.last}
+		return poppedState{lastID: s.lastID}
 	}
 	c := *s
-	c.ofDB = make([]blocking.Copies, len(s.ofDB))
-	for db := range s.ofDB {
-		c.ofDB[db] = s.ofDB[db].Clone()
+	c.byDB = make([]blocking.Copies, len(s.byDB))
+	for db := range s.byDB {
+		c.byDB[db] = s.byDB[db].Clone()
 	}
 	return c
 }
 
 func (p *poppedCopies) add(db int, c blocking.Copy) {
-	if p.ofDB == nil {
-		p.ofDB = make([]blocking.Copies, PartsFrom)
+	if p.byDB == nil {
+		p.byDB = make([]blocking.Copies, PartsFrom)
 	}
-	p.ofDB[db].Add(c)
+	p.byDB[db].Add(c)
 	p.count++
 	p.bytes += c.Bytes()
 }
 
 // remove removes one copy, and reports whether it existed.
 func (p *poppedCopies) remove(db int, pop uint64, part uint32) bool {
-	c, found := p.ofDB[db].Remove(pop, part)
+	c, found := p.byDB[db].Remove(pop, part)
 	if found {
 		p.count--
 		p.bytes -= c.Bytes()
@@ -104,11 +104,11 @@ type Pop struct {
 
 // OnPop sets the callback that learns of each pop that needs a receipt (BatchWriter.Receipts). The engine calls f
 // immediately before it writes the pop's reply. f must not change the state.
-func (e *Engine) OnPop(f func(Pop)) { e.data.popped.announcePop = f }
+func (e *Engine) OnPop(f func(Pop)) { e.data.popped.onPop = f }
 
 func (p *poppedCopies) announce(pop Pop) {
-	if p.announcePop != nil {
-		p.announcePop(pop)
+	if p.onPop != nil {
+		p.onPop(pop)
 	}
 }
 
@@ -116,21 +116,21 @@ func (p *poppedCopies) announce(pop Pop) {
 // KeepPopped, and finally calls EndPop. REQUIRES: the handler has not replied, and will pop at least one element.
 func BeginPop(c *Call, key []byte, from blocking.Source) {
 	p := &c.e.data.popped
-	if !c.e.opt.keepsPops || c.cmd.Flags&Blocking == 0 || c.inExec || p.entry.level < feature.PopDelivery {
+	if !c.e.opt.popsAtLeastOnce || c.cmd.Flags&Blocking == 0 || c.inExec || p.entry.level < feature.PopDelivery {
 		return
 	}
 
 	// IDs follow the clock, so that a late receipt confirms no other pop after the end of the log was lost.
-	p.last = max(p.last+1, uint64(p.entry.clockMs)<<8)
-	p.open = openPop{Copy: blocking.Copy{Pop: p.last, DueMs: p.entry.clockMs + ReceiptTimeoutMs, Source: from}, key: key}
-	if c.serving == nil {
-		p.announce(Pop{ID: p.last, Origin: p.entry.origin})
+	p.lastID = max(p.lastID+1, uint64(p.entry.clockMs)<<8)
+	p.currentPop = openPop{Copy: blocking.Copy{Pop: p.lastID, DueMs: p.entry.clockMs + ReceiptTimeoutMs, Source: from}, key: key}
+	if c.servedKeys == nil {
+		p.announce(Pop{ID: p.lastID, Origin: p.entry.origin})
 		return
 	}
 
-	pop := Pop{ID: p.last, Origin: p.servedOrigin, WasBlocked: true}
-	if held, isHeld := c.Reply.(*servedReply); isHeld {
-		held.pop = pop // The sink does not know yet which call is being served.
+	pop := Pop{ID: p.lastID, Origin: p.servedOrigin, WasBlocked: true}
+	if buffered, isBuffered := c.Reply.(*bufferedUnblockReply); isBuffered {
+		buffered.pop = pop // The sink does not know yet which call is being served.
 	} else {
 		p.announce(pop)
 	}
@@ -138,17 +138,17 @@ func BeginPop(c *Call, key []byte, from blocking.Source) {
 
 // KeepPopped adds an element to the copy that BeginPop has started, if any. score is ignored for a list.
 func KeepPopped(c *Call, element value.Element, score float64) {
-	if p := &c.e.data.popped; p.open.Pop != 0 {
-		p.keep(shown(c.db), ElementText(element), score)
+	if p := &c.e.data.popped; p.currentPop.Pop != 0 {
+		p.addElement(clientDB(c.db), ElementText(element), score)
 	}
 }
 
-// keep adds a popped element to the open copy, from which the element can be pushed back if the client never gets the
+// addElement adds a popped element to the open copy, from which the element can be pushed back if the client never gets the
 // reply. A large pop is split into several copies with consecutive part numbers.
-func (p *poppedCopies) keep(db int, element []byte, score float64) {
-	o := &p.open
+func (p *poppedCopies) addElement(db int, element []byte, score float64) {
+	o := &p.currentPop
 	// Each copy repeats the key, so a copy with a long key takes more elements, until they outweigh the key.
-	if len(o.Data) >= 2*len(o.key) && (o.elements >= copyElementsMax || len(o.Data) >= copyBytesAim) {
+	if len(o.Data) >= 2*len(o.key) && (o.elements >= copyElementsMax || len(o.Data) >= copyBytesTarget) {
 		p.add(db, o.Copy)
 		o.Part++
 		o.elements = 0
@@ -166,9 +166,9 @@ func (p *poppedCopies) keep(db int, element []byte, score float64) {
 
 // EndPop completes the copy that BeginPop has started, if any.
 func EndPop(c *Call) {
-	if p := &c.e.data.popped; p.open.Pop != 0 {
-		p.add(shown(c.db), p.open.Copy)
-		p.open = openPop{}
+	if p := &c.e.data.popped; p.currentPop.Pop != 0 {
+		p.add(clientDB(c.db), p.currentPop.Copy)
+		p.currentPop = openPop{}
 	}
 }
 
@@ -179,13 +179,13 @@ const opReceipts = 5
 // Receipts adds an operation that confirms the pops in sent, and returns the elements of the pops in unsent. IDs
 // without copies are ignored, so the operation may be repeated. Receipts sorts both slices.
 func (b *BatchWriter) Receipts(sent, unsent []uint64) {
-	b.begin(opReceipts)
+	b.beginOp(opReceipts)
 	for _, ids := range [...][]uint64{sent, unsent} {
 		slices.Sort(ids)
-		b.uint(uint64(len(ids)))
+		b.putUint(uint64(len(ids)))
 		last := uint64(0)
 		for _, id := range ids {
-			b.uint(id - last)
+			b.putUint(id - last)
 			last = id
 		}
 	}
@@ -212,8 +212,8 @@ func (p *poppedCopies) applyReceipts(r *batchReader, sink Sink, op int) {
 	}
 
 	sink.Reply(op).OK()
-	for db := range p.ofDB {
-		if p.ofDB[db].Len() == 0 {
+	for db := range p.byDB {
+		if p.byDB[db].Len() == 0 {
 			continue
 		}
 		for _, id := range ids[:sent] {
@@ -225,15 +225,15 @@ func (p *poppedCopies) applyReceipts(r *batchReader, sink Sink, op int) {
 			p.returnPop(db, id)
 		}
 	}
-	p.ids = forget(ids)
+	p.ids = resetSlice(ids)
 }
 
-// in returns the copies of a database, or of a part of database 0, the oldest first.
-func (p *poppedCopies) in(number int) (list []blocking.Copy) {
+// copiesIn returns the copies of a database, or of a part of database 0, the oldest first.
+func (p *poppedCopies) copiesIn(number int) (list []blocking.Copy) {
 	if p.count == 0 {
 		return nil
 	}
-	for c := range p.ofDB[shown(number)].All {
+	for c := range p.byDB[clientDB(number)].All {
 		if number < PartsFrom || PartOf(SlotOf(c.Key())) == number {
 			list = append(list, c)
 		}
@@ -243,27 +243,27 @@ func (p *poppedCopies) in(number int) (list []blocking.Copy) {
 
 // flush discards the copies of a database, or of a part of database 0.
 func (p *poppedCopies) flush(number int) {
-	for _, c := range p.in(number) {
-		p.remove(shown(number), c.Pop, c.Part)
+	for _, c := range p.copiesIn(number) {
+		p.remove(clientDB(number), c.Pop, c.Part)
 	}
 }
 
 // swap exchanges the copies of two databases, so that the elements return to the lists from which they came.
 func (p *poppedCopies) swap(a, b int) {
 	if p.count > 0 {
-		p.ofDB[a], p.ofDB[b] = p.ofDB[b], p.ofDB[a]
+		p.byDB[a], p.byDB[b] = p.byDB[b], p.byDB[a]
 	}
 }
 
-// setBack moves the time of all returns ms milliseconds earlier, after the clock was set back by that amount.
-func (p *poppedCopies) setBack(ms int64) {
-	for db := range p.ofDB {
+// setClockBack moves the time of all returns ms milliseconds earlier, after the clock was set back by that amount.
+func (p *poppedCopies) setClockBack(ms int64) {
+	for db := range p.byDB {
 		var earlier blocking.Copies
-		for c := range p.ofDB[db].All {
+		for c := range p.byDB[db].All {
 			c.DueMs = max(c.DueMs-ms, 1)
 			earlier.Add(c)
 		}
-		p.ofDB[db] = earlier
+		p.byDB[db] = earlier
 	}
 }
 
@@ -274,18 +274,18 @@ const (
 	// returnTogetherMs is how much earlier than its own time a copy returns together with an overdue one. A node that
 	// dies leaves pops of slightly different ages, and returning each at its own time would reverse their order.
 	returnTogetherMs = 1000
-	// returnsMax limits the elements that one entry returns for a lack of receipts. The next entries continue.
-	returnsMax = 1024
+	// returnsPerEntryMax limits the elements that one entry returns for a lack of receipts. The next entries continue.
+	returnsPerEntryMax = 1024
 )
 
-// before returns the time at which the next copy is due. If ok is true and unixMs is earlier, it returns unixMs
+// lowerToNextReturn returns the time at which the next copy is due. If ok is true and unixMs is earlier, it returns unixMs
 // instead. The second result is false if neither time exists.
-func (p *poppedCopies) before(unixMs int64, ok bool) (int64, bool) {
+func (p *poppedCopies) lowerToNextReturn(unixMs int64, ok bool) (int64, bool) {
 	if p.count == 0 {
 		return unixMs, ok
 	}
-	for db := range p.ofDB {
-		if copies := &p.ofDB[db]; copies.Len() > 0 {
+	for db := range p.byDB {
+		if copies := &p.byDB[db]; copies.Len() > 0 {
 			if dueMs := copies.Oldest().DueMs; !ok || dueMs < unixMs {
 				unixMs, ok = dueMs, true
 			}
@@ -296,11 +296,11 @@ func (p *poppedCopies) before(unixMs int64, ok bool) (int64, bool) {
 
 // returnOverdue returns the elements whose receipts have not arrived in time.
 func (p *poppedCopies) returnOverdue() {
-	nowMs, left := p.entry.clockMs, returnsMax
-	for db := range p.ofDB {
-		for copies := &p.ofDB[db]; left > 0 && copies.Len() > 0 && copies.Oldest().DueMs <= nowMs; {
+	nowMs, left := p.entry.clockMs, returnsPerEntryMax
+	for db := range p.byDB {
+		for copies := &p.byDB[db]; left > 0 && copies.Len() > 0 && copies.Oldest().DueMs <= nowMs; {
 			c := copies.LastDueBy(nowMs + returnTogetherMs)
-			left -= p.giveBack(db, c) + len(c.Data)/BytesPerStep
+			left -= p.returnCopy(db, c) + len(c.Data)/BytesPerStep
 		}
 	}
 }
@@ -308,25 +308,25 @@ func (p *poppedCopies) returnOverdue() {
 // returnPop returns the elements of one pop, if the pop has copies in the database.
 func (p *poppedCopies) returnPop(db int, id uint64) {
 	for {
-		c, found := p.ofDB[db].LastUpTo(id)
+		c, found := p.byDB[db].LastUpTo(id)
 		if !found || c.Pop != id {
 			return
 		}
-		p.giveBack(db, c)
+		p.returnCopy(db, c)
 	}
 }
 
 // returnAllIn returns the elements of all pops in a database or a part of database 0, before its keys go to another
 // shard. That shard could get no receipts for these pops, so keeping the copies would only delay the return.
 func (p *poppedCopies) returnAllIn(number int) {
-	for _, c := range slices.Backward(p.in(number)) {
-		p.giveBack(shown(number), c)
+	for _, c := range slices.Backward(p.copiesIn(number)) {
+		p.returnCopy(clientDB(number), c)
 	}
 }
 
-// giveBack removes a copy, pushes its elements to their key, and returns their number. The elements are dropped if the
+// returnCopy removes a copy, pushes its elements to their key, and returns their number. The elements are dropped if the
 // key has another type by now, or if the cluster has become a replica.
-func (p *poppedCopies) giveBack(db int, c blocking.Copy) (elements int) {
+func (p *poppedCopies) returnCopy(db int, c blocking.Copy) (elements int) {
 	p.remove(db, c.Pop, c.Part)
 
 	var words [][]byte
@@ -349,7 +349,7 @@ func (p *poppedCopies) giveBack(db int, c blocking.Copy) (elements int) {
 		args = [][]byte{[]byte("ZADD"), c.Key(), []byte("NX")}
 	}
 
-	if p.push(db, append(args, words...)) {
+	if p.pushBack(db, append(args, words...)) {
 		p.stats.popsReturned += uint64(elements)
 	} else {
 		p.stats.popsDropped += uint64(elements)
@@ -372,21 +372,21 @@ func scoreText(score float64) []byte {
 // Each return is an operation of its own for replicas.
 func (e *Engine) pushBack(db int, args [][]byte) bool {
 	e.meter.on = false
-	e.memory.active = false
-	reply := errorNote{Reply: Discard}
+	e.memory.enforcesLimit = false
+	reply := errorDetector{Reply: Discard}
 	e.execute(db, args, &reply, true)
 	e.feed.endOperation(false)
 	return !reply.hasFailed
 }
 
-// errorNote discards a reply, and notes whether the reply was an error.
-type errorNote struct {
+// errorDetector discards a reply, and notes whether the reply was an error.
+type errorDetector struct {
 	Reply
 	hasFailed bool
 }
 
 // Err implements Reply.
-func (r *errorNote) Err(Error) { r.hasFailed = true }
+func (r *errorDetector) Err(Error) { r.hasFailed = true }
 
 // These constants define the snapshot format of the copies of popped elements. The section is omitted if no pop has
 // ever made a copy:
@@ -405,29 +405,29 @@ const (
 // write adds the copies of popped elements to a snapshot, unless no pop was ever copied. A header block is followed by
 // blocks of copies, each of which ends when it reaches blockBytesAim.
 func (s *poppedState) write(b *blockWriter) {
-	if s.last == 0 {
+	if s.lastID == 0 {
 		return
 	}
-	dst := binary.AppendUvarint([]byte{poppedVersion}, s.last)
-	b.block(blockPopped, binary.AppendUvarint(dst, uint64(s.count)), nil)
+	dst := binary.AppendUvarint([]byte{poppedVersion}, s.lastID)
+	b.writeBlock(blockPopped, binary.AppendUvarint(dst, uint64(s.count)), nil)
 
 	dst = dst[:0]
-	for db := range s.ofDB {
-		for c := range s.ofDB[db].All {
+	for db := range s.byDB {
+		for c := range s.byDB[db].All {
 			for _, n := range [...]uint64{uint64(db), c.Pop, uint64(c.Part), uint64(c.DueMs), uint64(c.Source)} {
 				dst = binary.AppendUvarint(dst, n)
 			}
 			dst = binary.AppendUvarint(dst, uint64(len(c.Data)))
-			if len(dst)+len(c.Data) < blockBytesAim {
+			if len(dst)+len(c.Data) < blockBytesTarget {
 				dst = append(dst, c.Data...)
 				continue
 			}
-			b.block(blockPoppedCopies, dst, c.Data)
+			b.writeBlock(blockPoppedCopies, dst, c.Data)
 			dst = dst[:0]
 		}
 	}
 	if len(dst) > 0 {
-		b.block(blockPoppedCopies, dst, nil)
+		b.writeBlock(blockPoppedCopies, dst, nil)
 	}
 }
 
@@ -440,10 +440,10 @@ func (p *poppedCopies) restore(b *blockReader) {
 	if version := d.take(1)[0]; b.err == nil && version != poppedVersion {
 		b.fail("its version is %d, this program reads %d", version, poppedVersion)
 	}
-	p.last = d.uint()
+	p.lastID = d.uint()
 	count := d.uint()
-	d.done()
-	for b.next(); b.err == nil && b.kind == blockPoppedCopies; b.next() {
+	d.expectEnd()
+	for b.nextBlock(); b.err == nil && b.kind == blockPoppedCopies; b.nextBlock() {
 		for d = b.decoder(); d.more(); {
 			p.restoreCopy(&d)
 		}
@@ -455,17 +455,17 @@ func (p *poppedCopies) restore(b *blockReader) {
 
 // restoreCopy reads and validates one copy from a snapshot. Within a database, the copies must ascend by pop and part,
 // and their due times must not decrease.
-func (p *poppedCopies) restoreCopy(d *payload) {
+func (p *poppedCopies) restoreCopy(d *blockDecoder) {
 	db, pop, part, dueMs, source := d.uint(), d.uint(), d.uint(), d.uint(), d.uint()
 	c := blocking.Copy{Pop: pop, Part: uint32(part), DueMs: int64(dueMs), Source: blocking.Source(source)}
 	c.Data = append([]byte(nil), d.take(d.count())...)
 
-	isKnownPop := pop != 0 && pop <= p.last
-	isKnownPlace := db < uint64(p.data.selectable) && source <= uint64(blocking.SortedSet)
+	isKnownPop := pop != 0 && pop <= p.lastID
+	isKnownPlace := db < uint64(p.data.selectableDBs) && source <= uint64(blocking.SortedSet)
 	isInRange := part <= math.MaxUint32 && dueMs < math.MaxInt64/2
 	isValid := isKnownPop && isKnownPlace && isInRange && c.Each(func([]byte, float64) {})
 	if isValid && p.count > 0 {
-		if before, exists := p.ofDB[db].LastUpTo(math.MaxUint64); exists {
+		if before, exists := p.byDB[db].LastUpTo(math.MaxUint64); exists {
 			isLaterPart := before.Pop == pop && before.Part < c.Part
 			isValid = before.DueMs <= c.DueMs && (before.Pop < pop || isLaterPart)
 		}

@@ -9,30 +9,30 @@ import (
 	"github.com/laurocaetano/foxtail/engine/internal/feature"
 )
 
-// queueCrowd is a crowd under "pop-delivery at-least-once", which records the pops that the engine announces.
-type queueCrowd struct {
-	*crowd
+// atLeastOnceNode is a crowd under "pop-delivery at-least-once", which records the pops that the engine announces.
+type atLeastOnceNode struct {
+	*blockingNode
 	pops []Pop
 }
 
-func newQueueCrowd(t testing.TB) *queueCrowd {
-	c := &queueCrowd{crowd: newCrowd(t)}
-	c.listen()
+func newAtLeastOnceNode(t testing.TB) *atLeastOnceNode {
+	c := &atLeastOnceNode{blockingNode: newBlockingNode(t)}
+	c.recordPops()
 	c.batch.SetSettings(map[string]string{"pop-delivery": "at-least-once"})
 	c.apply(1)
 	return c
 }
 
-func (c *queueCrowd) listen() { c.e.OnPop(func(p Pop) { c.pops = append(c.pops, p) }) }
+func (c *atLeastOnceNode) recordPops() { c.e.OnPop(func(p Pop) { c.pops = append(c.pops, p) }) }
 
-// wait advances the clock by ms, and applies an empty entry.
-func (c *queueCrowd) wait(ms int64) {
+// advanceClock advances the clock by ms, and applies an empty entry.
+func (c *atLeastOnceNode) advanceClock(ms int64) {
 	c.nowMs += ms
 	c.apply(0)
 }
 
-// holds runs a command, and compares the words of its reply, without RESP framing, with want.
-func (c *queueCrowd) holds(line, want string) {
+// wantWords runs a command, and compares the words of its reply, without RESP framing, with want.
+func (c *atLeastOnceNode) wantWords(line, want string) {
 	c.t.Helper()
 	var words []string
 	for _, word := range strings.Fields(c.do(9, line)) {
@@ -45,7 +45,7 @@ func (c *queueCrowd) holds(line, want string) {
 	}
 }
 
-func (c *queueCrowd) hasCopies(want int) {
+func (c *atLeastOnceNode) wantUnconfirmedPops(want int) {
 	c.t.Helper()
 	if s := c.e.Stats(); s.PopCopies != want || want == 0 && s.PopCopyBytes != 0 {
 		c.t.Errorf("%d copies with %d bytes, want %d copies", s.PopCopies, s.PopCopyBytes, want)
@@ -67,7 +67,7 @@ func TestPoppedElementIsRequeuedUnlessConfirmed(t *testing.T) {
 		for _, blocks := range []bool{false, true} {
 			for _, fate := range []string{"sent", "unsent", "unknown"} {
 				t.Run(fmt.Sprint(k.pop, blocks, fate), func(t *testing.T) {
-					c := newQueueCrowd(t)
+					c := newAtLeastOnceNode(t)
 					if blocks {
 						c.block(2, k.pop)
 						c.do(1, k.fill)
@@ -81,8 +81,8 @@ func TestPoppedElementIsRequeuedUnlessConfirmed(t *testing.T) {
 					if at, ok := c.e.Deadline(); !ok || at != c.nowMs+ReceiptTimeoutMs {
 						t.Errorf("the deadline is %d, %v", at-c.nowMs, ok)
 					}
-					c.wait(ReceiptTimeoutMs - 1)
-					c.holds(k.read, k.rest)
+					c.advanceClock(ReceiptTimeoutMs - 1)
+					c.wantWords(k.read, k.rest)
 					want, ids := k.whole, []uint64{c.pops[0].ID}
 					switch fate {
 					case "sent":
@@ -94,11 +94,11 @@ func TestPoppedElementIsRequeuedUnlessConfirmed(t *testing.T) {
 						c.nowMs++
 					}
 					c.apply(2)
-					c.holds(k.read, want)
-					c.hasCopies(0)
+					c.wantWords(k.read, want)
+					c.wantUnconfirmedPops(0)
 					c.batch.Receipts(nil, ids) // A repeated or late report has no effect.
-					c.wait(2 * ReceiptTimeoutMs)
-					c.holds(k.read, want)
+					c.advanceClock(2 * ReceiptTimeoutMs)
+					c.wantWords(k.read, want)
 					if _, ok := c.e.Deadline(); ok {
 						t.Error("the engine still asks for an entry")
 					}
@@ -109,7 +109,7 @@ func TestPoppedElementIsRequeuedUnlessConfirmed(t *testing.T) {
 }
 
 func TestOnlyAtLeastOnceBlockingPopsKeepACopy(t *testing.T) {
-	c := newQueueCrowd(t)
+	c := newAtLeastOnceNode(t)
 	c.do(1, "RPUSH q a b c d e f g h")
 	for _, line := range []string{"LPOP q", "LMPOP 1 q LEFT", "BLMOVE q r LEFT LEFT 0",
 		"EVAL return(redis.call('BLPOP','q',0)) 0"} {
@@ -119,10 +119,10 @@ func TestOnlyAtLeastOnceBlockingPopsKeepACopy(t *testing.T) {
 	c.apply(1)
 	c.batch.SetSettings(map[string]string{"pop-delivery": "at-most-once"})
 	c.do(1, "BLPOP q 0")
-	c.holds("LRANGE q 0 -1", "g h")
-	c.hasCopies(0)
+	c.wantWords("LRANGE q 0 -1", "g h")
+	c.wantUnconfirmedPops(0)
 
-	old := newCrowd(t)
+	old := newBlockingNode(t)
 	old.batch.SetSettings(map[string]string{"pop-delivery": "at-least-once"})
 	old.batch.Command(0, args("RPUSH q a"))
 	old.batch.Command(0, args("BLPOP q 0"))
@@ -134,34 +134,34 @@ func TestOnlyAtLeastOnceBlockingPopsKeepACopy(t *testing.T) {
 }
 
 func TestRequeuedElementsKeepTheirOrderAndServeWaiters(t *testing.T) {
-	c := newQueueCrowd(t)
+	c := newAtLeastOnceNode(t)
 	c.do(1, "RPUSH q a b c d")
 	for range 4 {
 		c.do(2, "BLPOP q 0")
 		c.nowMs += 100
 	}
 	waiter := c.block(3, "BLPOP q 0")
-	c.wait(ReceiptTimeoutMs - 400)
-	c.answered(waiter, pop("q", "a"))
-	c.holds("LRANGE q 0 -1", "b c d")
-	c.hasCopies(1)
+	c.advanceClock(ReceiptTimeoutMs - 400)
+	c.wantReply(waiter, popReply("q", "a"))
+	c.wantWords("LRANGE q 0 -1", "b c d")
+	c.wantUnconfirmedPops(1)
 }
 
 func TestCancellationAfterPopReceiptsPrecedesServing(t *testing.T) {
-	c := newQueueCrowd(t)
+	c := newAtLeastOnceNode(t)
 	departed := c.block(2, "BLMOVE q r LEFT LEFT 0")
 	c.batch.Absent(2)
 	c.do(1, "RPUSH q a")
 	c.batch.Receipts([]uint64{1}, nil)
 	c.batch.Unblock(departed, UnblockTimeout)
 	c.apply(2)
-	c.holds("LRANGE q 0 -1", "a")
+	c.wantWords("LRANGE q 0 -1", "a")
 }
 
 func TestLargePopIsRequeuedInBoundedSteps(t *testing.T) {
-	c := newQueueCrowd(t)
+	c := newAtLeastOnceNode(t)
 	var all []string
-	for i := range 5 * returnsMax {
+	for i := range 5 * returnsPerEntryMax {
 		all = append(all, fmt.Sprint("job", i))
 	}
 	c.block(2, "BLMPOP 0 1 q LEFT COUNT 1000000")
@@ -171,13 +171,13 @@ func TestLargePopIsRequeuedInBoundedSteps(t *testing.T) {
 	}
 	c.nowMs += ReceiptTimeoutMs
 	for n := 1; n <= 5; n++ {
-		c.holds("LLEN q", fmt.Sprint(":", n*returnsMax))
+		c.wantWords("LLEN q", fmt.Sprint(":", n*returnsPerEntryMax))
 	}
-	c.holds("LRANGE q 0 -1", strings.Join(all, " "))
+	c.wantWords("LRANGE q 0 -1", strings.Join(all, " "))
 	c.do(2, "BLMPOP 0 1 q RIGHT COUNT 1000000")
 	c.batch.Receipts([]uint64{c.pops[1].ID}, nil)
 	c.apply(2)
-	c.hasCopies(0)
+	c.wantUnconfirmedPops(0)
 }
 
 func TestUnconfirmedPopsFollowTheirDatabase(t *testing.T) {
@@ -190,13 +190,13 @@ func TestUnconfirmedPopsFollowTheirDatabase(t *testing.T) {
 		{"SWAPDB 0 1", "EVAL redis.call('SELECT',1);return(redis.call('LRANGE','q',0,-1)) 0", "a b"},
 	} {
 		t.Run(k.change, func(t *testing.T) {
-			c := newQueueCrowd(t)
+			c := newAtLeastOnceNode(t)
 			for _, line := range []string{"RPUSH q a b", "BLPOP q 0", "ZADD z 1 m", "BZPOPMIN z 0", k.change} {
 				c.do(1, line)
 			}
-			c.wait(ReceiptTimeoutMs)
-			c.holds(k.read, k.want)
-			c.hasCopies(0)
+			c.advanceClock(ReceiptTimeoutMs)
+			c.wantWords(k.read, k.want)
+			c.wantUnconfirmedPops(0)
 			if dropped := c.e.Stats().PopsDropped; (dropped == 1) != (k.change == "SET q text") {
 				t.Errorf("%d elements were dropped", dropped)
 			}
@@ -205,17 +205,17 @@ func TestUnconfirmedPopsFollowTheirDatabase(t *testing.T) {
 }
 
 func TestRolledBackFlushKeepsUnconfirmedPops(t *testing.T) {
-	c := newQueueCrowd(t)
+	c := newAtLeastOnceNode(t)
 	c.do(1, "RPUSH q a")
 	c.do(1, "BLPOP q 0")
 	c.e.OnLong(1000, func(LongScript, bool) Verdict { return Kill })
 	c.do(1, "EVAL redis.call('FLUSHDB');while(true)do(tostring)(1)end 0")
-	c.wait(ReceiptTimeoutMs)
-	c.holds("LRANGE q 0 -1", "a")
+	c.advanceClock(ReceiptTimeoutMs)
+	c.wantWords("LRANGE q 0 -1", "a")
 }
 
 func TestUnconfirmedPopsCountAsMemoryAndAreRequeuedAboveTheLimit(t *testing.T) {
-	c := newQueueCrowd(t)
+	c := newAtLeastOnceNode(t)
 	job := strings.Repeat("x", 100_000)
 	c.do(1, "RPUSH q "+job)
 	c.do(1, "BLPOP q 0")
@@ -228,18 +228,18 @@ func TestUnconfirmedPopsCountAsMemoryAndAreRequeuedAboveTheLimit(t *testing.T) {
 	if got := c.apply(1); !strings.HasPrefix(got, "-OOM") {
 		t.Errorf("SET got %q", got)
 	}
-	c.holds("LRANGE q 0 -1", job)
+	c.wantWords("LRANGE q 0 -1", job)
 }
 
 func TestRequeuedPopReachesReplicasAndChangeStreams(t *testing.T) {
-	c := newQueueCrowd(t)
+	c := newAtLeastOnceNode(t)
 	c.batch.Feed(FeedOn)
 	c.do(1, "RPUSH q a")
 	c.e.FeedLog().Keep(1<<20, 0)
 	c.do(1, "BRPOP q 0")
 	c.do(1, "FOXTAIL CHANGES changes MATCH q")
 	offset := c.e.FeedLog().Last()
-	c.wait(ReceiptTimeoutMs)
+	c.advanceClock(ReceiptTimeoutMs)
 	if got := string(c.e.FeedLog().After(offset)); !strings.Contains(got, "$5\r\nRPUSH\r\n$1\r\nq\r\n$1\r\na\r\n") {
 		t.Errorf("replicas get %q", got)
 	}
@@ -249,46 +249,46 @@ func TestRequeuedPopReachesReplicasAndChangeStreams(t *testing.T) {
 }
 
 func TestUnconfirmedPopsSurviveASnapshot(t *testing.T) {
-	c := newQueueCrowd(t)
-	large := strings.Repeat("x", 2*blockBytesAim)
+	c := newAtLeastOnceNode(t)
+	large := strings.Repeat("x", 2*blockBytesTarget)
 	for _, line := range []string{"RPUSH q a " + large + " c", "ZADD z 1.5 m", "BLPOP q 0", "BLPOP q 0", "BRPOP q 0",
 		"BZPOPMIN z 0"} {
 		c.do(1, line)
 	}
-	frozen, data, used := c.e.Snapshot(), snapshotBytes(t, c.e), c.e.memory.accounted()
-	c.wait(ReceiptTimeoutMs)
+	frozen, data, used := c.e.Snapshot(), snapshotBytes(t, c.e), c.e.memory.accountedBytes()
+	c.advanceClock(ReceiptTimeoutMs)
 	var late bytes.Buffer
 	if _, err := frozen.WriteTo(&late); err != nil || !bytes.Equal(late.Bytes(), data) {
 		t.Errorf("later entries have changed the snapshot: %v", err)
 	}
 	c.nowMs -= ReceiptTimeoutMs
 	c.e = mustRestore(t, data)
-	if !bytes.Equal(snapshotBytes(t, c.e), data) || c.e.memory.accounted() != used {
+	if !bytes.Equal(snapshotBytes(t, c.e), data) || c.e.memory.accountedBytes() != used {
 		t.Error("the restored state differs")
 	}
 	c.batch.Receipts([]uint64{c.pops[2].ID}, nil)
 	c.apply(1)
-	c.wait(ReceiptTimeoutMs)
-	c.holds("LRANGE q 0 -1", "a "+large)
-	c.holds("ZRANGE z 0 -1 WITHSCORES", "m 1.5")
+	c.advanceClock(ReceiptTimeoutMs)
+	c.wantWords("LRANGE q 0 -1", "a "+large)
+	c.wantWords("ZRANGE z 0 -1 WITHSCORES", "m 1.5")
 	c.do(1, "BLPOP q 0")
-	c.hasCopies(1)
+	c.wantUnconfirmedPops(1)
 }
 
 func TestPopIsRequeuedOnTimeAfterTheClockWasSetBack(t *testing.T) {
-	c := newQueueCrowd(t)
+	c := newAtLeastOnceNode(t)
 	c.do(1, "RPUSH q a")
 	c.do(1, "BLPOP q 0")
 	c.nowMs -= 1_000_000
 	if err := c.e.Apply(Entry{Index: c.e.Applied() + 1, Term: 1, UnixMs: c.nowMs, SetsClock: true}, c); err != nil {
 		t.Fatal(err)
 	}
-	c.wait(ReceiptTimeoutMs)
-	c.holds("LRANGE q 0 -1", "a")
+	c.advanceClock(ReceiptTimeoutMs)
+	c.wantWords("LRANGE q 0 -1", "a")
 }
 
 func TestRestoreOfSeveralShardsKeepsUnconfirmedPops(t *testing.T) {
-	into, from := newQueueCrowd(t), newQueueCrowd(t)
+	into, from := newAtLeastOnceNode(t), newAtLeastOnceNode(t)
 	from.do(1, "RPUSH q a b")
 	from.do(1, "BLPOP q 0")
 	merged := Gathered{Engine: into.e}
@@ -297,11 +297,11 @@ func TestRestoreOfSeveralShardsKeepsUnconfirmedPops(t *testing.T) {
 		t.Fatal(err)
 	}
 	into.e.Detach()
-	into.holds("LRANGE q 0 -1", "a b")
+	into.wantWords("LRANGE q 0 -1", "a b")
 }
 
 func TestOnlyTheMovedSlotRangeRequeuesItsPops(t *testing.T) {
-	c := newQueueCrowd(t)
+	c := newAtLeastOnceNode(t)
 	for _, line := range []string{"RPUSH q a", "RPUSH r b", "BLPOP q 0", "BLPOP r 0"} {
 		c.do(1, line)
 	}
@@ -310,10 +310,10 @@ func TestOnlyTheMovedSlotRangeRequeuesItsPops(t *testing.T) {
 	c.batch.Leave(1, PartOf(SlotOf([]byte("q"))))
 	c.batch.Take(1, PartOf(SlotOf([]byte("q"))))
 	c.apply(1)
-	c.holds("LRANGE q 0 -1", "a")
-	c.holds("LRANGE r 0 -1", "")
-	c.wait(ReceiptTimeoutMs)
-	c.holds("LRANGE r 0 -1", "b")
+	c.wantWords("LRANGE q 0 -1", "a")
+	c.wantWords("LRANGE r 0 -1", "")
+	c.advanceClock(ReceiptTimeoutMs)
+	c.wantWords("LRANGE r 0 -1", "b")
 }
 
 func FuzzRestoreCopies(f *testing.F) {
@@ -321,11 +321,11 @@ func FuzzRestoreCopies(f *testing.F) {
 	f.Add([]byte{0, 1, 0, 5, 2, 4, 1, 'q', 1, 'a'})
 	f.Add([]byte{0, 1, 0, 5, 1, 2, 1, 'q', 99, 1, 0, 5, 1, 2, 1, 'q'})
 	f.Fuzz(func(t *testing.T, block []byte) {
-		c := newQueueCrowd(t)
-		c.e.data.popped.last = 1 << 20
-		for d := payloadOf(block); d.more(); {
+		c := newAtLeastOnceNode(t)
+		c.e.data.popped.lastID = 1 << 20
+		for d := decoderOf(block); d.more(); {
 			c.e.data.popped.restoreCopy(d)
 		}
-		c.wait(1 << 62)
+		c.advanceClock(1 << 62)
 	})
 }

@@ -21,26 +21,26 @@ type prefetched struct {
 
 	keys, args2, args3 [][]byte
 
-	records keyspace.Prefetcher
-	nowhere *keyspace.Space // stands for the parts of database 0 that are elsewhere
-	fields  value.Prefetcher
+	records    keyspace.Prefetcher
+	emptySpace *keyspace.Space // stands for the parts of database 0 that are elsewhere
+	fields     value.Prefetcher
 
 	data *dataset
 }
 
 type prefetchedCommand struct{ db, from, to int }
 
-func (p *prefetched) waiting() bool { return p.next < len(p.commands) }
+func (p *prefetched) hasCommands() bool { return p.next < len(p.commands) }
 
-// pop returns the next decoded command. The caller must call popped after running the command.
-func (p *prefetched) pop() (db int, args [][]byte) {
+// nextCommand returns the next decoded command. The caller must call popped after running the command.
+func (p *prefetched) nextCommand() (db int, args [][]byte) {
 	x := p.commands[p.next]
 	p.next++
 	return x.db, p.args[x.from:x.to:x.to]
 }
 
-func (p *prefetched) popped() {
-	if !p.waiting() {
+func (p *prefetched) resetIfDrained() {
+	if !p.hasCommands() {
 		const argsKept = 16 << 10 // growing the list again would take a tenth of a command with many elements
 		clear(p.args)
 		if cap(p.args) > argsKept {
@@ -52,14 +52,14 @@ func (p *prefetched) popped() {
 	}
 }
 
-// drop discards the commands that were decoded ahead and have not run.
-func (p *prefetched) drop() {
+// discardCommands discards the commands that were decoded ahead and have not run.
+func (p *prefetched) discardCommands() {
 	p.next = len(p.commands)
-	p.popped()
+	p.resetIfDrained()
 }
 
 func (p *prefetched) init() {
-	p.nowhere = keyspace.New([4]uint64{})
+	p.emptySpace = keyspace.New([4]uint64{})
 	p.commands = make([]prefetchedCommand, 0, PrefetchMax)
 	p.keys, p.args2, p.args3 = make([][]byte, 0, PrefetchMax), make([][]byte, 0, PrefetchMax),
 		make([][]byte, 0, PrefetchMax)
@@ -80,11 +80,11 @@ func (p *prefetched) loadKeys(db int, keys [][]byte) {
 // database number.
 func (p *prefetched) load(db int, keys [][]byte) bool {
 	r := &p.records
-	if r.In[0], r.Several = p.data.dbs[db].space, p.data.owned.cut && db == 0; r.Several {
+	if r.In[0], r.Several = p.data.dbs[db].space, p.data.ownership.isPartitioned && db == 0; r.Several {
 		keys = keys[:min(len(keys), PrefetchMax)]
 		for i, key := range keys {
-			if r.In[i] = p.data.dbs[p.data.numberOf(0, key)].space; r.In[i] == nil {
-				r.In[i] = p.nowhere
+			if r.In[i] = p.data.dbs[p.data.keyspaceNumberOf(0, key)].space; r.In[i] == nil {
+				r.In[i] = p.emptySpace
 			}
 		}
 	}
@@ -98,7 +98,7 @@ func (p *prefetched) load(db int, keys [][]byte) bool {
 // decode decodes a limited number of consecutive commands from an entry, and loads their keys into the CPU cache. It
 // stops at any other kind of operation. If a command is malformed, the commands before it still run. REQUIRES: r has
 // read the first command's opcode.
-func (p *prefetched) decode(r *batchReader, most int) {
+func (p *prefetched) decode(r *batchReader, commandsMax int) {
 	for {
 		from := len(p.args)
 		db, args := r.command(p.args)
@@ -108,7 +108,7 @@ func (p *prefetched) decode(r *batchReader, most int) {
 		p.args = args
 		p.commands = append(p.commands, prefetchedCommand{db, from, len(args)})
 
-		if len(p.commands) == most || len(p.args) >= argsKeptMax || !r.more() || r.data[r.pos] != opCommand {
+		if len(p.commands) == commandsMax || len(p.args) >= argsKeptMax || !r.more() || r.data[r.pos] != opCommand {
 			break
 		}
 		r.pos++
@@ -142,8 +142,8 @@ func (p *prefetched) loadAhead(r *batchReader, from, db int) {
 	p.loadNoted(db)
 }
 
-// note queues a key and the two arguments after it for prefetching. It returns false if the queue is full.
-func (p *prefetched) note(key, arg2, arg3 []byte) bool {
+// noteKey queues a key and the two arguments after it for prefetching. It returns false if the queue is full.
+func (p *prefetched) noteKey(key, arg2, arg3 []byte) bool {
 	if len(p.keys) == PrefetchMax {
 		return false
 	}
@@ -160,7 +160,7 @@ func (p *prefetched) loadNoted(db int) {
 			p.fields.Add(p.records.Object(i), p.args2[i], p.args3[i])
 		}
 		p.fields.Run()
-		if p.data.indexes.used {
+		if p.data.indexes.anyDefined {
 			p.data.indexes.prefetch(db, p.keys)
 		}
 	}
@@ -175,10 +175,10 @@ func (p *prefetched) loadNoted(db int) {
 // queue is full.
 func (p *prefetched) noteCommand(args [][]byte) bool {
 	if len(args) > 3 && len(args[0]) > 3 && (EqualFold(args[0][:4], "eval") || EqualFold(args[0][:4], "fcal")) {
-		return p.note(args[3], nil, nil) // The script and the number of keys come first.
+		return p.noteKey(args[3], nil, nil) // The script and the number of keys come first.
 	}
 	arg2, arg3 := value.FieldArgs(args)
-	return len(args) < 2 || IsOnce(args) || p.note(args[1], arg2, arg3)
+	return len(args) < 2 || IsOnce(args) || p.noteKey(args[1], arg2, arg3)
 }
 
 // loadQueued loads the keys of a transaction's next commands into the CPU cache, and returns the number of commands
@@ -205,7 +205,7 @@ func (p *prefetched) noteOperation(r *batchReader, db int) bool {
 		// A transaction begins with its database and its watches. Each watch has a database, a key and a log index.
 		r.db()
 		for n := r.count(); n > 0 && fits; n-- {
-			fits = r.db() == db && p.note(r.bytes(), nil, nil)
+			fits = r.db() == db && p.noteKey(r.bytes(), nil, nil)
 			r.uint()
 		}
 		commands = r.count()
@@ -213,14 +213,14 @@ func (p *prefetched) noteOperation(r *batchReader, db int) bool {
 
 	for fits = fits && commands <= PrefetchMax; commands > 0 && fits; commands-- {
 		var first [4][]byte
-		in, n := r.db(), r.count()
+		commandDB, n := r.db(), r.count()
 		for i := range min(n, argsMax) {
 			arg := r.bytes()
 			if i < len(first) {
 				first[i] = arg
 			}
 		}
-		fits = in == db && n <= argsMax && p.noteCommand(first[:min(n, len(first))])
+		fits = commandDB == db && n <= argsMax && p.noteCommand(first[:min(n, len(first))])
 	}
 	return fits && r.err == nil
 }

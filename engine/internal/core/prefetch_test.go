@@ -42,7 +42,7 @@ func TestPrefetchPreservesCommandOrderAndUser(t *testing.T) {
 	if whole.entry.user != "" {
 		t.Errorf("the last command ran for %q", whole.entry.user)
 	}
-	if whole.prefetched.waiting() {
+	if whole.prefetched.hasCommands() {
 		t.Error("a command has not run")
 	}
 }
@@ -57,8 +57,8 @@ func TestCommandsBeforeUndecodableCommandAreApplied(t *testing.T) {
 	if err := e.Apply(Entry{Index: 1, Data: b.Bytes()[:b.Size()-1]}, oneReply{Discard}); !errors.Is(err, ErrBatch) {
 		t.Fatalf("%v", err)
 	}
-	if got, _ := e.data.dbs[0].space.Get([]byte("s")); string(got.Value()) != "xxxx" || e.prefetched.waiting() {
-		t.Errorf("s is %q, want xxxx; waiting: %v", got.Value(), e.prefetched.waiting())
+	if got, _ := e.data.dbs[0].space.Get([]byte("s")); string(got.Value()) != "xxxx" || e.prefetched.hasCommands() {
+		t.Errorf("s is %q, want xxxx; waiting: %v", got.Value(), e.prefetched.hasCommands())
 	}
 }
 

@@ -15,8 +15,8 @@ import (
 
 var seed = flag.Uint64("seed", 0, "seed of the random tests; 0: by the time")
 
-// repeats returns the number of iterations for a test: many with TEST_LONG=1, and few otherwise.
-func repeats(few, many int) int {
+// iterations returns the number of iterations for a test: many with TEST_LONG=1, and few otherwise.
+func iterations(few, many int) int {
 	if testmain.IsLong() {
 		return many
 	}
@@ -46,13 +46,13 @@ var words = []string{
 	"123456789012345678901234567890.123",
 }
 
-// tokens appends the option keywords of a command's syntax to the slice to.
-func tokens(as []cmdsyntax.Arg, to []string) []string {
+// optionKeywords appends the option keywords of a command's syntax to the slice to.
+func optionKeywords(as []cmdsyntax.Arg, to []string) []string {
 	for i := range as {
 		if as[i].Token != "" {
 			to = append(to, as[i].Token)
 		}
-		to = tokens(as[i].Args, to)
+		to = optionKeywords(as[i].Args, to)
 	}
 	return to
 }
@@ -67,7 +67,7 @@ func randomArgs(r *rand.Rand, c *Command) [][]byte {
 	}
 	const collections = CatSet | CatHash | CatList | CatSortedSet | CatVectorSet
 	if c.Flags&collections != 0 && c.Flags&CatDangerous == 0 && r.IntN(2) == 0 {
-		bySyntax(r, c.Doc().Args, add)
+		addArgsBySyntax(r, c.Doc().Args, add)
 		if c.ArityOK(len(a)) {
 			return a
 		}
@@ -77,7 +77,7 @@ func randomArgs(r *rand.Rand, c *Command) [][]byte {
 	if n < 0 {
 		n = -n + r.IntN(4)
 	}
-	options := tokens(c.Doc().Args, nil)
+	options := optionKeywords(c.Doc().Args, nil)
 	key := func() { add("k" + strconv.Itoa(r.IntN(5))) }
 	isKey := map[int]bool{}
 	for _, k := range c.Keys {
@@ -109,9 +109,9 @@ func randomArgs(r *rand.Rand, c *Command) [][]byte {
 	return a
 }
 
-// bySyntax generates arguments that follow a command's syntax, from a small set of values. Purely random words would
+// addArgsBySyntax generates arguments that follow a command's syntax, from a small set of values. Purely random words would
 // rarely form a valid clause such as MEMBERS 1 a.
-func bySyntax(r *rand.Rand, as []cmdsyntax.Arg, add func(string)) {
+func addArgsBySyntax(r *rand.Rand, as []cmdsyntax.Arg, add func(string)) {
 	for _, a := range as {
 		if a.Optional && r.IntN(2) == 0 {
 			continue
@@ -122,9 +122,9 @@ func bySyntax(r *rand.Rand, as []cmdsyntax.Arg, add func(string)) {
 		switch {
 		case a.Type == "pure-token":
 		case a.Type == "oneof":
-			bySyntax(r, a.Args[r.IntN(len(a.Args)):][:1], add)
+			addArgsBySyntax(r, a.Args[r.IntN(len(a.Args)):][:1], add)
 		case a.Type == "block":
-			bySyntax(r, a.Args, add)
+			addArgsBySyntax(r, a.Args, add)
 		case a.Type == "key":
 			add("k" + strconv.Itoa(r.IntN(5)))
 		case strings.HasPrefix(a.Name, "num"): // This argument is a count, and exactly one item follows it.

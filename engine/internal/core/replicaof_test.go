@@ -6,9 +6,9 @@ import (
 	"testing"
 )
 
-// follow makes the node a replica of a Redis primary. The full synchronization consists of the given commands, and ends
+// becomeReplica makes the node a replica of a Redis primary. The full synchronization consists of the given commands, and ends
 // at offset 1000 of the replication ID "id".
-func (n *node) follow(commands ...string) {
+func (n *node) becomeReplica(commands ...string) {
 	n.t.Helper()
 	n.batch.Follow("redis", 6379)
 	n.apply()
@@ -27,8 +27,8 @@ func (n *node) follow(commands ...string) {
 	}
 }
 
-// source applies commands from the primary's replication stream, which lie between the offsets before and after.
-func (n *node) source(before, after int64, commands ...string) {
+// applyFromPrimary applies commands from the primary's replication stream, which lie between the offsets before and after.
+func (n *node) applyFromPrimary(before, after int64, commands ...string) {
 	n.t.Helper()
 	n.batch.FromSource()
 	n.batch.Leads(n.e.Following().Began, before, after, 0)
@@ -38,7 +38,7 @@ func (n *node) source(before, after int64, commands ...string) {
 	n.apply()
 }
 
-func (n *node) leave() {
+func (n *node) stopReplicating() {
 	n.t.Helper()
 	n.batch.Follow("", 0)
 	n.apply()
@@ -53,7 +53,7 @@ func (n *node) leave() {
 func TestReplicaRejectsClientWrites(t *testing.T) {
 	n := newNode(t)
 	n.want("SET old 1", "+OK")
-	n.follow("SET a 1", "RPUSH l x")
+	n.becomeReplica("SET a 1", "RPUSH l x")
 	readOnly := "-" + string(ErrReadOnly)
 	n.want("GET old", "$-1")
 	n.want("GET a", "$1 1")
@@ -70,9 +70,9 @@ func TestReplicaRejectsClientWrites(t *testing.T) {
 	if got := string(n.reply.out); got != "*2\r\n$1\r\n1\r\n"+readOnly+"\r\n" {
 		t.Errorf("a transaction: %q", got)
 	}
-	n.source(1000, 1100, "INCR a", "DEL l")
+	n.applyFromPrimary(1000, 1100, "INCR a", "DEL l")
 	n.want("GET a", "$1 2")
-	n.leave()
+	n.stopReplicating()
 	n.want("SET a 3", "+OK")
 	if f := n.e.Following(); f != (Following{}) {
 		t.Errorf("after REPLICAOF NO ONE: %+v", f)
@@ -83,8 +83,8 @@ func TestReplicaRejectsClientWrites(t *testing.T) {
 // an earlier offset. The new ID must then be ignored.
 func TestNewReplicationIDAppliesOnlyAtItsOffset(t *testing.T) {
 	n := newNode(t)
-	n.follow("SET a 0")
-	n.source(1000, 1100, "INCR a")
+	n.becomeReplica("SET a 0")
+	n.applyFromPrimary(1000, 1100, "INCR a")
 	for _, step := range []struct {
 		offset int64
 		want   string
@@ -104,12 +104,12 @@ func TestNewReplicationIDAppliesOnlyAtItsOffset(t *testing.T) {
 // another full synchronization.
 func TestDuplicateAndStaleReplicationEntriesAreIgnored(t *testing.T) {
 	n := newNode(t)
-	n.follow("SET a 0")
+	n.becomeReplica("SET a 0")
 	old := n.e.Following().Began
-	n.source(1000, 1100, "INCR a")
-	n.source(1000, 1100, "INCR a") // The leader did not learn the outcome, and proposes the entry again.
-	n.source(1000, 1150, "INCR a", "INCR a")
-	n.source(1150, 1200, "INCR a")
+	n.applyFromPrimary(1000, 1100, "INCR a")
+	n.applyFromPrimary(1000, 1100, "INCR a") // The leader did not learn the outcome, and proposes the entry again.
+	n.applyFromPrimary(1000, 1150, "INCR a", "INCR a")
+	n.applyFromPrimary(1150, 1200, "INCR a")
 	n.want("GET a", "$1 1")
 	n.batch.ContinueAs(old, "new")
 	n.apply()
@@ -121,7 +121,7 @@ func TestDuplicateAndStaleReplicationEntriesAreIgnored(t *testing.T) {
 	n.batch.Command(0, args("INCR a"))
 	n.apply()
 	n.want("GET a", "$1 1")
-	n.source(1100, 1200, "INCR a")
+	n.applyFromPrimary(1100, 1200, "INCR a")
 	n.want("GET a", "$1 2")
 
 	n.batch.BeginCopy(n.e.Following().Began)
@@ -144,7 +144,7 @@ func TestDuplicateAndStaleReplicationEntriesAreIgnored(t *testing.T) {
 // ms.
 func TestReplicaCapsHashFieldExpiryTimes(t *testing.T) {
 	n := newNode(t)
-	n.follow("HSET h a 1 b 2 c 3", "HPEXPIREAT h 9223372036854775807 FIELDS 1 a",
+	n.becomeReplica("HSET h a 1 b 2 c 3", "HPEXPIREAT h 9223372036854775807 FIELDS 1 a",
 		"HSETEX h PXAT 70368744177664 FIELDS 1 b 4")
 	n.want("HPEXPIRETIME h FIELDS 3 a b c", "*3 :70368744177663 :70368744177663 :-1")
 }
@@ -156,7 +156,7 @@ func TestReplicaLeavesExpiryToPrimary(t *testing.T) {
 	n.batch.Command(0, args("SET x 1"))
 	n.batch.SetSettings(nil) // Expiring hash fields need feature level 2.
 	n.apply()
-	n.follow("SET kept 1 PX 1000", "SET gone 1 PX 1000", "SET later 1 PX 5000", "HSET h f 1 g 2 i 3",
+	n.becomeReplica("SET kept 1 PX 1000", "SET gone 1 PX 1000", "SET later 1 PX 5000", "HSET h f 1 g 2 i 3",
 		"HPEXPIRE h 1000 FIELDS 2 f g")
 	if at, ok := n.e.Deadline(); !ok || at != n.nowMs+1000 {
 		t.Fatalf("Deadline = %d %v: no entry makes the keys vanish", at, ok)
@@ -175,14 +175,14 @@ func TestReplicaLeavesExpiryToPrimary(t *testing.T) {
 	if got := string(n.reply.out); got != "*2\r\n$-1\r\n*2\r\n$1\r\ni\r\n$1\r\n3\r\n" {
 		t.Errorf("reads through the log: %q", got)
 	}
-	n.source(1000, 1100, "INCR kept", "PERSIST kept", "HPERSIST h FIELDS 1 f", "PEXPIREAT later 1")
+	n.applyFromPrimary(1000, 1100, "INCR kept", "PERSIST kept", "HPERSIST h FIELDS 1 f", "PEXPIREAT later 1")
 	n.want("GET kept", "$1 2")
 	n.want("HGET h f", "$1 1")
 	n.want("HGET h g", "$-1")
 	if n.e.data.dbs[0].len() != 4 {
 		t.Errorf("%d keys are there, want all 4", n.e.data.dbs[0].len())
 	}
-	n.leave()
+	n.stopReplicating()
 	n.apply()
 	if n.e.data.dbs[0].len() != 2 {
 		t.Errorf("%d keys are there after REPLICAOF NO ONE, want 2", n.e.data.dbs[0].len())
@@ -193,10 +193,10 @@ func TestReplicaLeavesExpiryToPrimary(t *testing.T) {
 // Redis replicates XTRIM s MAXLEN ~ 1 LIMIT 5 in a form that it refuses from clients.
 func TestReplicaAcceptsXtrimRewrittenByRedis(t *testing.T) {
 	n := newNode(t)
-	n.follow("XADD s 1-0 f v", "XADD s 2-0 f v")
-	n.source(1000, 1100, "XTRIM s MAXLEN = 1 LIMIT 5")
+	n.becomeReplica("XADD s 1-0 f v", "XADD s 2-0 f v")
+	n.applyFromPrimary(1000, 1100, "XTRIM s MAXLEN = 1 LIMIT 5")
 	n.want("XLEN s", ":1")
-	n.leave()
+	n.stopReplicating()
 	n.want("XTRIM s MAXLEN = 1 LIMIT 5", "-ERR syntax error, LIMIT cannot be used without the special ~ option")
 }
 
@@ -204,12 +204,12 @@ func TestReplicaAcceptsXtrimRewrittenByRedis(t *testing.T) {
 // readable.
 func TestFailedReplicatedCommandStopsReplication(t *testing.T) {
 	n := newNode(t)
-	n.follow("SET a 1")
-	n.source(1000, 1100, "SET b 1", "LPUSH a x", "SET a 2")
+	n.becomeReplica("SET a 1")
+	n.applyFromPrimary(1000, 1100, "SET b 1", "LPUSH a x", "SET a 2")
 	if f := n.e.Following(); f.Fault != `LPUSH of the source failed for "a": `+string(ErrWrongType) {
 		t.Fatalf("after a command that failed: %+v", f)
 	}
-	n.source(1100, 1200, "SET a 2")
+	n.applyFromPrimary(1100, 1200, "SET a 2")
 	n.want("GET a", "$1 1")
 	n.want("GET b", "$1 1")
 	n.batch.Follow("redis", 6379) // REPLICAOF retries with a full synchronization.
@@ -224,8 +224,8 @@ func TestFailedReplicatedCommandStopsReplication(t *testing.T) {
 func TestReplicationStateSurvivesSnapshot(t *testing.T) {
 	n := newNode(t)
 	for _, step := range []func(){
-		func() { n.follow("SET a 1 PX 1000") },
-		func() { n.nowMs += 2000; n.source(1000, 1100, "SELECT 0") },
+		func() { n.becomeReplica("SET a 1 PX 1000") },
+		func() { n.nowMs += 2000; n.applyFromPrimary(1000, 1100, "SELECT 0") },
 		func() { n.batch.Follow("other", 1); n.apply() },
 		func() { n.batch.BeginCopy(n.e.Following().Began); n.apply() },
 		func() { n.batch.Follow("", 0); n.apply() },
@@ -233,8 +233,8 @@ func TestReplicationStateSurvivesSnapshot(t *testing.T) {
 		step()
 		before := snapshotBytes(t, n.e)
 		e := mustRestore(t, before)
-		if e.Following() != n.e.Following() || e.source.protected != n.e.source.protected ||
-			e.source.copying != n.e.source.copying || !bytes.Equal(snapshotBytes(t, e), before) {
+		if e.Following() != n.e.Following() || e.primaryLink.refusesWrites != n.e.primaryLink.refusesWrites ||
+			e.primaryLink.refusesReads != n.e.primaryLink.refusesReads || !bytes.Equal(snapshotBytes(t, e), before) {
 			t.Errorf("%+v was stored, %+v restored", n.e.Following(), e.Following())
 		}
 		n.e = e
@@ -244,7 +244,7 @@ func TestReplicationStateSurvivesSnapshot(t *testing.T) {
 // A message that is published at the Redis primary must reach the subscribers on every node.
 func TestReplicatedPublishReachesSubscribers(t *testing.T) {
 	n := newNode(t)
-	n.follow()
+	n.becomeReplica()
 	var got []string
 	n.e.OnPublish(func(m Message) { got = append(got, string(m.Channel)+" "+string(m.Text)) })
 	n.batch.FromSource()
@@ -261,11 +261,11 @@ func TestReplicatedPublishReachesSubscribers(t *testing.T) {
 // Changes must be able to decode the log of a cluster that replicates a Redis primary.
 func TestChangesDescribesReplicatedWrites(t *testing.T) {
 	n := newNode(t)
-	n.follow("SET a 1")
-	n.source(1000, 1100, "INCR a")
+	n.becomeReplica("SET a 1")
+	n.applyFromPrimary(1000, 1100, "INCR a")
 	n.batch.ContinueAs(n.e.Following().Began, "new")
 	n.apply()
-	n.leave()
+	n.stopReplicating()
 	var got []string
 	for _, entry := range n.log {
 		list, err := Changes(entry.Data)
@@ -285,7 +285,7 @@ func TestChangesDescribesReplicatedWrites(t *testing.T) {
 // A replica's backup that is restored into a new cluster no longer replicates the primary, so it accepts writes.
 func TestDetachedReplicaAcceptsWrites(t *testing.T) {
 	n := newNode(t)
-	n.follow("SET a 1")
+	n.becomeReplica("SET a 1")
 	n.e.Detach()
 	n.want("INCR a", ":2")
 }
@@ -338,8 +338,8 @@ func TestInternalRedisIndexCommandsAreTranslated(t *testing.T) {
 // not stop replication.
 func TestReplicaIgnoresChangesOfUnknownIndex(t *testing.T) {
 	n := newNode(t)
-	n.follow("SET a 1")
-	n.source(1000, 1100, "FT.DROPINDEX old", "SET a 2")
+	n.becomeReplica("SET a 1")
+	n.applyFromPrimary(1000, 1100, "FT.DROPINDEX old", "SET a 2")
 	n.batch.FromSource()
 	n.batch.Leads(n.e.Following().Began, 1100, 1200, 0)
 	n.batch.Exec(0, nil, []Queued{{Args: args("FT.ALIASADD a old")}, {Args: args("INCR a")}})
@@ -357,7 +357,7 @@ func TestOnlyASuspendedCutoverResumesAtItsOffset(t *testing.T) {
 		offset int64
 	}{{(*BatchWriter).SuspendFollowing, "id", 1000}, {(*BatchWriter).StopFollowing, "", 0}} {
 		n := newNode(t)
-		n.follow("SET a 1")
+		n.becomeReplica("SET a 1")
 		began := n.e.Following().Began
 		n.batch.CutOver()
 		n.apply()
@@ -369,7 +369,7 @@ func TestOnlyASuspendedCutoverResumesAtItsOffset(t *testing.T) {
 		n.restore()
 
 		// Neither the late entries of the failed cutover nor another cutover have an effect.
-		n.source(1000, 1100, "INCR a")
+		n.applyFromPrimary(1000, 1100, "INCR a")
 		n.batch.EndFollowing(began)
 		n.apply()
 		n.batch.CutOver()

@@ -30,22 +30,22 @@ func (f *FeedOf) Next(log *FeedLog, offset, limit int64) (from, to int64, db int
 		f.Lost = true
 		return offset, offset, f.Selected
 	}
-	r := feedReader{log: log, at: offset}
-	for r.at < log.last && r.at-offset < limit {
-		from, db = r.at, f.Selected
-		switch needed := f.needs(&r); {
+	r := feedReader{log: log, offset: offset}
+	for r.offset < log.last && r.offset-offset < limit {
+		from, db = r.offset, f.Selected
+		switch needed := f.readAndCheckNeeded(&r); {
 		case r.failed:
 			f.Lost = true
 			return from, from, db
 		case needed:
-			return from, r.at, db
+			return from, r.offset, db
 		}
 	}
-	return r.at, r.at, f.Selected
+	return r.offset, r.offset, f.Selected
 }
 
-// needs reads a command or a transaction, and reports whether the replica needs it.
-func (f *FeedOf) needs(r *feedReader) (needed bool) {
+// readAndCheckNeeded reads a command or a transaction, and reports whether the replica needs it.
+func (f *FeedOf) readAndCheckNeeded(r *feedReader) (needed bool) {
 	for inside := false; ; {
 		name, arg1, arg2 := r.command()
 		if r.failed {
@@ -77,13 +77,13 @@ func (f *FeedOf) needsCommand(r *feedReader, name, arg1, arg2 string) bool {
 		db := strconv.Itoa(f.DB)
 		return arg1 == db || arg2 == db
 	}
-	return f.Selected == shown(f.DB) && (f.DB < PartsFrom || isForPart(f.DB, name, arg1, r.argument))
+	return f.Selected == clientDB(f.DB) && (f.DB < PartsFrom || isForPart(f.DB, name, arg1, r.argument))
 }
 
 // feedReader parses RESP commands from the replication backlog.
 type feedReader struct {
 	log    *FeedLog
-	at     int64
+	offset int64
 	failed bool        // the log has no complete command here
 	arg    [3]struct { // the first words of the last command
 		at   int64
@@ -94,7 +94,7 @@ type feedReader struct {
 // argument returns word i of the most recently parsed command in full. Only the command's first few words are
 // available.
 func (r *feedReader) argument(i int) []byte {
-	return (&feedReader{log: r.log, at: r.arg[i].at}).bytes(r.arg[i].size)
+	return (&feedReader{log: r.log, offset: r.arg[i].at}).bytes(r.arg[i].size)
 }
 
 // isForPart reports whether a replicated command affects the given part of a partitioned database 0. Only the first
@@ -115,7 +115,7 @@ func isForPart(part int, name, arg1 string, arg func(i int) []byte) bool {
 // The parameter selected is the stream's current database.
 func Concerns(number, selected int, args [][]byte) bool {
 	if number < PartsFrom || selected != 0 || len(args) < 2 {
-		return selected == shown(number)
+		return selected == clientDB(number)
 	}
 	return isForPart(number, string(args[0]), string(args[1]), func(i int) []byte { return args[min(i, len(args)-1)] })
 }
@@ -129,11 +129,11 @@ func (r *feedReader) command() (name, arg1, arg2 string) {
 	for i := 0; i < n && !r.failed; i++ {
 		size := r.number('$')
 		if i < len(words) {
-			r.arg[i].at, r.arg[i].size = r.at, size
+			r.arg[i].at, r.arg[i].size = r.offset, size
 			words[i] = string(r.bytes(min(size, feedWordMax)))
 			size -= len(words[i])
 		}
-		r.at += int64(size)
+		r.offset += int64(size)
 		r.expect('\r')
 		r.expect('\n')
 	}
@@ -151,10 +151,10 @@ func (r *feedReader) number(kind byte) int {
 	n := int64(0)
 	for c := r.next(); c != '\r' && !r.failed; c = r.next() {
 		n = 10*n + int64(c-'0')
-		r.failed = c < '0' || c > '9' || n > r.log.last-r.at
+		r.failed = c < '0' || c > '9' || n > r.log.last-r.offset
 	}
 	r.expect('\n')
-	if r.failed || n > r.log.last-r.at {
+	if r.failed || n > r.log.last-r.offset {
 		r.failed = true
 		return 0
 	}
@@ -163,11 +163,11 @@ func (r *feedReader) number(kind byte) int {
 
 // next reads a byte.
 func (r *feedReader) next() byte {
-	if r.failed = r.failed || r.at >= r.log.last; r.failed {
+	if r.failed = r.failed || r.offset >= r.log.last; r.failed {
 		return 0
 	}
-	r.at++
-	return r.log.After(r.at - 1)[0]
+	r.offset++
+	return r.log.After(r.offset - 1)[0]
 }
 
 func (r *feedReader) expect(c byte) {
@@ -179,9 +179,9 @@ func (r *feedReader) expect(c byte) {
 // bytes consumes and returns the next n bytes of the replication backlog. REQUIRES: at least n bytes remain.
 func (r *feedReader) bytes(n int) (b []byte) {
 	for len(b) < n {
-		p := r.log.After(r.at)
+		p := r.log.After(r.offset)
 		p = p[:min(n-len(b), len(p))]
-		b, r.at = append(b, p...), r.at+int64(len(p))
+		b, r.offset = append(b, p...), r.offset+int64(len(p))
 	}
 	return b
 }

@@ -34,7 +34,7 @@ func TestReplicaMatchesPrimaryAfterSessionScripts(t *testing.T) {
 			r := &replica{e: engine.New(engine.DefaultOptions()),
 				sameClock: strings.Contains(f.Name, "stream") || strings.Contains(f.Name, "script")}
 			rep, err := f.Run(b, transcript.Options{Bare: true,
-				Between: func() error { return r.follow(b.Engines()[0]) }})
+				Between: func() error { return r.applyFeedOf(b.Engines()[0]) }})
 			sessiontest.Report(t, rep, err)
 		})
 	}
@@ -71,7 +71,7 @@ func TestReplicaMatchesPrimaryAfterRandomCommands(t *testing.T) {
 			if _, _, err := b.Do(name, args); err != nil {
 				t.Fatal(err)
 			}
-			if err := r.follow(b.Engines()[0]); err != nil {
+			if err := r.applyFeedOf(b.Engines()[0]); err != nil {
 				t.Fatalf("%v\nafter %s", err, strings.Join(done[max(0, len(done)-8):], "\n      "))
 			}
 		}
@@ -109,7 +109,7 @@ func TestFeedRemovesExpiredMembersBeforeWrites(t *testing.T) {
 		t.Fatalf("Deadline = %d %v: entries don't lag", at, ok)
 	}
 	apply(20, "DEL first")
-	if err := r.follow(e); err != nil {
+	if err := r.applyFeedOf(e); err != nil {
 		t.Error(err)
 	}
 }
@@ -172,16 +172,16 @@ func TestReplicaWithLostEntriesCannotResume(t *testing.T) {
 
 // replica imitates a Redis replica: it applies a replication stream to its own engine.
 type replica struct {
-	e      *engine.Engine
-	offset int64
-	db     int
-	last   string
-	failed engine.Error
+	e           *engine.Engine
+	offset      int64
+	db          int
+	lastCommand string
+	lastError   engine.Error
 
 	sameClock bool
 }
 
-func (r *replica) follow(master *engine.Engine) error {
+func (r *replica) applyFeedOf(master *engine.Engine) error {
 	var stream []byte
 	log := master.FeedLog()
 	for log.Last() > r.offset {
@@ -197,7 +197,7 @@ func (r *replica) follow(master *engine.Engine) error {
 		} else if err != nil {
 			return fmt.Errorf("the feed has %q: %w", stream, err)
 		}
-		switch r.last = string(bytes.Join(args, []byte(" "))); args[0][0] {
+		switch r.lastCommand = string(bytes.Join(args, []byte(" "))); args[0][0] {
 		case 'M', 'E':
 			if len(args) == 1 { // Skip MULTI and EXEC.
 				continue
@@ -214,12 +214,12 @@ func (r *replica) follow(master *engine.Engine) error {
 			entry.UnixMs = master.ClockMs()
 		}
 		// Only a primary may combine IDMP with an explicit entry ID.
-		core.ActAsReplica(r.e, strings.HasPrefix(r.last, "XADD "))
+		core.ActAsReplica(r.e, strings.HasPrefix(r.lastCommand, "XADD "))
 		if err := r.e.Apply(entry, r); err != nil {
 			return err
 		}
-		if r.failed != "" {
-			return fmt.Errorf("%.300q: %s", r.last, r.failed)
+		if r.lastError != "" {
+			return fmt.Errorf("%.300q: %s", r.lastCommand, r.lastError)
 		}
 	}
 	here, there := contents(r.e, master.ClockMs()), contents(master, master.ClockMs())
@@ -292,7 +292,7 @@ func contentsOf(e *engine.Engine, nowMs int64, keys []string) map[string]string 
 				for _, m := range ask(db, "SMEMBERS", key).Elems {
 					members = append(members, m, ask(db, "SPEXPIRETIME", key, "MEMBERS", "1", string(m.Str)))
 				}
-				v += sorted(members, 2)
+				v += joinSortedGroups(members, 2)
 			case "hash":
 				pairs := ask(db, "HGETALL", key).Elems
 				var fields []transcript.Value
@@ -300,7 +300,7 @@ func contentsOf(e *engine.Engine, nowMs int64, keys []string) map[string]string 
 					deadline := ask(db, "HPEXPIRETIME", key, "FIELDS", "1", string(pair[0].Str))
 					fields = append(fields, pair[0], pair[1], deadline)
 				}
-				v += sorted(fields, 3)
+				v += joinSortedGroups(fields, 3)
 			case "vectorset":
 				for _, m := range ask(db, "VRANGE", key, "-", "+").Elems {
 					name := string(m.Str)
@@ -309,7 +309,7 @@ func contentsOf(e *engine.Engine, nowMs int64, keys []string) map[string]string 
 			case "stream":
 				v += consumerTimes.ReplaceAllString(ask(db, "XINFO", "STREAM", key, "FULL", "COUNT", "0").String(), "")
 			default:
-				v += ask(db, append([]string{reads[kind][0], key}, reads[kind][1:]...)...).String()
+				v += ask(db, append([]string{readCommandByType[kind][0], key}, readCommandByType[kind][1:]...)...).String()
 			}
 			all[fmt.Sprintf("%q in database %d", key, db)] = v
 		}
@@ -319,15 +319,15 @@ func contentsOf(e *engine.Engine, nowMs int64, keys []string) map[string]string 
 }
 
 var (
-	consumerTimes = regexp.MustCompile(`(?s)"(seen|active)-time"\n[^\n]*\n`)
-	reads         = map[string][]string{
+	consumerTimes     = regexp.MustCompile(`(?s)"(seen|active)-time"\n[^\n]*\n`)
+	readCommandByType = map[string][]string{
 		"string": {"GET"}, "list": {"LRANGE", "0", "-1"}, "zset": {"ZRANGE", "0", "-1", "WITHSCORES"},
 		"ReJSON-RL": {"JSON.GET"}, "MBbloom--": {"DUMP"}, "trietype0": {"DUMP"},
 	}
 )
 
-// sorted splits elems into groups of n, sorts the groups, and joins them into one string.
-func sorted(elems []transcript.Value, n int) string {
+// joinSortedGroups splits elems into groups of n, sorts the groups, and joins them into one string.
+func joinSortedGroups(elems []transcript.Value, n int) string {
 	var groups []string
 	for i := 0; i < len(elems); i += n {
 		groups = append(groups, fmt.Sprint(elems[i:i+n]))
@@ -336,17 +336,17 @@ func sorted(elems []transcript.Value, n int) string {
 	return fmt.Sprint(groups)
 }
 
-func (r *replica) Reply(int) engine.Reply      { r.failed = ""; return failing{engine.Discard, r} }
+func (r *replica) Reply(int) engine.Reply      { r.lastError = ""; return errorRecorder{engine.Discard, r} }
 func (r *replica) Done()                       {}
-func (r *replica) Blocked(int, uint64)         { r.failed = "it waits" }
+func (r *replica) Blocked(int, uint64)         { r.lastError = "it waits" }
 func (r *replica) Unblock(uint64) engine.Reply { return engine.Discard }
 
-type failing struct {
+type errorRecorder struct {
 	engine.Reply
 	r *replica
 }
 
-func (f failing) Err(e engine.Error) { f.r.failed = e }
+func (f errorRecorder) Err(e engine.Error) { f.r.lastError = e }
 
 // For XADD with IDMP, a replica must follow the primary's decision on which entries are duplicates, whatever IDs the
 // replica itself remembers.
@@ -389,7 +389,7 @@ func TestIdempotenceSettingsAreReplicated(t *testing.T) {
 		}
 	}
 	r := &replica{e: engine.New(engine.DefaultOptions()), sameClock: true}
-	if err := r.follow(e); err != nil {
+	if err := r.applyFeedOf(e); err != nil {
 		t.Error(err)
 	}
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// piecesOf returns the RESTORE commands that send a payload for the key k in chunks of size bytes.
-func piecesOf(payload []byte, size int) (commands [][][]byte) {
+// restoreChunksOf returns the RESTORE commands that send a payload for the key k in chunks of size bytes.
+func restoreChunksOf(payload []byte, size int) (commands [][][]byte) {
 	for at := 0; at < len(payload); at += size {
 		piece := string(payload[at:min(at+size, len(payload))])
 		option := args(fmt.Sprintf("PIECE 7 %d %d", at, len(payload)))
@@ -31,23 +31,23 @@ func (n *node) wantOK(commands ...[][]byte) {
 	}
 }
 
-// smallPieces returns the chunked RESTORE commands for a set of 3,000 members.
-func smallPieces(t *testing.T) [][][]byte {
+// smallRestoreChunks returns the chunked RESTORE commands for a set of 3,000 members.
+func smallRestoreChunks(t *testing.T) [][][]byte {
 	n := newNode(t)
 	for i := range 3000 {
-		n.batch.Command(0, argsOf("SADD", "k", noise(i, 100)))
+		n.batch.Command(0, argsOf("SADD", "k", incompressibleText(i, 100)))
 	}
 	n.apply()
-	return piecesOf(value.AppendRDB(nil, n.record("k")), 100_000)
+	return restoreChunksOf(value.AppendRDB(nil, n.recordOf("k")), 100_000)
 }
 
 func TestRestoreAssemblesChunkedPayload(t *testing.T) {
 	tier.Medium(t)
 	for _, k := range keysOfEachType {
 		t.Run(k.name, func(t *testing.T) {
-			payload := value.AppendRDB(nil, k.build(t).record("k"))
+			payload := value.AppendRDB(nil, k.build(t).recordOf("k"))
 			// This chunk size splits the checksum across two chunks.
-			commands := piecesOf(payload, (len(payload)-4)/9)
+			commands := restoreChunksOf(payload, (len(payload)-4)/9)
 			half := commands[:len(commands)/2]
 			whole, n := newNode(t), newNode(t)
 			n.wantOK(half...)
@@ -78,7 +78,7 @@ func TestRestoreAssemblesChunkedPayload(t *testing.T) {
 // While the last chunk builds the value, the engine must free the payload step by step, so that it never holds both in
 // full.
 func TestLastRestoreChunkFreesPayload(t *testing.T) {
-	commands := piecesOf(value.AppendRDB(nil, keysOfEachType[1].build(t).record("k")), largeKeyBytes()/16)
+	commands := restoreChunksOf(value.AppendRDB(nil, keysOfEachType[1].build(t).recordOf("k")), largeKeyBytes()/16)
 	n := newNode(t)
 	n.wantOK(commands[:len(commands)-1]...)
 	before, peak, pauses := collectedHeap(), 0, 0
@@ -92,7 +92,7 @@ func TestLastRestoreChunkFreesPayload(t *testing.T) {
 }
 
 func TestInvalidRestoreChunksAreRejected(t *testing.T) {
-	n, pieces := newNode(t), smallPieces(t)
+	n, pieces := newNode(t), smallRestoreChunks(t)
 	for line, fault := range map[string]Error{
 		"RESTORE k 0 abc PIECE 1 0 2":                    errPieceRange,
 		"RESTORE k 0 abc PIECE 1 -1 9":                   errPieceRange,
@@ -108,7 +108,7 @@ func TestInvalidRestoreChunksAreRejected(t *testing.T) {
 		n.want(line, "-"+string(fault))
 	}
 	for what, reply := range map[string]string{
-		"a transaction": n.entry(transactionOf("RESTORE k 0 abc PIECE 1 0 9")),
+		"a transaction": n.applyEntry(transactionOf("RESTORE k 0 abc PIECE 1 0 9")),
 		"a script":      n.do(evalOf("return redis.call('RESTORE','k',0,'abc','PIECE',1,0,9)")),
 	} {
 		if !strings.Contains(reply, string(errPieceNested)) {
@@ -119,14 +119,14 @@ func TestInvalidRestoreChunksAreRejected(t *testing.T) {
 	if !strings.Contains(n.do(pieces[2]), string(errPieceOrder)) || n.e.MemoryUsed() > 1000 {
 		t.Errorf("after a gap, %d bytes are used", n.e.MemoryUsed())
 	}
-	reply := n.limited(testLimit, pipelineOf("RESTORE k 0 \x00abc PIECE 1 0 100000000"))
+	reply := n.applyWithLimit(testLimit, pipelineOf("RESTORE k 0 \x00abc PIECE 1 0 100000000"))
 	if reply != "-"+string(errNoRoom) {
 		t.Errorf("a string above the limit: %q", reply)
 	}
 	for i := range transfersMax {
 		n.want(fmt.Sprintf("RESTORE k 0 abc PIECE %d 0 9", i), "+OK")
 	}
-	n.want("RESTORE other 0 abc PIECE 1 0 9", "-"+string(errTransfers))
+	n.want("RESTORE other 0 abc PIECE 1 0 9", "-"+string(errTooManyTransfers))
 	reply = newNode(t).atLevel(4, "RESTORE", "k", "0", "abc", "PIECE", "1", "0", "9")
 	if !strings.Contains(reply, "syntax") {
 		t.Errorf("at level 4: %q", reply)
@@ -134,7 +134,7 @@ func TestInvalidRestoreChunksAreRejected(t *testing.T) {
 }
 
 func TestAbandonedChunkedRestoreIsDiscarded(t *testing.T) {
-	n, pieces := newNode(t), smallPieces(t)
+	n, pieces := newNode(t), smallRestoreChunks(t)
 	wantEnd := func(what string, atMs int64) {
 		t.Helper()
 		if ms, ok := n.e.Deadline(); !ok || ms != atMs || n.e.MemoryUsed() < 100_000 {
@@ -142,14 +142,14 @@ func TestAbandonedChunkedRestoreIsDiscarded(t *testing.T) {
 		}
 		n.nowMs = atMs
 		n.do(args("DEL none"))
-		if len(n.e.data.transfers.list) > 0 || n.e.MemoryUsed() > 1000 {
+		if len(n.e.data.chunkedRestores.list) > 0 || n.e.MemoryUsed() > 1000 {
 			t.Fatalf("%s: %d bytes are still used", what, n.e.MemoryUsed())
 		}
 	}
 	n.wantOK(pieces[0])
 	wantEnd("a client", n.nowMs+transferIdleMs)
 
-	n.follow()
+	n.becomeReplica()
 	n.batch.FromSource()
 	n.batch.Leads(n.e.Following().Began, 1000, 1000, 0)
 	n.batch.Command(0, pieces[0])
@@ -165,11 +165,11 @@ func TestAbandonedChunkedRestoreIsDiscarded(t *testing.T) {
 // Nodes learn at different times that the last chunk of a RESTORE was killed. All of them must discard the earlier
 // chunks, and reach the same state.
 func TestKilledRestoreChunkDiscardsEarlierChunks(t *testing.T) {
-	pieces := piecesOf(value.AppendRDB(nil, keysOfEachType[1].build(t).record("k")), largeKeyBytes()/8)
+	pieces := restoreChunksOf(value.AppendRDB(nil, keysOfEachType[1].build(t).recordOf("k")), largeKeyBytes()/8)
 	var states [][]byte
 	for _, asks := range []int{0, 3, 1 << 30} {
-		n := newJudged(t, asks, always(Kill))
-		n.e.OnLong(5000, n.e.long.decide)
+		n := newVerdictNode(t, asks, constantVerdict(Kill))
+		n.e.OnLong(5000, n.e.longScripts.askVerdict)
 		n.wantOK(pieces[:len(pieces)-1]...)
 		reply := n.do(pieces[len(pieces)-1])
 		if !strings.Contains(reply, string(errKilled)) || n.e.MemoryUsed() > 1000 {
@@ -184,7 +184,7 @@ func TestKilledRestoreChunkDiscardsEarlierChunks(t *testing.T) {
 
 func TestLargeRDBValuesAreRestoredInChunks(t *testing.T) {
 	from := keysOfEachType[1].build(t)
-	from.do(argsOf("SET", "s", noise(1, 2<<20)))
+	from.do(argsOf("SET", "s", incompressibleText(1, 2<<20)))
 	from.do(args("BLESS SET s NO-EVICT"))
 	var file bytes.Buffer
 	s := from.e.Snapshot()
@@ -214,7 +214,7 @@ func TestLargeRDBValuesAreRestoredInChunks(t *testing.T) {
 	// depends on the way in which the hash was built.
 	n.want("DBSIZE", ":2")
 	for _, key := range []string{"k", "s"} {
-		got, want := n.record(key), from.record(key)
+		got, want := n.recordOf(key), from.recordOf(key)
 		if !bytes.Equal(value.AppendRDBValue(nil, got), value.AppendRDBValue(nil, want)) ||
 			got.Blessed() != want.Blessed() || DeadlineOf(got) != DeadlineOf(want) {
 			t.Errorf("the copy of the key %s has another value, blessing or deadline", key)

@@ -10,22 +10,22 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
-// savingSink is a Sink that calls before ahead of each operation of an entry, and once after the last.
-type savingSink struct {
+// hookSink is a Sink that calls before ahead of each operation of an entry, and once after the last.
+type hookSink struct {
 	oneReply
 	before func(op int)
 }
 
-func (s savingSink) Reply(op int) Reply { s.before(op); return s.reply }
-func (s savingSink) Done()              { s.before(-1) }
+func (s hookSink) Reply(op int) Reply { s.before(op); return s.reply }
+func (s hookSink) Done()              { s.before(-1) }
 
-// applyWith applies the batch at a level, and calls before with each operation's number, and with -1 at the end.
-func (n *node) applyWith(level int, before func(op int)) {
+// applyWithHook applies the batch at a level, and calls before with each operation's number, and with -1 at the end.
+func (n *node) applyWithHook(level int, before func(op int)) {
 	n.t.Helper()
 	data := bytes.Clone(n.batch.Bytes())
 	data[0] = byte(level)
 	entry := Entry{Index: n.e.Applied() + 1, Term: 1, UnixMs: n.nowMs, Seed: n.e.Applied() + 1, Data: data}
-	if err := n.e.Apply(entry, savingSink{oneReply{Discard}, before}); err != nil {
+	if err := n.e.Apply(entry, hookSink{oneReply{Discard}, before}); err != nil {
 		n.t.Fatal(err)
 	}
 	n.batch.Reset()
@@ -46,9 +46,9 @@ func undoableChange(r *rand.Rand, all []*Command) [][]byte {
 		return args([]string{"FOXTAIL CHANGES log MAXLEN 20", "BLESS SET k1 NO-EVICT", "LOCK k4 300", "SWAPDB 1 5",
 			"SCRIPT FLUSH"}[r.IntN(5)])
 	case 3, 4, 5, 6:
-		return args(indexedChange(r))
+		return args(randomIndexedWrite(r))
 	case 7, 8, 9, 10, 11:
-		return sizedChange(r, testStartMs)
+		return randomEncodingCommand(r, testStartMs)
 	}
 	for {
 		if c := all[r.IntN(len(all))]; c.Flags&Write != 0 && !c.Has(AllDBs) && c.Name != "once" || r.IntN(200) == 0 &&
@@ -65,14 +65,14 @@ func TestRestoreReturnsToTheSavepoint(t *testing.T) {
 	r, all := testRand(t), Commands()
 	for level := 2; level <= Level; level++ {
 		n := newNode(t)
-		for range repeats(tier.Sample(2, 4), 500) {
+		for range iterations(tier.Sample(2, 4), 500) {
 			older, want := n.e.Snapshot(), snapshotBytes(t, n.e)
 			for range 10 {
 				for range 1 + r.IntN(12) {
 					n.batch.Exec(0, nil, []Queued{{r.IntN(3), undoableChange(r, all)}, {0, undoableChange(r, all)}})
 				}
 				n.nowMs += int64(r.IntN(100))
-				n.applyWith(level, savingAndRestoring(t, r, n.e))
+				n.applyWithHook(level, randomSavepointHook(t, r, n.e))
 				for n.e.Maintain(16) {
 				}
 				mustBeIndexed(t, n.e)
@@ -89,8 +89,8 @@ func TestRestoreReturnsToTheSavepoint(t *testing.T) {
 	}
 }
 
-// savingAndRestoring returns a function for applyWith that takes, restores and releases nested savepoints at random.
-func savingAndRestoring(t *testing.T, r *rand.Rand, e *Engine) func(op int) {
+// randomSavepointHook returns a function for applyWith that takes, restores and releases nested savepoints at random.
+func randomSavepointHook(t *testing.T, r *rand.Rand, e *Engine) func(op int) {
 	type saved struct {
 		*savepoint
 		state []byte
@@ -107,7 +107,7 @@ func savingAndRestoring(t *testing.T, r *rand.Rand, e *Engine) func(op int) {
 			p := points[len(points)-1]
 			points = points[:len(points)-1]
 			if r.IntN(2) == 0 {
-				e.restore(p.savepoint)
+				e.rollBackTo(p.savepoint)
 				if !bytes.Equal(state(), p.state) || e.Stats().DataBytes != p.bytes {
 					t.Fatalf("entry %d: the state differs from that of the savepoint", e.Begun())
 				}
@@ -115,7 +115,7 @@ func savingAndRestoring(t *testing.T, r *rand.Rand, e *Engine) func(op int) {
 			p.release()
 		}
 		if op >= 0 && r.IntN(3) == 0 {
-			points = append(points, saved{state: state(), bytes: e.Stats().DataBytes, savepoint: e.save()})
+			points = append(points, saved{state: state(), bytes: e.Stats().DataBytes, savepoint: e.takeSavepoint()})
 		}
 	}
 }
@@ -127,7 +127,7 @@ func TestUndoingAScriptCopiesNoData(t *testing.T) {
 	n.e.OnLong(1000, func(LongScript, bool) Verdict { return Kill })
 	for n.e.Maintain(16) {
 	}
-	index := n.e.indexes.of(0).get("h")
+	index := n.e.indexes.ofKeyspace(0).get("h")
 	script := asScript("while true do end", "HSET d:00001 t other", "DEL d:00002", "FT.DROPINDEX h", "HSET d:new t t1",
 		"FLUSHALL")
 	n.do(script) // The first run compiles the script.
@@ -138,7 +138,7 @@ func TestUndoingAScriptCopiesNoData(t *testing.T) {
 	if allocated, data := int(after.TotalAlloc-before.TotalAlloc), n.e.Stats().DataBytes; allocated > data/2 {
 		t.Errorf("undoing has allocated %d bytes, with %d bytes of data", allocated, data)
 	}
-	if n.e.indexes.of(0).get("h") != index || !n.e.indexes.isComplete(index) {
+	if n.e.indexes.ofKeyspace(0).get("h") != index || !n.e.indexes.isComplete(index) {
 		t.Error("the index was not kept")
 	}
 	mustBeIndexed(t, n.e)
@@ -150,7 +150,7 @@ func BenchmarkSavepoint(b *testing.B) {
 	n.fillHashes(1000)
 	b.ReportAllocs()
 	for b.Loop() {
-		n.e.save().release()
+		n.e.takeSavepoint().release()
 	}
 }
 
@@ -185,14 +185,14 @@ func TestUndoingRestoresADetachedIndex(t *testing.T) {
 			}
 			before[-1] = before[op]
 			var points []*savepoint
-			n.applyWith(Level, func(op int) {
+			n.applyWithHook(Level, func(op int) {
 				for _, step := range before[op] {
 					if step == save {
-						points = append(points, n.e.save())
+						points = append(points, n.e.takeSavepoint())
 						continue
 					}
 					last := len(points) - 1
-					n.e.restore(points[last])
+					n.e.rollBackTo(points[last])
 					points[last].release()
 					points = points[:last]
 				}
@@ -243,9 +243,9 @@ func TestScriptKilledBeforeAnIndexFollowsADeletion(t *testing.T) {
 	}
 }
 
-// changeOfFewKeys is like indexedChange, but changes index definitions more often, and often deletes a key soon after
+// randomIndexedWriteOnFewKeys is like indexedChange, but changes index definitions more often, and often deletes a key soon after
 // creating it.
-func changeOfFewKeys(r *rand.Rand) string {
+func randomIndexedWriteOnFewKeys(r *rand.Rand) string {
 	forms := []string{
 		"FLUSHDB", "SWAPDB 0 1", "FT.DROPINDEX h", "FT.DROPINDEX j DD", "FT.ALTER h SCHEMA ADD other TAG", "SELECT 1",
 		"SELECT 0", "FT.SEARCH h *", "FT.CREATE h " + hashSchema,
@@ -262,7 +262,7 @@ func changeOfFewKeys(r *rand.Rand) string {
 			"ZUNIONSTORE d:new 1 none", "ZRANGESTORE d:new none 0 1", "BITOP AND d:new none", "SET d:new 1 PXAT 1",
 		}
 	default:
-		return indexedChange(r)
+		return randomIndexedWrite(r)
 	}
 	return forms[r.IntN(len(forms))]
 }
@@ -272,22 +272,22 @@ func changeOfFewKeys(r *rand.Rand) string {
 func TestIndexesAreConsistentAfterScriptKill(t *testing.T) {
 	t.Parallel()
 	r := testRand(t)
-	for range repeats(tier.Sample(3, 10), 1000) {
+	for range iterations(tier.Sample(3, 10), 1000) {
 		n := newSearchNode(t)
 		n.e.OnPause(1, func(bool) {}) // Every counted step then checks for the verdict.
 		for range 30 {
 			for range r.IntN(8) {
-				n.batch.Command(r.IntN(2), args(indexedChange(r)))
+				n.batch.Command(r.IntN(2), args(randomIndexedWrite(r)))
 			}
 			lines := make([]string, 1+r.IntN(25))
 			for i := range lines {
-				lines[i] = changeOfFewKeys(r)
+				lines[i] = randomIndexedWriteOnFewKeys(r)
 			}
 			n.killAtPoll(1 + r.IntN(100))
 			if r.IntN(2) == 0 {
 				n.batch.Command(r.IntN(2), killableScript(lines...))
 			} else {
-				n.batch.Exec(0, nil, []Queued{{0, args(indexedChange(r))}, {r.IntN(2), killableScript(lines...)}})
+				n.batch.Exec(0, nil, []Queued{{0, args(randomIndexedWrite(r))}, {r.IntN(2), killableScript(lines...)}})
 			}
 			n.nowMs += int64(r.IntN(200))
 			n.apply()
@@ -301,7 +301,7 @@ func TestIndexesAreConsistentAfterScriptKill(t *testing.T) {
 			}
 			before := n.e.indexes.bytes()
 			if r.IntN(3) == 0 {
-				for n.e.indexes.resetAll(); n.e.Maintain(16); {
+				for n.e.indexes.discardAllBuilt(); n.e.Maintain(16); {
 				}
 				if rebuilt := n.e.indexes.bytes(); rebuilt != before {
 					t.Fatalf("after %q: the indexes have %d bytes, new ones %d", lines, before, rebuilt)

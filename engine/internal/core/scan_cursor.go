@@ -23,7 +23,7 @@ import (
 // repeat elements, and the other half skip elements.
 const (
 	scanPositionBits = 33
-	scanOwn          = 1 << 40 // leaves out the parts that are elsewhere
+	scanOwnShard     = 1 << 40 // leaves out the parts that are elsewhere
 
 	scanGrain = scanPositions >> shortPositionBits
 
@@ -49,9 +49,9 @@ func widenCursor(cursor uint64, isPartitioned bool) uint64 {
 	return space<<scanPositionBits | cursor%(1<<shortPositionBits)*scanGrain
 }
 
-// stepElements runs one step of HSCAN, SSCAN or ZSCAN, and returns the cursor for the client. scan
+// scanElementsStep runs one step of HSCAN, SSCAN or ZSCAN, and returns the cursor for the client. scan
 // visits count elements from a position on, and returns the hash of the next element, or 0 at the end.
-func stepElements(c *Call, cursor uint64, count int, scan func(position uint64, count int) uint64) uint64 {
+func scanElementsStep(c *Call, cursor uint64, count int, scan func(position uint64, count int) uint64) uint64 {
 	if c.Level() < feature.ShortCursors {
 		return scan(cursor, count)
 	}
@@ -85,10 +85,10 @@ func scanSpace(space *keyspace.Space, isView bool, cursor, grain uint64, count i
 
 	var end uint64  // once the step must end, the first hash that is left to the next step
 	var last []byte // the key that f has seen last
-	isCut, hasVisited := false, false
+	isPastEnd, hasVisited := false, false
 	visit := func(rec Record) {
 		// The cursor is a hash, so a step must not end between keys of equal hash.
-		if isCut = isCut || end > 0 && uint64(space.Hash(rec.Key())) >= end; isCut {
+		if isPastEnd = isPastEnd || end > 0 && uint64(space.Hash(rec.Key())) >= end; isPastEnd {
 			return
 		}
 		last, hasVisited = rec.Key(), true
@@ -102,11 +102,11 @@ func scanSpace(space *keyspace.Space, isView bool, cursor, grain uint64, count i
 		end = grainEnd(uint64(space.Hash(last)), grain)
 	}
 	// Visit the remaining keys up to the next multiple of grain. isCut becomes true at the first key beyond that point.
-	for !isCut && next != 0 && next < end {
+	for !isPastEnd && next != 0 && next < end {
 		next = space.Scan(next, 1, visit)
 	}
 
-	if isCut {
+	if isPastEnd {
 		return end
 	}
 	return next &^ (grain - 1)

@@ -32,9 +32,9 @@ func (p *ScanPage) Add(length int) {
 
 func (p *ScanPage) fits() bool { return p.bytes <= wholeReplyMax }
 
-// complete runs the remaining steps of a whole scan, and returns the cursor for the client. The first step has returned
+// runRemainingSteps runs the remaining steps of a whole scan, and returns the cursor for the client. The first step has returned
 // cursor, and each step adds its results to p. If the results do not fit, p goes back to those of the first step.
-func (p *ScanPage) complete(cursor uint64, step func(cursor uint64) uint64) uint64 {
+func (p *ScanPage) runRemainingSteps(cursor uint64, step func(cursor uint64) uint64) uint64 {
 	first := *p
 	for next := cursor; next != 0 && p.fits(); {
 		next = step(next)
@@ -47,30 +47,30 @@ func (p *ScanPage) complete(cursor uint64, step func(cursor uint64) uint64) uint
 	return cursor
 }
 
-// plan decides whether the first call of an iteration is a whole scan. Of the stored keys or elements, live have not
+// planWholeScan decides whether the first call of an iteration is a whole scan. Of the stored keys or elements, live have not
 // expired. If ok is false, the handler must return without a reply, and runs again in the background.
-func (o *ScanOptions) plan(c *Call, live, stored int) (ok bool) {
-	o.isWhole = o.asked >= int64(max(live, 1)) && c.Level() >= feature.WholeScans
-	isLong := o.isWhole && stored > scanWork
+func (o *ScanOptions) planWholeScan(c *Call, liveCount, stored int) (ok bool) {
+	o.isWhole = o.requestedCount >= int64(max(liveCount, 1)) && c.Level() >= feature.WholeScans
+	isLong := o.isWhole && stored > scanStepKeysMax
 	return !isLong || !c.TooSlow(stored)
 }
 
 // PlanElementScan decides whether a call of HSCAN, SSCAN or ZSCAN returns all size elements of its key. If ok is false,
 // the handler must return without a reply, and runs again in the background.
 func PlanElementScan(c *Call, o *ScanOptions, cursor uint64, size int) (ok bool) {
-	return cursor != 0 || o.plan(c, size, size)
+	return cursor != 0 || o.planWholeScan(c, size, size)
 }
 
 // planKeyScan is PlanElementScan for SCAN. A scan that must continue at another shard is never whole.
 func (c *Call) planKeyScan(o *ScanOptions, cursor uint64) (ok bool) {
-	spansShards := c.db == 0 && c.e.data.lacksPart()
-	beginsLocalScan := cursor == scanOwn || cursor == 0 && !spansShards
+	spansShards := c.db == 0 && c.e.data.hasUnownedPart()
+	beginsLocalScan := cursor == scanOwnShard || cursor == 0 && !spansShards
 	if !beginsLocalScan {
 		return true
 	}
 
-	stored := c.e.data.lenOf(c.db)
-	return o.plan(c, stored-c.e.expiry.unremoved(c.db), stored)
+	stored := c.e.data.keyCount(c.db)
+	return o.planWholeScan(c, stored-c.e.expiry.countUnremoved(c.db), stored)
 }
 
 // ScanElements runs one call of HSCAN, SSCAN or ZSCAN, and returns the cursor for the client. scan visits count
@@ -78,18 +78,18 @@ func (c *Call) planKeyScan(o *ScanOptions, cursor uint64) (ok bool) {
 // handler must reply with only the first page.Len results.
 func ScanElements(c *Call, cursor uint64, o *ScanOptions, page *ScanPage,
 	scan func(position uint64, count int) uint64) uint64 {
-	next := stepElements(c, cursor, o.Count, scan)
+	next := scanElementsStep(c, cursor, o.Count, scan)
 	if !o.isWhole {
 		return next
 	}
-	return page.complete(next, func(cursor uint64) uint64 { return stepElements(c, cursor, scanWork, scan) })
+	return page.runRemainingSteps(next, func(cursor uint64) uint64 { return scanElementsStep(c, cursor, scanStepKeysMax, scan) })
 }
 
 // scanKeys runs one call of SCAN. Its arguments and results are those of collect. REQUIRES: keys is empty.
 func (c *Call) scanKeys(keys [][]byte, cursor uint64, o *ScanOptions, work *Tally,
 	keep func([]byte, Record) bool) ([][]byte, uint64) {
 	if !o.isWhole {
-		return c.collect(keys, cursor, o.Count, work, keep)
+		return c.scanStep(keys, cursor, o.Count, work, keep)
 	}
 	if c.e.data.isView {
 		return c.scanWholeView(cursor, o.Count, work, keep)
@@ -97,13 +97,13 @@ func (c *Call) scanKeys(keys [][]byte, cursor uint64, o *ScanOptions, work *Tall
 
 	var page ScanPage
 	step := func(cursor uint64) (next uint64) {
-		keys, next = c.collect(keys, cursor, scanWork, work, keep)
+		keys, next = c.scanStep(keys, cursor, scanStepKeysMax, work, keep)
 		for _, key := range keys[page.Len:] {
 			page.Add(len(key))
 		}
 		return next
 	}
-	next := page.complete(step(cursor), step)
+	next := page.runRemainingSteps(step(cursor), step)
 	return keys[:page.Len], next
 }
 
@@ -112,7 +112,7 @@ func (c *Call) scanKeys(keys [][]byte, cursor uint64, o *ScanOptions, work *Tall
 func (c *Call) scanWholeView(cursor uint64, countMax int, work *Tally,
 	keep func([]byte, Record) bool) ([][]byte, uint64) {
 	var page ScanPage
-	keys, next := c.collect(nil, cursor, math.MaxInt32, work, func(key []byte, rec Record) bool {
+	keys, next := c.scanStep(nil, cursor, math.MaxInt32, work, func(key []byte, rec Record) bool {
 		if !keep(key, rec) {
 			return false
 		}
@@ -123,6 +123,6 @@ func (c *Call) scanWholeView(cursor uint64, countMax int, work *Tally,
 		return keys, next
 	}
 
-	count := 1 + int(int64(c.e.data.lenOf(c.db))*scanReplyMax/page.bytes)
-	return c.collect(keys[:0], cursor, min(count, countMax), work, keep)
+	count := 1 + int(int64(c.e.data.keyCount(c.db))*scanReplyMax/page.bytes)
+	return c.scanStep(keys[:0], cursor, min(count, countMax), work, keep)
 }

@@ -9,11 +9,11 @@ import (
 )
 
 // manyElements exceeds the number of elements that one step of a scan examines.
-const manyElements = scanWork + 1000
+const manyElements = scanStepKeysMax + 1000
 
-// newWideNode returns a node with manyElements elements, at the last feature level at which a large COUNT does not scan
+// newNodeWithManyElements returns a node with manyElements elements, at the last feature level at which a large COUNT does not scan
 // everything in one step.
-func newWideNode(t *testing.T, add string) *node {
+func newNodeWithManyElements(t *testing.T, add string) *node {
 	n := newScannedNode(t, add, feature.WholeScans-1, true)
 	for i := scannedElements; i < manyElements; i++ {
 		n.batch.Command(0, args(fmt.Sprintf(add, i)))
@@ -23,12 +23,12 @@ func newWideNode(t *testing.T, add string) *node {
 	return n
 }
 
-// asSession runs a read on the event loop or, if the read is too slow there, on a view.
-func (n *node) asSession(line string) string {
+// doAsSession runs a read on the event loop or, if the read is too slow there, on a view.
+func (n *node) doAsSession(line string) string {
 	a := args(line)
 	n.reply.out = n.reply.out[:0]
 	if !n.e.View(0, Lookup(a[0]), a, n.nowMs, &n.reply, ShortRead) {
-		return n.onView(a)
+		return n.doOnView(a)
 	}
 	return string(n.reply.out)
 }
@@ -42,7 +42,7 @@ func pageOf(reply string) (cursor string, elements int) {
 
 func (n *node) wantWholeScan(line string, want int) {
 	n.t.Helper()
-	for _, read := range []func(string) string{n.asSession, n.inScript} {
+	for _, read := range []func(string) string{n.doAsSession, n.inScript} {
 		if cursor, got := pageOf(read(line)); cursor != "0" || got != want {
 			n.t.Errorf("%s returns %d of %d elements, and the cursor %s", line, got, want, cursor)
 		}
@@ -51,14 +51,14 @@ func (n *node) wantWholeScan(line string, want int) {
 
 func (n *node) wantOneStep(line string) {
 	n.t.Helper()
-	if cursor, got := pageOf(n.asSession(line)); cursor == "0" || got > scanWork+10 {
+	if cursor, got := pageOf(n.doAsSession(line)); cursor == "0" || got > scanStepKeysMax+10 {
 		n.t.Errorf("at level %d, %s returns %d elements and the cursor %s", n.e.Level(), line, got, cursor)
 	}
 }
 
 func TestScanIsWholeIfCountCoversAllElements(t *testing.T) {
 	for command, add := range scanFixtures {
-		n := newWideNode(t, add)
+		n := newNodeWithManyElements(t, add)
 		covering := fmt.Sprint(command, " 0 COUNT ", manyElements)
 		n.wantOneStep(covering)
 
@@ -75,15 +75,15 @@ func TestScanIsWholeIfCountCoversAllElements(t *testing.T) {
 }
 
 func TestWholeScanCoversTheSlotRangesOfOneShard(t *testing.T) {
-	n := newWideNode(t, scanFixtures["SCAN"])
-	n.cut()
-	n.divide(manyElements)
+	n := newNodeWithManyElements(t, scanFixtures["SCAN"])
+	n.partition()
+	n.partitionKeys(manyElements)
 	n.wantWholeScan("SCAN 0 COUNT 1000000", manyElements)
 
-	n.leavesPart("e1")
+	n.handOverSlotRange("e1")
 	n.wantOneStep("SCAN 0 COUNT 1000000")
-	if cursor, got := pageOf(n.asSession("SCAN " + ScanOwn + " COUNT 1000000")); cursor != "0" || got != n.e.data.lenOf(0) {
-		t.Errorf("a scan of the shard returns %d of %d keys, and the cursor %s", got, n.e.data.lenOf(0), cursor)
+	if cursor, got := pageOf(n.doAsSession("SCAN " + ScanOwn + " COUNT 1000000")); cursor != "0" || got != n.e.data.keyCount(0) {
+		t.Errorf("a scan of the shard returns %d of %d keys, and the cursor %s", got, n.e.data.keyCount(0), cursor)
 	}
 }
 
@@ -94,16 +94,16 @@ func TestScanOfFewLongKeysIsWhole(t *testing.T) {
 }
 
 func TestWholeScanDoesNotCountExpiredKeys(t *testing.T) {
-	n := newBacklog(t, 2*dueStep, "SET e1 v")
+	n := newNodeWithExpiryBacklog(t, 2*expiredPerEntry, "SET e1 v")
 	n.wantWholeScan("SCAN 0 COUNT 1", 1)
 }
 
 func TestWholeScanWithTooLargeAReplyReturnsACursor(t *testing.T) {
 	for command, add := range scanFixtures {
-		n := newWideNode(t, strings.Replace(add, "%d", "%d"+strings.Repeat("x", 780), 1))
+		n := newNodeWithManyElements(t, strings.Replace(add, "%d", "%d"+strings.Repeat("x", 780), 1))
 		n.want("DEL other", ":0") // This write raises the feature level.
 
-		for _, read := range []func(string) string{n.asSession, n.inScript} {
+		for _, read := range []func(string) string{n.doAsSession, n.inScript} {
 			reply := read(command + " 0 COUNT 1000000")
 			if len(reply) > wholeReplyMax {
 				t.Errorf("%s replies with %d bytes", command, len(reply))
@@ -112,7 +112,7 @@ func TestWholeScanWithTooLargeAReplyReturnsACursor(t *testing.T) {
 			cursor, total := pageOf(reply)
 			for cursor != "0" {
 				var elements int
-				cursor, elements = pageOf(n.asSession(command + " " + cursor + " COUNT 1000000"))
+				cursor, elements = pageOf(n.doAsSession(command + " " + cursor + " COUNT 1000000"))
 				total += elements
 			}
 			if total != manyElements {

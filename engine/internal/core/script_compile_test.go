@@ -14,9 +14,9 @@ func TestOneLargeScriptDoesNotEmptyTheCache(t *testing.T) {
 	var s scripting
 	compilations := 0
 	for _, source := range []string{"return 1", large, "return 2", large, "return 1", "return 2"} {
-		s.compile(programKey{source: source}, func() *compiled {
+		s.compile(programKey{source: source}, func() *compiledScript {
 			compilations++
-			return new(compiled)
+			return new(compiledScript)
 		})
 	}
 	if compilations != 3 {

@@ -17,22 +17,22 @@ type Pricer struct {
 	db     int
 }
 
-// workBefore returns the estimated steps of a command, which a script is charged before the command runs.
-func (h *scriptHost) workBefore(cmd *Command, args [][]byte) int {
+// estimatedSteps returns the estimated steps of a command, which a script is charged before the command runs.
+func (h *scriptHost) estimatedSteps(cmd *Command, args [][]byte) int {
 	if cmd.price == nil {
 		return 0
 	}
 	return cmd.price(&h.Pricer, cmd, args)
 }
 
-func keysPrice(h *Pricer, _ *Command, _ [][]byte) int { return h.caller.e.data.lenOf(h.db) }
+func keysPrice(h *Pricer, _ *Command, _ [][]byte) int { return h.caller.e.data.keyCount(h.db) }
 
 // ScanPrice estimates the work of a SCAN-style command as its COUNT, capped at the size of the database or the key.
 // Without COUNT, it returns 0.
 func ScanPrice(h *Pricer, cmd *Command, args [][]byte) int {
 	for i := 2; i+1 < len(args); i++ {
 		if n, ok := value.ParseInt(args[i+1]); ok && EqualFold(args[i], "count") {
-			size := h.caller.e.data.lenOf(h.db)
+			size := h.caller.e.data.keyCount(h.db)
 			if len(cmd.Keys) > 0 {
 				size = h.SizeOf(args[1])
 			}
@@ -47,7 +47,7 @@ func ReplacedPrice(h *Pricer, _ *Command, args [][]byte) int { return h.SizeOf(a
 
 // SizeOfKeys returns the sum of SizeOf for all keys of a call.
 func (h *Pricer) SizeOfKeys(cmd *Command, args [][]byte) (n int) {
-	keys, _ := cmd.keysAt(h.caller.e.entry.level).KeysOf(args, make([][]byte, 0, 8))
+	keys, _ := cmd.withKeySpecsOfLevel(h.caller.e.entry.level).KeysOf(args, make([][]byte, 0, 8))
 	for _, key := range keys {
 		n += h.SizeOf(key)
 	}
@@ -73,7 +73,7 @@ func (h *scriptHost) storedSize(cmd *Command, args [][]byte) int {
 
 // SizeOf returns the number of elements at key. A string counts one element for every 64 bytes.
 func (h *Pricer) SizeOf(key []byte) int {
-	space := h.caller.e.data.dbs[h.caller.e.data.numberOf(h.db, key)].space
+	space := h.caller.e.data.dbs[h.caller.e.data.keyspaceNumberOf(h.db, key)].space
 	if space == nil {
 		return 0
 	}

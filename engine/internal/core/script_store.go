@@ -89,18 +89,18 @@ func (s *scriptStore) body(sha string) (string, bool) {
 	return el.Value.(*storedScript).body, true
 }
 
-// used marks a script that EVAL has cached as the most recently used, so that it is evicted last.
-func (s *scriptStore) used(sha string) {
+// markUsed marks a script that EVAL has cached as the most recently used, so that it is evicted last.
+func (s *scriptStore) markUsed(sha string) {
 	if el := s.bySHA[sha]; el != nil && !el.Value.(*storedScript).loaded && el != s.evals.Front() {
 		s.beforeChange(sha)
 		s.evals.MoveToFront(el)
 	}
 }
 
-// keep caches a script that EVAL has run, and returns how many least recently used scripts were evicted to make room.
-func (s *scriptStore) keep(sha, body string) (dropped uint64) {
+// cacheEval caches a script that EVAL has run, and returns how many least recently used scripts were evicted to make room.
+func (s *scriptStore) cacheEval(sha, body string) (dropped uint64) {
 	if s.bySHA[sha] != nil {
-		s.used(sha)
+		s.markUsed(sha)
 		return 0
 	}
 	s.beforeChange(sha)
@@ -167,8 +167,8 @@ func (s *scriptStore) removeLibrary(l *library) {
 	}
 }
 
-// sorted returns the libraries in the order of their names.
-func (s *scriptStore) sorted() []*library {
+// sortedLibraries returns the libraries in the order of their names.
+func (s *scriptStore) sortedLibraries() []*library {
 	out := make([]*library, 0, len(s.libraries))
 	for _, l := range s.libraries {
 		out = append(out, l)
@@ -181,8 +181,8 @@ func (s *scriptStore) sorted() []*library {
 type scriptJournal struct {
 	savepoints int // savepoints is the number of unreleased savepoints.
 	// undo holds one function for each change of the script cache since the outermost savepoint.
-	undo   []func()
-	shared bool // a savepoint has the maps of libraries and functions, so a change must copy them
+	undo            []func()
+	sharesLibraries bool // a savepoint has the maps of libraries and functions, so a change must copy them
 }
 
 // scriptSavepoint marks a state of the cached scripts and function libraries to which scriptStore.rollback can return.
@@ -194,7 +194,7 @@ type scriptSavepoint struct {
 func (s *scriptStore) savepoint() scriptSavepoint {
 	j := &s.journal
 	j.savepoints++
-	j.shared = true
+	j.sharesLibraries = true
 	return scriptSavepoint{j.savepoints - 1, len(j.undo), s.libraries, s.functions}
 }
 
@@ -204,15 +204,15 @@ func (s *scriptStore) rollback(p *scriptSavepoint) {
 		undo()
 	}
 	j.undo = slices.Delete(j.undo, p.changes, len(j.undo))
-	s.libraries, s.functions, s.libraryBytes, j.shared = p.libraries, p.functions, -1, true
+	s.libraries, s.functions, s.libraryBytes, j.sharesLibraries = p.libraries, p.functions, -1, true
 }
 
 // release ends a savepoint, and all later ones.
 func (s *scriptStore) release(p *scriptSavepoint) {
 	j := &s.journal
 	if j.savepoints = min(j.savepoints, p.depth); j.savepoints == 0 {
-		j.undo = forget(j.undo)
-		j.shared = false
+		j.undo = resetSlice(j.undo)
+		j.sharesLibraries = false
 	}
 }
 
@@ -266,10 +266,10 @@ func (s *scriptStore) beforeFlush() {
 }
 
 func (s *scriptStore) unshareLibraries() {
-	if s.journal.shared {
+	if s.journal.sharesLibraries {
 		s.libraries = maps.Clone(s.libraries)
 		s.functions = maps.Clone(s.functions)
-		s.journal.shared = false
+		s.journal.sharesLibraries = false
 	}
 }
 
@@ -304,7 +304,7 @@ func (s *scriptStore) snapshot() (out snapshotScripts) {
 	}
 	out.loaded = collect(s.loaded)
 	out.evals = collect(s.evals)
-	out.libraries = s.sorted()
+	out.libraries = s.sortedLibraries()
 	return out
 }
 
@@ -314,7 +314,7 @@ func appendText(dst []byte, s string) []byte {
 
 func (s *snapshotScripts) write(b *blockWriter) {
 	if len(s.loaded)+len(s.evals)+len(s.libraries) > 0 {
-		b.longBlock(blockScripts, s.encode)
+		b.writeLongBlock(blockScripts, s.encode)
 	}
 }
 
@@ -368,7 +368,7 @@ func (s *scriptStore) restore(b *blockReader) {
 	}
 	// The snapshot lists the most recently used script first, and keep adds at the front, so go backwards.
 	for i := len(evals) - 1; i >= 0; i-- {
-		s.keep(lua.SHA1Hex(evals[i]), evals[i])
+		s.cacheEval(lua.SHA1Hex(evals[i]), evals[i])
 	}
 
 	for n := d.count(); n > 0 && b.err == nil; n-- {
@@ -383,6 +383,6 @@ func (s *scriptStore) restore(b *blockReader) {
 		s.addLibrary(l)
 	}
 
-	d.done()
-	b.next()
+	d.expectEnd()
+	b.nextBlock()
 }

@@ -13,27 +13,27 @@ import (
 	"github.com/laurocaetano/foxtail/engine/transcript"
 )
 
-// searching holds three shards with a partitioned database 0, and a reference engine that has all the keys.
-type searching struct {
+// shardedSearch holds three shards with a partitioned database 0, and a reference engine that has all the keys.
+type shardedSearch struct {
 	*shards
-	rnd    *rand.Rand
-	whole  *engine.Engine
-	all    [3]*engine.Engine
-	move   *move // nil unless a slot range is moving
-	moves  uint64
-	proto  int
-	copies int // number of hops that copied index definitions for a query
+	rnd              *rand.Rand
+	reference        *engine.Engine
+	shardEngines     [3]*engine.Engine
+	move             *move // nil unless a slot range is moving
+	moves            uint64
+	proto            int
+	definitionCopies int // number of hops that copied index definitions for a query
 }
 
-func newSearching(t *testing.T) *searching {
-	s := &searching{shards: &shards{t: t, nowMs: 1_700_000_000_000}, rnd: core.TestRand(t), proto: 2}
+func newShardedSearch(t *testing.T) *shardedSearch {
+	s := &shardedSearch{shards: &shards{t: t, nowMs: 1_700_000_000_000}, rnd: core.TestRand(t), proto: 2}
 	option := engine.DefaultOptions()
 	option.HashSeed, option.BuildSteps = [4]uint64{1, 2, 3, 4}, 3
-	s.whole = engine.New(option)
-	for i := range s.all {
+	s.reference = engine.New(option)
+	for i := range s.shardEngines {
 		option.NoDatabases = i > 0
-		s.all[i] = engine.New(option)
-		s.apply(s.all[i], func(b *engine.BatchWriter) { b.Command(0, words("PING")) })
+		s.shardEngines[i] = engine.New(option)
+		s.apply(s.shardEngines[i], func(b *engine.BatchWriter) { b.Command(0, words("PING")) })
 	}
 	return s
 }
@@ -46,17 +46,17 @@ func words(line string) [][]byte {
 	return args
 }
 
-type recording struct {
+type recordingSink struct {
 	replica
 	transcript.Recorder
 }
 
-func (r *recording) Reply(int) engine.Reply { return &r.Recorder }
+func (r *recordingSink) Reply(int) engine.Reply { return &r.Recorder }
 
 // run runs a command on one engine. As in a client session, a long read runs on a ReadView.
-func (s *searching) run(e *engine.Engine, db int, args [][]byte) transcript.Value {
+func (s *shardedSearch) run(e *engine.Engine, db int, args [][]byte) transcript.Value {
 	s.t.Helper()
-	out := &recording{Recorder: transcript.Recorder{Version: s.proto}}
+	out := &recordingSink{Recorder: transcript.Recorder{Version: s.proto}}
 	isInfo := slices.ContainsFunc(args, func(arg []byte) bool { return string(arg) == "FT.INFO" })
 	for isInfo && e.Maintain(1) { // FT.INFO does not wait for the index to be built.
 	}
@@ -82,43 +82,43 @@ func (s *searching) run(e *engine.Engine, db int, args [][]byte) transcript.Valu
 	return replies[0]
 }
 
-// at runs a command on the shard that owns a slot range. If the range is moving, at first advances the move.
-func (s *searching) at(part int, args [][]byte) transcript.Value {
+// runAtOwner runs a command on the shard that owns a slot range. If the range is moving, at first advances the move.
+func (s *shardedSearch) runAtOwner(part int, args [][]byte) transcript.Value {
 	s.t.Helper()
 	for range 1000 {
-		for _, e := range s.all {
+		for _, e := range s.shardEngines {
 			if e.IsHere(part) {
 				return s.run(e, 0, args)
 			}
 		}
-		s.step()
+		s.stepMove()
 	}
 	s.t.Fatalf("no shard has part %d", part)
 	panic("unreachable")
 }
 
-// step advances the partitioning or the current move, or starts to move one of the first slot ranges.
-func (s *searching) step() {
+// stepMove advances the partitioning or the current move, or starts to move one of the first slot ranges.
+func (s *shardedSearch) stepMove() {
 	switch part := engine.PartsFrom + s.rnd.IntN(4); {
-	case !s.all[0].IsCut():
-	case s.all[0].Undivided() > 0:
-		s.apply(s.all[0], func(b *engine.BatchWriter) { b.Divide(2) })
+	case !s.shardEngines[0].IsCut():
+	case s.shardEngines[0].Undivided() > 0:
+		s.apply(s.shardEngines[0], func(b *engine.BatchWriter) { b.Divide(2) })
 	case s.move == nil:
-		s.begin(part, s.all[s.rnd.IntN(3)])
+		s.beginMove(part, s.shardEngines[s.rnd.IntN(3)])
 	case s.move.step(false):
 		s.move = nil
 	}
 }
 
-func (s *searching) begin(db int, to *engine.Engine) {
-	from := s.all[slices.IndexFunc(s.all[:], func(e *engine.Engine) bool { return e.IsHere(db) })]
+func (s *shardedSearch) beginMove(db int, to *engine.Engine) {
+	from := s.shardEngines[slices.IndexFunc(s.shardEngines[:], func(e *engine.Engine) bool { return e.IsHere(db) })]
 	s.moves++
 	if from != to {
 		s.move = &move{shards: s.shards, number: s.moves, db: db, from: from, to: to}
 	}
 }
 
-func (s *searching) endMove() {
+func (s *shardedSearch) endMove() {
 	for s.move != nil && !s.move.step(false) {
 	}
 	s.move = nil
@@ -126,29 +126,29 @@ func (s *searching) endMove() {
 
 // relay passes a search command from shard to shard while slot ranges move, and returns the reply. If copies is false,
 // relay stops before the index definitions are copied to the other shards.
-func (s *searching) relay(args [][]byte, copies bool) transcript.Value {
+func (s *shardedSearch) relay(args [][]byte, copies bool) transcript.Value {
 	s.t.Helper()
 	cmd := engine.Lookup(args[0])
 	for hop := engine.FirstHop(cmd); ; {
 		for range s.rnd.IntN(6) {
-			s.step()
+			s.stepMove()
 		}
-		v := s.at(hop.Part, hop.Wrap(args))
+		v := s.runAtOwner(hop.Part, hop.Wrap(args))
 		if len(v.Elems) != 5 || string(v.Elems[0].Str) != engine.HopWord {
 			return v
 		}
 		e := v.Elems
 		hop = engine.Hop{Part: int(e[1].Int), Writes: e[2].Int != 0, Repeats: e[3].Int != 0, State: e[4].Str}
 		if isCopy := hop.Writes && hop.Repeats; isCopy && !cmd.Flags.Logged() {
-			s.copies++
+			s.definitionCopies++
 		} else if isCopy && !copies {
 			return transcript.Value{}
 		}
 	}
 }
 
-// keysOfFirstParts lists keys in the first slot ranges, which are the ones that the tests move.
-var keysOfFirstParts = func() (keys []string) {
+// keysOfMovingSlotRanges lists keys in the first slot ranges, which are the ones that the tests move.
+var keysOfMovingSlotRanges = func() (keys []string) {
 	for i := 0; len(keys) < 40; i++ {
 		if key := "doc:" + strconv.Itoa(i); engine.PartOf(engine.SlotOf([]byte(key))) < engine.PartsFrom+5 {
 			keys = append(keys, key)
@@ -157,21 +157,21 @@ var keysOfFirstParts = func() (keys []string) {
 	return keys
 }()
 
-func (s *searching) pick(of ...string) string { return of[s.rnd.IntN(len(of))] }
+func (s *shardedSearch) pick(of ...string) string { return of[s.rnd.IntN(len(of))] }
 
-func (s *searching) writeDocument() {
-	key, color, n := s.pick(keysOfFirstParts...), s.pick("red", "green", "blue", "pink"), s.rnd.IntN(9)
+func (s *shardedSearch) writeDocument() {
+	key, color, n := s.pick(keysOfMovingSlotRanges...), s.pick("red", "green", "blue", "pink"), s.rnd.IntN(9)
 	text := strings.Repeat(s.pick("fox ", "foxes ", "owl "), 1+s.rnd.IntN(3)) + s.pick("hare", "wolf", "fog")
 	x, y := s.rnd.IntN(5), s.rnd.IntN(5) // The two digits form a vector of two bytes.
 	args := words(s.pick("DEL "+key, fmt.Sprintf("HSET %s color %s n %d text %q v %d%d", key, color, n, text, x, y),
 		fmt.Sprintf("HSET %s color %s text %q", key, color, text),
 		fmt.Sprintf(`JSON.SET %s $ '{"color":%q,"n":%d,"text":%q,"v":[[5%d,50],[50,5%d]]}'`,
 			key, color, n, text, x, y)))
-	s.run(s.whole, 0, args)
-	s.at(engine.PartOf(engine.SlotOf([]byte(key))), args)
+	s.run(s.reference, 0, args)
+	s.runAtOwner(engine.PartOf(engine.SlotOf([]byte(key))), args)
 }
 
-func (s *searching) changeIndex() string {
+func (s *shardedSearch) changeIndex() string {
 	const vector = " 6 TYPE INT8 DIM 2 DISTANCE_METRIC L2"
 	index := s.pick("a", "b")
 	return s.pick(
@@ -184,7 +184,7 @@ func (s *searching) changeIndex() string {
 		s.pick("FT.ALIASDEL alias", "FT.DROPINDEX "+index, "FT.DROPINDEX "+index+" DD"))
 }
 
-func (s *searching) query() string {
+func (s *shardedSearch) query() string {
 	index := s.pick("a", "b", "alias")
 	if s.rnd.IntN(5) == 0 {
 		return s.pick("FT._LIST", "FT.INFO "+index, "FT.TAGVALS "+index+" color", "FT.EXPLAIN "+index+" fox")
@@ -207,8 +207,8 @@ func (s *searching) query() string {
 		order, s.pick("", "LIMIT 0 0", "LIMIT 2 3", "LIMIT 0 100", "LIMIT 50 5"))
 }
 
-// sameInfo returns the fields of an FT.INFO reply that do not depend on how the keys are spread over shards.
-func sameInfo(v transcript.Value) (same transcript.Value) {
+// shardIndependentInfo returns the fields of an FT.INFO reply that do not depend on how the keys are spread over shards.
+func shardIndependentInfo(v transcript.Value) (same transcript.Value) {
 	same.Kind, same.Str = v.Kind, v.Str
 	for i := 0; i+1 < len(v.Elems); i += 2 {
 		if slices.Contains([]string{"index_name", "attributes", "num_docs"}, string(v.Elems[i].Str)) {
@@ -218,14 +218,14 @@ func sameInfo(v transcript.Value) (same transcript.Value) {
 	return same
 }
 
-func (s *searching) compareReply(line string, copies bool) {
+func (s *shardedSearch) compareReply(line string, copies bool) {
 	s.t.Helper()
 	// FT.DROPINDEX with DD may need to copy definitions before it drops the index, so stopping at that copy would leave
 	// the index in place.
 	copies = copies || strings.HasSuffix(line, " DD")
-	want, got := s.run(s.whole, 0, words(line)), s.relay(words(line), copies)
+	want, got := s.run(s.reference, 0, words(line)), s.relay(words(line), copies)
 	if strings.HasPrefix(line, "FT.INFO") {
-		want, got = sameInfo(want), sameInfo(got)
+		want, got = shardIndependentInfo(want), shardIndependentInfo(got)
 	}
 	if copies && got.String() != want.String() {
 		s.t.Fatalf("%s:\n%s\nOne shard replies:\n%s", line, got, want)
@@ -238,11 +238,11 @@ func (s *searching) compareReply(line string, copies bool) {
 func TestShardedSearchMatchesSingleEngine(t *testing.T) {
 	copies := 0
 	for range core.Repeats(3, 30) {
-		s := newSearching(t)
+		s := newShardedSearch(t)
 		for i := range 700 {
 			switch s.proto = 2 + s.rnd.IntN(2); {
 			case i == 100:
-				s.apply(s.all[0], (*engine.BatchWriter).Cut)
+				s.apply(s.shardEngines[0], (*engine.BatchWriter).Cut)
 			case i%10 == 0:
 				s.compareReply(s.changeIndex(), s.rnd.IntN(2) == 0)
 			case i%2 == 0:
@@ -251,26 +251,26 @@ func TestShardedSearchMatchesSingleEngine(t *testing.T) {
 				s.writeDocument()
 			}
 		}
-		for _, e := range s.all {
+		for _, e := range s.shardEngines {
 			if err := engine.CheckIndexes(e); err != nil {
 				t.Fatal(err)
 			}
 		}
-		copies += s.copies
-		s.compareGathered()
+		copies += s.definitionCopies
+		s.compareMergedShards()
 	}
 	if copies == 0 {
 		t.Error("no query has met a shard without the definition")
 	}
 }
 
-// compareGathered merges all shards into one engine, as a restore does, and compares it with the reference engine.
-func (s *searching) compareGathered() {
+// compareMergedShards merges all shards into one engine, as a restore does, and compares it with the reference engine.
+func (s *shardedSearch) compareMergedShards() {
 	s.endMove()
 	first := s.rnd.IntN(3)
-	into := &engine.Gathered{Engine: s.all[first]}
+	into := &engine.Gathered{Engine: s.shardEngines[first]}
 	for i := range 2 {
-		from := &engine.Gathered{Engine: s.all[(first+1+i)%3]}
+		from := &engine.Gathered{Engine: s.shardEngines[(first+1+i)%3]}
 		for number, holding := range from.Holdings() {
 			if !holding.Here {
 				continue
@@ -282,14 +282,14 @@ func (s *searching) compareGathered() {
 	}
 	into.Engine.Detach()
 	for _, line := range []string{"FT._LIST", "FT.SEARCH a * LIMIT 0 99", "FT.SEARCH b *", "FT.SEARCH alias *"} {
-		got, want := s.run(into.Engine, 0, words(line)), s.run(s.whole, 0, words(line))
+		got, want := s.run(into.Engine, 0, words(line)), s.run(s.reference, 0, words(line))
 		if got.String() != want.String() {
 			s.t.Fatalf("%s after a restore:\n%s\nOne shard replies:\n%s", line, got, want)
 		}
 	}
 }
 
-func (s *searching) want(e *engine.Engine, db int, line, reply string) {
+func (s *shardedSearch) want(e *engine.Engine, db int, line, reply string) {
 	s.t.Helper()
 	if got := strings.Join(strings.Fields(s.run(e, db, words(line)).String()), " "); !strings.Contains(got, reply) {
 		s.t.Errorf("%s: got %s, want %s", line, got, reply)
@@ -297,8 +297,8 @@ func (s *searching) want(e *engine.Engine, db int, line, reply string) {
 }
 
 func TestIndexesMoveWithTheirDatabase(t *testing.T) {
-	s := newSearching(t)
-	a, b := s.all[0], s.all[1]
+	s := newShardedSearch(t)
+	a, b := s.shardEngines[0], s.shardEngines[1]
 	s.apply(a, func(b *engine.BatchWriter) { b.Feed(engine.FeedOn) })
 	s.want(a, 3, "HSET doc color red", "1")
 	s.want(a, 3, "FT.CREATE colors SCHEMA color TAG", "OK")
@@ -308,7 +308,7 @@ func TestIndexesMoveWithTheirDatabase(t *testing.T) {
 	if sent := strings.ToUpper(string(a.FeedLog().After(0))); strings.Contains(sent, "FT.") {
 		t.Errorf("replicas get %q", sent)
 	}
-	s.begin(3, b)
+	s.beginMove(3, b)
 	s.endMove()
 	s.want(b, 3, "FT.SEARCH paints @color:{red} NOCONTENT", `1) (integer) 1 2) "doc"`)
 	s.want(a, 3, "FT._LIST", string(engine.ErrElsewhere))
@@ -316,19 +316,19 @@ func TestIndexesMoveWithTheirDatabase(t *testing.T) {
 		t.Error("the old shard keeps a definition")
 	}
 	s.want(b, 3, "FT.DROPINDEX colors", "OK")
-	s.begin(3, a)
+	s.beginMove(3, a)
 	s.endMove()
 	s.want(a, 3, "FT._LIST", "empty")
 }
 
 func TestShardsWithPartsOfAnIndex(t *testing.T) {
-	s := newSearching(t)
-	a, b, part := s.all[0], s.all[1], engine.PartOf(engine.SlotOf([]byte("key")))
+	s := newShardedSearch(t)
+	a, b, part := s.shardEngines[0], s.shardEngines[1], engine.PartOf(engine.SlotOf([]byte("key")))
 	s.want(a, 0, "HSET key color red", "1")
 	s.want(a, 0, "FT.CREATE colors SCHEMA color TAG", "OK")
 	s.apply(a, (*engine.BatchWriter).Cut)
-	s.step()
-	s.begin(part, b)
+	s.stepMove()
+	s.beginMove(part, b)
 	s.endMove()
 	for _, e := range []*engine.Engine{a, b} {
 		s.want(e, 0, "FT.SEARCH colors *", string(engine.ErrElsewhere))
@@ -350,13 +350,13 @@ func TestShardsWithPartsOfAnIndex(t *testing.T) {
 	// definitions on shard a.
 	s.want(b, 0, "FLUSHDB", "OK")
 	s.want(b, 0, "HSET key color blue", "1")
-	s.begin(part, a)
+	s.beginMove(part, a)
 	s.endMove()
 	s.want(a, 0, "FT.SEARCH colors @color:{blue} NOCONTENT", `1) (integer) 1 2) "key"`)
 
-	s.begin(part, b)
+	s.beginMove(part, b)
 	s.endMove()
-	s.begin(part, a)
+	s.beginMove(part, a)
 	s.endMove()
 	if core.HasIndexes(b) {
 		t.Error("a shard without parts keeps a definition")
@@ -366,15 +366,15 @@ func TestShardsWithPartsOfAnIndex(t *testing.T) {
 // A change of index definitions sends a shard only that change and any changes that the shard has missed, however many
 // indexes exist.
 func TestIndexDefinitionUpdatesBetweenShardsAreSmall(t *testing.T) {
-	s := newSearching(t)
-	a, b := s.all[0], s.all[1]
+	s := newShardedSearch(t)
+	a, b := s.shardEngines[0], s.shardEngines[1]
 	s.apply(a, (*engine.BatchWriter).Cut)
-	s.begin(engine.PartsFrom+10, b)
+	s.beginMove(engine.PartsFrom+10, b)
 	s.endMove()
 	change := func(line string, copies bool) {
 		args := words(line)
 		for hop := engine.FirstHop(engine.Lookup(args[0])); copies || hop.State == nil; {
-			e := s.at(hop.Part, hop.Wrap(args)).Elems
+			e := s.runAtOwner(hop.Part, hop.Wrap(args)).Elems
 			if len(e) != 5 {
 				break
 			}
@@ -401,15 +401,15 @@ func TestIndexDefinitionUpdatesBetweenShardsAreSmall(t *testing.T) {
 
 // The matching documents are too large to keep in memory between the hops, so each shard loads most of them twice.
 func TestLargeSearchOverShardsRespectsFreeMemory(t *testing.T) {
-	s := newSearching(t)
-	a, b, body := s.all[0], s.all[1], strings.Repeat("x", 1<<20)
+	s := newShardedSearch(t)
+	a, b, body := s.shardEngines[0], s.shardEngines[1], strings.Repeat("x", 1<<20)
 	s.apply(a, (*engine.BatchWriter).Cut)
 	s.want(a, 0, "FT.CREATE i SCHEMA n NUMERIC", "OK")
-	s.begin(engine.PartOf(engine.SlotOf([]byte("b"))), b)
+	s.beginMove(engine.PartOf(engine.SlotOf([]byte("b"))), b)
 	s.endMove()
 	key := func(i int) string { return fmt.Sprintf("{%c}%d", "aab"[i%3], i) }
 	for i := range 27 {
-		s.run(s.all[i%3/2], 0, append(words(fmt.Sprintf("HSET %s n %d body", key(i), i)), []byte(body+key(i))))
+		s.run(s.shardEngines[i%3/2], 0, append(words(fmt.Sprintf("HSET %s n %d body", key(i), i)), []byte(body+key(i))))
 	}
 	a.SetLimit(engine.MemoryLimit{Bytes: 1 << 20})
 	search := func(count int) (v transcript.Value) {
@@ -451,7 +451,7 @@ func (r *streamedRecorder) BulkInPieces(_ int, write func(emit func([]byte))) {
 	r.Bulk(all)
 }
 
-func (s *searching) aggregation() string {
+func (s *shardedSearch) aggregation() string {
 	const inRange = "@v:[VECTOR_RANGE 9 $b]=>{$YIELD_DISTANCE_AS: d}"
 	query := s.pick("*", "*", "fo*", "~owl @color:{green|red}", "*=>[KNN 7 @v $b AS d]", inRange+" | owl")
 	reducer := func(name string) string {
@@ -474,17 +474,17 @@ func (s *searching) aggregation() string {
 func TestShardedAggregationsMatchSingleShard(t *testing.T) {
 	const vector = " VECTOR FLAT 6 TYPE INT8 DIM 2 DISTANCE_METRIC L2"
 	for range core.Repeats(1, 20) {
-		s, answered := newSearching(t), 0
+		s, answered := newShardedSearch(t), 0
 		s.compareReply("FT.CREATE h SCHEMA color TAG n NUMERIC text TEXT v"+vector, true)
 		s.compareReply("FT.CREATE j ON JSON SCHEMA $.color AS color TAG SORTABLE $.n AS n NUMERIC "+
 			"$.text AS text TEXT $.v[*] AS v"+vector, true)
-		s.apply(s.all[0], (*engine.BatchWriter).Cut)
+		s.apply(s.shardEngines[0], (*engine.BatchWriter).Cut)
 		for range 200 {
 			s.writeDocument()
 			line := s.aggregation()
 			s.proto = 2 + s.rnd.IntN(2)
 			s.compareReply(line, true)
-			if len(s.run(s.whole, 0, words(line)).Elems) > 1 {
+			if len(s.run(s.reference, 0, words(line)).Elems) > 1 {
 				answered++
 			}
 		}
@@ -497,15 +497,15 @@ func TestShardedAggregationsMatchSingleShard(t *testing.T) {
 // With many documents, an aggregation reads them in keyspace order, and sorts them by prefixes of their values. The
 // names share a long prefix to test that sort.
 func TestAggregationOfManyDocuments(t *testing.T) {
-	s := newSearching(t)
-	s.want(s.whole, 0, "FT.CREATE i PREFIX 2 doc:a doc:b SCHEMA name TAG n NUMERIC", "OK")
-	s.want(s.whole, 0, "FT.CREATE a PREFIX 1 doc:a SCHEMA name TAG n NUMERIC", "OK")
-	s.want(s.whole, 0, "SET doc:a-string x", "OK")
+	s := newShardedSearch(t)
+	s.want(s.reference, 0, "FT.CREATE i PREFIX 2 doc:a doc:b SCHEMA name TAG n NUMERIC", "OK")
+	s.want(s.reference, 0, "FT.CREATE a PREFIX 1 doc:a SCHEMA name TAG n NUMERIC", "OK")
+	s.want(s.reference, 0, "SET doc:a-string x", "OK")
 	var names []string
 	var numbers []int
 	for _, i := range s.rnd.Perm(1500) {
 		name := fmt.Sprintf("Long-prefix-%d", i*7919)
-		s.run(s.whole, 0, words(fmt.Sprintf("HSET doc:%c%d name %s n %d", "abc"[i%3], i, name, i-700)))
+		s.run(s.reference, 0, words(fmt.Sprintf("HSET doc:%c%d name %s n %d", "abc"[i%3], i, name, i-700)))
 		if i%3 != 2 && i >= 100 {
 			names, numbers = append(names, name), append(numbers, i-700)
 		}
@@ -516,7 +516,7 @@ func TestAggregationOfManyDocuments(t *testing.T) {
 		"GROUPBY 1 @name": names, "SORTBY 1 @name MAX 2000": names, "SORTBY 2 @n DESC MAX 400": numbers[:400],
 	} {
 		var got []string
-		for _, row := range s.run(s.whole, 0, words(`FT.AGGREGATE i "@n:[-600 inf]" `+steps)).Elems[1:] {
+		for _, row := range s.run(s.reference, 0, words(`FT.AGGREGATE i "@n:[-600 inf]" `+steps)).Elems[1:] {
 			got = append(got, string(row.Elems[1].Str))
 		}
 		if fmt.Sprint(got) != fmt.Sprint(want) {
@@ -525,16 +525,16 @@ func TestAggregationOfManyDocuments(t *testing.T) {
 	}
 	const sum = "FT.AGGREGATE a * GROUPBY 0 REDUCE COUNT_DISTINCT 1 name AS d REDUCE SUM 1 n AS s REDUCE COUNT 0 AS c"
 	const want = `"d" => "500" 2# "s" => "24250" 3# "c" => "500"`
-	s.want(s.whole, 0, sum, want)
-	s.want(s.whole, 0, "HSET doc:a-failure name x n none", "2")
-	s.want(s.whole, 0, sum, want)
+	s.want(s.reference, 0, sum, want)
+	s.want(s.reference, 0, "HSET doc:a-failure name x n none", "2")
+	s.want(s.reference, 0, sum, want)
 }
 
 func TestAggregationThatMultipliesEndsWithError(t *testing.T) {
-	s := newSearching(t)
-	s.want(s.whole, 0, "FT.CREATE i SCHEMA t TEXT", "OK")
-	s.want(s.whole, 0, "HSET k t fox", "1")
+	s := newShardedSearch(t)
+	s.want(s.reference, 0, "FT.CREATE i SCHEMA t TEXT", "OK")
+	s.want(s.reference, 0, "HSET k t fox", "1")
 	doubling := `APPLY "format('%s%s', @t, @t)" AS t `
-	s.want(s.whole, 0, "FT.AGGREGATE i * LOAD 1 t "+strings.Repeat(doubling, 60), "too many bytes for one row")
-	s.want(s.whole, 0, "FT.AGGREGATE i * "+strings.Repeat("APPLY 1 AS x ", 1001), "is limited to 1000 steps")
+	s.want(s.reference, 0, "FT.AGGREGATE i * LOAD 1 t "+strings.Repeat(doubling, 60), "too many bytes for one row")
+	s.want(s.reference, 0, "FT.AGGREGATE i * "+strings.Repeat("APPLY 1 AS x ", 1001), "is limited to 1000 steps")
 }

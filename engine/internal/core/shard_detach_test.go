@@ -14,8 +14,8 @@ import (
 // detachedData counts the data in the detached copy of a shard.
 type detachedData struct{ keys, indexes, changeStreams int }
 
-// detached counts the data that a cluster would have if it were restored from a backup of the shard e alone.
-func (m *move) detached(e *engine.Engine) (has detachedData) {
+// countDetachedData counts the data that a cluster would have if it were restored from a backup of the shard e alone.
+func (m *move) countDetachedData(e *engine.Engine) (has detachedData) {
 	m.t.Helper()
 	e, err := sessiontest.Reopen(e)
 	if err != nil {
@@ -27,7 +27,7 @@ func (m *move) detached(e *engine.Engine) (has detachedData) {
 	if db >= engine.PartsFrom {
 		db = 0
 	}
-	has.keys = keysOf(e, db)
+	has.keys = keyCount(e, db)
 
 	frozen := e.Snapshot()
 	frozen.EachIndex(func(int, *search.Definition, []string) { has.indexes++ })
@@ -68,7 +68,7 @@ func TestDetachedShardHasExactlyTheDataThatItOwns(t *testing.T) {
 		}
 		m.db = number
 
-		all, none := m.detached(m.from), detachedData{}
+		all, none := m.countDetachedData(m.from), detachedData{}
 		if all.keys < 50 || all.indexes != 1 || (all.changeStreams == 1) == (number == part) {
 			t.Fatalf("keyspace %d has %+v before the move", number, all)
 		}
@@ -87,7 +87,7 @@ func TestDetachedShardHasExactlyTheDataThatItOwns(t *testing.T) {
 			if m.to.IsHere(number) {
 				wantTo = all
 			}
-			if from, to := m.detached(m.from), m.detached(m.to); from != wantFrom || to != wantTo {
+			if from, to := m.countDetachedData(m.from), m.countDetachedData(m.to); from != wantFrom || to != wantTo {
 				t.Fatalf("keyspace %d: the shards have %+v and %+v, want %+v and %+v",
 					number, from, to, wantFrom, wantTo)
 			}

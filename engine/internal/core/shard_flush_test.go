@@ -45,7 +45,7 @@ func TestFlushallInAScriptOrTransactionNeedsAllData(t *testing.T) {
 	for _, test := range []struct {
 		level       int
 		reply, keys string
-	}{{feature.WholeFlushall - 1, "+OK", ":0"}, {feature.WholeFlushall, apart, ":1"}} {
+	}{{feature.WholeFlushall - 1, "+OK", ":0"}, {feature.WholeFlushall, crossShardReply, ":1"}} {
 		s := newSenderShard(t, test.level)
 		s.batch.Forget(7, 3)
 		s.expect("+OK")
@@ -56,7 +56,7 @@ func TestFlushallInAScriptOrTransactionNeedsAllData(t *testing.T) {
 		s.expect(test.reply)
 		s.addOnce(script)
 		s.expect(test.reply)
-		s.wantIn(0, "DBSIZE", test.keys)
+		s.wantInDB(0, "DBSIZE", test.keys)
 
 		s.batch.Take(8, 3)
 		s.batch.Command(0, args(script))
@@ -68,7 +68,7 @@ func TestFlushInsideOnceRunsAfterAHandover(t *testing.T) {
 	for _, test := range []struct {
 		level               int
 		during, after, keys string
-	}{{feature.WholeFlushall - 1, apart, apart, ":1"}, {feature.WholeFlushall, elsewhere, "+OK", ":0"}} {
+	}{{feature.WholeFlushall - 1, crossShardReply, crossShardReply, ":1"}, {feature.WholeFlushall, unownedReply, "+OK", ":0"}} {
 		s := newSenderShard(t, test.level)
 		s.addOnce("FLUSHALL")
 		s.expect(test.during)
@@ -76,6 +76,6 @@ func TestFlushInsideOnceRunsAfterAHandover(t *testing.T) {
 		s.batch.Forget(7, 3)
 		s.addOnce("FLUSHALL")
 		s.expect("+OK\r\n" + test.after)
-		s.wantIn(0, "DBSIZE", test.keys)
+		s.wantInDB(0, "DBSIZE", test.keys)
 	}
 }

@@ -24,8 +24,8 @@ func largeKeyBytes() int {
 	return 3 << 20
 }
 
-// noise returns a text that LZF cannot shorten much.
-func noise(seed, n int) string {
+// incompressibleText returns a text that LZF cannot shorten much.
+func incompressibleText(seed, n int) string {
 	b, x := make([]byte, n), uint64(seed)*2+1
 	for i := range b {
 		x = x*6364136223846793005 + 1442695040888963407
@@ -37,59 +37,59 @@ func noise(seed, n int) string {
 // largeKey describes the commands that build a large key named k. In the repeated command each, # stands for a number
 // and PAD for filler bytes. In the command once, ALL stands for a string of the key's full size.
 type largeKey struct {
-	name       string
-	once, each []string
+	name                          string
+	setupCommand, repeatedCommand []string
 }
 
 var keysOfEachType = []largeKey{
-	{name: "string", once: []string{"SET k ALL"}},
-	{name: "hash", each: []string{"HSET k f# PAD"}},
-	{name: "hash with deadlines", each: []string{"HSETEX k EX 1000# FIELDS 1 f# PAD"}},
-	{name: "hash with one value", once: []string{"HSET k a b f ALL"}},
-	{name: "list", each: []string{"RPUSH k PAD"}},
-	{name: "list with one element", once: []string{"RPUSH k a ALL b"}},
-	{name: "set", each: []string{"SADD k PAD"}},
-	{name: "set with one member", once: []string{"SADD k a ALL"}},
-	{name: "sorted set", each: []string{"ZADD k # PAD"}},
-	{name: "stream", once: []string{"XGROUP CREATE k g 0 MKSTREAM"},
-		each: []string{"XADD k IDMP p# i# * f PAD", "XREADGROUP GROUP g c# STREAMS k >"}},
-	{name: "stream with one entry", once: []string{"XADD k 1-1 f ALL"}},
-	{name: "JSON array", once: []string{`JSON.SET k $ {"a":[]}`}, each: []string{`JSON.ARRAPPEND k $.a [#,"PAD\n"]`}},
-	{name: "JSON object", once: []string{`JSON.SET k $ {}`}, each: []string{`JSON.SET k $.m# "PAD"`}},
-	{name: "JSON string", once: []string{`JSON.SET k $ ["ALL"]`}},
-	{name: "vector set", each: []string{`VADD k VALUES 3 # 2 1 e# SETATTR {"s":"PAD"}`}},
+	{name: "string", setupCommand: []string{"SET k ALL"}},
+	{name: "hash", repeatedCommand: []string{"HSET k f# PAD"}},
+	{name: "hash with deadlines", repeatedCommand: []string{"HSETEX k EX 1000# FIELDS 1 f# PAD"}},
+	{name: "hash with one value", setupCommand: []string{"HSET k a b f ALL"}},
+	{name: "list", repeatedCommand: []string{"RPUSH k PAD"}},
+	{name: "list with one element", setupCommand: []string{"RPUSH k a ALL b"}},
+	{name: "set", repeatedCommand: []string{"SADD k PAD"}},
+	{name: "set with one member", setupCommand: []string{"SADD k a ALL"}},
+	{name: "sorted set", repeatedCommand: []string{"ZADD k # PAD"}},
+	{name: "stream", setupCommand: []string{"XGROUP CREATE k g 0 MKSTREAM"},
+		repeatedCommand: []string{"XADD k IDMP p# i# * f PAD", "XREADGROUP GROUP g c# STREAMS k >"}},
+	{name: "stream with one entry", setupCommand: []string{"XADD k 1-1 f ALL"}},
+	{name: "JSON array", setupCommand: []string{`JSON.SET k $ {"a":[]}`}, repeatedCommand: []string{`JSON.ARRAPPEND k $.a [#,"PAD\n"]`}},
+	{name: "JSON object", setupCommand: []string{`JSON.SET k $ {}`}, repeatedCommand: []string{`JSON.SET k $.m# "PAD"`}},
+	{name: "JSON string", setupCommand: []string{`JSON.SET k $ ["ALL"]`}},
+	{name: "vector set", repeatedCommand: []string{`VADD k VALUES 3 # 2 1 e# SETATTR {"s":"PAD"}`}},
 }
 
 func (k largeKey) build(t *testing.T) *node {
 	const padBytes = 1000
 	n := newNode(t)
-	for _, line := range k.once {
+	for _, line := range k.setupCommand {
 		if before, after, ok := strings.Cut(line, "ALL"); ok {
-			line = before + noise(0, largeKeyBytes()) + after
+			line = before + incompressibleText(0, largeKeyBytes()) + after
 		}
 		n.batch.Command(0, bytes.Split([]byte(line), []byte(" ")))
 	}
 	for i := range largeKeyBytes() / padBytes {
-		for _, line := range k.each {
+		for _, line := range k.repeatedCommand {
 			a := args(strings.ReplaceAll(line, "#", fmt.Sprint(i)))
 			for j := range a {
 				if bytes.Contains(a[j], []byte("PAD")) {
-					a[j] = bytes.Replace(a[j], []byte("PAD"), []byte(noise(i, padBytes)), 1)
+					a[j] = bytes.Replace(a[j], []byte("PAD"), []byte(incompressibleText(i, padBytes)), 1)
 				}
 			}
 			n.batch.Command(0, a)
 		}
 	}
 	n.apply()
-	if size := n.record("k").Size(); size < largeKeyBytes()*9/10 {
+	if size := n.recordOf("k").Size(); size < largeKeyBytes()*9/10 {
 		t.Fatalf("the key has %d bytes: %.100q", size, n.reply.out)
 	}
 	n.log, n.batch, n.reply.out = nil, BatchWriter{}, nil
 	return n
 }
 
-func (n *node) record(key string) Record {
-	rec, found := n.e.data.space(0).Get([]byte(key))
+func (n *node) recordOf(key string) Record {
+	rec, found := n.e.data.spaceForWrite(0).Get([]byte(key))
 	if !found {
 		n.t.Fatalf("there is no key %s", key)
 	}
@@ -155,7 +155,7 @@ func checkWritesInPieces(t *testing.T, n *node) {
 	for what, write := range map[string]func() (int64, error){
 		"a snapshot":  func() (int64, error) { return s.WriteTo(io.Discard) },
 		"an RDB file": func() (int64, error) { return s.WriteRDBForFoxtail(io.Discard) },
-		"a digest":    func() (int64, error) { newStateDigest().finish(n.record("k")); return 0, nil },
+		"a digest":    func() (int64, error) { newStateDigest().finish(n.recordOf("k")); return 0, nil },
 	} {
 		var err error
 		if got := allocatedBy(func() { _, err = write() }); got > most && !hasRaceDetector() || err != nil {
@@ -165,8 +165,8 @@ func checkWritesInPieces(t *testing.T, n *node) {
 	if _, err := s.WriteRDB(&rdb, false); err != nil {
 		t.Fatal(err)
 	}
-	payload := value.AppendRDBValue(nil, n.record("k"))
-	if _, isStream := n.record("k").Object().(*value.Stream); isStream {
+	payload := value.AppendRDBValue(nil, n.recordOf("k"))
+	if _, isStream := n.recordOf("k").Object().(*value.Stream); isStream {
 		// An RDB file encodes consumers in a newer format, so compare only the first half.
 		payload = payload[:len(payload)/2]
 	}
@@ -177,8 +177,8 @@ func checkWritesInPieces(t *testing.T, n *node) {
 
 func checkRestoresInPieces(t *testing.T, n *node, k largeKey) {
 	data := snapshotBytes(t, n.e)
-	if obj := n.record("k").Object(); obj != nil {
-		codec, _ := value.CodecOf(value.TypeOf(n.record("k")))
+	if obj := n.recordOf("k").Object(); obj != nil {
+		codec, _ := value.CodecOf(value.TypeOf(n.recordOf("k")))
 		if !bytes.Contains(data, codec.Encode(nil, obj)) {
 			t.Error("the pieces differ from the whole encoding")
 		}
@@ -215,8 +215,8 @@ func checkRestoresInPieces(t *testing.T, n *node, k largeKey) {
 func TestLargeScriptAndLockSnapshotsUseBoundedMemory(t *testing.T) {
 	n := newNode(t)
 	for i := range 400 {
-		n.batch.Command(0, argsOf("LOCK", noise(i, 5000), "100000"))
-		n.batch.Command(0, argsOf("SCRIPT", "LOAD", "return 1 --"+noise(i, 5000+i/399*300_000)))
+		n.batch.Command(0, argsOf("LOCK", incompressibleText(i, 5000), "100000"))
+		n.batch.Command(0, argsOf("SCRIPT", "LOAD", "return 1 --"+incompressibleText(i, 5000+i/399*300_000)))
 	}
 	n.apply()
 	if n.e.locks.len() != 400 || n.e.scripts.loaded.Len() != 400 {

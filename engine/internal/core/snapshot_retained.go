@@ -13,7 +13,7 @@ func (b *Bounds) Retained(s *Snapshot) (r keyspace.Retained) {
 		return slices.ContainsFunc(b.memory.data.dbs, func(d database) bool { return frozen.IsOf(d.space) })
 	}
 	if s == nil {
-		return b.viewed.retained(isLive)
+		return b.viewSnapshots.retained(isLive)
 	}
 	for i := range s.dbs {
 		r.Add(retainedBy(s.dbs[i].space, isLive))

@@ -14,7 +14,7 @@ func TestSnapshotReportsRetainedMemory(t *testing.T) {
 	set := func(n int, version uint64) {
 		for i := range n {
 			val := bytes.Repeat([]byte{1}, size)
-			e.data.space(0).Set(fmt.Append(nil, i), val, keyspace.SetOptions{Version: version})
+			e.data.spaceForWrite(0).Set(fmt.Append(nil, i), val, keyspace.SetOptions{Version: version})
 		}
 	}
 	set(keys, 1)

@@ -182,13 +182,13 @@ func TestSnapshotIsIsolatedFromLaterWrites(t *testing.T) {
 func TestSnapshotIsIsolatedFromWritesToMovedKeys(t *testing.T) {
 	n := newNode(t)
 	for i := range 2000 {
-		n.in(0, fmt.Sprintf("HSET h field:%d v", i))
+		n.doInDB(0, fmt.Sprintf("HSET h field:%d v", i))
 	}
 	want := snapshotBytes(t, n.e)
 	s := n.e.Snapshot()
 	defer s.Release()
-	n.wantIn(0, "MOVE h 1", ":1")
-	n.wantIn(1, "HSET h field:1 changed", ":0")
+	n.wantInDB(0, "MOVE h 1", ":1")
+	n.wantInDB(1, "HSET h field:1 changed", ":0")
 	var got bytes.Buffer
 	if _, err := s.WriteTo(&got); err != nil {
 		t.Fatal(err)
@@ -231,10 +231,10 @@ func FuzzRestore(f *testing.F) {
 	f.Fuzz(func(t *testing.T, header, database, keys []byte) {
 		var data bytes.Buffer
 		b := newBlockWriter(&data)
-		b.block(blockHeader, header, nil)
-		b.block(blockDatabase, database, nil)
-		b.block(blockKeys, keys, nil)
-		b.block(blockEnd, []byte{3, 1}, nil)
+		b.writeBlock(blockHeader, header, nil)
+		b.writeBlock(blockDatabase, database, nil)
+		b.writeBlock(blockKeys, keys, nil)
+		b.writeBlock(blockEnd, []byte{3, 1}, nil)
 		e, err := Restore(Options{}, &data)
 		if err == nil {
 			if _, err := e.Snapshot().WriteTo(io.Discard); err != nil {

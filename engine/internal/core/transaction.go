@@ -2,13 +2,13 @@ package core
 
 import "github.com/laurocaetano/foxtail/engine/value"
 
-// multiRoom holds the buffers for decoding a MULTI block, which are reused between transactions.
-type multiRoom struct {
+// execBuffers holds the buffers for decoding a MULTI block, which are reused between transactions.
+type execBuffers struct {
 	watches []Watch
 	queued  []Queued
 	args    [][]byte
 
-	isLoaded bool // all keys of the transaction have been prefetched
+	isPrefetched bool // all keys of the transaction have been prefetched
 }
 
 // applyExec runs a MULTI block, or nothing if a watched key has changed. It decodes the whole
@@ -20,15 +20,15 @@ func (e *Engine) applyExec(r *batchReader, sink Sink, op int) {
 		e.prefetched.loadAhead(r, start, db)
 	}
 	// execAll need not prefetch the keys again if the prefetched group covers the whole transaction.
-	e.multi.isLoaded = start < r.prefetchedTo
+	e.execBuffers.isPrefetched = start < r.prefetchedTo
 
-	watches := e.multi.watches[:0]
+	watches := e.execBuffers.watches[:0]
 	for n := r.count(); n > 0 && r.err == nil; n-- {
 		watches = append(watches, Watch{DB: r.db(), Key: r.bytes(), Index: r.uint()})
 	}
 
-	queued := e.multi.queued[:0]
-	args := e.multi.args[:0]
+	queued := e.execBuffers.queued[:0]
+	args := e.execBuffers.args[:0]
 	for n := r.count(); n > 0 && r.err == nil; n-- {
 		from := len(args)
 		var db int
@@ -38,15 +38,15 @@ func (e *Engine) applyExec(r *batchReader, sink Sink, op int) {
 
 	if r.err == nil {
 		// Permissions are checked again only if the users have changed since the node accepted the transaction.
-		if reply := sink.Reply(op); e.Gate.renewed == nil || !e.Gate.refusesExec(queued, reply) {
+		if reply := sink.Reply(op); e.Gate.recheckPermit == nil || !e.Gate.refusesExec(queued, reply) {
 			if s, ok := sink.(WatchSink); ok && len(watches) > 0 {
 				reportWatches(s, &e.data, e.entry.origin, watches)
 			}
-			e.exec(watches, queued, reply)
+			e.execUnlessChanged(watches, queued, reply)
 		}
 	}
 
-	e.multi.watches, e.multi.queued, e.multi.args = forget(watches), forget(queued), forget(args)
+	e.execBuffers.watches, e.execBuffers.queued, e.execBuffers.args = resetSlice(watches), resetSlice(queued), resetSlice(args)
 }
 
 // changesReportedMax limits how many modified watched keys of one transaction are reported to a WatchSink.
@@ -55,7 +55,7 @@ const changesReportedMax = 8
 func reportWatches(s WatchSink, ds *dataset, origin uint64, watches []Watch) {
 	changed := 0
 	for i := 0; i < len(watches) && changed < changesReportedMax; i++ {
-		if !ds.unchanged(watches[i : i+1]) {
+		if !ds.areWatchesUnchanged(watches[i : i+1]) {
 			changed++
 			s.WatchFailed(origin, watches[i])
 		}
@@ -65,7 +65,7 @@ func reportWatches(s WatchSink, ds *dataset, origin uint64, watches []Watch) {
 	}
 }
 
-func (e *Engine) exec(watches []Watch, queued []Queued, reply Reply) {
+func (e *Engine) execUnlessChanged(watches []Watch, queued []Queued, reply Reply) {
 	if len(queued) > 0 && IsOnce(queued[0].Args) {
 		e.execOnce(watches, queued, reply)
 		return
@@ -74,7 +74,7 @@ func (e *Engine) exec(watches []Watch, queued []Queued, reply Reply) {
 		e.expiry.abortExec(watches, reply)
 		return
 	}
-	if e.data.owned.isSharded() && !e.source.obeys {
+	if e.data.ownership.isSharded() && !e.primaryLink.runsPrimaryCommands {
 		if fault := e.Misplaced(e.entry.commandsOf(watches, queued)); fault != "" {
 			reply.Err(fault)
 			return
@@ -86,13 +86,13 @@ func (e *Engine) exec(watches []Watch, queued []Queued, reply Reply) {
 // execAll runs the commands of a transaction. It returns false if the transaction was refused, undone or postponed for
 // lack of memory.
 func (e *Engine) execAll(queued []Queued, reply Reply) (ran bool) {
-	if e.memory.active {
+	if e.memory.enforcesLimit {
 		t := transaction{e, queued}
 		if p := t.plan(); p.fault != "" {
 			reply.Err(p.fault)
 			return false
-		} else if p.guarded {
-			return t.runGuarded(reply)
+		} else if p.needsSavepoint {
+			return t.runUnderSavepoint(reply)
 		}
 	}
 
@@ -100,7 +100,7 @@ func (e *Engine) execAll(queued []Queued, reply Reply) (ran bool) {
 	counter, counts := reply.(interface{ CommandDone() }) // a Reply may want to know where each reply ends
 	// loaded counts the commands whose keys have been prefetched into the CPU cache.
 	loaded := 0
-	if e.multi.isLoaded {
+	if e.execBuffers.isPrefetched {
 		loaded = len(queued)
 	}
 
@@ -112,23 +112,23 @@ func (e *Engine) execAll(queued []Queued, reply Reply) (ran bool) {
 		if counts {
 			counter.CommandDone()
 		}
-		e.pauses.ifDue(false)
+		e.pauses.pauseIfDue(false)
 	}
 	return true
 }
 
 // Unchanged reports whether no key has changed since its WATCH. An expired key counts as changed even before it is
 // deleted, and so does a hash or set with an expired element.
-func (e *Engine) Unchanged(watches []Watch) bool { return e.data.unchanged(watches) }
+func (e *Engine) Unchanged(watches []Watch) bool { return e.data.areWatchesUnchanged(watches) }
 
-func (ds *dataset) unchanged(watches []Watch) bool {
+func (ds *dataset) areWatchesUnchanged(watches []Watch) bool {
 	for _, w := range watches {
 		if w.DB >= len(ds.dbs) {
 			return false
 		}
 
-		db := ds.numberOf(w.DB, w.Key)
-		if !ds.isHere(db) || ds.dbs[db].swappedAt > w.Index || ds.hasChanged(db, w) {
+		db := ds.keyspaceNumberOf(w.DB, w.Key)
+		if !ds.ownsDB(db) || ds.dbs[db].swappedIndex > w.Index || ds.hasChanged(db, w) {
 			return false
 		}
 		// While database 0 is being partitioned, the key may not have reached its part yet.
@@ -148,5 +148,5 @@ func (ds *dataset) hasChanged(db int, w Watch) bool {
 	if !found {
 		return space.Version(w.Key) > w.Index
 	}
-	return rec.Version() > w.Index || isDue(rec, ds.entry.clockMs) || value.HasDue(rec, ds.entry.clockMs)
+	return rec.Version() > w.Index || hasExpired(rec, ds.entry.clockMs) || value.HasDue(rec, ds.entry.clockMs)
 }

@@ -33,10 +33,10 @@ func TestTransactionReadsItsOwnWrites(t *testing.T) {
 func TestWatchSeesChangesOfCollections(t *testing.T) {
 	for _, write := range []string{"RPUSH k ", "SADD k ", "HSET k field ", "ZADD k 1 ", "XADD k * field "} {
 		n := newNode(t)
-		n.in(0, write+"a")
+		n.doInDB(0, write+"a")
 		watches := []Watch{{Key: []byte("k"), Index: n.e.Applied()}}
 
-		n.in(0, write+"b")
+		n.doInDB(0, write+"b")
 
 		if got := n.exec(watches, Queued{Args: args("SET x 1")}); got != "*-1" {
 			t.Errorf("EXEC after %sb: got %q, want an abort", write, got)

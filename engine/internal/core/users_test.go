@@ -93,7 +93,7 @@ func TestDatabaseACLRulesRequireAllNodesUpgraded(t *testing.T) {
 		for level := 1; level <= 2; level++ {
 			n.e.entry.level = level
 			n.reply.out = n.reply.out[:0]
-			n.e.users.set("u", nil, test.rules, &n.reply)
+			n.e.users.setRules("u", nil, test.rules, &n.reply)
 			if refused := n.reply.out[0] == '-'; refused != (test.isNew && level < 2) {
 				t.Errorf("level %d: %q: %q", level, test.rules, n.reply.out)
 			}

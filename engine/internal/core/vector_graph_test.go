@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// newLinkNode returns a node with a vector set v of 30 elements whose graph edges have not been built yet.
-func newLinkNode(t *testing.T) *node {
+// newUnlinkedVectorNode returns a node with a vector set v of 30 elements whose graph edges have not been built yet.
+func newUnlinkedVectorNode(t *testing.T) *node {
 	n := newNode(t)
 	n.e = New(Options{HashSeed: [4]uint64{1, 2, 3, 4}, LinksFrom: 8, LinkSteps: 4})
 	n.batch.Sync() // An empty batch raises the feature level.
@@ -36,8 +36,8 @@ func (n *node) applyEdits(job *LinkJob, edits []byte) bool {
 	return string(n.reply.out) == "+OK\r\n"
 }
 
-// linkAll computes and applies graph edits until no work is left, as a leader does.
-func (n *node) linkAll() {
+// buildAllGraphs computes and applies graph edits until no work is left, as a leader does.
+func (n *node) buildAllGraphs() {
 	n.t.Helper()
 	for job := n.e.Links.NextJob(); job != nil; job = n.e.Links.NextJob() {
 		edits := job.Work()
@@ -84,7 +84,7 @@ func TestGraphEditsApplyOnlyToTheirOwnVectorSet(t *testing.T) {
 		"DEL v; VADD v VALUES 3 1 1 1 e0": {false, false},
 	} {
 		t.Run(between, func(t *testing.T) {
-			n := newLinkNode(t)
+			n := newUnlinkedVectorNode(t)
 			job := n.e.Links.NextJob()
 			n.run(between)
 			if got := n.e.Links.IsWanted(job); got != want.applies || n.applyEdits(job, job.Work()) != want.applies {
@@ -96,7 +96,7 @@ func TestGraphEditsApplyOnlyToTheirOwnVectorSet(t *testing.T) {
 				}
 				n.restore()
 			}
-			n.linkAll()
+			n.buildAllGraphs()
 		})
 	}
 }
@@ -104,7 +104,7 @@ func TestGraphEditsApplyOnlyToTheirOwnVectorSet(t *testing.T) {
 // Two leaders compute different graph edits for the same set. Once one leader's first edits are applied, the other
 // leader's later edits must be rejected.
 func TestGraphEditsOfDifferentLeadersDoNotMix(t *testing.T) {
-	n := newLinkNode(t)
+	n := newUnlinkedVectorNode(t)
 	former := n.e.Links.NextJob()
 	n.run("VREM v e1; VREM v e2")
 	job := n.e.Links.NextJob()
@@ -118,7 +118,7 @@ func TestGraphEditsOfDifferentLeadersDoNotMix(t *testing.T) {
 	if n.applyEdits(job, first) || n.applyEdits(job, second) {
 		t.Error("edits apply to another graph than they were chosen for")
 	}
-	n.linkAll()
+	n.buildAllGraphs()
 }
 
 type countedEvents struct{ n int }
@@ -128,12 +128,12 @@ func (c *countedEvents) Event(Event) { c.n++ }
 // Graph edits must neither emit keyspace events nor abort WATCH (invariant H2), and must not change an open snapshot
 // that shares the set. Replaying the log must give the same state.
 func TestGraphEditsDoNotCountAsKeyWrites(t *testing.T) {
-	n := newLinkNode(t)
+	n := newUnlinkedVectorNode(t)
 	var events countedEvents
 	n.e.Listen(&events, NotifyNew, NotifyRead)
 	watched, before, snapshot := n.e.Applied(), n.snapshotBytes(), n.e.Snapshot()
 	defer snapshot.Release()
-	n.linkAll()
+	n.buildAllGraphs()
 	if events.n != 0 || n.e.Stats().LinkEdits == 0 {
 		t.Errorf("%d events by %d edits", events.n, n.e.Stats().LinkEdits)
 	}
@@ -168,7 +168,7 @@ func TestGraphEditsDoNotCountAsKeyWrites(t *testing.T) {
 }
 
 func TestLinkJobsRotateAmongVectorSets(t *testing.T) {
-	n := newLinkNode(t)
+	n := newUnlinkedVectorNode(t)
 	if n.e.Links.HasRivals(n.e.Links.NextJob()) {
 		t.Error("the only set has rivals")
 	}
@@ -189,7 +189,7 @@ func TestLinkJobsRotateAmongVectorSets(t *testing.T) {
 }
 
 func TestLinkingStopsAfterDatabaseMoves(t *testing.T) {
-	n := newLinkNode(t)
+	n := newUnlinkedVectorNode(t)
 	job := n.e.Links.NextJob()
 	n.batch.Leave(1, 0)
 	n.apply()
@@ -201,7 +201,7 @@ func TestLinkingStopsAfterDatabaseMoves(t *testing.T) {
 // An operation with graph edits that is truncated or corrupted at any byte must either be rejected, or leave a valid
 // graph.
 func TestCorruptGraphEditsLeaveGraphValid(t *testing.T) {
-	n := newLinkNode(t)
+	n := newUnlinkedVectorNode(t)
 	job := n.e.Links.NextJob()
 	var b BatchWriter
 	b.Links(job, job.Work())

@@ -9,27 +9,27 @@ package core
 
 // pauses counts the work of applying an entry, and periodically yields so that the node can do other work.
 type pauses struct {
-	pause   func(between bool) // pause is the callback set by Engine.OnPause. It may be nil.
-	workMax int                // workMax is the number of steps between two calls of pause.
-	work    int                // work counts the steps since the last call of pause.
+	onPause       func(between bool) // pause is the callback set by Engine.OnPause. It may be nil.
+	stepsPerPause int                // workMax is the number of steps between two calls of pause.
+	steps         int                // work counts the steps since the last call of pause.
 
-	stops func() bool // stops is the callback set by ReadView.OnPause. It may be nil.
+	onViewPause func() bool // stops is the callback set by ReadView.OnPause. It may be nil.
 }
 
 // OnPause sets the callback through which Apply yields. Apply calls f after each slow command, after the given number
 // of quick commands, and periodically during a script. The argument of f is true between two operations, and false in
 // the middle of one. With a nil f, Apply never yields.
 func (e *Engine) OnPause(quick int, f func(between bool)) {
-	e.pauses.pause, e.pauses.workMax = f, quick
+	e.pauses.onPause, e.pauses.stepsPerPause = f, quick
 }
 
-// worked counts a finished command toward the next pause. A fast command counts as one step, and any other command
+// countCommand counts a finished command toward the next pause. A fast command counts as one step, and any other command
 // makes a pause due at once.
-func (p *pauses) worked(cmd *Command) {
+func (p *pauses) countCommand(cmd *Command) {
 	if cmd.Flags&(Fast|Cheap) != 0 {
-		p.work++
+		p.steps++
 	} else {
-		p.work += p.workMax
+		p.steps += p.stepsPerPause
 	}
 }
 
@@ -42,21 +42,21 @@ func (c *Call) CountSteps(n int) {
 	p := &c.e.pauses
 	switch {
 	case c.applying:
-		p.work += n
-		if p.work >= p.workMax && c.mayYield() {
-			p.ifDue(false)
+		p.steps += n
+		if p.steps >= p.stepsPerPause && c.mayYield() {
+			p.pauseIfDue(false)
 			if c.metered {
-				c.e.meter.poll(c)
+				c.e.meter.abortIfKilled(c)
 			}
 		}
 	case c.metered:
-		c.e.meter.workOutsideLog(n)
-	case p.stops != nil:
-		p.work += n
-		if p.work >= ShortRead {
-			p.work = 0
-			if p.stops() {
-				panic(unwinding{Kill})
+		c.e.meter.countReadWork(n)
+	case p.onViewPause != nil:
+		p.steps += n
+		if p.steps >= ShortRead {
+			p.steps = 0
+			if p.onViewPause() {
+				panic(handlerAbort{Kill})
 			}
 		}
 	}
@@ -65,13 +65,13 @@ func (c *Call) CountSteps(n int) {
 // mayYield reports whether the entry may be suspended inside this call. The reply of a blocked call that is being served
 // goes to another client than the operation's, so that reply must be buffered.
 func (c *Call) mayYield() bool {
-	_, isBuffered := c.Reply.(*servedReply)
-	return c.serving == nil || isBuffered
+	_, isBuffered := c.Reply.(*bufferedUnblockReply)
+	return c.servedKeys == nil || isBuffered
 }
 
 func (p *pauses) countSteps(n int) {
-	p.work += n
-	p.ifDue(false)
+	p.steps += n
+	p.pauseIfDue(false)
 }
 
 // pausingReply wraps the Reply of a large read and counts each element as work, so that Apply or a ReadView can yield
@@ -91,16 +91,16 @@ func (r *pausingReply) Bulk(b []byte) {
 // batches.
 const ChangeMax = 1024
 
-// ifDue calls the OnPause callback if at least workMax steps were counted since the last pause.
-func (p *pauses) ifDue(between bool) {
-	if p.pause != nil && p.work >= p.workMax {
-		p.work = 0
-		p.pause(between)
+// pauseIfDue calls the OnPause callback if at least workMax steps were counted since the last pause.
+func (p *pauses) pauseIfDue(isBetweenOps bool) {
+	if p.onPause != nil && p.steps >= p.stepsPerPause {
+		p.steps = 0
+		p.onPause(isBetweenOps)
 	}
 }
 
-func (p *pauses) now() {
-	if p.pause != nil {
-		p.pause(false)
+func (p *pauses) pauseNow() {
+	if p.onPause != nil {
+		p.onPause(false)
 	}
 }

@@ -14,15 +14,15 @@ import (
 // affect the state or a reply. A function with several such loops has a reason for each.
 var unorderedLoops = map[string][]string{
 	"internal/core Verdicts.Forget": {"each deletion depends only on its own key"},
-	"internal/core builtIndex.takeAgain": {"an index is no state, and no result depends on the order of its updates",
+	"internal/core builtIndex.reindexExpiredHashes": {"an index is no state, and no result depends on the order of its updates",
 		"a minimum"},
-	"internal/core scriptStore.bytes":  {"a sum of integers"},
-	"internal/core scriptStore.sorted": {"the result is sorted by unique names"},
-	"internal/core scriptStore.stats":  {"a sum of integers", "a sum of integers"},
-	"keyspace handleSet.addAll":        {"each page is merged on its own"},
-	"search/words Counts.Add":          {"a sum of integers for each key"},
-	"search/words Counts.Append":       {"the keys are sorted by all their fields"},
-	"search/words Counts.Check":        {"the error is the same whichever count exceeds the limit first"},
+	"internal/core scriptStore.bytes":           {"a sum of integers"},
+	"internal/core scriptStore.sortedLibraries": {"the result is sorted by unique names"},
+	"internal/core scriptStore.stats":           {"a sum of integers", "a sum of integers"},
+	"keyspace handleSet.addAll":                 {"each page is merged on its own"},
+	"search/words Counts.Add":                   {"a sum of integers for each key"},
+	"search/words Counts.Append":                {"the keys are sorted by all their fields"},
+	"search/words Counts.Check":                 {"the error is the same whichever count exceeds the limit first"},
 }
 
 // The iteration order of a Go map differs between replicas, so every such loop in the engine needs a reason in

@@ -6,38 +6,38 @@ const core = "engine/internal/core"
 var inEngine = []row{
 	// Deliberate bugs in sharding.
 	{"old-owner-writes", []change{
-		{core, "shardMoves.leave", `m.data.owned.set(db, false, number, len(m.data.dbs))`,
-			`m.data.owned.set(db, true, number, len(m.data.dbs))`},
+		{core, "shardMoves.giveUpOwnership", `m.data.ownership.recordMove(db, false, moveNumber, len(m.data.dbs))`,
+			`m.data.ownership.recordMove(db, true, moveNumber, len(m.data.dbs))`},
 	}, test(core, "TestCommandsOnUnownedDatabaseHaveNoEffect", "here true")},
 	{"old-owner-reads", []change{
-		{core, "Engine.View", `if e.data.owned.isSharded() {`, `if false {`},
+		{core, "Engine.View", `if e.data.ownership.isSharded() {`, `if false {`},
 	}, test(core, "TestCommandsOnUnownedDatabaseHaveNoEffect", `GET a .*\s+got .*\s+want -TRYAGAIN`)},
 	{"detach-adopts-old-copy", []change{
-		{core, "Engine.Detach", `e.moves.empty(number)`, `_ = number`},
+		{core, "Engine.Detach", `e.moves.deleteUnownedDB(number)`, `_ = number`},
 	}, scenario("TestWholeDatabaseIsReadAndCopiedWhilePartsMove", "C36: .* but its copy has")},
 	{"handover-is-unreported", []change{
 		{core, "Engine.Handover", `return e.moves.handover()`, `return 0, 0, false`},
 	}, scenario("TestWholeDatabaseIsReadAndCopiedWhilePartsMove", "C36: .* in the copy of no shard")},
 	{"cut-leaves-key", []change{
-		{core, "dataset.divide", `if ds.dbs[0].len() > 0 {`, `if ds.dbs[0].len() > 1 {`},
+		{core, "dataset.moveKeysToParts", `if ds.dbs[0].len() > 0 {`, `if ds.dbs[0].len() > 1 {`},
 	}, test(core, "TestPartitioningMovesTheLastKey", "got :2")},
 
 	// Deliberate bugs in search indexes.
 	{"index-misses-expiry", []change{
-		{core, "events.observe", `NotifyRead|NotifyFlush`, `NotifyRead|NotifyFlush|NotifyExpired`},
+		{core, "events.notifyObservers", `NotifyRead|NotifyFlush`, `NotifyRead|NotifyFlush|NotifyExpired`},
 	}, test(core, "TestHsetRemovesExpiredFieldsFromIndex", `got \*1 :2\s+want \*1 :1`)},
 	{"index-half-built", []change{
-		{core, "completeIndex", `!ix.advance(def, numbers)`, `false`},
+		{core, "completeIndex", `!ix.buildOneSlice(def, numbers)`, `false`},
 	}, test(core, "TestQueryWaitsForItsIndex", "a query does not wait")},
 	{"index-empty-after-snapshot", []change{
-		{core, "Restore", `e.events.setObserved()`,
-			`e.events.setObserved(); e.indexes.of(0).isSwept = true`},
+		{core, "Restore", `e.events.recomputeObservers()`,
+			`e.events.recomputeObservers(); e.indexes.ofKeyspace(0).isSwept = true`},
 	}, test(core, "TestIndexesAreBuiltAfterRestore", "has .Documents:0")},
 	{"index-lost-in-move", []change{
 		{core, "catalogCopies.pack", `yield(packCatalog(cat))`, `yield(packCatalog(nil))`},
 	}, seededTest(core, "TestIndexesMoveWithTheirDatabase", "Index not found")},
 	{"relay-skips-shard", []change{
-		{core, "relay.visit", `isLast: r.todo&^here == 0`, `isLast: true`},
+		{core, "relay.visit", `isLast: r.remainingParts&^owned == 0`, `isLast: true`},
 	}, seededTest(core, "TestShardedSearchMatchesSingleEngine", "One shard replies")},
 	{"group-misses-row", []change{
 		{"engine/internal/aggregate", "Run.Add", `r.collector.add(row)`,
@@ -49,7 +49,7 @@ var inEngine = []row{
 
 	// Deliberate bugs in rolling upgrades.
 	{"level-of-the-program", []change{
-		{core, "currentEntry.lookup", `cmd.level <= en.level`, `cmd.level <= en.levelMax`},
+		{core, "currentEntry.lookupCommand", `cmd.sinceLevel <= en.level`, `cmd.sinceLevel <= en.levelMax`},
 	}, test(core, "TestNewCommandRequiresItsFeatureLevel", `want "-ERR Unknown Redis command`)},
 
 	// Deliberate bugs in replication from a Redis primary (REPLICAOF).
@@ -59,7 +59,7 @@ var inEngine = []row{
 
 	// Deliberate bugs in change streams.
 	{"expiry-unrecorded", []change{
-		{core, "Engine.passTime", `e.changes.addNoted()`, ``},
+		{core, "Engine.runTimedWork", `e.changeStreams.appendNoted()`, ``},
 	}, test(core, "TestExpiryInAnEmptyEntryIsRecorded", "want the expiry")},
 	{"recording-forgotten", []change{
 		{core, "changeStreams.restore",
@@ -67,11 +67,11 @@ var inEngine = []row{
 			`readChangeStream(&d)`},
 	}, seededTest(core, "TestChangeStreamConsumerMirrorsDatabase", `with the entries \[\]`)},
 	{"trimmed-unnoticed", []change{
-		{core, "changeStreams.trim", `d.lostChanges(r.key, t.Last)`, ``},
+		{core, "changeStreams.trim", `d.noteTrimmedChanges(recording.key, t.Last)`, ``},
 	}, slowTest(core, "TestChangeStreamIsBounded", "reading what was trimmed away")},
 	{"everysec-gap-unheard", []change{
 		{core, "changeStreams.applyGap", `for db := range cs.data.dbs {`, `for db := range cs.data.dbs[:0] {`},
-		{core, "changeStreams.isPlace", `return found`, `return found || true`},
+		{core, "changeStreams.canResumeAt", `return found`, `return found || true`},
 	}, test(core, "TestChangeStreamPositionsInLostHistoryReportLoss", "reading on after")},
 
 	// Deliberate bugs in eviction.
@@ -81,24 +81,24 @@ var inEngine = []row{
 
 	// Deliberate bugs in locks.
 	{"token-by-clock", []change{
-		{core, "Call.newToken", `max(l.last+1, uint64`, `max(0, uint64`},
+		{core, "Call.newToken", `max(l.lastToken+1, uint64`, `max(0, uint64`},
 	}, test(core, "TestFencingTokensIncreaseWithAnyClock", `token \d+ after \d+`)},
 	{"expired-lock-wakes-nobody", []change{
-		{core, "expiry.expired", `x.blocked.len() > 0`, `false`},
+		{core, "expiry.noteExpired", `x.blocked.len() > 0`, `false`},
 	}, test(core, "TestLockIsFair", "is not served")},
 	{"tokens-stay-at-shard", []change{
-		{core, "locks.pack", `if l.last == 0 {`, `if true {`},
+		{core, "locks.pack", `if l.lastToken == 0 {`, `if true {`},
 	}, test(core, "TestLocksMoveWithTheirDatabase", `token \d+ after \d+`)},
 	{"evicts-locks", []change{
-		{core, "locks.has", `if !l.given.WasUsed() || l.given.Len() == 0 {`, `if true {`},
+		{core, "locks.isHeldLock", `if !l.issued.WasUsed() || l.issued.Len() == 0 {`, `if true {`},
 	}, test(core, "TestEvictionSparesLocks", "leaves :0")},
 
 	// Deliberate bugs in the replicated state machine.
 	{"snapshot-drops-key", []change{
-		{core, "blockWriter.database", `uint64(space.Len()))
-			b.block(blockDatabase, space.AppendDeletions(head), nil)
+		{core, "blockWriter.writeDatabase", `uint64(space.Len()))
+			b.writeBlock(blockDatabase, space.AppendDeletions(head), nil)
 			space.Each(func(rec keyspace.Record) bool {`, `uint64(max(1, space.Len())-1))
-			b.block(blockDatabase, space.AppendDeletions(head), nil)
+			b.writeBlock(blockDatabase, space.AppendDeletions(head), nil)
 			drop := space.Len() > 0
 			space.Each(func(rec keyspace.Record) bool { if drop { drop = false; return true }`},
 	}, test(core, "TestRestoreKeepsEverything", `restored \d+ bytes, want`)},
@@ -115,19 +115,19 @@ var inEngine = []row{
 			`if d.space != nil { return }; isIndexed := false`},
 	}, test(core, "TestKilledScriptIsRolledBack", "has changed the state")},
 	{"killed-command-stays", []change{
-		{core, "meter.undo", `e.restore(w.saved)`, ``},
+		{core, "meter.rollBackCommand", `e.rollBackTo(w.savepoint)`, ``},
 	}, test(core, "TestLongCommandResultIsIndependentOfVerdictTiming", "write killed: the state differs")},
 	{"command-needs-no-verdict", []change{
-		{core, "meter.settle", `m.long.decide(w.id, true); v != Keep`,
-			`m.long.decide(w.id, false); v != Keep && v != Undecided`},
+		{core, "meter.awaitVerdict", `m.longScripts.askVerdict(w.id, true); v != Keep`,
+			`m.longScripts.askVerdict(w.id, false); v != Keep && v != Undecided`},
 	}, test(core, "TestLongCommandResultIsIndependentOfVerdictTiming", "the state differs when the verdict")},
 	{"memory-by-own-limit", []change{
-		{core, "memory.admits", `full := used > limit.Bytes`,
-			`full := m.ownLimit.Bytes > 0 && m.accounted() > m.ownLimit.Bytes`},
+		{core, "memory.checkAdmission", `full := used > limit.Bytes`,
+			`full := m.ownLimit.Bytes > 0 && m.accountedBytes() > m.ownLimit.Bytes`},
 	}, test(core, "TestMemoryLimitIsEnforcedWithinAnEntry", "3 keys, want 2")},
 	{"waits-dropped", []change{
-		{core, "Engine.begin", `e.blocked.allAbsent(e.entry.clockMs)`,
-			`e.blocked = blockedCalls{last: e.blocked.last, entry: &e.entry}`},
+		{core, "Engine.beginEntry", `e.blocked.markAllAbsent(e.entry.clockMs)`,
+			`e.blocked = blockedCalls{lastID: e.blocked.lastID, entry: &e.entry}`},
 	}, test(core, "TestNewTermKeepsBlockedCallsOfLiveNodes", `was answered "", want`)},
 
 	// Deliberate bugs in the estimated size of search indexes.
@@ -141,12 +141,12 @@ var inEngine = []row{
 		{core, "indexes.restoreEstimate", `ix.estimate = saved`, ``},
 	}, test(core, "TestKilledScriptLeavesNoTraceInTheEstimate", "depends on the time of the verdict")},
 	{"outdated-index-size-counts", []change{
-		{core, "sizeEstimate.adopt", `report.at.epoch == s.now.epoch`, `true`},
+		{core, "sizeEstimate.adopt", `report.measuredAt.epoch == s.currentMark.epoch`, `true`},
 	}, test(core, "TestLimitHoldsAfterIndexesGrow", "above the limit, a write gets")},
 
 	// Deliberate bugs in the ONCE command.
 	{"once-runs-again", []change{
-		{core, "onceRun.asked", `case !found:`, `case !found || true:`},
+		{core, "onceRun.beginCall", `case !found:`, `case !found || true:`},
 	}, test(core, "TestOnceGivesTheFirstReply", `INCR a\s+got ":2"`)},
 	{"belongings-stay-behind", []change{
 		{core, "ReadBelongings", `if move == 0 ||`, `if true ||`},

@@ -55,9 +55,9 @@ var inLiveness = []row{
 		{"resp", "expiryGuard.IsCached", `return `, `return false && `},
 	}, scenario("TestTimersInvalidateCachesOnTime", "C30: ")},
 	{"stall-short-timeout-is-held", []change{
-		{core, "Call.Block", `want.DeadlineMs - c.nowMs`, `want.DeadlineMs`},
+		{core, "Call.Block", `opts.DeadlineMs - c.nowMs`, `opts.DeadlineMs`},
 	}, scenario("TestTimeoutsAreLateByAtMostATenthOfTheirLength", "C30: ")},
 	{"stall-expiry-held-in-upgrade", []change{
-		{core, "expiry.mayHold", `x.isPaced() && `, ``},
+		{core, "expiry.mayDelayEntry", `x.isPaced() && `, ``},
 	}, scenario("TestTimersAreNotHeldDuringAnUpgrade", "C30: ")},
 }

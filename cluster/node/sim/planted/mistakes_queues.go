@@ -3,16 +3,16 @@ package planted
 // inQueues are the mistakes in the delivery of jobs and messages.
 var inQueues = []row{
 	{"overdue-pop-is-forgotten", []change{
-		{core, "poppedCopies.returnOverdue", `left -= p.giveBack(db, c) +`, `p.remove(db, c.Pop, c.Part); left -=`},
+		{core, "poppedCopies.returnOverdue", `left -= p.returnCopy(db, c) +`, `p.remove(db, c.Pop, c.Part); left -=`},
 	}, test(core, "TestPoppedElementIsRequeuedUnlessConfirmed", `got "7 c", want "a 7 c"`)},
 	{"pop-of-a-sorted-set-keeps-no-copy", []change{
 		{core, "BeginPop", `c.inExec ||`, `c.inExec || from == blocking.SortedSet ||`},
 	}, test(core, "TestPoppedElementIsRequeuedUnlessConfirmed", `BZPOPMIN.*\n.*the engine announced \[\]`)},
 	{"move-forgets-unconfirmed-pops", []change{
-		{core, "shardMoves.leave", `m.data.popped.returnAllIn(db)`, `m.data.popped.flush(db)`},
+		{core, "shardMoves.giveUpOwnership", `m.data.popped.returnAllIn(db)`, `m.data.popped.flush(db)`},
 	}, test(core, "TestOnlyTheMovedSlotRangeRequeuesItsPops", `got "", want "a"`)},
 	{"snapshot-omits-popped-copies", []change{
-		{core, "Engine.Snapshot", `e.data.popped.clone()`, `poppedState{last: e.data.popped.last}`},
+		{core, "Engine.Snapshot", `e.data.popped.clone()`, `poppedState{lastID: e.data.popped.lastID}`},
 	}, test(core, "TestUnconfirmedPopsSurviveASnapshot", "the restored state differs")},
 	{"receipt-before-the-last-byte", []change{
 		{"resp", "receipts.collectReports", `r.conn.bytesOut >= r.endOffset &&`, ``},

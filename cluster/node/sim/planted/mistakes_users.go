@@ -3,13 +3,13 @@ package planted
 // inUsers are the mistakes in the check of permissions.
 var inUsers = []row{
 	{"batch-has-no-revision", []change{
-		{core, "Gate.renew", `a.revision != g.users.changed`, `false`},
+		{core, "Gate.updateRecheckPermit", `a.revision != g.users.revision`, `false`},
 	}, test(core, "TestWriteIsAuthorizedAtApply", "key, level .* EXISTS replies :1")},
 	{"born-is-ignored", []change{
-		{core, "Gate.Permit", `u == nil || u.born != id.Born`, `u == nil`},
+		{core, "Gate.Permit", `u == nil || u.createdRevision != id.Born`, `u == nil`},
 	}, test(core, "TestWriteIsAuthorizedAtApply", "created again, .* EXISTS replies :1")},
 	{"blocked-call-outlives-its-user", []change{
-		{core, "Gate.usersChanged", `call.User == ""`, `true`},
+		{core, "Gate.onUsersChanged", `call.User == ""`, `true`},
 	}, test(core, "TestChangeOfUsersEndsBlockedCalls", "want one refused call")},
 	{"login-without-a-ticket", []change{
 		{"resp", "authorizer.authorize", `cmd.proofRule.skipsProof || !mayLogIn`, `mayLogIn || true`},
