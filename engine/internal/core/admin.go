@@ -36,8 +36,8 @@ func (r *batchReader) words() (list []string) {
 	return list
 }
 
-// applyAdmin applies an operation of BatchWriter.admin, such as a change of users or settings. head holds the kind of
-// change and a name, base describes the state on which the change is based, and words holds the arguments.
+// applyAdmin applies an operation of BatchWriter.addAdminOp, such as a change of users or settings. head holds the kind
+// of change and a name, base describes the state on which the change is based, and words holds the arguments.
 func (e *Engine) applyAdmin(r *batchReader, sink Sink, op int) {
 	head, base, words := r.words(), r.words(), r.words()
 	if len(head) != 2 {

@@ -58,14 +58,14 @@ const valueChoices = 3
 type requestBuilder struct {
 	rng             *rand.Rand
 	key             string
-	repetitions     int  // how often a repeatable argument is repeated
-	includesOptions bool // whether some optional arguments are included
-	valueIndex      int  // position in the lists of argumentValues
+	repetitions     int
+	includesOptions bool
+	valueIndex      int // position in the lists of argumentValues
 	args            [][]byte
 }
 
-// deriveRequests generates requests for a command: minimal ones or, if withOptions is set, ones with options and many repeated
-// arguments. Each request is a sequence of alternatives, because the command may reject some argument values.
+// deriveRequests generates requests for a command: minimal ones or, if withOptions is set, ones with options and many
+// repeated arguments. Each request is a sequence of alternatives, because the command may reject some argument values.
 func (z sizes) deriveRequests(row *Command, rng *rand.Rand, withOptions bool) iter.Seq[iter.Seq[[][]byte]] {
 	doc := cmddocs.Find(row.Name)
 	keys := everyType

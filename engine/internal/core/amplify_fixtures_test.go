@@ -128,8 +128,8 @@ func newFixtures(t *testing.T, z sizes) *fixtures {
 // longName is a 32 KB key name. A hash has this name, and the name of a stream begins with it.
 var longName = repeatedArg("", 32<<10, "k", "")
 
-// valueCommands returns the commands that create a large key of each type, named after its command group, and some keys with
-// unusual contents.
+// valueCommands returns the commands that create a large key of each type, named after its command group, and some keys
+// with unusual contents.
 func (z sizes) valueCommands() [][][]byte {
 	n := z.elements
 	list := [][][]byte{

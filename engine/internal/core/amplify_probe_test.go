@@ -45,7 +45,7 @@ const (
 	violatesAccounting  violation = "miscounts memory"
 )
 
-// finding is an escape with the measurement that shows it. The probe panics with a finding, because the request might
+// finding is a violation with the measurement that shows it. The probe panics with a finding, because the request might
 // otherwise never return.
 type finding struct {
 	violation
@@ -66,7 +66,7 @@ type probe struct {
 	bounds
 	keepsFinishedWork bool // The probe answers Keep for work that has already finished.
 	collectsGarbage   bool // The probe collects garbage, so that garbage does not count as growth.
-	warmsHeap         bool // The probe makes the free heap pages resident before the request.
+	warmsHeap         bool
 
 	engine *Engine // The probe reads its statistics at yields, as a node may. It is nil on a ReadView.
 
@@ -102,8 +102,8 @@ func warmHeap() {
 	runtime.KeepAlive(&blocks)
 }
 
-// accountCPUTime accounts the CPU time that the request has used since it last resumed. Each callback of the probe calls it
-// first.
+// accountCPUTime accounts the CPU time that the request has used since it last resumed. Each callback of the probe
+// calls it first.
 func (p *probe) accountCPUTime() {
 	took := threadCPU() - p.resumedAt
 	p.spent, p.sinceYield = p.spent+took, p.sinceYield+took

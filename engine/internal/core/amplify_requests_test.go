@@ -32,14 +32,13 @@ func (l *requestList) addExpectingOOM(parts ...any) {
 	*l = append(*l, request{args: commandLine(parts...), wantsOOM: true})
 }
 
-// addSetupToLast adds a setup command that runs before the most recently added request.
 func (l *requestList) addSetupToLast(parts ...any) {
 	r := &(*l)[len(*l)-1]
 	r.setup = append(r.setup, commandLine(parts...))
 }
 
-// handwrittenRequests returns the handwritten requests, which cannot be derived from a command's syntax. They use the keys
-// that sizes.values creates.
+// handwrittenRequests returns the handwritten requests, which cannot be derived from a command's syntax. They use the
+// keys that sizes.valueCommands creates.
 func handwrittenRequests(t *testing.T, a *amplifier) []request {
 	var l requestList
 	l.addStringRequests(a.sizes)

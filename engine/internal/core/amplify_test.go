@@ -64,7 +64,7 @@ type request struct {
 	args          [][]byte
 	setup         [][][]byte // setup commands
 	wantsOOM      bool       // the reply must be -OOM
-	isPartitioned bool       // Database 0 is partitioned by hash slot.
+	isPartitioned bool
 }
 
 // amplifier holds the fixtures and the requests of TestAmplification for one scale.
@@ -96,7 +96,7 @@ type commandTrial struct {
 	*amplifier
 	t                    *testing.T
 	row                  *Command
-	succeededOnLargeData bool // A request has succeeded against large data.
+	succeededOnLargeData bool
 	lastError            Error
 	failures             []string
 }
@@ -168,9 +168,9 @@ func (tr *commandTrial) send(r request, m sendMode) (accepted bool) {
 	return out.err == "" || out.killed
 }
 
-// measure returns the outcome of a request, and its escape if it has one. The first measurement is cheap and can only
-// overestimate, because it counts garbage and page faults. If that measurement exceeds a bound, the majority of five
-// exact measurements decides, because a hypervisor adds CPU time now and then.
+// measure returns the outcome of a request, and its violation if it has one. The first measurement is cheap and can
+// only overestimate, because it counts garbage and page faults. If that measurement exceeds a bound, the majority of
+// five exact measurements decides, because a hypervisor adds CPU time now and then.
 func (tr *commandTrial) measure(r request, m sendMode) (outcome, finding) {
 	out, found := tr.attempt(r, m, false, false)
 	if found.violation == "" {
@@ -215,8 +215,8 @@ func (tr *commandTrial) boundsFor(r request, m sendMode, limit MemoryLimit) boun
 	return b
 }
 
-// attempt sends a request once, and returns its outcome and any violated bound. collects and warms set the probe's
-// fields of those names.
+// attempt sends a request once, and returns its outcome and any violated bound. collectsGarbage and warmsHeap set the
+// probe's fields of those names.
 func (tr *commandTrial) attempt(r request, m sendMode, collects, warms bool) (out outcome, found finding) {
 	f := tr.fixtures.forCommand(tr.row)
 	e := f.prepare(tr.t, r, m == replicated)
@@ -309,8 +309,8 @@ func requestBytes(args [][]byte) (n int) {
 	return n
 }
 
-// checkAccountedMemory returns a finding if the accounted memory exceeds most, or if the accounted memory of database 0 does
-// not match its keys.
+// checkAccountedMemory returns a finding if the accounted memory exceeds most, or if the accounted memory of database 0
+// does not match its keys.
 func checkAccountedMemory(e *Engine, most int) finding {
 	if used := e.MemoryUsed(); used > most {
 		return finding{violatesMemoryLimit, fmt.Sprintf("with %d accounted bytes, where %d are allowed", used, most)}
@@ -343,7 +343,8 @@ func describeArgs(args [][]byte) string {
 	return fmt.Sprintf("%s(%d arguments)", strings.ReplaceAll(b.String(), `"`, ""), len(args))
 }
 
-// checkProbeFindsViolations tests the probe itself: it installs handlers that each evade one limit, and checks that they are caught.
+// checkProbeFindsViolations tests the probe itself: it installs handlers that each evade one limit, and checks that
+// they are caught.
 func (a *amplifier) checkProbeFindsViolations(t *testing.T) {
 	spin := func(d time.Duration, each func()) {
 		for until := threadCPU() + d; threadCPU() < until; {
@@ -391,7 +392,8 @@ func (a *amplifier) checkProbeFindsViolations(t *testing.T) {
 			do(c)
 			c.OK()
 		}
-		// With succeeded set, the time bounds are tight. The handler that hoards memory needs the looser bounds.
+		// With succeededOnLargeData set, the time bounds are tight. The handler that hoards memory needs the looser
+		// bounds.
 		tr := &commandTrial{amplifier: a, t: t, row: row, succeededOnLargeData: want != string(violatesMemoryLimit)}
 		tr.send(request{args: args("LTRIM list 0 1")}, alone)
 		if len(tr.failures) != 1 || !strings.Contains(tr.failures[0], want) {

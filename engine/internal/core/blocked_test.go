@@ -168,7 +168,8 @@ func TestBlockedXreadGetsDataFromTheEntryThatTimesItOut(t *testing.T) {
 			c.wantReply(ids[i], call.want)
 		}
 
-		// A timeout must update firedMs, because the leader uses that time to pace the entries that trigger timeouts.
+		// A timeout must update lastFiredMs, because the leader uses that time to pace the entries that trigger
+		// timeouts.
 		c.nowMs++
 		c.apply(1)
 		c.wantReply(ids[len(ids)-1], timedOut)
@@ -432,8 +433,8 @@ func TestBlockedCallsMatchAModel(t *testing.T) {
 	}
 }
 
-// stepBlockingModel applies one random operation to both the engine and the model. The model ignores absentMaxMs, because
-// an absent origin always returns within a few entries.
+// stepBlockingModel applies one random operation to both the engine and the model. The model ignores absenceTimeoutMs,
+// because an absent origin always returns within a few entries.
 func stepBlockingModel(c *blockingNode, m *blockingModel, r *rand.Rand, i int, origin uint64, key func() string) {
 	switch r.IntN(10) {
 	case 0, 1, 2, 3: // Send a blocking command.
@@ -508,7 +509,8 @@ func stepBlockingModel(c *blockingNode, m *blockingModel, r *rand.Rand, i int, o
 	}
 }
 
-// restoredEngine returns an engine restored from a snapshot of e, and checks that both engines write identical snapshots.
+// restoredEngine returns an engine restored from a snapshot of e, and checks that both engines write identical
+// snapshots.
 func restoredEngine(t testing.TB, e *Engine) *Engine {
 	t.Helper()
 	before := snapshotBytes(t, e)

@@ -5,7 +5,7 @@ package core
 type Bounds struct {
 	meter         meter
 	memory        memory
-	viewSnapshots openSnapshots // the keyspaces of all ReadViews
+	viewSnapshots openSnapshots
 
 	defragmenter defragmenter
 }

@@ -112,8 +112,8 @@ func (c *Call) EditList(key []byte, rec Record, found bool) *value.List {
 	return c.Workspace().List(rec, found, c.mutableObject(key, rec, found))
 }
 
-// mutableObject returns the object at key for modification in place, or nil if the key is absent or its value is stored as
-// plain bytes.
+// mutableObject returns the object at key for modification in place, or nil if the key is absent or its value is stored
+// as plain bytes.
 func (c *Call) mutableObject(key []byte, rec Record, found bool) keyspace.Object {
 	if !found || rec.Object() == nil {
 		return nil

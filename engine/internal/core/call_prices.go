@@ -26,7 +26,7 @@ func Affords(c *Call, price int) bool {
 	m := &c.e.meter
 	switch {
 	case c.readBudget > 0:
-		// Only a read on the event loop has a budget. Setting c.long makes the read run again in the background.
+		// Only a read on the event loop has a budget. c.isDeferred makes the read run again in the background.
 		c.isDeferred = price > c.readBudget
 		return !c.isDeferred
 	case price < PriceMin || c.servedKeys != nil:

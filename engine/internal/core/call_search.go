@@ -181,8 +181,8 @@ func (s *searchRun) Scan(r *search.Request, counts *search.Counts, opens func(hi
 	}, each)
 }
 
-// walkKeysWithPrefix implements search.Walk by passing the keys with a prefix to visit, in ordered batches. It returns false without
-// scanning if the query opens too few keys to justify a scan.
+// walkKeysWithPrefix implements search.Walk by passing the keys with a prefix to visit, in ordered batches. It returns
+// false without scanning if the query opens too few keys to justify a scan.
 func (s *searchRun) walkKeysWithPrefix(part, opened int, prefix []byte, visit func(keys [][]byte) bool) bool {
 	space := s.c.e.data.dbs[s.keyspaceNumbers[part]].space
 	if opened < max(space.Len()/16, ShortRead/64) {
@@ -193,7 +193,7 @@ func (s *searchRun) walkKeysWithPrefix(part, opened int, prefix []byte, visit fu
 	keys := make([][]byte, 0, len(records))
 	flush := func() bool {
 		batch := keys
-		// The records are kept in s.walked, so that opening a visited document needs no second lookup.
+		// The records are kept in s.walkedRecords, so that opening a visited document needs no second lookup.
 		s.walkedRecords = records[:len(keys)]
 		keys = keys[:0]
 		return visit(batch)

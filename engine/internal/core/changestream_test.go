@@ -349,8 +349,8 @@ func TestExpiryFoundByBlockedCallIsRecorded(t *testing.T) {
 	}
 }
 
-// withTruncatedLog returns a node that has applied only the first entries of n's log, as after a restore from a backup. Its clock
-// is set to clockMs. If marked is set, the node also applies the entry that records the data loss.
+// withTruncatedLog returns a node that has applied only the first entries of n's log, as after a restore from a backup.
+// Its clock is set to clockMs. If marked is set, the node also applies the entry that records the data loss.
 func (n *node) withTruncatedLog(entries int, clockMs int64, marked bool) *node {
 	n.t.Helper()
 	m := newNode(n.t)
@@ -383,7 +383,8 @@ func TestGapIsRecordedOnceAllNodesSupportGaps(t *testing.T) {
 	}
 }
 
-// doInNewTerm runs a command like node.in, but with a different term and seed than the entry that was lost at the same index.
+// doInNewTerm runs a command like node.doInDB, but with a different term and seed than the entry that was lost at the
+// same index.
 func (n *node) doInNewTerm(line string) string {
 	n.t.Helper()
 	n.reply.out = n.reply.out[:0]

@@ -14,7 +14,8 @@ func loadLibraryCommand(name, result string) [][]byte {
 		fmt.Appendf(nil, testLibrary, name, name, result)}
 }
 
-// applySharedState applies a copy of the state that all shards share (users, settings and scripts), and returns the reply.
+// applySharedState applies a copy of the state that all shards share (users, settings and scripts), and returns the
+// reply.
 func (n *node) applySharedState(c Shared) string {
 	n.t.Helper()
 	n.reply.out = n.reply.out[:0]

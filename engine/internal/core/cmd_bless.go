@@ -86,7 +86,7 @@ func cmdBlessScan(c *Call) {
 		return
 	}
 
-	// Examine enough keys to expect COUNT protected keys among them, but at most scanWork keys.
+	// Examine enough keys to expect COUNT protected keys among them, but at most scanStepKeysMax keys.
 	keysPerBlessed := int64(c.e.data.keyCount(c.db)/max(blessed, 1) + 1)
 	c.replyScan(c.scanStep(nil, cursor, int(min(min(count, scanStepKeysMax)*keysPerBlessed, scanStepKeysMax)), new(Tally),
 		func(_ []byte, rec Record) bool { return rec.Blessed() }))
@@ -99,7 +99,6 @@ func blessScanPrice(h *Pricer, _ *Command, _ [][]byte) int {
 	return min(h.caller.e.data.keyCount(h.db), scanStepKeysMax)
 }
 
-// blessedCount returns the number of keys of database db on this shard that BLESS protects from eviction.
 func (ds *dataset) blessedCount(db int) (n int) {
 	for _, space := range ds.spaces(db) {
 		n += space.Blessed()
@@ -136,8 +135,8 @@ func (f *replicationFeed) sendBlessing(db int, key []byte) {
 	}
 }
 
-// sendDelete sends DEL to replicas for a removed key that was protected from eviction. A replica that received only a new
-// value for the key would keep the protection.
+// sendDelete sends DEL to replicas for a removed key that was protected from eviction. A replica that received only a
+// new value for the key would keep the protection.
 func (f *replicationFeed) sendDelete(db int, key []byte) {
 	if f.on {
 		f.send(db, "DEL", key)

@@ -128,8 +128,8 @@ type legacyPayload struct {
 	payload                 []byte
 }
 
-// legacyPayloads returns a DUMP payload for every encoding of Redis 2.6 to 8.10 and of Valkey 9. In each form, the command in
-// asked reads the value back. Encodings newer than Redis 7.0 have a higher RDB version.
+// legacyPayloads returns a DUMP payload for every encoding of Redis 2.6 to 8.10 and of Valkey 9. In each form, the
+// command in asked reads the value back. Encodings newer than Redis 7.0 have a higher RDB version.
 func legacyPayloads() []legacyPayload {
 	long := strings.Repeat("x", 20000)
 	score := binary.LittleEndian.AppendUint64(nil, math.Float64bits(-2.5))
@@ -418,7 +418,7 @@ func restoreDamaged(t *testing.T, val []byte) {
 	if _, err := s.WriteTo(&b); err != nil {
 		t.Fatal(err)
 	}
-	is := keyContents(t, n.do, "k") // show can modify a stream, so it runs after the snapshot.
+	is := keyContents(t, n.do, "k") // keyContents can modify a stream, so it runs after the snapshot.
 	e, err := Restore(n.e.opt, &b)
 	if err != nil {
 		t.Fatal(err)

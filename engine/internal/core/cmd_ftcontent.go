@@ -39,7 +39,7 @@ type contentLoader struct {
 
 	hit         loadedHit
 	text        []byte   // buffer for formatting the current value
-	copyBuffer  []byte   // the unused rest of the block from which keep allocates copies
+	copyBuffer  []byte   // the unused rest of the block from which copyText allocates copies
 	items       [][]byte // the field names and values of the current hit
 	resultBytes int
 	err         error // the first error, which ends the loading
@@ -53,7 +53,7 @@ type returnedField struct {
 }
 
 // countDocumentSteps counts the steps of evaluating a JSONPath. It cannot abort the query, but the next call of
-// searchRun.work detects an exceeded limit.
+// searchRun.countSteps detects an exceeded limit.
 func (s *searchRun) countDocumentSteps(steps int) {
 	s.steps += steps
 	s.c.CountSteps(steps)
@@ -67,8 +67,8 @@ const parsedPathsMax = 256 << 10
 // results are loaded again when they are sent.
 const keptHitsMax = 32 << 10
 
-// loadHits returns the hits with their content. If the reply is streamed, only the first hits are returned. The others are
-// loaded just to find errors, which replace the whole reply, and reload loads such a hit again when it is sent.
+// loadHits returns the hits with their content. If the reply is streamed, only the first hits are returned. The others
+// are loaded just to find errors, which replace the whole reply, and reload loads such a hit again when it is sent.
 func (s *searchRun) loadHits(request *search.Request, hits []search.Hit, isStreamed bool) (
 	loaded []loadedHit, reload func(i int) *loadedHit, err error) {
 	l := contentLoader{searchRun: s, request: request}
@@ -386,7 +386,8 @@ func (l *contentLoader) copyText(text []byte) []byte {
 		return nil
 	}
 
-	// Copies are cut from a shared block, whose unused rest is l.room. The blocks grow with the size of the result.
+	// Copies are cut from a shared block, whose unused rest is l.copyBuffer. The blocks grow with the size of the
+	// result.
 	if len(text) >= len(l.copyBuffer) {
 		l.copyBuffer = make([]byte, max(len(text), min(4*l.resultBytes+512, scratchBytesMax)))
 	}
@@ -413,8 +414,8 @@ func (l *contentLoader) countItem(bytes int) {
 	}
 }
 
-// appendResultNumber appends n as Redis formats a number in search results: as an integer if n is integral, and otherwise
-// with 12 significant digits.
+// appendResultNumber appends n as Redis formats a number in search results: as an integer if n is integral, and
+// otherwise with 12 significant digits.
 func appendResultNumber(dst []byte, n float64) []byte {
 	if n == math.Trunc(n) && math.Abs(n) < 1<<63 {
 		return strconv.AppendInt(dst, int64(n), 10)
@@ -459,8 +460,8 @@ func writeSearchReply(r Reply, request *search.Request, total int64, n int, each
 	}
 }
 
-// elementsPerHit returns the number of array elements that one search result occupies in a RESP2 reply: the key, plus the
-// score, payload, sort key and content if the request includes them.
+// elementsPerHit returns the number of array elements that one search result occupies in a RESP2 reply: the key, plus
+// the score, payload, sort key and content if the request includes them.
 func elementsPerHit(request *search.Request) int {
 	n := 1
 	for _, has := range []bool{request.WithScores, request.WithPayloads, request.WithSortKeys, !request.NoContent} {

@@ -132,9 +132,9 @@ type KeySpec struct {
 	// JSONPath filter does. It is nil if the command never does so.
 	ReadsValue func(args [][]byte, key int) bool
 
-	// findFirstKey returns the position of the first key, or 0 if there is no key, by parsing the arguments as the handler
-	// does. It replaces the search for Keyword, which cannot tell an option from a name, nor which of two repeated
-	// options applies.
+	// findFirstKey returns the position of the first key, or 0 if there is no key, by parsing the arguments as the
+	// handler does. It replaces the search for Keyword, which cannot tell an option from a name, nor which of two
+	// repeated options applies.
 	findFirstKey func(args [][]byte) int
 }
 
@@ -152,7 +152,7 @@ type Command struct {
 	Do func(c *Call)
 
 	// canServe reports whether a key can serve a blocked call of this command; blockedCalls.canServe describes the
-	// results. If ready is nil, any key of the expected type can serve the call.
+	// results. If canServe is nil, any key of the expected type can serve the call.
 	canServe readyFunc
 
 	// Spread says how to merge the shards' replies to a whole-database command, such as DBSIZE. DBs says which
@@ -162,8 +162,8 @@ type Command struct {
 
 	traits Traits
 
-	// sendEffect writes the command's effect to the replication stream. If send is nil, replicas receive the new values of
-	// the changed keys.
+	// sendEffect writes the command's effect to the replication stream. If sendEffect is nil, replicas receive the new
+	// values of the changed keys.
 	sendEffect Effect
 
 	// price returns the steps that a script is charged for calling the command, in addition to the cost of the reply.
@@ -178,8 +178,8 @@ type Command struct {
 	// sinceLevel is the first feature level that has the command. Both 0 and 1 mean that every level has the command.
 	sinceLevel int
 
-	// concernsLock reports whether a call with these arguments affects a lock (see Engine.ConcernsLock). It is nil if the
-	// command never does.
+	// concernsLock reports whether a call with these arguments affects a lock (see Engine.ConcernsLock). It is nil if
+	// the command never does.
 	concernsLock func(given *locktokens.Set, args [][]byte) bool
 
 	// scriptSourceArg is the position of the argument that holds Lua source code, or 0 if there is no such argument.
@@ -188,8 +188,8 @@ type Command struct {
 	// scriptNamedBy says how argument 1 identifies the script to run. It is 0 if the command runs no script.
 	scriptNamedBy scriptNaming
 
-	// exposedPatternArg is the position of a key pattern argument, or 0. The command copies the values of matching keys to a
-	// place where others can read them, so its user needs read access to all those keys.
+	// exposedPatternArg is the position of a key pattern argument, or 0. The command copies the values of matching keys
+	// to a place where others can read them, so its user needs read access to all those keys.
 	exposedPatternArg int
 
 	// indexNameOf returns the name of the search index that must be built before the read can run. It is nil if the
@@ -293,7 +293,8 @@ func (c *Command) runningScriptBy(by scriptNaming) *Command {
 	return c
 }
 
-// withExposedPatternAt declares the position of a key pattern argument. The user must have read access to all matching keys.
+// withExposedPatternAt declares the position of a key pattern argument. The user must have read access to all matching
+// keys.
 func (c *Command) withExposedPatternAt(position int) *Command {
 	c.exposedPatternArg = position
 	return c
@@ -344,8 +345,8 @@ const (
 	Relays
 	// SetsFields marks a hash command that changes only the fields named by arguments 2, 4, 6 and so on, as HSET does.
 	SetsFields
-	// isQuery marks a search command whose handler reports its own cost with Call.query. The work meter then ignores
-	// the estimate that Command.Priced has set.
+	// isQuery marks a search command whose handler reports its own cost with Call.chargeQuery. The work meter then
+	// ignores the estimate that Command.Priced has set.
 	isQuery
 	// StoresOnRequest marks a write, such as SORT, that only reads its first key unless an option names a destination
 	// key. A call without a destination may run outside the log.

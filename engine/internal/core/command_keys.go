@@ -77,8 +77,8 @@ func KeyOfLastStore(word string, from int) KeySpec {
 	return k
 }
 
-// withKeySpecsOfLevel returns the command with the key specs of the given feature level. Key specs decide hash slots and
-// permissions in scripts, so old log entries need the old specs: KeySpec.begins is ignored below level 4, and
+// withKeySpecsOfLevel returns the command with the key specs of the given feature level. Key specs decide hash slots
+// and permissions in scripts, so old log entries need the old specs: KeySpec.findFirstKey is ignored below level 4, and
 // KeySpec.ReadsValue below level 5.
 func (c *Command) withKeySpecsOfLevel(level int) *Command {
 	isNewer := func(k KeySpec) bool {

@@ -61,8 +61,8 @@ func wordsBySyntax(r *rand.Rand, to []string, syntax []cmdsyntax.Arg, options []
 	return to
 }
 
-// createKeyFor creates a key on which cmd does not stop early. The names become the members of a sorted set, or the consumer
-// groups of a stream.
+// createKeyFor creates a key on which cmd does not stop early. The names become the members of a sorted set, or the
+// consumer groups of a stream.
 func createKeyFor(n *node, cmd *Command, key string, names []string) {
 	switch cmd.Doc().Group {
 	case "geo", "sorted-set":

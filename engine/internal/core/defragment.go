@@ -41,7 +41,7 @@ func (d *defragmenter) advance(data *dataset, budget int) (more bool) {
 		return false
 	}
 
-	// A large value can exceed the budget. That excess (debt) is deducted from the following calls.
+	// A large value can exceed the budget. That excess is deducted from the following calls.
 	budget -= d.overrunBytes
 	d.overrunBytes = 0
 	for ; d.db < data.dbsInUse; d.db++ {

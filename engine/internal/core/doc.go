@@ -29,8 +29,8 @@
 //
 // # Components
 //
-// Each component is a struct with its own fields, followed by pointers to the components that it needs. Engine.connect
-// sets those pointers, and so shows all dependencies.
+// Each component is a struct with its own fields, followed by pointers to the components that it needs.
+// Engine.connectComponents sets those pointers, and so shows all dependencies.
 //
 //	currentEntry     entry.go             index, time, level and randomness of the entry that is being applied
 //	dataset          dataset.go           the keys, and which databases and slot ranges are on this shard
@@ -84,10 +84,10 @@
 // A new eviction policy is an Order in package eviction (choose.go), which evict.go applies and package engine exports.
 // Its name is in resp/config/check.go and in resp/internal/memory/limit.go.
 //
-// A feature with state beside the keys is a new component: a field of Engine, a line in connect, and a block of the
-// snapshot (Engine.Snapshot, Snapshot.WriteTo, Restore). If that state belongs to a database, the component implements
-// dbMetadata. If a script can change that state, the savepoint must cover the state. An unused feature may cost each
-// command one check at most.
+// A feature with state beside the keys is a new component: a field of Engine, a line in connectComponents, and a block
+// of the snapshot (Engine.Snapshot, Snapshot.WriteTo, Restore). If that state belongs to a database, the component
+// implements dbMetadata. If a script can change that state, the savepoint must cover the state. An unused feature may
+// cost each command one check at most.
 //
 // # Bounded work and memory
 //
@@ -107,8 +107,8 @@
 // A blocking command that finds no data becomes a blocked call (blocked.go). Blocked calls are replicated state: they
 // are in the snapshot, and are the same on every node. Every operation that stores or removes a value signals the key
 // (Call.Signal). After the command or transaction, the calls that are blocked on signalled keys run again in arrival
-// order (Engine.serve). On the node to which the client is connected, Sink.Unblock delivers the reply. A timeout
-// takes effect only when a log entry advances the clock: see Engine.Deadline.
+// order (Engine.serveBlockedCalls). On the node to which the client is connected, Sink.Unblock delivers the reply. A
+// timeout takes effect only when a log entry advances the clock: see Engine.Deadline.
 //
 // A new blocking command needs the flag Blocking. Its handler examines the keys that Call.WaitKeys returns, replies
 // from the first key that has data, and otherwise calls Block. By default, any key of the right type can serve the

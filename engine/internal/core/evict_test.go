@@ -389,8 +389,8 @@ func TestCacheStaysWithinMemory(t *testing.T) {
 	})
 }
 
-// checkOnlySparedKeysRemain lowers the memory limit below zero, and checks that only the spared keys remain and that writes are
-// refused.
+// checkOnlySparedKeysRemain lowers the memory limit below zero, and checks that only the spared keys remain and that
+// writes are refused.
 func (c *cache) checkOnlySparedKeysRemain(what string, spared int) {
 	c.limit = -1
 	for range 20 { // Each step removes a few hundred keys.

@@ -21,14 +21,15 @@ func (e *Engine) Timers() Timers { return Timers{&e.expiry} }
 // valid until the next entry is applied, and is not replicated.
 type schedule struct {
 	lastFiredMs      int64  // the time of the last entry that has removed an expired key or timed out a call
-	validBeforeIndex uint64 // the fields keys and entryMs are valid until the entry with this index is applied
+	validBeforeIndex uint64 // keyDeadlines and nextEntryMs are valid until this entry is applied
 	keyDeadlines     timers.Keys
 	nextEntryMs      int64
 	keyBuffer        [][]byte // a reusable buffer for the keys of a read
 	backlogWalk      timers.Walk
 }
 
-// refreshSchedule recomputes the cached schedule of deadlines if a log entry has been applied since the last computation.
+// refreshSchedule recomputes the cached schedule of deadlines if a log entry has been applied since the last
+// computation.
 func (x *expiry) refreshSchedule() {
 	if x.validBeforeIndex == x.entry.applied+1 {
 		return
@@ -43,7 +44,8 @@ func (x *expiry) refreshSchedule() {
 	x.nextEntryMs = timers.EntryAt(x.keyDeadlines, &x.blocked.calls, x.entry.clockMs, x.lastFiredMs)
 }
 
-// spaceWithDeadlines returns the keyspace of a database if this shard owns the database and anything in it expires, or else nil.
+// spaceWithDeadlines returns the keyspace of a database if this shard owns the database and anything in it expires, or
+// else nil.
 func (x *expiry) spaceWithDeadlines(db int) *keyspace.Space {
 	if space := x.data.dbs[db].space; space != nil && space.HasDeadlines() && x.data.ownsDB(db) {
 		return space
@@ -135,9 +137,10 @@ func (x *expiry) WalkBacklog(visit func(key []byte) bool) (more bool) {
 // These constants limit how many expired keys and elements one log entry removes. The remaining expired data is
 // invisible to commands until a later entry removes it.
 //
-// Below feature level 6, the limit is dueMax. From level 6 on, the limit is dueStep for an entry without operations.
-// Other entries get a quarter of dueStep, because one iteration of the event loop may apply several of them. An entry
-// that begins with opSweep carries its own limit, which the leader derives from the duration of earlier sweeps.
+// Below feature level 6, the limit is expiredPerEntryMax. From level 6 on, the limit is expiredPerEntry for an entry
+// without operations. Other entries get a quarter of expiredPerEntry, because one iteration of the event loop may apply
+// several of them. An entry that begins with opSweep carries its own limit, which the leader derives from the duration
+// of earlier sweeps.
 const (
 	expiredPerEntryMax = 20_000
 	expiredPerEntry    = 256
@@ -152,7 +155,8 @@ func (x *expiry) SweepEntry(n int) []byte {
 	return binary.AppendUvarint(append(LevelBatch(x.entry.level), opSweep), uint64(n))
 }
 
-// expiryLimit returns how many expired keys and elements the entry may remove. REQUIRES: r is at the start of the batch.
+// expiryLimit returns how many expired keys and elements the entry may remove. REQUIRES: r is at the start of the
+// batch.
 func (r *batchReader) expiryLimit(level int) int {
 	switch {
 	case level < feature.PacedExpiry:

@@ -54,8 +54,8 @@ func TestLeaseEndsAheadOfAnExpiryBacklog(t *testing.T) {
 	}
 }
 
-// newNodeWithExpiryBacklog returns a node that has run the semicolon-separated commands in lines, 20 ms ago. The given number of
-// other keys have expired since then, and are first in line for removal.
+// newNodeWithExpiryBacklog returns a node that has run the semicolon-separated commands in lines, 20 ms ago. The given
+// number of other keys have expired since then, and are first in line for removal.
 func newNodeWithExpiryBacklog(t *testing.T, keys int, lines string) *node {
 	n := newNode(t)
 	for i := range keys {

@@ -242,7 +242,6 @@ func TestDigestOfAVectorSetHasOnlyItsContents(t *testing.T) {
 	}
 }
 
-// longestWriteRecorder is a buffer that records the length of the longest write.
 type longestWriteRecorder struct {
 	bytes.Buffer
 	longest int
@@ -439,7 +438,8 @@ func TestExpensiveVectorReadsCanBeKilled(t *testing.T) {
 	}
 }
 
-// compressedListPayload returns a DUMP payload whose LZF data expands to a list of about the given number of two-byte elements.
+// compressedListPayload returns a DUMP payload whose LZF data expands to a list of about the given number of two-byte
+// elements.
 func compressedListPayload(elements int) []byte {
 	const perReference = 132 // elements that one LZF back reference expands to
 	size := 9 + elements/perReference*perReference*2

@@ -27,10 +27,11 @@ import (
 type Gate struct {
 	// These describe the current operation of the entry that is being applied.
 	admission admission
-	// recheckPermit holds the user's current permissions if the users have changed since admission. It is nil if the check
-	// at admission is still valid.
+	// recheckPermit holds the user's current permissions if the users have changed since admission. It is nil if the
+	// check at admission is still valid.
 	recheckPermit *Permit
-	// sessionRefusal is the permission failure of the session command, such as ACL SETUSER, that produced the operation.
+	// sessionRefusal is the permission failure of the session command, such as ACL SETUSER, that produced the
+	// operation.
 	sessionRefusal Refusal
 
 	// permits has the permits of existing users by name. Sessions of one user share a permit, so that a batch can
@@ -57,7 +58,7 @@ func (g *Gate) Permit(id Identity) *Permit {
 	switch {
 	case u == nil && id.User == "default":
 	case u == nil || u.createdRevision != id.Born:
-		// The user was deleted. A user with another value of born is a new user with the same name.
+		// The user was deleted. A user with another createdRevision is a new user with the same name.
 		p.Limits, p.Deleted = newACLUser(id.User), true
 		return p
 	case !u.Everything():
@@ -90,8 +91,8 @@ func (g *Gate) Observe(refused func(r Refusal, blockedID uint64, inExec bool),
 	g.onRefusal, g.onPostponed = refused, postponed
 }
 
-// updateRecheckPermit decides whether the permissions of the following operations must be checked again. It is called when the batch
-// switches to another permit, and when an operation has changed the users.
+// updateRecheckPermit decides whether the permissions of the following operations must be checked again. It is called
+// when the batch switches to another permit, and when an operation has changed the users.
 func (g *Gate) updateRecheckPermit() {
 	g.recheckPermit = nil
 	if a := &g.admission; a.isActive && a.revision != g.users.revision {
@@ -99,7 +100,8 @@ func (g *Gate) updateRecheckPermit() {
 	}
 }
 
-// recheckCommand tests a command of the current operation against the user's current permissions. REQUIRES: g.renewed != nil.
+// recheckCommand tests a command of the current operation against the user's current permissions. REQUIRES:
+// g.recheckPermit != nil.
 func (g *Gate) recheckCommand(db int, args [][]byte) Refusal {
 	// The user may have had no restrictions at admission. Then the operation does not name a user for its scripts.
 	g.entry.user = ""
@@ -115,7 +117,7 @@ func (g *Gate) recheckCommand(db int, args [][]byte) Refusal {
 }
 
 // refusesCommand reports whether the user's current permissions forbid the next command in r, whose opcode has been
-// read. If so, it skips the command and replies with the error. REQUIRES: g.renewed != nil.
+// read. If so, it skips the command and replies with the error. REQUIRES: g.recheckPermit != nil.
 func (g *Gate) refusesCommand(r *batchReader, sink Sink, op int) bool {
 	ahead := *r
 	refusal := g.recheckCommand(ahead.command(nil))
@@ -145,8 +147,8 @@ func (g *Gate) refusesExec(queued []Queued, reply Reply) bool {
 	return g.refuse(r, reply, true)
 }
 
-// skipRefused skips an operation and replies with the permission error in g.refused. It is used when the user may no
-// longer run the session command, such as ACL SETUSER, that produced the operation.
+// skipRefused skips an operation and replies with the permission error in g.sessionRefusal. It is used when the user
+// may no longer run the session command, such as ACL SETUSER, that produced the operation.
 func (g *Gate) skipRefused(r *batchReader, kind byte, sink Sink, op int) {
 	refused := g.sessionRefusal
 	g.sessionRefusal = Refusal{}
@@ -207,8 +209,8 @@ func (g *Gate) onUsersChanged(sink Sink) (steps int) {
 	return steps
 }
 
-// restrictedUser returns the ACL user and the feature level for permission checks during a command, which cover keys and
-// commands that the arguments do not name. The user is nil if there are no restrictions. Pass false for applying if
+// restrictedUser returns the ACL user and the feature level for permission checks during a command, which cover keys
+// and commands that the arguments do not name. The user is nil if there are no restrictions. Pass false for applying if
 // the command is a read outside the log.
 func (g *Gate) restrictedUser(applying bool) (u *ACLUser, level int) {
 	switch {
@@ -223,7 +225,8 @@ func (g *Gate) restrictedUser(applying bool) (u *ACLUser, level int) {
 	return u, g.entry.level
 }
 
-// checkPermission returns the ACL error for a command that a script calls, or "" if the script's user may run the command.
+// checkPermission returns the ACL error for a command that a script calls, or "" if the script's user may run the
+// command.
 func (h *scriptHost) checkPermission(cmd *Command, args [][]byte) string {
 	u, level := h.caller.e.Gate.restrictedUser(h.caller.applying)
 	if u == nil {
@@ -238,11 +241,12 @@ func (h *scriptHost) checkPermission(cmd *Command, args [][]byte) string {
 
 // A batch says by which permit its operations were admitted. A node cannot know at which level its batch will be
 // applied, because the node may be behind, and the level may rise while the batch is on its way. So the notes are
-// written at every level, in a form that older versions skip: each note is an opAs whose name begins with a zero byte,
-// which no user's name does, and a second opAs with the empty name cancels the first. Below level 6, notes are ignored.
+// written at every level, in a form that older versions skip: each note is an opAsUser whose name begins with a zero
+// byte, which no user's name does, and a second opAsUser with the empty name cancels the first. Below level 6, notes
+// are ignored.
 //
 //	note     = 7 length 0 (admitted | request | receivers) 7 0
-//	admitted = 1 revision born name: holds for the following commands and transactions of the batch
+//	admitted = 1 revision createdRevision name: holds for the following commands and transactions of the batch
 //	request  = 2 categories (length command) argument: the next operation stands for this session command
 //
 // All other operations are the node's own, and are never checked. script_session.go describes the third kind of note.
@@ -316,7 +320,7 @@ func (b *BatchWriter) Request(cmd *Command, args [][]byte) {
 	b.data = appendNote(b.data, appendText(head, cmd.Name), argument)
 }
 
-// skipRepeatedNote reports whether the opAs operation at r repeats the most recently decoded permit, and skips the
+// skipRepeatedNote reports whether the opAsUser operation at r repeats the most recently decoded permit, and skips the
 // operation if so. Decoding the permit for each batch would cost 1 % of the instructions of pipelined writes.
 func (g *Gate) skipRepeatedNote(r *batchReader) bool {
 	a := &g.admission
@@ -344,8 +348,8 @@ func (g *Gate) readNote(batch *batchReader, from int) {
 	case noteAdmitted:
 		a := &g.admission
 		a.revision, a.createdRevision = r.uint(), r.uint()
-		// Keep the encoded note with its terminator, so that repeatsNote can recognize the note without decoding it.
-		// The rest of the record is the user's name, which is empty for the node's own operations.
+		// Keep the encoded note with its terminator, so that skipRepeatedNote can recognize the note without decoding
+		// it. The rest of the record is the user's name, which is empty for the node's own operations.
 		a.note = append(append(a.note[:0], r.data...), opAsUser, 0)
 		a.user = a.note[r.pos:len(r.data)]
 		a.isActive = len(a.user) > 0
@@ -353,7 +357,7 @@ func (g *Gate) readNote(batch *batchReader, from int) {
 	case noteRequest:
 		categories := Flags(r.uint())
 		name := r.bytes()
-		// g.renewed is nil unless the users have changed since the node checked the request.
+		// g.recheckPermit is nil unless the users have changed since the node checked the request.
 		if p := g.recheckPermit; p != nil && p.Limits != nil && g.sessionRefusal.Err == "" {
 			// The command has the category @fast or @slow by this flag.
 			if categories&CatFast != 0 {

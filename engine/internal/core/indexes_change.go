@@ -43,7 +43,7 @@ func changeKindOf(class NotifyClass, event string) changeKind {
 type keyChange struct {
 	kind changeKind
 
-	fieldNames [][]byte // names holds the names of the changed hash fields at positions 0, stride, 2*stride and so on.
+	fieldNames [][]byte // the changed hash fields, at positions 0, stride, 2*stride and so on
 	stride     int
 
 	path          jsondoc.Path
@@ -167,7 +167,7 @@ func (ch *keyChange) touches(read *jsondoc.Path, size int) bool {
 	return ch.path.Touches(read, ch.patch)
 }
 
-// markPaths records in ch.changes how the write affects each indexed path of a JSON document.
+// markPaths records in ch.pathChanges how the write affects each indexed path of a JSON document.
 func (ch *keyChange) markPaths(doc *document) {
 	isAppend := ch.appendedCount > 0 && ch.path.IsStatic() && doc.findAppended(&ch.path, ch.appendedCount)
 	for i, read := range doc.def.paths {
@@ -225,8 +225,8 @@ func (w *expiredFieldCheck) add(field []byte) {
 	})
 }
 
-// skipReindexIfUnindexed marks the key's queued change as irrelevant to the indexes if no index reads an expired field. It must be called
-// right after the key's event has been raised.
+// skipReindexIfUnindexed marks the key's queued change as irrelevant to the indexes if no index reads an expired field.
+// It must be called right after the key's event has been raised.
 func (w *expiredFieldCheck) skipReindexIfUnindexed() {
 	if n := len(w.ix.noted); n > 0 && !w.isIndexed {
 		if last := &w.ix.noted[n-1]; last.number == w.number && bytes.Equal(w.ix.notedKeyNames[last.from:last.to], w.key) {

@@ -9,11 +9,11 @@ import (
 	"github.com/laurocaetano/foxtail/engine/internal/feature"
 )
 
-// estimateLimit is a memory limit that fits the data and the index of newEstimated, but not a second index.
+// estimateLimit is a memory limit that fits the data and the index of newNodeWithIndexEstimate, but not a second index.
 var estimateLimit = MemoryLimit{Bytes: 8 << 20}
 
-// newNodeWithIndexEstimate returns a leader with the data of newTagged, an accepted search index, and a valid estimate of the
-// index's size.
+// newNodeWithIndexEstimate returns a leader with the data of newNodeWithTaggedHashes, an accepted search index, and a
+// valid estimate of the index's size.
 func newNodeWithIndexEstimate(t *testing.T) *node {
 	n := newNodeWithTaggedHashes(t, estimateLimit)
 	n.applyWithLimit(estimateLimit, pipelineOf("FT.CREATE i SCHEMA tags TAG n NUMERIC"))

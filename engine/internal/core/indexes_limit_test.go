@@ -44,14 +44,14 @@ type limitHistory struct {
 	sender, receiver *limitedShard
 }
 
-// limitedShard is a shard with two engines: a leader that restarts and builds its indexes slowly, and a witness whose
-// indexes are always complete.
+// limitedShard is a shard with two engines: a leader that restarts and builds its indexes slowly, and a reference
+// engine whose indexes are always complete.
 type limitedShard struct {
 	leader, reference *engine.Engine
 	limit             engine.MemoryLimit
 
 	snapshot             []byte
-	entriesAfterSnapshot []engine.Entry       // the entries after the snapshot
+	entriesAfterSnapshot []engine.Entry
 	delayedBatches       []engine.BatchWriter // index size reports and decisions that the leader may still propose
 }
 
@@ -88,7 +88,7 @@ func (h *limitHistory) step(s *limitedShard) {
 	}
 }
 
-// replicate passes an entry of a leader to the witness, and checks the estimate against the exact size.
+// replicate passes an entry of a leader to the reference engine, and checks the estimate against the exact size.
 func (h *limitHistory) replicate(leader *engine.Engine, entry engine.Entry) {
 	s := h.pair[0]
 	if leader != s.leader {
@@ -151,8 +151,8 @@ func (h *limitHistory) otherCommand() string {
 	return commands[h.rnd.IntN(len(commands))]
 }
 
-// buildAndPropose lets the leader build its indexes for a few steps, and proposes its size report and its decisions on pending
-// indexes, either at once or later.
+// buildAndPropose lets the leader build its indexes for a few steps, and proposes its size report and its decisions on
+// pending indexes, either at once or later.
 func (h *limitHistory) buildAndPropose(s *limitedShard) {
 	s.leader.SetLimit(s.limit)
 	for range h.rnd.IntN(20) {
@@ -183,7 +183,7 @@ func (h *limitHistory) changeLimit(s *limitedShard) {
 	s.limit.Bytes = []int{0, used + 100<<10, used + 1<<20, used + 4<<20, used + 8<<20}[h.rnd.IntN(5)]
 }
 
-// takeSnapshot stores a snapshot of the leader, and checks that the witness has the same state.
+// takeSnapshot stores a snapshot of the leader, and checks that the reference engine has the same state.
 func (h *limitHistory) takeSnapshot(s *limitedShard) {
 	s.snapshot, s.entriesAfterSnapshot = core.SnapshotOf(h.t, s.leader), nil
 	if !bytes.Equal(s.snapshot, core.SnapshotOf(h.t, s.reference)) {

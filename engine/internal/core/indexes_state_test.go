@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// newNodeWithTaggedHashes returns a node with 300 hashes of 100 different tags each. They take 0.3 MB, and their index 6 MB.
+// newNodeWithTaggedHashes returns a node with 300 hashes of 100 different tags each. They take 0.3 MB, and their index
+// 6 MB.
 func newNodeWithTaggedHashes(t *testing.T, limit MemoryLimit) *node {
 	n := newVerdictNode(t, 0, constantVerdict(Keep)).node
 	n.e.SetLimit(limit)

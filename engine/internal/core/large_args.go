@@ -37,7 +37,8 @@ func (b *BatchWriter) Originals() []Original {
 	return b.originals.added
 }
 
-// noteOffset records the offset of a large argument in the batch, if the argument was passed to OfferOriginal. o may be nil.
+// noteOffset records the offset of a large argument in the batch, if the argument was passed to OfferOriginal. o may be
+// nil.
 func (o *largeArgs) noteOffset(arg []byte, at int) {
 	if o != nil && o.offered[&arg[0]] == len(arg) {
 		o.added = append(o.added, Original{at, slices.Clip(arg)})
@@ -62,8 +63,8 @@ func ImmutableArg(c *Call, arg []byte) []byte {
 	return slices.Clip(c.e.entry.takeImmutableArg(arg, c.zeroCopyBytesMin))
 }
 
-// takeImmutableArg returns arg in immutable memory that a stored value may share, or nil if the caller must copy arg. Any spare
-// capacity of the result belongs to the caller.
+// takeImmutableArg returns arg in immutable memory that a stored value may share, or nil if the caller must copy arg.
+// Any spare capacity of the result belongs to the caller.
 func (e *currentEntry) takeImmutableArg(arg []byte, immutableMin int) (kept []byte) {
 	if len(arg) >= largeArgMin {
 		if o := e.originals[&arg[0]]; o != nil && len(o.Bytes) == len(arg) {
@@ -86,7 +87,8 @@ const largeArgMin = 64 << 10
 // empties the batch, and returns nil. REQUIRES: the batch is empty, and after success it is neither extended nor reset,
 // and nothing else uses buf.
 func (b *BatchWriter) Around(buf []byte, from, to, room int, encode func()) []byte {
-	// The encoder skips the argument b.omitted, records the argument's offset in b.gap, and sets b.omitted to nil.
+	// The encoder skips the argument b.omittedArg, records the argument's offset in b.omittedArgOffset, and sets
+	// b.omittedArg to nil.
 	b.omittedArg, b.omittedArgOffset = buf[from:to], 0
 	encode()
 	before, after := b.data[:b.omittedArgOffset], b.data[b.omittedArgOffset:]

@@ -10,9 +10,9 @@ import "github.com/laurocaetano/foxtail/engine/internal/locktokens"
 // lockDurability tracks lock changes that may not be on disk yet, so that their replies can wait for an fsync. It is
 // not part of the replicated state.
 type lockDurability struct {
-	onUnsyncedLock func(served bool) // made is the callback set by OnPromise. It may be nil.
-	// firstUnsyncedIndex is the index of the first entry that granted a lock and may not be on a majority's disks yet, or 0 if
-	// there is none.
+	onUnsyncedLock func(served bool) // set by Engine.OnPromise; may be nil
+	// firstUnsyncedIndex is the index of the first entry that granted a lock and may not be on a majority's disks yet,
+	// or 0 if there is none.
 	firstUnsyncedIndex uint64
 
 	isServingBlocked bool // a call that was blocked runs again
@@ -25,16 +25,16 @@ type lockDurability struct {
 // Sink.Unblock.
 func (e *Engine) OnPromise(f func(served bool)) { e.lockDurability.onUnsyncedLock = f }
 
-// beginEntry is called at the start of an entry. If the entry is synced, all earlier lock changes are durable too, and note
-// stops tracking them.
+// beginEntry is called at the start of an entry. If the entry is synced, all earlier lock changes are durable too, and
+// beginEntry stops tracking them.
 func (p *lockDurability) beginEntry(synced bool) {
 	if synced {
 		p.firstUnsyncedIndex = 0
 	}
 }
 
-// holdReplyUntilSync marks the call's effect as one that must be on disk before the client gets the reply. It does nothing if the
-// current entry is already synced.
+// holdReplyUntilSync marks the call's effect as one that must be on disk before the client gets the reply. It does
+// nothing if the current entry is already synced.
 func (c *Call) holdReplyUntilSync() {
 	p := &c.e.lockDurability
 	if c.e.entry.reader.requiresSync {
@@ -55,8 +55,8 @@ func (c *Call) SyncIfLock(key, token []byte) {
 	}
 }
 
-// holdRepeatedReply holds back a reply that ONCE repeats if any lock change may not be on disk yet, because the reply may report
-// that change.
+// holdRepeatedReply holds back a reply that ONCE repeats if any lock change may not be on disk yet, because the reply
+// may report that change.
 func (p *lockDurability) holdRepeatedReply() {
 	if p.firstUnsyncedIndex != 0 && p.onUnsyncedLock != nil && !p.entry.reader.requiresSync {
 		p.onUnsyncedLock(false)

@@ -170,7 +170,7 @@ func TestCacheOfProgramsIsBounded(t *testing.T) {
 	runtime.KeepAlive(n)
 }
 
-// encodingCommands are commands that reach each encoding of each type. See sizedChange for the placeholders.
+// encodingCommands are commands that reach each encoding of each type. See randomEncodingCommand for the placeholders.
 var encodingCommands = []string{
 	"SET s# $", "APPEND s# $", "SETRANGE s# %000 $", "INCR s#", "PFADD p# @ @ @", "PEXPIRE ?# %0", "PERSIST ?#",
 	"RENAME ?# ?#", "COPY ?# ?# REPLACE", "MOVE ?# 1", "DEL ?#",
@@ -195,9 +195,9 @@ var encodingCommands = []string{
 	"FOXTAIL CHANGES log MATCH [sj]* MAXLEN 20",
 }
 
-// randomEncodingCommand returns a random command from sizedForms, with its placeholders filled in: # is a key's number, ? the
-// letter of a type, % a number, @ a name, $ a value of any length, & the ID of a recent stream entry, and $$ the root
-// of a JSON document.
+// randomEncodingCommand returns a random command from encodingCommands, with its placeholders filled in: # is a key's
+// number, ? the letter of a type, % a number, @ a name, $ a value of any length, & the ID of a recent stream entry, and
+// $$ the root of a JSON document.
 func randomEncodingCommand(r *rand.Rand, nowMs int64) [][]byte {
 	var line strings.Builder
 	form := strings.ReplaceAll(encodingCommands[r.IntN(len(encodingCommands))], "$$", "\x00")
@@ -282,8 +282,8 @@ func TestAccountedMemoryDependsOnlyOnState(t *testing.T) {
 	}
 }
 
-// applyWithOpenSnapshots applies an entry while snapshots and savepoints are open, and reads the memory statistics at each
-// yield.
+// applyWithOpenSnapshots applies an entry while snapshots and savepoints are open, and reads the memory statistics at
+// each yield.
 func applyWithOpenSnapshots(t *testing.T, r *rand.Rand, e *Engine, entry Entry) {
 	if r.IntN(3) == 0 {
 		defer e.Snapshot().Release()

@@ -16,11 +16,11 @@ import (
 // verdictNode is a node for which the test decides whether long commands and scripts are kept or killed.
 type verdictNode struct {
 	*node
-	verdictRequests []LongScript // the long commands and scripts that have needed a verdict, in order
+	verdictRequests []LongScript
 }
 
-// newVerdictNode returns a node on which work counts as long above 50,000 steps. The verdict (keep or kill) arrives after
-// the engine has asked for it asks times, or when the work ends.
+// newVerdictNode returns a node on which work counts as long above 50,000 steps. The verdict (keep or kill) arrives
+// after the engine has asked for it asks times, or when the work ends.
 func newVerdictNode(t *testing.T, asks int, verdict func(s LongScript) Verdict) *verdictNode {
 	n, left := &verdictNode{node: newNode(t)}, 0
 	n.e.OnPause(64, func(bool) {})

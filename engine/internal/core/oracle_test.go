@@ -65,7 +65,6 @@ func (o *oracle) receive() string {
 	return b.String()
 }
 
-// parsedReply is a parsed RESP reply.
 type parsedReply struct {
 	kind     byte
 	text     string

@@ -73,8 +73,8 @@ func (p *Permit) Check(db int, cmd *Command, args [][]byte) Refusal {
 	return p.checkAtLevel(Level, db, cmd, args)
 }
 
-// checkAtLevel checks a request against the permit, using the ACL rules of the given feature level. REQUIRES: p.Limits !=
-// nil.
+// checkAtLevel checks a request against the permit, using the ACL rules of the given feature level. REQUIRES: p.Limits
+// != nil.
 func (p *Permit) checkAtLevel(level, db int, cmd *Command, args [][]byte) Refusal {
 	var inner [][]byte
 	switch {

@@ -24,7 +24,7 @@ import (
 // healthy node can repeat a receipt that the old leader has lost.
 const ReceiptTimeoutMs = 5000
 
-// A copy ends when it has copyElementsMax elements or copyBytesAim bytes, which bounds the work of returning it.
+// A copy ends when it has copyElementsMax elements or copyBytesTarget bytes, which bounds the work of returning it.
 const (
 	copyElementsMax = ChangeMax
 	copyBytesTarget = 64 << 10
@@ -35,9 +35,9 @@ type poppedCopies struct {
 	poppedState
 
 	currentPop   openPop
-	ids          []uint64  // a reusable buffer for the IDs of an operation
-	onPop        func(Pop) // the callback set by Engine.OnPop; may be nil
-	servedOrigin uint64    // the origin of the blocked call that is being served
+	ids          []uint64 // a reusable buffer for the IDs of an operation
+	onPop        func(Pop)
+	servedOrigin uint64 // the origin of the blocked call that is being served
 
 	// pushBack runs a command that returns elements, and reports whether the command has succeeded.
 	pushBack func(db int, args [][]byte) bool
@@ -49,9 +49,9 @@ type poppedCopies struct {
 
 // poppedState is the replicated part of poppedCopies.
 type poppedState struct {
-	lastID       uint64            // the ID of the latest pop
+	lastID       uint64
 	byDB         []blocking.Copies // by the database number that clients see; nil until the first pop
-	count, bytes int               // the sums over ofDB
+	count, bytes int               // the sums over byDB
 }
 
 // clone returns a state that later changes of s do not affect. It copies no elements.
@@ -143,8 +143,8 @@ func KeepPopped(c *Call, element value.Element, score float64) {
 	}
 }
 
-// addElement adds a popped element to the open copy, from which the element can be pushed back if the client never gets the
-// reply. A large pop is split into several copies with consecutive part numbers.
+// addElement adds a popped element to the open copy, from which the element can be pushed back if the client never gets
+// the reply. A large pop is split into several copies with consecutive part numbers.
 func (p *poppedCopies) addElement(db int, element []byte, score float64) {
 	o := &p.currentPop
 	// Each copy repeats the key, so a copy with a long key takes more elements, until they outweigh the key.
@@ -278,8 +278,8 @@ const (
 	returnsPerEntryMax = 1024
 )
 
-// lowerToNextReturn returns the time at which the next copy is due. If ok is true and unixMs is earlier, it returns unixMs
-// instead. The second result is false if neither time exists.
+// lowerToNextReturn returns the time at which the next copy is due. If ok is true and unixMs is earlier, it returns
+// unixMs instead. The second result is false if neither time exists.
 func (p *poppedCopies) lowerToNextReturn(unixMs int64, ok bool) (int64, bool) {
 	if p.count == 0 {
 		return unixMs, ok
@@ -324,8 +324,8 @@ func (p *poppedCopies) returnAllIn(number int) {
 	}
 }
 
-// returnCopy removes a copy, pushes its elements to their key, and returns their number. The elements are dropped if the
-// key has another type by now, or if the cluster has become a replica.
+// returnCopy removes a copy, pushes its elements to their key, and returns their number. The elements are dropped if
+// the key has another type by now, or if the cluster has become a replica.
 func (p *poppedCopies) returnCopy(db int, c blocking.Copy) (elements int) {
 	p.remove(db, c.Pop, c.Part)
 
@@ -368,8 +368,8 @@ func scoreText(score float64) []byte {
 	return strconv.AppendFloat(nil, score, 'g', -1, 64)
 }
 
-// pushBack implements poppedCopies.push. No limit of work or memory applies, because the elements were stored before.
-// Each return is an operation of its own for replicas.
+// pushBack implements poppedCopies.pushBack. No limit of work or memory applies, because the elements were stored
+// before. Each return is an operation of its own for replicas.
 func (e *Engine) pushBack(db int, args [][]byte) bool {
 	e.meter.on = false
 	e.memory.enforcesLimit = false
@@ -403,7 +403,7 @@ const (
 )
 
 // write adds the copies of popped elements to a snapshot, unless no pop was ever copied. A header block is followed by
-// blocks of copies, each of which ends when it reaches blockBytesAim.
+// blocks of copies, each of which ends when it reaches blockBytesTarget.
 func (s *poppedState) write(b *blockWriter) {
 	if s.lastID == 0 {
 		return

@@ -9,7 +9,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine/internal/feature"
 )
 
-// atLeastOnceNode is a crowd under "pop-delivery at-least-once", which records the pops that the engine announces.
+// atLeastOnceNode is a blockingNode under "pop-delivery at-least-once", which records the pops that the engine
+// announces.
 type atLeastOnceNode struct {
 	*blockingNode
 	pops []Pop
@@ -25,7 +26,6 @@ func newAtLeastOnceNode(t testing.TB) *atLeastOnceNode {
 
 func (c *atLeastOnceNode) recordPops() { c.e.OnPop(func(p Pop) { c.pops = append(c.pops, p) }) }
 
-// advanceClock advances the clock by ms, and applies an empty entry.
 func (c *atLeastOnceNode) advanceClock(ms int64) {
 	c.nowMs += ms
 	c.apply(0)

@@ -32,7 +32,7 @@ type prefetchedCommand struct{ db, from, to int }
 
 func (p *prefetched) hasCommands() bool { return p.next < len(p.commands) }
 
-// nextCommand returns the next decoded command. The caller must call popped after running the command.
+// nextCommand returns the next decoded command. The caller must call resetIfDrained after running the command.
 func (p *prefetched) nextCommand() (db int, args [][]byte) {
 	x := p.commands[p.next]
 	p.next++
@@ -52,7 +52,6 @@ func (p *prefetched) resetIfDrained() {
 	}
 }
 
-// discardCommands discards the commands that were decoded ahead and have not run.
 func (p *prefetched) discardCommands() {
 	p.next = len(p.commands)
 	p.resetIfDrained()

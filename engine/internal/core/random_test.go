@@ -109,8 +109,8 @@ func randomArgs(r *rand.Rand, c *Command) [][]byte {
 	return a
 }
 
-// addArgsBySyntax generates arguments that follow a command's syntax, from a small set of values. Purely random words would
-// rarely form a valid clause such as MEMBERS 1 a.
+// addArgsBySyntax generates arguments that follow a command's syntax, from a small set of values. Purely random words
+// would rarely form a valid clause such as MEMBERS 1 a.
 func addArgsBySyntax(r *rand.Rand, as []cmdsyntax.Arg, add func(string)) {
 	for _, a := range as {
 		if a.Optional && r.IntN(2) == 0 {

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// becomeReplica makes the node a replica of a Redis primary. The full synchronization consists of the given commands, and ends
-// at offset 1000 of the replication ID "id".
+// becomeReplica makes the node a replica of a Redis primary. The full synchronization consists of the given commands,
+// and ends at offset 1000 of the replication ID "id".
 func (n *node) becomeReplica(commands ...string) {
 	n.t.Helper()
 	n.batch.Follow("redis", 6379)
@@ -27,7 +27,8 @@ func (n *node) becomeReplica(commands ...string) {
 	}
 }
 
-// applyFromPrimary applies commands from the primary's replication stream, which lie between the offsets before and after.
+// applyFromPrimary applies commands from the primary's replication stream, which lie between the offsets before and
+// after.
 func (n *node) applyFromPrimary(before, after int64, commands ...string) {
 	n.t.Helper()
 	n.batch.FromSource()

@@ -89,7 +89,8 @@ func TestRestoreReturnsToTheSavepoint(t *testing.T) {
 	}
 }
 
-// randomSavepointHook returns a function for applyWith that takes, restores and releases nested savepoints at random.
+// randomSavepointHook returns a function for applyWithHook that takes, restores and releases nested savepoints at
+// random.
 func randomSavepointHook(t *testing.T, r *rand.Rand, e *Engine) func(op int) {
 	type saved struct {
 		*savepoint
@@ -243,8 +244,8 @@ func TestScriptKilledBeforeAnIndexFollowsADeletion(t *testing.T) {
 	}
 }
 
-// randomIndexedWriteOnFewKeys is like indexedChange, but changes index definitions more often, and often deletes a key soon after
-// creating it.
+// randomIndexedWriteOnFewKeys is like randomIndexedWrite, but changes index definitions more often, and often deletes a
+// key soon after creating it.
 func randomIndexedWriteOnFewKeys(r *rand.Rand) string {
 	forms := []string{
 		"FLUSHDB", "SWAPDB 0 1", "FT.DROPINDEX h", "FT.DROPINDEX j DD", "FT.ALTER h SCHEMA ADD other TAG", "SELECT 1",

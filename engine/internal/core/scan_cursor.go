@@ -8,12 +8,12 @@ import (
 )
 
 // Inside the engine, a scan uses a wide cursor. Its low 32 bits are a position in hash order. In a partitioned database
-// 0, the bits from scanPositionBits on select the keyspace, and scanOwn restricts the scan to one shard.
+// 0, the bits from scanPositionBits on select the keyspace, and scanOwnShard restricts the scan to one shard.
 //
 // From feature.ShortCursors on, clients get a short cursor, which fits in 31 bits because many programs keep cursors in
 // an int:
 //
-//	5 bits: all set | 1 bit: scanOwn | 7 bits: the keyspace | 18 bits: the position divided by scanGrain
+//	5 bits: all set | 1 bit: scanOwnShard | 7 bits: the keyspace | 18 bits: the position divided by scanGrain
 //
 // A step therefore ends only at a multiple of scanGrain, and returns at least 1 in 262,144 elements on average.
 //
@@ -101,7 +101,8 @@ func scanSpace(space *keyspace.Space, isView bool, cursor, grain uint64, count i
 	if hasVisited {
 		end = grainEnd(uint64(space.Hash(last)), grain)
 	}
-	// Visit the remaining keys up to the next multiple of grain. isCut becomes true at the first key beyond that point.
+	// Visit the remaining keys up to the next multiple of grain. isPastEnd becomes true at the first key beyond that
+	// point.
 	for !isPastEnd && next != 0 && next < end {
 		next = space.Scan(next, 1, visit)
 	}

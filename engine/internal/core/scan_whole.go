@@ -32,8 +32,9 @@ func (p *ScanPage) Add(length int) {
 
 func (p *ScanPage) fits() bool { return p.bytes <= wholeReplyMax }
 
-// runRemainingSteps runs the remaining steps of a whole scan, and returns the cursor for the client. The first step has returned
-// cursor, and each step adds its results to p. If the results do not fit, p goes back to those of the first step.
+// runRemainingSteps runs the remaining steps of a whole scan, and returns the cursor for the client. The first step has
+// returned cursor, and each step adds its results to p. If the results do not fit, p goes back to those of the first
+// step.
 func (p *ScanPage) runRemainingSteps(cursor uint64, step func(cursor uint64) uint64) uint64 {
 	first := *p
 	for next := cursor; next != 0 && p.fits(); {
@@ -47,8 +48,9 @@ func (p *ScanPage) runRemainingSteps(cursor uint64, step func(cursor uint64) uin
 	return cursor
 }
 
-// planWholeScan decides whether the first call of an iteration is a whole scan. Of the stored keys or elements, live have not
-// expired. If ok is false, the handler must return without a reply, and runs again in the background.
+// planWholeScan decides whether the first call of an iteration is a whole scan. Of the stored keys or elements,
+// liveCount have not expired. If ok is false, the handler must return without a reply, and runs again in the
+// background.
 func (o *ScanOptions) planWholeScan(c *Call, liveCount, stored int) (ok bool) {
 	o.isWhole = o.requestedCount >= int64(max(liveCount, 1)) && c.Level() >= feature.WholeScans
 	isLong := o.isWhole && stored > scanStepKeysMax
@@ -85,7 +87,7 @@ func ScanElements(c *Call, cursor uint64, o *ScanOptions, page *ScanPage,
 	return page.runRemainingSteps(next, func(cursor uint64) uint64 { return scanElementsStep(c, cursor, scanStepKeysMax, scan) })
 }
 
-// scanKeys runs one call of SCAN. Its arguments and results are those of collect. REQUIRES: keys is empty.
+// scanKeys runs one call of SCAN. Its arguments and results are those of scanStep. REQUIRES: keys is empty.
 func (c *Call) scanKeys(keys [][]byte, cursor uint64, o *ScanOptions, work *Tally,
 	keep func([]byte, Record) bool) ([][]byte, uint64) {
 	if !o.isWhole {

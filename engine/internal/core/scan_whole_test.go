@@ -11,8 +11,8 @@ import (
 // manyElements exceeds the number of elements that one step of a scan examines.
 const manyElements = scanStepKeysMax + 1000
 
-// newNodeWithManyElements returns a node with manyElements elements, at the last feature level at which a large COUNT does not scan
-// everything in one step.
+// newNodeWithManyElements returns a node with manyElements elements, at the last feature level at which a large COUNT
+// does not scan everything in one step.
 func newNodeWithManyElements(t *testing.T, add string) *node {
 	n := newScannedNode(t, add, feature.WholeScans-1, true)
 	for i := scannedElements; i < manyElements; i++ {

@@ -97,7 +97,8 @@ func (s *scriptStore) markUsed(sha string) {
 	}
 }
 
-// cacheEval caches a script that EVAL has run, and returns how many least recently used scripts were evicted to make room.
+// cacheEval caches a script that EVAL has run, and returns how many least recently used scripts were evicted to make
+// room.
 func (s *scriptStore) cacheEval(sha, body string) (dropped uint64) {
 	if s.bySHA[sha] != nil {
 		s.markUsed(sha)
@@ -366,7 +367,7 @@ func (s *scriptStore) restore(b *blockReader) {
 	for n := d.count(); n > 0 && b.err == nil; n-- {
 		evals = append(evals, text())
 	}
-	// The snapshot lists the most recently used script first, and keep adds at the front, so go backwards.
+	// The snapshot lists the most recently used script first, and cacheEval adds at the front, so go backwards.
 	for i := len(evals) - 1; i >= 0; i-- {
 		s.cacheEval(lua.SHA1Hex(evals[i]), evals[i])
 	}

@@ -82,7 +82,8 @@ func (s *shardedSearch) run(e *engine.Engine, db int, args [][]byte) transcript.
 	return replies[0]
 }
 
-// runAtOwner runs a command on the shard that owns a slot range. If the range is moving, at first advances the move.
+// runAtOwner runs a command on the shard that owns a slot range. If the range is moving, runAtOwner first advances the
+// move.
 func (s *shardedSearch) runAtOwner(part int, args [][]byte) transcript.Value {
 	s.t.Helper()
 	for range 1000 {
@@ -207,7 +208,8 @@ func (s *shardedSearch) query() string {
 		order, s.pick("", "LIMIT 0 0", "LIMIT 2 3", "LIMIT 0 100", "LIMIT 50 5"))
 }
 
-// shardIndependentInfo returns the fields of an FT.INFO reply that do not depend on how the keys are spread over shards.
+// shardIndependentInfo returns the fields of an FT.INFO reply that do not depend on how the keys are spread over
+// shards.
 func shardIndependentInfo(v transcript.Value) (same transcript.Value) {
 	same.Kind, same.Str = v.Kind, v.Str
 	for i := 0; i+1 < len(v.Elems); i += 2 {

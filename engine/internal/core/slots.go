@@ -2,9 +2,9 @@ package core
 
 import "bytes"
 
-// Database 0 can be partitioned ("cut") so that it spans several shards. Each key has a Redis Cluster hash slot, and
-// each range of 256 slots forms a part. Internally a part is a separate database, numbered after those that clients
-// can select, and moves between shards like any other.
+// Database 0 can be partitioned so that it spans several shards. Each key has a Redis Cluster hash slot, and each range
+// of 256 slots forms a part. Internally a part is a separate database, numbered after those that clients can select,
+// and moves between shards like any other.
 
 // Slots is the number of hash slots, and Parts is the number of slot ranges into which database 0 is partitioned. Each
 // part is a keyspace, numbered from PartsFrom upwards. Numbers is the total count of keyspace numbers, for databases

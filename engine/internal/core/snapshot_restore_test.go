@@ -34,8 +34,8 @@ func incompressibleText(seed, n int) string {
 	return string(b)
 }
 
-// largeKey describes the commands that build a large key named k. In the repeated command each, # stands for a number
-// and PAD for filler bytes. In the command once, ALL stands for a string of the key's full size.
+// largeKey describes the commands that build a large key named k. In repeatedCommand, # stands for a number and PAD for
+// filler bytes. In setupCommand, ALL stands for a string of the key's full size.
 type largeKey struct {
 	name                          string
 	setupCommand, repeatedCommand []string

@@ -8,7 +8,7 @@ type execBuffers struct {
 	queued  []Queued
 	args    [][]byte
 
-	isPrefetched bool // all keys of the transaction have been prefetched
+	isPrefetched bool
 }
 
 // applyExec runs a MULTI block, or nothing if a watched key has changed. It decodes the whole

@@ -9,11 +9,11 @@ package core
 
 // pauses counts the work of applying an entry, and periodically yields so that the node can do other work.
 type pauses struct {
-	onPause       func(between bool) // pause is the callback set by Engine.OnPause. It may be nil.
-	stepsPerPause int                // workMax is the number of steps between two calls of pause.
-	steps         int                // work counts the steps since the last call of pause.
+	onPause       func(between bool) // may be nil
+	stepsPerPause int                // stepsPerPause is the number of steps between two calls of onPause.
+	steps         int                // since the last call of onPause
 
-	onViewPause func() bool // stops is the callback set by ReadView.OnPause. It may be nil.
+	onViewPause func() bool // set by ReadView.OnPause; may be nil
 }
 
 // OnPause sets the callback through which Apply yields. Apply calls f after each slow command, after the given number
@@ -23,8 +23,8 @@ func (e *Engine) OnPause(quick int, f func(between bool)) {
 	e.pauses.onPause, e.pauses.stepsPerPause = f, quick
 }
 
-// countCommand counts a finished command toward the next pause. A fast command counts as one step, and any other command
-// makes a pause due at once.
+// countCommand counts a finished command toward the next pause. A fast command counts as one step, and any other
+// command makes a pause due at once.
 func (p *pauses) countCommand(cmd *Command) {
 	if cmd.Flags&(Fast|Cheap) != 0 {
 		p.steps++
@@ -62,8 +62,8 @@ func (c *Call) CountSteps(n int) {
 	}
 }
 
-// mayYield reports whether the entry may be suspended inside this call. The reply of a blocked call that is being served
-// goes to another client than the operation's, so that reply must be buffered.
+// mayYield reports whether the entry may be suspended inside this call. The reply of a blocked call that is being
+// served goes to another client than the operation's, so that reply must be buffered.
 func (c *Call) mayYield() bool {
 	_, isBuffered := c.Reply.(*bufferedUnblockReply)
 	return c.servedKeys == nil || isBuffered
@@ -91,7 +91,7 @@ func (r *pausingReply) Bulk(b []byte) {
 // batches.
 const ChangeMax = 1024
 
-// pauseIfDue calls the OnPause callback if at least workMax steps were counted since the last pause.
+// pauseIfDue calls the OnPause callback if at least stepsPerPause steps were counted since the last pause.
 func (p *pauses) pauseIfDue(isBetweenOps bool) {
 	if p.onPause != nil && p.steps >= p.stepsPerPause {
 		p.steps = 0
