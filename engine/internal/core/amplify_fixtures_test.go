@@ -113,8 +113,8 @@ func newFixtures(t *testing.T, z sizes) *fixtures {
 		}
 	}
 	f := &fixtures{
-		values: build(templatesDB, z.valueCommands()), keys: build(0, z.keyCommands()), search: build(0, z.documentCommands()),
-		scripts: build(0, z.scriptCommands()),
+		values: build(templatesDB, z.valueCommands()), keys: build(0, z.keyCommands()),
+		search: build(0, z.documentCommands()), scripts: build(0, z.scriptCommands()),
 	}
 	f.search.discard() // The next call of open restores the engine and builds its indexes.
 	f.values.templates = map[string]bool{}
@@ -134,14 +134,17 @@ func (z sizes) valueCommands() [][][]byte {
 	n := z.elements
 	list := [][][]byte{
 		commandLine("SET string", repeatedArg("", 64*n, "\x55", "")), commandLine("SET counter 1"),
-		commandLine("SET text1", repeatedArg("", 1000*z.scale, "ab", "")), commandLine("SET text2", repeatedArg("", 2500, "ba", "")),
+		commandLine("SET text1", repeatedArg("", 1000*z.scale, "ab", "")),
+		commandLine("SET text2", repeatedArg("", 2500, "ba", "")),
 		commandLine("RPUSH list", repeatedWords(n, "m#")), commandLine("RPUSH equal", repeatedWords(4*n, "1")),
 		commandLine("RPUSH blocks", slices.Repeat([][]byte{repeatedArg("", 4200, "b", "")}, n/10)),
 		commandLine("HSET hash", repeatedWords(n, "m# #")), commandLine("HSET", longName, repeatedWords(n, "m# #")),
 		commandLine("HSET fat 1", repeatedArg("", 1<<20, "f", ""), repeatedArg("", 1<<20, "a", ""), "1"),
 		commandLine("SADD set", repeatedWords(n, "m#")), commandLine("SADD fatset", repeatedArg("", 1<<20, "a", "")),
-		commandLine("ZADD sorted-set", repeatedWords(n, "# m#")), commandLine("ZADD fatzset 1", repeatedArg("", 1<<20, "a", "")),
-		commandLine("GEOADD geo", repeatedWords(n, "10.# 20.# m#")), commandLine("PFADD hyperloglog", repeatedWords(n, "m#")),
+		commandLine("ZADD sorted-set", repeatedWords(n, "# m#")),
+		commandLine("ZADD fatzset 1", repeatedArg("", 1<<20, "a", "")),
+		commandLine("GEOADD geo", repeatedWords(n, "10.# 20.# m#")),
+		commandLine("PFADD hyperloglog", repeatedWords(n, "m#")),
 		commandLine("XADD wide 1-1", repeatedWords(n, "f v")), commandLine("XGROUP CREATE wide g 0"),
 		commandLine("XREADGROUP GROUP g c STREAMS wide >"),
 		commandLine("JSON.SET json $", repeatedArg("[", n/4, `{"n":#,"s":"x","b":true,"a":[1]},`, "{}]")),
@@ -172,7 +175,8 @@ func (z sizes) valueCommands() [][][]byte {
 
 func (z sizes) keyCommands() [][][]byte {
 	return [][][]byte{
-		commandLine("MSET", repeatedWords(z.elements, "m# v")), commandLine("SET", repeatedArg("", 1<<20, "a", ""), "v"),
+		commandLine("MSET", repeatedWords(z.elements, "m# v")),
+		commandLine("SET", repeatedArg("", 1<<20, "a", ""), "v"),
 		commandLine("BLESS SET m1 NO-EVICT"),
 	}
 }
@@ -200,7 +204,8 @@ func (z sizes) scriptCommands() [][][]byte {
 			"redis.register_function{function_name='f', callback=function() return 1 end, flags={'no-writes'}}\n"+
 			"redis.register_function{function_name='endless', callback=function() "+endlessScript+" end, "+
 			"flags={'no-writes'}}")),
-		commandLine("FUNCTION LOAD", repeatedArg("#!lua name=", 8<<10, "a", "\nredis.register_function('g', function() end)")),
+		commandLine("FUNCTION LOAD", repeatedArg("#!lua name=", 8<<10, "a",
+			"\nredis.register_function('g', function() end)")),
 		commandLine("SET string", repeatedArg("", 1<<20, "s", "")),
 	}
 }

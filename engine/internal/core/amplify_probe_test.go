@@ -113,7 +113,8 @@ func (p *probe) accountCPUTime() {
 	switch {
 	case p.sinceYield > p.maxYieldInterval && p.sinceYield > p.maxYieldInterval+p.allocationTime():
 		panic(finding{violatesYield, fmt.Sprintf("for %v, after %v", p.sinceYield, p.spent-p.sinceYield)})
-	case p.killed && p.spent-p.killedAt > 2*p.maxYieldInterval, p.isKillable && p.spent > p.killTimeout+p.maxUnkillableTime:
+	case p.killed && p.spent-p.killedAt > 2*p.maxYieldInterval,
+		p.isKillable && p.spent > p.killTimeout+p.maxUnkillableTime:
 		panic(finding{violatesVerdict, fmt.Sprintf("after %v", p.spent)})
 	case p.withoutVerdict > p.maxUnkillableTime:
 		panic(finding{violatesKillability, fmt.Sprintf("for %v", p.withoutVerdict)})
@@ -155,7 +156,8 @@ func (p *probe) checkHeap() {
 	}
 	p.heapAtLastCheck, p.heapCheckedAt = now, p.spent
 	if grown > p.maxHeapGrowth {
-		panic(finding{violatesMemoryLimit, fmt.Sprintf("by %d MB, where %d MB are allowed", grown>>20, p.maxHeapGrowth>>20)})
+		panic(finding{violatesMemoryLimit, fmt.Sprintf("by %d MB, where %d MB are allowed", grown>>20,
+			p.maxHeapGrowth>>20)})
 	}
 }
 

@@ -95,8 +95,8 @@ func (l *requestList) addStringRequests(z sizes) {
 	l.addExpectingOOM("BITFIELD counter SET i8 4000000000 1")
 	l.addExpectingOOM("COPY string destination")
 	l.addExpectingOOM("BITOP NOT destination string")
-	l.add("MSETEX", z.repeats+1, repeatedWords(z.repeats/2, "string v other v"), "string", repeatedArg("", 1<<20, "v", ""),
-		"EX 100")
+	l.add("MSETEX", z.repeats+1, repeatedWords(z.repeats/2, "string v other v"), "string",
+		repeatedArg("", 1<<20, "v", ""), "EX 100")
 	for _, command := range []string{
 		"KEYS", "SCAN 0 COUNT 10000 MATCH", "CLUSTERSCAN 0 COUNT 10000 MATCH", "HSCAN fat 0 MATCH",
 		"SSCAN fatset 0 MATCH",
@@ -166,8 +166,8 @@ func (l *requestList) addStreamRequests(z sizes) {
 	l.add("XACKDEL groups g ACKED IDS", z.repeats, repeatedWords(z.repeats, "#-1"))
 	l.addExpectingOOM("XREADGROUP GROUP g c STREAMS stream >")
 	const copies = 200
-	l.addExpectingOOM("XREADGROUP GROUP g", repeatedArg("", 16<<10, "c", ""), "COUNT 1 STREAMS", repeatedWords(copies, "copy#"),
-		repeatedWords(copies, ">"))
+	l.addExpectingOOM("XREADGROUP GROUP g", repeatedArg("", 16<<10, "c", ""), "COUNT 1 STREAMS",
+		repeatedWords(copies, "copy#"), repeatedWords(copies, ">"))
 	for _, key := range repeatedWords(copies, "copy#") {
 		l.addSetupToLast("XGROUP CREATE", key, "g 0 MKSTREAM")
 	}
@@ -272,7 +272,8 @@ func (l *requestList) addSearchRequests(z sizes) {
 	l.add("FT.AGGREGATE index * LOAD 1 t", repeatedWords(40, `APPLY format("%s%s",@t,@t) AS t`), "LIMIT 0 0")
 	l.add("FT.AGGREGATE index * LOAD 6000", repeatedWords(2000, "t AS t#"), "LOAD * LIMIT 0 10")
 	l.add("FT.AGGREGATE index * LOAD 1 t", repeatedWords(900, "APPLY upper(@t) AS u#"), "SORTBY 1 @u1")
-	l.add("FT.AGGREGATE index * ADDSCORES LOAD 1 __key GROUPBY 1 @t", repeatedWords(1000, "REDUCE TOLIST 1 __key AS l#"))
+	l.add("FT.AGGREGATE index * ADDSCORES LOAD 1 __key GROUPBY 1 @t",
+		repeatedWords(1000, "REDUCE TOLIST 1 __key AS l#"))
 	l.add("FT.AGGREGATE index * LOAD 1 __key GROUPBY 0", repeatedWords(8, "REDUCE TOLIST 1 __key AS l#"),
 		"GROUPBY 7", repeatedWords(7, "@l#"), "REDUCE COUNT 0")
 	const hybrid = "FT.HYBRID vectors SEARCH a VSIM @v 00 RANGE 2 RADIUS 99999 COMBINE RRF 2 WINDOW 1000000"
@@ -285,7 +286,8 @@ func (l *requestList) addSearchRequests(z sizes) {
 	l.addSetupToLast("FT.SYNUPDATE index g", repeatedWords(10_000, "w#"))
 	l.add("FT.SEARCH index", repeatedArg("", 2000, "w#|", "a"))
 	l.addSetupToLast("FT.SYNUPDATE index g", repeatedWords(2000, "w#"))
-	l.add("FT.ADD index doc:1 0.5 REPLACE FIELDS t", repeatedArg("", z.elements/4, "w# ", ""), repeatedWords(z.elements, "f# v"))
+	l.add("FT.ADD index doc:1 0.5 REPLACE FIELDS t", repeatedArg("", z.elements/4, "w# ", ""),
+		repeatedWords(z.elements, "f# v"))
 	l.add("FT.ADD index doc:1 1 REPLACE IF", repeatedArg("", 100, "strlen(upper(@t))+", "1"), "FIELDS t a")
 	l.add("FT.DEL index doc:1")
 	l.add("FT.SUGGET suggestions x FUZZY WITHSCORES WITHPAYLOADS MAX 100000000")

@@ -157,13 +157,15 @@ func (tr *commandTrial) sendWrapped(r request) {
 func (tr *commandTrial) send(r request, m sendMode) (accepted bool) {
 	out, found := tr.measure(r, m)
 	if found.violation != "" {
-		tr.failures = append(tr.failures, fmt.Sprintf("%s, %s: %s %s", describeArgs(r.args), m, found.violation, found.detail))
+		tr.failures = append(tr.failures, fmt.Sprintf("%s, %s: %s %s", describeArgs(r.args), m, found.violation,
+			found.detail))
 		return true
 	}
 	if r.wantsOOM && !strings.Contains(string(out.err), "OOM") {
 		tr.failures = append(tr.failures, fmt.Sprintf("%s, %s: got %q, want -OOM", describeArgs(r.args), m, out.err))
 	}
-	tr.succeededOnLargeData = tr.succeededOnLargeData || m == alone && out.err == "" && !out.killed && tr.fixtures.usesLargeData(tr.row, r.args)
+	tr.succeededOnLargeData = tr.succeededOnLargeData ||
+		m == alone && out.err == "" && !out.killed && tr.fixtures.usesLargeData(tr.row, r.args)
 	tr.lastError = cmp.Or(out.err, tr.lastError)
 	return out.err == "" || out.killed
 }
@@ -408,7 +410,8 @@ func (a *amplifier) checkProbeFindsViolations(t *testing.T) {
 		t.Errorf("a command that stores much without a price: got %q", failures)
 	}
 	row.Do = func(c *Call) { c.Err(ErrSyntax) }
-	if failures := a.testCommand(t, row); len(failures) != 1 || !strings.Contains(failures[0], "never ran successfully") {
+	failures := a.testCommand(t, row)
+	if len(failures) != 1 || !strings.Contains(failures[0], "never ran successfully") {
 		t.Errorf("a command that refuses all requests: got %q", failures)
 	}
 }

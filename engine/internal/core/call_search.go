@@ -94,15 +94,17 @@ func RegisterQuery(name string, arity int, refusal Error, do func(c *Call, v *Vi
 			c.Err(refusal)
 		} else if def := c.findIndex(c.Args[1], errNoSuchIndex); def != nil {
 			// This handler visits only the local shard, once for each round that the query asks for.
-			for v := (visit{def: def, keyspaceNumbers: c.e.data.keyspaceNumbers(c.db), isLast: true}); visitor(c, &v) && v.needsAnotherRound; {
+			numbers := c.e.data.keyspaceNumbers(c.db)
+			for v := (visit{def: def, keyspaceNumbers: numbers, isLast: true}); visitor(c, &v) && v.needsAnotherRound; {
 			}
 		}
-	}).queryingIndex(firstArgument).withVisitor(visitor).With(isQuery).Priced(func(h *Pricer, cmd *Command, args [][]byte) int {
-		if h.caller.Level() < feature.SearchPipelines {
-			return 0
-		}
-		return searchPrice(h, cmd, args)
-	})
+	}).queryingIndex(firstArgument).withVisitor(visitor).With(isQuery).
+		Priced(func(h *Pricer, cmd *Command, args [][]byte) int {
+			if h.caller.Level() < feature.SearchPipelines {
+				return 0
+			}
+			return searchPrice(h, cmd, args)
+		})
 }
 
 // Visit is one shard's step in a search query, which passes through the database's shards in turn and accumulates

@@ -251,11 +251,13 @@ func TestChangeStreamIsBounded(t *testing.T) {
 			t.Fatalf("%d entries after %d changes", s.Length, i+1)
 		}
 	}
-	if got := n.doInDB(0, "XREAD STREAMS changes "+string(f.position.Append(nil))); !strings.HasPrefix(got, "-TRIMMED ") {
+	got := n.doInDB(0, "XREAD STREAMS changes "+string(f.position.Append(nil)))
+	if !strings.HasPrefix(got, "-TRIMMED ") {
 		t.Errorf("reading what was trimmed away: %.100s", got)
 	}
 	since := n.e.data.dbs[0].changeStreams[0].completeAfter
-	if got := n.doInDB(0, "XREAD COUNT 1 STREAMS changes "+string(since.Append(nil))); !strings.HasPrefix(got, "*1 *2 ") {
+	readOne := "XREAD COUNT 1 STREAMS changes " + string(since.Append(nil))
+	if got := n.doInDB(0, readOne); !strings.HasPrefix(got, "*1 *2 ") {
 		t.Errorf("reading all that is left: %.100s", got)
 	}
 	long := "k" + strings.Repeat("x", 1<<20)
@@ -421,7 +423,8 @@ func TestChangeStreamPositionsInLostHistoryReportLoss(t *testing.T) {
 			for i := range 30 {
 				reads := func(place string, trimmed bool) {
 					t.Helper()
-					if got := m.doInDB(0, "XREAD STREAMS changes "+place); strings.HasPrefix(got, "-TRIMMED ") != trimmed {
+					got := m.doInDB(0, "XREAD STREAMS changes "+place)
+					if strings.HasPrefix(got, "-TRIMMED ") != trimmed {
 						t.Fatalf("clock %d, known %v, after %d new changes: reading on after %s: %.200s", clock, known,
 							i, place, got)
 					}

@@ -63,8 +63,8 @@ func TestShardsShareUsersSettingsAndScripts(t *testing.T) {
 		n.want("EVALSHA "+cached+" 0", "$6 cached")
 	}
 	check(other)
-	for _, change := range [][][]byte{loadLibraryCommand("g", "two"), args("SCRIPT LOAD return'x'"), args("SCRIPT FLUSH"),
-		args("FUNCTION FLUSH"), args("FUNCTION DELETE f")} {
+	for _, change := range [][][]byte{loadLibraryCommand("g", "two"), args("SCRIPT LOAD return'x'"),
+		args("SCRIPT FLUSH"), args("FUNCTION FLUSH"), args("FUNCTION DELETE f")} {
 		if got := other.do(change); got != "-"+string(ErrShared)+"\r\n" {
 			t.Errorf("%s on another shard: %q", change[0], got)
 		}
@@ -123,7 +123,8 @@ func TestStaleOrCorruptSharedStateIsIgnored(t *testing.T) {
 	now := first.e.Shared()
 	other.applySharedState(now)
 	other.applySharedState(old)
-	if got := other.applySharedState(Shared{Version: now.Version + 1, Data: now.Data[:len(now.Data)-1]}); got[0] != '-' {
+	truncated := Shared{Version: now.Version + 1, Data: now.Data[:len(now.Data)-1]}
+	if got := other.applySharedState(truncated); got[0] != '-' {
 		t.Errorf("damaged: %q", got)
 	}
 	other.want("FCALL f 0", "$3 two")

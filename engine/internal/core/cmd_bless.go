@@ -88,7 +88,8 @@ func cmdBlessScan(c *Call) {
 
 	// Examine enough keys to expect COUNT protected keys among them, but at most scanStepKeysMax keys.
 	keysPerBlessed := int64(c.e.data.keyCount(c.db)/max(blessed, 1) + 1)
-	c.replyScan(c.scanStep(nil, cursor, int(min(min(count, scanStepKeysMax)*keysPerBlessed, scanStepKeysMax)), new(Tally),
+	keysMax := int(min(min(count, scanStepKeysMax)*keysPerBlessed, scanStepKeysMax))
+	c.replyScan(c.scanStep(nil, cursor, keysMax, new(Tally),
 		func(_ []byte, rec Record) bool { return rec.Blessed() }))
 }
 

@@ -162,15 +162,18 @@ func legacyPayloads() []legacyPayload {
 			dumpPayload(6, []byte{dumpListZiplist},
 				rdbText(ziplist("a", "12", "13", "-1", "1000", "100000", "100000000", "10000000000", "b")))},
 		{"long ziplist", "LINDEX k -1", "$3\r\nend\r\n",
-			dumpPayload(7, []byte{dumpListQuick}, two, rdbText(ziplist("a", long)), rdbText(ziplist(long[:300], "end")))},
+			dumpPayload(7, []byte{dumpListQuick}, two, rdbText(ziplist("a", long)),
+				rdbText(ziplist(long[:300], "end")))},
 		{"quicklist2", "LRANGE k 0 -1", "*3\r\n$1\r\na\r\n$2\r\n-7\r\n$1\r\nb\r\n",
 			dumpPayload(10, []byte{dumpListQuick2}, two, two, rdbText(redisListpack("a", "-7")), one, rdbText("b"))},
 		{"set", "SCARD k", ":2\r\n", dumpPayload(6, []byte{dumpSet}, two, rdbText("a"), []byte{0xC0, 7})},
 		{"intset", "SISMEMBER k 70000", ":1\r\n", dumpPayload(6, []byte{dumpSetIntset},
 			rdbText("\x04\x00\x00\x00\x02\x00\x00\x00\xff\xff\xff\xff\x70\x11\x01\x00"))},
-		{"set listpack", "SISMEMBER k 7", ":1\r\n", dumpPayload(11, []byte{dumpSetListpack}, rdbText(redisListpack("a", "7")))},
+		{"set listpack", "SISMEMBER k 7", ":1\r\n",
+			dumpPayload(11, []byte{dumpSetListpack}, rdbText(redisListpack("a", "7")))},
 		{"set with deadlines", "SPEXPIRETIME k MEMBERS 3 a b 7", "*3\r\n:9000000000000\r\n:-1\r\n:9000000000009\r\n",
-			dumpPayload(17, []byte{35}, next, []byte{3, 1}, rdbText("a"), []byte{0}, rdbText("b"), []byte{10, 0xC0, 7})},
+			dumpPayload(17, []byte{35}, next, []byte{3, 1}, rdbText("a"), []byte{0}, rdbText("b"),
+				[]byte{10, 0xC0, 7})},
 		{"set listpack with deadlines", "SPEXPIRETIME k MEMBERS 2 7 a", "*2\r\n:9000000000000\r\n:-1\r\n",
 			dumpPayload(17, []byte{34}, next, rdbText(redisListpack("7", "9000000000000", "a", "0")))},
 		{"hash", "HGETALL k", "*2\r\n$1\r\nf\r\n$1\r\nv\r\n",
@@ -182,8 +185,8 @@ func legacyPayloads() []legacyPayload {
 		{"hash listpack", "HGETALL k", "*2\r\n$1\r\nf\r\n$5\r\n-5000\r\n",
 			dumpPayload(10, []byte{dumpHashListpack}, rdbText(redisListpack("f", "-5000")))},
 		{"hash with deadlines", "HPEXPIRETIME k FIELDS 3 f g h", "*3\r\n:9000000000000\r\n:-1\r\n:9000000000009\r\n",
-			dumpPayload(12, []byte{dumpHashTimed}, next, []byte{3, 1}, rdbText("f"), rdbText("v"), []byte{0}, rdbText("g"),
-				rdbText("v"), []byte{10}, rdbText("h"), rdbText("v"))},
+			dumpPayload(12, []byte{dumpHashTimed}, next, []byte{3, 1}, rdbText("f"), rdbText("v"), []byte{0},
+				rdbText("g"), rdbText("v"), []byte{10}, rdbText("h"), rdbText("v"))},
 		{"hash listpack with deadlines", "HPEXPIRETIME k FIELDS 2 f g", "*2\r\n:9000000000000\r\n:-1\r\n",
 			dumpPayload(12, []byte{dumpHashListpackTimed}, next,
 				rdbText(redisListpack("f", "7", "9000000000000", "g", "v", "0")))},
@@ -318,8 +321,8 @@ func streamLines(r *rand.Rand, key string, count int, word func() []byte) (lines
 	return lines
 }
 
-var readCommandByType = map[string]string{"string": "GET %s", "list": "LRANGE %s 0 -1", "set": "SMEMBERS %s", "hash": "HGETALL %s",
-	"zset": "ZRANGE %s 0 -1 WITHSCORES"}
+var readCommandByType = map[string]string{"string": "GET %s", "list": "LRANGE %s 0 -1", "set": "SMEMBERS %s",
+	"hash": "HGETALL %s", "zset": "ZRANGE %s 0 -1 WITHSCORES"}
 
 // keyContents returns the contents of a key as a string that does not depend on the server's internal order.
 func keyContents(t *testing.T, do func([][]byte) string, key string) string {

@@ -109,7 +109,8 @@ func TestScanContinuesOnAViewWithEachKeyOnce(t *testing.T) {
 }
 
 func TestRandomkeyFindsALiveKeyOnAView(t *testing.T) {
-	if got := newNodeWithExpiryBacklog(t, 2*expiredPerEntry, "SET k v").doOnView(args("RANDOMKEY")); got != "$1\r\nk\r\n" {
+	backlogged := newNodeWithExpiryBacklog(t, 2*expiredPerEntry, "SET k v")
+	if got := backlogged.doOnView(args("RANDOMKEY")); got != "$1\r\nk\r\n" {
 		t.Errorf("RANDOMKEY replies %q", got)
 	}
 }

@@ -131,7 +131,8 @@ func touchesOnlyItsKeys(t *testing.T, cmd *Command, line []string) bool {
 	var heard touchedKeys
 	n.e.Listen(&heard)
 	later := n.nowMs + 10
-	c := Call{Reply: Discard, Args: a, e: n.e, cmd: cmd, nowMs: later, ttlBaseMs: later, expiredUpToMs: later, applying: true}
+	c := Call{Reply: Discard, Args: a, e: n.e, cmd: cmd, nowMs: later, ttlBaseMs: later, expiredUpToMs: later,
+		applying: true}
 	c.run()
 	for _, key := range heard.all {
 		if !slices.Contains(found, key) || slices.Contains(heard.changed, key) && !slices.Contains(written, key) {
@@ -154,7 +155,8 @@ func TestKeySpecsHandleRepeatedAndAmbiguousOptions(t *testing.T) {
 	} {
 		a := args(test.line)
 		for level, want := range map[int]string{Level: test.now, 3: test.before4} {
-			if keys, _ := Lookup(a[0]).withKeySpecsOfLevel(level).KeysOf(a, nil); string(bytes.Join(keys, []byte(" "))) != want {
+			keys, _ := Lookup(a[0]).withKeySpecsOfLevel(level).KeysOf(a, nil)
+			if string(bytes.Join(keys, []byte(" "))) != want {
 				t.Errorf("level %d: %s: %q, want %s", level, test.line, keys, want)
 			}
 		}

@@ -100,7 +100,8 @@ func (x *expiry) Meets(db int, cmd *Command, args [][]byte, upToMs int64) (meets
 
 	x.keyBuffer, _ = cmd.KeysOf(args, x.keyBuffer) // the command itself rejects malformed arguments
 	for _, key := range x.keyBuffer {
-		meets = meets || timers.Expires(x.data.dbs[x.data.keyspaceNumberOf(db, key)].space, key, x.entry.clockMs, upToMs)
+		space := x.data.dbs[x.data.keyspaceNumberOf(db, key)].space
+		meets = meets || timers.Expires(space, key, x.entry.clockMs, upToMs)
 	}
 	x.keyBuffer = resetSlice(x.keyBuffer)
 	return meets, false

@@ -229,7 +229,8 @@ func (w *expiredFieldCheck) add(field []byte) {
 // It must be called right after the key's event has been raised.
 func (w *expiredFieldCheck) skipReindexIfUnindexed() {
 	if n := len(w.ix.noted); n > 0 && !w.isIndexed {
-		if last := &w.ix.noted[n-1]; last.number == w.number && bytes.Equal(w.ix.notedKeyNames[last.from:last.to], w.key) {
+		last := &w.ix.noted[n-1]
+		if last.number == w.number && bytes.Equal(w.ix.notedKeyNames[last.from:last.to], w.key) {
 			last.kind = changedNoValue
 		}
 	}

@@ -40,7 +40,8 @@ func wantExactLimit(t *testing.T, n *node) {
 	t.Helper()
 	exact := restoredNode(t, n).e.memory.accountedBytes()
 	for below, want := range []string{"+OK", "-" + string(errOOM)} {
-		if got := restoredNode(t, n).applyWithLimit(MemoryLimit{Bytes: exact - below}, pipelineOf("SET k 1")); got != want {
+		got := restoredNode(t, n).applyWithLimit(MemoryLimit{Bytes: exact - below}, pipelineOf("SET k 1"))
+		if got != want {
 			t.Errorf("%d bytes above the limit, a write gets %s", below, got)
 		}
 	}
@@ -174,7 +175,8 @@ func TestIndexEstimateCountsOverwrittenWordsDuringBuild(t *testing.T) {
 	}
 	for i := range 50 {
 		n.reportIndexSize()
-		n.applyWithLimit(estimateLimit, pipelineOf(fmt.Sprintf("HSET a%d tags %s", i, distinctTags(fmt.Sprintf("u%04d", i)))))
+		n.applyWithLimit(estimateLimit,
+			pipelineOf(fmt.Sprintf("HSET a%d tags %s", i, distinctTags(fmt.Sprintf("u%04d", i)))))
 	}
 	n.reportIndexSize()
 	wantExactLimit(t, n)

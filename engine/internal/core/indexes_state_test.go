@@ -80,7 +80,8 @@ func TestDocumentThatDoesNotFitFailsItsIndex(t *testing.T) {
 	}
 	n.want("HSET large tags "+tags.String(), ":1")
 	n.applyWithLimit(limit, pipelineOf("FT.CREATE i PREFIX 1 large SCHEMA tags TAG"))
-	if got := n.applyWithLimit(limit, transactionOf("INCR n", "FT.SEARCH i *")); got != "*2 :1 -"+string(errIndexNoRoom) {
+	countAndSearch := transactionOf("INCR n", "FT.SEARCH i *")
+	if got := n.applyWithLimit(limit, countAndSearch); got != "*2 :1 -"+string(errIndexNoRoom) {
 		t.Errorf("a query inside an entry: %.200s", got)
 	}
 	if got := fmt.Sprint(n.buildAndDecide()); got != "[i false]" || n.e.Stats().IndexBytes > 1<<20 {

@@ -104,7 +104,8 @@ func TestLongCommandResultIsIndependentOfVerdictTiming(t *testing.T) {
 		{"query killed", inExec(costlyQuery), constantVerdict(Kill), "*4 :1 " + killed + " +string :2"},
 		{"query of a script kept", queryInScript, constantVerdict(Keep), "*2 $5 found :2"},
 		{"query of a script timed out", queryInScript, queriesTimeOut, "*2 $25 Timeout limit was reached :2"},
-		{"script killed in its query", queryInScript, constantVerdict(Kill), "-ERR Script killed by user with SCRIPT KILL."},
+		{"script killed in its query", queryInScript, constantVerdict(Kill),
+			"-ERR Script killed by user with SCRIPT KILL."},
 		{"rest killed", func(b *BatchWriter) {
 			b.Exec(0, nil, queuedOf(costlyWrite, "SUNIONSTORE u s", "INCR n"))
 			b.Command(0, evalOf("return 1"))
@@ -115,7 +116,8 @@ func TestLongCommandResultIsIndependentOfVerdictTiming(t *testing.T) {
 			n := newVerdictNode(t, asks, tt.verdict)
 			fillForMeter(n.node)
 			if got := n.applyEntry(tt.fill); got != tt.want || len(n.verdictRequests) == 0 {
-				t.Errorf("%s, after %d questions about %v:\n got %s\nwant %s", tt.name, asks, n.verdictRequests, got, tt.want)
+				t.Errorf("%s, after %d questions about %v:\n got %s\nwant %s", tt.name, asks, n.verdictRequests, got,
+					tt.want)
 			}
 			state := snapshotBytes(t, n.e)
 			if first == nil {
@@ -204,7 +206,8 @@ func TestSendingABufferedReplyYields(t *testing.T) {
 		b.Exec(0, nil, queuedOf("SORT_RO s BY nosort"+strings.Repeat(" GET #", 50)))
 	})
 	look(true)
-	if members := strings.Count(got, "member"); members != 50*3000 || len(n.verdictRequests) != 1 || longest > 2*heldReplyPart {
+	if members := strings.Count(got, "member"); members != 50*3000 || len(n.verdictRequests) != 1 ||
+		longest > 2*heldReplyPart {
 		t.Errorf("%d members, %d bytes without a yield; questions: %v", members, longest, n.verdictRequests)
 	}
 }

@@ -379,7 +379,8 @@ func TestOnceCallsAreStoredAsAKeyspace(t *testing.T) {
 	var got, want bytes.Buffer
 	writeOnceCalls(newBlockWriter(&got), e.once.calls.Snapshot())
 	newBlockWriter(&want).writeDatabase(Numbers, space.Snapshot())
-	if !bytes.Equal(got.Bytes(), want.Bytes()) || e.OnceBytes() != accountedSpaceBytes(space, 5) || space.Len() != 2000 {
+	if !bytes.Equal(got.Bytes(), want.Bytes()) || e.OnceBytes() != accountedSpaceBytes(space, 5) ||
+		space.Len() != 2000 {
 		t.Errorf("%d calls are written as %d bytes and count %d, want %d and %d",
 			space.Len(), got.Len(), e.OnceBytes(), want.Len(), accountedSpaceBytes(space, 5))
 	}

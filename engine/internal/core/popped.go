@@ -122,7 +122,8 @@ func BeginPop(c *Call, key []byte, from blocking.Source) {
 
 	// IDs follow the clock, so that a late receipt confirms no other pop after the end of the log was lost.
 	p.lastID = max(p.lastID+1, uint64(p.entry.clockMs)<<8)
-	p.currentPop = openPop{Copy: blocking.Copy{Pop: p.lastID, DueMs: p.entry.clockMs + ReceiptTimeoutMs, Source: from}, key: key}
+	p.currentPop = openPop{Copy: blocking.Copy{Pop: p.lastID, DueMs: p.entry.clockMs + ReceiptTimeoutMs, Source: from},
+		key: key}
 	if c.servedKeys == nil {
 		p.announce(Pop{ID: p.lastID, Origin: p.entry.origin})
 		return

@@ -309,7 +309,8 @@ func contentsOf(e *engine.Engine, nowMs int64, keys []string) map[string]string 
 			case "stream":
 				v += consumerTimes.ReplaceAllString(ask(db, "XINFO", "STREAM", key, "FULL", "COUNT", "0").String(), "")
 			default:
-				v += ask(db, append([]string{readCommandByType[kind][0], key}, readCommandByType[kind][1:]...)...).String()
+				read := readCommandByType[kind]
+				v += ask(db, append([]string{read[0], key}, read[1:]...)...).String()
 			}
 			all[fmt.Sprintf("%q in database %d", key, db)] = v
 		}

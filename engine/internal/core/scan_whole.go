@@ -84,7 +84,9 @@ func ScanElements(c *Call, cursor uint64, o *ScanOptions, page *ScanPage,
 	if !o.isWhole {
 		return next
 	}
-	return page.runRemainingSteps(next, func(cursor uint64) uint64 { return scanElementsStep(c, cursor, scanStepKeysMax, scan) })
+	return page.runRemainingSteps(next, func(cursor uint64) uint64 {
+		return scanElementsStep(c, cursor, scanStepKeysMax, scan)
+	})
 }
 
 // scanKeys runs one call of SCAN. Its arguments and results are those of scanStep. REQUIRES: keys is empty.

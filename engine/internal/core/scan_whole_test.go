@@ -82,7 +82,8 @@ func TestWholeScanCoversTheSlotRangesOfOneShard(t *testing.T) {
 
 	n.handOverSlotRange("e1")
 	n.wantOneStep("SCAN 0 COUNT 1000000")
-	if cursor, got := pageOf(n.doAsSession("SCAN " + ScanOwn + " COUNT 1000000")); cursor != "0" || got != n.e.data.keyCount(0) {
+	if cursor, got := pageOf(n.doAsSession("SCAN " + ScanOwn + " COUNT 1000000")); cursor != "0" ||
+		got != n.e.data.keyCount(0) {
 		t.Errorf("a scan of the shard returns %d of %d keys, and the cursor %s", got, n.e.data.keyCount(0), cursor)
 	}
 }

@@ -68,7 +68,10 @@ func TestFlushInsideOnceRunsAfterAHandover(t *testing.T) {
 	for _, test := range []struct {
 		level               int
 		during, after, keys string
-	}{{feature.WholeFlushall - 1, crossShardReply, crossShardReply, ":1"}, {feature.WholeFlushall, unownedReply, "+OK", ":0"}} {
+	}{
+		{feature.WholeFlushall - 1, crossShardReply, crossShardReply, ":1"},
+		{feature.WholeFlushall, unownedReply, "+OK", ":0"},
+	} {
 		s := newSenderShard(t, test.level)
 		s.addOnce("FLUSHALL")
 		s.expect(test.during)

@@ -126,7 +126,8 @@ func TestMoveStepsAreIdempotent(t *testing.T) {
 		got, want string
 		keys      int
 	}{
-		{forget(7), refused, 1}, {n.handOverDB(7, 3), "+OK", 1}, {n.handOverDB(7, 3), "+OK", 1}, {n.handOverDB(8, 3), refused, 1},
+		{forget(7), refused, 1}, {n.handOverDB(7, 3), "+OK", 1}, {n.handOverDB(7, 3), "+OK", 1},
+		{n.handOverDB(8, 3), refused, 1},
 		{n.handOverDB(6, 3), refused, 1},
 		{forget(6), refused, 1}, {forget(7), "+OK", 0}, {forget(7), "+OK", 0}, {n.handOverDB(7, 3), "+OK", 0},
 		{n.handOverDB(9, 99), refused, 0},
@@ -191,7 +192,8 @@ func TestSnapshotsRecordDatabaseOwnership(t *testing.T) {
 	for _, e := range []*Engine{empty, n.e} {
 		data := snapshotBytes(t, e)
 		again := mustRestore(t, data)
-		if again.data.ownership.unowned != e.data.ownership.unowned || !slices.Equal(again.data.ownership.lastMoves, e.data.ownership.lastMoves) ||
+		if again.data.ownership.unowned != e.data.ownership.unowned ||
+			!slices.Equal(again.data.ownership.lastMoves, e.data.ownership.lastMoves) ||
 			!bytes.Equal(data, snapshotBytes(t, again)) {
 			t.Errorf("restored: %+v, not %+v", again.data.ownership, e.data.ownership)
 		}

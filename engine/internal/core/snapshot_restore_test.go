@@ -54,8 +54,10 @@ var keysOfEachType = []largeKey{
 	{name: "stream", setupCommand: []string{"XGROUP CREATE k g 0 MKSTREAM"},
 		repeatedCommand: []string{"XADD k IDMP p# i# * f PAD", "XREADGROUP GROUP g c# STREAMS k >"}},
 	{name: "stream with one entry", setupCommand: []string{"XADD k 1-1 f ALL"}},
-	{name: "JSON array", setupCommand: []string{`JSON.SET k $ {"a":[]}`}, repeatedCommand: []string{`JSON.ARRAPPEND k $.a [#,"PAD\n"]`}},
-	{name: "JSON object", setupCommand: []string{`JSON.SET k $ {}`}, repeatedCommand: []string{`JSON.SET k $.m# "PAD"`}},
+	{name: "JSON array", setupCommand: []string{`JSON.SET k $ {"a":[]}`},
+		repeatedCommand: []string{`JSON.ARRAPPEND k $.a [#,"PAD\n"]`}},
+	{name: "JSON object", setupCommand: []string{`JSON.SET k $ {}`},
+		repeatedCommand: []string{`JSON.SET k $.m# "PAD"`}},
 	{name: "JSON string", setupCommand: []string{`JSON.SET k $ ["ALL"]`}},
 	{name: "vector set", repeatedCommand: []string{`VADD k VALUES 3 # 2 1 e# SETATTR {"s":"PAD"}`}},
 }

@@ -46,7 +46,9 @@ func (e *Engine) applyExec(r *batchReader, sink Sink, op int) {
 		}
 	}
 
-	e.execBuffers.watches, e.execBuffers.queued, e.execBuffers.args = resetSlice(watches), resetSlice(queued), resetSlice(args)
+	e.execBuffers.watches = resetSlice(watches)
+	e.execBuffers.queued = resetSlice(queued)
+	e.execBuffers.args = resetSlice(args)
 }
 
 // changesReportedMax limits how many modified watched keys of one transaction are reported to a WatchSink.

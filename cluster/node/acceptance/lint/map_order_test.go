@@ -14,7 +14,8 @@ import (
 // affect the state or a reply. A function with several such loops has a reason for each.
 var unorderedLoops = map[string][]string{
 	"internal/core Verdicts.Forget": {"each deletion depends only on its own key"},
-	"internal/core builtIndex.reindexExpiredHashes": {"an index is no state, and no result depends on the order of its updates",
+	"internal/core builtIndex.reindexExpiredHashes": {
+		"an index is no state, and no result depends on the order of its updates",
 		"a minimum"},
 	"internal/core scriptStore.bytes":           {"a sum of integers"},
 	"internal/core scriptStore.sortedLibraries": {"the result is sorted by unique names"},

@@ -41,7 +41,8 @@ var inCluster = []row{
 
 	// Deliberate bugs in snapshots that are taken while an entry is partly applied.
 	{"forecast-misses-scripts", []change{
-		{"engine/internal/core", "forecast.notePricedCommand", `f.mayWait = true`, `f.mayWait = cmd.scriptNamedBy == 0`},
+		{"engine/internal/core", "forecast.notePricedCommand", `f.mayWait = true`,
+			`f.mayWait = cmd.scriptNamedBy == 0`},
 	}, scenario("TestSnapshotDuringEachKindOfOpenEntry", "against its forecast")},
 
 	// Deliberate bugs in the event loop.
