@@ -100,7 +100,8 @@ func (rc *reconciler) lendVote(silenceMin time.Duration) (isPending bool) {
 }
 
 // replaceDismissedVoter passes on the vote of a member that an operator has removed or demoted. changeVoters cannot do
-// that while a desired voter is absent, unless another desired voter is ready. The result is that of lendVote.
+// that while a desired voter is absent, unless another desired voter is ready. The result reports whether such a
+// change is possible, even if the proposal must wait for a later tick.
 func (rc *reconciler) replaceDismissedVoter() (isPending bool) {
 	g := rc.g
 	if !g.lendsVotes() {

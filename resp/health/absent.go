@@ -243,8 +243,8 @@ func (v *view) loans(absent []*Node) (text string) {
 	hasVote := func(n *Node) bool { return n.Voter }
 	learners := v.where(func(n *Node) bool { return !n.Voter && n.State == Up })
 	if slices.ContainsFunc(absent, hasVote) && len(learners) > 0 {
-		text += "A learner stands in after cluster-vote-timeout, unless it is demoted, is less durable than the " +
-			"voters, or would give its zone a majority."
+		text += "If cluster-vote-timeout is not 0, a healthy learner stands in after that time, unless it is " +
+			"demoted, has an older version, is less durable than the voters, or would give its zone a majority."
 	}
 	return text
 }

@@ -46,7 +46,7 @@ func (n *Notes) Value(settings map[string]string, name string) (value string, ok
 }
 
 // stored returns the value of a directive in the replicated settings. An empty value means the default. A node that is
-// rolled back stores that value for a removed line whose directive its version does not know.
+// rolled back stores an empty value for a removed line whose directive its version does not know.
 func stored(settings map[string]string, name string) (value string, ok bool) {
 	value, ok = settings[name]
 	if ok && value == "" {
