@@ -143,6 +143,7 @@ func (g *group) decodeForApply(e *pb.Entry) error {
 	}
 
 	own := g.proposals.takeLocal(h)
+	// An entry that sets the time completes its proposal here. A fragment yields data only if it completes its batch.
 	if h.fragment.setsTime {
 		g.applySetTime(h.unixMs, own)
 		own = nil
@@ -160,6 +161,7 @@ func (g *group) decodeForApply(e *pb.Entry) error {
 	return nil
 }
 
+// applyDecoded passes the batches that decodeForApply has collected to the state machine, and empties the list.
 func (g *group) applyDecoded() error {
 	if len(g.entriesToApply) == 0 {
 		return nil
@@ -174,6 +176,7 @@ func (g *group) applyDecoded() error {
 	return nil
 }
 
+// applyConfChange applies the committed membership change e to raft and to g.conf, and logs the new roles.
 func (g *group) applyConfChange(e *pb.Entry) error {
 	cc := &pb.ConfChangeV2{}
 	if err := proto.Unmarshal(e.GetData(), cc); err != nil {
@@ -188,6 +191,7 @@ func (g *group) applyConfChange(e *pb.Entry) error {
 	return nil
 }
 
+// confChanged updates the state that depends on the group's membership, after g.conf has been replaced.
 func (g *group) confChanged() {
 	g.removed = !g.isMember()
 	g.checkpoints.membersChanged()

@@ -65,6 +65,7 @@ func (s *discovery) checkReplyingAddress(answer *probeResult) error {
 func (s *discovery) checkAllAnswered(missing []string) error {
 	switch {
 	case s.cfg.Seed == "":
+		// Without a seed, this rule does not apply.
 	case s.wantedSize == 0:
 		return errors.New("no existing cluster found; to bootstrap one, cluster-size-file must contain the size")
 	case len(missing) > 0:

@@ -37,12 +37,15 @@ func (e *election) reset() {
 	e.resetTimeout()
 }
 
+// resetTimeout restarts the election timer with a random timeout of one to two times Config.ElectionTicks.
 func (e *election) resetTimeout() {
 	ticks := e.g.n.cfg.ElectionTicks
 	e.elapsedTicks, e.timeoutTicks = 0, ticks+e.g.n.cfg.Rand.IntN(ticks)
 }
 
-// tick advances the timer of a node that does not lead.
+// tick advances the election timer of a node that does not lead. The node forgets a leader that has been silent for an
+// election timeout, and campaigns after its own random timeout. The time for which a large batch or a long command may
+// keep the leader busy does not count as silence.
 func (e *election) tick() {
 	g := e.g
 	e.elapsedTicks++
@@ -55,6 +58,7 @@ func (e *election) tick() {
 	}
 }
 
+// forgetLeader makes raft forget the current leader, so that this node may vote for another node at once.
 func (e *election) forgetLeader() {
 	_ = e.g.rawNode.ForgetLeader()
 	e.g.refreshRaftState()
@@ -185,12 +189,16 @@ func (e *election) leaderDied() {
 // cancelEarlyCampaign cancels the next early campaign, which would disturb a prompt handover of the leadership.
 func (e *election) cancelEarlyCampaign() { e.earlyCampaignAt = 0 }
 
+// scheduleEarlyCampaign schedules a campaign at a random time within the given number of ticks. The added nanosecond
+// keeps that time from being 0, which means that no campaign is scheduled.
 func (e *election) scheduleEarlyCampaign(ticks int) {
 	g := e.g
 	d := time.Duration(g.n.cfg.TickMs) * time.Millisecond
 	e.earlyCampaignAt = g.n.proc.now.Mono + 1 + time.Duration(g.n.cfg.Rand.Int64N(int64(ticks)*int64(d)))
 }
 
+// campaignEarlyIfDue starts the campaign that was scheduled after the leader's process died, unless a leader is known
+// or this node is already a candidate. A voter repeats the campaign, up to earlyCampaignsMax times in total.
 func (e *election) campaignEarlyIfDue() {
 	g := e.g
 	if e.earlyCampaignAt == 0 || g.n.proc.now.Mono < e.earlyCampaignAt {

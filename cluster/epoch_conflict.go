@@ -73,6 +73,8 @@ func (w writePosition) before(o writePosition) bool {
 // whether any of them is a client's write, and returns the time of the latest one. If such entries are compacted, they
 // count as writes.
 func (g *group) findWritesAfter(end writePosition) (hasWrite bool, lastMs int64, err error) {
+	// The search goes backward from the last committed entry. It ends at a client's write, at an entry that the
+	// recovered log covers, or where the log was compacted. Any fragment of a large batch counts as a write.
 	for i := min(g.commit, g.lastWrittenIndex()); i > 0; i-- {
 		ents, err := g.storage.Entries(i, i+1, 0)
 		if errors.Is(err, raft.ErrCompacted) {

@@ -71,6 +71,8 @@ func exceptAddresses(list []string, unwanted ...string) []string {
 	return slices.DeleteFunc(slices.Clone(list), func(addr string) bool { return slices.Contains(unwanted, addr) })
 }
 
+// preventsServing reports whether this sole member must not serve, because the first round of discovery has not ended
+// yet, or Config.Join leads to a conflicting cluster.
 func (c *joinCheck) preventsServing() bool {
 	return c.isActive && (!c.hasReplies || len(c.id.LastJoin.Conflicts) > 0)
 }
@@ -175,6 +177,7 @@ func (c *joinCheck) problem() string {
 	return "join leads to another cluster at " + strings.Join(c.id.LastJoin.Conflicts, ", ")
 }
 
+// remedy returns the advice for an operator whose directive join leads to another cluster.
 func (c *joinCheck) remedy() string {
 	return fmt.Sprintf("Choose one cluster to keep. To give up the data of %s, stop that node, move the files out "+
 		"of its directory %s, and start the node again. To keep the clusters separate, correct join. "+

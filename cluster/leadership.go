@@ -204,6 +204,8 @@ func (ls *leadership) checkHandover(g *group, c *succession) {
 		return
 	}
 
+	// If the term is unchanged and raft has no other target, the handover is still open. Its deadline moves while
+	// queued entries cross a slow link. Before the deadline the request is repeated, and afterwards it is canceled.
 	if to := g.rawNode.BasicStatus().LeadTransferee; g.term == h.term && (to == h.to || to == raft.None) {
 		if end := ls.proc.ticks + ls.handoverTicks(); end > h.deadlineTick && ls.isDraining(g, h) {
 			c.handover.deadlineTick = end

@@ -62,6 +62,8 @@ type candidate struct {
 	logLag       lagTracker
 }
 
+// priorityOf returns the leader priority of this node, or the priority that a peer last reported. It returns 0 for an
+// unknown node.
 func (ls *leadership) priorityOf(number uint64) int {
 	if p := ls.peers.byNumber[number]; p != nil {
 		return p.fitness.candidacy.Priority
@@ -108,6 +110,8 @@ func (ls *leadership) announceOperatorChoice(g *group) {
 	ls.writer.sendDiskReports()
 }
 
+// isChosenByOperator reports whether an operator has chosen the leader of the current term by a manual transfer within
+// the last operatorChoiceTime.
 func (ls *leadership) isChosenByOperator(g *group, c *succession) bool {
 	return c.chosenTerm == g.term && ls.proc.ticks < c.chosenUntil
 }
@@ -165,6 +169,8 @@ func (c *succession) failuresOf(number uint64, address string) (count int) {
 	return count
 }
 
+// addFailure counts another failure of a node to take or keep the leadership, at the tick now. The new record replaces
+// all records with the same number or address.
 func (c *succession) addFailure(number uint64, address string, now uint64) {
 	next := leaderBackoff{number, address, c.failuresOf(number, address) + 1, now}
 	others := slices.DeleteFunc(c.backoffs, func(s leaderBackoff) bool { return s.isOf(number, address) })

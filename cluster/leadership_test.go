@@ -85,8 +85,8 @@ func TestNodeThatIsElectedWithAFullDiskHandsOver(t *testing.T) {
 	}
 }
 
-// One member answers the pings of all nodes, but its own messages would reach no leader in time. One leadership
-// transfer may be needed to find out whose link is at fault, but no more.
+// One member answers pings, but its own messages arrive late or never, whichever other node leads. The cluster may
+// transfer the leadership once to find the faulty link, but not again.
 func TestLeadershipDoesNotCircleForAMemberThatNoLeaderHears(t *testing.T) {
 	tier.Medium(t)
 	for name, degrade := range map[string]func(c *testCluster, d *testNode){

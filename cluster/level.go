@@ -87,6 +87,8 @@ func (n *Node) raiseLevels() {
 	}
 }
 
+// propose proposes the entry that raises the group's log to the feature level to, at most once per term. Only a ready
+// leader with disk space does so, and only if all members support the level and no membership change is pending.
 func (r *levelRaise) propose(sm Leveled, to int) {
 	g := r.g
 	isProposed := r.proposedLevel == to && r.proposedTerm == g.term

@@ -70,12 +70,14 @@ func beginFrame(b []byte, t frameType) []byte {
 	return append(b, 0, 0, 0, 0, 0, 0, 0, 0, byte(t), frameVersion)
 }
 
+// endFrame fills in the length and the checksum of the frame that begins at offset at, and extends to the end of b.
 func endFrame(b []byte, at int) {
 	f := b[at:]
 	binary.LittleEndian.PutUint32(f, uint32(len(f)-framePrefix))
 	binary.LittleEndian.PutUint32(f[4:], frameChecksum(f))
 }
 
+// frameChecksum returns the checksum of the frame f, which covers all bytes except the checksum field (bytes 4 to 7).
 func frameChecksum(f []byte) uint32 {
 	return crc32.Update(crc32.Checksum(f[:4], crcTable), crcTable, f[8:])
 }

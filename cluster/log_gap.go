@@ -65,6 +65,8 @@ func (gs *gaps) noteFirstDataOfTerm(term uint64) {
 	g.n.proc.nextTurn(func() { g.n.writer.afterWrite(func() { gs.forgetGapBefore(term) }) })
 }
 
+// forgetGapBefore clears this node's record that the group's log may lack committed entries, if that record concerns
+// only terms before the given term. The change is stored, and reported to the peers.
 func (gs *gaps) forgetGapBefore(term uint64) {
 	g := gs.g
 	if gap, has := g.n.Gaps[g.id]; has && gap < term {

@@ -64,6 +64,7 @@ func (r *highWaterMarks) raise(group uint32, mark highWaterMark) {
 	}
 }
 
+// highWaterMark returns the last term that this node has stored for the group, and its last durable log position.
 func (g *group) highWaterMark() highWaterMark {
 	term, _ := g.storage.Term(g.durableIndex) // 0 if it was compacted meanwhile
 	return highWaterMark{g.savedTerm, wal.End{Term: term, Index: g.durableIndex}}
@@ -85,6 +86,8 @@ func (ls *lossDetector) returnHighWaterMarks(p *peer) {
 	}
 }
 
+// sendHighWaterMark sends the term and log position r to a peer, unless r is zero. whose is 0 if r describes this node.
+// Otherwise r describes the peer, and whose is the peer's incarnation, or formerIncarnations for its earlier runs.
 func (g *group) sendHighWaterMark(p *peer, whose uint64, r highWaterMark) {
 	if r == (highWaterMark{}) {
 		return
@@ -96,6 +99,9 @@ func (g *group) sendHighWaterMark(p *peer, whose uint64, r highWaterMark) {
 	p.link.put(fHighWaterMark, b)
 }
 
+// onHighWaterMark handles a peer's message with a highest term and log position. If the field whose is 0, the mark
+// describes the peer, and is remembered. A mark of an earlier run of this node is compared with this node's disk, to
+// detect a rollback. A mark of this node's current run is ignored.
 func (g *group) onHighWaterMark(p *peer, f binread.Reader) error {
 	whose := f.Uint64()
 	r := highWaterMark{f.Uint64(), wal.End{Term: f.Uint64(), Index: f.Uint64()}}

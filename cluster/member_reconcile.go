@@ -24,6 +24,7 @@ type reconciler struct {
 // changeEnded ends the wait for a proposed change, which has been applied or was lost with its term or its log.
 func (rc *reconciler) changeEnded() { rc.waitUntil = 0 }
 
+// isChanging reports whether this leader still waits for a membership change that it has proposed.
 func (rc *reconciler) isChanging() bool { return rc.g.n.proc.ticks < rc.waitUntil }
 
 // reconcile moves a group's Raft configuration one safe step closer to the desired membership in the cluster metadata,
@@ -50,6 +51,8 @@ func (rc *reconciler) reconcile() {
 		return
 	}
 
+	// The first step that applies is proposed: add a connected member as a learner, remove a learner that has left,
+	// change the voters, or lend or return a vote.
 	wanted := m.Nodes
 	if g.id == 0 && len(m.Leaving) > 0 { // after a recovery of group 0, a leaving member still needs the metadata
 		wanted = m.possibleVoters()
@@ -89,6 +92,8 @@ func (rc *reconciler) changeVoters(want []uint64) {
 	voters := g.conf.GetVoters()
 	progress := g.rawNode.Status().Progress
 
+	// add collects the wanted nodes that can be promoted now, and missing counts those that cannot. The empty case
+	// skips the nodes that already vote. drop collects the voters to demote.
 	var add, drop []uint64
 	missing := 0
 	for _, v := range want {
@@ -164,6 +169,8 @@ func (rc *reconciler) changeVoters(want []uint64) {
 	rc.proposeConfChange(changes...)
 }
 
+// isFollowerCaughtUp reports whether a follower with the progress pr was recently active, receives entries normally,
+// and lacks at most caughtUpEntries of them.
 func (g *group) isFollowerCaughtUp(pr tracker.Progress) bool {
 	last, err := g.storage.LastIndex()
 	isReplicating := pr.RecentActive && pr.State == tracker.StateReplicate

@@ -219,6 +219,8 @@ func (ro *roster) mustDemoteFirst(r *NodeRecord) bool {
 // Demote takes a node's vote away until Promote gives it back. The errors are those of RemoveMember.
 func (n *Node) Demote(nodeID string, done func(error)) { n.roster.demote(nodeID, done) }
 
+// demote records in the cluster metadata that a member must not vote, and calls done once the member has no vote in any
+// group, or the change has failed or timed out.
 func (ro *roster) demote(nodeID string, done func(error)) {
 	ro.changeMember(metaOp{Kind: "voter", NodeID: nodeID, NonVoter: true}, func(err error) {
 		if err != nil {
@@ -252,6 +254,8 @@ type awaitedChange struct {
 	done      func(error)
 }
 
+// awaitChange calls done with nil as soon as isDone returns true, or with ErrStillVotes after a timeout. isDone is
+// checked now, and then once per tick.
 func (ro *roster) awaitChange(isDone func() bool, done func(error)) {
 	if isDone() {
 		done(nil)

@@ -142,6 +142,7 @@ func (g *group) absentVoters() []uint64 {
 	for _, v := range g.conf.GetVoters() {
 		switch {
 		case g.n.peers.byNumber[v] == nil || g.isPresent(v):
+			// The voter is this node, is unknown, or is present.
 		case g.n.leadership.isConnected(g.n.Number, v):
 			stopping = append(stopping, v)
 		default:

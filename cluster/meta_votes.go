@@ -60,6 +60,8 @@ func (m *meta) spreadVotes(g *GroupRecord) bool {
 		}
 	}
 
+	// The voters are now chosen afresh. assignVotes fills the free places from the given nodes, each time with the node
+	// that is least likely to fail together with the voters chosen so far. The former voters are offered first.
 	former := g.Voters
 	g.Voters = nil
 	votes := map[uint32]int{}
@@ -178,6 +180,7 @@ func (p *zonePlacement) addVoteIn(shard uint32, isVisited map[uint32]bool) bool 
 	return false
 }
 
+// hasRoom reports whether the zone may get another vote.
 func (p *zonePlacement) hasRoom(zone string) bool {
 	return p.count(func(v *NodeRecord) bool { return v.Zone == zone }) < p.zoneVotesMax
 }

@@ -25,6 +25,8 @@ type outbox struct {
 	peers  *peers
 }
 
+// flush sends the delayed messages that are due, writes the queued frames of all outgoing connections to their sockets,
+// and recomputes when the next delayed message is due.
 func (o *outbox) flush() {
 	o.nextDelayedAt = 0
 	for _, number := range o.peers.sortedNumbers {
@@ -56,11 +58,13 @@ func (o *outbox) sendRaft(g *group, m *pb.Message) {
 		// A probe is being sent already. Each reply to a heartbeat makes raft send
 		// another, which would fill a slow link with copies of the same entries.
 	case o.delay(g, p, m):
+		// delay has kept the message, which is sent later.
 	default:
 		o.putRaft(g, p, m)
 	}
 }
 
+// putRaft queues m on the connection to p without a delay. An encoding error stops the node.
 func (o *outbox) putRaft(g *group, p *peer, m *pb.Message) {
 	o.sentMessages++
 	if err := p.link.putRaft(g.id, m); err != nil {
@@ -76,6 +80,8 @@ func (g *group) isProbing(number uint64) (yes bool) {
 	return yes
 }
 
+// reportUnreachable tells raft that a message to a follower may have been lost, so that raft probes the follower before
+// it sends further entries. It does nothing unless this node leads.
 func (g *group) reportUnreachable(number uint64) {
 	if g.isLeader() {
 		g.rawNode.ReportUnreachable(number)
@@ -222,12 +228,16 @@ func (e groupMessage) isAwaited() bool {
 	return e.m.GetIndex()+uint64(len(e.m.GetEntries())) > e.g.commit
 }
 
+// mayDelay reports whether the Raft message m to peer p may be held back briefly, because no client waits for it. size
+// is the size of the entries in m. Nothing is delayed while the peer's clients wait, or the membership changes.
 func (g *group) mayDelay(p *peer, m *pb.Message, size int64) bool {
 	if g.n.proc.ticks < p.delay.clientsWaitingUntil || g.reconciler.waitUntil != 0 ||
 		len(g.conf.GetVotersOutgoing()) > 0 {
 		// A node that is being removed may get no later message.
 		return false
 	}
+	// An append without entries, and an acknowledgement that repeats the previous one, may wait anyway. Small appends
+	// and the heartbeats that confirm reads may wait only if the quorum does not need the peer (delayable).
 	switch m.GetType() {
 	case pb.MsgApp:
 		return size == 0 || p.delay.delayable && size < delayableBytesMax
@@ -239,6 +249,8 @@ func (g *group) mayDelay(p *peer, m *pb.Message, size int64) bool {
 	return false
 }
 
+// sendDelayed queues all messages that were held back for p on its connection. A field since of 0 means that no message
+// is held back.
 func (o *outbox) sendDelayed(p *peer) {
 	if !p.isUp() || p.link.delayed.since == 0 {
 		return
@@ -257,6 +269,7 @@ func (o *outbox) sendDelayed(p *peer) {
 func (o *outbox) sendDelayedIfDue(p *peer) {
 	switch due := p.link.delayed.due; {
 	case p.link.delayed.since == 0:
+		// No message is delayed.
 	case due <= o.proc.now.Mono:
 		o.sendDelayed(p)
 	case o.nextDelayedAt == 0 || due < o.nextDelayedAt:

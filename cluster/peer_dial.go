@@ -20,6 +20,7 @@ type peerDial struct {
 // isDue reports whether the next dial may begin.
 func (d *peerDial) isDue(now time.Duration) bool { return !d.dialing && now >= d.nextAt }
 
+// skipBackoff makes the next dial due at once.
 func (d *peerDial) skipBackoff() { d.nextAt = 0 }
 
 func (d *peerDial) begin() { d.dialing = true }
@@ -82,6 +83,7 @@ func (d *peerDial) readdressed() {
 	d.mustProbeLegacy = false
 }
 
+// noteLegacyVersion records that the peer runs version 0.1, which is then assumed for legacyPeerTime.
 func (d *peerDial) noteLegacyVersion(now time.Duration) { d.legacyUntil = now + legacyPeerTime }
 
 // noteCurrentVersion records that the peer has dialled this node with the handshake of a later version than 0.1.

@@ -13,6 +13,7 @@ type peerLog struct {
 	gaps map[uint32]uint64  // by group: the peer's report of entries that all nodes may lack (log_gap.go)
 }
 
+// noteHandshake records the state of the peer's logs from its handshake: their ends, and the entries that may be lost.
 func (pl *peerLog) noteHandshake(a *announcement) {
 	pl.ends = a.Ends
 	pl.lost = a.Lost

@@ -20,6 +20,8 @@ type peerNews struct {
 	unlistedAt uint64 // the tick at which the peer last reported this node as unknown
 }
 
+// update records the status message that the peer has sent at the given tick. report.Yield means that the peer wants to
+// be demoted before it stops.
 func (pn *peerNews) update(report *news, tick uint64) {
 	pn.leads = report.Leads
 	pn.learnerGroups = report.Learns

@@ -163,6 +163,8 @@ func (m *meta) noteSourceKeepsCopy(v Move) {
 	}
 }
 
+// cancelMove marks a pending database move as cancelled. The list is copied first, because callers of Placement.Moves
+// may still hold the old slice.
 func (m *meta) cancelMove(number uint64) {
 	m.Moves = slices.Clone(m.Moves)
 	if v := m.moveByNumber(number); v != nil {
@@ -170,6 +172,7 @@ func (m *meta) cancelMove(number uint64) {
 	}
 }
 
+// settleMove drops the record that the source shard of a finished move keeps a copy of the database.
 func (m *meta) settleMove(number uint64) { m.Kept = withoutMove(m.Kept, number) }
 
 // undoKeptMove undoes the move with the given number after the target shard has lost the database. The database is
@@ -202,6 +205,9 @@ func (m *meta) allocateMoveNumber() uint64 {
 	return m.LastMove
 }
 
+// lastMoveOf returns the number of the last move that may have changed the shard of a database. The moves before
+// m.FirstKept were not recorded per database, so each of them may have done so. A slot range without a recorded place
+// follows database 0.
 func (m *meta) lastMoveOf(db int) uint64 {
 	lastUnrecorded := m.LastMove
 	if m.FirstKept != 0 {
@@ -317,6 +323,7 @@ func (m *meta) askNextShardToRelease(number uint64) bool {
 // shard given by the argument to, with whatever data that shard has. The two arguments are equal if the lost shard
 // restarts empty.
 func (m *meta) reassignLostDatabases(shard, to uint32) {
+	// Every move to or from the lost shard ends. A database that has already arrived on another shard stays there.
 	for _, v := range slices.Concat(m.Moves, m.Kept) {
 		hasArrived := m.moveByNumber(v.Number) == nil
 		switch {
@@ -391,6 +398,8 @@ func (s *forcedRecovery) disownMovedDatabases(g *group) {
 // mayHaveLeft reports whether a database may have moved away from the shard after the move numbered last, which is the
 // latest move that the shard knows. It also returns the number of the move that may have taken the database away.
 func (m *meta) mayHaveLeft(db int, shard uint32, last uint64) (number uint64, mayBeElsewhere bool) {
+	// The evidence is, in this order: a finished move whose source still keeps a copy, a pending move, and the recorded
+	// place of the database.
 	for _, v := range m.Kept { // the next move has not begun
 		if v.DB == db {
 			return v.Number, v.To != shard && last <= v.Number

@@ -73,7 +73,7 @@ type divertedMachine struct {
 	receive func(run []Entry)
 }
 
-// Apply implements StateMachine by passing the entries to the callback d.to instead of applying them.
+// Apply implements StateMachine by passing the entries to the callback d.receive instead of applying them.
 func (d divertedMachine) Apply(run []Entry) error {
 	d.receive(run)
 	return nil

@@ -331,6 +331,7 @@ func quorumRemainsError(running []NodeInfo) error {
 		ErrRefused, strings.Join(names, ", "), copyAdvice)
 }
 
+// isSilent reports whether info stands for a member that accepts connections, but has not identified itself.
 func isSilent(info NodeInfo) bool { return info.NodeID == "" }
 
 // askFunc is the type of Config.Ask.

@@ -28,6 +28,8 @@ type survey struct {
 	running []NodeInfo
 }
 
+// survey combines this node's own report on its groups and on the placement of databases with the reports of the
+// running members, so that a recovery can compare them.
 func (s *forcedRecovery) survey(running []NodeInfo) survey {
 	own := NodeInfo{Number: s.id.Number, Groups: s.groups.groupInfos(), Where: s.groups.dbLocations()}
 	if !s.groups.hasShards() {
@@ -102,6 +104,7 @@ func (i NodeInfo) isAt(r NodeRecord) bool { return i.Number == r.Number || i.Add
 // hasPlacement reports whether the node has a replica of the metadata, and knows of several shards.
 func (i NodeInfo) hasPlacement() bool { return i.Where != nil && i.Where.Applied > 0 }
 
+// hasOlderData reports whether both nodes belong to the same shard, and the node o has the later log of that shard.
 func (i NodeInfo) hasOlderData(o NodeInfo) bool {
 	return i.dataGroup().Group == o.dataGroup().Group && i.dataGroup().rank() < o.dataGroup().rank()
 }
@@ -128,7 +131,9 @@ func (w *dbLocations) placementKey() string {
 	return fmt.Sprint(w.Places, w.Moves, w.Kept, w.LastMove, w.Divided)
 }
 
-// recoveryRank returns Status.RecoveryRank.
+// recoveryRank returns the text by which tools choose the member from which to recover the metadata
+// (Status.RecoveryRank): a digest of the placement and the members, and the ends of the metadata's log and the shard's
+// log. The text is empty unless there are several shards, and this node has metadata but knows no leader for it.
 func (rs *replicas) recoveryRank() string {
 	if !rs.hasShards() || rs.metaIndex() == 0 || rs.byID(0).lead != 0 {
 		return ""
@@ -160,6 +165,8 @@ type obstacle struct{ fact, remedy string }
 const shardsRisk = "this node may serve old copies of moved data, lose the writes to those copies, or cut another " +
 	"shard off"
 
+// refusal returns the error that refuses a recovery because of this obstacle. The text names the remedy, and the risk
+// of overriding the refusal.
 func (o obstacle) refusal(opt RecoveryOptions) error {
 	text := fmt.Sprintf("%s. %s. If that is impossible, --ignore-shards overrides this refusal, at the risk that %s",
 		o.fact, o.remedy, shardsRisk)
@@ -169,7 +176,9 @@ func (o obstacle) refusal(opt RecoveryOptions) error {
 	return fmt.Errorf("%w: %s", ErrRefused, text)
 }
 
-// obstacles lists newer metadata first, because an outdated node may look for the other shards at the wrong addresses.
+// obstacles returns the reasons to refuse a recovery in a sharded cluster: a member has newer metadata, or another
+// shard does not reply. Newer metadata comes first, because an outdated node may look for the other shards at the wrong
+// addresses.
 func (s *forcedRecovery) obstacles(toRecover []*group, v survey) (found []obstacle) {
 	if s.cfg.Ask == nil { // The program has chosen that this node asks no member.
 		return nil
@@ -190,6 +199,8 @@ func (s *forcedRecovery) obstacles(toRecover []*group, v survey) (found []obstac
 	return found
 }
 
+// newerMetadataObstacle describes that another member has newer metadata than this node, and tells the operator to
+// recover that member first. REQUIRES: this node is outdated.
 func (s *forcedRecovery) newerMetadataObstacle(v survey) obstacle {
 	best := v.bestInformed()
 	remedy := "Start every node that can run, including this one, and recover that member first: "
@@ -220,6 +231,8 @@ func (s *forcedRecovery) howToRecover(member Addr) string {
 		`"foxtail recover --yes DIR" on its directory, and start it)`
 }
 
+// silentShardObstacle describes that no member of another shard has reported its data. The remedy depends on whether
+// the members are stopped, or accept connections without replying.
 func (s *forcedRecovery) silentShardObstacle(shard uint32, members []NodeRecord, v survey) obstacle {
 	var all, silent []string
 	for _, r := range members {
@@ -250,7 +263,8 @@ func (s *forcedRecovery) silentShardObstacle(shard uint32, members []NodeRecord,
 	}
 }
 
-// shardNotes returns SurvivorState.Notes.
+// shardNotes returns the lines of a recovery report that concern shards (SurvivorState.Notes): the risks of overridden
+// refusals and of silent members, and the next step if this node's shard is left to another member.
 func (s *forcedRecovery) shardNotes(running []NodeInfo) (notes []string) {
 	v := s.survey(running)
 	for _, o := range s.obstacles(s.groupsInRecovery, v) {

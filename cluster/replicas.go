@@ -35,6 +35,8 @@ func (rs *replicas) byID(id uint32) *group {
 	return nil
 }
 
+// ownGroupIDs returns the IDs of the groups that this node replicates: the metadata group (group 0), and either the
+// node's added shard or all data groups with which the cluster was created.
 func (rs *replicas) ownGroupIDs() []uint32 {
 	if rs.id.Shard != 0 {
 		return []uint32{0, rs.id.Shard}
@@ -49,10 +51,13 @@ func (rs *replicas) ownGroupIDs() []uint32 {
 // dataID returns the group that has this node's data.
 func (rs *replicas) dataID() uint32 { return max(rs.id.Shard, 1) }
 
+// hasShards reports whether a shard has been added to the cluster since its creation. A node of an added shard knows
+// that even before it has the metadata.
 func (rs *replicas) hasShards() bool {
 	return rs.id.Shard != 0 || slices.ContainsFunc(rs.meta.Groups, func(g GroupRecord) bool { return g.Shard })
 }
 
+// metaIndex returns the applied index of the metadata group (group 0), or 0 if this node has no groups yet.
 func (rs *replicas) metaIndex() uint64 {
 	if g := rs.byID(0); g != nil {
 		return g.applied

@@ -63,6 +63,8 @@ func (f *bootstrapper) reportEmptyReplica(g *group, record *GroupRecord) {
 	f.roster.proposeMeta(op, func(uint64, error) {}) // a later tick says it again
 }
 
+// noteEmptyReplica records the report of member r that it has none of its shard's data. It refuses a repeated report,
+// and a report that was made before the latest admission of a node (op.Seen).
 func (m *meta) noteEmptyReplica(r *NodeRecord, op metaOp) error {
 	g := m.group(r.Shard)
 	takesReports := g != nil && g.Shard && m.Level >= epochLevel
@@ -134,6 +136,7 @@ func (ro *roster) mayAbandon(shard uint32) (founder string, err error) {
 		r := &ro.meta.Nodes[i]
 		switch {
 		case !g.includes(r) || !ro.peers.isSelfOrUp(r.Number):
+			// The node belongs to another shard, or cannot be reached.
 		case !g.isEmptyAt(r.Number):
 			withData = append(withData, r.Addr.Client())
 		case founder == "":
@@ -180,6 +183,8 @@ func (f *bootstrapper) proposeShardEpoch(g *group, record *GroupRecord) {
 	}
 }
 
+// noteEpoch records the recovery epoch that a shard's leader reports, if that epoch is newer than the recorded one. The
+// members' earlier reports of having no data are then dropped.
 func (m *meta) noteEpoch(op metaOp) error {
 	g := m.group(op.Shard)
 	if g == nil || m.Level < epochLevel {

@@ -164,6 +164,7 @@ func (c *checkpoints) take(e *Entry, ticks int) {
 	}
 }
 
+// drop releases the group's reference to its current checkpoint, if there is one.
 func (c *checkpoints) drop() {
 	if k := c.current; k != nil {
 		c.current = nil

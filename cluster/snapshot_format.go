@@ -93,6 +93,8 @@ func (s groupSnapshot) WriteTo(w io.Writer) (written int64, err error) {
 	return written + n, err
 }
 
+// writeSnapshot writes the header and the state to w, and completes the snapshot file. After an error, it aborts the
+// file.
 func writeSnapshot(w *wal.SnapWriter, header []byte, state Snapshot) (info wal.SnapInfo, err error) {
 	if _, err = w.Write(header); err == nil {
 		_, err = state.WriteTo(w)

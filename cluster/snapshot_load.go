@@ -118,6 +118,8 @@ func (l *snapshotLoader) unloadsFor(size int64) bool {
 	return canUnload && (l.unloaded || !hasRoom)
 }
 
+// unload makes the state machine release its data, unless it has already done so, and drops the checkpoint and the
+// incomplete large batches. REQUIRES: the state machine is an Unloader.
 func (l *snapshotLoader) unload() {
 	g := l.g
 	if !l.unloaded {

@@ -43,7 +43,8 @@ type pausingWriter struct {
 	resumedAt time.Duration // when the last pause ended, or the snapshot began
 }
 
-// writer adds the requested pauses to a writer, unless the node cannot sleep, as in a simulation.
+// writer wraps the writer to, so that a snapshot takes the requested pauses. If the node cannot sleep, as in a
+// simulation, the writer is returned unchanged.
 func (r *snapshotPauses) writer(to io.Writer, cfg *Config) io.Writer {
 	if cfg.Sleep == nil || cfg.Clock == nil {
 		return to
@@ -51,6 +52,8 @@ func (r *snapshotPauses) writer(to io.Writer, cfg *Config) io.Writer {
 	return &pausingWriter{to: to, pauses: r, cfg: cfg, resumedAt: cfg.Clock()}
 }
 
+// Write passes p on. If a pause is requested, Write first sleeps for half of the time since the last pause, but at most
+// for snapshotPauseMax.
 func (w *pausingWriter) Write(p []byte) (int, error) {
 	if w.pauses.isRequested.Swap(false) {
 		worked := w.cfg.Clock() - w.resumedAt

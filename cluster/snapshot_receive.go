@@ -39,6 +39,8 @@ type incomingSnapshot struct {
 	aborted       bool
 }
 
+// ack tells the sender of a snapshot how many bytes are written, and whether the transfer continues, has succeeded or
+// has failed (state). A success is remembered, so that it can be repeated if the message is lost.
 func (r *snapshotReceiver) ack(in *incomingSnapshot, state byte) {
 	if state == snapAccepted {
 		r.acceptedStream = in.stream
@@ -120,6 +122,8 @@ func (r *snapshotReceiver) onChunk(p *peer, stream uint64, off int64, b []byte) 
 	return nil
 }
 
+// queueChunk queues the snapshot bytes b, which begin at offset off, for writing, and skips the bytes that have arrived
+// before. It fails if the chunk leaves a gap, or exceeds the snapshot's size or the send window.
 func (r *snapshotReceiver) queueChunk(in *incomingSnapshot, off int64, b []byte) error {
 	end := off + int64(len(b))
 	if off > in.receivedBytes || end > in.size || end-in.writtenBytes > snapWindowMax {
@@ -193,6 +197,8 @@ func (r *snapshotReceiver) finish(in *incomingSnapshot) {
 	})
 }
 
+// fail ends an incoming snapshot transfer because of err, tells the sender, and discards the received bytes. A fatal
+// disk error also stops the node.
 func (r *snapshotReceiver) fail(in *incomingSnapshot, err error) {
 	g := r.g
 	g.n.cfg.Log.Error("a snapshot could not be received", "group", groupName(g.id),
@@ -213,6 +219,8 @@ func (r *snapshotReceiver) fail(in *incomingSnapshot, err error) {
 	}
 }
 
+// drop abandons an incoming snapshot transfer without telling the sender. If a background write is using the sink, the
+// completion of that write aborts the sink.
 func (r *snapshotReceiver) drop(in *incomingSnapshot) {
 	in.aborted = true
 	if !in.isSinkInUse {
@@ -267,6 +275,7 @@ type fileSink struct {
 	sm    StateMachine // nil: the state is built later (snapshot_load.go)
 }
 
+// finish installs the received snapshot file. If s.sm is set, finish also builds the new state from the file.
 func (s *fileSink) finish() (p *preparedSnapshot, err error) {
 	p = &preparedSnapshot{}
 	if p.info, err = s.Install(); err == nil && s.sm != nil {
@@ -318,6 +327,8 @@ func (s *decodingSink) Read(p []byte) (int, error) {
 	return n, nil
 }
 
+// decode is the body of the coroutine. It reads the snapshot from the bytes that Write supplies, checks that the
+// snapshot is the announced one, and builds the state in s.result.
 func (s *decodingSink) decode() error {
 	const name = "the received snapshot"
 	want := s.result.info
@@ -333,6 +344,7 @@ func (s *decodingSink) decode() error {
 	return err
 }
 
+// finish returns the decoded snapshot. It fails if the decoder has failed, or still waits for more bytes.
 func (s *decodingSink) finish() (*preparedSnapshot, error) {
 	if !s.ended {
 		return nil, io.ErrUnexpectedEOF

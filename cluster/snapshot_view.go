@@ -102,6 +102,8 @@ func (vs *frozenViews) keep(state Measured, giveUp func()) *view {
 	return v
 }
 
+// remove stops tracking the memory of v. After a snapshot for log compaction, it also records when the node will have
+// been idle for as long as that snapshot took (copyAttempt.followsIdlePeriod).
 func (vs *frozenViews) remove(v *view) {
 	vs.all = slices.DeleteFunc(vs.all, func(o *view) bool { return o == v })
 	if v.isSnapshot() {
@@ -163,6 +165,8 @@ func (c viewProgressWriter) Write(p []byte) (n int, err error) {
 	return n, err
 }
 
+// retained returns the bytes of overwritten values that only this view keeps alive, or 0 if the snapshot does not
+// report them.
 func (v *view) retained() int64 {
 	if v.measured == nil {
 		return 0
@@ -176,6 +180,8 @@ func (v *view) doneFraction() float64 {
 	if v.measured != nil {
 		firstPass = min(float64(v.observedBytes)/float64(v.measured.Size()+1), 1)
 	}
+	// A virtual file is encoded twice. The first pass measures its size, which is 0 until then, and counts as
+	// sizingShare of the work. The second pass delivers the bytes to the reader.
 	switch f := v.file; {
 	case f == nil:
 		return firstPass
@@ -217,6 +223,7 @@ func (v *view) throttleRequest() (d throttleRequest, isAdvancing bool) {
 	case v.isExport:
 		cause = forExport
 	case f == nil:
+		// The view is this node's snapshot for log compaction, to which the defaults above apply.
 	case f.isBackup:
 		cause = forBackup
 		isAdvancing = !f.isFullyRead() && b.advancesWithin(v.progress, backupTimeoutFactor*stallTimeouts)
@@ -384,7 +391,8 @@ func (f *viewFile) encoderFor(off int64) *encoderRun {
 	return best
 }
 
-// ReadAt implements io.ReaderAt. It runs in the background.
+// ReadAt implements io.ReaderAt by running an encoder of the frozen state, whose output before offset off is discarded.
+// It runs in the background.
 func (f *viewFile) ReadAt(b []byte, off int64) (n int, err error) {
 	if off >= f.info.FileBytes {
 		return 0, io.EOF

@@ -98,6 +98,8 @@ var errStopPending = errors.New("the cluster has not confirmed the request yet")
 // With withAll, a group needs no quorum if all its running members ask in this way, as when a cluster is shut down.
 func (s Serving) AskToStop(withAll bool) error { return s.n.stopPermission.ask(withAll) }
 
+// ask implements AskToStop. It begins or renews this node's request to stop, and returns the latest answer, which tick
+// computes: nil if the node may stop, and otherwise the reason to wait.
 func (s *stopPermission) ask(withAll bool) error {
 	if s.id.Number == 0 || len(s.peers.sortedNumbers) == 0 { // an idle single node has no ticks
 		return nil
@@ -132,6 +134,8 @@ func (s Serving) StopObstacle() error {
 	return s.n.stopPermission.checkQuorums(s.n.stopPermission.groupsToProtect(true), true)
 }
 
+// tick evaluates this node's pending request to stop, and tells the peers whether the node asks or may stop. It also
+// gives back a permission that the metadata still records, although the node no longer uses it.
 func (s *stopPermission) tick() {
 	s.observe()
 	asks := s.proc.now.Mono < s.askedUntil
@@ -168,12 +172,14 @@ func (s *stopPermission) observe() {
 	}
 }
 
+// grant lets this node stop within the next stopPermissionTime.
 func (s *stopPermission) grant() {
 	s.obstacle = nil
 	s.permittedUntil = s.proc.now.Mono + stopPermissionTime
 	s.cfg.Log.Info("this node has permission to stop", "within", stopPermissionTime)
 }
 
+// isHolder reports whether the cluster metadata records that the member has permission to stop.
 func (s *stopPermission) isHolder(number uint64) bool {
 	return slices.Contains(s.meta.StopHolders.Numbers, number)
 }
@@ -217,6 +223,8 @@ func (s *stopPermission) decide() error {
 	return errStopPending
 }
 
+// propose asks the metadata group to record that this node takes (kind "stop") or gives back (kind "stay") the
+// permission to stop. While an earlier proposal is pending, propose does nothing, and never calls done.
 func (s *stopPermission) propose(kind string, done func(error)) {
 	if s.isProposing {
 		return
@@ -328,6 +336,7 @@ func (s *stopPermission) checkQuorum(g *group, usesLog bool) error {
 	for _, number := range voters {
 		switch p := s.peers.byNumber[number]; {
 		case number == s.id.Number:
+			// This node is about to stop, so it is in neither list.
 		case p == nil:
 			absent = append(absent, fmt.Sprintf("member %d is down", number))
 		case !s.isRunning(p):

@@ -67,6 +67,7 @@ func (g *group) countOtherVoters() (readyCount, startingCount int) {
 	return readyCount, startingCount
 }
 
+// isHandingOverVote reports whether this node or a connected peer has asked to be demoted before it stops.
 func (r *readiness) isHandingOverVote(number uint64) bool {
 	if number == r.id.Number && r.handsOverVote {
 		return true

@@ -69,6 +69,7 @@ func missingSnapshotError(file string) error {
 	return &wal.DamageError{File: file, Reason: "the log starts after this snapshot, which is missing"}
 }
 
+// tryLoadSnapshot checks that sm can decode a snapshot file. The decoded state is discarded.
 func tryLoadSnapshot(fsys wal.FS, file string, sm StateMachine) error {
 	r, err := wal.OpenSnapFile(fsys, file)
 	if err != nil {

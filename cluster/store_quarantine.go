@@ -161,6 +161,7 @@ func moveFiles(disk wal.FS, from, to string) error {
 func (st *store) deleteDirectory(dir string, names []string) {
 	var failed error
 	st.cfg.Background(func() {
+		// The empty name stands for the directory itself.
 		for _, name := range append(names, "") {
 			if err := st.cfg.FS.Remove(filepath.Join(dir, name)); !errors.Is(err, fs.ErrNotExist) {
 				failed = errors.Join(failed, err)
@@ -181,6 +182,8 @@ const quarantineCheckTicks = 200
 func (st *store) pruneQuarantinedLogs() {
 	var left []QuarantinedLog
 	for _, a := range *st.quarantinedLogs {
+		// A log stays in the list while its directory has files, or cannot be read. An obsolete log is deleted only
+		// when this node has the current data, which is when Filling has ended.
 		if names, err := st.cfg.FS.List(a.Dir); err != nil && !errors.Is(err, fs.ErrNotExist) || len(names) > 0 {
 			left = append(left, a)
 			if a.Obsolete && !st.id.Filling {

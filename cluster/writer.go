@@ -104,6 +104,8 @@ func (w *writer) addChore(start func() *wal.Write, done func(error)) {
 // noteReply records that a proposal of this node was applied in this turn, so that a client's reply waits to be sent.
 func (w *writer) noteReply() { w.repliesTurn = w.proc.turn }
 
+// startChore starts the oldest queued log write that is not an append, and reports whether that write has already
+// ended. A chore that has become unnecessary ends at once.
 func (w *writer) startChore() (wrote bool, err error) {
 	c := w.chores[0]
 	w.chores = slices.Delete(w.chores, 0, 1)
@@ -338,6 +340,8 @@ func (g *group) toLogUpdate(m *pb.Message, hardState *pb.HardState) (u wal.Updat
 	return u, mustSync
 }
 
+// mustSync reports whether the entry e must be on disk before it is acknowledged, regardless of appendfsync. That
+// applies to membership changes, and to the whole batches that Config.MustSync selects.
 func (g *group) mustSync(e *pb.Entry) bool {
 	if isConfChange(e) || g.n.cfg.MustSync == nil {
 		return isConfChange(e)
@@ -408,6 +412,8 @@ func (w *writer) afterWrite(f func()) {
 	f()
 }
 
+// runAfterWriteFuncs runs the callbacks that have waited for the end of a log write (afterWrite), unless the node has
+// failed.
 func (w *writer) runAfterWriteFuncs() {
 	fs := w.afterWriteFuncs
 	w.afterWriteFuncs = nil

@@ -129,6 +129,7 @@ func (a *lateEntries) noteAppend(m *pb.Message) {
 	if len(ents) == 0 || m.GetCommit() < ents[0].GetIndex() {
 		return
 	}
+	// The committed entries are late unless an append of a recent earlier tick shows that they were not committed yet.
 	if before := a.leaderCommits[0]; before.tick == 0 || now-before.tick > lateTicks ||
 		ents[0].GetIndex() <= before.index {
 		a.lastIndex = max(a.lastIndex, min(m.GetCommit(), ents[len(ents)-1].GetIndex()))

@@ -61,7 +61,8 @@ func checkEverySecLoss(t *testing.T, seed uint64, nodes, hang, least int) (lost 
 	for _, d := range c.nodes {
 		d.setSyncTime(time.Millisecond)
 	}
-	c.run(time.Second) // All logs are synced then, so that the disks stop at the same entry.
+	// Let every node sync its log first, so that the disks that stall later do so at the same entry.
+	c.run(time.Second)
 	c.writeAndTimeAcks(time.Second)
 	l := c.leader()
 	all := hang == nodes

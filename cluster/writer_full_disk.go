@@ -23,7 +23,8 @@ type diskSpace struct {
 	spaceCheckAt time.Duration
 }
 
-// noteSpace notes the state of the disk after an append.
+// noteSpace updates the state of the disk after an append, which has failed for lack of space if failed is true.
+// Missing log files count as such a failure.
 func (w *writer) noteSpace(failed bool) {
 	failed = failed || w.filesProblem() != ""
 	w.setSpace(failed, w.store.log.IsLow(), w.store.log.IsExhausted())
@@ -41,6 +42,7 @@ func (w *writer) setSpace(blocked, low, exhausted bool) {
 
 	switch {
 	case w.noSpace == before.noSpace:
+		// Writes stay refused, or stay accepted.
 	case w.noSpace:
 		w.cfg.Log.Error("writes are refused until the disk accepts them; free disk space or repair the data directory",
 			"because", w.refusalReason())

@@ -60,7 +60,9 @@ func (g *group) markImmutable() {
 	for i := range g.entriesToApply {
 		switch e := &g.entriesToApply[i]; {
 		case len(e.Data) < sharedBytesMin:
+			// A small entry is never marked.
 		case e.Own != nil && e.Own.Buffer != nil && &e.Own.Data[0] == &e.Data[0]:
+			// The data is still in the buffer of this node's proposal, which the proposer never changes.
 			e.Immutable = true
 		default: // the log reads older entries from the disk, several into one buffer
 			mayBeReused := g.singleNodePath.isOn && g.n.cfg.InMemory && len(e.Data) <= g.n.cfg.ReuseMax

@@ -84,6 +84,7 @@ func onLoop[T any](ctx context.Context, db *Node, do func(op operator, done func
 	}
 }
 
+// leads reports whether this node leads its shard. It asks the event loop, and returns false if that fails.
 func (a archiveSource) leads(ctx context.Context) bool {
 	leads, err := onLoop(ctx, a.db, func(op operator, done func(bool, error)) {
 		_, leads := op.node.Leads(op.node.DataGroup())
@@ -120,6 +121,7 @@ func (a archiveSource) OpenBase(ctx context.Context) (backup.Snapshot, error) {
 	return a.open(ctx, func(op operator, done func(resp.OpenSnapshot, error)) { done(op.OpenBase()) })
 }
 
+// open runs do, which opens a snapshot, on the event loop, and converts the result for package backup.
 func (a archiveSource) open(
 	ctx context.Context, do func(operator, func(resp.OpenSnapshot, error)),
 ) (backup.Snapshot, error) {
@@ -145,6 +147,8 @@ func (a archiveStatus) leads() bool {
 	return leads
 }
 
+// turn is the task that updates the archive's progress once a second. Only a leader writes the archive, so only a
+// leader reports that the archive is failing.
 func (a archiveStatus) turn(now time.Duration) turn.Wake {
 	a.node.ArchiveTracker().Update(a.clock.unixMs, a.leads() && a.archive.Trouble() != "")
 	return turn.At(now + time.Second)

@@ -77,6 +77,8 @@ func (m *machine) isBacklogFull() bool {
 	return m.queuedBytes > 0 && !m.hasUndecidedWork && int64(m.queuedBytes) > m.backlogLimit()
 }
 
+// queueEntries appends committed entries to the backlog. A decision to keep or kill a long script is recorded at once,
+// because the suspended entry may be waiting for that decision.
 func (b *backlog) queueEntries(run []cluster.Entry) {
 	for i := range run {
 		b.items = append(b.items, backlogItem{Entry: run[i]})
@@ -88,6 +90,7 @@ func (b *backlog) queueEntries(run []cluster.Entry) {
 // queuedEntryOverhead is the approximate memory overhead of a queued entry, in addition to its data.
 const queuedEntryOverhead = 128
 
+// beginSlice starts a new time slice for applying entries. The next call of isSliceOver sets its start time.
 func (b *backlog) beginSlice() { b.sliceBeganAt = 0 }
 
 // beginEntry starts to apply e in the coroutine. It returns when the entry is finished or suspended.
@@ -308,6 +311,8 @@ func (m *machine) dropBacklog() {
 	m.core.server.CaughtUp()
 }
 
+// failAsUncertain tells the proposer of e that the outcome is unknown, if the proposer is in this process and still
+// waits.
 func failAsUncertain(e *cluster.Entry) {
 	if e.Own != nil {
 		e.Own.Proposer.Failed(cluster.ErrUncertain)

@@ -36,6 +36,7 @@ var (
 	isDetached atomic.Bool
 )
 
+// isDaemon reports whether this process is the background process that "daemonize yes" has started.
 func isDaemon() bool { return os.Getenv(daemonVariable) != "" }
 
 // startDaemon starts the daemon, and waits until the daemon has detached or exited.

@@ -22,7 +22,8 @@ func inspectDirectory(dir string, own cluster.Addr) (*cluster.Directory, error) 
 	return inspectWithProgress(context.Background(), dir, own)
 }
 
-// inspectWithProgress is inspect as a step of the progress line in ctx.
+// inspectWithProgress locks and verifies the directory of a stopped node, and shows that work as a step of the progress
+// line in ctx.
 func inspectWithProgress(ctx context.Context, dir string, own cluster.Addr) (*cluster.Directory, error) {
 	if _, err := os.Stat(dir); err != nil {
 		return nil, err
@@ -156,6 +157,8 @@ func Refill(cfg *config.Config) error {
 	return explainOwner(refill(cfg, os.Stdout), cfg.Str("dir"))
 }
 
+// refill prints a report on the corrupted data directory, and renames its files to *.damaged. The addresses in the
+// directive join and of the known members are saved, so that the next start joins those nodes.
 func refill(cfg *config.Config, out io.Writer) error {
 	dir := cfg.Str("dir")
 	own := cluster.Addr(cfg.Announce())

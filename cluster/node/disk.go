@@ -117,6 +117,8 @@ type timedFS struct {
 
 func (f *timedFS) Open(name string) (wal.File, error) { return f.timed(name)(f.FS.Open(name)) }
 
+// timed returns a function that takes the results of opening the named file. If the file belongs to the Raft log, that
+// function starts to watch the file, and wraps it so that its fsyncs are timed. Other results pass unchanged.
 func (f *timedFS) timed(name string) func(wal.File, error) (wal.File, error) {
 	return func(file wal.File, err error) (wal.File, error) {
 		if err != nil || !isLogFile(name) {
@@ -132,6 +134,7 @@ type timedFile struct {
 	fs *timedFS
 }
 
+// Sync syncs the file, adds the duration to the total for INFO, and reports a slow fsync to the latency monitor.
 func (f timedFile) Sync() error {
 	began := time.Now()
 	err := f.File.Sync()

@@ -47,7 +47,8 @@ func (e *earlyClients) hold(at *reactor.Listener, c *reactor.Conn) bool {
 	return true
 }
 
-// turn ends the hold when the node is ready, or when waiting is of no use any more.
+// turn is the task that passes the held connections to the server. It does so when the node is ready or stopping, has
+// found other members, or has been starting for longer than startHold.
 func (e *earlyClients) turn(now time.Duration) turn.Wake {
 	if !e.isHolding {
 		return turn.Idle()

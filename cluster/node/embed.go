@@ -325,6 +325,7 @@ func (d *openFiles) OpenRead(name string) (wal.File, error) { return d.track(d.F
 // Create implements wal.FS by creating the file and adding it to the set of open files.
 func (d *openFiles) Create(name string) (wal.File, error) { return d.track(d.FS.Create(name)) }
 
+// track takes the results of opening a file, and adds the file to the set of open files.
 func (d *openFiles) track(file wal.File, err error) (wal.File, error) {
 	if err != nil {
 		return nil, err

@@ -106,6 +106,7 @@ type droppedWrites struct {
 	lines           []string
 }
 
+// add adds the commands in the given entries to the report.
 func (d *droppedWrites) add(run []cluster.Entry) {
 	for i := range run {
 		e := &run[i]
@@ -120,6 +121,8 @@ func (d *droppedWrites) add(run []cluster.Entry) {
 	}
 }
 
+// addCommand counts one command of the entry e. Each of the first summaryLines commands also gets a line with its first
+// keys, of which long ones are shortened.
 func (d *droppedWrites) addCommand(e *cluster.Entry, db int, name string, keys [][]byte) {
 	d.total++
 	if d.total == 1 {

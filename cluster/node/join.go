@@ -72,6 +72,7 @@ func explainRefusedLogin(q cluster.Question, user string, err error) error {
 	case code == "DENIED":
 		err = errors.New("that node has no requirepass, and is in protected mode (DENIED)")
 	case code == "WRONGPASS", code == "NOAUTH", code == "NOPERM", strings.HasPrefix(err.Error(), "ERR AUTH"):
+		// These errors already name the problem, and only get the prefix below.
 	default:
 		return err
 	}
@@ -127,6 +128,8 @@ func (f *sizeFile) watch(ctx context.Context) {
 	}
 }
 
+// refresh reads the desired cluster size from the file. After an error, or if the file contains 0, the previous size
+// stays. A repeated error is logged only once.
 func (f *sizeFile) refresh() {
 	size, err := readSizeFile(f.path)
 	if err != nil {
@@ -142,6 +145,7 @@ func (f *sizeFile) refresh() {
 	}
 }
 
+// readSizeFile returns the number in the file at path, which must be from 0 to ordinal.MaxSize.
 func readSizeFile(path string) (int64, error) {
 	file, err := os.Open(path)
 	if err != nil {

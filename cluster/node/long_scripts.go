@@ -79,6 +79,7 @@ const (
 // noteVerdictIn records the decision to keep or kill a long script, if the data of a committed entry contains one.
 func (v *verdicts) noteVerdictIn(data []byte) { v.committed.Note(data) }
 
+// forgetVerdictsUpTo drops the keep-or-kill decisions that are obsolete once the given log index is applied.
 func (v *verdicts) forgetVerdictsUpTo(applied uint64) { v.committed.Forget(applied) }
 
 // canResume reports whether the suspended entry can be resumed. It is false while the entry waits for the log to decide
@@ -134,12 +135,14 @@ func (m *machine) trackLongWork(s engine.LongScript) {
 	m.askedWork = askedWork{id: s, since: now}
 }
 
+// wakeVerdictTask makes the event loop run verdictTurn, the task that proposes to keep or kill long work.
 func (m *machine) wakeVerdictTask() {
 	if !m.opening { // else the bell does not exist yet, and the first turn is still to come
 		m.verdictBell.Ring()
 	}
 }
 
+// isTooLarge reports whether the long script or command that awaits a decision has grown the heap too far.
 func (m *machine) isTooLarge() bool { return m.heap.tooLarge && m.heap.work == m.askedWork.id.Whole() }
 
 // noteVerdict updates the query time and any SCRIPT KILL request after the running work has received the decision v. A
@@ -190,6 +193,7 @@ func (h *heapWatch) check(work engine.LongScript, limit engine.MemoryLimit) {
 // memory is full.
 const heapGrowthMin = 48 << 20
 
+// liveHeap returns the bytes of the heap that the last garbage collection found to be in use.
 func liveHeap() uint64 {
 	sample := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 	metrics.Read(sample)
@@ -289,6 +293,8 @@ func (m *machine) queryTimeLeft(l engine.TimeLimit) time.Duration {
 	return limit
 }
 
+// proposeVerdict proposes the log entry with the decision v on the long work s. The entry passes throttling and a full
+// disk. If the proposal fails, onFailure is called, and the next attempt waits until verdictRetryPause after now.
 func (m *machine) proposeVerdict(s engine.LongScript, v engine.Verdict, now time.Duration, onFailure func()) {
 	var b engine.BatchWriter
 	b.Decide(s, v)

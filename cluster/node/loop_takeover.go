@@ -78,5 +78,6 @@ func (t *takeover) supervise(start func(func()), loop func() error) error {
 // stop its timer. It returns false if a call has begun since lastCall without seeing that request.
 func (t *takeover) fallAsleep(lastCall uint64) bool {
 	t.asleep.Store(true)
+	// If a new call has already cleared the flag, that call also sends the wake-up signal, so sleeping is safe.
 	return t.calls.Load() == lastCall || !t.asleep.Swap(false)
 }

@@ -41,6 +41,7 @@ func (m *machine) memoryBudget() cluster.MemoryBudget {
 	return cluster.MemoryBudget{Reserve: reserveFor(limit), Free: max(limit-used, 0)}
 }
 
+// reserveFor returns the bytes that a node with the given data limit reserves for snapshots and lagging followers.
 func reserveFor(dataLimit int64) int64 { return dataLimit/reserveShare + reserveBytes }
 
 // backlogLimit returns the bytes of entries that may wait for the engine. The backlog stays full while a node catches

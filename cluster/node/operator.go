@@ -94,6 +94,8 @@ func (o operator) RecoverIgnoringShards(done func(report []byte, err error)) {
 	o.recoverWith(cluster.RecoveryOptions{IgnoreShards: true}, done)
 }
 
+// recoverWith recovers the Raft groups that lost quorum from this in-memory node, and passes the report for the
+// operator to done.
 func (o operator) recoverWith(opt cluster.RecoveryOptions, done func(report []byte, err error)) {
 	o.node.RecoverInMemoryWith(opt, func(r cluster.SurvivorState, err error) {
 		if err != nil {
@@ -188,6 +190,7 @@ func (o operator) entriesAfter(cluster string, at wal.End) ([]*pb.Entry, error) 
 	return ents, forBackup(err)
 }
 
+// dataID returns the ID under which backups of this node's cluster and shard are stored.
 func (o operator) dataID() string { return backup.DataID(o.node.BackupID(), o.node.DataGroup()) }
 
 // forBackup converts cluster.ErrCompacted into the error reply that tells a backup client to restart from a new

@@ -48,6 +48,8 @@ func (d *partitioner) turn(now time.Duration) turn.Wake {
 	}
 
 	d.isStepPending, d.began = true, now
+	// The first step begins the partitioning in the engine (Cut), and each further step moves some keys into their slot
+	// ranges (Divide). When no key is left, the last step records the end in the metadata (EndCut).
 	if e.IsCut() && e.Undivided() == 0 {
 		node.Places().EndCut(func(error) { d.endStep(movePollPeriod) }) // group 0 says whether it has worked
 		return turn.Idle()
@@ -83,6 +85,7 @@ const partitionRetryPause = 100 * time.Millisecond
 // Failed implements cluster.Proposer by ending the current attempt, so that the next one can start after a pause.
 func (d *partitioner) Failed(error) { d.endStep(partitionRetryPause) }
 
+// endStep ends the current step of partitioning, and wakes the task, which proposes the next step after pause.
 func (d *partitioner) endStep(pause time.Duration) {
 	d.isStepPending = false
 	d.nextAt = d.clock.Now() + pause

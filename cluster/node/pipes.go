@@ -100,6 +100,7 @@ func (t *pipes) open(shard uint32, peer uint64, greeting []byte, owner resp.Sock
 	return s
 }
 
+// add creates and registers a pipe with a full send window.
 func (t *pipes) add(id pipeID) *pipe {
 	s := &pipe{pipeID: id, pipes: t, sendWindow: pipeWindow, wantRead: true}
 	t.all[id] = s
@@ -195,6 +196,7 @@ func (t *pipes) receive(from uint64, b []byte) {
 		case s == nil && kind == pipeData:
 			t.queueRecord(&pipe{pipeID: id}, pipeEnd, 0, nil)
 		case s == nil:
+			// Any other record for an unknown pipe is ignored.
 		case kind == pipeData:
 			// The unread bytes move to the front of the buffer, and the new data follows them.
 			s.in = append(s.in[:copy(s.in, s.in[s.readOffset:])], data...)
@@ -214,6 +216,8 @@ func (t *pipes) receive(from uint64, b []byte) {
 	}
 }
 
+// accept creates the local end of a pipe that another node has opened, and the session that runs its commands. greeting
+// describes the forwarded client.
 func (t *pipes) accept(id pipeID, greeting []byte) {
 	s := t.add(id)
 	if c := t.acceptForwardedSession(s, greeting); c != nil {
@@ -264,6 +268,7 @@ func (t *pipes) turn(now time.Duration) turn.Wake {
 	return turn.Each(turn.Never)
 }
 
+// wakeUp wakes the task that serves the pipes, if that task is idle.
 func (t *pipes) wakeUp() {
 	if t.isAsleep {
 		t.isAsleep = false
@@ -310,8 +315,10 @@ func (t *pipes) notifyOwners() (more bool) {
 // HasPeerClosed reports whether the other node has ended the session, even if its requests are still unread.
 func (s *pipe) HasPeerClosed() bool { return s.hasPeerClosed }
 
+// isReadable reports whether Read would return bytes or the end of the stream.
 func (s *pipe) isReadable() bool { return len(s.in) > s.readOffset || s.hasPeerClosed }
 
+// markReady queues the pipe, so that the next pass of notifyOwners checks whether its session can read or write.
 func (s *pipe) markReady() {
 	if !s.isReady {
 		s.isReady = true

@@ -473,6 +473,8 @@ func copyLog(dir, to string) (path string, err error) {
 	return path, wal.OS.SyncDir(dir)
 }
 
+// copyDataFiles copies the data files of the Raft log, including snapshots, from one directory to another, which it
+// creates. The copies are synced.
 func copyDataFiles(from, to string) error {
 	names, err := wal.OS.List(from)
 	if err != nil {

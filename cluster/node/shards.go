@@ -31,6 +31,7 @@ func (s shards) All() (list []resp.Shard) {
 // blockedMovesFrom returns the database moves out of the given shard that are blocked until an operator acts or a node
 // comes back.
 func (s shards) blockedMovesFrom(from uint32) (list []resp.WaitingMove) {
+	// The first list has the pending moves. The second (i == 1) has the moves whose source shard still keeps a copy.
 	for i, moves := range [][]cluster.Move{s.node.Places().Moves(), s.node.Places().Kept()} {
 		for _, m := range moves {
 			why := s.node.Awaits(m)

@@ -32,6 +32,8 @@ func (db *Node) stop(why string, now bool) {
 	}
 }
 
+// prepareStop sets the deadlines of a graceful shutdown, and announces the shutdown to the other nodes. The node waits
+// for the quorum's safety during at most three quarters of shutdown-timeout.
 func (db *Node) prepareStop(why string) {
 	db.log.Info("stopping", "because", why)
 	timeout := time.Duration(db.cfg.Int("shutdown-timeout")) * time.Second
@@ -63,6 +65,8 @@ func (db *Node) abortStop() error {
 
 const shutdownNoticeDelay = 300 * time.Millisecond
 
+// mayBeginShutdown reports whether a requested shutdown may proceed, because the quorum no longer depends on this node,
+// or the wait for that has timed out. An embedded node waits only for the handover of its vote.
 func (db *Node) mayBeginShutdown() bool {
 	switch {
 	case db.node == nil || db.now().Mono >= db.quorumWaitDeadline:

@@ -149,6 +149,8 @@ func (m *machine) applyNow(e *cluster.Entry) error {
 // the engine can keep large values in them without copying.
 const reuseMax = 512 << 10
 
+// engineEntry converts a committed entry for the engine. An entry above reuseMax is immutable, because its buffer is
+// never reused.
 func engineEntry(e *cluster.Entry) engine.Entry {
 	return engine.Entry{
 		Index: e.Index, Term: e.Term, UnixMs: e.UnixMs, Seed: e.Seed, Origin: e.Origin, Data: e.Data,
@@ -193,6 +195,8 @@ func (m *machine) maintain() (more bool) {
 
 	more = m.engine.Maintain(maintainBudget)
 	more = m.engine.Defragment(defragmentTurn) || more
+	// If an index build has work that may have to be suspended, that work runs in the coroutine as a placeholder entry,
+	// unless the build is pausing for the clients.
 	if !m.engine.Builds.NeedPause() {
 		return more
 	}
@@ -234,6 +238,7 @@ func (m *machine) reload() error {
 	return err
 }
 
+// snapshotBytes returns the engine's current state, serialized as a snapshot.
 func (m *machine) snapshotBytes() ([]byte, error) {
 	s := m.engine.Snapshot()
 	defer s.Release()

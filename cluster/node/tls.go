@@ -103,6 +103,7 @@ func (s *security) reloadingConfig(which func(*config.TLS) *tls.Config) *tls.Con
 	}}
 }
 
+// clientConfig returns the TLS configuration for accepting clients, which follows reloaded certificates.
 func (s *security) clientConfig() *tls.Config {
 	return s.reloadingConfig(func(t *config.TLS) *tls.Config { return t.Clients })
 }

@@ -28,6 +28,8 @@ func verifyAsPeer(t *config.TLS) error {
 	return nil
 }
 
+// verifyChain checks that the certificate in pair leads to one of the roots, and allows the given usage. If that
+// certificate is expired or not yet valid, the check uses the nearest time at which it is valid.
 func verifyChain(pair tls.Certificate, roots *x509.CertPool, usage x509.ExtKeyUsage) error {
 	chain, err := x509.ParseCertificates(slices.Concat(pair.Certificate...))
 	if err != nil {

@@ -95,6 +95,7 @@ func startNodeWatchdog(cfg *config.Config, log *slog.Logger) *watchdog {
 	return w
 }
 
+// stop ends the watchdog's goroutine, waits for it, and closes the marker file.
 func (w *watchdog) stop() {
 	close(w.quit)
 	<-w.done
@@ -219,6 +220,8 @@ type sighting struct {
 	reportedAge time.Duration // the entry's age at the last report; 0: there was none
 }
 
+// run is the watchdog's goroutine. It inspects the running entry once per watchdogPeriod. While the node is idle, the
+// channel tick stays nil, so the goroutine sleeps until an entry begins.
 func (w *watchdog) run() {
 	defer close(w.done)
 	var seen sighting
@@ -298,6 +301,7 @@ func newEntryMarker(dir string, log *slog.Logger) entryMarker {
 	return entryMarker{path: filepath.Join(dir, markerName), log: log}
 }
 
+// encodeMarker returns the contents of the marker file for a log index: a version byte, the index, and a checksum.
 func encodeMarker(index uint64) []byte {
 	b := binary.LittleEndian.AppendUint64([]byte{markerVersion}, index)
 	return binary.LittleEndian.AppendUint32(b, crc32.ChecksumIEEE(b))
