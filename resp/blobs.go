@@ -164,6 +164,7 @@ type blobWindow struct {
 
 type batchCount struct{ batches, bytes int }
 
+// add includes b in the totals if sign is 1, and takes b out of the totals if sign is -1.
 func (n *batchCount) add(b *Batch, sign int) {
 	n.batches, n.bytes = n.batches+sign, n.bytes+sign*b.Size()
 }

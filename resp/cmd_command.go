@@ -130,6 +130,8 @@ func cmdCommandList(c *Conn, args [][]byte, r engine.Reply) {
 	}
 }
 
+// commandFilter returns the predicate for COMMAND LIST FILTERBY kind arg, or nil if the kind is unknown. No command
+// belongs to a module.
 func commandFilter(kind, arg []byte) func(*command) bool {
 	switch {
 	case engine.EqualFold(kind, "pattern"):
@@ -168,6 +170,7 @@ func (o visibleCommands) withoutOnce(args [][]byte) [][]byte {
 	return args
 }
 
+// keysOf returns the command that args names and the keys among args, or the error reply for COMMAND GETKEYS.
 func (o visibleCommands) keysOf(args [][]byte) (*command, [][]byte, engine.Error) {
 	cmd, e := o.subject(args)
 	if e != "" {

@@ -44,6 +44,8 @@ func cmdCommandlogGet(c *Conn, args [][]byte, r engine.Reply) {
 	})
 }
 
+// answerCommandlogGet returns this node's entries, as encoded records, for a COMMANDLOG GET or SLOWLOG GET that another
+// node has received.
 func answerCommandlogGet(s *Server, args [][]byte) (texts []string) {
 	log, count, e := parseCommandlogGet(args)
 	if e != "" {

@@ -89,6 +89,7 @@ func debugReload(c *Conn, args [][]byte, r engine.Reply) {
 	}
 }
 
+// debugClockOffset implements DEBUG CLOCK-OFFSET, which shifts this node's wall clock by arg milliseconds.
 func debugClockOffset(c *Conn, arg []byte, r engine.Reply) {
 	ms, ok := value.ParseInt(arg)
 	if !ok {
@@ -110,6 +111,7 @@ type FastForwarder interface {
 // ErrRealClock is the reply to DEBUG FAST-FORWARD at a node that was not started for a test.
 const ErrRealClock Refusal = "ERR DEBUG FAST-FORWARD works only in foxtail testserver: this node uses the real clock"
 
+// debugFastForward implements DEBUG FAST-FORWARD, which advances the clocks of a test server by arg milliseconds.
 func debugFastForward(c *Conn, arg []byte, r engine.Reply) {
 	ms, ok := value.ParseInt(arg)
 	if !ok || ms < 0 || ms > math.MaxInt64/int64(time.Millisecond) {
@@ -118,6 +120,7 @@ func debugFastForward(c *Conn, arg []byte, r engine.Reply) {
 	}
 	switch op := c.operator(r).(type) {
 	case nil:
+		// c.operator has replied with an error.
 	case FastForwarder:
 		op.FastForward(time.Duration(ms)*time.Millisecond, c.awaitOutcome())
 	default:

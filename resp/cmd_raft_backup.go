@@ -86,6 +86,7 @@ func backupOfShard(c *Conn, args [][]byte, r engine.Reply) {
 	case err != nil, c.mode == Forwarded,
 		!slices.ContainsFunc(topo.otherShards(), func(s Shard) bool { return s.Number == shard }):
 		r.Err("ERR there is no such shard")
+	// If c.operator returns nil, it has replied with an error.
 	case c.operator(r) != nil:
 		call := &forwardedCall{conn: c, fixedShard: shard, db: c.db, cmd: c.lastCommand, args: engine.CloneArgs(rest),
 			isSafeToResend: true}
@@ -102,7 +103,8 @@ type backupOperator interface {
 	BackedUp(agoMs int64)
 }
 
-// noteBackup serves RAFT BACKUP DONE. If op is nil, the command has been refused.
+// noteBackup implements RAFT BACKUP DONE, which records the completion of a backup that began ago milliseconds earlier.
+// If op is nil, the caller has already replied with an error.
 func noteBackup(op Operator, ago []byte, r engine.Reply) {
 	agoMs, err := strconv.ParseUint(string(ago), 10, 32)
 	switch tracker, ok := op.(backupOperator); {

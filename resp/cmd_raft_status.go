@@ -184,6 +184,8 @@ func mergeStatus(g *GroupStatus, m *MemberStatus, parts [][]string) []string {
 	var own, reached, unreached []string
 	linked := m.Active
 	lag := ""
+	// The member's own report shows which peers the member reaches. The other reports show whether some node is
+	// connected (linked) to the member, and the member's lag.
 	for _, part := range parts {
 		isOwn := valueOf(part, "raft_node_id") == m.ID
 		if isOwn {
@@ -322,6 +324,8 @@ func withoutPeers(part []string) (own []string) {
 	return own
 }
 
+// valueOf returns the value of the named field in a status report, which is a list of alternating names and values. It
+// returns "" if the field is absent.
 func valueOf(part []string, name string) string {
 	for i := 0; i < len(part); i += 2 {
 		if part[i] == name {

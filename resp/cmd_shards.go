@@ -61,6 +61,7 @@ func (l *topology) replyShard(v *shardView, all []shardView, r engine.Reply) {
 	}
 
 	r.BulkString("moves")
+	// List the requested moves that leave this shard, and any further moves that are stalled.
 	moves := slices.DeleteFunc(slices.Clone(l.moves()), func(m balance.Move) bool { return m.From != v.Number })
 	for _, w := range v.Waiting {
 		if !slices.Contains(moves, w.Move) {
@@ -91,6 +92,8 @@ type moveGroup struct {
 	last int // the number of the group's last slot block; equal to DB for a single move
 }
 
+// groupMoves merges consecutive moves of adjacent slot blocks between the same shards, so that each group can be shown
+// as one line.
 func groupMoves(moves []balance.Move) (groups []moveGroup) {
 	for _, m := range moves {
 		if n := len(groups) - 1; n >= 0 && groups[n].isContinuedBy(m) {
@@ -144,6 +147,7 @@ func (g moveGroup) progress(from *shardView, all []shardView) string {
 		return ": " + from.Waiting[i].Why
 	}
 
+	// Find the destination's report of the keys that have arrived, and count the group's keys at the source.
 	isOfGroup := func(db int) bool { return g.DB <= db && db <= g.last }
 	to := slices.IndexFunc(all, func(v shardView) bool {
 		return v.Number == g.To && isOfGroup(v.arriving.db) && v.arriving.keys > 0
@@ -195,6 +199,7 @@ func cmdFoxtailMove(c *Conn, args [][]byte, r engine.Reply) {
 		r.Err(e)
 	case s.topology.shards == nil || to < 1 || to > engine.Slots, plansForUnknownShard:
 		r.Err(engine.Error(fmt.Sprintf("ERR there is no shard %d", to)))
+	// If c.operator returns nil, it has replied with an error.
 	case c.operator(r) != nil:
 		c.askShards(r, func(r engine.Reply, list []shardView) {
 			var moves []balance.Move
@@ -219,6 +224,7 @@ func cmdFoxtailMove(c *Conn, args [][]byte, r engine.Reply) {
 	}
 }
 
+// databaseToMove parses the database number of FOXTAIL MOVE DB, and returns the number as a list of one element.
 func (l *topology) databaseToMove(arg []byte) ([]int, engine.Error) {
 	db, ok := value.ParseInt(arg)
 	switch {
@@ -462,6 +468,7 @@ func (v *shardView) addNode(topo *topology, node nodeRecord, records []string) {
 				v.crossSlotUses = append(v.crossSlotUses, x)
 			}
 		case db.DB < 0 || db.DB >= engine.Numbers:
+			// A record with an invalid database number is ignored.
 		case topo.shardOf(db.DB) == v.Number:
 			v.indexBytes[db.DB] = max(v.indexBytes[db.DB], db.indexBytes)
 			if usesStats {

@@ -103,6 +103,7 @@ func cmdWaitaof(c *Conn, args [][]byte, r engine.Reply) {
 func actionOfWait(c *Conn, args [][]byte) action {
 	// No node reports this index, so only the guarantees of a commit count.
 	w := acksWanted{index: math.MaxUint64, needsFsync: len(args) == 4}
+	// The forms are WAIT numreplicas timeout, and WAITAOF numlocal numreplicas timeout.
 	w.replicas, _ = value.ParseInt(args[len(args)-2]) // The command's handler reports an invalid number.
 	if w.needsFsync {
 		w.local, _ = value.ParseInt(args[1])
@@ -240,11 +241,14 @@ func (a *acks) countCopies(w *acksWanted, st *Status) (local, others int64) {
 	return local, others
 }
 
+// suffice reports whether enough nodes store the log entry that WAIT or WAITAOF waits for.
 func (a *acks) suffice(w *acksWanted, st *Status) bool {
 	local, others := a.countCopies(w, st)
 	return local >= w.local && others >= w.replicas
 }
 
+// reply writes the reply to WAIT, which is the number of other nodes that have the entry. The reply to WAITAOF first
+// says whether this node has synced the entry.
 func (a *acks) reply(w *acksWanted, st *Status, r engine.Reply) {
 	local, others := a.countCopies(w, st)
 	if !w.needsFsync {

@@ -637,7 +637,7 @@ func (b *argumentBuilder) isIncomparable() bool {
 		return b.mayOverwriteAwaitedKey(b.out[2])
 	case "expire", "pexpire": // GT and LT compare times, and the servers' clocks may differ by a millisecond.
 		return has("GT") || has("LT")
-	case "sort", "sort_ro": // The order is undefined for a set, and for equal strings as weights.
+	case "sort", "sort_ro": // The order is undefined for a set, and for elements whose BY weights are equal strings.
 		kind := b.typeOf(b.db[b.client], b.out[1])
 		return has("BY") && (has("ALPHA") || b.isBlind || b.inMulti[b.client] || kind == "set" ||
 			kind == "zset" && has("ALPHA")) || has("STORE") && b.mayOverwriteAwaitedKey(b.out[len(b.out)-1])

@@ -68,13 +68,15 @@ func newFlushCoverage(call *forwardedCall) *flushCoverage {
 	return f
 }
 
-// noteSent begins the visit to a shard.
+// noteSent records the placement under which the flush is sent to its next shard, and forgets which data the previous
+// shard has reported as its own.
 func (f *flushCoverage) noteSent(places *Placement) {
 	f.placementAtSend = places
 	f.ownedInNextReply = nil
 }
 
-// noteMark records the digits of a flushedMark.
+// noteMark records which data the replying shard owns. digits comes from the shard's flushedMark, and has a '1' for
+// each database or slot range that the shard owns.
 func (f *flushCoverage) noteMark(digits []byte) {
 	f.ownedInNextReply = new(numberSet)
 	for number := range min(len(digits), engine.Numbers) {
@@ -82,7 +84,8 @@ func (f *flushCoverage) noteMark(digits []byte) {
 	}
 }
 
-// noteOK ends the visit to a shard that has replied OK.
+// noteOK records that a shard has replied OK to the flush, and removes that shard's data from f.missing. If the shard
+// has not reported its data, the data counts that the placement gave to the shard both at the request and now.
 func (f *flushCoverage) noteOK(shard uint32, places *Placement) {
 	f.visits[shard] = f.placementAtSend
 	owns := func(number int) bool {
@@ -110,6 +113,7 @@ func (f *flushCoverage) nextShard(places *Placement) uint32 {
 	var shards []uint32
 	for number, shard := range places.Of {
 		visit := f.visits[shard]
+		// A shard is visited again only if the placement has changed since its visit, and never inside ONCE.
 		mayRepeat := !f.isOnce && visit != places
 		if f.missing[number] && (visit == nil || mayRepeat) {
 			shards = append(shards, shard)
@@ -170,7 +174,9 @@ type flushReply struct {
 	cmd  *command
 }
 
-// OK implements engine.Reply. The engine calls OK right after the flush, so the shard still owns the same data.
+// OK implements engine.Reply. For a forwarded session, it precedes the OK with a push message that lists the databases
+// and slot ranges that this shard owns. A direct client gets -UNCERTAIN if the shard lacks some of the data that the
+// client wants flushed. The engine calls OK right after the flush, so the ownership has not changed.
 func (r flushReply) OK() {
 	digits := make([]byte, engine.Numbers)
 	for number := range digits {

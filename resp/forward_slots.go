@@ -74,7 +74,8 @@ type slotCoverage struct {
 	isUnchecked bool    // a shard has replied without a mark
 }
 
-// noteMerged is called when a shard's reply has been merged, and reports whether the call has certainly advanced.
+// noteMerged adds the slot ranges of the reply that was just merged to s.merged. It reports whether the read has
+// certainly advanced, which is unknown once a shard has replied without naming its ranges.
 func (s *slotCoverage) noteMerged() (hasAdvanced bool) {
 	s.isUnchecked = s.isUnchecked || s.inNextReply == 0
 	s.merged |= s.inNextReply
@@ -159,6 +160,8 @@ func (c *Conn) checkSlots(cmd *command) (mark []byte, problem engine.Error) {
 	}
 	unread := owned &^ c.skippedSlots
 
+	// A Redis Cluster client gets this shard's part, and another direct client needs all slot ranges. A forwarded
+	// session gets the unread ranges, which the mark names.
 	switch {
 	case c.coversOwnShard(cmd):
 		return nil, ""

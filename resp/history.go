@@ -30,6 +30,8 @@ func (o *statusSampler) init(e *env, meter *meter, clients *clients, topology *t
 	e.beforeFlush.Add(func(time.Duration) turn.Wake { return turn.At(o.history.TakeSample()) })
 }
 
+// observe runs about once per second, and passes the replica's status to the node's history, to the tracking of lagging
+// members, and to the check of min-replicas-to-write.
 func (o *statusSampler) observe(now time.Duration) turn.Wake {
 	st := o.replica.Status()
 	g := st.dataGroup()
@@ -51,6 +53,7 @@ func historyMembers(g *GroupStatus) []history.Member {
 	return members
 }
 
+// measure returns the node's cumulative counters and its current load, for one sample of RAFT HISTORY.
 func (o *statusSampler) measure() (history.Counters, stats.Sample) {
 	counters := history.Counters{Requests: o.stats.Commands, Pages: o.meter.pageWaits.Total, Errors: o.stats.Errors,
 		Evicted: uint64(o.engine().Stats().EvictedKeys)}
@@ -63,6 +66,7 @@ func (o *statusSampler) measure() (history.Counters, stats.Sample) {
 		Waits: o.meter.waits.Take()}
 }
 
+// snapshotBytes returns the size of the newest snapshot on this node's disk. ok is false if there is none.
 func (o *statusSampler) snapshotBytes() (size int64, ok bool) {
 	if op := o.replica.Operator(); op != nil {
 		if list := op.Snapshots(); len(list) > 0 {

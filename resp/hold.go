@@ -48,6 +48,8 @@ func (c *Conn) releaseHeld() (args [][]byte) {
 	return args
 }
 
+// dispatchHeld resumes the request that was set aside by hold, either through its onResume callback or by dispatching
+// it again. The latency of a dispatched request counts from its original arrival.
 func (c *Conn) dispatchHeld() {
 	if onResume := c.held.onResume; onResume != nil {
 		c.releaseHeld()

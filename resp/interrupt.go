@@ -73,11 +73,13 @@ func (x *interrupts) turn(now time.Duration) turn.Wake {
 
 		switch silentAt := c.activeAt + halfClosedIdleMax; {
 		case c.life.Is(flow.Closed):
+			// The connection is removed from the list below.
 		case c.life.Is(flow.Lingering) && now >= c.lingerUntil:
 			c.kill()
 		case c.life.Is(flow.Lingering):
 			wake = min(wake, c.lingerUntil)
 		case !c.life.Had(flow.EOF):
+			// The remaining cases apply only after the client has closed its side.
 		case c.mode == Forwarded: // Another node never half-closes a session, so its client has left.
 			c.interrupt(flow.Silence)
 		case c.flushQueued && c.out.Len() > 0: // Replies are about to be sent, which starts the time anew.
@@ -138,6 +140,7 @@ func (c *Conn) interrupt(e flow.Event) (result unblockResult) {
 		r := &c.queue.All()[i]
 		switch ending := r.Wait().On(e); {
 		case ending == flow.Keep:
+			// The request keeps waiting.
 		case ending == flow.Recall:
 			// Writes whose batch has not been proposed yet are refused together, after the loop.
 			recalls = true
@@ -198,7 +201,8 @@ func unblockMode(e flow.Event) engine.UnblockMode {
 	return engine.UnblockTimeout
 }
 
-// interrupt ends a call that is blocked at this node.
+// interrupt applies the event e, such as a disconnect or a shutdown, to a call that is blocked at this node. ending is
+// the action that package flow prescribes for the call.
 func (call *blockedCall) interrupt(ending flow.Ending, e flow.Event) unblockResult {
 	c := call.conn
 	calls := &call.conn.srv.blocked
@@ -214,6 +218,7 @@ func (call *blockedCall) interrupt(ending flow.Ending, e flow.Event) unblockResu
 	case call.id == 0:
 		call.finish("")
 	case ending == flow.Wake:
+		// CLIENT UNBLOCK must end the call through the log, which the caller proposes.
 		return unblockResult{engineID: call.id}
 	case ending == flow.Recheck:
 		call.recheckPermission()

@@ -81,6 +81,7 @@ func (a *authorizer) permitOf(name string) *engine.Permit {
 	case u != nil && (name != "default" || !u.Everything()): // The user comes from aclfile, until the log has users.
 		return engine.NewPermit(u)
 	}
+	// The user is unknown, or is an unrestricted default user that the engine does not store.
 	return e.Gate.Permit(engine.Identity{User: name})
 }
 
@@ -107,6 +108,8 @@ func (a *authorizer) logInAnonymously(c *Conn) {
 	}
 }
 
+// logOut makes a session unauthenticated. The session has the default user's name and permit, as in Redis, but is not
+// logged in.
 func (a *authorizer) logOut(id *identity) {
 	*id = identity{credentials: anonymous}
 	id.setPermit(a.permitOf("default"))

@@ -104,6 +104,8 @@ func (l *longWork) sample() {
 	}
 }
 
+// update replaces the step's progress with the sample w. If w has only the remaining amount (Left), each decrease of
+// that amount counts as done.
 func (s *workStep) update(w Work) {
 	if w.Left > 0 {
 		w.Done = s.Done + max(s.Left-w.Left, 0)

@@ -37,6 +37,7 @@ func (l *topology) checkRoom(list []shardView, moves []balance.Move) (warnings [
 
 		switch excess := targetSize.bytes + arriving.bytes - limit; {
 		case arriving.bytes == 0:
+			// The new moves bring no data to this shard.
 		case !to.hasReplied && l.mayRefuseWritesWhenFull():
 			return nil, errSilentShard(to.Number)
 		case !to.hasReplied:
@@ -110,6 +111,7 @@ func (l *topology) sizeArriving(list []shardView, moves []balance.Move, to uint3
 			for _, m := range moves {
 				switch {
 				case m.To != to:
+					// The move has another destination.
 				case includesDB(m.DB, db.DB):
 					sum.add(size)
 				case includesDB(db.DB, m.DB): // Database 0 is not partitioned yet, so the size is an estimate.

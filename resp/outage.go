@@ -124,14 +124,16 @@ func (c *Conn) mayCloseInOutage() bool {
 	return !c.recency.isHTTP && c.srv.cfg.Bool("close-clients-when-unavailable")
 }
 
-// closeAfterReplies ends the connection from the given phase on, once the client has its replies.
+// closeAfterReplies closes the connection once the client has its replies. If from is flow.InputEnded, the requests
+// that have already arrived are still answered; if from is flow.Closing, no further request is parsed.
 func (c *Conn) closeAfterReplies(from flow.Phase) {
 	c.life.Dismiss(from)
 	c.queueFlush()
 }
 
-// closesInPlaceOf closes the connection, and returns true, if the close takes the place of the error e for a request
-// of cmd. awaitsElement is the result of command.awaitsElement for the request.
+// closesInPlaceOf decides whether to close the connection instead of sending the error e for a request of cmd. Client
+// libraries reconnect after a close, but may give up after an error. If the result is true, the close has begun.
+// awaitsElement is true for a blocking read or pop, such as BLPOP.
 func (c *Conn) closesInPlaceOf(e engine.Error, cmd *command, awaitsElement bool) bool {
 	isStopped := e == errBlockedAtShutdown
 	prefersClose := isStopped || awaitsElement || c.libName != ""
@@ -191,9 +193,9 @@ func (c *Conn) closesAtRefusal(e engine.Error, cmd *command, args [][]byte) bool
 	return !c.suppressesReply() && c.closesInPlaceOf(e, cmd, c.multi == nil && cmd.awaitsElement(args))
 }
 
-// refuseSetup keeps the requests behind a refused setup command from running, and ends the connection unless
-// close-clients-when-unavailable forbids that. It returns true if the close takes the place of the error e, which
-// requires mayOmitReply.
+// refuseSetup handles the refusal of a command that sets up the connection, such as SELECT or AUTH. It keeps the later
+// requests from running, and ends the connection unless close-clients-when-unavailable forbids that. It returns true if
+// the close takes the place of the error e, which requires mayOmitReply.
 func (c *Conn) refuseSetup(e engine.Error, cmd *command, mayOmitReply bool) (omitsReply bool) {
 	name := strings.ToUpper(strings.ReplaceAll(cmd.name, "|", " "))
 	c.refusedSetup = &refusedSetup{cmd, engine.Error(codeOf(e) + " this connection's " + name +
@@ -313,6 +315,7 @@ func (d *disconnector) turn(now time.Duration) turn.Wake {
 	d.clients.each(func(c *Conn) {
 		switch {
 		case !c.life.Had(flow.Outage):
+			// This connection is not being closed because of the outage.
 		case isOver:
 			c.kill()
 		default:

@@ -16,6 +16,7 @@ type pause struct {
 
 func (p *pause) init(e *env) { *p = pause{env: e, bell: e.beforeFlush.AddIdle(p.turn)} }
 
+// turn ends CLIENT PAUSE when its deadline has passed.
 func (p *pause) turn(now time.Duration) turn.Wake {
 	if now < p.until {
 		return turn.At(p.until)

@@ -153,6 +153,8 @@ func (r *relaying) init(e *env, pushes *pushes, runID string, unreachable func()
 func (r *relaying) turn(now time.Duration) turn.Wake {
 	s := r.streams
 	leader, leads := r.replica.Leader()
+	// A node that is alone keeps no backlog for resending. s.Own carries the messages that this node's clients publish,
+	// and s.Shard those that the shard's log entries publish.
 	s.Alone = !r.hasPeers && leads && !r.gate.Has(flow.Loading) && !r.pushes.topology.placement.Shards
 	s.Own.Flush()
 	if !r.hasPeers && (s.Alone || r.pushes.pubsub.Clients() == 0) {
@@ -194,6 +196,7 @@ func (r *relaying) followLog(leads, isTick bool) {
 		s.Follow()
 	} else if isTick || !s.Leads() {
 		for _, g := range r.replica.Status().Groups {
+			// Group 0 holds the metadata, and the other group holds the shard's data.
 			if g.Group != 0 {
 				s.Lead(g.Term, g.LastIndex)
 			}
@@ -256,6 +259,7 @@ func (r *relaying) watchIsolation(hasLeader bool) {
 	}
 }
 
+// disconnect closes the subscribers that may have missed a message of the given class, and logs the cause.
 func (r *relaying) disconnect(class relay.Class, cause string) {
 	if n := r.pushes.pubsub.CutOffAfterGap(class == relay.Events); n > 0 {
 		r.log.Warn("disconnecting subscribers that may have missed messages", "subscribers", n, "because", cause)
@@ -264,6 +268,7 @@ func (r *relaying) disconnect(class relay.Class, cause string) {
 
 // publish sends the other nodes an encoded message that a client of this node has published.
 func (r *relaying) publish(message []byte) {
+	// The relay stream omits the message's version byte. Nodes that lack the relay protocol get the message directly.
 	r.streams.Own.Add(0, relay.Any, message[1:])
 	r.bell.Ring()
 	for _, node := range r.versions.Older {
@@ -283,6 +288,8 @@ func (r *relaying) Now() time.Duration { return r.now.Mono }
 
 func (r *relaying) Broadcast(frame []byte)                { r.peers.broadcast(frame) }
 func (r *relaying) SendTo(node uint64, frame []byte) bool { return r.peers.sendTo(node, frame) }
+
+// Subscribed returns since when this node has had subscribers without interruption, and whether it has any now.
 func (r *relaying) Subscribed() (time.Duration, bool) {
 	return r.subscribedAt, r.pushes.pubsub.Clients() > 0
 }

@@ -30,6 +30,7 @@ func timersOf(e *engine.Engine) timers { return e.Timers() }
 func (g *expiryGuard) expiredUpToMs() int64 {
 	e := g.srv.engine()
 	g.Observe(e.ClockMs(), g.srv.now.UnixMs)
+	// Held returns the range of key deadlines whose expiry the leader may be delaying.
 	firstMs, lastMs := timersOf(e).Held()
 	if upToMs := min(g.LeaderMs(g.srv.now.UnixMs), lastMs); firstMs <= upToMs {
 		return upToMs
@@ -40,9 +41,11 @@ func (g *expiryGuard) expiredUpToMs() int64 {
 // maySeeExpired reports whether a read could see a key that has expired by upToMs, which is the result of
 // expiredUpToMs.
 func (g *expiryGuard) maySeeExpired(cmd *command, db int, args [][]byte, upToMs int64) bool {
+	// The internal command of a queued WATCH has no table row, so the real WATCH is looked up.
 	if cmd == g.srv.writes.watchCommand {
 		cmd = g.srv.table.find(args[0])
 	}
+	// meets is true if the read names such a key. mayMeet is true if the read's keys cannot be determined cheaply.
 	meets, mayMeet := timersOf(g.srv.engine()).Meets(db, cmd.row, args, upToMs)
 	return meets || mayMeet && !g.AdmitsUnknownKeys()
 }

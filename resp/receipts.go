@@ -142,6 +142,8 @@ func (l *receipts) trackReply(c *Conn, pop popID) {
 	l.wake()
 }
 
+// wake schedules receipts.turn, and sets the time at which the pending reports are proposed unless that time is set
+// already.
 func (l *receipts) wake() {
 	if l.reportAt == 0 {
 		l.reportAt = l.now.Mono + receiptDelay
@@ -210,10 +212,12 @@ func (l *receipts) locateReplyEnd(r *popReply) bool {
 	if c.out.Overflowed() || c.out.IsStreaming() || c.queue.Has(flow.Replies) {
 		return false
 	}
+	// A suspended log entry may have written only a part of the reply.
 	if l.busy.suspended && c.queue.Has(flow.Entry) {
 		return false
 	}
 
+	// The offset must not be 0, which means that the end is unknown.
 	r.endOffset = max(c.bytesOut+uint64(c.out.Len()), 1)
 	return true
 }
@@ -222,8 +226,8 @@ func (l *receipts) locateReplyEnd(r *popReply) bool {
 func (l *receipts) collectReports() {
 	pending := l.replies[:0]
 	for _, r := range l.replies {
-		// A reply that is still undecided at
-		// r.until needs no report, because the engine then returns the elements anyway.
+		// A reply that is still undecided at its deadline needs no report, because the engine then puts the popped
+		// elements back anyway.
 		isWritten := r.endOffset != 0 && r.conn.bytesOut >= r.endOffset && isFlushed(r.conn.sock)
 		switch {
 		case isWritten && r.pollAcknowledgement(l.now.Mono):
@@ -296,7 +300,9 @@ func isFlushed(sock Socket) bool {
 	return !ok || buffered.IsFlushed()
 }
 
-// reschedule sets the time of the next report, after the ready ones were proposed or had to stay.
+// reschedule sets the time of the next report. Replies that are still being tracked are checked again after
+// receiptDelay, and reports that could not be proposed wait for the end of the retry pause. The time is 0 if no work is
+// left.
 func (l *receipts) reschedule() {
 	switch {
 	case len(l.replies) > 0:

@@ -65,6 +65,7 @@ func (r *replicaVersion) bounds(e *engine.Engine) (least, most uint16) {
 // old. It returns "" if the stream can be sent.
 func (r *replicaVersion) stopReason(e *engine.Engine, offset int64) string {
 	needed := e.FeedLog().Versions.After(offset)
+	// Every replica is assumed to understand the commands of Redis 7.0.
 	if needed == engine.Redis70 {
 		return ""
 	}

@@ -45,7 +45,9 @@ func (r *resumption) init(e *env, clients *clients, interrupts *interrupts) {
 // because a pause may also begin after Begin.
 func (s *Server) NoteAwake(now time.Duration) { s.resumption.noteAwake(now) }
 
-// begin starts a turn.
+// begin is called at the start of each event loop iteration, and detects a pause of the process. After a pause, reads
+// are preceded by a check for departed clients, until the listeners' backlog is empty or two election timeouts have
+// passed.
 func (r *resumption) begin(now time.Duration) {
 	if r.checksForDeparted {
 		isBacklogEmpty := !r.hasAccepted && now-r.acceptedAt >= backlogSilence
@@ -115,6 +117,8 @@ func transportOf(c *Conn) Socket {
 	return c.sock
 }
 
+// closeAndDiscardInput closes a connection at once, without running the requests that have arrived. For an HTTP client
+// it also closes the HTTP layer (rest.Front), which buffers requests of its own.
 func closeAndDiscardInput(c *Conn) {
 	if front, isHTTP := c.sock.(*rest.Front); isHTTP {
 		front.Closed()

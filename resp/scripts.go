@@ -30,6 +30,7 @@ func (w *replyWriter) noteError(e engine.Error) {
 // goes to a client of another node.
 func (w *replyWriter) markScriptError(c *Conn, mark int) {
 	e := w.srv.execution.scriptError
+	// The length shows whether the error is the whole reply, and not one element of a transaction's reply.
 	if c.mode == Forwarded && !c.actsForNode() && w.Len()-mark == len("-\r\n")+len(e) {
 		w.Rollback(mark)
 		w.Raw([]byte(scriptErrorMark))

@@ -65,6 +65,8 @@ func (n *sentinel) init(e *env, topology *topology) {
 	n.hub.OnNews = e.beforeFlush.AddIdle(n.turn).Ring
 }
 
+// turn publishes Sentinel events while there are subscribers. It samples the nodes periodically, and at once when the
+// leader has changed.
 func (n *sentinel) turn(now time.Duration) turn.Wake {
 	if n.hub.HasNews() {
 		n.hub.News(0, false, func([]byte) {}) // Discard the subscription changes, which no other node needs.
@@ -122,7 +124,8 @@ func instancesOf(nodes []MemberStatus, own uint64) (list []instance) {
 	return list
 }
 
-// followMaster publishes +switch-master when the replies have settled on the node named.
+// followMaster publishes +switch-master once the Sentinel replies have named the same new master for long enough. named
+// is the node that the replies name at present.
 func (n *sentinel) followMaster(named *MemberStatus, now time.Duration) {
 	// A node without a leader names itself for a while, although it may be cut off.
 	isElecting := n.leader == 0 && n.topology.shardOf(0) == n.topology.ownShard()

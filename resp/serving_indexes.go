@@ -14,7 +14,8 @@ const (
 	indexWaitOver                       // Later builds do not count, because all nodes build a new index at once.
 )
 
-// next returns the stage of an available node.
+// next returns the stage that follows w for an available node. isBuilt is true if the node has built all its search
+// indexes.
 func (w indexWait) next(p *Progress, isBuilt bool) indexWait {
 	switch {
 	case isBuilt:

@@ -34,9 +34,10 @@ func (h *sharedState) isRepeatedScriptLoad(change *sharedChange) bool {
 	})
 }
 
-// answersScriptLoadLocally reports whether this node answers a request instead of the first shard, because that shard
-// is down and the request loads a script that this node has received from there. A node without a quorum of its own
-// does not answer, because it cannot know of a SCRIPT FLUSH or a revoked permission.
+// answersScriptLoadLocally reports whether this node answers a SCRIPT LOAD itself instead of forwarding it to the first
+// shard, which manages the scripts. The node does so if the first shard is down and the node already has the script. A
+// node without a quorum in its own shard does not answer, because it could have missed a SCRIPT FLUSH or a revoked
+// permission.
 func (s *Server) answersScriptLoadLocally(cmd *command, args [][]byte) bool {
 	mayAnswer := cmd.changesSharedState && s.serving.isAvailable() && !s.gate.Has(flow.Applying)
 	if !mayAnswer {
@@ -51,6 +52,7 @@ func (s *Server) answersScriptLoadLocally(cmd *command, args [][]byte) bool {
 		return false
 	}
 
+	// For any command other than SCRIPT LOAD, scriptToLoad returns "", which matches no script.
 	_, isLoaded := s.engine().LoadedScript(scriptToLoad(cmd, args))
 	return isLoaded
 }

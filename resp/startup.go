@@ -69,7 +69,8 @@ func (p *nodeStart) init(e *env, authorizer *authorizer, topology *topology, wri
 	loading.start = p
 }
 
-// setFile notes the node's configuration, before a command or the cluster changes it.
+// setFile records the configuration with which the node was started, before a command or the cluster changes any
+// directive.
 func (p *nodeStart) setFile() {
 	p.file = startup.NewFile(p.cfg, p.loading.fileUsers)
 	p.lastRead = p.file
@@ -114,8 +115,8 @@ func (p *nodeStart) describeStart() startup.Start {
 	return s
 }
 
-// awaitsBootstrapNode reports whether this node has joined a new cluster whose log lacks the lines of the bootstrap
-// node so far.
+// awaitsBootstrapNode reports whether this node has joined a new cluster whose bootstrap node has not yet written its
+// configuration to the log. Until then, the cluster's notes have no author.
 func (p *nodeStart) awaitsBootstrapNode() bool { return p.notes.Author == "" && p.isJoining() }
 
 // isJoining reports whether this node has just joined a cluster that is not being upgraded.
@@ -186,6 +187,7 @@ func (p *nodeStart) turn(now time.Duration) turn.Wake {
 	isSurveyDue := !p.isInFlight && !p.isDelayingStart && p.continueSurvey(now)
 	switch {
 	case p.isInFlight:
+		// The end of the operation or survey wakes this component again.
 	case p.isDelayingStart:
 		return turn.At(now + startPoll)
 	case p.engine().Level() < settingsLevel: // A new cluster is about to raise its level.
@@ -215,6 +217,8 @@ func (p *nodeStart) whenApplied(done func()) {
 // that shard manages both.
 func (p *nodeStart) proposeLines() {
 	level := p.engine().Level()
+	// Nothing is proposed before the feature level allows shared settings, twice for the same level, or ahead of the
+	// bootstrap node's configuration.
 	if level < settingsLevel || min(level, engine.ConfigureLevel) <= p.proposedLevel || p.awaitsBootstrapNode() {
 		return
 	}
@@ -231,8 +235,9 @@ func (p *nodeStart) proposeLines() {
 	})
 }
 
-// propose adds the operation that gives lines their values, and calls done when the lines are in force, or at once if
-// there are none. If another change has come first, done is not called, and the next turn chooses the lines again.
+// propose proposes the configuration lines, which map directives and users to their values. It calls done when the
+// lines are in force, or at once if there are none. If another change has come first, done is not called, and the next
+// turn chooses the lines again.
 func (p *nodeStart) propose(lines map[string]string, done func()) {
 	if lines == nil {
 		done()
@@ -342,7 +347,8 @@ func (p *nodeStart) withholdsEviction() bool {
 	return !p.notes.MayEvict(p.file, settings)
 }
 
-// needsSurvey reports whether the replies of the members could change anything now.
+// needsSurvey reports whether asking the other members for their configurations (a survey) could change anything now.
+// No survey runs while proposedLevel is 0, that is, before this node has proposed its own configuration.
 func (p *nodeStart) needsSurvey() bool {
 	switch {
 	case p.proposedLevel == 0:
@@ -433,6 +439,7 @@ func (p *nodeStart) differences(f startup.File) (list [][3]string) {
 		}
 		switch {
 		case own[name] == inForce:
+			// This case and the next one are not reported as differences.
 		case own[name] == "" && p.isForMigration(name):
 		case config.IsSecret(name):
 			list = append(list, [3]string{name, hideSecret(own[name]), hideSecret(inForce)})

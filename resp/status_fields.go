@@ -182,6 +182,7 @@ func (l *launches) broadcast() {
 	l.peers.broadcast(append(b, l.own...))
 }
 
+// onMessage records how another node was started. body is the 8-byte node number, followed by the description.
 func (l *launches) onMessage(body []byte) error {
 	if len(body) < 8 || len(body) > 8+launchMax {
 		return errTruncated

@@ -81,11 +81,15 @@ func (l *graphBuilder) hasStep() bool {
 	return true
 }
 
+// mayWork reports whether this node may build vector graphs now: it is the leader, is not shutting down, and is not
+// pausing after a failed proposal.
 func (l *graphBuilder) mayWork() bool {
 	_, leads := l.replica.Leader()
 	return leads && !l.draining.isActive && l.writes.mayProposeInternal()
 }
 
+// end finishes the current graph-building job. If the job has failed or had little to do, the next job starts only
+// after linkPause.
 func (l *graphBuilder) end() {
 	if l.hasFailed || l.steps <= 1 {
 		l.pausedUntil = l.now.Mono + linkPause
@@ -119,6 +123,8 @@ func (l *graphBuilder) step() {
 	})
 }
 
+// propose adds the graph edits of one step to the open batch. The job is marked as failed if the batch fails or the
+// engine rejects the edits.
 func (l *graphBuilder) propose(edits []byte) {
 	l.steps++
 	l.editsInFlight++

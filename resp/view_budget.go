@@ -67,7 +67,8 @@ func (b *viewBudget) hold(view *engine.ReadView, giveUp func()) (release func())
 	}
 }
 
-// track is hold for a holder that releases its view, or passes the view on, by itself.
+// track puts a frozen view of the state under the memory budget, for a holder that releases the view or passes it on by
+// itself. giveUp is called at most once, if the view must go. The holder calls forget to end the tracking.
 func (b *viewBudget) track(giveUp func()) (forget func()) {
 	h := &viewHolder{memoryAtStart: b.measure(), giveUp: giveUp}
 	b.holders = append(b.holders, h)
