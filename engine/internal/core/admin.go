@@ -16,6 +16,8 @@ const (
 	adminShared      = "common"
 )
 
+// addAdminOp adds an opAdmin, which changes state outside the databases, such as users or settings. base describes the
+// state on which the change is based, and words holds the arguments of the action.
 func (b *BatchWriter) addAdminOp(action, name string, base, words []string) {
 	b.beginOp(opAdmin)
 	// Force an fsync, so that a power loss neither restores a revoked permission nor leaves nodes with different
@@ -29,6 +31,7 @@ func (b *BatchWriter) addAdminOp(action, name string, base, words []string) {
 	}
 }
 
+// words reads a count, followed by that many strings.
 func (r *batchReader) words() (list []string) {
 	for n := r.count(); n > 0 && r.err == nil; n-- {
 		list = append(list, string(r.bytes()))

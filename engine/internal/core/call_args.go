@@ -71,6 +71,8 @@ func (c *Call) ArgTimeoutMs(i int) (deadlineMs int64, ok bool) {
 	return c.deadlineAfter(ms)
 }
 
+// deadlineAfter returns the Unix time at which a timeout of ms milliseconds ends, or 0 if ms is 0, which means no
+// timeout. If ok is false, deadlineAfter has replied that the timeout is negative or too large.
 func (c *Call) deadlineAfter(ms int64) (deadlineMs int64, ok bool) {
 	switch {
 	case ms < 0:
@@ -108,6 +110,7 @@ func EqualFold(b []byte, word string) bool {
 // ArgCursor parses argument i as the cursor of a scan. If it returns false, ArgCursor has replied with an error.
 func (c *Call) ArgCursor(i int) (uint64, bool) {
 	cursor, isInt := value.ParseCursor(c.Args[i])
+	// Newer feature levels also reject an empty cursor and a negative cursor.
 	if c.Level() >= feature.StrictCursors && isInt {
 		isInt = len(c.Args[i]) > 0 && (c.Args[i][0] != '-' || cursor == 0)
 	}
@@ -259,8 +262,8 @@ type globFilter struct {
 // NewGlobFilter returns a filter for a call. A nil pattern matches all names.
 func NewGlobFilter(c *Call, pattern []byte) globFilter { return globFilter{NewTally(c), pattern} }
 
-// Keeps reports whether a name matches the pattern. No name matches a pattern after the Tally has reached the
-// command's work limit.
+// Keeps reports whether a name matches the pattern, and counts the work of matching. Once the command has reached its
+// work limit, Keeps returns false for every name that needs matching.
 func (f *globFilter) Keeps(name []byte) bool {
 	f.c.CountSteps(1)
 	if f.pattern == nil {

@@ -31,6 +31,8 @@ func (c *Call) FindSet(key []byte) (rec Record, found, ok bool) {
 	return c.findAndExpireFields(key, value.TypeSet)
 }
 
+// findAndExpireFields looks up a hash or a set as Find does, and removes its expired fields or members. found is false
+// if that removal has emptied the key.
 func (c *Call) findAndExpireFields(key []byte, t value.Type) (rec Record, found, ok bool) {
 	rec, found, ok = c.Find(key, t)
 	if found && ok && value.HasDue(rec, c.expiredUpToMs) {
@@ -121,7 +123,8 @@ func (c *Call) mutableObject(key []byte, rec Record, found bool) keyspace.Object
 	return c.Mutate(key)
 }
 
-// Save stores an edited collection at key, or deletes the key if the collection is empty.
+// Save stores an edited collection at key, or deletes the key if the collection is empty. A collection that was edited
+// in place has neither an Object nor a Blob, and is not stored again.
 func (c *Call) Save(key []byte, s value.Stored) {
 	switch {
 	case s.Len == 0:

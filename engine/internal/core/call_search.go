@@ -171,6 +171,8 @@ func (s *searchRun) Search(r *search.Request, counts *search.Counts) (search.Res
 	return search.Run(s.parts, r, env)
 }
 
+// Scan implements Query. Outside the log and scripts, it lets the search walk the keys in order instead of looking up
+// each hit.
 func (s *searchRun) Scan(r *search.Request, counts *search.Counts, opens func(hits int) int,
 	each func(*search.Hit, search.Stored) error) error {
 	env := s.env()
@@ -216,6 +218,8 @@ func (s *searchRun) walkKeysWithPrefix(part, opened int, prefix []byte, visit fu
 func (s *searchRun) Stored(part int, key []byte) search.Stored { return s.parts[part].Stored(key) }
 func (s *searchRun) Work(steps int) error                      { return s.countSteps(steps) }
 
+// Open implements Query by loading the document at key. A running walkKeysWithPrefix has already fetched the records of
+// its batch, so Open searches that batch before it looks the key up.
 func (s *searchRun) Open(part int, key []byte) (hash *value.Hash, json jsondoc.Value, size int, found bool) {
 	for len(s.walkedRecords) > 0 && string(s.walkedRecords[0].Key()) != string(key) {
 		s.walkedRecords = s.walkedRecords[1:]
@@ -233,6 +237,7 @@ func (s *searchRun) Open(part int, key []byte) (hash *value.Hash, json jsondoc.V
 	return &s.doc.hash, s.doc.json, size, found
 }
 
+// MemoryLeft implements Query. A frozen view uses the free memory that was recorded when the view was created.
 func (s *searchRun) MemoryLeft() int {
 	if s.c.e.data.isView {
 		return s.c.e.memory.viewFreeBytes
@@ -240,6 +245,7 @@ func (s *searchRun) MemoryLeft() int {
 	return s.c.e.memory.freeBytesForScript(s.c.applying)
 }
 
+// Price implements Query by charging the estimated work of a query that runs inside a log entry.
 func (s *searchRun) Price(price int) {
 	if s.c.applying {
 		s.c.chargeQuery(price, s.timeoutMs)

@@ -20,6 +20,8 @@ var _ = Register("bless|clear", 4, Write|Fast|CatDangerous, cmdBlessClear,
 func cmdBlessSet(c *Call)   { c.changeBlessing(true, "bless") }
 func cmdBlessClear(c *Call) { c.changeBlessing(false, "unbless") }
 
+// changeBlessing implements BLESS SET and BLESS CLEAR, which add and remove a key's protection from eviction. It
+// replies with 1 if the protection has changed, and with 0 otherwise.
 func (c *Call) changeBlessing(isBlessed bool, event string) {
 	switch key := c.Args[2]; {
 	case !c.ArgIs(3, "no-evict"):
@@ -36,6 +38,8 @@ func (c *Call) changeBlessing(isBlessed bool, event string) {
 
 var _ = Register("bless|get", 3, ReadOnly|Fast|CatKeyspace, cmdBlessGet, KeyAt(2, KeyRO)).SinceLevel(feature.Bless)
 
+// cmdBlessGet implements BLESS GET. The reply lists the flag NO-EVICT if the key is protected from eviction, and is
+// empty otherwise.
 func cmdBlessGet(c *Call) {
 	switch rec, found := c.findIn(c.db, c.Args[2]); {
 	case !found:
@@ -96,10 +100,12 @@ func cmdBlessScan(c *Call) {
 // blessScanCount is the default COUNT of BLESS SCAN.
 const blessScanCount = 1024
 
+// blessScanPrice returns the maximum number of keys that one BLESS SCAN examines.
 func blessScanPrice(h *Pricer, _ *Command, _ [][]byte) int {
 	return min(h.caller.e.data.keyCount(h.db), scanStepKeysMax)
 }
 
+// blessedCount returns the number of keys in a database that are protected from eviction.
 func (ds *dataset) blessedCount(db int) (n int) {
 	for _, space := range ds.spaces(db) {
 		n += space.Blessed()

@@ -82,6 +82,7 @@ type stateDigest struct {
 
 func newStateDigest() *stateDigest { return &stateDigest{hash: sha1.New()} }
 
+// write adds p to the hash, and returns p[:0] for reuse.
 func (d *stateDigest) write(p []byte) []byte {
 	d.hash.Write(p)
 	return p[:0]

@@ -118,6 +118,7 @@ func (l *contentLoader) chooseFields() {
 	if by != nil && l.request.Return == nil {
 		returned = []search.Returned{{Name: by.Name, Path: by.Path, Field: by}}
 	}
+	// Move the SORTBY field to the front.
 	if i := slices.IndexFunc(returned, func(r search.Returned) bool { return by != nil && r.Name == by.Name }); i > 0 {
 		first := returned[i]
 		returned = slices.Insert(slices.Delete(returned, i, i+1), 0, first)
@@ -131,6 +132,7 @@ func (l *contentLoader) chooseFields() {
 		case l.isHidden(f.name):
 			continue
 		case !l.def.JSON:
+			// A hash field needs no JSONPath.
 		case r.Field != nil:
 			f.path = l.def.paths[r.Field.PathIndex]
 		case len(r.Path) > 0 && r.Path[0] == '$':
@@ -147,6 +149,7 @@ func (l *contentLoader) chooseFields() {
 	}
 }
 
+// parsePath parses a JSONPath and counts the work. It returns nil if the path is invalid.
 func (l *contentLoader) parsePath(text string) *jsondoc.Path {
 	l.countItem(len(text) * BytesPerStep / 8)
 	return pathOrNil(text)
@@ -227,6 +230,8 @@ func (l *contentLoader) highlightAndSummarize() {
 
 var jsonRoot = []byte("$")
 
+// sortKey formats a hit's sort value for WITHSORTKEYS: '#' followed by a number, or '$' followed by a text. It returns
+// nil if the hit has no sort value.
 func (l *contentLoader) sortKey(v search.SortValue) []byte {
 	switch {
 	case !v.IsSet:
@@ -242,9 +247,11 @@ func (l *contentLoader) sortKey(v search.SortValue) []byte {
 func (l *contentLoader) addSortField(v search.SortValue) {
 	switch by := l.request.SortBy; {
 	case len(l.fields) == 0:
+		// There is no SORTBY field to return.
 	case !by.Sortable:
 		l.addField(&l.fields[0])
 	case !v.IsSet:
+		// The index has no value for this hit.
 	case by.Type == search.NumericField:
 		l.addNameAndValue(l.fields[0].name, appendResultNumber(l.text[:0], v.Number))
 	default:
@@ -306,6 +313,7 @@ func (l *contentLoader) addField(f *returnedField) {
 	case !found && f.Path == "__key":
 		l.addNameAndValue(f.name, l.hit.key)
 	case !found:
+		// A missing field is left out of the hit.
 	case f.Field != nil && f.Field.Type == search.NumericField:
 		if _, isInt := value.ParseInt(text); !isInt {
 			if n, ok := value.ParseFloat(text); ok {
@@ -407,6 +415,7 @@ func (l *contentLoader) copyText(text []byte) []byte {
 func (l *contentLoader) countItem(bytes int) {
 	switch {
 	case l.err != nil:
+		// The first error is kept.
 	case l.resultBytes > contentBytesMax:
 		l.err = errContentTooLarge
 	default:

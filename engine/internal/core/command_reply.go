@@ -40,7 +40,8 @@ var CategoryNames = []string{
 	"search", "json", "vectorset", "bloom",
 }
 
-// categoryAt returns the flag of CategoryNames[i].
+// categoryAt returns the flag of CategoryNames[i]. The flags ascend from CatKeyspace until they reach the bits of
+// package resp, and then descend from CatBloom.
 func categoryAt(i int) Flags {
 	if beyond := firstCategory + i - SessionFlags; beyond >= 0 {
 		return CatBloom >> beyond
@@ -145,8 +146,10 @@ func (c *Command) KeyRange() (first, last, step int) {
 	return first, last, 1
 }
 
+// isRange reports whether the keys form a range of arguments that starts at a fixed position.
 func (k *KeySpec) isRange() bool { return !k.Unknown && k.Keyword == "" && !k.KeyNum }
 
+// lastAbsolute returns the position of the last key among all arguments. A negative result counts from the end.
 func (k *KeySpec) lastAbsolute() int {
 	if k.Last >= 0 {
 		return k.Index + k.Last
@@ -193,6 +196,8 @@ func (c *Command) ReplyInfo(r Reply) {
 	}
 }
 
+// reply writes one key specification of COMMAND INFO. begin_search says where the search for keys starts, and find_keys
+// says which arguments from that position on are keys.
 func (k *KeySpec) reply(r Reply, note string) {
 	beginSearch := keySearch("index", docField("index", k.Index))
 	switch {
@@ -214,6 +219,7 @@ func (k *KeySpec) reply(r Reply, note string) {
 		docField("find_keys", findKeys))
 }
 
+// keySearch returns the begin_search or find_keys map of a key specification in COMMAND INFO.
 func keySearch(kind string, spec ...cmddocs.Pair) []cmddocs.Pair {
 	return []cmddocs.Pair{docField("type", kind), docField("spec", spec)}
 }

@@ -126,6 +126,8 @@ func (en *currentEntry) resolveCommand(args [][]byte) (*Command, Error) {
 	return resolveAtLevel(en.level, args)
 }
 
+// resolveAtLevel returns the command or subcommand that args invokes. It returns an error if the command does not exist
+// at the given feature level, or if the number of arguments is wrong.
 func resolveAtLevel(level int, args [][]byte) (*Command, Error) {
 	if len(args) == 0 {
 		return nil, "ERR empty command"

@@ -45,6 +45,8 @@ func (b *BatchWriter) Configure(e *Engine, lines map[string]string) {
 	b.addAdminOp(adminConfigure, "", e.lineRevisions(), namesAndValues(lines))
 }
 
+// lineRevisions returns the current revisions of the settings and of the users, by which a later change of either is
+// detected.
 func (e *Engine) lineRevisions() []string {
 	return []string{strconv.FormatUint(e.settings.changedIndex, 10), strconv.FormatUint(e.users.revision, 10)}
 }
@@ -125,6 +127,8 @@ func IsStaleLine(e *Engine, name, value string, since uint64) bool {
 	return fault != "" || slices.ContainsFunc(user.Passwords, isRevoked)
 }
 
+// isPasswordRevoked reports whether the named user has lost the password with the given hash, so that a configuration
+// file must not restore that password. The result is false for a password that the user currently has.
 func (e *Engine) isPasswordRevoked(name, hash string) bool {
 	if user := e.users.named(name); user != nil && slices.Contains(user.Passwords, hash) {
 		return false
@@ -136,7 +140,9 @@ func (e *Engine) isPasswordRevoked(name, hash string) bool {
 	return e.lineHistory.revokedPasswords.has(name, hash, 0)
 }
 
-// recordFormerLines notes the values that an operation has replaced. The arguments are those from before the operation.
+// recordFormerLines adds to the configuration's history the settings and user definitions that an operation has
+// replaced. settings and before hold the state from before the operation. If isCommand is true, the removed passwords
+// are also recorded as revoked.
 func (e *Engine) recordFormerLines(settings map[string]string, before users, isCommand bool) {
 	if e.entry.level < ConfigureLevel {
 		return
@@ -188,6 +194,7 @@ func hashPair(name, value string) pairHash {
 
 func (p *recentPairs) nextPosition() uint64 { return p.dropped + uint64(len(p.hashes)) }
 
+// add appends the hash of a name and a value, and drops the oldest hash if the list exceeds recentPairsMax.
 func (p *recentPairs) add(name, value string) {
 	p.hashes = append(p.hashes, hashPair(name, value))
 	if len(p.hashes) > recentPairsMax {
@@ -202,6 +209,8 @@ func (p *recentPairs) has(name, value string, since uint64) bool {
 	return slices.Contains(p.hashes[from:], hashPair(name, value))
 }
 
+// write adds the hashes of former configuration values and of revoked passwords to a snapshot, unless the history is
+// empty.
 func (h *lineHistory) write(b *blockWriter) {
 	if h.formerValues.nextPosition() == 0 {
 		return

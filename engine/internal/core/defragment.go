@@ -29,6 +29,7 @@ func (b *Bounds) Defragment(budget int) (more bool) {
 	return d.advance(b.memory.data, budget)
 }
 
+// begin starts a defragmentation pass. It returns false if a pass is already running.
 func (d *defragmenter) begin() bool {
 	wasRunning := d.running
 	d.running = true

@@ -126,9 +126,11 @@ var rewordings = []rewording{
 
 // errorAtLevel returns the wording that an error had at the given feature level.
 func errorAtLevel(e Error, level int) Error {
+	// At older levels, the error for a missing search index lacks its prefix and suffix.
 	if rest, ok := strings.CutPrefix(string(e), noIndexStart); ok && level < feature.RewordedErrors {
 		return Error(strings.TrimSuffix(rest, string(noIndexEnd)))
 	}
+	// Revert each later rewording, the newest first. A rewording without a prefix must match the whole error.
 	for _, r := range rewordings {
 		if level >= r.level {
 			break

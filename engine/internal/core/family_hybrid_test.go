@@ -27,7 +27,8 @@ func TestTagsOnlyFilterHybridQueriesFromLevel11(t *testing.T) {
 		return reply
 	}
 
-	// DISMAX gives a tag the score 1, so the nearest document has 0.3 + 0.7.
+	// DISMAX scores a matching tag as 1, and the vector of document aa, which equals the query vector, also scores 1.
+	// So aa scores ALPHA (0.3) + BETA (0.7) = 1.
 	if got := ask(10, "~unknown @g:{me}", "DISMAX"); !strings.Contains(got, "aa\r\n$7\r\n__score\r\n$1\r\n1\r\n") {
 		t.Errorf("at level 10, the tag must score: %q", got)
 	}

@@ -57,6 +57,7 @@ func (g *Gate) Permit(id Identity) *Permit {
 	p := &Permit{Identity: id, Revision: g.users.revision, user: u}
 	switch {
 	case u == nil && id.User == "default":
+		// Limits stays nil, which means that the user has no restrictions.
 	case u == nil || u.createdRevision != id.Born:
 		// The user was deleted. A user with another createdRevision is a new user with the same name.
 		p.Limits, p.Deleted = newACLUser(id.User), true
@@ -278,6 +279,8 @@ func (b *BatchWriter) Admit(p *Permit) {
 	}
 }
 
+// changePermit makes p the batch's current permit, and appends the record that names p's user and ACL revision for the
+// following operations. A permit from Gate.Permit has that record encoded already.
 func (b *BatchWriter) changePermit(p *Permit) {
 	if len(b.data) == 0 {
 		b.data = append(b.data, Level)
@@ -290,6 +293,8 @@ func (b *BatchWriter) changePermit(p *Permit) {
 	}
 }
 
+// appendNote appends the batch record that names the permit's user and ACL revision. A nil permit has the empty user
+// name, which stands for the node itself.
 func (p *Permit) appendNote(dst []byte) []byte {
 	if p == nil {
 		p = &Permit{}
@@ -298,6 +303,8 @@ func (p *Permit) appendNote(dst []byte) []byte {
 	return appendNote(dst, head, p.User)
 }
 
+// appendNote appends a note on permissions to a batch. The note is an opAsUser whose name is head followed by rest. A
+// second opAsUser with the empty name cancels the first, so that older versions ignore the note.
 func appendNote(dst, head []byte, rest string) []byte {
 	dst = binary.AppendUvarint(append(dst, opAsUser), uint64(len(head)+len(rest)))
 	return append(append(append(dst, head...), rest...), opAsUser, 0)

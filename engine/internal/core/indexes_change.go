@@ -25,6 +25,8 @@ const (
 	changedPath // a JSON value at the path among the arguments
 )
 
+// changeKindOf returns which part of a key a keyspace event may have changed, so that the search indexes can skip the
+// other parts.
 func changeKindOf(class NotifyClass, event string) changeKind {
 	switch {
 	case class == NotifyGeneric && (event == "expire" || event == "persist" || event == "bless" || event == "unbless"):
@@ -67,6 +69,7 @@ func (ch *keyChange) describe(c *Call, kind changeKind) {
 	case kind == changedNoValue:
 		ch.kind = kind
 	case c == nil, kind == changedAnything:
+		// Nothing is known about the change, so ch.kind stays changedAnything.
 	case kind == changedPath:
 		if c.cmd.Flags&CatJSON != 0 {
 			ch.describeJSON(c, jsonPathOf(c))
@@ -99,6 +102,8 @@ func jsonPathOf(c *Call) []byte {
 	return c.Args[at]
 }
 
+// describeJSON records in ch that a JSON command has written at the given path, together with the patch if the command
+// is JSON.MERGE. For a path that cannot be written, ch.kind is changedAnything.
 func (ch *keyChange) describeJSON(c *Call, path []byte) {
 	ch.kind = changedAnything
 	if ch.path.Parse(path) != nil || ch.path.Computes() {
@@ -213,6 +218,8 @@ type expiredFieldCheck struct {
 	isIndexed bool
 }
 
+// add records an expired hash field, and sets w.isIndexed if a search index reads that field. The check is skipped, and
+// w.isIndexed is set, if no index exists or if too many fields have expired.
 func (w *expiredFieldCheck) add(field []byte) {
 	w.fields++
 	if !w.ix.anyDefined || w.isIndexed || w.fields > expiredFieldsMax {

@@ -66,11 +66,14 @@ type projection struct {
 	added int // added is the growth by writes since the beginning.
 }
 
+// isActiveIn reports whether the leader began to project the size of the search indexes in the given Raft term, and has
+// not ended the projection.
 func (p *projection) isActiveIn(term uint64) bool { return p.term != 0 && p.term == term }
 
 func (p *projection) add(bytes int64) { p.added = min(p.added+int(max(bytes, 0)), growthMax) }
 
-// end must be called when the accepted indexes change otherwise than by a write or by their scan.
+// end discards the projected size of the search indexes. It must be called when the accepted indexes change for any
+// reason other than a write or their initial scan.
 func (p *projection) end() { *p = projection{} }
 
 // finalBytes returns the projected size, given the current estimate and the bytes that are built. It begins the

@@ -13,9 +13,9 @@ import (
 
 // With "pop-delivery at-least-once", from level 7 on, a blocking pop outside scripts and transactions keeps a copy of
 // its elements. The node that has proposed the pop later reports the fate of the reply in the log (opReceipts). The
-// engine then forgets the copy, or returns the elements to their key. The elements also return if
-// no report arrives, because the node may have died. A client can therefore get an element twice, for example if the
-// reply takes longer than ReceiptTimeoutMs to send.
+// engine then forgets the copy, or pushes the elements back to their key. The elements are also pushed back if no
+// report arrives, because the node may have died. A client can therefore get an element twice, for example if the reply
+// takes longer than ReceiptTimeoutMs to send.
 //
 // Copies exist only for the databases that this shard owns. They count as used memory, follow their keys in SWAPDB,
 // and end with FLUSHDB. Snapshots and backups contain the copies, but RDB files and a restore of single keys do not.
@@ -39,7 +39,8 @@ type poppedCopies struct {
 	onPop        func(Pop)
 	servedOrigin uint64 // the origin of the blocked call that is being served
 
-	// pushBack runs a command that returns elements, and reports whether the command has succeeded.
+	// pushBack runs a command that pushes popped elements back to their key, and reports whether the command has
+	// succeeded.
 	pushBack func(db int, args [][]byte) bool
 	entry    *currentEntry
 	data     *dataset
@@ -67,6 +68,7 @@ func (s *poppedState) clone() poppedState {
 	return c
 }
 
+// add stores a copy of popped elements until the receipt for the pop arrives.
 func (p *poppedCopies) add(db int, c blocking.Copy) {
 	if p.byDB == nil {
 		p.byDB = make([]blocking.Copies, PartsFrom)
@@ -76,7 +78,8 @@ func (p *poppedCopies) add(db int, c blocking.Copy) {
 	p.bytes += c.Bytes()
 }
 
-// remove removes one copy, and reports whether it existed.
+// remove removes one copy of popped elements, and reports whether the copy existed. part selects among the several
+// copies of a large pop.
 func (p *poppedCopies) remove(db int, pop uint64, part uint32) bool {
 	c, found := p.byDB[db].Remove(pop, part)
 	if found {
@@ -177,8 +180,10 @@ func EndPop(c *Call) {
 // replies were sent, and the pops whose clients had left. A list is a count, and the differences of ascending IDs.
 const opReceipts = 5
 
-// Receipts adds an operation that confirms the pops in sent, and returns the elements of the pops in unsent. IDs
-// without copies are ignored, so the operation may be repeated. Receipts sorts both slices.
+// Receipts adds an operation that reports whether the replies of blocking pops were sent to their clients. Both slices
+// hold pop IDs. When the operation is applied, the engine drops its copies of the elements of the pops in sent, and
+// pushes the elements of the pops in unsent back to their keys. IDs without copies are ignored, so the operation may be
+// repeated. Receipts sorts both slices, because each ID is encoded as its difference from the previous ID.
 func (b *BatchWriter) Receipts(sent, unsent []uint64) {
 	b.beginOp(opReceipts)
 	for _, ids := range [...][]uint64{sent, unsent} {
@@ -192,7 +197,7 @@ func (b *BatchWriter) Receipts(sent, unsent []uint64) {
 	}
 }
 
-// popIDs appends one list of opReceipts to ids.
+// popIDs decodes one list of pop IDs, each stored as its difference from the previous ID, and appends the IDs to ids.
 func (r *batchReader) popIDs(ids []uint64) []uint64 {
 	last := uint64(0)
 	for n := r.count(); n > 0 && r.err == nil; n-- {
@@ -229,7 +234,7 @@ func (p *poppedCopies) applyReceipts(r *batchReader, sink Sink, op int) {
 	p.ids = resetSlice(ids)
 }
 
-// copiesIn returns the copies of a database, or of a part of database 0, the oldest first.
+// copiesIn returns the copies of popped elements in a database, or in a part of database 0, the oldest first.
 func (p *poppedCopies) copiesIn(number int) (list []blocking.Copy) {
 	if p.count == 0 {
 		return nil
@@ -242,21 +247,23 @@ func (p *poppedCopies) copiesIn(number int) (list []blocking.Copy) {
 	return list
 }
 
-// flush discards the copies of a database, or of a part of database 0.
+// flush discards the copies of popped elements in a database, or in a part of database 0.
 func (p *poppedCopies) flush(number int) {
 	for _, c := range p.copiesIn(number) {
 		p.remove(clientDB(number), c.Pop, c.Part)
 	}
 }
 
-// swap exchanges the copies of two databases, so that the elements return to the lists from which they came.
+// swap exchanges the copies of popped elements of two databases, so that the elements can still be pushed back to the
+// keys from which they came.
 func (p *poppedCopies) swap(a, b int) {
 	if p.count > 0 {
 		p.byDB[a], p.byDB[b] = p.byDB[b], p.byDB[a]
 	}
 }
 
-// setClockBack moves the time of all returns ms milliseconds earlier, after the clock was set back by that amount.
+// setClockBack moves the receipt deadlines of all popped elements ms milliseconds earlier, after the clock was set back
+// by that amount.
 func (p *poppedCopies) setClockBack(ms int64) {
 	for db := range p.byDB {
 		var earlier blocking.Copies
@@ -279,8 +286,9 @@ const (
 	returnsPerEntryMax = 1024
 )
 
-// lowerToNextReturn returns the time at which the next copy is due. If ok is true and unixMs is earlier, it returns
-// unixMs instead. The second result is false if neither time exists.
+// lowerToNextReturn returns the earliest time at which popped elements without a receipt must be pushed back to their
+// key. If ok is true and unixMs is earlier, it returns unixMs instead. The second result is false if neither time
+// exists.
 func (p *poppedCopies) lowerToNextReturn(unixMs int64, ok bool) (int64, bool) {
 	if p.count == 0 {
 		return unixMs, ok
@@ -295,7 +303,8 @@ func (p *poppedCopies) lowerToNextReturn(unixMs int64, ok bool) (int64, bool) {
 	return unixMs, ok
 }
 
-// returnOverdue returns the elements whose receipts have not arrived in time.
+// returnOverdue pushes popped elements back to their keys if their receipts have not arrived in time. Copies that are
+// almost due are included, newest first, which restores the order of a list. The work per log entry is limited.
 func (p *poppedCopies) returnOverdue() {
 	nowMs, left := p.entry.clockMs, returnsPerEntryMax
 	for db := range p.byDB {
@@ -306,7 +315,8 @@ func (p *poppedCopies) returnOverdue() {
 	}
 }
 
-// returnPop returns the elements of one pop, if the pop has copies in the database.
+// returnPop pushes the elements of one pop back to their key, if the database has copies of those elements. The pop's
+// last copy goes first.
 func (p *poppedCopies) returnPop(db int, id uint64) {
 	for {
 		c, found := p.byDB[db].LastUpTo(id)
@@ -317,16 +327,17 @@ func (p *poppedCopies) returnPop(db int, id uint64) {
 	}
 }
 
-// returnAllIn returns the elements of all pops in a database or a part of database 0, before its keys go to another
-// shard. That shard could get no receipts for these pops, so keeping the copies would only delay the return.
+// returnAllIn pushes the unconfirmed popped elements of a database or a part of database 0 back to their keys, before
+// the keys move to another shard. That shard could get no receipts for these pops, so keeping the copies would only add
+// a delay.
 func (p *poppedCopies) returnAllIn(number int) {
 	for _, c := range slices.Backward(p.copiesIn(number)) {
 		p.returnCopy(clientDB(number), c)
 	}
 }
 
-// returnCopy removes a copy, pushes its elements to their key, and returns their number. The elements are dropped if
-// the key has another type by now, or if the cluster has become a replica.
+// returnCopy removes a copy of popped elements, pushes the elements back to their key, and returns the number of
+// elements. The elements are dropped if the key has another type by now, or if the cluster has become a replica.
 func (p *poppedCopies) returnCopy(db int, c blocking.Copy) (elements int) {
 	p.remove(db, c.Pop, c.Part)
 
@@ -369,8 +380,9 @@ func scoreText(score float64) []byte {
 	return strconv.AppendFloat(nil, score, 'g', -1, 64)
 }
 
-// pushBack implements poppedCopies.pushBack. No limit of work or memory applies, because the elements were stored
-// before. Each return is an operation of its own for replicas.
+// pushBack runs a command that pushes popped elements back to their key, and reports whether the command has succeeded.
+// No limit of work or memory applies, because the elements were stored before. Replicas receive the command as a
+// separate operation.
 func (e *Engine) pushBack(db int, args [][]byte) bool {
 	e.meter.on = false
 	e.memory.enforcesLimit = false
@@ -474,6 +486,7 @@ func (p *poppedCopies) restoreCopy(d *blockDecoder) {
 
 	switch {
 	case d.b.err != nil:
+		// Decoding has already failed, so the copy is dropped.
 	case !isValid:
 		d.b.fail("part %d of the copy of pop %d in database %d is malformed or out of order", part, pop, db)
 	default:

@@ -39,6 +39,8 @@ func (p *prefetched) nextCommand() (db int, args [][]byte) {
 	return x.db, p.args[x.from:x.to:x.to]
 }
 
+// resetIfDrained empties the lists of decoded commands and arguments once all commands have run, so that the lists do
+// not keep the log entry in memory.
 func (p *prefetched) resetIfDrained() {
 	if !p.hasCommands() {
 		const argsKept = 16 << 10 // growing the list again would take a tenth of a command with many elements
@@ -52,6 +54,7 @@ func (p *prefetched) resetIfDrained() {
 	}
 }
 
+// discardCommands drops the decoded commands that have not run.
 func (p *prefetched) discardCommands() {
 	p.next = len(p.commands)
 	p.resetIfDrained()
@@ -68,6 +71,8 @@ func (p *prefetched) init() {
 // It takes the first PrefetchMax keys.
 func (e *Engine) Prefetch(db int, keys [][]byte) { e.prefetched.loadKeys(db, keys) }
 
+// loadKeys loads keys of database db into the CPU cache. It skips a single key, because only the cache misses of
+// several keys can overlap.
 func (p *prefetched) loadKeys(db int, keys [][]byte) {
 	if len(keys) > 1 && db >= 0 && db < len(p.data.dbs) {
 		p.load(db, keys)
@@ -79,6 +84,7 @@ func (p *prefetched) loadKeys(db int, keys [][]byte) {
 // database number.
 func (p *prefetched) load(db int, keys [][]byte) bool {
 	r := &p.records
+	// r.In[0] is the keyspace of all keys. In a partitioned database 0, r.In[i] is the keyspace of keys[i] instead.
 	if r.In[0], r.Several = p.data.dbs[db].space, p.data.ownership.isPartitioned && db == 0; r.Several {
 		keys = keys[:min(len(keys), PrefetchMax)]
 		for i, key := range keys {
@@ -227,6 +233,7 @@ func (p *prefetched) noteOperation(r *batchReader, db int) bool {
 // Prefetch loads the next keys of a command into the CPU cache. Every step-th argument is a key, and the handler calls
 // Prefetch before the key at argument arg.
 func (c *Call) Prefetch(arg, step int) {
+	// Only the first key of each group of PrefetchMax keys loads the group, unless that key is the last.
 	if (arg-1)%(step*PrefetchMax) != 0 || len(c.Args) <= arg+step {
 		return
 	}

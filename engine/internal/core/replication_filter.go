@@ -73,6 +73,7 @@ func (f *FeedOf) readAndCheckNeeded(r *feedReader) (needed bool) {
 
 // needsCommand reports whether the data command that r has just read affects the replica's database or part.
 func (f *FeedOf) needsCommand(r *feedReader, name, arg1, arg2 string) bool {
+	// A command such as SWAPDB applies to the databases that it names, whichever database is selected.
 	if cmd := Lookup([]byte(name)); cmd != nil && cmd.DBs != nil && cmd.DBs.Key == 0 {
 		db := strconv.Itoa(f.DB)
 		return arg1 == db || arg2 == db
@@ -161,7 +162,7 @@ func (r *feedReader) number(kind byte) int {
 	return int(n)
 }
 
-// next reads a byte.
+// next consumes one byte of the backlog. At the end of the backlog or after a failure, it sets r.failed and returns 0.
 func (r *feedReader) next() byte {
 	if r.failed = r.failed || r.offset >= r.log.last; r.failed {
 		return 0

@@ -30,6 +30,7 @@ func (p *ScanPage) Add(length int) {
 	p.bytes += int64(length) + bulkFramingMin
 }
 
+// fits reports whether the collected results are small enough for the reply to a scan that completes in one call.
 func (p *ScanPage) fits() bool { return p.bytes <= wholeReplyMax }
 
 // runRemainingSteps runs the remaining steps of a whole scan, and returns the cursor for the client. The first step has

@@ -25,6 +25,7 @@ func (h *scriptHost) estimatedSteps(cmd *Command, args [][]byte) int {
 	return cmd.price(&h.Pricer, cmd, args)
 }
 
+// keysPrice estimates the work of a command as the number of keys in the selected database.
 func keysPrice(h *Pricer, _ *Command, _ [][]byte) int { return h.caller.e.data.keyCount(h.db) }
 
 // ScanPrice estimates the work of a SCAN-style command as its COUNT, capped at the size of the database or the key.

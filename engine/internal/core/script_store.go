@@ -192,6 +192,8 @@ type scriptSavepoint struct {
 	libraries, functions map[string]*library
 }
 
+// savepoint starts to journal the changes of the script cache, and returns a mark to which rollback can return. The
+// maps of libraries are shared with the mark until they change.
 func (s *scriptStore) savepoint() scriptSavepoint {
 	j := &s.journal
 	j.savepoints++
@@ -199,6 +201,8 @@ func (s *scriptStore) savepoint() scriptSavepoint {
 	return scriptSavepoint{j.savepoints - 1, len(j.undo), s.libraries, s.functions}
 }
 
+// rollback undoes the changes of the script cache since the savepoint p, the newest first, and restores p's function
+// libraries.
 func (s *scriptStore) rollback(p *scriptSavepoint) {
 	j := &s.journal
 	for _, undo := range slices.Backward(j.undo[p.changes:]) {
@@ -266,6 +270,8 @@ func (s *scriptStore) beforeFlush() {
 	})
 }
 
+// unshareLibraries copies the maps of libraries and functions if a savepoint shares them. It must be called before
+// either map is modified.
 func (s *scriptStore) unshareLibraries() {
 	if s.journal.sharesLibraries {
 		s.libraries = maps.Clone(s.libraries)
@@ -319,6 +325,8 @@ func (s *snapshotScripts) write(b *blockWriter) {
 	}
 }
 
+// encode appends the snapshot encoding of the loaded scripts, the scripts that EVAL has cached, and the function
+// libraries. It passes full buffers to flush.
 func (s *snapshotScripts) encode(dst []byte, flush func([]byte) []byte) []byte {
 	dst = append(dst, scriptsVersion)
 	for _, list := range [][]*storedScript{s.loaded, s.evals} {

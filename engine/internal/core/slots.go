@@ -60,6 +60,7 @@ func hashOfKey(key []byte) uint16 {
 		}
 	}
 	crc, t := uint16(0), &crc16
+	// Process eight bytes at a time with one table per byte (slicing-by-8), and then the remaining bytes singly.
 	for ; len(key) >= 8; key = key[8:] {
 		crc = t[7][byte(crc>>8)^key[0]] ^ t[6][byte(crc)^key[1]] ^ t[5][key[2]] ^ t[4][key[3]] ^
 			t[3][key[4]] ^ t[2][key[5]] ^ t[1][key[6]] ^ t[0][key[7]]

@@ -54,6 +54,8 @@ func (e *Engine) applyExec(r *batchReader, sink Sink, op int) {
 // changesReportedMax limits how many modified watched keys of one transaction are reported to a WatchSink.
 const changesReportedMax = 8
 
+// reportWatches tells s which watched keys of a transaction have changed, up to changesReportedMax of them, or that
+// none has changed.
 func reportWatches(s WatchSink, ds *dataset, origin uint64, watches []Watch) {
 	changed := 0
 	for i := 0; i < len(watches) && changed < changesReportedMax; i++ {
@@ -67,6 +69,8 @@ func reportWatches(s WatchSink, ds *dataset, origin uint64, watches []Watch) {
 	}
 }
 
+// execUnlessChanged runs a transaction, unless a watched key has changed or this shard lacks some of the data. A
+// transaction that begins with ONCE is passed to execOnce.
 func (e *Engine) execUnlessChanged(watches []Watch, queued []Queued, reply Reply) {
 	if len(queued) > 0 && IsOnce(queued[0].Args) {
 		e.execOnce(watches, queued, reply)
@@ -123,6 +127,8 @@ func (e *Engine) execAll(queued []Queued, reply Reply) (ran bool) {
 // deleted, and so does a hash or set with an expired element.
 func (e *Engine) Unchanged(watches []Watch) bool { return e.data.areWatchesUnchanged(watches) }
 
+// areWatchesUnchanged reports whether no watched key has changed since its WATCH. A key also counts as changed if its
+// database has been swapped or belongs to another shard.
 func (ds *dataset) areWatchesUnchanged(watches []Watch) bool {
 	for _, w := range watches {
 		if w.DB >= len(ds.dbs) {
@@ -141,6 +147,8 @@ func (ds *dataset) areWatchesUnchanged(watches []Watch) bool {
 	return true
 }
 
+// hasChanged reports whether a watched key in keyspace db has been written or deleted since its WATCH, or has expired
+// data. For a missing key, the keyspace's record of deletions supplies the version.
 func (ds *dataset) hasChanged(db int, w Watch) bool {
 	space := ds.dbs[db].space
 	if space == nil {

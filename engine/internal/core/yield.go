@@ -69,6 +69,8 @@ func (c *Call) mayYield() bool {
 	return c.servedKeys == nil || isBuffered
 }
 
+// countSteps counts n steps of work inside an operation, and yields if a pause is due. Unlike Call.CountSteps, it never
+// aborts the command.
 func (p *pauses) countSteps(n int) {
 	p.steps += n
 	p.pauseIfDue(false)
@@ -99,6 +101,7 @@ func (p *pauses) pauseIfDue(isBetweenOps bool) {
 	}
 }
 
+// pauseNow yields to the node's other work in the middle of an operation, whether or not a pause is due.
 func (p *pauses) pauseNow() {
 	if p.onPause != nil {
 		p.onPause(false)
