@@ -110,7 +110,7 @@ func actionOfWait(c *Conn, args [][]byte) action {
 	}
 	a := &c.srv.acks
 	if w.replicas > 0 || w.local > 0 {
-		if !a.suffice(&w, a.cachedStatus()) {
+		if !a.hasEnoughCopies(&w, a.cachedStatus()) {
 			return actionHold
 		}
 	}
@@ -153,7 +153,7 @@ func waitForAcks(c *Conn, w *acksWanted, timeoutMs []byte, r engine.Reply) {
 	}
 
 	w.index, w.term = s.engine().Begun(), st.dataGroup().LastTerm
-	if !mayBlock || s.acks.suffice(w, st) {
+	if !mayBlock || s.acks.hasEnoughCopies(w, st) {
 		s.acks.reply(w, st, r)
 		return
 	}
@@ -241,8 +241,8 @@ func (a *acks) countCopies(w *acksWanted, st *Status) (local, others int64) {
 	return local, others
 }
 
-// suffice reports whether enough nodes store the log entry that WAIT or WAITAOF waits for.
-func (a *acks) suffice(w *acksWanted, st *Status) bool {
+// hasEnoughCopies reports whether enough nodes store the log entry that WAIT or WAITAOF waits for.
+func (a *acks) hasEnoughCopies(w *acksWanted, st *Status) bool {
 	local, others := a.countCopies(w, st)
 	return local >= w.local && others >= w.replicas
 }
@@ -292,7 +292,7 @@ func (a *acks) turn(now time.Duration) turn.Wake {
 	for _, call := range slices.Clone(a.waiting) {
 		// until is 0 for a call without a timeout, and acksWanted is nil for a call other than WAIT or WAITAOF.
 		switch {
-		case call.until != 0 && now >= call.until, call.acksWanted != nil && a.suffice(call.acksWanted, &st):
+		case call.until != 0 && now >= call.until, call.acksWanted != nil && a.hasEnoughCopies(call.acksWanted, &st):
 			call.finish("")
 			continue
 		case call.until != 0:

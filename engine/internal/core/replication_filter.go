@@ -33,7 +33,7 @@ func (f *FeedOf) Next(log *FeedLog, offset, limit int64) (from, to int64, db int
 	r := feedReader{log: log, offset: offset}
 	for r.offset < log.last && r.offset-offset < limit {
 		from, db = r.offset, f.Selected
-		switch needed := f.readAndCheckNeeded(&r); {
+		switch needed := f.readAndIsNeeded(&r); {
 		case r.failed:
 			f.Lost = true
 			return from, from, db
@@ -44,8 +44,8 @@ func (f *FeedOf) Next(log *FeedLog, offset, limit int64) (from, to int64, db int
 	return r.offset, r.offset, f.Selected
 }
 
-// readAndCheckNeeded reads a command or a transaction, and reports whether the replica needs it.
-func (f *FeedOf) readAndCheckNeeded(r *feedReader) (needed bool) {
+// readAndIsNeeded reads a command or a transaction, and reports whether the replica needs it.
+func (f *FeedOf) readAndIsNeeded(r *feedReader) (needed bool) {
 	for inside := false; ; {
 		name, arg1, arg2 := r.command()
 		if r.failed {
