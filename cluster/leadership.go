@@ -167,8 +167,8 @@ func (ls *leadership) mayBeginHandover(g *group, c *succession, to uint64, reaso
 	return reason.isUrgent() || ls.proc.ticks >= c.pausedUntil
 }
 
-// beginHandover starts a leadership transfer to the given voter, and records its deadline for checkHandover. reason is
-// the leader's handicap, or 0 if the voter merely has a higher priority.
+// beginHandover starts a leadership transfer to the given voter, and records its deadline for checkHandover. reason
+// says why this node should not lead, such as a slow network, and is 0 if the voter merely has a higher priority.
 func (ls *leadership) beginHandover(g *group, c *succession, to uint64, reason handicaps) {
 	now := ls.proc.ticks
 	c.handover = handover{to, g.term, now + ls.handoverTicks(), reason, now}

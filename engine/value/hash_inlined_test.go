@@ -42,7 +42,7 @@ func (k hashKey) encoded() []byte {
 	return EncodeInlined(nil, k.record().Value())
 }
 
-// observed returns all that replies, snapshots and the accounting of memory can show of the hash.
+// observed returns everything about the hash that is visible through replies, snapshots or memory accounting.
 func (k hashKey) observed(seed uint64, field []byte) []byte {
 	r, rec := rand.New(rand.NewPCG(seed, 1)), k.record()
 	h := ReadHash(rec, true)

@@ -21,7 +21,8 @@ func (s *fullSource) Work(steps int) error { s.steps += steps; return nil }
 func (s *fullSource) MemoryLeft() int      { return 1 }
 
 // firstPage returns the result of a query for the first ten of 12,000 rows that are spread over shards. The property n
-// is a permutation of the row numbers. The property "sampled" is 0 in all rows that a shard's sample can contain.
+// is a permutation of the row numbers. The property "sampled" is the lowest bit of the key's hash. A thinned sample
+// keeps only rows in which that bit is 0, so sorting by it makes the sample unrepresentative.
 func firstPage(t *testing.T, query string, shards int) (total int, source *fullSource, err error) {
 	const rows = 12000
 	var steps Steps

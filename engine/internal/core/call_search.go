@@ -41,7 +41,8 @@ func (k Catalog) IsShared() bool { return clientDB(k.c.db) == 0 && k.c.e.data.ha
 
 // Define creates an index, or replaces the definition of the same name, which keeps its aliases and synonyms.
 func (k Catalog) Define(d *search.Definition) bool {
-	// Nobody would see the error of a primary's command, so IndexCommandFor checks such a command before the log.
+	// A command from a Redis primary has no client to receive an error, so IndexCommandFor checks such a command before
+	// it is proposed.
 	if k.c.Level() >= feature.IndexedPathLimit && !k.c.IsFromPrimary() {
 		if err := checkPathVisits(d); err != nil {
 			k.c.Err(Error(OneLine("ERR " + err.Error())))

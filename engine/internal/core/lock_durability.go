@@ -34,7 +34,7 @@ func (p *lockDurability) beginEntry(synced bool) {
 }
 
 // holdReplyUntilSync marks the call's effect as one that must be on disk before the client gets the reply. It does
-// nothing if the current entry is already synced.
+// nothing if the current entry requires an fsync anyway (BatchWriter.Sync).
 func (c *Call) holdReplyUntilSync() {
 	p := &c.e.lockDurability
 	if c.e.entry.reader.requiresSync {

@@ -328,8 +328,8 @@ func (p *poppedCopies) returnPop(db int, id uint64) {
 }
 
 // returnAllIn pushes the unconfirmed popped elements of a database or a part of database 0 back to their keys, before
-// the keys move to another shard. That shard could get no receipts for these pops, so keeping the copies would only add
-// a delay.
+// the keys move to another shard or are merged with those of other shards. The new owner could get no receipts for
+// these pops, so keeping the copies would only add a delay.
 func (p *poppedCopies) returnAllIn(number int) {
 	for _, c := range slices.Backward(p.copiesIn(number)) {
 		p.returnCopy(clientDB(number), c)
