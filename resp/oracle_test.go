@@ -205,6 +205,8 @@ func TestSessionCommandErrorsMatchRedis(t *testing.T) {
 		"CONFIG SET protected-mode x", "CONFIG SET save x", "CONFIG SET client-output-buffer-limit x",
 		"CONFIG SET databases 3", "CONFIG REWRITE",
 		"CONFIG RESETSTAT", "CONFIG GET hash-max-ziplist-v*", "CONFIG GET client-o*-limit", "CONFIG GET timeout",
+		// On a busy machine, redis-server may have logged an earlier command as slow.
+		"CONFIG SET slowlog-log-slower-than -1", "SLOWLOG RESET",
 		"SLOWLOG", "SLOWLOG x", "SLOWLOG GET x", "SLOWLOG GET -2", "SLOWLOG LEN", "SLOWLOG RESET", "SLOWLOG GET",
 		"LATENCY x", "LATENCY LATEST",
 		"LATENCY HISTORY x", "LATENCY RESET", "CLUSTER", "CLUSTER x", "CLUSTER SLOTS", "CLUSTER HELP", "CLUSTER INFO",
