@@ -31,8 +31,9 @@ func (cmd *command) flushesSeveral(db int) bool {
 	return cmd.isFlush() && !cmd.isRelayed() && (db == 0 || cmd.row.Has(engine.AllDBs))
 }
 
-// firstFlushed returns the number from which the command must flush all databases and slot ranges. The slot ranges
-// stand for database 0, whether or not that database is partitioned.
+// firstFlushed returns the index into Placement.Of from which the command must flush everything: database 1 for
+// FLUSHALL, and otherwise the first slot range. The slot ranges follow the databases, and stand for database 0 whether
+// or not that database is partitioned.
 //
 // REQUIRES: flushesSeveral.
 func (cmd *command) firstFlushed() int {
@@ -56,9 +57,11 @@ type flushCoverage struct {
 	onceReplyNumber int
 }
 
-// newFlushCoverage returns the state of a flush that has visited no shard.
+// newFlushCoverage returns the initial progress of a FLUSHDB or FLUSHALL across shards: all databases and slot ranges
+// that the command covers are unflushed.
 func newFlushCoverage(call *forwardedCall) *flushCoverage {
 	f := &flushCoverage{visits: map[uint32]*Placement{}, isOnce: call.isOnce(), onceReplyNumber: call.db}
+	// The reply that ONCE stores for retries moves with its database, or in database 0 with the range of slot 0.
 	if call.db == 0 {
 		f.onceReplyNumber = engine.PartOf(0)
 	}
@@ -75,8 +78,8 @@ func (f *flushCoverage) noteSent(places *Placement) {
 	f.ownedInNextReply = nil
 }
 
-// noteMark records which data the replying shard owns. digits comes from the shard's flushedMark, and has a '1' for
-// each database or slot range that the shard owns.
+// noteMark records which data the replying shard owns. digits comes from the shard's flushedMark, and has a '1'
+// for each database or slot range that the shard owns.
 func (f *flushCoverage) noteMark(digits []byte) {
 	f.ownedInNextReply = new(numberSet)
 	for number := range min(len(digits), engine.Numbers) {
@@ -84,8 +87,8 @@ func (f *flushCoverage) noteMark(digits []byte) {
 	}
 }
 
-// noteOK records that a shard has replied OK to the flush, and removes that shard's data from f.missing. If the shard
-// has not reported its data, the data counts that the placement gave to the shard both at the request and now.
+// noteOK records that a shard has replied OK, and marks the shard's databases and slot ranges as flushed. An older
+// version does not report its data, and is credited with the data that was placed there both at the request and now.
 func (f *flushCoverage) noteOK(shard uint32, places *Placement) {
 	f.visits[shard] = f.placementAtSend
 	owns := func(number int) bool {
@@ -95,7 +98,8 @@ func (f *flushCoverage) noteOK(shard uint32, places *Placement) {
 		return f.placementAtSend.Of[number] == shard && places.Of[number] == shard
 	}
 
-	// A shard that has received the stored reply of an earlier shard repeats that reply, and flushes nothing.
+	// ONCE stores its reply with the data. If that data has moved here from a shard that has flushed already, this
+	// shard only repeats the stored OK, and flushes nothing.
 	hasReceivedReply := f.isOnce && owns(f.onceReplyNumber) && !f.missing[f.onceReplyNumber]
 	if hasReceivedReply {
 		return
@@ -108,12 +112,12 @@ func (f *flushCoverage) noteOK(shard uint32, places *Placement) {
 
 func (f *flushCoverage) isComplete() bool { return f.missing == numberSet{} }
 
-// nextShard returns the lowest shard that may flush some of the missing data, or 0 if the placement shows none.
+// nextShard returns the lowest shard that may flush a remaining database or slot range, or 0 if places shows none.
 func (f *flushCoverage) nextShard(places *Placement) uint32 {
 	var shards []uint32
 	for number, shard := range places.Of {
 		visit := f.visits[shard]
-		// A shard is visited again only if the placement has changed since its visit, and never inside ONCE.
+		// A shard gets the flush again only if the placement has changed since the last time, and never inside ONCE.
 		mayRepeat := !f.isOnce && visit != places
 		if f.missing[number] && (visit == nil || mayRepeat) {
 			shards = append(shards, shard)
@@ -126,7 +130,8 @@ func (f *flushCoverage) nextShard(places *Placement) uint32 {
 	return slices.Min(shards)
 }
 
-// takeFlushedMark reports whether a push from another shard is a flushedMark, and passes the mark to the oldest call.
+// takeFlushedMark reports whether a push message from another shard lists the data that the shard has just flushed. If
+// so, it records the list in the oldest pending call.
 func (f *forwardSession) takeFlushedMark(message []byte) bool {
 	digits, isMark := bytes.CutPrefix(message, []byte(flushedMark))
 	if isMark && len(f.calls) > 0 && f.calls[0].flush != nil {
@@ -135,8 +140,8 @@ func (f *forwardSession) takeFlushedMark(message []byte) bool {
 	return isMark
 }
 
-// continueFlush takes a shard's OK for the oldest request, and reports whether the request has its reply. Otherwise the
-// flush is on its way to the next shard, or waits to be resent.
+// continueFlush handles one shard's OK to the oldest request, a FLUSHDB or FLUSHALL across shards, and reports whether
+// the request has its final reply. Otherwise the flush is on its way to the next shard, or waits to be resent.
 func (fw *forwarder) continueFlush(r *request, message []byte) (done bool) {
 	c := fw.conn
 	call := r.Op.forwarded
@@ -156,7 +161,7 @@ func (fw *forwarder) continueFlush(r *request, message []byte) (done bool) {
 	return fw.sendToNextShard(call, fw.sessionForResend(call.fixedShard))
 }
 
-// chooseFlushShard prepares a flush for its next shard.
+// chooseFlushShard directs a FLUSHDB or FLUSHALL to the next shard with unflushed data, or to 0 if places shows none.
 func (call *forwardedCall) chooseFlushShard(places *Placement) {
 	call.fixedShard = call.flush.nextShard(places)
 	call.flush.noteSent(places)
@@ -183,6 +188,7 @@ func (r flushReply) OK() {
 		digits[number] = '0' + byte(b2i(r.srv.engine().IsHere(number)))
 	}
 	lacksData := slices.Contains(digits[r.cmd.firstFlushed():], '0')
+	// A Redis Cluster client flushes each shard of a partitioned database 0 itself.
 	wantsOwnShard := r.conn.coversOwnShard(r.cmd) && r.srv.topology.placement.Cut
 
 	switch {

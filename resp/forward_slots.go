@@ -54,8 +54,10 @@ func (p *Placement) shardsOf(slots slotSet) []uint32 {
 	return distinct(shards)
 }
 
-// mergesReads reports whether a row is an engine read whose replies from several shards are merged into one.
+// mergesReads reports whether a command is a read of the engine, such as DBSIZE, whose replies from several shards are
+// merged into one.
 func mergesReads(row *engine.Command) bool {
+	// Spread is nil for a command that runs on one shard, and Do is nil for a session command.
 	if row.Spread == nil || row.Do == nil || row.Flags.Logged() {
 		return false
 	}
@@ -83,7 +85,8 @@ func (s *slotCoverage) noteMerged() (hasAdvanced bool) {
 	return !s.isUnchecked
 }
 
-// resume prepares a retry, and reports whether the merged replies remain valid. Otherwise the call must begin again.
+// resume prepares the retry of a read across shards, and reports whether the replies that were merged so far
+// remain valid. The read must begin again if there are none, or if a shard has not named the slot ranges of its reply.
 func (s *slotCoverage) resume() (keepsReplies bool) {
 	s.inNextReply = 0
 	if s.isUnchecked {
@@ -92,6 +95,7 @@ func (s *slotCoverage) resume() (keepsReplies bool) {
 	return s.merged != 0
 }
 
+// readsAllSlots reports whether the call is a read of the whole database 0, such as DBSIZE, outside a transaction.
 func (call *forwardedCall) readsAllSlots() bool {
 	return call.steps == nil && call.cmd.readsAllSlots(call.db)
 }
@@ -110,8 +114,8 @@ func rejectsSkipSlots(message []byte) bool {
 	return bytes.HasPrefix(message, []byte("-ERR unknown command '"+skipSlotsCommand+"'"))
 }
 
-// takeSlotsMark reports whether a push from another shard is a slotsMark. If so, the shards of the ranges that are
-// still missing become the remaining shards of the oldest call.
+// takeSlotsMark reports whether a push message from another shard names the slot ranges that its next reply covers. If
+// so, the oldest call will continue with the shards of the unread ranges, unless an earlier shard has named no ranges.
 func (f *forwardSession) takeSlotsMark(message []byte) bool {
 	text, isMark := bytes.CutPrefix(message, []byte(slotsMark))
 	slots, isSet := parseSlotSet(bytes.TrimSpace(text))
@@ -137,7 +141,8 @@ func (q *queue) isolateOldest() bool {
 
 // The shard that reads.
 
-// takeSkipSlots runs a request if it is the skipSlotsCommand of another node, and reports whether it was.
+// takeSkipSlots runs a request if it is the internal command with which another node names the slot ranges that reads
+// such as DBSIZE must omit. It reports whether the request was that command.
 func (c *Conn) takeSkipSlots(args [][]byte) bool {
 	if c.mode != Forwarded || len(args) != 2 || string(args[0]) != skipSlotsCommand {
 		return false
@@ -151,8 +156,8 @@ func (c *Conn) takeSkipSlots(args [][]byte) bool {
 	return ok
 }
 
-// checkSlots decides whether this shard, in its current state, answers a read of all slots outside a transaction. It
-// returns the bytes that must precede the reply, or engine.ErrElsewhere.
+// checkSlots decides whether this shard, with the slot ranges that it owns now, answers a read of the whole database 0
+// outside a transaction. It returns any push message that must precede the reply, or engine.ErrElsewhere.
 func (c *Conn) checkSlots(cmd *command) (mark []byte, problem engine.Error) {
 	var owned slotSet
 	for i := range engine.Parts {
@@ -173,9 +178,11 @@ func (c *Conn) checkSlots(cmd *command) (mark []byte, problem engine.Error) {
 	return nil, engine.ErrElsewhere
 }
 
-// runReadOnAllSlots is runReadOnState for a read of all slots outside a transaction. A transaction needs no check,
-// because the engine refuses it unless this shard has all slots. The callers choose between the two functions, which
-// spares GET a call.
+// runReadOnAllSlots runs a read of the whole database 0, such as DBSIZE, without the slot ranges (parts) that other
+// shards have read already. It returns false, without a reply, if the read exceeds the work budget.
+//
+// A transaction uses runReadOnState instead, because the engine refuses the transaction unless this shard has all
+// slots. The callers choose between the two functions, which spares GET a call.
 func (c *Conn) runReadOnAllSlots(w *replyWriter, cmd *command, args [][]byte, tracks bool, budget int) (done bool) {
 	mark, problem := c.checkSlots(cmd)
 	if problem != "" {

@@ -19,6 +19,7 @@ type heldRequest struct {
 // hold sets a request aside and stops parsing. The request is dispatched again when the reason for the wait has ended
 // and all earlier requests have their replies. cmd and args are nil for a request that is still being received.
 func (c *Conn) hold(why flow.Wait, cmd *command, args [][]byte) {
+	// The words "ONCE session number" are put back, because the whole request will be dispatched again.
 	if c.oncePrefix != nil {
 		args = append(c.oncePrefix[:3:3], args...)
 	}
@@ -30,14 +31,15 @@ func (c *Conn) hold(why flow.Wait, cmd *command, args [][]byte) {
 	c.hasUnparsedInput = true
 }
 
-// wakeHeld is called by the gate when the condition that held the connection's request has ended. The request then
-// waits only for the earlier requests of the connection.
+// wakeHeld is called when the condition that has delayed the connection's newest request, such as CLIENT PAUSE, has
+// ended. The request then waits only for the earlier requests of the connection.
 func (c *Conn) wakeHeld() {
 	c.queue.Move(c.queue.Back(), flow.Order)
 	c.queueFlush()
 }
 
-// releaseHeld takes the held request out of the queue and out of the gate's list, and returns its arguments.
+// releaseHeld removes the request that could not start yet from the connection's queue and from the node's waiting
+// list, and returns the request's arguments.
 func (c *Conn) releaseHeld() (args [][]byte) {
 	args, c.held.args = c.held.args, nil
 	c.held.size = 0

@@ -49,8 +49,8 @@ func (x *interrupts) interruptAll(e flow.Event) {
 	x.clients.each(func(c *Conn) { c.interrupt(e) })
 }
 
-// refuseWritesAfterPause refuses all writes that are not proposed yet, because some belong to clients that have left
-// during a pause. A write cannot be taken out of its batch, so the other clients must retry theirs.
+// refuseWritesAfterPause refuses all writes that are not proposed yet, because some belong to clients that left while
+// the process was suspended. A write cannot be taken out of its batch, so the other clients must retry theirs.
 func (x *interrupts) refuseWritesAfterPause() { x.writes.refuseUnproposed(errMasterDown) }
 
 // noteEOF is called when the client has closed its side of the connection. It delivers the event flow.EOF, and starts
@@ -233,8 +233,9 @@ func (call *blockedCall) interrupt(ending flow.Ending, e flow.Event) unblockResu
 	return unblockResult{hasEnded: true}
 }
 
-// interrupt ends a command that was forwarded to another shard, or that waits to be forwarded. It reports whether
-// CLIENT UNBLOCK has reached the command.
+// interrupt ends a command that was forwarded to another shard, or that waits to be forwarded, because of the event e.
+// ending says how: GiveUp stops waiting for the outcome, Cancel stops a read, Drop ends a blocked call without a reply,
+// and the others unblock the call. The result is true if CLIENT UNBLOCK (Wake) has reached the command.
 func (call *forwardedCall) interrupt(ending flow.Ending, e flow.Event) (isWoken bool) {
 	c := call.conn
 	switch ending {

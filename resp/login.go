@@ -61,7 +61,8 @@ func (a *authorizer) isLoggedInWithPassword(id *identity) bool {
 	return id.loginState != notLoggedIn && u != nil && !u.NoPass
 }
 
-// acceptsCredentials reports whether the node's users let these credentials in.
+// acceptsCredentials reports whether the credentials are valid for this node's ACL users. A login that another node has
+// confirmed needs only a user that still exists, and an empty hash means that no password was given.
 func (a *authorizer) acceptsCredentials(cr credentials) bool {
 	switch {
 	case cr.confirmedByPeer != nil:

@@ -51,7 +51,7 @@ func (l *longWork) init(e *env, ofNode func() []Work, replicas *replicaStreams, 
 	}
 }
 
-// current returns the running steps. Those that load data come first.
+// current returns the progress of the node's long-running tasks. Those that load data come first.
 func (l *longWork) current() []Work {
 	if l.nodeWork == nil {
 		return nil
@@ -81,7 +81,8 @@ func (l *longWork) current() []Work {
 	return all
 }
 
-// sample updates steps, and logs the end of each step that has appeared in the log.
+// sample refreshes l.steps, the progress of the long-running tasks, and logs the end of each task whose progress has
+// been logged.
 func (l *longWork) sample() {
 	now := l.now.Mono
 	// ended starts with all previous steps, and loses each step that is still running.
@@ -118,7 +119,8 @@ func (s *workStep) elapsed(now time.Duration) time.Duration {
 	return (now - s.beganAt).Truncate(time.Second)
 }
 
-// turn logs the progress of the steps for which a line is due.
+// turn periodically logs the progress of long-running tasks, such as loading a snapshot. Without such a task, it does
+// not wake the event loop.
 func (l *longWork) turn(now time.Duration) turn.Wake {
 	l.sample()
 	if len(l.steps) == 0 {
@@ -144,8 +146,8 @@ func (s *workStep) nextLogLine(now time.Duration) []any {
 	return []any{"percent", 100 * s.Done / s.Total, s.Unit, s.Done, "of", s.Total, "elapsed", s.elapsed(now)}
 }
 
-// statusFields returns a field of RAFT STATUS for each step, as alternating names and values. The description comes
-// last, because it is free text.
+// statusFields returns a field of RAFT STATUS for each long-running task, as alternating names and values. The
+// description comes last, because it is free text.
 func (l *longWork) statusFields() (texts []string) {
 	l.sample()
 	for i, s := range l.steps {

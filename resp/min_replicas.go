@@ -28,8 +28,8 @@ type minReplicas struct {
 	hasWarned   bool          // hasWarned is true if the warning has been logged since satisfiedAt.
 }
 
-// guaranteed returns how many nodes besides the leader have every acknowledged write. Any node accepts writes for all
-// shards, so the smallest shard decides.
+// guaranteed returns how many nodes besides the leader have every acknowledged write. Any node accepts writes for
+// all shards, so the smallest shard decides.
 func (m *minReplicas) guaranteed(st *Status) int64 {
 	voters := 0
 	for _, member := range st.dataGroup().Members {

@@ -12,7 +12,8 @@ import (
 const errLacksPartitioning engine.Error = "ERR database 0 is partitioned, but the cluster metadata has lost that fact " +
 	"in a recovery: send FOXTAIL BALANCE CUT first"
 
-// checkMoves returns an error if the moves must not be requested, and otherwise the warnings of checkRoom.
+// checkMoves returns an error if the moves of data between shards are unsafe or do not fit into maxmemory. Otherwise it
+// returns a warning for each shard that may evict keys.
 func (l *topology) checkMoves(list []shardView, moves []balance.Move) (warnings []string, e engine.Error) {
 	losses := l.replica.Status().Losses
 	for _, m := range moves {
@@ -30,7 +31,8 @@ func (l *topology) checkMoves(list []shardView, moves []balance.Move) (warnings 
 	return l.checkRoom(list, moves)
 }
 
-// lacksPartitioning reports whether a shard has slot ranges of which the cluster metadata does not know.
+// lacksPartitioning reports whether a shard has partitioned database 0 by hash slot, although the cluster metadata
+// (placement.Cut) says otherwise. A recovery can cause that state.
 func (l *topology) lacksPartitioning(list []shardView) bool {
 	return !l.placement.Cut && slices.ContainsFunc(list, func(v shardView) bool { return v.isPartitioned })
 }

@@ -24,13 +24,15 @@ func (f *replicaStream) backlogStartOffset() int64 {
 		return f.offset
 	}
 
+	// The time of a move between shards grows with the data, so its limit does too.
 	if f.movingDB != nil {
 		limit = max(limit, int64(s.engine().MemoryUsed()/moveBacklogShare))
 	}
 	return max(f.offset, s.engine().FeedLog().Last()-limit)
 }
 
-// mayPause reports whether the copy w belongs to a database move, and few enough writes have piled up behind it.
+// mayPause reports whether an RDB transfer may pause in favor of clients. Only the move of a database to another shard
+// pauses, and only while the writes since its snapshot hold little memory.
 func (f *replicaStream) mayPause(w *fullSync) bool {
 	if f.movingDB == nil || w.state == nil {
 		return false
@@ -44,7 +46,8 @@ func (f *replicaStream) mayPause(w *fullSync) bool {
 
 	held := s.engine().FeedLog().Last() - f.offset
 	if s.lim.maxMemory > 0 {
-		// Old values then slow the writes or end the copy, and a small write can retain a large value.
+		// The snapshot retains overwritten values, which under a memory limit slow the writes or end the transfer. Even
+		// a small write can retain a large value.
 		old := s.engine().Retained(w.state)
 		held += int64(old.Certain + old.Possible)
 	}

@@ -35,16 +35,16 @@ func (p *pipelineEffects) noteStarted() { p.count++ }
 // noteRefused is called when a request that noteStarted has counted will certainly never take effect.
 func (p *pipelineEffects) noteRefused() { p.count-- }
 
-// Libraries send a long pipeline in parts of several kilobytes (redis-py 6,000 bytes) before they read any reply, so
-// the node may have answered one part when the next arrives.
+// Libraries send a long pipeline in bursts of several kilobytes (redis-py 6,000 bytes) before they read any reply, so
+// the node may have answered one burst when the next arrives.
 const (
 	pipelinePartMin = 4 << 10
 	pipelineGapMax  = 100 * time.Millisecond
 )
 
-// noteInput is called before n new bytes join the input of c. They begin a new pipeline if the client has been sent all
-// its replies, unless they closely follow a long part. A pipeline that is sent in short or slow parts cannot be told
-// from single requests.
+// noteInput is called before n new bytes join the input of c, and resets the count of effects if the bytes begin a new
+// pipeline. They do if the client has been sent all its replies, unless they closely follow a long burst of input. A
+// pipeline that is sent in short or slow bursts cannot be told from single requests.
 func (p *pipelineEffects) noteInput(c *Conn, n int) {
 	if c.queue.Empty() && c.out.Len() == 0 && c.in.Buffered() == 0 {
 		if p.partBytes < pipelinePartMin || c.srv.now.Mono-c.activeAt > pipelineGapMax {
@@ -85,8 +85,9 @@ func isOutage(e engine.Error) bool {
 	return code == "MASTERDOWN" || code == "CLUSTERDOWN" || code == "LOADING" || code == "BUSY"
 }
 
-// isAbandoned reports whether e ends a blocked call because its node has lost contact with the leader. REPLICAOF ends
-// blocked calls with the same -UNBLOCKED as the engine does for a node that has been absent for 10 s.
+// isAbandoned reports whether reply ends a blocked call because its node has lost contact with the leader. The engine
+// sends -UNBLOCKED for a node that has been absent for 10 s. REPLICAOF causes the same error, so that error counts only
+// while the cluster has no Redis primary (Began is 0).
 func (e *env) isAbandoned(reply engine.Error) bool {
 	return reply == errUncertain ||
 		strings.HasPrefix(string(reply), "UNBLOCKED force") && e.engine().Following().Began == 0
@@ -112,7 +113,8 @@ func (c *Conn) translateMasterDown(e engine.Error) engine.Error {
 	return e
 }
 
-// noteEffect counts a session command that other clients may notice in Conn.effects.
+// noteEffect records that the client's pipeline is no longer safe to repeat, if cmd is a session command that other
+// clients may notice, such as PUBLISH.
 func (c *Conn) noteEffect(cmd *command) {
 	if cmd.row.Flags&(publishes|engine.Admin) != 0 && !cmd.setsUpConn {
 		c.effects.noteStarted()
@@ -124,8 +126,8 @@ func (c *Conn) mayCloseInOutage() bool {
 	return !c.recency.isHTTP && c.srv.cfg.Bool("close-clients-when-unavailable")
 }
 
-// closeAfterReplies closes the connection once the client has its replies. If from is flow.InputEnded, the requests
-// that have already arrived are still answered; if from is flow.Closing, no further request is parsed.
+// closeAfterReplies closes the connection once the client has its replies. If phase is flow.InputEnded, the requests
+// that have already arrived are still answered; if phase is flow.Closing, no further request is parsed.
 func (c *Conn) closeAfterReplies(from flow.Phase) {
 	c.life.Dismiss(from)
 	c.queueFlush()
@@ -166,8 +168,9 @@ func (c *Conn) mayForgetWatch() bool {
 	return c.isWatching() && !failsTransaction
 }
 
-// closesAtFailure reports whether the connection ends at the oldest request of its queue, which has failed. That
-// request then stays in the queue, so that the requests behind it neither run nor reply.
+// closesAtFailure reports whether the connection closes instead of sending the error of op, its oldest request. In an
+// outage, a close makes client libraries and blocked workers reconnect. The request then stays in the queue, so that
+// the requests behind it neither run nor reply.
 func (c *Conn) closesAtFailure(op *operation) bool {
 	prefersClose := op.awaitsElement || op.err == errBlockedAtShutdown || c.libName != ""
 	if op.closesConn || op.suppressesReply || !prefersClose {
@@ -181,8 +184,8 @@ func (c *Conn) closesAtFailure(op *operation) bool {
 	return op.closesConn
 }
 
-// closesAtRefusal reports whether the connection closes in place of e, the refusal of the request that is being
-// dispatched.
+// closesAtRefusal reports whether the connection closes instead of sending the error e for the request that is being
+// dispatched. Only an outage leads to such a close, which makes a client library reconnect.
 func (c *Conn) closesAtRefusal(e engine.Error, cmd *command, args [][]byte) bool {
 	switch {
 	case !isOutage(e) || c.refusedSetup != nil:
@@ -222,7 +225,7 @@ func (c *Conn) passesRefusedSetup(cmd *command) bool {
 	switch {
 	case c.life.IsDismissed():
 		return false
-	case cmd.row.Flags&engine.NoAuth != 0: // Only a login that is judged, or RESET, resolves a refused login.
+	case cmd.row.Flags&engine.NoAuth != 0: // A refused login stays until a new one is checked, or until RESET.
 		return true
 	case cmd != c.refusedSetup.cmd:
 		return false
@@ -257,7 +260,8 @@ func (d *disconnector) init(e *env, clients *clients) {
 	*d = disconnector{env: e, clients: clients, bell: e.beforeFlush.AddIdle(d.turn)}
 }
 
-// begin starts to close all present connections, unless that was done in this outage.
+// begin starts to close the client connections of a node that cannot serve, once per outage. It also fails the proposed
+// writes (GiveUp), so that their clients get a reply first.
 func (d *disconnector) begin(node Observer, why cause) {
 	if d.hasDisconnected || !d.cfg.Bool("close-clients-when-unavailable") {
 		return

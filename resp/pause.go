@@ -30,7 +30,7 @@ func (p *pause) end() {
 	p.gate.Set(flow.AllPaused|flow.WritesPaused, false)
 }
 
-// start begins a pause or prolongs the present one. The stricter mode stays, as in Redis.
+// start begins CLIENT PAUSE or prolongs the present pause. The stricter mode stays, as in Redis.
 func (p *pause) start(d time.Duration, all bool) {
 	p.gate.Set(flow.WritesPaused, true)
 	if all {

@@ -66,7 +66,8 @@ var proofRules = func() map[string]proofRule {
 	return all
 }()
 
-// proofRuleNamed returns the rule of a session command, whose name has the form "ping" or "config|get".
+// proofRuleNamed returns when a session command, such as "ping" or "config|get", may run without a proof that the
+// node's ACL users are current. An unlisted subcommand has the rule of its container, but HELP needs no proof.
 func proofRuleNamed(name string) proofRule {
 	container, sub, _ := strings.Cut(name, "|")
 	if rule, isListed := proofRules[name]; isListed {

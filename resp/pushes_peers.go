@@ -246,8 +246,8 @@ func (r *relaying) onSnapshotRestored() {
 	}
 }
 
-// watchIsolation disconnects the subscribers of a node that stays cut off. No third node can tell such a node whether
-// it misses messages.
+// watchIsolation is called at each tick. If this node stays cut off from the other nodes, it disconnects the
+// subscribers and invalidates client-side caches, because no other node can tell it whether it has missed messages.
 func (r *relaying) watchIsolation(hasLeader bool) {
 	r.isolatedTicks++
 	if hasLeader || r.unreachable == nil || !r.unreachable() {
@@ -294,12 +294,14 @@ func (r *relaying) Subscribed() (time.Duration, bool) {
 	return r.subscribedAt, r.pushes.pubsub.Clients() > 0
 }
 
+// Deliver implements relay.Host. It passes a pub/sub message from another node to the local subscribers.
 func (r *relaying) Deliver(message []byte) {
 	if err := r.pushes.onMessage(message); err != nil {
 		r.log.Debug("cannot decode a relayed message", "error", err)
 	}
 }
 
+// Missed implements relay.Host. It disconnects the subscribers that may have missed a message of the given class.
 func (r *relaying) Missed(class relay.Class) {
 	r.disconnect(class, "messages from another node were lost and could not be resent")
 }

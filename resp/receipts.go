@@ -86,8 +86,8 @@ func (l *receipts) init(s *Server) {
 	l.peers.onMessage(msgPopReport, l.receive)
 }
 
-// OwesReceipts reports whether the log has yet to learn the fate of a pop's reply. A node that stops before that makes
-// the cluster deliver the popped elements again.
+// OwesReceipts reports whether the log has yet to record if the reply of a blocking pop has reached its client. A node
+// that stops before that makes the cluster deliver the popped elements again.
 func (s *Server) OwesReceipts() bool { return s.receipts.reportAt != 0 || s.receipts.inFlight > 0 }
 
 // ownNumber returns the number of this node. The result is cached, because Replica.Status is expensive.
@@ -122,7 +122,10 @@ func (l *receipts) onPop(pop engine.Pop) {
 	}
 }
 
-// trackReply starts to track the reply of a pop. REQUIRES: no byte of the reply is in the output of c.
+// trackReply starts to track whether the reply of a blocking pop reaches its client. If the client has left, the reply
+// is reported as unsent, so that the engine puts the elements back.
+//
+// REQUIRES: no byte of the reply is in the output of c.
 func (l *receipts) trackReply(c *Conn, pop popID) {
 	// A node does not read from a connection while its pop is being committed, so the socket has to be asked. A client
 	// that has only closed its sending side looks the same, and must not get elements that return. Sending the reply
@@ -151,7 +154,8 @@ func (l *receipts) wake() {
 	l.bell.Ring()
 }
 
-// report passes on the fate of a pop's reply: to the log, or to the node that has run the pop.
+// report records whether the reply of a blocking pop has reached its client. The report goes to the log if this node
+// has run the pop, and otherwise to the node that has.
 func (l *receipts) report(pop popID, isSent bool) {
 	if pop.node == 0 || pop.node == l.ownNumber() {
 		l.ready.add(pop.id, isSent)
@@ -167,7 +171,8 @@ func (l *receipts) report(pop popID, isSent bool) {
 	l.peers.sendTo(pop.node, message)
 }
 
-// receive handles the report of another node on a pop that it has forwarded to this node.
+// receive handles another node's report on whether the reply of a pop, which that node has forwarded here, has reached
+// the client.
 func (l *receipts) receive(body []byte) error {
 	in := binread.Reader{Rest: body}
 	id := in.Uvarint()
@@ -179,8 +184,8 @@ func (l *receipts) receive(body []byte) error {
 	return nil
 }
 
-// turn finds the ends of the new replies before the connections are flushed, and proposes the reports for which no
-// batch has come.
+// turn drives the delivery reports of blocking pops. It finds where each new reply ends before the connections are
+// flushed, and proposes the reports that no batch of client writes has taken along by l.reportAt.
 func (l *receipts) turn(now time.Duration) turn.Wake {
 	wake := turn.Idle()
 	for i := range l.replies {
@@ -205,8 +210,8 @@ func (l *receipts) turn(now time.Duration) turn.Wake {
 	return wake.Or(turn.At(l.reportAt))
 }
 
-// locateReplyEnd sets the end of a reply, and reports whether that was possible. The reply must be complete, and must
-// have reached the output of its connection. The end may include some later replies.
+// locateReplyEnd sets the offset in the connection's output at which a pop's reply ends, and reports whether that was
+// possible. The reply must be complete, and must not wait behind earlier replies. The end may include later replies.
 func (l *receipts) locateReplyEnd(r *popReply) bool {
 	c := r.conn
 	if c.out.Overflowed() || c.out.IsStreaming() || c.queue.Has(flow.Replies) {
@@ -222,7 +227,8 @@ func (l *receipts) locateReplyEnd(r *popReply) bool {
 	return true
 }
 
-// collectReports reports the replies that have reached their clients, and those that will never leave this process.
+// collectReports reports as sent the replies of pops that have reached their clients, and as unsent those that will
+// never leave this process. The other replies stay tracked until their deadline.
 func (l *receipts) collectReports() {
 	pending := l.replies[:0]
 	for _, r := range l.replies {
@@ -278,8 +284,8 @@ func (l *receipts) releaseSocket(c *Conn) {
 	}
 }
 
-// retainsClosed reports whether at least n closed connections wait for an acknowledgement. They still have their
-// descriptors, and therefore count toward maxclients.
+// retainsClosed reports whether at least n closed connections wait for the TCP acknowledgement of a pop's reply. They
+// still have their descriptors, and therefore count toward maxclients.
 func (l *receipts) retainsClosed(n int) bool {
 	if len(l.replies) < n {
 		return false
@@ -314,7 +320,7 @@ func (l *receipts) reschedule() {
 	}
 }
 
-// addReadyTo adds the reports that are ready to a batch that is about to be proposed.
+// addReadyTo adds any reports on the delivery of popped elements to a batch that is about to be proposed.
 func (l *receipts) addReadyTo(b *Batch) {
 	l.collectReports()
 	if !l.ready.isEmpty() {
@@ -323,8 +329,8 @@ func (l *receipts) addReadyTo(b *Batch) {
 	}
 }
 
-// addTo moves the ready reports into a batch. They are proposed again if the batch fails, except during a shutdown,
-// which does not wait for a quorum.
+// addTo moves the ready reports on the delivery of popped elements into a batch. They are proposed again if the batch
+// fails, except during a shutdown, which does not wait for a quorum.
 func (l *receipts) addTo(b *Batch) {
 	report := l.ready
 	l.ready = popReport{}
@@ -352,8 +358,8 @@ func appendPopMark(dst []byte, pop popID) []byte {
 	return fmt.Appendf(dst, popMark+popMarkFields, pop.id, pop.node)
 }
 
-// takePopMark reports whether a push message from another shard is the mark of a pop. If so, it records the pop in the
-// oldest pending call.
+// takePopMark reports whether a push message from another shard announces the reply of a pop, whose delivery this node
+// must confirm. If so, it records the pop in the oldest pending call.
 func (f *forwardSession) takePopMark(message []byte) bool {
 	fields, isMark := bytes.CutPrefix(message, []byte(popMark))
 	if isMark && len(f.calls) > 0 {

@@ -37,7 +37,8 @@ func (r *replicaVersion) noteValkey(release string) {
 	r.isValkey, r.valkeyRelease = true, 100*major+minor
 }
 
-// bounds returns the range in which the version of the replica lies.
+// bounds returns the lowest and the highest RDB version that the replica may have. Redis does not announce its
+// version, so the range is inferred from the handshake and from repl-redis-version.
 func (r *replicaVersion) bounds(e *engine.Engine) (least, most uint16) {
 	settings, _ := e.Settings()
 	switch declared := engine.DeclaredRedis(settings); {
@@ -81,12 +82,14 @@ func (r *replicaVersion) stopReason(e *engine.Engine, offset int64) string {
 // and offset from which the replica asked to resume.
 func (r *replicaVersion) target(e *engine.Engine, id string, offset int64) value.RDBTarget {
 	least, most := r.bounds(e)
+	// Before88 selects the encoding for readers that are older than Redis 8.8 or Valkey 9.1 (release 901).
 	t := value.RDBTarget{Valkey: r.isValkey, Before88: most < engine.Redis88}
 	if r.isValkey && !r.storesFile {
 		t.Before88 = r.valkeyRelease < 901
 	}
+	// The replica could have resumed, but for a command that it may not know. The file declares that command's version.
 	if needed := e.FeedLog().Versions.After(offset); e.FeedGoesOn(id, offset) && least < needed && needed <= most {
-		t.VersionMin = needed // the file shows whether the replica can follow from now on
+		t.VersionMin = needed // A replica that loads the file thereby proves that it is new enough.
 	}
 	return t
 }

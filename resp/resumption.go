@@ -41,8 +41,8 @@ func (r *resumption) init(e *env, clients *clients, interrupts *interrupts) {
 	r.electionTimeout = durationOf(e.cfg.Int("cluster-node-timeout"), time.Millisecond)
 }
 
-// NoteAwake tells the server the monotonic time in the middle of a turn. The event loop calls it before ProposeBatch,
-// because a pause may also begin after Begin.
+// NoteAwake lets the server detect, in the middle of an event loop iteration, that the process was suspended, as by
+// SIGSTOP. The event loop calls it before ProposeBatch, because such a pause may also begin after Begin.
 func (s *Server) NoteAwake(now time.Duration) { s.resumption.noteAwake(now) }
 
 // begin is called at the start of each event loop iteration, and detects a pause of the process. After a pause, reads

@@ -48,7 +48,8 @@ func (f *forwardSession) takeScriptErrorMark(message []byte) bool {
 	return isMark
 }
 
-// mayBeScriptError reports whether an error from another shard may come from a script.
+// mayBeScriptError reports whether an error from another shard may come from a script. Below scriptErrorLevel, not all
+// nodes mark such errors, so any error of a scripting command counts, except -UNCERTAIN.
 func (call *forwardedCall) mayBeScriptError(e *engine.Engine, message []byte) bool {
 	if call.scriptFailed {
 		return true
