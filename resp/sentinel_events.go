@@ -84,7 +84,8 @@ func (n *sentinel) turn(now time.Duration) turn.Wake {
 	return turn.Each(n.sampleAt)
 }
 
-// sample publishes the changes since the last sample.
+// sample compares the available nodes with those of the last sample, and publishes the Sentinel events for the nodes
+// that have gone down or come up, and for a new master. sentinelNodes lists the master first.
 func (n *sentinel) sample(now time.Duration) {
 	nodes, st := n.topology.sentinelNodes()
 	listed := instancesOf(nodes, st.Number)
@@ -111,7 +112,7 @@ func (n *sentinel) sample(now time.Duration) {
 	n.followMaster(&nodes[0], now)
 }
 
-// instancesOf returns the data ports of the available nodes, and their Sentinel ports except that of the node own.
+// instancesOf returns the data ports of the available nodes, and their Sentinel ports except that of this node.
 func instancesOf(nodes []MemberStatus, own uint64) (list []instance) {
 	for _, m := range nodes {
 		if m.isAvailable() {

@@ -14,8 +14,9 @@ const (
 	indexWaitOver                       // Later builds do not count, because all nodes build a new index at once.
 )
 
-// next returns the stage that follows w for an available node. isBuilt is true if the node has built all its search
-// indexes.
+// next returns the stage that follows w in the wait of a newly started, available node for its search indexes. The node
+// fails its health checks only in the stage indexWaitActive, which a leader never enters. isBuilt is true if the node
+// has built all its search indexes.
 func (w indexWait) next(p *Progress, isBuilt bool) indexWait {
 	switch {
 	case isBuilt:

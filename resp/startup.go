@@ -77,7 +77,8 @@ func (p *nodeStart) setFile() {
 	p.warnOfUsersFile()
 }
 
-// onSettings is called when the replicated settings have changed.
+// onSettings is called when the replicated settings have changed. It rereads the cluster's notes on the startup
+// configuration, which are stored among the settings, and expires the cached result of countDifferences.
 func (p *nodeStart) onSettings(settings map[string]string) {
 	p.notes = startup.ReadNotes(settings)
 	p.recountAt = 0
@@ -88,8 +89,8 @@ func (p *nodeStart) onSettings(settings map[string]string) {
 // directives are proposed. It must be called before the state is loaded. The server calls save to persist the new
 // record.
 //
-// last is the text most recently passed to save. It is empty at the first start, and "restored" at the first start of
-// a restored directory.
+// lastRecord is the text most recently passed to save. It is empty at the first start, and "restored" at the first
+// start of a restored directory.
 func (s *Server) SetStart(last string, save func(given string)) {
 	start := &s.startup
 	start.record = startup.Parse(last, start.file)
@@ -108,7 +109,7 @@ func (p *nodeStart) describeStart() startup.Start {
 	status := p.replica.Status()
 	s := startup.Start{NodeID: status.NodeID, File: p.file, IsInMemory: p.isFirstStart && !p.cfg.Bool("appendonly")}
 	if p.isFirstStart && status.Number == 1 {
-		// A bootstrap needs a majority of the other listed nodes.
+		// Founders counts the nodes that the bootstrap needed: this node and a majority of the other listed nodes.
 		listed := strings.Count(p.cfg.Str("join"), ",") + 1
 		s.Founders = min(listed, (listed-1)/2+2)
 	}
@@ -135,8 +136,8 @@ func (p *nodeStart) members(status *Status) []MemberStatus {
 	return members
 }
 
-// importsUsers reports whether the files of this node give the cluster its first users. A node with a record of its
-// users proposes only edits, and a joining node adopts the users of the cluster.
+// importsUsers reports whether the files of this node give the cluster its first users. A node that has recorded the
+// configuration lines of its previous start proposes only edits, and a joining node adopts the users of the cluster.
 func (p *nodeStart) importsUsers() bool { return !p.record.HasLines() && !p.isJoining() }
 
 // delaysServing reports whether a node whose state is restored must keep loading. A single node loads until its new
@@ -163,7 +164,9 @@ func (p *nodeStart) hasUserChanges() bool {
 	return p.onUserReset != nil || p.record.IsEdited(p.password) || p.record.HasUserEdits(p.file)
 }
 
-// turn takes the next step, once the node knows the current settings, users and members.
+// turn takes the next step of bringing a starting node's configuration into the log: it proposes the changed directives
+// and users, then proposes requirepass, and then compares the configuration with the other members. The steps begin
+// once the node knows the current settings, users and members.
 func (p *nodeStart) turn(now time.Duration) turn.Wake {
 	switch {
 	case p.save == nil || p.isInFlight:
@@ -252,6 +255,7 @@ func (p *nodeStart) propose(lines map[string]string, done func()) {
 	}
 
 	p.whenApplied(func() {
+		// StartupSetting names the proposal that wrote it, so an equal value shows that these lines took effect.
 		if settings, _ := p.engine().Settings(); settings[engine.StartupSetting] == lines[engine.StartupSetting] {
 			done()
 		}
@@ -278,7 +282,9 @@ func (p *nodeStart) logLines(lines map[string]string) {
 	}
 }
 
-// onUsersFile is called when ACL LOAD or ACL SAVE has made the users and the lines of the aclfile equal.
+// onUsersFile is called when ACL LOAD or ACL SAVE has made the users and the lines of the aclfile equal. It adds those
+// lines to the record of this start, so that the next start proposes only later edits. Nothing is recorded until the
+// node has proposed its own configuration (proposedLevel > 0).
 func (p *nodeStart) onUsersFile(lines []string) {
 	if p.proposedLevel > 0 && len(startup.DifferingUsers(p.authorizer.users.All(), lines)) == 0 {
 		p.record.KeepUsers(lines, p.engine())
@@ -286,8 +292,9 @@ func (p *nodeStart) onUsersFile(lines []string) {
 	}
 }
 
-// rewriteFile writes the values in force to the configuration file, and records that the new lines are no edits. The
-// file is written even if the error comes from checkRewrittenLogins.
+// rewriteFile implements CONFIG REWRITE. It writes the values in force to the configuration file, and records the new
+// lines, so that the next start does not propose them as edits by an operator. The file is written even if the error
+// comes from checkRewrittenLogins.
 func (p *nodeStart) rewriteFile() error {
 	_, usersBefore, _ := p.authorizer.loadConfigAgain() // An error that outlasts the rewrite is logged below.
 	if err := p.cfg.Rewrite(); err != nil {
@@ -337,8 +344,9 @@ const (
 	surveyPauseMax = 2 * time.Second
 )
 
-// withholdsEviction reports whether this node has a policy by which it must not evict yet. A new or upgraded cluster
-// may have members with other values, and must not lose keys because this node has become the leader.
+// withholdsEviction reports whether this node must not evict by its maxmemory and maxmemory-policy yet. Until a new or
+// upgraded cluster has heard all members (notes.IsOpen), some members may have other values, and the cluster must not
+// lose keys only because this node has become the leader.
 func (p *nodeStart) withholdsEviction() bool {
 	if !p.notes.IsOpen || p.save == nil || p.survey.isLimitConfirmed || p.lim.eviction.By == engine.EvictNone {
 		return false
@@ -378,12 +386,14 @@ func (p *nodeStart) continueSurvey(now time.Duration) bool {
 	}
 
 	survey := *s.result
+	// Only in an upgraded cluster, which has no Founders, may a node keep evicting by its own maxmemory.
 	s.isLimitConfirmed = p.notes.Founders == 0 && survey.Confirms(p.file, p.topology.ownShard())
 	if !p.topology.isFirstShard() {
 		s.result = nil
 		return !s.isLimitConfirmed
 	}
 
+	// The first shard manages the settings, and so proposes the changes that follow from the survey.
 	if lines := p.describeStart().Agree(survey, p.engine()); lines != nil {
 		p.propose(lines, func() {}) // The next turn continues with the same survey.
 		return true
@@ -394,8 +404,8 @@ func (p *nodeStart) continueSurvey(now time.Duration) bool {
 	return !s.isSettled
 }
 
-// askMembers starts a survey by sending RAFT STATUS to the other nodes. The startup is busy until the survey has its
-// result.
+// askMembers starts a survey of the members' configurations by sending RAFT STATUS to the other nodes. The startup
+// takes no other step until the replies are stored in p.survey.result.
 func (p *nodeStart) askMembers() {
 	s := &p.survey
 	end := func(replies [][]string) {
@@ -434,6 +444,8 @@ func (p *nodeStart) differences(f startup.File) (list [][3]string) {
 	own := f.Directives()
 	for _, name := range slices.Sorted(maps.Keys(own)) {
 		inForce, isShared := p.notes.Value(settings, name)
+		// Without a cluster-wide value, the node uses its own, except for a memory limit by which it must not evict
+		// yet.
 		if !isShared && !(startup.IsLimit(name) && p.withholdsEviction()) {
 			inForce = p.cfg.Str(name)
 		}
@@ -477,6 +489,7 @@ func (p *nodeStart) logDifferences() {
 // statusFields returns the RAFT STATUS fields on this node's configuration, as alternating names and values. Package
 // health and the surveys of other nodes read these fields.
 func (p *nodeStart) statusFields() []string {
+	// The argument says whether this node's configuration was applied as far as the feature level allows.
 	texts := p.file.SurveyFields(p.proposedLevel > 0 &&
 		p.proposedLevel >= min(p.engine().Level(), engine.ConfigureLevel))
 	if list := p.currentDifferences(); list != nil {
@@ -489,9 +502,10 @@ func (p *nodeStart) statusFields() []string {
 	return texts
 }
 
-// currentDifferences returns the differences of the configuration as it is now. An operator edits files without
-// restarting the node, so the files are read again after an edit of the main file, and before a difference is reported.
-// If the configuration is invalid now, the last one counts: the next start reports the error.
+// currentDifferences returns the directives whose values in the configuration files are not in force, each as its name,
+// the configured value and the value in force. An operator edits files without restarting the node, so the files are
+// read again after an edit of the main file, and before a difference is reported. If the configuration is invalid now,
+// the last valid one counts: the next start reports the error.
 func (p *nodeStart) currentDifferences() [][3]string {
 	if p.proposedLevel == 0 {
 		// The startup has not proposed this node's configuration yet.

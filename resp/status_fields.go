@@ -157,8 +157,8 @@ func (l *topology) withAdmitted(g *GroupStatus) *GroupStatus {
 //	message = node 8 | text
 type launches struct {
 	*env
-	own    string            // own describes how this node was started (Options.Launch).
-	others map[uint64]string // others describes how the other nodes were started, by node number.
+	own    string            // ownLaunch describes how this node was started (Options.Launch).
+	others map[uint64]string // launchByNode describes how the other nodes were started, by node number.
 }
 
 const (
@@ -177,6 +177,7 @@ func (l *launches) init(e *env, own string) {
 	}
 }
 
+// broadcast tells the other nodes how this node was started, so that they can show the command that restarts it.
 func (l *launches) broadcast() {
 	b := binary.LittleEndian.AppendUint64([]byte{msgVersion, msgLaunch}, l.replica.Status().Number)
 	l.peers.broadcast(append(b, l.own...))

@@ -68,6 +68,7 @@ func (l *graphBuilder) hasStep() bool {
 	e := l.engine()
 	if l.job != nil {
 		l.isEnding = l.isEnding || l.hasFailed || !l.mayWork() || !e.Links.IsWanted(l.job)
+		// A job that is ending takes no more steps, but stays until all its proposed edits have their outcomes.
 		if !l.isEnding || l.editsInFlight > 0 {
 			return !l.isEnding && l.editsInFlight < linkEditsMax
 		}
@@ -103,7 +104,7 @@ func (l *graphBuilder) end() {
 
 // step computes the job's next batch of graph edits in the background, and then proposes the batch.
 func (l *graphBuilder) step() {
-	// A job regularly gives way if other vector sets are waiting for links.
+	// A job regularly gives way if other vector sets are waiting for their graph edits.
 	if l.steps > 0 && l.steps%linkStepsBeforeYield == 0 && l.engine().Links.HasRivals(l.job) {
 		l.isEnding = true
 		return
@@ -118,7 +119,7 @@ func (l *graphBuilder) step() {
 			l.propose(edits)
 		}
 		if l.background != nil {
-			l.advance() // before the turn, which may wait for the disk
+			l.advance() // Start the next step now, because the next iteration of the loop may wait for the disk.
 		}
 	})
 }

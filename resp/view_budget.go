@@ -40,8 +40,9 @@ type viewMemory struct {
 	isHeapFull bool
 }
 
-// unexplained returns the heap beyond the data and the replies. A smaller heap was measured before the data grew, and
-// a view must not be blamed when the next collection catches up.
+// unexplained returns the bytes of the live heap that are neither data nor replies, and that frozen views of the state
+// may therefore retain. The result is never negative: a smaller heap was measured before the data grew, and a view must
+// not be blamed when the next garbage collection catches up.
 func (m *viewMemory) unexplained() int { return max(m.heap-m.data-m.replies, 0) }
 
 // viewBudget knows the holders of views.
@@ -57,8 +58,8 @@ type viewHolder struct {
 	isRevoked     bool
 }
 
-// hold puts a view under the budget. enforce calls giveUp at most once, and the holder must then call release as soon
-// as no goroutine reads the view. release also releases the view.
+// hold puts a frozen view of the state under the memory budget. If the view must go, enforce calls giveUp once, and the
+// holder must then call release as soon as no goroutine reads the view. release also releases the view.
 func (b *viewBudget) hold(view *engine.ReadView, giveUp func()) (release func()) {
 	forget := b.track(giveUp)
 	return func() {
@@ -75,8 +76,9 @@ func (b *viewBudget) track(giveUp func()) (forget func()) {
 	return func() { b.holders = slices.DeleteFunc(b.holders, func(other *viewHolder) bool { return other == h }) }
 }
 
-// enforce revokes the oldest views until the rest fits. It returns false if it has to be called again, because the
-// effect of a revocation shows only when the holder has released the view.
+// enforce revokes the oldest frozen views of the state until the memory that the remaining views retain fits the
+// budget. It returns false if it has to be called again, because the effect of a revocation shows only when the holder
+// has released the view.
 func (b *viewBudget) enforce() (isSettled bool) {
 	for len(b.holders) > 0 {
 		oldest := b.holders[0]
@@ -92,7 +94,8 @@ func (b *viewBudget) enforce() (isSettled bool) {
 	return true
 }
 
-// viewsExceedBudget reports whether the views take too much memory now, if the oldest one was taken at began.
+// viewsExceedBudget reports whether the open views retain too much memory. atOldestView was measured when the oldest of
+// those views was taken.
 func viewsExceedBudget(began, now viewMemory) bool {
 	// A view is a frozen state, which keeps overwritten data alive. The engine knows some of these bytes for certain,
 	// and has only an upper bound (Possible) for the rest.
@@ -101,7 +104,7 @@ func viewsExceedBudget(began, now viewMemory) bool {
 	if now.engine != began.engine { // A snapshot has replaced the state, so the view shares nothing with it.
 		retained.Certain += began.data
 	}
-	// heap is 0 if it is not measured. The unexplained part is the heap beyond the data and the replies.
+	// heapBytes is 0 if it is not measured. The unexplained part is the heap beyond the data and the replies.
 	if now.heap > 0 {
 		growth = now.unexplained() - began.unexplained()
 	}

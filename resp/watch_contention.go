@@ -142,7 +142,7 @@ func (n *contention) noteCommit(key uint64, by contender) {
 	n.claimsByKey[key] = claims
 
 	for j := range claims {
-		// The other claimants had to wait, so their time begins now.
+		// The other claimants had to wait for this commit, so the claims with a recent failure restart their timeouts.
 		if c := &claims[j]; wasFirst && n.now.Mono-c.failedAt < 3*c.timeout {
 			c.until = n.now.Mono + c.timeout
 		}
@@ -167,7 +167,8 @@ func (n *contention) noteFailure(key uint64, by contender) {
 	case i >= 0 && now-claims[i].failedAt > timeoutMax: // the claim would expire before the next attempt
 		claims[i] = first
 	case i >= 0:
-		// The failures of a node's many clients come in bursts, so the time between two is no measure of an attempt.
+		// The time between two failures estimates one attempt. The failures of a node's many clients come in bursts,
+		// though, so the previous timeout and attemptRoundTrips are lower bounds.
 		c := &claims[i]
 		c.timeout = min(max(c.timeout, (now-c.failedAt)*3/2, attemptRoundTrips*trip), timeoutMax)
 		c.failures++
@@ -216,7 +217,8 @@ func (n *contention) delaysWatch(c *Conn, args [][]byte) bool {
 		return false
 	}
 
-	if c.watches.delayedUntil == 0 { // enough for two claimants, each with a failed attempt
+	// The total delay of one WATCH is limited to the time for two claimants with two attempts each.
+	if c.watches.delayedUntil == 0 {
 		c.watches.delayedUntil = n.now.Mono + min(4*other.timeout, 2*claimTimeMax)
 	}
 	if n.now.Mono >= c.watches.delayedUntil {

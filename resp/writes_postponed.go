@@ -34,9 +34,9 @@ func (p postponedBatch) evictionCancellation() *Batch {
 	return b
 }
 
-// markPostponable tags the next operation in the batch with the connection's id, which allows the engine to postpone
-// the operation until eviction has freed memory. It tags an operation that may need much memory or, to preserve the
-// order, that follows a tagged one. It reports whether it added the tag.
+// markPostponable tags the next operation in the batch with connID, which allows the engine to postpone the operation
+// until eviction has freed memory. It tags an operation that may need much memory or, to preserve the order, that
+// follows a tagged one. It reports whether it added the tag.
 func (b *Batch) markPostponable(q *queue, id uint64, row *engine.Command) bool {
 	// While a series of tagged writes is in flight, postponableSinceIndex is the log index that was next to be applied
 	// when the series began. The nil command makes MayPostpone add the tag unconditionally.
@@ -79,8 +79,10 @@ func (q *queue) closesAtOldest() bool {
 	return q.clientLeftDuringEviction && q.Front().Wait() == flow.Eviction || q.Front().Op.closesConn
 }
 
-// postpone is called by the engine (engine.Gate.Observe) when operation i of a batch must wait for eviction. If this
-// node proposed the batch, postpone copies the operation into a retry batch for the operation's connection.
+// postpone is called by the engine (engine.Gate.Observe) when the operation at opIndex of a batch must wait for
+// eviction. If this node proposed the batch, postpone copies the operation into a retry batch for the operation's
+// connection. usedMax is the used memory at which the write fits, writesAhead counts the postponed writes that other
+// nodes retry first, and encode writes the operation again.
 func (w *writes) postpone(sink engine.Sink, i, usedMax int, ahead func(*engine.Engine, int64) int,
 	encode func(*engine.BatchWriter)) {
 	w.srv.memory.marks.NotePostponed(w.now.Mono)
@@ -95,7 +97,8 @@ func (w *writes) postpone(sink engine.Sink, i, usedMax int, ahead func(*engine.E
 	// is the first that the entry postpones for the connection.
 	if q.postponedPosition >= len(b.postponed) || b.postponed[q.postponedPosition].ops[0].conn != o.conn {
 		q.postponedPosition = len(b.postponed)
-		if b.currentOpPlusOne == i+1 { // A skipped operation has not begun.
+		// An operation that has begun ends without a reply, like a blocked call. A skipped operation has not begun.
+		if b.currentOpPlusOne == i+1 {
 			b.opHasBlocked = true
 			b.isTimingOp = false
 		}

@@ -118,7 +118,7 @@ func (m *machine) resumeEntry() error {
 func (m *machine) runCoroutine(yield func(struct{}) bool) {
 	defer func() {
 		r := recover()
-		// The panic value unwound only abandons a suspended entry, and is not a failure.
+		// The panic value entryAbandoned only unwinds a suspended entry, and is not a failure.
 		if r != nil && r != (unwound{}) && m.entry.Index != indexBuildEntry.Index {
 			_, command := m.engine.Running()
 			m.watchdog.panicked(command)
@@ -161,7 +161,7 @@ func (m *machine) runCoroutine(yield func(struct{}) bool) {
 func (m *machine) hookEngine() {
 	quick := quickCommands
 	if m.shouldSuspend != nil {
-		quick = 1
+		quick = 1 // The hook replaces the clock, and is asked after every command.
 	}
 	m.engine.OnPause(quick, m.suspendIfSliceOver)
 	m.engine.OnLong(m.longScriptSteps, m.askVerdict)
@@ -178,6 +178,8 @@ func (m *machine) suspendIfSliceOver(isBetweenOps bool) {
 }
 
 // suspend yields to the event loop in the middle of the current entry, and returns when the loop resumes the entry.
+// isBetweenOps is true between two operations of the entry. If the coroutine is stopped instead of resumed, suspend
+// panics to unwind the entry.
 func (m *machine) suspend(isBetweenOps bool) {
 	var own *resp.Batch
 	if m.entry.Own != nil {
@@ -243,7 +245,8 @@ func (m *machine) catchUp() error {
 			continue
 		}
 
-		// A verdict follows its script in the log, so every recorded verdict is eventually dropped here.
+		// The decision to keep or kill a long script (its verdict) follows that script in the log, so every recorded
+		// verdict is eventually dropped here.
 		m.forgetVerdictsUpTo(next.Index - 1)
 		m.queuedBytes -= len(next.Data) + queuedEntryOverhead
 		if err := m.beginEntry(next.Entry); err != nil {
@@ -270,7 +273,8 @@ func (m *machine) runBetweenEntries(f func()) {
 }
 
 // readsReady runs the reads identified by ticket, whose read index has been confirmed. If the engine is behind, the
-// reads are queued after the pending entries, because they could otherwise miss acknowledged writes (M1).
+// reads are queued after the pending entries, because they could otherwise miss acknowledged writes (invariant M1 of
+// backlog).
 func (m *machine) readsReady(ticket uint64) {
 	if m.isBehind() {
 		m.items = append(m.items, backlogItem{readTicket: ticket})

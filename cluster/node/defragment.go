@@ -27,8 +27,9 @@ const (
 	defragmentTurn     = 1 << 20
 )
 
-// afterEntry lets an entry of the given size pay for a part of a pass. The turns of the event loop alone would not keep
-// up with large batches, or with the replay of the log.
+// afterEntry defragments a part of the heap in proportion to the size of the entry that was just applied. The steps in
+// each event loop iteration alone would not keep up with large batches, or with the replay of the log. A new pass over
+// the data begins if another garbage collection has found fragmentation, and enough was written since the last pass.
 func (d *defragmentation) afterEntry(e *engine.Engine, size int) {
 	d.writtenBytes += size
 	finding := collector.Fragmented()

@@ -256,7 +256,7 @@ func (e *Embedded) AwaitLead(ctx context.Context) error {
 // AwaitTime blocks until this node has processed all deadlines up to t: keys and hash fields have expired, and blocked
 // commands have timed out. If expectsLeader is false, it also returns when the shard has no leader.
 func (e *Embedded) AwaitTime(ctx context.Context, t time.Time, expectsLeader bool) error {
-	// The mark is an empty entry that serves as a barrier: once it is applied, so are all writes acknowledged earlier.
+	// The barrier is an empty entry: once it is applied, so are all writes acknowledged earlier.
 	var mark barrierEntry
 	return e.await(ctx, func() error {
 		n := e.db.node

@@ -20,8 +20,8 @@ const (
 	summaryKeyBytes = 64
 )
 
-// describeChange returns the name of a change, and its keys. The name comes from the command table, not from the
-// client.
+// describeChange returns the command name and the keys of one operation in a log entry. The name comes from the command
+// table, not from the client.
 func describeChange(c *engine.Change) (name string, keys [][]byte) {
 	switch {
 	case len(c.Args) == 0:
@@ -30,7 +30,8 @@ func describeChange(c *engine.Change) (name string, keys [][]byte) {
 		return "(vector graph update)", c.Args[:1]
 	}
 
-	// The client's command may follow the prefix "ONCE session number", or the three words of a relay between shards.
+	// The client's command may follow the prefix "ONCE session number", or a three-word prefix with which another shard
+	// has relayed the command.
 	args, _ := engine.SplitOnce(c.Args)
 	cmd := engine.Lookup(args[0])
 	if cmd != nil && cmd.Has(engine.Relays) && len(args) > 3 {

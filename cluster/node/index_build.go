@@ -11,7 +11,8 @@ import (
 // slow document can be suspended like a slow entry. Its log index is 0, which no real entry has.
 var indexBuildEntry = cluster.Entry{}
 
-// continueBuild runs one indexBuildEntry in the coroutine.
+// continueBuild runs one slice of a search index build, in the coroutine that applies entries. A slice that was slow
+// enough to be suspended has held up requests, so the build then pauses to let clients run.
 func (m *machine) continueBuild() {
 	began := m.core.clock.Now()
 	m.engine.Builds.Continue()
@@ -29,7 +30,8 @@ type buildPause struct {
 
 const sliceToPauseRatio = 8
 
-// begin starts the pause, which lasts at least until the end of the turn.
+// begin pauses the index build for a fraction of the time that its last slice of work took. The minimum of one
+// nanosecond makes the pause last until the end of this event loop iteration.
 func (r *buildPause) begin(sliceBegan, now time.Duration) {
 	r.until = now + max((now-sliceBegan)/sliceToPauseRatio, time.Nanosecond)
 }

@@ -43,7 +43,7 @@ func (db *Node) newAskFunc() func(addr string, q cluster.Question, body []byte, 
 	return func(addr string, q cluster.Question, body []byte, done func([]byte, error)) {
 		limit := 3 * time.Second
 		login, secret := user, password
-		if q == cluster.Who {
+		if q == cluster.Who { // The request for a node's identity needs no login.
 			limit = time.Second
 			login, secret = "", ""
 		}
@@ -66,7 +66,7 @@ func explainRefusedLogin(q cluster.Question, user string, err error) error {
 	}
 
 	switch code := client.ReplyError(err.Error()).Code(); {
-	case code == "LOADING" && q == cluster.Found:
+	case code == "LOADING" && q == cluster.Found: // Found asks for consent to bootstrap a cluster.
 		// An empty node replies LOADING to every login that its files lack, because a cluster might know the user.
 		err = errors.New("empty nodes need the same requirepass, or the join-user among their configured users")
 	case code == "DENIED":

@@ -88,10 +88,10 @@ func (v *verdicts) canResume() bool {
 	return !v.awaitsVerdict || v.committed.Of(v.askedWork.id) != engine.Undecided
 }
 
-// askVerdict is the callback for Engine.OnLong, and returns the committed decision to keep or kill the long script s.
-// Without a decision, it returns Undecided so that the script continues. If the script has ended or uses too much
-// memory, askVerdict instead suspends the entry until the decision is committed. It runs in the coroutine that applies
-// entries.
+// askVerdict is the callback for Engine.OnLong, and returns the committed decision to keep or kill the long script or
+// command that work identifies. Without a decision, it returns Undecided so that the script continues. If the script
+// has ended or uses too much memory, askVerdict instead suspends the entry until the decision is committed. It runs in
+// the coroutine that applies entries.
 func (m *machine) askVerdict(s engine.LongScript, ended bool) engine.Verdict {
 	for {
 		if m.askedWork.id != s {
@@ -118,12 +118,13 @@ func (m *machine) askVerdict(s engine.LongScript, ended bool) engine.Verdict {
 		// Only the log may decide. If this node kept or killed the work by itself, its state could differ from the
 		// state of the other nodes.
 		m.awaitsVerdict = true
-		m.suspend(false)
+		m.suspend(false) // The entry is inside an operation, not between two.
 		m.awaitsVerdict = false
 	}
 }
 
-// trackLongWork starts to track s as the long script, command or query that awaits a keep-or-kill decision.
+// trackLongWork starts to track work as the long script, command or query that awaits a keep-or-kill decision. The
+// query time restarts with each log entry. A proposed kill stays valid only within the same script or command (Whole).
 func (m *machine) trackLongWork(s engine.LongScript) {
 	now := m.core.clock.turnBeganAt
 	if m.askedWork.id.Entry != s.Entry {
@@ -145,9 +146,10 @@ func (m *machine) wakeVerdictTask() {
 // isTooLarge reports whether the long script or command that awaits a decision has grown the heap too far.
 func (m *machine) isTooLarge() bool { return m.heap.tooLarge && m.heap.work == m.askedWork.id.Whole() }
 
-// noteVerdict updates the query time and any SCRIPT KILL request after the running work has received the decision v. A
-// kill request stays open if this node has not proposed a kill for that work. This happens when already decided work
-// is replayed after a restart, and the request then applies to the next work that keeps the node busy.
+// noteVerdict updates the query time and any SCRIPT KILL request after the running work has received its verdict, the
+// decision to keep or kill it. A kill request stays open if this node has not proposed a kill for that work. This
+// happens when already decided work is replayed after a restart, and the request then applies to the next work that
+// keeps the node busy.
 func (m *machine) noteVerdict(v engine.Verdict) {
 	if m.askedWork.limit.Ms > 0 {
 		m.queryTime += m.core.clock.turnBeganAt - m.askedWork.since
@@ -293,8 +295,9 @@ func (m *machine) queryTimeLeft(l engine.TimeLimit) time.Duration {
 	return limit
 }
 
-// proposeVerdict proposes the log entry with the decision v on the long work s. The entry passes throttling and a full
-// disk. If the proposal fails, onFailure is called, and the next attempt waits until verdictRetryPause after now.
+// proposeVerdict proposes the log entry with the decision v to keep or kill the long script or command s. The entry is
+// accepted even while writes are throttled or the disk is full (Unblocks). If the proposal fails, onFailure is called,
+// and the next attempt waits until verdictRetryPause after now.
 func (m *machine) proposeVerdict(s engine.LongScript, v engine.Verdict, now time.Duration, onFailure func()) {
 	var b engine.BatchWriter
 	b.Decide(s, v)
@@ -318,6 +321,7 @@ func (c *Core) KillScript() (running bool) {
 	m := c.machine
 	script, isScript := m.engine.RunningScript()
 	entry := m.engine.Begun()
+	// A command other than a script can be killed only once the engine has reported long work in the running entry.
 	if !isScript && (!m.running || m.askedWork.id.Entry != entry) {
 		return false
 	}

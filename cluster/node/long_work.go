@@ -8,7 +8,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp"
 )
 
-// longWork implements resp.Options.LongWork by returning the steps with which the node is getting its data.
+// longWork implements resp.Options.LongWork by returning the progress of the work by which the node gets its data:
+// loading, catching up, or copying from a Redis primary or another shard.
 func (db *Node) longWork() []resp.Work {
 	return append(db.catchUpWork(), db.replicator.Progress()...)
 }

@@ -29,15 +29,15 @@ func (m *machine) dataLimit() int64 {
 // memoryBudget implements cluster.Config.Spare by computing how much memory the node may use in addition to its data.
 // The budget depends on the memory limit and on the size of the data.
 //
-// During one copy of the state, clients can therefore overwrite the unused part of the limit, plus about 6.5 % of the
-// limit and 22 MB (in memory, 4.4 % and 15 MB), before writes slow down.
+// While one snapshot is open, clients can therefore overwrite the unused part of the limit, plus about 6.5 % of the
+// limit and 22 MB (in in-memory mode, 4.4 % and 15 MB), before writes slow down.
 func (m *machine) memoryBudget() cluster.MemoryBudget {
 	limit := m.dataLimit()
 	used := int64(m.engine.MemoryUsed())
 	if limit <= 0 {
 		return cluster.MemoryBudget{Reserve: max(unlimitedReserve, used/2), Unlimited: true}
 	}
-	limit = min(limit, 1<<60)
+	limit = min(limit, 1<<60) // The cap keeps sums of the budget from overflowing.
 	return cluster.MemoryBudget{Reserve: reserveFor(limit), Free: max(limit-used, 0)}
 }
 

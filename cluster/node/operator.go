@@ -180,8 +180,8 @@ func (o operator) ReadLog(cluster string, term, index uint64) ([]byte, error) {
 	return backup.AppendEntries(nil, ents)
 }
 
-// entriesAfter returns the next committed entries after the position at, for a backup. It fails if the ID in cluster
-// does not match this node's cluster and shard. The returned entries are immutable.
+// entriesAfter returns the next committed entries after the given position, for a backup. It fails if idPrefix does not
+// match the ID of this node's cluster and shard. The returned entries are immutable.
 func (o operator) entriesAfter(cluster string, at wal.End) ([]*pb.Entry, error) {
 	if !strings.HasPrefix(o.dataID(), cluster) {
 		return nil, resp.Refusal(backup.Compacted + " this is another cluster, or another shard")

@@ -51,7 +51,7 @@ func (d *partitioner) turn(now time.Duration) turn.Wake {
 	// The first step begins the partitioning in the engine (Cut), and each further step moves some keys into their slot
 	// ranges (Divide). When no key is left, the last step records the end in the metadata (EndCut).
 	if e.IsCut() && e.Undivided() == 0 {
-		node.Places().EndCut(func(error) { d.endStep(movePollPeriod) }) // group 0 says whether it has worked
+		node.Places().EndCut(func(error) { d.endStep(movePollPeriod) }) // A later turn sees the outcome.
 		return turn.Idle()
 	}
 
@@ -68,7 +68,7 @@ func (d *partitioner) turn(now time.Duration) turn.Wake {
 
 // Applied schedules the next step of partitioning after the entry of the previous step has been applied.
 func (d *partitioner) Applied(uint64) {
-	if e := d.machine.engine; !e.IsCut() { // it has had no effect
+	if e := d.machine.engine; !e.IsCut() { // The engine has refused to begin the partitioning.
 		if stream, has := e.ChangeStream(0); has {
 			d.log.Warn("cannot partition database 0 while it has a change stream; delete the stream",
 				"stream", string(stream))

@@ -100,14 +100,15 @@ func (t *pipes) open(shard uint32, peer uint64, greeting []byte, owner resp.Sock
 	return s
 }
 
-// add creates and registers a pipe with a full send window.
+// add creates and registers a pipe, the byte stream of one forwarded client session, with a full send window.
 func (t *pipes) add(id pipeID) *pipe {
 	s := &pipe{pipeID: id, pipes: t, sendWindow: pipeWindow, wantRead: true}
 	t.all[id] = s
 	return s
 }
 
-// queueRecord queues a record of pipe s, to be sent to the pipe's peer at the next flush.
+// queueRecord encodes a record of the forwarded session's stream s, to be sent to the peer at the next flush. size is
+// the length of data, except that it holds the granted bytes for pipeCredit and the unblock mode for pipeInterrupt.
 func (t *pipes) queueRecord(s *pipe, kind pipeKind, size int, data []byte) {
 	if !s.isOpenedLocally {
 		kind |= openedByReceiver
@@ -123,8 +124,9 @@ func (t *pipes) queueRecord(s *pipe, kind pipeKind, size int, data []byte) {
 	t.outgoing[i].data = append(b, data...)
 }
 
-// flush sends the queued records of all pipes. Records stay queued if their link is not open yet, which can happen
-// because the accepting node starts to use a link before the dialing node does.
+// flush sends the queued records of all pipes, the byte streams of forwarded client sessions. Records stay queued if
+// their link is not open yet, which can happen because the accepting node starts to use a link before the dialing node
+// does.
 //
 // The result sent is true if the caller must flush the node's messages. deliveredToSelf is true if records were
 // delivered to this node itself, as happens when a session's database has moved to this shard.
@@ -234,6 +236,7 @@ func (t *pipes) closeAllTo(peer uint64) {
 			ofPeer = append(ofPeer, s)
 		}
 	}
+	// Sorting makes the order of the notifications deterministic, unlike the order of the map.
 	slices.SortFunc(ofPeer, func(a, b *pipe) int {
 		return cmp.Or(cmp.Compare(a.number, b.number), b2i(a.isOpenedLocally)-b2i(b.isOpenedLocally))
 	})
@@ -279,6 +282,7 @@ func (t *pipes) wakeUp() {
 // notifyOwners notifies the sessions whose pipes have become readable or writable. It reports whether further
 // notifications are pending.
 func (t *pipes) notifyOwners() (more bool) {
+	// The pipes whose peer link was full are checked again in every pass.
 	for _, s := range t.awaitingLink {
 		s.awaitsLink = false
 		if !s.closed {
@@ -305,6 +309,7 @@ func (t *pipes) notifyOwners() (more bool) {
 				s.waitForLink()
 			}
 		}
+		// Notifications are level-triggered, so a pipe with unread input stays ready.
 		if !s.closed && s.wantRead && s.isReadable() {
 			s.markReady()
 		}
