@@ -38,6 +38,7 @@ func (g *group) apply() (bytes int, err error) {
 		g.deliverResponses(m)
 	}
 
+	// Memory is checked on every call while throttling is requested, and otherwise after enough applied bytes.
 	if g.backpressure.isActive || g.catchUp.appliedBytes > g.backpressure.checkAtAppliedBytes {
 		g.limitMemory()
 	}
@@ -114,7 +115,8 @@ func (g *group) applyEntries(ents []*pb.Entry) error {
 }
 
 // decodeForApply decodes a committed entry and appends its batch to g.entriesToApply, which applyDecoded passes to the
-// state machine. A batch that was split into fragments is appended when its last fragment arrives.
+// state machine. A batch that was split into fragments is appended when its last fragment arrives. The common case is a
+// whole batch that is not the first of its term, while no fragmented batch is incomplete.
 func (g *group) decodeForApply(e *pb.Entry) error {
 	h, data, err := decodeEntry(e.GetData())
 	if err != nil {

@@ -11,7 +11,9 @@ type ArchiveProgress struct {
 	Complete bool `json:"complete,omitempty"`
 }
 
-// supersedes reports whether p is more accurate than other.
+// supersedes reports whether p describes the archive's lag more accurately than other. A known time wins over an
+// unknown one (0), and a time at which the archive was complete wins over the time at which archiving was enabled. Of
+// two times of completeness, the later one wins. Otherwise the earlier time wins, because the lag began then.
 func (p ArchiveProgress) supersedes(other ArchiveProgress) bool {
 	switch {
 	case p.UnixMs == 0 || other.UnixMs == 0:

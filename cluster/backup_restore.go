@@ -101,7 +101,8 @@ func Restore(cfg Config, build func(*Replay) error) error {
 // awaitsRestore reports whether this node must not bootstrap a cluster now, because it has no backup yet.
 func (f *bootstrapper) awaitsRestore() bool { return f.cfg.HasBackup != nil && !f.cfg.HasBackup() }
 
-// markRestored notes that the data of a new cluster is from a backup, and may lack later entries of its source.
+// markRestored records that the data of a new cluster comes from a backup. Each data group gets a gap, which says that
+// its log may lack entries that the original cluster committed after the backup.
 func (id *identity) markRestored(groups uint32) {
 	id.Started = "restored" // this value tells the first start to apply its requirepass setting
 	for group := uint32(1); group <= groups; group++ {

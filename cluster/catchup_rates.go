@@ -13,7 +13,8 @@ type copyRates struct {
 	transfer byteRate
 }
 
-// noteLog records a running total of the log's bytes.
+// noteLog samples the clients' write rate from the running total of the log's bytes. Sampling ends when throttling
+// begins, because the log then no longer shows the rate that the clients want.
 func (r *copyRates) noteLog(tick uint64, total int64) {
 	if !r.isThrottled {
 		r.load.note(tick, total)
@@ -30,7 +31,8 @@ func (r *copyRates) noteAcked(tick uint64, total int64) {
 	}
 }
 
-// isOutpaced reports whether the transfer has been measured for at least ticksMin, and is slower than the load.
+// isOutpaced reports whether the snapshot transfer has been measured for at least ticksMin, and is slower than the
+// clients' writes.
 func (r *copyRates) isOutpaced(ticksMin int) bool {
 	return r.transfer.ticks() >= uint64(ticksMin) && r.transfer.perTick() < r.load.perTick()
 }

@@ -17,16 +17,19 @@ const lineageDigits = 16
 var errOtherLineage = errors.New("this address of a former member now belongs to another cluster, which this node " +
 	"joins only if --join names the address")
 
-// lineageOf returns the part of a cluster ID that an empty restart keeps.
+// lineageOf returns the last digits of a cluster ID, called the lineage. A cluster that restarts empty gets a new ID
+// with the same lineage, by which its former members recognize it.
 func lineageOf(clusterID string) string { return clusterID[max(0, len(clusterID)-lineageDigits):] }
 
-// inheritLineage returns newID with the lineage of formerID, or unchanged if formerID is empty.
+// inheritLineage returns newID with its last digits (the lineage) replaced by those of formerID, so that former members
+// recognize a cluster that has restarted empty. If formerID is empty, newID is unchanged.
 func inheritLineage(newID, formerID string) string {
 	lineage := lineageOf(formerID)
 	return newID[:len(newID)-len(lineage)] + lineage
 }
 
-// checkLineage rejects the reply of another cluster's node at an address that only the members file names.
+// checkLineage keeps an empty node from joining an unrelated cluster that has taken over a former member's address. It
+// rejects such a cluster's reply if the address comes only from the saved members file, and not from the configuration.
 func (s *discovery) checkLineage(answer probeResult, who whoReply) error {
 	isConfigured := answer.isSurplus || slices.Contains(s.cfg.Join, answer.addr)
 	if s.id.Number != 0 || isConfigured || s.mayShareLineage(who) {
@@ -35,7 +38,8 @@ func (s *discovery) checkLineage(answer probeResult, who whoReply) error {
 	return errOtherLineage
 }
 
-// mayShareLineage reports whether the replying node may belong to this node's former cluster.
+// mayShareLineage reports whether the replying node may belong to this node's former cluster. It compares lineages,
+// which are the last digits of a cluster ID and survive when the cluster restarts empty.
 func (s *discovery) mayShareLineage(who whoReply) bool {
 	own := lineageOf(s.store.formerClusterID)
 	switch {
@@ -51,9 +55,9 @@ func (s *discovery) mayShareLineage(who whoReply) bool {
 	return lineageOf(who.ClusterID) == own
 }
 
-// mayBeAmongPeers judges a member's reply if an older version has written the members file, without an ID. The member
-// must know this node's address. As that address may have changed, the member may instead know all remembered addresses
-// and one more.
+// mayBeAmongPeers reports whether the replying member may belong to this node's former cluster, if an older version has
+// written the members file without a cluster ID. The member must list this node's address among its peers. As that
+// address may have changed, the member may instead list all other saved addresses and one more.
 func (s *discovery) mayBeAmongPeers(who whoReply) bool {
 	if who.Peers == nil {
 		// An older version reports no peers. A rolling upgrade must trust such a member, unless it has always been

@@ -19,7 +19,8 @@ import (
 // discovery. Just after a scale-down, the data may be on those nodes only.
 const surplusProbes = 4
 
-// applySeed derives the node's address and the first Join from Seed.
+// applySeed derives the node's announced address, NAME.HOST:PORT, and the initial Join list from Seed, which is the
+// HOST:PORT that all members share.
 func (c *Config) applySeed() error {
 	if c.Seed == "" {
 		return nil
@@ -124,6 +125,7 @@ func (s *discovery) rejoinIfWanted() {
 
 		// Between members of different epochs, epoch_conflict.go decides which side yields.
 		isSameEpoch := answer.info.Epochs[0] == s.id.Epochs[0] && answer.info.Epochs[data.id] == s.id.Epochs[data.id]
+		// This node has left if the replying member knows its Raft ID as assigned, but no longer lists that ID.
 		hasLeft := s.id.Number < m.NextNumber && !slices.Contains(m.Numbers, s.id.Number)
 		if hasLeft && (knowsRemoval || isSameEpoch) {
 			s.store.quarantine(&DivergedError{

@@ -134,8 +134,8 @@ func (e *election) campaignIfSoleVoter() {
 // election timeout (invariant I4). The exceptions are a leadership transfer and a vote request from a leader that the
 // voter has heard since the restart.
 //
-// A node that is gone gets no vote, because it may not know of its removal, and would then lead forever. A leaving
-// member is not gone yet (invariant M1).
+// A removed node that has finished leaving (is gone) gets no vote, because it may not know of its removal, and would
+// then lead forever. A leaving member is not gone yet (invariant M1).
 func (e *election) mustIgnore(m *pb.Message) bool {
 	g := e.g
 	switch m.GetType() {

@@ -102,7 +102,8 @@ func (g *group) findWritesAfter(end writePosition) (hasWrite bool, lastMs int64,
 }
 
 // suspendRecoveredGroups stops the service of each data group that was recovered on another node, and declines the new
-// epoch where invariant E3 says so. otherDeclined says that another old member has declined.
+// epoch if adopting it would lose writes of old members that have kept running (invariant E3). otherDeclined says that
+// another old member has declined.
 func (es *epochs) suspendRecoveredGroups(otherDeclined bool) {
 	for _, g := range es.groups.all {
 		e, mustAdopt := es.toAdopt(g.id)
@@ -176,10 +177,12 @@ func (es *epochs) noteNews(p *peer, report *news) {
 	if report.Shard != es.id.Shard {
 		return
 	}
+	// hasDeclinedOwn reports whether the peer has declined the recovery that this node has adopted, or a later one.
 	hasDeclinedOwn := func(declined map[uint32]epoch) bool {
 		return es.isPeerInOlderEpoch(p) && !declined[data].before(es.id.Epochs[data])
 	}
 	p.recovery.noteNews(hasDeclinedOwn(report.Declined), hasDeclinedOwn(report.ServesDespite), p.presence.incarnation)
+	// A peer in this node's own epoch has declined a recovery, so this node is an old member too.
 	if len(report.Declined) > 0 && p.recovery.epochs[data] == es.id.Epochs[data] {
 		es.noteAnnounced(report.Declined)
 		es.suspendRecoveredGroups(true)
@@ -193,6 +196,8 @@ type peerRecovery struct {
 	dismissedIncarnation uint64           // the incarnation of the peer that serves although it has declined
 }
 
+// noteHandshake records the recovery epochs in a peer's handshake. A recovered node of version 0.6 may send them in
+// Concealed instead of Epochs.
 func (pr *peerRecovery) noteHandshake(a *announcement) {
 	pr.epochs = a.Epochs
 	if a.Concealed != nil {
@@ -201,7 +206,8 @@ func (pr *peerRecovery) noteHandshake(a *announcement) {
 }
 
 // noteNews records the peer's report on this node's recovery: whether the process with the given incarnation has
-// declined the recovery, and whether that process serves despite it.
+// declined the recovery, and whether that process serves despite it. A process that still serves is dismissed, which
+// means that it will be told that it was removed (invariant E6).
 func (pr *peerRecovery) noteNews(hasDeclined, servesDespite bool, incarnation uint64) {
 	if servesDespite {
 		pr.dismissedIncarnation = incarnation
@@ -209,7 +215,8 @@ func (pr *peerRecovery) noteNews(hasDeclined, servesDespite bool, incarnation ui
 	pr.isRival = hasDeclined || servesDespite
 }
 
-// isDismissed reports whether a process must be told that it was removed (invariant E6). p may be nil.
+// isDismissed reports whether the peer's process with this incarnation keeps serving although it has declined this
+// node's recovery. Such a process must be told that it was removed, so that it stops (invariant E6). p may be nil.
 func (p *peer) isDismissed(incarnation uint64) bool {
 	return p != nil && p.recovery.isRival && p.recovery.dismissedIncarnation == incarnation
 }

@@ -54,8 +54,9 @@ func (id *identity) recordJoin(join []string) {
 	id.LastJoin = joinRecord{IsKnown: true, Addresses: slices.Clone(join)}
 }
 
-// begin starts the check at the restart of a member. REQUIRES: the groups are not open yet, because a snapshot of the
-// metadata can have older members than identity.Peers.
+// begin decides at a member's restart whether to check that Config.Join leads to no other cluster, which only a sole
+// member does. It also notes the addresses that were added since the previous start. REQUIRES: the groups are not open
+// yet, because a snapshot of the metadata can have older members than identity.Peers.
 func (c *joinCheck) begin() {
 	c.isActive = len(c.id.Peers) <= 1 && len(c.cfg.Join) > 0 && c.cfg.Ask != nil
 	if !c.isActive {
@@ -119,7 +120,9 @@ func (c *joinCheck) hasOtherMembers() bool {
 	return c.groups.byID(0).isCaughtUp() && len(c.groups.meta.Nodes) > 1
 }
 
-// restart stops a serving node. The conflict is stored first, because the other node may not reply after the restart.
+// restart stops a serving node with ErrJoinConflict, because Config.Join leads to another cluster. That error makes the
+// node's owner open the node again. The conflict is stored first, because the other node may not reply after the
+// restart.
 func (c *joinCheck) restart() {
 	if err := c.store.saveIdentity(); err != nil && !errors.Is(err, wal.ErrNoSpace) {
 		c.proc.fail(err)
@@ -156,7 +159,9 @@ func (c *joinCheck) isInConflict(answer probeResult, ownAddrs []string) bool {
 	return false
 }
 
-// storeConflicts stores the conflicts and Config.Join, if they have changed.
+// storeConflicts stores Config.Join and those of its addresses that lead to a conflicting cluster, if either list has
+// changed. A newly added address that is in conflict is omitted from the stored Config.Join, so that the address still
+// counts as added after a restart.
 func (c *joinCheck) storeConflicts(conflicts []string) {
 	addresses := slices.DeleteFunc(slices.Clone(c.cfg.Join), func(addr string) bool {
 		return slices.Contains(conflicts, addr) && slices.Contains(c.addedAddrs, addr)

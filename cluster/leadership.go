@@ -83,9 +83,9 @@ func (ls *leadership) tick(g *group) {
 	ls.handOver(g, 0)
 }
 
-// handOver starts a leadership transfer if this node leads the group and another voter ranks higher. The argument
-// known adds reasons against this node that only the caller is aware of. handOver reports whether a transfer is in
-// progress or due.
+// handOver starts a leadership transfer if this node leads the group and another voter ranks higher. A handicap is a
+// reason why a node should not lead, and extraHandicaps are those of this node that only the caller knows. handOver
+// reports whether a transfer is in progress or due.
 func (ls *leadership) handOver(g *group, known handicaps) bool {
 	if !g.isLeader() || g.isSoleVoter() {
 		return false
@@ -93,10 +93,12 @@ func (ls *leadership) handOver(g *group, known handicaps) bool {
 
 	c := ls.successionOf(g.id)
 	own := fitness{ls.ownHandicaps(g, c) | known, ls.priority}
+	// A healthy leader stays unless there is a candidate, which is a healthy voter with a higher priority.
 	if own.handicaps == 0 && len(c.candidates) == 0 {
 		return false
 	}
-	// While long turns are expected, late replies say nothing about fitness, so only urgent handicaps count.
+	// While long commands may block the event loops, late replies say nothing about fitness, so only the urgent
+	// handicaps (losesVote and higher) count.
 	if ls.proc.extraTimeout > 0 && own.handicaps < losesVote {
 		return false
 	}
@@ -145,7 +147,8 @@ func (ls *leadership) mayTakeOver(number uint64, pr tracker.Progress) bool {
 }
 
 // mayBeginHandover reports whether a leadership transfer to the given voter may start now. reason is the leader's
-// handicap that motivates the transfer, or 0 if the voter merely has a higher priority.
+// handicap that motivates the transfer, such as a slow disk (higher values are more severe), or 0 if the voter merely
+// has a higher priority.
 func (ls *leadership) mayBeginHandover(g *group, c *succession, to uint64, reason handicaps) bool {
 	// A new leader serves no reads until a quorum has stored its first entry. A handover without such a quorum would
 	// therefore stop the reads that still work.
@@ -153,6 +156,8 @@ func (ls *leadership) mayBeginHandover(g *group, c *succession, to uint64, reaso
 		if v == ls.id.Number {
 			return !ls.writer.isStalled() && !ls.writer.isExhausted
 		}
+		// A disk without flags is neither stalled nor exhausted. The disk of a voter that only other voters reach is
+		// presumed to work.
 		return ls.isConnected(ls.id.Number, v) && ls.peers.byNumber[v].disk.flags == 0 ||
 			ls.failsToReach(g, ls.id.Number, v)
 	}

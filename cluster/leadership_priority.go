@@ -220,6 +220,7 @@ func (ls *leadership) priorityDueTick(c *succession, number uint64) uint64 {
 // priorities. The waiting period is then skipped, because choosing a preferred voter at once saves a second transfer.
 func (ls *leadership) earnedPriority(c *succession, number uint64, isForced bool) int {
 	stable := uint64(ls.cfg.StableTicks)
+	// Even a forced transfer ignores the priority of a voter whose waiting period has grown through repeated failures.
 	isEarned := ls.requiredHealthyTicks(c, number) <= stable
 	if !isForced {
 		// A candidate that is nearly due counts already, so that the leader waits for the best candidate.
@@ -248,6 +249,7 @@ func (ls *leadership) isPriorityDue(g *group, c *succession, number uint64) bool
 	// responsive at this moment.
 	log := c.candidates[number].logLag
 	brief := max(ls.handoverTicks()/2, ticksPerTurnMax)
+	// The voter keeps up if it has reached the sampled commit index in this tick, after only a short lag.
 	keepsUp := log.since == now && log.previousLagTicks <= brief
 	if !keepsUp || now-ls.peers.byNumber[number].presence.heardTick > brief {
 		return false

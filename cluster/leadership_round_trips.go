@@ -92,7 +92,9 @@ func (ls *leadership) isSlowLink(p *peer) bool {
 	return !isAnswered || max(outbound.shortest, inbound.shortest) >= ls.slowRoundTrip()
 }
 
-// sendRoundTrips sends this node's networkReport.
+// sendRoundTrips sends a peer this node's round-trip times to all reachable peers, for the choice of a leader. The
+// frame begins with four zero bytes for the group, and the quorum delay for which this node has recently given up the
+// leadership, or 0.
 func (ls *leadership) sendRoundTrips(l *Link) {
 	if ls.proc.ticks >= ls.forgetDelayAt {
 		ls.delayAsLeader = 0

@@ -17,8 +17,9 @@ func keepProcessorIdle() {
 	}
 }
 
-// needsThirdProcessor decides by the number of cores, the variable GOMAXPROCS and the files below root. Under a CPU
-// quota, a further processor could make the garbage collector use up the quota sooner, which pauses the whole process.
+// needsThirdProcessor reports whether to raise GOMAXPROCS to 3, which applies only on two cores, if the user has not
+// set GOMAXPROCS, and if the cgroup files below root set no CPU quota. Under a quota, a further processor could make
+// the garbage collector use up the quota sooner, which pauses the whole process.
 func needsThirdProcessor(cores int, variable string, root fs.FS) bool {
 	return cores == 2 && variable == "" && !hasCPUQuota(root)
 }

@@ -75,6 +75,7 @@ func Recover(args []string) int {
 		}
 		return nil
 	})
+	// The arguments are valid with one directory, and at most one of --reset-default-user, --new-cluster and --before.
 	words, code := access.Arguments(flags, recoverUsage, args, func(words int) bool {
 		drops := before != 0
 		if *resets && (*isCopy || drops) {
@@ -91,12 +92,14 @@ func Recover(args []string) int {
 	}
 	dir := words[0]
 
+	// Override is the command that a refusal suggests to the operator.
 	members.options.Override = "foxtail recover --ignore-shards"
 	for _, arg := range args {
 		members.options.Override += " " + launch.Quote(arg)
 	}
 
-	// Opening the log already creates files, and the operator may answer the question with Ctrl-C.
+	// If root runs this command, new files must be given to the user who runs the node. That also happens before the
+	// question, because opening the log already creates files, and the operator may answer with Ctrl-C.
 	var ownerErr error
 	confirm := func(question string) bool {
 		ownerErr = returnFilesToOwner(dir)
@@ -451,8 +454,8 @@ func describeRisks(r cluster.SurvivorState) string {
 	return b.String()
 }
 
-// copyLog copies the log and snapshots in dir to a new directory, and returns that directory's path. The path is the
-// argument to, with a timestamp appended if that name is taken. The copy gets its final name only when it is complete
+// copyLog copies the log and snapshots in dir to a new directory, and returns that directory's path. The path is
+// destination, with a timestamp appended if that name is taken. The copy gets its final name only when it is complete
 // and durable.
 func copyLog(dir, to string) (path string, err error) {
 	partial := to + ".unfinished"
@@ -524,7 +527,8 @@ type memberProbe struct {
 // errNoAddress replaces the error of a lookup under --ignore-dns. A recovery takes that member for stopped.
 var errNoAddress = errors.New("the member's address is unknown")
 
-// ask is askWho with the settings of the probe.
+// ask asks the node at addr for its identity. Under --ignore-dns, a failed DNS lookup becomes errNoAddress, so that the
+// recovery counts the member as stopped.
 func (p memberProbe) ask(addr string) ([]byte, error) {
 	reply, err := askWho(addr, p.secure)
 	if p.ignoresDNS && errors.As(err, new(*net.DNSError)) {
@@ -561,9 +565,10 @@ func (p memberProbe) askAllInAdvance(addrs []cluster.Addr) askFunc {
 	}
 }
 
-// askWho asks the node at an address who it is, without TLS and then with TLS. It returns cluster.ErrSilent if the
-// address accepts connections and gives no answer. A node that is frozen, hangs in a log entry or requires a client
-// certificate looks like that, and must not be taken for stopped.
+// askWho asks the node at an address for its identity. It uses peerTLS if that is not nil, and otherwise tries
+// plaintext and then TLS. It returns cluster.ErrSilent if the address accepts connections and gives no answer. A node
+// that is frozen, hangs in a log entry or requires a client certificate looks like that, and must not be taken for
+// stopped.
 func askWho(addr string, own *tls.Config) ([]byte, error) {
 	// Package access waits for a slow lookup, which would otherwise make a running member look stopped.
 	member, err := new(access.Flags).URL(&url.URL{Host: addr})

@@ -21,8 +21,8 @@ func (r replica) Shutdown(now bool) { r.shutdown.stop("SHUTDOWN", now) }
 // AbortShutdown implements resp.Replica by cancelling a pending shutdown.
 func (r replica) AbortShutdown() error { return r.shutdown.abortStop() }
 
-// stop begins a graceful shutdown. Unless now is true, the node keeps serving for a limited time while the quorum
-// depends on it.
+// stop begins a graceful shutdown. Unless skipsQuorumWait is true, the node keeps serving for a limited time while the
+// quorum depends on it.
 func (db *Node) stop(why string, now bool) {
 	if db.shutdownDeadline == 0 {
 		db.prepareStop(why)
@@ -77,8 +77,8 @@ func (db *Node) mayBeginShutdown() bool {
 	return db.node.MayStop()
 }
 
-// mayStop reports whether the shutdown is done, or has taken too long.
-// It also begins a requested shutdown as soon as the node may leave.
+// mayStop begins a requested shutdown as soon as this node may leave the quorum, and logs once if that takes long. It
+// reports whether the event loop should end, because the shutdown has finished or has passed its deadline.
 func (db *Node) mayStop() bool {
 	// Without a deadline, no shutdown was requested.
 	if db.shutdownDeadline == 0 {
@@ -115,6 +115,8 @@ func (c *Core) BeginShutdown() {
 
 // ShutdownDone reports whether a graceful shutdown has finished: leadership is transferred, and the clients are gone.
 // It waits neither for a client that has sent SHUTDOWN, nor for any client while a long script keeps the server busy.
+// Otherwise the log must also have recorded whether the replies to pops were delivered (receipts), or the cluster would
+// deliver the popped elements again.
 func (c *Core) ShutdownDone() bool {
 	switch {
 	case !c.isShuttingDown:
@@ -130,7 +132,7 @@ func (c *Core) ShutdownDone() bool {
 }
 
 // drainClients is the task that closes the client sessions during a shutdown, as soon as leadership has passed to
-// another node.
+// another node. Once the shutdown has begun, the task runs in each iteration of the event loop.
 func (c *Core) drainClients(time.Duration) turn.Wake {
 	if !c.isShuttingDown {
 		return turn.Idle()

@@ -53,7 +53,7 @@ func (m *machine) options(noDatabases bool) engine.Options {
 }
 
 // Apply implements cluster.StateMachine by applying committed entries to the engine in order. If earlier work is
-// unfinished, the remaining entries are queued for later.
+// unfinished, as when an entry was suspended at the end of its time slice, the remaining entries are queued for later.
 func (m *machine) Apply(run []cluster.Entry) error {
 	m.beginSlice()
 	defer m.addApplyTime(m.core.clock.Now())
@@ -100,6 +100,7 @@ type appliedListener interface{ Applied(index uint64) }
 // applyNow applies e to the engine, and routes the results to the proposer if this node proposed the entry. It runs in
 // the coroutine, so it can be suspended.
 func (m *machine) applyNow(e *cluster.Entry) error {
+	// An immutable entry is large, so the pacing of the garbage collector must take its size into account.
 	if e.Immutable {
 		collector.NoteLarge(len(e.Data))
 		defer collector.MakeRoom(len(e.Data))
@@ -119,6 +120,7 @@ func (m *machine) applyNow(e *cluster.Entry) error {
 	if m.core.node != nil && e.Origin == m.core.node.Incarnation() {
 		sink = m.core.orphanSink
 	}
+	// A sweep is an entry that this node has proposed in order to delete expired keys.
 	isSweep := e.Own != nil && e.Own.Proposer == &m.sweeps
 	onlyExpires := isSweep || len(e.Data) == 0 && !m.opening // the entry only makes due keys expire
 	var began time.Duration
@@ -189,6 +191,7 @@ func (m *machine) maintain() (more bool) {
 	if m.isBehind() {
 		return !m.unloaded && m.canResume()
 	}
+	// Until the first entry starts the coroutine that runs suspendable work, the engine's callbacks are installed here.
 	if m.resume == nil {
 		m.hookEngine() // so that an index build leaves slow documents to the coroutine
 	}
@@ -257,7 +260,9 @@ func (m *machine) LogLevel() int { return m.engine.Level() }
 func (m *machine) LevelEntry(level int) []byte { return engine.LevelBatch(level) }
 
 // Disown gives up ownership of the databases that, according to the callback, may have moved to other shards. Package
-// cluster calls it when a recovery makes this node the only member of its shard.
+// cluster calls it when a recovery makes this node the only member of its shard. isPartitioned says that database 0 is
+// split by hash slot. locate gets each owned database with the number of its last known move, and returns by which
+// move, and whether, the database may have left.
 func (m *machine) Disown(isPartitioned bool, locate func(db int, last uint64) (number uint64, mayBeElsewhere bool)) {
 	m.runBetweenEntries(func() { m.engine.Disown(isPartitioned, locate) })
 }

@@ -30,8 +30,8 @@ func (s *security) configure(cfg *config.Config, log *slog.Logger) error {
 	return s.read(log)
 }
 
-// read loads the certificates. Certificates that other nodes would refuse are used too, because they may serve clients,
-// and the previous ones may be about to expire.
+// read loads the TLS certificates for new connections. If other nodes would refuse the certificates, it logs a warning
+// but still uses them, because they may work for clients, and the previous ones may be about to expire.
 func (s *security) read(log *slog.Logger) error {
 	loaded, err := s.cfg.TLS()
 	if err != nil {
@@ -88,6 +88,8 @@ func (s *security) watch(ticks <-chan time.Time, done <-chan struct{}, changed f
 			return
 		case <-ticks:
 		}
+		// A stamp identifies one version of the files. Each version is tried once, so invalid files cause only one
+		// warning.
 		if loadedStamp, fileStamp := s.current.Load().Stamp(); fileStamp != loadedStamp && fileStamp != triedStamp {
 			triedStamp = fileStamp
 			changed()

@@ -181,8 +181,9 @@ func (w *watchdog) panicked(command string) {
 	w.log.Error("a log entry caused a panic", append(w.describe(), "next", next)...)
 }
 
-// describe returns the attributes that name the running entry. REQUIRES: mu is held, since the memory of the entry's
-// data may be used again when the entry has ended.
+// describe returns the slog attributes that identify the running entry. The data of an entry of up to reuseMax bytes is
+// copied, because its buffer may be reused when the entry has ended. REQUIRES: mu is held, since the entry must not end
+// meanwhile.
 func (w *watchdog) describe() []any {
 	data := w.data
 	if len(data) <= reuseMax {
