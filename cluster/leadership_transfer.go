@@ -65,7 +65,8 @@ func (n *Node) Transfer(group uint32, nodeID string, done func(error)) {
 	g.transfer.await(to, done)
 }
 
-// await waits for two election timeouts until the given node leads, and then calls done.
+// await makes tick call done once the node with the Raft ID target leads, or with an error after two election timeouts.
+// A target of 0 stands for any node other than this one.
 func (t *transfer) await(to uint64, done func(error)) {
 	t.to = to
 	t.done = done
@@ -79,7 +80,7 @@ func (t *transfer) tick() {
 		return
 	}
 
-	// If t.to is 0, the operator has asked for any leader other than this node.
+	// If t.target is 0, the operator has asked for any leader other than this node.
 	isWantedLeader := g.lead == t.to || t.to == 0 && g.lead != g.n.Number
 	hasSucceeded := g.lead != raft.None && isWantedLeader
 	if !hasSucceeded && g.n.proc.ticks < t.deadlineTick {
@@ -101,6 +102,7 @@ func (t *transfer) tick() {
 func (n *Node) Shutdown() {
 	n.proc.stopping = true
 	for _, g := range n.groups.all {
+		// The stopping flag already counts against this node as a leader, so no further reason is passed.
 		n.leadership.handOver(g, 0)
 	}
 }

@@ -48,7 +48,8 @@ type levelRaise struct {
 }
 
 // Level returns the feature level in use, at which this node writes all new entries. It is the lowest level that the
-// logs of this node's groups have reached.
+// logs of this node's groups have reached. Once it equals meta.Known, the level that all members support, the groups
+// are not checked again.
 func (n *Node) Level() int {
 	if n.cachedLevel < n.meta.Known {
 		level := n.meta.Known
@@ -72,6 +73,8 @@ func (n *Node) Level() int {
 }
 
 // raiseLevels proposes a higher feature level in the groups that this node leads, once all members support that level.
+// meta.Known is the level that all members support. The metadata group (group 0) rises to it first, and the data groups
+// follow the level that the metadata group has reached (meta.Level).
 func (n *Node) raiseLevels() {
 	if n.cachedLevel == n.meta.Known || n.Level() == n.meta.Known {
 		return
@@ -100,6 +103,7 @@ func (r *levelRaise) propose(sm Leveled, to int) {
 		return
 	}
 
+	// An entry that the leader generates has neither a proposer nor a sequence number.
 	if g.proposeEntry(0, 0, fragment{}, sm.LevelEntry(to)) {
 		r.proposedLevel, r.proposedTerm = to, g.term
 	}
@@ -169,7 +173,8 @@ func (m *meta) isTooNew(s *metaState) bool {
 }
 
 // recomputeLevels recomputes m.Known, the feature level that all members support, and m.Level, the level that the
-// metadata group uses.
+// metadata group uses. Levels below entryLevel take effect as soon as all members support them. A higher level also
+// needs a log entry, which sets m.Raised.
 func (m *meta) recomputeLevels() {
 	if len(m.Nodes) > 0 {
 		lowest := slices.MinFunc(m.Nodes, func(a, b NodeRecord) int { return a.Level - b.Level })
@@ -178,6 +183,7 @@ func (m *meta) recomputeLevels() {
 	m.Level = max(m.Raised, min(m.Known, entryLevel-1))
 }
 
+// applyLevelEntry raises the metadata's feature level, at most to the level that all members support (m.Known).
 func (m *meta) applyLevelEntry(to int) { m.Raised = max(m.Raised, min(to, m.Known)) }
 
 // LogLevel implements Leveled by returning the feature level recorded in the cluster metadata.

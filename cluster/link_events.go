@@ -85,6 +85,7 @@ func (n *Node) onClosed(l *Link, wasUp bool) {
 		return
 	}
 
+	// Config.Cut reports that messages may be lost, and Config.Lost that the peer's broadcasts no longer arrive.
 	if wasUp {
 		n.cfg.Cut(p.number)
 	}
@@ -125,7 +126,8 @@ func (n *Node) onRemoved() {
 	}
 }
 
-// onMessage takes a message from an authenticated peer. payload is valid during the call.
+// onMessage passes a message from an authenticated peer to the component that handles its type. The payload starts with
+// a group ID, and is valid only during the call.
 func (n *Node) onMessage(p *peer, t frameType, payload []byte) error {
 	p.presence.noteMessage(n.proc.ticks)
 	f := binread.Reader{Rest: payload}

@@ -154,6 +154,7 @@ func (l *Link) onAuth(payload []byte) error {
 	from, to, incarnation := id.Uint64(), id.Uint64(), id.Uint64()
 
 	if !isMember {
+		// Another cluster may expect its member at this address, which stops a node that is just bootstrapping alone.
 		l.transport.bootstrapper.onClaimed(to, peer)
 		return fmt.Errorf("%w: not a member of this cluster", errFrame)
 	}
@@ -193,8 +194,10 @@ func (t *transport) checkPeer(from, to, incarnation uint64) handshakeResult {
 	case to != t.id.Number:
 		return wrongNode
 	case t.meta.isRemoved(from) && !t.groups.anyGroupLists(from), t.peers.byNumber[from].isDismissed(incarnation):
+		// The dialler was removed, or has declined this node's recovery and must now be told that it was removed.
 		return removedNode
 	}
+	// A live connection from another process with the same Raft ID shows that the member runs twice.
 	for l := range t.peers.inbound {
 		if l.peer.number == from && l.peer.presence.incarnation != incarnation &&
 			t.proc.ticks-l.heardTick <= pingTimeoutTicks {
@@ -282,6 +285,7 @@ func (l *Link) onRefused() { l.peer.dial.handshakeRefused(l.isLegacyProbe) }
 // sendLegacyAuth sends an authentication message in the format of version 0.1, to detect whether the peer runs that
 // version.
 func (l *Link) sendLegacyAuth() {
+	// Both Raft IDs and the incarnation are 0, so that no node accepts the probe as a peer connection.
 	ids := make([]byte, 3*8)
 	address := []byte("{}")
 	l.put(fAuth, ids, l.transport.keys.mac("dialler", l.nonces, slices.Concat(ids, address)), address)
@@ -308,6 +312,7 @@ func explainWhoError(err error) error {
 // legacyPeerOf returns the dialling peer if payload is a valid authentication message of version 0.1, and otherwise
 // nil.
 func (l *Link) legacyPeerOf(payload []byte) *peer {
+	// The frame's layout, in bytes: from 8 | to 8 | incarnation 8 | mac 32 | address (JSON).
 	f := binread.Reader{Rest: payload}
 	ids := f.Take(3 * 8)
 	mac := f.Take(macBytes)

@@ -84,7 +84,8 @@ func (gs *gaps) noteLossFound(isProven bool) {
 	gs.isLossProven = gs.isLossProven || isProven
 }
 
-// isSettled reports whether this leader has no loss left to mark in its term.
+// isSettled reports whether this leader has decided in its term whether to mark a possible loss of committed entries in
+// the log, and has found no further loss since.
 func (gs *gaps) isSettled() bool { return gs.decidedTerm == gs.g.term && !gs.hasFoundLoss }
 
 // proposeGapIfNeeded proposes an entry that marks a possible loss of committed entries, if such a loss may have
@@ -110,6 +111,7 @@ func (gs *gaps) proposeGapIfNeeded() (done bool) {
 				"a power loss; consumers of change streams will get TRIMMED and must copy the keys again",
 				"group", groupName(g.id), "term", g.term)
 
+			// The operator is told of a proven loss, and of a possible loss that is not explained yet.
 			// A sole voter's gap may come from a restore, which is no loss, or from a recovery, which has noted one.
 			isNew := !g.isSoleVoter() || g.n.Gaps[g.id] > max(g.n.RecoveredTerm, bootstrapTerm)
 			if gs.isLossProven || gs.mayLackCommitted() && isNew {
@@ -136,10 +138,12 @@ func (gs *gaps) mayLackCommitted() bool {
 			p := g.n.peers.byNumber[v]
 			switch {
 			case v == g.n.Number:
+				// A leader has already marked the losses of terms below markedTerm.
 				if gap, has := g.n.Gaps[g.id]; has && gap >= gs.markedTerm {
 					reportingGap++
 				}
 			case p == nil || p.presence.incarnation == 0 || g.n.peers.neverVotesAgain(v):
+				// The voter has not connected since this node started, or has left for good.
 				unknown++
 			case p.hasGap(g.id):
 				reportingGap++

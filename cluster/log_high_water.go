@@ -45,8 +45,8 @@ func (r highWaterMark) max(o highWaterMark) highWaterMark {
 	return r
 }
 
-// restarted is called when the peer has restarted. It merges the marks of the peer's last run into those of its
-// earlier runs.
+// restarted merges the highest terms and log positions that the peer's last process reported into those of its earlier
+// processes. It is called when the peer has restarted.
 func (r *highWaterMarks) restarted() {
 	if r.earlierRuns == nil {
 		r.earlierRuns = map[uint32]highWaterMark{}
@@ -57,7 +57,8 @@ func (r *highWaterMarks) restarted() {
 	r.currentRun = map[uint32]highWaterMark{}
 }
 
-// raise records a mark that the peer reports for a group. A mark before the peer's first handshake is ignored.
+// raise records the term and the log position that the peer reports for a group, if they exceed its earlier reports. A
+// report before the peer's first handshake is ignored.
 func (r *highWaterMarks) raise(group uint32, mark highWaterMark) {
 	if r.currentRun != nil {
 		r.currentRun[group] = r.currentRun[group].max(mark)
@@ -73,6 +74,7 @@ func (g *group) highWaterMark() highWaterMark {
 // sendOwnHighWaterMarks sends a peer this node's durable term and log position for each group.
 func (ls *lossDetector) sendOwnHighWaterMarks(p *peer) {
 	for _, g := range ls.groups.all {
+		// The incarnation 0 says that the mark describes the sender.
 		g.sendHighWaterMark(p, 0, g.highWaterMark())
 	}
 }
@@ -123,6 +125,7 @@ func (g *group) detectRollback(peer uint64, r highWaterMark) {
 	if g.highWaterMarkAtStart.end.Less(r.end) {
 		// The disk is stale if it lists this node as the only voter, and does not know the peer.
 		g.isStaleSoleVoter = g.isSoleVoter() && !slices.Contains(g.members(), peer)
+		// The highest index stands for all entries of the term, because the peer may not know the last ones.
 		if lost := (wal.End{Term: r.end.Term, Index: math.MaxUint64}); g.logEnd().Less(lost) &&
 			g.n.Lost[g.id].Less(lost) {
 			g.n.cfg.Log.Warn("the data directory is older than this node's previous run; the node will not vote "+
@@ -160,6 +163,7 @@ func (g *group) mayLeadAlone() bool {
 		return true
 	}
 
+	// The backoff is positive once a round of probes has ended.
 	return n.discovery.backoff > 0 && !slices.ContainsFunc(n.discovery.probes, func(at probeResult) bool {
 		isMember := at.err == nil && at.info.State == nodeHasData && at.info.ClusterID == n.ClusterID
 		return isMember && !n.groups.hasAdmitted(at.info)

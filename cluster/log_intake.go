@@ -36,7 +36,9 @@ func (in *logIntake) sendDelayedAck() {
 	}
 }
 
-// mustDrop reports whether the incoming message m is an append of the present term for which the log has no room.
+// mustDrop reports whether the incoming message m is an append of the current term for which the in-memory log has no
+// room. That is the case if this follower already delays its acknowledgement, and the log exceeds its budget by more
+// than the memory reserved for entries in flight.
 func (in *logIntake) mustDrop(m *pb.Message) bool {
 	g := in.g
 	if in.delayedAck == nil || m.GetType() != pb.MsgApp || m.GetTerm() != g.term {

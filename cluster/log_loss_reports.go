@@ -38,7 +38,8 @@ func (l Loss) isSame(o Loss) bool {
 	return l.Kind == o.Kind && l.Shard == o.Shard && l.UnixMs == o.UnixMs
 }
 
-// mergeLosses returns a new list with the losses of both lists. A loss is acknowledged if either list says so.
+// mergeLosses returns a new list with the losses of both lists. A loss is acknowledged if either list says so. A full
+// list drops its oldest acknowledged loss, or else its oldest loss.
 func mergeLosses(list, more []Loss) []Loss {
 	list = slices.Clone(list)
 	for _, l := range more {
@@ -93,7 +94,7 @@ func (n *Node) AcknowledgeLosses(done func(error)) {
 		n.roster.proposeMeta(metaOp{Kind: "losses", Losses: known}, func(_ uint64, err error) { done(err) })
 		return
 	}
-	if len(known) > 0 { // no other node knows them
+	if len(known) > 0 { // below lossLevel, only this node has a record of the losses
 		n.Unreported = nil
 		n.store.saveIdentityLater()
 	}

@@ -24,8 +24,9 @@ type membershipNote struct {
 // replicatedMembers is the number of members from which a shard can elect a leader without one of them.
 const replicatedMembers = 3
 
-// noteMembership brings the log's membershipNote up to date. It keeps the note while the groups pass through earlier
-// memberships, as they do after a restart or a loss of entries.
+// noteMembership stores the current voters outside the log's segments, so that they are known even if the log loses its
+// end. It keeps the old note while the groups pass through earlier memberships, as they do after a restart or a loss of
+// entries.
 func (st *store) noteMembership() {
 	data := st.groups.byID(st.groups.dataID())
 	isReplaying := slices.ContainsFunc(st.groups.all, (*group).isReplayingLog)
@@ -52,8 +53,9 @@ func (st *store) noteMembership() {
 	}
 }
 
-// canCatchUp implements wal.Options.CanCatchUp. A node that has lost even its admission cannot catch up, because it
-// no longer is the member that the other nodes know.
+// canCatchUp implements wal.Options.CanCatchUp. It reports whether other members can supply the entries that are
+// missing from the end of this node's log. A node that has lost even the record of its Raft ID cannot catch up, because
+// it no longer is the member that the other nodes know.
 func canCatchUp(storedIdentity, storedNote []byte) bool {
 	id, err := decodeIdentity(storedIdentity)
 	var note membershipNote
@@ -61,7 +63,8 @@ func canCatchUp(storedIdentity, storedNote []byte) bool {
 	return isReadable && note.IsReplicated && note.Number == id.Number
 }
 
-// recordLostEnd restricts this node's votes in all groups if the log has lost its end.
+// recordLostEnd handles a log whose last records were found missing at startup. It stores the possible loss and the
+// former voters, which restricts this node's votes in all groups, and only then lets the log accept the loss.
 func (ls *lossDetector) recordLostEnd() error {
 	lost := ls.store.lostEnd
 	if lost == nil {

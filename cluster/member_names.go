@@ -55,7 +55,7 @@ func (m *meta) checkWithinWantedSize(name string) error {
 // cluster's size from all members' reports, and removes the members beyond that size from the metadata. The groups'
 // leaders then change their Raft configurations in safe steps (member_reconcile.go).
 func (m *meta) applyNameAndSize(r *NodeRecord, op metaOp) {
-	if m.byName(op.Name) == nil { // N1
+	if m.byName(op.Name) == nil { // two members never have the same name (N1)
 		r.Name = op.Name
 	}
 	r.Size = op.Size
@@ -64,6 +64,7 @@ func (m *meta) applyNameAndSize(r *NodeRecord, op metaOp) {
 		reports[member.Name] = member.Size
 	}
 	m.Wanted = m.Wanted.Next(r.Name, reports)
+	// The size applies only to the first shard, whose members have Shard 0.
 	stays := func(r NodeRecord) bool { return !m.Wanted.Excludes(r.Name) }
 	if !slices.ContainsFunc(m.Nodes, func(r NodeRecord) bool { return stays(r) && r.Shard == 0 && !r.NonVoter }) {
 		return // an operator has demoted all members that would stay, and a group must keep a voter
@@ -94,6 +95,7 @@ func (ro *roster) nameAndSizeToReport(own *NodeRecord) (name string, size int) {
 		}
 		return own.Name, own.Size
 	}
+	// Only a node that finds its members under a DNS name (Config.Seed) has a desired size.
 	if ro.cfg.Seed == "" {
 		return ro.cfg.Name, 0
 	}

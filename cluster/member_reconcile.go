@@ -84,9 +84,9 @@ func (rc *reconciler) reconcile() {
 }
 
 // changeVoters proposes one joint configuration change that moves the group's voters toward want. Members are demoted
-// only if all wanted nodes are voters after the change, and stand-ins only if those nodes are also present. Former
-// members lose their votes earlier, one for each promoted node. No change is proposed unless a majority of the
-// resulting voters is alive and caught up.
+// only if all wanted nodes are voters after the change. Stand-ins, which vote in place of absent members, are demoted
+// only if the wanted nodes are also present. Former members lose their votes earlier, one for each promoted node. No
+// change is proposed unless a majority of the resulting voters is alive and caught up.
 func (rc *reconciler) changeVoters(want []uint64) {
 	g := rc.g
 	voters := g.conf.GetVoters()
@@ -131,6 +131,7 @@ func (rc *reconciler) changeVoters(want []uint64) {
 	}
 
 	// An absent voter must neither count when the number of voters grows, nor make a stopping node shrink that number.
+	// So a learner first replaces the absent voter, however short the absence has been.
 	if len(add) != len(drop) && rc.lendVote(0) {
 		return
 	}

@@ -29,7 +29,9 @@ type leavingRecord struct {
 	IsReplaced bool `json:"replaced,omitempty"` // an empty node has taken the member's name or address
 }
 
-// beginLeaving ends the membership of the node with the given number.
+// beginLeaving ends the membership of the node with the given number. The node's record moves to m.Leaving, because a
+// group may still need its vote. Below leavingLevel, the record is deleted at once. isReplaced says that a new node has
+// taken the member's name or address.
 func (m *meta) beginLeaving(number uint64, isReplaced bool) {
 	r := *m.byNumber(number)
 	m.Nodes = slices.DeleteFunc(m.Nodes, func(o NodeRecord) bool { return o.Number == number })
@@ -99,12 +101,13 @@ func (m *meta) isFormer(number uint64) bool {
 	return m.isRemoved(number) || number < m.NextNumber && m.byNumber(number) == nil
 }
 
-// isGone reports whether a former member has also finished leaving.
+// isGone reports whether a Raft ID belongs to a former member that no longer has a record as a leaving member.
 func (m *meta) isGone(number uint64) bool {
 	return m.isFormer(number) && m.leavingRecordOf(number) == nil
 }
 
-// neverVotesAgain reports whether a node is gone, or was replaced and is not connected.
+// neverVotesAgain reports whether a node has left the cluster completely, or was replaced by a new node and is not
+// connected.
 func (ps *peers) neverVotesAgain(number uint64) bool {
 	if ps.meta.isGone(number) {
 		return true
@@ -145,8 +148,9 @@ func (ro *roster) reportLeft() {
 	ro.proposeMeta(op, func(uint64, error) { ro.isReportingLeft = false }) // after a failure, a later tick tries again
 }
 
-// mayReportLeft reports whether this node is the one to decide that r has left, and finds r in no data group and
-// without a vote in group 0. The leader of r's shard decides, or the leader of group 0 if that shard has no data.
+// mayReportLeft reports whether this node may propose to delete the record of the leaving member r. The member must be
+// in no data group, and have no vote in the metadata group (group 0). Only the leader of r's shard may propose that, or
+// the leader of group 0 if that shard has no data.
 func (ro *roster) mayReportLeft(r leavingRecord) bool {
 	id := max(r.Shard, firstShard)
 	if shard := ro.meta.group(id); shard == nil || ro.meta.isShardWithoutData(shard) {
@@ -181,6 +185,7 @@ func (ro *roster) remove(nodeID string, done func(error)) {
 		if ro.meta.isRemoved(number) && !ro.isVoterAnywhere(number) {
 			return true
 		}
+		// A node that removes itself has also left once the metadata group (group 0) has dropped it.
 		return number == ro.id.Number && ro.groups.byID(0).removed
 	}
 
@@ -206,9 +211,10 @@ func (ro *roster) remove(nodeID string, done func(error)) {
 	}
 }
 
-// mustDemoteFirst reports whether the votes of a member, which may be nil, must go before its removal, because the
-// feature level deletes the record at once. The last voter of a shard cannot be demoted. Neither can the lost members
-// of a shard without a leader, which a recovery below epochLevel needs to be removed (forcedRecovery.checkLevel).
+// mustDemoteFirst reports whether the member r, which may be nil, must be demoted before it is removed. That is
+// necessary below leavingLevel, where a removal deletes the member's record at once. There are two exceptions. The last
+// voter of a shard cannot be demoted. A shard without a leader cannot demote its lost members, but below epochLevel its
+// recovery requires their removal (forcedRecovery.checkLevel).
 func (ro *roster) mustDemoteFirst(r *NodeRecord) bool {
 	if r == nil || ro.meta.Level >= leavingLevel || ro.meta.isLastVoter(r.Number) {
 		return false

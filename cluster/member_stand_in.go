@@ -58,11 +58,12 @@ func (g *group) isPresent(number uint64) bool {
 	return g.n.leadership.isConnected(g.n.Number, number) && g.n.peers.byNumber[number].news.phase < phaseStopping
 }
 
-// lendsVotes reports whether the group has a learner, and the configuration allows loans.
+// lendsVotes reports whether the group has a learner, and is configured to promote learners in place of absent voters.
 func (g *group) lendsVotes() bool { return len(g.conf.GetLearners()) > 0 && g.n.cfg.VoteTimeout() > 0 }
 
-// lendOverdueVote lends the vote of a voter that has been silent for Config.VoteTimeout. It does not wait if the
-// quorum would end with the voters that are stopping, because they wait for only a few seconds.
+// lendOverdueVote promotes a learner in place of a voter that has been silent for Config.VoteTimeout. The timeout is
+// skipped if the quorum depends on voters that are shutting down, because they wait for only a few seconds. The result
+// reports whether such a change is possible, even if the proposal must wait for a later tick.
 func (rc *reconciler) lendOverdueVote() (isPending bool) {
 	g := rc.g
 	if !g.lendsVotes() {
@@ -74,8 +75,8 @@ func (rc *reconciler) lendOverdueVote() (isPending bool) {
 	return rc.lendVote(g.n.cfg.VoteTimeout())
 }
 
-// lendVote lends the vote of one absent voter that has been silent for the given time. It reports whether such a loan
-// is possible, even if the proposal must wait for a later tick.
+// lendVote promotes a learner, the stand-in, in place of one absent voter that has been silent for at least silenceMin.
+// It reports whether such a change is possible, even if the proposal must wait for a later tick.
 func (rc *reconciler) lendVote(silenceMin time.Duration) (isPending bool) {
 	g := rc.g
 	if !g.lendsVotes() {
@@ -99,9 +100,10 @@ func (rc *reconciler) lendVote(silenceMin time.Duration) (isPending bool) {
 	return false
 }
 
-// replaceDismissedVoter passes on the vote of a member that an operator has removed or demoted. changeVoters cannot do
-// that while a desired voter is absent, unless another desired voter is ready. The result reports whether such a
-// change is possible, even if the proposal must wait for a later tick.
+// replaceDismissedVoter promotes a learner in place of a voter that an operator has removed or demoted. If that voter
+// is this leader, the leadership is transferred first. changeVoters cannot make the change while a desired voter is
+// absent, unless another desired voter is ready. The result reports whether such a change is possible, even if the
+// proposal must wait for a later tick.
 func (rc *reconciler) replaceDismissedVoter() (isPending bool) {
 	g := rc.g
 	if !g.lendsVotes() {
@@ -202,8 +204,9 @@ func (g *group) chooseStandIn(voters []uint64, absent uint64) uint64 {
 	return best
 }
 
-// mayStandIn reports whether a learner is healthy, is going to stay, and is as durable as the voters (invariant V1).
-// Otherwise an in-memory stand-in beside durable voters would let a write be acknowledged on one disk.
+// mayStandIn reports whether a learner may vote in place of an absent voter. The learner must be healthy, have no
+// permission to shut down, and be as durable as the voters (invariant V1). Otherwise an in-memory node beside durable
+// voters would let a write be acknowledged on one disk.
 func (g *group) mayStandIn(learner uint64) bool {
 	r := g.n.meta.byNumber(learner)
 	if r == nil || r.NonVoter || !g.isPresent(learner) || !g.storesEntries(learner) {
@@ -214,7 +217,8 @@ func (g *group) mayStandIn(learner uint64) bool {
 	return !news.stopIntent.Permitted && news.durability >= g.highestDurability()
 }
 
-// highestDurability returns the strongest mode among the voters, by their last reports.
+// highestDurability returns the most durable mode of storing the log among this node and the voters, according to their
+// last reports.
 func (g *group) highestDurability() durability {
 	highest := g.n.cfg.durability()
 	for _, v := range g.conf.GetVoters() {
@@ -225,8 +229,8 @@ func (g *group) highestDurability() durability {
 	return highest
 }
 
-// keepsPlacement reports whether a vote stays in its shard, and gives no zone a majority of the voters, when the vote
-// passes between two members (invariant V1). Nodes without a zone count as one zone.
+// keepsPlacement reports whether a vote may pass between two members: both must belong to one shard, and the receiver's
+// zone must not gain a majority of the voters (invariant V1). Nodes without a zone count as one zone.
 func (m *meta) keepsPlacement(voters []uint64, from, to uint64) bool {
 	giver, taker := m.memberOrLeaving(from), m.memberOrLeaving(to)
 	if giver == nil || taker == nil || giver.Shard != taker.Shard {
@@ -241,9 +245,10 @@ func (m *meta) keepsPlacement(voters []uint64, from, to uint64) bool {
 	return hasMajority(voters) || !hasMajority(append(omitNumbers(voters, from), to))
 }
 
-// fillVacancies returns the stand-ins that raise the given voters to faultTolerantVoters, in place of absent desired
-// voters that have no vote. A handover of in-memory voters can leave so few voters (stop_vote_handover.go), and the
-// desired voters may all be dead by the time that a new machine joins.
+// fillVacancies returns the learners to promote so that the given voters grow to faultTolerantVoters. Each learner
+// stands in for a desired voter that is absent and has no vote. In-memory voters that give up their votes before they
+// stop can leave so few voters (stop_vote_handover.go), and the desired voters may all be dead by the time that a new
+// machine joins.
 func (g *group) fillVacancies(voters []uint64) (standIns []uint64) {
 	if !g.lendsVotes() {
 		return nil
@@ -260,8 +265,9 @@ func (g *group) fillVacancies(voters []uint64) (standIns []uint64) {
 	return standIns
 }
 
-// returnOneVote gives a lent vote back to a member that has returned while other desired voters are still absent.
-// An absent voter comes first, because the returned member can stand in for that voter.
+// returnOneVote promotes one desired voter that has returned while others are still absent, and demotes a node that has
+// voted in place of an absent member. It does nothing while a current voter is absent, because the returned member can
+// replace that voter instead.
 func (rc *reconciler) returnOneVote() {
 	g := rc.g
 	if !g.lendsVotes() || len(g.absentVoters()) > 0 {
@@ -283,8 +289,9 @@ func (rc *reconciler) returnOneVote() {
 	}
 }
 
-// holdsLentVote reports whether a present voter is no desired voter, and keeps its vote because a desired voter is
-// absent. That member need not be the one whose vote was lent: the stand-in would only have to be promoted again.
+// holdsLentVote reports whether a present voter is not a desired voter, and keeps its vote because some desired voter
+// is absent. It does not matter which member the voter originally replaced, because after a demotion the voter would
+// only have to be promoted again.
 func (g *group) holdsLentVote(number uint64) bool {
 	wanted := g.n.meta.wantedVoters(g.id)
 	r := g.n.meta.byNumber(number)
@@ -295,9 +302,9 @@ func (g *group) holdsLentVote(number uint64) bool {
 	return g.isPresent(number) && slices.ContainsFunc(wanted, isAbsent)
 }
 
-// loans returns the stand-ins with their absent members, for the status. No log records the pairs, because the votes
-// are interchangeable. The oldest desired voters count as the owners of the votes, and each owner without a vote is
-// paired with the oldest other voter of its shard.
+// loans pairs each absent member with its stand-in, the node that votes in its place, for the status. No log records
+// the pairs, because the votes are interchangeable. The oldest desired voters count as the owners of the votes, and
+// each owner without a vote is paired with the oldest other voter of its shard.
 func (g *group) loans() (loans []loan) {
 	m := g.n.meta
 	voters, wanted := g.conf.GetVoters(), m.wantedVoters(g.id)

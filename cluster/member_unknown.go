@@ -24,6 +24,7 @@ const unlistedTicks = 5 * pingTicks
 // the metadata is up to date.
 func (ls *lossDetector) tellUnlisted(p *peer) {
 	if ls.groups.byID(0).isCaughtUp() && ls.meta.memberOrLeaving(p.number) == nil && !ls.meta.isRemoved(p.number) {
+		// The payload is only the 4-byte group ID 0.
 		p.link.put(fUnlisted, make([]byte, 4))
 	}
 }

@@ -107,9 +107,9 @@ func (m *meta) spreadVotes(g *GroupRecord) bool {
 	return true
 }
 
-// spreadOverZones returns as many voters as it gets, chosen from eligible so that no zone has a majority. No shard
-// gains a vote beyond shardVotesMax. The voters are returned unchanged if they meet that goal, or if no choice does.
-// Nodes without a zone count as one zone.
+// spreadOverZones chooses len(voters) voters from eligible so that no zone has a majority, preferring the given voters.
+// No shard gains a vote beyond shardVotesMax. The voters are returned unchanged if they meet that goal, or if no choice
+// does. Nodes without a zone count as one zone.
 func spreadOverZones(voters []uint64, eligible []*NodeRecord, shardVotesMax func(*NodeRecord) int) []uint64 {
 	p := zonePlacement{eligible: eligible, zoneVotesMax: len(voters) / 2}
 	for _, r := range eligible {
@@ -152,7 +152,8 @@ func (p *zonePlacement) addVote(shardVotesMax func(*NodeRecord) int) bool {
 }
 
 // addVoteIn gives a vote to a node of the shard. If the zones of all candidates are full, a voter of a shard that the
-// search has not visited makes room, by passing its vote to another node of its own shard.
+// search has not visited makes room, by passing its vote to another node of its own shard. The result reports whether
+// the shard has gained a vote.
 func (p *zonePlacement) addVoteIn(shard uint32, isVisited map[uint32]bool) bool {
 	if isVisited[shard] {
 		return false

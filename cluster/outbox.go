@@ -88,7 +88,7 @@ func (g *group) reportUnreachable(number uint64) {
 	}
 }
 
-// sendForward sends a proposal to the group's leader. It returns false if it can't.
+// sendForward sends a proposal to the group's leader. It returns false if the connection is down or backlogged.
 func (o *outbox) sendForward(g *group, p *Proposal) bool {
 	to := o.peers.byNumber[g.lead]
 	if to == nil || !to.isUp() || to.link.unsentBytes > unsentBytesMax {
@@ -131,6 +131,7 @@ func (o *outbox) sendRefusal(g *group, f forwarded, why byte) {
 func (o *outbox) announceExchanges() {
 	for _, number := range o.peers.sortedNumbers {
 		if p := o.peers.byNumber[number]; p.isUp() {
+			// The payload is only the 4-byte group ID 0.
 			p.link.put(fExchanges, make([]byte, 4))
 		}
 	}
@@ -208,7 +209,7 @@ func (o *outbox) delay(g *group, p *peer, m *pb.Message) bool {
 	}
 
 	if d.since == 0 {
-		// A since of 0 would mean that no message is delayed.
+		// The time 0 would mean that no message is delayed.
 		d.since = max(o.proc.now.Mono, 1)
 		d.due = o.proc.now.Mono + delayMax
 	} else if continuesChain {
@@ -225,6 +226,7 @@ func (e groupMessage) isAwaited() bool {
 	if e.m.GetType() == pb.MsgHeartbeat {
 		return e.g.reads.roundsInFlight != 1 // a single read round in flight belongs to the new request
 	}
+	// An append is awaited until its last entry is committed.
 	return e.m.GetIndex()+uint64(len(e.m.GetEntries())) > e.g.commit
 }
 
@@ -249,8 +251,7 @@ func (g *group) mayDelay(p *peer, m *pb.Message, size int64) bool {
 	return false
 }
 
-// sendDelayed queues all messages that were held back for p on its connection. A field since of 0 means that no message
-// is held back.
+// sendDelayed queues all messages that were held back for p on its connection, if there are any.
 func (o *outbox) sendDelayed(p *peer) {
 	if !p.isUp() || p.link.delayed.since == 0 {
 		return

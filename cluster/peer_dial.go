@@ -54,8 +54,9 @@ func (d *peerDial) handshakeSucceeded() {
 // handshakeFailed records why a connection closed before its handshake completed.
 func (d *peerDial) handshakeFailed(err error) { d.failure = err }
 
-// handshakeRefused records that the peer closed a connection instead of answering the authentication message. After
-// the second refusal, a probe for version 0.1 follows at once.
+// handshakeRefused records that the peer closed a connection instead of answering the authentication message. Both
+// version 0.1 and a node of another cluster do that. After the second refusal, the handshake of version 0.1 is tried at
+// once as a probe. A peer that refuses the probe too belongs to another cluster.
 func (d *peerDial) handshakeRefused(wasProbe bool) {
 	switch {
 	case wasProbe:
@@ -68,7 +69,8 @@ func (d *peerDial) handshakeRefused(wasProbe bool) {
 	}
 }
 
-// linkClosed records the end of the outgoing connection. A connection that was up is dialled again at once.
+// linkClosed records the end of the outgoing connection. A connection that was up is dialled again at once. A
+// connection that closed during its handshake shows that the peer's port is open.
 func (d *peerDial) linkClosed(wasUp bool) {
 	d.acceptsConnections = !wasUp
 	if wasUp {

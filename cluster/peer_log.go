@@ -20,6 +20,7 @@ func (pl *peerLog) noteHandshake(a *announcement) {
 	pl.gaps = a.Gaps
 }
 
+// noteNews records, from the peer's status message, the groups in which its log may lack committed entries.
 func (pl *peerLog) noteNews(report *news) { pl.gaps = report.Gaps }
 
 // noteMayHaveLostAll records that the peer may have lost any entry up to the current term, in each of the groups.

@@ -15,8 +15,8 @@ import (
 // cross-shard client traffic, because Raft messages would have to wait behind that traffic.
 const pipesUnsentMax = 4 << 20
 
-// PipesRoom returns how many bytes the caller may pass to SendPipes for the given node now. It returns 0 if the
-// connection is down or backlogged.
+// PipesRoom returns how many bytes of cross-shard client traffic the caller may pass to SendPipes for the given node
+// now. It returns 0 if the connection is down or backlogged.
 func (n *Node) PipesRoom(to uint64) int {
 	p := n.peers.byNumber[to]
 	if p == nil || !p.isUp() {
@@ -32,6 +32,7 @@ func (n *Node) SendPipes(to uint64, data []byte) (sent bool) {
 	if p == nil || !p.isUp() {
 		return false
 	}
+	// The payload starts with the 4-byte group ID 0.
 	err := p.link.putBulk(fPipes, 4+len(data), func(b []byte) ([]byte, error) {
 		return append(append(b, 0, 0, 0, 0), data...), nil
 	})

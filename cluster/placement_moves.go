@@ -195,8 +195,8 @@ func (m *meta) undoKeptMove(number uint64) {
 	}
 }
 
-// allocateMoveNumber allocates and returns the number of a new database move. It records the first number that it
-// allocates at feature level settleLevel or higher in m.FirstKept.
+// allocateMoveNumber returns the number of a new database move. From settleLevel on, the metadata records the last move
+// of each database, and m.FirstKept is the first number that those records cover.
 func (m *meta) allocateMoveNumber() uint64 {
 	m.LastMove++
 	if m.FirstKept == 0 && m.Level >= settleLevel {
@@ -233,6 +233,7 @@ func (m *meta) applyOwnershipReport(db int, shard uint32, number uint64) error {
 	case db < 0 || db >= maxDBNumbers:
 		return fmt.Errorf("%w: there is no database %d", ErrRefused, db)
 	case v != nil && v.DB == db && v.To == shard:
+		// The report shows that the database of a pending move has arrived.
 		return m.endMove(number, true, shard)
 	case number <= m.lastMoveOf(db) || v != nil && v.DB == db:
 		return nil
@@ -252,6 +253,8 @@ func (m *meta) applyOwnershipReport(db int, shard uint32, number uint64) error {
 // advanceLastMove advances m.LastMove to a move number that a shard has reported. The metadata may have lost that move
 // in a recovery, and must not use its number again.
 func (m *meta) advanceLastMove(number uint64) {
+	// FirstKept is the first move that is recorded per database. Without it, the skipped numbers would count as moves
+	// of every database (lastMoveOf).
 	if m.FirstKept == 0 {
 		m.FirstKept = m.LastMove + 1
 	}
@@ -400,7 +403,7 @@ func (s *forcedRecovery) disownMovedDatabases(g *group) {
 func (m *meta) mayHaveLeft(db int, shard uint32, last uint64) (number uint64, mayBeElsewhere bool) {
 	// The evidence is, in this order: a finished move whose source still keeps a copy, a pending move, and the recorded
 	// place of the database.
-	for _, v := range m.Kept { // the next move has not begun
+	for _, v := range m.Kept { // while the copy is kept, no later move of the database has begun
 		if v.DB == db {
 			return v.Number, v.To != shard && last <= v.Number
 		}
@@ -410,6 +413,7 @@ func (m *meta) mayHaveLeft(db int, shard uint32, last uint64) (number uint64, ma
 		case v.DB == db && v.From == shard:
 			return v.Number, true
 		case v.DB == db && v.Number == last:
+			// The shard already knows this move, which starts at another shard.
 			return 0, false
 		}
 	}

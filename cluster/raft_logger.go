@@ -23,6 +23,7 @@ func (r raftLogger) Fatalf(f string, v ...any)   { panic(fmt.Sprintf(f, v...)) }
 func (r raftLogger) Panic(v ...any)              { panic(fmt.Sprint(v...)) }
 func (r raftLogger) Panicf(f string, v ...any)   { panic(fmt.Sprintf(f, v...)) }
 
+// infof logs at the debug level, and formats the message only if that level is enabled.
 func (r raftLogger) infof(f string, v ...any) {
 	if r.l.Enabled(context.Background(), slog.LevelDebug) {
 		r.l.Debug(fmt.Sprintf(f, v...))

@@ -60,6 +60,7 @@ func (s *forcedRecovery) applyRestOfLog(g *group) error {
 		if err := g.applyUpTo(t.Before-1, dropConfChanges); err != nil {
 			return err
 		}
+		// The remaining entries go to the callback t.Dropped instead of the state machine.
 		state := g.sm
 		g.sm = divertedMachine{state, t.Dropped}
 		defer func() { g.sm = state }()

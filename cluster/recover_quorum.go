@@ -79,8 +79,8 @@ func (s *forcedRecovery) runningMembers(replies memberReplies) (running []NodeIn
 	return running, nil
 }
 
-// noteLocations keeps the newest reported placement of the databases. A report from an older metadata epoch does not
-// count.
+// noteLocations keeps the placement of databases on shards that a member reports (info.Where), if it is the newest so
+// far. A report from an older recovery epoch of the metadata group (group 0) does not count.
 func (s *forcedRecovery) noteLocations(info NodeInfo) {
 	w := info.Where
 	if w == nil || info.Epochs[0].before(s.epochs.knownByGroup()[0]) {
@@ -171,6 +171,8 @@ func (s *forcedRecovery) groupsToRecover(running []NodeInfo, opt RecoveryOptions
 	}
 
 	for _, g := range s.groups.all {
+		// Even a group with a quorum is recovered to make a separate cluster, to drop entries, or to prefer this node's
+		// data to another node's recovery, which this node has declined.
 		isRivalData := g.id != 0 && s.id.hasDeclined()
 		isWanted := s.isCopy || s.truncates(g.id) || isRivalData
 		switch {
@@ -218,6 +220,7 @@ func (s *forcedRecovery) checkRunning(members []NodeInfo) error {
 		}
 	}
 
+	// A member of this shard must stop if it follows a recovery that this node has declined, or if entries are dropped.
 	var mustStop []string
 	for _, info := range members {
 		m := s.meta.memberOrLeaving(cmp.Or(s.meta.numberAtAddr(info.Addr), info.Number))
@@ -243,6 +246,7 @@ func (s *forcedRecovery) checkLevel(first uint32, running []NodeInfo) error {
 	}
 
 	var tooOld []string
+	// A recovery of the metadata group (group 0) raises the feature level, which all running members must support.
 	if first == 0 {
 		for _, info := range running {
 			if info.Level < epochLevel {
@@ -256,6 +260,7 @@ func (s *forcedRecovery) checkLevel(first uint32, running []NodeInfo) error {
 		return nil
 	}
 
+	// A shard alone is recovered without an epoch, so all its other members must have been removed.
 	for _, v := range s.groups.byID(first).members() {
 		if m := s.meta.byNumber(v); v != s.id.Number && m != nil {
 			tooOld = append(tooOld, m.Addr.Client())
@@ -305,6 +310,7 @@ func (s *forcedRecovery) hasMajority(group uint32, running []NodeInfo) bool {
 	for _, v := range newest.Voters {
 		// Voters that joined after this node had stopped were not asked. A leader shows that enough of them run.
 		runs := slices.Contains(up, v) || newest.HasLeader && s.meta.memberOrLeaving(v) == nil
+		// This node's own vote counts only if it has not missed a recovery of the group.
 		if runs && (v != s.id.Number || newest.Epoch == s.id.Epochs[group]) {
 			voters++
 		}
@@ -346,7 +352,8 @@ func CheckRecovery(n *Node, askAll func([]Addr) askFunc, done func(SurvivorState
 	CheckRecoveryWith(n, RecoveryOptions{}, askAll, done)
 }
 
-// CheckRecoveryWith is CheckRecovery with options.
+// CheckRecoveryWith is CheckRecovery with options. It runs askAll in the background to query the other members at their
+// current addresses, and then makes a dry run of the recovery with the stored replies.
 func CheckRecoveryWith(n *Node, opt RecoveryOptions, askAll func([]Addr) askFunc, done func(SurvivorState, error)) {
 	if n.Number == 0 {
 		done(SurvivorState{}, fmt.Errorf("%w: run the command on a node that has data", ErrNotMember))

@@ -43,8 +43,9 @@ func (v survey) isOutdated(node NodeInfo) bool {
 	return node.hasOlderMetadata(v.own) || slices.ContainsFunc(v.running, node.hasOlderMetadata)
 }
 
-// bestInformed returns the member from which the metadata should be recovered. That recovery can include the member's
-// shard, so the newest log of the shard wins. Package health makes the same choice from Status.RecoveryRank.
+// bestInformed returns the running member from which the metadata should be recovered. Among the members with the
+// newest metadata, it prefers the lowest shard, then the newest log of that shard, because the recovery can include the
+// shard, and then the lowest Raft ID. Package health makes the same choice from Status.RecoveryRank.
 // REQUIRES: this node is outdated.
 func (v survey) bestInformed() NodeInfo {
 	current := slices.DeleteFunc(slices.Clone(v.running), func(o NodeInfo) bool {
@@ -60,7 +61,8 @@ func (v survey) bestInformed() NodeInfo {
 }
 
 // outdatedMemberWithNewerLog returns the member with the newest log of this node's shard. ok reports whether any member
-// with a newer log than this node's is outdated, and so cannot be recovered before the metadata.
+// has a newer log than this node, but outdated metadata. The shard cannot be recovered from such a member until the
+// metadata has been recovered from another node.
 func (v survey) outdatedMemberWithNewerLog() (member NodeInfo, ok bool) {
 	member = v.own
 	for _, o := range v.running {
@@ -101,7 +103,8 @@ func (g GroupInfo) rank() string {
 // isAt reports whether the node is the given member, or has replaced the member at its address.
 func (i NodeInfo) isAt(r NodeRecord) bool { return i.Number == r.Number || i.Addr == r.Addr }
 
-// hasPlacement reports whether the node has a replica of the metadata, and knows of several shards.
+// hasPlacement reports whether the node has reported the placement of databases on shards (Where). It does so only if
+// it has a replica of the metadata, and knows of several shards.
 func (i NodeInfo) hasPlacement() bool { return i.Where != nil && i.Where.Applied > 0 }
 
 // hasOlderData reports whether both nodes belong to the same shard, and the node o has the later log of that shard.
@@ -144,15 +147,16 @@ func (rs *replicas) recoveryRank() string {
 	return fmt.Sprintf("%x %s %s", digest[:8], own.group(0).rank(), own.dataGroup().rank())
 }
 
-// checkShards refuses a recovery that could miss moves or members. Otherwise checkShards returns the groups to
-// recover from this node, which are some or all of the groups that lack a quorum.
+// checkShards refuses a recovery that could miss database moves or membership changes. Otherwise it returns the groups
+// to recover from this node, which are some or all of the groups that lack a quorum.
 func (s *forcedRecovery) checkShards(toRecover []*group, running []NodeInfo, opt RecoveryOptions) ([]*group, error) {
 	v := s.survey(running)
 	if found := s.obstacles(toRecover, v); len(found) > 0 && !opt.IgnoreShards {
 		return nil, found[0].refusal(opt)
 	}
 
-	// Without this exception, the waiting member would refuse for the metadata, and this node for the shard's log.
+	// If another member has a newer log of the shard but outdated metadata, only the metadata (group 0) is recovered
+	// here. Otherwise that member would refuse because of its metadata, and this node because of its log.
 	if _, ok := v.outdatedMemberWithNewerLog(); ok && toRecover[0].id == 0 && s.groups.hasShards() {
 		return toRecover[:1], nil
 	}

@@ -48,7 +48,7 @@ func (rs *replicas) ownGroupIDs() []uint32 {
 	return ids
 }
 
-// dataID returns the group that has this node's data.
+// dataID returns the ID of the group that has this node's data: its added shard, or else group 1.
 func (rs *replicas) dataID() uint32 { return max(rs.id.Shard, 1) }
 
 // hasShards reports whether a shard has been added to the cluster since its creation. A node of an added shard knows

@@ -59,6 +59,7 @@ func (f *bootstrapper) reportEmptyReplica(g *group, record *GroupRecord) {
 		return
 	}
 
+	// Seen lets the metadata refuse the report if another node is admitted meanwhile.
 	op := metaOp{Kind: "empty", NodeID: f.id.NodeID, InMemory: f.cfg.InMemory, Seen: f.meta.NextNumber}
 	f.roster.proposeMeta(op, func(uint64, error) {}) // a later tick says it again
 }
@@ -77,7 +78,7 @@ func (m *meta) noteEmptyReplica(r *NodeRecord, op metaOp) error {
 }
 
 // restartLostShards restarts a shard empty if all its members are in-memory nodes that have reported that they have no
-// data. No copy of such a shard's data can exist.
+// data. No copy of such a shard's data can exist. The member with the lowest Raft ID bootstraps the shard again.
 func (m *meta) restartLostShards() {
 	for i := range m.Groups {
 		g := &m.Groups[i]
