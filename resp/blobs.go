@@ -83,6 +83,7 @@ func encodeInBlob(c *Conn, cmd *command, db int, args [][]byte, size int) *Batch
 		b.markPostponable(&c.queue, c.id, cmd.row)
 		argsAt = b.enc.Size()
 		b.enc.Command(db, c.encodeAttributes(b, cmd, args))
+		// A change of a lock must be on disk before it takes effect.
 		if !b.large && c.srv.engine().ConcernsLock(cmd.row, args) {
 			b.enc.Sync()
 		}
@@ -105,6 +106,7 @@ func (w *writes) batchAround(blob wire.Blob, size int, encode func(b *Batch)) *B
 	}
 	b := &Batch{srv: w.srv, large: size > w.batchBytesMax}
 	b.enc.Grow(size - len(blob.Bytes()) + entryHeaderBytes)
+	// Around puts the other bytes of the batch before and after the argument, which stays at blob.Buf[From:To].
 	if b.buffer = b.enc.Around(blob.Buf, blob.From, blob.To, entryHeaderBytes, func() { encode(b) }); b.buffer == nil {
 		return nil
 	}

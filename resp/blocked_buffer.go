@@ -21,14 +21,14 @@ func (f foreignSink) BufferReply(id uint64) (engine.Reply, func(engine.Reply)) {
 }
 
 // bufferReply returns the buffer for the reply to a blocked call, or engine.Discard if no client of this node waits for
-// the call.
+// the call. moveTo passes the finished reply on to the client's writer.
 func (s *Server) bufferReply(id uint64) (buffer engine.Reply, moveTo func(client engine.Reply)) {
 	call := s.blocked.byID[id]
 	if call == nil {
 		return engine.Discard, func(engine.Reply) {}
 	}
 
-	// Take never returns a buffer to the pool, so this writer must not draw from the pool.
+	// moveTo never returns the writer's buffer to the shared pool, so the writer allocates its own (Apart).
 	served := &s.busy.unblockedReply
 	served.Writer = wire.NewWriter(s.scratch.Apart(), call.conn.out.Proto())
 	return served, served.moveTo
@@ -40,7 +40,8 @@ type unblockedReplyBuffer struct {
 	err engine.Error // the error that is the whole reply, or ""
 }
 
-// Err implements engine.Reply. The error is left to blockedCallReply, which also updates the statistics.
+// Err implements engine.Reply by storing the error instead of encoding it. moveTo later passes the error to the
+// client's writer, which also updates the statistics.
 func (b *unblockedReplyBuffer) Err(e engine.Error) { b.err = e }
 
 // moveTo hands the reply to client, which is a result of blockedCalls.unblock, and empties the buffer.

@@ -120,6 +120,7 @@ func replyLoggedCall(call *stats.LoggedCall, r engine.Reply) {
 
 type callRecord stats.LoggedCall
 
+// values lists the fields of a command log entry in the order in which nodes encode them for each other.
 func (c *callRecord) values() []any {
 	return []any{&c.ID, &c.UnixSec, &c.Value, &c.Addr, &c.Name, &c.Args}
 }
@@ -142,6 +143,7 @@ func cmdCommandlogLen(c *Conn, args [][]byte, r engine.Reply) {
 	})
 }
 
+// answerCommandlogLen returns this node's count for a COMMANDLOG LEN or SLOWLOG LEN that another node has received.
 func answerCommandlogLen(s *Server, args [][]byte) []string {
 	log, e := parseLog(args, 2)
 	if e != "" {
@@ -164,6 +166,7 @@ func cmdCommandlogReset(c *Conn, args [][]byte, r engine.Reply) {
 	c.askOthers(args, r, replyOK)
 }
 
+// answerCommandlogReset clears this node's log for a COMMANDLOG RESET or SLOWLOG RESET that another node has received.
 func answerCommandlogReset(s *Server, args [][]byte) []string {
 	if log, e := parseLog(args, 2); e == "" {
 		s.meter.logs[log].Reset()

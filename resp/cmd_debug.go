@@ -57,7 +57,7 @@ func cmdDebug(c *Conn, args [][]byte, r engine.Reply) {
 }
 
 // debugRead runs a DEBUG subcommand that reads the keyspace. row describes the subcommand, which is not in the command
-// table.
+// table. Inside EXEC, the subcommand runs directly on the engine, because the transaction's reply cannot wait.
 func debugRead(c *Conn, row *engine.Command, args [][]byte, r engine.Reply) {
 	cmd := &command{row: row, name: "debug", kind: kindRead}
 	if c.inExec {
@@ -76,9 +76,12 @@ func debugSleep(c *Conn, args [][]byte, r engine.Reply) {
 		return
 	}
 	d := time.Duration(min(f, maxTimeout.Seconds()) * float64(time.Second))
+	// A sleep is tracked like a WAIT (flow.Acks) that has only a timeout.
 	c.block(flow.Acks, &blockedCall{args: engine.CloneArgs(args)}, d)
 }
 
+// debugReload implements DEBUG RELOAD, which writes a snapshot and loads it. If c.operator returns nil, it has replied
+// with an error.
 func debugReload(c *Conn, args [][]byte, r engine.Reply) {
 	if len(args) > 2 {
 		r.Err("ERR DEBUG RELOAD takes no options in Foxtail: it always loads the snapshot that it has just written")

@@ -104,6 +104,7 @@ func cmdLatencyHistogram(c *Conn, args [][]byte, r engine.Reply) {
 		r.BulkString("histogram_usec")
 		buckets := cmd.stats.Times.ByUsec()
 		r.Map(len(buckets))
+		// Each bucket is a pair of its bound and its cumulative count.
 		for _, b := range buckets {
 			r.Int(int64(b[0]))
 			r.Int(int64(b[1]))

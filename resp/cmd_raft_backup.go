@@ -83,6 +83,7 @@ func backupOfShard(c *Conn, args [][]byte, r engine.Reply) {
 	switch {
 	case err == nil && shard == topo.ownShard():
 		cmdRaftBackup(c, rest, r)
+	// A request that another node has forwarded is not forwarded again.
 	case err != nil, c.mode == Forwarded,
 		!slices.ContainsFunc(topo.otherShards(), func(s Shard) bool { return s.Number == shard }):
 		r.Err("ERR there is no such shard")
@@ -103,8 +104,8 @@ type backupOperator interface {
 	BackedUp(agoMs int64)
 }
 
-// noteBackup implements RAFT BACKUP DONE, which records the completion of a backup that began ago milliseconds earlier.
-// If op is nil, the caller has already replied with an error.
+// noteBackup implements RAFT BACKUP DONE, which records the completion of a backup that began agoArg milliseconds
+// earlier. If op is nil, the caller has already replied with an error.
 func noteBackup(op Operator, ago []byte, r engine.Reply) {
 	agoMs, err := strconv.ParseUint(string(ago), 10, 32)
 	switch tracker, ok := op.(backupOperator); {

@@ -51,6 +51,7 @@ func (s *Server) ClusterStatus(replies [][]string) (members [][]string) {
 		return [][]string{append([]string{"id", st.NodeID, "state", "up"}, withoutPeers(parts[0])...)}
 	}
 
+	// List this shard's members, including new nodes that are not in the Raft group yet, and then the other shards.
 	g = s.topology.withAdmitted(g)
 	shards := s.topology.otherShards()
 	for i := range g.Members {
@@ -70,8 +71,8 @@ func (s *Server) ClusterStatus(replies [][]string) (members [][]string) {
 	return members
 }
 
-// shardFields returns the RAFT STATUS fields that describe a shard: its number and, if database 0 is partitioned, its
-// slots.
+// shardFields returns the RAFT STATUS fields that describe a shard: its number and, if database 0 is partitioned (Cut),
+// its slots.
 func (l *topology) shardFields(number uint32) []string {
 	fields := []string{"shard", fmt.Sprint(number)}
 	if l.placement.Cut {
@@ -179,13 +180,14 @@ const peerPrefix = "raft_peer"
 const peerDownPrefix = peerPrefix + "_down_seconds:"
 
 // mergeStatus returns the RAFT STATUS fields of the member m. It combines this node's view, the member's own report,
-// and the other nodes' observations, such as the lag that the leader sees. parts holds one NodeStatus result per node.
+// and the other nodes' observations, such as the lag that the leader sees. reports holds one NodeStatus result per
+// node.
 func mergeStatus(g *GroupStatus, m *MemberStatus, parts [][]string) []string {
 	var own, reached, unreached []string
 	linked := m.Active
 	lag := ""
 	// The member's own report shows which peers the member reaches. The other reports show whether some node is
-	// connected (linked) to the member, and the member's lag.
+	// connected to the member, and the member's lag.
 	for _, part := range parts {
 		isOwn := valueOf(part, "raft_node_id") == m.ID
 		if isOwn {
@@ -267,8 +269,8 @@ func mergeStatus(g *GroupStatus, m *MemberStatus, parts [][]string) []string {
 	return append(fields, own...)
 }
 
-// firstValueOf returns the first non-empty value of the named field in the nodes' status reports (parts), or "" if
-// there is none.
+// firstValueOf returns the first non-empty value of the named field in the nodes' status reports, or "" if there is
+// none.
 func firstValueOf(parts [][]string, name string) string {
 	for _, part := range parts {
 		if text := valueOf(part, name); text != "" {
@@ -278,8 +280,8 @@ func firstValueOf(parts [][]string, name string) string {
 	return ""
 }
 
-// downSeconds returns for how many seconds no node has been connected to the member with the given ID, according to
-// the nodes' status reports (parts). It returns "" if no node saw the connection fail.
+// downSeconds returns for how many seconds no node has been connected to the member with the given ID, according to the
+// nodes' status reports. It returns "" if no node saw the connection fail.
 func downSeconds(id string, parts [][]string) (seconds string) {
 	least := int64(math.MaxInt64)
 	for _, part := range parts {

@@ -24,7 +24,8 @@ func cmdFoxtailShards(c *Conn, _ [][]byte, r engine.Reply) {
 	})
 }
 
-// replyShard writes one shard's entry of FOXTAIL SHARDS. The views of all shards supply the progress of its moves.
+// replyShard writes one shard's entry of FOXTAIL SHARDS. The summaries of all shards supply the progress of the shard's
+// moves. Slots are listed only if database 0 is partitioned (Cut).
 func (l *topology) replyShard(v *shardView, all []shardView, r engine.Reply) {
 	r.Map(9)
 	r.BulkString("shard")
@@ -106,6 +107,7 @@ func groupMoves(moves []balance.Move) (groups []moveGroup) {
 }
 
 // isContinuedBy reports whether m moves the block of slots that follows the group's last one, between the same shards.
+// The slot blocks of database 0 are numbered like databases, from engine.PartsFrom on.
 func (g moveGroup) isContinuedBy(m balance.Move) bool {
 	isNextPart := m.DB > engine.PartsFrom && g.last == m.DB-1
 	return isNextPart && g.From == m.From && g.To == m.To
@@ -116,7 +118,7 @@ func (g moveGroup) String() string {
 }
 
 // dataName returns the display name, such as "database 3" or "slots 0-255", for a database or for the slot blocks of
-// database 0 numbered first to last.
+// database 0 numbered first to last. The numbers of slot blocks start at engine.PartsFrom.
 func dataName(first, last int) string {
 	if first < engine.PartsFrom {
 		return fmt.Sprint("database ", first)
@@ -127,7 +129,7 @@ func dataName(first, last int) string {
 }
 
 // dataNames returns the names of the databases and slot ranges with the given sorted numbers. Adjacent slot ranges get
-// one name.
+// one name. The numbers of slot ranges start at engine.PartsFrom.
 func dataNames(numbers []int) (names []string) {
 	first := 0
 	for i, number := range numbers {
@@ -270,7 +272,8 @@ func (l *topology) slotRangesToMove(text string, to uint32) (parts []int, e engi
 	return parts, ""
 }
 
-// includesDB reports whether number is the database db itself, or one of its slot blocks.
+// includesDB reports whether number is the database db itself, or one of its slot blocks. Only database 0 has slot
+// blocks, whose numbers start at engine.PartsFrom.
 func includesDB(db, number int) bool { return number == db || db == 0 && number >= engine.PartsFrom }
 
 // errSilentShard returns the refusal of a command that needs the sizes of a shard's databases.
@@ -360,6 +363,7 @@ type nodeRecord struct {
 	isPartitioned  int // 1 if database 0 is partitioned in the node's state
 }
 
+// values lists the record's fields in wire order. AddedInt marks a field that nodes of older versions omit.
 func (n *nodeRecord) values() []any {
 	return []any{&n.number, &n.shard, &n.leads, &n.commandsPerSec, &n.uptimeSec,
 		peerrecord.AddedInt{Value: &n.isPartitioned}}
@@ -367,6 +371,7 @@ func (n *nodeRecord) values() []any {
 
 type databaseRecord engine.DBStats
 
+// values lists the record's fields in wire order. AddedInt marks a field that nodes of older versions omit.
 func (d *databaseRecord) values() []any {
 	return []any{&d.DB, &d.Keys, &d.Bytes, &d.Expires, &d.AvgTTLMs, peerrecord.AddedInt{Value: &d.SubExpiry}}
 }
@@ -377,6 +382,7 @@ type indexedRecord struct {
 	indexBytes int
 }
 
+// values lists the record's fields in wire order. AddedInt marks a field that nodes of older versions omit.
 func (d *indexedRecord) values() []any {
 	return append(d.databaseRecord.values(), peerrecord.AddedInt{Value: &d.indexBytes})
 }
@@ -411,7 +417,7 @@ func answerShards(s *Server, _ [][]byte) []string {
 	return texts
 }
 
-// askShards collects the statistics of all nodes, and calls end with one summary per shard.
+// askShards collects the statistics of all nodes, and calls onSummaries with one summary per shard.
 func (c *Conn) askShards(r engine.Reply, end func(r engine.Reply, list []shardView)) {
 	c.askOthers([][]byte{[]byte("FOXTAIL"), []byte("SHARDS")}, r, func(r engine.Reply, replies [][]string) {
 		end(r, c.srv.topology.viewShards(append(replies, answerShards(c.srv, nil))))

@@ -152,6 +152,7 @@ func waitForAcks(c *Conn, w *acksWanted, timeoutMs []byte, r engine.Reply) {
 		return
 	}
 
+	// The client's writes are at or before the latest entry that the engine has begun to apply.
 	w.index, w.term = s.engine().Begun(), st.dataGroup().LastTerm
 	if !mayBlock || s.acks.hasEnoughCopies(w, st) {
 		s.acks.reply(w, st, r)
@@ -290,7 +291,7 @@ func (a *acks) turn(now time.Duration) turn.Wake {
 	asks := false
 	wake := turn.Never
 	for _, call := range slices.Clone(a.waiting) {
-		// until is 0 for a call without a timeout, and acksWanted is nil for a call other than WAIT or WAITAOF.
+		// deadline is 0 for a call without a timeout, and acksWanted is nil for a call other than WAIT or WAITAOF.
 		switch {
 		case call.until != 0 && now >= call.until, call.acksWanted != nil && a.hasEnoughCopies(call.acksWanted, &st):
 			call.finish("")
@@ -312,13 +313,14 @@ func (a *acks) turn(now time.Duration) turn.Wake {
 	return turn.Each(min(wake, a.nextPollAt))
 }
 
-// onLogEndRequest answers another node's poll with the end of this node's log. asking is the encoded number of the
-// polling node.
+// onLogEndRequest answers another node's poll with the end of this node's log. requester is the encoded number of the
+// polling node. The answer is broadcast, and repeats that number so that the other nodes can ignore it.
 func (a *acks) onLogEndRequest(asking []byte) error {
 	if len(asking) != 8 {
 		return errTruncated
 	}
 	st := a.replica.Status()
+	// A node without a number is not a member yet.
 	if st.Number == 0 {
 		return nil
 	}
