@@ -110,9 +110,10 @@ func (c *checkpoints) watchMachine() {
 	}
 }
 
-// beforeEntry is called before the state machine executes e. It freezes the state as a checkpoint if a snapshot may be
-// needed while e is executing. While a member lags, one checkpoint is kept for many entries, so that a large value is
-// not copied for each of them.
+// beforeEntry is called before the state machine executes e. It freezes the state as a checkpoint if a snapshot has
+// been requested (wantedIndex), or may be needed while e is executing: e may wait for the commit of a later entry, and
+// that commit may depend on a lagging member that needs a snapshot. While a member lags, one checkpoint is kept for
+// many entries, so that a large value is not copied for each of them.
 func (c *checkpoints) beforeEntry(e *Entry) {
 	g := c.g
 	c.lastBegunIndex = e.Index
@@ -145,8 +146,7 @@ func (c *checkpoints) beforeEntry(e *Entry) {
 	}
 }
 
-// take replaces the checkpoint with the state just before entry e, and keeps it for at least the given number of
-// ticks.
+// take replaces the checkpoint with the state just before entry e. The new checkpoint expires after lifetimeTicks.
 func (c *checkpoints) take(e *Entry, ticks int) {
 	c.drop()
 	term, err := c.g.storage.Term(e.Index - 1)
@@ -218,8 +218,9 @@ func (c *checkpoints) compactableIndex(index uint64) uint64 {
 	return min(index, c.newestSnapshotIndex())
 }
 
-// tick drops an expired checkpoint. On an in-memory node with peers, it also updates the lag thresholds, and reports
-// the end of this node's log to the other members.
+// tick drops an expired checkpoint. On an in-memory node with peers, tick also updates the thresholds beyond which a
+// lagging member may need a snapshot. The other members compute such thresholds too, so tick sends them the end of this
+// node's log (its high-water mark).
 func (c *checkpoints) tick() {
 	g := c.g
 	c.inspectedBytes = 0
@@ -244,7 +245,8 @@ func (c *checkpoints) tick() {
 	}
 }
 
-// membersChanged assumes that a member lags, because a new member has not reported how far its log reaches.
+// membersChanged resets the log index beyond which a member may need a snapshot. A new member has not reported how far
+// its log reaches, and so must be assumed to lag.
 func (c *checkpoints) membersChanged() { c.lagIndex = 0 }
 
 // measureLag computes lagIndex and lagBytes, the thresholds beyond which the slowest member may need a snapshot. It

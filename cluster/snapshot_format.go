@@ -80,7 +80,7 @@ func (s groupSnapshot) WriteTo(w io.Writer) (written int64, err error) {
 		put(u.data)
 	}
 
-	// A snapshot view without a virtual file is serialized only once, so the unfinished batches can be released now.
+	// A frozen state is serialized only once unless a virtual file reads it, so the batches can be released now.
 	// They would otherwise stay in memory until the end of the snapshot, even after their values were overwritten.
 	if c, ok := w.(viewProgressWriter); ok && c.view.file == nil {
 		clear(s.partialBatches)
@@ -143,7 +143,8 @@ type restoredState struct {
 	commit         func() // switches the state machine
 }
 
-// readState builds a state from the contents of a snapshot.
+// readState decodes the contents of a snapshot into a new state, which sm does not use until the caller calls s.commit.
+// path only names the snapshot in errors.
 func readState(r io.Reader, path string, sm StateMachine) (s restoredState, err error) {
 	if s.lastMs, s.partialBatches, err = readStateStart(r, path); err != nil {
 		return s, err

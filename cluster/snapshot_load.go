@@ -45,7 +45,8 @@ type snapshotLoader struct {
 	wipedTerm   uint64 // the term whose leader may assume that this node still has the discarded log; 0: none
 }
 
-// reset forgets a snapshot that was meant for the previous log. wipedLogEnd must outlive the log (R4).
+// reset forgets a received snapshot when the group's log is replaced. wipedLogEnd stays, because the end of a discarded
+// log must still restrict this node's vote (invariant R4).
 func (l *snapshotLoader) reset() { l.prepared = nil }
 
 // preparedSnapshot is a snapshot that has been received completely, and is not installed yet.
@@ -170,7 +171,8 @@ func (l *snapshotLoader) loadIfDue() {
 	})
 }
 
-// tick starts a load that has had to wait, and forgets the positions that the log has passed.
+// tick starts to load a received snapshot that has waited for memory. It forgets the end of a discarded log once the
+// new log has reached that position, and forgets a received snapshot whose entries are already applied.
 func (l *snapshotLoader) tick() {
 	l.loadIfDue()
 	if !l.g.logEnd().Less(l.wipedLogEnd) {
@@ -189,7 +191,8 @@ func (g *group) hasUnwrittenEntries() bool {
 	})
 }
 
-// needsNoSnapshot reports whether raft would refuse a leader's snapshot, or use the log in its place.
+// needsNoSnapshot reports whether raft would not install the snapshot that m announces. Raft refuses a snapshot that is
+// outdated or does not list this node, and needs none if the log already has the snapshot's last entry.
 func (l *snapshotLoader) needsNoSnapshot(m *pb.Message) bool {
 	g := l.g
 	meta := m.GetSnapshot().GetMetadata()
@@ -210,7 +213,7 @@ func (l *snapshotLoader) wipeFor(m *pb.Message) bool {
 	}
 
 	followsSender := g.term == m.GetTerm() && g.role == raft.StateFollower
-	// Only the end of the written log is remembered in wipedLogEnd, so unwritten entries would escape R4.
+	// The discarded entries must still restrict this node's vote (R4), but wipedLogEnd covers only written entries.
 	if !followsSender || g.snapshots.isTaking || g.hasUnwrittenEntries() {
 		return false
 	}

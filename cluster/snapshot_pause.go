@@ -22,8 +22,9 @@ type snapshotPauses struct {
 	isRequested  atomic.Bool
 }
 
-// considerSnapshotPause asks a snapshot to pause if clients are writing, unless the memory bound or a waiting peer
-// comes first.
+// considerSnapshotPause asks the snapshot that is being written from v to pause if clients are writing, so that the
+// log's fsyncs get the disk. The snapshot does not pause if it keeps too many overwritten values in memory, or if a
+// peer waits for it.
 func (b *backpressure) considerSnapshotPause(v *view, spareMemory MemoryBudget) {
 	g := b.g
 	hasWrites := g.catchUp.appliedBytes > v.pauses.appliedBytes

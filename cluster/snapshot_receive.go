@@ -141,6 +141,7 @@ func (r *snapshotReceiver) queueChunk(in *incomingSnapshot, off int64, b []byte)
 }
 
 // write passes the queued chunks to the sink in the background. New chunks gather in the spare buffer meanwhile.
+// Writing waits while this node's discarded data still occupies the memory that the snapshot needs.
 func (r *snapshotReceiver) write(in *incomingSnapshot) {
 	g := r.g
 	if in.isSinkInUse || len(in.queue) == 0 || g.snapshotLoader.holdsOldState() {

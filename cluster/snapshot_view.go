@@ -83,7 +83,7 @@ func (vs *frozenViews) open(batches []partialBatch) (*view, error) {
 	return v, nil
 }
 
-// openForCheck is like open, for a consistency check of the applied state.
+// openForCheck takes a copy-on-write image of the group's applied state, to be hashed for a consistency check.
 func (vs *frozenViews) openForCheck() (*view, error) {
 	v, err := vs.open(vs.g.partialBatches)
 	if err != nil {
@@ -93,7 +93,8 @@ func (vs *frozenViews) openForCheck() (*view, error) {
 	return v, nil
 }
 
-// keep tracks the memory of a state that the caller of Serving.KeepView has frozen.
+// keep tracks the memory of a state that the caller of Serving.KeepView has frozen for an export, such as SAVE. giveUp,
+// which may be nil, is called if the export is aborted for retaining too much memory.
 func (vs *frozenViews) keep(state Measured, giveUp func()) *view {
 	g := vs.g
 	v := &view{Snapshot: state, g: g, measured: state, isExport: true, giveUp: giveUp, attempt: &copyAttempt{}}
@@ -199,7 +200,8 @@ func (v *view) observeProgress() {
 	v.observedBytes = written
 }
 
-// measureOverrun returns the bytes of entries that were applied since the view exceeded its budget.
+// measureOverrun returns the bytes of log entries that were applied since this frozen state exceeded its memory budget.
+// The first call with isOverBudget starts the count, and a call without isOverBudget resets the count.
 func (v *view) measureOverrun(isOverBudget bool) int64 {
 	if !isOverBudget {
 		v.overBudgetAtBytes = 0
@@ -212,7 +214,8 @@ func (v *view) measureOverrun(isOverBudget bool) int64 {
 }
 
 // throttleRequest returns the request to throttle writes that applies if this frozen state retains too much memory.
-// isAdvancing reports whether the state's reader is making progress.
+// isAdvancing reports whether the state's reader is making progress. The request names the kind of reader (cause), and
+// the member for whose sake writes would wait.
 func (v *view) throttleRequest() (d throttleRequest, isAdvancing bool) {
 	g := v.g
 	b := &g.backpressure
@@ -253,14 +256,15 @@ func (g *group) chargedMemberOf(file *viewFile) (member uint64, cause throttleCa
 	return member, cause
 }
 
-// compareWithBudget checks the memory that a frozen state retains. isAboveThreshold means that the memory exceeds
-// bytesBeforeThrottling, and isOverBudget that it exceeds the whole budget.
+// compareWithBudget checks the memory that a frozen state retains beyond the free memory. isAboveThreshold means that
+// the state retains enough for writes to be throttled, and isOverBudget that the state exceeds its whole budget.
 func (v *view) compareWithBudget(spare MemoryBudget) (isAboveThreshold, isOverBudget bool) {
 	g := v.g
 	used, budget := v.retained()-spare.Free, g.backpressure.viewBudget(spare)
 	isAboveThreshold = used > bytesBeforeThrottling(budget, v.doneFraction())
 	isOverBudget = used > budget
-	// While the file is only offered, no follower accounts for the later entries.
+	// The log entries after a snapshot take memory too. Until a transfer takes the snapshot's file, they count as no
+	// follower's lag, so they are checked here.
 	if f := v.file; f != nil && f == g.snapshots.offeredFile && !spare.Unlimited {
 		used, budget = g.catchUp.bytesAfter(f.info.Index), g.catchUp.logBudget()
 		isAboveThreshold = isAboveThreshold || used > bytesBeforeThrottling(budget, v.doneFraction())
@@ -336,7 +340,8 @@ func (yield yieldWriter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// encode serializes the frozen state to a writer, in the format of a snapshot file.
+// encode serializes the frozen state to a writer, in the format of a snapshot file. A state that is not Measured can be
+// serialized only once, so the bytes that measure has saved are written instead.
 func (f *viewFile) encode(to io.Writer) (err error) {
 	w := wal.NewSnapEncoder(to, f.info.Group, f.info.Term, f.info.Index, f.info.Conf, f.salt)
 	if _, err = w.Write(f.header); err != nil {
@@ -353,7 +358,8 @@ func (f *viewFile) encode(to io.Writer) (err error) {
 	return w.Close()
 }
 
-// measure encodes the frozen state once to count its bytes, and returns the size of the snapshot file.
+// measure encodes the frozen state once to count its bytes, and returns the size of the snapshot file. A state that is
+// not Measured cannot be encoded again, so its bytes are saved in f.encodedState.
 func (f *viewFile) measure() (size int64, err error) {
 	var whole bytes.Buffer
 	to := io.Discard

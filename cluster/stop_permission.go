@@ -40,7 +40,8 @@ type stopHolders struct {
 var errOtherStopRequest = errors.New("another node has asked at the same time")
 
 // changeStopHolders applies a metadata operation with which a node acquires ("stop") or gives back ("stay") the
-// permission to shut down.
+// permission to shut down. The operation fails if the list of holders has changed since the node checked it (op.Seen),
+// so that two stopping nodes never count on each other.
 func (m *meta) changeStopHolders(op metaOp) error {
 	r := m.byID(op.NodeID)
 	holders := &m.StopHolders
@@ -124,9 +125,10 @@ func (s *stopPermission) beginRequest() { s.askedTick = s.proc.ticks }
 // MayStop reports whether this node can shut down now, after PrepareStop. StopObstacle gives the reason.
 func (n *Node) MayStop() bool { return n.Serving().StopObstacle() == nil }
 
-// StopObstacle returns the reason why this node should not shut down yet, after PrepareStop, or nil. The answer is that
-// of AskToStop with withAll, but reserves no permission. An in-memory node also waits until it has handed over a vote
-// that the others need (stop_vote_handover.go).
+// StopObstacle returns the reason why this node should not shut down yet, after PrepareStop, or nil. The node waits
+// while a group needs it for a quorum, unless that whole group is stopping. Unlike AskToStop, StopObstacle reserves no
+// permission. An in-memory node also waits until it has handed over a vote that the others need
+// (stop_vote_handover.go).
 func (s Serving) StopObstacle() error {
 	if slices.ContainsFunc(s.n.groups.all, (*group).mustHandOverVote) {
 		return errors.New("this in-memory node is handing over its vote")
@@ -185,7 +187,8 @@ func (s *stopPermission) isHolder(number uint64) bool {
 }
 
 // decide evaluates this node's request to shut down. It returns nil if the node may stop without a permission recorded
-// in the cluster metadata, and otherwise the reason to wait. If only that record is missing, decide proposes it.
+// in the cluster metadata, and otherwise the reason to wait. If only that record is missing, decide proposes it. If the
+// metadata's log cannot record permissions, decide instead waits one election timeout to hear of competing requests.
 func (s *stopPermission) decide() error {
 	protected := s.groupsToProtect(s.withAll)
 	if len(protected) == 0 {
@@ -237,8 +240,8 @@ func (s *stopPermission) propose(kind string, done func(error)) {
 	})
 }
 
-// checkQuorums returns the reason why one of the groups needs this node, or nil. usesLog says that the other nodes'
-// requests do not count until they have their permission.
+// checkQuorums returns the reason why one of the groups needs this node for its quorum, or nil. usesMetaLog says that
+// the cluster metadata records the permissions to stop, so that a peer that has only asked still counts as running.
 func (s *stopPermission) checkQuorums(groups []*group, usesLog bool) error {
 	for _, g := range groups {
 		if err := s.checkQuorum(g, usesLog); err != nil {
@@ -251,7 +254,7 @@ func (s *stopPermission) checkQuorums(groups []*group, usesLog bool) error {
 // groupsToProtect returns the groups for whose sake this node's shutdown should wait, because waiting can preserve
 // their quorum or their data. Waiting cannot help a group of one or two voters, unless more members are about to be
 // promoted, as after a recovery. Once the quorum is lost, only an in-memory node waits, because it may have the only
-// copy of the data. withAll is the argument of AskToStop.
+// copy of the data. If withAll is set, a group whose running members are all about to stop is omitted.
 func (s *stopPermission) groupsToProtect(withAll bool) (list []*group) {
 	mayBeOnlyCopy := s.cfg.InMemory && !s.meta.isFormer(s.id.Number)
 	for _, g := range s.groups.all {
@@ -270,8 +273,9 @@ func (s *stopPermission) groupsToProtect(withAll bool) (list []*group) {
 	return list
 }
 
-// hasLostQuorum reports whether a group was recovered elsewhere, or has had no leader for long. If a majority is
-// connected, it may just have come back, so only the time since the request counts.
+// hasLostQuorum reports whether a disaster recovery on another node has suspended this replica of g, or g has had no
+// leader for lostQuorumTimeouts election timeouts. A connected majority may just have come back, so in that case only
+// the time since this node asked to stop counts.
 func (s *stopPermission) hasLostQuorum(g *group) bool {
 	since := s.leaderTicks[g.id]
 	if g.isMajorityUp(g.conf.GetVoters()) {
@@ -316,7 +320,8 @@ func (s *stopPermission) isRunning(p *peer) bool {
 }
 
 // checkQuorum returns an error unless g keeps a quorum without this node, counting only voters that are healthy, not
-// about to stop, and connected to one of them.
+// about to stop, and connected to one of them. usesMetaLog says that the cluster metadata records the permissions to
+// stop.
 func (s *stopPermission) checkQuorum(g *group, usesLog bool) error {
 	voters := g.conf.GetVoters()
 	switch {

@@ -16,7 +16,8 @@ import "slices"
 const voteHandoverWaitTicks = 20
 
 // mustAskForDemotion reports whether this stopping in-memory node must ask to be demoted, so that its groups keep a
-// quorum after it has exited.
+// quorum after it has exited. If other voters are still starting, the node first gives them voteHandoverWaitTicks to
+// become ready.
 func (r *readiness) mustAskForDemotion() bool {
 	if !r.isPreparingStop || !r.cfg.InMemory || r.proc.ticks <= r.prepareStopTick+1 {
 		return false
@@ -78,9 +79,9 @@ func (r *readiness) isHandingOverVote(number uint64) bool {
 }
 
 // wantedVoters returns the voters that the group should have now. These are normally the desired voters in the cluster
-// metadata. If one of them or a stand-in has asked to be demoted because it is stopping, the result is the remaining
-// desired voters and stand-ins that are connected and caught up. If none remains, it is one other member that is caught
-// up.
+// metadata. If a desired or current voter has asked to be demoted because it is stopping, the result is the remaining
+// desired voters and stand-ins (learners promoted for an absent voter) that are connected and caught up. If none
+// remains, the result is one other member that is caught up.
 func (g *group) wantedVoters() []uint64 {
 	want := g.n.meta.wantedVoters(g.id)
 	isYielding := g.n.readiness.isHandingOverVote

@@ -80,8 +80,8 @@ func tryLoadSnapshot(fsys wal.FS, file string, sm StateMachine) error {
 	return err
 }
 
-// readIdentity fills in d from the node's stored identity, meta. If the identity lists no other members, their
-// addresses and the cluster ID are read from the members file.
+// readIdentity fills in d from the node's stored identity, a version byte followed by JSON. If the identity lists no
+// other members, their addresses and the cluster ID are read from the members file.
 func (d *Directory) readIdentity(meta []byte) error {
 	var id identity
 	if len(meta) > 0 && meta[0] == identityVersion {

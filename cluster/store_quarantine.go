@@ -47,8 +47,8 @@ func (e *DivergedError) Error() string {
 		e.Group, e.Index, who)
 }
 
-// quarantine stops this node, and writes down that it must not start again from its
-// directory: its state is wrong.
+// quarantine stops this node because its data or log has diverged from the cluster's. The reason is saved in the node's
+// identity, so that the node does not serve that data after a restart.
 func (st *store) quarantine(e *DivergedError) {
 	if !e.Replaced { // a node with a replaced history needs no operator, and quarantineLog says what it does
 		st.cfg.Log.Error("this node is quarantined because its state has diverged; "+
@@ -178,7 +178,8 @@ func (st *store) deleteDirectory(dir string, names []string) {
 // still exist.
 const quarantineCheckTicks = 200
 
-// pruneQuarantinedLogs forgets the logs whose directories were removed, and deletes obsolete logs.
+// pruneQuarantinedLogs maintains the list of this node's former logs that were moved to backup directories. It forgets
+// the logs whose directories were removed, and deletes the logs that hold nothing that the cluster lacks (Obsolete).
 func (st *store) pruneQuarantinedLogs() {
 	var left []QuarantinedLog
 	for _, a := range *st.quarantinedLogs {

@@ -58,8 +58,9 @@ type chore struct {
 // requests during the disk write. Copying this much data takes far longer than switching goroutines.
 const overlapBytes = 512 << 10
 
-// persist writes the updates of all groups with one append and one sync. It reports whether a Write has ended that may
-// have left more work.
+// persist starts the next write to the log, unless one is running or a full disk is not due for a retry. A queued
+// maintenance write, such as a compaction, goes first. Otherwise persist writes the Raft updates of all groups with one
+// append and at most one fsync. It reports whether a write has ended, which may have left more work.
 func (w *writer) persist() (wrote bool, err error) {
 	if w.postponedTurn == w.proc.turn {
 		return false, nil
@@ -96,7 +97,8 @@ func (w *writer) persist() (wrote bool, err error) {
 	return w.startWrite(w.store.log.StartWrite(w.updates, sync))
 }
 
-// addChore queues a write that runs between the appends to the log.
+// addChore queues a log write other than an append, such as a compaction, to run between the appends. start returns nil
+// if the write has become unnecessary. done gets the result, unless an error stops the node.
 func (w *writer) addChore(start func() *wal.Write, done func(error)) {
 	w.chores = append(w.chores, chore{start, done})
 }
@@ -118,8 +120,9 @@ func (w *writer) startChore() (wrote bool, err error) {
 	return w.startWrite(write)
 }
 
-// startWrite starts a log write, on the event loop or in the background, and reports whether the write has already
-// finished.
+// startWrite starts a log write, and reports whether the write has already finished. The write runs in the background
+// if it is large, or if its fsync would be slow or would delay reads and forwarded writes. Otherwise the event loop
+// waits for the write, through Config.Inline if that is set, which stops waiting when the disk stalls.
 func (w *writer) startWrite(write *wal.Write) (ended bool, err error) {
 	w.write = write
 	if !write.NeedsDisk() {
@@ -175,7 +178,7 @@ func (w *writer) endWrite() error {
 	if err := w.deliverResult(); err != nil {
 		return err
 	}
-	if w.cfg.Sync == EverySec && w.write.Bytes() >= overlapBytes { // each tick may find such a Write under way
+	if w.cfg.Sync == EverySec && w.write.Bytes() >= overlapBytes { // large writes may keep every tick from syncing
 		w.syncPeriodically()
 	}
 	w.runAfterWriteFuncs()
@@ -183,7 +186,7 @@ func (w *writer) endWrite() error {
 }
 
 // deliverResult passes the result of the completed log write to the groups or the callback that waited for it. It
-// returns only errors that stop the node.
+// returns only errors that stop the node. A write without a callback is an append of Raft updates.
 func (w *writer) deliverResult() error {
 	err := w.write.Finish()
 	done := w.chore.done
@@ -254,8 +257,8 @@ func (w *writer) gatherUpdates() (sync bool) {
 	return sync
 }
 
-// updatesAppended is called after a successful log append. It moves each group's written requests from appends to
-// appended, where they wait for their responses to be delivered.
+// updatesAppended is called after a successful log append. It moves each group's written MsgStorageAppend requests to
+// the list in which they wait for their responses to be delivered.
 func (w *writer) updatesAppended() {
 	if w.store.log.Unsynced() {
 		w.noteUnsynced()
@@ -295,7 +298,7 @@ func (w *writer) deliverStoredResponses() error {
 	for _, g := range w.groups.all {
 		for i, m := range g.appended {
 			g.appended[i] = nil
-			if g.singleNodePath.isOn { // it has entries only
+			if g.singleNodePath.isOn { // raft is bypassed, so m has no responses, and its entries commit now
 				g.singleNodePath.commitOrRecycle(m)
 			} else if err := g.onAppendStored(m); err != nil {
 				return err
@@ -314,8 +317,9 @@ func (g *group) lastWrittenIndex() uint64 {
 
 // toLogUpdate converts a MsgStorageAppend into a log update, and reports whether the update must be synced before the
 // responses are sent. Votes, new terms, snapshots, membership changes and entries selected by Config.MustSync always
-// need a sync. With appendfsync everysec or no, other data entries normally do not. A commit index needs no sync, and
-// a message that carries only responses has nothing to write.
+// need a sync. With appendfsync everysec or no, other data entries normally do not. A commit index needs no sync, and a
+// message that carries only responses has nothing to write. Late entries, which were committed long before this
+// follower received them, are always synced. hardState provides the memory for u.HardState.
 func (g *group) toLogUpdate(m *pb.Message, hardState *pb.HardState) (u wal.Update, mustSync bool) {
 	u.Group = g.id
 	u.Entries = m.GetEntries()
@@ -395,7 +399,8 @@ func (w *writer) removeSegments() {
 	})
 }
 
-// removeFiles removes the log's retired segments, and other files, in the background.
+// removeFiles deletes the log's obsolete segment files and calls removeOthers, both in the background. It then passes
+// their errors to done.
 func (w *writer) removeFiles(others func() error, done func(error)) {
 	var err error
 	log := w.store.log

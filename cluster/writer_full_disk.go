@@ -70,7 +70,8 @@ func (w *writer) dropSingleNodeEntries() {
 }
 
 // hasLeaderGeneratedEntry reports whether m contains an entry that the leader generated itself and would not propose
-// again: a marker of possible data loss (log_gap.go), or a raise of the feature level.
+// again: a marker of possible data loss (log_gap.go), or a raise of the feature level. Such an entry has data, but no
+// proposing process (incarnation 0). An entry that cannot be decoded counts too.
 func hasLeaderGeneratedEntry(m *pb.Message) bool {
 	return slices.ContainsFunc(m.Entries, func(e *pb.Entry) bool {
 		h, data, err := decodeEntry(e.GetData())
@@ -78,7 +79,7 @@ func hasLeaderGeneratedEntry(m *pb.Message) bool {
 	})
 }
 
-// hasRoom reports whether the disk of a member is not known to be full.
+// hasRoom reports whether the disk of a member is not known to be full. A number that is no peer's means this node.
 func (w *writer) hasRoom(number uint64) bool {
 	if p := w.peers.byNumber[number]; p != nil {
 		return !p.disk.noSpace
@@ -92,7 +93,8 @@ func (w *writer) refusesWrites(g *group) bool {
 	return w.noSpace || w.peers.anyDiskIsFull && !g.hasQuorumOf(w.hasRoom)
 }
 
-// refusesProposal reports whether full disks keep a proposal out of the log.
+// refusesProposal reports whether full disks keep a proposal out of the log. unblocks marks a proposal that releases a
+// blocked operation (Proposal.Unblocks). Such a proposal may use the log's reserved space, unlike ordinary writes.
 func (w *writer) refusesProposal(g *group, unblocks bool) bool {
 	if !unblocks {
 		return w.refusesWrites(g)
@@ -161,7 +163,7 @@ func (n *Node) Overdue(unixMs int64) (upToMs int64, isFull bool) {
 	}
 	upToMs = unixMs - n.clocks.aheadMs
 	if g := n.groups.byID(n.DataGroup()); g == nil || !w.isExhausted && g.hasQuorumOf(canWrite) {
-		upToMs -= int64(n.cfg.HoldMs) // the entry may be on its way
+		upToMs -= int64(n.cfg.HoldMs) // a quorum still has space for that entry, so allow time for its commit
 	}
 	return upToMs, isFull
 }

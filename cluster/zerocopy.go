@@ -30,8 +30,8 @@ func unclearedBytes(size int) []byte {
 	return unsafe.Slice(unsafe.StringData(b.String()), size)[:0]
 }
 
-// entryAround writes a header in front of the last size bytes of buf, and returns the entry. The result is nil if buf
-// has no room for the header.
+// entryAround turns the last dataBytes of buf into a log entry without copying them, by writing the header h in front
+// of them. A fragment has a longer header. The result is nil if buf has no room for the header.
 func entryAround(buf []byte, size int, h entryHeader) []byte {
 	at := len(buf) - size - entryHeaderMin
 	if h.fragment.totalBytes != 0 {
@@ -55,7 +55,8 @@ func (p *Proposal) takeBuffer() []byte {
 	return p.Buffer
 }
 
-// markImmutable sets Entry.Immutable for the entries that a group is about to apply.
+// markImmutable sets Entry.Immutable for each large entry that is about to be applied, if the entry has a buffer of its
+// own that is never overwritten. The state machine may then keep the data without a copy.
 func (g *group) markImmutable() {
 	for i := range g.entriesToApply {
 		switch e := &g.entriesToApply[i]; {
@@ -64,7 +65,7 @@ func (g *group) markImmutable() {
 		case e.Own != nil && e.Own.Buffer != nil && &e.Own.Data[0] == &e.Data[0]:
 			// The data is still in the buffer of this node's proposal, which the proposer never changes.
 			e.Immutable = true
-		default: // the log reads older entries from the disk, several into one buffer
+		default: // entries from before this process started are read from the disk, several into one buffer
 			mayBeReused := g.singleNodePath.isOn && g.n.cfg.InMemory && len(e.Data) <= g.n.cfg.ReuseMax
 			e.Immutable = e.Index > g.highWaterMarkAtStart.end.Index && !mayBeReused
 		}
@@ -108,8 +109,8 @@ func (t *placeholders) hasRoom(rn *raft.RawNode, cfg *Config, size int) bool {
 	return t.bytes+size <= limit
 }
 
-// forgetAcknowledged stops counting entries against the limit on placeholders once they are committed and every
-// follower in StateReplicate has acknowledged them.
+// forgetAcknowledged reduces t.bytes, the size of the large entries that raft's flow control has seen only as small
+// placeholders. An entry stops counting once it is committed and every follower in StateReplicate has acknowledged it.
 func (t *placeholders) forgetAcknowledged(rn *raft.RawNode) {
 	status := rn.BasicStatus()
 	acked := status.GetCommit()
@@ -126,8 +127,9 @@ func (t *placeholders) forgetAcknowledged(rn *raft.RawNode) {
 	})
 }
 
-// propose gives raft a small placeholder for entry, and reports whether raft accepted it. m must be a proposal message
-// with exactly one entry. The bytes of entry must never change afterwards.
+// propose gives raft a small placeholder instead of entry, which raft would copy, and reports whether raft accepted the
+// proposal. The placeholder is the index in t.pendingData from which replaceWithData later takes the entry. m must be a
+// proposal message with exactly one entry. The bytes of entry must never change afterwards.
 func (t *placeholders) propose(rn *raft.RawNode, m *pb.Message, entry []byte) bool {
 	e := m.Entries[0]
 	e.Data = binary.LittleEndian.AppendUint32(e.Data[:0], uint32(len(t.pendingData)))

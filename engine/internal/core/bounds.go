@@ -17,7 +17,8 @@ func (b *Bounds) Running() (index uint64, command string) {
 	return b.meter.entry.index, b.meter.commandName
 }
 
-// LongQuery returns the time limit of the long-running query for which the engine last called the OnLong callback.
+// LongQuery returns the time limit of the query that has exceeded its work budget, and waits for the decision to keep
+// or kill it (see OnLong). The result is zero if no command waits.
 func (b *Bounds) LongQuery() TimeLimit {
 	if w := b.meter.longWork; w != nil {
 		return w.timeLimit

@@ -57,8 +57,9 @@ func (c *Call) ArgTimeout(i int) (deadlineMs int64, ok bool) {
 	return c.deadlineAfter(ms)
 }
 
-// ArgTimeoutMs parses argument i as a timeout in whole milliseconds, and returns the time at which the timeout ends,
-// or 0 for never. If ok is false, ArgTimeoutMs has replied with an error.
+// ArgTimeoutMs parses argument i as a timeout in whole milliseconds, and returns the time at which the timeout ends, or
+// 0 for never. If ok is false, ArgTimeoutMs has replied with an error. A blocked call that runs again gets 0, because
+// its deadline is already stored.
 func (c *Call) ArgTimeoutMs(i int) (deadlineMs int64, ok bool) {
 	if c.servedKeys != nil {
 		return 0, true
@@ -120,7 +121,7 @@ func (c *Call) ArgCursor(i int) (uint64, bool) {
 	return cursor, isInt
 }
 
-// ReplyElement replies with one element of a collection, and counts the steps for a large element.
+// ReplyElement replies with one element of a collection. The work of sending a large element is reported to CountSteps.
 func (c *Call) ReplyElement(e value.Element) {
 	if e.IsInt {
 		c.Bulk(c.Workspace().Text(&e))
@@ -237,8 +238,8 @@ func ParseIntIn(arg []byte, least, most int) (int, bool) {
 	return int(n), ok && n >= int64(least) && n <= int64(most)
 }
 
-// ParseLexBound parses one end of a lexicographical range. open is true for an exclusive bound, and end is -1 for "-",
-// 1 for "+", and otherwise 0.
+// ParseLexBound parses one end of a lexicographical range, as in ZRANGEBYLEX. infinity is -1 for "-", 1 for "+", and
+// otherwise 0.
 func ParseLexBound(b []byte) (member []byte, open bool, end int8, ok bool) {
 	switch {
 	case len(b) == 1 && b[0] == '-':

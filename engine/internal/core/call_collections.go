@@ -124,7 +124,8 @@ func (c *Call) mutableObject(key []byte, rec Record, found bool) keyspace.Object
 }
 
 // Save stores an edited collection at key, or deletes the key if the collection is empty. A collection that was edited
-// in place has neither an Object nor a Blob, and is not stored again.
+// in place has neither an Object nor a Blob, and is not stored again. If the expiry times of its elements may have
+// changed (Timed), the keyspace is told so.
 func (c *Call) Save(key []byte, s value.Stored) {
 	switch {
 	case s.Len == 0:
@@ -139,8 +140,9 @@ func (c *Call) Save(key []byte, s value.Stored) {
 	}
 }
 
-// StoreResult replaces whatever key holds with the result of a command such as SUNIONSTORE, and sends the events. An
-// empty result deletes the key. The key loses its expiry time, and keeps the flag of BLESS.
+// StoreResult replaces whatever key holds with the result of a command such as SUNIONSTORE, and sends the keyspace
+// events. An empty result deletes the key. The key loses its expiry time, and keeps its protection from eviction
+// (BLESS).
 func StoreResult(c *Call, key []byte, s value.Stored, class NotifyClass, event string) {
 	defer c.BlessAgain(key, c.IsBlessed(key))
 	overwritten := watchOverwrite(c, c.db, key)

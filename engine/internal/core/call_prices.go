@@ -39,6 +39,7 @@ func Affords(c *Call, price int) bool {
 		m.run(c)
 		return false
 	case !c.metered && !c.applying && c.inScript && m.longScripts.askVerdict != nil:
+		// A command of a read-only script outside the log is rerun under the meter too.
 		m.run(c)
 		return false
 	}
@@ -53,11 +54,12 @@ const repeatedPriceMax = 100_000_000
 
 const errRepeatedReply Error = "ERR the reply would be too large: the request repeats too many keys, IDs or patterns"
 
-// MayRepeat reports whether a reply may repeat data at the given cost (price). If not, MayRepeat has replied with an
-// error. The limit applies inside log entries from level 5 on.
+// MayRepeat reports whether a reply may repeat data, as when a request names one key many times. price is the estimated
+// work of the repetitions. If the result is false, MayRepeat has replied with an error. The limit applies inside log
+// entries from level 5 on.
 //
-// A fixed limit is needed because such a command cannot be killed midway: the decision to keep the command is made as
-// soon as the reply outgrows the meter's buffer.
+// A fixed limit is needed because such a command cannot be killed midway: the decision to let the command finish is
+// made as soon as the reply outgrows the buffer in which the work meter holds it back.
 func MayRepeat(c *Call, price int) bool {
 	if price > repeatedPriceMax && c.applying && c.e.entry.level >= feature.RepeatedReplyLimit {
 		c.Err(errRepeatedReply)
@@ -83,8 +85,9 @@ type Tally struct {
 // NewTally returns a Tally with which the handler of c can count its work incrementally against the work budget.
 func NewTally(c *Call) Tally { return Tally{c: c} }
 
-// Add charges work steps, and reports whether the handler may continue. REQUIRES: the handler has neither replied nor
-// written, and will not block.
+// Add counts units of work (steps), and reports whether the handler may continue. A read on the event loop compares the
+// total with its budget. Any other call is charged in batches of at least PriceMin, because Affords ignores smaller
+// amounts. REQUIRES: the handler has neither replied nor written, and will not block.
 func (t *Tally) Add(steps int) bool {
 	t.c.CountSteps(steps) // first, because Affords may end the command after the work for these steps
 	t.Total, t.unchargedSteps = t.Total+steps, t.unchargedSteps+steps
@@ -100,8 +103,8 @@ func (t *Tally) Add(steps int) bool {
 	return !t.Stopped
 }
 
-// AddRepeatedly charges the same work as n calls of Add(steps), but more efficiently. It reports whether the handler
-// may continue.
+// AddRepeatedly charges the same work as n calls of Add(steps), and reports whether the handler may continue. For
+// speed, it merges as many calls as it takes to reach PriceMin, the amount at which Add charges the accumulated work.
 func (t *Tally) AddRepeatedly(steps, n int) bool {
 	for n > 0 {
 		some := min(n, max((PriceMin-t.unchargedSteps+steps-1)/steps, 1))

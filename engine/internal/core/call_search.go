@@ -32,14 +32,17 @@ func (k Catalog) Named(name []byte) Index { return k.c.catalog().named(string(na
 // Aliased returns the index with an alias, or nil. Aliased checks no permissions.
 func (k Catalog) Aliased(name []byte) Index { return k.c.catalog().aliased(string(name)) }
 
-// MayUse reports whether the user may read all keys that an index covers.
+// MayUse reports whether the user may read all keys that an index covers. If not, MayUse has replied with NOPERM. The
+// permission to delete the keys is not required.
 func (k Catalog) MayUse(x Index) bool { return k.c.checkIndexAccess(x, false) }
 
-// IsShared reports whether other shards hold copies of the catalog. Only a command of RegisterDefinition may change a
-// shared catalog, because only such a command runs at the shard that owns the definitions.
+// IsShared reports whether other shards hold copies of these index definitions, because the hash slots of database 0
+// span several shards. Only a command of RegisterDefinition may change a shared catalog, because only such a command
+// runs at the shard that owns the definitions.
 func (k Catalog) IsShared() bool { return clientDB(k.c.db) == 0 && k.c.e.data.hasUnownedPart() }
 
-// Define creates an index, or replaces the definition of the same name, which keeps its aliases and synonyms.
+// Define creates an index, or replaces the definition of the same name, which keeps its aliases and synonyms. If Define
+// returns false, it has replied with an error, for example because the JSON paths are too expensive to evaluate.
 func (k Catalog) Define(d *search.Definition) bool {
 	// A command from a Redis primary has no client to receive an error, so IndexCommandFor checks such a command before
 	// it is proposed.
@@ -55,29 +58,32 @@ func (k Catalog) Define(d *search.Definition) bool {
 // MayDefine reports whether the user may read all keys that a new index with the definition d would cover.
 func (k Catalog) MayDefine(d *search.Definition) bool { return k.MayUse(&definition{Definition: d}) }
 
-// SetSynonyms replaces the synonyms of an index. The index is not built again.
+// SetSynonyms replaces the synonyms of an index. The index is not built again. If SetSynonyms returns false, it has
+// replied with an error.
 func (k Catalog) SetSynonyms(x Index, t synonyms.Table) bool {
 	next := *x
 	next.Synonyms = t
 	return k.c.changeCatalog(k.c.catalog().with(&next))
 }
 
-// SetAlias creates an alias, or moves the alias to another index.
+// SetAlias creates an alias, or moves the alias to another index. If it returns false, it has replied with an error.
 func (k Catalog) SetAlias(name []byte, x Index) bool {
 	return k.c.changeCatalog(k.c.catalog().withAlias(alias{string(name), x.Name}))
 }
 
-// DeleteAlias removes an alias.
+// DeleteAlias removes an alias. If it returns false, it has replied with an error.
 func (k Catalog) DeleteAlias(name []byte) bool {
 	return k.c.changeCatalog(k.c.catalog().withoutAlias(string(name)))
 }
 
 // This section is the access of command families to search indexes.
 
-// RegisterQuery registers a read-only command that queries the search index named in argument 1. Below feature level
-// 5, the command replies with the given refusal. After the permission check, the handler is called with one Visit on
-// each shard that has keys of the database. It returns false to end the command, either after replying or because a
-// method of Visit requires it to return.
+// RegisterQuery registers a read-only command that queries the search index named in argument 1. Below feature level 5,
+// the command replies with the given refusal.
+//
+// After the permission check, the handler do runs on each shard that has keys of the database, one shard after another.
+// Its Visit carries the results so far (Found), and lets the handler ask for another round of all shards (Again). The
+// handler returns false to end the command, either after replying or because a method of Visit requires it to return.
 func RegisterQuery(name string, arity int, refusal Error, do func(c *Call, v *Visit) (continues bool)) *Command {
 	visitor := func(c *Call, v *visit) bool {
 		if c.Level() < feature.SearchPipelines {
@@ -124,12 +130,12 @@ type Visit struct {
 // Parse reads a query and the options of FT.SEARCH. If it returns nil, the handler must return.
 func (v *Visit) Parse(args [][]byte) *search.Request { return parseQuery(v.c, v.visit.def, args) }
 
-// Failed reports whether err is not nil. If so, Failed has replied with the error, unless the read must run again on a
-// ReadView.
+// Failed reports whether err is not nil. If so, Failed has replied with the error, unless the query is too long for the
+// event loop and must run again in the background.
 func (v *Visit) Failed(err error) bool { return v.c.replyIfError(err) }
 
-// Begin completes the index if necessary, and returns a Query for reading it. If the result is nil, the handler must
-// return without a reply. timeoutMs has the meaning of search.Request.Timeout.
+// Begin finishes building this shard's search index if necessary, and returns a Query for reading the index. If the
+// result is nil, the handler must return without a reply. timeoutMs is the query's TIMEOUT (search.Request.Timeout).
 func (v *Visit) Begin(timeoutMs int64) Query {
 	if s := beginSearch(v.c, v.visit.def, v.visit.keyspaceNumbers, timeoutMs); s != nil {
 		return s
@@ -172,8 +178,9 @@ func (s *searchRun) Search(r *search.Request, counts *search.Counts) (search.Res
 	return search.Run(s.parts, r, env)
 }
 
-// Scan implements Query. Outside the log and scripts, it lets the search walk the keys in order instead of looking up
-// each hit.
+// Scan implements Query by calling each for the hits of r. Outside the log and scripts, the query may run on a frozen
+// view, where lookups are slow, so the search may walk the keys in order instead of looking up each hit. That choice
+// depends on estimateOpened, which estimates for a number of hits how many documents the caller will open.
 func (s *searchRun) Scan(r *search.Request, counts *search.Counts, opens func(hits int) int,
 	each func(*search.Hit, search.Stored) error) error {
 	env := s.env()
@@ -186,8 +193,9 @@ func (s *searchRun) Scan(r *search.Request, counts *search.Counts, opens func(hi
 	}, each)
 }
 
-// walkKeysWithPrefix implements search.Walk by passing the keys with a prefix to visit, in ordered batches. It returns
-// false without scanning if the query opens too few keys to justify a scan.
+// walkKeysWithPrefix implements search.Walk by passing the keys with a prefix to visit, in ordered batches. part
+// selects one of the query's keyspaces. The result is false, and no key is visited, if the query opens too few
+// documents to justify a scan.
 func (s *searchRun) walkKeysWithPrefix(part, opened int, prefix []byte, visit func(keys [][]byte) bool) bool {
 	space := s.c.e.data.dbs[s.keyspaceNumbers[part]].space
 	if opened < max(space.Len()/16, ShortRead/64) {
@@ -238,7 +246,8 @@ func (s *searchRun) Open(part int, key []byte) (hash *value.Hash, json jsondoc.V
 	return &s.doc.hash, s.doc.json, size, found
 }
 
-// MemoryLeft implements Query. A frozen view uses the free memory that was recorded when the view was created.
+// MemoryLeft implements Query. It returns the bytes that the query may allocate, as for a script, or 0 if there is no
+// limit. A background read on a frozen view uses the amount that was recorded when the view was created.
 func (s *searchRun) MemoryLeft() int {
 	if s.c.e.data.isView {
 		return s.c.e.memory.viewFreeBytes

@@ -28,6 +28,7 @@ func DebugCommand(sub []byte) *Command {
 	return nil
 }
 
+// cmdDebugObject implements DEBUG OBJECT. It finds serializedlength by encoding the value and discarding the bytes.
 func cmdDebugObject(c *Call) {
 	rec, found := c.Lookup(c.Args[2])
 	if !found {
@@ -126,6 +127,7 @@ func xor(sum *[sha1.Size]byte, other [sha1.Size]byte) {
 	}
 }
 
+// cmdDebugDigestValue implements DEBUG DIGEST-VALUE. The digest of a missing key is all zeros.
 func cmdDebugDigestValue(c *Call) {
 	c.Array(len(c.Args) - 2)
 	for _, key := range c.Args[2:] {
