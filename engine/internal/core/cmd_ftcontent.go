@@ -224,6 +224,7 @@ func (l *contentLoader) highlightAndSummarize() {
 		plain := l.items[i]
 		l.items[i], l.err = l.request.Mark(l.items[i-1], plain, &l.doc, l.countSearchSteps)
 		l.resultBytes += max(0, len(l.items[i])-len(plain))
+		// The markup may have taken the result past its size limit.
 		l.countItem(0)
 	}
 }
@@ -286,7 +287,8 @@ func (l *contentLoader) addHash(sort search.SortValue) {
 	})
 }
 
-// addField adds a field that RETURN requests to the current hit, if the document has the field.
+// addField adds a field that RETURN requests to the current hit, if the document has the field. A field with a JSONPath
+// gets the path's matches, and the pseudo-field __key gets the document's key.
 func (l *contentLoader) addField(f *returnedField) {
 	l.countItem(0)
 	path := f.path
@@ -315,6 +317,7 @@ func (l *contentLoader) addField(f *returnedField) {
 	case !found:
 		// A missing field is left out of the hit.
 	case f.Field != nil && f.Field.Type == search.NumericField:
+		// An integer keeps its text. Any other number is formatted as in Redis' search results.
 		if _, isInt := value.ParseInt(text); !isInt {
 			if n, ok := value.ParseFloat(text); ok {
 				text = appendResultNumber(l.text[:0], n)

@@ -267,7 +267,7 @@ func (c *Command) Priced(price func(h *Pricer, cmd *Command, args [][]byte) int)
 	return c
 }
 
-// WalksKeys sets the estimated cost of a command that visits all elements of its keys. steps is the cost per element.
+// WalksKeys sets the estimated cost of a command that visits all elements of its keys.
 func (c *Command) WalksKeys(steps int) *Command {
 	return c.Priced(func(h *Pricer, cmd *Command,
 		args [][]byte) int {
@@ -397,8 +397,8 @@ const (
 	JoinRelay              // each shard extends the partial result, and the last shard replies; see Hop
 )
 
-// ForWholeDB declares that the command covers a whole database, and how the replies of several shards are merged (see
-// Spread).
+// ForWholeDB declares that the command covers a whole database. join says how the replies of several shards are merged.
+// empty, if not nil, writes the reply that a Redis Cluster client gets from a shard without slots.
 func (c *Command) ForWholeDB(join Join, empty func(r Reply)) *Command {
 	c.Spread = &Spread{Join: join, Empty: empty}
 	return c

@@ -184,7 +184,8 @@ func (k *KeySpec) findKeyRange(args [][]byte) (first, last, step int, ok bool) {
 	return first, last, step, last < len(args)
 }
 
-// findKeyword returns the position after the keyword, or -1.
+// findKeyword returns the position of the argument after the keyword, or -1. A negative k.From counts from the end, and
+// makes the search run backwards. k.findFirstKey, if set, replaces the search, and returns 0 if there is no key.
 func (k *KeySpec) findKeyword(args [][]byte) int {
 	if k.findFirstKey != nil {
 		return cmp.Or(k.findFirstKey(args), -1)

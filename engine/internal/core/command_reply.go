@@ -250,6 +250,7 @@ func (c *Command) ReplyDocs(r Reply) {
 	for i := range c.Keys {
 		isPattern[i] = c.Keys[i].isPattern()
 	}
+	// sub stays nil, or becomes the function that writes the documentation of the subcommands.
 	var sub any
 	if len(c.Sub) > 0 {
 		sub = func() {

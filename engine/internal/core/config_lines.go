@@ -82,7 +82,8 @@ func (e *Engine) applyConfigure(r *batchReader, revisions, words []string, reply
 	e.users.replaceNamed(userLines, reply)
 }
 
-// replaceNamed gives the named users new lines, deletes those whose line is empty, and keeps all other users.
+// replaceNamed redefines the users in linesByName, which maps a user's name to its ACL line. An empty line deletes the
+// user, and all other users are kept.
 func (u *users) replaceNamed(byName map[string]string, reply Reply) {
 	var lines []string
 	for _, user := range u.list {
@@ -97,6 +98,7 @@ func (u *users) replaceNamed(byName map[string]string, reply Reply) {
 	}
 	before := u.defaultPasswords()
 	u.replaceAll(lines, reply)
+	// The users no longer result only from the requirepass values that nodes have proposed.
 	u.passwordHistory.OnlyProposals = false
 	if after := u.defaultPasswords(); !slices.Equal(before, after) {
 		u.passwordHistory.Record(before, after, u.revision, "aclfile") // not a command, so the edit can be rolled back
@@ -110,11 +112,13 @@ type lineHistory struct {
 	revokedPasswords recentPairs // the name of a user, and a password that a command has taken from the user
 }
 
-// LinePosition returns the present position in the history of the lines, for IsStaleLine.
+// LinePosition returns the current position in the history of the former values of settings and ACL users, for a later
+// call of IsStaleLine.
 func LinePosition(e *Engine) uint64 { return e.lineHistory.formerValues.nextPosition() }
 
-// IsStaleLine reports whether a file must not give a line this value: the line has lost the value since a result of
-// LinePosition, or the value would return a password to a user from whom a command has taken it.
+// IsStaleLine reports whether a configuration file's value for the named setting or ACL user is outdated, and must not
+// be applied. That is the case if the cluster has replaced the value at or after the position since (see LinePosition),
+// or if the value would restore a password that a command has revoked. An invalid user definition counts as stale too.
 func IsStaleLine(e *Engine, name, value string, since uint64) bool {
 	if e.lineHistory.formerValues.has(name, value, since) {
 		return true
@@ -134,6 +138,7 @@ func (e *Engine) isPasswordRevoked(name, hash string) bool {
 		return false
 	}
 	if name == "default" { // the history of this user's passwords began at level 6
+		// With the maximum Since and no current passwords, Accepts refuses only a revoked password.
 		return !e.users.passwordHistory.Accepts(
 			requirepass.Proposal{Hash: hash, Condition: requirepass.IfNew, Since: math.MaxUint64}, nil, true)
 	}
@@ -141,8 +146,7 @@ func (e *Engine) isPasswordRevoked(name, hash string) bool {
 }
 
 // recordFormerLines adds to the configuration's history the settings and user definitions that an operation has
-// replaced. settings and before hold the state from before the operation. If isCommand is true, the removed passwords
-// are also recorded as revoked.
+// replaced. If isCommand is true, the removed passwords are also recorded as revoked.
 func (e *Engine) recordFormerLines(settings map[string]string, before users, isCommand bool) {
 	if e.entry.level < ConfigureLevel {
 		return
@@ -203,7 +207,8 @@ func (p *recentPairs) add(name, value string) {
 	}
 }
 
-// has reports whether the sequence has the pair at the position since or later.
+// has reports whether the pair of name and value was added at the position since or later. Positions count all pairs
+// ever added, but the oldest p.dropped pairs can no longer be found.
 func (p *recentPairs) has(name, value string, since uint64) bool {
 	from := min(max(since, p.dropped), p.nextPosition()) - p.dropped
 	return slices.Contains(p.hashes[from:], hashPair(name, value))

@@ -61,7 +61,8 @@ func (d *defragmenter) advance(data *dataset, budget int) (more bool) {
 	return false
 }
 
-// releaseMemory keeps a pass that cannot continue from holding deleted values.
+// releaseMemory drops the memory that an interrupted defragmentation pass holds, so that the pass does not keep deleted
+// values from being garbage collected.
 func (d *defragmenter) releaseMemory() { d.pass.Unplug() }
 
 // countSnapshot notes that a Snapshot was taken if sign is 1, or released if sign is -1.

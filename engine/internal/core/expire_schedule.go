@@ -53,8 +53,8 @@ func (x *expiry) spaceWithDeadlines(db int) *keyspace.Space {
 	return nil
 }
 
-// isPaced reports whether the leader may delay the removal of expired keys and spread it over many log entries. That
-// requires feature level 6, because an older node does not make its reads wait for a delayed expiry. The result is
+// isPaced reports whether the leader may delay the removal of expired keys and spread it over many log entries.
+// That requires feature level 6, because an older node does not make its reads wait for a delayed expiry. The result is
 // false during REPLICAOF, when only the primary removes expired keys.
 func (x *expiry) isPaced() bool {
 	return x.entry.level >= feature.PacedExpiry && !x.primaryLink.refusesWrites
@@ -90,7 +90,7 @@ func (x *expiry) Held() (firstMs, lastMs int64) {
 
 // Meets reports whether the read command names a key that expires, or has an element that expires, after the last
 // applied entry's time and no later than upToMs. If the keys of the read cannot be determined cheaply from its
-// arguments, meets is false, and mayMeet reports whether the command reads the database at all.
+// arguments, expires is false, and mayExpire reports whether the command reads the database at all.
 func (x *expiry) Meets(db int, cmd *Command, args [][]byte, upToMs int64) (meets, mayMeet bool) {
 	hasUnknownKeys := len(cmd.Keys) == 0 || cmd.Flags&CatScripting != 0 || cmd.readsUnnamedKeys(args)
 	hasUnknownSpace := db >= len(x.data.dbs) || x.data.isPartitioning()
@@ -156,8 +156,9 @@ func (x *expiry) SweepEntry(n int) []byte {
 	return binary.AppendUvarint(append(LevelBatch(x.entry.level), opSweep), uint64(n))
 }
 
-// expiryLimit returns how many expired keys and elements the entry may remove. REQUIRES: r is at the start of the
-// batch.
+// expiryLimit returns how many expired keys and elements the entry may remove. An entry with operations gets less than
+// an empty entry, because one iteration of the event loop may apply several such entries. REQUIRES: r is at the start
+// of the batch.
 func (r *batchReader) expiryLimit(level int) int {
 	switch {
 	case level < feature.PacedExpiry:
@@ -167,6 +168,7 @@ func (r *batchReader) expiryLimit(level int) int {
 	case r.data[r.pos] != opSweep:
 		return expiredPerEntry / 4
 	}
+	// Skip the opcode opSweep. Its operand is the limit that the leader has chosen.
 	r.kind()
 	return int(min(r.uint(), expiredPerEntryMax))
 }

@@ -50,6 +50,7 @@ type Gate struct {
 // replicated users, it has all permissions, because a node's configuration sets only that user's password.
 func (g *Gate) Permit(id Identity) *Permit {
 	u := g.users.named(id.User)
+	// A cached permit is valid while the users are unchanged. Born is the ACL revision that created the user.
 	if p := g.permits[id.User]; p != nil && p.user == u && p.Born == id.Born && p.Revision == g.users.revision {
 		return p
 	}
@@ -92,8 +93,9 @@ func (g *Gate) Observe(refused func(r Refusal, blockedID uint64, inExec bool),
 	g.onRefusal, g.onPostponed = refused, postponed
 }
 
-// updateRecheckPermit decides whether the permissions of the following operations must be checked again. It is called
-// when the batch switches to another permit, and when an operation has changed the users.
+// updateRecheckPermit sets g.recheckPermit to the user's current permissions if the ACL users have changed since a node
+// admitted the following operations, and to nil otherwise. It is called when the batch switches to another permit, and
+// when an operation has changed the users.
 func (g *Gate) updateRecheckPermit() {
 	g.recheckPermit = nil
 	if a := &g.admission; a.isActive && a.revision != g.users.revision {
@@ -282,6 +284,7 @@ func (b *BatchWriter) Admit(p *Permit) {
 // changePermit makes p the batch's current permit, and appends the record that names p's user and ACL revision for the
 // following operations. A permit from Gate.Permit has that record encoded already.
 func (b *BatchWriter) changePermit(p *Permit) {
+	// A batch begins with its feature level.
 	if len(b.data) == 0 {
 		b.data = append(b.data, Level)
 	}
@@ -318,6 +321,7 @@ func (b *BatchWriter) Request(cmd *Command, args [][]byte) {
 	if b.permit == nil || cmd.Flags&NoAuth != 0 {
 		return
 	}
+	// The first argument matters only to an ACL rule such as +select|1.
 	argument := ""
 	if !cmd.IsSub() && len(args) > 1 && len(args[1]) <= noteArgumentMax {
 		argument = string(args[1])
@@ -366,7 +370,7 @@ func (g *Gate) readNote(batch *batchReader, from int) {
 		name := r.bytes()
 		// g.recheckPermit is nil unless the users have changed since the node checked the request.
 		if p := g.recheckPermit; p != nil && p.Limits != nil && g.sessionRefusal.Err == "" {
-			// The command has the category @fast or @slow by this flag.
+			// Command.Categories would add @slow to a command without the flag Fast.
 			if categories&CatFast != 0 {
 				categories |= Fast
 			}
@@ -374,6 +378,7 @@ func (g *Gate) readNote(batch *batchReader, from int) {
 			g.sessionRefusal = p.checkAtLevel(g.entry.level, AnyDB, row, [][]byte{name, r.data[r.pos:]})
 		}
 	case noteReceivers:
+		// This record is not about permissions. PUBLISH in a script takes its number of receivers from the record.
 		g.entry.receiversNote = r.data[r.pos:]
 	default:
 		r.fail("kind")

@@ -92,6 +92,7 @@ func jsonPathOf(c *Call) []byte {
 	at := 2
 	switch {
 	case c.cmd.Name == "json.strappend" && len(c.Args) == 3:
+		// The path is omitted, so argument 2 is the string to append.
 		return JsonDefaultPath
 	case c.cmd.Name == "json.arrpop" && len(c.Args) > 3 && c.ArgIs(2, "format"):
 		at = 4
@@ -136,7 +137,8 @@ func (b *builtIndex) reindexChange(rec Record, ch *keyChange, nowMs int64, doc *
 		return
 	}
 
-	// An index that has left out expired keys or fields gets them back when their expiry time is removed.
+	// A change of no indexed value needs no work, unless the index has left out expired keys or fields. Those return to
+	// the index when their expiry time is removed.
 	if b.expired.excludedAtMs == 0 && (ch.kind == changedNoValue || ch.kind == changedFieldDeadlines) {
 		return
 	}
@@ -150,7 +152,7 @@ func (b *builtIndex) reindexChange(rec Record, ch *keyChange, nowMs int64, doc *
 		if path, isRead := b.def.PathAt(ch.fieldNames[i]); isRead {
 			ch.pathChanges[path] = search.Replaced
 		}
-		// The position is even, because a stride of 2 visits no odd position.
+		// Report the work once per 64 arguments. The remainder is even, because a stride of 2 visits no odd position.
 		if i%64 == 62 {
 			doc.countSteps(16)
 		}
@@ -163,16 +165,20 @@ func (b *builtIndex) reindexChange(rec Record, ch *keyChange, nowMs int64, doc *
 // touches reports whether the change may affect the values that an indexed JSON path selects in a document of the
 // given size.
 func (ch *keyChange) touches(read *jsondoc.Path, size int) bool {
+	// A path with more than names, indexes, slices and wildcards may depend on any value.
 	if !read.IsPlain() {
 		return true
 	}
+	// In so large a document, any write may decide whether a path with several matches exceeds its step limit.
 	if size > jsondoc.PlainSizeMax && !read.IsStatic() {
 		return true
 	}
 	return ch.path.Touches(read, ch.patch)
 }
 
-// markPaths records in ch.pathChanges how the write affects each indexed path of a JSON document.
+// markPaths records in ch.pathChanges how the write affects each indexed path of a JSON document. An affected path is
+// indexed again in full (Replaced), unless JSON.ARRAPPEND has only added values at the end of the path's array or of
+// its matches.
 func (ch *keyChange) markPaths(doc *document) {
 	isAppend := ch.appendedCount > 0 && ch.path.IsStatic() && doc.findAppended(&ch.path, ch.appendedCount)
 	for i, read := range doc.def.paths {

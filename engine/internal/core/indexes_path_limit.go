@@ -41,8 +41,9 @@ func checkPathVisits(d *search.Definition) error {
 		worst, pathVisitsMax)
 }
 
-// checkAddedPaths is checkPathVisits for the fields that FT.ALTER adds to an unknown index. args follow the name of the
-// index. Other mistakes in the arguments are left to the command.
+// checkAddedPaths returns an error if the JSON paths that FT.ALTER adds exceed pathVisitsMax. args are the arguments
+// after the index's name. The index's definition is unknown here, so the new fields are parsed as the schema of a dummy
+// JSON index. Other mistakes in the arguments are left to the command.
 func checkAddedPaths(args [][]byte) error {
 	add := slices.IndexFunc(args, func(arg []byte) bool { return EqualFold(arg, "add") })
 	create := append(bytes.Fields([]byte("added ON JSON SCHEMA")), args[add+1:]...)

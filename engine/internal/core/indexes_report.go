@@ -76,8 +76,10 @@ func (p *projection) add(bytes int64) { p.added = min(p.added+int(max(bytes, 0))
 // reason other than a write or their initial scan.
 func (p *projection) end() { *p = projection{} }
 
-// finalBytes returns the projected size, given the current estimate and the bytes that are built. It begins the
-// projection if necessary.
+// finalBytes predicts the size that the search indexes will have when the leader has finished building them. The
+// prediction is the estimate at the start of the projection plus the growth by writes since then, limited to the range
+// from the bytes already built to the current estimate. finalBytes starts a projection if none is active in this Raft
+// term.
 func (p *projection) finalBytes(term uint64, estimated, built int) int {
 	if !p.isActiveIn(term) {
 		*p = projection{term: term, base: estimated}
@@ -88,7 +90,8 @@ func (p *projection) finalBytes(term uint64, estimated, built int) int {
 	return max(min(projected, estimated), built)
 }
 
-// reindexAndProject reindexes a key in one index, and adds the growth to the projection.
+// reindexAndProject reindexes a key in one index, and adds the growth to the leader's projection of the indexes' final
+// size. HiddenGrowth covers the bytes by which a complete index could grow more than the partly built index.
 func (ix *indexes) reindexAndProject(k *keyspaceIndexes, b *builtIndex, rec Record, ch *keyChange) {
 	size := func() int64 { return int64(k.sizeOf(b)) + searchIndex(b).HiddenGrowth() }
 

@@ -21,7 +21,8 @@ type largeArgs struct {
 }
 
 // OfferOriginal promises that a large argument, which is about to be added, never changes, and that its buffer holds
-// little else. REQUIRES: the batch is not built by Around.
+// little else. A stored value may then share that buffer instead of copying the argument out of the log entry.
+// REQUIRES: the batch is not built by Around.
 func (b *BatchWriter) OfferOriginal(arg []byte) {
 	if b.originals == nil {
 		b.originals = &largeArgs{offered: map[*byte]int{}}
@@ -29,7 +30,7 @@ func (b *BatchWriter) OfferOriginal(arg []byte) {
 	b.originals.offered[&arg[0]] = len(arg)
 }
 
-// Originals returns the value of Entry.Originals for this batch.
+// Originals returns the buffers of this batch's large arguments that stored values may share, for Entry.Originals.
 func (b *BatchWriter) Originals() []Original {
 	if b.originals == nil {
 		return nil
@@ -45,7 +46,8 @@ func (o *largeArgs) noteOffset(arg []byte, at int) {
 	}
 }
 
-// originalsOf indexes entry.Originals by the address of each argument's copy in entry.Data.
+// originalsOf maps the address of a large argument's copy in entry.Data to the buffer from which the argument was
+// copied.
 func originalsOf(entry *Entry) map[*byte]*Original {
 	if len(entry.Originals) == 0 {
 		return nil
@@ -64,10 +66,13 @@ func ImmutableArg(c *Call, arg []byte) []byte {
 }
 
 // takeImmutableArg returns arg in immutable memory that a stored value may share, or nil if the caller must copy arg.
-// Any spare capacity of the result belongs to the caller.
+// Any spare capacity of the result belongs to the caller. The first choice is the buffer into which this node read the
+// argument from the client. Otherwise arg itself is shared if it has at least zeroCopyBytesMin bytes, where 0 means
+// never.
 func (e *currentEntry) takeImmutableArg(arg []byte, immutableMin int) (kept []byte) {
 	if len(arg) >= largeArgMin {
 		if o := e.originals[&arg[0]]; o != nil && len(o.Bytes) == len(arg) {
+			// Only the first caller gets the spare capacity.
 			kept, o.Bytes = o.Bytes, slices.Clip(o.Bytes)
 			return kept
 		}
@@ -83,7 +88,7 @@ const largeArgMin = 64 << 10
 
 // Around builds a batch around the large argument buf[from:to], which it does not copy. encode must add the operations,
 // one of which has that argument. Around overwrites only the bytes next to the argument, and returns buf up to the end
-// of the batch, with at least room bytes in front of the batch. If buf is too small, Around leaves buf unchanged,
+// of the batch, with at least headroom bytes in front of the batch. If buf is too small, Around leaves buf unchanged,
 // empties the batch, and returns nil. REQUIRES: the batch is empty, and after success it is neither extended nor reset,
 // and nothing else uses buf.
 func (b *BatchWriter) Around(buf []byte, from, to, room int, encode func()) []byte {
@@ -108,8 +113,9 @@ func (b *BatchWriter) Around(buf []byte, from, to, room int, encode func()) []by
 	return buf[:to:to]
 }
 
-// Into moves the batch to buf[room:], and calls encode to add operations. It returns buf up to the end of the batch, or
-// nil if the batch has outgrown buf. REQUIRES: encode adds an operation, and the batch is then not extended or reused.
+// Into moves the batch to buf[headroom:], and calls encode to add operations. It returns buf up to the end of the
+// batch, or nil if the batch has outgrown buf. REQUIRES: encode adds an operation, and the batch is then not extended
+// or reused.
 func (b *BatchWriter) Into(buf []byte, room int, encode func()) []byte {
 	b.data = append(buf[room:room], b.data...)
 	encode()
@@ -119,7 +125,8 @@ func (b *BatchWriter) Into(buf []byte, room int, encode func()) []byte {
 	return buf[: room+len(b.data) : room+len(b.data)]
 }
 
-// appendLargeArg appends arg to data. If arg is the argument that Around leaves in place, only its offset is recorded.
+// appendLargeArg appends arg to data. If the batch is being built around arg in the argument's own buffer (see Around),
+// arg is not copied, and only its offset is recorded.
 func (b *BatchWriter) appendLargeArg(data, arg []byte) []byte {
 	if len(arg) == len(b.omittedArg) && &arg[0] == &b.omittedArg[0] {
 		b.omittedArg, b.omittedArgOffset = nil, len(data)

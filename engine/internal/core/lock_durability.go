@@ -20,9 +20,9 @@ type lockDurability struct {
 	entry *currentEntry
 }
 
-// OnPromise sets a callback that the engine calls when the current reply must be held until a later entry marked by
-// BatchWriter.Sync is applied. If served is true, the reply belongs to the blocked call that was last passed to
-// Sink.Unblock.
+// OnPromise sets a callback that the engine calls when the current reply may report a lock change that is not on disk
+// yet. The reply must be held until a later entry marked by BatchWriter.Sync is applied. If served is true, the reply
+// belongs to the blocked call that was last passed to Sink.Unblock.
 func (e *Engine) OnPromise(f func(served bool)) { e.lockDurability.onUnsyncedLock = f }
 
 // beginEntry is called at the start of an entry. If the entry is synced, all earlier lock changes are durable too, and
@@ -59,12 +59,13 @@ func (c *Call) SyncIfLock(key, token []byte) {
 // may report that change.
 func (p *lockDurability) holdRepeatedReply() {
 	if p.firstUnsyncedIndex != 0 && p.onUnsyncedLock != nil && !p.entry.reader.requiresSync {
+		// The argument false says that the reply does not belong to a blocked call.
 		p.onUnsyncedLock(false)
 	}
 }
 
-// ConcernsLock reports whether a command acquires, extends or releases a lock, judging by its arguments and this
-// node's current state.
+// ConcernsLock reports whether a command acquires, extends or releases a lock, judging by its arguments and this node's
+// current state. Until the first lock is issued, only a blocking command, such as LOCK itself, needs the check.
 func (e *Engine) ConcernsLock(cmd *Command, args [][]byte) bool {
 	return cmd.concernsLock != nil && (e.locks.issued.WasUsed() || cmd.Flags&Blocking != 0) &&
 		cmd.concernsLock(&e.locks.issued, args)
