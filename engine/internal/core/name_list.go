@@ -14,7 +14,8 @@ const nameChunkBytes = 64 << 10
 // len returns the number of names.
 func (s *nameList) len() int { return s.n }
 
-// add appends a copy of a name.
+// add appends a copy of a name, preceded by its length. If the last chunk is full, add starts a new chunk. Chunk sizes
+// double from 512 bytes up to nameChunkBytes, but a chunk always holds at least the whole name.
 func (s *nameList) add(name []byte) {
 	k, need := len(s.chunks)-1, len(name)+binary.MaxVarintLen64
 	if k < 0 || cap(s.chunks[k])-len(s.chunks[k]) < need {

@@ -79,8 +79,9 @@ func (p *Permit) checkAtLevel(level, db int, cmd *Command, args [][]byte) Refusa
 	var inner [][]byte
 	switch {
 	case cmd.Has(Relays):
-		// Only the first hop is judged. A later hop completes a command that has already taken effect on another
-		// shard, so a refusal would report an applied write as failed.
+		// The request carries a search command from shard to shard, and is checked only at the first shard. Later
+		// shards complete a command that has already taken effect, so a refusal would report an applied write as
+		// failed.
 		if carried, isFirst := Relayed(args); isFirst {
 			return p.checkWrapped(level, db, carried)
 		}

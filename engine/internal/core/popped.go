@@ -109,25 +109,29 @@ type Pop struct {
 // immediately before it writes the pop's reply. f must not change the state.
 func (e *Engine) OnPop(f func(Pop)) { e.data.popped.onPop = f }
 
+// announce tells the OnPop callback, if any, of a blocking pop whose delivery to the client the node must confirm.
 func (p *poppedCopies) announce(pop Pop) {
 	if p.onPop != nil {
 		p.onPop(pop)
 	}
 }
 
-// BeginPop starts the copy of a pop from key, if the call needs one. The handler then passes each element to
-// KeepPopped, and finally calls EndPop. REQUIRES: the handler has not replied, and will pop at least one element.
+// BeginPop starts a copy of the elements that a blocking pop takes from key, so that they can be pushed back if the
+// client never gets the reply. It does nothing without "pop-delivery at-least-once", or in a transaction or script. The
+// handler then passes each element to KeepPopped, and finally calls EndPop. REQUIRES: the handler has not replied, and
+// will pop at least one element.
 func BeginPop(c *Call, key []byte, from blocking.Source) {
 	p := &c.e.data.popped
 	if !c.e.opt.popsAtLeastOnce || c.cmd.Flags&Blocking == 0 || c.inExec || p.entry.level < feature.PopDelivery {
 		return
 	}
 
-	// IDs follow the clock, so that a late receipt confirms no other pop after the end of the log was lost.
+	// IDs follow the clock, so that a late delivery receipt confirms no other pop after the end of the log was lost.
 	p.lastID = max(p.lastID+1, uint64(p.entry.clockMs)<<8)
 	p.currentPop = openPop{Copy: blocking.Copy{Pop: p.lastID, DueMs: p.entry.clockMs + ReceiptTimeoutMs, Source: from},
 		key: key}
 	if c.servedKeys == nil {
+		// The call has found data without blocking, so its client belongs to the process that proposed this entry.
 		p.announce(Pop{ID: p.lastID, Origin: p.entry.origin})
 		return
 	}
@@ -140,7 +144,8 @@ func BeginPop(c *Call, key []byte, from blocking.Source) {
 	}
 }
 
-// KeepPopped adds an element to the copy that BeginPop has started, if any. score is ignored for a list.
+// KeepPopped copies a popped element, so that it can be pushed back if the client never gets the reply. It does nothing
+// unless BeginPop has started a copy, which sets the ID currentPop.Pop. score is ignored for a list.
 func KeepPopped(c *Call, element value.Element, score float64) {
 	if p := &c.e.data.popped; p.currentPop.Pop != 0 {
 		p.addElement(clientDB(c.db), ElementText(element), score)
@@ -168,7 +173,8 @@ func (p *poppedCopies) addElement(db int, element []byte, score float64) {
 	o.elements++
 }
 
-// EndPop completes the copy that BeginPop has started, if any.
+// EndPop stores the copy of a blocking pop's elements until the delivery of the reply is confirmed. It does nothing
+// unless BeginPop has started a copy, which sets the ID currentPop.Pop.
 func EndPop(c *Call) {
 	if p := &c.e.data.popped; p.currentPop.Pop != 0 {
 		p.add(clientDB(c.db), p.currentPop.Copy)
@@ -207,8 +213,9 @@ func (r *batchReader) popIDs(ids []uint64) []uint64 {
 	return ids
 }
 
-// applyReceipts applies an opReceipts, which has two lists of pops. The replies of the first list were sent, so their
-// copies are dropped. The clients of the second list had left, so their elements are pushed back, newest pop first.
+// applyReceipts applies an opReceipts, which reports the delivery of blocking pops in two lists of IDs. The replies of
+// the first list were sent, so the copies of their elements are dropped. The clients of the second list had left, so
+// their elements are pushed back, newest pop first.
 func (p *poppedCopies) applyReceipts(r *batchReader, sink Sink, op int) {
 	ids := r.popIDs(p.ids)
 	sent := len(ids)
@@ -223,6 +230,7 @@ func (p *poppedCopies) applyReceipts(r *batchReader, sink Sink, op int) {
 			continue
 		}
 		for _, id := range ids[:sent] {
+			// A large pop has several copies, numbered from 0.
 			for part := uint32(0); p.remove(db, id, part); part++ {
 				p.pauses.countSteps(1)
 			}
@@ -234,7 +242,8 @@ func (p *poppedCopies) applyReceipts(r *batchReader, sink Sink, op int) {
 	p.ids = resetSlice(ids)
 }
 
-// copiesIn returns the copies of popped elements in a database, or in a part of database 0, the oldest first.
+// copiesIn returns the copies of popped elements in a keyspace, the oldest first. A number from PartsFrom on selects a
+// slot range of database 0, and a lower number selects a whole database.
 func (p *poppedCopies) copiesIn(number int) (list []blocking.Copy) {
 	if p.count == 0 {
 		return nil
@@ -286,9 +295,8 @@ const (
 	returnsPerEntryMax = 1024
 )
 
-// lowerToNextReturn returns the earliest time at which popped elements without a receipt must be pushed back to their
-// key. If ok is true and unixMs is earlier, it returns unixMs instead. The second result is false if neither time
-// exists.
+// lowerToNextReturn returns the earliest of unixMs and the times at which popped elements must be pushed back to their
+// keys because their delivery is unconfirmed. In both the arguments and the results, false means that there is no time.
 func (p *poppedCopies) lowerToNextReturn(unixMs int64, ok bool) (int64, bool) {
 	if p.count == 0 {
 		return unixMs, ok
@@ -387,6 +395,7 @@ func (e *Engine) pushBack(db int, args [][]byte) bool {
 	e.meter.on = false
 	e.memory.enforcesLimit = false
 	reply := errorDetector{Reply: Discard}
+	// The command cannot block (true), and replicas get it without MULTI and EXEC (false).
 	e.execute(db, args, &reply, true)
 	e.feed.endOperation(false)
 	return !reply.hasFailed
@@ -444,7 +453,8 @@ func (s *poppedState) write(b *blockWriter) {
 	}
 }
 
-// restore reads the copies from a snapshot. It does nothing unless the current block starts that section.
+// restore reads the copies of popped elements whose delivery is unconfirmed from a snapshot. It does nothing unless the
+// current block starts that section.
 func (p *poppedCopies) restore(b *blockReader) {
 	if b.err != nil || b.kind != blockPopped {
 		return
@@ -466,8 +476,8 @@ func (p *poppedCopies) restore(b *blockReader) {
 	}
 }
 
-// restoreCopy reads and validates one copy from a snapshot. Within a database, the copies must ascend by pop and part,
-// and their due times must not decrease.
+// restoreCopy reads and validates one copy of popped elements from a snapshot. Within a database, the copies must
+// ascend by pop ID and by their position within the pop (part), and their due times must not decrease.
 func (p *poppedCopies) restoreCopy(d *blockDecoder) {
 	db, pop, part, dueMs, source := d.uint(), d.uint(), d.uint(), d.uint(), d.uint()
 	c := blocking.Copy{Pop: pop, Part: uint32(part), DueMs: int64(dueMs), Source: blocking.Source(source)}
@@ -476,6 +486,7 @@ func (p *poppedCopies) restoreCopy(d *blockDecoder) {
 	isKnownPop := pop != 0 && pop <= p.lastID
 	isKnownPlace := db < uint64(p.data.selectableDBs) && source <= uint64(blocking.SortedSet)
 	isInRange := part <= math.MaxUint32 && dueMs < math.MaxInt64/2
+	// Each returns false if the encoded elements are malformed.
 	isValid := isKnownPop && isKnownPlace && isInRange && c.Each(func([]byte, float64) {})
 	if isValid && p.count > 0 {
 		if before, exists := p.byDB[db].LastUpTo(math.MaxUint64); exists {

@@ -179,10 +179,12 @@ func (p *prefetched) loadNoted(db int) {
 // noteCommand queues the argument that is probably the command's first key for prefetching. It returns false if the
 // queue is full.
 func (p *prefetched) noteCommand(args [][]byte) bool {
+	// The two prefixes match all forms of EVAL and FCALL.
 	if len(args) > 3 && len(args[0]) > 3 && (EqualFold(args[0][:4], "eval") || EqualFold(args[0][:4], "fcal")) {
 		return p.noteKey(args[3], nil, nil) // The script and the number of keys come first.
 	}
 	arg2, arg3 := value.FieldArgs(args)
+	// Nothing is queued for a command without arguments, or for ONCE, whose first argument is not a key.
 	return len(args) < 2 || IsOnce(args) || p.noteKey(args[1], arg2, arg3)
 }
 

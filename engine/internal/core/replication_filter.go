@@ -44,7 +44,8 @@ func (f *FeedOf) Next(log *FeedLog, offset, limit int64) (from, to int64, db int
 	return r.offset, r.offset, f.Selected
 }
 
-// readAndIsNeeded reads a command or a transaction, and reports whether the replica needs it.
+// readAndIsNeeded reads a command or a whole transaction from the replication backlog, and reports whether a replica of
+// only the database or slot range f.DB needs it.
 func (f *FeedOf) readAndIsNeeded(r *feedReader) (needed bool) {
 	for inside := false; ; {
 		name, arg1, arg2 := r.command()
@@ -59,7 +60,7 @@ func (f *FeedOf) readAndIsNeeded(r *feedReader) (needed bool) {
 			r.failed = !inside
 			return needed
 		case "SELECT":
-			f.Selected, _ = strconv.Atoi(arg1) // the feed has written it
+			f.Selected, _ = strconv.Atoi(arg1) // The engine has written this number, so it is valid.
 		case "PING":
 			needed = true
 		default:
@@ -71,7 +72,8 @@ func (f *FeedOf) readAndIsNeeded(r *feedReader) (needed bool) {
 	}
 }
 
-// needsCommand reports whether the data command that r has just read affects the replica's database or part.
+// needsCommand reports whether the data command that r has just read affects the replica's keyspace f.DB, which is a
+// whole database or, from PartsFrom on, a slot range of database 0.
 func (f *FeedOf) needsCommand(r *feedReader, name, arg1, arg2 string) bool {
 	// A command such as SWAPDB applies to the databases that it names, whichever database is selected.
 	if cmd := Lookup([]byte(name)); cmd != nil && cmd.DBs != nil && cmd.DBs.Key == 0 {
@@ -98,9 +100,9 @@ func (r *feedReader) argument(i int) []byte {
 	return (&feedReader{log: r.log, offset: r.arg[i].at}).bytes(r.arg[i].size)
 }
 
-// isForPart reports whether a replicated command affects the given part of a partitioned database 0. Only the first
-// key is checked, because all keys share a slot. In the replication stream, that key is always one of the first two
-// arguments.
+// isForPart reports whether a replicated command affects the given slot range (part) of a partitioned database 0. Only
+// the first key is checked, because all keys share a slot. In the replication stream, that key is always one of the
+// first two arguments. A command without keys counts only if it applies to the whole database.
 func isForPart(part int, name, arg1 string, arg func(i int) []byte) bool {
 	cmd := Lookup([]byte(name))
 	if cmd != nil && cmd.Sub != nil {
@@ -112,8 +114,8 @@ func isForPart(part int, name, arg1 string, arg func(i int) []byte) bool {
 	return PartOf(SlotOf(arg(min(cmd.Keys[0].Index+cmd.Keys[0].FirstKey, 2)))) == part
 }
 
-// Concerns reports whether a replicated command affects the database, or part of database 0, with the given number.
-// The parameter selected is the stream's current database.
+// Concerns reports whether a replicated command affects the keyspace with the given number, which is a whole database
+// or, from PartsFrom on, a slot range of database 0. selectedDB is the stream's current database.
 func Concerns(number, selected int, args [][]byte) bool {
 	if number < PartsFrom || selected != 0 || len(args) < 2 {
 		return selected == clientDB(number)

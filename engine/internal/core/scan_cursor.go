@@ -32,7 +32,9 @@ const (
 	shortPrefix       = 1<<31 - 1<<shortPrefixShift
 )
 
-// shortenCursor returns the short form of a wide cursor, whose position it rounds down. The end of a scan stays 0.
+// shortenCursor converts an internal (wide) SCAN cursor to the 31-bit form for clients. From high to low bits, that
+// form has the marker shortPrefix, the bits that select the shard and keyspace, and the position in hash order divided
+// by scanGrain, rounded down. The end of a scan stays 0.
 func shortenCursor(wide uint64) uint64 {
 	if wide == 0 {
 		return 0
@@ -40,7 +42,9 @@ func shortenCursor(wide uint64) uint64 {
 	return shortPrefix | wide>>scanPositionBits<<shortPositionBits | wide%scanPositions/scanGrain
 }
 
-// widenCursor returns the wide form of a client's cursor, which may have either form.
+// widenCursor converts a client's SCAN cursor from the 31-bit form of shortenCursor to the internal (wide) form. A
+// cursor is taken to be wide already if it lacks the marker shortPrefix, or if it selects a keyspace although the
+// database is not partitioned.
 func widenCursor(cursor uint64, isPartitioned bool) uint64 {
 	space := (cursor - shortPrefix) >> shortPositionBits
 	if cursor>>shortPrefixShift != shortPrefix>>shortPrefixShift || space != 0 && !isPartitioned {
@@ -55,6 +59,8 @@ func scanElementsStep(c *Call, cursor uint64, count int, scan func(position uint
 	if c.Level() < feature.ShortCursors {
 		return scan(cursor, count)
 	}
+	// A client's 31-bit cursor can hold only multiples of scanGrain. So visit all but the last requested element, and
+	// then continue one element at a time up to the next such multiple.
 	next := scan(widenCursor(cursor, false), count-1)
 	for end := grainEnd(next, scanGrain); next != 0 && next < end; {
 		next = scan(next, 1)
@@ -73,11 +79,12 @@ const (
 	viewCallsMax = 256
 )
 
-// scanSpace is like Space.Scan, with the same cursors, but ends the step early after f has returned false. The step
-// ends only at a multiple of grain, which is 1 or scanGrain.
+// scanSpace runs one SCAN step over a keyspace, calls f for about count keys, and returns the next cursor, which is a
+// position in hash order. Unlike Space.Scan, it ends the step early after f has returned false. The step ends only at a
+// multiple of grain, which is 1 or scanGrain.
 //
-// scanSpace also works on a view. There it examines all keys, ignores the result of f, and calls f for the keys in a
-// range of hashes that contains at least count keys on average.
+// In the snapshot of a background read (isView), scanSpace examines all keys, ignores the result of f, and calls f for
+// the keys in a range of hashes that contains at least count keys on average.
 func scanSpace(space *keyspace.Space, isView bool, cursor, grain uint64, count int, f func(Record) bool) uint64 {
 	if isView {
 		return scanView(space, cursor, grain, count, f)
@@ -113,8 +120,9 @@ func scanSpace(space *keyspace.Space, isView bool, cursor, grain uint64, count i
 	return next &^ (grain - 1)
 }
 
-// scanView implements scanSpace for a view. It walks all keys, and calls f for those with a hash in [cursor, next). The
-// range is wide enough for count keys on average, and for a whole scan in about viewCallsMax calls at most.
+// scanView runs one SCAN step on the snapshot of a background read, and returns the next cursor, a multiple of grain.
+// It walks all keys, and calls f for those with a hash in [cursor, next). The range is wide enough for count keys on
+// average, and for a full iteration in about viewCallsMax calls at most.
 func scanView(space *keyspace.Space, cursor, grain uint64, count int, f func(Record) bool) uint64 {
 	width := max(uint64(max(count, 1))*scanPositions/uint64(max(space.Len(), 1)), scanPositions/viewCallsMax)
 	next := (cursor + width) &^ (grain - 1)

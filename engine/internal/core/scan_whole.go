@@ -33,9 +33,9 @@ func (p *ScanPage) Add(length int) {
 // fits reports whether the collected results are small enough for the reply to a scan that completes in one call.
 func (p *ScanPage) fits() bool { return p.bytes <= wholeReplyMax }
 
-// runRemainingSteps runs the remaining steps of a whole scan, and returns the cursor for the client. The first step has
-// returned cursor, and each step adds its results to p. If the results do not fit, p goes back to those of the first
-// step.
+// runRemainingSteps tries to finish a scan within one call, and returns the cursor for the client. The first step has
+// returned cursor, and each further step adds its results to p. If the results grow too large for one reply, p goes
+// back to those of the first step, and the client continues from cursor.
 func (p *ScanPage) runRemainingSteps(cursor uint64, step func(cursor uint64) uint64) uint64 {
 	first := *p
 	for next := cursor; next != 0 && p.fits(); {
@@ -49,9 +49,9 @@ func (p *ScanPage) runRemainingSteps(cursor uint64, step func(cursor uint64) uin
 	return cursor
 }
 
-// planWholeScan decides whether the first call of an iteration is a whole scan. Of the stored keys or elements,
-// liveCount have not expired. If ok is false, the handler must return without a reply, and runs again in the
-// background.
+// planWholeScan sets o.isWhole if COUNT covers all unexpired keys or elements (liveCount), so that the first call of a
+// scan tries to return everything, as in Redis. storedCount includes the expired ones. If ok is false, the scan is too
+// slow for the event loop: the handler must return without a reply, and runs again in the background.
 func (o *ScanOptions) planWholeScan(c *Call, liveCount, stored int) (ok bool) {
 	o.isWhole = o.requestedCount >= int64(max(liveCount, 1)) && c.Level() >= feature.WholeScans
 	isLong := o.isWhole && stored > scanStepKeysMax
@@ -64,7 +64,9 @@ func PlanElementScan(c *Call, o *ScanOptions, cursor uint64, size int) (ok bool)
 	return cursor != 0 || o.planWholeScan(c, size, size)
 }
 
-// planKeyScan is PlanElementScan for SCAN. A scan that must continue at another shard is never whole.
+// planKeyScan decides whether a call of SCAN returns all keys at once (o.isWhole). Only the first call of an iteration
+// that stays on this shard can do so; the cursor scanOwnShard begins an iteration over this shard alone. If ok is
+// false, the handler must return without a reply, and runs again in the background.
 func (c *Call) planKeyScan(o *ScanOptions, cursor uint64) (ok bool) {
 	spansShards := c.db == 0 && c.e.data.hasUnownedPart()
 	beginsLocalScan := cursor == scanOwnShard || cursor == 0 && !spansShards
@@ -85,12 +87,15 @@ func ScanElements(c *Call, cursor uint64, o *ScanOptions, page *ScanPage,
 	if !o.isWhole {
 		return next
 	}
+	// COUNT covers the whole key, so try to finish the iteration in this call.
 	return page.runRemainingSteps(next, func(cursor uint64) uint64 {
 		return scanElementsStep(c, cursor, scanStepKeysMax, scan)
 	})
 }
 
-// scanKeys runs one call of SCAN. Its arguments and results are those of scanStep. REQUIRES: keys is empty.
+// scanKeys runs one call of SCAN, and returns the keys that keep accepts and the next cursor. If COUNT covers the
+// database (o.isWhole), scanKeys tries to finish the iteration in this call. keep adds its cost to work. REQUIRES: keys
+// is an empty buffer.
 func (c *Call) scanKeys(keys [][]byte, cursor uint64, o *ScanOptions, work *Tally,
 	keep func([]byte, Record) bool) ([][]byte, uint64) {
 	if !o.isWhole {
@@ -112,8 +117,9 @@ func (c *Call) scanKeys(keys [][]byte, cursor uint64, o *ScanOptions, work *Tall
 	return keys[:page.Len], next
 }
 
-// scanWholeView runs a whole scan on a frozen view. Each step examines all keys there and cannot end early, so one step
-// covers the database. If the results do not fit, their size gives the count for a step of about scanReplyMax.
+// scanWholeView tries to finish a SCAN in one call, on the snapshot of a background read. It returns the keys that keep
+// accepts and the next cursor. A step on a snapshot examines all keys and cannot end early, so one step covers the
+// database. If the reply would be too large, the step is repeated with a count that yields about scanReplyMax bytes.
 func (c *Call) scanWholeView(cursor uint64, countMax int, work *Tally,
 	keep func([]byte, Record) bool) ([][]byte, uint64) {
 	var page ScanPage

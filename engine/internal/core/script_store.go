@@ -146,6 +146,7 @@ func (s *scriptStore) remove(sha string) {
 // addLibrary stores a library. REQUIRES: its name and those of its functions are free.
 func (s *scriptStore) addLibrary(l *library) {
 	s.unshareLibraries()
+	// A size of -1 makes scriptStore.bytes compute the size again.
 	s.libraries[l.name], s.libraryBytes = l, -1
 	for _, f := range l.functions {
 		s.functions[strings.ToLower(f.Name)] = l
@@ -154,11 +155,13 @@ func (s *scriptStore) addLibrary(l *library) {
 		return
 	}
 	l.byName = make(map[string]*lua.FunctionInfo, len(l.functions))
+	// Go backwards, so that the first function wins if names differ only in case.
 	for i, f := range slices.Backward(l.functions) {
 		l.byName[strings.ToLower(f.Name)] = &l.functions[i]
 	}
 }
 
+// removeLibrary removes a library and its functions, and marks the cached size of all libraries as unknown (-1).
 func (s *scriptStore) removeLibrary(l *library) {
 	s.unshareLibraries()
 	delete(s.libraries, l.name)
@@ -202,7 +205,7 @@ func (s *scriptStore) savepoint() scriptSavepoint {
 }
 
 // rollback undoes the changes of the script cache since the savepoint p, the newest first, and restores p's function
-// libraries.
+// libraries. Their maps are shared with p again, and their cached size becomes unknown (-1).
 func (s *scriptStore) rollback(p *scriptSavepoint) {
 	j := &s.journal
 	for _, undo := range slices.Backward(j.undo[p.changes:]) {

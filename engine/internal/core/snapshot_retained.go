@@ -39,7 +39,7 @@ type openSnapshots struct {
 	bySpace [][]*keyspace.Snapshot // Each list is not empty, and begins with its oldest snapshot.
 }
 
-// take returns a new snapshot of a space.
+// take returns a new snapshot of a keyspace, and appends it to that keyspace's list of open snapshots.
 func (s *openSnapshots) take(space *keyspace.Space) *keyspace.Snapshot {
 	i := slices.IndexFunc(s.bySpace, func(list []*keyspace.Snapshot) bool { return list[0].IsOf(space) })
 	if i < 0 {
@@ -63,7 +63,8 @@ func (s *openSnapshots) release(snapshots []*keyspace.Snapshot) {
 	s.bySpace = slices.DeleteFunc(s.bySpace, func(list []*keyspace.Snapshot) bool { return len(list) == 0 })
 }
 
-// retained returns the memory that all snapshots retain together. isLive is as for retainedBy.
+// retained returns the memory that all open snapshots keep from being freed. The figure for a keyspace's oldest
+// snapshot includes the newer snapshots. isLive reports whether a snapshot's keyspace is still in use.
 func (s *openSnapshots) retained(isLive func(*keyspace.Snapshot) bool) (r keyspace.Retained) {
 	for _, list := range s.bySpace {
 		r.Add(retainedBy(list[0], isLive))
@@ -71,8 +72,9 @@ func (s *openSnapshots) retained(isLive func(*keyspace.Snapshot) bool) (r keyspa
 	return r
 }
 
-// retainedBy returns the memory that a snapshot, which may be nil, retains together with the newer ones of its space.
-// isLive reports whether the space is still in use, and was neither flushed nor moved to another shard.
+// retainedBy returns the memory that a snapshot, which may be nil, and the newer snapshots of its keyspace keep from
+// being freed. isLive reports whether the keyspace is still in use. If the keyspace was flushed or moved to another
+// shard, the snapshot's whole size counts.
 func retainedBy(snapshot *keyspace.Snapshot, isLive func(*keyspace.Snapshot) bool) keyspace.Retained {
 	switch {
 	case snapshot == nil:

@@ -114,6 +114,7 @@ func (e *Engine) execAll(queued []Queued, reply Reply) (ran bool) {
 		if i == loaded {
 			loaded += e.prefetched.loadQueued(queued[i:])
 		}
+		// The argument true says that the command is inside a transaction, and so cannot block.
 		e.execute(q.DB, q.Args, reply, true)
 		if counts {
 			counter.CommandDone()

@@ -36,7 +36,7 @@ func (p *pauses) countCommand(cmd *Command) {
 // CountSteps counts n steps of work, in elements or keys. A handler calls CountSteps at least once a millisecond, so
 // that the entry can be suspended.
 //
-// CountSteps unwinds the handler by a panic if a verdict has ended the command (meter.go), or if nobody waits for the
+// CountSteps aborts the handler by a panic if a log entry has ended the command (meter.go), or if nobody waits for the
 // read any more. Code in the core that must not be left halfway counts by pauses.countSteps instead.
 func (c *Call) CountSteps(n int) {
 	p := &c.e.pauses
@@ -50,8 +50,10 @@ func (c *Call) CountSteps(n int) {
 			}
 		}
 	case c.metered:
+		// The call belongs to a read-only script on the event loop, which cannot yield and has a work limit instead.
 		c.e.meter.countReadWork(n)
 	case p.onViewPause != nil:
+		// The call is a background read, whose callback returns true to cancel the read.
 		p.steps += n
 		if p.steps >= ShortRead {
 			p.steps = 0
@@ -62,8 +64,9 @@ func (c *Call) CountSteps(n int) {
 	}
 }
 
-// mayYield reports whether the entry may be suspended inside this call. The reply of a blocked call that is being
-// served goes to another client than the operation's, so that reply must be buffered.
+// mayYield reports whether the log entry may be suspended inside this call. A blocked call that is being served
+// (c.servedKeys is set) replies to another client than the current operation does, and so may yield only if its reply
+// is buffered.
 func (c *Call) mayYield() bool {
 	_, isBuffered := c.Reply.(*bufferedUnblockReply)
 	return c.servedKeys == nil || isBuffered
