@@ -11,8 +11,8 @@ import (
 // apply passes the queued committed entries to the state machine, and returns the size of their data. The entries are
 // already in this node's log.
 func (g *group) apply() (bytes int, err error) {
-	for len(g.applies) > 0 && !g.backpressure.pausesApply {
-		m := g.applies[0]
+	for len(g.queuedApplies) > 0 && !g.backpressure.pausesApply {
+		m := g.queuedApplies[0]
 		ents := m.GetEntries()
 		if len(ents) > 0 && ents[0].GetIndex() <= g.applied {
 			ents = nil // while they waited, a snapshot that contains them was installed
@@ -28,7 +28,7 @@ func (g *group) apply() (bytes int, err error) {
 			return bytes, nil
 		}
 
-		g.applies = slices.Delete(g.applies, 0, 1)
+		g.queuedApplies = slices.Delete(g.queuedApplies, 0, 1)
 		if err := g.applyEntries(ents); err != nil {
 			return bytes, err
 		}
@@ -49,7 +49,7 @@ func (g *group) apply() (bytes int, err error) {
 func (g *group) limitMemory() {
 	g.backpressure.update()
 
-	hasCostlyLog := g.n.cfg.InMemory && g.snapshots.logBytes > earlyCompactionBytes && g.snapshots.isLogCostly()
+	hasCostlyLog := g.n.cfg.InMemory && g.snapshots.logBytes > earlyCompactionBytes && g.snapshots.needsCompaction()
 	if hasCostlyLog && !g.snapshotLoader.unloaded {
 		g.snapshots.compactWithoutSnapshot()
 	}
@@ -118,48 +118,48 @@ func (g *group) applyEntries(ents []*pb.Entry) error {
 // state machine. A batch that was split into fragments is appended when its last fragment arrives. The common case is a
 // whole batch that is not the first of its term, while no fragmented batch is incomplete.
 func (g *group) decodeForApply(e *pb.Entry) error {
-	h, data, err := decodeEntry(e.GetData())
+	header, data, err := decodeEntry(e.GetData())
 	if err != nil {
 		return err
 	}
-	g.proposals.noteCommitted(h)
+	g.proposals.noteCommitted(header)
 	// A snapshot just before this entry needs these values, and cannot look them up in the log.
 	before := stateBeforeEntry{conf: g.conf, unixMs: g.lastEntryMs}
 
-	isCommonCase := h.fragment == (fragment{}) && len(g.partialBatches) == 0 && e.GetTerm() == g.gaps.lastDataTerm
+	isCommonCase := header.fragment == (fragment{}) && len(g.partialBatches) == 0 && e.GetTerm() == g.gaps.lastDataTerm
 	if isCommonCase {
-		g.lastEntryMs = max(g.lastEntryMs, h.unixMs)
-		g.entriesToApply = append(g.entriesToApply, h.entry(e, data, g.proposals.takeLocal(h), before))
+		g.lastEntryMs = max(g.lastEntryMs, header.unixMs)
+		g.entriesToApply = append(g.entriesToApply, header.entry(e, data, g.proposals.takeLocal(header), before))
 		return nil
 	}
 
 	if e.GetTerm() != g.gaps.lastDataTerm {
 		g.gaps.noteFirstDataOfTerm(e.GetTerm())
 	}
-	if !h.fragment.setsTime {
-		g.lastEntryMs = max(g.lastEntryMs, h.unixMs)
+	if !header.fragment.setsTime {
+		g.lastEntryMs = max(g.lastEntryMs, header.unixMs)
 	}
 	if len(g.partialBatches) > 0 {
 		before.partialBatches = new(slices.Clone(g.partialBatches))
-		g.dropAbandonedBatches(h.unixMs)
+		g.dropAbandonedBatches(header.unixMs)
 	}
 
-	own := g.proposals.takeLocal(h)
+	ownProposal := g.proposals.takeLocal(header)
 	// An entry that sets the time completes its proposal here. A fragment yields data only if it completes its batch.
-	if h.fragment.setsTime {
-		g.applySetTime(h.unixMs, own)
-		own = nil
-	} else if h.fragment.totalBytes != 0 {
-		end := h.fragment.offset + uint64(len(data))
-		if data, own = g.joinFragment(h, data, own); data == nil {
+	if header.fragment.setsTime {
+		g.applySetTime(header.unixMs, ownProposal)
+		ownProposal = nil
+	} else if header.fragment.totalBytes != 0 {
+		end := header.fragment.offset + uint64(len(data))
+		if data, ownProposal = g.joinFragment(header, data, ownProposal); data == nil {
 			// Even the last fragment leaves its batch incomplete if a Replay has started after the first fragment.
-			if end == h.fragment.totalBytes && g.onSkippedBatch != nil {
-				g.onSkippedBatch(e.GetIndex(), h.unixMs, h.fragment.totalBytes)
+			if end == header.fragment.totalBytes && g.onSkippedBatch != nil {
+				g.onSkippedBatch(e.GetIndex(), header.unixMs, header.fragment.totalBytes)
 			}
 			return nil
 		}
 	}
-	g.entriesToApply = append(g.entriesToApply, h.entry(e, data, own, before))
+	g.entriesToApply = append(g.entriesToApply, header.entry(e, data, ownProposal, before))
 	return nil
 }
 
@@ -221,7 +221,7 @@ type lookaheadMachine interface {
 // lookAhead passes the unapplied entries up to index last to the state machine's Foresee method, if it has that
 // method. It applies nothing.
 func (g *group) lookAhead(last uint64) error {
-	f, ok := g.sm.(lookaheadMachine)
+	machine, ok := g.sm.(lookaheadMachine)
 	for next := g.applied + 1; ok && next <= last; {
 		ents, err := g.storage.Entries(next, last+1, turnBytesMax)
 		if err != nil {
@@ -232,7 +232,7 @@ func (g *group) lookAhead(last uint64) error {
 			if err != nil {
 				return fmt.Errorf("group %d: %w", g.id, err)
 			}
-			f.Foresee(data)
+			machine.Foresee(data)
 		}
 		next += uint64(len(ents))
 	}

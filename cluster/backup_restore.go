@@ -46,7 +46,7 @@ func (r *Replay) Load(snap *wal.SnapReader) error {
 	}
 	s.commit()
 	r.g.applied, r.g.appliedTerm = info.Index, info.Term
-	r.g.lastEntryMs = s.lastMs
+	r.g.lastEntryMs = s.lastEntryMs
 	r.g.partialBatches = s.partialBatches
 	return nil
 }

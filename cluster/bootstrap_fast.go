@@ -30,12 +30,12 @@ func (h *fastBootstrap) turn() {
 		return
 	}
 
-	pause := h.cfg.Hurry()
+	interval := h.cfg.Hurry()
 	h.nextAt = 0
-	if pause == 0 {
+	if interval == 0 {
 		return
 	}
-	h.nextAt = now + pause
+	h.nextAt = now + interval
 
 	h.discovery.skipBackoff()
 	if len(h.groups.all) == 0 {

@@ -41,18 +41,18 @@ func (s *discovery) checkLineage(answer probeResult, who whoReply) error {
 // mayShareLineage reports whether the replying node may belong to this node's former cluster. It compares lineages,
 // which are the last digits of a cluster ID and survive when the cluster restarts empty.
 func (s *discovery) mayShareLineage(who whoReply) bool {
-	own := lineageOf(s.store.formerClusterID)
+	ownLineage := lineageOf(s.store.formerClusterID)
 	switch {
 	case who.ClusterID == "":
 		// A node without data has no ID if the node has lost its directory too, or has run an older version.
-		return own == "" || who.FormerID == "" || lineageOf(who.FormerID) == own
+		return ownLineage == "" || who.FormerID == "" || lineageOf(who.FormerID) == ownLineage
 	case who.NodeID == s.id.Agreed.Founder:
 		// This node has agreed to the empty restart, but a founder without the former ID begins a new lineage.
 		return true
-	case own == "":
+	case ownLineage == "":
 		return s.mayBeAmongPeers(who)
 	}
-	return lineageOf(who.ClusterID) == own
+	return lineageOf(who.ClusterID) == ownLineage
 }
 
 // mayBeAmongPeers reports whether the replying member may belong to this node's former cluster, if an older version has
@@ -62,8 +62,8 @@ func (s *discovery) mayBeAmongPeers(who whoReply) bool {
 	if who.Peers == nil {
 		// An older version reports no peers. A rolling upgrade must trust such a member, unless it has always been
 		// alone.
-		isUnchanged := func(g GroupInfo) bool { return g.Group == 0 && g.Conf == bootstrapIndex }
-		return !slices.ContainsFunc(who.Groups, isUnchanged)
+		hasInitialMembership := func(g GroupInfo) bool { return g.Group == 0 && g.Conf == bootstrapIndex }
+		return !slices.ContainsFunc(who.Groups, hasInitialMembership)
 	}
 	if slices.Contains(who.Peers, s.cfg.Announce.Client()) {
 		return true

@@ -45,7 +45,7 @@ type entryHeader struct {
 
 // appendEntry appends an entry to b.
 func appendEntry(b []byte, h entryHeader, data []byte) []byte {
-	at := len(b)
+	versionOffset := len(b)
 	b = append(b, entryVersion)
 	b = binary.LittleEndian.AppendUint64(b, h.incarnation)
 	b = binary.LittleEndian.AppendUint64(b, h.seq)
@@ -56,10 +56,10 @@ func appendEntry(b []byte, h entryHeader, data []byte) []byte {
 	switch {
 	case h.fragment == fragment{}:
 	case h.fragment.totalBytes != 0:
-		b[at] = fragmentEntryVersion
+		b[versionOffset] = fragmentEntryVersion
 		b = h.fragment.append(b)
 	case h.fragment.setsTime:
-		b[at] = timeEntryVersion
+		b[versionOffset] = timeEntryVersion
 	}
 	return append(b, data...)
 }

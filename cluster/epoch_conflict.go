@@ -72,13 +72,13 @@ func (w writePosition) before(o writePosition) bool {
 // findWritesAfter examines the committed entries of a group that are later than the end of a recovered log. It reports
 // whether any of them is a client's write, and returns the time of the latest one. If such entries are compacted, they
 // count as writes.
-func (g *group) findWritesAfter(end writePosition) (hasWrite bool, lastMs int64, err error) {
+func (g *group) findWritesAfter(recoveredEnd writePosition) (hasWrite bool, lastMs int64, err error) {
 	// The search goes backward from the last committed entry. It ends at a client's write, at an entry that the
 	// recovered log covers, or where the log was compacted. Any fragment of a large batch counts as a write.
 	for i := min(g.commit, g.lastWrittenIndex()); i > 0; i-- {
 		ents, err := g.storage.Entries(i, i+1, 0)
 		if errors.Is(err, raft.ErrCompacted) {
-			return i > end.index && end.unixMs <= g.lastEntryMs, max(lastMs, g.lastEntryMs), nil
+			return i > recoveredEnd.index && recoveredEnd.unixMs <= g.lastEntryMs, max(lastMs, g.lastEntryMs), nil
 		}
 		if err != nil {
 			return false, 0, err
@@ -88,7 +88,7 @@ func (g *group) findWritesAfter(end writePosition) (hasWrite bool, lastMs int64,
 		}
 
 		h, data, err := decodeEntry(ents[0].GetData())
-		if err != nil || !end.before(writePosition{h.unixMs, i}) {
+		if err != nil || !recoveredEnd.before(writePosition{h.unixMs, i}) {
 			return false, lastMs, err
 		}
 
@@ -158,9 +158,9 @@ func (id *identity) hasDeclined() bool { return len(id.Declined) > 0 }
 
 // isPeerInOlderEpoch reports whether p replicates the same data group as this node, but in an older recovery epoch.
 func (es *epochs) isPeerInOlderEpoch(p *peer) bool {
-	data := es.groups.dataID()
+	dataGroup := es.groups.dataID()
 	r := es.meta.memberOrLeaving(p.number)
-	return (r == nil || r.Shard == es.id.Shard) && p.recovery.epochs[data].before(es.id.Epochs[data])
+	return (r == nil || r.Shard == es.id.Shard) && p.recovery.epochs[dataGroup].before(es.id.Epochs[dataGroup])
 }
 
 // isPeerInNewerEpoch reports whether a peer has adopted a newer recovery epoch of a group than this node. The peer's
@@ -173,17 +173,17 @@ func (es *epochs) isPeerInNewerEpoch(p *peer, group uint32) bool {
 // noteNews learns from a peer's status message which recovery the peer has declined. An old member thus hears of a
 // recovery even if it cannot reach the recovered side.
 func (es *epochs) noteNews(p *peer, report *news) {
-	data := es.groups.dataID()
+	dataGroup := es.groups.dataID()
 	if report.Shard != es.id.Shard {
 		return
 	}
 	// hasDeclinedOwn reports whether the peer has declined the recovery that this node has adopted, or a later one.
 	hasDeclinedOwn := func(declined map[uint32]epoch) bool {
-		return es.isPeerInOlderEpoch(p) && !declined[data].before(es.id.Epochs[data])
+		return es.isPeerInOlderEpoch(p) && !declined[dataGroup].before(es.id.Epochs[dataGroup])
 	}
 	p.recovery.noteNews(hasDeclinedOwn(report.Declined), hasDeclinedOwn(report.ServesDespite), p.presence.incarnation)
 	// A peer in this node's own epoch has declined a recovery, so this node is an old member too.
-	if len(report.Declined) > 0 && p.recovery.epochs[data] == es.id.Epochs[data] {
+	if len(report.Declined) > 0 && p.recovery.epochs[dataGroup] == es.id.Epochs[dataGroup] {
 		es.noteAnnounced(report.Declined)
 		es.suspendRecoveredGroups(true)
 	}
@@ -192,7 +192,7 @@ func (es *epochs) noteNews(p *peer, report *news) {
 // peerRecovery records which recoveries a peer has joined, and whether the peer has declined this node's recovery.
 type peerRecovery struct {
 	epochs               map[uint32]epoch // the peer's recovery epochs at its last handshake (epoch.go)
-	isRival              bool             // the peer has declined this node's recovery
+	hasDeclined          bool             // the peer has declined this node's recovery
 	dismissedIncarnation uint64           // the incarnation of the peer that serves although it has declined
 }
 
@@ -212,19 +212,19 @@ func (pr *peerRecovery) noteNews(hasDeclined, servesDespite bool, incarnation ui
 	if servesDespite {
 		pr.dismissedIncarnation = incarnation
 	}
-	pr.isRival = hasDeclined || servesDespite
+	pr.hasDeclined = hasDeclined || servesDespite
 }
 
 // isDismissed reports whether the peer's process with this incarnation keeps serving although it has declined this
 // node's recovery. Such a process must be told that it was removed, so that it stops (invariant E6). p may be nil.
 func (p *peer) isDismissed(incarnation uint64) bool {
-	return p != nil && p.recovery.isRival && p.recovery.dismissedIncarnation == incarnation
+	return p != nil && p.recovery.hasDeclined && p.recovery.dismissedIncarnation == incarnation
 }
 
 // rivals returns the client addresses of the old members that have declined this node's recovery.
 func (es *epochs) rivals() (addrs []string) {
 	for _, number := range es.peers.sortedNumbers {
-		if p := es.peers.byNumber[number]; p.recovery.isRival && es.meta.byNumber(number) != nil {
+		if p := es.peers.byNumber[number]; p.recovery.hasDeclined && es.meta.byNumber(number) != nil {
 			addrs = append(addrs, p.addr.Client())
 		}
 	}

@@ -108,7 +108,7 @@ func FuzzLink(f *testing.F) {
 			peer: &peer{number: 2, addr: Addr{Host: "b", BusPort: 2}},
 		}
 		n.peers.add(l.peer)
-		err = l.handle(frameType(ft), payload)
+		err = l.handleFrame(frameType(ft), payload)
 		if err != nil && !errors.Is(err, errFrame) {
 			t.Fatalf("got %v, want a frame error", err)
 		}

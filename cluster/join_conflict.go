@@ -80,27 +80,27 @@ func (c *joinCheck) preventsServing() bool {
 
 // evaluateRound evaluates a complete round of discovery.
 // It records the addresses in Config.Join that lead to a conflicting cluster, which keep a sole member from serving.
-func (c *joinCheck) evaluateRound(seen []probeResult) {
+func (c *joinCheck) evaluateRound(probes []probeResult) {
 	if !c.isActive {
 		return
 	}
 
-	own := []string{c.cfg.Announce.Client()}
-	for _, answer := range seen {
+	ownAddrs := []string{c.cfg.Announce.Client()}
+	for _, answer := range probes {
 		if answer.err == nil && answer.info.NodeID == c.id.NodeID && !answer.isCopy {
-			own = append(own, answer.addr)
+			ownAddrs = append(ownAddrs, answer.addr)
 		}
 	}
-	c.isActive = !c.hasOtherMembers() && len(exceptAddresses(c.cfg.Join, own...)) > 0
+	c.isActive = !c.hasOtherMembers() && len(exceptAddresses(c.cfg.Join, ownAddrs...)) > 0
 
 	var conflicts []string
-	for _, answer := range seen {
-		if c.isActive && c.isInConflict(answer, own) {
+	for _, answer := range probes {
+		if c.isActive && c.isInConflict(answer, ownAddrs) {
 			conflicts = append(conflicts, answer.addr)
 		}
 	}
 
-	isNews := !c.hasReplies || !slices.Equal(conflicts, c.id.LastJoin.Conflicts)
+	hasChanged := !c.hasReplies || !slices.Equal(conflicts, c.id.LastJoin.Conflicts)
 	c.hasReplies = true
 	c.storeConflicts(conflicts)
 
@@ -109,7 +109,7 @@ func (c *joinCheck) evaluateRound(seen []probeResult) {
 	case c.readiness.serves:
 		// The restarted node waits for the end of the conflict before it serves again.
 		c.restart()
-	case isNews:
+	case hasChanged:
 		c.cfg.Log.Error(c.problem() + ". This node keeps its data, and does not serve. " + c.remedy())
 	}
 }

@@ -37,10 +37,10 @@ type leadership struct {
 type succession struct {
 	preference
 
-	term        uint64 // the term in which this node, as the leader, has watched the other voters
-	connectedAt uint64 // the last tick at which this node reached all reachable members, or did not lead
-	pausedUntil uint64 // the tick before which only an urgent handicap or a priority begins another handover
-	handover    handover
+	term               uint64 // the term in which this node, as the leader, has watched the other voters
+	fullyConnectedTick uint64 // the last tick at which this node reached all reachable members, or did not lead
+	nextHandoverTick   uint64 // the tick before which only an urgent handicap or a priority begins another handover
+	handover           handover
 
 	applyLag lagTracker // how far this node's state machine trails the commit index
 	laggedAt uint64     // the last tick at which that lag exceeded an election timeout; 0: never
@@ -71,30 +71,30 @@ func (ls *leadership) successionOf(group uint32) *succession {
 // tick follows up on a running leadership transfer, and starts a transfer if another voter is better suited to lead.
 // It runs once per tick for each group.
 func (ls *leadership) tick(g *group) {
-	c := ls.successionOf(g.id)
-	if c.term != g.term || !g.isReadyLeader() {
-		c.term = g.term
-		c.connectedAt = ls.proc.ticks
-		clear(c.candidates)
+	succ := ls.successionOf(g.id)
+	if succ.term != g.term || !g.isReadyLeader() {
+		succ.term = g.term
+		succ.fullyConnectedTick = ls.proc.ticks
+		clear(succ.candidates)
 	}
-	ls.checkHandover(g, c)
-	ls.watchApplying(g, c)
-	ls.watchPriorities(g, c)
+	ls.checkHandover(g, succ)
+	ls.watchApplyLag(g, succ)
+	ls.watchPriorities(g, succ)
 	ls.handOver(g, 0)
 }
 
 // handOver starts a leadership transfer if this node leads the group and another voter ranks higher. A handicap is a
 // reason why a node should not lead, and extraHandicaps are those of this node that only the caller knows. handOver
 // reports whether a transfer is in progress or due.
-func (ls *leadership) handOver(g *group, known handicaps) bool {
+func (ls *leadership) handOver(g *group, extraHandicaps handicaps) bool {
 	if !g.isLeader() || g.isSoleVoter() {
 		return false
 	}
 
-	c := ls.successionOf(g.id)
-	own := fitness{ls.ownHandicaps(g, c) | known, ls.priority}
+	succ := ls.successionOf(g.id)
+	own := fitness{ls.ownHandicaps(g, succ) | extraHandicaps, ls.priority}
 	// A healthy leader stays unless there is a candidate, which is a healthy voter with a higher priority.
-	if own.handicaps == 0 && len(c.candidates) == 0 {
+	if own.handicaps == 0 && len(succ.candidates) == 0 {
 		return false
 	}
 	// While long commands may block the event loops, late replies say nothing about fitness, so only the urgent
@@ -106,12 +106,12 @@ func (ls *leadership) handOver(g *group, known handicaps) bool {
 		return true
 	}
 
-	to, rank := ls.bestSuccessor(g, c, own)
+	to, rank := ls.bestSuccessor(g, succ, own)
 	if to == 0 {
 		return false
 	}
-	if reason := (own.handicaps &^ rank.handicaps).worst(); ls.mayBeginHandover(g, c, to, reason) {
-		ls.beginHandover(g, c, to, reason)
+	if reason := (own.handicaps &^ rank.handicaps).worst(); ls.mayBeginHandover(g, succ, to, reason) {
+		ls.beginHandover(g, succ, to, reason)
 	}
 	return true
 }
@@ -119,19 +119,19 @@ func (ls *leadership) handOver(g *group, known handicaps) bool {
 // bestSuccessor returns the best successor among the voters that rank higher than this leader, or 0 if there is none. A
 // voter that has recently failed to take over comes last, because it may have a fault that it cannot report. Otherwise
 // the highest rank wins, and then the longest log.
-func (ls *leadership) bestSuccessor(g *group, c *succession, own fitness) (best uint64, bestRank fitness) {
+func (ls *leadership) bestSuccessor(g *group, succ *succession, own fitness) (best uint64, bestRank fitness) {
 	progress := g.rawNode.Status().Progress
 	for _, v := range g.conf.GetVoters() {
 		pr := progress[v]
 		if !ls.mayTakeOver(v, pr) {
 			continue
 		}
-		rank := fitness{handicaps: ls.peerHandicaps(g, c, ls.peers.byNumber[v], pr.Match, own.handicaps)}
-		rank.priority = ls.earnedPriority(c, v, rank.handicaps < own.handicaps)
+		rank := fitness{handicaps: ls.peerHandicaps(g, succ, ls.peers.byNumber[v], pr.Match, own.handicaps)}
+		rank.priority = ls.earnedPriority(succ, v, rank.handicaps < own.handicaps)
 		if rank.compare(own) <= 0 {
 			continue
 		}
-		if best == 0 || cmp.Or(cmp.Compare(ls.recentFailureTick(c, best, own), ls.recentFailureTick(c, v, own)),
+		if best == 0 || cmp.Or(cmp.Compare(ls.recentFailureTick(succ, best, own), ls.recentFailureTick(succ, v, own)),
 			rank.compare(bestRank), cmp.Compare(pr.Match, progress[best].Match)) >= 0 {
 			best, bestRank = v, rank
 		}
@@ -149,12 +149,12 @@ func (ls *leadership) mayTakeOver(number uint64, pr tracker.Progress) bool {
 // mayBeginHandover reports whether a leadership transfer to the given voter may start now. reason is the leader's
 // handicap that motivates the transfer, such as a slow disk (higher values are more severe), or 0 if the voter merely
 // has a higher priority.
-func (ls *leadership) mayBeginHandover(g *group, c *succession, to uint64, reason handicaps) bool {
+func (ls *leadership) mayBeginHandover(g *group, succ *succession, to uint64, reason handicaps) bool {
 	// A new leader serves no reads until a quorum has stored its first entry. A handover without such a quorum would
 	// therefore stop the reads that still work.
 	canStore := func(v uint64) bool {
 		if v == ls.id.Number {
-			return !ls.writer.isStalled() && !ls.writer.isExhausted
+			return !ls.writer.isStalled() && !ls.writer.noEntryFits
 		}
 		// A disk without flags is neither stalled nor exhausted. The disk of a voter that only other voters reach is
 		// presumed to work.
@@ -167,24 +167,24 @@ func (ls *leadership) mayBeginHandover(g *group, c *succession, to uint64, reaso
 	case !g.hasQuorumOf(canStore):
 		return false
 	case reason == 0:
-		return ls.isPriorityDue(g, c, to)
+		return ls.isPriorityDue(g, succ, to)
 	}
-	return reason.isUrgent() || ls.proc.ticks >= c.pausedUntil
+	return reason.isUrgent() || ls.proc.ticks >= succ.nextHandoverTick
 }
 
 // beginHandover starts a leadership transfer to the given voter, and records its deadline for checkHandover. reason
 // says why this node should not lead, such as a slow network, and is 0 if the voter merely has a higher priority.
-func (ls *leadership) beginHandover(g *group, c *succession, to uint64, reason handicaps) {
+func (ls *leadership) beginHandover(g *group, succ *succession, to uint64, reason handicaps) {
 	now := ls.proc.ticks
-	c.handover = handover{to, g.term, now + ls.handoverTicks(), reason, now}
+	succ.handover = handover{to, g.term, now + ls.handoverTicks(), reason, now}
 	if reason == slowNetwork {
 		// The entries that are already on their way must cross the slow link before the successor can take over.
 		ls.noteDelayAsLeader(ls.quorumDelay(g, ls.id.Number).shortest)
-		c.handover.deadlineTick += uint64(2 * ls.delayAsLeader / ls.tickLength())
+		succ.handover.deadlineTick += uint64(2 * ls.delayAsLeader / ls.tickLength())
 	}
 	if reason != 0 && !reason.isUrgent() {
 		// Writes wait during a handover, so attempts that fail must take only a small share of the time.
-		c.pausedUntil = c.handover.deadlineTick + ls.electionTimeoutsToTicks(stableTimeouts)
+		succ.nextHandoverTick = succ.handover.deadlineTick + ls.electionTimeoutsToTicks(stableTimeouts)
 	}
 	if advantage, ok := successorAdvantages[reason]; ok {
 		log := ls.cfg.Log.Warn
@@ -203,8 +203,8 @@ func (ls *leadership) handoverTicks() uint64 {
 }
 
 // checkHandover cancels a handover that takes too long, and counts a failed handover against the successor.
-func (ls *leadership) checkHandover(g *group, c *succession) {
-	h := c.handover
+func (ls *leadership) checkHandover(g *group, succ *succession) {
+	h := succ.handover
 	if h.to == 0 || g.lead == raft.None {
 		return
 	}
@@ -213,24 +213,24 @@ func (ls *leadership) checkHandover(g *group, c *succession) {
 	// queued entries cross a slow link. Before the deadline the request is repeated, and afterwards it is canceled.
 	if to := g.rawNode.BasicStatus().LeadTransferee; g.term == h.term && (to == h.to || to == raft.None) {
 		if end := ls.proc.ticks + ls.handoverTicks(); end > h.deadlineTick && ls.isDraining(g, h) {
-			c.handover.deadlineTick = end
-			c.pausedUntil = end + ls.electionTimeoutsToTicks(stableTimeouts)
+			succ.handover.deadlineTick = end
+			succ.nextHandoverTick = end + ls.electionTimeoutsToTicks(stableTimeouts)
 		}
-		if ls.proc.ticks < c.handover.deadlineTick {
+		if ls.proc.ticks < succ.handover.deadlineTick {
 			g.rawNode.TransferLeader(h.to) // raft gives up after one election timeout, and ignores a repeated request
 			return
 		}
 		g.rawNode.TransferLeader(ls.id.Number) // raft's way to cancel a transfer
 	}
 
-	c.handover = (handover{})
+	succ.handover = (handover{})
 	if g.lead == h.to {
 		return
 	}
 
 	address := ls.memberLog.nameOrAddress(h.to)
-	c.addFailure(h.to, address, ls.proc.ticks)
-	delete(c.candidates, h.to)
+	succ.addFailure(h.to, address, ls.proc.ticks)
+	delete(succ.candidates, h.to)
 	if advantage, ok := successorAdvantages[h.reason]; ok {
 		ls.cfg.Log.Warn("the node with "+advantage+" did not take over; check its log and its network",
 			"group", groupName(g.id), "node", address)
@@ -257,12 +257,12 @@ func (ls *leadership) isDraining(g *group, h handover) bool {
 // failed recently. A failure stays recent for longer than the pause between two handovers, or the leader would choose
 // the same node again and again. A leader with an urgent handicap makes no such pause, and must not prefer an unfit
 // voter because of an old failure.
-func (ls *leadership) recentFailureTick(c *succession, number uint64, own fitness) uint64 {
-	for _, b := range c.backoffs {
+func (ls *leadership) recentFailureTick(succ *succession, number uint64, own fitness) uint64 {
+	for _, b := range succ.backoffs {
 		age := ls.proc.ticks - b.failedTick
-		pauses := !own.handicaps.isUrgent()
+		pausesBetweenHandovers := !own.handicaps.isUrgent()
 		isRecent := age <= ls.electionTimeoutsToTicks(2) ||
-			pauses && age <= ls.electionTimeoutsToTicks(3*stableTimeouts)
+			pausesBetweenHandovers && age <= ls.electionTimeoutsToTicks(3*stableTimeouts)
 		if b.number == number && isRecent {
 			return b.failedTick
 		}

@@ -76,7 +76,7 @@ func (ls *leadership) priorityOf(number uint64) int {
 
 // watchPriorities updates the state that decides whether a voter with a higher leader priority should take over. It
 // runs once per tick for each group.
-func (ls *leadership) watchPriorities(g *group, c *succession) {
+func (ls *leadership) watchPriorities(g *group, succ *succession) {
 	if priority := ls.cfg.Priority(); priority != ls.priority {
 		ls.priority = priority
 		ls.forgetChoiceAndFailures()
@@ -87,19 +87,19 @@ func (ls *leadership) watchPriorities(g *group, c *succession) {
 	if ls.priority > 0 && ls.proc.now.Mono-disk.lastSyncAt > recentDiskEventTime && ls.isSlowSyncTime(g, disk.mean) {
 		ls.writer.probeDisk()
 	}
-	ls.watchLeaderChanges(g, c)
+	ls.watchLeaderChanges(g, succ)
 	if g.isReadyLeader() {
-		ls.watchCandidates(g, c)
+		ls.watchCandidates(g, succ)
 	}
 }
 
 // forgetChoiceAndFailures is called when any node's leader priority has changed. It forgets an operator's manual choice
 // of leader, and all recorded failures of nodes to take or keep the leadership.
 func (ls *leadership) forgetChoiceAndFailures() {
-	for _, c := range ls.successions {
-		c.backoffs = nil
-		c.chosenUntil = 0
-		clear(c.candidates)
+	for _, succ := range ls.successions {
+		succ.backoffs = nil
+		succ.chosenUntil = 0
+		clear(succ.candidates)
 	}
 }
 
@@ -112,8 +112,8 @@ func (ls *leadership) announceOperatorChoice(g *group) {
 
 // isChosenByOperator reports whether an operator has chosen the leader of the current term by a manual transfer within
 // the last operatorChoiceTime.
-func (ls *leadership) isChosenByOperator(g *group, c *succession) bool {
-	return c.chosenTerm == g.term && ls.proc.ticks < c.chosenUntil
+func (ls *leadership) isChosenByOperator(g *group, succ *succession) bool {
+	return succ.chosenTerm == g.term && ls.proc.ticks < succ.chosenUntil
 }
 
 // applyOperatorChoice records that an operator has chosen a group's leader manually, so that priorities do not override
@@ -121,38 +121,38 @@ func (ls *leadership) isChosenByOperator(g *group, c *succession) bool {
 // not lose its role through a fault.
 func (ls *leadership) applyOperatorChoice(chosen operatorChoice) {
 	if g := ls.groups.byID(chosen.Group); g != nil && chosen.Term >= g.term {
-		c := ls.successionOf(g.id)
-		c.backoffs = nil
-		c.chosenTerm = chosen.Term
-		c.chosenUntil = ls.proc.ticks + uint64(operatorChoiceTime/ls.tickLength())
+		succ := ls.successionOf(g.id)
+		succ.backoffs = nil
+		succ.chosenTerm = chosen.Term
+		succ.chosenUntil = ls.proc.ticks + uint64(operatorChoiceTime/ls.tickLength())
 	}
 }
 
 // watchLeaderChanges watches for leader changes. If a node with a leader priority has lost the leadership, it records a
 // failure, which delays the next transfer to that node. Losing it to a node with a higher priority, or by a graceful
 // shutdown, is no failure.
-func (ls *leadership) watchLeaderChanges(g *group, c *succession) {
+func (ls *leadership) watchLeaderChanges(g *group, succ *succession) {
 	now := ls.proc.ticks
-	stable := uint64(ls.cfg.StableTicks)
-	last := c.leader
-	isLeaderProven := g.lead == last.number && now-last.since > provenStablePeriods*stable
-	c.backoffs = slices.DeleteFunc(c.backoffs, func(s leaderBackoff) bool {
-		isForgotten := now-s.failedTick > forgetStablePeriods*stable
-		return isForgotten || s.isOf(last.number, last.address) && isLeaderProven
+	stableTicks := uint64(ls.cfg.StableTicks)
+	lastLeader := succ.leader
+	isLeaderProven := g.lead == lastLeader.number && now-lastLeader.since > provenStablePeriods*stableTicks
+	succ.backoffs = slices.DeleteFunc(succ.backoffs, func(s leaderBackoff) bool {
+		isForgotten := now-s.failedTick > forgetStablePeriods*stableTicks
+		return isForgotten || s.isOf(lastLeader.number, lastLeader.address) && isLeaderProven
 	})
 
 	if g.lead == raft.None {
 		return
 	}
-	if g.lead != last.number {
-		p := ls.peers.byNumber[last.number]
-		stoppedGracefully := p != nil && p.news.stoppingAt >= last.since
-		if last.priority > 0 && last.priority >= ls.priorityOf(g.lead) && !stoppedGracefully {
-			c.addFailure(last.number, last.address, now)
+	if g.lead != lastLeader.number {
+		p := ls.peers.byNumber[lastLeader.number]
+		stoppedGracefully := p != nil && p.news.stoppingAt >= lastLeader.since
+		if lastLeader.priority > 0 && lastLeader.priority >= ls.priorityOf(g.lead) && !stoppedGracefully {
+			succ.addFailure(lastLeader.number, lastLeader.address, now)
 		}
-		c.leader = tenure{number: g.lead, address: ls.memberLog.nameOrAddress(g.lead), since: now}
+		succ.leader = tenure{number: g.lead, address: ls.memberLog.nameOrAddress(g.lead), since: now}
 	}
-	c.leader.priority = ls.priorityOf(g.lead)
+	succ.leader.priority = ls.priorityOf(g.lead)
 }
 
 func (s leaderBackoff) isOf(number uint64, address string) bool {
@@ -160,8 +160,8 @@ func (s leaderBackoff) isOf(number uint64, address string) bool {
 }
 
 // failuresOf returns how often a node has recently failed to take or keep the leadership.
-func (c *succession) failuresOf(number uint64, address string) (count int) {
-	for _, s := range c.backoffs {
+func (succ *succession) failuresOf(number uint64, address string) (count int) {
+	for _, s := range succ.backoffs {
 		if s.isOf(number, address) {
 			count = max(count, s.failures)
 		}
@@ -171,60 +171,60 @@ func (c *succession) failuresOf(number uint64, address string) (count int) {
 
 // addFailure counts another failure of a node to take or keep the leadership, at the tick now. The new record replaces
 // all records with the same number or address.
-func (c *succession) addFailure(number uint64, address string, now uint64) {
-	next := leaderBackoff{number, address, c.failuresOf(number, address) + 1, now}
-	others := slices.DeleteFunc(c.backoffs, func(s leaderBackoff) bool { return s.isOf(number, address) })
-	c.backoffs = append(others, next)
+func (succ *succession) addFailure(number uint64, address string, now uint64) {
+	next := leaderBackoff{number, address, succ.failuresOf(number, address) + 1, now}
+	others := slices.DeleteFunc(succ.backoffs, func(s leaderBackoff) bool { return s.isOf(number, address) })
+	succ.backoffs = append(others, next)
 }
 
 // requiredHealthyTicks returns how long a node must be healthy before it gets the leadership.
-func (ls *leadership) requiredHealthyTicks(c *succession, number uint64) uint64 {
-	failures := c.failuresOf(number, ls.memberLog.nameOrAddress(number))
+func (ls *leadership) requiredHealthyTicks(succ *succession, number uint64) uint64 {
+	failures := succ.failuresOf(number, ls.memberLog.nameOrAddress(number))
 	return uint64(ls.cfg.StableTicks) << min(max(failures-1, 0), backoffDoublingsMax)
 }
 
 // watchCandidates notes, at the leader, since when each voter with a higher priority has been caught up, and has had no
 // worse handicaps than the leader.
-func (ls *leadership) watchCandidates(g *group, c *succession) {
+func (ls *leadership) watchCandidates(g *group, succ *succession) {
 	voters := g.conf.GetVoters()
 	now := ls.proc.ticks
 	isPreferred := func(v uint64) bool { return ls.priorityOf(v) > ls.priority && slices.Contains(voters, v) }
-	maps.DeleteFunc(c.candidates, func(v uint64, _ *candidate) bool { return !isPreferred(v) })
+	maps.DeleteFunc(succ.candidates, func(v uint64, _ *candidate) bool { return !isPreferred(v) })
 	for _, v := range voters {
 		if !isPreferred(v) {
 			continue
 		}
-		if c.candidates[v] == nil {
-			c.candidates[v] = &candidate{healthySince: now}
+		if succ.candidates[v] == nil {
+			succ.candidates[v] = &candidate{healthySince: now}
 		}
 
 		// Handicaps compare as numbers, and higher is worse. measure returns for how many ticks the voter has lacked a
 		// sampled commit index. Deleting a candidate restarts its waiting time.
-		log := &c.candidates[v].logLag
+		logLag := &succ.candidates[v].logLag
 		pr := g.rawNode.Status().Progress[v]
-		own := ls.ownHandicaps(g, c)
-		if !ls.mayTakeOver(v, pr) || ls.peerHandicaps(g, c, ls.peers.byNumber[v], pr.Match, own) > own ||
-			log.measure(pr.Match >= log.goalIndex, g.commit, now) > ls.electionTimeoutsToTicks(1) {
-			delete(c.candidates, v)
+		own := ls.ownHandicaps(g, succ)
+		if !ls.mayTakeOver(v, pr) || ls.peerHandicaps(g, succ, ls.peers.byNumber[v], pr.Match, own) > own ||
+			logLag.measure(pr.Match >= logLag.goalIndex, g.commit, now) > ls.electionTimeoutsToTicks(1) {
+			delete(succ.candidates, v)
 		}
 	}
 }
 
 // priorityDueTick returns the tick from which a candidate may get the leadership for its priority.
-func (ls *leadership) priorityDueTick(c *succession, number uint64) uint64 {
-	return c.candidates[number].healthySince + ls.requiredHealthyTicks(c, number)
+func (ls *leadership) priorityDueTick(succ *succession, number uint64) uint64 {
+	return succ.candidates[number].healthySince + ls.requiredHealthyTicks(succ, number)
 }
 
 // earnedPriority returns the priority with which a voter is ranked as a successor: its configured priority, or 0 if it
 // has not been healthy for long enough. isForced says that the leader would transfer its leadership regardless of
 // priorities. The waiting period is then skipped, because choosing a preferred voter at once saves a second transfer.
-func (ls *leadership) earnedPriority(c *succession, number uint64, isForced bool) int {
-	stable := uint64(ls.cfg.StableTicks)
+func (ls *leadership) earnedPriority(succ *succession, number uint64, isForced bool) int {
+	stableTicks := uint64(ls.cfg.StableTicks)
 	// Even a forced transfer ignores the priority of a voter whose waiting period has grown through repeated failures.
-	isEarned := ls.requiredHealthyTicks(c, number) <= stable
+	isEarned := ls.requiredHealthyTicks(succ, number) <= stableTicks
 	if !isForced {
 		// A candidate that is nearly due counts already, so that the leader waits for the best candidate.
-		isEarned = c.candidates[number] != nil && ls.priorityDueTick(c, number) <= ls.proc.ticks+stable/2
+		isEarned = succ.candidates[number] != nil && ls.priorityDueTick(succ, number) <= ls.proc.ticks+stableTicks/2
 	}
 	if !isEarned {
 		return 0
@@ -235,9 +235,9 @@ func (ls *leadership) earnedPriority(c *succession, number uint64, isForced bool
 // isPriorityDue reports whether the leader should transfer its leadership to the given higher-priority voter now. The
 // voter must have been healthy for long enough, and no manual transfer, membership change or snapshot transfer may be
 // in progress.
-func (ls *leadership) isPriorityDue(g *group, c *succession, number uint64) bool {
+func (ls *leadership) isPriorityDue(g *group, succ *succession, number uint64) bool {
 	now := ls.proc.ticks
-	if ls.priorityDueTick(c, number) > now || ls.isChosenByOperator(g, c) {
+	if ls.priorityDueTick(succ, number) > now || ls.isChosenByOperator(g, succ) {
 		return false
 	}
 	changesMembers := g.reconciler.isChanging() || len(g.conf.GetVotersOutgoing()) > 0
@@ -247,11 +247,11 @@ func (ls *leadership) isPriorityDue(g *group, c *succession, number uint64) bool
 
 	// Writes wait until the successor has the whole log and is elected, so the successor and a quorum must be
 	// responsive at this moment.
-	log := c.candidates[number].logLag
-	brief := max(ls.handoverTicks()/2, ticksPerTurnMax)
+	logLag := succ.candidates[number].logLag
+	delayTicksMax := max(ls.handoverTicks()/2, ticksPerTurnMax)
 	// The voter keeps up if it has reached the sampled commit index in this tick, after only a short lag.
-	keepsUp := log.since == now && log.previousLagTicks <= brief
-	if !keepsUp || now-ls.peers.byNumber[number].presence.heardTick > brief {
+	keepsUp := logLag.goalSetTick == now && logLag.previousLagTicks <= delayTicksMax
+	if !keepsUp || now-ls.peers.byNumber[number].presence.heardTick > delayTicksMax {
 		return false
 	}
 	return g.hasQuorumOf(func(v uint64) bool { return v == ls.id.Number || ls.isAvailable(ls.peers.byNumber[v]) })

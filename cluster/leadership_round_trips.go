@@ -109,7 +109,7 @@ func (ls *leadership) sendRoundTrips(l *Link) {
 			b = le.AppendUint32(b, uint32(trip.longest.Microseconds()))
 		}
 	}
-	l.put(fRoundTrips, b)
+	l.putUrgent(fRoundTrips, b)
 }
 
 // reset forgets the report.
@@ -152,18 +152,18 @@ func (ls *leadership) quorumDelay(g *group, number uint64) delayRange {
 	voters := g.conf.GetVoters()
 	shortest, longest := make([]time.Duration, 0, 8), make([]time.Duration, 0, 8)
 	for _, v := range voters {
-		var there, back delayRange
+		var outbound, inbound delayRange
 		if v != number {
 			var isReached bool
-			if there, isReached = ls.roundTripBetween(number, v); !isReached {
-				there.shortest = endlessDelay
+			if outbound, isReached = ls.roundTripBetween(number, v); !isReached {
+				outbound.shortest = endlessDelay
 			}
 			if ls.answersPings(v) { // otherwise this node has no report from v, and one direction has to be enough
-				back, _ = ls.roundTripBetween(v, number)
+				inbound, _ = ls.roundTripBetween(v, number)
 			}
 		}
-		shortest = append(shortest, max(there.shortest, back.shortest))
-		longest = append(longest, max(there.longest, back.longest))
+		shortest = append(shortest, max(outbound.shortest, inbound.shortest))
+		longest = append(longest, max(outbound.longest, inbound.longest))
 	}
 
 	// The lists include the voter itself with no delay, so the middle element is the slowest of the nearest majority.

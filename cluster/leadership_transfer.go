@@ -10,7 +10,7 @@ import (
 type transfer struct {
 	g *group
 
-	to           uint64 // the Raft ID of the target; 0: any other node
+	target       uint64 // the Raft ID of the target; 0: any other node
 	deadlineTick uint64
 	done         func(error) // receives the result; nil if no transfer is in progress
 }
@@ -20,55 +20,55 @@ type transfer struct {
 // (leadership_priority.go).
 func (n *Node) Transfer(group uint32, nodeID string, done func(error)) {
 	g := n.groups.byID(group)
-	fail := func(err error) { n.proc.nextTurn(func() { done(err) }) }
+	finish := func(err error) { n.proc.nextTurn(func() { done(err) }) }
 	if g == nil || g.removed {
-		fail(ErrNotMember)
+		finish(ErrNotMember)
 		return
 	}
 	if g.transfer.done != nil {
-		fail(ErrBusy)
+		finish(ErrBusy)
 		return
 	}
 
-	var to uint64
+	var target uint64
 	if nodeID != "" {
 		r := n.meta.byID(nodeID)
 		if r == nil || !slices.Contains(g.conf.GetVoters(), r.Number) {
-			fail(ErrUnknownNode)
+			finish(ErrUnknownNode)
 			return
 		}
-		to = r.Number
+		target = r.Number
 	}
 
 	switch {
 	case g.lead == raft.None:
-		fail(ErrNoLeader)
+		finish(ErrNoLeader)
 		return
-	case to == g.lead:
+	case target == g.lead:
 		// The wanted node leads already, so done gets nil.
 		n.leadership.announceOperatorChoice(g)
-		fail(nil)
+		finish(nil)
 		return
-	case to == 0 && !g.isLeader():
+	case target == 0 && !g.isLeader():
 		// Any successor will do, so this follower asks for the leadership itself.
-		to = n.Number
+		target = n.Number
 	}
 
-	if to == 0 {
+	if target == 0 {
 		if !n.leadership.handOver(g, deposedByOperator) {
-			fail(ErrNotMoved)
+			finish(ErrNotMoved)
 			return
 		}
 	} else {
-		g.rawNode.TransferLeader(to)
+		g.rawNode.TransferLeader(target)
 	}
-	g.transfer.await(to, done)
+	g.transfer.await(target, done)
 }
 
 // await makes tick call done once the node with the Raft ID target leads, or with an error after two election timeouts.
 // A target of 0 stands for any node other than this one.
-func (t *transfer) await(to uint64, done func(error)) {
-	t.to = to
+func (t *transfer) await(target uint64, done func(error)) {
+	t.target = target
 	t.done = done
 	t.deadlineTick = t.g.n.proc.ticks + 2*uint64(t.g.n.cfg.ElectionTicks)
 }
@@ -81,7 +81,7 @@ func (t *transfer) tick() {
 	}
 
 	// If t.target is 0, the operator has asked for any leader other than this node.
-	isWantedLeader := g.lead == t.to || t.to == 0 && g.lead != g.n.Number
+	isWantedLeader := g.lead == t.target || t.target == 0 && g.lead != g.n.Number
 	hasSucceeded := g.lead != raft.None && isWantedLeader
 	if !hasSucceeded && g.n.proc.ticks < t.deadlineTick {
 		return

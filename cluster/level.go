@@ -26,9 +26,9 @@ const (
 	shardLevel    = 2 // enables metaOp.Shard, and the kinds "move", "moved", "cut" and "divided"
 )
 
-// entryLevel is the first feature level that the metadata group activates only through a log entry of kind "level".
+// firstExplicitLevel is the first feature level that the metadata group activates only through a log entry of kind "level".
 // Lower levels take effect as soon as all members support them.
-const entryLevel = 3
+const firstExplicitLevel = 3
 
 // Leveled is a StateMachine whose feature level is raised by a special log entry.
 type Leveled interface {
@@ -53,9 +53,9 @@ type levelRaise struct {
 func (n *Node) Level() int {
 	if n.cachedLevel < n.meta.Known {
 		level := n.meta.Known
-		empty := false
+		hasGroupWithoutLog := false
 		for _, g := range n.groups.all {
-			empty = empty || g.applied == 0
+			hasGroupWithoutLog = hasGroupWithoutLog || g.applied == 0
 			if g.applied == 0 {
 				continue // it has no log yet, and may never get one if its shard is lost
 			}
@@ -63,7 +63,7 @@ func (n *Node) Level() int {
 				level = min(level, sm.LogLevel())
 			}
 		}
-		if empty {
+		if hasGroupWithoutLog {
 			// The result is not cached in n.cachedLevel, because it omits a group whose level is still unknown.
 			return max(level, firstLevel)
 		}
@@ -80,12 +80,12 @@ func (n *Node) raiseLevels() {
 		return
 	}
 	for _, g := range n.groups.all {
-		to := n.meta.Level
+		targetLevel := n.meta.Level
 		if g.id == 0 {
-			to = n.meta.Known
+			targetLevel = n.meta.Known
 		}
-		if sm, ok := g.sm.(Leveled); ok && sm.LogLevel() < to {
-			g.levelRaise.propose(sm, to)
+		if sm, ok := g.sm.(Leveled); ok && sm.LogLevel() < targetLevel {
+			g.levelRaise.propose(sm, targetLevel)
 		}
 	}
 }
@@ -98,7 +98,7 @@ func (r *levelRaise) propose(sm Leveled, to int) {
 	if !g.isReadyLeader() || g.n.writer.noSpace || isProposed {
 		return
 	}
-	if g.reconciler.waitUntil != 0 || g.hasMemberBelowLevel(to) {
+	if g.reconciler.changePendingUntil != 0 || g.hasMemberBelowLevel(to) {
 		// A change of members may be in the log, and not applied.
 		return
 	}
@@ -173,18 +173,18 @@ func (m *meta) isTooNew(s *metaState) bool {
 }
 
 // recomputeLevels recomputes m.Known, the feature level that all members support, and m.Level, the level that the
-// metadata group uses. Levels below entryLevel take effect as soon as all members support them. A higher level also
+// metadata group uses. Levels below firstExplicitLevel take effect as soon as all members support them. A higher level also
 // needs a log entry, which sets m.Raised.
 func (m *meta) recomputeLevels() {
 	if len(m.Nodes) > 0 {
 		lowest := slices.MinFunc(m.Nodes, func(a, b NodeRecord) int { return a.Level - b.Level })
 		m.Known = max(m.Known, lowest.Level)
 	}
-	m.Level = max(m.Raised, min(m.Known, entryLevel-1))
+	m.Level = max(m.Raised, min(m.Known, firstExplicitLevel-1))
 }
 
 // applyLevelEntry raises the metadata's feature level, at most to the level that all members support (m.Known).
-func (m *meta) applyLevelEntry(to int) { m.Raised = max(m.Raised, min(to, m.Known)) }
+func (m *meta) applyLevelEntry(level int) { m.Raised = max(m.Raised, min(level, m.Known)) }
 
 // LogLevel implements Leveled by returning the feature level recorded in the cluster metadata.
 func (m *meta) LogLevel() int { return m.Level }

@@ -48,9 +48,9 @@ func (n *Node) onAccepted(l *Link, from, incarnation uint64, a announcement) {
 	p.noteInboundHandshake(incarnation, n.proc.ticks, &a)
 	n.epochs.noteHandshake(p, &a)
 	n.lossDetector.checkPeerLogEnds(p)
-	for _, o := range n.peers.byNumber {
-		if o != p && !o.isUp() && o.addr.Bus() == addr.Bus() {
-			n.lossDetector.notePeerMayHaveLostAll(o) // p now runs at the address of o
+	for _, other := range n.peers.byNumber {
+		if other != p && !other.isUp() && other.addr.Bus() == addr.Bus() {
+			n.lossDetector.notePeerMayHaveLostAll(other) // p now runs at the address of o
 		}
 	}
 	if addr.Bus() != p.addr.Bus() && addr.BusPort != 0 {
@@ -148,12 +148,12 @@ func (n *Node) onMessage(p *peer, t frameType, payload []byte) error {
 		return n.onRaftMessage(p, g, f)
 	case fForward, fForwardFragment, fForwardTime, fForwardUnblocking:
 		term, inc, seq := f.Uint64(), f.Uint64(), f.Uint64()
-		at := fragment{setsTime: t == fForwardTime}
+		frag := fragment{setsTime: t == fForwardTime}
 		if t == fForwardFragment {
-			at = readFragment(&f)
+			frag = readFragment(&f)
 		}
 		isIdentified := inc != 0 && seq != 0
-		isOfEmptyBatch := t == fForwardFragment && at.totalBytes == 0
+		isOfEmptyBatch := t == fForwardFragment && frag.totalBytes == 0
 		if f.Failed || !isIdentified || isOfEmptyBatch {
 			return fmt.Errorf("%w: forwarded proposal", errFrame)
 		}
@@ -164,7 +164,7 @@ func (n *Node) onMessage(p *peer, t frameType, payload []byte) error {
 		if buffer == nil {
 			f.Rest = slices.Clone(f.Rest)
 		}
-		g.proposals.acceptForwarded(term, forwarded{p.number, inc, seq, at, f.Rest, buffer, t == fForwardUnblocking})
+		g.proposals.acceptForwarded(term, forwarded{p.number, inc, seq, frag, f.Rest, buffer, t == fForwardUnblocking})
 	case fRefuse:
 		term, inc, seq := f.Uint64(), f.Uint64(), f.Uint64()
 		if !f.Failed && inc == n.proc.incarnation {

@@ -60,11 +60,11 @@ type shownAdmission struct {
 type handshakeResult byte
 
 const (
-	welcome      handshakeResult = iota
-	wrongNode                    // another member has this address now
-	removedNode                  // the dialler was removed from the cluster
-	unprovenNode                 // the dialler lacks the member's key, or the acceptor does not know the member yet
-	secondNode                   // another process is already connected to the acceptor as the same member
+	welcome          handshakeResult = iota
+	wrongNode                        // another member has this address now
+	removedNode                      // the dialler was removed from the cluster
+	unprovenNode                     // the dialler lacks the member's key, or the acceptor does not know the member yet
+	duplicateProcess                 // another process is already connected to the acceptor as the same member
 )
 
 type linkState byte
@@ -87,7 +87,7 @@ func (l *Link) handleHandshakeFrame(t frameType, payload []byte) error {
 		nonce := l.transport.keys.nonce()
 		l.nonces = append(append([]byte(nil), payload...), nonce...)
 		l.state = linkAuth
-		l.put(fChallenge, nonce)
+		l.putUrgent(fChallenge, nonce)
 		return nil
 	case l.state == linkChallenge && t == fChallenge && len(payload) == nonceBytes:
 		return l.sendAuth(payload)
@@ -116,7 +116,7 @@ func (l *Link) sendAuth(nonce []byte) error {
 		Addr: l.transport.cfg.Announce, ClusterID: id.ClusterID, Ends: l.transport.groups.logEnds(), Lost: id.Lost,
 		Admissions: id.Admissions, Epochs: id.Epochs, Gaps: id.Gaps, Declines: true,
 	}
-	self, err := json.Marshal(a)
+	announced, err := json.Marshal(a)
 	if err != nil {
 		return err
 	}
@@ -125,8 +125,8 @@ func (l *Link) sendAuth(nonce []byte) error {
 	for _, v := range []uint64{l.transport.id.Number, l.peer.number, l.transport.proc.incarnation} {
 		ids = binary.LittleEndian.AppendUint64(ids, v)
 	}
-	mac := l.transport.keys.mac("dialler", l.nonces, append(append([]byte(nil), ids...), self...))
-	l.put(fAuth, ids, mac, ed25519.Sign(l.transport.id.PrivateKey, mac), self)
+	mac := l.transport.keys.mac("dialler", l.nonces, append(append([]byte(nil), ids...), announced...))
+	l.putUrgent(fAuth, ids, mac, ed25519.Sign(l.transport.id.PrivateKey, mac), announced)
 	return nil
 }
 
@@ -143,7 +143,7 @@ func (l *Link) onAuth(payload []byte) error {
 	ids := f.Take(3 * 8)
 	mac := f.Take(macBytes)
 	signature := f.Take(ed25519.SignatureSize)
-	isMember := l.transport.id.Number != 0 &&
+	knowsSecret := l.transport.id.Number != 0 &&
 		hmac.Equal(mac, l.transport.keys.mac("dialler", l.nonces, append(append([]byte(nil), ids...), f.Rest...)))
 
 	var peer announcement
@@ -153,15 +153,15 @@ func (l *Link) onAuth(payload []byte) error {
 	id := binread.Reader{Rest: ids}
 	from, to, incarnation := id.Uint64(), id.Uint64(), id.Uint64()
 
-	if !isMember {
+	if !knowsSecret {
 		// Another cluster may expect its member at this address, which stops a node that is just bootstrapping alone.
 		l.transport.bootstrapper.onClaimed(to, peer)
 		return fmt.Errorf("%w: not a member of this cluster", errFrame)
 	}
 
-	v := l.transport.checkPeer(from, to, incarnation)
-	if v == welcome && !l.transport.keys.hasSigned(from, peer.Admissions, mac, signature) {
-		v = unprovenNode
+	verdict := l.transport.checkPeer(from, to, incarnation)
+	if verdict == welcome && !l.transport.keys.hasSigned(from, peer.Admissions, mac, signature) {
+		verdict = unprovenNode
 	}
 
 	// The first membership certificate also carries the recovery epochs, in a field that older versions ignore.
@@ -170,14 +170,14 @@ func (l *Link) onAuth(payload []byte) error {
 		shown[i].admission = a
 	}
 	shown[0].Epochs = l.transport.id.Epochs
-	own, err := json.Marshal(shown)
+	shownJSON, err := json.Marshal(shown)
 	if err != nil {
 		return err
 	}
 
-	mac = l.transport.keys.mac("acceptor", l.nonces, append([]byte{byte(v)}, own...))
-	l.put(fWelcome, []byte{byte(v)}, mac, ed25519.Sign(l.transport.id.PrivateKey, mac), own)
-	if v != welcome {
+	mac = l.transport.keys.mac("acceptor", l.nonces, append([]byte{byte(verdict)}, shownJSON...))
+	l.putUrgent(fWelcome, []byte{byte(verdict)}, mac, ed25519.Sign(l.transport.id.PrivateKey, mac), shownJSON)
+	if verdict != welcome {
 		l.closeWhenSent = true
 		return nil
 	}
@@ -201,7 +201,7 @@ func (t *transport) checkPeer(from, to, incarnation uint64) handshakeResult {
 	for l := range t.peers.inbound {
 		if l.peer.number == from && l.peer.presence.incarnation != incarnation &&
 			t.proc.ticks-l.heardTick <= pingTimeoutTicks {
-			return secondNode
+			return duplicateProcess
 		}
 	}
 	return welcome
@@ -214,7 +214,7 @@ func (l *Link) onWelcome(payload []byte) error {
 	// The frame's layout, in bytes: verdict 1 | mac 32 | signature 64 | admissions (JSON). The JSON is decoded twice,
 	// because its first element also carries the recovery epochs.
 	f := binread.Reader{Rest: payload}
-	v := f.Take(1)
+	verdict := f.Take(1)
 	mac := f.Take(macBytes)
 	signature := f.Take(ed25519.SignatureSize)
 	var shown []admission
@@ -225,15 +225,15 @@ func (l *Link) onWelcome(payload []byte) error {
 
 	number := l.peer.number
 	switch {
-	case !hmac.Equal(mac, l.transport.keys.mac("acceptor", l.nonces, slices.Concat(v, f.Rest))):
+	case !hmac.Equal(mac, l.transport.keys.mac("acceptor", l.nonces, slices.Concat(verdict, f.Rest))):
 		return errNotOfCluster
-	case handshakeResult(v[0]) == wrongNode:
+	case handshakeResult(verdict[0]) == wrongNode:
 		return fmt.Errorf("node %d is not at %s", number, l.sock.RemoteAddr())
 	case !l.transport.keys.hasSigned(number, shown, mac, signature):
 		return fmt.Errorf("the process at %s cannot prove that it is node %d", l.sock.RemoteAddr(), number)
 	}
 
-	switch handshakeResult(v[0]) {
+	switch handshakeResult(verdict[0]) {
 	case welcome:
 		l.state = linkUp
 		l.transport.events.onDialled(l)
@@ -241,7 +241,7 @@ func (l *Link) onWelcome(payload []byte) error {
 	case removedNode:
 		l.transport.events.onRemoved()
 		return fmt.Errorf("node %d says that this node was removed from the cluster", number)
-	case secondNode:
+	case duplicateProcess:
 		return fmt.Errorf("another process runs as the same member as %s: one of the two was started from "+
 			"a copy of this node's directory. Stop the process that uses the copy, and delete only the copy",
 			l.transport.cfg.Announce.Client())
@@ -288,7 +288,7 @@ func (l *Link) sendLegacyAuth() {
 	// Both Raft IDs and the incarnation are 0, so that no node accepts the probe as a peer connection.
 	ids := make([]byte, 3*8)
 	address := []byte("{}")
-	l.put(fAuth, ids, l.transport.keys.mac("dialler", l.nonces, slices.Concat(ids, address)), address)
+	l.putUrgent(fAuth, ids, l.transport.keys.mac("dialler", l.nonces, slices.Concat(ids, address)), address)
 }
 
 // onLegacyWelcome checks the reply to a version 0.1 handshake that was sent to detect an old peer. It always returns an

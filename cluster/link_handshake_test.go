@@ -29,10 +29,10 @@ func (o *legacyAcceptor) serve() {
 	switch {
 	case t == fHello:
 		o.nonces = slices.Concat(payload, o.keys.nonce())
-		out.put(fChallenge, o.nonces[nonceBytes:])
+		out.putUrgent(fChallenge, o.nonces[nonceBytes:])
 	case hmac.Equal(payload[24:56], o.keys.mac("dialler", o.nonces, slices.Concat(payload[:24], payload[56:]))):
 		v := []byte{byte(wrongNode)}
-		out.put(fWelcome, v, o.keys.mac("acceptor", o.nonces, v))
+		out.putUrgent(fWelcome, v, o.keys.mac("acceptor", o.nonces, v))
 	default:
 		o.sock.Close()
 	}

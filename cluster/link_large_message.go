@@ -37,24 +37,24 @@ const pieceHeaderSize = 1 + 4
 // appendPiece appends the next frame of the message to b. If the frame ends with a large slice of the message's data,
 // that slice is not copied but returned as uncopiedTail, and the caller must send it directly after b.
 func (m *bigMessage) appendPiece(b []byte) (_, uncopiedTail []byte) {
-	at := len(b)
+	frameStart := len(b)
 	// A piece starts with the message's type and a 4-byte count of the bytes still to come, which is filled in below.
 	b = append(beginFrame(b, fPiece), byte(m.frameType), 0, 0, 0, 0)
-	for room := pieceBytes; room > 0 && len(m.spans) > 0 && uncopiedTail == nil; {
-		k := min(room, len(m.spans[0]))
+	for freeBytes := pieceBytes; freeBytes > 0 && len(m.spans) > 0 && uncopiedTail == nil; {
+		k := min(freeBytes, len(m.spans[0]))
 		if k >= raftwire.LentMin {
 			uncopiedTail = m.spans[0][:k]
 		} else {
 			b = append(b, m.spans[0][:k]...)
 		}
-		room -= k
+		freeBytes -= k
 		m.unsentBytes -= k
 		if m.spans[0] = m.spans[0][k:]; len(m.spans[0]) == 0 {
 			m.spans = m.spans[1:]
 		}
 	}
 
-	f := b[at:]
+	f := b[frameStart:]
 	binary.LittleEndian.PutUint32(f[frameHeaderSize+1:], uint32(m.unsentBytes))
 	// The frame starts with its length and its checksum, of 4 bytes each. Both cover uncopiedTail too.
 	binary.LittleEndian.PutUint32(f, uint32(len(f)+len(uncopiedTail)-framePrefix))
@@ -102,10 +102,10 @@ type reassembly struct {
 func (p *reassembly) add(payload []byte, missingBytes int) error {
 	f := binread.Reader{Rest: payload}
 	messageType := frameType(f.Byte())
-	left := int(f.Uint32())
+	laterPiecesBytes := int(f.Uint32())
 	// Every piece of a message must imply the same total size. The total includes spare bytes at the front, which let a
 	// forwarded proposal become a log entry without a copy.
-	total := max(len(p.buf), reassemblyPrefixBytes) + len(f.Rest) + missingBytes + left
+	total := max(len(p.buf), reassemblyPrefixBytes) + len(f.Rest) + missingBytes + laterPiecesBytes
 	isOfOtherMessage := len(p.buf) > 0 && (messageType != p.frameType || total != p.total)
 	if f.Failed || isOfOtherMessage || total > reassemblyPrefixBytes+messageBytesMax {
 		return fmt.Errorf("%w: a fragment is out of order", errFrame)

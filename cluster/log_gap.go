@@ -113,8 +113,8 @@ func (gs *gaps) proposeGapIfNeeded() (done bool) {
 
 			// The operator is told of a proven loss, and of a possible loss that is not explained yet.
 			// A sole voter's gap may come from a restore, which is no loss, or from a recovery, which has noted one.
-			isNew := !g.isSoleVoter() || g.n.Gaps[g.id] > max(g.n.RecoveredTerm, bootstrapTerm)
-			if gs.isLossProven || gs.mayLackCommitted() && isNew {
+			isUnexplained := !g.isSoleVoter() || g.n.Gaps[g.id] > max(g.n.RecoveredTerm, bootstrapTerm)
+			if gs.isLossProven || gs.mayLackCommitted() && isUnexplained {
 				g.n.noteLoss(lostUnsynced, g.id, g.n.proc.now.UnixMs)
 				g.n.store.saveIdentityLater()
 			}

@@ -51,8 +51,8 @@ func (r *highWaterMarks) restarted() {
 	if r.earlierRuns == nil {
 		r.earlierRuns = map[uint32]highWaterMark{}
 	}
-	for id, now := range r.currentRun {
-		r.earlierRuns[id] = r.earlierRuns[id].max(now)
+	for id, mark := range r.currentRun {
+		r.earlierRuns[id] = r.earlierRuns[id].max(mark)
 	}
 	r.currentRun = map[uint32]highWaterMark{}
 }
@@ -98,7 +98,7 @@ func (g *group) sendHighWaterMark(p *peer, whose uint64, r highWaterMark) {
 	for _, v := range []uint64{whose, r.term, r.end.Term, r.end.Index} {
 		b = binary.LittleEndian.AppendUint64(b, v)
 	}
-	p.link.put(fHighWaterMark, b)
+	p.link.putUrgent(fHighWaterMark, b)
 }
 
 // onHighWaterMark handles a peer's message with a highest term and log position. If the field whose is 0, the mark
@@ -164,9 +164,9 @@ func (g *group) mayLeadAlone() bool {
 	}
 
 	// The backoff is positive once a round of probes has ended.
-	return n.discovery.backoff > 0 && !slices.ContainsFunc(n.discovery.probes, func(at probeResult) bool {
-		isMember := at.err == nil && at.info.State == nodeHasData && at.info.ClusterID == n.ClusterID
-		return isMember && !n.groups.hasAdmitted(at.info)
+	return n.discovery.backoff > 0 && !slices.ContainsFunc(n.discovery.probes, func(probe probeResult) bool {
+		isMember := probe.err == nil && probe.info.State == nodeHasData && probe.info.ClusterID == n.ClusterID
+		return isMember && !n.groups.hasAdmitted(probe.info)
 	})
 }
 
@@ -187,8 +187,8 @@ func (rs *replicas) hasAdmitted(o NodeInfo) bool {
 			return false
 		}
 		_, data, err := decodeEntry(e.GetData())
-		op, unknown := decodeMetaOp(data)
-		isDecoded := err == nil && unknown == nil
+		op, opErr := decodeMetaOp(data)
+		isDecoded := err == nil && opErr == nil
 		return isDecoded && op.Kind == "admit" && op.NodeID == o.NodeID
 	})
 }

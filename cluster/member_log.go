@@ -41,9 +41,9 @@ func (l *memberLog) logElection(group uint32, term, leader uint64) {
 	l.cfg.Log.Info("leader elected", "group", groupName(group), "leader", l.nameOrAddress(leader), "term", term)
 }
 
-// lending logs that this leader has proposed to lend an absent member's vote to a learner. All nodes log the resulting
+// logVoteLoan logs that this leader has proposed to lend an absent member's vote to a learner. All nodes log the resulting
 // promotion and demotion.
-func (l *memberLog) lending(group uint32, lent loan) {
+func (l *memberLog) logVoteLoan(group uint32, lent loan) {
 	l.cfg.Log.Warn("lending the vote of an absent member to a learner; remove the member if it is permanently lost",
 		"group", groupName(group), "absent", l.nameOrAddress(lent.owner), "stand_in", l.nameOrAddress(lent.standIn))
 }
@@ -55,14 +55,14 @@ func (l *memberLog) logConfChange(group uint32, before, after *pb.ConfState) {
 	slices.Sort(numbers)
 	for _, number := range slices.Compact(numbers) {
 		var message string
-		switch was, is := targetRole(before, number), targetRole(after, number); {
-		case was == is:
+		switch oldRole, newRole := targetRole(before, number), targetRole(after, number); {
+		case oldRole == newRole:
 			continue
-		case was == "":
-			message = "member added as a " + is
-		case is == "":
+		case oldRole == "":
+			message = "member added as a " + newRole
+		case newRole == "":
 			message = "member removed"
-		case is == "voter":
+		case newRole == "voter":
 			message = "member promoted to voter"
 		default:
 			message = "member demoted to learner"

@@ -18,14 +18,14 @@ const (
 type reconciler struct {
 	g *group
 
-	waitUntil uint64 // the tick before which no other change is proposed; 0: no change is pending
+	changePendingUntil uint64 // the tick before which no other change is proposed; 0: no change is pending
 }
 
 // changeEnded ends the wait for a proposed change, which has been applied or was lost with its term or its log.
-func (rc *reconciler) changeEnded() { rc.waitUntil = 0 }
+func (rc *reconciler) changeEnded() { rc.changePendingUntil = 0 }
 
 // isChanging reports whether this leader still waits for a membership change that it has proposed.
-func (rc *reconciler) isChanging() bool { return rc.g.n.proc.ticks < rc.waitUntil }
+func (rc *reconciler) isChanging() bool { return rc.g.n.proc.ticks < rc.changePendingUntil }
 
 // reconcile moves a group's Raft configuration one safe step closer to the desired membership in the cluster metadata,
 // taking stopping nodes (stop_vote_handover.go) and absent voters (member_stand_in.go) into account. It runs on the
@@ -68,7 +68,7 @@ func (rc *reconciler) reconcile() {
 	}
 
 	for _, number := range g.conf.GetLearners() {
-		if m.isGone(number) || g.id != 0 && m.isFormer(number) {
+		if m.hasFinishedLeaving(number) || g.id != 0 && m.isFormer(number) {
 			rc.proposeConfChange(singleConfChange(pb.ConfChangeRemoveNode, number))
 			return
 		}
@@ -145,17 +145,17 @@ func (rc *reconciler) changeVoters(want []uint64) {
 		}
 	}
 
-	alive, next := 0, 0
+	alive, newVoterCount := 0, 0
 	for _, v := range slices.Concat(voters, add) {
 		if !slices.Contains(drop, v) {
-			next++
+			newVoterCount++
 			if v == g.n.Number || g.isFollowerCaughtUp(progress[v]) && g.n.peers.isSelfOrUp(v) {
 				alive++
 			}
 		}
 	}
 	// Without a working majority of the new voters, the joint configuration could commit nothing.
-	if alive <= next/2 {
+	if alive <= newVoterCount/2 {
 		return
 	}
 
@@ -192,5 +192,5 @@ func (rc *reconciler) proposeConfChange(changes ...*pb.ConfChangeSingle) {
 		return // a transfer of leadership is under way
 	}
 	g.n.cfg.Log.Debug("changing members", "group", groupName(g.id), "change", pb.ConfChangesToString(changes))
-	rc.waitUntil = g.n.proc.ticks + confWaitTicks // applying the change ends the wait earlier
+	rc.changePendingUntil = g.n.proc.ticks + confWaitTicks // applying the change ends the wait earlier
 }

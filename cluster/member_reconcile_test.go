@@ -24,7 +24,7 @@ func TestVoterChangeCompletesAfterFailedLeaderTransfer(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	c.until("a change is proposed", 5*time.Second, func() bool { return g.reconciler.waitUntil != 0 })
+	c.until("a change is proposed", 5*time.Second, func() bool { return g.reconciler.changePendingUntil != 0 })
 	g.rawNode.TransferLeader(away.n.Number)
 	c.until("it is applied", 5*time.Second, func() bool { return len(g.conf.GetVotersOutgoing()) > 0 })
 	c.run(100 * time.Millisecond)

@@ -101,15 +101,15 @@ func (m *meta) isFormer(number uint64) bool {
 	return m.isRemoved(number) || number < m.NextNumber && m.byNumber(number) == nil
 }
 
-// isGone reports whether a Raft ID belongs to a former member that no longer has a record as a leaving member.
-func (m *meta) isGone(number uint64) bool {
+// hasFinishedLeaving reports whether a Raft ID belongs to a former member that no longer has a record as a leaving member.
+func (m *meta) hasFinishedLeaving(number uint64) bool {
 	return m.isFormer(number) && m.leavingRecordOf(number) == nil
 }
 
 // neverVotesAgain reports whether a node has left the cluster completely, or was replaced by a new node and is not
 // connected.
 func (ps *peers) neverVotesAgain(number uint64) bool {
-	if ps.meta.isGone(number) {
+	if ps.meta.hasFinishedLeaving(number) {
 		return true
 	}
 

@@ -92,8 +92,8 @@ func (rc *reconciler) lendVote(silenceMin time.Duration) (isPending bool) {
 		if standIn == 0 {
 			continue
 		}
-		if rc.passVote(absent, standIn) {
-			g.n.memberLog.lending(g.id, loan{absent, standIn})
+		if rc.proposeVoterSwap(absent, standIn) {
+			g.n.memberLog.logVoteLoan(g.id, loan{absent, standIn})
 		}
 		return true
 	}
@@ -122,7 +122,7 @@ func (rc *reconciler) replaceDismissedVoter() (isPending bool) {
 		if v == g.n.Number {
 			return g.n.leadership.handOver(g, losesVote)
 		}
-		rc.passVote(v, standIn)
+		rc.proposeVoterSwap(v, standIn)
 		return true
 	}
 	return false
@@ -160,10 +160,10 @@ func (g *group) silenceOf(peer uint64) time.Duration {
 	return time.Duration(ticks) * g.n.leadership.tickLength()
 }
 
-// passVote proposes that a learner replaces a voter, unless the current voters lack a working majority (invariant V2).
-func (rc *reconciler) passVote(voter, learner uint64) (isProposed bool) {
+// proposeVoterSwap proposes that a learner replaces a voter, unless the current voters lack a working majority (invariant V2).
+func (rc *reconciler) proposeVoterSwap(voter, learner uint64) (isProposed bool) {
 	g := rc.g
-	if !g.hasQuorumOf(g.storesEntries) {
+	if !g.hasQuorumOf(g.canStoreEntries) {
 		return false
 	}
 	rc.proposeConfChange(singleConfChange(pb.ConfChangeAddNode, learner),
@@ -171,8 +171,8 @@ func (rc *reconciler) passVote(voter, learner uint64) (isProposed bool) {
 	return rc.isChanging()
 }
 
-// storesEntries reports whether a member is this leader, or is connected, has caught up and has a working disk.
-func (g *group) storesEntries(number uint64) bool {
+// canStoreEntries reports whether a member is this leader, or is connected, has caught up and has a working disk.
+func (g *group) canStoreEntries(number uint64) bool {
 	if number == g.n.Number {
 		return true
 	}
@@ -190,7 +190,7 @@ func (g *group) chooseStandIn(voters []uint64, absent uint64) uint64 {
 	others := &GroupRecord{Voters: omitNumbers(voters, absent)}
 	var best uint64
 	for _, learner := range g.conf.GetLearners() {
-		if slices.Contains(voters, learner) || !g.mayStandIn(learner) || !m.keepsPlacement(voters, absent, learner) {
+		if slices.Contains(voters, learner) || !g.mayStandIn(learner) || !m.mayPassVote(voters, absent, learner) {
 			continue
 		}
 		if slices.Contains(m.wantedVoters(g.id), learner) {
@@ -209,7 +209,7 @@ func (g *group) chooseStandIn(voters []uint64, absent uint64) uint64 {
 // voters would let a write be acknowledged on one disk.
 func (g *group) mayStandIn(learner uint64) bool {
 	r := g.n.meta.byNumber(learner)
-	if r == nil || r.NonVoter || !g.isPresent(learner) || !g.storesEntries(learner) {
+	if r == nil || r.NonVoter || !g.isPresent(learner) || !g.canStoreEntries(learner) {
 		return false
 	}
 
@@ -229,9 +229,9 @@ func (g *group) highestDurability() durability {
 	return highest
 }
 
-// keepsPlacement reports whether a vote may pass between two members: both must belong to one shard, and the receiver's
+// mayPassVote reports whether a vote may pass between two members: both must belong to one shard, and the receiver's
 // zone must not gain a majority of the voters (invariant V1). Nodes without a zone count as one zone.
-func (m *meta) keepsPlacement(voters []uint64, from, to uint64) bool {
+func (m *meta) mayPassVote(voters []uint64, from, to uint64) bool {
 	giver, taker := m.memberOrLeaving(from), m.memberOrLeaving(to)
 	if giver == nil || taker == nil || giver.Shard != taker.Shard {
 		return false
@@ -280,10 +280,10 @@ func (rc *reconciler) returnOneVote() {
 			continue
 		}
 		mayGiveBack := func(v uint64) bool {
-			return v != g.n.Number && g.holdsLentVote(v) && g.n.meta.keepsPlacement(voters, v, owner)
+			return v != g.n.Number && g.holdsLentVote(v) && g.n.meta.mayPassVote(voters, v, owner)
 		}
 		if i := slices.IndexFunc(voters, mayGiveBack); i >= 0 {
-			rc.passVote(voters[i], owner)
+			rc.proposeVoterSwap(voters[i], owner)
 			return
 		}
 	}

@@ -25,7 +25,7 @@ const unlistedTicks = 5 * pingTicks
 func (ls *lossDetector) tellUnlisted(p *peer) {
 	if ls.groups.byID(0).isCaughtUp() && ls.meta.memberOrLeaving(p.number) == nil && !ls.meta.isRemoved(p.number) {
 		// The payload is only the 4-byte group ID 0.
-		p.link.put(fUnlisted, make([]byte, 4))
+		p.link.putUrgent(fUnlisted, make([]byte, 4))
 	}
 }
 
@@ -48,10 +48,10 @@ func (ls *lossDetector) onUnlisted(p *peer) {
 	}
 	switch {
 	case g.lead != raft.None || denials <= len(voters)/2:
-		ls.unlistedAt = 0
-	case ls.unlistedAt == 0:
-		ls.unlistedAt = ls.proc.ticks
-	case ls.proc.ticks-ls.unlistedAt > unlistedTicks:
+		ls.unlistedSince = 0
+	case ls.unlistedSince == 0:
+		ls.unlistedSince = ls.proc.ticks
+	case ls.proc.ticks-ls.unlistedSince > unlistedTicks:
 		data := ls.groups.byID(ls.groups.dataID())
 		ls.store.quarantine(&DivergedError{Group: data.id, Index: data.lastWrittenIndex(), Replaced: true})
 	}

@@ -108,14 +108,14 @@ func TestMetadataVotersAreSpreadOverShards(t *testing.T) {
 		{1, []uint32{0, 2, 3}, []uint64{1}},
 	} {
 		for _, late := range []bool{false, true} { // If late is set, the nodes are upgraded only after all have joined.
-			m := newMeta(votesLevel, new(uint64))
+			m := newMeta(shardVotesLevel, new(uint64))
 			do := func(op metaOp) {
 				t.Helper()
 				if err := m.Apply([]Entry{{Data: encodeMetaOp(op)}, {Data: m.LevelEntry(op.Level)}}); err != nil {
 					t.Fatal(err)
 				}
 			}
-			level := votesLevel
+			level := shardVotesLevel
 			if late {
 				level = shardLevel
 			}
@@ -128,7 +128,7 @@ func TestMetadataVotersAreSpreadOverShards(t *testing.T) {
 			if late {
 				for i := range test.shards {
 					do(metaOp{Kind: "addr", NodeID: fmt.Sprint(i + 1),
-						Addr: Addr{Host: fmt.Sprint("h", i+1), BusPort: 1}, Level: votesLevel})
+						Addr: Addr{Host: fmt.Sprint("h", i+1), BusPort: 1}, Level: shardVotesLevel})
 				}
 			}
 			if got := m.wantedVoters(0); !slices.Equal(got, test.want) {
@@ -159,7 +159,7 @@ func TestMetadataVotersAreRelocatedAfterUpgrade(t *testing.T) {
 	if got := voters(); !slices.Equal(got, []uint64{1, 2, 3, 4, 5}) {
 		t.Fatalf("nodes %v vote", got)
 	}
-	level = votesLevel
+	level = shardVotesLevel
 	for i := range c.nodes {
 		c.kill(i + 1)
 		c.restart(i + 1)

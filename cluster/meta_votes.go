@@ -11,51 +11,51 @@ import "slices"
 //
 // Within those limits, no availability zone gets a majority of the votes, if the members allow that.
 
-// votesLevel is the first feature level at which the voters of the metadata group are spread over the shards.
-const votesLevel = 3
+// shardVotesLevel is the first feature level at which the voters of the metadata group are spread over the shards.
+const shardVotesLevel = 3
 
 // zoneVotesLevel is the first feature level at which those voters are spread over the zones too.
 const zoneVotesLevel = 8
 
 // spreadVotes chooses the voters of the metadata group g from different shards, so that the loss of one shard affects
 // its quorum as little as possible. Existing voters are kept if possible. It changes nothing and returns false if
-// there is only one shard, or the feature level is below votesLevel.
+// there is only one shard, or the feature level is below shardVotesLevel.
 func (m *meta) spreadVotes(g *GroupRecord) bool {
-	nodes := map[uint32][]*NodeRecord{}
+	nodesByShard := map[uint32][]*NodeRecord{}
 	eligible := 0
 	for i := range m.Nodes {
 		if r := &m.Nodes[i]; !r.NonVoter {
-			nodes[r.Shard] = append(nodes[r.Shard], r)
+			nodesByShard[r.Shard] = append(nodesByShard[r.Shard], r)
 			eligible++
 		}
 	}
-	if len(nodes) < 2 || m.Level < votesLevel {
+	if len(nodesByShard) < 2 || m.Level < shardVotesLevel {
 		return false
 	}
 
-	size := min(eligible, m.MaxVoters)
-	if first := len(nodes[0]); len(nodes) == 2 && first > 0 {
+	voterCount := min(eligible, m.MaxVoters)
+	if firstShardNodes := len(nodesByShard[0]); len(nodesByShard) == 2 && firstShardNodes > 0 {
 		// The nodes of the first shard must be able to form a majority.
-		size = min(size, 2*first-1)
+		voterCount = min(voterCount, 2*firstShardNodes-1)
 	}
 	// The size is rounded down to an odd number.
-	size -= 1 - size%2
+	voterCount -= 1 - voterCount%2
 
 	// These limits allow a majority only to the first shard (Shard 0), and only if there are two shards.
 	shardVotesMax := func(r *NodeRecord) int { // votes that the shard of a node may have
-		if len(nodes) == 2 && r.Shard == 0 {
-			return size/2 + 1
+		if len(nodesByShard) == 2 && r.Shard == 0 {
+			return voterCount/2 + 1
 		}
-		return size / 2
+		return voterCount / 2
 	}
 
 	// Small shards may be unable to supply that many voters within the limit per shard.
-	for ; len(nodes) > 2 && size > 3; size -= 2 {
+	for ; len(nodesByShard) > 2 && voterCount > 3; voterCount -= 2 {
 		votes := 0
-		for _, shardNodes := range nodes {
+		for _, shardNodes := range nodesByShard {
 			votes += min(len(shardNodes), shardVotesMax(shardNodes[0]))
 		}
-		if votes >= size {
+		if votes >= voterCount {
 			break
 		}
 	}
@@ -66,7 +66,7 @@ func (m *meta) spreadVotes(g *GroupRecord) bool {
 	g.Voters = nil
 	votes := map[uint32]int{}
 	assignVotes := func(among []*NodeRecord, mayHave func(*NodeRecord) bool) {
-		for len(g.Voters) < size {
+		for len(g.Voters) < voterCount {
 			var next *NodeRecord
 			for _, r := range among {
 				if slices.Contains(g.Voters, r.Number) || !mayHave(r) {

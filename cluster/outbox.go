@@ -105,14 +105,14 @@ func (o *outbox) sendForward(g *group, p *Proposal) bool {
 		return true
 	}
 
-	t := fForward
+	kind := fForward
 	if p.fragment.setsTime {
-		t = fForwardTime
+		kind = fForwardTime
 	} else if p.Unblocks && g.n.Level() >= unblockingLevel {
-		t = fForwardUnblocking
+		kind = fForwardUnblocking
 	}
 	// The proposal ID takes 28 bytes: group 4 | term 8 | incarnation 8 | sequence number 8.
-	err := to.link.putBulk(t, 28+len(p.Data), func(b []byte) ([]byte, error) {
+	err := to.link.putBulk(kind, 28+len(p.Data), func(b []byte) ([]byte, error) {
 		b = appendProposalID(b, g.id, g.term, o.proc.incarnation, p.seq)
 		return append(b, p.Data...), nil
 	})
@@ -120,9 +120,9 @@ func (o *outbox) sendForward(g *group, p *Proposal) bool {
 }
 
 // sendRefusal tells the node that forwarded the proposal f that the proposal was not applied and never will be.
-func (o *outbox) sendRefusal(g *group, f forwarded, why byte) {
+func (o *outbox) sendRefusal(g *group, f forwarded, reason byte) {
 	if to := o.peers.byNumber[f.from]; to != nil && to.isUp() {
-		to.link.put(fRefuse, appendProposalID(nil, g.id, g.term, f.incarnation, f.seq), []byte{why})
+		to.link.putUrgent(fRefuse, appendProposalID(nil, g.id, g.term, f.incarnation, f.seq), []byte{reason})
 	}
 }
 
@@ -132,7 +132,7 @@ func (o *outbox) announceExchanges() {
 	for _, number := range o.peers.sortedNumbers {
 		if p := o.peers.byNumber[number]; p.isUp() {
 			// The payload is only the 4-byte group ID 0.
-			p.link.put(fExchanges, make([]byte, 4))
+			p.link.putUrgent(fExchanges, make([]byte, 4))
 		}
 	}
 }
@@ -171,10 +171,10 @@ const (
 
 // delayedMessages are the Raft messages held back on a link: for each group, at most one of each type.
 type delayedMessages struct {
-	since    time.Duration // when the oldest message was delayed; 0: no message is delayed
-	due      time.Duration
-	bytes    int64
-	messages []groupMessage
+	firstDelayedAt time.Duration // when the oldest message was delayed; 0: no message is delayed
+	due            time.Duration
+	bytes          int64
+	messages       []groupMessage
 }
 
 // ack is a follower's acknowledgement of the entries up to an index.
@@ -208,12 +208,12 @@ func (o *outbox) delay(g *group, p *peer, m *pb.Message) bool {
 		return false
 	}
 
-	if d.since == 0 {
+	if d.firstDelayedAt == 0 {
 		// The time 0 would mean that no message is delayed.
-		d.since = max(o.proc.now.Mono, 1)
+		d.firstDelayedAt = max(o.proc.now.Mono, 1)
 		d.due = o.proc.now.Mono + delayMax
 	} else if continuesChain {
-		d.due = min(o.proc.now.Mono+delayMax, d.since+delayChainMax)
+		d.due = min(o.proc.now.Mono+delayMax, d.firstDelayedAt+delayChainMax)
 	}
 	d.bytes += size
 	d.messages = append(d.messages, groupMessage{g, m})
@@ -233,7 +233,7 @@ func (e groupMessage) isAwaited() bool {
 // mayDelay reports whether the Raft message m to peer p may be held back briefly, because no client waits for it. size
 // is the size of the entries in m. Nothing is delayed while the peer's clients wait, or the membership changes.
 func (g *group) mayDelay(p *peer, m *pb.Message, size int64) bool {
-	if g.n.proc.ticks < p.delay.clientsWaitingUntil || g.reconciler.waitUntil != 0 ||
+	if g.n.proc.ticks < p.delay.clientsWaitingUntil || g.reconciler.changePendingUntil != 0 ||
 		len(g.conf.GetVotersOutgoing()) > 0 {
 		// A node that is being removed may get no later message.
 		return false
@@ -253,11 +253,11 @@ func (g *group) mayDelay(p *peer, m *pb.Message, size int64) bool {
 
 // sendDelayed queues all messages that were held back for p on its connection, if there are any.
 func (o *outbox) sendDelayed(p *peer) {
-	if !p.isUp() || p.link.delayed.since == 0 {
+	if !p.isUp() || p.link.delayed.firstDelayedAt == 0 {
 		return
 	}
 	d := &p.link.delayed
-	d.since, d.bytes = 0, 0
+	d.firstDelayedAt, d.bytes = 0, 0
 	for _, e := range d.messages {
 		o.putRaft(e.g, p, e.m)
 	}
@@ -269,7 +269,7 @@ func (o *outbox) sendDelayed(p *peer) {
 // o.nextDelayedAt, the next wake-up time, is no later than their due time.
 func (o *outbox) sendDelayedIfDue(p *peer) {
 	switch due := p.link.delayed.due; {
-	case p.link.delayed.since == 0:
+	case p.link.delayed.firstDelayedAt == 0:
 		// No message is delayed.
 	case due <= o.proc.now.Mono:
 		o.sendDelayed(p)
@@ -330,10 +330,10 @@ func (g *group) chooseQuorum(needed map[*peer]bool) {
 			needed[p] = true
 		case !pr.IsLearner:
 			v := voter{p: p}
-			replies := g.n.proc.ticks-p.presence.heardTick <= uint64(g.n.cfg.HeartbeatTicks)+1
+			hasReplied := g.n.proc.ticks-p.presence.heardTick <= uint64(g.n.cfg.HeartbeatTicks)+1
 			clientsWait := g.n.proc.ticks < p.delay.clientsWaitingUntil
 			// Each merit is one bit of the rank, so a merit outweighs all later merits together.
-			merits := []bool{replies, pr.Match >= g.commit, clientsWait, !p.delay.delayable}
+			merits := []bool{hasReplied, pr.Match >= g.commit, clientsWait, !p.delay.delayable}
 			for _, good := range merits {
 				v.rank *= 2
 				if good {

@@ -97,9 +97,9 @@ func (n *Node) Awaits(v Move) string {
 	}
 
 	// A move that is no longer pending has delivered its database, and the source shard still keeps a copy.
-	isKept := n.meta.moveByNumber(v.Number) == nil
+	hasArrived := n.meta.moveByNumber(v.Number) == nil
 	switch {
-	case up >= need && (!isKept || len(down) == 0):
+	case up >= need && (!hasArrived || len(down) == 0):
 		return ""
 	case len(down) > 0:
 		return fmt.Sprintf("waits for %s, which can't be reached: start it, or remove it with RAFT SERVER REMOVE",
@@ -385,13 +385,13 @@ func (rs *replicas) dbLocations() *dbLocations {
 // its leader.
 func (s *forcedRecovery) disownMovedDatabases(g *group) {
 	m := *s.meta
-	if w := s.locations; w != nil && w.Applied > s.groups.metaIndex() {
-		m.Places = w.Places
-		m.Moves = w.Moves
-		m.Kept = w.Kept
-		m.LastMove = w.LastMove
-		m.FirstKept = w.FirstKept
-		m.Divided = w.Divided
+	if reported := s.locations; reported != nil && reported.Applied > s.groups.metaIndex() {
+		m.Places = reported.Places
+		m.Moves = reported.Moves
+		m.Kept = reported.Kept
+		m.LastMove = reported.LastMove
+		m.FirstKept = reported.FirstKept
+		m.Divided = reported.Divided
 	}
 	if d, ok := g.sm.(disowner); ok {
 		d.Disown(m.Divided, func(db int, last uint64) (uint64, bool) { return m.mayHaveLeft(db, g.id, last) })

@@ -82,12 +82,12 @@ func (s *forcedRecovery) runningMembers(replies memberReplies) (running []NodeIn
 // noteLocations keeps the placement of databases on shards that a member reports (info.Where), if it is the newest so
 // far. A report from an older recovery epoch of the metadata group (group 0) does not count.
 func (s *forcedRecovery) noteLocations(info NodeInfo) {
-	w := info.Where
-	if w == nil || info.Epochs[0].before(s.epochs.knownByGroup()[0]) {
+	reported := info.Where
+	if reported == nil || info.Epochs[0].before(s.epochs.knownByGroup()[0]) {
 		return
 	}
-	if s.locations == nil || s.locations.Applied < w.Applied {
-		s.locations = w
+	if s.locations == nil || s.locations.Applied < reported.Applied {
+		s.locations = reported
 	}
 }
 
@@ -360,18 +360,18 @@ func CheckRecoveryWith(n *Node, opt RecoveryOptions, askAll func([]Addr) askFunc
 		return
 	}
 	var addrs []Addr
-	current := map[string]string{} // without a quorum, group 0 cannot record that a member has moved
+	currentAddrs := map[string]string{} // without a quorum, group 0 cannot record that a member has moved
 	for _, r := range n.meta.possibleVoters() {
 		if p := n.peers.byNumber[r.Number]; p != nil {
 			addrs = append(addrs, p.addr)
-			current[r.Addr.Client()] = p.addr.Client()
+			currentAddrs[r.Addr.Client()] = p.addr.Client()
 		}
 	}
 	var replies askFunc
 	n.cfg.Background(func() { replies = askAll(addrs) }, func() {
 		done(n.forcedRecovery.dryRun(opt, func(addr string, q Question, body []byte, done func([]byte, error)) {
-			if at, ok := current[addr]; ok {
-				replies(at, q, body, done)
+			if currentAddr, ok := currentAddrs[addr]; ok {
+				replies(currentAddr, q, body, done)
 			} else {
 				done(nil, ErrUnknownNode) // this node's own address
 			}

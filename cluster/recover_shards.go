@@ -38,8 +38,8 @@ func (s *forcedRecovery) survey(running []NodeInfo) survey {
 	return survey{own, running}
 }
 
-// isOutdated reports whether any node has newer metadata than the given node.
-func (v survey) isOutdated(node NodeInfo) bool {
+// hasOutdatedMetadata reports whether any node has newer metadata than the given node.
+func (v survey) hasOutdatedMetadata(node NodeInfo) bool {
 	return node.hasOlderMetadata(v.own) || slices.ContainsFunc(v.running, node.hasOlderMetadata)
 }
 
@@ -49,12 +49,12 @@ func (v survey) isOutdated(node NodeInfo) bool {
 // REQUIRES: this node is outdated.
 func (v survey) bestInformed() NodeInfo {
 	current := slices.DeleteFunc(slices.Clone(v.running), func(o NodeInfo) bool {
-		return !o.hasPlacement() || v.isOutdated(o)
+		return !o.hasPlacement() || v.hasOutdatedMetadata(o)
 	})
 	return slices.MinFunc(current, func(a, b NodeInfo) int {
 		return cmp.Or(
 			cmp.Compare(a.dataGroup().Group, b.dataGroup().Group),
-			cmp.Compare(b.dataGroup().rank(), a.dataGroup().rank()),
+			cmp.Compare(b.dataGroup().logSortKey(), a.dataGroup().logSortKey()),
 			cmp.Compare(a.Number, b.Number),
 		)
 	})
@@ -71,7 +71,7 @@ func (v survey) outdatedMemberWithNewerLog() (member NodeInfo, ok bool) {
 		}
 	}
 	return member, slices.ContainsFunc(v.running, func(o NodeInfo) bool {
-		return v.own.hasOlderData(o) && v.isOutdated(o)
+		return v.own.hasOlderData(o) && v.hasOutdatedMetadata(o)
 	})
 }
 
@@ -95,8 +95,8 @@ func (i NodeInfo) dataGroup() GroupInfo {
 	return GroupInfo{}
 }
 
-// rank returns a text that sorts the logs of a group by epoch, term and index.
-func (g GroupInfo) rank() string {
+// logSortKey returns a text that sorts the logs of a group by epoch, term and index.
+func (g GroupInfo) logSortKey() string {
 	return fmt.Sprintf("%016x.%x.%016x.%016x", g.Epoch.Number, g.Epoch.Name, g.Term, g.Last)
 }
 
@@ -109,13 +109,13 @@ func (i NodeInfo) hasPlacement() bool { return i.Where != nil && i.Where.Applied
 
 // hasOlderData reports whether both nodes belong to the same shard, and the node o has the later log of that shard.
 func (i NodeInfo) hasOlderData(o NodeInfo) bool {
-	return i.dataGroup().Group == o.dataGroup().Group && i.dataGroup().rank() < o.dataGroup().rank()
+	return i.dataGroup().Group == o.dataGroup().Group && i.dataGroup().logSortKey() < o.dataGroup().logSortKey()
 }
 
 // hasOlderMetadata reports whether the node o has a later log of the metadata, with another placement or member list.
 // The logs have a strict order, so two nodes never name each other in their refusals.
 func (i NodeInfo) hasOlderMetadata(o NodeInfo) bool {
-	if !o.hasPlacement() || i.group(0).rank() >= o.group(0).rank() {
+	if !o.hasPlacement() || i.group(0).logSortKey() >= o.group(0).logSortKey() {
 		return false
 	}
 	if i.Where == nil || i.Where.placementKey() != o.Where.placementKey() {
@@ -144,7 +144,7 @@ func (rs *replicas) recoveryRank() string {
 
 	own := NodeInfo{Groups: rs.groupInfos(), Where: rs.dbLocations()}
 	digest := sha256.Sum256(fmt.Append(nil, own.Where.placementKey(), own.Where.Members))
-	return fmt.Sprintf("%x %s %s", digest[:8], own.group(0).rank(), own.dataGroup().rank())
+	return fmt.Sprintf("%x %s %s", digest[:8], own.group(0).logSortKey(), own.dataGroup().logSortKey())
 }
 
 // checkShards refuses a recovery that could miss database moves or membership changes. Otherwise it returns the groups
@@ -188,7 +188,7 @@ func (s *forcedRecovery) obstacles(toRecover []*group, v survey) (found []obstac
 		return nil
 	}
 
-	if toRecover[0].id == 0 && v.isOutdated(v.own) {
+	if toRecover[0].id == 0 && v.hasOutdatedMetadata(v.own) {
 		found = append(found, s.newerMetadataObstacle(v))
 	}
 

@@ -68,10 +68,10 @@ type checkpoints struct {
 	wantedIndex    uint64 // a snapshot waits for a checkpoint that includes this entry; 0: none waits
 	inspectedBytes int    // the bytes counted against precautionBytes in this tick
 
-	// Some member may need a snapshot once the log index exceeds lagIndex, or catchUp.appliedBytes exceeds lagBytes.
-	lagIndex      uint64
-	lagBytes      int64
-	reportedIndex uint64 // the last entry that this node has reported to its peers
+	// Some member may need a snapshot once the log index exceeds lagThresholdIndex, or catchUp.appliedBytes exceeds lagThresholdBytes.
+	lagThresholdIndex uint64
+	lagThresholdBytes int64
+	reportedIndex     uint64 // the last entry that this node has reported to its peers
 }
 
 // checkpoint is a copy-on-write image of the state machine between two entries. It is reference-counted: the group and
@@ -79,7 +79,7 @@ type checkpoints struct {
 type checkpoint struct {
 	Measured
 	owner         *checkpoints
-	at            position
+	position      position
 	applyTime     time.Duration // timedMachine.ApplyTime at that position
 	refCount      int
 	keepUntilTick uint64 // from this tick on, the checkpoint is kept only while an entry is still executing
@@ -122,15 +122,15 @@ func (c *checkpoints) beforeEntry(e *Entry) {
 		return
 	}
 
-	if k := c.current; k != nil {
-		if g.n.proc.ticks < k.keepUntilTick &&
-			k.Measured.Retained() <= g.backpressure.memoryBudget().Reserve/checkpointShare {
+	if current := c.current; current != nil {
+		if g.n.proc.ticks < current.keepUntilTick &&
+			current.Measured.Retained() <= g.backpressure.memoryBudget().Reserve/checkpointShare {
 			return
 		}
 		c.drop()
 	}
 
-	memberMayLag := e.Index > c.lagIndex || g.catchUp.appliedBytes > c.lagBytes
+	memberMayLag := e.Index > c.lagThresholdIndex || g.catchUp.appliedBytes > c.lagThresholdBytes
 	if g.n.cfg.InMemory && !g.singleNodePath.isOn && memberMayLag {
 		if mayWait, _ := c.machine.Forecast(e.Data); mayWait {
 			c.take(e, g.n.cfg.ElectionTicks)
@@ -139,7 +139,7 @@ func (c *checkpoints) beforeEntry(e *Entry) {
 		// Otherwise a checkpoint is only a precaution, and its cost per tick is limited. It is taken only if e is
 		// likely to wait for a later entry, and has no minimum lifetime.
 		c.inspectedBytes += len(e.Data)
-		if _, isLikely := c.machine.Forecast(e.Data); isLikely {
+		if _, isLikelyToWait := c.machine.Forecast(e.Data); isLikelyToWait {
 			c.inspectedBytes += checkpointBytes
 			c.take(e, 0)
 		}
@@ -147,7 +147,7 @@ func (c *checkpoints) beforeEntry(e *Entry) {
 }
 
 // take replaces the checkpoint with the state just before entry e. The new checkpoint expires after lifetimeTicks.
-func (c *checkpoints) take(e *Entry, ticks int) {
+func (c *checkpoints) take(e *Entry, lifetimeTicks int) {
 	c.drop()
 	term, err := c.g.storage.Term(e.Index - 1)
 	if err != nil {
@@ -159,8 +159,8 @@ func (c *checkpoints) take(e *Entry, ticks int) {
 	}
 	c.wantedIndex = 0
 	c.current = &checkpoint{
-		Measured: c.machine.Checkpoint(), owner: c, at: at, applyTime: c.g.snapshots.applyTime(), refCount: 1,
-		keepUntilTick: c.g.n.proc.ticks + uint64(ticks),
+		Measured: c.machine.Checkpoint(), owner: c, position: at, applyTime: c.g.snapshots.applyTime(), refCount: 1,
+		keepUntilTick: c.g.n.proc.ticks + uint64(lifetimeTicks),
 	}
 }
 
@@ -179,16 +179,16 @@ func (c *checkpoints) request(minIndex uint64) (at position, ok bool) {
 	switch c.wantedIndex = 0; {
 	case !c.g.isBehind():
 		return c.g.appliedPosition(), true
-	case c.current != nil && c.current.at.index >= minIndex:
-		return c.current.at, true
+	case c.current != nil && c.current.position.index >= minIndex:
+		return c.current.position, true
 	}
 	c.wantedIndex = minIndex
 	return at, false
 }
 
-// newestSnapshotIndex returns the index of the last entry that a snapshot could include without waiting for the entry
+// lastExecutedIndex returns the index of the last entry that a snapshot could include without waiting for the entry
 // that the state machine is executing.
-func (c *checkpoints) newestSnapshotIndex() uint64 {
+func (c *checkpoints) lastExecutedIndex() uint64 {
 	if c.lastBegunIndex == 0 || !c.g.isBehind() {
 		return c.g.applied
 	}
@@ -213,9 +213,9 @@ func (c *checkpoints) compactableIndex(index uint64) uint64 {
 		c.drop()
 	case c.current != nil:
 		c.current.keepUntilTick = 0
-		return min(index, c.current.at.index)
+		return min(index, c.current.position.index)
 	}
-	return min(index, c.newestSnapshotIndex())
+	return min(index, c.lastExecutedIndex())
 }
 
 // tick drops an expired checkpoint. On an in-memory node with peers, tick also updates the thresholds beyond which a
@@ -231,7 +231,7 @@ func (c *checkpoints) tick() {
 	if c.machine == nil || !g.n.cfg.InMemory || g.singleNodePath.isOn {
 		return
 	}
-	c.measureLag()
+	c.updateLagThresholds()
 	if c.reportedIndex == g.durableIndex {
 		return
 	}
@@ -247,14 +247,14 @@ func (c *checkpoints) tick() {
 
 // membersChanged resets the log index beyond which a member may need a snapshot. A new member has not reported how far
 // its log reaches, and so must be assumed to lag.
-func (c *checkpoints) membersChanged() { c.lagIndex = 0 }
+func (c *checkpoints) membersChanged() { c.lagThresholdIndex = 0 }
 
-// measureLag computes lagIndex and lagBytes, the thresholds beyond which the slowest member may need a snapshot. It
+// updateLagThresholds computes lagThresholdIndex and lagThresholdBytes, the thresholds beyond which the slowest member may need a snapshot. It
 // uses the log ends that the members have reported (log_high_water.go). An outdated report only lowers the thresholds.
 //
 // The thresholds assume the minimum log tail that every node keeps, not the actual length of this node's log, because
 // a member may discard its log to receive a snapshot from another node (snapshot_load.go).
-func (c *checkpoints) measureLag() {
+func (c *checkpoints) updateLagThresholds() {
 	g := c.g
 	// commonIndex becomes the last entry that all members are known to have.
 	commonIndex := c.g.applied
@@ -272,9 +272,9 @@ func (c *checkpoints) measureLag() {
 		}
 		commonIndex = min(commonIndex, mark.end.Index)
 	}
-	c.lagIndex = 0
+	c.lagThresholdIndex = 0
 	if g.hasEntriesAfter(commonIndex) {
-		c.lagIndex = commonIndex + g.n.cfg.TailEntries
-		c.lagBytes = g.catchUp.appliedBytes - g.catchUp.bytesAfter(commonIndex) + tailBytes
+		c.lagThresholdIndex = commonIndex + g.n.cfg.TailEntries
+		c.lagThresholdBytes = g.catchUp.appliedBytes - g.catchUp.bytesAfter(commonIndex) + tailBytes
 	}
 }

@@ -67,17 +67,17 @@ func (s groupSnapshot) WriteTo(w io.Writer) (written int64, err error) {
 	}
 
 	put(binary.LittleEndian.AppendUint32(nil, uint32(len(s.partialBatches))))
-	for _, u := range s.partialBatches {
+	for _, batch := range s.partialBatches {
 		warned := uint64(0)
-		if u.hasTimedOutOnce {
+		if batch.hasTimedOutOnce {
 			warned = 1
 		}
 		for _, v := range [partialBatchFields]uint64{
-			u.origin, u.firstSeq, uint64(u.totalBytes), uint64(u.dueMs), warned, uint64(len(u.data)),
+			batch.origin, batch.firstSeq, uint64(batch.totalBytes), uint64(batch.dueMs), warned, uint64(len(batch.data)),
 		} {
 			put(binary.LittleEndian.AppendUint64(nil, v))
 		}
-		put(u.data)
+		put(batch.data)
 	}
 
 	// A frozen state is serialized only once unless a virtual file reads it, so the batches can be released now.
@@ -116,9 +116,9 @@ func (n *Node) restoreGroup(id uint32, sm StateMachine) (m *pb.SnapshotMetadata,
 		return nil, s, fmt.Errorf("group %d: %w", id, err)
 	}
 	m = snap.GetMetadata()
-	if b := n.bootstrapper.initialStates[id]; b != nil {
-		b.Commit()
-		return m, restoredState{lastMs: b.UnixMs}, nil
+	if initial := n.bootstrapper.initialStates[id]; initial != nil {
+		initial.Commit()
+		return m, restoredState{lastEntryMs: initial.UnixMs}, nil
 	}
 	if m.GetIndex() <= bootstrapIndex {
 		return m, s, nil
@@ -138,7 +138,7 @@ func (n *Node) restoreGroup(id uint32, sm StateMachine) (m *pb.SnapshotMetadata,
 
 // restoredState is a group's state as decoded from a snapshot, until the group switches to that state.
 type restoredState struct {
-	lastMs         int64
+	lastEntryMs    int64
 	partialBatches []partialBatch
 	commit         func() // switches the state machine
 }
@@ -146,7 +146,7 @@ type restoredState struct {
 // readState decodes the contents of a snapshot into a new state, which sm does not use until the caller calls s.commit.
 // path only names the snapshot in errors.
 func readState(r io.Reader, path string, sm StateMachine) (s restoredState, err error) {
-	if s.lastMs, s.partialBatches, err = readStateStart(r, path); err != nil {
+	if s.lastEntryMs, s.partialBatches, err = readStateStart(r, path); err != nil {
 		return s, err
 	}
 	s.commit, err = sm.Restore(r)
@@ -187,27 +187,27 @@ func readStateHeader(r io.Reader) (unixMs int64, version byte, err error) {
 
 // readPartialBatches reads the incomplete batches at the start of a snapshot. groupSnapshot.WriteTo shows their layout.
 func readPartialBatches(r io.Reader) (list []partialBatch, err error) {
-	b := make([]byte, 4)
-	_, err = io.ReadFull(r, b)
-	for range binary.LittleEndian.Uint32(b) {
-		h := make([]byte, partialBatchFields*8)
-		if _, err = io.ReadFull(r, h); err != nil {
+	count := make([]byte, 4)
+	_, err = io.ReadFull(r, count)
+	for range binary.LittleEndian.Uint32(count) {
+		header := make([]byte, partialBatchFields*8)
+		if _, err = io.ReadFull(r, header); err != nil {
 			return nil, err
 		}
-		f := binread.Reader{Rest: h}
-		u := partialBatch{
+		f := binread.Reader{Rest: header}
+		batch := partialBatch{
 			origin: f.Uint64(), firstSeq: f.Uint64(), totalBytes: int(f.Uint64()), dueMs: int64(f.Uint64()),
 			hasTimedOutOnce: f.Uint64() != 0,
 		}
 		size := f.Uint64()
-		if u.totalBytes < 0 || u.totalBytes > proposalBytesMax || size > uint64(u.totalBytes) {
+		if batch.totalBytes < 0 || batch.totalBytes > proposalBytesMax || size > uint64(batch.totalBytes) {
 			return nil, errors.New("impossible sizes")
 		}
-		u.data = unclearedBytes(u.totalBytes)[:size]
-		if _, err = io.ReadFull(r, u.data); err != nil {
+		batch.data = unclearedBytes(batch.totalBytes)[:size]
+		if _, err = io.ReadFull(r, batch.data); err != nil {
 			return nil, err
 		}
-		list = append(list, u)
+		list = append(list, batch)
 	}
 	return list, err
 }

@@ -93,7 +93,7 @@ func (l *snapshotLoader) switchTo(p *preparedSnapshot) {
 	p.commit()
 	l.prepared = nil
 	l.unloaded = false
-	g.jumpToPosition(position{p.info.Index, p.info.Term, p.info.Conf, max(g.lastEntryMs, p.lastMs), p.partialBatches})
+	g.jumpToPosition(position{p.info.Index, p.info.Term, p.info.Conf, max(g.lastEntryMs, p.lastEntryMs), p.partialBatches})
 	g.snapshots.noteLoaded(p.info)
 	g.proposals.failSentAsUncertain()
 	g.confChanged()
@@ -109,9 +109,9 @@ type limitedMachine interface {
 // it still holds its old data.
 const twoCopiesBytes = 8 << 20
 
-// unloadsFor reports whether the state machine must discard its old data before it loads a snapshot of the given size,
+// mustUnloadFor reports whether the state machine must discard its old data before it loads a snapshot of the given size,
 // because both might not fit in memory.
-func (l *snapshotLoader) unloadsFor(size int64) bool {
+func (l *snapshotLoader) mustUnloadFor(size int64) bool {
 	g := l.g
 	_, canUnload := g.sm.(Unloader)
 	m, knowsLimit := g.sm.(limitedMachine)
@@ -186,7 +186,7 @@ func (l *snapshotLoader) tick() {
 // hasUnwrittenEntries reports whether raft has entries or a snapshot that are not in the log yet.
 func (g *group) hasUnwrittenEntries() bool {
 	g.collectReady()
-	return slices.ContainsFunc(slices.Concat(g.appends, g.appended), func(m *pb.Message) bool {
+	return slices.ContainsFunc(slices.Concat(g.queuedAppends, g.writtenAppends), func(m *pb.Message) bool {
 		return len(m.GetEntries()) > 0 || !raft.IsEmptySnap(m.GetSnapshot())
 	})
 }

@@ -30,7 +30,7 @@ func (b *backpressure) considerSnapshotPause(v *view, spareMemory MemoryBudget) 
 	hasWrites := g.catchUp.appliedBytes > v.pauses.appliedBytes
 	v.pauses.appliedBytes = g.catchUp.appliedBytes
 
-	hasRoom := v.retained() <= b.viewBudget(spareMemory)/snapshotPauseShare
+	hasRoom := v.retainedBytes() <= b.viewBudget(spareMemory)/snapshotPauseShare
 	if hasWrites && hasRoom && !g.snapshots.isAwaited {
 		v.pauses.isRequested.Store(true)
 	}

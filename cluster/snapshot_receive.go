@@ -46,7 +46,7 @@ func (r *snapshotReceiver) ack(in *incomingSnapshot, state byte) {
 		r.acceptedStream = in.stream
 	}
 	if p := r.g.n.peers.byNumber[in.from]; p != nil && p.isUp() {
-		p.link.put(fSnapAck, append(appendSnapHead(nil, r.g.id, in.stream, in.writtenBytes), state, snapResumes))
+		p.link.putUrgent(fSnapAck, append(appendSnapHead(nil, r.g.id, in.stream, in.writtenBytes), state, snapResumes))
 	}
 }
 
@@ -67,7 +67,7 @@ func (r *snapshotReceiver) begin(p *peer, stream uint64, size int64, m *pb.Messa
 		r.ack(in, snapFailed)
 		return
 	}
-	mustWipe := g.n.cfg.InMemory && g.snapshotLoader.unloadsFor(size)
+	mustWipe := g.n.cfg.InMemory && g.snapshotLoader.mustUnloadFor(size)
 	if mustWipe && !g.snapshotLoader.wipeFor(m) {
 		r.ack(in, snapFailed)
 		return
@@ -102,7 +102,7 @@ func (r *snapshotReceiver) newSink(meta *pb.SnapshotMetadata, size int64) (snapS
 		return nil, err
 	}
 	sink := &fileSink{SnapReceiver: file, store: &g.n.store}
-	if !g.snapshotLoader.unloadsFor(size) {
+	if !g.snapshotLoader.mustUnloadFor(size) {
 		sink.sm = g.sm
 	}
 	return sink, nil
@@ -148,15 +148,15 @@ func (r *snapshotReceiver) write(in *incomingSnapshot) {
 		return
 	}
 
-	b := in.queue
+	chunks := in.queue
 	in.isSinkInUse = true
 	in.queue = in.spareQueue
 	in.spareQueue = nil
 
 	var err error
-	g.n.cfg.Background(func() { _, err = in.sink.Write(b) }, func() {
+	g.n.cfg.Background(func() { _, err = in.sink.Write(chunks) }, func() {
 		in.isSinkInUse = false
-		in.spareQueue = b[:0]
+		in.spareQueue = chunks[:0]
 		in.activeTick = g.n.proc.ticks
 
 		switch {
@@ -165,7 +165,7 @@ func (r *snapshotReceiver) write(in *incomingSnapshot) {
 		case err != nil:
 			r.fail(in, err)
 		default:
-			in.writtenBytes += int64(len(b))
+			in.writtenBytes += int64(len(chunks))
 			r.ack(in, snapProgress)
 			if in.writtenBytes == in.size {
 				r.finish(in)

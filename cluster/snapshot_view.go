@@ -37,14 +37,14 @@ type frozenViews struct {
 // overwritten values alive, and that memory has a budget (backpressure.go).
 type view struct {
 	Snapshot
-	g        *group
-	measured Measured  // nil if the snapshot does not report its memory use
-	file     *viewFile // the virtual file that reads the view; nil if the view is written only once
-	isCheck  bool      // the consistency check reads the view
-	isExport bool      // the view was registered by Serving.KeepView
-	giveUp   func()    // the callback passed to Serving.KeepView; may be nil
+	g             *group
+	measuredState Measured  // nil if the snapshot does not report its memory use
+	file          *viewFile // the virtual file that reads the view; nil if the view is written only once
+	isStateCheck  bool      // the consistency check reads the view
+	isExport      bool      // the view was registered by Serving.KeepView
+	giveUp        func()    // the callback passed to Serving.KeepView; may be nil
 
-	written           atomic.Int64 // the total bytes that all calls of WriteTo have written
+	writtenBytes      atomic.Int64 // the total bytes that all calls of WriteTo have written
 	observedBytes     int64        // the value of written when the progress was last checked
 	progress          progressWatch
 	attempt           *copyAttempt
@@ -78,7 +78,7 @@ func (vs *frozenViews) open(batches []partialBatch) (*view, error) {
 	if f, ok := state.(groupSnapshot); ok {
 		state = f.Snapshot
 	}
-	v.measured, _ = state.(Measured)
+	v.measuredState, _ = state.(Measured)
 	vs.all = append(vs.all, v)
 	return v, nil
 }
@@ -89,7 +89,7 @@ func (vs *frozenViews) openForCheck() (*view, error) {
 	if err != nil {
 		return nil, err
 	}
-	v.isCheck = true
+	v.isStateCheck = true
 	return v, nil
 }
 
@@ -97,7 +97,7 @@ func (vs *frozenViews) openForCheck() (*view, error) {
 // which may be nil, is called if the export is aborted for retaining too much memory.
 func (vs *frozenViews) keep(state Measured, giveUp func()) *view {
 	g := vs.g
-	v := &view{Snapshot: state, g: g, measured: state, isExport: true, giveUp: giveUp, attempt: &copyAttempt{}}
+	v := &view{Snapshot: state, g: g, measuredState: state, isExport: true, giveUp: giveUp, attempt: &copyAttempt{}}
 	v.progress = g.backpressure.newProgressWatch(g.n.proc.ticks)
 	vs.all = append(vs.all, v)
 	return v
@@ -107,14 +107,14 @@ func (vs *frozenViews) keep(state Measured, giveUp func()) *view {
 // been idle for as long as that snapshot took (copyAttempt.followsIdlePeriod).
 func (vs *frozenViews) remove(v *view) {
 	vs.all = slices.DeleteFunc(vs.all, func(o *view) bool { return o == v })
-	if v.isSnapshot() {
+	if v.isForCompaction() {
 		now := vs.g.n.proc.ticks
 		vs.idlePeriodEnd = now + (now - v.openedAt)
 	}
 }
 
-// isSnapshot reports whether the view is written to this node's disk, so that the log can be compacted.
-func (v *view) isSnapshot() bool { return !v.isCheck && !v.isExport && v.file == nil }
+// isForCompaction reports whether the view is written to this node's disk, so that the log can be compacted.
+func (v *view) isForCompaction() bool { return !v.isStateCheck && !v.isExport && v.file == nil }
 
 // WriteTo implements Snapshot by writing the underlying snapshot to w and counting the bytes written.
 func (v *view) WriteTo(w io.Writer) (int64, error) {
@@ -160,26 +160,26 @@ func (c viewProgressWriter) Write(p []byte) (n int, err error) {
 		}
 		var wrote int
 		wrote, err = c.to.Write(p[n:min(n+progressUnitBytesMax, len(p))])
-		c.view.written.Add(int64(wrote))
+		c.view.writtenBytes.Add(int64(wrote))
 		n += wrote
 	}
 	return n, err
 }
 
-// retained returns the bytes of overwritten values that only this view keeps alive, or 0 if the snapshot does not
+// retainedBytes returns the bytes of overwritten values that only this view keeps alive, or 0 if the snapshot does not
 // report them.
-func (v *view) retained() int64 {
-	if v.measured == nil {
+func (v *view) retainedBytes() int64 {
+	if v.measuredState == nil {
 		return 0
 	}
-	return v.measured.Retained()
+	return v.measuredState.Retained()
 }
 
 // doneFraction returns the fraction of the frozen state that its reader has processed, from 0 to 1.
 func (v *view) doneFraction() float64 {
 	firstPass := 0.0
-	if v.measured != nil {
-		firstPass = min(float64(v.observedBytes)/float64(v.measured.Size()+1), 1)
+	if v.measuredState != nil {
+		firstPass = min(float64(v.observedBytes)/float64(v.measuredState.Size()+1), 1)
 	}
 	// A virtual file is encoded twice. The first pass measures its size, which is 0 until then, and counts as
 	// sizingShare of the work. The second pass delivers the bytes to the reader.
@@ -195,7 +195,7 @@ func (v *view) doneFraction() float64 {
 
 // observeProgress accounts for the bytes that the view's reader has processed since the last call.
 func (v *view) observeProgress() {
-	written := v.written.Load()
+	written := v.writtenBytes.Load()
 	v.g.backpressure.noteProgress(&v.progress, written-v.observedBytes)
 	v.observedBytes = written
 }
@@ -260,7 +260,7 @@ func (g *group) chargedMemberOf(file *viewFile) (member uint64, cause throttleCa
 // the state retains enough for writes to be throttled, and isOverBudget that the state exceeds its whole budget.
 func (v *view) compareWithBudget(spare MemoryBudget) (isAboveThreshold, isOverBudget bool) {
 	g := v.g
-	used, budget := v.retained()-spare.Free, g.backpressure.viewBudget(spare)
+	used, budget := v.retainedBytes()-spare.Free, g.backpressure.viewBudget(spare)
 	isAboveThreshold = used > bytesBeforeThrottling(budget, v.doneFraction())
 	isOverBudget = used > budget
 	// The log entries after a snapshot take memory too. Until a transfer takes the snapshot's file, they count as no
@@ -273,13 +273,13 @@ func (v *view) compareWithBudget(spare MemoryBudget) (isAboveThreshold, isOverBu
 	return isAboveThreshold, isOverBudget
 }
 
-// failWrites makes a running or later WriteTo fail with errGivenUp.
-func (v *view) failWrites() { v.isGivenUp.Store(true) }
+// abortEncoding makes a running or later WriteTo fail with errGivenUp.
+func (v *view) abortEncoding() { v.isGivenUp.Store(true) }
 
 // abandon aborts the snapshot, backup or export that reads this frozen state, so that the retained old values are
 // released.
 func (v *view) abandon() {
-	v.failWrites()
+	v.abortEncoding()
 	if v.file != nil {
 		v.g.snapshots.abortReaderOf(v.file)
 		return
@@ -347,7 +347,7 @@ func (f *viewFile) encode(to io.Writer) (err error) {
 	if _, err = w.Write(f.header); err != nil {
 		return err
 	}
-	if f.view.measured != nil {
+	if f.view.measuredState != nil {
 		_, err = f.view.WriteTo(w)
 	} else {
 		_, err = w.Write(f.encodedState)
@@ -363,14 +363,14 @@ func (f *viewFile) encode(to io.Writer) (err error) {
 func (f *viewFile) measure() (size int64, err error) {
 	var whole bytes.Buffer
 	to := io.Discard
-	if f.view.measured == nil {
+	if f.view.measuredState == nil {
 		to = &whole
 	}
 	if _, err = f.view.WriteTo(to); err != nil {
 		return 0, err
 	}
 	f.encodedState = whole.Bytes()
-	return wal.SnapFileBytes(f.info.Conf, int64(len(f.header))+f.view.written.Load()), nil
+	return wal.SnapFileBytes(f.info.Conf, int64(len(f.header))+f.view.writtenBytes.Load()), nil
 }
 
 // encoderFor returns the encoder whose position is closest to off without being past it, and starts a new encoder if
@@ -407,32 +407,32 @@ func (f *viewFile) ReadAt(b []byte, off int64) (n int, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
-	p := f.encoderFor(off)
+	encoder := f.encoderFor(off)
 	for n < len(b) {
-		if len(p.data) == 0 {
+		if len(encoder.data) == 0 {
 			var more bool
-			if p.data, more = p.next(); !more {
-				if err = p.err; err == nil {
+			if encoder.data, more = encoder.next(); !more {
+				if err = encoder.err; err == nil {
 					err = io.EOF
 				}
 				break
 			}
 		}
 
-		k := int(min(max(off-p.off, 0), int64(len(p.data)))) // the bytes to skip before off
-		if k == 0 {
-			k = copy(b[n:], p.data)
-			n += k
+		consumed := int(min(max(off-encoder.off, 0), int64(len(encoder.data)))) // the bytes to skip before off
+		if consumed == 0 {
+			consumed = copy(b[n:], encoder.data)
+			n += consumed
 		}
-		p.data = p.data[k:]
-		p.off += int64(k)
+		encoder.data = encoder.data[consumed:]
+		encoder.off += int64(consumed)
 	}
 
-	if p.off > f.highestOffset.Load() {
-		f.highestOffset.Store(p.off)
+	if encoder.off > f.highestOffset.Load() {
+		f.highestOffset.Store(encoder.off)
 	}
-	if p.off == f.info.FileBytes {
-		p.next() // the encoder returns, and its buffers become garbage
+	if encoder.off == f.info.FileBytes {
+		encoder.next() // the encoder returns, and its buffers become garbage
 	}
 	return n, err
 }

@@ -70,15 +70,15 @@ type stopIntent struct {
 // stopPermission obtains the cluster's permission for this node to shut down without breaking a quorum, and gives the
 // permission back afterwards.
 type stopPermission struct {
-	askedUntil     time.Duration
-	permittedUntil time.Duration
-	askedTick      uint64            // when the request began
-	leaderTicks    map[uint32]uint64 // by group: when this node last knew a leader
-	emptyUntil     time.Duration     // the latest peerPresence.emptyUntil, kept here because that peer gets replaced
-	withAll        bool
-	obstacle       error // why the request is not granted yet; nil: it is granted
-	isProposing    bool
-	isLogFull      bool // group 0 cannot record this request for lack of disk space
+	requestExpiresAt    time.Duration
+	permittedUntil      time.Duration
+	askedTick           uint64            // when the request began
+	lastLeaderTick      map[uint32]uint64 // by group: when this node last knew a leader
+	emptyNodeWaitsUntil time.Duration     // the latest peerPresence.emptyUntil, kept here because that peer gets replaced
+	withAll             bool
+	obstacle            error // why the request is not granted yet; nil: it is granted
+	isProposing         bool
+	isLogFull           bool // group 0 cannot record this request for lack of disk space
 
 	cfg        *Config
 	id         *identity
@@ -105,15 +105,15 @@ func (s *stopPermission) ask(withAll bool) error {
 	if s.id.Number == 0 || len(s.peers.sortedNumbers) == 0 { // an idle single node has no ticks
 		return nil
 	}
-	if s.proc.now.Mono >= s.askedUntil {
+	if s.proc.now.Mono >= s.requestExpiresAt {
 		s.beginRequest()
 		s.obstacle = errStopPending
 		s.isLogFull = false
 	}
-	s.askedUntil = s.proc.now.Mono + stopRequestTime
+	s.requestExpiresAt = s.proc.now.Mono + stopRequestTime
 	s.withAll = withAll
 	if s.obstacle == nil {
-		s.askedUntil = 0 // the next request is checked again, because a voter may have failed by then
+		s.requestExpiresAt = 0 // the next request is checked again, because a voter may have failed by then
 	}
 	return s.obstacle
 }
@@ -140,7 +140,7 @@ func (s Serving) StopObstacle() error {
 // gives back a permission that the metadata still records, although the node no longer uses it.
 func (s *stopPermission) tick() {
 	s.observe()
-	asks := s.proc.now.Mono < s.askedUntil
+	asks := s.proc.now.Mono < s.requestExpiresAt
 	if asks && s.obstacle != nil {
 		if s.obstacle = s.decide(); s.obstacle == nil {
 			s.grant()
@@ -150,7 +150,7 @@ func (s *stopPermission) tick() {
 	intent := stopIntent{Asks: asks, WithAll: asks && s.withAll, Permitted: s.proc.now.Mono < s.permittedUntil}
 	s.readiness.announceStopIntent(intent)
 
-	holdsNeedlessly := !intent.Permitted && s.isHolder(s.id.Number) && !s.readiness.isPreparingStop
+	holdsNeedlessly := !intent.Permitted && s.holdsPermission(s.id.Number) && !s.readiness.isPreparingStop
 	// A restarted holder does not wait until it has caught up, because a running holder delays the nodes of all shards.
 	if holdsNeedlessly && !s.meta.isFormer(s.id.Number) {
 		s.propose("stay", func(error) {}) // after a failure, this node is still a holder, and a later tick tries again
@@ -162,12 +162,12 @@ func (s *stopPermission) tick() {
 func (s *stopPermission) observe() {
 	for _, g := range s.groups.all {
 		if g.lead != raft.None {
-			s.leaderTicks[g.id] = s.proc.ticks
+			s.lastLeaderTick[g.id] = s.proc.ticks
 		}
 	}
 	for _, number := range s.peers.sortedNumbers {
 		p := s.peers.byNumber[number]
-		s.emptyUntil = max(s.emptyUntil, p.presence.emptyUntil)
+		s.emptyNodeWaitsUntil = max(s.emptyNodeWaitsUntil, p.presence.emptyUntil)
 		if p.isUp() && (p.news.stopIntent.Asks || p.news.phase >= phaseStopping) {
 			s.readiness.sendNewsTo(p)
 		}
@@ -181,8 +181,8 @@ func (s *stopPermission) grant() {
 	s.cfg.Log.Info("this node has permission to stop", "within", stopPermissionTime)
 }
 
-// isHolder reports whether the cluster metadata records that the member has permission to stop.
-func (s *stopPermission) isHolder(number uint64) bool {
+// holdsPermission reports whether the cluster metadata records that the member has permission to stop.
+func (s *stopPermission) holdsPermission(number uint64) bool {
 	return slices.Contains(s.meta.StopHolders.Numbers, number)
 }
 
@@ -197,10 +197,10 @@ func (s *stopPermission) decide() error {
 
 	s.isLogFull = s.isLogFull || protected[0].n.writer.noSpace // this node's list of holders stays out of date
 	isLogUsable := s.meta.Level >= stopLevel && !s.hasLostQuorum(s.groups.all[0]) && !s.isLogFull
-	usesLog := isLogUsable && !s.meta.isFormer(s.id.Number)
+	usesMetaLog := isLogUsable && !s.meta.isFormer(s.id.Number)
 	for _, number := range s.meta.StopHolders.Numbers {
 		p := s.peers.byNumber[number]
-		if !usesLog || !s.isRunning(p) || s.meta.isFormer(number) {
+		if !usesMetaLog || !s.isRunning(p) || s.meta.isFormer(number) {
 			continue
 		}
 		// A holder with a full disk cannot return its permission through the log, so its own word counts.
@@ -209,14 +209,14 @@ func (s *stopPermission) decide() error {
 		}
 	}
 
-	if err := s.checkQuorums(protected, usesLog); err != nil {
+	if err := s.checkQuorums(protected, usesMetaLog); err != nil {
 		return err
 	}
 
-	if usesLog {
+	if usesMetaLog {
 		s.propose("stop", func(err error) {
 			s.isLogFull = errors.Is(err, ErrNoSpace)
-			if err == nil && s.proc.now.Mono < s.askedUntil {
+			if err == nil && s.proc.now.Mono < s.requestExpiresAt {
 				s.grant()
 			}
 		})
@@ -242,9 +242,9 @@ func (s *stopPermission) propose(kind string, done func(error)) {
 
 // checkQuorums returns the reason why one of the groups needs this node for its quorum, or nil. usesMetaLog says that
 // the cluster metadata records the permissions to stop, so that a peer that has only asked still counts as running.
-func (s *stopPermission) checkQuorums(groups []*group, usesLog bool) error {
+func (s *stopPermission) checkQuorums(groups []*group, usesMetaLog bool) error {
 	for _, g := range groups {
-		if err := s.checkQuorum(g, usesLog); err != nil {
+		if err := s.checkQuorum(g, usesMetaLog); err != nil {
 			return err
 		}
 	}
@@ -277,7 +277,7 @@ func (s *stopPermission) groupsToProtect(withAll bool) (list []*group) {
 // leader for lostQuorumTimeouts election timeouts. A connected majority may just have come back, so in that case only
 // the time since this node asked to stop counts.
 func (s *stopPermission) hasLostQuorum(g *group) bool {
-	since := s.leaderTicks[g.id]
+	since := s.lastLeaderTick[g.id]
 	if g.isMajorityUp(g.conf.GetVoters()) {
 		since = max(since, s.askedTick)
 	}
@@ -294,9 +294,9 @@ func (s *stopPermission) stopsAsWhole(g *group) bool {
 		if p == nil {
 			return false
 		}
-		isPresent := p.isStartingOrCatchingUp() || p.news.phase < phaseStopping && s.peers.hasInboundLink(p)
+		isPresent := p.isRunningAndNotStopping() || p.news.phase < phaseStopping && s.peers.hasInboundLink(p)
 		isAboutToStop := p.news.stopIntent.WithAll || p.news.stopIntent.Permitted
-		return isPresent && !isAboutToStop && !p.recovery.isRival
+		return isPresent && !isAboutToStop && !p.recovery.hasDeclined
 	}
 
 	// A peer may still run if it has announced no shutdown, or was heard more than a ping interval after doing so.
@@ -307,7 +307,7 @@ func (s *stopPermission) stopsAsWhole(g *group) bool {
 
 	voters := g.conf.GetVoters()
 	knowsWhoRuns := g.isMajorityUp(voters) || !slices.ContainsFunc(voters, mayRun) || s.hasLostQuorum(g)
-	emptyNodeWaits := s.proc.now.Mono < s.emptyUntil
+	emptyNodeWaits := s.proc.now.Mono < s.emptyNodeWaitsUntil
 	if !knowsWhoRuns || emptyNodeWaits {
 		return false
 	}
@@ -322,7 +322,7 @@ func (s *stopPermission) isRunning(p *peer) bool {
 // checkQuorum returns an error unless g keeps a quorum without this node, counting only voters that are healthy, not
 // about to stop, and connected to one of them. usesMetaLog says that the cluster metadata records the permissions to
 // stop.
-func (s *stopPermission) checkQuorum(g *group, usesLog bool) error {
+func (s *stopPermission) checkQuorum(g *group, usesMetaLog bool) error {
 	voters := g.conf.GetVoters()
 	switch {
 	case s.hasLostQuorum(g):
@@ -350,8 +350,8 @@ func (s *stopPermission) checkQuorum(g *group, usesLog bool) error {
 			// A voter that froze just before the request still has its link, and its last message may arrive later.
 			absent = append(absent, p.addr.Client()+" does not reply")
 		case p.news.phase >= phaseStopping || p.news.stopIntent.Permitted,
-			usesLog && s.isHolder(number),
-			!usesLog && p.news.stopIntent.Asks && number < s.id.Number:
+			usesMetaLog && s.holdsPermission(number),
+			!usesMetaLog && p.news.stopIntent.Asks && number < s.id.Number:
 			// Without the log to order competing requests, the node with the lower number stops first.
 			absent = append(absent, p.addr.Client()+" is restarting")
 		case p.disk.noSpace && g.n.writer.noSpace:

@@ -26,8 +26,8 @@ func (r *readiness) mustAskForDemotion() bool {
 		if r.handsOverVote && !g.isVoter() { // or else the leader would give the vote back, just as this node ends
 			return true
 		}
-		_, comingVoters := g.countOtherVoters()
-		return g.mustHandOverVote() && (comingVoters == 0 || r.proc.ticks > r.prepareStopTick+voteHandoverWaitTicks)
+		_, startingVoters := g.countOtherVoters()
+		return g.mustHandOverVote() && (startingVoters == 0 || r.proc.ticks > r.prepareStopTick+voteHandoverWaitTicks)
 	})
 }
 
@@ -61,7 +61,7 @@ func (g *group) countOtherVoters() (readyCount, startingCount int) {
 		case p == nil:
 		case p.isUp() && p.news.phase == phaseReady && g.hasNearlyWholeLog(v):
 			readyCount++
-		case p.isStartingOrCatchingUp():
+		case p.isRunningAndNotStopping():
 			startingCount++
 		}
 	}
@@ -84,28 +84,28 @@ func (r *readiness) isHandingOverVote(number uint64) bool {
 // remains, the result is one other member that is caught up.
 func (g *group) wantedVoters() []uint64 {
 	want := g.n.meta.wantedVoters(g.id)
-	isYielding := g.n.readiness.isHandingOverVote
-	if !slices.ContainsFunc(want, isYielding) && !slices.ContainsFunc(g.conf.GetVoters(), isYielding) {
+	asksForDemotion := g.n.readiness.isHandingOverVote
+	if !slices.ContainsFunc(want, asksForDemotion) && !slices.ContainsFunc(g.conf.GetVoters(), asksForDemotion) {
 		return want
 	}
 
 	progress := g.rawNode.Status().Progress
 	stays := func(v uint64) bool {
 		isStoppingLearner := !g.hasVoter(v) && !g.isPresent(v)
-		if isYielding(v) || isStoppingLearner {
+		if asksForDemotion(v) || isStoppingLearner {
 			return false
 		}
 		return v == g.n.Number || g.n.peers.isSelfOrUp(v) && g.isFollowerCaughtUp(progress[v])
 	}
 
-	var left []uint64
+	var remaining []uint64
 	for _, v := range g.members() {
 		if stays(v) && (slices.Contains(want, v) || g.holdsLentVote(v)) {
-			left = append(left, v)
+			remaining = append(remaining, v)
 		}
 	}
-	if i := slices.IndexFunc(g.members(), stays); len(left) == 0 && i >= 0 {
-		left = append(left, g.members()[i])
+	if i := slices.IndexFunc(g.members(), stays); len(remaining) == 0 && i >= 0 {
+		remaining = append(remaining, g.members()[i])
 	}
-	return left
+	return remaining
 }

@@ -82,10 +82,10 @@ func tryLoadSnapshot(fsys wal.FS, file string, sm StateMachine) error {
 
 // readIdentity fills in d from the node's stored identity, a version byte followed by JSON. If the identity lists no
 // other members, their addresses and the cluster ID are read from the members file.
-func (d *Directory) readIdentity(meta []byte) error {
+func (d *Directory) readIdentity(stored []byte) error {
 	var id identity
-	if len(meta) > 0 && meta[0] == identityVersion {
-		if err := json.Unmarshal(meta[1:], &id); err != nil {
+	if len(stored) > 0 && stored[0] == identityVersion {
+		if err := json.Unmarshal(stored[1:], &id); err != nil {
 			return fmt.Errorf("cluster: identity: %w", err)
 		}
 	}

@@ -34,17 +34,17 @@ type DivergedError struct {
 }
 
 func (e *DivergedError) Error() string {
-	who := fmt.Sprintf("%d voters agree on a different state", e.Agree)
+	detail := fmt.Sprintf("%d voters agree on a different state", e.Agree)
 	switch {
 	case e.Replaced && e.First == 0:
-		who = "the other nodes have continued with a different history"
+		detail = "the other nodes have continued with a different history"
 	case e.Replaced:
-		who = fmt.Sprintf("the other nodes have continued without its entries %d to %d", e.First, e.Last)
+		detail = fmt.Sprintf("the other nodes have continued without its entries %d to %d", e.First, e.Last)
 	case e.Agree == 0:
-		who = "no majority of the voters agrees on a state, so none can be served"
+		detail = "no majority of the voters agrees on a state, so none can be served"
 	}
 	return fmt.Sprintf("cluster: QUARANTINED: group %d: the state of this node after entry %d has diverged: %s",
-		e.Group, e.Index, who)
+		e.Group, e.Index, detail)
 }
 
 // quarantine stops this node because its data or log has diverged from the cluster's. The reason is saved in the node's
@@ -83,11 +83,11 @@ const (
 // quarantineLog moves this node's log and snapshots to a backup directory, and clears its identity. It keeps the other
 // members' addresses, so that the node joins the cluster again as a new member.
 func (st *store) quarantineLog() error {
-	why := *st.id.Quarantined
-	to := filepath.Join(st.cfg.Dir, "history-"+st.id.NodeID[:nodeIDPrefixDigits])
+	diverged := *st.id.Quarantined
+	backupDir := filepath.Join(st.cfg.Dir, "history-"+st.id.NodeID[:nodeIDPrefixDigits])
 	// The record is saved with Moving set to true, which makes st.open below move the files.
 	*st.quarantinedLogs = append(*st.quarantinedLogs,
-		QuarantinedLog{to, why.Group, why.First, why.Last, true, why.Obsolete})
+		QuarantinedLog{backupDir, diverged.Group, diverged.First, diverged.Last, true, diverged.Obsolete})
 	err := errors.Join(st.saveMembers(), st.log.Close(), st.saveQuarantinedLogs())
 	*st.id = identity{}
 	if err == nil {
@@ -96,13 +96,13 @@ func (st *store) quarantineLog() error {
 	if err != nil {
 		return fmt.Errorf("move the diverged history to a backup directory: %w", err)
 	}
-	if why.Obsolete {
+	if diverged.Obsolete {
 		st.cfg.Log.Info("the cluster size includes this removed node, so the node joins again as a new member")
 		return nil
 	}
 	st.cfg.Log.Warn("the cluster has continued with another history than that of this node; its files were moved "+
-		"to a backup directory, and it rejoins the cluster", "kept", to,
-		"group", groupName(why.Group), "first", why.First, "last", why.Last)
+		"to a backup directory, and it rejoins the cluster", "kept", backupDir,
+		"group", groupName(diverged.Group), "first", diverged.First, "last", diverged.Last)
 	return nil
 }
 
@@ -181,21 +181,21 @@ const quarantineCheckTicks = 200
 // pruneQuarantinedLogs maintains the list of this node's former logs that were moved to backup directories. It forgets
 // the logs whose directories were removed, and deletes the logs that hold nothing that the cluster lacks (Obsolete).
 func (st *store) pruneQuarantinedLogs() {
-	var left []QuarantinedLog
+	var remaining []QuarantinedLog
 	for _, a := range *st.quarantinedLogs {
 		// A log stays in the list while its directory has files, or cannot be read. An obsolete log is deleted only
 		// when this node has the current data, which is when Filling has ended.
 		if names, err := st.cfg.FS.List(a.Dir); err != nil && !errors.Is(err, fs.ErrNotExist) || len(names) > 0 {
-			left = append(left, a)
+			remaining = append(remaining, a)
 			if a.Obsolete && !st.id.Filling {
 				st.deleteDirectory(a.Dir, names)
 			}
 		}
 	}
-	if len(left) == len(*st.quarantinedLogs) {
+	if len(remaining) == len(*st.quarantinedLogs) {
 		return
 	}
-	*st.quarantinedLogs = left
+	*st.quarantinedLogs = remaining
 	if err := st.saveQuarantinedLogs(); err != nil {
 		st.cfg.Log.Warn("cannot remove a deleted backup directory from the list of histories", "error", err)
 	}

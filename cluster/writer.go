@@ -15,10 +15,10 @@ import (
 // stalls (writer_slow_disk.go), or if reads and forwarded writes would have to wait (syncChooser). With appendfsync
 // everysec, the sync comes later (writer_everysec.go).
 type writer struct {
-	updates     []wal.Update // the updates of the current append; the slice is reused
-	loggedBytes uint64       // the total bytes written to the log, as of the last tick
-	latency     latency
-	syncChooser syncChooser
+	updates            []wal.Update // the updates of the current append; the slice is reused
+	logBytesAtLastTick uint64       // the total bytes written to the log, as of the last tick
+	latency            latency
+	syncChooser        syncChooser
 	diskSpace
 
 	writing            bool       // a Write is under way, and nothing else is written meanwhile
@@ -30,11 +30,11 @@ type writer struct {
 	isRemovingSegments bool
 
 	isBackgroundBySyncChooser bool // the current Write runs in the background only because syncChooser says so
-	// repliesTurn is the last event loop iteration that applied a proposal of this node, and so produced replies.
-	repliesTurn uint64
-	// postponedTurn is the event loop iteration that postponed its fsync to the next iteration, so that replies are
+	// lastTurnWithReplies is the last event loop iteration that applied a proposal of this node, and so produced replies.
+	lastTurnWithReplies uint64
+	// syncPostponedInTurn is the event loop iteration that postponed its fsync to the next iteration, so that replies are
 	// sent first. It is 0 if no fsync is postponed.
-	postponedTurn uint64
+	syncPostponedInTurn uint64
 
 	// These fields cache method values, to avoid allocating them for each Write.
 	runWriteFunc, onBackgroundEndFunc func()
@@ -62,18 +62,18 @@ const overlapBytes = 512 << 10
 // maintenance write, such as a compaction, goes first. Otherwise persist writes the Raft updates of all groups with one
 // append and at most one fsync. It reports whether a write has ended, which may have left more work.
 func (w *writer) persist() (wrote bool, err error) {
-	if w.postponedTurn == w.proc.turn {
+	if w.syncPostponedInTurn == w.proc.turn {
 		return false, nil
 	}
-	mayPostpone := w.postponedTurn == 0 // a sync is postponed only once, so that replies cannot starve the log
-	w.postponedTurn = 0
+	mayPostpone := w.syncPostponedInTurn == 0 // a sync is postponed only once, so that replies cannot starve the log
+	w.syncPostponedInTurn = 0
 
 	switch {
 	case w.writing:
 		return false, nil
 	case len(w.chores) > 0:
 		return w.startChore()
-	case w.isBlocked && w.proc.now.Mono < w.spaceCheckAt:
+	case w.appendsFail && w.proc.now.Mono < w.spaceCheckAt:
 		return false, nil
 	}
 
@@ -89,9 +89,9 @@ func (w *writer) persist() (wrote bool, err error) {
 	// Postpone the fsync if this turn has produced replies, which are sent at the end of the turn. Their clients can
 	// then send the next requests while the event loop waits for the disk. Each write thus waits for two fsyncs
 	// instead of three, and batches are larger.
-	delaysReplies := sync && w.repliesTurn == w.proc.turn
+	delaysReplies := sync && w.lastTurnWithReplies == w.proc.turn
 	if delaysReplies && mayPostpone && !w.syncChooser.wouldDelayExchanges(w.proc.ticks) {
-		w.postponedTurn = w.proc.turn
+		w.syncPostponedInTurn = w.proc.turn
 		return false, nil
 	}
 	return w.startWrite(w.store.log.StartWrite(w.updates, sync))
@@ -104,7 +104,7 @@ func (w *writer) addChore(start func() *wal.Write, done func(error)) {
 }
 
 // noteReply records that a proposal of this node was applied in this turn, so that a client's reply waits to be sent.
-func (w *writer) noteReply() { w.repliesTurn = w.proc.turn }
+func (w *writer) noteReply() { w.lastTurnWithReplies = w.proc.turn }
 
 // startChore starts the oldest queued log write that is not an append, and reports whether that write has already
 // ended. A chore that has become unnecessary ends at once.
@@ -236,20 +236,20 @@ func (w *writer) gatherUpdates() (sync bool) {
 	w.updates = w.updates[:0]
 	for _, g := range w.groups.all {
 		commitAwaitsSync := g.commitWanted > g.commitDurable && g.commitWritten >= g.commitWanted
-		sync = sync || commitAwaitsSync || len(g.appended) > 0
+		sync = sync || commitAwaitsSync || len(g.writtenAppends) > 0
 
 		g.lastGatheredAppend = nil
-		for _, m := range g.appends {
+		for _, m := range g.queuedAppends {
 			// The group's first update reuses g.hardState. Each further update needs a HardState of its own.
 			hardState := &g.hardState
 			if g.lastGatheredAppend != nil {
 				hardState = &pb.HardState{}
 			}
-			u, must := g.toLogUpdate(m, hardState)
+			u, mustSync := g.toLogUpdate(m, hardState)
 			g.lastGatheredAppend = m
-			sync = sync || must
+			sync = sync || mustSync
 			w.updates = append(w.updates, u)
-			if w.isBlocked {
+			if w.appendsFail {
 				break
 			}
 		}
@@ -264,13 +264,13 @@ func (w *writer) updatesAppended() {
 		w.noteUnsynced()
 	}
 	for _, g := range w.groups.all {
-		n := slices.Index(g.appends, g.lastGatheredAppend) + 1
-		for _, m := range g.appends[:n] {
+		n := slices.Index(g.queuedAppends, g.lastGatheredAppend) + 1
+		for _, m := range g.queuedAppends[:n] {
 			g.commitWritten = max(g.commitWritten, m.GetCommit())
 		}
-		g.appended = append(g.appended, g.appends[:n]...)
+		g.writtenAppends = append(g.writtenAppends, g.queuedAppends[:n]...)
 		g.lastGatheredAppend = nil
-		g.appends = slices.Delete(g.appends, 0, n)
+		g.queuedAppends = slices.Delete(g.queuedAppends, 0, n)
 	}
 }
 
@@ -296,15 +296,15 @@ func (w *writer) noteSynced() {
 // written to the log.
 func (w *writer) deliverStoredResponses() error {
 	for _, g := range w.groups.all {
-		for i, m := range g.appended {
-			g.appended[i] = nil
+		for i, m := range g.writtenAppends {
+			g.writtenAppends[i] = nil
 			if g.singleNodePath.isOn { // raft is bypassed, so m has no responses, and its entries commit now
 				g.singleNodePath.commitOrRecycle(m)
 			} else if err := g.onAppendStored(m); err != nil {
 				return err
 			}
 		}
-		g.appended = g.appended[:0]
+		g.writtenAppends = g.writtenAppends[:0]
 	}
 	return nil
 }
@@ -324,10 +324,10 @@ func (g *group) toLogUpdate(m *pb.Message, hardState *pb.HardState) (u wal.Updat
 	u.Group = g.id
 	u.Entries = m.GetEntries()
 	if len(u.Entries) > 0 { // they may replace entries that are durable
-		before := u.Entries[0].GetIndex() - 1
-		g.durableIndex = min(g.durableIndex, before)
-		g.syncingUpTo = min(g.syncingUpTo, before)
-		mustSync = before < g.lateEntries.lastIndex || g.syncsAll() || slices.ContainsFunc(u.Entries, g.mustSync)
+		prevIndex := u.Entries[0].GetIndex() - 1
+		g.durableIndex = min(g.durableIndex, prevIndex)
+		g.syncingUpTo = min(g.syncingUpTo, prevIndex)
+		mustSync = prevIndex < g.lateEntries.lastIndex || g.syncsAll() || slices.ContainsFunc(u.Entries, g.mustSync)
 	}
 	if m.Term == nil && m.Snapshot == nil {
 		return u, mustSync
@@ -377,11 +377,11 @@ func isConfChange(e *pb.Entry) bool { return e.GetType() != pb.EntryNormal }
 func (w *writer) markLogEnd() {
 	log := w.store.log
 	written := log.Stats().BytesWritten
-	isIdle := written == w.loggedBytes && len(w.chores) == 0 && !w.syncing
+	isIdle := written == w.logBytesAtLastTick && len(w.chores) == 0 && !w.syncing
 	if isIdle && !w.noSpace && log.NeedsMark() {
 		w.chores = append(w.chores, chore{log.StartMark, func(error) {}}) // on a full disk the mark is left out
 	}
-	w.loggedBytes = written
+	w.logBytesAtLastTick = written
 }
 
 // removeSegments deletes, in the background, the log segment files that became obsolete outside of a compaction
@@ -401,10 +401,10 @@ func (w *writer) removeSegments() {
 
 // removeFiles deletes the log's obsolete segment files and calls removeOthers, both in the background. It then passes
 // their errors to done.
-func (w *writer) removeFiles(others func() error, done func(error)) {
+func (w *writer) removeFiles(removeOthers func() error, done func(error)) {
 	var err error
 	log := w.store.log
-	w.cfg.Background(func() { err = errors.Join(log.RemoveRetired(), others()) }, func() { done(err) })
+	w.cfg.Background(func() { err = errors.Join(log.RemoveRetired(), removeOthers()) }, func() { done(err) })
 }
 
 // afterWrite runs f as soon as no log Write is in progress. If f wrote to the log during a Write, f would block the

@@ -37,8 +37,8 @@ func (w *writer) noteUnsynced() {
 // isSyncOverdue reports whether, with appendfsync everysec, the oldest unsynced write is older than unsyncedAgeMax.
 // The node must then confirm no more entries until an fsync has finished.
 func (w *writer) isSyncOverdue() bool {
-	a := &w.latency.unsyncedWrites
-	oldest := cmp.Or(a.oldestSyncingAt, a.oldestUnsyncedAt)
+	unsynced := &w.latency.unsyncedWrites
+	oldest := cmp.Or(unsynced.oldestSyncingAt, unsynced.oldestUnsyncedAt)
 	return w.cfg.Sync == EverySec && oldest != 0 && w.proc.now.Mono-oldest > unsyncedAgeMax
 }
 
@@ -51,19 +51,19 @@ func (w *writer) syncPeriodically() {
 	}
 
 	w.noteUnsynced() // records other than entries must reach the disk too
-	a := &w.latency.unsyncedWrites
-	if w.proc.now.Mono-a.oldestUnsyncedAt < syncPause {
+	unsynced := &w.latency.unsyncedWrites
+	if w.proc.now.Mono-unsynced.oldestUnsyncedAt < syncPause {
 		return
 	}
 
 	w.syncing = true
 	// The time of the oldest unsynced write passes to the running fsync. In these fields, 0 means none.
-	a.oldestSyncingAt = a.oldestUnsyncedAt
-	a.oldestUnsyncedAt = 0
+	unsynced.oldestSyncingAt = unsynced.oldestUnsyncedAt
+	unsynced.oldestUnsyncedAt = 0
 	begin := max(w.cfg.Clock(), 1)
-	a.syncBeganAt = begin
+	unsynced.syncBeganAt = begin
 
-	run, done := w.store.log.StartSync()
+	run, finishSync := w.store.log.StartSync()
 	for _, g := range w.groups.all {
 		g.syncingUpTo = g.lastWrittenIndex()
 	}
@@ -71,13 +71,13 @@ func (w *writer) syncPeriodically() {
 	var err error
 	w.cfg.Background(func() { err = run() }, func() {
 		took := w.cfg.Clock() - begin
-		a.syncBeganAt = 0
+		unsynced.syncBeganAt = 0
 		w.noteWriteTime(took)
 
 		w.afterWrite(func() {
 			w.syncing = false
-			a.oldestSyncingAt = 0
-			if err := done(err); err != nil {
+			unsynced.oldestSyncingAt = 0
+			if err := finishSync(err); err != nil {
 				w.proc.fail(err)
 				return
 			}

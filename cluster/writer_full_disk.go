@@ -18,8 +18,8 @@ import (
 // queued in their groups.
 type diskSpace struct {
 	noSpace      bool // new writes are refused
-	isBlocked    bool // the last append has failed, or the log's files are lost
-	isExhausted  bool // no entry can be written
+	appendsFail  bool // the last append has failed, or the log's files are lost
+	noEntryFits  bool // no entry can be written
 	spaceCheckAt time.Duration
 }
 
@@ -36,7 +36,7 @@ func (w *writer) noteSpace(failed bool) {
 func (w *writer) setSpace(blocked, low, exhausted bool) {
 	before := w.diskSpace
 	w.diskSpace = diskSpace{blocked || low, blocked, blocked || exhausted, w.proc.now.Mono + spaceRetryTime}
-	if w.noSpace != before.noSpace || w.isExhausted != before.isExhausted {
+	if w.noSpace != before.noSpace || w.noEntryFits != before.noEntryFits {
 		w.sendDiskReports()
 	}
 
@@ -62,7 +62,7 @@ func (w *writer) setSpace(blocked, low, exhausted bool) {
 // log's reserved space, because they would block all later entries. This is safe because no other node has the entries.
 func (w *writer) dropSingleNodeEntries() {
 	for _, g := range w.groups.all {
-		if !g.singleNodePath.isOn || slices.ContainsFunc(g.appends, hasLeaderGeneratedEntry) {
+		if !g.singleNodePath.isOn || slices.ContainsFunc(g.queuedAppends, hasLeaderGeneratedEntry) {
 			continue
 		}
 		g.singleNodePath.dropQueued()
@@ -101,14 +101,14 @@ func (w *writer) refusesProposal(g *group, unblocks bool) bool {
 	}
 	// Other nodes could commit an entry that does not fit here, and this node could then serve no more reads. A node
 	// without peers can drop such an entry again (dropSingleNodeEntries), so it may use the last bytes of its reserve.
-	return w.isBlocked || w.isExhausted && !g.singleNodePath.isOn
+	return w.appendsFail || w.noEntryFits && !g.singleNodePath.isOn
 }
 
 // hasQuorumOf reports whether a majority of the voters satisfies the predicate. It returns true if the group has no
 // known voters yet.
-func (g *group) hasQuorumOf(is func(number uint64) bool) bool {
+func (g *group) hasQuorumOf(matches func(number uint64) bool) bool {
 	voters := g.conf.GetVoters()
-	return countOf(voters, is) > len(voters)/2 || len(voters) == 0
+	return countOf(voters, matches) > len(voters)/2 || len(voters) == 0
 }
 
 // lostFiles describes how the log's files have gone missing, if this node is refusing writes. It returns "" if the
@@ -133,13 +133,13 @@ func (w *writer) filesProblem() string {
 // written to them would be gone at the next start. As with a full disk, another node becomes the leader and reads
 // continue. Writes resume when the files are back.
 func (w *writer) checkFiles() {
-	what := w.filesProblem()
-	if what == "" {
+	reason := w.filesProblem()
+	if reason == "" {
 		return
 	}
 	if !w.noSpace {
 		w.cfg.Log.Error("writes of this node would be lost at its next start: "+
-			"do not stop this node until foxtail status shows that other nodes have the data", "because", what)
+			"do not stop this node until foxtail status shows that other nodes have the data", "because", reason)
 	}
 	w.setSpace(true, false, true)
 }
@@ -162,7 +162,7 @@ func (n *Node) Overdue(unixMs int64) (upToMs int64, isFull bool) {
 		return p == nil || p.disk.flags&diskExhausted == 0
 	}
 	upToMs = unixMs - n.clocks.aheadMs
-	if g := n.groups.byID(n.DataGroup()); g == nil || !w.isExhausted && g.hasQuorumOf(canWrite) {
+	if g := n.groups.byID(n.DataGroup()); g == nil || !w.noEntryFits && g.hasQuorumOf(canWrite) {
 		upToMs -= int64(n.cfg.HoldMs) // a quorum still has space for that entry, so allow time for its commit
 	}
 	return upToMs, isFull

@@ -30,18 +30,18 @@ func unclearedBytes(size int) []byte {
 	return unsafe.Slice(unsafe.StringData(b.String()), size)[:0]
 }
 
-// entryAround turns the last dataBytes of buf into a log entry without copying them, by writing the header h in front
+// prependEntryHeader turns the last dataBytes of buf into a log entry without copying them, by writing the header h in front
 // of them. A fragment has a longer header. The result is nil if buf has no room for the header.
-func entryAround(buf []byte, size int, h entryHeader) []byte {
-	at := len(buf) - size - entryHeaderMin
+func prependEntryHeader(buf []byte, dataBytes int, h entryHeader) []byte {
+	start := len(buf) - dataBytes - entryHeaderMin
 	if h.fragment.totalBytes != 0 {
-		at = len(buf) - size - entryHeaderMax
+		start = len(buf) - dataBytes - entryHeaderMax
 	}
-	if at < 0 {
+	if start < 0 {
 		return nil
 	}
-	appendEntry(buf[at:at], h, nil)
-	return buf[at:]
+	appendEntry(buf[start:start], h, nil)
+	return buf[start:]
 }
 
 // takeBuffer returns p.Buffer on the first call, so that the caller can write an entry header into it, and nil on

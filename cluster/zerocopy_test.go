@@ -133,7 +133,7 @@ func TestLeaderLogsTheBufferOfAProposal(t *testing.T) {
 		g.proposals.submitWaiting()
 		g.collectReady()
 		shared := 0
-		for _, m := range g.appends {
+		for _, m := range g.queuedAppends {
 			for _, e := range m.GetEntries() {
 				if len(e.Data) > entryHeaderMin && buffers[&e.Data[entryHeaderMin]] {
 					shared++

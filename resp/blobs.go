@@ -41,11 +41,11 @@ func (a *upload) beginBlob() {
 	if !wire.DeservesBlob(size, arrived) || int64(size) > c.srv.clients.preallocationMax() {
 		return
 	}
-	earlier := 0
+	transactionBytes := 0
 	if c.multi != nil {
-		earlier = c.multi.size
+		transactionBytes = c.multi.size
 	}
-	c.in.ReadIntoBlob(earlier)
+	c.in.ReadIntoBlob(transactionBytes)
 	c.updateMemoryTotals() // Count the buffer now, because other connections may check the limit in the same iteration.
 }
 
@@ -76,12 +76,12 @@ func encodeInBlob(c *Conn, cmd *command, db int, args [][]byte, size int) *Batch
 		return nil
 	}
 
-	argsAt := 0
+	argsOffset := 0
 	b := c.srv.writes.batchAround(blob, size, func(b *Batch) {
 		b.enc.Admit(c.permit)
 		b.encodeMemoryLimit()
 		b.markPostponable(&c.queue, c.id, cmd.row)
-		argsAt = b.enc.Size()
+		argsOffset = b.enc.Size()
 		b.enc.Command(db, c.encodeAttributes(b, cmd, args))
 		// A change of a lock must be on disk before it takes effect.
 		if !b.large && c.srv.engine().ConcernsLock(cmd.row, args) {
@@ -91,7 +91,7 @@ func encodeInBlob(c *Conn, cmd *command, db int, args [][]byte, size int) *Batch
 
 	if b != nil {
 		c.in.ReleaseBlobs()
-		b.registerOp(c, cmd, argsAt)
+		b.registerOp(c, cmd, argsOffset)
 		c.srv.writes.submit(b)
 	}
 	return b
@@ -178,8 +178,8 @@ func (w *blobWindow) addWaiting(b *Batch) {
 	b.countedIn.add(b, 1)
 }
 
-// proposed moves b from the waiting count to the in-flight count. It does nothing if the window does not count b.
-func (w *blobWindow) proposed(b *Batch) {
+// markInFlight moves b from the waiting count to the in-flight count. It does nothing if the window does not count b.
+func (w *blobWindow) markInFlight(b *Batch) {
 	if b.countedIn != nil {
 		w.remove(b)
 		b.countedIn = &w.inFlight

@@ -29,9 +29,9 @@ func (s *Server) bufferReply(id uint64) (buffer engine.Reply, moveTo func(client
 	}
 
 	// moveTo never returns the writer's buffer to the shared pool, so the writer allocates its own (Apart).
-	served := &s.busy.unblockedReply
-	served.Writer = wire.NewWriter(s.scratch.Apart(), call.conn.out.Proto())
-	return served, served.moveTo
+	pendingReply := &s.busy.unblockedReply
+	pendingReply.Writer = wire.NewWriter(s.scratch.Apart(), call.conn.out.Proto())
+	return pendingReply, pendingReply.moveTo
 }
 
 // unblockedReplyBuffer holds the encoded reply to a blocked call until that reply is complete.

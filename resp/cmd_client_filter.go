@@ -14,19 +14,19 @@ import (
 
 // clientFilter chooses the clients of CLIENT LIST and CLIENT KILL: those that pass all its tests.
 type clientFilter struct {
-	// tests maps each option to its predicate. If an option is repeated, the last occurrence wins.
-	tests          map[string]clientTest
+	// predicates maps each option to its predicate. If an option is repeated, the last occurrence wins.
+	predicates     map[string]clientPredicate
 	skipMe         bool
 	namesOneID     bool // namesOneID is true if the filter names exactly one ID, so that at most one client matches.
 	namesInvalidID bool // namesInvalidID is true if the filter names an ID below 1, which no client can have.
 }
 
-type clientTest func(c *Conn) bool
+type clientPredicate func(c *Conn) bool
 
 // matches reports whether the filter selects the client c. me is the client that sent the command, or nil if the
 // command came from another node.
 func (f *clientFilter) matches(c, me *Conn) bool {
-	for _, passes := range f.tests {
+	for _, passes := range f.predicates {
 		if !passes(c) {
 			return false
 		}
@@ -37,34 +37,34 @@ func (f *clientFilter) matches(c, me *Conn) bool {
 // parse reads the filter options of CLIENT LIST or CLIENT KILL, in the syntax of Valkey 9. badID is the error to
 // return if the argument of ID is not an integer.
 func (f *clientFilter) parse(s *Server, args [][]byte, badID engine.Error) (e engine.Error) {
-	f.tests = map[string]clientTest{}
+	f.predicates = map[string]clientPredicate{}
 	for len(args) >= 2 {
 		option := strings.ToLower(string(truncateArg(args[0])))
 		// taken counts the option's values. Only ID and NOT-ID can have several.
 		taken := 1
 		name, negated := strings.CutPrefix(option, "not-")
 
-		var test clientTest
+		var test clientPredicate
 		switch {
 		case option == "skipme":
 			if f.skipMe = engine.EqualFold(args[1], "yes"); !f.skipMe && !engine.EqualFold(args[1], "no") {
 				return engine.ErrSyntax
 			}
 		case option == "maxage":
-			test, e = testOfAge(option, args[1], func(c *Conn) time.Duration { return c.srv.now.Mono - c.created })
+			test, e = agePredicate(option, args[1], func(c *Conn) time.Duration { return c.srv.now.Mono - c.created })
 		case option == "idle":
-			test, e = testOfAge(option, args[1], func(c *Conn) time.Duration { return c.srv.now.Mono - c.activeAt })
+			test, e = agePredicate(option, args[1], func(c *Conn) time.Duration { return c.srv.now.Mono - c.activeAt })
 		case name == "id":
-			if test, taken = f.testOfIDs(args[1:]); taken == 0 {
+			if test, taken = f.idPredicate(args[1:]); taken == 0 {
 				return badID
 			}
 			f.namesOneID = !negated && taken == 1
 		case name == "user" && s.authorizer.users.Named(string(args[1])) == nil:
 			return errorLine(fmt.Sprintf("ERR No such user '%s'", truncateArg(args[1])))
 		case name == "db":
-			test, e = testOfDB(option, args[1], s.lim.databases)
+			test, e = dbPredicate(option, args[1], s.lim.databases)
 		default:
-			test, e = testOf(name, args[1])
+			test, e = optionPredicate(name, args[1])
 		}
 
 		args = args[1+taken:]
@@ -72,7 +72,7 @@ func (f *clientFilter) parse(s *Server, args [][]byte, badID engine.Error) (e en
 			return e
 		}
 		if test != nil {
-			f.tests[option] = func(c *Conn) bool { return test(c) != negated }
+			f.predicates[option] = func(c *Conn) bool { return test(c) != negated }
 		}
 	}
 
@@ -96,26 +96,26 @@ var clientTexts = map[string]func(c *Conn) string{
 	},
 }
 
-// testOf returns the predicate for a filter option that depends only on its argument, such as ADDR, TYPE or FLAGS. An
+// optionPredicate returns the predicate for a filter option that depends only on its argument, such as ADDR, TYPE or FLAGS. An
 // unknown option is a syntax error.
-func testOf(name string, arg []byte) (clientTest, engine.Error) {
+func optionPredicate(name string, arg []byte) (clientPredicate, engine.Error) {
 	want := string(arg)
 	switch text := clientTexts[name]; {
 	case text != nil:
 		return func(c *Conn) bool { return text(c) == want }, ""
 	case name == "type":
-		return clientType(arg)
+		return typePredicate(arg)
 	case name == "flags":
-		return testOfLetters(name, want, "OSMPxbtRBdcuAUreTIN", (*Conn).flags)
+		return flagPredicate(name, want, "OSMPxbtRBdcuAUreTIN", (*Conn).flags)
 	case name == "capa":
-		return testOfLetters(name, want, "r", func(c *Conn) string { return c.capabilities })
+		return flagPredicate(name, want, "r", func(c *Conn) string { return c.capabilities })
 	}
 	return nil, engine.ErrSyntax
 }
 
-// clientType returns the predicate for the TYPE option. The type master matches no client, because other nodes connect
+// typePredicate returns the predicate for the TYPE option. The type master matches no client, because other nodes connect
 // to a separate port.
-func clientType(arg []byte) (clientTest, engine.Error) {
+func typePredicate(arg []byte) (clientPredicate, engine.Error) {
 	switch strings.ToLower(string(truncateArg(arg))) {
 	case "normal":
 		return func(c *Conn) bool { return !c.subs.Active() && !c.isReplica() }, ""
@@ -129,9 +129,9 @@ func clientType(arg []byte) (clientTest, engine.Error) {
 	return nil, errorLine(fmt.Sprintf("ERR Unknown client type '%s'", truncateArg(arg)))
 }
 
-// testOfLetters returns the predicate for the FLAGS or CAPA option, which matches clients that have every letter in
+// flagPredicate returns the predicate for the FLAGS or CAPA option, which matches clients that have every letter in
 // want. A letter that is not in known is an error.
-func testOfLetters(name, want, known string, lettersOf func(c *Conn) string) (clientTest, engine.Error) {
+func flagPredicate(name, want, known string, lettersOf func(c *Conn) string) (clientPredicate, engine.Error) {
 	if strings.Trim(want, known) != "" {
 		text := fmt.Sprintf("ERR Unknown %s found in the provided filter: %.128s", name, want)
 		return nil, errorLine(text)
@@ -143,9 +143,9 @@ func testOfLetters(name, want, known string, lettersOf func(c *Conn) string) (cl
 	}, ""
 }
 
-// testOfIDs parses the leading integers of args as client IDs. It returns a predicate that matches those clients, and
+// idPredicate parses the leading integers of args as client IDs. It returns a predicate that matches those clients, and
 // the number of arguments consumed.
-func (f *clientFilter) testOfIDs(args [][]byte) (test clientTest, taken int) {
+func (f *clientFilter) idPredicate(args [][]byte) (test clientPredicate, taken int) {
 	ids := map[uint64]bool{}
 	for ; taken < len(args); taken++ {
 		id, ok := value.ParseInt(args[taken])
@@ -158,9 +158,9 @@ func (f *clientFilter) testOfIDs(args [][]byte) (test clientTest, taken int) {
 	return func(c *Conn) bool { return ids[c.id] }, taken
 }
 
-// testOfAge returns the predicate for the MAXAGE or IDLE option, which matches a client c if since(c) is at least arg
+// agePredicate returns the predicate for the MAXAGE or IDLE option, which matches a client c if since(c) is at least arg
 // seconds.
-func testOfAge(name string, arg []byte, since func(c *Conn) time.Duration) (clientTest, engine.Error) {
+func agePredicate(name string, arg []byte, since func(c *Conn) time.Duration) (clientPredicate, engine.Error) {
 	seconds, ok := value.ParseInt(arg)
 	switch {
 	case !ok:
@@ -172,7 +172,7 @@ func testOfAge(name string, arg []byte, since func(c *Conn) time.Duration) (clie
 	return func(c *Conn) bool { return since(c) >= age }, ""
 }
 
-func testOfDB(option string, arg []byte, databases int) (clientTest, engine.Error) {
+func dbPredicate(option string, arg []byte, databases int) (clientPredicate, engine.Error) {
 	db, ok := value.ParseInt(arg)
 	switch option = strings.ToUpper(option); {
 	case !ok:

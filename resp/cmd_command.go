@@ -32,7 +32,7 @@ func (o visibleCommands) list() []*command {
 	if o.renames == nil {
 		return o.table.list
 	}
-	return slices.DeleteFunc(slices.Clone(o.table.list), func(c *command) bool { return o.renames.removes(c.name) })
+	return slices.DeleteFunc(slices.Clone(o.table.list), func(c *command) bool { return o.renames.isDisabled(c.name) })
 }
 
 // find looks up a command by the name that the client must use after rename-command. It returns nil for an unknown
@@ -145,8 +145,8 @@ func commandFilter(kind, arg []byte) func(*command) bool {
 	return nil
 }
 
-// subject returns the command that COMMAND GETKEYS asks about.
-func (o visibleCommands) subject(args [][]byte) (*command, engine.Error) {
+// resolveForGetkeys returns the command that COMMAND GETKEYS asks about.
+func (o visibleCommands) resolveForGetkeys(args [][]byte) (*command, engine.Error) {
 	cmd := o.find(args[0])
 	if cmd != nil && cmd.subs != nil && len(args) > 1 {
 		cmd = cmd.sub(args[1])
@@ -172,7 +172,7 @@ func (o visibleCommands) withoutOnce(args [][]byte) [][]byte {
 
 // keysOf returns the command that args names and the keys among args, or the error reply for COMMAND GETKEYS.
 func (o visibleCommands) keysOf(args [][]byte) (*command, [][]byte, engine.Error) {
-	cmd, e := o.subject(args)
+	cmd, e := o.resolveForGetkeys(args)
 	if e != "" {
 		return nil, nil, e
 	}
@@ -205,22 +205,22 @@ var _ = sessionCommand("command|getkeysandflags", -4, anytime|engine.CatConnecti
 
 func cmdCommandGetkeysandflags(c *Conn, args [][]byte, r engine.Reply) {
 	args = c.commands().withoutOnce(args[2:])
-	cmd, all, e := c.commands().keysOf(args)
+	cmd, allKeys, e := c.commands().keysOf(args)
 	if e != "" {
 		r.Err(e)
 		return
 	}
 
-	r.Array(len(all))
-	if len(all) == 0 {
+	r.Array(len(allKeys))
+	if len(allKeys) == 0 {
 		return
 	}
 
 	// Each key has the flags of the specification that finds it.
 	for i := range cmd.row.Keys {
-		one := *cmd.row
-		one.Keys = cmd.row.Keys[i : i+1]
-		keys, _ := one.KeysOf(args, nil)
+		singleSpecRow := *cmd.row
+		singleSpecRow.Keys = cmd.row.Keys[i : i+1]
+		keys, _ := singleSpecRow.KeysOf(args, nil)
 		for _, k := range keys {
 			names := cmd.row.KeyFlags(i, args).Names()
 			r.Array(2)

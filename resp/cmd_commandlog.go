@@ -75,13 +75,13 @@ func parseCommandlogGet(args [][]byte) (log, count int, e engine.Error) {
 	if n == -1 {
 		n = math.MaxInt
 	}
-	log, e = parseLog(args, 3)
+	log, e = parseLogType(args, 3)
 	return log, int(n), e
 }
 
-// parseLog returns the index of the command log that args[i] names. For SLOWLOG, which has no such argument, it
+// parseLogType returns the index of the command log that args[i] names. For SLOWLOG, which has no such argument, it
 // returns the slow log.
-func parseLog(args [][]byte, i int) (log int, e engine.Error) {
+func parseLogType(args [][]byte, i int) (log int, e engine.Error) {
 	if engine.EqualFold(args[0], "slowlog") {
 		return stats.SlowCalls, ""
 	}
@@ -129,7 +129,7 @@ var _ = sessionCommand("commandlog|len", 3, anytime|engine.Admin, cmdCommandlogL
 var _ = sessionCommand("slowlog|len", 2, anytime|engine.Admin, cmdCommandlogLen).onAllNodes(answerCommandlogLen)
 
 func cmdCommandlogLen(c *Conn, args [][]byte, r engine.Reply) {
-	log, e := parseLog(args, 2)
+	log, e := parseLogType(args, 2)
 	if e != "" {
 		r.Err(e)
 		return
@@ -137,7 +137,7 @@ func cmdCommandlogLen(c *Conn, args [][]byte, r engine.Reply) {
 	c.askOthers(args, r, func(r engine.Reply, replies [][]string) {
 		n := len(c.srv.meter.logs[log].Entries())
 		for _, other := range replies {
-			n += sumOfTexts(other)
+			n += sumDecimals(other)
 		}
 		r.Int(int64(n))
 	})
@@ -145,7 +145,7 @@ func cmdCommandlogLen(c *Conn, args [][]byte, r engine.Reply) {
 
 // answerCommandlogLen returns this node's count for a COMMANDLOG LEN or SLOWLOG LEN that another node has received.
 func answerCommandlogLen(s *Server, args [][]byte) []string {
-	log, e := parseLog(args, 2)
+	log, e := parseLogType(args, 2)
 	if e != "" {
 		return nil
 	}
@@ -157,7 +157,7 @@ var _ = sessionCommand("commandlog|reset", 3, anytime|engine.Admin, cmdCommandlo
 var _ = sessionCommand("slowlog|reset", 2, anytime|engine.Admin, cmdCommandlogReset).onAllNodes(answerCommandlogReset)
 
 func cmdCommandlogReset(c *Conn, args [][]byte, r engine.Reply) {
-	log, e := parseLog(args, 2)
+	log, e := parseLogType(args, 2)
 	if e != "" {
 		r.Err(e)
 		return
@@ -168,7 +168,7 @@ func cmdCommandlogReset(c *Conn, args [][]byte, r engine.Reply) {
 
 // answerCommandlogReset clears this node's log for a COMMANDLOG RESET or SLOWLOG RESET that another node has received.
 func answerCommandlogReset(s *Server, args [][]byte) []string {
-	if log, e := parseLog(args, 2); e == "" {
+	if log, e := parseLogType(args, 2); e == "" {
 		s.meter.logs[log].Reset()
 	}
 	return nil

@@ -70,12 +70,12 @@ func debugRead(c *Conn, row *engine.Command, args [][]byte, r engine.Reply) {
 // debugSleep implements DEBUG SLEEP. It blocks only the calling connection, and not the server.
 func debugSleep(c *Conn, args [][]byte, r engine.Reply) {
 	// As in Redis, an invalid duration means 0 seconds and is not an error.
-	f, err := strconv.ParseFloat(string(truncateArg(args[2])), 64)
-	if err != nil || !(f > 0) || c.inExec {
+	seconds, err := strconv.ParseFloat(string(truncateArg(args[2])), 64)
+	if err != nil || !(seconds > 0) || c.inExec {
 		r.OK()
 		return
 	}
-	d := time.Duration(min(f, maxTimeout.Seconds()) * float64(time.Second))
+	d := time.Duration(min(seconds, maxTimeout.Seconds()) * float64(time.Second))
 	// A sleep is tracked like a WAIT (flow.Acks) that has only a timeout.
 	c.block(flow.Acks, &blockedCall{args: engine.CloneArgs(args)}, d)
 }

@@ -77,11 +77,11 @@ func TestFieldsetsAreBounded(t *testing.T) {
 	for _, test := range []struct {
 		field string
 		fit   int
-	}{{"a", fieldsetsMax}, {strings.Repeat("x", fieldsetBytesMax-100), fieldsetsMemory / fieldsetBytesMax}} {
+	}{{"a", fieldsetsMax}, {strings.Repeat("x", fieldsetBytesMax-100), fieldsetsMemoryMax / fieldsetBytesMax}} {
 		for i := range test.fit {
 			c.expect("+OK\r\n", "HIMPORT", "PREPARE", fmt.Sprint(i), test.field)
 		}
-		c.expect("-"+string(errFieldsets)+"\r\n", "HIMPORT", "PREPARE", "more", test.field)
+		c.expect("-"+string(errFieldsetLimit)+"\r\n", "HIMPORT", "PREPARE", "more", test.field)
 		c.expect("+OK\r\n", "HIMPORT", "PREPARE", "0", test.field)
 		if got := c.memory(); got < test.fit*len(test.field) {
 			t.Errorf("the connection counts %d bytes", got)

@@ -14,29 +14,29 @@ func cmdLatencyLatest(c *Conn, _ [][]byte, r engine.Reply) {
 	events := c.srv.meter.latency.Events()
 	r.Array(len(events))
 	for _, event := range events {
-		s := c.srv.meter.latency.Spikes(event)
-		last := s.Last[len(s.Last)-1]
+		spikes := c.srv.meter.latency.Spikes(event)
+		last := spikes.Last[len(spikes.Last)-1]
 		r.Array(4)
 		r.BulkString(event)
 		r.Int(last.UnixSec)
 		r.Int(last.Ms)
-		r.Int(s.WorstMs)
+		r.Int(spikes.WorstMs)
 	}
 }
 
 var _ = sessionCommand("latency|history", 3, admin, cmdLatencyHistory)
 
 func cmdLatencyHistory(c *Conn, args [][]byte, r engine.Reply) {
-	s := c.srv.meter.latency.Spikes(string(args[2]))
-	if s == nil {
+	spikes := c.srv.meter.latency.Spikes(string(args[2]))
+	if spikes == nil {
 		r.Array(0)
 		return
 	}
-	r.Array(len(s.Last))
-	for _, x := range s.Last {
+	r.Array(len(spikes.Last))
+	for _, spike := range spikes.Last {
 		r.Array(2)
-		r.Int(x.UnixSec)
-		r.Int(x.Ms)
+		r.Int(spike.UnixSec)
+		r.Int(spike.Ms)
 	}
 }
 

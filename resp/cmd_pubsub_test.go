@@ -468,7 +468,7 @@ func TestManySubscriptionsBeginAndEndInSteps(t *testing.T) {
 				t.Fatalf("%s: one turn has changed %d subscriptions", what, n)
 			}
 		}
-		here, there := hub.TopicCount(pubsub.Channel), len(peer.srv.peers.others.Topics(pubsub.Channel, nil))
+		here, there := hub.TopicCount(pubsub.Channel), len(peer.srv.peers.remoteNodes.Topics(pubsub.Channel, nil))
 		if here != want || there != want {
 			t.Fatalf("%s: %d channels, and %d at another node, want %d", what, here, there, want)
 		}

@@ -14,45 +14,45 @@ var _ = sessionCommand("raft|backup", -3, admin|engine.NoMulti, cmdRaftBackup)
 
 // cmdRaftBackup implements RAFT BACKUP, with which package backup downloads a snapshot and the log in chunks.
 func cmdRaftBackup(c *Conn, args [][]byte, r engine.Reply) {
-	what := strings.ToLower(string(truncateArg(args[2])))
+	subcommand := strings.ToLower(string(truncateArg(args[2])))
 	// SHARD number wraps another subcommand, which must not be SHARD again.
-	if len(args) > 4 && what == "shard" && !engine.EqualFold(args[4], "shard") {
+	if len(args) > 4 && subcommand == "shard" && !engine.EqualFold(args[4], "shard") {
 		backupOfShard(c, args, r)
 		return
 	}
 
-	if len(args) == 3 && (what == "snapshot" || what == "base") {
+	if len(args) == 3 && (subcommand == "snapshot" || subcommand == "base") {
 		if op := c.operator(r); op != nil {
-			openSnapshot(c, op, what == "base")
+			openSnapshot(c, op, subcommand == "base")
 		}
 		return
 	}
 
-	if len(args) == 3 && what == "cpu" {
+	if len(args) == 3 && subcommand == "cpu" {
 		user, sys := stats.CPUSeconds()
 		r.Int(int64((user + sys) * 1e6))
 		return
 	}
 
-	if len(args) == 4 && what == "done" {
+	if len(args) == 4 && subcommand == "done" {
 		noteBackup(c.operator(r), args[3], r)
 		return
 	}
 
-	if len(args) != 6 || what != "read" && what != "log" {
+	if len(args) != 6 || subcommand != "read" && subcommand != "log" {
 		r.Err("ERR RAFT BACKUP takes SNAPSHOT, BASE, CPU, DONE milliseconds, READ term index offset, " +
 			"or LOG term index cluster")
 		return
 	}
 
 	term, err := strconv.ParseUint(string(args[3]), 10, 64)
-	index, err2 := strconv.ParseUint(string(args[4]), 10, 64)
+	index, indexErr := strconv.ParseUint(string(args[4]), 10, 64)
 	offset := int64(0)
-	var err3 error
-	if what == "read" {
-		offset, err3 = strconv.ParseInt(string(args[5]), 10, 64)
+	var offsetErr error
+	if subcommand == "read" {
+		offset, offsetErr = strconv.ParseInt(string(args[5]), 10, 64)
 	}
-	if errors.Join(err, err2, err3) != nil || offset < 0 {
+	if errors.Join(err, indexErr, offsetErr) != nil || offset < 0 {
 		r.Err("ERR value is not an integer or out of range")
 		return
 	}
@@ -61,7 +61,7 @@ func cmdRaftBackup(c *Conn, args [][]byte, r engine.Reply) {
 	switch {
 	case op == nil:
 		// c.operator has replied with an error.
-	case what == "read":
+	case subcommand == "read":
 		op.ReadSnapshot(term, index, offset, c.awaitText())
 	default:
 		if piece, err := op.ReadLog(string(args[5]), term, index); err != nil {
@@ -106,8 +106,8 @@ type backupOperator interface {
 
 // noteBackup implements RAFT BACKUP DONE, which records the completion of a backup that began agoArg milliseconds
 // earlier. If op is nil, the caller has already replied with an error.
-func noteBackup(op Operator, ago []byte, r engine.Reply) {
-	agoMs, err := strconv.ParseUint(string(ago), 10, 32)
+func noteBackup(op Operator, agoArg []byte, r engine.Reply) {
+	agoMs, err := strconv.ParseUint(string(agoArg), 10, 32)
 	switch tracker, ok := op.(backupOperator); {
 	case op == nil:
 	case err != nil:

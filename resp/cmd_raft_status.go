@@ -38,24 +38,24 @@ func cmdRaftStatus(c *Conn, args [][]byte, r engine.Reply) {
 // ClusterStatus builds the reply to RAFT STATUS: for each member, a list of alternating field names and values.
 // replies holds the results of NodeStatus from the other nodes.
 func (s *Server) ClusterStatus(replies [][]string) (members [][]string) {
-	parts := [][]string{s.NodeStatus()}
-	for _, texts := range replies {
-		if len(texts) > 0 && len(texts)%2 == 0 {
-			parts = append(parts, texts)
+	reports := [][]string{s.NodeStatus()}
+	for _, report := range replies {
+		if len(report) > 0 && len(report)%2 == 0 {
+			reports = append(reports, report)
 		}
 	}
 
 	st := s.replica.Status()
 	g := st.dataGroup()
 	if len(g.Members) == 0 || g.Role == "removed" && g.member(st.Number) == nil { // This node is in no cluster.
-		return [][]string{append([]string{"id", st.NodeID, "state", "up"}, withoutPeers(parts[0])...)}
+		return [][]string{append([]string{"id", st.NodeID, "state", "up"}, withoutPeers(reports[0])...)}
 	}
 
 	// List this shard's members, including new nodes that are not in the Raft group yet, and then the other shards.
 	g = s.topology.withAdmitted(g)
 	shards := s.topology.otherShards()
 	for i := range g.Members {
-		fields := mergeStatus(g, &g.Members[i], parts)
+		fields := mergeStatus(g, &g.Members[i], reports)
 		if len(shards) > 0 {
 			fields = append(fields, s.topology.shardFields(s.topology.ownShard())...)
 		}
@@ -65,7 +65,7 @@ func (s *Server) ClusterStatus(replies [][]string) (members [][]string) {
 	for _, shard := range shards {
 		for i := range shard.Members {
 			members = append(members,
-				append(mergeStatus(&GroupStatus{}, &shard.Members[i], parts), s.topology.shardFields(shard.Number)...))
+				append(mergeStatus(&GroupStatus{}, &shard.Members[i], reports), s.topology.shardFields(shard.Number)...))
 		}
 	}
 	return members
@@ -106,18 +106,18 @@ var statusFields = []string{
 
 // NodeStatus returns this node's report for RAFT STATUS, as alternating field names and values. The report has the
 // node's ID, the INFO fields in statusFields, further diagnostic fields, and the node's view of each peer.
-func (s *Server) NodeStatus() (texts []string) {
+func (s *Server) NodeStatus() (report []string) {
 	source := &infoSource{Server: s, status: s.replica.Status(), engineStats: s.engine().Stats()}
 	values := map[string]string{}
-	peers := []string{"raft_node_id", source.status.NodeID}
+	peerFields := []string{"raft_node_id", source.status.NodeID}
 	for _, section := range []func(*infoSource) []infoField{
 		infoServer, infoClients, infoMemory, infoPersistence, infoStats, infoReplication, infoRaft,
 	} {
 		for _, f := range section(source) {
 			if strings.HasPrefix(f.name, peerPrefix) && f.name != "raft_peers" {
-				peers = append(peers, f.name, f.text())
+				peerFields = append(peerFields, f.name, f.text())
 			} else if strings.HasPrefix(f.name, "serving_") {
-				texts = append(texts, f.name, f.text())
+				report = append(report, f.name, f.text())
 			} else {
 				values[f.name] = f.text()
 			}
@@ -126,7 +126,7 @@ func (s *Server) NodeStatus() (texts []string) {
 
 	for _, name := range statusFields {
 		if v, ok := values[name]; ok {
-			texts = append(texts, name, v)
+			report = append(report, name, v)
 		}
 	}
 
@@ -140,36 +140,36 @@ func (s *Server) NodeStatus() (texts []string) {
 		for number := range engine.Numbers {
 			moves += s.engine().LastMove(number)
 		}
-		texts = append(texts, "moves", fmt.Sprint(moves), "partitioned", fmt.Sprint(b2i(s.topology.placement.Cut)))
+		report = append(report, "moves", fmt.Sprint(moves), "partitioned", fmt.Sprint(b2i(s.topology.placement.Cut)))
 	}
 
-	texts = append(texts, "keys", fmt.Sprint(keys), "memory_counted", fmt.Sprint(s.engine().MemoryUsed()),
+	report = append(report, "keys", fmt.Sprint(keys), "memory_counted", fmt.Sprint(s.engine().MemoryUsed()),
 		"memory_full", fmt.Sprint(b2i(s.gate.Has(flow.MemoryFull))), "appendfsync", s.cfg.Str("appendfsync"))
 	if m := source.status.dataGroup().member(source.status.Number); m != nil && m.Memory > 0 {
-		texts = append(texts, "container_memory", fmt.Sprint(m.Memory))
+		report = append(report, "container_memory", fmt.Sprint(m.Memory))
 	}
 	if port := s.cfg.Int("http-port"); port != 0 {
-		texts = append(texts, "http_port", fmt.Sprint(port))
+		report = append(report, "http_port", fmt.Sprint(port))
 	}
 	if s.serving.awaitsIndexes() {
-		texts = append(texts, "awaits_indexes", "1")
+		report = append(report, "awaits_indexes", "1")
 	}
 	if stalled := s.serving.progress.DiskStalled; stalled > s.serving.failoverHold {
-		texts = append(texts, "disk_stalled_seconds", fmt.Sprint(int64(stalled.Seconds())))
+		report = append(report, "disk_stalled_seconds", fmt.Sprint(int64(stalled.Seconds())))
 	}
-	texts = append(texts, s.longWork.statusFields()...)
+	report = append(report, s.longWork.statusFields()...)
 
 	members := source.status.dataGroup().Members
 	for _, shard := range s.topology.otherShards() {
 		members = slices.Concat(members, shard.Members)
 	}
-	texts = append(texts, s.launches.fields(members)...)
-	texts = append(texts, s.authorizer.statusFields()...)
-	texts = append(texts, s.startup.statusFields()...)
-	texts = append(texts, maintenanceFields(&source.status, &s.topology)...)
-	texts = append(texts, standInFields(&source.status)...)
-	return slices.Concat(texts, s.statusSampler.statusFields(&source.status), alarmFields(&source.status),
-		clockFields(&source.status.Clocks), peers)
+	report = append(report, s.launches.fields(members)...)
+	report = append(report, s.authorizer.statusFields()...)
+	report = append(report, s.startup.statusFields()...)
+	report = append(report, maintenanceFields(&source.status, &s.topology)...)
+	report = append(report, standInFields(&source.status)...)
+	return slices.Concat(report, s.statusSampler.statusFields(&source.status), alarmFields(&source.status),
+		clockFields(&source.status.Clocks), peerFields)
 }
 
 // peerPrefix is the name prefix of the INFO fields that describe other members.
@@ -182,30 +182,30 @@ const peerDownPrefix = peerPrefix + "_down_seconds:"
 // mergeStatus returns the RAFT STATUS fields of the member m. It combines this node's view, the member's own report,
 // and the other nodes' observations, such as the lag that the leader sees. reports holds one NodeStatus result per
 // node.
-func mergeStatus(g *GroupStatus, m *MemberStatus, parts [][]string) []string {
-	var own, reached, unreached []string
-	linked := m.Active
+func mergeStatus(g *GroupStatus, m *MemberStatus, reports [][]string) []string {
+	var ownReport, reached, unreached []string
+	isConnected := m.Active
 	lag := ""
 	// The member's own report shows which peers the member reaches. The other reports show whether some node is
 	// connected to the member, and the member's lag.
-	for _, part := range parts {
-		isOwn := valueOf(part, "raft_node_id") == m.ID
+	for _, report := range reports {
+		isOwn := valueOf(report, "raft_node_id") == m.ID
 		if isOwn {
-			own = withoutPeers(part)
-			linked = true
+			ownReport = withoutPeers(report)
+			isConnected = true
 		}
 
-		for i := 0; i < len(part); i += 2 {
-			id, addr, active, behind := readPeer(part[i], part[i+1])
+		for i := 0; i < len(report); i += 2 {
+			id, addr, active, reportedLag := parsePeerField(report[i], report[i+1])
 			switch {
 			case isOwn && id != "" && !active:
 				unreached = append(unreached, addr)
 			case isOwn && id != "":
 				reached = append(reached, addr)
 			case id == m.ID && id != "":
-				linked = linked || active
-				if behind != "" {
-					lag = behind
+				isConnected = isConnected || active
+				if reportedLag != "" {
+					lag = reportedLag
 				}
 			}
 		}
@@ -215,9 +215,9 @@ func mergeStatus(g *GroupStatus, m *MemberStatus, parts [][]string) []string {
 	role := memberRole(g, m)
 	state := "up"
 	switch {
-	case own != nil:
-		role = valueOf(own, "raft_role")
-	case linked:
+	case ownReport != nil:
+		role = valueOf(ownReport, "raft_role")
+	case isConnected:
 		state = "silent"
 	default:
 		state = "down"
@@ -231,7 +231,7 @@ func mergeStatus(g *GroupStatus, m *MemberStatus, parts [][]string) []string {
 	if m.Name != "" {
 		fields = append(fields, "name", m.Name)
 	}
-	if own == nil && m.Memory > 0 { // a member that replies reports its own
+	if ownReport == nil && m.Memory > 0 { // a member that replies reports its own
 		fields = append(fields, "container_memory", fmt.Sprint(m.Memory))
 	}
 	if state == "silent" && m.Serving.Unavailable { // The request may still wait behind the member's entries.
@@ -240,10 +240,10 @@ func mergeStatus(g *GroupStatus, m *MemberStatus, parts [][]string) []string {
 	if lag != "" {
 		fields = append(fields, "lag", lag)
 	}
-	if seconds := downSeconds(m.ID, parts); state == "down" && seconds != "" {
+	if seconds := downSeconds(m.ID, reports); state == "down" && seconds != "" {
 		fields = append(fields, "down_seconds", seconds)
 	}
-	if text := firstValueOf(parts, peerLaunchPrefix+m.ID); own == nil && text != "" {
+	if text := firstValueOf(reports, peerLaunchPrefix+m.ID); ownReport == nil && text != "" {
 		fields = append(fields, "launch", text)
 	}
 	if m.Trouble != "" {
@@ -261,19 +261,19 @@ func mergeStatus(g *GroupStatus, m *MemberStatus, parts [][]string) []string {
 		fields = append(fields, "former", "removed")
 	}
 
-	if own != nil {
+	if ownReport != nil {
 		// A replaced member is unreachable at the address of its successor.
 		unreached = slices.DeleteFunc(unreached, func(addr string) bool { return slices.Contains(reached, addr) })
 		fields = append(fields, "unreached", strings.Join(unreached, ","))
 	}
-	return append(fields, own...)
+	return append(fields, ownReport...)
 }
 
 // firstValueOf returns the first non-empty value of the named field in the nodes' status reports, or "" if there is
 // none.
-func firstValueOf(parts [][]string, name string) string {
-	for _, part := range parts {
-		if text := valueOf(part, name); text != "" {
+func firstValueOf(reports [][]string, name string) string {
+	for _, report := range reports {
+		if text := valueOf(report, name); text != "" {
 			return text
 		}
 	}
@@ -282,19 +282,19 @@ func firstValueOf(parts [][]string, name string) string {
 
 // downSeconds returns for how many seconds no node has been connected to the member with the given ID, according to the
 // nodes' status reports. It returns "" if no node saw the connection fail.
-func downSeconds(id string, parts [][]string) (seconds string) {
+func downSeconds(id string, reports [][]string) (seconds string) {
 	least := int64(math.MaxInt64)
-	for _, part := range parts {
-		if n, err := strconv.ParseInt(valueOf(part, peerDownPrefix+id), 10, 64); err == nil && n < least {
+	for _, report := range reports {
+		if n, err := strconv.ParseInt(valueOf(report, peerDownPrefix+id), 10, 64); err == nil && n < least {
 			least, seconds = n, strconv.FormatInt(n, 10)
 		}
 	}
 	return seconds
 }
 
-// readPeer parses a raft_peerN field of INFO, which describes another member. id is empty for any other field, and lag
+// parsePeerField parses a raft_peerN field of INFO, which describes another member. id is empty for any other field, and lag
 // is empty if the reporting node does not know it.
-func readPeer(name, text string) (id, addr string, active bool, lag string) {
+func parsePeerField(name, text string) (id, addr string, active bool, lag string) {
 	if !strings.HasPrefix(name, peerPrefix) || strings.HasSuffix(name, "_trouble") ||
 		strings.HasPrefix(name, peerLaunchPrefix) {
 		return "", "", false, ""
@@ -317,10 +317,10 @@ func readPeer(name, text string) (id, addr string, active bool, lag string) {
 }
 
 // withoutPeers returns a node's status report without the node ID and without the fields that describe other members.
-func withoutPeers(part []string) (own []string) {
-	for i := 0; i < len(part); i += 2 {
-		if !strings.HasPrefix(part[i], peerPrefix) && part[i] != "raft_node_id" {
-			own = append(own, part[i], part[i+1])
+func withoutPeers(report []string) (own []string) {
+	for i := 0; i < len(report); i += 2 {
+		if !strings.HasPrefix(report[i], peerPrefix) && report[i] != "raft_node_id" {
+			own = append(own, report[i], report[i+1])
 		}
 	}
 	return own
@@ -328,10 +328,10 @@ func withoutPeers(part []string) (own []string) {
 
 // valueOf returns the value of the named field in a status report, which is a list of alternating names and values. It
 // returns "" if the field is absent.
-func valueOf(part []string, name string) string {
-	for i := 0; i < len(part); i += 2 {
-		if part[i] == name {
-			return part[i+1]
+func valueOf(report []string, name string) string {
+	for i := 0; i < len(report); i += 2 {
+		if report[i] == name {
+			return report[i+1]
 		}
 	}
 	return ""

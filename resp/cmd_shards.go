@@ -16,7 +16,7 @@ const errShardsSyntax engine.Error = "ERR syntax error. Try FOXTAIL HELP"
 var _ = sessionCommand("foxtail|shards", 2, admin|engine.NoMulti, cmdFoxtailShards).onAllNodes(answerShards)
 
 func cmdFoxtailShards(c *Conn, _ [][]byte, r engine.Reply) {
-	c.askShards(r, func(r engine.Reply, list []shardView) {
+	c.askShards(r, func(r engine.Reply, list []shardSummary) {
 		r.Array(len(list))
 		for i := range list {
 			c.srv.topology.replyShard(&list[i], list, r)
@@ -26,27 +26,27 @@ func cmdFoxtailShards(c *Conn, _ [][]byte, r engine.Reply) {
 
 // replyShard writes one shard's entry of FOXTAIL SHARDS. The summaries of all shards supply the progress of the shard's
 // moves. Slots are listed only if database 0 is partitioned (Cut).
-func (l *topology) replyShard(v *shardView, all []shardView, r engine.Reply) {
+func (l *topology) replyShard(shard *shardSummary, all []shardSummary, r engine.Reply) {
 	r.Map(9)
 	r.BulkString("shard")
-	r.Int(int64(v.Number))
+	r.Int(int64(shard.Number))
 
 	r.BulkString("leader")
-	if v.leader != nil {
-		r.BulkString(v.leader.addr())
+	if shard.leader != nil {
+		r.BulkString(shard.leader.addr())
 	} else {
 		r.Null()
 	}
 
 	r.BulkString("nodes")
-	r.Array(len(v.Members))
-	for i := range v.Members {
-		r.BulkString(v.Members[i].addr())
+	r.Array(len(shard.Members))
+	for i := range shard.Members {
+		r.BulkString(shard.Members[i].addr())
 	}
 
 	keys, bytes := 0, 0
 	r.BulkString("databases")
-	dbs := engine.Whole(v.dbs)
+	dbs := engine.Whole(shard.dbs)
 	r.Array(len(dbs))
 	for _, db := range dbs {
 		r.Int(int64(db.DB))
@@ -56,29 +56,29 @@ func (l *topology) replyShard(v *shardView, all []shardView, r engine.Reply) {
 	for _, f := range []struct {
 		name string
 		n    int64
-	}{{"keys", int64(keys)}, {"bytes", int64(bytes)}, {"commands_per_second", v.commandsPerSec}} {
+	}{{"keys", int64(keys)}, {"bytes", int64(bytes)}, {"commands_per_second", shard.commandsPerSec}} {
 		r.BulkString(f.name)
 		r.Int(f.n)
 	}
 
 	r.BulkString("moves")
 	// List the requested moves that leave this shard, and any further moves that are stalled.
-	moves := slices.DeleteFunc(slices.Clone(l.moves()), func(m balance.Move) bool { return m.From != v.Number })
-	for _, w := range v.Waiting {
-		if !slices.Contains(moves, w.Move) {
-			moves = append(moves, w.Move)
+	moves := slices.DeleteFunc(slices.Clone(l.moves()), func(m balance.Move) bool { return m.From != shard.Number })
+	for _, stalled := range shard.Waiting {
+		if !slices.Contains(moves, stalled.Move) {
+			moves = append(moves, stalled.Move)
 		}
 	}
 	groups := groupMoves(moves)
 	r.Array(len(groups))
 	for _, g := range groups {
-		r.BulkString(g.String() + g.progress(v, all))
+		r.BulkString(g.String() + g.progress(shard, all))
 	}
 
 	r.BulkString("slots")
 	slots := []slotRange(nil)
 	if l.placement.Cut {
-		slots = l.slotsOf(v.Number)
+		slots = l.slotsOf(shard.Number)
 	}
 	r.Array(len(slots))
 	for _, x := range slots {
@@ -144,31 +144,31 @@ func dataNames(numbers []int) (names []string) {
 
 // progress returns a suffix for the move's description: why the move is waiting, or how many keys have been copied. It
 // returns "" if there is nothing to report yet.
-func (g moveGroup) progress(from *shardView, all []shardView) string {
-	if i := slices.IndexFunc(from.Waiting, func(w WaitingMove) bool { return w.Move == g.Move }); i >= 0 {
-		return ": " + from.Waiting[i].Why
+func (g moveGroup) progress(source *shardSummary, all []shardSummary) string {
+	if i := slices.IndexFunc(source.Waiting, func(w WaitingMove) bool { return w.Move == g.Move }); i >= 0 {
+		return ": " + source.Waiting[i].Why
 	}
 
 	// Find the destination's report of the keys that have arrived, and count the group's keys at the source.
 	isOfGroup := func(db int) bool { return g.DB <= db && db <= g.last }
-	to := slices.IndexFunc(all, func(v shardView) bool {
+	destination := slices.IndexFunc(all, func(v shardSummary) bool {
 		return v.Number == g.To && isOfGroup(v.arriving.db) && v.arriving.keys > 0
 	})
 	keys := 0
-	for _, db := range from.dbs {
+	for _, db := range source.dbs {
 		if isOfGroup(db.DB) {
 			keys += db.Keys
 		}
 	}
-	if to < 0 || keys == 0 {
+	if destination < 0 || keys == 0 {
 		return ""
 	}
 
-	there := all[to].arriving.keys
-	ms := all[to].arriving.ageMs
-	text := fmt.Sprintf(": %d of %d keys copied", there, keys)
-	if ms >= 1000 {
-		text += fmt.Sprintf(", %d per second", int64(there)*1000/ms)
+	copiedKeys := all[destination].arriving.keys
+	elapsedMs := all[destination].arriving.ageMs
+	text := fmt.Sprintf(": %d of %d keys copied", copiedKeys, keys)
+	if elapsedMs >= 1000 {
+		text += fmt.Sprintf(", %d per second", int64(copiedKeys)*1000/elapsedMs)
 	}
 	return text
 }
@@ -203,7 +203,7 @@ func cmdFoxtailMove(c *Conn, args [][]byte, r engine.Reply) {
 		r.Err(engine.Error(fmt.Sprintf("ERR there is no shard %d", to)))
 	// If c.operator returns nil, it has replied with an error.
 	case c.operator(r) != nil:
-		c.askShards(r, func(r engine.Reply, list []shardView) {
+		c.askShards(r, func(r engine.Reply, list []shardSummary) {
 			var moves []balance.Move
 			for _, number := range numbers {
 				moves = append(moves, balance.Move{DB: number, From: s.topology.shardOf(number), To: uint32(to)})
@@ -253,12 +253,12 @@ func (l *topology) slotRangesToMove(text string, to uint32) (parts []int, e engi
 	last := engine.PartOf(slots.last)
 	from, _ := engine.SlotsOf(first)
 	_, until := engine.SlotsOf(last)
-	switch whole := (slotRange{from, until}); {
+	switch aligned := (slotRange{from, until}); {
 	case !l.placement.Cut:
 		return nil, "ERR database 0 is not partitioned: use FOXTAIL MOVE DB 0, or partition it with FOXTAIL BALANCE"
-	case whole != slots:
+	case aligned != slots:
 		return nil, engine.Error(fmt.Sprintf("ERR slots move in blocks of %d: the next larger range is %v",
-			engine.Slots/engine.Parts, whole))
+			engine.Slots/engine.Parts, aligned))
 	}
 
 	for part := first; part <= last; part++ {
@@ -284,17 +284,17 @@ func errSilentShard(number uint32) engine.Error {
 // requestMoves requests the moves from the metadata Raft group one at a time, and stops at the first refusal. It calls
 // done with that error, or with nil when all moves were accepted.
 func (l *topology) requestMoves(moves []balance.Move, done func(error)) {
-	began := 0
+	requested := 0
 	var next func(error)
 	next = func(err error) {
 		switch {
-		case err != nil && began > 1:
-			done(fmt.Errorf("%w, after %d moves had started", err, began-1))
-		case err != nil || began == len(moves):
+		case err != nil && requested > 1:
+			done(fmt.Errorf("%w, after %d moves had started", err, requested-1))
+		case err != nil || requested == len(moves):
 			done(err)
 		default:
-			began++
-			l.shards.Move(moves[began-1].DB, moves[began-1].To, next)
+			requested++
+			l.shards.Move(moves[requested-1].DB, moves[requested-1].To, next)
 		}
 	}
 	next(nil)
@@ -329,8 +329,8 @@ func (l *topology) errDown(shard uint32) engine.Error {
 	return errMasterDown
 }
 
-// shardView combines the statistics that the nodes of one shard have reported for FOXTAIL SHARDS.
-type shardView struct {
+// shardSummary combines the statistics that the nodes of one shard have reported for FOXTAIL SHARDS.
+type shardSummary struct {
 	Shard
 	leader         *MemberStatus // leader is nil if no node has replied as the leader.
 	hasReplied     bool
@@ -400,41 +400,41 @@ func (a *arrivingRecord) values() []any { return []any{&a.db, &a.keys, &a.bytes,
 // databases, an arriving database, and the cross-slot commands that it has seen.
 func answerShards(s *Server, _ [][]byte) []string {
 	_, leads := s.replica.Leader()
-	texts := []string{encodeRecord(&nodeRecord{
+	records := []string{encodeRecord(&nodeRecord{
 		number: int64(s.replica.Status().Number), shard: int64(s.topology.ownShard()), leads: leads,
 		commandsPerSec: int64(s.stats.CommandsPerSec()), uptimeSec: int64((s.now.Mono - s.started.Mono).Seconds()),
 		isPartitioned: b2i(s.engine().IsCut()),
 	})}
 	for _, db := range s.engine().Stats().DBs {
-		texts = append(texts, encodeRecord(&indexedRecord{databaseRecord(db), s.engine().Builds.Size(db.DB)}))
+		records = append(records, encodeRecord(&indexedRecord{databaseRecord(db), s.engine().Builds.Size(db.DB)}))
 	}
-	if db, ms, ok := s.engine().Arriving(); ok {
-		texts = append(texts, encodeRecord(&arrivingRecord{db.DB, db.Keys, db.Bytes, db.Expires, ms}))
+	if db, ageMs, ok := s.engine().Arriving(); ok {
+		records = append(records, encodeRecord(&arrivingRecord{db.DB, db.Keys, db.Bytes, db.Expires, ageMs}))
 	}
 	for _, x := range s.crossSlotUses() {
-		texts = append(texts, encodeRecord(&x))
+		records = append(records, encodeRecord(&x))
 	}
-	return texts
+	return records
 }
 
 // askShards collects the statistics of all nodes, and calls onSummaries with one summary per shard.
-func (c *Conn) askShards(r engine.Reply, end func(r engine.Reply, list []shardView)) {
+func (c *Conn) askShards(r engine.Reply, onSummaries func(r engine.Reply, list []shardSummary)) {
 	c.askOthers([][]byte{[]byte("FOXTAIL"), []byte("SHARDS")}, r, func(r engine.Reply, replies [][]string) {
-		end(r, c.srv.topology.viewShards(append(replies, answerShards(c.srv, nil))))
+		onSummaries(r, c.srv.topology.summarizeShards(append(replies, answerShards(c.srv, nil))))
 	})
 }
 
-// viewShards merges the nodes' answers to FOXTAIL SHARDS into one summary per shard.
-func (l *topology) viewShards(replies [][]string) (list []shardView) {
+// summarizeShards merges the nodes' answers to FOXTAIL SHARDS into one summary per shard.
+func (l *topology) summarizeShards(replies [][]string) (list []shardSummary) {
 	for _, shard := range l.allShards() {
-		list = append(list, shardView{Shard: shard})
+		list = append(list, shardSummary{Shard: shard})
 	}
 	for _, reply := range replies {
 		var node nodeRecord
 		if len(reply) == 0 || !decodeRecord(reply[0], &node) {
 			continue
 		}
-		if i := slices.IndexFunc(list, func(v shardView) bool { return int64(v.Number) == node.shard }); i >= 0 {
+		if i := slices.IndexFunc(list, func(v shardSummary) bool { return int64(v.Number) == node.shard }); i >= 0 {
 			list[i].addNode(l, node, reply[1:])
 		}
 	}
@@ -443,7 +443,7 @@ func (l *topology) viewShards(replies [][]string) (list []shardView) {
 
 // addNode merges one node's answer into the shard's summary. The database statistics come from the leader, or from the
 // first answer if the leader has not replied.
-func (v *shardView) addNode(topo *topology, node nodeRecord, records []string) {
+func (v *shardSummary) addNode(topo *topology, node nodeRecord, records []string) {
 	if uptime := time.Duration(node.uptimeSec) * time.Second; !v.hasReplied || uptime < v.uptime {
 		v.uptime = uptime
 	}
@@ -490,7 +490,7 @@ func (v *shardView) addNode(topo *topology, node nodeRecord, records []string) {
 
 // allDatabases returns the statistics of the databases of all shards, ordered by number. The slot ranges of database 0
 // are merged into one entry.
-func allDatabases(list []shardView) (dbs []engine.DBStats) {
+func allDatabases(list []shardSummary) (dbs []engine.DBStats) {
 	for _, v := range list {
 		dbs = append(dbs, v.dbs...)
 	}

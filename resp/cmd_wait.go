@@ -27,13 +27,13 @@ type acks struct {
 	nextPollAt time.Duration
 	pollPeriod time.Duration // the polling interval, which doubles up to pollPeriodMax
 
-	status   Status // the cached result of cachedStatus
-	statusAt statusMoment
+	status    Status // the cached result of cachedStatus
+	statusKey statusCacheKey
 }
 
-// statusMoment is the key of the cached node status: the time of the event loop iteration and the index of the entry
+// statusCacheKey is the key of the cached node status: the time of the event loop iteration and the index of the entry
 // that the engine last began to apply.
-type statusMoment struct {
+type statusCacheKey struct {
 	now   time.Duration
 	entry uint64
 }
@@ -121,8 +121,8 @@ func actionOfWait(c *Conn, args [][]byte) action {
 // entry. A status is expensive to build. The requests of a batch can share it because the log positions in it remain
 // valid lower bounds.
 func (a *acks) cachedStatus() *Status {
-	if at := (statusMoment{a.now.Mono, a.engine().Begun()}); at != a.statusAt {
-		a.status, a.statusAt = a.replica.Status(), at
+	if key := (statusCacheKey{a.now.Mono, a.engine().Begun()}); key != a.statusKey {
+		a.status, a.statusKey = a.replica.Status(), key
 	}
 	return &a.status
 }
@@ -144,7 +144,7 @@ func waitForAcks(c *Conn, w *acksWanted, timeoutMs []byte, r engine.Reply) {
 	mayBlock := c.queue.Empty() // Otherwise the command is in a transaction or a running pipeline.
 	if mayBlock {
 		// Discard the cached status, so that cachedStatus reads a fresh one.
-		s.acks.statusAt = statusMoment{}
+		s.acks.statusKey = statusCacheKey{}
 	}
 	st := s.acks.cachedStatus()
 	if w.local > 0 && !st.AppendOnly {
@@ -189,9 +189,9 @@ const timeoutMsMax = math.MaxInt64 - 1<<41
 func (c *Conn) block(w flow.Wait, call *blockedCall, timeout time.Duration) {
 	s := c.srv
 	call.conn = c
-	call.since = s.now.Mono
+	call.blockedAt = s.now.Mono
 	if timeout > 0 {
-		call.until = s.now.Mono + timeout
+		call.deadline = s.now.Mono + timeout
 	}
 	s.acks.waiting = append(s.acks.waiting, call)
 	s.acks.bell.Ring()
@@ -210,7 +210,7 @@ func (a *acks) countCopies(w *acksWanted, st *Status) (local, others int64) {
 	}
 
 	voters := 0
-	self := 0
+	ownVote := 0
 	for i := range g.Members {
 		m := &g.Members[i]
 		if m.Voter {
@@ -218,14 +218,14 @@ func (a *acks) countCopies(w *acksWanted, st *Status) (local, others int64) {
 		}
 		if m.Number == st.Number {
 			if m.Voter {
-				self = 1
+				ownVote = 1
 			}
 			continue
 		}
 
-		h := a.logEnds[m.Number]
-		hasEntry := h.term >= w.term && h.index >= w.index
-		isDurableEnough := !w.needsFsync || h.durable >= w.index
+		logEnd := a.logEnds[m.Number]
+		hasEntry := logEnd.term >= w.term && logEnd.index >= w.index
+		isDurableEnough := !w.needsFsync || logEnd.durable >= w.index
 		if hasEntry && isDurableEnough {
 			others++
 		}
@@ -234,9 +234,9 @@ func (a *acks) countCopies(w *acksWanted, st *Status) (local, others int64) {
 	// An applied entry is committed, so a majority of the voters have it even if none has answered the poll. If every
 	// node syncs before it acknowledges an entry, that majority also has the entry on disk.
 	if voters > 0 && (!w.needsFsync || st.SyncsAlways) {
-		others = max(others, int64(voters/2+1-self))
+		others = max(others, int64(voters/2+1-ownVote))
 		if w.needsFsync && voters == 1 {
-			local = max(local, int64(self))
+			local = max(local, int64(ownVote))
 		}
 	}
 	return local, others
@@ -267,7 +267,7 @@ func (call *blockedCall) finish(e engine.Error) {
 	s := call.conn.srv
 	call.unregisterAndCancel()
 	if call.acksWanted == nil {
-		call.executionNs = int64(s.now.Mono - call.since)
+		call.executionNs = int64(s.now.Mono - call.blockedAt)
 	}
 	switch r := call.endWait(); {
 	case e != "":
@@ -288,20 +288,20 @@ func (a *acks) turn(now time.Duration) turn.Wake {
 	}
 
 	st := a.replica.Status()
-	asks := false
+	needsPoll := false
 	wake := turn.Never
 	for _, call := range slices.Clone(a.waiting) {
 		// deadline is 0 for a call without a timeout, and acksWanted is nil for a call other than WAIT or WAITAOF.
 		switch {
-		case call.until != 0 && now >= call.until, call.acksWanted != nil && a.hasEnoughCopies(call.acksWanted, &st):
+		case call.deadline != 0 && now >= call.deadline, call.acksWanted != nil && a.hasEnoughCopies(call.acksWanted, &st):
 			call.finish("")
 			continue
-		case call.until != 0:
-			wake = min(wake, call.until)
+		case call.deadline != 0:
+			wake = min(wake, call.deadline)
 		}
-		asks = asks || call.acksWanted != nil
+		needsPoll = needsPoll || call.acksWanted != nil
 	}
-	if !asks {
+	if !needsPoll {
 		return turn.Each(wake)
 	}
 
@@ -315,8 +315,8 @@ func (a *acks) turn(now time.Duration) turn.Wake {
 
 // onLogEndRequest answers another node's poll with the end of this node's log. requester is the encoded number of the
 // polling node. The answer is broadcast, and repeats that number so that the other nodes can ignore it.
-func (a *acks) onLogEndRequest(asking []byte) error {
-	if len(asking) != 8 {
+func (a *acks) onLogEndRequest(requester []byte) error {
+	if len(requester) != 8 {
 		return errTruncated
 	}
 	st := a.replica.Status()
@@ -325,7 +325,7 @@ func (a *acks) onLogEndRequest(asking []byte) error {
 		return nil
 	}
 	g := st.dataGroup()
-	b := append([]byte{msgVersion, msgLogEnd}, asking...)
+	b := append([]byte{msgVersion, msgLogEnd}, requester...)
 	for _, x := range []uint64{st.Number, g.LastIndex, g.LastTerm, g.Durable} {
 		b = binary.LittleEndian.AppendUint64(b, x)
 	}

@@ -82,7 +82,7 @@ func runRequests(t *testing.T, session string, requests [][]string, depth int) [
 	counts := regexp.MustCompile(`(cmdstat_\S+?|rejected_|failed_)calls=\d+|errorstat\S+|(total_commands|keyspace_)\S+`)
 	counted := counts.FindAllString(other.do("INFO", "everything"), -1)
 	if !c.replyOff { // With CLIENT REPLY OFF, the suppressed replies are not always counted.
-		counted = append(counted, fmt.Sprint(h.srv.meter.waits.Total))
+		counted = append(counted, fmt.Sprint(h.srv.meter.replyLatencies.Total))
 	}
 	return [3]string{c.takeOutput(), listener.takeOutput(), fmt.Sprint(counted)}
 }

@@ -23,20 +23,20 @@ import (
 // if the shard owns that data, and then CRLF.
 const flushedMark = ">2\r\n+flushed\r\n+"
 
-// numberSet is a set of databases and slot ranges, indexed like Placement.Of.
-type numberSet [engine.Numbers]bool
+// dbNumberSet is a set of databases and slot ranges, indexed like Placement.Of.
+type dbNumberSet [engine.Numbers]bool
 
-// flushesSeveral reports whether the command in database db flushes data that can be on several shards.
-func (cmd *command) flushesSeveral(db int) bool {
+// mayFlushSeveralShards reports whether the command in database db flushes data that can be on several shards.
+func (cmd *command) mayFlushSeveralShards(db int) bool {
 	return cmd.isFlush() && !cmd.isRelayed() && (db == 0 || cmd.row.Has(engine.AllDBs))
 }
 
-// firstFlushed returns the index into Placement.Of from which the command must flush everything: database 1 for
+// firstFlushedNumber returns the index into Placement.Of from which the command must flush everything: database 1 for
 // FLUSHALL, and otherwise the first slot range. The slot ranges follow the databases, and stand for database 0 whether
 // or not that database is partitioned.
 //
-// REQUIRES: flushesSeveral.
-func (cmd *command) firstFlushed() int {
+// REQUIRES: mayFlushSeveralShards.
+func (cmd *command) firstFlushedNumber() int {
 	if cmd.row.Has(engine.AllDBs) {
 		return 1
 	}
@@ -47,10 +47,10 @@ func (cmd *command) firstFlushed() int {
 
 // flushCoverage records which data the shards have flushed for one call.
 type flushCoverage struct {
-	missing          numberSet  // the data that no shard has flushed yet
-	ownedInNextReply *numberSet // the data of the reply that arrives next; nil if that reply has no mark
+	unflushed        dbNumberSet  // the data that no shard has flushed yet
+	ownedInNextReply *dbNumberSet // the data of the reply that arrives next; nil if that reply has no mark
 	placementAtSend  *Placement
-	visits           map[uint32]*Placement // for each shard that has replied OK, placementAtSend of that visit
+	placementAtFlush map[uint32]*Placement // for each shard that has replied OK, placementAtSend of that visit
 
 	isOnce bool
 	// onceReplyNumber is the database or slot range with which the stored reply of ONCE moves between shards.
@@ -60,13 +60,13 @@ type flushCoverage struct {
 // newFlushCoverage returns the initial progress of a FLUSHDB or FLUSHALL across shards: all databases and slot ranges
 // that the command covers are unflushed.
 func newFlushCoverage(call *forwardedCall) *flushCoverage {
-	f := &flushCoverage{visits: map[uint32]*Placement{}, isOnce: call.isOnce(), onceReplyNumber: call.db}
+	f := &flushCoverage{placementAtFlush: map[uint32]*Placement{}, isOnce: call.isOnce(), onceReplyNumber: call.db}
 	// The reply that ONCE stores for retries moves with its database, or in database 0 with the range of slot 0.
 	if call.db == 0 {
 		f.onceReplyNumber = engine.PartOf(0)
 	}
-	for number := call.cmd.firstFlushed(); number < engine.Numbers; number++ {
-		f.missing[number] = true
+	for number := call.cmd.firstFlushedNumber(); number < engine.Numbers; number++ {
+		f.unflushed[number] = true
 	}
 	return f
 }
@@ -78,10 +78,10 @@ func (f *flushCoverage) noteSent(places *Placement) {
 	f.ownedInNextReply = nil
 }
 
-// noteMark records which data the replying shard owns. digits comes from the shard's flushedMark, and has a '1'
+// noteOwnedData records which data the replying shard owns. digits comes from the shard's flushedMark, and has a '1'
 // for each database or slot range that the shard owns.
-func (f *flushCoverage) noteMark(digits []byte) {
-	f.ownedInNextReply = new(numberSet)
+func (f *flushCoverage) noteOwnedData(digits []byte) {
+	f.ownedInNextReply = new(dbNumberSet)
 	for number := range min(len(digits), engine.Numbers) {
 		f.ownedInNextReply[number] = digits[number] == '1'
 	}
@@ -90,7 +90,7 @@ func (f *flushCoverage) noteMark(digits []byte) {
 // noteOK records that a shard has replied OK, and marks the shard's databases and slot ranges as flushed. An older
 // version does not report its data, and is credited with the data that was placed there both at the request and now.
 func (f *flushCoverage) noteOK(shard uint32, places *Placement) {
-	f.visits[shard] = f.placementAtSend
+	f.placementAtFlush[shard] = f.placementAtSend
 	owns := func(number int) bool {
 		if f.ownedInNextReply != nil {
 			return f.ownedInNextReply[number]
@@ -100,26 +100,26 @@ func (f *flushCoverage) noteOK(shard uint32, places *Placement) {
 
 	// ONCE stores its reply with the data. If that data has moved here from a shard that has flushed already, this
 	// shard only repeats the stored OK, and flushes nothing.
-	hasReceivedReply := f.isOnce && owns(f.onceReplyNumber) && !f.missing[f.onceReplyNumber]
-	if hasReceivedReply {
+	repeatsStoredReply := f.isOnce && owns(f.onceReplyNumber) && !f.unflushed[f.onceReplyNumber]
+	if repeatsStoredReply {
 		return
 	}
 
-	for number := range f.missing {
-		f.missing[number] = f.missing[number] && !owns(number)
+	for number := range f.unflushed {
+		f.unflushed[number] = f.unflushed[number] && !owns(number)
 	}
 }
 
-func (f *flushCoverage) isComplete() bool { return f.missing == numberSet{} }
+func (f *flushCoverage) isComplete() bool { return f.unflushed == dbNumberSet{} }
 
 // nextShard returns the lowest shard that may flush a remaining database or slot range, or 0 if places shows none.
 func (f *flushCoverage) nextShard(places *Placement) uint32 {
 	var shards []uint32
 	for number, shard := range places.Of {
-		visit := f.visits[shard]
+		flushedUnder := f.placementAtFlush[shard]
 		// A shard gets the flush again only if the placement has changed since the last time, and never inside ONCE.
-		mayRepeat := !f.isOnce && visit != places
-		if f.missing[number] && (visit == nil || mayRepeat) {
+		mayRepeat := !f.isOnce && flushedUnder != places
+		if f.unflushed[number] && (flushedUnder == nil || mayRepeat) {
 			shards = append(shards, shard)
 		}
 	}
@@ -135,7 +135,7 @@ func (f *flushCoverage) nextShard(places *Placement) uint32 {
 func (f *forwardSession) takeFlushedMark(message []byte) bool {
 	digits, isMark := bytes.CutPrefix(message, []byte(flushedMark))
 	if isMark && len(f.calls) > 0 && f.calls[0].flush != nil {
-		f.calls[0].flush.noteMark(digits)
+		f.calls[0].flush.noteOwnedData(digits)
 	}
 	return isMark
 }
@@ -187,9 +187,9 @@ func (r flushReply) OK() {
 	for number := range digits {
 		digits[number] = '0' + byte(b2i(r.srv.engine().IsHere(number)))
 	}
-	lacksData := slices.Contains(digits[r.cmd.firstFlushed():], '0')
+	lacksData := slices.Contains(digits[r.cmd.firstFlushedNumber():], '0')
 	// A Redis Cluster client flushes each shard of a partitioned database 0 itself.
-	wantsOwnShard := r.conn.coversOwnShard(r.cmd) && r.srv.topology.placement.Cut
+	wantsOwnShard := r.conn.coversOnlyOwnShard(r.cmd) && r.srv.topology.placement.Cut
 
 	switch {
 	case r.conn.mode == Forwarded:

@@ -85,9 +85,9 @@ func (s *slotCoverage) noteMerged() (hasAdvanced bool) {
 	return !s.isUnchecked
 }
 
-// resume prepares the retry of a read across shards, and reports whether the replies that were merged so far
+// prepareRetry prepares the retry of a read across shards, and reports whether the replies that were merged so far
 // remain valid. The read must begin again if there are none, or if a shard has not named the slot ranges of its reply.
-func (s *slotCoverage) resume() (keepsReplies bool) {
+func (s *slotCoverage) prepareRetry() (keepsReplies bool) {
 	s.inNextReply = 0
 	if s.isUnchecked {
 		s.merged = 0
@@ -102,9 +102,9 @@ func (call *forwardedCall) readsAllSlots() bool {
 
 // appendSkipSlots tells the remote session which slot ranges the call must omit, unless the session knows them already.
 func (f *forwardSession) appendSkipSlots(call *forwardedCall) {
-	if call.readsAllSlots() && f.skipped != call.slotCoverage.merged {
-		f.skipped = call.slotCoverage.merged
-		f.out = client.AppendCommand(f.out, skipSlotsCommand, f.skipped.String())
+	if call.readsAllSlots() && f.skippedSlots != call.slotCoverage.merged {
+		f.skippedSlots = call.slotCoverage.merged
+		f.out = client.AppendCommand(f.out, skipSlotsCommand, f.skippedSlots.String())
 		call.repliesToSkip++
 	}
 }
@@ -168,7 +168,7 @@ func (c *Conn) checkSlots(cmd *command) (mark []byte, problem engine.Error) {
 	// A Redis Cluster client gets this shard's part, and another direct client needs all slot ranges. A forwarded
 	// session gets the unread ranges, which the mark names.
 	switch {
-	case c.coversOwnShard(cmd):
+	case c.coversOnlyOwnShard(cmd):
 		return nil, ""
 	case c.mode != Forwarded && owned == allSlots:
 		return nil, ""

@@ -240,7 +240,7 @@ func TestWaitingBackgroundReadNoticesMovedSlots(t *testing.T) {
 		var jobs []func()
 		s.local.srv.background = func(work, done func()) { jobs = append(jobs, func() { work(); done() }) }
 		reads := &s.local.srv.backgroundReads
-		occupant := &readJob{isFrozen: true, scratch: s.local.srv.scratch.Apart()}
+		occupant := &readJob{hasEarlyView: true, scratch: s.local.srv.scratch.Apart()}
 		reads.running = slices.Repeat([]*readJob{occupant}, readsRunningMax)
 		c.sendLines(strings.Split(test.lines, ",")...)
 		s.runTurns(c)
@@ -252,7 +252,7 @@ func TestWaitingBackgroundReadNoticesMovedSlots(t *testing.T) {
 		s.takeOverPartOfB("{b}zzz")
 		s.setPlacement(partOfB, 2)
 		reads.running = nil
-		reads.start()
+		reads.startWaiting()
 		for ; len(jobs) > 0; jobs = jobs[1:] {
 			jobs[0]()
 		}

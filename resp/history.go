@@ -55,7 +55,7 @@ func historyMembers(g *GroupStatus) []history.Member {
 
 // measure returns the node's cumulative counters and its current load, for one sample of RAFT HISTORY.
 func (o *statusSampler) measure() (history.Counters, stats.Sample) {
-	counters := history.Counters{Requests: o.stats.Commands, Pages: o.meter.pageWaits.Total, Errors: o.stats.Errors,
+	counters := history.Counters{Requests: o.stats.Commands, Pages: o.meter.pageReplyLatencies.Total, Errors: o.stats.Errors,
 		Evicted: uint64(o.engine().Stats().EvictedKeys)}
 	o.meter.table.each(func(c *command) {
 		if c.kind == kindWrite {
@@ -63,7 +63,7 @@ func (o *statusSampler) measure() (history.Counters, stats.Sample) {
 		}
 	})
 	return counters, stats.Sample{Clients: uint32(len(o.clients.byID)), Memory: uint64(o.engine().MemoryUsed()),
-		Waits: o.meter.waits.Take()}
+		Waits: o.meter.replyLatencies.Take()}
 }
 
 // snapshotBytes returns the size of the newest snapshot on this node's disk. ok is false if there is none.

@@ -9,7 +9,7 @@ type heldRequest struct {
 	size      int // size is the memory that args uses, in bytes.
 	gatePlace flow.Place
 	// onResume is the function that resumes a held request whose arguments are not in args. Such a request is either
-	// still stored by the HTTP layer, or runs in several steps (inSteps).
+	// still stored by the HTTP layer, or runs in several steps (inBatches).
 	onResume func()
 
 	// upload tracks the connection's large request, whether that request is held or not. The field may be nil.
@@ -18,7 +18,7 @@ type heldRequest struct {
 
 // hold sets a request aside and stops parsing. The request is dispatched again when the reason for the wait has ended
 // and all earlier requests have their replies. cmd and args are nil for a request that is still being received.
-func (c *Conn) hold(why flow.Wait, cmd *command, args [][]byte) {
+func (c *Conn) hold(reason flow.Wait, cmd *command, args [][]byte) {
 	// The words "ONCE session number" are put back, because the whole request will be dispatched again.
 	if c.oncePrefix != nil {
 		args = append(c.oncePrefix[:3:3], args...)
@@ -26,8 +26,8 @@ func (c *Conn) hold(why flow.Wait, cmd *command, args [][]byte) {
 	if args != nil {
 		c.held.args, c.held.size = keepArgs(&c.in, args), argsMemory(args)
 	}
-	c.enqueue(why, cmd, true)
-	c.srv.gate.Hold(c, &c.held.gatePlace, why)
+	c.enqueue(reason, cmd, true)
+	c.srv.gate.Hold(c, &c.held.gatePlace, reason)
 	c.hasUnparsedInput = true
 }
 

@@ -71,7 +71,7 @@ func (x *interrupts) turn(now time.Duration) turn.Wake {
 			}
 		}
 
-		switch silentAt := c.activeAt + halfClosedIdleMax; {
+		switch idleDeadline := c.activeAt + halfClosedIdleMax; {
 		case c.life.Is(flow.Closed):
 			// The connection is removed from the list below.
 		case c.life.Is(flow.Lingering) && now >= c.lingerUntil:
@@ -84,10 +84,10 @@ func (x *interrupts) turn(now time.Duration) turn.Wake {
 			c.interrupt(flow.Silence)
 		case c.flushQueued && c.out.Len() > 0: // Replies are about to be sent, which starts the time anew.
 			wake = min(wake, now+halfClosedIdleMax)
-		case now >= silentAt:
+		case now >= idleDeadline:
 			c.interrupt(flow.Silence)
 		default:
-			wake = min(wake, silentAt)
+			wake = min(wake, idleDeadline)
 		}
 	}
 
@@ -135,7 +135,7 @@ func (c *Conn) interrupt(e flow.Event) (result unblockResult) {
 	}
 
 	// The newest request comes first, because ending the oldest one sends replies, which shifts the queue.
-	recalls := false
+	refusesUnproposed := false
 	for i := len(c.queue.All()) - 1; i >= 0; i-- {
 		r := &c.queue.All()[i]
 		switch ending := r.Wait().On(e); {
@@ -143,7 +143,7 @@ func (c *Conn) interrupt(e flow.Event) (result unblockResult) {
 			// The request keeps waiting.
 		case ending == flow.Recall:
 			// Writes whose batch has not been proposed yet are refused together, after the loop.
-			recalls = true
+			refusesUnproposed = true
 		case r.Is(flow.Logged):
 			// A request in a batch stays queued, because its entry may still be applied. The connection closes instead.
 			if !c.queue.clientLeftDuringEviction && e != flow.Close {
@@ -165,15 +165,15 @@ func (c *Conn) interrupt(e flow.Event) (result unblockResult) {
 			r.Op.bufferedReply.Reset()
 		}
 	}
-	if recalls {
+	if refusesUnproposed {
 		x.writes.refuseUnproposed(x.errorOf(e))
 	}
 
 	// A lasting event is repeated in every turn, so a flush without news would keep the loop from ever sleeping.
-	before := len(c.queue.All())
+	queuedBefore := len(c.queue.All())
 	if !c.life.Is(flow.Closed) {
 		c.answerQueued()
-		if len(c.queue.All()) != before {
+		if len(c.queue.All()) != queuedBefore {
 			c.queueFlush()
 		}
 	}
@@ -251,10 +251,10 @@ func (call *forwardedCall) interrupt(ending flow.Ending, e flow.Event) (isWoken 
 	case flow.Cancel:
 		// Only the end of the session stops the read. That would also leave the outcome of a later write unknown.
 		isWrite := func(other *forwardedCall) bool { return other.waitReason() != flow.RemoteRead }
-		f := call.session
-		isOldest := f != nil && f.hasOldestRequest() && len(f.calls) > 0 && f.calls[0] == call
-		if isOldest && !slices.ContainsFunc(f.calls, isWrite) {
-			f.closeAndResolveCalls()
+		session := call.session
+		isOldest := session != nil && session.hasOldestRequest() && len(session.calls) > 0 && session.calls[0] == call
+		if isOldest && !slices.ContainsFunc(session.calls, isWrite) {
+			session.closeAndResolveCalls()
 			call.retryDeadline = c.srv.now.Mono
 			call.cancelError = c.srv.interrupts.errorOf(e)
 		}

@@ -145,7 +145,7 @@ var waitCases = map[flow.Wait]waitCase{
 func claimKey(w *waitFixture) {
 	n := &w.local.srv.contention
 	n.claimsByKey[watchHash(0, []byte("hot"))] = []claim{
-		{contender: contender{origin: otherNode}, failures: claimFailures, timeout: time.Hour, until: time.Hour},
+		{contender: contender{origin: otherNode}, failures: claimFailures, timeout: time.Hour, expiresAt: time.Hour},
 	}
 }
 
@@ -901,7 +901,7 @@ func leakedState(h *harness) (names []string) {
 		"failed ends": len(s.blocked.failedCancellations), "busy": len(s.busy.waiting),
 		"retries": len(s.forwardRetries.waiting),
 		"uploads": s.writes.uploads.Len(), "questions": len(s.peerQueries.open), "postponed": len(s.writes.postponed),
-		"long reads": len(s.backgroundReads.running) + len(s.backgroundReads.waiting) + s.backgroundReads.frozenCount,
+		"long reads": len(s.backgroundReads.running) + len(s.backgroundReads.waiting) + s.backgroundReads.earlyViewCount,
 		"long scans": len(s.backgroundReads.waitingScans),
 	}
 	for w := range flow.Waits {

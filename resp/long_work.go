@@ -44,15 +44,15 @@ type workStep struct {
 	isLogged       bool
 }
 
-func (l *longWork) init(e *env, ofNode func() []Work, replicas *replicaStreams, topology *topology) {
-	*l = longWork{env: e, nodeWork: ofNode, replicas: replicas, topology: topology}
-	if ofNode != nil {
+func (l *longWork) init(e *env, nodeWork func() []Work, replicas *replicaStreams, topology *topology) {
+	*l = longWork{env: e, nodeWork: nodeWork, replicas: replicas, topology: topology}
+	if nodeWork != nil {
 		e.beforeFlush.Add(l.turn)
 	}
 }
 
-// current returns the progress of the node's long-running tasks. Those that load data come first.
-func (l *longWork) current() []Work {
+// runningWork returns the progress of the node's long-running tasks. Those that load data come first.
+func (l *longWork) runningWork() []Work {
 	if l.nodeWork == nil {
 		return nil
 	}
@@ -88,7 +88,7 @@ func (l *longWork) sample() {
 	// ended starts with all previous steps, and loses each step that is still running.
 	ended := l.steps
 	l.steps = nil
-	for _, w := range l.current() {
+	for _, w := range l.runningWork() {
 		step := workStep{beganAt: now, logAt: now + workLogDelay}
 		if i := slices.IndexFunc(ended, func(s workStep) bool { return s.What == w.What }); i >= 0 {
 			step = ended[i]
@@ -167,11 +167,11 @@ func (l *longWork) loadingFields() []infoField {
 	}
 	elapsed := l.now.Mono - step.beganAt
 
-	share := 0.0
+	fractionDone := 0.0
 	etaSeconds := int64(1) // Redis reports 1 while it has no estimate.
 	if step.Done > 0 && step.Total > 0 {
-		share = float64(step.Done) / float64(step.Total)
-		etaSeconds = int64(elapsed.Seconds() * (1 - share) / share)
+		fractionDone = float64(step.Done) / float64(step.Total)
+		etaSeconds = int64(elapsed.Seconds() * (1 - fractionDone) / fractionDone)
 	}
 
 	var bytes Work
@@ -183,7 +183,7 @@ func (l *longWork) loadingFields() []infoField {
 		{"loading_total_bytes", bytes.Total},
 		{"loading_rdb_used_mem", 0}, // Snapshots do not record this figure.
 		{"loading_loaded_bytes", bytes.Done},
-		{"loading_loaded_perc", fmt.Sprintf("%.2f", 100*share)},
+		{"loading_loaded_perc", fmt.Sprintf("%.2f", 100*fractionDone)},
 		{"loading_eta_seconds", etaSeconds},
 	}
 }

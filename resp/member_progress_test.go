@@ -49,13 +49,13 @@ func TestGroupRecordsWhenItLostItsLeader(t *testing.T) {
 	st := Status{Groups: []GroupStatus{{Group: 1}}}
 	h.observe(&st, time.Second)
 	h.observe(&st, 9*time.Second)
-	if since := h.leaderless[1]; since != time.Second {
+	if since := h.leaderlessSince[1]; since != time.Second {
 		t.Errorf("it has no leader since %v", since)
 	}
 	st.Groups[0].Leader = 2
 	h.observe(&st, 10*time.Second)
-	if len(h.leaderless) > 0 {
-		t.Errorf("it has one: %v", h.leaderless)
+	if len(h.leaderlessSince) > 0 {
+		t.Errorf("it has one: %v", h.leaderlessSince)
 	}
 }
 

@@ -28,9 +28,9 @@ type minReplicas struct {
 	hasWarned   bool          // hasWarned is true if the warning has been logged since satisfiedAt.
 }
 
-// guaranteed returns how many nodes besides the leader have every acknowledged write. Any node accepts writes for
+// replicasInQuorum returns how many nodes besides the leader have every acknowledged write. Any node accepts writes for
 // all shards, so the smallest shard decides.
-func (m *minReplicas) guaranteed(st *Status) int64 {
+func (m *minReplicas) replicasInQuorum(st *Status) int64 {
 	voters := 0
 	for _, member := range st.dataGroup().Members {
 		voters += b2i(member.Voter)
@@ -49,10 +49,10 @@ func (m *minReplicas) check(pairs []config.Pair) error {
 			continue
 		}
 		st := m.replica.Status()
-		if wanted, err := strconv.ParseInt(p.Value, 10, 64); err != nil || wanted > m.guaranteed(&st) {
+		if wanted, err := strconv.ParseInt(p.Value, 10, 64); err != nil || wanted > m.replicasInQuorum(&st) {
 			return fmt.Errorf("CONFIG SET failed (possibly related to argument '%s') - the value must be at most %d, "+
 				"which is the number of replicas in the quorum: add voters, or use CLIENT PAUSE with WRITE to stop "+
-				"writes", p.Name, m.guaranteed(&st))
+				"writes", p.Name, m.replicasInQuorum(&st))
 		}
 	}
 	return nil
@@ -61,12 +61,12 @@ func (m *minReplicas) check(pairs []config.Pair) error {
 // observe warns once when the node has served for minReplicasGrace with a quorum that is too small.
 func (m *minReplicas) observe(st *Status) {
 	switch wanted := m.cfg.Int(minReplicasName); {
-	case wanted == 0 || !st.Ready || wanted <= m.guaranteed(st):
+	case wanted == 0 || !st.Ready || wanted <= m.replicasInQuorum(st):
 		m.satisfiedAt = m.now.Mono
 		m.hasWarned = false
 	case !m.hasWarned && m.now.Mono-m.satisfiedAt >= minReplicasGrace:
 		m.hasWarned = true
 		m.log.Warn(minReplicasName+" is not enforced, because the quorum has fewer replicas: "+
-			"add voters, or lower the value", "value", wanted, "replicas_in_quorum", m.guaranteed(st))
+			"add voters, or lower the value", "value", wanted, "replicas_in_quorum", m.replicasInQuorum(st))
 	}
 }

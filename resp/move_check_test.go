@@ -11,7 +11,7 @@ func TestMoveOutOfARecoveredShardNeedsTheOtherShards(t *testing.T) {
 	h := newHarness(t)
 	h.rep.status.Losses = []string{"recovery:1:1000"}
 	leader := &MemberStatus{}
-	list := []shardView{
+	list := []shardSummary{
 		{Shard: Shard{Number: 1}, leader: leader}, {Shard: Shard{Number: 2}}, {Shard: Shard{Number: 3}, leader: leader},
 	}
 
@@ -30,7 +30,7 @@ func TestMoveOutOfARecoveredShardNeedsTheOtherShards(t *testing.T) {
 
 func TestMissedPartitioningIsRepeatedBeforeAnyMoveOfItsData(t *testing.T) {
 	l := &newHarness(t).srv.topology
-	list := []shardView{{Shard: Shard{Number: 1, Voters: 1}}, {Shard: Shard{Number: 2, Voters: 1}}}
+	list := []shardSummary{{Shard: Shard{Number: 1, Voters: 1}}, {Shard: Shard{Number: 2, Voters: 1}}}
 	list[0].addNode(l, nodeRecord{}, []string{encodeRecord(&databaseRecord{Keys: 1000, Bytes: 1 << 20})})
 	list[1].addNode(l, nodeRecord{isPartitioned: 1}, nil)
 

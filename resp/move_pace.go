@@ -33,8 +33,8 @@ func (f *replicaStream) backlogStartOffset() int64 {
 
 // mayPause reports whether an RDB transfer may pause in favor of clients. Only the move of a database to another shard
 // pauses, and only while the writes since its snapshot hold little memory.
-func (f *replicaStream) mayPause(w *fullSync) bool {
-	if f.movingDB == nil || w.state == nil {
+func (f *replicaStream) mayPause(transfer *fullSync) bool {
+	if f.movingDB == nil || transfer.snapshot == nil {
 		return false
 	}
 
@@ -48,8 +48,8 @@ func (f *replicaStream) mayPause(w *fullSync) bool {
 	if s.lim.maxMemory > 0 {
 		// The snapshot retains overwritten values, which under a memory limit slow the writes or end the transfer. Even
 		// a small write can retain a large value.
-		old := s.engine().Retained(w.state)
-		held += int64(old.Certain + old.Possible)
+		overwritten := s.engine().Retained(transfer.snapshot)
+		held += int64(overwritten.Certain + overwritten.Possible)
 	}
 	return held < heldBytesMax
 }

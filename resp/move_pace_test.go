@@ -11,7 +11,7 @@ func TestMoveStopsPausingWhenWritesPileUp(t *testing.T) {
 		h, client := newHarnessWithFeed(t)
 		client.expect("+OK\r\n", "SET", "old", large)
 		f := resumeAsShard(h, 0).replicaStream
-		w := &fullSync{state: h.rep.eng.Snapshot()}
+		w := &fullSync{snapshot: h.rep.eng.Snapshot()}
 		began := h.rep.eng.FeedLog().Last()
 		mayPause := func() bool {
 			h.srv.lim.replicaOutput.hard = 80_000
@@ -27,7 +27,7 @@ func TestMoveStopsPausingWhenWritesPileUp(t *testing.T) {
 		if mayPause() {
 			t.Errorf("the copy still pauses after a write to the key %q", write[1])
 		}
-		w.state.Release()
+		w.snapshot.Release()
 	}
 }
 

@@ -11,13 +11,13 @@ import (
 // checkRoom checks whether the moves, together with those in progress, would take a shard above maxmemory. It returns
 // an error if eviction could not make room, and otherwise a warning for each shard that would evict keys. Data that
 // leaves a shard makes no room, because that data may leave last.
-func (l *topology) checkRoom(list []shardView, moves []balance.Move) (warnings []string, e engine.Error) {
+func (l *topology) checkRoom(shards []shardSummary, moves []balance.Move) (warnings []string, e engine.Error) {
 	limit := l.lim.maxMemory
 	if limit == 0 {
 		return nil, ""
 	}
 
-	for _, from := range list {
+	for _, from := range shards {
 		isSource := func(m balance.Move) bool { return m.From == from.Number && m.To != from.Number }
 		if !from.hasReplied && l.mayRefuseWritesWhenFull() && slices.ContainsFunc(moves, isSource) {
 			return nil, errSilentShard(from.Number) // the size of the data is unknown
@@ -28,9 +28,9 @@ func (l *topology) checkRoom(list []shardView, moves []balance.Move) (warnings [
 	running := slices.DeleteFunc(slices.Clone(l.moves()), func(old balance.Move) bool {
 		return slices.ContainsFunc(moves, func(m balance.Move) bool { return includesDB(m.DB, old.DB) })
 	})
-	for _, to := range list {
-		arriving := l.sizeArriving(list, moves, to.Number)
-		targetSize := l.sizeArriving(list, running, to.Number)
+	for _, to := range shards {
+		arriving := l.sizeArriving(shards, moves, to.Number)
+		targetSize := l.sizeArriving(shards, running, to.Number)
 		for _, db := range to.dbs {
 			targetSize.add(l.sizeOf(db, to.indexBytes[db.DB]))
 		}
@@ -101,8 +101,8 @@ func (l *topology) sizeOf(db engine.DBStats, indexBytes int) dataSize {
 }
 
 // sizeArriving returns the size of the data that the moves bring to a shard from the other shards.
-func (l *topology) sizeArriving(list []shardView, moves []balance.Move, to uint32) (sum dataSize) {
-	for _, from := range list {
+func (l *topology) sizeArriving(shards []shardSummary, moves []balance.Move, to uint32) (sum dataSize) {
+	for _, from := range shards {
 		if from.Number == to {
 			continue
 		}

@@ -70,8 +70,8 @@ func TestMovesCountSearchIndexes(t *testing.T) {
 
 func TestBalancePlansWithSearchIndexes(t *testing.T) {
 	home, _ := newIndexedShards(t)
-	list := []shardView{{dbs: []engine.DBStats{{DB: 1, Bytes: 100}}, indexBytes: map[int]int{1: 900}}}
-	dbs := home.srv.topology.balanceDatabases(list, false)
+	list := []shardSummary{{dbs: []engine.DBStats{{DB: 1, Bytes: 100}}, indexBytes: map[int]int{1: 900}}}
+	dbs := home.srv.topology.databasesForPlanner(list, false)
 	if got := dbs[1].Load; got != 1000 {
 		t.Errorf("database 1 has the load %d, want 1000", got)
 	}
@@ -81,7 +81,7 @@ func TestBalancePlansWithSearchIndexes(t *testing.T) {
 func TestMoveFromASilentShardIsRefusedIfTheTargetCanFill(t *testing.T) {
 	home, _ := newIndexedShards(t)
 	home.srv.lim.maxMemory = 1 << 30
-	list := []shardView{{Shard: Shard{Number: 1}, hasReplied: true}, {Shard: Shard{Number: 2}}}
+	list := []shardSummary{{Shard: Shard{Number: 1}, hasReplied: true}, {Shard: Shard{Number: 2}}}
 	moves := []balance.Move{{DB: 2, From: 2, To: 1}}
 	if _, got := home.srv.topology.checkRoom(list, moves); got != errSilentShard(2) {
 		t.Errorf("got %q, want %q", got, errSilentShard(2))
@@ -91,7 +91,7 @@ func TestMoveFromASilentShardIsRefusedIfTheTargetCanFill(t *testing.T) {
 // The leader has an older version, one follower has built the index, and the other follower has just restarted.
 func TestLargestReportedIndexSizeCounts(t *testing.T) {
 	l := &topology{placement: &Placement{}}
-	v := shardView{Shard: Shard{Number: firstShard}}
+	v := shardSummary{Shard: Shard{Number: firstShard}}
 	v.addNode(l, nodeRecord{leads: true}, []string{encodeRecord(&databaseRecord{DB: 1, Keys: 1, Bytes: 100})})
 	for _, bytes := range []int{700, 0} {
 		v.addNode(l, nodeRecord{}, []string{encodeRecord(&indexedRecord{databaseRecord{DB: 1}, bytes})})

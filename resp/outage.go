@@ -25,8 +25,8 @@ import (
 // pipelineEffects counts the requests of a connection's current pipeline that may have changed something, or may still
 // do so. A count that is too low would let a close make the library repeat a write.
 type pipelineEffects struct {
-	count     int
-	partBytes int // the input that has arrived since the client last had all its replies
+	count      int
+	burstBytes int // the input that has arrived since the client last had all its replies
 }
 
 // noteStarted is called when a request starts that may change something.
@@ -38,8 +38,8 @@ func (p *pipelineEffects) noteRefused() { p.count-- }
 // Libraries send a long pipeline in bursts of several kilobytes (redis-py 6,000 bytes) before they read any reply, so
 // the node may have answered one burst when the next arrives.
 const (
-	pipelinePartMin = 4 << 10
-	pipelineGapMax  = 100 * time.Millisecond
+	pipelineBurstMin = 4 << 10
+	pipelineGapMax   = 100 * time.Millisecond
 )
 
 // noteInput is called before n new bytes join the input of c, and resets the count of effects if the bytes begin a new
@@ -47,12 +47,12 @@ const (
 // pipeline that is sent in short or slow bursts cannot be told from single requests.
 func (p *pipelineEffects) noteInput(c *Conn, n int) {
 	if c.queue.Empty() && c.out.Len() == 0 && c.in.Buffered() == 0 {
-		if p.partBytes < pipelinePartMin || c.srv.now.Mono-c.activeAt > pipelineGapMax {
+		if p.burstBytes < pipelineBurstMin || c.srv.now.Mono-c.activeAt > pipelineGapMax {
 			p.count = 0
 		}
-		p.partBytes = 0
+		p.burstBytes = 0
 	}
-	p.partBytes += n
+	p.burstBytes += n
 }
 
 // isEmpty reports whether the client can repeat the whole pipeline without repeating an effect.
@@ -128,8 +128,8 @@ func (c *Conn) mayCloseInOutage() bool {
 
 // closeAfterReplies closes the connection once the client has its replies. If phase is flow.InputEnded, the requests
 // that have already arrived are still answered; if phase is flow.Closing, no further request is parsed.
-func (c *Conn) closeAfterReplies(from flow.Phase) {
-	c.life.Dismiss(from)
+func (c *Conn) closeAfterReplies(phase flow.Phase) {
+	c.life.Dismiss(phase)
 	c.queueFlush()
 }
 
@@ -137,14 +137,14 @@ func (c *Conn) closeAfterReplies(from flow.Phase) {
 // libraries reconnect after a close, but may give up after an error. If the result is true, the close has begun.
 // awaitsElement is true for a blocking read or pop, such as BLPOP.
 func (c *Conn) closesInPlaceOf(e engine.Error, cmd *command, awaitsElement bool) bool {
-	isStopped := e == errBlockedAtShutdown
-	prefersClose := isStopped || awaitsElement || c.libName != ""
+	isShutdown := e == errBlockedAtShutdown
+	prefersClose := isShutdown || awaitsElement || c.libName != ""
 	// A client may resend its requests after a close. Closing therefore requires that its pipeline has had no effects,
 	// apart from an abandoned blocking call.
 	isRefused := codeOf(e) == "MASTERDOWN" && prefersClose && c.effects.isEmpty()
 	// The call itself is the only effect.
 	isAbandoned := awaitsElement && c.srv.isAbandoned(e) && c.effects.hasExactlyOne()
-	mayClose := isStopped || c.mode == Standalone && c.mayCloseInOutage()
+	mayClose := isShutdown || c.mode == Standalone && c.mayCloseInOutage()
 	// Operators and Foxtail's own client act on the errors.
 	wantsError := cmd.row != nil && cmd.row.Flags&engine.Admin != 0 || c.libName == ownLibrary
 
@@ -246,7 +246,7 @@ type disconnector struct {
 	bell    *turn.Bell
 
 	hasDisconnected bool // the clients have already been disconnected in the current outage
-	since           time.Duration
+	beganAt         time.Duration
 }
 
 const (
@@ -267,7 +267,7 @@ func (d *disconnector) begin(node Observer, why cause) {
 		return
 	}
 	d.hasDisconnected = true
-	d.since = d.now.Mono
+	d.beganAt = d.now.Mono
 
 	var conns []*Conn
 	d.clients.each(func(c *Conn) {
@@ -312,10 +312,10 @@ func isOperatorOrPeer(c *Conn) bool {
 // turn enforces the deadlines of the connections that are being closed in an outage. It fails their forwarded requests
 // after outageRemoteTimeout, and closes them after outageCloseTimeout.
 func (d *disconnector) turn(now time.Duration) turn.Wake {
-	if now < d.since+outageRemoteTimeout {
-		return turn.At(d.since + outageRemoteTimeout)
+	if now < d.beganAt+outageRemoteTimeout {
+		return turn.At(d.beganAt + outageRemoteTimeout)
 	}
-	isOver := now >= d.since+outageCloseTimeout
+	isOver := now >= d.beganAt+outageCloseTimeout
 	d.clients.each(func(c *Conn) {
 		switch {
 		case !c.life.Had(flow.Outage):
@@ -329,7 +329,7 @@ func (d *disconnector) turn(now time.Duration) turn.Wake {
 	if isOver {
 		return turn.Idle()
 	}
-	return turn.At(d.since + outageCloseTimeout)
+	return turn.At(d.beganAt + outageCloseTimeout)
 }
 
 // closeFinished closes a connection whose replies have all been sent. In an outage the client may still be sending, so

@@ -31,9 +31,9 @@ func (p *pause) end() {
 }
 
 // start begins CLIENT PAUSE or prolongs the present pause. The stricter mode stays, as in Redis.
-func (p *pause) start(d time.Duration, all bool) {
+func (p *pause) start(d time.Duration, pausesReads bool) {
 	p.gate.Set(flow.WritesPaused, true)
-	if all {
+	if pausesReads {
 		p.gate.Set(flow.AllPaused, true)
 	}
 	p.until = max(p.until, p.now.Mono+d)

@@ -303,9 +303,9 @@ func TestBalanceKeepsSlotsTogether(t *testing.T) {
 	for part := engine.PartsFrom; part < engine.Numbers; part++ {
 		dbs = append(dbs, engine.DBStats{DB: part, Bytes: 10_000 + part*37%900})
 	}
-	list := []shardView{{Shard: Shard{Number: 1, Voters: 1}, dbs: dbs, hasReplied: true}}
+	list := []shardSummary{{Shard: Shard{Number: 1, Voters: 1}, dbs: dbs, hasReplied: true}}
 	for number := uint32(2); number <= 4; number++ {
-		list = append(list, shardView{Shard: Shard{Number: number, Voters: 1}, hasReplied: true})
+		list = append(list, shardSummary{Shard: Shard{Number: number, Voters: 1}, hasReplied: true})
 	}
 	w, e := h.srv.topology.planBalance(list, false)
 	if groups := groupMoves(w.moves); e != "" || len(groups) != 3 {
@@ -315,7 +315,7 @@ func TestBalanceKeepsSlotsTogether(t *testing.T) {
 
 // FOXTAIL SHARDS shows how many keys a move has copied, and at what rate.
 func TestShardsCommandReportsMoveProgress(t *testing.T) {
-	from := &shardView{dbs: []engine.DBStats{{DB: 3, Keys: 100}}}
+	from := &shardSummary{dbs: []engine.DBStats{{DB: 3, Keys: 100}}}
 	g := groupMoves([]balance.Move{{DB: 3, From: 1, To: 2}})[0]
 	for _, test := range []struct {
 		keys int
@@ -324,8 +324,8 @@ func TestShardsCommandReportsMoveProgress(t *testing.T) {
 	}{
 		{0, 0, ""}, {7, 900, ": 7 of 100 keys copied"}, {50, 2000, ": 50 of 100 keys copied, 25 per second"},
 	} {
-		to := shardView{Shard: Shard{Number: 2}, arriving: arrivingRecord{db: 3, keys: test.keys, ageMs: test.ms}}
-		if got := g.progress(from, []shardView{*from, to}); got != test.want {
+		to := shardSummary{Shard: Shard{Number: 2}, arriving: arrivingRecord{db: 3, keys: test.keys, ageMs: test.ms}}
+		if got := g.progress(from, []shardSummary{*from, to}); got != test.want {
 			t.Errorf("%d keys in %d ms: %q, want %q", test.keys, test.ms, got, test.want)
 		}
 	}

@@ -30,9 +30,9 @@ func (p *pushes) sendsToOtherShards() bool {
 // sendToOtherShards sends a pub/sub message directly to each node of another shard that has a subscriber for the
 // channel.
 func (p *pushes) sendToOtherShards(k pubsub.Kind, channel, message []byte) {
-	for _, number := range p.peers.others.Nodes() {
+	for _, number := range p.peers.remoteNodes.Nodes() {
 		if p.sharedState.announcements[number].shard != p.topology.placement.Own &&
-			p.peers.others.Receives(number, k, channel) {
+			p.peers.remoteNodes.Receives(number, k, channel) {
 			p.peers.sendTo(number, pubsub.AppendMessage([]byte{msgVersion}, k, channel, message))
 		}
 	}
@@ -40,11 +40,11 @@ func (p *pushes) sendToOtherShards(k pubsub.Kind, channel, message []byte) {
 
 // sendLossesToOtherShards makes the nodes of other shards disconnect the subscribers that have missed a message (P4).
 func (p *pushes) sendLossesToOtherShards(l *pubsub.Losses) {
-	for _, number := range p.peers.others.Nodes() {
+	for _, number := range p.peers.remoteNodes.Nodes() {
 		if p.sharedState.announcements[number].shard == p.topology.placement.Own {
 			continue
 		}
-		for _, loss := range p.peers.others.LossesAt(number, l) {
+		for _, loss := range p.peers.remoteNodes.LossesAt(number, l) {
 			p.peers.sendTo(number, pubsub.AppendLoss([]byte{msgVersion, msgOverflow}, loss))
 		}
 	}
@@ -151,35 +151,35 @@ func (r *relaying) init(e *env, pushes *pushes, runID string, unreachable func()
 // turn sends the pub/sub messages of this event loop iteration to the other nodes, and drives the timers of the relay
 // streams.
 func (r *relaying) turn(now time.Duration) turn.Wake {
-	s := r.streams
+	streams := r.streams
 	leader, leads := r.replica.Leader()
 	// A node that is alone keeps no backlog for resending. s.Own carries the messages that this node's clients publish,
 	// and s.Shard those that the shard's log entries publish.
-	s.Alone = !r.hasPeers && leads && !r.gate.Has(flow.Loading) && !r.pushes.topology.placement.Shards
-	s.Own.Flush()
-	if !r.hasPeers && (s.Alone || r.pushes.pubsub.Clients() == 0) {
-		s.Shard.Flush()
+	streams.Alone = !r.hasPeers && leads && !r.gate.Has(flow.Loading) && !r.pushes.topology.placement.Shards
+	streams.Own.Flush()
+	if !r.hasPeers && (streams.Alone || r.pushes.pubsub.Clients() == 0) {
+		streams.Shard.Flush()
 		return turn.Idle()
 	}
 
-	if s.Node == 0 {
-		s.Node = r.replica.Status().Number
+	if streams.Node == 0 {
+		streams.Node = r.replica.Status().Number
 	}
 	isTick := now >= r.tickAt
 	wake := turn.At
 	if r.pushes.topology.placement.Shards {
-		s.SetShard(r.pushes.topology.ownShard())
+		streams.SetShard(r.pushes.topology.ownShard())
 		r.followLog(leads, isTick)
 		wake = turn.Each // a new leader announces its position at once
 	}
 
 	if r.hasNewPeer {
 		r.hasNewPeer = false
-		s.Reached()
+		streams.Reached()
 	}
 	if isTick {
 		r.tickAt = now + relay.TickPeriod
-		s.Tick()
+		streams.Tick()
 		r.watchIsolation(leader != 0)
 	}
 	return wake(r.tickAt)
@@ -191,18 +191,18 @@ func (r *relaying) followLog(leads, isTick bool) {
 	if !r.relaysLoggedMessages() {
 		return
 	}
-	s := r.shardStream()
+	stream := r.shardStream()
 	if !leads {
-		s.Follow()
-	} else if isTick || !s.Leads() {
+		stream.Follow()
+	} else if isTick || !stream.Leads() {
 		for _, g := range r.replica.Status().Groups {
 			// Group 0 holds the metadata, and the other group holds the shard's data.
 			if g.Group != 0 {
-				s.Lead(g.Term, g.LastIndex)
+				stream.Lead(g.Term, g.LastIndex)
 			}
 		}
 	}
-	s.Advance(r.engine().Applied())
+	stream.Advance(r.engine().Applied())
 }
 
 // relaysLoggedMessages reports whether messages that log entries publish reach the other shards through this shard's

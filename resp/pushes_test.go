@@ -89,8 +89,8 @@ func TestLostMessageDisconnectsSubscribersOnAnotherShard(t *testing.T) {
 	byName.do("SUBSCRIBE", "ab")
 	quiet.do("PSUBSCRIBE", "b*")
 	var lost pubsub.Losses
-	h.srv.peers.others.Lose(&lost, pubsub.Channel, []byte("ab"))
-	for _, loss := range h.srv.peers.others.LossesAt(2, &lost) {
+	h.srv.peers.remoteNodes.Lose(&lost, pubsub.Channel, []byte("ab"))
+	for _, loss := range h.srv.peers.remoteNodes.LossesAt(2, &lost) {
 		other.srv.Deliver(pubsub.AppendLoss([]byte{msgVersion, msgOverflow}, loss))
 	}
 	other.runUntilIdle(byPattern, byName, quiet)

@@ -194,9 +194,9 @@ func (b *backgroundJobs) runFirst() {
 
 func wantNoJobs(t *testing.T, h *harness) {
 	t.Helper()
-	if b := &h.srv.backgroundReads; len(b.running)+len(b.waitingScans)+b.frozenCount != 0 {
+	if b := &h.srv.backgroundReads; len(b.running)+len(b.waitingScans)+b.earlyViewCount != 0 {
 		t.Errorf("%d reads still run, %d scans wait, and %d views are frozen", len(b.running),
-			len(b.waitingScans), b.frozenCount)
+			len(b.waitingScans), b.earlyViewCount)
 	}
 }
 
@@ -224,7 +224,7 @@ func TestBackgroundReadsDoNotChangePipelineReplies(t *testing.T) {
 				add(3), "DEL k", "SET done 1", kind.read)
 			h.runUntilIdle(c)
 			other.expect(":1\r\n", "EXISTS", "done")
-			if frozen := h.srv.backgroundReads.frozenCount; frozen != 3*i {
+			if frozen := h.srv.backgroundReads.earlyViewCount; frozen != 3*i {
 				t.Errorf("%s: %d views are frozen", kind.read, frozen)
 			}
 			b.runAll(h, c)
@@ -249,8 +249,8 @@ func TestManyLongReadsHoldBackWrites(t *testing.T) {
 	}
 	c.sendLines("BLPOP none 0")
 	h.runUntilIdle(c)
-	if h.srv.backgroundReads.frozenCount != readsBeforeWriteMax {
-		t.Errorf("%d views are frozen", h.srv.backgroundReads.frozenCount)
+	if h.srv.backgroundReads.earlyViewCount != readsBeforeWriteMax {
+		t.Errorf("%d views are frozen", h.srv.backgroundReads.earlyViewCount)
 	}
 	c.Closed()
 	b.runAll(h)

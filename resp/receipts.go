@@ -34,11 +34,11 @@ type receipts struct {
 	draining  *draining
 	bell      *turn.Bell
 
-	number   uint64 // the result of ownNumber; 0 until it is needed
-	replies  []popReply
-	ready    popReport     // the reports that wait to be proposed
-	reportAt time.Duration // when the reports stop waiting for a batch; 0 if there is nothing to follow or to report
-	inFlight int           // the number of batches with reports that are neither applied nor failed
+	number          uint64 // the result of ownNumber; 0 until it is needed
+	trackedReplies  []popReply
+	readyReports    popReport     // the reports that wait to be proposed
+	reportAt        time.Duration // when the reports stop waiting for a batch; 0 if there is nothing to follow or to report
+	batchesInFlight int           // the number of batches with reports that are neither applied nor failed
 }
 
 type popID struct {
@@ -51,7 +51,7 @@ type popReply struct {
 	popID
 	conn      *Conn
 	endOffset uint64        // the value of Conn.bytesOut at which the reply is written; 0 until that is known
-	until     time.Duration // when the engine will have returned the elements anyway
+	deadline  time.Duration // when the engine will have returned the elements anyway
 
 	askedAt time.Duration // when the socket was last asked for the acknowledgement
 }
@@ -88,7 +88,9 @@ func (l *receipts) init(s *Server) {
 
 // OwesReceipts reports whether the log has yet to record if the reply of a blocking pop has reached its client. A node
 // that stops before that makes the cluster deliver the popped elements again.
-func (s *Server) OwesReceipts() bool { return s.receipts.reportAt != 0 || s.receipts.inFlight > 0 }
+func (s *Server) OwesReceipts() bool {
+	return s.receipts.reportAt != 0 || s.receipts.batchesInFlight > 0
+}
 
 // ownNumber returns the number of this node. The result is cached, because Replica.Status is expensive.
 func (l *receipts) ownNumber() uint64 {
@@ -141,7 +143,7 @@ func (l *receipts) trackReply(c *Conn, pop popID) {
 		sock.Retain()
 	}
 	until := l.now.Mono + engine.ReceiptTimeoutMs*time.Millisecond
-	l.replies = append(l.replies, popReply{popID: pop, conn: c, until: until})
+	l.trackedReplies = append(l.trackedReplies, popReply{popID: pop, conn: c, deadline: until})
 	l.wake()
 }
 
@@ -158,7 +160,7 @@ func (l *receipts) wake() {
 // has run the pop, and otherwise to the node that has.
 func (l *receipts) report(pop popID, isSent bool) {
 	if pop.node == 0 || pop.node == l.ownNumber() {
-		l.ready.add(pop.id, isSent)
+		l.readyReports.add(pop.id, isSent)
 		l.wake()
 		return
 	}
@@ -188,8 +190,8 @@ func (l *receipts) receive(body []byte) error {
 // flushed, and proposes the reports that no batch of client writes has taken along by l.reportAt.
 func (l *receipts) turn(now time.Duration) turn.Wake {
 	wake := turn.Idle()
-	for i := range l.replies {
-		if r := &l.replies[i]; r.endOffset == 0 && !l.locateReplyEnd(r) {
+	for i := range l.trackedReplies {
+		if r := &l.trackedReplies[i]; r.endOffset == 0 && !l.locateReplyEnd(r) {
 			// The end of this reply is not known yet. Look again in the next iteration, without waking the loop for it.
 			wake = turn.Each(turn.Never)
 		}
@@ -197,7 +199,7 @@ func (l *receipts) turn(now time.Duration) turn.Wake {
 
 	if l.reportAt != 0 && now >= l.reportAt {
 		l.collectReports()
-		if !l.ready.isEmpty() && l.writes.mayProposeInternal() {
+		if !l.readyReports.isEmpty() && l.writes.mayProposeInternal() {
 			// That batch is proposed even while writes are held or the disk is full.
 			l.addTo(l.writes.cancellationBatch())
 		}
@@ -230,8 +232,8 @@ func (l *receipts) locateReplyEnd(r *popReply) bool {
 // collectReports reports as sent the replies of pops that have reached their clients, and as unsent those that will
 // never leave this process. The other replies stay tracked until their deadline.
 func (l *receipts) collectReports() {
-	pending := l.replies[:0]
-	for _, r := range l.replies {
+	pending := l.trackedReplies[:0]
+	for _, r := range l.trackedReplies {
 		// A reply that is still undecided at its deadline needs no report, because the engine then puts the popped
 		// elements back anyway.
 		isWritten := r.endOffset != 0 && r.conn.bytesOut >= r.endOffset && isFlushed(r.conn.sock)
@@ -240,15 +242,15 @@ func (l *receipts) collectReports() {
 			l.report(r.popID, true)
 		case !isWritten && r.conn.life.Is(flow.Closed):
 			l.report(r.popID, false)
-		case l.now.Mono < r.until:
+		case l.now.Mono < r.deadline:
 			pending = append(pending, r)
 			continue
 		}
 		l.releaseSocket(r.conn)
 	}
 
-	clear(l.replies[len(pending):])
-	l.replies = pending
+	clear(l.trackedReplies[len(pending):])
+	l.trackedReplies = pending
 }
 
 // pollAcknowledgement reports whether the client's machine is known to have the whole reply. REQUIRES: the operating
@@ -287,12 +289,12 @@ func (l *receipts) releaseSocket(c *Conn) {
 // retainsClosed reports whether at least n closed connections wait for the TCP acknowledgement of a pop's reply. They
 // still have their descriptors, and therefore count toward maxclients.
 func (l *receipts) retainsClosed(n int) bool {
-	if len(l.replies) < n {
+	if len(l.trackedReplies) < n {
 		return false
 	}
 
 	closed := map[*Conn]bool{}
-	for _, r := range l.replies {
+	for _, r := range l.trackedReplies {
 		if r.conn.life.Is(flow.Closed) {
 			closed[r.conn] = true
 		}
@@ -311,9 +313,9 @@ func isFlushed(sock Socket) bool {
 // left.
 func (l *receipts) reschedule() {
 	switch {
-	case len(l.replies) > 0:
+	case len(l.trackedReplies) > 0:
 		l.reportAt = l.now.Mono + receiptDelay
-	case !l.ready.isEmpty():
+	case !l.readyReports.isEmpty():
 		l.reportAt = l.writes.retryAt
 	default:
 		l.reportAt = 0
@@ -323,7 +325,7 @@ func (l *receipts) reschedule() {
 // addReadyTo adds any reports on the delivery of popped elements to a batch that is about to be proposed.
 func (l *receipts) addReadyTo(b *Batch) {
 	l.collectReports()
-	if !l.ready.isEmpty() {
+	if !l.readyReports.isEmpty() {
 		l.addTo(b)
 		l.reschedule()
 	}
@@ -332,16 +334,16 @@ func (l *receipts) addReadyTo(b *Batch) {
 // addTo moves the ready reports on the delivery of popped elements into a batch. They are proposed again if the batch
 // fails, except during a shutdown, which does not wait for a quorum.
 func (l *receipts) addTo(b *Batch) {
-	report := l.ready
-	l.ready = popReport{}
+	report := l.readyReports
+	l.readyReports = popReport{}
 	b.enc.Receipts(report.sent, report.unsent)
 	b.registerOp(nil, b.srv.writes.internalCommand, -1)
-	l.inFlight++
+	l.batchesInFlight++
 	b.whenDone = append(b.whenDone, func(failed bool) {
-		l.inFlight--
+		l.batchesInFlight--
 		if failed && !l.draining.isActive {
-			l.ready.sent = append(l.ready.sent, report.sent...)
-			l.ready.unsent = append(l.ready.unsent, report.unsent...)
+			l.readyReports.sent = append(l.readyReports.sent, report.sent...)
+			l.readyReports.unsent = append(l.readyReports.unsent, report.unsent...)
 			l.wake()
 		}
 	})

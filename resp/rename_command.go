@@ -56,8 +56,8 @@ func (r *renameTable) apply(args [][]byte) bool {
 	return c == nil || c.real != nil
 }
 
-// removes reports whether rename-command has disabled the command without giving it a new name.
-func (r *renameTable) removes(name string) bool {
+// isDisabled reports whether rename-command has disabled the command without giving it a new name.
+func (r *renameTable) isDisabled(name string) bool {
 	c := r.names.Find([]byte(name))
 	return c != nil && c.removed
 }

@@ -37,9 +37,9 @@ func (r *replicaVersion) noteValkey(release string) {
 	r.isValkey, r.valkeyRelease = true, 100*major+minor
 }
 
-// bounds returns the lowest and the highest RDB version that the replica may have. Redis does not announce its
+// versionRange returns the lowest and the highest RDB version that the replica may have. Redis does not announce its
 // version, so the range is inferred from the handshake and from repl-redis-version.
-func (r *replicaVersion) bounds(e *engine.Engine) (least, most uint16) {
+func (r *replicaVersion) versionRange(e *engine.Engine) (least, most uint16) {
 	settings, _ := e.Settings()
 	switch declared := engine.DeclaredRedis(settings); {
 	case r.storesFile:
@@ -70,7 +70,7 @@ func (r *replicaVersion) stopReason(e *engine.Engine, offset int64) string {
 	if needed == engine.Redis70 {
 		return ""
 	}
-	if least, _ := r.bounds(e); needed <= least {
+	if least, _ := r.versionRange(e); needed <= least {
 		return ""
 	}
 	return fmt.Sprintf("the next write needs Redis %s, and this replica is not known to be that new, so it needs a "+
@@ -78,10 +78,10 @@ func (r *replicaVersion) stopReason(e *engine.Engine, offset int64) string {
 		engine.RedisName(needed))
 }
 
-// target returns the RDB format options for the replica's full synchronization. id and offset are the replication ID
+// rdbTarget returns the RDB format options for the replica's full synchronization. id and offset are the replication ID
 // and offset from which the replica asked to resume.
-func (r *replicaVersion) target(e *engine.Engine, id string, offset int64) value.RDBTarget {
-	least, most := r.bounds(e)
+func (r *replicaVersion) rdbTarget(e *engine.Engine, id string, offset int64) value.RDBTarget {
+	least, most := r.versionRange(e)
 	// Before88 selects the encoding for readers that are older than Redis 8.8 or Valkey 9.1 (release 901).
 	t := value.RDBTarget{Valkey: r.isValkey, Before88: most < engine.Redis88}
 	if r.isValkey && !r.storesFile {

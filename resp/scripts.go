@@ -74,7 +74,7 @@ const (
 // noteReceivers records in b how many subscribers a message to each key and argument of the given scripts would reach.
 // The scripts, which form the next operation, get these numbers from PUBLISH. Other commands among steps are ignored.
 func (s *Server) noteReceivers(b *Batch, steps ...queuedCommand) {
-	survey, hasTopics := pubsub.NewSurvey(&s.pushes.pubsub, &s.peers.others)
+	survey, hasTopics := pubsub.NewSurvey(&s.pushes.pubsub, &s.peers.remoteNodes)
 	if !hasTopics || s.engine().Level() < engine.ReceiversLevel {
 		return
 	}

@@ -113,12 +113,12 @@ func (n *sentinel) sample(now time.Duration) {
 }
 
 // instancesOf returns the data ports of the available nodes, and their Sentinel ports except that of this node.
-func instancesOf(nodes []MemberStatus, own uint64) (list []instance) {
+func instancesOf(nodes []MemberStatus, ownNumber uint64) (list []instance) {
 	for _, m := range nodes {
 		if m.isAvailable() {
 			list = append(list, instance{endpoint: endpoint{m.Host, m.Port}})
 		}
-		if m.Number != own && m.SentinelPort != 0 {
+		if m.Number != ownNumber && m.SentinelPort != 0 {
 			list = append(list, instance{endpoint{m.Host, m.SentinelPort}, m.ID})
 		}
 	}

@@ -33,16 +33,16 @@ func (w indexWait) next(p *Progress, isBuilt bool) indexWait {
 
 // lacksIndexes reports whether the node is available, and has not built its search indexes since its start.
 func (v *serving) lacksIndexes() bool {
-	if v.indexes == indexWaitOver || v.observer == nil || !v.isAvailable() {
+	if v.indexWait == indexWaitOver || v.observer == nil || !v.isAvailable() {
 		return false
 	}
 
-	v.indexes = v.indexes.next(&v.progress, v.engine().Builds.KeysLeft() == 0)
-	return v.indexes != indexWaitOver
+	v.indexWait = v.indexWait.next(&v.progress, v.engine().Builds.KeysLeft() == 0)
+	return v.indexWait != indexWaitOver
 }
 
 // awaitsIndexes reports whether the node fails its health checks only because it lacks its search indexes.
-func (v *serving) awaitsIndexes() bool { return v.lacksIndexes() && v.indexes == indexWaitActive }
+func (v *serving) awaitsIndexes() bool { return v.lacksIndexes() && v.indexWait == indexWaitActive }
 
 // LacksIndexes reports whether the node serves keys, but should leave the leadership to a node that has built its
 // search indexes.

@@ -23,7 +23,7 @@ func scriptToLoad(cmd *command, args [][]byte) string {
 // that has been down since this node started counts as having the older scripts, and fetches any missing script on its
 // return.
 func (h *sharedState) isRepeatedScriptLoad(change *sharedChange) bool {
-	version, isLoaded := h.engine().LoadedScript(change.script)
+	version, isLoaded := h.engine().LoadedScript(change.scriptSHA)
 	if !isLoaded || version > change.previousVersion {
 		return false
 	}

@@ -368,7 +368,7 @@ func TestShutdownClosesCallsWithoutTimeoutWhereSafe(t *testing.T) {
 		{"PING", "EXISTS q;BRPOP q 0;PING", ":0\r\n"},
 		{"PING", "BRPOP q 60", "*-1\r\n"},
 		{"PING", "INCR n;BRPOP q 0", ":1\r\n*-1\r\n"},
-		{"SET result " + strings.Repeat("x", pipelinePartMin), "BRPOP q 0", "*-1\r\n"},
+		{"SET result " + strings.Repeat("x", pipelineBurstMin), "BRPOP q 0", "*-1\r\n"},
 		{"WATCH k", "BRPOP q 0", "*-1\r\n"},
 		{"CLIENT SETINFO LIB-NAME " + ownLibrary, "BRPOP q 0", refusal},
 	}

@@ -28,12 +28,12 @@ type nodeStart struct {
 	bell       *turn.Bell
 
 	file         startup.File  // the configuration with which the node was started
-	lastRead     startup.File  // the configuration as currentDifferences has last read it
-	lastEdit     time.Time     // the modification time of the configuration file at that moment
+	lastReadFile startup.File  // the configuration as currentDifferences has last read it
+	fileModTime  time.Time     // the modification time of the configuration file at that moment
 	notes        startup.Notes // the cluster's notes, as of the last applied change of settings
 	record       startup.Record
-	saved        string            // the text of the record on disk
-	save         func(text string) // keeps the record for the next start; nil until SetStart
+	savedRecord  string            // the text of the record on disk
+	saveRecord   func(text string) // keeps the record for the next start; nil until SetStart
 	isFirstStart bool              // the data directory was empty
 
 	// proposedLevel is the feature level at which the node's lines were proposed, or 0. A node proposes its lines again
@@ -73,7 +73,7 @@ func (p *nodeStart) init(e *env, authorizer *authorizer, topology *topology, wri
 // directive.
 func (p *nodeStart) setFile() {
 	p.file = startup.NewFile(p.cfg, p.loading.fileUsers)
-	p.lastRead = p.file
+	p.lastReadFile = p.file
 	p.warnOfUsersFile()
 }
 
@@ -91,12 +91,12 @@ func (p *nodeStart) onSettings(settings map[string]string) {
 //
 // lastRecord is the text most recently passed to save. It is empty at the first start, and "restored" at the first
 // start of a restored directory.
-func (s *Server) SetStart(last string, save func(given string)) {
+func (s *Server) SetStart(lastRecord string, save func(given string)) {
 	start := &s.startup
-	start.record = startup.Parse(last, start.file)
-	start.saved = last
-	start.save = save
-	start.isFirstStart = last == ""
+	start.record = startup.Parse(lastRecord, start.file)
+	start.savedRecord = lastRecord
+	start.saveRecord = save
+	start.isFirstStart = lastRecord == ""
 	start.proposedLevel = 0
 	start.isPasswordPending = true
 	start.wake()
@@ -144,7 +144,7 @@ func (p *nodeStart) importsUsers() bool { return !p.record.HasLines() && !p.isJo
 // requirepass and users are applied, because connection pools reconnect at once and would get sessions with the old
 // passwords. In a larger cluster those are valid at the other nodes until then, so nothing is gained by waiting.
 func (p *nodeStart) delaysServing() bool {
-	was := p.isDelayingStart
+	wasDelaying := p.isDelayingStart
 	p.isDelayingStart = false
 	if p.isPasswordPending {
 		node := p.describeNode()
@@ -153,7 +153,7 @@ func (p *nodeStart) delaysServing() bool {
 		p.isDelayingStart = node.IsAlone && (p.hasUserChanges() || isUnconditional)
 	}
 
-	if p.isDelayingStart && !was {
+	if p.isDelayingStart && !wasDelaying {
 		p.wake()
 	}
 	return p.isDelayingStart
@@ -169,7 +169,7 @@ func (p *nodeStart) hasUserChanges() bool {
 // once the node knows the current settings, users and members.
 func (p *nodeStart) turn(now time.Duration) turn.Wake {
 	switch {
-	case p.save == nil || p.isInFlight:
+	case p.saveRecord == nil || p.isInFlight:
 		return turn.Idle()
 	case p.isDelayingStart:
 		// A loading node makes no linearizable read, but a sole member that leads has applied the whole log.
@@ -319,9 +319,9 @@ func (p *nodeStart) rewriteFile() error {
 // unchanged record is not written.
 func (p *nodeStart) persistRecord() {
 	p.record.BeginHistory(p.describeNode(), p.engine())
-	if text := p.record.String(); text != p.saved {
-		p.saved = text
-		p.save(text)
+	if text := p.record.String(); text != p.savedRecord {
+		p.savedRecord = text
+		p.saveRecord(text)
 	}
 }
 
@@ -330,9 +330,9 @@ type memberSurvey struct {
 	queries   *peerQueries
 	ownStatus func() []string // Server.NodeStatus
 
-	result *startup.Survey // result is nil unless a survey has ended, and the node has yet to act on it.
-	askAt  time.Duration   // the earliest time of the next survey
-	pause  time.Duration   // the time between two surveys, which doubles while a member is down
+	result  *startup.Survey // result is nil unless a survey has ended, and the node has yet to act on it.
+	askAt   time.Duration   // the earliest time of the next survey
+	backoff time.Duration   // the time between two surveys, which doubles while a member is down
 	// isSettled is true once a complete survey has left nothing to do.
 	isSettled bool
 	// isLimitConfirmed is true if a survey has shown that an upgraded node may evict by its own maxmemory and policy.
@@ -348,7 +348,7 @@ const (
 // upgraded cluster has heard all members (notes.IsOpen), some members may have other values, and the cluster must not
 // lose keys only because this node has become the leader.
 func (p *nodeStart) withholdsEviction() bool {
-	if !p.notes.IsOpen || p.save == nil || p.survey.isLimitConfirmed || p.lim.eviction.By == engine.EvictNone {
+	if !p.notes.IsOpen || p.saveRecord == nil || p.survey.isLimitConfirmed || p.lim.eviction.By == engine.EvictNone {
 		return false
 	}
 	settings, _ := p.engine().Settings()
@@ -377,8 +377,8 @@ func (p *nodeStart) continueSurvey(now time.Duration) bool {
 	}
 
 	if s.result == nil && now >= s.askAt {
-		s.pause = min(max(2*s.pause, startPoll), surveyPauseMax)
-		s.askAt = now + s.pause
+		s.backoff = min(max(2*s.backoff, startPoll), surveyPauseMax)
+		s.askAt = now + s.backoff
 		p.askMembers()
 	}
 	if s.result == nil {
@@ -408,7 +408,7 @@ func (p *nodeStart) continueSurvey(now time.Duration) bool {
 // takes no other step until the replies are stored in p.survey.result.
 func (p *nodeStart) askMembers() {
 	s := &p.survey
-	end := func(replies [][]string) {
+	storeResult := func(replies [][]string) {
 		status := p.replica.Status()
 		shardOf := map[string]uint32{status.NodeID: p.topology.ownShard()}
 		for _, m := range p.members(&status) {
@@ -427,13 +427,13 @@ func (p *nodeStart) askMembers() {
 
 	p.isInFlight = true
 	q := &peerQuery{messageTimeout: surveyTimeout, onReplies: func(_ engine.Reply, replies [][]string) {
-		end(replies)
+		storeResult(replies)
 		p.wake()
 	}}
-	q.send(s.queries, p.peers.others.Nodes(), [][]byte{[]byte("RAFT"), []byte("STATUS")}, surveyTimeout)
+	q.send(s.queries, p.peers.remoteNodes.Nodes(), [][]byte{[]byte("RAFT"), []byte("STATUS")}, surveyTimeout)
 	if !q.await(s.queries) {
 		// There is no other node to wait for.
-		end(nil)
+		storeResult(nil)
 	}
 }
 
@@ -441,8 +441,8 @@ func (p *nodeStart) askMembers() {
 // the value in force. An absent line stands for its default. Secrets are hidden.
 func (p *nodeStart) differences(f startup.File) (list [][3]string) {
 	settings, _ := p.engine().Settings()
-	own := f.Directives()
-	for _, name := range slices.Sorted(maps.Keys(own)) {
+	configured := f.Directives()
+	for _, name := range slices.Sorted(maps.Keys(configured)) {
 		inForce, isShared := p.notes.Value(settings, name)
 		// Without a cluster-wide value, the node uses its own, except for a memory limit by which it must not evict
 		// yet.
@@ -450,13 +450,13 @@ func (p *nodeStart) differences(f startup.File) (list [][3]string) {
 			inForce = p.cfg.Str(name)
 		}
 		switch {
-		case own[name] == inForce:
+		case configured[name] == inForce:
 			// This case and the next one are not reported as differences.
-		case own[name] == "" && p.isForMigration(name):
+		case configured[name] == "" && p.isForMigration(name):
 		case config.IsSecret(name):
-			list = append(list, [3]string{name, hideSecret(own[name]), hideSecret(inForce)})
+			list = append(list, [3]string{name, hideSecret(configured[name]), hideSecret(inForce)})
 		default:
-			list = append(list, [3]string{name, own[name], inForce})
+			list = append(list, [3]string{name, configured[name], inForce})
 		}
 	}
 	return list
@@ -511,22 +511,22 @@ func (p *nodeStart) currentDifferences() [][3]string {
 		// The startup has not proposed this node's configuration yet.
 		return nil
 	}
-	list := p.differences(p.lastRead)
+	list := p.differences(p.lastReadFile)
 	if p.cfg.File() == "" {
 		return list
 	}
 
 	info, err := os.Stat(p.cfg.File())
-	mayBeOutdated := err == nil && (list != nil || !info.ModTime().Equal(p.lastEdit))
+	mayBeOutdated := err == nil && (list != nil || !info.ModTime().Equal(p.fileModTime))
 	if !mayBeOutdated {
 		return list
 	}
 
-	p.lastEdit = info.ModTime()
+	p.fileModTime = info.ModTime()
 	if cfg, err := p.cfg.LoadAgain(); err == nil {
-		p.lastRead = startup.NewFile(cfg, nil)
+		p.lastReadFile = startup.NewFile(cfg, nil)
 	}
-	return p.differences(p.lastRead)
+	return p.differences(p.lastReadFile)
 }
 
 // recountPause limits how often INFO reads the files, because the event loop waits meanwhile.

@@ -157,8 +157,8 @@ func (l *topology) withAdmitted(g *GroupStatus) *GroupStatus {
 //	message = node 8 | text
 type launches struct {
 	*env
-	own    string            // ownLaunch describes how this node was started (Options.Launch).
-	others map[uint64]string // launchByNode describes how the other nodes were started, by node number.
+	ownLaunch    string            // ownLaunch describes how this node was started (Options.Launch).
+	launchByNode map[uint64]string // launchByNode describes how the other nodes were started, by node number.
 }
 
 const (
@@ -170,7 +170,7 @@ const (
 )
 
 func (l *launches) init(e *env, own string) {
-	*l = launches{env: e, own: own, others: map[uint64]string{}}
+	*l = launches{env: e, ownLaunch: own, launchByNode: map[uint64]string{}}
 	e.peers.onMessage(msgLaunch, l.onMessage)
 	if own != "" && len(own) <= launchMax {
 		e.peers.onReached(l.broadcast)
@@ -180,7 +180,7 @@ func (l *launches) init(e *env, own string) {
 // broadcast tells the other nodes how this node was started, so that they can show the command that restarts it.
 func (l *launches) broadcast() {
 	b := binary.LittleEndian.AppendUint64([]byte{msgVersion, msgLaunch}, l.replica.Status().Number)
-	l.peers.broadcast(append(b, l.own...))
+	l.peers.broadcast(append(b, l.ownLaunch...))
 }
 
 // onMessage records how another node was started. body is the 8-byte node number, followed by the description.
@@ -188,18 +188,18 @@ func (l *launches) onMessage(body []byte) error {
 	if len(body) < 8 || len(body) > 8+launchMax {
 		return errTruncated
 	}
-	l.others[binary.LittleEndian.Uint64(body)] = string(body[8:])
+	l.launchByNode[binary.LittleEndian.Uint64(body)] = string(body[8:])
 	return nil
 }
 
 // fields returns the RAFT STATUS fields, as alternating names and values, that say how this node and the unreachable
 // members were started.
 func (l *launches) fields(members []MemberStatus) (texts []string) {
-	if l.own != "" {
-		texts = append(texts, "launch", l.own)
+	if l.ownLaunch != "" {
+		texts = append(texts, "launch", l.ownLaunch)
 	}
 	for _, m := range members {
-		if text := l.others[m.Number]; text != "" && !m.Active {
+		if text := l.launchByNode[m.Number]; text != "" && !m.Active {
 			texts = append(texts, peerLaunchPrefix+m.ID, text)
 		}
 	}

@@ -207,25 +207,25 @@ func TestWaitTimeIncludesCommitAndClientPause(t *testing.T) {
 		t.Fatal(err)
 	}
 	h.turn(c)
-	if w := &h.srv.meter.waits; w.Total != 2 || w.Sum != 80*time.Millisecond {
+	if w := &h.srv.meter.replyLatencies; w.Total != 2 || w.Sum != 80*time.Millisecond {
 		t.Errorf("%d replies in %v", w.Total, w.Sum)
 	}
 	h.rep.completesAtOnce = true
 	d := h.dial()
 	d.do("CLIENT", "PAUSE", "50")
-	before := h.srv.meter.waits
+	before := h.srv.meter.replyLatencies
 	c.send("SET", "k", "v")
 	h.turn(c)
 	h.now.Mono += 60 * time.Millisecond
 	h.runUntilIdle(c)
-	if w := &h.srv.meter.waits; w.Total != before.Total+1 || w.Sum-before.Sum != 60*time.Millisecond {
+	if w := &h.srv.meter.replyLatencies; w.Total != before.Total+1 || w.Sum-before.Sum != 60*time.Millisecond {
 		t.Errorf("%d replies in %v", w.Total-before.Total, w.Sum-before.Sum)
 	}
 	own := h.dial()
 	own.ServePage()
 	own.do("PING")
 	d.do("BLPOP", "none", "0")
-	if total := h.srv.meter.waits.Total; total != before.Total+1 {
+	if total := h.srv.meter.replyLatencies.Total; total != before.Total+1 {
 		t.Errorf("a blocked client, or the node's own page, was counted: %d", total)
 	}
 }

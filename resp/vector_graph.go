@@ -33,15 +33,15 @@ type graphBuilder struct {
 }
 
 const (
-	// linkEditsMax is the maximum number of proposals of graph edits in flight. It also bounds the work that they add
+	// graphEditsInFlightMax is the maximum number of proposals of graph edits in flight. It also bounds the work that they add
 	// to one event loop iteration.
-	linkEditsMax = 4
-	// linkStepsBeforeYield is the number of steps after which a graph-building job yields to another vector set that
+	graphEditsInFlightMax = 4
+	// graphStepsBeforeYield is the number of steps after which a graph-building job yields to another vector set that
 	// needs work.
-	linkStepsBeforeYield = 64
-	// linkPause is the pause after a graph-building job that failed or found little to do. The pause lets the graph
+	graphStepsBeforeYield = 64
+	// graphJobPause is the pause after a graph-building job that failed or found little to do. The pause lets the graph
 	// edits for several single writes share one log entry.
-	linkPause = 20 * time.Millisecond
+	graphJobPause = 20 * time.Millisecond
 )
 
 func (l *graphBuilder) init(e *env, writes *writes, reads *backgroundReads, draining *draining) {
@@ -70,7 +70,7 @@ func (l *graphBuilder) hasStep() bool {
 		l.isEnding = l.isEnding || l.hasFailed || !l.mayWork() || !e.Links.IsWanted(l.job)
 		// A job that is ending takes no more steps, but stays until all its proposed edits have their outcomes.
 		if !l.isEnding || l.editsInFlight > 0 {
-			return !l.isEnding && l.editsInFlight < linkEditsMax
+			return !l.isEnding && l.editsInFlight < graphEditsInFlightMax
 		}
 		l.end()
 	}
@@ -90,10 +90,10 @@ func (l *graphBuilder) mayWork() bool {
 }
 
 // end finishes the current graph-building job. If the job has failed or had little to do, the next job starts only
-// after linkPause.
+// after graphJobPause.
 func (l *graphBuilder) end() {
 	if l.hasFailed || l.steps <= 1 {
-		l.pausedUntil = l.now.Mono + linkPause
+		l.pausedUntil = l.now.Mono + graphJobPause
 		l.bell.Ring()
 	}
 	l.job = nil
@@ -105,7 +105,7 @@ func (l *graphBuilder) end() {
 // step computes the job's next batch of graph edits in the background, and then proposes the batch.
 func (l *graphBuilder) step() {
 	// A job regularly gives way if other vector sets are waiting for their graph edits.
-	if l.steps > 0 && l.steps%linkStepsBeforeYield == 0 && l.engine().Links.HasRivals(l.job) {
+	if l.steps > 0 && l.steps%graphStepsBeforeYield == 0 && l.engine().Links.HasRivals(l.job) {
 		l.isEnding = true
 		return
 	}

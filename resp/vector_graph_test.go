@@ -70,7 +70,7 @@ func (l *graphHarness) finish() {
 func TestGraphBuilderContinuesWhileEditsAreInFlight(t *testing.T) {
 	l := newGraphHarness(t, 20, "v")
 	l.rep.completesAtOnce = false
-	for range linkEditsMax {
+	for range graphEditsInFlightMax {
 		l.wantSteps(1, "no edits are applied")
 		l.step()
 		l.turn()
@@ -95,7 +95,7 @@ func TestGraphBuilderPausesAfterARefusal(t *testing.T) {
 	l.rep.failOldest(Refusal("NOSPACE the disk is full"))
 	l.step()
 	for range 3 {
-		l.now.Mono += 2 * linkPause
+		l.now.Mono += 2 * graphJobPause
 		l.turn()
 		l.wantSteps(0, "after a refusal")
 	}
@@ -147,13 +147,13 @@ func TestGraphBuilderRestartsAfterFormerLeaderEdits(t *testing.T) {
 }
 
 func TestGraphBuilderIsFairToVectorSets(t *testing.T) {
-	l := newGraphHarness(t, 2*linkStepsBeforeYield, "v", "w")
-	for range linkStepsBeforeYield + 4 {
+	l := newGraphHarness(t, 2*graphStepsBeforeYield, "v", "w")
+	for range graphStepsBeforeYield + 4 {
 		l.step()
 		l.runUntilIdle()
 	}
 	for _, key := range []string{"v", "w"} {
-		if info := l.c.do("VINFO", key); strings.HasSuffix(info, fmt.Sprintf(":%d\r\n", 2*linkStepsBeforeYield)) {
+		if info := l.c.do("VINFO", key); strings.HasSuffix(info, fmt.Sprintf(":%d\r\n", 2*graphStepsBeforeYield)) {
 			t.Errorf("%s has had no turn: %q", key, info)
 		}
 	}

@@ -15,10 +15,10 @@ import (
 // exceed the budget.
 
 const (
-	// viewRoomUnlimited is the budget without maxmemory, unless half of the data is more.
-	viewRoomUnlimited = 512 << 20
-	// viewRoomMin is left for views even if replies have taken all free memory.
-	viewRoomMin = 16 << 20
+	// viewBudgetWithoutLimit is the budget without maxmemory, unless half of the data is more.
+	viewBudgetWithoutLimit = 512 << 20
+	// viewBudgetMin is left for views even if replies have taken all free memory.
+	viewBudgetMin = 16 << 20
 
 	// A view is blamed for a full heap if the heap has grown by viewGrowthMin, and the view is older than
 	// viewGracePeriod.
@@ -28,22 +28,22 @@ const (
 
 // viewMemory describes the memory of a node at one moment, in bytes.
 type viewMemory struct {
-	now     time.Duration
-	engine  *engine.Engine
-	data    int // the accounted memory
-	replies int
-	heap    int // the live heap at the last collection, or 0 if the heap is not measured
+	measuredAt time.Duration
+	engine     *engine.Engine
+	dataBytes  int // the accounted memory
+	replyBytes int
+	heapBytes  int // the live heap at the last collection, or 0 if the heap is not measured
 
 	// The other fields apply only if the node has a memory limit.
 	isLimited  bool
-	free       int // the resident memory that the data leaves for replies and views
+	freeBytes  int // the resident memory that the data leaves for replies and views
 	isHeapFull bool
 }
 
 // unexplained returns the bytes of the live heap that are neither data nor replies, and that frozen views of the state
 // may therefore retain. The result is never negative: a smaller heap was measured before the data grew, and a view must
 // not be blamed when the next garbage collection catches up.
-func (m *viewMemory) unexplained() int { return max(m.heap-m.data-m.replies, 0) }
+func (m *viewMemory) unexplained() int { return max(m.heapBytes-m.dataBytes-m.replyBytes, 0) }
 
 // viewBudget knows the holders of views.
 type viewBudget struct {
@@ -96,32 +96,32 @@ func (b *viewBudget) enforce() (isSettled bool) {
 
 // viewsExceedBudget reports whether the open views retain too much memory. atOldestView was measured when the oldest of
 // those views was taken.
-func viewsExceedBudget(began, now viewMemory) bool {
+func viewsExceedBudget(atOldestView, now viewMemory) bool {
 	// A view is a frozen state, which keeps overwritten data alive. The engine knows some of these bytes for certain,
 	// and has only an upper bound (Possible) for the rest.
 	retained := now.engine.Retained(nil)
-	growth := 0
-	if now.engine != began.engine { // A snapshot has replaced the state, so the view shares nothing with it.
-		retained.Certain += began.data
+	heapGrowth := 0
+	if now.engine != atOldestView.engine { // A snapshot has replaced the state, so the view shares nothing with it.
+		retained.Certain += atOldestView.dataBytes
 	}
 	// heapBytes is 0 if it is not measured. The unexplained part is the heap beyond the data and the replies.
-	if now.heap > 0 {
-		growth = now.unexplained() - began.unexplained()
+	if now.heapBytes > 0 {
+		heapGrowth = now.unexplained() - atOldestView.unexplained()
 	}
 
-	room := max(now.free-now.replies, viewRoomMin)
+	budget := max(now.freeBytes-now.replyBytes, viewBudgetMin)
 	isHeapFull := now.isHeapFull
 	if !now.isLimited {
-		room = max(viewRoomUnlimited, began.data/2) + max(began.data-now.data, 0)
-		isHeapFull = growth > room+now.data
+		budget = max(viewBudgetWithoutLimit, atOldestView.dataBytes/2) + max(atOldestView.dataBytes-now.dataBytes, 0)
+		isHeapFull = heapGrowth > budget+now.dataBytes
 	}
 
 	// The engine cannot tell how much of a large collection was copied, so the growth of the heap decides that.
-	if retained.Certain+min(retained.Possible, max(growth-retained.Certain, 0)) > room {
+	if retained.Certain+min(retained.Possible, max(heapGrowth-retained.Certain, 0)) > budget {
 		return true
 	}
 	// Old versions of indexes and the working memory of suspended reads show only in the heap.
-	return isHeapFull && growth > viewGrowthMin && now.now-began.now > viewGracePeriod
+	return isHeapFull && heapGrowth > viewGrowthMin && now.measuredAt-atOldestView.measuredAt > viewGracePeriod
 }
 
 // ViewKeeper is an optional interface of a Replica. An open snapshot keeps overwritten values in memory, and a

@@ -49,7 +49,7 @@ type claim struct {
 	failures  int
 	failedAt  time.Duration
 	timeout   time.Duration // how long other nodes wait for the contender's next attempt
-	until     time.Duration
+	expiresAt time.Duration
 }
 
 const (
@@ -134,7 +134,7 @@ func (n *contention) noteCommit(key uint64, by contender) {
 		return
 	}
 
-	wasFirst := n.claimant(claims) == &claims[i]
+	hadPriority := n.claimant(claims) == &claims[i]
 	if claims = slices.Delete(claims, i, i+1); len(claims) == 0 {
 		delete(n.claimsByKey, key)
 		return
@@ -143,8 +143,8 @@ func (n *contention) noteCommit(key uint64, by contender) {
 
 	for j := range claims {
 		// The other claimants had to wait for this commit, so the claims with a recent failure restart their timeouts.
-		if c := &claims[j]; wasFirst && n.now.Mono-c.failedAt < 3*c.timeout {
-			c.until = n.now.Mono + c.timeout
+		if c := &claims[j]; hadPriority && n.now.Mono-c.failedAt < 3*c.timeout {
+			c.expiresAt = n.now.Mono + c.timeout
 		}
 	}
 }
@@ -160,22 +160,22 @@ func (n *contention) noteFailure(key uint64, by contender) {
 	}
 	claims = slices.DeleteFunc(claims, isOld)
 
-	first := claim{contender: by, failures: 1, failedAt: now}
-	trip := n.roundTrip()
-	timeoutMax := min(claimRoundTrips*trip+claimSlack, claimTimeMax)
+	newClaim := claim{contender: by, failures: 1, failedAt: now}
+	roundTrip := n.roundTrip()
+	timeoutMax := min(claimRoundTrips*roundTrip+claimSlack, claimTimeMax)
 	switch i := slices.IndexFunc(claims, func(c claim) bool { return c.contender == by }); {
 	case i >= 0 && now-claims[i].failedAt > timeoutMax: // the claim would expire before the next attempt
-		claims[i] = first
+		claims[i] = newClaim
 	case i >= 0:
 		// The time between two failures estimates one attempt. The failures of a node's many clients come in bursts,
 		// though, so the previous timeout and attemptRoundTrips are lower bounds.
 		c := &claims[i]
-		c.timeout = min(max(c.timeout, (now-c.failedAt)*3/2, attemptRoundTrips*trip), timeoutMax)
+		c.timeout = min(max(c.timeout, (now-c.failedAt)*3/2, attemptRoundTrips*roundTrip), timeoutMax)
 		c.failures++
 		c.failedAt = now
-		c.until = now + c.timeout
+		c.expiresAt = now + c.timeout
 	case len(claims) < claimsMax:
-		claims = append(claims, first)
+		claims = append(claims, newClaim)
 	}
 	n.claimsByKey[key] = claims
 }
@@ -192,7 +192,7 @@ func (n *contention) roundTrip() time.Duration {
 // if there is none.
 func (n *contention) claimant(claims []claim) *claim {
 	for i := range claims {
-		if c := &claims[i]; c.failures >= claimFailures && n.now.Mono < c.until {
+		if c := &claims[i]; c.failures >= claimFailures && n.now.Mono < c.expiresAt {
 			return c
 		}
 	}
@@ -206,25 +206,25 @@ func (n *contention) delaysWatch(c *Conn, args [][]byte) bool {
 		return false
 	}
 
-	var other *claim
+	var rivalClaim *claim
 	own := contenderOf(n.blocked.origin, c)
 	for _, key := range args[1:min(len(args), 1+claimKeysMax)] {
 		if first := n.claimant(n.claimsByKey[watchHash(c.db, key)]); first != nil && first.contender != own {
-			other = first
+			rivalClaim = first
 		}
 	}
-	if other == nil {
+	if rivalClaim == nil {
 		return false
 	}
 
 	// The total delay of one WATCH is limited to the time for two claimants with two attempts each.
 	if c.watches.delayedUntil == 0 {
-		c.watches.delayedUntil = n.now.Mono + min(4*other.timeout, 2*claimTimeMax)
+		c.watches.delayedUntil = n.now.Mono + min(4*rivalClaim.timeout, 2*claimTimeMax)
 	}
 	if n.now.Mono >= c.watches.delayedUntil {
 		return false
 	}
-	n.retryAt = min(n.retryAt, other.until, c.watches.delayedUntil)
+	n.retryAt = min(n.retryAt, rivalClaim.expiresAt, c.watches.delayedUntil)
 	n.bell.Ring()
 	return true
 }

@@ -37,7 +37,7 @@ func (p postponedBatch) evictionCancellation() *Batch {
 // markPostponable tags the next operation in the batch with connID, which allows the engine to postpone the operation
 // until eviction has freed memory. It tags an operation that may need much memory or, to preserve the order, that
 // follows a tagged one. It reports whether it added the tag.
-func (b *Batch) markPostponable(q *queue, id uint64, row *engine.Command) bool {
+func (b *Batch) markPostponable(q *queue, connID uint64, row *engine.Command) bool {
 	// While a series of tagged writes is in flight, postponableSinceIndex is the log index that was next to be applied
 	// when the series began. The nil command makes MayPostpone add the tag unconditionally.
 	if q.postponableSinceIndex != 0 && q.Has(flow.Entry) {
@@ -46,14 +46,14 @@ func (b *Batch) markPostponable(q *queue, id uint64, row *engine.Command) bool {
 		if last := q.LastWrite(); last != nil && last.Op.batch == b {
 			since = 0
 		}
-		b.srv.memory.marks.Count()
-		return b.enc.MayPostpone(id, since, b.srv.lim.eviction, nil)
+		b.srv.memory.postponableMarks.Count()
+		return b.enc.MayPostpone(connID, since, b.srv.lim.eviction, nil)
 	}
 
 	q.postponableSinceIndex = 0
-	if b.srv.memory.marksPostponable && b.enc.MayPostpone(id, 0, b.srv.lim.eviction, row) {
+	if b.srv.memory.marksPostponable && b.enc.MayPostpone(connID, 0, b.srv.lim.eviction, row) {
 		q.postponableSinceIndex = b.srv.engine().Applied() + 1
-		b.srv.memory.marks.Count()
+		b.srv.memory.postponableMarks.Count()
 	}
 	return q.postponableSinceIndex != 0
 }
@@ -83,33 +83,33 @@ func (q *queue) closesAtOldest() bool {
 // eviction. If this node proposed the batch, postpone copies the operation into a retry batch for the operation's
 // connection. usedMax is the used memory at which the write fits, writesAhead counts the postponed writes that other
 // nodes retry first, and encode writes the operation again.
-func (w *writes) postpone(sink engine.Sink, i, usedMax int, ahead func(*engine.Engine, int64) int,
+func (w *writes) postpone(sink engine.Sink, opIndex, usedMax int, writesAhead func(*engine.Engine, int64) int,
 	encode func(*engine.BatchWriter)) {
-	w.srv.memory.marks.NotePostponed(w.now.Mono)
+	w.srv.memory.postponableMarks.NotePostponed(w.now.Mono)
 	b, isOwn := sink.(*Batch)
 	if !isOwn {
 		return
 	}
 
-	o := b.ops[i]
+	o := b.ops[opIndex]
 	q := &o.conn.queue
 	// postponedPosition caches the position of the connection's retry batch. If the position is stale, this operation
 	// is the first that the entry postpones for the connection.
 	if q.postponedPosition >= len(b.postponed) || b.postponed[q.postponedPosition].ops[0].conn != o.conn {
 		q.postponedPosition = len(b.postponed)
 		// An operation that has begun ends without a reply, like a blocked call. A skipped operation has not begun.
-		if b.currentOpPlusOne == i+1 {
+		if b.currentOpPlusOne == opIndex+1 {
 			b.opHasBlocked = true
 			b.isTimingOp = false
 		}
 		retry := &Batch{srv: w.srv, large: b.large, hasBlobs: b.large}
-		b.postponed = append(b.postponed, postponedBatch{retry, &memory.Wait{UsedMax: usedMax, Ahead: ahead}})
+		b.postponed = append(b.postponed, postponedBatch{retry, &memory.Wait{UsedMax: usedMax, Ahead: writesAhead}})
 	}
 
 	retry := b.postponed[q.postponedPosition].Batch
 	retry.encodeMemoryLimit()
-	if o.argsAt >= 0 {
-		o.argsAt = int32(retry.Size())
+	if o.argsOffset >= 0 {
+		o.argsOffset = int32(retry.Size())
 	}
 	if b.large {
 		retry.encodeLarge(b.Size(), func() { encode(&retry.enc) })
@@ -117,8 +117,8 @@ func (w *writes) postpone(sink engine.Sink, i, usedMax int, ahead func(*engine.E
 		encode(&retry.enc)
 	}
 
-	if at := slices.IndexFunc(b.sessionExecs, func(x indexedExec) bool { return x.op == i }); at >= 0 {
-		retry.sessionExecs = append(retry.sessionExecs, indexedExec{len(retry.ops), b.sessionExecs[at].exec})
+	if at := slices.IndexFunc(b.execsWithSessionCommands, func(x indexedExec) bool { return x.op == opIndex }); at >= 0 {
+		retry.execsWithSessionCommands = append(retry.execsWithSessionCommands, indexedExec{len(retry.ops), b.execsWithSessionCommands[at].exec})
 	}
 	retry.ops = append(retry.ops, o)
 }
@@ -158,7 +158,7 @@ func (w *writes) retryPostponed(now time.Duration) turn.Wake {
 		return turn.Idle()
 	}
 
-	isRoomTaken := w.isRetryingPostponed
+	isEarlierWriteAhead := w.isRetryingPostponed
 	var due []*Batch
 	w.postponed = slices.DeleteFunc(w.postponed, func(p postponedBatch) bool {
 		c := p.ops[0].conn
@@ -177,8 +177,8 @@ func (w *writes) retryPostponed(now time.Duration) turn.Wake {
 		}
 
 		if r.Wait() == flow.Eviction {
-			hasRoom := !isRoomTaken && p.wait.IsOver(w.engine(), now, w.now.UnixMs)
-			isRoomTaken = true
+			hasRoom := !isEarlierWriteAhead && p.wait.IsOver(w.engine(), now, w.now.UnixMs)
+			isEarlierWriteAhead = true
 			if !hasRoom {
 				return false
 			}

@@ -36,7 +36,7 @@ func (db *Node) startArchive() (stop func(), err error) {
 	a.Completed = func(at time.Time) { // only a leader completes the archive, so the node is open
 		db.reactor.Post(func() {
 			// The offsets convert real time to the node's wall clock, which DEBUG commands and tests can shift.
-			db.node.ArchiveTracker().Completed(at.UnixMilli() + db.clockOffset + db.forwardedMs)
+			db.node.ArchiveTracker().Completed(at.UnixMilli() + db.clockOffset + db.fastForwardMs)
 		})
 	}
 

@@ -22,19 +22,19 @@ import (
 //     wait in the backlog, too: each runs after the entries that it must see.
 //   - M2 When an entry is suspended depends on this node's clock, and shows in nothing but times.
 type backlog struct {
-	items       []backlogItem
+	queuedWork  []backlogItem
 	queuedBytes int
 
 	// unloaded is set while the state has been freed to make room for a snapshot (see Unload).
 	unloaded bool
 
-	entry         cluster.Entry // the entry that the coroutine is applying
-	running       bool          // the coroutine has started an entry and has not finished it
-	suspended     bool          // the current entry has been suspended at least once
-	resume        func() (struct{}, bool)
-	stopCoroutine func()
-	yield         func(struct{}) bool
-	err           error // the error from applying the entry that finished last
+	entry           cluster.Entry // the entry that the coroutine is applying
+	isApplyingEntry bool          // the coroutine has started an entry and has not finished it
+	wasSuspended    bool          // the current entry has been suspended at least once
+	resume          func() (struct{}, bool)
+	stopCoroutine   func()
+	yield           func(struct{}) bool
+	err             error // the error from applying the entry that finished last
 	// sliceBeganAt is the start of the current time slice, measured at the engine's first pause point. It is 0 before
 	// that point.
 	sliceBeganAt    time.Duration
@@ -69,7 +69,7 @@ const (
 
 // isBehind reports whether the engine's state lags behind the index that package cluster counts as applied: an entry
 // is unfinished, work is queued, or the state is unloaded.
-func (b *backlog) isBehind() bool { return b.running || len(b.items) > 0 || b.unloaded }
+func (b *backlog) isBehind() bool { return b.isApplyingEntry || len(b.queuedWork) > 0 || b.unloaded }
 
 // isBacklogFull reports whether package cluster should stop delivering committed entries. The size limit is ignored
 // while a long script awaits the decision to keep or kill it, because that decision arrives in a later entry.
@@ -79,11 +79,11 @@ func (m *machine) isBacklogFull() bool {
 
 // queueEntries appends committed entries to the backlog. A decision to keep or kill a long script is recorded at once,
 // because the suspended entry may be waiting for that decision.
-func (b *backlog) queueEntries(run []cluster.Entry) {
-	for i := range run {
-		b.items = append(b.items, backlogItem{Entry: run[i]})
-		b.queuedBytes += len(run[i].Data) + queuedEntryOverhead
-		b.noteVerdictIn(run[i].Data)
+func (b *backlog) queueEntries(entries []cluster.Entry) {
+	for i := range entries {
+		b.queuedWork = append(b.queuedWork, backlogItem{Entry: entries[i]})
+		b.queuedBytes += len(entries[i].Data) + queuedEntryOverhead
+		b.noteVerdictIn(entries[i].Data)
 	}
 }
 
@@ -98,7 +98,7 @@ func (m *machine) beginEntry(e cluster.Entry) error {
 	if m.resume == nil {
 		m.resume, m.stopCoroutine = iter.Pull(m.runCoroutine)
 	}
-	m.entry, m.running = e, true
+	m.entry, m.isApplyingEntry = e, true
 	if m.beforeEntry != nil && e.Index != indexBuildEntry.Index {
 		m.beforeEntry(&m.entry)
 	}
@@ -119,13 +119,13 @@ func (m *machine) runCoroutine(yield func(struct{}) bool) {
 	defer func() {
 		r := recover()
 		// The panic value entryAbandoned only unwinds a suspended entry, and is not a failure.
-		if r != nil && r != (unwound{}) && m.entry.Index != indexBuildEntry.Index {
+		if r != nil && r != (entryAbandoned{}) && m.entry.Index != indexBuildEntry.Index {
 			_, command := m.engine.Running()
 			m.watchdog.panicked(command)
 		}
 
 		switch r := r.(type) {
-		case nil, unwound:
+		case nil, entryAbandoned:
 		// The panic is raised again on the event loop, which would lose the coroutine's stack trace.
 		case runtime.Error:
 			panic(fmt.Errorf("%w\n%s", r, debug.Stack()))
@@ -147,10 +147,10 @@ func (m *machine) runCoroutine(yield func(struct{}) bool) {
 		}
 
 		size := len(m.entry.Data)
-		m.entry, m.running = cluster.Entry{}, false
+		m.entry, m.isApplyingEntry = cluster.Entry{}, false
 		m.defragmentation.afterEntry(m.engine, size) // A panic here must not be blamed on the entry.
-		if m.suspended {
-			m.suspended = false
+		if m.wasSuspended {
+			m.wasSuspended = false
 			m.core.server.EntryDone()
 		}
 	}
@@ -159,16 +159,16 @@ func (m *machine) runCoroutine(yield func(struct{}) bool) {
 // hookEngine installs the callbacks with which the engine suspends a slow entry and asks whether to keep or kill a
 // long script.
 func (m *machine) hookEngine() {
-	quick := quickCommands
+	commandsPerCheck := quickCommands
 	if m.shouldSuspend != nil {
-		quick = 1 // The hook replaces the clock, and is asked after every command.
+		commandsPerCheck = 1 // The hook replaces the clock, and is asked after every command.
 	}
-	m.engine.OnPause(quick, m.suspendIfSliceOver)
+	m.engine.OnPause(commandsPerCheck, m.suspendIfSliceOver)
 	m.engine.OnLong(m.longScriptSteps, m.askVerdict)
 }
 
-// unwound is the panic value that unwinds the coroutine's stack when a suspended entry is abandoned.
-type unwound struct{}
+// entryAbandoned is the panic value that unwinds the coroutine's stack when a suspended entry is abandoned.
+type entryAbandoned struct{}
 
 // suspendIfSliceOver suspends the entry that is being applied if its time slice is used up.
 func (m *machine) suspendIfSliceOver(isBetweenOps bool) {
@@ -181,18 +181,18 @@ func (m *machine) suspendIfSliceOver(isBetweenOps bool) {
 // isBetweenOps is true between two operations of the entry. If the coroutine is stopped instead of resumed, suspend
 // panics to unwind the entry.
 func (m *machine) suspend(isBetweenOps bool) {
-	var own *resp.Batch
+	var localBatch *resp.Batch
 	if m.entry.Own != nil {
 		if p, isBatch := m.entry.Own.Proposer.(*proposer); isBatch {
-			own = p.batch
+			localBatch = p.batch
 		}
 	}
-	m.suspended = true
+	m.wasSuspended = true
 	_, command := m.engine.Running()
 	m.watchdog.suspended(command, !m.canResume())
-	m.core.server.Suspend(own, isBetweenOps)
+	m.core.server.Suspend(localBatch, isBetweenOps)
 	if !m.yield(struct{}{}) {
-		panic(unwound{})
+		panic(entryAbandoned{})
 	}
 	m.core.server.Resume()
 }
@@ -226,16 +226,16 @@ func (m *machine) catchUp() error {
 
 	m.beginSlice()
 	defer m.addApplyTime(m.core.clock.Now())
-	if m.running {
+	if m.isApplyingEntry {
 		if err := m.resumeEntry(); err != nil {
 			return err
 		}
 	}
 
-	for !m.running && len(m.items) > 0 {
-		next := m.items[0]
-		m.items[0] = backlogItem{}
-		m.items = m.items[1:]
+	for !m.isApplyingEntry && len(m.queuedWork) > 0 {
+		next := m.queuedWork[0]
+		m.queuedWork[0] = backlogItem{}
+		m.queuedWork = m.queuedWork[1:]
 		switch {
 		case next.readTicket != 0:
 			m.core.server.ReadsReady(next.readTicket)
@@ -255,7 +255,7 @@ func (m *machine) catchUp() error {
 	}
 
 	if !m.isBehind() {
-		m.items = nil
+		m.queuedWork = nil
 		m.kill = killRequest{}
 		m.core.server.CaughtUp()
 	}
@@ -266,7 +266,7 @@ func (m *machine) catchUp() error {
 // pending, f runs at once.
 func (m *machine) runBetweenEntries(f func()) {
 	if m.isBehind() {
-		m.items = append(m.items, backlogItem{run: f})
+		m.queuedWork = append(m.queuedWork, backlogItem{run: f})
 		return
 	}
 	f()
@@ -277,7 +277,7 @@ func (m *machine) runBetweenEntries(f func()) {
 // backlog).
 func (m *machine) readsReady(ticket uint64) {
 	if m.isBehind() {
-		m.items = append(m.items, backlogItem{readTicket: ticket})
+		m.queuedWork = append(m.queuedWork, backlogItem{readTicket: ticket})
 		return
 	}
 	m.core.server.ReadsReady(ticket)
@@ -297,7 +297,7 @@ func (m *machine) dropBacklog() {
 	m.endCoroutine()
 	wasBehind := m.isBehind()
 	suspended := m.entry
-	items := m.items
+	items := m.queuedWork
 	m.backlog = backlog{shouldSuspend: m.shouldSuspend, longScriptSteps: m.longScriptSteps}
 	if !wasBehind {
 		return

@@ -24,17 +24,17 @@ const (
 	// These sizes of the values that are visited after one entry, and in one turn of the event loop, limit the delay of
 	// clients.
 	defragmentEntryMax = 8 << 20
-	defragmentTurn     = 1 << 20
+	defragmentBudget   = 1 << 20
 )
 
 // afterEntry defragments a part of the heap in proportion to the size of the entry that was just applied. The steps in
 // each event loop iteration alone would not keep up with large batches, or with the replay of the log. A new pass over
 // the data begins if another garbage collection has found fragmentation, and enough was written since the last pass.
-func (d *defragmentation) afterEntry(e *engine.Engine, size int) {
-	d.writtenBytes += size
+func (d *defragmentation) afterEntry(e *engine.Engine, entryBytes int) {
+	d.writtenBytes += entryBytes
 	finding := collector.Fragmented()
 	if finding != d.lastFragmentedResult && d.writtenBytes >= defragmentWrittenMin && e.BeginDefragment() {
 		*d = defragmentation{lastFragmentedResult: finding}
 	}
-	e.Defragment(min(size, defragmentEntryMax/defragmentFactor) * defragmentFactor)
+	e.Defragment(min(entryBytes, defragmentEntryMax/defragmentFactor) * defragmentFactor)
 }

@@ -36,7 +36,7 @@ func inspectWithProgress(ctx context.Context, dir string, own cluster.Addr) (*cl
 
 	defer progress.Step(ctx, "reading the data directory", 0)()
 	return cluster.Inspect(progress.Disk(ctx), dir, own, func(shard uint32) cluster.StateMachine {
-		return &machine{engine: firstState(shard, engine.Level), opening: true}
+		return &machine{engine: newShardEngine(shard, engine.Level), opening: true}
 	})
 }
 

@@ -33,7 +33,7 @@ func (e *earlyClients) begin(db *Node) {
 }
 
 // hold takes over a new connection, and reports whether it has done so.
-func (e *earlyClients) hold(at *reactor.Listener, c *reactor.Conn) bool {
+func (e *earlyClients) hold(listener *reactor.Listener, c *reactor.Conn) bool {
 	// Beyond maxclients, connections would take the file descriptors that the log needs.
 	if e.isHolding && int64(len(e.held)) >= e.db.cfg.Int("maxclients") {
 		e.release()
@@ -43,7 +43,7 @@ func (e *earlyClients) hold(at *reactor.Listener, c *reactor.Conn) bool {
 	}
 
 	c.WantRead(false)
-	e.held = append(e.held, reactor.Event{Listener: at, Conn: c})
+	e.held = append(e.held, reactor.Event{Listener: listener, Conn: c})
 	return true
 }
 

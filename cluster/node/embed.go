@@ -61,12 +61,12 @@ func Embed(cfg *config.Config, host Host) (*Embedded, error) {
 	}
 
 	e := &Embedded{host: host, done: make(chan struct{})}
-	db := &Node{version: Version, embedded: e, forwardedMs: host.Forwarded().Milliseconds()}
+	db := &Node{version: Version, embedded: e, fastForwardMs: host.Forwarded().Milliseconds()}
 	e.db = db
 	if err := db.prepare(cfg, host.Log); err != nil {
 		db.release()
 		db.goroutines.Wait()
-		db.closeLog()
+		db.closeLogFile()
 		return nil, err
 	}
 	e.files = &openFiles{FS: db.disk.FS, open: map[*openFile]struct{}{}}
@@ -74,7 +74,7 @@ func Embed(cfg *config.Config, host Host) (*Embedded, error) {
 	e.waitersBell = db.afterTurn.Add(e.turn)
 	nodeCfg := db.nodeConfig()
 	nodeCfg.Hurry = host.Hurry
-	nodeCfg.Forwarded = func() int64 { return db.forwardedMs }
+	nodeCfg.Forwarded = func() int64 { return db.fastForwardMs }
 	if nodeCfg.InMemory {
 		nodeCfg.FS = host.Notes
 	}
@@ -101,7 +101,7 @@ func (e *Embedded) run(cfg cluster.Config) {
 		return db.closeNode()
 	}))
 	e.err = errors.Join(err, e.files.close())
-	db.closeLog()
+	db.closeLogFile()
 }
 
 // withoutPanic calls f, and converts a panic into an error that includes the stack trace.
@@ -257,7 +257,7 @@ func (e *Embedded) AwaitLead(ctx context.Context) error {
 // commands have timed out. If expectsLeader is false, it also returns when the shard has no leader.
 func (e *Embedded) AwaitTime(ctx context.Context, t time.Time, expectsLeader bool) error {
 	// The barrier is an empty entry: once it is applied, so are all writes acknowledged earlier.
-	var mark barrierEntry
+	var barrier barrierEntry
 	return e.await(ctx, func() error {
 		n := e.db.node
 		if !n.HasLeader(n.DataGroup()) {
@@ -268,15 +268,15 @@ func (e *Embedded) AwaitTime(ctx context.Context, t time.Time, expectsLeader boo
 		}
 
 		switch {
-		case errors.Is(mark.err, cluster.ErrNoSpace):
+		case errors.Is(barrier.err, cluster.ErrNoSpace):
 			return nil // nothing expires until there is room
-		case !mark.isProposed:
-			mark = barrierEntry{isProposed: true}
-			n.Propose(n.DataGroup(), &cluster.Proposal{Proposer: &mark})
+		case !barrier.isProposed:
+			barrier = barrierEntry{isProposed: true}
+			n.Propose(n.DataGroup(), &cluster.Proposal{Proposer: &barrier})
 			e.waitersBell.Ring() // the next turn sends it
 		}
 
-		if !mark.isApplied || e.db.IsBehind() {
+		if !barrier.isApplied || e.db.IsBehind() {
 			return errors.New("the log has not reached that time")
 		}
 		if dueMs, ok := e.db.State().Deadline(); ok && dueMs <= t.UnixMilli() {

@@ -108,9 +108,9 @@ type droppedWrites struct {
 }
 
 // add adds the commands in the given entries to the report.
-func (d *droppedWrites) add(run []cluster.Entry) {
-	for i := range run {
-		e := &run[i]
+func (d *droppedWrites) add(entries []cluster.Entry) {
+	for i := range entries {
+		e := &entries[i]
 		changes, err := engine.Changes(e.Data)
 		for j := range changes {
 			name, keys := describeChange(&changes[j])

@@ -16,7 +16,7 @@ var indexBuildEntry = cluster.Entry{}
 func (m *machine) continueBuild() {
 	began := m.core.clock.Now()
 	m.engine.Builds.Continue()
-	if m.suspended {
+	if m.wasSuspended {
 		m.buildPause.begin(began, m.core.clock.Now())
 	}
 }

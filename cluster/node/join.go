@@ -41,19 +41,19 @@ func (db *Node) newAskFunc() func(addr string, q cluster.Question, body []byte, 
 		password = db.cfg.Str("requirepass")
 	}
 	return func(addr string, q cluster.Question, body []byte, done func([]byte, error)) {
-		limit := 3 * time.Second
+		timeout := 3 * time.Second
 		login, secret := user, password
 		if q == cluster.Who { // The request for a node's identity needs no login.
-			limit = time.Second
+			timeout = time.Second
 			login, secret = "", ""
 		}
-		secure := db.security.peerDialConfig()
+		tlsConfig := db.security.peerDialConfig()
 		var reply []byte
 		var err error
 		db.background(func() {
-			ctx, cancel := context.WithTimeout(db.lifetimeCtx, limit)
+			ctx, cancel := context.WithTimeout(db.lifetimeCtx, timeout)
 			defer cancel()
-			reply, err = resp.AskNodeAs(ctx, addr, login, secret, secure, string(q), string(body))
+			reply, err = resp.AskNodeAs(ctx, addr, login, secret, tlsConfig, string(q), string(body))
 		}, func() { done(reply, explainRefusedLogin(q, user, explainHangUp(q, err))) })
 	}
 }

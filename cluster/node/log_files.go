@@ -133,7 +133,7 @@ func (n *logFileWatch) findProblem() string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, name := range slices.Sorted(maps.Keys(n.files)) {
-		now, err := os.Stat(filepath.Join(n.dir, name))
+		current, err := os.Stat(filepath.Join(n.dir, name))
 		_, dirErr := os.Stat(n.dir)
 		switch {
 		case errors.Is(dirErr, fs.ErrNotExist):
@@ -142,7 +142,7 @@ func (n *logFileWatch) findProblem() string {
 			return "The file " + name + " is not in " + n.dir + " any more"
 		case err != nil:
 			return "The files can't be reached: " + err.Error()
-		case !os.SameFile(n.files[name], now):
+		case !os.SameFile(n.files[name], current):
 			return "The directory " + n.dir + " was replaced by another one"
 		}
 	}

@@ -17,21 +17,21 @@ import (
 // The leader proposes to keep work that has finished on the leader, and to kill work that takes too much memory or
 // time. Any node proposes a kill for SCRIPT KILL. See long_scripts.go and meter.go in engine/internal/core.
 type verdicts struct {
-	committed engine.Verdicts
+	loggedVerdicts engine.Verdicts
 
 	hasUndecidedWork bool // a long script or command is running, and the log has not yet decided to keep or kill it
 	awaitsVerdict    bool // the entry cannot continue without the verdict: the work has ended, or is too large
-	askedWork        askedWork
+	trackedWork      trackedWork
 	heap             heapWatch
 	kill             killRequest
 
 	// queryTime is how long the earlier queries of this entry have taken, as they share search-timeout.
-	queryTime time.Duration
-	retryAt   time.Duration
+	queryTime      time.Duration
+	verdictRetryAt time.Duration
 }
 
-// askedWork describes the long script, command or query for which the engine last asked whether to keep or kill it.
-type askedWork struct {
+// trackedWork describes the long script, command or query for which the engine last asked whether to keep or kill it.
+type trackedWork struct {
 	id       engine.LongScript
 	since    time.Duration
 	limit    engine.TimeLimit
@@ -52,10 +52,10 @@ type heapWatch struct {
 // finished. If the entry still runs after killGrace, the node therefore proposes to end all its remaining expensive
 // work. The exception is the first script killed in an entry: the rest of the entry then continues, as in Redis.
 type killRequest struct {
-	entry       uint64 // the index of the targeted entry, or 0 if there is no request
+	entryIndex  uint64 // the index of the targeted entry, or 0 if there is no request
 	requestedAt time.Duration
 	script      uint64 // Engine.RunningScript when the request was made, or 0 for a command
-	isOpen      bool   // the request has not ended a script or command yet
+	isPending   bool   // the request has not ended a script or command yet
 	proposed    bool   // a Kill verdict has been proposed for the running script or command
 
 	killsRestOfEntry bool
@@ -77,39 +77,39 @@ const (
 )
 
 // noteVerdictIn records the decision to keep or kill a long script, if the data of a committed entry contains one.
-func (v *verdicts) noteVerdictIn(data []byte) { v.committed.Note(data) }
+func (v *verdicts) noteVerdictIn(data []byte) { v.loggedVerdicts.Note(data) }
 
 // forgetVerdictsUpTo drops the keep-or-kill decisions that are obsolete once the given log index is applied.
-func (v *verdicts) forgetVerdictsUpTo(applied uint64) { v.committed.Forget(applied) }
+func (v *verdicts) forgetVerdictsUpTo(applied uint64) { v.loggedVerdicts.Forget(applied) }
 
 // canResume reports whether the suspended entry can be resumed. It is false while the entry waits for the log to decide
 // whether a long script is kept or killed.
 func (v *verdicts) canResume() bool {
-	return !v.awaitsVerdict || v.committed.Of(v.askedWork.id) != engine.Undecided
+	return !v.awaitsVerdict || v.loggedVerdicts.Of(v.trackedWork.id) != engine.Undecided
 }
 
 // askVerdict is the callback for Engine.OnLong, and returns the committed decision to keep or kill the long script or
 // command that work identifies. Without a decision, it returns Undecided so that the script continues. If the script
 // has ended or uses too much memory, askVerdict instead suspends the entry until the decision is committed. It runs in
 // the coroutine that applies entries.
-func (m *machine) askVerdict(s engine.LongScript, ended bool) engine.Verdict {
+func (m *machine) askVerdict(work engine.LongScript, ended bool) engine.Verdict {
 	for {
-		if m.askedWork.id != s {
-			m.trackLongWork(s)
+		if m.trackedWork.id != work {
+			m.trackLongWork(work)
 		}
-		if v := m.committed.Of(s); v != engine.Undecided {
+		if v := m.loggedVerdicts.Of(work); v != engine.Undecided {
 			m.noteVerdict(v)
 			return v
 		}
 
-		m.askedWork.limit = m.engine.LongQuery()
+		m.trackedWork.limit = m.engine.LongQuery()
 		if !m.hasUndecidedWork {
 			m.hasUndecidedWork = true
 			m.wakeVerdictTask()
 		}
 
 		if !ended && m.shouldSuspend == nil {
-			m.heap.check(s.Whole(), m.core.server.MemoryLimit())
+			m.heap.check(work.Whole(), m.core.server.MemoryLimit())
 		}
 		if !ended && !m.isTooLarge() {
 			return engine.Undecided
@@ -125,15 +125,15 @@ func (m *machine) askVerdict(s engine.LongScript, ended bool) engine.Verdict {
 
 // trackLongWork starts to track work as the long script, command or query that awaits a keep-or-kill decision. The
 // query time restarts with each log entry. A proposed kill stays valid only within the same script or command (Whole).
-func (m *machine) trackLongWork(s engine.LongScript) {
+func (m *machine) trackLongWork(work engine.LongScript) {
 	now := m.core.clock.turnBeganAt
-	if m.askedWork.id.Entry != s.Entry {
+	if m.trackedWork.id.Entry != work.Entry {
 		m.queryTime = 0
 	}
-	if m.askedWork.id.Whole() != s.Whole() {
+	if m.trackedWork.id.Whole() != work.Whole() {
 		m.kill.proposed = false
 	}
-	m.askedWork = askedWork{id: s, since: now}
+	m.trackedWork = trackedWork{id: work, since: now}
 }
 
 // wakeVerdictTask makes the event loop run verdictTurn, the task that proposes to keep or kill long work.
@@ -144,33 +144,35 @@ func (m *machine) wakeVerdictTask() {
 }
 
 // isTooLarge reports whether the long script or command that awaits a decision has grown the heap too far.
-func (m *machine) isTooLarge() bool { return m.heap.tooLarge && m.heap.work == m.askedWork.id.Whole() }
+func (m *machine) isTooLarge() bool {
+	return m.heap.tooLarge && m.heap.work == m.trackedWork.id.Whole()
+}
 
 // noteVerdict updates the query time and any SCRIPT KILL request after the running work has received its verdict, the
 // decision to keep or kill it. A kill request stays open if this node has not proposed a kill for that work. This
 // happens when already decided work is replayed after a restart, and the request then applies to the next work that
 // keeps the node busy.
-func (m *machine) noteVerdict(v engine.Verdict) {
-	if m.askedWork.limit.Ms > 0 {
-		m.queryTime += m.core.clock.turnBeganAt - m.askedWork.since
-		m.askedWork.limit = engine.TimeLimit{}
+func (m *machine) noteVerdict(verdict engine.Verdict) {
+	if m.trackedWork.limit.Ms > 0 {
+		m.queryTime += m.core.clock.turnBeganAt - m.trackedWork.since
+		m.trackedWork.limit = engine.TimeLimit{}
 	}
 
 	m.hasUndecidedWork = false
 
-	k := &m.kill
+	request := &m.kill
 	// The work may be just one query inside a script. Its verdict then decides the whole script only if it is a kill.
-	isWhole := m.askedWork.id.Query == 0
-	decidesWhole := isWhole || v == engine.Kill || v == engine.KillRest
-	if !k.isOpen || !k.proposed || !decidesWhole {
+	isWhole := m.trackedWork.id.Query == 0
+	decidesWhole := isWhole || verdict == engine.Kill || verdict == engine.KillRest
+	if !request.isPending || !request.proposed || !decidesWhole {
 		return
 	}
 
-	k.isOpen = false
-	if _, isScript := m.engine.RunningScript(); isScript && v == engine.Kill {
-		k.killedScripts++
+	request.isPending = false
+	if _, isScript := m.engine.RunningScript(); isScript && verdict == engine.Kill {
+		request.killedScripts++
 		// After the first killed script, the rest of the entry continues, as in Redis.
-		k.killsRestOfEntry = k.killedScripts > 1
+		request.killsRestOfEntry = request.killedScripts > 1
 	}
 }
 
@@ -205,14 +207,14 @@ func liveHeap() uint64 {
 // verdictTurn is the task that proposes to keep or kill long scripts and commands. It runs in every iteration of the
 // event loop while such work is undecided or a SCRIPT KILL request is pending.
 func (m *machine) verdictTurn(now time.Duration) turn.Wake {
-	if m.kill.entry != 0 && m.isKillObsolete() {
+	if m.kill.entryIndex != 0 && m.isKillObsolete() {
 		m.kill = killRequest{}
 	}
-	if !m.hasUndecidedWork && m.kill.entry == 0 {
+	if !m.hasUndecidedWork && m.kill.entryIndex == 0 {
 		return turn.Idle()
 	}
 
-	if now >= m.retryAt {
+	if now >= m.verdictRetryAt {
 		m.proposeKill(now)
 		m.proposeVerdictAsLeader(now)
 	}
@@ -225,7 +227,7 @@ func (m *machine) isKillObsolete() bool {
 	if !m.isBehind() {
 		return true
 	}
-	return !m.kill.isOpen && m.kill.entry != m.engine.Begun()
+	return !m.kill.isPending && m.kill.entryIndex != m.engine.Begun()
 }
 
 // killRestLevel is the first feature level with the verdict engine.KillRest.
@@ -235,54 +237,54 @@ const killRestLevel = 5
 // killGrace, all remaining expensive work of the entry.
 func (m *machine) proposeKill(now time.Duration) {
 	k := &m.kill
-	work := m.askedWork.id.Whole()
-	needsProposal := k.isOpen && !k.proposed
-	awaitsVerdict := k.isOpen && k.proposed
+	work := m.trackedWork.id.Whole()
+	needsProposal := k.isPending && !k.proposed
+	awaitsVerdict := k.isPending && k.proposed
 	isRestDue := k.killsRestOfEntry && !k.restProposed && now >= k.requestedAt+killGrace
 
 	switch {
-	case k.entry == 0:
+	case k.entryIndex == 0:
 		// There is no request.
-	case needsProposal && m.hasUndecidedWork && m.committed.Of(work) == engine.Undecided:
+	case needsProposal && m.hasUndecidedWork && m.loggedVerdicts.Of(work) == engine.Undecided:
 		k.proposed = true
-		if k.entry != work.Entry {
-			k.entry, k.requestedAt = work.Entry, now
+		if k.entryIndex != work.Entry {
+			k.entryIndex, k.requestedAt = work.Entry, now
 		}
 		m.proposeVerdict(work, engine.Kill, now, func() { k.proposed = false })
-	case isRestDue && !awaitsVerdict && k.entry == m.engine.Begun() && m.engine.Level() >= killRestLevel:
+	case isRestDue && !awaitsVerdict && k.entryIndex == m.engine.Begun() && m.engine.Level() >= killRestLevel:
 		k.restProposed = true
-		m.proposeVerdict(engine.RestOf(k.entry), engine.KillRest, now, func() { k.restProposed = false })
+		m.proposeVerdict(engine.RestOf(k.entryIndex), engine.KillRest, now, func() { k.restProposed = false })
 	}
 }
 
 // proposeVerdictAsLeader proposes to keep the current long script or command if it has finished, or to end it if it has
 // exceeded its memory or time limit. It does nothing on a follower.
 func (m *machine) proposeVerdictAsLeader(now time.Duration) {
-	q := &m.askedWork
-	isVerdictUnderWay := q.proposed || m.kill.isOpen
-	if !m.hasUndecidedWork || isVerdictUnderWay || m.committed.Of(q.id) != engine.Undecided {
+	tracked := &m.trackedWork
+	isVerdictUnderWay := tracked.proposed || m.kill.isPending
+	if !m.hasUndecidedWork || isVerdictUnderWay || m.loggedVerdicts.Of(tracked.id) != engine.Undecided {
 		return
 	}
 	if _, leads := m.core.node.Leads(m.core.node.DataGroup()); !leads {
 		return
 	}
 
-	work := q.id
-	v := engine.Keep
+	work := tracked.id
+	verdict := engine.Keep
 	switch {
 	case m.awaitsVerdict && m.isTooLarge():
 		work = work.Whole()
-		v = engine.KillMemory
+		verdict = engine.KillMemory
 	case m.awaitsVerdict:
 		// The work has finished within its memory limit, and is kept.
-	case q.limit.Ms > 0 && now-q.since > m.queryTimeLeft(q.limit):
-		v = engine.Timeout
+	case tracked.limit.Ms > 0 && now-tracked.since > m.queryTimeLeft(tracked.limit):
+		verdict = engine.Timeout
 	default:
 		return
 	}
 
-	q.proposed = true
-	m.proposeVerdict(work, v, now, func() { q.proposed = false })
+	tracked.proposed = true
+	m.proposeVerdict(work, verdict, now, func() { tracked.proposed = false })
 }
 
 // queryTimeLeft returns how long the current search query may run. The queries of one entry share the default timeout,
@@ -303,7 +305,7 @@ func (m *machine) proposeVerdict(s engine.LongScript, v engine.Verdict, now time
 	b.Decide(s, v)
 	b.SetLevel(m.core.node.Level())
 	m.core.propose(&cluster.Proposal{Data: b.Bytes(), Unblocks: true, Proposer: verdictProposer(func() {
-		m.retryAt = now + verdictRetryPause
+		m.verdictRetryAt = now + verdictRetryPause
 		onFailure()
 	})})
 }
@@ -322,29 +324,29 @@ func (c *Core) KillScript() (running bool) {
 	script, isScript := m.engine.RunningScript()
 	entry := m.engine.Begun()
 	// A command other than a script can be killed only once the engine has reported long work in the running entry.
-	if !isScript && (!m.running || m.askedWork.id.Entry != entry) {
+	if !isScript && (!m.isApplyingEntry || m.trackedWork.id.Entry != entry) {
 		return false
 	}
 	if !isScript {
 		script = 0
 	}
 
-	k := &m.kill
-	if k.entry != entry {
-		*k = killRequest{entry: entry}
-	} else if k.isOpen || isScript && k.script == script {
+	request := &m.kill
+	if request.entryIndex != entry {
+		*request = killRequest{entryIndex: entry}
+	} else if request.isPending || isScript && request.script == script {
 		return true // the request is repeated
 	}
 
 	// If the entry still runs killGrace after k.requestedAt, proposeKill ends the rest of its expensive work. A further
 	// request does not postpone that deadline.
-	if !k.killsRestOfEntry {
-		k.requestedAt = c.clock.turnBeganAt
+	if !request.killsRestOfEntry {
+		request.requestedAt = c.clock.turnBeganAt
 	}
-	k.script = script
-	k.isOpen = true
-	k.proposed = false
-	k.killsRestOfEntry = true
+	request.script = script
+	request.isPending = true
+	request.proposed = false
+	request.killsRestOfEntry = true
 	m.wakeVerdictTask()
 	return true
 }

@@ -20,7 +20,7 @@ func (c *Core) catchUpWork() []resp.Work {
 	transfer := resp.Work{What: "receiving a snapshot", Unit: "bytes"}
 	if c.node != nil {
 		entries, transfer.Done, transfer.Total = c.node.Serving().Missing()
-		entries += int64(len(c.machine.items))
+		entries += int64(len(c.machine.queuedWork))
 	}
 
 	load := resp.Work{Unit: "bytes"}

@@ -22,7 +22,7 @@ func TestCatchUpWorkNamesTheCurrentStep(t *testing.T) {
 		}
 	}
 
-	l.machine.items = make([]backlogItem, 3)
+	l.machine.queuedWork = make([]backlogItem, 3)
 	replica{l.Core}.Announce(resp.ServingState{Unavailable: true})
 	l.machine.loading.Step("loading a snapshot")(1, 4)
 	expect(resp.Work{What: "loading a snapshot", Unit: "bytes", Done: 1, Total: 4})

@@ -14,12 +14,12 @@ import (
 // The exit would run deferred calls concurrently with the new loop, so no function between the loop and the call may
 // defer anything. TestNoDeferOnTheStackOfADiskCall checks that.
 type takeover struct {
-	// calls is a counter that is odd during a disk call. The event loop increments it before the call. The loop and
+	// diskCallCounter is a counter that is odd during a disk call. The event loop increments it before the call. The loop and
 	// the supervisor then race to increment it again, and the winner continues the loop.
-	calls  atomic.Uint64
-	asleep atomic.Bool // the supervisor waits for wake, so that an idle node has no timer
-	wake   chan struct{}
-	post   func(done func())
+	diskCallCounter    atomic.Uint64
+	isSupervisorAsleep atomic.Bool // the supervisor waits for wake, so that an idle node has no timer
+	wake               chan struct{}
+	post               func(done func())
 }
 
 // takeoverPeriod is the interval between checks for a stalled disk call. A stall blocks the event loop for one to two
@@ -29,12 +29,12 @@ const takeoverPeriod = 20 * time.Millisecond
 // inline implements cluster.Config.Inline: it runs the disk operation work on the event loop's goroutine. If another
 // goroutine takes over the loop meanwhile, inline posts done to the loop and exits its goroutine instead of returning.
 func (t *takeover) inline(work, done func()) bool {
-	call := t.calls.Add(1)
-	if t.asleep.Load() && t.asleep.Swap(false) {
+	call := t.diskCallCounter.Add(1)
+	if t.isSupervisorAsleep.Load() && t.isSupervisorAsleep.Swap(false) {
 		t.wake <- struct{}{}
 	}
 	work()
-	if !t.calls.CompareAndSwap(call, call+1) {
+	if !t.diskCallCounter.CompareAndSwap(call, call+1) {
 		// Another goroutine runs the loop now. Returning would let two goroutines change the node's state.
 		t.post(done)
 		runtime.Goexit()
@@ -60,16 +60,16 @@ func (t *takeover) supervise(start func(func()), loop func() error) error {
 		case <-timer.C:
 			// The counter is odd during a disk call. If it has not changed for a whole period, an even value means that
 			// the disk is idle, and an odd value that a call has stalled.
-			call := t.calls.Load()
+			call := t.diskCallCounter.Load()
 			if call == seen && call%2 == 0 && t.fallAsleep(call) {
 				continue
 			}
 			// The stalled goroutine races for the same increment, and the winner continues the event loop.
-			if call == seen && call%2 == 1 && t.calls.CompareAndSwap(call, call+1) {
+			if call == seen && call%2 == 1 && t.diskCallCounter.CompareAndSwap(call, call+1) {
 				start(run)
 			}
 		}
-		seen = t.calls.Load()
+		seen = t.diskCallCounter.Load()
 		timer.Reset(takeoverPeriod)
 	}
 }
@@ -77,7 +77,7 @@ func (t *takeover) supervise(start func(func()), loop func() error) error {
 // fallAsleep asks the event loop to wake the supervisor at the next disk call, and reports whether the supervisor may
 // stop its timer. It returns false if a call has begun since lastCall without seeing that request.
 func (t *takeover) fallAsleep(lastCall uint64) bool {
-	t.asleep.Store(true)
+	t.isSupervisorAsleep.Store(true)
 	// If a new call has already cleared the flag, that call also sends the wake-up signal, so sleeping is safe.
-	return t.calls.Load() == lastCall || !t.asleep.Swap(false)
+	return t.diskCallCounter.Load() == lastCall || !t.isSupervisorAsleep.Swap(false)
 }

@@ -132,7 +132,7 @@ func (s *frozenState) Retained() int64 {
 func (m *machine) Unload() {
 	m.endCoroutine()
 	suspended := m.entry
-	items := m.items
+	items := m.queuedWork
 	m.backlog = backlog{shouldSuspend: m.shouldSuspend, longScriptSteps: m.longScriptSteps, unloaded: true}
 	m.core.server.Abandon()
 	resp.Reload{Server: m.core.server}.Begin()
@@ -150,7 +150,7 @@ func (m *machine) Unload() {
 // installAfterUnload installs e as the state after Unload has freed the previous state, and resumes serving clients.
 func (m *machine) installAfterUnload(e *engine.Engine) {
 	wentBack := e.Applied() < m.engine.Applied()
-	items := m.items
+	items := m.queuedWork
 	m.engine = e
 	m.backlog = backlog{shouldSuspend: m.shouldSuspend, longScriptSteps: m.longScriptSteps}
 	m.core.server.Restored()

@@ -82,9 +82,9 @@ func TestBusyShardReclaimsDatabaseAfterStalledMove(t *testing.T) {
 	l := newSingleNode(t)
 	l.startMoveOfDatabase3()
 	l.until("it is wanted back", arrivalTimeout+time.Second, func() bool {
-		l.machine.running = true // as if a long command were suspended
+		l.machine.isApplyingEntry = true // as if a long command were suspended
 		l.reconciler.turn(l.now.Mono)
-		l.machine.running = false
+		l.machine.isApplyingEntry = false
 		return l.node.Places().Moves()[0].Cancelled
 	})
 }

@@ -109,11 +109,11 @@ func (o operator) recoverWith(opt cluster.RecoveryOptions, done func(report []by
 
 // AbandonShard implements resp.Operator. It gives up a shard whose data is lost, so that the shard's databases become
 // available again, but empty. done receives a text that names the shard that now serves them.
-func (o operator) AbandonShard(shard uint32, done func(said []byte, err error)) {
-	o.node.Abandon(shard, func(at uint32, err error) {
+func (o operator) AbandonShard(shard uint32, done func(report []byte, err error)) {
+	o.node.Abandon(shard, func(newOwner uint32, err error) {
 		withClientError(func(err error) {
 			done(fmt.Appendf(nil, "the data of shard %d is abandoned: its databases are empty, "+
-				"and available again on shard %d", shard, at), err)
+				"and available again on shard %d", shard, newOwner), err)
 		})(err)
 	})
 }
@@ -182,11 +182,11 @@ func (o operator) ReadLog(cluster string, term, index uint64) ([]byte, error) {
 
 // entriesAfter returns the next committed entries after the given position, for a backup. It fails if idPrefix does not
 // match the ID of this node's cluster and shard. The returned entries are immutable.
-func (o operator) entriesAfter(cluster string, at wal.End) ([]*pb.Entry, error) {
-	if !strings.HasPrefix(o.dataID(), cluster) {
+func (o operator) entriesAfter(idPrefix string, position wal.End) ([]*pb.Entry, error) {
+	if !strings.HasPrefix(o.dataID(), idPrefix) {
 		return nil, resp.Refusal(backup.Compacted + " this is another cluster, or another shard")
 	}
-	ents, err := o.node.EntriesAfter(o.node.DataGroup(), at, backup.PieceBytes)
+	ents, err := o.node.EntriesAfter(o.node.DataGroup(), position, backup.PieceBytes)
 	return ents, forBackup(err)
 }
 

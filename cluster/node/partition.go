@@ -23,7 +23,7 @@ type partitioner struct {
 	bell         *turn.Bell
 
 	isStepPending bool
-	began         time.Duration // when the last step was proposed
+	stepBeganAt   time.Duration // when the last step was proposed
 	nextAt        time.Duration
 }
 
@@ -47,7 +47,7 @@ func (d *partitioner) turn(now time.Duration) turn.Wake {
 		return turn.Each(turn.Never)
 	}
 
-	d.isStepPending, d.began = true, now
+	d.isStepPending, d.stepBeganAt = true, now
 	// The first step begins the partitioning in the engine (Cut), and each further step moves some keys into their slot
 	// ranges (Divide). When no key is left, the last step records the end in the metadata (EndCut).
 	if e.IsCut() && e.Undivided() == 0 {
@@ -76,7 +76,7 @@ func (d *partitioner) Applied(uint64) {
 		d.endStep(moveRetryPause)
 		return
 	}
-	d.endStep(d.pauseAfter(d.clock.Now() - d.began))
+	d.endStep(d.pauseAfter(d.clock.Now() - d.stepBeganAt))
 }
 
 // partitionRetryPause is the delay before a step of partitioning is proposed again after a failure.

@@ -163,13 +163,13 @@ func (t *pipes) roomFor(peer uint64) int {
 	if peer == t.node.Number {
 		return pipeWindow
 	}
-	size := t.node.PipesRoom(peer)
+	freeBytes := t.node.PipesRoom(peer)
 	for i := range t.outgoing {
 		if t.outgoing[i].peer == peer {
-			size = max(size-len(t.outgoing[i].data), 0)
+			freeBytes = max(freeBytes-len(t.outgoing[i].data), 0)
 		}
 	}
-	return size
+	return freeBytes
 }
 
 // receive decodes the records in a message from another node, and dispatches each record to its pipe.
@@ -303,9 +303,9 @@ func (t *pipes) notifyOwners() (more bool) {
 			s.owner.Readable()
 		}
 		if s.wantWrite && !s.closed {
-			if size := t.roomFor(s.peer); size > 0 && s.sendWindow > 0 {
+			if linkFreeBytes := t.roomFor(s.peer); linkFreeBytes > 0 && s.sendWindow > 0 {
 				s.owner.Writable()
-			} else if size == 0 {
+			} else if linkFreeBytes == 0 {
 				s.waitForLink()
 			}
 		}
@@ -372,8 +372,8 @@ func (s *pipe) Write(p []byte) (n int, err error) {
 	if s.closed || s.hasPeerClosed {
 		return 0, errPipeClosed
 	}
-	size := s.pipes.roomFor(s.peer)
-	if n = min(len(p), s.sendWindow, size); n > 0 {
+	linkFreeBytes := s.pipes.roomFor(s.peer)
+	if n = min(len(p), s.sendWindow, linkFreeBytes); n > 0 {
 		s.sendWindow -= n
 		s.pipes.queueRecord(s, pipeData, n, p[:n])
 	}

@@ -20,8 +20,8 @@ func keepProcessorIdle() {
 // needsThirdProcessor reports whether to raise GOMAXPROCS to 3, which applies only on two cores, if the user has not
 // set GOMAXPROCS, and if the cgroup files below root set no CPU quota. Under a quota, a further processor could make
 // the garbage collector use up the quota sooner, which pauses the whole process.
-func needsThirdProcessor(cores int, variable string, root fs.FS) bool {
-	return cores == 2 && variable == "" && !hasCPUQuota(root)
+func needsThirdProcessor(cores int, gomaxprocsEnv string, root fs.FS) bool {
+	return cores == 2 && gomaxprocsEnv == "" && !hasCPUQuota(root)
 }
 
 // hasCPUQuota reports whether a cgroup of this process, or one of its ancestors, limits the CPU time. GOMAXPROCS does

@@ -63,22 +63,22 @@ func Recover(args []string) int {
 	flags := flag.NewFlagSet("foxtail recover", flag.ContinueOnError)
 	yes := flags.Bool("yes", false, "do not ask for confirmation before changing the directory")
 	isCopy := flags.Bool("new-cluster", false, "make a separate cluster from a copy, even if the original replies")
-	resets := flags.Bool("reset-default-user", false, "reset the user default at the next start of the node")
-	var members memberProbe
-	flags.BoolVar(&members.ignoresDNS, "ignore-dns", false, "count a member as stopped if the DNS fails for its name")
-	flags.BoolVar(&members.options.IgnoreShards, "ignore-shards", false,
+	resetsUser := flags.Bool("reset-default-user", false, "reset the user default at the next start of the node")
+	var probe memberProbe
+	flags.BoolVar(&probe.ignoresDNS, "ignore-dns", false, "count a member as stopped if the DNS fails for its name")
+	flags.BoolVar(&probe.options.IgnoreShards, "ignore-shards", false,
 		"continue even if a member has newer metadata, or another shard does not reply")
-	var before uint64
+	var firstDropped uint64
 	flags.Func("before", "drop the log entry with this `index` and all later ones", func(text string) (err error) {
-		if before, err = strconv.ParseUint(text, 10, 64); err != nil || before == 0 {
+		if firstDropped, err = strconv.ParseUint(text, 10, 64); err != nil || firstDropped == 0 {
 			return errors.New("the index of an entry is a positive integer")
 		}
 		return nil
 	})
 	// The arguments are valid with one directory, and at most one of --reset-default-user, --new-cluster and --before.
 	words, code := access.Arguments(flags, recoverUsage, args, func(words int) bool {
-		drops := before != 0
-		if *resets && (*isCopy || drops) {
+		drops := firstDropped != 0
+		if *resetsUser && (*isCopy || drops) {
 			return false
 		}
 		if *isCopy && drops {
@@ -93,9 +93,9 @@ func Recover(args []string) int {
 	dir := words[0]
 
 	// Override is the command that a refusal suggests to the operator.
-	members.options.Override = "foxtail recover --ignore-shards"
+	probe.options.Override = "foxtail recover --ignore-shards"
 	for _, arg := range args {
-		members.options.Override += " " + launch.Quote(arg)
+		probe.options.Override += " " + launch.Quote(arg)
 	}
 
 	// If root runs this command, new files must be given to the user who runs the node. That also happens before the
@@ -107,12 +107,12 @@ func Recover(args []string) int {
 	}
 
 	var err error
-	if *resets {
+	if *resetsUser {
 		err = requestUserReset(dir, confirm)
-	} else if before == 0 {
-		err = recoverDir(dir, *isCopy, members, os.Stdout, confirm)
+	} else if firstDropped == 0 {
+		err = recoverDir(dir, *isCopy, probe, os.Stdout, confirm)
 	} else {
-		err = recoverBefore(dir, before, members, os.Stdout, confirm)
+		err = recoverBefore(dir, firstDropped, probe, os.Stdout, confirm)
 	}
 	if ownerErr == nil {
 		ownerErr = returnFilesToOwner(dir)
@@ -149,14 +149,14 @@ func askYesNo(terminal io.Reader, question string) bool {
 // recovery holds the configuration, state machine and watchdog with which "foxtail recover" opens a stopped node's
 // directory.
 type recovery struct {
-	config cluster.Config
-	state  *replayMachine // set when the directory is opened
-	watch  *watchdog
+	config   cluster.Config
+	state    *replayMachine // set when the directory is opened
+	watchdog *watchdog
 }
 
 // prepareRecovery checks that dir holds intact data of a stopped cluster member, and returns the configuration for
 // opening it. On success, the caller must stop the result's watchdog.
-func prepareRecovery(dir string, members memberProbe, out io.Writer) (*recovery, error) {
+func prepareRecovery(dir string, probe memberProbe, out io.Writer) (*recovery, error) {
 	found, err := inspectDirectory(dir, cluster.Addr{})
 	switch {
 	case errors.As(err, new(*wal.LockedError)):
@@ -177,14 +177,14 @@ func prepareRecovery(dir string, members memberProbe, out io.Writer) (*recovery,
 	}
 
 	log := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
-	r := &recovery{watch: startWatchdog(log, dir, entryMarker{})}
+	r := &recovery{watchdog: startWatchdog(log, dir, entryMarker{})}
 	r.config = cluster.Config{
 		Dir: dir, FS: wal.OS, NewStateMachine: func(shard uint32) cluster.StateMachine {
-			r.state = &replayMachine{machine{engine: firstState(shard, engine.Level), opening: true, watchdog: r.watch}}
+			r.state = &replayMachine{machine{engine: newShardEngine(shard, engine.Level), opening: true, watchdog: r.watchdog}}
 			return r.state
 		},
 		Level: engine.Level, Rand: rand.New(rand.NewChaCha8(seed)), Background: func(work, done func()) { work(); done() },
-		Ask: members.askAllInAdvance(found.Others), UnixMs: time.Now().UnixMilli(), Log: log, Recovery: members.options,
+		Ask: probe.askAllInAdvance(found.Others), UnixMs: time.Now().UnixMilli(), Log: log, Recovery: probe.options,
 	}
 	return r, nil
 }
@@ -192,26 +192,26 @@ func prepareRecovery(dir string, members memberProbe, out io.Writer) (*recovery,
 // recoverDir implements "foxtail recover DIR", with --new-cluster if isCopy is true. It prints the report, and recovers
 // the node only after confirmed has returned true.
 func recoverDir(
-	dir string, isCopy bool, members memberProbe, out io.Writer, confirmed func(question string) bool,
+	dir string, isCopy bool, probe memberProbe, out io.Writer, confirmed func(question string) bool,
 ) error {
-	prepared, err := prepareRecovery(dir, members, out)
+	prepared, err := prepareRecovery(dir, probe, out)
 	if err != nil {
 		return err
 	}
-	defer prepared.watch.stop()
+	defer prepared.watchdog.stop()
 
 	open := cluster.OpenSurvivor
 	if isCopy {
 		open = cluster.OpenCopy
 	}
-	n, r, err := open(prepared.config)
+	n, survivor, err := open(prepared.config)
 	if err != nil {
 		return err
 	}
 
-	fmt.Fprint(out, describeRecovery(r, prepared.state.engine, time.Now()))
+	fmt.Fprint(out, describeRecovery(survivor, prepared.state.engine, time.Now()))
 	question := "Make this node the only member of a new cluster?"
-	if !r.NewCluster {
+	if !survivor.NewCluster {
 		question = "Recover from this node?"
 		fmt.Fprintln(out, "\nSay yes only if the nodes that don't reply are permanently lost, "+
 			"or stay stopped until this node runs.")
@@ -225,32 +225,32 @@ func recoverDir(
 		return err
 	}
 
-	fmt.Fprintln(out, "done: start the node as before.", nextSteps(r))
+	fmt.Fprintln(out, "done: start the node as before.", nextSteps(survivor))
 	return nil
 }
 
 // recoverUnattended recovers the node in dir without prompting, because the operator confirmed through "foxtail
 // control" while the node was running. It probes the other members again, because one may have returned since then.
-func recoverUnattended(dir string, members memberProbe, out io.Writer) error {
-	prepared, err := prepareRecovery(dir, members, out)
+func recoverUnattended(dir string, probe memberProbe, out io.Writer) error {
+	prepared, err := prepareRecovery(dir, probe, out)
 	if err != nil {
 		return err
 	}
-	defer prepared.watch.stop()
+	defer prepared.watchdog.stop()
 
-	n, r, err := cluster.OpenSurvivor(prepared.config)
+	n, survivor, err := cluster.OpenSurvivor(prepared.config)
 	if err != nil {
 		return err
 	}
 
-	fmt.Fprint(out, describeRecovery(r, prepared.state.engine, time.Now()))
-	if len(r.Newer) > 0 {
+	fmt.Fprint(out, describeRecovery(survivor, prepared.state.engine, time.Now()))
+	if len(survivor.Newer) > 0 {
 		return errors.Join(errors.New("nothing was changed, because a member has a newer log"), n.Close())
 	}
 	if err := errors.Join(n.Recover(), n.Close()); err != nil {
 		return err
 	}
-	fmt.Fprintln(out, "done: the node loads its data and serves.", nextSteps(r))
+	fmt.Fprintln(out, "done: the node loads its data and serves.", nextSteps(survivor))
 	return nil
 }
 
@@ -263,8 +263,8 @@ func (m *replayMachine) Foresee(data []byte) { m.noteVerdictIn(data) }
 
 // Apply implements cluster.StateMachine by applying the entries to the engine and discarding the replies. If a command
 // panics, Apply records the command and panics again.
-func (m *replayMachine) Apply(run []cluster.Entry) error {
-	m.engine.OnLong(m.longScriptSteps, m.committed.Final)
+func (m *replayMachine) Apply(entries []cluster.Entry) error {
+	m.engine.OnLong(m.longScriptSteps, m.loggedVerdicts.Final)
 	defer func() {
 		if r := recover(); r != nil {
 			_, command := m.engine.Running()
@@ -272,9 +272,9 @@ func (m *replayMachine) Apply(run []cluster.Entry) error {
 			panic(r)
 		}
 	}()
-	for i := range run {
-		m.watchdog.begin(&run[i])
-		err := m.engine.Apply(engineEntry(&run[i]), engine.NoClients)
+	for i := range entries {
+		m.watchdog.begin(&entries[i])
+		err := m.engine.Apply(engineEntry(&entries[i]), engine.NoClients)
 		m.watchdog.end()
 		if err != nil {
 			return err
@@ -388,16 +388,16 @@ const droppedPrefix = "dropped-"
 // recoverBefore implements "foxtail recover DIR --before INDEX", which drops the entry at index and all later entries.
 // It changes the directory only after confirmed has returned true.
 func recoverBefore(
-	dir string, index uint64, members memberProbe, out io.Writer, confirmed func(question string) bool,
+	dir string, index uint64, probe memberProbe, out io.Writer, confirmed func(question string) bool,
 ) error {
-	r, err := prepareRecovery(dir, members, out)
+	prepared, err := prepareRecovery(dir, probe, out)
 	if err != nil {
 		return err
 	}
-	defer r.watch.stop()
+	defer prepared.watchdog.stop()
 
 	var dropped droppedWrites
-	n, survivor, err := cluster.OpenSurvivorBefore(r.config, cluster.Truncation{Before: index, Dropped: dropped.add})
+	n, survivor, err := cluster.OpenSurvivorBefore(prepared.config, cluster.Truncation{Before: index, Dropped: dropped.add})
 	kept := filepath.Join(dir, fmt.Sprint(droppedPrefix, index))
 	if errors.Is(err, cluster.ErrInSnapshot) {
 		if _, statErr := os.Stat(kept); statErr == nil {
@@ -412,7 +412,7 @@ func recoverBefore(
 	}
 
 	fmt.Fprintf(out, "node %s: the state before entry %d has %d keys\n",
-		survivor.NodeID, index, countKeys(r.state.engine))
+		survivor.NodeID, index, countKeys(prepared.state.engine))
 	fmt.Fprintf(out, "DROPPED: entries %d to %d, the end of this node's log, with %s", index, survivor.Last, &dropped)
 	fmt.Fprint(out, describeRisks(survivor))
 
@@ -457,17 +457,17 @@ func describeRisks(r cluster.SurvivorState) string {
 // copyLog copies the log and snapshots in dir to a new directory, and returns that directory's path. The path is
 // destination, with a timestamp appended if that name is taken. The copy gets its final name only when it is complete
 // and durable.
-func copyLog(dir, to string) (path string, err error) {
-	partial := to + ".unfinished"
+func copyLog(dir, destination string) (path string, err error) {
+	partial := destination + ".unfinished"
 	if err := os.RemoveAll(partial); err != nil {
 		return "", err
 	}
 	if err := copyDataFiles(dir, partial); err != nil {
-		err = fmt.Errorf("nothing was dropped, because the log could not be copied to %s first: %w", to, err)
+		err = fmt.Errorf("nothing was dropped, because the log could not be copied to %s first: %w", destination, err)
 		return "", errors.Join(err, os.RemoveAll(partial))
 	}
-	path = to
-	if _, err := os.Lstat(to); !errors.Is(err, fs.ErrNotExist) {
+	path = destination
+	if _, err := os.Lstat(destination); !errors.Is(err, fs.ErrNotExist) {
 		path += time.Now().UTC().Format("-20060102T150405.000Z")
 	}
 	if err := os.Rename(partial, path); err != nil {
@@ -519,7 +519,7 @@ type askFunc = func(addr string, q cluster.Question, body []byte, done func([]by
 
 // memberProbe holds the settings with which a recovery asks the other members, and judges their replies.
 type memberProbe struct {
-	secure     *tls.Config // the configuration for dialing peers, or nil
+	peerTLS    *tls.Config // the configuration for dialing peers, or nil
 	ignoresDNS bool        // the operator has confirmed that the members whose lookups fail are stopped
 	options    cluster.RecoveryOptions
 }
@@ -530,7 +530,7 @@ var errNoAddress = errors.New("the member's address is unknown")
 // ask asks the node at addr for its identity. Under --ignore-dns, a failed DNS lookup becomes errNoAddress, so that the
 // recovery counts the member as stopped.
 func (p memberProbe) ask(addr string) ([]byte, error) {
-	reply, err := askWho(addr, p.secure)
+	reply, err := askWho(addr, p.peerTLS)
 	if p.ignoresDNS && errors.As(err, new(*net.DNSError)) {
 		return nil, errNoAddress
 	}
@@ -569,7 +569,7 @@ func (p memberProbe) askAllInAdvance(addrs []cluster.Addr) askFunc {
 // plaintext and then TLS. It returns cluster.ErrSilent if the address accepts connections and gives no answer. A node
 // that is frozen, hangs in a log entry or requires a client certificate looks like that, and must not be taken for
 // stopped.
-func askWho(addr string, own *tls.Config) ([]byte, error) {
+func askWho(addr string, peerTLS *tls.Config) ([]byte, error) {
 	// Package access waits for a slow lookup, which would otherwise make a running member look stopped.
 	member, err := new(access.Flags).URL(&url.URL{Host: addr})
 	if err != nil {
@@ -579,8 +579,8 @@ func askWho(addr string, own *tls.Config) ([]byte, error) {
 	// The certificate is not verified, because nothing secret is sent. The reply is therefore not authenticated,
 	// although it can prevent a recovery, or make the survivor give up a database that the reply places elsewhere.
 	attempts := []*tls.Config{nil, {InsecureSkipVerify: true}}
-	if own != nil {
-		attempts = []*tls.Config{own}
+	if peerTLS != nil {
+		attempts = []*tls.Config{peerTLS}
 	}
 	for _, secure := range attempts {
 		// The connection is tried before the question. In the other order, a node whose port or DNS name appears

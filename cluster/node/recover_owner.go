@@ -35,7 +35,7 @@ func returnFilesToOwner(dir string) error {
 		if uid == 0 {
 			continue
 		}
-		if err := giveNodeFiles(dir, uid, gid); err != nil {
+		if err := chownNodeFiles(dir, uid, gid); err != nil {
 			return fmt.Errorf("the node's files must belong to the user %d before the node starts: %w", uid, err)
 		}
 		return nil
@@ -43,9 +43,9 @@ func returnFilesToOwner(dir string) error {
 	return nil
 }
 
-// giveNodeFiles changes the owner of those files of a node that belong to root. Other files, such as a configuration,
+// chownNodeFiles changes the owner of those files of a node that belong to root. Other files, such as a configuration,
 // keep their owner. No symbolic link is followed out of dir, because the unprivileged user can create links.
-func giveNodeFiles(dir string, uid, gid int) error {
+func chownNodeFiles(dir string, uid, gid int) error {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
 		return err

@@ -16,7 +16,7 @@ func TestRecoveryHonorsLongScriptVerdicts(t *testing.T) {
 		verdict engine.Verdict
 		keys    int
 	}{{engine.Keep, 2}, {engine.Kill, 0}, {engine.Undecided, 2}} {
-		m := &replayMachine{machine{engine: firstState(1, engine.Level), opening: true}}
+		m := &replayMachine{machine{engine: newShardEngine(1, engine.Level), opening: true}}
 		m.longScriptSteps = 1000
 		script := []byte("redis.call('set','a',1) for i=1,100000 do end redis.call('set','b',1)")
 		var run []cluster.Entry

@@ -12,7 +12,7 @@ func TestReplyThreadNeedsFourCoresUnlessForced(t *testing.T) {
 		mode        string
 		cores, want int
 	}{{"auto", 3, 0}, {"auto", 4, 16}, {"yes", 1, 2}, {"no", 64, 0}} {
-		if got := replyThreadFrom(c.mode, c.cores); got != c.want {
+		if got := replyThreadThreshold(c.mode, c.cores); got != c.want {
 			t.Errorf("reply-thread %s on %d cores starts at %d replies, want %d", c.mode, c.cores, got, c.want)
 		}
 	}

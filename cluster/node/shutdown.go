@@ -23,11 +23,11 @@ func (r replica) AbortShutdown() error { return r.shutdown.abortStop() }
 
 // stop begins a graceful shutdown. Unless skipsQuorumWait is true, the node keeps serving for a limited time while the
 // quorum depends on it.
-func (db *Node) stop(why string, now bool) {
+func (db *Node) stop(why string, skipsQuorumWait bool) {
 	if db.shutdownDeadline == 0 {
 		db.prepareStop(why)
 	}
-	if now {
+	if skipsQuorumWait {
 		db.quorumWaitDeadline = 0
 	}
 }
@@ -77,9 +77,9 @@ func (db *Node) mayBeginShutdown() bool {
 	return db.node.MayStop()
 }
 
-// mayStop begins a requested shutdown as soon as this node may leave the quorum, and logs once if that takes long. It
+// advanceShutdown begins a requested shutdown as soon as this node may leave the quorum, and logs once if that takes long. It
 // reports whether the event loop should end, because the shutdown has finished or has passed its deadline.
-func (db *Node) mayStop() bool {
+func (db *Node) advanceShutdown() bool {
 	// Without a deadline, no shutdown was requested.
 	if db.shutdownDeadline == 0 {
 		return false

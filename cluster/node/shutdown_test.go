@@ -18,7 +18,7 @@ func TestShutdownIsAborted(t *testing.T) {
 	if err := db.abortStop(); err != nil {
 		t.Fatal(err)
 	}
-	if db.mayStop() || db.isShuttingDown || db.signalled.Load() {
+	if db.advanceShutdown() || db.isShuttingDown || db.signalled.Load() {
 		t.Error("it ends all the same, or at the next signal")
 	}
 	db.stop("test", true)

@@ -37,9 +37,9 @@ type machine struct {
 	extraTimeout, extraUntil time.Duration // see replica.ExtendTimeout
 }
 
-// firstState returns the empty state to which a shard's first log entry is applied. Shard 1 starts as the owner of all
+// newShardEngine returns the empty state to which a shard's first log entry is applied. Shard 1 starts as the owner of all
 // databases, and other shards start with none.
-func firstState(shard uint32, level int) *engine.Engine {
+func newShardEngine(shard uint32, level int) *engine.Engine {
 	return engine.New(engine.Options{Level: level, NoDatabases: shard > 1})
 }
 
@@ -54,15 +54,15 @@ func (m *machine) options(noDatabases bool) engine.Options {
 
 // Apply implements cluster.StateMachine by applying committed entries to the engine in order. If earlier work is
 // unfinished, as when an entry was suspended at the end of its time slice, the remaining entries are queued for later.
-func (m *machine) Apply(run []cluster.Entry) error {
+func (m *machine) Apply(entries []cluster.Entry) error {
 	m.beginSlice()
 	defer m.addApplyTime(m.core.clock.Now())
-	for i := range run {
+	for i := range entries {
 		if m.isBehind() {
-			m.queueEntries(run[i:])
+			m.queueEntries(entries[i:])
 			return nil
 		}
-		if err := m.beginEntry(run[i]); err != nil {
+		if err := m.beginEntry(entries[i]); err != nil {
 			return err
 		}
 	}
@@ -107,10 +107,10 @@ func (m *machine) applyNow(e *cluster.Entry) error {
 	}
 
 	if e.Own != nil {
-		if own, isBatch := e.Own.Proposer.(*proposer); isBatch {
+		if batchProposer, isBatch := e.Own.Proposer.(*proposer); isBatch {
 			entry := engineEntry(e)
-			entry.Originals = own.batch.Originals()
-			return m.engine.Apply(entry, own.batch)
+			entry.Originals = batchProposer.batch.Originals()
+			return m.engine.Apply(entry, batchProposer.batch)
 		}
 	}
 
@@ -147,16 +147,16 @@ func (m *machine) applyNow(e *cluster.Entry) error {
 	return nil
 }
 
-// reuseMax is the size in bytes of the largest entry whose buffer may be reused. Larger entries are immutable, so that
+// reusedEntryBytesMax is the size in bytes of the largest entry whose buffer may be reused. Larger entries are immutable, so that
 // the engine can keep large values in them without copying.
-const reuseMax = 512 << 10
+const reusedEntryBytesMax = 512 << 10
 
-// engineEntry converts a committed entry for the engine. An entry above reuseMax is immutable, because its buffer is
+// engineEntry converts a committed entry for the engine. An entry above reusedEntryBytesMax is immutable, because its buffer is
 // never reused.
 func engineEntry(e *cluster.Entry) engine.Entry {
 	return engine.Entry{
 		Index: e.Index, Term: e.Term, UnixMs: e.UnixMs, Seed: e.Seed, Origin: e.Origin, Data: e.Data,
-		SetsClock: e.SetsTime, Immutable: e.Immutable || len(e.Data) > reuseMax,
+		SetsClock: e.SetsTime, Immutable: e.Immutable || len(e.Data) > reusedEntryBytesMax,
 	}
 }
 
@@ -197,7 +197,7 @@ func (m *machine) maintain() (more bool) {
 	}
 
 	more = m.engine.Maintain(maintainBudget)
-	more = m.engine.Defragment(defragmentTurn) || more
+	more = m.engine.Defragment(defragmentBudget) || more
 	// If an index build has work that may have to be suspended, that work runs in the coroutine as a placeholder entry,
 	// unless the build is pausing for the clients.
 	if !m.engine.Builds.NeedPause() {

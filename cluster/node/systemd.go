@@ -29,21 +29,21 @@ const systemdCheckPeriod = time.Second
 // keep-alives.
 func (db *Node) startSystemdNotifier() {
 	s := &systemdNotifier{state: db.systemdState, log: db.log}
-	wanted := db.cfg.Str("supervised")
+	supervised := db.cfg.Str("supervised")
 	db.systemdBell = db.afterTurn.Add(s.turn)
-	s.isEnabled = (wanted == "systemd" || wanted == "auto") && os.Getenv("NOTIFY_SOCKET") != ""
-	if wanted == "systemd" && !s.isEnabled {
+	s.isEnabled = (supervised == "systemd" || supervised == "auto") && os.Getenv("NOTIFY_SOCKET") != ""
+	if supervised == "systemd" && !s.isEnabled {
 		db.log.Warn("supervised is systemd, but NOTIFY_SOCKET is not set: the unit needs Type=notify")
 	}
 
-	every, err := daemon.SdWatchdogEnabled(false)
+	watchdogTimeout, err := daemon.SdWatchdogEnabled(false)
 	if err != nil {
 		db.log.Warn("cannot send keep-alive notifications to the systemd watchdog", "error", err)
 	}
-	s.sendsKeepAlives = every > 0
+	s.sendsKeepAlives = watchdogTimeout > 0
 	s.period = systemdCheckPeriod
 	if s.sendsKeepAlives {
-		s.period = min(every/3, systemdCheckPeriod)
+		s.period = min(watchdogTimeout/3, systemdCheckPeriod)
 	}
 }
 

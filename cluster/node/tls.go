@@ -99,9 +99,9 @@ func (s *security) watch(ticks <-chan time.Time, done <-chan struct{}, changed f
 
 // reloadingConfig returns a server TLS configuration that looks up the current settings at each handshake, so that
 // listeners use reloaded certificates. The callback selects the settings for the listener's kind of connection.
-func (s *security) reloadingConfig(which func(*config.TLS) *tls.Config) *tls.Config {
+func (s *security) reloadingConfig(selectConfig func(*config.TLS) *tls.Config) *tls.Config {
 	return &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
-		return which(s.current.Load()), nil
+		return selectConfig(s.current.Load()), nil
 	}}
 }
 
@@ -143,10 +143,10 @@ func (s *security) certificates(now time.Time) (list []resp.Certificate) {
 		return nil
 	}
 	for _, c := range current.Expiring {
-		left := max(c.NotAfter.Sub(now), 0)
+		timeLeft := max(c.NotAfter.Sub(now), 0)
 		list = append(list, resp.Certificate{
-			Kind: c.Kind, File: c.File, Serial: fmt.Sprintf("%02X", c.SerialNumber), Left: min(left, timeLeftMax),
-			Due: left == 0 || left < min(renewalPeriod, c.NotAfter.Sub(c.NotBefore)/renewalShare),
+			Kind: c.Kind, File: c.File, Serial: fmt.Sprintf("%02X", c.SerialNumber), Left: min(timeLeft, timeLeftMax),
+			Due: timeLeft == 0 || timeLeft < min(renewalPeriod, c.NotAfter.Sub(c.NotBefore)/renewalShare),
 		})
 	}
 	return list

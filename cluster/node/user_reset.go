@@ -54,7 +54,7 @@ func requestUserReset(dir string, confirm func(question string) bool) error {
 // pendingUserReset checks at startup whether "foxtail recover --reset-default-user" has left its request file in the
 // data directory. If so, it returns the function that deletes the file, which the node calls when the reset is applied.
 // The function is nil without such a file, and on an in-memory node.
-func pendingUserReset(cfg *config.Config, log *slog.Logger) (done func(), err error) {
+func pendingUserReset(cfg *config.Config, log *slog.Logger) (removeRequest func(), err error) {
 	path := filepath.Join(cfg.Str("dir"), userResetFile)
 	if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) || !cfg.Bool("appendonly") {
 		return nil, nil

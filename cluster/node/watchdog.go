@@ -104,8 +104,8 @@ func (w *watchdog) stop() {
 	w.marker.close()
 }
 
-// opened records the last index of the shard's log, before that log is replayed at startup.
-func (w *watchdog) opened(groups []cluster.GroupStatus) {
+// noteLogEnd records the last index of the shard's log, before that log is replayed at startup.
+func (w *watchdog) noteLogEnd(groups []cluster.GroupStatus) {
 	for _, g := range groups {
 		if g.Group != 0 {
 			w.logEnd = g.Last
@@ -142,12 +142,12 @@ func (w *watchdog) begin(e *cluster.Entry) {
 
 // suspended records which command was running when the current entry was suspended, and whether the entry waits for
 // the decision to keep or kill that command.
-func (w *watchdog) suspended(command string, waits bool) {
+func (w *watchdog) suspended(command string, awaitsVerdict bool) {
 	if w == nil {
 		return
 	}
 	w.mu.Lock()
-	w.command, w.awaitsVerdict = command, waits
+	w.command, w.awaitsVerdict = command, awaitsVerdict
 	w.mu.Unlock()
 }
 
@@ -181,12 +181,12 @@ func (w *watchdog) panicked(command string) {
 	w.log.Error("a log entry caused a panic", append(w.describe(), "next", next)...)
 }
 
-// describe returns the slog attributes that identify the running entry. The data of an entry of up to reuseMax bytes is
+// describe returns the slog attributes that identify the running entry. The data of an entry of up to reusedEntryBytesMax bytes is
 // copied, because its buffer may be reused when the entry has ended. REQUIRES: mu is held, since the entry must not end
 // meanwhile.
 func (w *watchdog) describe() []any {
 	data := w.data
-	if len(data) <= reuseMax {
+	if len(data) <= reusedEntryBytesMax {
 		data = bytes.Clone(data)
 	}
 	attrs := []any{"index", w.index, "commands", commandsOf(data)}
@@ -246,18 +246,18 @@ func (w *watchdog) inspect(seen *sighting, now time.Time) (idle bool) {
 	before := *seen
 	age := now.Sub(seen.since)
 	// The first report comes at the threshold. The pauses between later reports double, up to reportPauseMax.
-	due := max(time.Duration(w.threshold.Load()), seen.reportedAge+min(seen.reportedAge, reportPauseMax))
+	nextReportAge := max(time.Duration(w.threshold.Load()), seen.reportedAge+min(seen.reportedAge, reportPauseMax))
 	var attrs []any
 
 	w.mu.Lock()
-	isSame := w.index == seen.index
-	waits := w.awaitsVerdict
-	isRunning := isSame && w.running
-	idle = isSame && !w.running
+	isSameEntry := w.index == seen.index
+	awaitsVerdict := w.awaitsVerdict
+	isRunning := isSameEntry && w.running
+	idle = isSameEntry && !w.running
 	w.asleep = idle
 	if isRunning {
 		w.marker.set(w.index)
-		if age >= due {
+		if age >= nextReportAge {
 			attrs = append(w.describe(), "for", age.Round(time.Second))
 			seen.reportedAge = age
 		}
@@ -267,7 +267,7 @@ func (w *watchdog) inspect(seen *sighting, now time.Time) (idle bool) {
 	w.mu.Unlock()
 
 	switch {
-	case attrs != nil && waits:
+	case attrs != nil && awaitsVerdict:
 		w.log.Warn("a log entry waits for the leader's decision, and all later commands wait for the entry",
 			append(attrs, "next", "check with foxtail status that this shard has a leader and a quorum")...)
 	case attrs != nil:

@@ -102,7 +102,7 @@ func TestNextProcessNamesTheFatalEntry(t *testing.T) {
 
 func TestPanicNamesItsEntry(t *testing.T) {
 	w, logged := manualWatchdog(t, t.TempDir())
-	m := &machine{core: &Core{foreignSink: engine.NoClients}, engine: firstState(1, engine.Level),
+	m := &machine{core: &Core{foreignSink: engine.NoClients}, engine: newShardEngine(1, engine.Level),
 		opening: true, watchdog: w}
 	m.shouldSuspend = func() bool { panic("a bug") }
 	defer func() {
@@ -120,7 +120,7 @@ func TestApplyReadsClockTwicePerSlice(t *testing.T) {
 	now := time.Duration(0)
 	read := func() time.Duration { now += time.Second; return now }
 	core := &Core{foreignSink: engine.NoClients, clock: loopClock{read: read}}
-	m := &machine{core: core, engine: firstState(1, engine.Level), opening: true}
+	m := &machine{core: core, engine: newShardEngine(1, engine.Level), opening: true}
 	for i := range uint64(3) {
 		now += time.Hour
 		if err := m.Apply([]cluster.Entry{*entryOf(2*i+1, "INCR a", "INCR b"), *entryOf(2*i+2, "INCR a")}); err != nil {

@@ -47,10 +47,10 @@ func (c *Call) ArgTimeout(i int) (deadlineMs int64, ok bool) {
 
 	x.F.Mul(&x.F, new(big.Float).SetPrec(longdouble.Bits).SetInt64(1000))
 	// Int64 truncates a fraction, and is inexact for an integer only if the integer overflows.
-	ms, exact := x.F.Int64()
+	ms, accuracy := x.F.Int64()
 	if !x.F.IsInt() && x.F.Sign() > 0 {
 		ms++
-	} else if x.F.IsInt() && exact != big.Exact && x.F.Sign() > 0 {
+	} else if x.F.IsInt() && accuracy != big.Exact && x.F.Sign() > 0 {
 		c.Err(errTimeoutRange)
 		return 0, false
 	}
@@ -240,7 +240,7 @@ func ParseIntIn(arg []byte, least, most int) (int, bool) {
 
 // ParseLexBound parses one end of a lexicographical range, as in ZRANGEBYLEX. infinity is -1 for "-", 1 for "+", and
 // otherwise 0.
-func ParseLexBound(b []byte) (member []byte, open bool, end int8, ok bool) {
+func ParseLexBound(b []byte) (member []byte, isExclusive bool, infinity int8, ok bool) {
 	switch {
 	case len(b) == 1 && b[0] == '-':
 		return nil, false, -1, true

@@ -44,11 +44,11 @@ func (c *Call) findAndExpireFields(key []byte, t value.Type) (rec Record, found,
 // removeExpiredFields removes the fields or members of a key that are past their deadline, and looks the key up again.
 func (c *Call) removeExpiredFields(key []byte, t value.Type) (Record, bool) {
 	f := &c.e.feed
-	touched := len(f.touched)
+	changedKeysBefore := len(f.touched)
 	c.e.expiry.expireFields(c.db, key, t, math.MaxInt)
 	// The command may still fail, so the expiry alone must not cause the command to be sent to replicas.
 	if t == value.TypeSet {
-		f.touched = f.touched[:touched]
+		f.touched = f.touched[:changedKeysBefore]
 	}
 	return c.findIn(c.db, key)
 }
@@ -145,8 +145,8 @@ func (c *Call) Save(key []byte, s value.Stored) {
 // (BLESS).
 func StoreResult(c *Call, key []byte, s value.Stored, class NotifyClass, event string) {
 	defer c.BlessAgain(key, c.IsBlessed(key))
-	overwritten := watchOverwrite(c, c.db, key)
-	extra := c.e.events.optionalClasses
+	notifyOverwritten := watchOverwrite(c, c.db, key)
+	savedClasses := c.e.events.optionalClasses
 	existed := c.Delete(key)
 	if s.Len == 0 {
 		if existed {
@@ -158,8 +158,8 @@ func StoreResult(c *Call, key []byte, s value.Stored, class NotifyClass, event s
 		c.e.events.optionalClasses &^= NotifyNew
 	}
 	c.Save(key, s)
-	c.e.events.optionalClasses = extra
-	overwritten()
+	c.e.events.optionalClasses = savedClasses
+	notifyOverwritten()
 	c.Notify(class, event, key)
 }
 

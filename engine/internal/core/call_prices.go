@@ -107,9 +107,9 @@ func (t *Tally) Add(steps int) bool {
 // speed, it merges as many calls as it takes to reach PriceMin, the amount at which Add charges the accumulated work.
 func (t *Tally) AddRepeatedly(steps, n int) bool {
 	for n > 0 {
-		some := min(n, max((PriceMin-t.unchargedSteps+steps-1)/steps, 1))
-		n -= some
-		if !t.Add(some * steps) {
+		mergedCalls := min(n, max((PriceMin-t.unchargedSteps+steps-1)/steps, 1))
+		n -= mergedCalls
+		if !t.Add(mergedCalls * steps) {
 			return false
 		}
 	}
@@ -124,8 +124,8 @@ func IsMetered(c *Call) bool { return c.e.meter.on || c.e.memory.enforcesLimit }
 // isLimited is false if there is no limit. Search indexes are not counted, because measuring them could suspend the
 // entry. A background read on a ReadView uses its own node's limit.
 func MemoryLeft(c *Call) (bytes int, isLimited bool) {
-	if room := c.e.memory.viewFreeBytes; room > 0 {
-		return room, true
+	if freeBytes := c.e.memory.viewFreeBytes; freeBytes > 0 {
+		return freeBytes, true
 	}
 	if c.e.entry.memoryLimit.Bytes == 0 {
 		return 0, false

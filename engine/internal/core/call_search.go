@@ -90,9 +90,9 @@ func RegisterQuery(name string, arity int, refusal Error, do func(c *Call, v *Vi
 			c.Err(refusal)
 			return false
 		}
-		own := Visit{Definition: v.def.Definition, Found: v.results, IsLast: v.isLast, c: c, visit: v}
-		continues := do(c, &own)
-		v.results, v.needsAnotherRound = own.Found, own.Again
+		shardVisit := Visit{Definition: v.def.Definition, Found: v.results, IsLast: v.isLast, c: c, visit: v}
+		continues := do(c, &shardVisit)
+		v.results, v.needsAnotherRound = shardVisit.Found, shardVisit.Again
 		return continues
 	}
 
@@ -106,11 +106,11 @@ func RegisterQuery(name string, arity int, refusal Error, do func(c *Call, v *Vi
 			}
 		}
 	}).queryingIndex(firstArgument).withVisitor(visitor).With(isQuery).
-		Priced(func(h *Pricer, cmd *Command, args [][]byte) int {
-			if h.caller.Level() < feature.SearchPipelines {
+		Priced(func(pricer *Pricer, cmd *Command, args [][]byte) int {
+			if pricer.caller.Level() < feature.SearchPipelines {
 				return 0
 			}
-			return searchPrice(h, cmd, args)
+			return searchPrice(pricer, cmd, args)
 		})
 }
 
@@ -169,36 +169,36 @@ type Query interface {
 }
 
 func (s *searchRun) Count(r *search.Request) (search.Counts, error) {
-	return search.Count(s.parts, r, s.env())
+	return search.Count(s.searchIndexes, r, s.env())
 }
 
 func (s *searchRun) Search(r *search.Request, counts *search.Counts) (search.Result, error) {
 	env := s.env()
 	env.Counts = counts
-	return search.Run(s.parts, r, env)
+	return search.Run(s.searchIndexes, r, env)
 }
 
 // Scan implements Query by calling each for the hits of r. Outside the log and scripts, the query may run on a frozen
 // view, where lookups are slow, so the search may walk the keys in order instead of looking up each hit. That choice
 // depends on estimateOpened, which estimates for a number of hits how many documents the caller will open.
-func (s *searchRun) Scan(r *search.Request, counts *search.Counts, opens func(hits int) int,
+func (s *searchRun) Scan(r *search.Request, counts *search.Counts, estimateOpened func(hits int) int,
 	each func(*search.Hit, search.Stored) error) error {
 	env := s.env()
 	env.Counts = counts
 	if s.c.applying || s.c.inScript { // only a ReadView lacks a hash table of the keys
-		return search.Scan(s.parts, r, env, nil, each)
+		return search.Scan(s.searchIndexes, r, env, nil, each)
 	}
-	return search.Scan(s.parts, r, env, func(part, found int, prefix []byte, visit func([][]byte) bool) bool {
-		return s.walkKeysWithPrefix(part, opens(found), prefix, visit)
+	return search.Scan(s.searchIndexes, r, env, func(part, hits int, prefix []byte, visit func([][]byte) bool) bool {
+		return s.walkKeysWithPrefix(part, estimateOpened(hits), prefix, visit)
 	}, each)
 }
 
 // walkKeysWithPrefix implements search.Walk by passing the keys with a prefix to visit, in ordered batches. part
 // selects one of the query's keyspaces. The result is false, and no key is visited, if the query opens too few
 // documents to justify a scan.
-func (s *searchRun) walkKeysWithPrefix(part, opened int, prefix []byte, visit func(keys [][]byte) bool) bool {
+func (s *searchRun) walkKeysWithPrefix(part, docsToOpen int, prefix []byte, visit func(keys [][]byte) bool) bool {
 	space := s.c.e.data.dbs[s.keyspaceNumbers[part]].space
-	if opened < max(space.Len()/16, ShortRead/64) {
+	if docsToOpen < max(space.Len()/16, ShortRead/64) {
 		return false
 	}
 
@@ -224,8 +224,10 @@ func (s *searchRun) walkKeysWithPrefix(part, opened int, prefix []byte, visit fu
 	return true
 }
 
-func (s *searchRun) Stored(part int, key []byte) search.Stored { return s.parts[part].Stored(key) }
-func (s *searchRun) Work(steps int) error                      { return s.countSteps(steps) }
+func (s *searchRun) Stored(part int, key []byte) search.Stored {
+	return s.searchIndexes[part].Stored(key)
+}
+func (s *searchRun) Work(steps int) error { return s.countSteps(steps) }
 
 // Open implements Query by loading the document at key. A running walkKeysWithPrefix has already fetched the records of
 // its batch, so Open searches that batch before it looks the key up.

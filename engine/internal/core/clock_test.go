@@ -85,8 +85,8 @@ func TestIndexTimesAreAccurateAtEveryAge(t *testing.T) {
 			nowMs += c.pauseMs(index)
 			written = append(written, nowMs)
 			times.note(uint64(index), nowMs, Level)
-			if len(times.marks) > timeMarksMax {
-				t.Fatalf("%s: %d samples", c.name, len(times.marks))
+			if len(times.samples) > timeMarksMax {
+				t.Fatalf("%s: %d samples", c.name, len(times.samples))
 			}
 		}
 

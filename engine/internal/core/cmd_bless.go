@@ -101,8 +101,8 @@ func cmdBlessScan(c *Call) {
 const blessScanCount = 1024
 
 // blessScanPrice returns the maximum number of keys that one BLESS SCAN examines.
-func blessScanPrice(h *Pricer, _ *Command, _ [][]byte) int {
-	return min(h.caller.e.data.keyCount(h.db), scanStepKeysMax)
+func blessScanPrice(pricer *Pricer, _ *Command, _ [][]byte) int {
+	return min(pricer.caller.e.data.keyCount(pricer.db), scanStepKeysMax)
 }
 
 // blessedCount returns the number of keys in a database that are protected from eviction.

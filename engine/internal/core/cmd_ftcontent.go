@@ -35,14 +35,14 @@ type contentLoader struct {
 	request *search.Request
 	fields  []returnedField // the fields of RETURN or, without RETURN, the SORTBY field if there is one
 
-	distances [][]byte // the names of the request's vector distances; nil for a distance that RETURN omits
+	distanceNames [][]byte // the names of the request's vector distances; nil for a distance that RETURN omits
 
-	hit         loadedHit
-	text        []byte   // buffer for formatting the current value
-	copyBuffer  []byte   // the unused rest of the block from which copyText allocates copies
-	items       [][]byte // the field names and values of the current hit
-	resultBytes int
-	err         error // the first error, which ends the loading
+	hit            loadedHit
+	text           []byte   // buffer for formatting the current value
+	copyBuffer     []byte   // the unused rest of the block from which copyText allocates copies
+	namesAndValues [][]byte // the field names and values of the current hit
+	resultBytes    int
+	err            error // the first error, which ends the loading
 }
 
 type returnedField struct {
@@ -77,25 +77,25 @@ func (s *searchRun) loadHits(request *search.Request, hits []search.Hit, isStrea
 	}
 	l.chooseFields()
 
-	size := len(hits)
+	keptMax := len(hits)
 	if isStreamed {
-		size = min(size, keptHitsMax)
+		keptMax = min(keptMax, keptHitsMax)
 	}
-	loaded = make([]loadedHit, 0, size)
+	loaded = make([]loadedHit, 0, keptMax)
 	for i := 0; i < len(hits) && l.err == nil; i++ {
 		l.loadHit(&hits[i])
-		if i < size && (!isStreamed || l.resultBytes < replies.StreamedMin) {
+		if i < keptMax && (!isStreamed || l.resultBytes < replies.StreamedMin) {
 			loaded = append(loaded, l.hit)
 		}
 	}
 
 	if len(loaded) < len(hits) {
-		again := l
+		reloader := l
 		reload = func(i int) *loadedHit {
 			// Without a deadline and a sum of sizes, a hit that was loaded once cannot fail.
-			again.deadlineMs, again.resultBytes = 0, 0
-			again.loadHit(&hits[i])
-			return &again.hit
+			reloader.deadlineMs, reloader.resultBytes = 0, 0
+			reloader.loadHit(&hits[i])
+			return &reloader.hit
 		}
 	}
 	return loaded, reload, l.err
@@ -104,12 +104,12 @@ func (s *searchRun) loadHits(request *search.Request, hits []search.Hit, isStrea
 // chooseFields determines the fields that each hit returns, in Redis' order: vector distances, the SORTBY field, and
 // then the other fields.
 func (l *contentLoader) chooseFields() {
-	l.distances = make([][]byte, len(l.request.Distances))
+	l.distanceNames = make([][]byte, len(l.request.Distances))
 	for i, name := range l.request.Distances {
 		isNamed := func(r search.Returned) bool { return r.Name == name }
 		l.countItem(len(l.request.Return))
 		if l.request.Return == nil || slices.ContainsFunc(l.request.Return, isNamed) {
-			l.distances[i] = []byte(name)
+			l.distanceNames[i] = []byte(name)
 		}
 	}
 
@@ -124,7 +124,7 @@ func (l *contentLoader) chooseFields() {
 		returned = slices.Insert(slices.Delete(returned, i, i+1), 0, first)
 	}
 
-	parsed := 0
+	pathBytes := 0
 	for _, r := range returned {
 		l.countItem(len(r.Name) + len(r.Path))
 		f := returnedField{Returned: r, name: []byte(r.Name), field: []byte(r.Path)}
@@ -138,8 +138,8 @@ func (l *contentLoader) chooseFields() {
 		case len(r.Path) > 0 && r.Path[0] == '$':
 			// Only a limited total length of paths is kept in parsed form. addField parses the other paths for each
 			// hit.
-			parsed += len(r.Path)
-			if parsed > parsedPathsMax {
+			pathBytes += len(r.Path)
+			if pathBytes > parsedPathsMax {
 				f.isUnparsed = true
 			} else {
 				f.path = l.parsePath(r.Path)
@@ -190,11 +190,11 @@ func (l *contentLoader) loadHit(hit *search.Hit) {
 		}
 	}
 
-	l.items = l.items[:0]
+	l.namesAndValues = l.namesAndValues[:0]
 	if request.NoContent {
 		return
 	}
-	for i, name := range l.distances {
+	for i, name := range l.distanceNames {
 		if d := hit.Distances[i]; name != nil && d.IsSet {
 			l.addNameAndValue(name, appendResultNumber(l.text[:0], d.Number))
 		}
@@ -215,15 +215,15 @@ func (l *contentLoader) loadHit(hit *search.Hit) {
 	if request.Marks() {
 		l.highlightAndSummarize()
 	}
-	l.hit.content = slices.Clone(l.items)
+	l.hit.content = slices.Clone(l.namesAndValues)
 }
 
 // highlightAndSummarize applies the HIGHLIGHT and SUMMARIZE options to the field values of the current search result.
 func (l *contentLoader) highlightAndSummarize() {
-	for i := 1; i < len(l.items) && l.err == nil; i += 2 {
-		plain := l.items[i]
-		l.items[i], l.err = l.request.Mark(l.items[i-1], plain, &l.doc, l.countSearchSteps)
-		l.resultBytes += max(0, len(l.items[i])-len(plain))
+	for i := 1; i < len(l.namesAndValues) && l.err == nil; i += 2 {
+		plain := l.namesAndValues[i]
+		l.namesAndValues[i], l.err = l.request.Mark(l.namesAndValues[i-1], plain, &l.doc, l.countSearchSteps)
+		l.resultBytes += max(0, len(l.namesAndValues[i])-len(plain))
 		// The markup may have taken the result past its size limit.
 		l.countItem(0)
 	}
@@ -261,21 +261,21 @@ func (l *contentLoader) addSortField(v search.SortValue) {
 }
 
 // addHash adds all fields of a hash document to the current hit, starting with the SORTBY field.
-func (l *contentLoader) addHash(sort search.SortValue) {
-	var first []byte
+func (l *contentLoader) addHash(sortValue search.SortValue) {
+	var sortFieldName []byte
 	// Without RETURN, l.fields holds only the SORTBY field, if there is one.
 	if len(l.fields) > 0 {
-		first = l.fields[0].name
-		if text, found := l.doc.field(first); found {
-			l.addNameAndValue(first, text)
+		sortFieldName = l.fields[0].name
+		if text, found := l.doc.field(sortFieldName); found {
+			l.addNameAndValue(sortFieldName, text)
 		} else {
-			l.addSortField(sort)
+			l.addSortField(sortValue)
 		}
 	}
 
 	l.doc.hash.Each(func(field, v value.Element) bool {
 		l.text = field.Append(l.text[:0])
-		if first != nil && string(l.text) == string(first) || l.isHidden(l.text) {
+		if sortFieldName != nil && string(l.text) == string(sortFieldName) || l.isHidden(l.text) {
 			return true
 		}
 		name := l.copyText(l.text)
@@ -342,13 +342,13 @@ func (l *contentLoader) addMatches(name []byte, matches []jsondoc.Value) {
 	case l.request.Dialect >= 3:
 		for i := 0; i < len(matches) && len(text) <= contentBytesMax && l.err == nil; i++ {
 			l.countItem(matches[i].Size())
-			text = l.appendText(append(text, ','), matches[i])
+			text = l.appendJSONText(append(text, ','), matches[i])
 		}
 		text = append(text, ']')
 		// The opening bracket replaces the comma before the first match.
 		text[0] = '['
 	case kind == jsondoc.Null:
-		l.items = append(l.items, name, nil)
+		l.namesAndValues = append(l.namesAndValues, name, nil)
 		l.resultBytes += len(name) + 2*contentOverhead
 		return
 	case kind == jsondoc.String:
@@ -356,15 +356,15 @@ func (l *contentLoader) addMatches(name []byte, matches []jsondoc.Value) {
 	case kind == jsondoc.Number || kind == jsondoc.Bool:
 		text = appendResultNumber(text, searchValue(first).Number)
 	default:
-		text = l.appendText(text, first)
+		text = l.appendJSONText(text, first)
 	}
 
 	l.text = text
 	l.addNameAndValue(name, text)
 }
 
-// appendText appends the JSON text of v to dst. For a large value, it reports work steps during the serialization.
-func (l *contentLoader) appendText(dst []byte, v jsondoc.Value) []byte {
+// appendJSONText appends the JSON text of v to dst. For a large value, it reports work steps during the serialization.
+func (l *contentLoader) appendJSONText(dst []byte, v jsondoc.Value) []byte {
 	if v.Size() <= scratchBytesMax {
 		return v.AppendText(dst)
 	}
@@ -386,7 +386,7 @@ func (l *contentLoader) appendText(dst []byte, v jsondoc.Value) []byte {
 // addNameAndValue adds a field to the current hit. It copies text, but retains name without a copy.
 func (l *contentLoader) addNameAndValue(name, text []byte) {
 	l.resultBytes += len(name) + contentOverhead
-	l.items = append(l.items, name, l.copyText(text))
+	l.namesAndValues = append(l.namesAndValues, name, l.copyText(text))
 }
 
 // copyText returns a copy of text, and counts its size against the result limit. The copy is nil only after an error.

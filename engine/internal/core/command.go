@@ -167,7 +167,7 @@ type Command struct {
 	sendEffect Effect
 
 	// price returns the steps that a script is charged for calling the command, in addition to the cost of the reply.
-	price func(h *Pricer, cmd *Command, args [][]byte) int
+	price func(pricer *Pricer, cmd *Command, args [][]byte) int
 
 	// mayMultiply reports whether a call may need much more memory than its arguments (see Multiplies). It is nil if
 	// the command never stores more than its arguments.
@@ -262,16 +262,16 @@ func (c *Command) ReadyWhen(ready readyFunc) *Command {
 // Priced sets the function that estimates the cost of a call in steps, before the call runs. The estimate counts
 // against a script's budget, and decides which commands count as long. So it must never change once released, or old
 // logs would replay differently.
-func (c *Command) Priced(price func(h *Pricer, cmd *Command, args [][]byte) int) *Command {
+func (c *Command) Priced(price func(pricer *Pricer, cmd *Command, args [][]byte) int) *Command {
 	c.price = price
 	return c
 }
 
 // WalksKeys sets the estimated cost of a command that visits all elements of its keys.
-func (c *Command) WalksKeys(steps int) *Command {
-	return c.Priced(func(h *Pricer, cmd *Command,
+func (c *Command) WalksKeys(stepsPerElement int) *Command {
+	return c.Priced(func(pricer *Pricer, cmd *Command,
 		args [][]byte) int {
-		return StepsTimes(h.SizeOfKeys(cmd, args), steps)
+		return StepsTimes(pricer.SizeOfKeys(cmd, args), stepsPerElement)
 	})
 }
 
@@ -404,9 +404,9 @@ func (c *Command) ForWholeDB(join Join, empty func(r Reply)) *Command {
 	return c
 }
 
-// needsAllParts reports whether c is an engine command that covers all keys of the selected database, and no other
+// coversWholeDB reports whether c is an engine command that covers all keys of the selected database, and no other
 // database.
-func (c *Command) needsAllParts() bool { return c.Spread != nil && c.Do != nil && !c.Has(AllDBs) }
+func (c *Command) coversWholeDB() bool { return c.Spread != nil && c.Do != nil && !c.Has(AllDBs) }
 
 // DBSpec describes which arguments of a command are database numbers.
 type DBSpec struct {

@@ -62,17 +62,17 @@ func KeysOfStreams(from int, flags KeyFlags) KeySpec {
 func KeyOfLastStore(word string, from int) KeySpec {
 	k := keyOfOption(word, from, KeyOW|KeyUpdate)
 	lower := strings.ToLower(word)
-	k.findFirstKey = func(args [][]byte) (at int) {
+	k.findFirstKey = func(args [][]byte) (keyArg int) {
 		for i := from; i+1 < len(args); i++ {
 			if EqualFold(args[i], "store") || EqualFold(args[i], "storedist") {
 				i++
-				at = i
+				keyArg = i
 			}
 		}
-		if at == 0 || !EqualFold(args[at-1], lower) {
+		if keyArg == 0 || !EqualFold(args[keyArg-1], lower) {
 			return 0
 		}
-		return at
+		return keyArg
 	}
 	return k
 }
@@ -229,19 +229,19 @@ type sortOptionsAt struct{ store, by, get int }
 // only if its pattern contains '*', and so refers to other keys.
 func findSortOptions(args [][]byte) (options sortOptionsAt) {
 	for i := 2; i < len(args); i++ {
-		more := i+1 < len(args)
+		hasValue := i+1 < len(args)
 		switch {
 		case EqualFold(args[i], "limit"):
 			i += 2
-		case more && EqualFold(args[i], "by"):
+		case hasValue && EqualFold(args[i], "by"):
 			i++
 			if bytes.IndexByte(args[i], '*') >= 0 {
 				options.by = i
 			}
-		case more && EqualFold(args[i], "get"):
+		case hasValue && EqualFold(args[i], "get"):
 			i++
 			options.get = i
-		case more && EqualFold(args[i], "store"):
+		case hasValue && EqualFold(args[i], "store"):
 			i++
 			options.store = i
 		}

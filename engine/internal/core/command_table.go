@@ -30,36 +30,36 @@ func Seal() {
 // Arrange sorts commands by name, attaches subcommands to their parents, and returns the top-level commands. It
 // creates missing parents. A duplicate name is an error.
 func Arrange(rows []*Command) ([]*Command, error) {
-	keys := make(map[*Command]string, len(rows))
+	sortKeys := make(map[*Command]string, len(rows))
 	for _, c := range rows {
-		keys[c] = strings.ReplaceAll(c.Name, "|", " ") // A space sorts before "-" and letters.
+		sortKeys[c] = strings.ReplaceAll(c.Name, "|", " ") // A space sorts before "-" and letters.
 	}
-	slices.SortFunc(rows, func(a, b *Command) int { return strings.Compare(keys[a], keys[b]) })
+	slices.SortFunc(rows, func(a, b *Command) int { return strings.Compare(sortKeys[a], sortKeys[b]) })
 
-	var top []*Command
+	var topLevel []*Command
 	for i, c := range rows {
 		if i > 0 && c.Name == rows[i-1].Name {
 			return nil, fmt.Errorf("command %s has two rows", c.Name)
 		}
 		name, _, isSub := strings.Cut(c.Name, "|")
 		if !isSub {
-			top = append(top, c)
+			topLevel = append(topLevel, c)
 			continue
 		}
 
 		// After the sort, a parent directly precedes its subcommands. A created parent requires at least a subcommand
 		// (arity -2).
-		last := len(top) - 1
-		if last < 0 || top[last].Name != name {
-			top = append(top, &Command{Name: name, Arity: -2})
+		last := len(topLevel) - 1
+		if last < 0 || topLevel[last].Name != name {
+			topLevel = append(topLevel, &Command{Name: name, Arity: -2})
 			last++
-		} else if top[last].Sub == nil {
-			own := *top[last] // The parent is copied, so that the caller's Command stays unchanged.
-			top[last] = &own
+		} else if topLevel[last].Sub == nil {
+			parent := *topLevel[last] // The parent is copied, so that the caller's Command stays unchanged.
+			topLevel[last] = &parent
 		}
-		top[last].Sub = append(top[last].Sub, c)
+		topLevel[last].Sub = append(topLevel[last].Sub, c)
 	}
-	return top, nil
+	return topLevel, nil
 }
 
 // Names is a fixed-size hash table keyed by case-insensitive command name. It uses open addressing.

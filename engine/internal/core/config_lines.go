@@ -84,16 +84,16 @@ func (e *Engine) applyConfigure(r *batchReader, revisions, words []string, reply
 
 // replaceNamed redefines the users in linesByName, which maps a user's name to its ACL line. An empty line deletes the
 // user, and all other users are kept.
-func (u *users) replaceNamed(byName map[string]string, reply Reply) {
+func (u *users) replaceNamed(linesByName map[string]string, reply Reply) {
 	var lines []string
 	for _, user := range u.list {
-		if _, isReplaced := byName[user.Name]; !isReplaced {
+		if _, isReplaced := linesByName[user.Name]; !isReplaced {
 			lines = append(lines, user.Describe())
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(byName)) {
-		if byName[name] != "" {
-			lines = append(lines, byName[name])
+	for _, name := range slices.Sorted(maps.Keys(linesByName)) {
+		if linesByName[name] != "" {
+			lines = append(lines, linesByName[name])
 		}
 	}
 	before := u.defaultPasswords()
@@ -147,18 +147,18 @@ func (e *Engine) isPasswordRevoked(name, hash string) bool {
 
 // recordFormerLines adds to the configuration's history the settings and user definitions that an operation has
 // replaced. If isCommand is true, the removed passwords are also recorded as revoked.
-func (e *Engine) recordFormerLines(settings map[string]string, before users, isCommand bool) {
+func (e *Engine) recordFormerLines(oldSettings map[string]string, oldUsers users, isCommand bool) {
 	if e.entry.level < ConfigureLevel {
 		return
 	}
 
-	for _, name := range slices.Sorted(maps.Keys(settings)) {
-		if settings[name] != e.settings.values[name] && name != StartupSetting {
-			e.lineHistory.formerValues.add(name, settings[name])
+	for _, name := range slices.Sorted(maps.Keys(oldSettings)) {
+		if oldSettings[name] != e.settings.values[name] && name != StartupSetting {
+			e.lineHistory.formerValues.add(name, oldSettings[name])
 		}
 	}
 
-	for _, old := range before.list {
+	for _, old := range oldUsers.list {
 		current := e.users.named(old.Name)
 		if current == old || current != nil && current.Describe() == old.Describe() {
 			continue
@@ -173,7 +173,7 @@ func (e *Engine) recordFormerLines(settings map[string]string, before users, isC
 	}
 
 	for _, user := range e.users.list {
-		if before.named(user.Name) == nil {
+		if oldUsers.named(user.Name) == nil {
 			// The former value of a new user is the empty line, which stands for a missing user.
 			e.lineHistory.formerValues.add(UserLine+user.Name, "")
 		}

@@ -6,7 +6,7 @@ import "github.com/laurocaetano/foxtail/engine/internal/relocate"
 type defragmenter struct {
 	pass         relocate.Pass
 	running      bool
-	db, at       int // the position of the running pass
+	db, position int // the position of the running pass
 	overrunBytes int // by how much a large value has exceeded the budget; the next calls do less
 
 	snapshots int // the number of unreleased results of Engine.Snapshot
@@ -47,16 +47,16 @@ func (d *defragmenter) advance(data *dataset, budget int) (more bool) {
 	d.overrunBytes = 0
 	for ; d.db < data.dbsInUse; d.db++ {
 		if space := data.dbs[d.db].space; space != nil {
-			if d.at, budget = space.Relocate(&d.pass, d.at, budget); budget <= 0 {
+			if d.position, budget = space.Relocate(&d.pass, d.position, budget); budget <= 0 {
 				d.overrunBytes = -budget
 				return true
 			}
 		}
-		d.at = 0
+		d.position = 0
 	}
 
 	d.running = false
-	d.db, d.at = 0, 0
+	d.db, d.position = 0, 0
 	d.pass.Next()
 	return false
 }

@@ -47,16 +47,16 @@ func (c *Command) ArityOK(n int) bool {
 // UnknownCommand returns the error reply for an unknown command name. The reply quotes at most 128 bytes of the name,
 // and about 128 bytes of all arguments together.
 func UnknownCommand(args [][]byte) Error {
-	const most = 128
+	const quotedBytesMax = 128
 	var b strings.Builder
-	fmt.Fprintf(&b, "ERR unknown command '%s', with args beginning with: ", Truncate(args[0], most))
-	begin := b.Len()
+	fmt.Fprintf(&b, "ERR unknown command '%s', with args beginning with: ", Truncate(args[0], quotedBytesMax))
+	argsStart := b.Len()
 	for _, a := range args[1:] {
-		used := b.Len() - begin
-		if used >= most {
+		used := b.Len() - argsStart
+		if used >= quotedBytesMax {
 			break
 		}
-		fmt.Fprintf(&b, "'%s' ", Truncate(a, most-used))
+		fmt.Fprintf(&b, "'%s' ", Truncate(a, quotedBytesMax-used))
 	}
 	return Error(OneLine(b.String()))
 }
@@ -69,11 +69,11 @@ func UnknownSubcommand(parent *Command, args [][]byte) Error {
 
 // Truncate shortens client input for quoting in an error message. It cuts b at the first zero byte, as Redis does, and
 // then limits the result to the given maximum length.
-func Truncate(b []byte, most int) []byte {
+func Truncate(b []byte, lengthMax int) []byte {
 	if i := bytes.IndexByte(b, 0); i >= 0 {
 		b = b[:i]
 	}
-	return b[:min(len(b), most)]
+	return b[:min(len(b), lengthMax)]
 }
 
 // OneLine returns s without line breaks, so that quoted client input cannot break the RESP framing of an error reply.

@@ -20,12 +20,12 @@ func (e *Engine) Timers() Timers { return Timers{&e.expiry} }
 // schedule caches when the next key expires and when the leader must propose a log entry for a deadline. The cache is
 // valid until the next entry is applied, and is not replicated.
 type schedule struct {
-	lastFiredMs      int64  // the time of the last entry that has removed an expired key or timed out a call
-	validBeforeIndex uint64 // keyDeadlines and nextEntryMs are valid until this entry is applied
-	keyDeadlines     timers.Keys
-	nextEntryMs      int64
-	keyBuffer        [][]byte // a reusable buffer for the keys of a read
-	backlogWalk      timers.Walk
+	lastExpiryOrTimeoutMs int64  // the time of the last entry that has removed an expired key or timed out a call
+	validBeforeIndex      uint64 // keyDeadlines and nextEntryMs are valid until this entry is applied
+	keyDeadlines          timers.Keys
+	nextEntryMs           int64
+	keyBuffer             [][]byte // a reusable buffer for the keys of a read
+	backlogWalk           timers.Walk
 }
 
 // refreshSchedule recomputes the cached schedule of deadlines if a log entry has been applied since the last
@@ -41,7 +41,7 @@ func (x *expiry) refreshSchedule() {
 			x.keyDeadlines.Add(space, x.entry.clockMs)
 		}
 	}
-	x.nextEntryMs = timers.EntryAt(x.keyDeadlines, &x.blocked.calls, x.entry.clockMs, x.lastFiredMs)
+	x.nextEntryMs = timers.EntryAt(x.keyDeadlines, &x.blocked.calls, x.entry.clockMs, x.lastExpiryOrTimeoutMs)
 }
 
 // spaceWithDeadlines returns the keyspace of a database if this shard owns the database and anything in it expires, or
@@ -53,17 +53,17 @@ func (x *expiry) spaceWithDeadlines(db int) *keyspace.Space {
 	return nil
 }
 
-// isPaced reports whether the leader may delay the removal of expired keys and spread it over many log entries.
+// mayDelayRemoval reports whether the leader may delay the removal of expired keys and spread it over many log entries.
 // That requires feature level 6, because an older node does not make its reads wait for a delayed expiry. The result is
 // false during REPLICAOF, when only the primary removes expired keys.
-func (x *expiry) isPaced() bool {
+func (x *expiry) mayDelayRemoval() bool {
 	return x.entry.level >= feature.PacedExpiry && !x.primaryLink.refusesWrites
 }
 
 // mayDelayEntry reports whether the leader may delay the log entry for a deadline, so that several deadlines share one
 // entry. A read of an affected key must wait for that entry, so no delay is allowed while a disk is full or stalled.
 func (x *expiry) mayDelayEntry() bool {
-	return x.isPaced() && (x.opt.Overdue == nil || x.opt.Overdue.UpToMs == 0)
+	return x.mayDelayRemoval() && (x.opt.Overdue == nil || x.opt.Overdue.UpToMs == 0)
 }
 
 // NextEntry returns the time at which the leader must propose a log entry for an expiry or a timeout. ok is false if
@@ -91,7 +91,7 @@ func (x *expiry) Held() (firstMs, lastMs int64) {
 // Meets reports whether the read command names a key that expires, or has an element that expires, after the last
 // applied entry's time and no later than upToMs. If the keys of the read cannot be determined cheaply from its
 // arguments, expires is false, and mayExpire reports whether the command reads the database at all.
-func (x *expiry) Meets(db int, cmd *Command, args [][]byte, upToMs int64) (meets, mayMeet bool) {
+func (x *expiry) Meets(db int, cmd *Command, args [][]byte, upToMs int64) (expires, mayExpire bool) {
 	hasUnknownKeys := len(cmd.Keys) == 0 || cmd.Flags&CatScripting != 0 || cmd.readsUnnamedKeys(args)
 	hasUnknownSpace := db >= len(x.data.dbs) || x.data.isPartitioning()
 	if hasUnknownKeys || hasUnknownSpace || len(args) > ShortRead {
@@ -101,10 +101,10 @@ func (x *expiry) Meets(db int, cmd *Command, args [][]byte, upToMs int64) (meets
 	x.keyBuffer, _ = cmd.KeysOf(args, x.keyBuffer) // the command itself rejects malformed arguments
 	for _, key := range x.keyBuffer {
 		space := x.data.dbs[x.data.keyspaceNumberOf(db, key)].space
-		meets = meets || timers.Expires(space, key, x.entry.clockMs, upToMs)
+		expires = expires || timers.Expires(space, key, x.entry.clockMs, upToMs)
 	}
 	x.keyBuffer = resetSlice(x.keyBuffer)
-	return meets, false
+	return expires, false
 }
 
 // AnyDue reports whether a key for which matches returns true expires, or has an element that expires, by upToMs. It
@@ -122,7 +122,7 @@ func (x *expiry) AnyDue(upToMs int64, matches func(key []byte) bool) bool {
 // should remove by proposing a SweepEntry.
 func (x *expiry) Backlog() (expiring int, exists bool) {
 	x.refreshSchedule()
-	return x.keyDeadlines.Count, x.keyDeadlines.HasBacklog && x.isPaced()
+	return x.keyDeadlines.Count, x.keyDeadlines.HasBacklog && x.mayDelayRemoval()
 }
 
 // WalkBacklog calls visit for the next keys that have expired, or have expired elements, and still await removal (see
@@ -151,8 +151,8 @@ const (
 // SweepEntry returns the data of an entry that removes up to n expired keys and elements. Each such entry also examines
 // all calls that wait for locks, so n is raised if that fixed cost would leave hardly any time for the removal.
 func (x *expiry) SweepEntry(n int) []byte {
-	const lockersPerKey = 16 // examining this many calls takes about as long as removing one key
-	n = max(n, x.blocked.calls.Lockers()/lockersPerKey)
+	const waitersPerKey = 16 // examining this many calls takes about as long as removing one key
+	n = max(n, x.blocked.calls.Lockers()/waitersPerKey)
 	return binary.AppendUvarint(append(LevelBatch(x.entry.level), opSweep), uint64(n))
 }
 

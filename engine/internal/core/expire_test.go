@@ -120,8 +120,8 @@ func TestObjectIdletimeTracksLastWrite(t *testing.T) {
 		n.nowMs += 1000
 		n.do(args(fmt.Sprintf("SET k%d 1", i%50)))
 	}
-	if len(n.e.entry.indexTimes.marks) > timeMarksMax {
-		t.Errorf("%d marks", len(n.e.entry.indexTimes.marks))
+	if len(n.e.entry.indexTimes.samples) > timeMarksMax {
+		t.Errorf("%d marks", len(n.e.entry.indexTimes.samples))
 	}
 	n.want("OBJECT IDLETIME k43", ":0")
 	n.want("OBJECT IDLETIME k40", ":3")

@@ -122,12 +122,12 @@ func (g *Gate) recheckCommand(db int, args [][]byte) Refusal {
 // refusesCommand reports whether the user's current permissions forbid the next command in r, whose opcode has been
 // read. If so, it skips the command and replies with the error. REQUIRES: g.recheckPermit != nil.
 func (g *Gate) refusesCommand(r *batchReader, sink Sink, op int) bool {
-	ahead := *r
-	refusal := g.recheckCommand(ahead.command(nil))
-	if ahead.err != nil || refusal.Err == "" {
+	lookahead := *r
+	refusal := g.recheckCommand(lookahead.command(nil))
+	if lookahead.err != nil || refusal.Err == "" {
 		return false
 	}
-	*r = ahead
+	*r = lookahead
 	return g.refuse(refusal, sink.Reply(op), false)
 }
 
@@ -182,7 +182,7 @@ func (g *Gate) onUsersChanged(sink Sink) (steps int) {
 	g.permits = nil
 	g.updateRecheckPermit()
 
-	var calls []*blocking.Call
+	var refusedCalls []*blocking.Call
 	var refusals []Refusal
 	g.blocked.calls.Scan(func(call *blocking.Call) bool {
 		steps++
@@ -196,12 +196,12 @@ func (g *Gate) onUsersChanged(sink Sink) (steps int) {
 
 		steps += len(call.Args)
 		if r := p.checkAtLevel(g.entry.level, clientDB(call.DB), commandOf(call), call.Args); r.Err != "" {
-			calls, refusals = append(calls, call), append(refusals, r)
+			refusedCalls, refusals = append(refusedCalls, call), append(refusals, r)
 		}
 		return true
 	})
 
-	for i, call := range calls {
+	for i, call := range refusedCalls {
 		if g.onRefusal != nil {
 			// The argument false says that the refused call is not part of a transaction.
 			g.onRefusal(refusals[i], call.ID, false)
@@ -235,11 +235,11 @@ func (h *scriptHost) checkPermission(cmd *Command, args [][]byte) string {
 	if u == nil {
 		return ""
 	}
-	d, _ := u.checkAtLevel(level, h.db, cmd, args)
-	if d == Allowed {
+	denial, _ := u.checkAtLevel(level, h.db, cmd, args)
+	if denial == Allowed {
 		return ""
 	}
-	return "ERR ACL failure in script: " + strings.TrimPrefix(string(d.Reply(u.Name, cmd, "")), "NOPERM ")
+	return "ERR ACL failure in script: " + strings.TrimPrefix(string(denial.Reply(u.Name, cmd, "")), "NOPERM ")
 }
 
 // A batch says by which permit its operations were admitted. A node cannot know at which level its batch will be
@@ -326,8 +326,8 @@ func (b *BatchWriter) Request(cmd *Command, args [][]byte) {
 	if !cmd.IsSub() && len(args) > 1 && len(args[1]) <= noteArgumentMax {
 		argument = string(args[1])
 	}
-	const categories = ^(CatBloom - 1) & (1<<SessionFlags - 1)
-	head := binary.AppendUvarint([]byte{0, noteRequest}, uint64(cmd.Categories()&categories))
+	const categoryMask = ^(CatBloom - 1) & (1<<SessionFlags - 1)
+	head := binary.AppendUvarint([]byte{0, noteRequest}, uint64(cmd.Categories()&categoryMask))
 	b.data = appendNote(b.data, appendText(head, cmd.Name), argument)
 }
 

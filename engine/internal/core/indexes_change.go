@@ -53,7 +53,7 @@ type keyChange struct {
 	appendedCount int            // elements that JSON.ARRAPPEND has added, if the indexes have seen all changes before
 
 	// These buffers are reused between changes.
-	merged      jsondoc.Value
+	parsedPatch jsondoc.Value
 	parser      jsondoc.Parser
 	pathChanges []search.Change
 }
@@ -89,18 +89,18 @@ func changesOnlyNamedFields(cmd *Command) bool {
 
 // jsonPathOf returns the path at which a JSON command writes. For JSON.MSET, it is the first of them.
 func jsonPathOf(c *Call) []byte {
-	at := 2
+	pathArg := 2
 	switch {
 	case c.cmd.Name == "json.strappend" && len(c.Args) == 3:
 		// The path is omitted, so argument 2 is the string to append.
 		return JsonDefaultPath
 	case c.cmd.Name == "json.arrpop" && len(c.Args) > 3 && c.ArgIs(2, "format"):
-		at = 4
+		pathArg = 4
 	}
-	if at >= len(c.Args) {
+	if pathArg >= len(c.Args) {
 		return JsonDefaultPath
 	}
-	return c.Args[at]
+	return c.Args[pathArg]
 }
 
 // describeJSON records in ch that a JSON command has written at the given path, together with the patch if the command
@@ -113,8 +113,8 @@ func (ch *keyChange) describeJSON(c *Call, path []byte) {
 	ch.kind = changedPath
 	if c.cmd.Name == "json.merge" {
 		var err error
-		if ch.merged, err = ch.parser.Parse(c.Args[3]); err == nil {
-			ch.patch = &ch.merged
+		if ch.parsedPatch, err = ch.parser.Parse(c.Args[3]); err == nil {
+			ch.patch = &ch.parsedPatch
 		}
 	}
 }
@@ -126,7 +126,7 @@ func (ch *keyChange) release() {
 	}
 	ch.fieldNames = nil
 	ch.patch = nil
-	ch.merged = jsondoc.Value{}
+	ch.parsedPatch = jsondoc.Value{}
 }
 
 // reindexChange updates the index after an existing key has changed. Where possible, it reads only the changed paths.
@@ -149,7 +149,7 @@ func (b *builtIndex) reindexChange(rec Record, ch *keyChange, nowMs int64, doc *
 		ch.markPaths(doc)
 	}
 	for i := 0; i < len(ch.fieldNames); i += ch.stride {
-		if path, isRead := b.def.PathAt(ch.fieldNames[i]); isRead {
+		if path, isIndexed := b.def.PathAt(ch.fieldNames[i]); isIndexed {
 			ch.pathChanges[path] = search.Replaced
 		}
 		// Report the work once per 64 arguments. The remainder is even, because a stride of 2 visits no odd position.
@@ -164,16 +164,16 @@ func (b *builtIndex) reindexChange(rec Record, ch *keyChange, nowMs int64, doc *
 
 // touches reports whether the change may affect the values that an indexed JSON path selects in a document of the
 // given size.
-func (ch *keyChange) touches(read *jsondoc.Path, size int) bool {
+func (ch *keyChange) touches(indexedPath *jsondoc.Path, documentBytes int) bool {
 	// A path with more than names, indexes, slices and wildcards may depend on any value.
-	if !read.IsPlain() {
+	if !indexedPath.IsPlain() {
 		return true
 	}
 	// In so large a document, any write may decide whether a path with several matches exceeds its step limit.
-	if size > jsondoc.PlainSizeMax && !read.IsStatic() {
+	if documentBytes > jsondoc.PlainSizeMax && !indexedPath.IsStatic() {
 		return true
 	}
-	return ch.path.Touches(read, ch.patch)
+	return ch.path.Touches(indexedPath, ch.patch)
 }
 
 // markPaths records in ch.pathChanges how the write affects each indexed path of a JSON document. An affected path is
@@ -181,19 +181,19 @@ func (ch *keyChange) touches(read *jsondoc.Path, size int) bool {
 // its matches.
 func (ch *keyChange) markPaths(doc *document) {
 	isAppend := ch.appendedCount > 0 && ch.path.IsStatic() && doc.findAppended(&ch.path, ch.appendedCount)
-	for i, read := range doc.def.paths {
+	for i, indexedPath := range doc.def.paths {
 		doc.countSteps(1)
-		if read == nil || !ch.touches(read, doc.json.Size()) {
+		if indexedPath == nil || !ch.touches(indexedPath, doc.json.Size()) {
 			continue
 		}
 		ch.pathChanges[i] = search.Replaced
-		if !isAppend || !read.IsPlain() {
+		if !isAppend || !indexedPath.IsPlain() {
 			continue
 		}
-		switch itself, elements := ch.path.ReadsArray(read); {
-		case itself:
+		switch selectsArray, selectsElements := ch.path.ReadsArray(indexedPath); {
+		case selectsArray:
 			ch.pathChanges[i] = search.ElementsAdded
-		case elements && doc.json.Size() <= jsondoc.PlainSizeMax && doc.hadSeveralMatches(read):
+		case selectsElements && doc.json.Size() <= jsondoc.PlainSizeMax && doc.hadSeveralMatches(indexedPath):
 			ch.pathChanges[i] = search.MatchesAdded
 		}
 	}
@@ -217,22 +217,22 @@ const expiredFieldsMax = 16
 
 // expiredFieldCheck finds out whether any index reads a field that expires.
 type expiredFieldCheck struct {
-	ix        *indexes
-	number    int
-	key       []byte
-	fields    int
-	isIndexed bool
+	ix             *indexes
+	keyspaceNumber int
+	key            []byte
+	fieldCount     int
+	isIndexed      bool
 }
 
 // add records an expired hash field, and sets w.isIndexed if a search index reads that field. The check is skipped, and
 // w.isIndexed is set, if no index exists or if too many fields have expired.
 func (w *expiredFieldCheck) add(field []byte) {
-	w.fields++
-	if !w.ix.anyDefined || w.isIndexed || w.fields > expiredFieldsMax {
+	w.fieldCount++
+	if !w.ix.anyDefined || w.isIndexed || w.fieldCount > expiredFieldsMax {
 		w.isIndexed = true
 		return
 	}
-	w.ix.catalogOf(w.number).eachCovering(w.key, func(def *definition) bool {
+	w.ix.catalogOf(w.keyspaceNumber).eachCovering(w.key, func(def *definition) bool {
 		_, w.isIndexed = def.PathAt(field)
 		return !w.isIndexed
 	})
@@ -241,9 +241,9 @@ func (w *expiredFieldCheck) add(field []byte) {
 // skipReindexIfUnindexed marks the key's queued change as irrelevant to the indexes if no index reads an expired field.
 // It must be called right after the key's event has been raised.
 func (w *expiredFieldCheck) skipReindexIfUnindexed() {
-	if n := len(w.ix.noted); n > 0 && !w.isIndexed {
-		last := &w.ix.noted[n-1]
-		if last.number == w.number && bytes.Equal(w.ix.notedKeyNames[last.from:last.to], w.key) {
+	if n := len(w.ix.queuedKeys); n > 0 && !w.isIndexed {
+		last := &w.ix.queuedKeys[n-1]
+		if last.keyspaceNumber == w.keyspaceNumber && bytes.Equal(w.ix.queuedNames[last.from:last.to], w.key) {
 			last.kind = changedNoValue
 		}
 	}

@@ -205,7 +205,7 @@ func TestIndexEstimateCountsOnlyRealGrowthOfOverwritesDuringBuild(t *testing.T) 
 
 	want := restoredNode(t, n).e.indexes.accountedBytes() - before
 	const rounding = 1
-	if got := n.e.indexes.projection.added; got < max(want, 1) || got > want+rounding {
+	if got := n.e.indexes.projection.addedBytes; got < max(want, 1) || got > want+rounding {
 		t.Errorf("the projected growth is %d bytes, and the real growth is %d", got, want)
 	}
 }

@@ -19,8 +19,8 @@ func checkPathVisits(d *search.Definition) error {
 		return nil
 	}
 
-	var total, most int64
-	var worst string
+	var total, worstVisits int64
+	var worstPath string
 	for _, text := range d.Paths {
 		path := pathOrNil(text)
 		if path == nil {
@@ -28,8 +28,8 @@ func checkPathVisits(d *search.Definition) error {
 		}
 		visits := int64(path.Visits())
 		total += visits
-		if visits > most {
-			worst, most = text, visits
+		if visits > worstVisits {
+			worstPath, worstVisits = text, visits
 		}
 	}
 
@@ -38,16 +38,16 @@ func checkPathVisits(d *search.Definition) error {
 	}
 	return fmt.Errorf("with the path '%.256s', the paths of the index exceed the limit of %d visits to one JSON value: "+
 		"use at most one '..' in a path, fewer unions, and only definite paths after '$' in a filter",
-		worst, pathVisitsMax)
+		worstPath, pathVisitsMax)
 }
 
 // checkAddedPaths returns an error if the JSON paths that FT.ALTER adds exceed pathVisitsMax. args are the arguments
 // after the index's name. The index's definition is unknown here, so the new fields are parsed as the schema of a dummy
 // JSON index. Other mistakes in the arguments are left to the command.
 func checkAddedPaths(args [][]byte) error {
-	add := slices.IndexFunc(args, func(arg []byte) bool { return EqualFold(arg, "add") })
-	create := append(bytes.Fields([]byte("added ON JSON SCHEMA")), args[add+1:]...)
-	d, err := search.ParseCreate(create, nil)
+	addPosition := slices.IndexFunc(args, func(arg []byte) bool { return EqualFold(arg, "add") })
+	createArgs := append(bytes.Fields([]byte("added ON JSON SCHEMA")), args[addPosition+1:]...)
+	d, err := search.ParseCreate(createArgs, nil)
 	if err != nil {
 		return nil
 	}

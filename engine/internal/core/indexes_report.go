@@ -61,16 +61,16 @@ func (ix *indexes) measureAccepted() (built int, isComplete bool) {
 type projection struct {
 	// term is the term in which the projection began, or 0. A later term ends the projection, because the node may
 	// have lost the leadership, or may have replayed better reports since then.
-	term  uint64
-	base  int // base is the estimate at the beginning.
-	added int // added is the growth by writes since the beginning.
+	term       uint64
+	baseBytes  int // base is the estimate at the beginning.
+	addedBytes int // added is the growth by writes since the beginning.
 }
 
 // isActiveIn reports whether the leader began to project the size of the search indexes in the given Raft term, and has
 // not ended the projection.
 func (p *projection) isActiveIn(term uint64) bool { return p.term != 0 && p.term == term }
 
-func (p *projection) add(bytes int64) { p.added = min(p.added+int(max(bytes, 0)), growthMax) }
+func (p *projection) add(bytes int64) { p.addedBytes = min(p.addedBytes+int(max(bytes, 0)), growthMax) }
 
 // end discards the projected size of the search indexes. It must be called when the accepted indexes change for any
 // reason other than a write or their initial scan.
@@ -82,11 +82,11 @@ func (p *projection) end() { *p = projection{} }
 // term.
 func (p *projection) finalBytes(term uint64, estimated, built int) int {
 	if !p.isActiveIn(term) {
-		*p = projection{term: term, base: estimated}
+		*p = projection{term: term, baseBytes: estimated}
 	}
 
 	// The built part has every document that was written since the beginning, and so bounds the growth too.
-	projected := p.base + min(p.added, built)
+	projected := p.baseBytes + min(p.addedBytes, built)
 	return max(min(projected, estimated), built)
 }
 

@@ -40,9 +40,9 @@ func (b *BatchWriter) Originals() []Original {
 
 // noteOffset records the offset of a large argument in the batch, if the argument was passed to OfferOriginal. o may be
 // nil.
-func (o *largeArgs) noteOffset(arg []byte, at int) {
+func (o *largeArgs) noteOffset(arg []byte, offset int) {
 	if o != nil && o.offered[&arg[0]] == len(arg) {
-		o.added = append(o.added, Original{at, slices.Clip(arg)})
+		o.added = append(o.added, Original{offset, slices.Clip(arg)})
 	}
 }
 
@@ -69,15 +69,15 @@ func ImmutableArg(c *Call, arg []byte) []byte {
 // Any spare capacity of the result belongs to the caller. The first choice is the buffer into which this node read the
 // argument from the client. Otherwise arg itself is shared if it has at least zeroCopyBytesMin bytes, where 0 means
 // never.
-func (e *currentEntry) takeImmutableArg(arg []byte, immutableMin int) (kept []byte) {
+func (e *currentEntry) takeImmutableArg(arg []byte, zeroCopyBytesMin int) (shared []byte) {
 	if len(arg) >= largeArgMin {
 		if o := e.originals[&arg[0]]; o != nil && len(o.Bytes) == len(arg) {
 			// Only the first caller gets the spare capacity.
-			kept, o.Bytes = o.Bytes, slices.Clip(o.Bytes)
-			return kept
+			shared, o.Bytes = o.Bytes, slices.Clip(o.Bytes)
+			return shared
 		}
 	}
-	if immutableMin > 0 && len(arg) >= immutableMin {
+	if zeroCopyBytesMin > 0 && len(arg) >= zeroCopyBytesMin {
 		return slices.Clip(arg)
 	}
 	return nil
@@ -91,13 +91,13 @@ const largeArgMin = 64 << 10
 // of the batch, with at least headroom bytes in front of the batch. If buf is too small, Around leaves buf unchanged,
 // empties the batch, and returns nil. REQUIRES: the batch is empty, and after success it is neither extended nor reset,
 // and nothing else uses buf.
-func (b *BatchWriter) Around(buf []byte, from, to, room int, encode func()) []byte {
+func (b *BatchWriter) Around(buf []byte, from, to, headroom int, encode func()) []byte {
 	// The encoder skips the argument b.omittedArg, records the argument's offset in b.omittedArgOffset, and sets
 	// b.omittedArg to nil.
 	b.omittedArg, b.omittedArgOffset = buf[from:to], 0
 	encode()
 	before, after := b.data[:b.omittedArgOffset], b.data[b.omittedArgOffset:]
-	if isMissing := b.omittedArg != nil; isMissing || room+len(before) > from || to+len(after) > len(buf) {
+	if isMissing := b.omittedArg != nil; isMissing || headroom+len(before) > from || to+len(after) > len(buf) {
 		*b = BatchWriter{}
 		return nil
 	}
@@ -116,13 +116,13 @@ func (b *BatchWriter) Around(buf []byte, from, to, room int, encode func()) []by
 // Into moves the batch to buf[headroom:], and calls encode to add operations. It returns buf up to the end of the
 // batch, or nil if the batch has outgrown buf. REQUIRES: encode adds an operation, and the batch is then not extended
 // or reused.
-func (b *BatchWriter) Into(buf []byte, room int, encode func()) []byte {
-	b.data = append(buf[room:room], b.data...)
+func (b *BatchWriter) Into(buf []byte, headroom int, encode func()) []byte {
+	b.data = append(buf[headroom:headroom], b.data...)
 	encode()
-	if &b.data[0] != &buf[room] {
+	if &b.data[0] != &buf[headroom] {
 		return nil
 	}
-	return buf[: room+len(b.data) : room+len(b.data)]
+	return buf[: headroom+len(b.data) : headroom+len(b.data)]
 }
 
 // appendLargeArg appends arg to data. If the batch is being built around arg in the argument's own buffer (see Around),

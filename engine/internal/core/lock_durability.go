@@ -36,15 +36,15 @@ func (p *lockDurability) beginEntry(synced bool) {
 // holdReplyUntilSync marks the call's effect as one that must be on disk before the client gets the reply. It does
 // nothing if the current entry requires an fsync anyway (BatchWriter.Sync).
 func (c *Call) holdReplyUntilSync() {
-	p := &c.e.lockDurability
+	durability := &c.e.lockDurability
 	if c.e.entry.reader.requiresSync {
 		return
 	}
-	if p.firstUnsyncedIndex == 0 {
-		p.firstUnsyncedIndex = c.e.entry.index
+	if durability.firstUnsyncedIndex == 0 {
+		durability.firstUnsyncedIndex = c.e.entry.index
 	}
-	if p.onUnsyncedLock != nil {
-		p.onUnsyncedLock(c.e.lockDurability.isServingBlocked)
+	if durability.onUnsyncedLock != nil {
+		durability.onUnsyncedLock(c.e.lockDurability.isServingBlocked)
 	}
 }
 

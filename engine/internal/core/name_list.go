@@ -17,16 +17,16 @@ func (s *nameList) len() int { return s.n }
 // add appends a copy of a name, preceded by its length. If the last chunk is full, add starts a new chunk. Chunk sizes
 // double from 512 bytes up to nameChunkBytes, but a chunk always holds at least the whole name.
 func (s *nameList) add(name []byte) {
-	k, need := len(s.chunks)-1, len(name)+binary.MaxVarintLen64
-	if k < 0 || cap(s.chunks[k])-len(s.chunks[k]) < need {
+	last, need := len(s.chunks)-1, len(name)+binary.MaxVarintLen64
+	if last < 0 || cap(s.chunks[last])-len(s.chunks[last]) < need {
 		size := 512
-		if k >= 0 {
-			size = min(2*cap(s.chunks[k]), nameChunkBytes)
+		if last >= 0 {
+			size = min(2*cap(s.chunks[last]), nameChunkBytes)
 		}
 		s.chunks = append(s.chunks, make([]byte, 0, max(size, need)))
-		k++
+		last++
 	}
-	s.chunks[k] = append(binary.AppendUvarint(s.chunks[k], uint64(len(name))), name...)
+	s.chunks[last] = append(binary.AppendUvarint(s.chunks[last], uint64(len(name))), name...)
 	s.n++
 }
 
@@ -34,9 +34,9 @@ func (s *nameList) add(name []byte) {
 func (s *nameList) each(f func(name []byte)) {
 	for _, b := range s.chunks {
 		for len(b) > 0 {
-			n, k := binary.Uvarint(b)
-			f(b[k : k+int(n)])
-			b = b[k+int(n):]
+			nameLen, prefixLen := binary.Uvarint(b)
+			f(b[prefixLen : prefixLen+int(nameLen)])
+			b = b[prefixLen+int(nameLen):]
 		}
 	}
 }

@@ -155,22 +155,22 @@ func KeepPopped(c *Call, element value.Element, score float64) {
 // addElement adds a popped element to the open copy, from which the element can be pushed back if the client never gets
 // the reply. A large pop is split into several copies with consecutive part numbers.
 func (p *poppedCopies) addElement(db int, element []byte, score float64) {
-	o := &p.currentPop
+	pop := &p.currentPop
 	// Each copy repeats the key, so a copy with a long key takes more elements, until they outweigh the key.
-	if len(o.Data) >= 2*len(o.key) && (o.elements >= copyElementsMax || len(o.Data) >= copyBytesTarget) {
-		p.add(db, o.Copy)
-		o.Part++
-		o.elements = 0
+	if len(pop.Data) >= 2*len(pop.key) && (pop.elements >= copyElementsMax || len(pop.Data) >= copyBytesTarget) {
+		p.add(db, pop.Copy)
+		pop.Part++
+		pop.elements = 0
 	}
-	if o.elements == 0 {
+	if pop.elements == 0 {
 		const framing = 16 // two lengths and a score
-		o.Data = blocking.AppendString(make([]byte, 0, len(o.key)+len(element)+framing), o.key)
+		pop.Data = blocking.AppendString(make([]byte, 0, len(pop.key)+len(element)+framing), pop.key)
 	}
-	o.Data = blocking.AppendString(o.Data, element)
-	if o.Source == blocking.SortedSet {
-		o.Data = blocking.AppendScore(o.Data, score)
+	pop.Data = blocking.AppendString(pop.Data, element)
+	if pop.Source == blocking.SortedSet {
+		pop.Data = blocking.AppendScore(pop.Data, score)
 	}
-	o.elements++
+	pop.elements++
 }
 
 // EndPop stores the copy of a blocking pop's elements until the delivery of the reply is confirmed. It does nothing
@@ -218,7 +218,7 @@ func (r *batchReader) popIDs(ids []uint64) []uint64 {
 // their elements are pushed back, newest pop first.
 func (p *poppedCopies) applyReceipts(r *batchReader, sink Sink, op int) {
 	ids := r.popIDs(p.ids)
-	sent := len(ids)
+	sentCount := len(ids)
 	ids = r.popIDs(ids)
 	if r.err != nil {
 		return
@@ -229,13 +229,13 @@ func (p *poppedCopies) applyReceipts(r *batchReader, sink Sink, op int) {
 		if p.byDB[db].Len() == 0 {
 			continue
 		}
-		for _, id := range ids[:sent] {
+		for _, id := range ids[:sentCount] {
 			// A large pop has several copies, numbered from 0.
 			for part := uint32(0); p.remove(db, id, part); part++ {
 				p.pauses.countSteps(1)
 			}
 		}
-		for _, id := range slices.Backward(ids[sent:]) {
+		for _, id := range slices.Backward(ids[sentCount:]) {
 			p.returnPop(db, id)
 		}
 	}
@@ -314,11 +314,11 @@ func (p *poppedCopies) lowerToNextReturn(unixMs int64, ok bool) (int64, bool) {
 // returnOverdue pushes popped elements back to their keys if their receipts have not arrived in time. Copies that are
 // almost due are included, newest first, which restores the order of a list. The work per log entry is limited.
 func (p *poppedCopies) returnOverdue() {
-	nowMs, left := p.entry.clockMs, returnsPerEntryMax
+	nowMs, stepsLeft := p.entry.clockMs, returnsPerEntryMax
 	for db := range p.byDB {
-		for copies := &p.byDB[db]; left > 0 && copies.Len() > 0 && copies.Oldest().DueMs <= nowMs; {
+		for copies := &p.byDB[db]; stepsLeft > 0 && copies.Len() > 0 && copies.Oldest().DueMs <= nowMs; {
 			c := copies.LastDueBy(nowMs + returnTogetherMs)
-			left -= p.returnCopy(db, c) + len(c.Data)/BytesPerStep
+			stepsLeft -= p.returnCopy(db, c) + len(c.Data)/BytesPerStep
 		}
 	}
 }
@@ -489,9 +489,9 @@ func (p *poppedCopies) restoreCopy(d *blockDecoder) {
 	// Each returns false if the encoded elements are malformed.
 	isValid := isKnownPop && isKnownPlace && isInRange && c.Each(func([]byte, float64) {})
 	if isValid && p.count > 0 {
-		if before, exists := p.byDB[db].LastUpTo(math.MaxUint64); exists {
-			isLaterPart := before.Pop == pop && before.Part < c.Part
-			isValid = before.DueMs <= c.DueMs && (before.Pop < pop || isLaterPart)
+		if previous, exists := p.byDB[db].LastUpTo(math.MaxUint64); exists {
+			isLaterPart := previous.Pop == pop && previous.Part < c.Part
+			isValid = previous.DueMs <= c.DueMs && (previous.Pop < pop || isLaterPart)
 		}
 	}
 

@@ -207,29 +207,29 @@ func (p *prefetched) noteOperation(r *batchReader, db int) bool {
 	const argsMax = 64 // skipping more takes longer than a cache miss
 	kind := r.kindAfterAttrs()
 	commands := 1
-	fits := kind == opCommand || kind == opExec
+	allQueued := kind == opCommand || kind == opExec
 	if kind == opExec {
 		// A transaction begins with its database and its watches. Each watch has a database, a key and a log index.
 		r.db()
-		for n := r.count(); n > 0 && fits; n-- {
-			fits = r.db() == db && p.noteKey(r.bytes(), nil, nil)
+		for n := r.count(); n > 0 && allQueued; n-- {
+			allQueued = r.db() == db && p.noteKey(r.bytes(), nil, nil)
 			r.uint()
 		}
 		commands = r.count()
 	}
 
-	for fits = fits && commands <= PrefetchMax; commands > 0 && fits; commands-- {
-		var first [4][]byte
+	for allQueued = allQueued && commands <= PrefetchMax; commands > 0 && allQueued; commands-- {
+		var firstArgs [4][]byte
 		commandDB, n := r.db(), r.count()
 		for i := range min(n, argsMax) {
 			arg := r.bytes()
-			if i < len(first) {
-				first[i] = arg
+			if i < len(firstArgs) {
+				firstArgs[i] = arg
 			}
 		}
-		fits = commandDB == db && n <= argsMax && p.noteCommand(first[:min(n, len(first))])
+		allQueued = commandDB == db && n <= argsMax && p.noteCommand(firstArgs[:min(n, len(firstArgs))])
 	}
-	return fits && r.err == nil
+	return allQueued && r.err == nil
 }
 
 // Prefetch loads the next keys of a command into the CPU cache. Every step-th argument is a key, and the handler calls

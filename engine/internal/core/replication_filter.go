@@ -47,7 +47,7 @@ func (f *FeedOf) Next(log *FeedLog, offset, limit int64) (from, to int64, db int
 // readAndIsNeeded reads a command or a whole transaction from the replication backlog, and reports whether a replica of
 // only the database or slot range f.DB needs it.
 func (f *FeedOf) readAndIsNeeded(r *feedReader) (needed bool) {
-	for inside := false; ; {
+	for inMulti := false; ; {
 		name, arg1, arg2 := r.command()
 		if r.failed {
 			return false
@@ -55,9 +55,9 @@ func (f *FeedOf) readAndIsNeeded(r *feedReader) (needed bool) {
 		name = strings.ToUpper(name)
 		switch name { // the words that frame the commands in a stream of Redis
 		case "MULTI":
-			inside = true
+			inMulti = true
 		case "EXEC":
-			r.failed = !inside
+			r.failed = !inMulti
 			return needed
 		case "SELECT":
 			f.Selected, _ = strconv.Atoi(arg1) // The engine has written this number, so it is valid.
@@ -66,7 +66,7 @@ func (f *FeedOf) readAndIsNeeded(r *feedReader) (needed bool) {
 		default:
 			needed = needed || f.needsCommand(r, name, arg1, arg2)
 		}
-		if !inside {
+		if !inMulti {
 			return needed
 		}
 	}
@@ -109,16 +109,16 @@ func isForPart(part int, name, arg1 string, arg func(i int) []byte) bool {
 		cmd = LookupSub(cmd, []byte(arg1))
 	}
 	if cmd == nil || len(cmd.Keys) == 0 {
-		return cmd != nil && cmd.needsAllParts()
+		return cmd != nil && cmd.coversWholeDB()
 	}
 	return PartOf(SlotOf(arg(min(cmd.Keys[0].Index+cmd.Keys[0].FirstKey, 2)))) == part
 }
 
 // Concerns reports whether a replicated command affects the keyspace with the given number, which is a whole database
 // or, from PartsFrom on, a slot range of database 0. selectedDB is the stream's current database.
-func Concerns(number, selected int, args [][]byte) bool {
-	if number < PartsFrom || selected != 0 || len(args) < 2 {
-		return selected == clientDB(number)
+func Concerns(number, selectedDB int, args [][]byte) bool {
+	if number < PartsFrom || selectedDB != 0 || len(args) < 2 {
+		return selectedDB == clientDB(number)
 	}
 	return isForPart(number, string(args[0]), string(args[1]), func(i int) []byte { return args[min(i, len(args)-1)] })
 }

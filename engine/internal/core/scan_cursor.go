@@ -46,11 +46,11 @@ func shortenCursor(wide uint64) uint64 {
 // cursor is taken to be wide already if it lacks the marker shortPrefix, or if it selects a keyspace although the
 // database is not partitioned.
 func widenCursor(cursor uint64, isPartitioned bool) uint64 {
-	space := (cursor - shortPrefix) >> shortPositionBits
-	if cursor>>shortPrefixShift != shortPrefix>>shortPrefixShift || space != 0 && !isPartitioned {
+	spaceBits := (cursor - shortPrefix) >> shortPositionBits
+	if cursor>>shortPrefixShift != shortPrefix>>shortPrefixShift || spaceBits != 0 && !isPartitioned {
 		return cursor
 	}
-	return space<<scanPositionBits | cursor%(1<<shortPositionBits)*scanGrain
+	return spaceBits<<scanPositionBits | cursor%(1<<shortPositionBits)*scanGrain
 }
 
 // scanElementsStep runs one step of HSCAN, SSCAN or ZSCAN, and returns the cursor for the client. scan

@@ -52,10 +52,10 @@ func (p *ScanPage) runRemainingSteps(cursor uint64, step func(cursor uint64) uin
 // planWholeScan sets o.isWhole if COUNT covers all unexpired keys or elements (liveCount), so that the first call of a
 // scan tries to return everything, as in Redis. storedCount includes the expired ones. If ok is false, the scan is too
 // slow for the event loop: the handler must return without a reply, and runs again in the background.
-func (o *ScanOptions) planWholeScan(c *Call, liveCount, stored int) (ok bool) {
+func (o *ScanOptions) planWholeScan(c *Call, liveCount, storedCount int) (ok bool) {
 	o.isWhole = o.requestedCount >= int64(max(liveCount, 1)) && c.Level() >= feature.WholeScans
-	isLong := o.isWhole && stored > scanStepKeysMax
-	return !isLong || !c.TooSlow(stored)
+	isLong := o.isWhole && storedCount > scanStepKeysMax
+	return !isLong || !c.TooSlow(storedCount)
 }
 
 // PlanElementScan decides whether a call of HSCAN, SSCAN or ZSCAN returns all size elements of its key. If ok is false,

@@ -26,16 +26,18 @@ func (h *scriptHost) estimatedSteps(cmd *Command, args [][]byte) int {
 }
 
 // keysPrice estimates the work of a command as the number of keys in the selected database.
-func keysPrice(h *Pricer, _ *Command, _ [][]byte) int { return h.caller.e.data.keyCount(h.db) }
+func keysPrice(pricer *Pricer, _ *Command, _ [][]byte) int {
+	return pricer.caller.e.data.keyCount(pricer.db)
+}
 
 // ScanPrice estimates the work of a SCAN-style command as its COUNT, capped at the size of the database or the key.
 // Without COUNT, it returns 0.
-func ScanPrice(h *Pricer, cmd *Command, args [][]byte) int {
+func ScanPrice(pricer *Pricer, cmd *Command, args [][]byte) int {
 	for i := 2; i+1 < len(args); i++ {
 		if n, ok := value.ParseInt(args[i+1]); ok && EqualFold(args[i], "count") {
-			size := h.caller.e.data.keyCount(h.db)
+			size := pricer.caller.e.data.keyCount(pricer.db)
 			if len(cmd.Keys) > 0 {
-				size = h.SizeOf(args[1])
+				size = pricer.SizeOf(args[1])
 			}
 			return int(max(0, min(n, int64(size))))
 		}
@@ -44,13 +46,13 @@ func ScanPrice(h *Pricer, cmd *Command, args [][]byte) int {
 }
 
 // ReplacedPrice estimates the work of a command that replaces the value of its first key as the size of the old value.
-func ReplacedPrice(h *Pricer, _ *Command, args [][]byte) int { return h.SizeOf(args[1]) }
+func ReplacedPrice(pricer *Pricer, _ *Command, args [][]byte) int { return pricer.SizeOf(args[1]) }
 
 // SizeOfKeys returns the sum of SizeOf for all keys of a call.
-func (h *Pricer) SizeOfKeys(cmd *Command, args [][]byte) (n int) {
-	keys, _ := cmd.withKeySpecsOfLevel(h.caller.e.entry.level).KeysOf(args, make([][]byte, 0, 8))
+func (pricer *Pricer) SizeOfKeys(cmd *Command, args [][]byte) (n int) {
+	keys, _ := cmd.withKeySpecsOfLevel(pricer.caller.e.entry.level).KeysOf(args, make([][]byte, 0, 8))
 	for _, key := range keys {
-		n += h.SizeOf(key)
+		n += pricer.SizeOf(key)
 	}
 	return n
 }
@@ -63,9 +65,9 @@ func StepsTimes(n, times int) int {
 	return n * times
 }
 
-// storedSize returns the size in elements of the command's first key, or 0 if the command cannot grow a key. After the
+// growableKeySize returns the size in elements of the command's first key, or 0 if the command cannot grow a key. After the
 // command, the growth is charged to the script's step budget.
-func (h *scriptHost) storedSize(cmd *Command, args [][]byte) int {
+func (h *scriptHost) growableKeySize(cmd *Command, args [][]byte) int {
 	if cmd.Flags&DenyOOM == 0 || len(args) < 2 {
 		return 0
 	}
@@ -73,8 +75,8 @@ func (h *scriptHost) storedSize(cmd *Command, args [][]byte) int {
 }
 
 // SizeOf returns the number of elements at key. A string counts one element for every 64 bytes.
-func (h *Pricer) SizeOf(key []byte) int {
-	space := h.caller.e.data.dbs[h.caller.e.data.keyspaceNumberOf(h.db, key)].space
+func (pricer *Pricer) SizeOf(key []byte) int {
+	space := pricer.caller.e.data.dbs[pricer.caller.e.data.keyspaceNumberOf(pricer.db, key)].space
 	if space == nil {
 		return 0
 	}
@@ -89,4 +91,4 @@ func (h *Pricer) SizeOf(key []byte) int {
 }
 
 // Level returns the current feature level, for cost estimates that differ between levels.
-func (h *Pricer) Level() int { return h.caller.Level() }
+func (pricer *Pricer) Level() int { return pricer.caller.Level() }

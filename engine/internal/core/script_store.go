@@ -191,7 +191,7 @@ type scriptJournal struct {
 
 // scriptSavepoint marks a state of the cached scripts and function libraries to which scriptStore.rollback can return.
 type scriptSavepoint struct {
-	depth, changes       int
+	depth, undoLen       int
 	libraries, functions map[string]*library
 }
 
@@ -208,10 +208,10 @@ func (s *scriptStore) savepoint() scriptSavepoint {
 // libraries. Their maps are shared with p again, and their cached size becomes unknown (-1).
 func (s *scriptStore) rollback(p *scriptSavepoint) {
 	j := &s.journal
-	for _, undo := range slices.Backward(j.undo[p.changes:]) {
+	for _, undo := range slices.Backward(j.undo[p.undoLen:]) {
 		undo()
 	}
-	j.undo = slices.Delete(j.undo, p.changes, len(j.undo))
+	j.undo = slices.Delete(j.undo, p.undoLen, len(j.undo))
 	s.libraries, s.functions, s.libraryBytes, j.sharesLibraries = p.libraries, p.functions, -1, true
 }
 

@@ -35,14 +35,14 @@ func SlotsOf(part int) (first, last int) {
 // SlotFor returns the hash slot that all keys of a command share, or -1 if the command has no keys. It returns
 // ErrCrossSlot if their slots differ.
 func SlotFor(cmd *Command, args [][]byte) (slot int, fault Error) {
-	var room [8][]byte
-	keys, _ := cmd.KeysOf(args, room[:0])
+	var keyBuf [8][]byte
+	keys, _ := cmd.KeysOf(args, keyBuf[:0])
 	slot = -1
 	for _, key := range keys {
-		if other := SlotOf(key); slot >= 0 && other != slot {
+		if keySlot := SlotOf(key); slot >= 0 && keySlot != slot {
 			return 0, ErrCrossSlot
 		} else {
-			slot = other
+			slot = keySlot
 		}
 	}
 	return slot, ""

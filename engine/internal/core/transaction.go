@@ -103,7 +103,7 @@ func (e *Engine) execAll(queued []Queued, reply Reply) (ran bool) {
 	}
 
 	reply.Array(len(queued))
-	counter, counts := reply.(interface{ CommandDone() }) // a Reply may want to know where each reply ends
+	listener, hasListener := reply.(interface{ CommandDone() }) // a Reply may want to know where each reply ends
 	// loaded counts the commands whose keys have been prefetched into the CPU cache.
 	loaded := 0
 	if e.execBuffers.isPrefetched {
@@ -116,8 +116,8 @@ func (e *Engine) execAll(queued []Queued, reply Reply) (ran bool) {
 		}
 		// The argument true says that the command is inside a transaction, and so cannot block.
 		e.execute(q.DB, q.Args, reply, true)
-		if counts {
-			counter.CommandDone()
+		if hasListener {
+			listener.CommandDone()
 		}
 		e.pauses.pauseIfDue(false)
 	}

@@ -74,11 +74,11 @@ var inCluster = []row{
 
 	// Deliberate bugs in the fragmentation of large batches.
 	{"part-missing", []change{
-		{"cluster", "fragments.splitNext", `l.splitBytes = end`,
-			`if l.splitBytes != 0 && end != len(l.Data) && p.seq%8 == 0 {
+		{"cluster", "fragments.splitNext", `large.splitBytes = end`,
+			`if large.splitBytes != 0 && end != len(large.Data) && p.seq%8 == 0 {
 				g.proposals.local = g.proposals.local[:len(g.proposals.local)-1]
 			}
-			l.splitBytes = end`},
+			large.splitBytes = end`},
 		{"cluster", "group.joinFragment", `isSameBatch :=`,
 			`if gap := int(h.fragment.offset) - len(unfinished.data); gap > 0 &&
 			unfinished.firstSeq == h.fragment.firstSeq {
@@ -87,11 +87,11 @@ var inCluster = []row{
 			isSameBatch :=`},
 	}, test("cluster", "TestMalformedFragmentsAreDiscarded", `"ab\\x00d"`)},
 	{"parts-unknown-as-failed", []change{
-		{"cluster", "largeProposal.Failed", `if lacking &&`, `if (lacking || true) &&`},
+		{"cluster", "largeProposal.Failed", `if hasUnsentFragment &&`, `if (hasUnsentFragment || true) &&`},
 	}, test("cluster", "TestFullySentLargeBatchFailsWithAnUnknownOutcome", "not applied.*want ErrUncertain")},
 	{"parts-not-in-snapshot", []change{
-		{"cluster", "groupSnapshot.WriteTo", `for _, u := range s.partialBatches {`,
-			`for _, u := range s.partialBatches { u.data = nil`},
+		{"cluster", "groupSnapshot.WriteTo", `for _, batch := range s.partialBatches {`,
+			`for _, batch := range s.partialBatches { batch.data = nil`},
 	}, test("cluster", "TestAllNodesDropFragmentsOfAbandonedBatch", "the new node has 0 bytes")},
 	{"parts-dropped-by-clock", []change{
 		{"cluster", "group.dropAbandonedBatches", `g.partialBatches = slices.DeleteFunc(`,
@@ -135,8 +135,8 @@ var inCluster = []row{
 
 	// Deliberate bugs in the replicated state machine.
 	{"local-clock", []change{
-		{"cluster", "group.decodeForApply", `g.proposals.noteCommitted(h)`,
-			`h.unixMs = g.n.proc.now.UnixMs; g.proposals.noteCommitted(h)`},
+		{"cluster", "group.decodeForApply", `g.proposals.noteCommitted(header)`,
+			`header.unixMs = g.n.proc.now.UnixMs; g.proposals.noteCommitted(header)`},
 	}, test("cluster", "TestEntryHasTheSameTimeOnAllNodes", "the entry has the time")},
 	{"clock-unchecked", []change{
 		{"cluster", "clocks.compare", `c.aheadMs = -low`, ``},

@@ -59,7 +59,7 @@ var inEngine = []row{
 
 	// Deliberate bugs in change streams.
 	{"expiry-unrecorded", []change{
-		{core, "Engine.runTimedWork", `e.changeStreams.appendNoted()`, ``},
+		{core, "Engine.runTimedWork", `e.changeStreams.appendQueued()`, ``},
 	}, test(core, "TestExpiryInAnEmptyEntryIsRecorded", "want the expiry")},
 	{"recording-forgotten", []change{
 		{core, "changeStreams.restore",
@@ -67,7 +67,7 @@ var inEngine = []row{
 			`readChangeStream(&d)`},
 	}, seededTest(core, "TestChangeStreamConsumerMirrorsDatabase", `with the entries \[\]`)},
 	{"trimmed-unnoticed", []change{
-		{core, "changeStreams.trim", `d.noteTrimmedChanges(recording.key, t.Last)`, ``},
+		{core, "changeStreams.trim", `d.noteTrimmedChanges(def.key, t.Last)`, ``},
 	}, slowTest(core, "TestChangeStreamIsBounded", "reading what was trimmed away")},
 	{"everysec-gap-unheard", []change{
 		{core, "changeStreams.applyGap", `for db := range cs.data.dbs {`, `for db := range cs.data.dbs[:0] {`},

@@ -13,7 +13,7 @@ var inLiveness = []row{
 		{"cluster", "handicaps.when", `if condition {`, `if condition && h != fullDisk {`},
 	}, scenario("TestWriteRateSurvivesOneNode/always-leader-full-disk", "C28: ")},
 	{"stall-busy-leader-counts-as-slow", []change{
-		{"cluster", "leadership.hasSlowNetwork", `ls.proc.ticks-ls.proc.lateTick > pingWindowTicks`, `true`},
+		{"cluster", "leadership.hasSlowNetwork", `ls.proc.ticks-ls.proc.lastLateTick > pingWindowTicks`, `true`},
 	}, scenario("TestBusyLeaderKeepsTheLeadership", "C31: ")},
 	{"stall-lagging-node-leads", []change{
 		{"cluster", "handicaps.when", `if condition {`, `if condition && h != longLag && h != unready {`},
@@ -25,7 +25,7 @@ var inLiveness = []row{
 		{"cluster", "backpressure.hasAttemptFor", `< copyAttemptsPerHour`, `< 0`},
 	}, test("cluster", "TestThrottlingBeyondTheBudgetAllowsThreeFastCopiesPerHour", "the grants are")},
 	{"stall-check-holds-writes", []change{
-		{"cluster", "frozenViews.openForCheck", `v.isCheck = true`, ``},
+		{"cluster", "frozenViews.openForCheck", `v.isStateCheck = true`, ``},
 	}, scenario("TestFullCacheServesDuringChecks", "C35: ")},
 	{"stall-missed-voter-counts-as-broken", []change{
 		{"cluster", "leadership.mayBeginHandover", `|| ls.failsToReach(g, ls.id.Number, v)`, `|| false`},
@@ -40,7 +40,7 @@ var inLiveness = []row{
 		{"cluster", "writer.refusesProposal", `if !unblocks {`, `if true {`},
 	}, scenario("TestScriptThatFillsTheDiskStopsNoReads", "a reply to EVAL")},
 	{"stall-state-released-despite-room", []change{
-		{"cluster", "snapshotLoader.unloadsFor", `knowsLimit &&`, `false && knowsLimit &&`},
+		{"cluster", "snapshotLoader.mustUnloadFor", `knowsLimit &&`, `false && knowsLimit &&`},
 	}, scenario("TestSurvivorOfAnUnfinishedSnapshotHasItsKeys", "the survivor serves")},
 	{"stall-session-stays-at-slow-node", []change{
 		{"resp", "forwardSession.followLeader", `return true`, `return false`},
@@ -58,6 +58,6 @@ var inLiveness = []row{
 		{core, "Call.Block", `opts.DeadlineMs - c.nowMs`, `opts.DeadlineMs`},
 	}, scenario("TestTimeoutsAreLateByAtMostATenthOfTheirLength", "C30: ")},
 	{"stall-expiry-held-in-upgrade", []change{
-		{core, "expiry.mayDelayEntry", `x.isPaced() && `, ``},
+		{core, "expiry.mayDelayEntry", `x.mayDelayRemoval() && `, ``},
 	}, scenario("TestTimersAreNotHeldDuringAnUpgrade", "C30: ")},
 }

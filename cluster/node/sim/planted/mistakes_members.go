@@ -6,7 +6,7 @@ var inMembers = []row{
 		{"cluster", "roster.checkAwaitedChanges", `c.done(ErrStillVotes)`, `c.done(nil)`},
 	}, scenario("TestLeavingVoterCompletesAQuorum", "C32: ")},
 	{"members-leaving-voter-gets-no-vote", []change{
-		{"cluster", "election.mustIgnore", `g.n.meta.isGone(`, `g.n.meta.isFormer(`},
+		{"cluster", "election.mustIgnore", `g.n.meta.hasFinishedLeaving(`, `g.n.meta.isFormer(`},
 	}, scenario("TestLeavingVoterCompletesAQuorum", "C28: ")},
 	{"members-status-forgets-the-replaced", []change{
 		{"cluster", "Node.leavingStatus", `&& !isListed`, `&& !isListed && false`},
@@ -15,13 +15,13 @@ var inMembers = []row{
 		{"cluster", "reconciler.lendOverdueVote", `!g.lendsVotes()`, `true`},
 	}, scenario("TestMachinesAreReplacedUnderNewNames/always,shards=false,new-first=false,kills=false,0", "C38: ")},
 	{"loan-gives-a-zone-the-majority", []change{
-		{"cluster", "meta.keepsPlacement", `return hasMajority(voters) ||`, `return true ||`},
+		{"cluster", "meta.mayPassVote", `return hasMajority(voters) ||`, `return true ||`},
 	}, test("cluster", "TestNoLoanWeakensAGuarantee", "the voters are no longer")},
 	{"loan-ignores-durability", []change{
 		{"cluster", "group.mayStandIn", `news.durability >= g.highestDurability()`, `true`},
 	}, test("cluster", "TestNoLoanWeakensAGuarantee", "the voters are no longer")},
 	{"loan-without-a-quorum", []change{
-		{"cluster", "reconciler.passVote", `!g.hasQuorumOf(g.storesEntries)`, `g == nil`},
+		{"cluster", "reconciler.proposeVoterSwap", `!g.hasQuorumOf(g.canStoreEntries)`, `g == nil`},
 	}, test("cluster", "TestLeaderWithoutAQuorumProposesNoLoan", "the voters are no longer")},
 	{"loan-goes-to-a-stopping-node", []change{
 		{"cluster", "group.isPresent", `&& g.n.peers.byNumber[number].news.phase < phaseStopping`, ``},

@@ -24,7 +24,7 @@ var inNode = []row{
 
 	// Deliberate bugs in the order of a turn.
 	{"build-without-rest", []change{
-		{"cluster/node", "machine.continueBuild", `if m.suspended {`, `if false {`},
+		{"cluster/node", "machine.continueBuild", `if m.wasSuspended {`, `if false {`},
 	}, test("cluster/node", "TestIndexBuildRestsAfterASuspendedSlice", "the next slice began in the same turn")},
 	{"held-requests-run-last", []change{
 		{"cluster/node", "Core.catchUp", `if !c.machine.isBehind() {`, `if false {`},

@@ -6,9 +6,9 @@ var inPreference = []row{
 		{"cluster", "leadership.watchCandidates", `ls.priorityOf(v) > ls.priority`,
 			`v != ls.id.Number && ls.priorityOf(v) >= ls.priority`},
 		{"cluster", "leadership.bestSuccessor", `rank.compare(own) <= 0`,
-			`rank.compare(own) < 0 || c.candidates[v] == nil`},
+			`rank.compare(own) < 0 || succ.candidates[v] == nil`},
 	}, test("cluster", "TestEqualPrioritiesCauseNoLeadershipTransfer", `the leadership of term \d+ moves`)},
 	{"priority-loses-to-old-choice", []change{
-		{"cluster", "leadership.forgetChoiceAndFailures", `c.chosenUntil = 0`, ``},
+		{"cluster", "leadership.forgetChoiceAndFailures", `succ.chosenUntil = 0`, ``},
 	}, test("cluster", "TestPriorityYieldsToAnOperator", "node 1 does not lead")},
 }

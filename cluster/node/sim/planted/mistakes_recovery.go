@@ -28,7 +28,7 @@ var inRecovery = []row{
 		{"cluster", "identity.BackupID", `ok && p.backupID`, `false && ok && p.backupID`},
 	}, test("cluster", "TestRecoveredLearnerKeepsItsCluster", "a new ID for backups")},
 	{"recovery-takes-older-metadata", []change{
-		{"cluster", "forcedRecovery.obstacles", `v.isOutdated(v.own)`, `false`},
+		{"cluster", "forcedRecovery.obstacles", `v.hasOutdatedMetadata(v.own)`, `false`},
 	}, scenario("TestMetadataIsLostWithAShard/ranges", "each range has an owner|to APPEND")},
 	{"recovery-skips-a-silent-shard", []change{
 		{"cluster", "forcedRecovery.obstacles", `&& !hasReplied`, `&& !hasReplied && false`},

@@ -5,11 +5,11 @@ var inStatus = []row{
 	// Deliberate bugs in the readiness check.
 	// A follower that hears its leader may still be far behind, or wait for its disk.
 	{"audit-ready-while-behind", []change{
-		{"resp", "serving.unavailableCause", `case own != causeNone:`,
-			`case own != causeNone && (v.progress.Leads || !v.progress.HearsLeader):`},
+		{"resp", "serving.unavailableCause", `case localCause != causeNone:`,
+			`case localCause != causeNone && (v.progress.Leads || !v.progress.HearsLeader):`},
 	}, test("resp", "TestServingStateNamesTheCause/disk-stalled", "Ready returns <nil>")},
 	{"audit-ready-without-leader", []change{
-		{"resp", "serving.unavailableCause", `case own != causeNone:`, `case own != causeNone && own != causeNoLeader:`},
+		{"resp", "serving.unavailableCause", `case localCause != causeNone:`, `case localCause != causeNone && localCause != causeNoLeader:`},
 	}, test("resp", "TestServingStateNamesTheCause/no-leader", "Ready returns <nil>")},
 	{"audit-readyz-always", []change{
 		{"cluster/node", "Core.Readiness", `return c.server.Ready()`, `return nil`},
