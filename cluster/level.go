@@ -26,8 +26,8 @@ const (
 	shardLevel    = 2 // enables metaOp.Shard, and the kinds "move", "moved", "cut" and "divided"
 )
 
-// firstExplicitLevel is the first feature level that the metadata group activates only through a log entry of kind "level".
-// Lower levels take effect as soon as all members support them.
+// firstExplicitLevel is the first feature level that the metadata group activates only through a log entry of kind
+// "level". Lower levels take effect as soon as all members support them.
 const firstExplicitLevel = 3
 
 // Leveled is a StateMachine whose feature level is raised by a special log entry.
@@ -173,8 +173,8 @@ func (m *meta) isTooNew(s *metaState) bool {
 }
 
 // recomputeLevels recomputes m.Known, the feature level that all members support, and m.Level, the level that the
-// metadata group uses. Levels below firstExplicitLevel take effect as soon as all members support them. A higher level also
-// needs a log entry, which sets m.Raised.
+// metadata group uses. Levels below firstExplicitLevel take effect as soon as all members support them. A higher level
+// also needs a log entry, which sets m.Raised.
 func (m *meta) recomputeLevels() {
 	if len(m.Nodes) > 0 {
 		lowest := slices.MinFunc(m.Nodes, func(a, b NodeRecord) int { return a.Level - b.Level })

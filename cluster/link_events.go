@@ -50,7 +50,7 @@ func (n *Node) onAccepted(l *Link, from, incarnation uint64, a announcement) {
 	n.lossDetector.checkPeerLogEnds(p)
 	for _, other := range n.peers.byNumber {
 		if other != p && !other.isUp() && other.addr.Bus() == addr.Bus() {
-			n.lossDetector.notePeerMayHaveLostAll(other) // p now runs at the address of o
+			n.lossDetector.notePeerMayHaveLostAll(other) // p now runs at the address of the other peer
 		}
 	}
 	if addr.Bus() != p.addr.Bus() && addr.BusPort != 0 {

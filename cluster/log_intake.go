@@ -61,8 +61,8 @@ func (in *logIntake) excessBytes() int64 {
 	entries := int64(g.lastWrittenIndex() + 1 - first)
 	size := g.n.store.log.Size(g.id) + entries*memEntryOverhead
 
-	// The entries that await compaction have a quarter of the budget (needsCompaction). They are left out, so that every
-	// applied entry makes room at once.
+	// The entries that await compaction have a quarter of the budget (needsCompaction). They are left out, so that
+	// every applied entry makes room at once.
 	budget := g.catchUp.logBudget()
 	return max(size-g.snapshots.logBytes-(budget-budget/4), 0)
 }

@@ -41,8 +41,8 @@ func (l *memberLog) logElection(group uint32, term, leader uint64) {
 	l.cfg.Log.Info("leader elected", "group", groupName(group), "leader", l.nameOrAddress(leader), "term", term)
 }
 
-// logVoteLoan logs that this leader has proposed to lend an absent member's vote to a learner. All nodes log the resulting
-// promotion and demotion.
+// logVoteLoan logs that this leader has proposed to lend an absent member's vote to a learner. All nodes log the
+// resulting promotion and demotion.
 func (l *memberLog) logVoteLoan(group uint32, lent loan) {
 	l.cfg.Log.Warn("lending the vote of an absent member to a learner; remove the member if it is permanently lost",
 		"group", groupName(group), "absent", l.nameOrAddress(lent.owner), "stand_in", l.nameOrAddress(lent.standIn))

@@ -101,7 +101,8 @@ func (m *meta) isFormer(number uint64) bool {
 	return m.isRemoved(number) || number < m.NextNumber && m.byNumber(number) == nil
 }
 
-// hasFinishedLeaving reports whether a Raft ID belongs to a former member that no longer has a record as a leaving member.
+// hasFinishedLeaving reports whether a Raft ID belongs to a former member that no longer has a record as a leaving
+// member.
 func (m *meta) hasFinishedLeaving(number uint64) bool {
 	return m.isFormer(number) && m.leavingRecordOf(number) == nil
 }

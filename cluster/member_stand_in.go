@@ -160,7 +160,8 @@ func (g *group) silenceOf(peer uint64) time.Duration {
 	return time.Duration(ticks) * g.n.leadership.tickLength()
 }
 
-// proposeVoterSwap proposes that a learner replaces a voter, unless the current voters lack a working majority (invariant V2).
+// proposeVoterSwap proposes that a learner replaces a voter, unless the current voters lack a working majority
+// (invariant V2).
 func (rc *reconciler) proposeVoterSwap(voter, learner uint64) (isProposed bool) {
 	g := rc.g
 	if !g.hasQuorumOf(g.canStoreEntries) {

@@ -68,7 +68,8 @@ type checkpoints struct {
 	wantedIndex    uint64 // a snapshot waits for a checkpoint that includes this entry; 0: none waits
 	inspectedBytes int    // the bytes counted against precautionBytes in this tick
 
-	// Some member may need a snapshot once the log index exceeds lagThresholdIndex, or catchUp.appliedBytes exceeds lagThresholdBytes.
+	// Some member may need a snapshot once the log index exceeds lagThresholdIndex, or catchUp.appliedBytes exceeds
+	// lagThresholdBytes.
 	lagThresholdIndex uint64
 	lagThresholdBytes int64
 	reportedIndex     uint64 // the last entry that this node has reported to its peers
@@ -249,8 +250,9 @@ func (c *checkpoints) tick() {
 // its log reaches, and so must be assumed to lag.
 func (c *checkpoints) membersChanged() { c.lagThresholdIndex = 0 }
 
-// updateLagThresholds computes lagThresholdIndex and lagThresholdBytes, the thresholds beyond which the slowest member may need a snapshot. It
-// uses the log ends that the members have reported (log_high_water.go). An outdated report only lowers the thresholds.
+// updateLagThresholds computes lagThresholdIndex and lagThresholdBytes, the thresholds beyond which the slowest member
+// may need a snapshot. It uses the log ends that the members have reported (log_high_water.go). An outdated report only
+// lowers the thresholds.
 //
 // The thresholds assume the minimum log tail that every node keeps, not the actual length of this node's log, because
 // a member may discard its log to receive a snapshot from another node (snapshot_load.go).

@@ -73,7 +73,8 @@ func (s groupSnapshot) WriteTo(w io.Writer) (written int64, err error) {
 			warned = 1
 		}
 		for _, v := range [partialBatchFields]uint64{
-			batch.origin, batch.firstSeq, uint64(batch.totalBytes), uint64(batch.dueMs), warned, uint64(len(batch.data)),
+			batch.origin, batch.firstSeq, uint64(batch.totalBytes), uint64(batch.dueMs), warned,
+			uint64(len(batch.data)),
 		} {
 			put(binary.LittleEndian.AppendUint64(nil, v))
 		}

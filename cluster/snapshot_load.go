@@ -93,7 +93,9 @@ func (l *snapshotLoader) switchTo(p *preparedSnapshot) {
 	p.commit()
 	l.prepared = nil
 	l.unloaded = false
-	g.jumpToPosition(position{p.info.Index, p.info.Term, p.info.Conf, max(g.lastEntryMs, p.lastEntryMs), p.partialBatches})
+	g.jumpToPosition(position{
+		p.info.Index, p.info.Term, p.info.Conf, max(g.lastEntryMs, p.lastEntryMs), p.partialBatches,
+	})
 	g.snapshots.noteLoaded(p.info)
 	g.proposals.failSentAsUncertain()
 	g.confChanged()
@@ -109,8 +111,8 @@ type limitedMachine interface {
 // it still holds its old data.
 const twoCopiesBytes = 8 << 20
 
-// mustUnloadFor reports whether the state machine must discard its old data before it loads a snapshot of the given size,
-// because both might not fit in memory.
+// mustUnloadFor reports whether the state machine must discard its old data before it loads a snapshot of the given
+// size, because both might not fit in memory.
 func (l *snapshotLoader) mustUnloadFor(size int64) bool {
 	g := l.g
 	_, canUnload := g.sm.(Unloader)

@@ -74,7 +74,7 @@ type stopPermission struct {
 	permittedUntil      time.Duration
 	askedTick           uint64            // when the request began
 	lastLeaderTick      map[uint32]uint64 // by group: when this node last knew a leader
-	emptyNodeWaitsUntil time.Duration     // the latest peerPresence.emptyUntil, kept here because that peer gets replaced
+	emptyNodeWaitsUntil time.Duration     // the latest peerPresence.emptyUntil, kept because that peer gets replaced
 	withAll             bool
 	obstacle            error // why the request is not granted yet; nil: it is granted
 	isProposing         bool

@@ -30,10 +30,11 @@ type writer struct {
 	isRemovingSegments bool
 
 	isBackgroundBySyncChooser bool // the current Write runs in the background only because syncChooser says so
-	// lastTurnWithReplies is the last event loop iteration that applied a proposal of this node, and so produced replies.
+	// lastTurnWithReplies is the last event loop iteration that applied a proposal of this node, and so produced
+	// replies.
 	lastTurnWithReplies uint64
-	// syncPostponedInTurn is the event loop iteration that postponed its fsync to the next iteration, so that replies are
-	// sent first. It is 0 if no fsync is postponed.
+	// syncPostponedInTurn is the event loop iteration that postponed its fsync to the next iteration, so that replies
+	// are sent first. It is 0 if no fsync is postponed.
 	syncPostponedInTurn uint64
 
 	// These fields cache method values, to avoid allocating them for each Write.

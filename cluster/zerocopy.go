@@ -30,8 +30,8 @@ func unclearedBytes(size int) []byte {
 	return unsafe.Slice(unsafe.StringData(b.String()), size)[:0]
 }
 
-// prependEntryHeader turns the last dataBytes of buf into a log entry without copying them, by writing the header h in front
-// of them. A fragment has a longer header. The result is nil if buf has no room for the header.
+// prependEntryHeader turns the last dataBytes of buf into a log entry without copying them, by writing the header h in
+// front of them. A fragment has a longer header. The result is nil if buf has no room for the header.
 func prependEntryHeader(buf []byte, dataBytes int, h entryHeader) []byte {
 	start := len(buf) - dataBytes - entryHeaderMin
 	if h.fragment.totalBytes != 0 {

@@ -96,8 +96,8 @@ var clientTexts = map[string]func(c *Conn) string{
 	},
 }
 
-// optionPredicate returns the predicate for a filter option that depends only on its argument, such as ADDR, TYPE or FLAGS. An
-// unknown option is a syntax error.
+// optionPredicate returns the predicate for a filter option that depends only on its argument, such as ADDR, TYPE or
+// FLAGS. An unknown option is a syntax error.
 func optionPredicate(name string, arg []byte) (clientPredicate, engine.Error) {
 	want := string(arg)
 	switch text := clientTexts[name]; {
@@ -113,8 +113,8 @@ func optionPredicate(name string, arg []byte) (clientPredicate, engine.Error) {
 	return nil, engine.ErrSyntax
 }
 
-// typePredicate returns the predicate for the TYPE option. The type master matches no client, because other nodes connect
-// to a separate port.
+// typePredicate returns the predicate for the TYPE option. The type master matches no client, because other nodes
+// connect to a separate port.
 func typePredicate(arg []byte) (clientPredicate, engine.Error) {
 	switch strings.ToLower(string(truncateArg(arg))) {
 	case "normal":
@@ -158,8 +158,8 @@ func (f *clientFilter) idPredicate(args [][]byte) (test clientPredicate, taken i
 	return func(c *Conn) bool { return ids[c.id] }, taken
 }
 
-// agePredicate returns the predicate for the MAXAGE or IDLE option, which matches a client c if since(c) is at least arg
-// seconds.
+// agePredicate returns the predicate for the MAXAGE or IDLE option, which matches a client c if since(c) is at least
+// arg seconds.
 func agePredicate(name string, arg []byte, since func(c *Conn) time.Duration) (clientPredicate, engine.Error) {
 	seconds, ok := value.ParseInt(arg)
 	switch {

@@ -65,7 +65,8 @@ func (s *Server) ClusterStatus(replies [][]string) (members [][]string) {
 	for _, shard := range shards {
 		for i := range shard.Members {
 			members = append(members,
-				append(mergeStatus(&GroupStatus{}, &shard.Members[i], reports), s.topology.shardFields(shard.Number)...))
+				append(mergeStatus(&GroupStatus{}, &shard.Members[i], reports),
+					s.topology.shardFields(shard.Number)...))
 		}
 	}
 	return members
@@ -292,8 +293,8 @@ func downSeconds(id string, reports [][]string) (seconds string) {
 	return seconds
 }
 
-// parsePeerField parses a raft_peerN field of INFO, which describes another member. id is empty for any other field, and lag
-// is empty if the reporting node does not know it.
+// parsePeerField parses a raft_peerN field of INFO, which describes another member. id is empty for any other field,
+// and lag is empty if the reporting node does not know it.
 func parsePeerField(name, text string) (id, addr string, active bool, lag string) {
 	if !strings.HasPrefix(name, peerPrefix) || strings.HasSuffix(name, "_trouble") ||
 		strings.HasPrefix(name, peerLaunchPrefix) {

@@ -86,14 +86,14 @@ func (l *topology) replyShard(shard *shardSummary, all []shardSummary, r engine.
 	}
 }
 
-// moveGroup is one line in a list of moves between shards: either one database, or adjacent slot blocks of database 0
+// moveGroup is one line in a list of moves between shards: either one database, or adjacent slot ranges of database 0
 // with the same source and destination.
 type moveGroup struct {
 	balance.Move
-	last int // the number of the group's last slot block; equal to DB for a single move
+	last int // the number of the group's last slot range; equal to DB for a single move
 }
 
-// groupMoves merges consecutive moves of adjacent slot blocks between the same shards, so that each group can be shown
+// groupMoves merges consecutive moves of adjacent slot ranges between the same shards, so that each group can be shown
 // as one line.
 func groupMoves(moves []balance.Move) (groups []moveGroup) {
 	for _, m := range moves {
@@ -106,8 +106,8 @@ func groupMoves(moves []balance.Move) (groups []moveGroup) {
 	return groups
 }
 
-// isContinuedBy reports whether m moves the block of slots that follows the group's last one, between the same shards.
-// The slot blocks of database 0 are numbered like databases, from engine.PartsFrom on.
+// isContinuedBy reports whether m moves the slot range that follows the group's last one, between the same shards.
+// The slot ranges of database 0 are numbered like databases, from engine.PartsFrom on.
 func (g moveGroup) isContinuedBy(m balance.Move) bool {
 	isNextPart := m.DB > engine.PartsFrom && g.last == m.DB-1
 	return isNextPart && g.From == m.From && g.To == m.To
@@ -117,8 +117,8 @@ func (g moveGroup) String() string {
 	return fmt.Sprintf("%s from shard %d to %d", dataName(g.DB, g.last), g.From, g.To)
 }
 
-// dataName returns the display name, such as "database 3" or "slots 0-255", for a database or for the slot blocks of
-// database 0 numbered first to last. The numbers of slot blocks start at engine.PartsFrom.
+// dataName returns the display name, such as "database 3" or "slots 0-255", for a database or for the slot ranges of
+// database 0 numbered first to last. The numbers of slot ranges start at engine.PartsFrom.
 func dataName(first, last int) string {
 	if first < engine.PartsFrom {
 		return fmt.Sprint("database ", first)
@@ -238,7 +238,7 @@ func (l *topology) databaseToMove(arg []byte) ([]int, engine.Error) {
 	return []int{int(db)}, ""
 }
 
-// slotRangesToMove parses a slot range such as "0-255", and returns the slot blocks (parts) in it that must move to
+// slotRangesToMove parses slots such as "0-255", and returns the fixed slot ranges (parts) among them that must move to
 // reach the destination shard. Parts that are already on that shard and are not moving are omitted.
 func (l *topology) slotRangesToMove(text string, to uint32) (parts []int, e engine.Error) {
 	var slots slotRange
@@ -272,8 +272,8 @@ func (l *topology) slotRangesToMove(text string, to uint32) (parts []int, e engi
 	return parts, ""
 }
 
-// includesDB reports whether number is the database db itself, or one of its slot blocks. Only database 0 has slot
-// blocks, whose numbers start at engine.PartsFrom.
+// includesDB reports whether number is the database db itself, or one of its slot ranges. Only database 0 has slot
+// ranges, whose numbers start at engine.PartsFrom.
 func includesDB(db, number int) bool { return number == db || db == 0 && number >= engine.PartsFrom }
 
 // errSilentShard returns the refusal of a command that needs the sizes of a shard's databases.

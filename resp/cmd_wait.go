@@ -293,7 +293,8 @@ func (a *acks) turn(now time.Duration) turn.Wake {
 	for _, call := range slices.Clone(a.waiting) {
 		// deadline is 0 for a call without a timeout, and acksWanted is nil for a call other than WAIT or WAITAOF.
 		switch {
-		case call.deadline != 0 && now >= call.deadline, call.acksWanted != nil && a.hasEnoughCopies(call.acksWanted, &st):
+		case call.deadline != 0 && now >= call.deadline,
+			call.acksWanted != nil && a.hasEnoughCopies(call.acksWanted, &st):
 			call.finish("")
 			continue
 		case call.deadline != 0:

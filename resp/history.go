@@ -55,7 +55,8 @@ func historyMembers(g *GroupStatus) []history.Member {
 
 // measure returns the node's cumulative counters and its current load, for one sample of RAFT HISTORY.
 func (o *statusSampler) measure() (history.Counters, stats.Sample) {
-	counters := history.Counters{Requests: o.stats.Commands, Pages: o.meter.pageReplyLatencies.Total, Errors: o.stats.Errors,
+	counters := history.Counters{Requests: o.stats.Commands, Pages: o.meter.pageReplyLatencies.Total,
+		Errors:  o.stats.Errors,
 		Evicted: uint64(o.engine().Stats().EvictedKeys)}
 	o.meter.table.each(func(c *command) {
 		if c.kind == kindWrite {

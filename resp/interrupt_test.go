@@ -901,7 +901,8 @@ func leakedState(h *harness) (names []string) {
 		"failed ends": len(s.blocked.failedCancellations), "busy": len(s.busy.waiting),
 		"retries": len(s.forwardRetries.waiting),
 		"uploads": s.writes.uploads.Len(), "questions": len(s.peerQueries.open), "postponed": len(s.writes.postponed),
-		"long reads": len(s.backgroundReads.running) + len(s.backgroundReads.waiting) + s.backgroundReads.earlyViewCount,
+		"long reads": len(s.backgroundReads.running) + len(s.backgroundReads.waiting) +
+			s.backgroundReads.earlyViewCount,
 		"long scans": len(s.backgroundReads.waitingScans),
 	}
 	for w := range flow.Waits {

@@ -37,7 +37,7 @@ type receipts struct {
 	number          uint64 // the result of ownNumber; 0 until it is needed
 	trackedReplies  []popReply
 	readyReports    popReport     // the reports that wait to be proposed
-	reportAt        time.Duration // when the reports stop waiting for a batch; 0 if there is nothing to follow or to report
+	reportAt        time.Duration // when the reports stop waiting for a batch; 0 with nothing to follow or to report
 	batchesInFlight int           // the number of batches with reports that are neither applied nor failed
 }
 

@@ -33,8 +33,8 @@ type graphBuilder struct {
 }
 
 const (
-	// graphEditsInFlightMax is the maximum number of proposals of graph edits in flight. It also bounds the work that they add
-	// to one event loop iteration.
+	// graphEditsInFlightMax is the maximum number of proposals of graph edits in flight. It also bounds the work that
+	// they add to one event loop iteration.
 	graphEditsInFlightMax = 4
 	// graphStepsBeforeYield is the number of steps after which a graph-building job yields to another vector set that
 	// needs work.

@@ -7,7 +7,9 @@ import (
 )
 
 func TestViewBudgetIgnoresDataThatGrewBeforeTheView(t *testing.T) {
-	began := viewMemory{engine: engine.New(engine.Options{}), dataBytes: 900 << 20, heapBytes: 600 << 20, isLimited: true}
+	began := viewMemory{
+		engine: engine.New(engine.Options{}), dataBytes: 900 << 20, heapBytes: 600 << 20, isLimited: true,
+	}
 	for heap, want := range map[int]bool{920 << 20: false, 1000 << 20: true} {
 		now := began
 		now.measuredAt = 2 * viewGracePeriod

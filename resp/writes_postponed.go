@@ -117,8 +117,8 @@ func (w *writes) postpone(sink engine.Sink, opIndex, usedMax int, writesAhead fu
 		encode(&retry.enc)
 	}
 
-	if at := slices.IndexFunc(b.execsWithSessionCommands, func(x indexedExec) bool { return x.op == opIndex }); at >= 0 {
-		retry.execsWithSessionCommands = append(retry.execsWithSessionCommands, indexedExec{len(retry.ops), b.execsWithSessionCommands[at].exec})
+	if at := slices.IndexFunc(b.sessionExecs, func(x indexedExec) bool { return x.op == opIndex }); at >= 0 {
+		retry.sessionExecs = append(retry.sessionExecs, indexedExec{len(retry.ops), b.sessionExecs[at].exec})
 	}
 	retry.ops = append(retry.ops, o)
 }

@@ -338,7 +338,7 @@ func (c *Core) KillScript() (running bool) {
 		return true // the request is repeated
 	}
 
-	// If the entry still runs killGrace after k.requestedAt, proposeKill ends the rest of its expensive work. A further
+	// If the entry still runs killGrace after requestedAt, proposeKill ends the rest of its expensive work. A further
 	// request does not postpone that deadline.
 	if !request.killsRestOfEntry {
 		request.requestedAt = c.clock.turnBeganAt

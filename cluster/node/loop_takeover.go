@@ -14,8 +14,8 @@ import (
 // The exit would run deferred calls concurrently with the new loop, so no function between the loop and the call may
 // defer anything. TestNoDeferOnTheStackOfADiskCall checks that.
 type takeover struct {
-	// diskCallCounter is a counter that is odd during a disk call. The event loop increments it before the call. The loop and
-	// the supervisor then race to increment it again, and the winner continues the loop.
+	// diskCallCounter is a counter that is odd during a disk call. The event loop increments it before the call. The
+	// loop and the supervisor then race to increment it again, and the winner continues the loop.
 	diskCallCounter    atomic.Uint64
 	isSupervisorAsleep atomic.Bool // the supervisor waits for wake, so that an idle node has no timer
 	wake               chan struct{}

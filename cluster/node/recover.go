@@ -180,7 +180,9 @@ func prepareRecovery(dir string, probe memberProbe, out io.Writer) (*recovery, e
 	r := &recovery{watchdog: startWatchdog(log, dir, entryMarker{})}
 	r.config = cluster.Config{
 		Dir: dir, FS: wal.OS, NewStateMachine: func(shard uint32) cluster.StateMachine {
-			r.state = &replayMachine{machine{engine: newShardEngine(shard, engine.Level), opening: true, watchdog: r.watchdog}}
+			r.state = &replayMachine{
+				machine{engine: newShardEngine(shard, engine.Level), opening: true, watchdog: r.watchdog},
+			}
 			return r.state
 		},
 		Level: engine.Level, Rand: rand.New(rand.NewChaCha8(seed)), Background: func(work, done func()) { work(); done() },
@@ -397,7 +399,8 @@ func recoverBefore(
 	defer prepared.watchdog.stop()
 
 	var dropped droppedWrites
-	n, survivor, err := cluster.OpenSurvivorBefore(prepared.config, cluster.Truncation{Before: index, Dropped: dropped.add})
+	n, survivor, err := cluster.OpenSurvivorBefore(prepared.config,
+		cluster.Truncation{Before: index, Dropped: dropped.add})
 	kept := filepath.Join(dir, fmt.Sprint(droppedPrefix, index))
 	if errors.Is(err, cluster.ErrInSnapshot) {
 		if _, statErr := os.Stat(kept); statErr == nil {

@@ -77,8 +77,8 @@ func (db *Node) mayBeginShutdown() bool {
 	return db.node.MayStop()
 }
 
-// advanceShutdown begins a requested shutdown as soon as this node may leave the quorum, and logs once if that takes long. It
-// reports whether the event loop should end, because the shutdown has finished or has passed its deadline.
+// advanceShutdown begins a requested shutdown as soon as this node may leave the quorum, and logs once if that takes
+// long. It reports whether the event loop should end, because the shutdown has finished or has passed its deadline.
 func (db *Node) advanceShutdown() bool {
 	// Without a deadline, no shutdown was requested.
 	if db.shutdownDeadline == 0 {

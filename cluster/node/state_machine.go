@@ -37,8 +37,8 @@ type machine struct {
 	extraTimeout, extraUntil time.Duration // see replica.ExtendTimeout
 }
 
-// newShardEngine returns the empty state to which a shard's first log entry is applied. Shard 1 starts as the owner of all
-// databases, and other shards start with none.
+// newShardEngine returns the empty state to which a shard's first log entry is applied. Shard 1 starts as the owner of
+// all databases, and other shards start with none.
 func newShardEngine(shard uint32, level int) *engine.Engine {
 	return engine.New(engine.Options{Level: level, NoDatabases: shard > 1})
 }
@@ -147,12 +147,12 @@ func (m *machine) applyNow(e *cluster.Entry) error {
 	return nil
 }
 
-// reusedEntryBytesMax is the size in bytes of the largest entry whose buffer may be reused. Larger entries are immutable, so that
-// the engine can keep large values in them without copying.
+// reusedEntryBytesMax is the size in bytes of the largest entry whose buffer may be reused. Larger entries are
+// immutable, so that the engine can keep large values in them without copying.
 const reusedEntryBytesMax = 512 << 10
 
-// engineEntry converts a committed entry for the engine. An entry above reusedEntryBytesMax is immutable, because its buffer is
-// never reused.
+// engineEntry converts a committed entry for the engine. An entry above reusedEntryBytesMax is immutable, because its
+// buffer is never reused.
 func engineEntry(e *cluster.Entry) engine.Entry {
 	return engine.Entry{
 		Index: e.Index, Term: e.Term, UnixMs: e.UnixMs, Seed: e.Seed, Origin: e.Origin, Data: e.Data,

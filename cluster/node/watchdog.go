@@ -181,9 +181,9 @@ func (w *watchdog) panicked(command string) {
 	w.log.Error("a log entry caused a panic", append(w.describe(), "next", next)...)
 }
 
-// describe returns the slog attributes that identify the running entry. The data of an entry of up to reusedEntryBytesMax bytes is
-// copied, because its buffer may be reused when the entry has ended. REQUIRES: mu is held, since the entry must not end
-// meanwhile.
+// describe returns the slog attributes that identify the running entry. The data of an entry of up to
+// reusedEntryBytesMax bytes is copied, because its buffer may be reused when the entry has ended. REQUIRES: mu is held,
+// since the entry must not end meanwhile.
 func (w *watchdog) describe() []any {
 	data := w.data
 	if len(data) <= reusedEntryBytesMax {

@@ -168,13 +168,14 @@ func TestBlockedXreadGetsDataFromTheEntryThatTimesItOut(t *testing.T) {
 			c.wantReply(ids[i], call.want)
 		}
 
-		// A timeout must update lastExpiryOrTimeoutMs, because the leader uses that time to pace the entries that trigger
-		// timeouts.
+		// A timeout must update lastExpiryOrTimeoutMs, because the leader uses that time to pace the entries that
+		// trigger timeouts.
 		c.nowMs++
 		c.apply(1)
 		c.wantReply(ids[len(ids)-1], timedOut)
 		if c.e.expiry.lastExpiryOrTimeoutMs != c.nowMs {
-			t.Errorf("level %d: the last timeout is recorded at %d, want %d", level, c.e.expiry.lastExpiryOrTimeoutMs, c.nowMs)
+			t.Errorf("level %d: the last timeout is recorded at %d, want %d",
+				level, c.e.expiry.lastExpiryOrTimeoutMs, c.nowMs)
 		}
 	}
 }

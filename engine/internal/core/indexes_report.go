@@ -62,8 +62,8 @@ type projection struct {
 	// term is the term in which the projection began, or 0. A later term ends the projection, because the node may
 	// have lost the leadership, or may have replayed better reports since then.
 	term       uint64
-	baseBytes  int // base is the estimate at the beginning.
-	addedBytes int // added is the growth by writes since the beginning.
+	baseBytes  int // baseBytes is the estimate at the beginning.
+	addedBytes int // addedBytes is the growth by writes since the beginning.
 }
 
 // isActiveIn reports whether the leader began to project the size of the search indexes in the given Raft term, and has

@@ -65,8 +65,8 @@ func StepsTimes(n, times int) int {
 	return n * times
 }
 
-// growableKeySize returns the size in elements of the command's first key, or 0 if the command cannot grow a key. After the
-// command, the growth is charged to the script's step budget.
+// growableKeySize returns the size in elements of the command's first key, or 0 if the command cannot grow a key. After
+// the command, the growth is charged to the script's step budget.
 func (h *scriptHost) growableKeySize(cmd *Command, args [][]byte) int {
 	if cmd.Flags&DenyOOM == 0 || len(args) < 2 {
 		return 0

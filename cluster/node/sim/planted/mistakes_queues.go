@@ -3,7 +3,8 @@ package planted
 // inQueues are the mistakes in the delivery of jobs and messages.
 var inQueues = []row{
 	{"overdue-pop-is-forgotten", []change{
-		{core, "poppedCopies.returnOverdue", `stepsLeft -= p.returnCopy(db, c) +`, `p.remove(db, c.Pop, c.Part); stepsLeft -=`},
+		{core, "poppedCopies.returnOverdue", `stepsLeft -= p.returnCopy(db, c) +`,
+			`p.remove(db, c.Pop, c.Part); stepsLeft -=`},
 	}, test(core, "TestPoppedElementIsRequeuedUnlessConfirmed", `got "7 c", want "a 7 c"`)},
 	{"pop-of-a-sorted-set-keeps-no-copy", []change{
 		{core, "BeginPop", `c.inExec ||`, `c.inExec || from == blocking.SortedSet ||`},

@@ -9,7 +9,8 @@ var inStatus = []row{
 			`case localCause != causeNone && (v.progress.Leads || !v.progress.HearsLeader):`},
 	}, test("resp", "TestServingStateNamesTheCause/disk-stalled", "Ready returns <nil>")},
 	{"audit-ready-without-leader", []change{
-		{"resp", "serving.unavailableCause", `case localCause != causeNone:`, `case localCause != causeNone && localCause != causeNoLeader:`},
+		{"resp", "serving.unavailableCause", `case localCause != causeNone:`,
+			`case localCause != causeNone && localCause != causeNoLeader:`},
 	}, test("resp", "TestServingStateNamesTheCause/no-leader", "Ready returns <nil>")},
 	{"audit-readyz-always", []change{
 		{"cluster/node", "Core.Readiness", `return c.server.Ready()`, `return nil`},
