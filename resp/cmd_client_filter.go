@@ -12,7 +12,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// clientFilter chooses the clients of CLIENT LIST and CLIENT KILL: those that pass all its tests.
+// clientFilter chooses the clients of CLIENT LIST and CLIENT KILL: those that satisfy all its predicates.
 type clientFilter struct {
 	// predicates maps each option to its predicate. If an option is repeated, the last occurrence wins.
 	predicates     map[string]clientPredicate

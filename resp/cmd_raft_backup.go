@@ -91,6 +91,7 @@ func backupOfShard(c *Conn, args [][]byte, r engine.Reply) {
 	case c.operator(r) != nil:
 		call := &forwardedCall{conn: c, fixedShard: shard, db: c.db, cmd: c.lastCommand, args: engine.CloneArgs(rest),
 			isSafeToResend: true}
+		// The parsing stops (true) until the other shard has replied.
 		c.forwarder.enqueueAndSend(c.forwarder.sessionTo(shard), call, c.lastCommand, argsMemory(rest), true)
 	}
 }

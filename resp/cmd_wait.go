@@ -38,6 +38,8 @@ type statusCacheKey struct {
 	entry uint64
 }
 
+// init registers turn, which runs before replies are sent while calls such as WAIT are blocked, and the messages with
+// which nodes poll each other's log positions.
 func (a *acks) init(e *env) {
 	*a = acks{env: e, bell: e.beforeFlush.AddIdle(a.turn), logEnds: map[uint64]logPosition{}}
 	e.peers.onMessage(msgLogEndRequest, a.onLogEndRequest)
@@ -194,6 +196,7 @@ func (c *Conn) block(w flow.Wait, call *blockedCall, timeout time.Duration) {
 		call.deadline = s.now.Mono + timeout
 	}
 	s.acks.waiting = append(s.acks.waiting, call)
+	// Wake the task that finishes such calls, and stop the parsing (true) until this call is answered.
 	s.acks.bell.Ring()
 	c.enqueue(w, c.lastCommand, true).Op.blocked = call
 }
@@ -302,6 +305,8 @@ func (a *acks) turn(now time.Duration) turn.Wake {
 		}
 		needsPoll = needsPoll || call.acksWanted != nil
 	}
+	// Either way, the calls are checked again in each event loop iteration (turn.Each), at the latest at the given
+	// time.
 	if !needsPoll {
 		return turn.Each(wake)
 	}

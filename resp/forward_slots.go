@@ -38,6 +38,7 @@ const allSlots slotSet = 1<<engine.Parts - 1
 
 func (s slotSet) String() string { return strconv.FormatUint(uint64(s), 16) }
 
+// parseSlotSet parses a hexadecimal bit mask with one bit for each slot range of database 0.
 func parseSlotSet(text []byte) (s slotSet, ok bool) {
 	n, err := strconv.ParseUint(string(text), 16, 64)
 	return slotSet(n), err == nil

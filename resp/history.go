@@ -22,6 +22,8 @@ type statusSampler struct {
 	minReplicas minReplicas
 }
 
+// init registers two periodic tasks of the event loop: one observes the replica's status, and the other takes the
+// samples for RAFT HISTORY.
 func (o *statusSampler) init(e *env, meter *meter, clients *clients, topology *topology) {
 	*o = statusSampler{env: e, meter: meter, clients: clients}
 	o.minReplicas = minReplicas{env: e, topology: topology, satisfiedAt: e.now.Mono}
@@ -97,6 +99,7 @@ func cmdRaftHistory(c *Conn, args [][]byte, r engine.Reply) {
 	})
 }
 
+// answerRaftHistory returns this node's history for a RAFT HISTORY that another node has received.
 func answerRaftHistory(s *Server, args [][]byte) []string {
 	since, e := history.ParseSince(args)
 	if e != "" {

@@ -36,6 +36,8 @@ type interrupts struct {
 	endingConns []*Conn
 }
 
+// init registers turn, which runs before replies are sent while any connection is ending, as after EOF or in a
+// shutdown.
 func (x *interrupts) init(e *env, clients *clients, writes *writes, busy *busy) {
 	*x = interrupts{env: e, clients: clients, writes: writes, busy: busy, bell: e.beforeFlush.AddIdle(x.turn)}
 }
@@ -95,6 +97,7 @@ func (x *interrupts) turn(now time.Duration) turn.Wake {
 	if len(x.endingConns) == 0 {
 		return turn.Idle()
 	}
+	// Run again in the next event loop iteration, at the latest at the earliest deadline.
 	return turn.Each(wake)
 }
 
@@ -126,6 +129,7 @@ type unblockResult struct {
 // CLIENT UNBLOCK.
 func (c *Conn) interrupt(e flow.Event) (result unblockResult) {
 	x := &c.srv.interrupts
+	// The first lasting event, such as EOF, hands the connection to interrupts.turn, which repeats the event.
 	if e.Lasts() && c.life.Note(e) {
 		x.endingConns = append(x.endingConns, c)
 		x.bell.Ring()

@@ -94,6 +94,7 @@ func (a *authorizer) logIn(c *Conn, cr credentials, isCurrent bool) {
 	if !isCurrent {
 		c.loginState = loginUnconfirmed
 		a.unconfirmed[c.id] = c
+		// Start that read unless reads are stalling (true), and wake the task that makes the second check.
 		a.proveRecency(&c.loginRecency, true)
 		a.bell.Ring()
 	}
@@ -119,6 +120,7 @@ func (a *authorizer) logOut(id *identity) {
 // authenticate logs a session in with a password, or returns the error reply. The caller must first have waited for a
 // linearizable read, if one is possible, so that the password is checked against current users.
 func (a *authorizer) authenticate(c *Conn, cr credentials) engine.Error {
+	// The argument true keeps the login from waiting for reads that are stalling.
 	isCurrent := a.proveRecency(&c.recency, true) == proofSucceeded
 	isAccepted := a.acceptsCredentials(cr)
 	switch {

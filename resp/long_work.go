@@ -44,6 +44,8 @@ type workStep struct {
 	isLogged       bool
 }
 
+// init registers turn, which periodically logs the progress of long-running tasks. nodeWork lists the tasks outside
+// this package; if nodeWork is nil, no progress is reported.
 func (l *longWork) init(e *env, nodeWork func() []Work, replicas *replicaStreams, topology *topology) {
 	*l = longWork{env: e, nodeWork: nodeWork, replicas: replicas, topology: topology}
 	if nodeWork != nil {

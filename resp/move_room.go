@@ -59,6 +59,7 @@ func (l *topology) mayRefuseWritesWhenFull() bool {
 	return l.lim.maxMemory > 0 && (l.lim.eviction.By == engine.EvictNone || l.lim.eviction.Volatile)
 }
 
+// errNoRoom returns the error for a move after which a shard's unevictable data would exceed maxmemory.
 func (l *topology) errNoRoom(shard uint32, arriving, targetSize dataSize) engine.Error {
 	unit := "bytes"
 	if l.lim.eviction.Volatile {

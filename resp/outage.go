@@ -256,6 +256,8 @@ const (
 	outageCloseTimeout = time.Second
 )
 
+// init registers turn, which enforces the deadlines for closing clients in an outage. The task sleeps until begin wakes
+// it.
 func (d *disconnector) init(e *env, clients *clients) {
 	*d = disconnector{env: e, clients: clients, bell: e.beforeFlush.AddIdle(d.turn)}
 }

@@ -14,6 +14,7 @@ type pause struct {
 	until time.Duration
 }
 
+// init registers turn, which ends CLIENT PAUSE at its deadline. The task sleeps until start wakes it.
 func (p *pause) init(e *env) { *p = pause{env: e, bell: e.beforeFlush.AddIdle(p.turn)} }
 
 // turn ends CLIENT PAUSE when its deadline has passed.
@@ -25,6 +26,7 @@ func (p *pause) turn(now time.Duration) turn.Wake {
 	return turn.Idle()
 }
 
+// end lifts CLIENT PAUSE. Clearing the conditions wakes the requests that the pause has held.
 func (p *pause) end() {
 	p.until = 0
 	p.gate.Set(flow.AllPaused|flow.WritesPaused, false)

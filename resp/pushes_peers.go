@@ -38,7 +38,9 @@ func (p *pushes) sendToOtherShards(k pubsub.Kind, channel, message []byte) {
 	}
 }
 
-// sendLossesToOtherShards makes the nodes of other shards disconnect the subscribers that have missed a message (P4).
+// sendLossesToOtherShards tells the nodes of other shards which of their subscriptions have lost messages because the
+// buffer of pending pushes was full. Those nodes disconnect the subscribers, so that no subscriber misses a message
+// unnoticed (invariant P4 in pushes.go).
 func (p *pushes) sendLossesToOtherShards(l *pubsub.Losses) {
 	for _, number := range p.peers.remoteNodes.Nodes() {
 		if p.sharedState.announcements[number].shard == p.topology.placement.Own {
@@ -130,6 +132,8 @@ type relaying struct {
 	unrelayedIndex uint64
 }
 
+// init sets up the streams that carry pub/sub messages between nodes, and registers turn, which a new message or a new
+// peer wakes. The hash of runID distinguishes this process from earlier runs of the node.
 func (r *relaying) init(e *env, pushes *pushes, runID string, unreachable func() bool) {
 	*r = relaying{env: e, pushes: pushes, unreachable: unreachable}
 	process := fnv.New64a()
@@ -153,8 +157,8 @@ func (r *relaying) init(e *env, pushes *pushes, runID string, unreachable func()
 func (r *relaying) turn(now time.Duration) turn.Wake {
 	streams := r.streams
 	leader, leads := r.replica.Leader()
-	// A node that is alone keeps no backlog for resending. s.Own carries the messages that this node's clients publish,
-	// and s.Shard those that the shard's log entries publish.
+	// A node that is alone keeps no backlog for resending. streams.Own carries the messages that this node's clients
+	// publish, and streams.Shard those that the shard's log entries publish.
 	streams.Alone = !r.hasPeers && leads && !r.gate.Has(flow.Loading) && !r.pushes.topology.placement.Shards
 	streams.Own.Flush()
 	if !r.hasPeers && (streams.Alone || r.pushes.pubsub.Clients() == 0) {

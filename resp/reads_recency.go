@@ -71,6 +71,7 @@ func (v *serving) forecastReads() readForecast {
 
 	switch {
 	case v.gate.Has(flow.Loading | flow.Overdue):
+		// The node replies -LOADING or -BUSY.
 		return readsRefused
 	case v.readsFail || v.progress.Removed || awaitsDisks || v.busy.entryRunTime() >= loginProofTimeout,
 		v.observer == nil && v.replica.IsCutOff(v.now.Mono):
@@ -99,6 +100,7 @@ func (a *authorizer) proveRecency(r *recency, skipsStalledRead bool) proof {
 		return proofUnavailable
 	}
 
+	// Wake authorizer.turn, which retries the waiting requests if reads begin to stall.
 	a.bell.Ring()
 	return proofPending
 }

@@ -77,6 +77,8 @@ func (r *popReport) add(id uint64, isSent bool) {
 	}
 }
 
+// init registers turn, which reports to the log whether the replies of blocking pops have reached their clients, and
+// the handler for such reports from other nodes. The task sleeps until there is a reply to track or to report.
 func (l *receipts) init(s *Server) {
 	*l = receipts{
 		env: &s.env, writes: &s.writes, execution: &s.execution, blocked: &s.blocked, busy: &s.busy,

@@ -36,6 +36,7 @@ const backlogSilence = 50 * time.Millisecond
 // peerWatcher is a Socket that can tell whether its peer has closed the connection, even behind unread input.
 type peerWatcher interface{ HasPeerClosed() bool }
 
+// init starts the timing by which the server detects that its process was suspended, as by SIGSTOP.
 func (r *resumption) init(e *env, clients *clients, interrupts *interrupts) {
 	*r = resumption{env: e, clients: clients, interrupts: interrupts, awakeAt: e.now.Mono, dueAt: e.now.Mono}
 	r.electionTimeout = durationOf(e.cfg.Int("cluster-node-timeout"), time.Millisecond)

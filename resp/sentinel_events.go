@@ -59,6 +59,7 @@ const (
 	substituteDelay = 2 * time.Second
 )
 
+// init registers turn, which publishes Sentinel events. A change of the subscriptions (OnNews) wakes that task.
 func (n *sentinel) init(e *env, topology *topology) {
 	n.env = e
 	n.topology = topology
@@ -81,6 +82,7 @@ func (n *sentinel) turn(now time.Duration) turn.Wake {
 		n.sample(now)
 		n.sampleAt = now + samplePeriod
 	}
+	// Look for a new leader in each event loop iteration, but wake the loop only for the next sample.
 	return turn.Each(n.sampleAt)
 }
 

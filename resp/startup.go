@@ -61,6 +61,8 @@ const (
 	levelPoll = 250 * time.Millisecond
 )
 
+// init registers turn, which brings the node's startup configuration into the log. Once woken, the task runs just
+// before a batch is proposed. The cluster's notes on that configuration are empty until onSettings reads them.
 func (p *nodeStart) init(e *env, authorizer *authorizer, topology *topology, writes *writes, loading *loading) {
 	*p = nodeStart{env: e, authorizer: authorizer, topology: topology, writes: writes, loading: loading}
 	p.bell = e.beforePropose.AddIdle(p.turn)
@@ -102,6 +104,7 @@ func (s *Server) SetStart(lastRecord string, save func(given string)) {
 	start.wake()
 }
 
+// wake schedules the next startup step (turn).
 func (p *nodeStart) wake() { p.bell.Ring() }
 
 // describeStart describes this node for package startup. The node that bootstraps a cluster has the number 1.
@@ -194,6 +197,7 @@ func (p *nodeStart) turn(now time.Duration) turn.Wake {
 	case p.isDelayingStart:
 		return turn.At(now + startPoll)
 	case p.engine().Level() < settingsLevel: // A new cluster is about to raise its level.
+		// Check again in each event loop iteration, without waking the loop.
 		return turn.Each(turn.Never)
 	case isSurveyDue:
 		return turn.At(max(p.survey.askAt, now+startPoll))

@@ -169,6 +169,8 @@ const (
 	peerLaunchPrefix = peerPrefix + "_launch:"
 )
 
+// init lets the nodes tell each other how they were started. own describes this node's start, and is broadcast whenever
+// a node connects, unless the text is empty or too long.
 func (l *launches) init(e *env, own string) {
 	*l = launches{env: e, ownLaunch: own, launchByNode: map[uint64]string{}}
 	e.peers.onMessage(msgLaunch, l.onMessage)

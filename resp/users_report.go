@@ -39,6 +39,7 @@ func (c *userChanges) begin(state *engine.Engine) {
 	}
 }
 
+// remember stores the current ACL users, with which later changes are compared.
 func (c *userChanges) remember(state *engine.Engine) {
 	c.known = map[string]*engine.ACLUser{}
 	for _, user := range state.Users() {

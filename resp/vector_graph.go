@@ -44,6 +44,8 @@ const (
 	graphJobPause = 20 * time.Millisecond
 )
 
+// init registers a timer that only wakes the event loop when the pause between two graph-building jobs ends. The work
+// is done by advance, which Server.Flush calls.
 func (l *graphBuilder) init(e *env, writes *writes, reads *backgroundReads, draining *draining) {
 	*l = graphBuilder{env: e, writes: writes, backgroundReads: reads, draining: draining}
 	l.bell = e.beforeFlush.AddIdle(func(now time.Duration) turn.Wake {

@@ -78,6 +78,8 @@ type Leadership interface {
 	RoundTrip() time.Duration
 }
 
+// init registers turn, which retries the WATCH commands that were delayed in favor of another node's transactions. The
+// task sleeps until a WATCH is delayed.
 func (n *contention) init(e *env, blocked *blockedCalls) {
 	*n = contention{env: e, blocked: blocked, claimsByKey: map[uint64][]claim{}, retryAt: turn.Never}
 	n.bell = e.beforeFlush.AddIdle(n.turn)
@@ -180,6 +182,7 @@ func (n *contention) noteFailure(key uint64, by contender) {
 	n.claimsByKey[key] = claims
 }
 
+// roundTrip returns the recent time of a round trip to a quorum, or 0 if the replica reports none.
 func (n *contention) roundTrip() time.Duration {
 	if node, ok := n.replica.(Leadership); ok {
 		return node.RoundTrip()

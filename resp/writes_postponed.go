@@ -201,5 +201,6 @@ func (w *writes) retryPostponed(now time.Duration) turn.Wake {
 		w.postponedCheckedIndex = applied
 		return turn.At(now)
 	}
+	// Poll in each event loop iteration, and at least once per retryPause.
 	return turn.Each(now + retryPause)
 }
