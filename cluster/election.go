@@ -236,6 +236,7 @@ func (rs *replicas) extraTimeout(now time.Duration) (extra time.Duration) {
 // nodes are silent (timeoutExtendingMachine).
 type timeoutExtension struct{ g *group }
 
+// extraTicks returns the number of ticks by which the election timeout is extended because long commands may run.
 func (pt timeoutExtension) extraTicks() int {
 	return int(pt.g.n.proc.extraTimeout.Milliseconds()) / pt.g.n.cfg.TickMs
 }

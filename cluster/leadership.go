@@ -61,6 +61,7 @@ func (ls *leadership) tickLength() time.Duration {
 	return time.Duration(ls.cfg.TickMs) * time.Millisecond
 }
 
+// successionOf returns the state from which a group's next leader is chosen, and creates that state on first use.
 func (ls *leadership) successionOf(group uint32) *succession {
 	if ls.successions[group] == nil {
 		ls.successions[group] = &succession{preference: preference{candidates: map[uint64]*candidate{}}}

@@ -109,8 +109,8 @@ func (n *Node) Shutdown() {
 
 // LeadershipTransferred reports whether, after Shutdown, this node no longer leads any group that another voter could
 // lead. If all nodes are stopping, the result stays false on a shard's leader until the others have exited, so that
-// their clients are served. The leader of group 0 does not wait in that case, because the two leaders would wait for
-// each other.
+// their clients are served. The leader of the metadata group (group 0) does not wait in that case, because the two
+// leaders would wait for each other.
 func (n *Node) LeadershipTransferred() bool {
 	for _, g := range n.groups.all {
 		if !g.isLeader() || g.isSoleVoter() {

@@ -102,7 +102,8 @@ func (gs *gaps) proposeGapIfNeeded() (done bool) {
 			return false
 		}
 
-		// The entry itself raises the level of the log, so it must not reach a node of an older version.
+		// The entry itself raises the level of the log, so it must not reach a node of an older version. meta.Known is
+		// the feature level that all members support.
 		if g.n.meta.Known >= gapLevel && (g.hasReachedLevel(gapLevel) || !g.hasMemberBelowLevel(gapLevel)) {
 			if !g.proposeEntry(0, 0, fragment{}, sm.GapEntry()) {
 				return false

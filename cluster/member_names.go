@@ -73,7 +73,7 @@ func (m *meta) applyNameAndSize(r *NodeRecord, op metaOp) {
 	for _, member := range members {
 		if !stays(member) && member.Shard == 0 {
 			m.removeWantedVotes(member.Number)
-			m.beginLeaving(member.Number, false)
+			m.beginLeaving(member.Number, false) // No new node replaces the member.
 		}
 	}
 	if len(m.Nodes) < len(members) {

@@ -34,9 +34,9 @@ func TestVoterChangeCompletesAfterFailedLeaderTransfer(t *testing.T) {
 	c.until("it has ended", 5*time.Second, func() bool { return len(g.conf.GetVotersOutgoing()) == 0 })
 }
 
-// A voter is not demoted while the remaining quorum would need a node that is still receiving a snapshot. Writes would
-// stall until that node had caught up, and in memory possibly forever, if a long script kept the leader from taking a
-// snapshot.
+// Of three voters, one is stuck receiving a snapshot, and the other follower is to be demoted. The demotion must wait
+// until the stuck voter has caught up, because every write would otherwise need that voter and stall. In an in-memory
+// cluster, the stall could last forever if a long script kept the leader from taking a snapshot.
 func TestDemotionWaitsForRemainingVotersToCatchUp(t *testing.T) {
 	c := newTestCluster(t, 612, 3, func(cfg *Config) { cfg.SnapshotBytes, cfg.TailEntries = 8<<10, 4 })
 	l := c.leader()
@@ -54,7 +54,7 @@ func TestDemotionWaitsForRemainingVotersToCatchUp(t *testing.T) {
 	o := l.propose("meanwhile")
 	c.until("writes go on", time.Second, func() bool { return o.appliedCount == 1 })
 	behind.isBackgroundStalled = false
-	behind.posted = append(behind.posted, behind.stalledWork...)
+	behind.posted = append(behind.posted, behind.stalledWork...) // Let the snapshot transfer finish.
 	c.until("the vote has gone", 5*time.Second, func() bool { return hasEnded && !demoted.n.groups.byID(1).isVoter() })
 }
 

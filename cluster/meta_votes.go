@@ -38,7 +38,7 @@ func (m *meta) spreadVotes(g *GroupRecord) bool {
 		// The nodes of the first shard must be able to form a majority.
 		voterCount = min(voterCount, 2*firstShardNodes-1)
 	}
-	// The size is rounded down to an odd number.
+	// The count is rounded down to an odd number.
 	voterCount -= 1 - voterCount%2
 
 	// These limits allow a majority only to the first shard (Shard 0), and only if there are two shards.

@@ -284,6 +284,7 @@ type peerDelay struct {
 	delayable           bool   // no quorum of this leader needs the peer, so small messages may be delayed
 }
 
+// noteClientsWaiting suspends the delaying of messages to this peer, because its clients wait for log entries.
 func (d *peerDelay) noteClientsWaiting(tick uint64) {
 	d.clientsWaitingUntil = tick + clientsWaitingTicks
 }

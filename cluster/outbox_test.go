@@ -130,8 +130,9 @@ func TestNewLeaderDelaysNoFollower(t *testing.T) {
 	c.until("the old leader knows", time.Second, func() bool { return moved })
 }
 
-// While a client sends one request after another, the follower that the quorum does not need gets only one message per
-// delayChainMax.
+// The leader may delay its messages to the follower that the quorum does not need (the delayable one). While a client
+// sends one request after another, that follower gets about one merged message per delayChainMax, the longest delay.
+// The test counts those messages by the follower's replies.
 func TestSerialRequestsAreBatchedForDelayableFollower(t *testing.T) {
 	c := newTestCluster(t, 146, 3, nil)
 	c.net.delay = time.Millisecond

@@ -370,6 +370,8 @@ type dbLocations struct {
 	Members []uint64 `json:"members,omitempty"` // the members' Raft IDs; versions before 0.10 do not report them
 }
 
+// dbLocations returns the placement of databases on shards, their moves and the members, as this node's copy of the
+// cluster metadata has them.
 func (rs *replicas) dbLocations() *dbLocations {
 	m := rs.meta
 	var members []uint64

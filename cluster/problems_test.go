@@ -162,8 +162,9 @@ func TestEmptyNodeAtAMembersAddressIsReported(t *testing.T) {
 	}
 }
 
-// A node that cannot verify a joining node's permission must not admit that node, but must still report that an empty
-// node runs at the member's address.
+// A new node asks to join from the address of a dead member, and its permission to join cannot be verified. The request
+// must be refused (with ErrNoLeader). But the member's reported problem must then be that it runs without its data,
+// instead of the connection error.
 func TestUnconfirmedJoinIsRecordedButNotAdmitted(t *testing.T) {
 	c := newTestCluster(t, 335, 3, nil)
 	n := c.node(1).n

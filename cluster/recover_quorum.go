@@ -172,7 +172,7 @@ func (s *forcedRecovery) groupsToRecover(running []NodeInfo, opt RecoveryOptions
 
 	for _, g := range s.groups.all {
 		// Even a group with a quorum is recovered to make a separate cluster, to drop entries, or to prefer this node's
-		// data to another node's recovery, which this node has declined.
+		// data to another node's recovery, which this node has declined. Group 0, the metadata group, has no such data.
 		isRivalData := g.id != 0 && s.id.hasDeclined()
 		isWanted := s.isCopy || s.truncates(g.id) || isRivalData
 		switch {

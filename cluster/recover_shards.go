@@ -188,7 +188,7 @@ func (s *forcedRecovery) obstacles(toRecover []*group, v survey) (found []obstac
 		return nil
 	}
 
-	if toRecover[0].id == 0 && v.hasOutdatedMetadata(v.own) {
+	if toRecover[0].id == 0 && v.hasOutdatedMetadata(v.own) { // Group 0 is the metadata group.
 		found = append(found, s.newerMetadataObstacle(v))
 	}
 
@@ -286,6 +286,7 @@ func (s *forcedRecovery) shardNotes(running []NodeInfo) (notes []string) {
 	}
 
 	shard := s.groups.dataID()
+	// In this case, checkShards has limited the recovery to the metadata group (group 0).
 	if member, ok := v.outdatedMemberWithNewerLog(); ok && s.groupsInRecovery[0].id == 0 &&
 		!s.hasMajority(shard, running) {
 		notes = append(notes, fmt.Sprintf("Shard %d is not recovered, because its log is newer at %s. Recover that "+

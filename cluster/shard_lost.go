@@ -26,6 +26,7 @@ type emptyCopy struct {
 	InMemory bool   `json:"in_memory,omitempty"`
 }
 
+// isEmptyAt reports whether the member with the given Raft ID has reported that it has none of the group's data.
 func (g *GroupRecord) isEmptyAt(number uint64) bool {
 	return slices.ContainsFunc(g.Empty, func(c emptyCopy) bool { return c.Number == number })
 }

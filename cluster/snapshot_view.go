@@ -127,6 +127,7 @@ func (v *view) Release() {
 	v.unregister()
 }
 
+// unregister removes v from the frozen states whose retained memory the group tracks.
 func (v *view) unregister() {
 	v.g.views.remove(v)
 }

@@ -133,6 +133,8 @@ func (s Serving) StopObstacle() error {
 	if slices.ContainsFunc(s.n.groups.all, (*group).mustHandOverVote) {
 		return errors.New("this in-memory node is handing over its vote")
 	}
+	// The first true omits groups that stop as a whole. With the second, a peer that has only asked to stop still
+	// counts as running.
 	return s.n.stopPermission.checkQuorums(s.n.stopPermission.groupsToProtect(true), true)
 }
 
@@ -364,6 +366,7 @@ func (s *stopPermission) checkQuorum(g *group, usesMetaLog bool) error {
 			!g.hasNearlyWholeLog(number),
 			g.id == 0 && p.news.phase != phaseReady,
 			g.id != 0 && p.news.serving.Unavailable:
+			// The metadata group (group 0) needs a voter that is ready, and a data group one that is available.
 			absent = append(absent, p.addr.Client()+" has not caught up")
 		case g.id != 0 && p.news.isIndexing && !s.readiness.isIndexing:
 			// A node that cannot search either need not wait, because no query depends on that node.

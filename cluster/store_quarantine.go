@@ -106,6 +106,7 @@ func (st *store) quarantineLog() error {
 	return nil
 }
 
+// saveQuarantinedLogs stores the list of this node's former logs that were moved to backup directories.
 func (st *store) saveQuarantinedLogs() error {
 	return writeNote(st.cfg.FS, filepath.Join(st.cfg.Dir, quarantineFile), quarantineMagic, *st.quarantinedLogs)
 }

@@ -48,7 +48,7 @@ func (w *writer) setSpace(blocked, low, exhausted bool) {
 			"because", w.refusalReason())
 		for _, g := range w.groups.all {
 			g.proposals.refuseAll()
-			g.n.leadership.handOver(g, 0)
+			g.n.leadership.handOver(g, 0) // The full disk already counts against this leader.
 		}
 	default:
 		w.cfg.Log.Info("the disk accepts writes again")
@@ -99,8 +99,9 @@ func (w *writer) refusesProposal(g *group, unblocks bool) bool {
 	if !unblocks {
 		return w.refusesWrites(g)
 	}
-	// Other nodes could commit an entry that does not fit here, and this node could then serve no more reads. A node
-	// without peers can drop such an entry again (dropSingleNodeEntries), so it may use the last bytes of its reserve.
+	// The proposal is refused while appends fail. A node with peers also refuses it once the reserve counts as used up
+	// (noEntryFits): the peers could commit an entry that this node cannot store, which would block its reads. A node
+	// without peers may still try, because it can drop an entry that does not fit (dropSingleNodeEntries).
 	return w.appendsFail || w.noEntryFits && !g.singleNodePath.isOn
 }
 
@@ -141,7 +142,7 @@ func (w *writer) checkFiles() {
 		w.cfg.Log.Error("writes of this node would be lost at its next start: "+
 			"do not stop this node until foxtail status shows that other nodes have the data", "because", reason)
 	}
-	w.setSpace(true, false, true)
+	w.setSpace(true, false, true) // Appends are blocked and no entry can be written, although space is not low.
 }
 
 func (w *writer) refusalReason() string {

@@ -97,9 +97,9 @@ func (db *Node) detachWhenReady() {
 
 	db.afterTurn.Add(func(time.Duration) turn.Wake {
 		if db.fatal != nil || db.checkReady() != nil {
-			return turn.Each(turn.Never)
+			return turn.Each(turn.Never) // Check again in each event loop iteration, without a timer.
 		}
-		timer.Reset(0)
+		timer.Reset(0) // Detach now, on the timer's goroutine.
 		return turn.Idle()
 	})
 }

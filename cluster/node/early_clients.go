@@ -61,7 +61,7 @@ func (e *earlyClients) turn(now time.Duration) turn.Wake {
 	deadline := e.since + e.excusedTime + startHold
 	isStarting := e.db.shutdownDeadline == 0 && e.db.checkReady() != nil
 	if now < deadline && isStarting && !e.db.knowsOtherMembers() {
-		return turn.Each(deadline)
+		return turn.Each(deadline) // Check again in each event loop iteration, and at the deadline.
 	}
 
 	e.release()

@@ -116,6 +116,7 @@ func withoutPanic(f func() error) (err error) {
 
 // Stop begins a graceful shutdown, as SIGTERM does, and returns without waiting for it.
 func (e *Embedded) Stop() {
+	// With false, the node keeps serving for a limited time while the quorum depends on it.
 	e.db.reactor.Post(func() { e.db.stop("the embedding program requested it", false) })
 }
 
@@ -165,7 +166,7 @@ type conditionWaiter struct {
 // returned error includes the last error from check.
 func (e *Embedded) await(ctx context.Context, check func() error) error {
 	ended := make(chan error, 1)
-	recheck := func() { e.waitersBell.Ring() }
+	recheck := func() { e.waitersBell.Ring() } // wakes the task Embedded.turn, which calls check
 	defer context.AfterFunc(ctx, func() { e.db.reactor.Post(recheck) })()
 	e.db.reactor.Post(func() {
 		e.waiters = append(e.waiters, conditionWaiter{ctx, check, ended})
@@ -199,7 +200,7 @@ func (e *Embedded) turn(time.Duration) turn.Wake {
 	if len(e.waiters) == 0 {
 		return turn.Idle()
 	}
-	return turn.Each(turn.Never)
+	return turn.Each(turn.Never) // Check again in each event loop iteration, without a timer.
 }
 
 // AwaitOpen returns when the node has read its log.
@@ -273,7 +274,7 @@ func (e *Embedded) AwaitTime(ctx context.Context, t time.Time, expectsLeader boo
 		case !barrier.isProposed:
 			barrier = barrierEntry{isProposed: true}
 			n.Propose(n.DataGroup(), &cluster.Proposal{Proposer: &barrier})
-			e.waitersBell.Ring() // the next turn sends it
+			e.waitersBell.Ring() // Force another iteration of the event loop, which sends the proposal.
 		}
 
 		if !barrier.isApplied || e.db.IsBehind() {

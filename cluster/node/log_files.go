@@ -58,8 +58,9 @@ func (n *logFileWatch) note(name string) {
 // Creating a log file therefore fails as on a full disk, and is retried. Removing a missing log file succeeds. Writing
 // a snapshot recreates the directory, because a backup needs a snapshot.
 
-// Create implements wal.FS by creating the file. It recreates a missing parent directory, unless the file belongs to
-// the log.
+// Create implements wal.FS by creating the file. A log file is watched, and its fsyncs are timed. If the directory has
+// disappeared, creating a log file fails as on a full disk, so that the node keeps running and retries. For any other
+// file, such as a snapshot for a backup, the directory is recreated.
 func (f *timedFS) Create(name string) (wal.File, error) {
 	file, err := f.FS.Create(name)
 	if errors.Is(err, fs.ErrNotExist) && !isLogFile(name) && f.FS.MkdirAll(filepath.Dir(name)) == nil {

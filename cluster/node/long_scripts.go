@@ -298,8 +298,8 @@ func (m *machine) queryTimeLeft(l engine.TimeLimit) time.Duration {
 }
 
 // proposeVerdict proposes the log entry with the decision v to keep or kill the long script or command s. The entry is
-// accepted even while writes are throttled or the disk is full (Unblocks). If the proposal fails, onFailure is called,
-// and the next attempt waits until verdictRetryPause after now.
+// accepted even while writes are throttled, and may use the log's reserved space on a full disk (Unblocks). If the
+// proposal fails, onFailure is called, and the next attempt waits until verdictRetryPause after now.
 func (m *machine) proposeVerdict(s engine.LongScript, v engine.Verdict, now time.Duration, onFailure func()) {
 	var b engine.BatchWriter
 	b.Decide(s, v)

@@ -36,7 +36,7 @@ const partitionKeysPerEntry = 1000
 func (d *partitioner) turn(now time.Duration) turn.Wake {
 	e := d.machine.engine
 	node := d.node
-	wanted, isPartitioned := node.Places().Cut()
+	wanted, isPartitioned := node.Places().Cut() // wanted says that the partitioning was requested.
 	needsStep := wanted && !isPartitioned && !d.isStepPending
 	switch {
 	case !needsStep || node.Places().ShardOf(0) != node.DataGroup() || !leadsAmongShards(node):
@@ -44,12 +44,12 @@ func (d *partitioner) turn(now time.Duration) turn.Wake {
 	case now < d.nextAt:
 		return turn.At(d.nextAt)
 	case d.machine.isBehind():
-		return turn.Each(turn.Never)
+		return turn.Each(turn.Never) // Check in each event loop iteration whether the engine has caught up.
 	}
 
 	d.isStepPending, d.stepBeganAt = true, now
 	// The first step begins the partitioning in the engine (Cut), and each further step moves some keys into their slot
-	// ranges (Divide). When no key is left, the last step records the end in the metadata (EndCut).
+	// ranges (Divide). When no key is left to move (Undivided), the last step records the end in the metadata (EndCut).
 	if e.IsCut() && e.Undivided() == 0 {
 		node.Places().EndCut(func(error) { d.endStep(movePollPeriod) }) // A later turn sees the outcome.
 		return turn.Idle()

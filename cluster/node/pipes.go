@@ -268,7 +268,7 @@ func (t *pipes) turn(now time.Duration) turn.Wake {
 	if t.notifyOwners() {
 		return turn.At(now)
 	}
-	return turn.Each(turn.Never)
+	return turn.Each(turn.Never) // Run in the next event loop iteration, but do not wake the loop for it.
 }
 
 // wakeUp wakes the task that serves the pipes, if that task is idle.

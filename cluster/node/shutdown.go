@@ -98,7 +98,7 @@ func (db *Node) advanceShutdown() bool {
 			l.Close()
 		}
 		db.BeginShutdown()
-		db.systemdBell.Ring()
+		db.systemdBell.Ring() // Wake the task that reports the new state to systemd.
 	}
 	return db.ShutdownDone() || db.now().Mono >= db.shutdownDeadline
 }
@@ -108,7 +108,7 @@ func (db *Node) advanceShutdown() bool {
 func (c *Core) BeginShutdown() {
 	c.isShuttingDown = true
 	if c.node != nil {
-		c.shutdownBell.Ring()
+		c.shutdownBell.Ring() // Wake the task drainClients.
 		c.node.Shutdown()
 	}
 }
@@ -131,14 +131,14 @@ func (c *Core) ShutdownDone() bool {
 	return c.server.IsDrained() && !c.server.OwesReceipts() && c.node.Idle()
 }
 
-// drainClients is the task that closes the client sessions during a shutdown, as soon as leadership has passed to
-// another node. Once the shutdown has begun, the task runs in each iteration of the event loop.
+// drainClients is the event loop task that closes the client sessions during a shutdown, as soon as this node has no
+// leadership left to transfer.
 func (c *Core) drainClients(time.Duration) turn.Wake {
 	if !c.isShuttingDown {
-		return turn.Idle()
+		return turn.Idle() // Sleep until Core.BeginShutdown wakes this task.
 	}
 	if c.node.LeadershipTransferred() {
 		c.server.BeginShutdown()
 	}
-	return turn.Each(turn.Never)
+	return turn.Each(turn.Never) // Check again in each event loop iteration, without a timer.
 }

@@ -164,6 +164,7 @@ func engineEntry(e *cluster.Entry) engine.Entry {
 // current one only when commit is called.
 func (m *machine) Restore(r io.Reader) (commit func(), err error) {
 	defer m.loading.End()
+	// The option NoDatabases is false, because the snapshot says which databases the shard owns.
 	e, err := engine.Restore(m.options(false), metered(r, &m.loading))
 	if err != nil {
 		return nil, err

@@ -36,7 +36,7 @@ func (db *Node) startSystemdNotifier() {
 		db.log.Warn("supervised is systemd, but NOTIFY_SOCKET is not set: the unit needs Type=notify")
 	}
 
-	watchdogTimeout, err := daemon.SdWatchdogEnabled(false)
+	watchdogTimeout, err := daemon.SdWatchdogEnabled(false) // false keeps the environment variables
 	if err != nil {
 		db.log.Warn("cannot send keep-alive notifications to the systemd watchdog", "error", err)
 	}
@@ -64,7 +64,7 @@ func (s *systemdNotifier) turn(now time.Duration) turn.Wake {
 		return turn.At(now + s.period)
 	}
 
-	_, err := daemon.SdNotify(false, message)
+	_, err := daemon.SdNotify(false, message) // false keeps NOTIFY_SOCKET for later calls
 	if err != nil && !s.failed {
 		s.log.Warn("cannot notify systemd of the node's state; retrying", "error", err)
 	}

@@ -298,6 +298,8 @@ const (
 	markerBytes   = 13
 )
 
+// newEntryMarker prepares the file in dir that tells the next process which log entry was running at a crash. The file
+// is opened by the first write.
 func newEntryMarker(dir string, log *slog.Logger) entryMarker {
 	return entryMarker{path: filepath.Join(dir, markerName), log: log}
 }
