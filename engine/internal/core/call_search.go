@@ -168,10 +168,12 @@ type Query interface {
 	MemoryLeft() int
 }
 
+// Count implements Query. It returns this shard's share of the statistics from which scores are computed.
 func (s *searchRun) Count(r *search.Request) (search.Counts, error) {
 	return search.Count(s.searchIndexes, r, s.env())
 }
 
+// Search implements Query by searching this shard's indexes. counts supplies the statistics for scoring.
 func (s *searchRun) Search(r *search.Request, counts *search.Counts) (search.Result, error) {
 	env := s.env()
 	env.Counts = counts
@@ -224,6 +226,8 @@ func (s *searchRun) walkKeysWithPrefix(part, docsToOpen int, prefix []byte, visi
 	return true
 }
 
+// Stored implements Query. It returns the data that the search index itself holds for key. part selects one of the
+// query's keyspaces.
 func (s *searchRun) Stored(part int, key []byte) search.Stored {
 	return s.searchIndexes[part].Stored(key)
 }

@@ -407,7 +407,9 @@ func TestFilteredSearchesOfATransactionCanBeEnded(t *testing.T) {
 	n.want("VSIM v ELE e1 COUNT 1", "*1 $2 e1")
 }
 
-// Each filter is estimated at 3.2 ms. The budget stands for 8.5 ms at 85 ns a unit, so at most two searches may run.
+// The arithmetic of a FILTER must count against the log entry's work budget. Each of the ten searches evaluates about
+// 2,000 operators on 100 elements, an estimated 3.2 ms. Only one or two such searches fit in the test node's budget,
+// and the others must be killed.
 func TestArithmeticFiltersArePricedByTheirTime(t *testing.T) {
 	n := newVerdictNode(t, 100_000, constantVerdict(KillRest))
 	for i := range 100 {

@@ -128,6 +128,7 @@ func (g *Gate) refusesCommand(r *batchReader, sink Sink, op int) bool {
 		return false
 	}
 	*r = lookahead
+	// The argument false says that the refused command is not part of a transaction.
 	return g.refuse(refusal, sink.Reply(op), false)
 }
 

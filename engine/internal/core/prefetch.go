@@ -60,6 +60,8 @@ func (p *prefetched) discardCommands() {
 	p.resetIfDrained()
 }
 
+// init allocates the queues for prefetching keys into the CPU cache. args2 and args3 hold the arguments that may name a
+// field of each key. emptySpace stands in for the slot ranges of database 0 that are on other shards.
 func (p *prefetched) init() {
 	p.emptySpace = keyspace.New([4]uint64{})
 	p.commands = make([]prefetchedCommand, 0, PrefetchMax)

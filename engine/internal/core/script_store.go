@@ -53,6 +53,8 @@ func (s *scriptStore) init() {
 	s.flushLibraries()
 }
 
+// flushScripts empties the cache of scripts from EVAL and SCRIPT LOAD. Under a savepoint, beforeFlush keeps the old
+// cache for a rollback.
 func (s *scriptStore) flushScripts() {
 	s.beforeFlush()
 	s.bySHA = map[string]*linked.Element{}

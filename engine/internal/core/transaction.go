@@ -119,6 +119,7 @@ func (e *Engine) execAll(queued []Queued, reply Reply) (ran bool) {
 		if hasListener {
 			listener.CommandDone()
 		}
+		// The argument false says that the pause is in the middle of an operation.
 		e.pauses.pauseIfDue(false)
 	}
 	return true
