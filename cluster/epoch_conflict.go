@@ -107,7 +107,7 @@ func (g *group) findWritesAfter(recoveredEnd writePosition) (hasWrite bool, last
 func (es *epochs) suspendRecoveredGroups(otherDeclined bool) {
 	for _, g := range es.groups.all {
 		e, mustAdopt := es.toAdopt(g.id)
-		if !mustAdopt || g.id == 0 { // Group 0 is the metadata group.
+		if !mustAdopt || g.id == metaGroup {
 			continue
 		}
 

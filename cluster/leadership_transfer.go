@@ -116,7 +116,7 @@ func (n *Node) LeadershipTransferred() bool {
 		if !g.isLeader() || g.isSoleVoter() {
 			continue
 		}
-		if g.id != 0 || n.peers.anyKeepsRunning(g.conf.GetVoters()) {
+		if g.id != metaGroup || n.peers.anyKeepsRunning(g.conf.GetVoters()) {
 			return false
 		}
 	}

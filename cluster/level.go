@@ -81,7 +81,7 @@ func (n *Node) raiseLevels() {
 	}
 	for _, g := range n.groups.all {
 		targetLevel := n.meta.Level
-		if g.id == 0 {
+		if g.id == metaGroup {
 			targetLevel = n.meta.Known
 		}
 		if sm, ok := g.sm.(Leveled); ok && sm.LogLevel() < targetLevel {

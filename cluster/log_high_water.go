@@ -174,7 +174,7 @@ func (g *group) mayLeadAlone() bool {
 // the unapplied metadata entries for o's admission. If this node stopped right after that admission, the entry is in
 // the log, but is not known to be committed until a leader is elected.
 func (rs *replicas) hasAdmitted(o NodeInfo) bool {
-	g := rs.byID(0)
+	g := rs.byID(metaGroup)
 	knows := o.NodeID == rs.id.NodeID || rs.id.Peers[o.Number] != (Addr{})
 	knows = knows || rs.meta.formerNumber(o.NodeID) != 0 // a node may not have heard of its removal
 	if knows || g.applied >= g.lastWrittenIndex() {

@@ -54,7 +54,7 @@ func (rc *reconciler) reconcile() {
 	// The first step that applies is proposed: add a connected member as a learner, remove a learner that has left,
 	// change the voters, or lend or return a vote.
 	wanted := m.Nodes
-	if g.id == 0 && len(m.Leaving) > 0 { // after a recovery, a leaving member still needs the metadata group
+	if g.id == metaGroup && len(m.Leaving) > 0 { // after a recovery, a leaving member still needs the metadata group
 		wanted = m.possibleVoters()
 	}
 	for _, r := range wanted {
@@ -69,7 +69,7 @@ func (rc *reconciler) reconcile() {
 
 	for _, number := range g.conf.GetLearners() {
 		// A data group drops a leaving member at once, and the metadata group only when the member has left.
-		if m.hasFinishedLeaving(number) || g.id != 0 && m.isFormer(number) {
+		if m.hasFinishedLeaving(number) || g.id != metaGroup && m.isFormer(number) {
 			rc.proposeConfChange(singleConfChange(pb.ConfChangeRemoveNode, number))
 			return
 		}

@@ -162,7 +162,7 @@ func (ro *roster) mayReportLeft(r leavingRecord) bool {
 	}
 
 	return !slices.ContainsFunc(ro.groups.all, func(g *group) bool {
-		return g.hasVoter(r.Number) || g.id != 0 && slices.Contains(g.members(), r.Number)
+		return g.hasVoter(r.Number) || g.id != metaGroup && slices.Contains(g.members(), r.Number)
 	})
 }
 
@@ -187,7 +187,7 @@ func (ro *roster) remove(nodeID string, done func(error)) {
 			return true
 		}
 		// A node that removes itself has also left once the metadata group (group 0) has dropped it.
-		return number == ro.id.Number && ro.groups.byID(0).removed
+		return number == ro.id.Number && ro.groups.byID(metaGroup).removed
 	}
 
 	remove := func(err error) {

@@ -23,7 +23,8 @@ const unlistedTicks = 5 * pingTicks
 // tellUnlisted tells a connected peer that it is missing from the cluster metadata, provided that this node's copy of
 // the metadata is up to date.
 func (ls *lossDetector) tellUnlisted(p *peer) {
-	if ls.groups.byID(0).isCaughtUp() && ls.meta.memberOrLeaving(p.number) == nil && !ls.meta.isRemoved(p.number) {
+	if ls.groups.byID(metaGroup).isCaughtUp() && ls.meta.memberOrLeaving(p.number) == nil &&
+		!ls.meta.isRemoved(p.number) {
 		// The payload is only the 4-byte group ID 0.
 		p.link.putUrgent(fUnlisted, make([]byte, 4))
 	}
@@ -34,7 +35,7 @@ func (ls *lossDetector) tellUnlisted(p *peer) {
 // may merely have an outdated disk.
 func (ls *lossDetector) onUnlisted(p *peer) {
 	p.news.noteUnlisted(ls.proc.ticks)
-	g := ls.groups.byID(0)
+	g := ls.groups.byID(metaGroup)
 	voters := g.conf.GetVoters()
 	if len(voters) == 0 { // this node never received the metadata
 		voters = slices.Collect(maps.Keys(ls.id.Peers))

@@ -173,13 +173,13 @@ func (s *forcedRecovery) groupsToRecover(running []NodeInfo, opt RecoveryOptions
 	for _, g := range s.groups.all {
 		// Even a group with a quorum is recovered to make a separate cluster, to drop entries, or to prefer this node's
 		// data to another node's recovery, which this node has declined. Group 0, the metadata group, has no such data.
-		isRivalData := g.id != 0 && s.id.hasDeclined()
+		isRivalData := g.id != metaGroup && s.id.hasDeclined()
 		isWanted := s.isCopy || s.truncates(g.id) || isRivalData
 		switch {
 		case g.applied == 0 && !s.groups.hasShards():
 			return nil, fmt.Errorf("group %d: %w: this node had not yet received the data from the others", g.id,
 				ErrNotMember)
-		case g.applied == 0 && g.id != 0:
+		case g.applied == 0 && g.id != metaGroup:
 			// This node has no data from which its shard could be recovered.
 		case isWanted || !s.hasMajority(g.id, running):
 			toRecover = append(toRecover, g)

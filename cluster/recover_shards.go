@@ -115,7 +115,7 @@ func (i NodeInfo) hasOlderData(o NodeInfo) bool {
 // hasOlderMetadata reports whether the node o has a later log of the metadata, with another placement or member list.
 // The logs have a strict order, so two nodes never name each other in their refusals.
 func (i NodeInfo) hasOlderMetadata(o NodeInfo) bool {
-	if !o.hasPlacement() || i.group(0).logSortKey() >= o.group(0).logSortKey() {
+	if !o.hasPlacement() || i.group(metaGroup).logSortKey() >= o.group(metaGroup).logSortKey() {
 		return false
 	}
 	if i.Where == nil || i.Where.placementKey() != o.Where.placementKey() {
@@ -124,7 +124,7 @@ func (i NodeInfo) hasOlderMetadata(o NodeInfo) bool {
 
 	// Versions before 0.10 report no member list, but each change of the members reconfigures the metadata group.
 	if i.Where.Members == nil || o.Where.Members == nil {
-		return i.group(0).Epoch != o.group(0).Epoch || i.Where.Applied < o.group(0).Conf
+		return i.group(metaGroup).Epoch != o.group(metaGroup).Epoch || i.Where.Applied < o.group(metaGroup).Conf
 	}
 	return !slices.Equal(i.Where.Members, o.Where.Members)
 }
@@ -138,13 +138,13 @@ func (w *dbLocations) placementKey() string {
 // (Status.RecoveryRank): a digest of the placement and the members, and the ends of the metadata's log and the shard's
 // log. The text is empty unless there are several shards, and this node has metadata but knows no leader for it.
 func (rs *replicas) recoveryRank() string {
-	if !rs.hasShards() || rs.metaIndex() == 0 || rs.byID(0).lead != 0 {
+	if !rs.hasShards() || rs.metaIndex() == 0 || rs.byID(metaGroup).lead != 0 {
 		return ""
 	}
 
 	own := NodeInfo{Groups: rs.groupInfos(), Where: rs.dbLocations()}
 	digest := sha256.Sum256(fmt.Append(nil, own.Where.placementKey(), own.Where.Members))
-	return fmt.Sprintf("%x %s %s", digest[:8], own.group(0).logSortKey(), own.dataGroup().logSortKey())
+	return fmt.Sprintf("%x %s %s", digest[:8], own.group(metaGroup).logSortKey(), own.dataGroup().logSortKey())
 }
 
 // checkShards refuses a recovery that could miss database moves or membership changes. Otherwise it returns the groups
@@ -157,7 +157,7 @@ func (s *forcedRecovery) checkShards(toRecover []*group, running []NodeInfo, opt
 
 	// If another member has a newer log of the shard but outdated metadata, only the metadata (group 0) is recovered
 	// here. Otherwise that member would refuse because of its metadata, and this node because of its log.
-	if _, ok := v.outdatedMemberWithNewerLog(); ok && toRecover[0].id == 0 && s.groups.hasShards() {
+	if _, ok := v.outdatedMemberWithNewerLog(); ok && toRecover[0].id == metaGroup && s.groups.hasShards() {
 		return toRecover[:1], nil
 	}
 	return toRecover, nil
@@ -188,7 +188,7 @@ func (s *forcedRecovery) obstacles(toRecover []*group, v survey) (found []obstac
 		return nil
 	}
 
-	if toRecover[0].id == 0 && v.hasOutdatedMetadata(v.own) { // Group 0 is the metadata group.
+	if toRecover[0].id == metaGroup && v.hasOutdatedMetadata(v.own) {
 		found = append(found, s.newerMetadataObstacle(v))
 	}
 
@@ -287,7 +287,7 @@ func (s *forcedRecovery) shardNotes(running []NodeInfo) (notes []string) {
 
 	shard := s.groups.dataID()
 	// In this case, checkShards has limited the recovery to the metadata group (group 0).
-	if member, ok := v.outdatedMemberWithNewerLog(); ok && s.groupsInRecovery[0].id == 0 &&
+	if member, ok := v.outdatedMemberWithNewerLog(); ok && s.groupsInRecovery[0].id == metaGroup &&
 		!s.hasMajority(shard, running) {
 		notes = append(notes, fmt.Sprintf("Shard %d is not recovered, because its log is newer at %s. Recover that "+
 			"member next, while this node runs: %s.", shard, member.Addr.Client(), s.howToRecover(member.Addr)))

@@ -59,7 +59,7 @@ func (rs *replicas) hasShards() bool {
 
 // metaIndex returns the applied index of the metadata group (group 0), or 0 if this node has no groups yet.
 func (rs *replicas) metaIndex() uint64 {
-	if g := rs.byID(0); g != nil {
+	if g := rs.byID(metaGroup); g != nil {
 		return g.applied
 	}
 	return 0

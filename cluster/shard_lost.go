@@ -56,7 +56,7 @@ func (f *bootstrapper) reportEmptyReplica(g *group, record *GroupRecord) {
 		return
 	}
 	hasOtherFounder := record.Founder != 0 && record.Founder != f.id.Number
-	if !hasOtherFounder || record.isEmptyAt(f.id.Number) || f.groups.byID(0).lead == raft.None {
+	if !hasOtherFounder || record.isEmptyAt(f.id.Number) || f.groups.byID(metaGroup).lead == raft.None {
 		return
 	}
 

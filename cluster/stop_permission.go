@@ -364,11 +364,11 @@ func (s *stopPermission) checkQuorum(g *group, usesMetaLog bool) error {
 			absent = append(absent, p.addr.Client()+" has a disk that refuses writes")
 		case p.news.phase == phaseStarting || slices.Contains(p.news.learnerGroups, g.id) ||
 			!g.hasNearlyWholeLog(number),
-			g.id == 0 && p.news.phase != phaseReady,
-			g.id != 0 && p.news.serving.Unavailable:
+			g.id == metaGroup && p.news.phase != phaseReady,
+			g.id != metaGroup && p.news.serving.Unavailable:
 			// The metadata group (group 0) needs a voter that is ready, and a data group one that is available.
 			absent = append(absent, p.addr.Client()+" has not caught up")
-		case g.id != 0 && p.news.isIndexing && !s.readiness.isIndexing:
+		case g.id != metaGroup && p.news.isIndexing && !s.readiness.isIndexing:
 			// A node that cannot search either need not wait, because no query depends on that node.
 			absent = append(absent, p.addr.Client()+" is building its search indexes")
 		default:

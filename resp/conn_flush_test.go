@@ -75,8 +75,8 @@ func TestPipelinedBarrierRepliesAreCoalesced(t *testing.T) {
 
 	pop(9)
 	turn(0)
-	h.now.Mono += gatherTimeMax
-	turn(2) // gatherTimeMax has passed.
+	h.now.Mono += replyDelayMax
+	turn(2) // replyDelayMax has passed.
 	turn(0)
 	h.rep.completesAtOnce = false
 	turn(1) // The next BLPOP is proposed but not applied, so the reply is sent.

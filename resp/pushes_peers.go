@@ -41,12 +41,12 @@ func (p *pushes) sendToOtherShards(k pubsub.Kind, channel, message []byte) {
 // sendLossesToOtherShards tells the nodes of other shards which of their subscriptions have lost messages because the
 // buffer of pending pushes was full. Those nodes disconnect the subscribers, so that no subscriber misses a message
 // unnoticed (invariant P4 in pushes.go).
-func (p *pushes) sendLossesToOtherShards(l *pubsub.Losses) {
+func (p *pushes) sendLossesToOtherShards(losses *pubsub.Losses) {
 	for _, number := range p.peers.remoteNodes.Nodes() {
 		if p.sharedState.announcements[number].shard == p.topology.placement.Own {
 			continue
 		}
-		for _, loss := range p.peers.remoteNodes.LossesAt(number, l) {
+		for _, loss := range p.peers.remoteNodes.LossesAt(number, losses) {
 			p.peers.sendTo(number, pubsub.AppendLoss([]byte{msgVersion, msgOverflow}, loss))
 		}
 	}

@@ -30,7 +30,7 @@ type nodeStart struct {
 	file         startup.File  // the configuration with which the node was started
 	lastReadFile startup.File  // the configuration as currentDifferences has last read it
 	fileModTime  time.Time     // the modification time of the configuration file at that moment
-	notes        startup.Notes // the cluster's notes, as of the last applied change of settings
+	configNotes  startup.Notes // the cluster's notes, as of the last applied change of settings
 	record       startup.Record
 	savedRecord  string            // the text of the record on disk
 	saveRecord   func(text string) // keeps the record for the next start; nil until SetStart
@@ -66,7 +66,7 @@ const (
 func (p *nodeStart) init(e *env, authorizer *authorizer, topology *topology, writes *writes, loading *loading) {
 	*p = nodeStart{env: e, authorizer: authorizer, topology: topology, writes: writes, loading: loading}
 	p.bell = e.beforePropose.AddIdle(p.turn)
-	p.notes = startup.ReadNotes(nil)
+	p.configNotes = startup.ReadNotes(nil)
 	p.password = startup.NewPassword(e.cfg.Str("requirepass"), e.cfg.Given("requirepass"))
 	loading.start = p
 }
@@ -82,7 +82,7 @@ func (p *nodeStart) setFile() {
 // onSettings is called when the replicated settings have changed. It rereads the cluster's notes on the startup
 // configuration, which are stored among the settings, and expires the cached result of countDifferences.
 func (p *nodeStart) onSettings(settings map[string]string) {
-	p.notes = startup.ReadNotes(settings)
+	p.configNotes = startup.ReadNotes(settings)
 	p.recountAt = 0
 	p.wake()
 }
@@ -121,7 +121,7 @@ func (p *nodeStart) describeStart() startup.Start {
 
 // awaitsBootstrapNode reports whether this node has joined a new cluster whose bootstrap node has not yet written its
 // configuration to the log. Until then, the cluster's notes have no author.
-func (p *nodeStart) awaitsBootstrapNode() bool { return p.notes.Author == "" && p.isJoining() }
+func (p *nodeStart) awaitsBootstrapNode() bool { return p.configNotes.Author == "" && p.isJoining() }
 
 // isJoining reports whether this node has just joined a cluster that is not being upgraded.
 func (p *nodeStart) isJoining() bool {
@@ -349,14 +349,15 @@ const (
 )
 
 // withholdsEviction reports whether this node must not evict by its maxmemory and maxmemory-policy yet. Until a new or
-// upgraded cluster has heard all members (notes.IsOpen), some members may have other values, and the cluster must not
+// upgraded cluster has heard all members (IsOpen), some members may have other values, and the cluster must not
 // lose keys only because this node has become the leader.
 func (p *nodeStart) withholdsEviction() bool {
-	if !p.notes.IsOpen || p.saveRecord == nil || p.survey.isLimitConfirmed || p.lim.eviction.By == engine.EvictNone {
+	if !p.configNotes.IsOpen || p.saveRecord == nil || p.survey.isLimitConfirmed ||
+		p.lim.eviction.By == engine.EvictNone {
 		return false
 	}
 	settings, _ := p.engine().Settings()
-	return !p.notes.MayEvict(p.file, settings)
+	return !p.configNotes.MayEvict(p.file, settings)
 }
 
 // needsSurvey reports whether asking the other members for their configurations (a survey) could change anything now.
@@ -368,7 +369,7 @@ func (p *nodeStart) needsSurvey() bool {
 	case !p.topology.isFirstShard():
 		return p.withholdsEviction()
 	}
-	return !p.survey.isSettled && p.describeStart().NeedsSurvey(&p.notes, p.engine())
+	return !p.survey.isSettled && p.describeStart().NeedsSurvey(&p.configNotes, p.engine())
 }
 
 // continueSurvey acts on the result of a survey, or starts a survey. It reports whether a later turn has more to do.
@@ -391,7 +392,7 @@ func (p *nodeStart) continueSurvey(now time.Duration) bool {
 
 	survey := *s.result
 	// Only in an upgraded cluster, which has no Founders, may a node keep evicting by its own maxmemory.
-	s.isLimitConfirmed = p.notes.Founders == 0 && survey.Confirms(p.file, p.topology.ownShard())
+	s.isLimitConfirmed = p.configNotes.Founders == 0 && survey.Confirms(p.file, p.topology.ownShard())
 	if !p.topology.isFirstShard() {
 		s.result = nil
 		return !s.isLimitConfirmed
@@ -404,7 +405,7 @@ func (p *nodeStart) continueSurvey(now time.Duration) bool {
 	}
 
 	s.result = nil
-	s.isSettled = survey.IsComplete && !p.notes.IsOpen
+	s.isSettled = survey.IsComplete && !p.configNotes.IsOpen
 	return !s.isSettled
 }
 
@@ -447,7 +448,7 @@ func (p *nodeStart) differences(f startup.File) (list [][3]string) {
 	settings, _ := p.engine().Settings()
 	configured := f.Directives()
 	for _, name := range slices.Sorted(maps.Keys(configured)) {
-		inForce, isShared := p.notes.Value(settings, name)
+		inForce, isShared := p.configNotes.Value(settings, name)
 		// Without a cluster-wide value, the node uses its own, except for a memory limit by which it must not evict
 		// yet.
 		if !isShared && !(startup.IsLimit(name) && p.withholdsEviction()) {

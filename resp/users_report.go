@@ -28,28 +28,28 @@ func logUserChange(c *Conn, command string, names ...string) {
 
 // userChanges logs the changes of users that a node applies, whichever node has proposed them.
 type userChanges struct {
-	known map[string]*engine.ACLUser // nil until begin
+	knownUsers map[string]*engine.ACLUser // nil until begin
 }
 
 // begin starts the logging at the current users, unless the logging has started already. A node calls begin when it has
 // caught up, so that a restart does not repeat old changes.
 func (c *userChanges) begin(state *engine.Engine) {
-	if c.known == nil {
+	if c.knownUsers == nil {
 		c.remember(state)
 	}
 }
 
 // remember stores the current ACL users, with which later changes are compared.
 func (c *userChanges) remember(state *engine.Engine) {
-	c.known = map[string]*engine.ACLUser{}
+	c.knownUsers = map[string]*engine.ACLUser{}
 	for _, user := range state.Users() {
-		c.known[user.Name] = user
+		c.knownUsers[user.Name] = user
 	}
 }
 
 // log logs how the users differ from those of the previous call.
 func (c *userChanges) log(log *slog.Logger, state *engine.Engine) {
-	before := c.known
+	before := c.knownUsers
 	if before == nil {
 		return
 	}

@@ -132,9 +132,9 @@ func (c *Call) BlessAgain(key []byte, wasBlessed bool) {
 	}
 }
 
-// sendBlessing sends BLESS SET to replicas if key is protected from eviction. It is called after the key's whole value
-// was sent.
-func (f *replicationFeed) sendBlessing(db int, key []byte) {
+// sendEvictionProtection sends BLESS SET to replicas if key is protected from eviction. It is called after the key's
+// whole value was sent.
+func (f *replicationFeed) sendEvictionProtection(db int, key []byte) {
 	if space := f.data.dbs[db].space; space != nil && space.Blessed() > 0 {
 		if rec, found := space.Get(key); found && rec.Blessed() {
 			f.send(db, "BLESS", []byte("SET"), key, []byte(noEvict))
