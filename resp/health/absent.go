@@ -244,7 +244,8 @@ func (v *view) loans(absent []*Node) (text string) {
 	learners := v.where(func(n *Node) bool { return !n.Voter && n.State == Up })
 	if slices.ContainsFunc(absent, hasVote) && len(learners) > 0 {
 		text += "If cluster-vote-timeout is not 0, a healthy learner stands in after that time, unless it is " +
-			"demoted, has an older version, is less durable than the voters, or would give its zone a majority."
+			"demoted, is less durable than the voters, or would give its zone a majority. The learner and the " +
+			"leader need version 0.11.1 or newer."
 	}
 	return text
 }
