@@ -14,17 +14,18 @@ const (
 	indexWaitOver                       // Later builds do not count, because all nodes build a new index at once.
 )
 
-// next returns the stage that follows w in the wait of a newly started, available node for its search indexes. The node
-// fails its health checks only in the stage indexWaitActive, which a leader never enters. isBuilt is true if the node
-// has built all its search indexes.
+// next returns the stage after w for a node that has started, is available, and may still be building its search
+// indexes. The node fails its health checks only in the stage indexWaitActive, which a leader never enters. isBuilt is
+// true if the node has built all its search indexes.
 func (w indexWait) next(p *Progress, isBuilt bool) indexWait {
 	switch {
 	case isBuilt:
 		return indexWaitOver
 	case p.Leads && w == indexWaitNotBegun:
-		return indexWaitOver // After a restart of all nodes, all clients connect to the first leader, which must stay.
+		// After a restart of all nodes, all clients connect to the first leader, which must keep passing its checks.
+		return indexWaitOver
 	case p.Leads:
-		return indexWaitSuspended
+		return indexWaitSuspended // The wait resumes when a node that has its indexes becomes the leader.
 	case p.LeaderHasIndexes || w == indexWaitNotBegun:
 		return indexWaitActive
 	}

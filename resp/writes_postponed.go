@@ -170,6 +170,8 @@ func (w *writes) retryPostponed(now time.Duration) turn.Wake {
 			return true
 		}
 
+		// The batch stays postponed unless its write is the oldest request of a connection that stays open, and the
+		// node can propose writes now.
 		r := c.queue.Front()
 		isNext := r.Op.batch == p.Batch && r.Is(flow.Logged)
 		if !isNext || c.queue.closesAtOldest() || w.gate.Has(flow.WritesPaused|flow.WritesHeld|flow.Applying) {
@@ -182,7 +184,7 @@ func (w *writes) retryPostponed(now time.Duration) turn.Wake {
 			if !hasRoom {
 				return false
 			}
-			c.queue.Move(r, flow.Entry)
+			c.queue.Move(r, flow.Entry) // The request now waits for its log entry.
 			w.isRetryingPostponed = true
 			p.whenDone = append(p.whenDone, func(bool) { w.isRetryingPostponed = false })
 		}
@@ -195,8 +197,8 @@ func (w *writes) retryPostponed(now time.Duration) turn.Wake {
 		w.submit(b)
 	}
 
-	// A single node applies an entry at the end of the turn that proposed it, so no event would start the turn in which
-	// the node takes the next step of eviction.
+	// After any progress, run again at once. A single node applies an entry in the event loop iteration that proposed
+	// the entry, so no message would wake the loop for the next step of eviction.
 	if applied := w.engine().Applied(); len(due) > 0 || applied != w.postponedCheckedIndex {
 		w.postponedCheckedIndex = applied
 		return turn.At(now)

@@ -69,7 +69,8 @@ func (f *timedFS) Create(name string) (wal.File, error) {
 	return f.timed(name)(file, missingLogAsNoSpace(name, err))
 }
 
-// Rename implements wal.FS by renaming the file. A watched log file remains watched under its new name.
+// Rename implements wal.FS by renaming the file. A watched log file remains watched under its new name. A missing log
+// file is reported as a full disk, so that the log retries instead of stopping the node.
 func (f *timedFS) Rename(from, to string) error {
 	f.logFileWatch.mu.Lock()
 	defer f.logFileWatch.mu.Unlock()

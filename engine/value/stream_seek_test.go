@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// The stream has deleted entries, some of which have greater IDs than later entries, as is possible after XSETID.
+// Some deleted entries of the stream have greater IDs than entries that were added later, as is possible after XSETID.
 func TestStreamSeekEqualsScan(t *testing.T) {
 	r := rand.New(rand.NewPCG(9, 9))
 	limits := DefaultLimits()

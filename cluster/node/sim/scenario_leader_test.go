@@ -22,8 +22,9 @@ func TestStalledLeaderThatMissesAVoterGivesWay(t *testing.T) {
 	})
 }
 
-// Load is no reason to transfer leadership, because any other leader would be just as busy. With the longest delay of
-// its event loop, the leader's pings take as long as on a slow network, and it must still remain the leader.
+// Load is no reason to transfer leadership, because any other leader would be just as busy. The test delays each
+// iteration of the leader's event loop. At 300 ms, pings take as long as on a slow network, and the leader must still
+// not change.
 func TestBusyLeaderKeepsTheLeadership(t *testing.T) {
 	for _, turnDelay := range []time.Duration{0, 110 * time.Millisecond, 300 * time.Millisecond} {
 		play(t, layout{mode: Always, nodes: 3}, func(s scenario) {
