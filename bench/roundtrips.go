@@ -68,8 +68,8 @@ type roundTrips struct {
 // measureRoundTrips measures chains of single requests with 0, 1 and 20 ms of round-trip time between three nodes.
 // Each round takes one sample of every figure, so a disturbance of some seconds spoils only one sample of a figure.
 func measureRoundTrips(ctx context.Context, b *bench) error {
-	links := &longLinks{}
-	defer links.running.Wait()
+	links := newLongLinks()
+	defer links.close()
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	nodes, err := links.startThree(ctx, b.fleet, 0)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"runtime"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -17,10 +18,27 @@ import (
 	"github.com/laurocaetano/foxtail/bench/server"
 )
 
+// oneWayLinksMax bounds the one-way links between three nodes and to the echo server.
+const oneWayLinksMax = 14
+
 // longLinks are proxies on loopback that delay all bytes by half of a round-trip time in each direction.
 type longLinks struct {
 	roundTrip atomic.Int64 // a time.Duration
 	running   sync.WaitGroup
+}
+
+// newLongLinks raises GOMAXPROCS until close is called, because each link keeps a processor while it delays a message.
+// Without a free processor, the other links would read their messages up to half a round trip late, and that time would
+// count as the latency of the nodes.
+func newLongLinks() *longLinks {
+	runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) + oneWayLinksMax)
+	return &longLinks{}
+}
+
+// close waits for the proxies to end, and restores GOMAXPROCS. REQUIRES: the contexts of the proxies have ended.
+func (l *longLinks) close() {
+	l.running.Wait()
+	runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) - oneWayLinksMax)
 }
 
 // serve handles each connection to a new port of 127.0.0.1 until ctx ends, and returns the port.

@@ -4,9 +4,11 @@ import (
 	"math"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/laurocaetano/foxtail/bench/report"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
@@ -31,21 +33,7 @@ func TestRoundTripsAreMeasured(t *testing.T) {
 		}
 	}
 
-	value := func(name string) float64 {
-		t.Helper()
-		row := regexp.MustCompile(`\| ` + name + ` \|[^|]*\|[^|]*\|[^0-9|]*([0-9.]+)(k?)`).FindStringSubmatch(text)
-		if row == nil {
-			t.Fatalf("no value of %q in\n%s", name, text)
-		}
-		v, err := strconv.ParseFloat(row[1], 64)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if row[2] == "k" {
-			return 1000 * v
-		}
-		return v
-	}
+	value := func(name string) float64 { return valueInTable(t, text, name) }
 	if ms := value("20 ms: GET at a follower: median"); ms < millis(farRoundTrip) {
 		t.Errorf("GET takes %v ms, which is less than a round trip", ms)
 	}
@@ -61,4 +49,40 @@ func TestRoundTripsAreMeasured(t *testing.T) {
 			}
 		}
 	}
+}
+
+// At a follower, WATCH and GET take one round trip each, and EXEC takes two. Several links carry messages at once, so
+// the result is higher if the links wait for a processor.
+//
+//ci:quiet
+func TestLinksDoNotDelayEachOther(t *testing.T) {
+	tier.Slow(t)
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2))
+	opt := smallest(t)
+	opt.reading = 80 * time.Millisecond
+	opt.rounds = 3
+	if err := measure(t.Context(), opt, []measurement{{name: "round-trips", run: measureRoundTrips}}); err != nil {
+		t.Fatal(err)
+	}
+
+	table := readPage(t, filepath.Join(opt.out, report.TableFile))
+	if got := valueInTable(t, table, "20 ms: WATCH, GET, EXEC at a follower: round trips"); math.Abs(got-4) > 0.25 {
+		t.Errorf("the transaction takes %v round trips, want 4", got)
+	}
+}
+
+func valueInTable(t *testing.T, table, name string) float64 {
+	t.Helper()
+	row := regexp.MustCompile(`\| ` + name + ` \|[^|]*\|[^|]*\|[^0-9|]*([0-9.]+)(k?)`).FindStringSubmatch(table)
+	if row == nil {
+		t.Fatalf("no value of %q in\n%s", name, table)
+	}
+	v, err := strconv.ParseFloat(row[1], 64)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if row[2] == "k" {
+		return 1000 * v
+	}
+	return v
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"runtime"
 	"sync"
 	"time"
 
@@ -25,9 +24,6 @@ const (
 	zoneClients = 16
 	// zoneWarmUp outlasts the effect of the logins, which count as reads.
 	zoneWarmUp = 500 * time.Millisecond
-	// zoneLinks bounds the one-way links between three nodes and to the echo. Each keeps a processor while it delays a
-	// message.
-	zoneLinks = 14
 	// zoneEchoes is the number of messages per second that measure the round trip of the proxies under the load.
 	zoneEchoes = 50
 )
@@ -59,14 +55,9 @@ func measureZones(ctx context.Context, b *bench) (err error) {
 	defer func() { err = errors.Join(err, fleet.Close()) }()
 	fleet.Foxtail = b.fleet.Foxtail
 
-	// Each simulated link occupies a processor while it delays a message.
-	processors := runtime.GOMAXPROCS(0)
-	runtime.GOMAXPROCS(processors + zoneLinks)
-	defer runtime.GOMAXPROCS(processors)
-
-	links := &longLinks{}
+	links := newLongLinks()
 	links.roundTrip.Store(int64(zoneRoundTrip))
-	defer links.running.Wait()
+	defer links.close()
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 
