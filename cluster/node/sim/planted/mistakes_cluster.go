@@ -145,7 +145,7 @@ var inCluster = []row{
 		{"cluster", "transport.checkPeer", `return removedNode`, `return welcome`},
 	}, test("cluster", "TestExcludedNodeReportsRemedy", "in vain: the log says was removed")},
 	{"snapshot-time-forgotten", []change{
-		{"cluster", "Node.restoreGroup", `s.commit()`, `s.commit(); s.lastMs = 0`},
+		{"cluster", "Node.restoreGroup", `s.commit()`, `s.commit(); s.lastEntryMs = 0`},
 	}, test("cluster", "TestTimeOfASnapshotSurvivesARestart", "the time of the log goes back")},
 	{"learner-votes", []change{
 		{"cluster", "singleConfChange", `return`,
