@@ -14,9 +14,6 @@ func (g *group) apply() (bytes int, err error) {
 	for len(g.queuedApplies) > 0 && !g.backpressure.pausesApply {
 		m := g.queuedApplies[0]
 		ents := m.GetEntries()
-		if len(ents) > 0 && ents[0].GetIndex() <= g.applied {
-			ents = nil // while they waited, a snapshot that contains them was installed
-		}
 
 		// The entries stay queued while the state machine accepts no more, or has released its state to load a
 		// snapshot.
@@ -43,6 +40,15 @@ func (g *group) apply() (bytes int, err error) {
 		g.limitMemory()
 	}
 	return bytes, nil
+}
+
+// discardQueuedEntries drops the committed entries that wait to be applied, because raft has accepted a snapshot that
+// covers them. Raft has the snapshot's members from that moment on, so an older membership change would corrupt its
+// configuration. The emptied requests stay queued, because raft limits the bytes for which it awaits a response.
+func (g *group) discardQueuedEntries() {
+	for _, m := range g.queuedApplies {
+		m.Entries = nil
+	}
 }
 
 // limitMemory updates the throttling of writes, and compacts an in-memory log that has become costly.

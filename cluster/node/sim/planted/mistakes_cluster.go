@@ -147,6 +147,9 @@ var inCluster = []row{
 	{"snapshot-time-forgotten", []change{
 		{"cluster", "Node.restoreGroup", `s.commit()`, `s.commit(); s.lastEntryMs = 0`},
 	}, test("cluster", "TestTimeOfASnapshotSurvivesARestart", "the time of the log goes back")},
+	{"old-members-override-a-snapshot", []change{
+		{"cluster", "group.discardQueuedEntries", `m.Entries = nil`, `_ = m`},
+	}, test("cluster", "TestEntriesCoveredByASnapshotAreNotApplied", "raft still has the learners")},
 	{"learner-votes", []change{
 		{"cluster", "singleConfChange", `return`,
 			`if t == pb.ConfChangeAddLearnerNode { t = pb.ConfChangeAddNode }; return`},
