@@ -127,7 +127,7 @@ func (n *Node) MayStop() bool { return n.Serving().StopObstacle() == nil }
 
 // StopObstacle returns the reason why this node should not shut down yet, after PrepareStop, or nil. The node waits
 // while a group needs it for a quorum, unless that whole group is stopping. Unlike AskToStop, StopObstacle reserves no
-// permission. An in-memory node also waits until it has handed over a vote that the others need
+// permission. An in-memory node also waits until it has handed over a vote that the remaining members need
 // (stop_vote_handover.go).
 func (s Serving) StopObstacle() error {
 	if slices.ContainsFunc(s.n.groups.all, (*group).mustHandOverVote) {

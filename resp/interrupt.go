@@ -239,7 +239,7 @@ func (call *blockedCall) interrupt(ending flow.Ending, e flow.Event) unblockResu
 
 // interrupt ends a command that was forwarded to another shard, or that waits to be forwarded, because of the event e.
 // ending says how: GiveUp stops waiting for the outcome, Cancel stops a read, Drop ends a blocked call without a reply,
-// and the others unblock the call. The result is true if CLIENT UNBLOCK (Wake) has reached the command.
+// and any other ending unblocks the call. The result is true if CLIENT UNBLOCK (Wake) has reached the command.
 func (call *forwardedCall) interrupt(ending flow.Ending, e flow.Event) (isWoken bool) {
 	c := call.conn
 	switch ending {

@@ -31,7 +31,7 @@ func (s *security) configure(cfg *config.Config, log *slog.Logger) error {
 }
 
 // read loads the TLS certificates for new connections. If other nodes would refuse the certificates, it logs a warning
-// but still uses them, because they may work for clients, and the previous ones may be about to expire.
+// but still uses them, because they may work for clients, and the previous certificates may be about to expire.
 func (s *security) read(log *slog.Logger) error {
 	loaded, err := s.cfg.TLS()
 	if err != nil {
