@@ -74,8 +74,10 @@ func (n *Node) isReadingData() bool {
 // campaignsAfterReplay reports whether only the replay of its log keeps a voter from an election. A node that has
 // another obstacle observes NoLeader.
 func (n *Node) campaignsAfterReplay() bool {
-	return n.Voter && parseWork(n.Fields[workPrefix+"0"]).unit == "entries" && !n.observes(NoLeader)
+	return n.Voter && n.isReplaying() && !n.observes(NoLeader)
 }
+
+func (n *Node) isReplaying() bool { return parseWork(n.Fields[workPrefix+"0"]).unit == "entries" }
 
 // indexing finds the nodes that are not ready only for lack of their search indexes. The finding is a warning, because
 // a rolling restart can wait for the exit code of the status.

@@ -34,6 +34,12 @@ func IsValid(m *pb.Message, from, to uint64) bool {
 	return !bad
 }
 
+// Limits bound the append messages that a leader sends to one follower.
+type Limits struct {
+	AppendBytes      uint64 // the entries in one message, and those that raft hands out to be applied at a time
+	InflightMessages int    // the messages that the follower has not acknowledged
+}
+
 // Join merges the delayed Raft message old into the newer message m of the same type. It reports whether m now makes
 // old unnecessary.
 func Join(old, m *pb.Message) bool {

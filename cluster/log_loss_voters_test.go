@@ -1,0 +1,340 @@
+package cluster
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+// These tests cover the rules that count voters, while the voters or their addresses change.
+
+// requireWriteAfterRestartOf restarts the only node that has an acknowledged write, and checks that the write survives.
+func (c *testCluster) requireWriteAfterRestartOf(i int, write string) {
+	c.t.Helper()
+	c.node(i).isExpectedError = isResyncError
+	c.restart(i)
+	c.run(2 * time.Second)
+	c.commit("after")
+	if l := c.leader(); !slices.Contains(l.sm.entries, write) {
+		c.t.Fatalf("node %d leads with %q, and node %d has stopped with: %v", l.i, l.sm.entries, i, c.node(i).err)
+	}
+}
+
+// commitAndLoseAt commits a write, and stops node i with its disk as it was before that write, as a power loss does
+// with appendfsync everysec.
+func (c *testCluster) commitAndLoseAt(i int, write string) {
+	c.t.Helper()
+	d := c.node(i)
+	c.run(time.Second)
+	synced := d.fs.Clone()
+	o := c.leader().propose(write)
+	c.until("the write is acknowledged", time.Second, func() bool { return o.appliedCount == 1 })
+	if g := d.n.groups.byID(1); g.durableIndex == g.lastWrittenIndex() {
+		c.t.Fatalf("node %d has synced the write", i)
+	}
+	c.kill(i)
+	d.fs = synced
+}
+
+// newEverySecLendingCluster returns nodes with appendfsync everysec. A change of boots[i] before a restart tells node i
+// that its machine has lost power.
+func newEverySecLendingCluster(t *testing.T, size int, configure func(i int, cfg *Config)) (*testCluster, map[int]int) {
+	boots := map[int]int{}
+	return newLendingCluster(t, size, func(i int, cfg *Config) {
+		cfg.Sync, cfg.Boot = EverySec, fmt.Sprint("boot ", boots[i])
+		if configure != nil {
+			configure(i, cfg)
+		}
+	}), boots
+}
+
+// Only node 1 has an acknowledged write, because node 2 has lost it and node 3 was down. Node 3 returns at the address
+// of node 1, as a container does that gets the lowest free address. That is no evidence that node 1 has lost its log.
+func TestMemberAtTheAddressOfAnotherDoesNotEndTheWaitForIt(t *testing.T) {
+	for name, lose := range map[string]func(t *testing.T) *testCluster{
+		"a truncated log": func(t *testing.T) *testCluster {
+			c := newLendingCluster(t, 3, nil)
+			c.kill(3)
+			c.commit("early")
+			size := c.node(2).logEndOffset()
+			c.commit("precious")
+			c.kill(2)
+			c.node(2).truncateLog(size)
+			return c
+		},
+		"a power loss": func(t *testing.T) *testCluster {
+			c, boots := newEverySecLendingCluster(t, 3, nil)
+			c.kill(3)
+			c.commitAndLoseAt(2, "precious")
+			boots[2]++
+			return c
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := lose(t)
+			c.kill(1)
+			c.node(1).addr, c.node(3).addr = c.node(3).addr, c.node(1).addr
+			c.restart(2)
+			c.restart(3)
+			c.run(5 * time.Second)
+			c.requireWriteAfterRestartOf(1, "precious")
+		})
+	}
+}
+
+// While node 2 replays its log after a power loss, it has the voters of its snapshot. They do not tell which nodes may
+// have the entries that node 2 has lost.
+func TestVoterWithLostEntriesDoesNotTrustTheVotersOfItsSnapshot(t *testing.T) {
+	// Each function changes the voters after a snapshot of node 2, and returns the leader and the lagging nodes.
+	for name, test := range map[string]struct {
+		size   int
+		change func(c *testCluster) (leader int, lagging []int)
+	}{
+		"a member was replaced": {3, func(c *testCluster) (int, []int) {
+			c.node(2).takeSnapshot(1)
+			c.kill(3)
+			c.node(3).fs = wipedDisk()
+			c.run(time.Second)
+			c.join(3, 1)
+			c.awaitVoters(5*time.Second, 1, 2, 4)
+			return 1, []int{3}
+		}},
+		"a lent vote has returned": {4, func(c *testCluster) (int, []int) {
+			c.kill(3)
+			c.awaitVoters(testVoteTimeout+time.Second, 1, 2, 4)
+			c.node(2).takeSnapshot(1)
+			c.restart(3)
+			c.awaitVoters(5*time.Second, 1, 2, 3)
+			c.node(1).n.Transfer(1, c.node(3).n.NodeID, func(error) {})
+			c.until("node 3 leads", 2*time.Second, func() bool { return c.leader() == c.node(3) })
+			return 3, []int{1, 4}
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			isReplaying := false
+			c, boots := newEverySecLendingCluster(t, test.size, func(i int, cfg *Config) {
+				cfg.Behind = func(group uint32) (bool, bool) {
+					isBehind := isReplaying && i == 2 && group != metaGroup
+					return isBehind, isBehind
+				}
+			})
+			leader, lagging := test.change(c)
+			c.run(time.Second)
+			for _, i := range lagging {
+				c.kill(i)
+			}
+			c.commitAndLoseAt(2, "precious")
+			boots[2]++
+			c.kill(leader)
+
+			isReplaying = true
+			for _, i := range append(lagging, 2) {
+				c.restart(i)
+			}
+			c.run(4 * time.Second)
+			isReplaying = false
+			c.requireWriteAfterRestartOf(leader, "precious")
+		})
+	}
+}
+
+// Node 3 is dead, and node 2 loses power. Node 1 has led the last term of node 2 and has kept running, so it has every
+// entry that node 2 may have lost.
+func TestFormerLeaderGetsTheVoteOfANodeThatHasLostPower(t *testing.T) {
+	c, boots := newEverySecLendingCluster(t, 3, nil)
+	c.kill(3)
+	c.commitAndLoseAt(2, "precious")
+	boots[2]++
+	c.until("node 1 steps down", 5*time.Second, func() bool { return c.leader() == nil })
+
+	c.restart(2)
+	c.until("a leader", time.Minute, func() bool { return c.leader() != nil })
+	c.commit("after")
+	if got := c.node(2).sm.entries; !slices.Equal(got, []string{"precious", "after"}) {
+		t.Errorf("node 2 has %q", got)
+	}
+}
+
+// Of five voters, nodes 4 and 5 are dead, and node 2 loses power. Node 3 never had the last write, but node 1 has it.
+func TestFormerLeaderOfFiveVotersGetsTheVoteOfANodeThatHasLostPower(t *testing.T) {
+	c, boots := newEverySecLendingCluster(t, 5, nil)
+	c.awaitVoters(5*time.Second, 1, 2, 3, 4, 5)
+	c.killEach(3, 5)
+	c.commitAndLoseAt(2, "precious")
+	boots[2]++
+	c.kill(4)
+	c.until("node 1 steps down", 5*time.Second, func() bool { return c.leader() == nil })
+
+	c.restart(2)
+	c.restart(3)
+	c.commit("after")
+	if got := c.node(2).sm.entries; !slices.Equal(got, []string{"precious", "after"}) {
+		t.Errorf("node 2 has %q", got)
+	}
+}
+
+// A new node with the name of a stand-in must get its vote without a timeout, because the next machine may be replaced
+// soon after the new node serves.
+func TestSuccessorOfAStandInGetsItsVoteAtOnce(t *testing.T) {
+	c := newClusterWithLoan(t, func(i int, cfg *Config) { cfg.Name = fmt.Sprint("node", i) })
+	c.kill(4)
+	c.node(4).fs = wipedDisk()
+	c.run(200 * time.Millisecond)
+	c.join(4, 1)
+	c.until("the successor serves", 5*time.Second, c.node(4).n.MayServe)
+	c.run(500 * time.Millisecond)
+
+	c.kill(2)
+	c.run(2 * time.Second)
+	c.commit("after")
+}
+
+// Node 1 is cut off and still runs, while nodes 2 and 3 acknowledge a write in a later term. Node 2 then loses that
+// write. Only node 3 has it, so the earlier leadership of node 1 must not earn the vote of node 2.
+func TestDeposedLeaderGetsNoVoteOfANodeThatHasLostALaterTerm(t *testing.T) {
+	for _, loss := range []string{"a power loss", "an older copy", "an older copy with appendfsync always"} {
+		t.Run(loss, func(t *testing.T) {
+			c, boots := newEverySecLendingCluster(t, 3, func(_ int, cfg *Config) {
+				if strings.HasSuffix(loss, "always") {
+					cfg.Sync = Always
+				}
+			})
+			older := c.node(2).fs.Clone()
+			// Both groups get entries that the copy lacks, so that node 1 can tell node 2 of a rollback.
+			c.joinNewMachine()
+			c.commit("early")
+			c.run(3 * time.Second)
+
+			c.isolate(c.net.partition, 1)
+			c.until("node 1 steps down", 5*time.Second, func() bool { return !c.node(1).dataGroup().isLeader() })
+			c.until("another leader", 10*time.Second, func() bool { return c.leader() != nil })
+			if loss == "a power loss" {
+				c.commitAndLoseAt(2, "precious")
+			} else {
+				c.commit("precious")
+				c.kill(2)
+				c.node(2).fs = older
+			}
+			boots[2]++
+			c.kill(3)
+
+			clear(c.net.partitions)
+			c.restart(2)
+			c.run(10 * time.Second)
+			c.requireWriteAfterRestartOf(3, "precious")
+		})
+	}
+}
+
+// An empty node replaces node 3 at its address. At some moment of that change, node 2 loses power and node 1 restarts.
+// The election must not wait for the replaced member.
+func TestElectionDoesNotWaitForAMemberThatWasReplacedAtItsAddress(t *testing.T) {
+	for _, delayMs := range []int{0, 3, 10, 30, 100, 300, 1000} {
+		t.Run(fmt.Sprint(delayMs, " ms"), func(t *testing.T) {
+			c, boots := newEverySecLendingCluster(t, 3, nil)
+			c.commit("precious")
+			c.kill(3)
+			c.node(3).fs = wipedDisk()
+			c.run(time.Second)
+			c.join(3, 1)
+			c.run(time.Duration(delayMs) * time.Millisecond)
+
+			c.kill(2)
+			boots[2]++
+			c.kill(1)
+			c.restart(2)
+			c.requireWriteAfterRestartOf(1, "precious")
+			c.awaitVoters(5*time.Second, 1, 2, 4)
+		})
+	}
+}
+
+// Node 3 is dead, and the others lose power. Node 2 refuses its vote only until its replay ends.
+func TestVoterWithLostEntriesVotesAfterItsReplay(t *testing.T) {
+	isReplaying := false
+	c, boots := newEverySecLendingCluster(t, 3, func(i int, cfg *Config) {
+		cfg.Behind = func(group uint32) (bool, bool) {
+			isBehind := isReplaying && i == 2 && group != metaGroup
+			return isBehind, isBehind
+		}
+	})
+	c.commit("early")
+	c.run(2 * time.Second)
+	c.killEach(3, 2, 1)
+
+	isReplaying = true
+	for _, i := range []int{1, 2} {
+		boots[i]++
+		c.restart(i)
+	}
+	c.run(4 * time.Second)
+	isReplaying = false
+	c.commit("after")
+}
+
+// A spare learner may stand in for a replaced voter, but the vote must end at the successor.
+func TestSuccessorOfAVoterGetsItsVoteBesideASpareLearner(t *testing.T) {
+	c := newLendingCluster(t, 4, func(i int, cfg *Config) { cfg.Name = fmt.Sprint("node", i) })
+	c.kill(3)
+	c.node(3).fs = wipedDisk()
+	c.run(200 * time.Millisecond)
+	c.join(3, 1)
+	c.awaitVoters(5*time.Second, 1, 2, 5)
+	c.requireVotersStay(2*time.Second, 1, 2, 5)
+}
+
+// newClusterWithSmallDisks returns four nodes whose disks fill quickly.
+func newClusterWithSmallDisks(t *testing.T) *testCluster {
+	return newLendingCluster(t, 4, func(_ int, cfg *Config) {
+		cfg.WAL.GraceBytes, cfg.WAL.ExtendBytes, cfg.WAL.ReserveBytes = 256<<10, 64<<10, 32<<10
+	})
+}
+
+// The only learner has a full disk. A voter must be removable nevertheless.
+func TestVoterIsRemovedBesideALearnerWithAFullDisk(t *testing.T) {
+	c := newClusterWithSmallDisks(t)
+	c.fillDisks(c.node(4))
+	id := c.node(3).n.NodeID
+	c.kill(3)
+	c.node(1).n.RemoveMember(id, func(error) {})
+	c.node(1).needsTurn = true
+	c.awaitVoters(10*time.Second, 1, 2, 4)
+}
+
+// The stand-in is dead, and the owner of the vote returns with a full disk. With that vote, two of the three running
+// nodes can still elect a leader, which reads need.
+func TestNodeWithAFullDiskGetsTheVoteOfADeadStandIn(t *testing.T) {
+	c := newClusterWithSmallDisks(t)
+	c.fillDisks(c.node(3))
+	c.kill(3)
+	c.awaitVoters(testVoteTimeout+time.Second, 1, 2, 4)
+	c.kill(4)
+	c.restart(3)
+	c.awaitVoters(testVoteTimeout+5*time.Second, 1, 2, 3)
+}
+
+// Node 3 is dead, and the leader loses power. Only node 3 may have a write that the leader has lost, so no leader may be
+// elected. Both running nodes must say so, and an empty node at the address of node 3 must end the wait.
+func TestLogExplainsTheWaitForAVoterThatMayHaveLostEntries(t *testing.T) {
+	logs := map[string]*bytes.Buffer{}
+	c, boots := newEverySecLendingCluster(t, 3, func(_ int, cfg *Config) { withLogBuffers(logs)(cfg) })
+	c.kill(3)
+	c.commitAndLoseAt(1, "precious")
+	boots[1]++
+	c.restart(1)
+	for _, host := range []string{"n1", "n2"} {
+		c.awaitLogText(logs[host], 20*time.Second, "node 1 may have lost acknowledged entries", "node 3 at n3:",
+			"Start the missing voter")
+	}
+	if l := c.leader(); l != nil {
+		t.Fatalf("node %d leads", l.i)
+	}
+
+	c.node(3).fs = wipedDisk()
+	c.join(3, 1)
+	c.commit("after")
+	c.requireEntries("precious", "after")
+}
