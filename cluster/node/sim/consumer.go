@@ -51,13 +51,17 @@ const (
 	changeMax  = 4096 // largest value, in bytes, that a stream entry includes
 )
 
-// startConsumer adds a change-stream consumer to some runs. If the cluster loses log entries whose changes the
-// consumer has already seen, the stream must report that loss to the consumer.
+// hasConsumer reports whether the run has a change-stream consumer. Only a quarter of the suitable runs have one,
+// because hashing all keys after each entry takes more than a quarter of their CPU time.
+func (w *world) hasConsumer() bool {
+	isSuitable := w.sessions && !w.updates && !w.cuts && !w.disaster
+	return isSuitable && w.rng("has consumer", 0).IntN(4) == 0
+}
+
+// startConsumer starts the change-stream consumer. If the cluster loses log entries whose changes the consumer has
+// already seen, the stream must report that loss to the consumer.
 func (w *world) startConsumer() {
 	r := w.rng("consumer", 0)
-	if !w.sessions || w.updates || w.cuts {
-		return
-	}
 	w.consumer = &consumer{w: w, rand: r, maxLen: pick(r, "50", "100000", "100000"), states: map[string]uint64{}, noted: map[uint32]uint64{}}
 	w.consumer.next()
 }

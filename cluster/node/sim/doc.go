@@ -10,6 +10,7 @@
 //
 //	foxtail torture --sim 1000 --seed 5000
 //	go test ./cluster/node/sim -run TestSeeds -seeds 1000 -seed 5000
+//	go test ./cluster/node/sim -run TestSeeds -seeds 1000 -seed 5000 -deep
 //	go test ./cluster/node/sim -run TestSeeds -seeds 1 -seed 5078 -follow
 //	go test ./cluster/node/sim -run TestSeeds -seeds 1 -seed 5078 -shrink 100
 //	go test ./cluster/node/sim -run TestSeeds -seeds 100 -only "kill scripts"
@@ -67,6 +68,13 @@
 //
 // One in five runs with sessions is audited, and -audit selects only such runs (audit.go). Their faults come one or two
 // at a time, and hold until C22 is checked. With a disaster, one node is recovered, and an old member returns.
+//
+// # Deep runs
+//
+// An ordinary run draws ten faults from fifty kinds, and seldom changes its members. A deep run (-deep, deep.go) has a
+// few kinds of faults at a high rate, a busy operator, tiny limits and slow background work, after FoundationDB's
+// BUGGIFY and TigerBeetle's swarm testing. Any log message of a node can begin or end a fault, so the product needs no
+// hooks. Deep runs also swap addresses, mix an in-memory node with durable nodes, and check C41 and C42.
 //
 // # The liveness phase
 //
@@ -174,6 +182,8 @@
 //	    (faults_bootstrap.go, scenario_bootstrap_test.go).
 //	C38 When machines are replaced under new names, learners take the votes of the dead members, and the cluster passes
 //	    C28 and C9 before anybody removes those members (faults_replacement.go, scenario_replacement_test.go).
+//	C41 No prefix of a log has two membership changes after its commit index (members.go).
+//	C42 After the same entry, all nodes have the same voters and learners (members.go).
 //
 // # Testing the checks
 //

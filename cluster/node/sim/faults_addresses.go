@@ -78,6 +78,9 @@ func (n *network) ask(from *proc, addr string, q cluster.Question, body []byte, 
 
 // changeAddresses restarts one, two or all nodes at new addresses. The nodes that keep running are not told the new
 // addresses.
+//
+// If a power failure can lose entries, an empty node keeps its address until it has replaced its former member. Nothing
+// else tells the voters that this member's log is gone, so they would rightly wait for it after the next power failure.
 func changeAddresses(f *faults, r *rand.Rand) bool {
 	if !f.w.lists || f.w.mode == Memory {
 		return false
@@ -85,6 +88,7 @@ func changeAddresses(f *faults, r *rand.Rand) bool {
 	moves := f.others()
 	r.Shuffle(len(moves), func(i, j int) { moves[i], moves[j] = moves[j], moves[i] })
 	moves = moves[:pick(r, 1, min(2, len(moves)), len(moves))]
+	moves = slices.DeleteFunc(moves, func(p *proc) bool { return f.w.forgets() && p.stats.Number == 0 })
 	for _, p := range moves {
 		p.crash(false)
 		p.moves++

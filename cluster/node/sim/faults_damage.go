@@ -105,6 +105,7 @@ func (f *faults) killHolders(r *rand.Rand, p *proc) {
 		if f.stopped {
 			return
 		}
+		maySwap := f.maySwapAddresses() && r.IntN(2) == 0
 		for _, o := range behind {
 			f.w.net.snap(l, o, r) // The stalled entries must not arrive later.
 		}
@@ -113,6 +114,9 @@ func (f *faults) killHolders(r *rand.Rand, p *proc) {
 				o.crash(false)
 				o.restartAfter(between(r, 2*time.Second, 4*time.Second))
 			}
+		}
+		if maySwap && l != p && len(behind) > 0 {
+			f.restartAtAddressOf(behind[0], l, r)
 		}
 		p.restartWithLostEnd(r)
 	})

@@ -45,7 +45,7 @@ func (q *quorum) permanentFaults(p *proc) []fault {
 			always("keep a node in a crash loop", 2, func(_ *faults, r *rand.Rand) { q.crashLoop(p, r) }))
 	}
 
-	if q.w.mode != Memory && p.node != nil {
+	if !p.isInMemory() && p.node != nil {
 		kinds = append(kinds,
 			always("keep a disk full", 3, func(f *faults, _ *rand.Rand) { f.fill(p, 0, 0) }),
 			always("keep a disk stalled", 1, func(f *faults, _ *rand.Rand) { f.stallUntilRepaired(p) }),

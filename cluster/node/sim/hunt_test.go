@@ -30,6 +30,7 @@ var huntedKinds = map[string]runKind{
 	"shards":   {Run, func(w *world) bool { return w.shards }},
 	"parts":    {Run, func(w *world) bool { return w.cuts }},
 	"source":   {Run, func(w *world) bool { return w.source != nil }},
+	"consumer": {Run, func(w *world) bool { return w.hasConsumer() && !w.shards && !w.audited }},
 	"vectors":  {Run, func(w *world) bool { return w.vectors != nil }},
 	"receipts": {Run, func(w *world) bool { return w.returnsPops && !w.shards }},
 	"locks":    {Run, func(w *world) bool { return len(w.lockers.all) > 0 }},

@@ -1,11 +1,13 @@
 package sim
 
 import (
+	"cmp"
 	"encoding/binary"
 	"hash/crc32"
 	"io"
 
 	"github.com/laurocaetano/foxtail/cluster"
+	"github.com/laurocaetano/foxtail/cluster/internal/raftwire"
 	"github.com/laurocaetano/foxtail/cluster/node/history/vectorsets"
 	"github.com/laurocaetano/foxtail/engine"
 )
@@ -208,11 +210,19 @@ func (m *machine) Restore(r io.Reader) (commit func(), err error) {
 			m.p.w.failf("node %d group %d: a snapshot takes the state back from %d to %d", m.p.i, m.group, was, now)
 		}
 
-		m.checker.restored(m.p, now)
-		m.checker.state(m.p, now, m.hash(), "restored")
+		hash := m.hash()
+		m.checker.restored(m.p, now, hash)
+		m.checker.state(m.p, now, hash, "restored")
 		m.checkIndexes()
 		m.checkLinks()
 	}, nil
+}
+
+// LowerLimits gives raft the tiny limits of a deep run.
+func (m *machine) LowerLimits(limits *raftwire.Limits) {
+	cfg := &m.p.w.cfg
+	limits.AppendBytes = cmp.Or(cfg.appendBytes, limits.AppendBytes)
+	limits.InflightMessages = cmp.Or(cfg.inflightMessages, limits.InflightMessages)
 }
 
 // Unload implements cluster.Unloader.

@@ -20,12 +20,20 @@ type quorum struct {
 	slowLooks map[[2]*proc]int // how many of these calls found a long round trip between two machines
 }
 
-// newQuorum returns an empty quorum. In half of the runs, the leader of a data group is the last node to be healed.
+// newQuorum returns an empty quorum. In half of the runs, the leader of a data group is the last node to be healed. The
+// doomed leader of a deep run always is.
 func newQuorum(w *world, r *rand.Rand) *quorum {
 	rest := w.faults.others()
 	r.Shuffle(len(rest), func(i, j int) { rest[i], rest[j] = rest[j], rest[i] })
-	if i := slices.Index(rest, w.leader(1+r.Uint32N(w.groups))); i >= 0 && r.IntN(2) == 0 {
+	healLast := func(p *proc) {
+		i := slices.Index(rest, p)
 		rest[i], rest[len(rest)-1] = rest[len(rest)-1], rest[i]
+	}
+	if l := w.leader(1 + r.Uint32N(w.groups)); l != nil && r.IntN(2) == 0 {
+		healLast(l)
+	}
+	if w.deep != nil && w.deep.doomedLeader != nil {
+		healLast(w.deep.doomedLeader)
 	}
 	return &quorum{w: w, rest: rest}
 }
@@ -204,7 +212,7 @@ func (q *quorum) canSpare(p *proc) bool {
 	if p.node == nil {
 		return false
 	}
-	if q.w.mode != Memory {
+	if !p.isInMemory() {
 		return true
 	}
 	return !q.w.faults.isChanging() && q.missing() == nil

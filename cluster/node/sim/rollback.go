@@ -246,10 +246,13 @@ func (b *stateChecker) replace(p *proc, to uint64) {
 	}
 }
 
-// restored records whether the snapshot that p has just restored may include entries that the cluster has lost.
-func (b *stateChecker) restored(p *proc, index uint64) {
+// restored records whether the snapshot that p has just restored may include entries that the cluster has lost. hash is
+// the hash of the restored state. A starting node can also have a snapshot of the current history, if its last process
+// has stored a peer's snapshot, and has ended before loading it.
+func (b *stateChecker) restored(p *proc, index, hash uint64) {
 	to, ok := b.replaced.strays[p]
-	p.machines[b.group].stray = ok && p.node == nil && index > to
+	isCurrent := b.states[index].hash == hash
+	p.machines[b.group].stray = ok && p.node == nil && index > to && !isCurrent
 	if p.node != nil { // a running node got the snapshot from a peer, not from its own disk
 		delete(b.replaced.strays, p)
 	}

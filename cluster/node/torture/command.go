@@ -36,7 +36,8 @@ func Command(args []string) int {
 	names := flags.String("faults", "", "comma-separated names of the faults to inject (default: all)")
 	flags.BoolVar(&opt.Netns, "netns", false, "use network namespaces to inject packet faults; needs Linux and root")
 	list := flags.Bool("list", false, "list the faults and exit")
-	sims := flags.Int("sim", 0, "simulate this many seeds, starting at --seed or 1; only --mode also applies")
+	sims := flags.Int("sim", 0, "simulate this many seeds, starting at --seed or 1; only --mode and --deep also apply")
+	isDeep := flags.Bool("deep", false, "with --sim: few kinds of faults at a high rate, while the members change")
 	flags.TextVar(&opt.Mode, "mode", sim.Any, "durability: always, everysec, no (as in appendfsync), memory or any")
 	keep := flags.Bool("keep", false, "keep the directory even after PASS")
 
@@ -56,8 +57,9 @@ func Command(args []string) int {
 
 	if *sims > 0 {
 		access.WarnOfUnused(flags, "with --sim", "time", "nodes", "shards", "rate", "dir", "faults", "netns", "keep")
-		return simulate(sim.Options{Seed: max(opt.Seed, 1), Mode: opt.Mode}, *sims)
+		return simulate(sim.Options{Seed: max(opt.Seed, 1), Mode: opt.Mode, Deep: *isDeep}, *sims)
 	}
+	access.WarnOfUnused(flags, "without --sim", "deep")
 
 	if *names != "" {
 		opt.Faults = strings.Split(*names, ",")

@@ -27,7 +27,11 @@ func simulate(opt sim.Options, n int) int {
 		if n == 1 {
 			fmt.Println(strings.Join(r.Tail, "\n"))
 		}
-		fmt.Printf("%v\nseed %d: %v\nagain        foxtail torture --sim 1 --mode %v --seed %d\n\n", r, r.Seed, r.Err, opt.Mode, r.Seed)
+		again := fmt.Sprintf("foxtail torture --sim 1 --mode %v --seed %d", opt.Mode, r.Seed)
+		if opt.Deep {
+			again += " --deep"
+		}
+		fmt.Printf("%v\nseed %d: %v\nagain        %s\n\n", r, r.Seed, r.Err, again)
 		return ctx.Err() == nil
 	})
 	fmt.Println(total)

@@ -46,7 +46,7 @@ var hunts = []hunt{
 		flags{"-runs=direct", "-mode=everysec", "-faulty=3s"}},
 	{"C15", "source-applied-again", "not what the source had", flags{"-runs=source"}},
 	{"C16", "old-owner-writes", "two shards have", flags{"-runs=shards"}},
-	{"C17", "expiry-unrecorded", "the stream has no entry", flags{"-runs=sessions"}},
+	{"C17", "expiry-unrecorded", "the stream has no entry", flags{"-runs=consumer"}},
 	{"C18", "token-by-clock", "has token|gives client",
 		flags{"-runs=locks", "-nodes=1", "-only=set all clocks back, take snapshots, and kill every process"}},
 	{"C19", "range-out-of-order", "which is not so", flags{"-runs=parts", "-nodes=1"}},
@@ -68,6 +68,8 @@ var hunts = []hunt{
 		flags{"-runs=receipts", "-nodes=1", "-faulty=3s"}},
 	{"C36", "detach-adopts-old-copy", "but its copy has", flags{"-runs=shards", "-nodes=1"}},
 	{"C36", "handover-is-unreported", "in the copy of no shard", flags{"-runs=shards", "-nodes=1"}},
+	{"C41", "change-precedes-its-commit", "C41: ", flags{"-runs=direct", "-deep"}},
+	{"C42", "snapshot-omits-learners", "C42: ", flags{"-runs=direct", "-deep"}},
 }
 
 //ci:all

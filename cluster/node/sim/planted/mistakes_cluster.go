@@ -149,7 +149,9 @@ var inCluster = []row{
 	}, test("cluster", "TestTimeOfASnapshotSurvivesARestart", "the time of the log goes back")},
 	{"old-members-override-a-snapshot", []change{
 		{"cluster", "group.discardQueuedEntries", `m.Entries = nil`, `_ = m`},
-	}, test("cluster", "TestEntriesCoveredByASnapshotAreNotApplied", "raft still has the learners")},
+		{"cluster", "group.apply", `ents := m.GetEntries()`,
+			`ents := m.GetEntries(); if len(ents) > 0 && ents[0].GetIndex() <= g.applied { ents = nil }`},
+	}, test("cluster", "TestEntriesCoveredByASnapshotAreNotApplied", "raft has the members")},
 	{"learner-votes", []change{
 		{"cluster", "singleConfChange", `return`,
 			`if t == pb.ConfChangeAddLearnerNode { t = pb.ConfChangeAddNode }; return`},

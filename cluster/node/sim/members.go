@@ -1,0 +1,117 @@
+package sim
+
+import (
+	"errors"
+	"math"
+	"math/rand/v2"
+	"slices"
+
+	pb "go.etcd.io/raft/v3/raftpb"
+
+	"github.com/laurocaetano/foxtail/cluster"
+	"github.com/laurocaetano/foxtail/cluster/wal"
+)
+
+// Deep runs check two invariants of membership changes directly (C41, C42). A run that breaks one of them seldom has
+// the further faults that turn the violation into a lost write.
+
+// memberChecker remembers the members of each group after each entry, as the first node has reported them.
+type memberChecker struct {
+	w       *world
+	members map[memberSet][]uint64
+	leaders map[uint64]uint64 // the leaders of group 0, by term
+}
+
+func newMemberChecker(w *world) *memberChecker {
+	return &memberChecker{w: w, members: map[memberSet][]uint64{}, leaders: map[uint64]uint64{}}
+}
+
+// check fails the run if a group has other members at this node than it had at another node after the same
+// entry, or if a term of group 0 has two leaders.
+func (c *memberChecker) check(p *proc, g *cluster.GroupStatus) {
+	w := c.w
+	if g.Group == 0 && g.Role == "leader" {
+		if was := c.leaders[g.Term]; was != 0 && was != p.stats.Number {
+			w.failf("C42: group 0: term %d has two leaders, numbers %d and %d", g.Term, was, p.stats.Number)
+		}
+		c.leaders[g.Term] = p.stats.Number
+	}
+	if w.disaster || g.Applied <= 1 || g.Group > 0 && w.forgets() {
+		return
+	}
+
+	var voters, outgoing, learners []uint64
+	for _, m := range g.Members {
+		if m.Voter {
+			voters = append(voters, m.Number)
+		}
+		if m.Leaves {
+			outgoing = append(outgoing, m.Number)
+		}
+		if !m.Voter && !m.Leaves {
+			learners = append(learners, m.Number)
+		}
+	}
+	c.compare(p, memberSet{"voters", g.Group, g.Applied}, voters)
+	c.compare(p, memberSet{"outgoing voters", g.Group, g.Applied}, outgoing)
+	// A snapshot lists its receiver as a learner, even if the log adds that learner only later.
+	if !slices.Contains(learners, p.stats.Number) {
+		c.compare(p, memberSet{"learners", g.Group, g.Applied}, learners)
+	}
+}
+
+// memberSet names the members that have one role in a group after one entry.
+type memberSet struct {
+	role  string
+	group uint32
+	index uint64
+}
+
+func (c *memberChecker) compare(p *proc, set memberSet, got []uint64) {
+	if was, ok := c.members[set]; ok && !slices.Equal(was, got) {
+		c.w.failf("C42: group %d: after entry %d, the %s are %v at node %d, and were %v", set.group, set.index, set.role, got,
+			p.i, was)
+	}
+	c.members[set] = got
+}
+
+// checkInterruptedLog examines the log that a power failure could have left shortly before this moment. It fails the
+// run if that log has two membership changes after its commit index, because the node could then win an election with
+// the votes of former members.
+func (p *proc) checkInterruptedLog(r *rand.Rand) {
+	fs := p.fs.Clone()
+	report, err := wal.Check(fs, "data")
+	if err != nil || report.LogError != nil {
+		return // A fault has damaged the files.
+	}
+	segment := report.Segments[len(report.Segments)-1]
+	file, err := fs.Open(segment.File)
+	if err == nil {
+		err = errors.Join(file.Truncate(segment.Used-r.Int64N(512)), fs.Remove("data/synced"))
+	}
+	if err != nil {
+		return
+	}
+	log, err := wal.OpenRead(fs, "data")
+	if err != nil {
+		return // The node has deleted files since that moment.
+	}
+
+	for group := range p.w.groups + 1 {
+		storage := log.Storage(group)
+		state, _, _ := storage.InitialState() // These calls never fail.
+		last, _ := storage.LastIndex()
+		if state.GetCommit() >= last {
+			continue
+		}
+		entries, err := storage.Entries(state.GetCommit()+1, last+1, math.MaxUint64)
+		if err != nil {
+			p.w.failf("node %d group %d: read the uncommitted entries: %v", p.i, group, err)
+		}
+		isData := func(e *pb.Entry) bool { return e.GetType() == pb.EntryNormal }
+		if changes := slices.DeleteFunc(slices.Clone(entries), isData); len(changes) > 1 {
+			p.w.failf("C41: node %d group %d: the log has %d membership changes after its commit index %d", p.i,
+				group, len(changes), state.GetCommit())
+		}
+	}
+}
