@@ -229,3 +229,16 @@ func TestWaitTimeIncludesCommitAndClientPause(t *testing.T) {
 		t.Errorf("a blocked client, or the node's own page, was counted: %d", total)
 	}
 }
+
+// A vote in the metadata group gives a shard no fault tolerance, so the status must not announce a stand-in for it.
+func TestOnlyAStandInOfTheShardIsReported(t *testing.T) {
+	standIn, plain := []MemberStatus{{Number: 1, StandsInFor: "absent"}}, []MemberStatus{{Number: 1}}
+	for want, groups := range map[string][]GroupStatus{
+		"":                     {{Group: 0, Members: standIn}, {Group: 2, Members: plain}},
+		"stands_in_for absent": {{Group: 0, Members: plain}, {Group: 2, Members: standIn}},
+	} {
+		if got := strings.Join(standInFields(&Status{Number: 1, Groups: groups}), " "); got != want {
+			t.Errorf("the fields are %q, want %q", got, want)
+		}
+	}
+}

@@ -76,6 +76,7 @@ func (n *fakeNode) Ask(_ context.Context, from string, commands ...[]string) ([]
 	return replies, n.err
 }
 
+// info is the reply to INFO. Its last peer has the address of a dead member, which must not make the scrape fail.
 const info = `# Server
 redis_version:7.2.4
 server_time_usec:1700000100000000
@@ -118,6 +119,7 @@ raft_leader:10.0.0.1:6379
 raft_state_differs:aa,bb
 raft_peer0:id=cc,addr=10.0.0.2:6379,role=follower,active=1,match=5,lag=3,fsync_mean_usec=1,level=2,memory=0
 raft_peer1:id=dd,addr=10.0.0.3:6379,role=follower,active=0,match=0,lag=unknown,fsync_mean_usec=1,level=2,memory=0
+raft_peer2:id=ee,addr=10.0.0.3:6379,role=follower,active=1,match=0,lag=unknown,fsync_mean_usec=1,level=2,memory=0
 `
 
 // metrics is the complete output that a scrape of fakeNode must produce.
