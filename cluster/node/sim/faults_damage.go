@@ -105,7 +105,7 @@ func (f *faults) killHolders(r *rand.Rand, p *proc) {
 		if f.stopped {
 			return
 		}
-		maySwap := f.maySwapAddresses() && r.IntN(2) == 0
+		maySwap := f.w.deep != nil && l != p && len(behind) > 0 && f.maySwapAddresses(behind[0], l)
 		for _, o := range behind {
 			f.w.net.snap(l, o, r) // The stalled entries must not arrive later.
 		}
@@ -115,7 +115,7 @@ func (f *faults) killHolders(r *rand.Rand, p *proc) {
 				o.restartAfter(between(r, 2*time.Second, 4*time.Second))
 			}
 		}
-		if maySwap && l != p && len(behind) > 0 {
+		if maySwap && r.IntN(2) == 0 {
 			f.restartAtAddressOf(behind[0], l, r)
 		}
 		p.restartWithLostEnd(r)

@@ -211,7 +211,7 @@ func (f *faults) toleratesLoss() bool {
 func swapAddresses(f *faults, r *rand.Rand) bool {
 	early := f.any(r)
 	late := f.follower(r, early)
-	if !f.maySwapAddresses() || late == nil {
+	if late == nil || !f.maySwapAddresses(early, late) {
 		return false
 	}
 	late.crash(false)
@@ -220,11 +220,13 @@ func swapAddresses(f *faults, r *rand.Rand) bool {
 	return true
 }
 
-// maySwapAddresses reports whether the nodes can find each other at new addresses, and are all members with a disk. An
-// empty node without a name would replace the member whose address it has got.
-func (f *faults) maySwapAddresses() bool {
+// maySwapAddresses reports whether two nodes may restart at each other's addresses. Both must be in the join list,
+// because a node announces its former address until it finds itself in that list. All nodes must be members with a
+// disk, because an empty node without a name would replace the member whose address it has got.
+func (f *faults) maySwapAddresses(a, b *proc) bool {
+	areListed := f.w.lists && a.i <= f.w.size && b.i <= f.w.size
 	mayBeEmpty := func(p *proc) bool { return p.isInMemory() || p.stats.Number == 0 || p.stats.Removed }
-	return f.w.deep != nil && f.w.lists && !slices.ContainsFunc(f.others(), mayBeEmpty)
+	return areListed && !slices.ContainsFunc(f.others(), mayBeEmpty)
 }
 
 // restartAtAddressOf kills p, and soon starts it at the address of a stopped node, which gets the address of p.
