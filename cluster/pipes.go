@@ -49,12 +49,8 @@ func (n *Node) NodeOf(shard uint32) (number uint64) {
 	var slow uint64
 	for i := range n.meta.Nodes {
 		r := &n.meta.Nodes[i]
-		// The nodes of the first shard have Shard 0 in their records.
-		if max(r.Shard, firstShard) != shard || r.Number == n.Number {
-			continue
-		}
-		p := n.peers.byNumber[r.Number]
-		if p == nil || !n.peers.serves(p) || !n.peers.hasInboundLink(p) {
+		p := n.servingPeer(r, shard)
+		if p == nil {
 			continue
 		}
 		if n.leadership.isSlowLink(p) {
@@ -71,5 +67,26 @@ func (n *Node) NodeOf(shard uint32) (number uint64) {
 			number = r.Number
 		}
 	}
-	return cmp.Or(number, slow)
+	return cmp.Or(number, slow, n.leavingNodeOf(shard))
+}
+
+// leavingNodeOf returns the Raft ID of a reachable leaving member that serves a shard, or 0. Such a member is the only
+// way to the shard's data while its successors are still receiving that data (invariant M1).
+func (n *Node) leavingNodeOf(shard uint32) uint64 {
+	for i := range n.meta.Leaving {
+		if p := n.servingPeer(&n.meta.Leaving[i].NodeRecord, shard); p != nil {
+			return p.number
+		}
+	}
+	return 0
+}
+
+// servingPeer returns the peer with the record r if that peer serves the shard, and is connected in both directions.
+func (n *Node) servingPeer(r *NodeRecord, shard uint32) *peer {
+	p := n.peers.byNumber[r.Number]
+	isOfShard := max(r.Shard, firstShard) == shard // The nodes of the first shard have Shard 0 in their records.
+	if p == nil || !isOfShard || !n.peers.serves(p) || !n.peers.hasInboundLink(p) {
+		return nil
+	}
+	return p
 }

@@ -64,3 +64,33 @@ func TestShardsReachEachOtherWithoutMetadataQuorum(t *testing.T) {
 		}
 	}
 }
+
+// The only voter of shard 2 is removed, but its successor stops before it can take the vote. The leaving node still has
+// the shard's data, so the other shard must keep sending its clients there.
+func TestLeavingMemberServesOtherShardsUntilItsSuccessorDoes(t *testing.T) {
+	c := newTestCluster(t, 1, 3, func(cfg *Config) {
+		cfg.Level = leavingLevel
+		if cfg.Announce.Host > "n3" {
+			cfg.Shard = 2
+		}
+	})
+	for range 2 {
+		c.join(c.addNode().i, 1)
+		c.run(2 * time.Second)
+	}
+	leaving, successor := c.node(4).n, c.node(5).n
+	c.until("the old node serves", 5*time.Second, func() bool {
+		return leaving.MayServe() && c.node(1).n.NodeOf(2) == leaving.Number
+	})
+	successorID := successor.NodeID
+	c.kill(5)
+	c.node(1).n.Promote(successorID, func(error) {})
+	c.run(time.Second)
+	c.node(1).n.RemoveMember(leaving.NodeID, func(error) {})
+	c.until("the old node is leaving", 5*time.Second, func() bool { return len(c.node(1).n.meta.Leaving) == 1 })
+
+	c.run(time.Second)
+	if got := c.node(1).n.NodeOf(2); got != leaving.Number {
+		t.Errorf("the clients of shard 2 go to node %d, want %d", got, leaving.Number)
+	}
+}
