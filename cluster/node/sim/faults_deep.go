@@ -113,7 +113,7 @@ func removeAtAnyTime(f *faults, r *rand.Rand) bool {
 	d := f.w.deep
 	shard := slices.DeleteFunc(f.others(), func(o *proc) bool { return o.shard != p.shard })
 	isBusy := func(o *proc) bool { return o.stats.Number == 0 || o.stats.NodeID == d.removedID && o != p }
-	if !via.member() || len(shard) < 3 || f.restarting || f.replacing || p.stats.Number == 0 {
+	if !via.member() || len(shard) < 3 || f.mustKeepVotes() || p.stats.Number == 0 {
 		return false
 	}
 	// If all nodes of a join list were empty at the same time, they would begin a second cluster.
