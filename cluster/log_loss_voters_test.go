@@ -338,3 +338,25 @@ func TestLogExplainsTheWaitForAVoterThatMayHaveLostEntries(t *testing.T) {
 	c.commit("after")
 	c.requireEntries("precious", "after")
 }
+
+// The old copy of node 2 lacks only metadata entries, as far as node 1 knows. That proves a rollback of the whole
+// directory, so the stored term of the data group may be outdated too.
+func TestRollbackThatShowsInOneGroupCountsForAllGroups(t *testing.T) {
+	c, boots := newEverySecLendingCluster(t, 3, nil)
+	c.run(time.Second)
+	older := c.node(2).fs.Clone()
+	c.node(1).n.Promote(c.node(3).n.NodeID, func(error) {})
+	c.run(3 * time.Second)
+
+	c.isolate(c.net.partition, 1)
+	c.until("node 1 steps down", 5*time.Second, func() bool { return !c.node(1).dataGroup().isLeader() })
+	c.commit("precious")
+	c.killEach(2, 3)
+	c.node(2).fs = older
+	boots[2]++
+
+	clear(c.net.partitions)
+	c.restart(2)
+	c.run(10 * time.Second)
+	c.requireWriteAfterRestartOf(3, "precious")
+}

@@ -39,7 +39,7 @@ var inConsensus = []row{
 		{"cluster", "group.mayElect", `, g.hasLedLastTerm(candidate)`, ``},
 	}, test("cluster", "TestFormerLeaderGetsTheVoteOfANodeThatHasLostPower", "a leader")},
 	{"rolled-back-node-trusts-a-former-leader", []change{
-		{"cluster", "group.hasLedLastTerm", `&& !g.isRolledBack`, ``},
+		{"cluster", "group.hasLedLastTerm", `&& !g.n.lossDetector.isRolledBack`, ``},
 	}, test("cluster", "TestDeposedLeaderGetsNoVoteOfANodeThatHasLostALaterTerm", "leads with")},
 	{"replaying-node-counts-old-voters", []change{
 		{"cluster", "group.mayElect", `case g.isReplayingLog():`, `case false:`},
