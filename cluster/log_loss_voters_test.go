@@ -360,3 +360,37 @@ func TestRollbackThatShowsInOneGroupCountsForAllGroups(t *testing.T) {
 	c.run(10 * time.Second)
 	c.requireWriteAfterRestartOf(3, "precious")
 }
+
+// A node shuts down cleanly while its disk is busy, and its machine reboots. The node has lost nothing, so it must vote
+// without waiting for the dead leader.
+func TestCleanShutdownDuringDiskWorkIsNoPowerLoss(t *testing.T) {
+	for name, isBusy := range map[string]func(w *writer) bool{
+		"an fsync":  func(w *writer) bool { return w.syncing },
+		"an append": func(w *writer) bool { return w.writing },
+	} {
+		t.Run(name, func(t *testing.T) {
+			c, boots := newEverySecLendingCluster(t, 3, nil)
+			d := c.node(2)
+			c.commit("precious")
+			d.isBackgroundStalled = true
+			if name == "an append" {
+				d.n.cfg.Inline = func(_, _ func()) bool { return false }
+				c.node(1).propose("last")
+			}
+			c.until("the disk is busy", 2*time.Second, func() bool { return isBusy(&d.n.writer) })
+			if err := d.n.Close(); err != nil {
+				t.Fatal(err)
+			}
+			c.losePower(2)
+			boots[2]++
+			d.isBackgroundStalled = false
+
+			c.kill(1)
+			c.restart(2)
+			c.commit("after")
+			if got := d.sm.entries; !slices.Contains(got, "precious") {
+				t.Errorf("node 2 has %q", got)
+			}
+		})
+	}
+}
