@@ -103,7 +103,10 @@ func (ls *leadership) handOver(g *group, extraHandicaps handicaps) bool {
 	if ls.proc.extraTimeout > 0 && own.handicaps < losesVote {
 		return false
 	}
-	if to := g.rawNode.BasicStatus().LeadTransferee; to != raft.None && ls.peers.isSelfOrUp(to) {
+	// Raft may have given up a handover that checkHandover has yet to end. A new handover would hide that failure, so
+	// the same successor would be asked forever, and no write would pass between the attempts.
+	isOpen := succ.handover.to != 0 && succ.handover.term == g.term
+	if to := g.rawNode.BasicStatus().LeadTransferee; ls.peers.isSelfOrUp(to) || to == raft.None && isOpen {
 		return true
 	}
 

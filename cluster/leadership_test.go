@@ -256,3 +256,30 @@ func TestElectedNodeWithoutIndexesHandsOverInOneTerm(t *testing.T) {
 		t.Error("the node without indexes was never elected")
 	}
 }
+
+// The leader is demoted while both other voters refuse to campaign, because their state machines are too busy to apply
+// an earlier change of members. The leader must accept writes between its attempts to hand over.
+func TestWritesPassBetweenRefusedHandovers(t *testing.T) {
+	areBusy := false
+	c := newLendingCluster(t, 3, func(i int, cfg *Config) {
+		cfg.Behind = func(group uint32) (bool, bool) {
+			isBusy := areBusy && (i == 2 || i == 3) && group != metaGroup
+			return isBusy, isBusy
+		}
+	})
+	areBusy = true
+	c.joinNewMachine()
+	leader := c.node(1)
+	leader.n.Demote(leader.n.NodeID, func(error) {})
+	c.until("a handover begins", time.Second, func() bool {
+		return leader.dataGroup().rawNode.BasicStatus().LeadTransferee != 0
+	})
+
+	for range 3 {
+		o := leader.propose("during the handover")
+		c.until("the write is acknowledged", time.Second, func() bool { return o.appliedCount == 1 })
+		c.run(100 * time.Millisecond)
+	}
+	areBusy = false
+	c.awaitVoters(5*time.Second, 2, 3, 4)
+}
