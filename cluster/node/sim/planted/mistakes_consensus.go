@@ -20,7 +20,7 @@ var inConsensus = []row{
 	}, test("cluster", "TestUnusedSnapshotFileIsDeleted", "the follower has caught up")},
 	{"unused-snapshot-blocks-the-next", []change{
 		{"cluster", "snapshots.writeInBackground", `s.removeUnusedFiles()`, ``},
-	}, test("cluster", "TestUnusedSnapshotFileLeavesRoomForAnOwnSnapshot", "space")},
+	}, test("cluster", "TestUnusedSnapshotFileLeavesRoomForAnOwnSnapshot", "in vain: the snapshot is written")},
 	{"replaced-entries-prove-divergence", []change{
 		{"cluster", "logMatch.hasOtherTermAt", `|| a.Snapshot != nil`, ``},
 	}, test("cluster", "TestUnwrittenSnapshotHidesTheEntriesThatItReplaces", "QUARANTINED")},
@@ -46,5 +46,5 @@ var inConsensus = []row{
 	}, test("cluster", "TestVoterWithLostEntriesDoesNotTrustTheVotersOfItsSnapshot", "leads with")},
 	{"replaced-voter-keeps-its-vote", []change{
 		{"cluster", "reconciler.lendVote", `&& !g.n.peers.neverVotesAgain(absent)`, ``},
-	}, test("cluster", "TestSuccessorOfAStandInGetsItsVoteAtOnce", "after")},
+	}, test("cluster", "TestSuccessorOfAStandInGetsItsVoteAtOnce", "in vain: a leader")},
 }
