@@ -18,7 +18,10 @@ import (
 //
 // A member could report that it is empty, and then get the data from another member, which then loses it. So the
 // reports count only until another node is admitted (NextNumber). Any member that has data after that has not reported
-// an empty replica.
+// an empty replica. The other member can also be removed, so a member withdraws its report when it hears of a leader.
+
+// withdrawalLevel is the first feature level at which a member can withdraw its report of an empty replica.
+const withdrawalLevel = 12
 
 // emptyCopy records that a member of a shard has reported that it has none of the shard's data.
 type emptyCopy struct {
@@ -48,11 +51,13 @@ func (n *Node) LostShards() (list []uint32) {
 	return list
 }
 
+// isStranded reports whether this node has none of the group's data, and knows no leader that could send the data.
+func (g *group) isStranded() bool { return g.applied == 0 && g.lead == raft.None }
+
 // reportEmptyReplica reports to the metadata group that this node has none of its shard's data, and knows no leader
 // that could send the data.
 func (f *bootstrapper) reportEmptyReplica(g *group, record *GroupRecord) {
-	isStranded := g.applied == 0 && g.lead == raft.None
-	if f.meta.Level < epochLevel || !f.proc.every(disconnectedTicksMax) || !isStranded {
+	if f.meta.Level < epochLevel || !f.proc.every(disconnectedTicksMax) || !g.isStranded() {
 		return
 	}
 	hasOtherFounder := record.Founder != 0 && record.Founder != f.id.Number
@@ -76,6 +81,26 @@ func (m *meta) noteEmptyReplica(r *NodeRecord, op metaOp) error {
 	}
 	g.Empty = append(g.Empty, emptyCopy{r.Number, op.InMemory})
 	return nil
+}
+
+// withdrawEmptyReport asks the metadata group to forget this node's report of an empty replica, once the node has the
+// shard's data or knows a leader that will send the data. It runs once per tick.
+func (f *bootstrapper) withdrawEmptyReport(g *group, record *GroupRecord) {
+	isOutdated := record.isEmptyAt(f.id.Number) && !g.isStranded()
+	if !isOutdated || f.meta.Level < withdrawalLevel || f.isWithdrawingReport {
+		return
+	}
+
+	f.isWithdrawingReport = true // After a failure, a later tick proposes again.
+	op := metaOp{Kind: "filling", NodeID: f.id.NodeID}
+	f.roster.proposeMeta(op, func(uint64, error) { f.isWithdrawingReport = false })
+}
+
+// forgetEmptyReplica drops the report of member r that it has none of its shard's data.
+func (m *meta) forgetEmptyReplica(r *NodeRecord) {
+	if g := m.group(r.Shard); g != nil {
+		g.Empty = slices.DeleteFunc(g.Empty, func(c emptyCopy) bool { return c.Number == r.Number })
+	}
 }
 
 // restartLostShards restarts a shard empty if all its members are in-memory nodes that have reported that they have no

@@ -136,3 +136,47 @@ func TestShardWithoutNodesIsAbandoned(t *testing.T) {
 	c.rejoinEmpty(1, 6)
 	c.until("the shard has begun anew", 20*time.Second, func() bool { return d.n.HasLeader(2) })
 }
+
+// newShardWithLateMember returns a cluster whose in-memory shard 2 consists of nodes 2 and 3. Both have the data,
+// but node 3 has reported an empty replica, because it could not reach node 2 at first.
+func newShardWithLateMember(t *testing.T) *testCluster {
+	c := newTestCluster(t, 1, 1, func(cfg *Config) {
+		cfg.Level, cfg.InMemory = withdrawalLevel, true
+		if cfg.Announce.Host != "n1" {
+			cfg.Shard = 2
+		}
+	})
+	c.join(c.addNode().i, 1)
+	c.writeTo(2, "kept", 2)
+
+	d := c.addNode()
+	c.net.partition(c.node(2).addr.Bus(), d.addr.Bus())
+	c.join(d.i, 1)
+	c.until("the report", 5*time.Second, func() bool { return c.node(1).n.meta.group(2).isEmptyAt(3) })
+	c.net.heal(c.node(2).addr.Bus(), d.addr.Bus())
+	c.until("the new member serves", 5*time.Second, d.n.MayServe)
+	return c
+}
+
+func TestShardKeepsItsDataAtAMemberThatWasEmpty(t *testing.T) {
+	c := newShardWithLateMember(t)
+	var err error
+	c.callAndWait(1, func(n *Node, done func()) { n.Promote(c.node(3).n.NodeID, func(e error) { err = e; done() }) })
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.mustRemoveMembers(1, c.node(2).n.NodeID)
+
+	c.writeTo(2, "after", 3)
+	if got, want := c.node(3).sm.entries, []string{"kept", "after"}; !slices.Equal(got, want) {
+		t.Errorf("the shard has %q, want %q", got, want)
+	}
+}
+
+func TestShardIsNotAbandonedBesideAMemberThatWasEmpty(t *testing.T) {
+	c := newShardWithLateMember(t)
+	c.killEach(2)
+	if _, err := c.abandonShard(1, 2); !errors.Is(err, ErrRefused) {
+		t.Errorf("got %v, want a refusal, because node 3 has the data", err)
+	}
+}
