@@ -136,3 +136,34 @@ func TestRestartedNodeRecognizesPeersOfItsFormerCluster(t *testing.T) {
 		}
 	}
 }
+
+// Node 1 was stopped when node 4 joined, so its members file lacks the only node that still has the data.
+func TestEmptyRestartWaitsForAMemberThatTheFounderDoesNotKnow(t *testing.T) {
+	c := newInMemoryCluster(t)
+	discovers := c.editConfig
+	c.killEach(1)
+	c.editConfig = func(cfg *Config) { cfg.InMemory = true }
+	c.joinNewMachine()
+	c.editConfig = discovers
+	c.writeTo(1, "kept", 4)
+	c.node(4).paused = true
+	c.killEach(2, 3)
+
+	c.restart(2)
+	c.restart(3)
+	// The node with the lowest ID is the founder, and each start draws a new ID.
+	for c.restart(1); c.node(1).n.NodeID > min(c.node(2).n.NodeID, c.node(3).n.NodeID); c.restart(1) {
+		c.kill(1)
+	}
+	c.run(5 * time.Second)
+	if !c.node(1).n.Joining() {
+		t.Fatalf("the cluster has restarted empty while node 4 has the data\n%s", c)
+	}
+	if said := c.node(1).n.discovery.loggedReason; !strings.Contains(said, "The data may be on n4:1") {
+		t.Errorf("the founder waits because %q, want a reason that names node 4", said)
+	}
+
+	c.kill(4)
+	c.restart(4)
+	c.until("the cluster restarts once all are empty", 20*time.Second, func() bool { return !c.node(2).n.Joining() })
+}
