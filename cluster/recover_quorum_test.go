@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"net"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -198,4 +199,25 @@ func TestRunningNodeIsNotRecoveredBesideANewerLog(t *testing.T) {
 			t.Errorf("in memory %v: the check of the newer node returns %v", inMemory, err)
 		}
 	}
+}
+
+// wantNewerLogAt checks that the recovery of a stopped node reports a newer log at exactly one other node.
+func (d *testNode) wantNewerLogAt(newer *testNode) {
+	d.c.t.Helper()
+	r, err := d.dryRunRecovery(d.c.askNow, RecoveryOptions{})
+	if want := []Addr{newer.addr}; err != nil || !slices.Equal(r.Newer, want) || !slices.Equal(r.There, want) {
+		d.c.t.Errorf("newer at %v, replies from %v, error %v; want both at %v", r.Newer, r.There, err, want)
+	}
+}
+
+// Node 2 was replaced while the survivor was stopped, so it replies with a Raft ID that the survivor does not know.
+func TestRecoveryFindsANewerLogAtAReplacedMember(t *testing.T) {
+	c := newTestCluster(t, 1, 5, withEpochs)
+	c.killEach(1)
+	c.rejoinEmpty(3, 2)
+	c.until("the replacement serves", 10*time.Second, c.node(2).n.MayServe)
+	c.writeTo(1, "late", 2)
+	c.killEach(3, 4, 5)
+
+	c.node(1).wantNewerLogAt(c.node(2))
 }
