@@ -221,3 +221,22 @@ func TestRecoveryFindsANewerLogAtAReplacedMember(t *testing.T) {
 
 	c.node(1).wantNewerLogAt(c.node(2))
 }
+
+// Node 1 has missed a whole recovery, and node 2 has all writes since then.
+func TestRecoveryFindsANewerLogInALaterEpoch(t *testing.T) {
+	c := newTestCluster(t, 1, 3, withEpochs)
+	c.killEach(1, 2, 3)
+	if err := c.node(2).recover(); err != nil {
+		t.Fatal(err)
+	}
+	c.restart(2)
+	c.joinNewMachine()
+	c.joinNewMachine()
+	c.until("three voters", 20*time.Second, func() bool {
+		return len(c.node(2).n.groups.byID(1).conf.GetVoters()) == 3
+	})
+	c.writeTo(1, "late", 2)
+	c.killEach(4, 5)
+
+	c.node(1).wantNewerLogAt(c.node(2))
+}
