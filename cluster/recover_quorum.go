@@ -43,6 +43,18 @@ func (rs *replicas) groupInfos() (list []GroupInfo) {
 // requires a client certificate. A recovery takes such a node for a running member.
 var ErrSilent = errors.New("the node does not identify itself")
 
+// membersToAsk returns the members in this node's metadata, and the connected members that the metadata lacks. Those
+// have joined while this node was absent, and may have voted in its place.
+func (s *forcedRecovery) membersToAsk() []NodeRecord {
+	members := s.meta.possibleVoters()
+	for _, number := range s.peers.sortedNumbers {
+		if p := s.peers.byNumber[number]; s.meta.memberOrLeaving(number) == nil && s.peers.isAheadOfMeta(p) {
+			members = append(members, NodeRecord{Number: number, Addr: p.addr})
+		}
+	}
+	return members
+}
+
 // runningMembers returns the NodeInfo of each other member that is running now. A member that accepts connections but
 // does not answer is included with an empty NodeID. REQUIRES: Config.Ask, if there is one, calls done before it
 // returns, unless the node runs in memory.
@@ -52,7 +64,7 @@ func (s *forcedRecovery) runningMembers(replies memberReplies) (running []NodeIn
 	}
 
 	s.locations = nil // The report of an earlier attempt may belong to an older metadata epoch.
-	for _, r := range s.meta.possibleVoters() {
+	for _, r := range s.membersToAsk() {
 		if r.Number == s.id.Number {
 			continue
 		}
@@ -113,7 +125,7 @@ func (s *forcedRecovery) askMembers(done func(memberReplies)) {
 	}
 
 	hasShards := s.groups.hasShards()
-	for _, r := range s.meta.possibleVoters() {
+	for _, r := range s.membersToAsk() {
 		p := s.peers.byNumber[r.Number]
 		if p == nil || !hasShards && !p.isUp() {
 			continue
@@ -361,7 +373,7 @@ func CheckRecoveryWith(n *Node, opt RecoveryOptions, askAll func([]Addr) askFunc
 	}
 	var addrs []Addr
 	currentAddrs := map[string]string{} // without a quorum, group 0 cannot record that a member has moved
-	for _, r := range n.meta.possibleVoters() {
+	for _, r := range n.forcedRecovery.membersToAsk() {
 		if p := n.peers.byNumber[r.Number]; p != nil {
 			addrs = append(addrs, p.addr)
 			currentAddrs[r.Addr.Client()] = p.addr.Client()

@@ -171,6 +171,14 @@ func TestDirectoryCopyCanStartSeparateCluster(t *testing.T) {
 	}
 }
 
+// checkRecovery makes a dry run of a recovery at a running node.
+func (d *testNode) checkRecovery() (err error) {
+	d.c.callAndWait(d.i, func(n *Node, done func()) {
+		CheckRecovery(n, func([]Addr) askFunc { return d.c.askNow }, func(_ SurvivorState, e error) { err = e; done() })
+	})
+	return err
+}
+
 func TestRunningNodeIsNotRecoveredBesideANewerLog(t *testing.T) {
 	for _, inMemory := range []bool{false, true} {
 		c := newTestCluster(t, 1, 5, func(cfg *Config) { cfg.Level, cfg.InMemory = epochLevel, inMemory })
@@ -185,17 +193,10 @@ func TestRunningNodeIsNotRecoveredBesideANewerLog(t *testing.T) {
 			}
 		}
 		c.run(3 * time.Second)
-		check := func(d *testNode) (err error) {
-			c.callAndWait(d.i, func(n *Node, done func()) {
-				CheckRecovery(n, func([]Addr) askFunc { return c.askNow },
-					func(_ SurvivorState, e error) { err = e; done() })
-			})
-			return err
-		}
-		if err := check(older); err == nil || !strings.Contains(err.Error(), "newer at "+newer.addr.Client()) {
+		if err := older.checkRecovery(); err == nil || !strings.Contains(err.Error(), "newer at "+newer.addr.Client()) {
 			t.Errorf("in memory %v: the check of the older node returns %v, want a refusal", inMemory, err)
 		}
-		if err := check(newer); err != nil {
+		if err := newer.checkRecovery(); err != nil {
 			t.Errorf("in memory %v: the check of the newer node returns %v", inMemory, err)
 		}
 	}
@@ -239,4 +240,24 @@ func TestRecoveryFindsANewerLogInALaterEpoch(t *testing.T) {
 	c.killEach(4, 5)
 
 	c.node(1).wantNewerLogAt(c.node(2))
+}
+
+// A new machine has stood in for node 1, whose member list therefore lacks the only other survivor.
+func TestRecoveryFindsANewerLogAtAnUnlistedStandIn(t *testing.T) {
+	c := newLendingCluster(t, 3, nil)
+	c.killEach(1)
+	c.joinNewMachine()
+	c.awaitVoters(10*time.Second, 2, 3, 4)
+	c.writeTo(1, "late", 4)
+	c.killEach(2, 3)
+	c.restart(1)
+	c.run(3 * time.Second)
+
+	err := c.node(1).checkRecovery()
+	if !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), "newer at n4:1") {
+		t.Errorf("the check of the outdated node returns %v, want a refusal that names the stand-in", err)
+	}
+	if err := c.node(4).checkRecovery(); err != nil {
+		t.Errorf("the check of the stand-in returns %v", err)
+	}
 }
