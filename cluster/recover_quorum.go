@@ -108,8 +108,7 @@ func (s *forcedRecovery) noteLocations(info NodeInfo) {
 type memberReplies map[uint64]NodeInfo
 
 // askMembers asks the other members of this running node's cluster for their NodeInfo, and passes the replies to done
-// in a later turn. A link shows that a member runs, which is enough with one shard. So a node that knows only one shard
-// asks only the linked members, and keeps only the replies that show further shards.
+// in a later turn. A link shows that a member runs, so a node that knows only one shard asks only the linked members.
 func (s *forcedRecovery) askMembers(done func(memberReplies)) {
 	replies := memberReplies{}
 	pending := 1 // The loop counts too, so that an immediate reply does not end the wait.
@@ -132,7 +131,7 @@ func (s *forcedRecovery) askMembers(done func(memberReplies)) {
 		}
 		pending++
 		s.cfg.Ask(p.addr.Client(), Who, nil, func(reply []byte, err error) {
-			if info, ok := s.decodeMember(reply, err); ok && (hasShards || info.hasPlacement()) {
+			if info, ok := s.decodeMember(reply, err); ok {
 				replies[r.Number] = info
 			}
 			finish()
@@ -410,11 +409,7 @@ func (s *forcedRecovery) dryRun(opt RecoveryOptions, ask askFunc) (r SurvivorSta
 	}
 	trial.describeMembers(&r, running)
 	if len(r.Newer) > 0 {
-		err := fmt.Errorf("%w: the log is newer at %s: recover that node instead", ErrRefused, r.Newer[0].Client())
-		if s.groups.hasShards() {
-			err = fmt.Errorf("%w: %s", err, trial.howToRecover(r.Newer[0]))
-		}
-		return r, err
+		return r, trial.newerLogError(r.Newer[0])
 	}
 	trial.describeGroups(&r)
 	data := s.groups.byID(s.groups.dataID())
@@ -422,6 +417,15 @@ func (s *forcedRecovery) dryRun(opt RecoveryOptions, ask askFunc) (r SurvivorSta
 	r.Last = max(data.lastWrittenIndex(), data.applied)
 	r.Uncertain = r.Last - min(data.commit, r.Last)
 	return r, nil
+}
+
+// newerLogError returns the error that refuses a recovery because a running member has a newer log.
+func (s *forcedRecovery) newerLogError(member Addr) error {
+	err := fmt.Errorf("%w: the log is newer at %s: recover that node instead", ErrRefused, member.Client())
+	if s.groups.hasShards() {
+		return fmt.Errorf("%w: %s", err, s.howToRecover(member))
+	}
+	return err
 }
 
 // describeGroups fills in the fields of the recovery report r that say which groups are recovered, and up to which

@@ -261,3 +261,32 @@ func TestRecoveryFindsANewerLogAtAnUnlistedStandIn(t *testing.T) {
 		t.Errorf("the check of the stand-in returns %v", err)
 	}
 }
+
+func TestInMemoryNodeIsNotRecoveredBesideANewerLog(t *testing.T) {
+	c := newTestCluster(t, 1, 5, func(cfg *Config) { cfg.Level, cfg.InMemory = leavingLevel, true })
+	newer := c.leader()
+	older := c.node(newer.i%5 + 1)
+	c.net.partition(newer.addr.Bus(), older.addr.Bus())
+	c.writeTo(1, "late", newer.i)
+	for _, d := range c.nodes {
+		if d != newer && d != older {
+			c.kill(d.i)
+		}
+	}
+	c.breakLink(newer, older) // The open link would deliver the write when the network heals.
+	c.run(3 * time.Second)
+	c.net.heal(newer.addr.Bus(), older.addr.Bus())
+	c.run(3 * time.Second)
+
+	older.n.cfg.Ask = c.askNow
+	err := older.recoverInMemory()
+	if !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), "newer at "+newer.addr.Client()) {
+		t.Fatalf("the recovery of the older node, which has %q, returns %v, want a refusal", older.sm.entries, err)
+	}
+
+	older.allowStopForResync()
+	newer.n.cfg.Ask = c.askNow
+	if err := newer.recoverInMemory(); err != nil {
+		t.Errorf("the recovery of the newer node returns %v", err)
+	}
+}
