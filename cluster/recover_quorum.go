@@ -317,16 +317,20 @@ func (s *forcedRecovery) hasMajority(group uint32, running []NodeInfo) bool {
 		}
 	}
 
-	voters := 0
-	for _, v := range newest.Voters {
+	canVote := func(v uint64) bool {
 		// Voters that joined after this node had stopped were not asked. A leader shows that enough of them run.
 		runs := slices.Contains(up, v) || newest.HasLeader && s.meta.memberOrLeaving(v) == nil
 		// This node's own vote counts only if it has not missed a recovery of the group.
-		if runs && (v != s.id.Number || newest.Epoch == s.id.Epochs[group]) {
-			voters++
-		}
+		return runs && (v != s.id.Number || newest.Epoch == s.id.Epochs[group])
 	}
-	return voters > len(newest.Voters)/2
+	hasQuorum := func(voters []uint64) bool { return countOf(voters, canVote) > len(voters)/2 }
+
+	// A joint configuration also needs a majority of its former voters.
+	isOwnConf := newest.Epoch == s.id.Epochs[group] && newest.Conf == g.confIndex
+	if former := g.conf.GetVotersOutgoing(); isOwnConf && len(former) > 0 && !hasQuorum(former) {
+		return false
+	}
+	return hasQuorum(newest.Voters)
 }
 
 const copyAdvice = "To make a separate cluster from a copy of a directory, run foxtail recover with --new-cluster"

@@ -290,3 +290,32 @@ func TestInMemoryNodeIsNotRecoveredBesideANewerLog(t *testing.T) {
 		t.Errorf("the recovery of the newer node returns %v", err)
 	}
 }
+
+// Two of three voters are lost during their removal. The joint configuration still needs one of them, although the
+// survivor is the only voter of the new configuration.
+func TestQuorumLostInAJointConfigurationIsRecovered(t *testing.T) {
+	for _, inMemory := range []bool{false, true} {
+		c := newTestCluster(t, 1, 3, func(cfg *Config) { cfg.Level, cfg.InMemory = leavingLevel, inMemory })
+		d := c.leader()
+		first, second := c.node(d.i%3+1), c.node((d.i+1)%3+1)
+		d.n.RemoveMember(first.n.NodeID, func(error) {})
+		d.n.RemoveMember(second.n.NodeID, func(error) {})
+		c.until("the joint configuration", 5*time.Second, func() bool {
+			return len(d.n.groups.byID(1).conf.GetVotersOutgoing()) > 0
+		})
+		c.killEach(first.i, second.i)
+		if d.acknowledgesWrite() {
+			t.Fatal("the quorum is not lost: nothing was tested")
+		}
+
+		recoverNode := d.recoverAndRestart
+		if inMemory {
+			recoverNode = d.recoverInMemory
+		}
+		if err := recoverNode(); err != nil {
+			t.Errorf("in memory %v: %v", inMemory, err)
+			continue
+		}
+		c.writeTo(1, "after", d.i)
+	}
+}
