@@ -5,10 +5,12 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"io"
 	"net"
 	"os"
 	"strings"
 	"testing"
+	"testing/iotest"
 	"time"
 
 	"github.com/laurocaetano/foxtail/resp/client"
@@ -208,5 +210,19 @@ func TestOnlyCheckedPositionFailsAtADetachedReplica(t *testing.T) {
 	}
 	if id, offset, err := CheckedPosition(t.Context(), o); id != "abc" || offset != 42 || !errors.Is(err, ErrDetached) {
 		t.Errorf("CheckedPosition: got %q, %d, %v", id, offset, err)
+	}
+}
+
+func TestCommandThatArrivesWithTheEndOfTheConnectionIsReturned(t *testing.T) {
+	conn, _ := net.Pipe()
+	defer conn.Close()
+	sent := iotest.DataErrReader(bytes.NewReader(client.AppendCommand(nil, "DEL", "k")))
+	l := newLink(conn, bufio.NewReaderSize(sent, 16), "id", 0)
+
+	if args, err := l.Next(); err != nil || string(bytes.Join(args, nil)) != "DELk" {
+		t.Errorf("got %q and %v, want DEL k", args, err)
+	}
+	if _, err := l.Next(); !errors.Is(err, io.EOF) {
+		t.Errorf("got %v, want io.EOF", err)
 	}
 }

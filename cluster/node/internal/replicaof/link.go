@@ -237,6 +237,9 @@ func (l *sourceLink) follow() error {
 	if err == nil {
 		err = s.receive()
 	}
+	if err != nil && l.mustKeepReceived() {
+		l.waitApplied(0)
+	}
 	if err != nil || s.arrived {
 		return err
 	}
@@ -249,6 +252,12 @@ func (l *sourceLink) follow() error {
 		return l.suspend(source.ErrDetached)
 	}
 	return l.end()
+}
+
+// mustKeepReceived reports whether the received writes must still be applied after the connection has failed. A Redis
+// primary may have stopped for good, whereas a shard can always send its writes again.
+func (l *sourceLink) mustKeepReceived() bool {
+	return l.from.Move == 0 && l.state.Load() == "connected"
 }
 
 // continueAs records the source's new replication ID in the Raft log after a partial resynchronization. The ID is
@@ -423,7 +432,8 @@ func (l *sourceLink) acknowledge(c SourceConn, id string) {
 		if isFinishing && !l.goal.isKnown() {
 			l.findGoal(c, id)
 		}
-		if err := c.Acknowledge(l.applied.Load()); err != nil {
+		// Closing the link would discard the spool. The reader reports the broken connection after the last write.
+		if err := c.Acknowledge(l.applied.Load()); err != nil && !l.mustKeepReceived() {
 			l.close(err)
 			return
 		}
