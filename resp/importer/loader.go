@@ -167,7 +167,7 @@ func (l *loader) add(db int, args [][]byte) error {
 }
 
 func (l *loader) apply() error {
-	err := l.state.Apply(engine.Entry{Index: l.state.Applied() + 1, Term: 1, Seed: rand.Uint64(), Data: l.batch.Bytes()}, l)
+	err := l.state.LoadCommands(l.batch.Bytes(), rand.Uint64(), time.Now().UnixMilli(), l)
 	l.batch.Reset()
 	l.names = l.names[:0]
 	if err == nil {
