@@ -190,20 +190,38 @@ func mapOpenFile(f *os.File) ([]byte, error) {
 	return data, nil
 }
 
-// haveCommands reports whether any file contains AOF commands, possibly after an RDB preamble. A pure RDB file is
-// recognized by the end marker and checksum at its end.
-func (s source) haveCommands() bool {
-	const rdbEnd, checksum = 0xff, 8
-	return slices.ContainsFunc(s, func(f sourceFile) bool {
-		n := len(f.data)
-		if n == 0 {
-			return false
-		}
-		if !value.IsRDBFile(f.data) {
-			return true
-		}
-		return bytes.HasSuffix(f.data, []byte("\n")) && f.data[n-checksum-1] != rdbEnd
-	})
+// haveCommands reports whether any file contains AOF commands, possibly after an RDB preamble.
+func (s source) haveCommands() bool { return slices.ContainsFunc(s, sourceFile.hasCommands) }
+
+// hasCommands parses an RDB preamble only if the end of the file is ambiguous, as after a crash, because the preamble
+// may be large.
+func (f sourceFile) hasCommands() bool {
+	if !value.IsRDBFile(f.data) {
+		return len(f.data) > 0
+	}
+	endsLikeCommand := bytes.HasSuffix(f.data, []byte("\n"))
+	if endsLikeCommand != endsLikeRDB(f.data) {
+		return endsLikeCommand
+	}
+
+	// The import reports a corrupted preamble when it reads the keys.
+	file, err := f.openRDB()
+	if err != nil {
+		return false
+	}
+	file.Values = value.RDBNoValues
+	if err := file.Each(func(*value.RDBRecord) error { return nil }); err != nil {
+		return false
+	}
+	rest := file.Rest()
+	return len(rest) > 0 && (rest[0] == '*' || rest[0] == '#') // a command or a timestamp annotation
+}
+
+// endsLikeRDB reports whether data ends with the end marker and the checksum of an RDB file, or with a transferMark.
+func endsLikeRDB(data []byte) bool {
+	const rdbEnd, checksumBytes, markBytes = 0xff, 8, 40
+	n := len(data)
+	return n > checksumBytes && data[n-checksumBytes-1] == rdbEnd || transferMark.Match(data[max(n-markBytes, 0):])
 }
 
 // reader receives the keys, commands and search indexes of an import source, in order. It must not refer to the file's

@@ -67,3 +67,23 @@ func countItems(t *testing.T, path string) (int, error) {
 	}
 	return l.keys + l.commands, nil
 }
+
+func TestCommandsAfterAnRDBPreambleAreFound(t *testing.T) {
+	const rdb = "REDIS0009\x00\x01k\x01v\xff\x00\x00\x00\x00\x00\x00\x00\x00"
+	set := commands("SET a 1")
+	for data, want := range map[string]bool{
+		rdb:                                false,
+		rdb + strings.Repeat("a1", 20):     false,
+		rdb[:14]:                           false,
+		"REDIS0003\x00\x01k\x01v\xff":      false,
+		rdb + set:                          true,
+		rdb + set + set[:9]:                true,
+		rdb + "#TS:1\r\n" + set + set[:9]:  true,
+		rdb + set + "\x00\x00":             true,
+		rdb + commands("SET a \xff123456"): true,
+	} {
+		if got := (source{{data: []byte(data)}}).haveCommands(); got != want {
+			t.Errorf("%q: got %v, want %v", data, got, want)
+		}
+	}
+}
