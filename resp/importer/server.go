@@ -42,6 +42,7 @@ type master struct {
 	oldTTL bool        // the server lacks PEXPIRETIME, so PTTL is used
 	info   string      // the reply to INFO when the import connected
 	slots  []slotRange // the slots that the primary served at the start; nil outside a Redis Cluster
+	layout string      // the result of askLayout at the start
 }
 
 // slotRange is an inclusive range of hash slots.
@@ -206,6 +207,10 @@ func (s *server) connect(ctx context.Context, node *access.Node, slots []slotRan
 		return fmt.Errorf("%s is still loading its data: repeat the command later", node.Addr)
 	}
 
+	if m.layout, err = m.askLayout(); err != nil {
+		return err
+	}
+
 	// PEXPIRETIME was only a probe. If the server refuses that command, the import reads relative times with PTTL.
 	m.oldTTL = replies[1].IsError()
 	for line := range strings.Lines(replies[0].Str) { // db0:keys=5,expires=0,...
@@ -294,6 +299,43 @@ func (m *master) checkLink(to reader) error {
 		fmt.Sprintf("%s is a replica without a connection to its primary", m.conn.RemoteAddr()))
 }
 
+// askLayout returns the primary's own slots as CLUSTER NODES lists them, with moving slots in brackets. The result is
+// empty outside a Redis Cluster, if the server refuses the command, and for Foxtail, where scan finds moving keys.
+func (m *master) askLayout() (string, error) {
+	if m.slots == nil || infoField(m.info, "raft_node_id") != "" {
+		return "", nil
+	}
+	replies, err := m.ask([]string{"CLUSTER", "NODES"})
+	if err != nil {
+		return "", err
+	}
+
+	const flagsField, firstSlotField = 2, 8
+	for line := range strings.Lines(replies[0].Str) {
+		fields := strings.Fields(line)
+		if len(fields) > firstSlotField && strings.Contains(fields[flagsField], "myself") {
+			return strings.Join(fields[firstSlotField:], " "), nil
+		}
+	}
+	return "", nil
+}
+
+// checkLayout reports missing data if a slot of the primary is moving, or has moved since the import connected. The
+// keys of that slot may be at a primary that was already read, or that CLUSTER SLOTS did not list.
+func (m *master) checkLayout(to reader) error {
+	layout, err := m.askLayout()
+	if err != nil {
+		return err
+	}
+
+	if layout == m.layout && !strings.Contains(layout, "[") {
+		return nil
+	}
+	why := fmt.Sprintf("the slots of %s are changing: complete the resharding, confirm that with "+
+		"redis-cli --cluster check, and repeat the command", m.conn.RemoteAddr())
+	return to.leaveOut("the data of moving hash slots", why)
+}
+
 func (m *master) close() {
 	m.stop()
 	m.conn.Close()
@@ -369,6 +411,9 @@ func (s *server) read(to reader) error {
 			}
 		}
 		if err := m.checkLink(to); err != nil {
+			return err
+		}
+		if err := m.checkLayout(to); err != nil {
 			return err
 		}
 	}
