@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
@@ -567,5 +568,115 @@ func TestExpiryInAnEmptyEntryIsRecorded(t *testing.T) {
 
 	if got := f.readNewEntries(); !slices.Contains(got, "expired k") {
 		t.Errorf("the stream has %q, want the expiry, too", got)
+	}
+}
+
+// nodeAtLevel applies all commands at one feature level.
+type nodeAtLevel struct {
+	*node
+	level int
+}
+
+func newNodeAtLevel(t *testing.T, level int) nodeAtLevel {
+	n := nodeAtLevel{newNode(t), level}
+	n.run("DEL none") // The first batch raises the feature level.
+	return n
+}
+
+func (n nodeAtLevel) run(line string) string { return n.atLevel(n.level, strings.Fields(line)...) }
+
+func (n nodeAtLevel) change(times int) {
+	for range times {
+		n.run("SET k 1")
+	}
+}
+
+const readGroup = "XREADGROUP GROUP g c STREAMS changes >"
+
+// A consumer group at the ID 0 gets -TRIMMED exactly if a change was removed after the group's creation.
+func TestGroupAtZeroIsToldOfMissedChanges(t *testing.T) {
+	firstID := func(n nodeAtLevel) string { return string(n.changeStream().First.Append(nil)) }
+	for name, tt := range map[string]struct {
+		changesBefore int
+		after         func(n nodeAtLevel)
+		hasMissed     bool
+	}{
+		"MAXLEN":           {0, func(n nodeAtLevel) { n.change(300) }, true},
+		"a second trim":    {300, func(n nodeAtLevel) { n.change(100) }, true},
+		"XTRIM":            {5, func(n nodeAtLevel) { n.run("XTRIM changes MAXLEN 2") }, true},
+		"XADD with a trim": {5, func(n nodeAtLevel) { n.run("XADD changes MAXLEN 2 * f v") }, true},
+		"XDEL":             {5, func(n nodeAtLevel) { n.run("XDEL changes " + firstID(n)) }, true},
+		"XDELEX":           {5, func(n nodeAtLevel) { n.run("XDELEX changes IDS 1 " + firstID(n)) }, true},
+		"no trim":          {0, func(n nodeAtLevel) { n.change(150) }, false},
+		"an earlier trim":  {300, func(n nodeAtLevel) { n.change(5) }, false},
+		"an empty trim":    {5, func(n nodeAtLevel) { n.run("XTRIM changes MAXLEN 0 ACKED") }, false},
+		"FLUSHDB":          {5, func(n nodeAtLevel) { n.run("FLUSHDB") }, false},
+	} {
+		for _, level := range []int{feature.TrimInvalidatesUnreadGroups - 1, feature.TrimInvalidatesUnreadGroups} {
+			n := newNodeAtLevel(t, level)
+			n.run("FOXTAIL CHANGES changes MATCH k* MAXLEN 100")
+			n.change(tt.changesBefore)
+			n.run("XGROUP CREATE changes g 0")
+			tt.after(n)
+			n.restore()
+
+			want := "*1"
+			if tt.hasMissed && level >= feature.TrimInvalidatesUnreadGroups {
+				want = "-TRIMMED "
+			}
+			if got := n.run(readGroup); !strings.HasPrefix(got, want) {
+				t.Errorf("%s, level %d: got %.60q, want %q", name, level, got, want)
+			}
+		}
+	}
+}
+
+// The entries that a stream had before the recording began are no changes.
+func TestGroupAtZeroSurvivesTheRemovalOfOlderEntries(t *testing.T) {
+	n := newNodeAtLevel(t, Level)
+	n.run("XADD changes 1-1 f v")
+	n.run("XADD changes 1-2 f v")
+	n.run("XGROUP CREATE changes g 0")
+	n.run("FOXTAIL CHANGES changes MATCH k*")
+	n.change(3)
+	n.want("XDEL changes 1-1", ":1")
+	n.want("XTRIM changes MAXLEN 3", ":1")
+	n.wantPrefix(readGroup, "*1 *2 $7 changes *3 ")
+}
+
+func TestPendingEntriesDoNotShortenAChangeStream(t *testing.T) {
+	for level, wantsShort := range map[int]bool{feature.TrimIgnoresGroups - 1: true, feature.TrimIgnoresGroups: false} {
+		n := newNodeAtLevel(t, level)
+		n.run("FOXTAIL CHANGES changes MATCH k* MAXLEN 10")
+		n.run("XGROUP CREATE changes g $")
+		for range 1500 {
+			n.run("SET k " + strings.Repeat("v", 2000))
+			n.run(readGroup)
+		}
+		if length := n.changeStream().Length; length < 10 != wantsShort {
+			t.Errorf("level %d: the stream keeps %d entries", level, length)
+		}
+	}
+}
+
+func TestReplacedChangeStreamIsRecordedInTheOthers(t *testing.T) {
+	for line, entries := range map[string]int{
+		"SET audit off": 1, "DEL audit": 1, "RENAME k audit": 2, "XADD audit * f v": 0, "EXPIRE audit 100": 0,
+	} {
+		for _, level := range []int{feature.ReplacedStreamsAreChanges - 1, feature.ReplacedStreamsAreChanges} {
+			n := newNodeAtLevel(t, level)
+			n.run("SET k 1")
+			n.run("FOXTAIL CHANGES changes MATCH *")
+			n.run("FOXTAIL CHANGES audit MATCH user:*")
+			n.run(line)
+
+			want := entries
+			if level < feature.ReplacedStreamsAreChanges {
+				want = max(entries-1, 0)
+			}
+			if got := n.changeStream().Length; got != want {
+				t.Errorf("%s, level %d: %d entries, want %d", line, level, got, want)
+			}
+		}
 	}
 }

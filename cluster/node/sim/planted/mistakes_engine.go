@@ -67,7 +67,7 @@ var inEngine = []row{
 			`readChangeStream(&d)`},
 	}, seededTest(core, "TestChangeStreamConsumerMirrorsDatabase", `with the entries \[\]`)},
 	{"trimmed-unnoticed", []change{
-		{core, "changeStreams.trim", `d.noteTrimmedChanges(def.key, t.Last)`, ``},
+		{core, "changeStreams.trim", `cs.noteTrimmed(db, i, t.Last, countSteps)`, ``},
 	}, slowTest(core, "TestChangeStreamIsBounded", "reading what was trimmed away")},
 	{"everysec-gap-unheard", []change{
 		{core, "changeStreams.applyGap", `for db := range cs.data.dbs {`, `for db := range cs.data.dbs[:0] {`},
