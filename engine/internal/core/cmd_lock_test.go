@@ -208,3 +208,22 @@ func TestEveryChangeOfALocksDeadlineWaitsForAnFsync(t *testing.T) {
 		}
 	}
 }
+
+func TestLockWaiterWakesWhenTheLastElementExpires(t *testing.T) {
+	for _, lines := range [][]string{
+		{"HSET l f v", "HPEXPIRE l 1000 FIELDS 1 f"},
+		{"SADD l m", "SPEXPIRE l 1000 MEMBERS 1 m"},
+	} {
+		c := newBlockingNode(t)
+		for _, line := range lines {
+			c.do(1, line)
+		}
+		call := c.block(1, "LOCK l 1000 BLOCK 0")
+		c.nowMs += 1000
+		c.apply(1)
+		if c.unblockedReplies[call] == nil {
+			t.Fatalf("after %q, the call is not served", lines)
+		}
+		tokenOf(t, string(c.unblockedReplies[call].out))
+	}
+}
