@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"bytes"
 	"strings"
 	"testing"
 	"time"
@@ -190,5 +191,15 @@ func TestRefusedOnceRetryLeavesOutcomeUnknown(t *testing.T) {
 	s.local.turn(c)
 	if got, want := c.takeOutput(), "-"+string(errUncertain)+"\r\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+// ONCE NEW is an ordinary command. A forwarded transaction that begins with it is not protected against a second run.
+func TestOnceNewDoesNotMarkAForwardedTransaction(t *testing.T) {
+	for first, want := range map[string]bool{"ONCE NEW default": false, "ONCE session 1": true} {
+		step := queuedCommand{cmd: &command{isOnce: true}, args: bytes.Fields([]byte(first))}
+		if call := (forwardedCall{steps: []queuedCommand{step}}); call.isOnce() != want {
+			t.Errorf("after %s, the transaction is inside ONCE: %v", first, !want)
+		}
 	}
 }

@@ -11,6 +11,8 @@ import (
 
 	"github.com/zeebo/xxh3"
 
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 	"github.com/laurocaetano/foxtail/engine/internal/oncelog"
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 	"github.com/laurocaetano/foxtail/engine/lua"
@@ -414,4 +416,136 @@ func TestRepeatedOnceTransactionPushesNothing(t *testing.T) {
 	}
 
 	n.want("LLEN list", ":1")
+}
+
+// A session with a stored reply stays valid, so the engine must remember which of its replies it has dropped.
+func TestSessionInUseRemembersItsDroppedReplies(t *testing.T) {
+	t.Parallel()
+	id := func(i int) sessionID { return newSessionID(int64(i), 1) }
+	n := newNode(t)
+	n.want("SET before x", "+OK") // This write raises the feature level.
+	n.e.once.storeCall(&onceCall{session: id(1), number: 2})
+	for i := 1; i <= onceSessionsMax; i++ {
+		n.e.once.noteDroppedReply(id(i), 1)
+	}
+	restored := restoredNode(t, n)
+
+	for _, n := range []*node{n, restored} {
+		o := &n.e.once
+		o.noteDroppedReply(id(onceSessionsMax+1), 1)
+		for _, tt := range []struct {
+			session int
+			number  uint64
+			want    Error
+		}{{1, 1, errNoReply}, {1, 3, ""}, {2, 1, errNoSession}, {3, 1, errNoReply}} {
+			if _, _, fault := o.find(id(tt.session), tt.number); fault != tt.want {
+				t.Errorf("session %d, number %d: %q, want %q", tt.session, tt.number, fault, tt.want)
+			}
+		}
+		if o.sessions.Len() != onceSessionsMax {
+			t.Errorf("%d sessions have a record", o.sessions.Len())
+		}
+	}
+	if !bytes.Equal(snapshotOf(t, n.e), snapshotOf(t, restored.e)) {
+		t.Error("the restored engine has another state")
+	}
+}
+
+// More than onceSessionsMax sessions can be in use. Their records stay bounded, and expire once the sessions are idle.
+func TestRecordsOfOnceSessionsAreBounded(t *testing.T) {
+	tier.Medium(t)
+	const inUse = onceSessionsMax + 20_000
+	n := newNode(t)
+	n.want("SET before x", "+OK") // This write raises the feature level.
+	n.e.opt.onceWindow.calls = inUse
+	o := &n.e.once
+	call := func(session, number int) {
+		o.storeCall(&onceCall{session: newSessionID(int64(session), 1), number: uint64(number)})
+		if o.sessions.Len() > 2*inUse {
+			t.Fatalf("%d sessions have a record", o.sessions.Len())
+		}
+	}
+
+	for number := 1; number <= 3; number++ {
+		for session := 1; session <= inUse; session++ {
+			call(session, number)
+		}
+	}
+	for session := 1; session <= inUse; session++ {
+		if _, _, fault := o.find(newSessionID(int64(session), 1), 1); fault != errNoReply {
+			t.Fatalf("a late retry of session %d gets %q", session, fault)
+		}
+	}
+
+	for session := inUse + 1; session <= 4*inUse; session++ {
+		call(session, 1)
+	}
+	if o.sessions.Len() != onceSessionsMax {
+		t.Errorf("%d idle sessions have a record", o.sessions.Len())
+	}
+}
+
+// A script whose write is refused has nevertheless run if it catches the error, or if it has published a message.
+func TestOnceStoresTheReplyOfAScriptThatRanDespiteARefusal(t *testing.T) {
+	const (
+		publish = "redis.call('PUBLISH', 'c', 'm') "
+		incr    = "('INCR', 'n') "
+		grow    = "('SETRANGE', 'big', 40 * 2^20, 'x') "
+		fill    = "for i = 1, 40 do redis.call('SET', i, string.rep('x', 2^20)) end "
+	)
+	full := func(n *node) { n.batch.OverMaxMemory() }
+	limited := func(n *node) { n.batch.LimitMemory(testLimit) }
+	replica := func(n *node) { n.e.primaryLink.refusesWrites = true }
+	for _, tt := range []struct {
+		script   string
+		refuse   func(n *node)
+		first    string
+		isStored bool
+	}{
+		{"redis.pcall" + incr, full, ":7", true},
+		{"redis.pcall" + grow, limited, ":7", true},
+		{publish + "redis.call" + incr, full, "-OOM ", true},
+		{publish + "redis.call" + grow, limited, "-OOM ", true},
+		{publish + fill, limited, "-OOM ", true},
+		{publish + "redis.call" + incr, replica, "-READONLY ", true},
+		{"redis.call" + incr, full, "-OOM ", false},
+		{"redis.call" + grow, limited, "-OOM ", false},
+		{"local e = redis.pcall" + incr + "if e then return e end ", full, "-OOM ", false},
+		// The rollback takes this message back.
+		{"redis.call('SET', 'a', 1) " + publish + fill, limited, "-OOM ", false},
+	} {
+		for _, level := range []int{feature.OnceKeepsHandledRefusals - 1, feature.OnceKeepsHandledRefusals} {
+			n := newNode(t)
+			// A script that may run long gets a savepoint at its first write, and so can be rolled back.
+			n.e.OnLong(0, func(LongScript, bool) Verdict { return Keep })
+			session := n.newSession()
+			n.e.entry.level = level
+			call := OnceArgs(append(args("ONCE "+session+" 1"), evalOf(tt.script+"return 7")...), "default", 2)
+			first := n.applyEntry(func(b *BatchWriter) {
+				tt.refuse(n)
+				b.Command(0, call)
+				b.SetLevel(level)
+			})
+
+			id, _ := parseSession([]byte(session))
+			_, isStored, _ := n.e.once.find(id, 1)
+			wantsStored := tt.isStored && level >= feature.OnceKeepsHandledRefusals
+			if !strings.HasPrefix(first, tt.first) || isStored != wantsStored {
+				t.Errorf("%s, level %d: the reply is %q, and stored: %v", tt.script, level, first, isStored)
+			}
+		}
+	}
+}
+
+func TestTransactionCanBeginWithOnceNew(t *testing.T) {
+	for level, want := range map[int]string{feature.OnceNewInExec - 1: "-NOSESSION ", feature.OnceNewInExec: "*2 $30 "} {
+		n := newNodeAtLevel(t, level)
+		got := n.applyEntry(func(b *BatchWriter) {
+			b.Exec(0, nil, []Queued{{0, OnceArgs(args("ONCE NEW"), "default", 2)}, {0, args("INCR n")}})
+			b.SetLevel(level)
+		})
+		if !strings.HasPrefix(got, want) {
+			t.Errorf("level %d: got %q, want %q", level, got, want)
+		}
+	}
 }
