@@ -124,10 +124,10 @@ func (s *peerStore) do(words []string) string {
 		return fmt.Sprintf("+%d\r\n", s.sessions)
 	}
 	if _, known := s.once[words[1]]; !known {
-		return "-NOSESSION\r\n"
+		return "-NOSESSION The ONCE session has expired or belongs to another user\r\n"
 	}
 	if words[3] == "PUBLISH" {
-		return "-NOONCE\r\n"
+		return "-NOONCE ONCE is for commands that read or change keys\r\n"
 	}
 	call := words[1] + " " + words[2]
 	if s.once[call] == "" {
@@ -302,6 +302,28 @@ func TestClientReportsUnknownOutcomeIfTheOnceSessionExpired(t *testing.T) {
 	err := c.Put(t.Context(), "a", nil)
 	if uncertain := new(UncertainError); !errors.As(err, &uncertain) || !strings.Contains(err.Error(), "NOSESSION") {
 		t.Errorf("got %v, want an UncertainError", err)
+	}
+}
+
+// A script may return an error with one of the codes of ONCE. The script has run, so the client must not send it again.
+func TestClientDoesNotRepeatAScriptThatUsesAnErrorCodeOfOnce(t *testing.T) {
+	for _, text := range []string{"NOSESSION", "NOSESSION log in ONCE more", "NOONCE the nonce is missing"} {
+		var runs atomic.Int32
+		c := dialPeers(t, Options{Once: true}, startPeer(t, newPeerStore(), func(name string) string {
+			if name != "EVAL" {
+				return ""
+			}
+			runs.Add(1)
+			return "-" + text + "\r\n"
+		}))
+		if _, err := c.Do(t.Context(), "EVAL", "script", 0); err != ReplyError(text) || runs.Load() != 1 {
+			t.Errorf("%s: the script has run %d times, and the error is %v", text, runs.Load(), err)
+		}
+
+		runs.Store(0)
+		if _, err := c.Pipeline(t.Context(), []any{"EVAL", "script", 0}); err != ReplyError(text) || runs.Load() != 1 {
+			t.Errorf("%s: in a pipeline, the script has run %d times, and the error is %v", text, runs.Load(), err)
+		}
 	}
 }
 
