@@ -97,6 +97,20 @@ func (u *Table) Of(hash, tick uint32) (count uint8, used uint32) {
 	return u.decayed(at, tick), u.ticks[at]
 }
 
+// Excerpt returns a small, independent table whose method Of gives every hash the present values of the given hash.
+func (u *Table) Excerpt(hash uint32) *Table {
+	excerpt := &Table{decayTicks: u.decayTicks}
+	if u.bits == 0 {
+		return excerpt
+	}
+	_, used := u.Of(hash, 0) // Of also brings the bucket up to date while the table shrinks.
+	count := u.counts[u.place(hash)]
+	excerpt.bits = 1
+	excerpt.ticks = []uint32{used, used}
+	excerpt.counts = []uint8{count, count}
+	return excerpt
+}
+
 func (u *Table) decayed(at, tick uint32) uint8 {
 	idle := int32(tick - u.ticks[at]) // negative if the clock of the log is behind the clock of this node
 	switch {
