@@ -255,3 +255,53 @@ func TestFormatPutsThePointBeforeTheExponentFromLevel11(t *testing.T) {
 		}
 	}
 }
+
+func TestNearestQueriesAndSaddexChangeAtLevel12(t *testing.T) {
+	const knn = "=>[KNN 3 @v $b]"
+	nearestFirst, byKey := "*4 :3 $1 c $1 b $1 a", "*4 :3 $1 a $1 b $1 c"
+	search := func(query, options string) []string {
+		return append([]string{"FT.SEARCH", "i", query}, strings.Fields("NOCONTENT PARAMS 2 b 00 "+options)...)
+	}
+	for _, tt := range []struct {
+		words         []string
+		before, after string
+	}{
+		{search("*"+knn, "DIALECT 2"), byKey, nearestFirst},
+		{search("*"+knn, "DIALECT 2 LIMIT 0 1"), "*2 :3 $1 a", "*2 :3 $1 c"},
+		{search("*"+knn, ""), "-Syntax error", nearestFirst},
+		{search("* => [KNN 3 @v $b]", ""), "-Syntax error", nearestFirst},
+		{search("@t:{x} @n:[1 3] "+knn, "DIALECT 2"), "-Syntax error", nearestFirst},
+		{search("@n:[1 1] | @n:[3 3]"+knn, ""), "-Syntax error", "*3 :2 $1 c $1 a"},
+		{search("@t:{x} -@n:[3 3]"+knn, ""), "-Syntax error", "*3 :2 $1 b $1 a"},
+		{search("@w:fox @t:{x}"+knn, ""), "-Syntax error", byKey},
+
+		// These requests keep their replies.
+		{search("*"+knn, "DIALECT 1"), "-Syntax error", "-Syntax error"},
+		{search("(@t:{x}"+knn+")", "DIALECT 2"), "-Syntax error at offset 9", "-Syntax error at offset 9"},
+		{search("*"+knn, "DIALECT 2 SORTBY n"), byKey, byKey},
+		{search("*"+knn, "DIALECT 2 SCORER DOCSCORE"), byKey, byKey},
+		{search("*"+knn, "DIALECT 2 WITHSCORES"), "*7 :3 $1 a", "*7 :3 $1 a"},
+		{search("fox"+knn, "DIALECT 2"), byKey, byKey},
+		{search("(~@t:{y})"+knn, "DIALECT 2"), byKey, byKey},
+		{search("(@t:{x}=>{$weight: 2})"+knn, "DIALECT 2"), byKey, byKey},
+
+		{strings.Fields("SADDEX s MEMBERS 1 m"), ":1", ":0"},
+		{strings.Fields("SADDEX s KEEPTTL MEMBERS 1 m"), ":1", ":0"},
+		{strings.Fields("SADDEX s PXAT 1 MEMBERS 1 other"), ":1", ":0"},
+		{strings.Fields("SADDEX s MEMBERS 2 other m"), ":1", ":1"},
+		{strings.Fields("SADDEX s EX 100 MEMBERS 1 m"), ":1", ":1"},
+		{strings.Fields("SADDEX s PXAT 1 MEMBERS 1 m"), ":1", ":1"},
+	} {
+		for level, want := range map[int]string{11: tt.before, 12: tt.after} {
+			n := newNodeAtLevel(t, level)
+			n.run("SADD s m")
+			n.run("FT.CREATE i SCHEMA t TAG n NUMERIC w TEXT v VECTOR FLAT 6 TYPE UINT8 DIM 2 DISTANCE_METRIC L2")
+			n.run("HSET a t x n 1 w fox v 30")
+			n.run("HSET b t x n 2 w fox v 20")
+			n.run("HSET c t x n 3 w fox v 10")
+			if got := strings.ReplaceAll(n.atLevel(level, tt.words...), "\r\n", " "); !strings.HasPrefix(got, want) {
+				t.Errorf("%q at level %d\n got %s\nwant %s", tt.words, level, got, want)
+			}
+		}
+	}
+}
