@@ -61,10 +61,24 @@ func cmdDebug(c *Conn, args [][]byte, r engine.Reply) {
 func debugRead(c *Conn, row *engine.Command, args [][]byte, r engine.Reply) {
 	cmd := &command{row: row, name: "debug", kind: kindRead}
 	if c.inExec {
-		c.srv.engine().View(c.db, row, args, c.srv.now.UnixMs, r, 0)
+		c.srv.engine().View(c.db, row, args, c.srv.now.UnixMs, debugReply{r}, 0)
 		return
 	}
 	c.read(cmd, args)
+}
+
+// errDebugElsewhere replaces engine.ErrElsewhere for DEBUG, which is not routed to the shard of its database.
+const errDebugElsewhere engine.Error = "ERR The data is on another shard. Send DEBUG to a node of that shard"
+
+// debugReply takes the reply to DEBUG inside a transaction.
+type debugReply struct{ engine.Reply }
+
+// Err implements engine.Reply. It hides engine.ErrElsewhere, after which the whole transaction would run again.
+func (r debugReply) Err(e engine.Error) {
+	if e == engine.ErrElsewhere {
+		e = errDebugElsewhere
+	}
+	r.Reply.Err(e)
 }
 
 // debugSleep implements DEBUG SLEEP. It blocks only the calling connection, and not the server.
