@@ -358,7 +358,7 @@ func TestSlowTrackingClientGetsFullInvalidation(t *testing.T) {
 	for i := range 500 {
 		w.do("SET", fmt.Sprint(key, i), "x")
 	}
-	if n := c.out.Len(); n > missedInvalidationsMin+20000 {
+	if n := c.out.Len(); n > unsentInvalidationsMax+20000 {
 		t.Errorf("%d bytes are kept", n)
 	}
 	if c.life.Is(flow.Closed) {
