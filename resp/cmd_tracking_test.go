@@ -7,6 +7,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/internal/flow"
+	"github.com/laurocaetano/foxtail/resp/internal/relay"
 )
 
 func TestTrackingMatchesRedis(t *testing.T) {
@@ -439,4 +440,107 @@ func TestTrackingRedirectToAnotherNodeExplainsTheError(t *testing.T) {
 		c.expect(missing+"\r\n", "CLIENT", "TRACKING", "ON", "REDIRECT", id)
 	}
 	c.expect(":-1\r\n", "CLIENT", "GETREDIR")
+}
+
+// A transaction that lacks memory is rolled back with its pushes. Those of the earlier operations in the entry must
+// still reach the clients of a node that has not proposed the entry.
+func TestRefusedTransactionKeepsThePushesOfEarlierWrites(t *testing.T) {
+	proposer, other := newHarness(t, "--maxmemory", "20mb"), newHarness(t, "--maxmemory", "20mb")
+	cache := other.dialTracking()
+	cache.do("MGET", "k", "undone")
+	cache.do("SUBSCRIBE", "c")
+
+	proposer.rep.keepLog = true
+	proposer.rep.index = other.rep.index
+	c := proposer.dial()
+	c.expect(":0\r\n", "DEL", "big") // The first write raises the feature level.
+	c.sendLines("SET k new", "EVAL redis.call('PUBLISH','c','m') 0",
+		"MULTI", "SET undone 1", "SETRANGE big 100000000 x", "EXEC")
+	proposer.runUntilIdle(c)
+	if got := c.takeOutput(); !strings.HasPrefix(got, "+OK") || !strings.Contains(got, "-EXECABORT") {
+		t.Fatalf("the writer gets %q", got)
+	}
+
+	for _, entry := range proposer.rep.log {
+		if err := other.rep.eng.Apply(entry, other.srv.Foreign()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	other.runUntilIdle(cache)
+	want := invalidationPush("k") + ">3\r\n$7\r\nmessage\r\n$1\r\nc\r\n$1\r\nm\r\n"
+	if got := cache.takeOutput(); got != want {
+		t.Errorf("the other node's client gets %q, want %q", got, want)
+	}
+}
+
+// NOLOOP omits only a client's own changes. The change that a blocked call makes belongs to the client of that call.
+func TestNoLoopReportsTheChangeOfAServedCall(t *testing.T) {
+	for _, elements := range []int{1, engine.ShortRead + 1} { // The reply from a long list is buffered.
+		h := newHarness(t)
+		cache, worker := h.dialTracking("NOLOOP"), h.dial()
+		cache.expect(":0\r\n", "LLEN", "active")
+		worker.expectBlocks("BLMOVE", "jobs", "active", "LEFT", "RIGHT", "0")
+
+		got := cache.do(strings.Fields("RPUSH jobs" + strings.Repeat(" j", elements))...)
+		if want := fmt.Sprintf(":%d\r\n", elements) + invalidationPush("active"); got != want {
+			t.Errorf("BLMOVE has changed the list, and the client gets %q, want %q", got, want)
+		}
+	}
+}
+
+// More keys expire than an entry removes in advance, so the client's own command comes across an expired key.
+func TestNoLoopReportsAnExpiryThatTheOwnCommandFinds(t *testing.T) {
+	h := newHarness(t)
+	cache, writer := h.dialTracking("NOLOOP"), h.dial()
+	writer.do("EVAL", "for i = 1, 5000 do redis.call('SET', i, 'v', 'PX', 50) end", "0")
+	writer.expect("+OK\r\n", "SET", "k", "v", "PX", "100")
+	cache.expect("$1\r\nv\r\n", "GET", "k")
+
+	h.rep.unixMs += 200
+	cache.expect(":0\r\n"+invalidationPush("k"), "COPY", "k", "other")
+}
+
+// A snapshot replaces a suspended entry of the client. The changes of later entries are not that client's own.
+func TestNoLoopReportsTheChangesAfterAnAbandonedEntry(t *testing.T) {
+	h := newHarness(t, "--close-clients-when-unavailable", "no")
+	cache := h.dialTracking("NOLOOP")
+	h.rep.completesAtOnce = false
+	cache.expect("", "SET", "own", "1")
+
+	batch := h.rep.proposed[0]
+	batch.Reply(0)
+	h.srv.Suspend(batch, false)
+	h.srv.Abandon()
+	h.rep.failOldest(ErrUncertain)
+	h.srv.CaughtUp()
+	h.srv.Restored()
+	h.rep.completesAtOnce = true
+	cache.expect("-"+string(errUncertain)+"\r\n"+allKeysPush+"_\r\n", "GET", "k")
+
+	h.applyFromNode(7, "SET", "k", "new")
+	cache.expect(invalidationPush("k")+"+PONG\r\n", "PING")
+}
+
+// The node is cut off while a transaction is suspended. The keys that the transaction has read must stay
+// tracked, because its reply follows the invalidation of all keys.
+func TestIsolationKeepsTheKeysOfASuspendedTransactionTracked(t *testing.T) {
+	h := newHarness(t)
+	cache := h.dialTracking()
+	h.srv.pushes.relay.unreachable = func() bool { return true }
+	h.onSuspend(func() {
+		for range relay.PatienceTicks + 1 {
+			h.srv.pushes.relay.watchIsolation(false)
+		}
+	})
+
+	cache.sendLines("MULTI", "GET k", "SET other 1")
+	h.runUntilIdle(cache)
+	if got := cache.do("EXEC"); !strings.HasSuffix(got, allKeysPush+"*2\r\n_\r\n+OK\r\n") {
+		t.Fatalf("got %q", got)
+	}
+	h.rep.eng.OnPause(0, nil)
+	h.srv.CaughtUp()
+
+	h.applyFromNode(7, "SET", "k", "new")
+	cache.expect(invalidationPush("k")+"+PONG\r\n", "PING")
 }
