@@ -303,3 +303,53 @@ func TestBlockedClientInputIsBoundedByFreeMemory(t *testing.T) {
 		t.Error("the call still waits in the engine")
 	}
 }
+
+// A snapshot replaces the entry of a BLPOP, so its client gets UNCERTAIN. The call is blocked in the restored state,
+// and would pop an element for nobody (invariant S6). The calls that have clients must stay.
+func TestBlockingCallThatASnapshotHasSkippedIsCanceled(t *testing.T) {
+	h := newHarness(t, "--close-clients-when-unavailable", "no")
+	h.rep.origin = 7
+	h.srv.SetOrigin(7)
+	skipped, waiting, producer := h.dial(), h.dial(), h.dial()
+	waiting.expectBlocks("BLPOP", "own", "0")
+	h.applyFromNode(8, "BLPOP", "foreign", "0")
+	h.rep.completesAtOnce = false
+	skipped.expect("", "BLPOP", "jobs", "0")
+
+	h.rep.index++
+	if err := h.rep.eng.Apply(h.rep.entry(h.rep.proposed[0].Bytes(engine.Level)), engine.NoClients); err != nil {
+		t.Fatal(err)
+	}
+	h.srv.Restored()
+	h.rep.failOldest(ErrUncertain)
+	h.rep.completesAtOnce = true
+	skipped.expect("-"+string(errUncertain)+"\r\n+PONG\r\n", "PING")
+
+	producer.expect(":1\r\n", "RPUSH", "jobs", "j")
+	producer.expect(":1\r\n", "LLEN", "jobs")
+	if n := h.rep.eng.Blocked(); n != 2 {
+		t.Errorf("%d calls are blocked, want the 2 that have clients", n)
+	}
+}
+
+// A node that shuts down does not wait to repeat a failed cancellation, but no later entry may overtake it.
+func TestFailedCancellationPrecedesAWriteDuringShutdown(t *testing.T) {
+	h := newHarness(t)
+	worker, producer := h.dial(), h.dial()
+	worker.expectBlocks("BLPOP", "jobs", "0")
+	producer.expect("+OK\r\n", "MULTI") // The shutdown waits for the transaction.
+	h.rep.completesAtOnce = false
+	worker.Closed()
+	h.turn()
+	h.srv.BeginShutdown()
+	h.rep.failOldest(ErrDropped)
+	h.now.Mono += retryPause
+	h.turn()
+
+	h.rep.completesAtOnce = true
+	producer.sendLines("RPUSH jobs j", "EXEC", "LLEN jobs")
+	h.runUntilIdle(producer)
+	if got, want := producer.takeOutput(), "+QUEUED\r\n*1\r\n:1\r\n:1\r\n"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
