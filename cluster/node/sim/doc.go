@@ -182,6 +182,9 @@
 //	    (faults_bootstrap.go, scenario_bootstrap_test.go).
 //	C38 When machines are replaced under new names, learners take the votes of the dead members, and the cluster passes
 //	    C28 and C9 before anybody removes those members (faults_replacement.go, scenario_replacement_test.go).
+//	C39 Once the cluster is quiet, every value in a client-side cache is current, in each mode of tracking, also after
+//	    long reads and rollbacks. With one shard, a node never omits the invalidation of a change (caches.go).
+//	C40 In the end, every blocked call of a live process has a waiting client (waiters.go).
 //	C41 No prefix of a log has two membership changes after its commit index (members.go).
 //	C42 After the same entry, all nodes have the same voters and learners (members.go).
 //

@@ -36,6 +36,10 @@ var huntedKinds = map[string]runKind{
 	"locks":    {Run, func(w *world) bool { return len(w.lockers.all) > 0 }},
 	"users":    {Run, hasActor[*users]},
 	"pubsub":   {Run, hasActor[*audience]},
+	"caches":   {Run, func(w *world) bool { return hasActor[*caches](w) && !w.shards }},
+	"late":     {Run, func(w *world) bool { return hasActor[*caches](w) && w.shards }},
+	"undone":   {Run, func(w *world) bool { return hasActor[*caches](w) && w.evicts }},
+	"waiters":  {Run, func(w *world) bool { return hasActor[*waiters](w) && !w.shards }},
 	"pods":     {run: func(opt Options) Result { return runPods(opt.Seed, (*podRun).operate) }},
 	"stops":    {run: func(opt Options) Result { return runStops(opt.Seed) }},
 	"recoveries": {run: func(opt Options) Result {

@@ -29,7 +29,7 @@ func newCore(p *proc) *node.Core {
 		var background func(work, done func())
 		batchMax := 4 * partBytes
 		if p.w.shards { // database moves need background tasks, and batches encoded there must be large
-			background = p.inTask
+			background = p.backgroundOfSessions()
 			batchMax = 0
 		}
 

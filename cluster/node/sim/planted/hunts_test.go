@@ -68,6 +68,11 @@ var hunts = []hunt{
 		flags{"-runs=receipts", "-nodes=1", "-faulty=3s"}},
 	{"C36", "detach-adopts-old-copy", "but its copy has", flags{"-runs=shards", "-nodes=1"}},
 	{"C36", "handover-is-unreported", "in the copy of no shard", flags{"-runs=shards", "-nodes=1"}},
+	{"C39", "overtaking-invalidation-is-not-repeated", "C39: every value",
+		flags{"-runs=late", "-nodes=1", "-faulty=2s"}},
+	{"C39", "rollback-discards-earlier-pushes", "C39: node", flags{"-runs=undone"}},
+	{"C39", "noloop-hides-served-call", "C39: node", flags{"-runs=caches", "-nodes=1"}},
+	{"C40", "call-of-a-closed-client-stays", "C40: ", flags{"-runs=waiters", "-faulty=3s"}},
 	{"C41", "change-precedes-its-commit", "C41: ", flags{"-runs=direct", "-deep"}},
 	{"C42", "snapshot-omits-learners", "C42: ", flags{"-runs=direct", "-deep"}},
 }
