@@ -85,9 +85,18 @@ func (c *waiter) next() {
 	default:
 		// The client leaves while its call is being committed, while the call is blocked, or after a fault.
 		patienceMax := pick(c.rand, 10*time.Millisecond, 300*time.Millisecond, giveUpAfter)
-		c.then(between(c.rand, 0, patienceMax), c.dropped)
+		c.then(between(c.rand, 0, patienceMax), c.leave)
 		c.send(c.compose(c))
 	}
+}
+
+// leave closes the connection, or resets it. Only a reset closes the node's side before the call is applied.
+func (c *waiter) leave() {
+	if c.rand.IntN(2) == 0 {
+		c.sock.abort()
+		c.sock = nil
+	}
+	c.dropped()
 }
 
 // received implements replyHandler.
