@@ -6,7 +6,7 @@ var inCaches = []row{
 		{"resp", "Conn.repeatInvalidations", `case c.tracking == nil:`, `case true:`},
 	}, test("resp", "TestInvalidationFollowsALateReply", "no invalidation follows")},
 	{"rollback-discards-earlier-pushes", []change{
-		{"resp", "foreignSink.Reply", `f.srv.pushes.deliver()`, ``},
+		{"resp", "foreignSink.Reply", `f.srv.pushes.pending.beginOp()`, ``},
 	}, test("resp", "TestRefusedTransactionKeepsThePushesOfEarlierWrites", "the other node's client gets")},
 	{"noloop-hides-served-call", []change{
 		{"resp", "Batch.Unblock", `b.srv.execution.forgetCaller()`, ``},
