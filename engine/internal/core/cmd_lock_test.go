@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 )
 
 // tokenOf returns the fencing token in a reply of LOCK.
@@ -225,5 +227,75 @@ func TestLockWaiterWakesWhenTheLastElementExpires(t *testing.T) {
 			t.Fatalf("after %q, the call is not served", lines)
 		}
 		tokenOf(t, string(c.unblockedReplies[call].out))
+	}
+}
+
+// newNodeWithLocks returns a node at the given feature level that holds one lock in each of the given databases. The
+// key of a lock is the number of its database.
+func newNodeWithLocks(t *testing.T, level int, dbs ...int) *node {
+	n := newNode(t)
+	n.e = New(Options{Level: level})
+	n.batch.SetLevel(level)
+	n.apply()
+	for _, db := range dbs {
+		n.batch.Command(db, args(fmt.Sprintf("LOCK %d 600000", db)))
+	}
+	n.batch.SetLevel(level)
+	n.apply()
+	return n
+}
+
+// heldLocks returns the keys that count as held locks after a reload, among those of newNodeWithLocks.
+func heldLocks(t *testing.T, e *Engine) (keys string) {
+	e = mustRestore(t, snapshotBytes(t, e))
+	for db := range e.data.dbsInUse {
+		key := strconv.Itoa(db)
+		if space := e.data.dbs[db].space; space != nil {
+			if rec, found := space.Get([]byte(key)); found && e.locks.isHeldLock(rec) {
+				keys += key
+			}
+		}
+	}
+	return keys
+}
+
+// Both shards grant their locks in the same millisecond, so the locks have the same token. The second move repeats that
+// token without a key.
+func TestLocksWithTheSameTokenStayHeldAfterTwoMoves(t *testing.T) {
+	for level, want := range map[int]string{feature.MovedLocksStayHeld - 1: "", feature.MovedLocksStayHeld: "13"} {
+		from, to := newNodeWithLocks(t, level, 3), newNodeWithLocks(t, level, 1)
+		to.batch.Command(3, args(fmt.Sprintf("SET 3 %d", from.e.locks.lastToken)))
+		to.batch.SetLevel(level)
+		to.apply()
+		for _, db := range []int{3, 4} {
+			from.e.locks.pack(db, func(piece []byte) {
+				for d := decoderOf(piece); d.more(); {
+					to.e.locks.unpack(db, d)
+				}
+			})
+		}
+		if got := heldLocks(t, to.e); got != want {
+			t.Errorf("level %d: the held locks are %q, want %q", level, got, want)
+		}
+	}
+}
+
+func TestLocksStayHeldWhenARestoreMergesShards(t *testing.T) {
+	for _, level := range []int{feature.MovedLocksStayHeld - 1, feature.MovedLocksStayHeld} {
+		first, second := newNodeWithLocks(t, level, 1), newNodeWithLocks(t, level, 5, 0, 2)
+		into, from := &Gathered{Engine: first.e}, &Gathered{Engine: second.e}
+		for number := 2; number < Numbers; number++ {
+			if number == 5 { // This lock has the same token as the lock of the first shard.
+				continue
+			}
+			if err := into.Absorb(from, number); err != nil {
+				t.Fatal(err)
+			}
+		}
+		first.e.Detach()
+
+		if got := heldLocks(t, first.e); got != "012" || first.e.locks.lastToken != second.e.locks.lastToken {
+			t.Errorf("level %d: the held locks are %q, and the last token is %d", level, got, first.e.locks.lastToken)
+		}
 	}
 }

@@ -1,5 +1,7 @@
 package locktokens
 
+import "unsafe"
+
 // Grant records the key for which LOCK has issued a fencing token. The lock is held while a string at that key
 // contains the token. The database is not recorded, because SWAPDB can move the string to another database.
 type Grant struct {
@@ -7,16 +9,19 @@ type Grant struct {
 	Key   string
 }
 
-// Set holds lock grants, ordered by fencing token. The zero value is empty.
+// Set holds lock grants, ordered by fencing token. Grants from different shards may have the same token, and are then
+// ordered by key. The zero value is empty.
 type Set struct{ grants grantTree }
 
-// Add adds a grant, or replaces the grant with the same token.
+// Add adds a grant, unless the set has it.
 func (s *Set) Add(g Grant) {
 	if !s.grants.Exists() {
-		s.grants = newGrantTree(func(a, b Grant) bool { return a.Token < b.Token })
+		s.grants = newGrantTree(isBefore)
 	}
 	s.grants.Set(g)
 }
+
+func isBefore(a, b Grant) bool { return a.Token < b.Token || a.Token == b.Token && a.Key < b.Key }
 
 // Remove removes a grant. REQUIRES: the set has the grant.
 func (s *Set) Remove(g Grant) { s.grants.Delete(g) }
@@ -37,8 +42,9 @@ func (s *Set) Has(token uint64, key []byte) bool {
 	if !s.grants.Exists() {
 		return false
 	}
-	g, found := s.grants.Get(Grant{Token: token})
-	return found && g.Key == string(key)
+	text := unsafe.String(unsafe.SliceData(key), len(key)) // SET must not allocate, and Get does not keep the key
+	_, found := s.grants.Get(Grant{Token: token, Key: text})
+	return found
 }
 
 // From returns the first grant whose token is at least token, or the zero Grant if there is none.
