@@ -41,3 +41,14 @@ func TestVerifyNamesTheKeyThatCannotBeLoaded(t *testing.T) {
 		t.Errorf("the error is %v", err)
 	}
 }
+
+func TestVerifyNamesTheUserThatCannotBeLoaded(t *testing.T) {
+	n := newNode(t)
+	n.e.users.put(newACLUser("culprit no-such-rule"), 1) // The stored line has the second word as a rule.
+	n.e.users.revision = 1
+
+	err := Verify(Options{}, bytes.NewReader(snapshotBytes(t, n.e)))
+	if !errors.Is(err, ErrSnapshot) || !strings.Contains(err.Error(), `user "culprit"`) {
+		t.Errorf("the error is %v", err)
+	}
+}
