@@ -218,7 +218,7 @@ func (a *Archive) warnOfGap(after uint64) {
 // first checks that the newest snapshot still exists, because the log alone cannot be restored if someone has emptied
 // the store.
 func (a *Archive) mark(ctx context.Context, at time.Time) error {
-	if at.Before(a.markAt) {
+	if wait := a.markAt.Sub(at); wait > 0 && wait <= markPause { // A longer wait means that the clock was set back.
 		return nil
 	}
 	if a.copying == nil {
@@ -285,13 +285,11 @@ func (a *Archive) begin(ctx context.Context) error {
 	if err := a.beginHistory(ctx, list); err != nil {
 		return err
 	}
-	a.marks = nil
+	h := historyOf(list, a.newest.cluster)
+	a.marks = h.marksOf(span{base: a.newest})
 	a.lacksBase = true
-	if i := slices.IndexFunc(list, func(h *history) bool { return h.cluster == a.newest.cluster }); i >= 0 {
-		a.marks = list[i].marksOf(span{base: a.newest})
-		if spans := list[i].spans(); len(spans) > 0 {
-			a.warnOfGap(spans[len(spans)-1].end.Index)
-		}
+	if spans := h.spans(); len(spans) > 0 {
+		a.warnOfGap(spans[len(spans)-1].end.Index)
 	}
 	a.log.Info("archiving, starting with a snapshot", "archive", a.to, "after", a.newest.last.Index)
 	return nil
@@ -414,7 +412,7 @@ func (a *Archive) endSnapshot() error {
 // period.
 func (a *Archive) renew(ctx context.Context) error {
 	isPaused := a.openErr != nil && time.Now().Before(a.openAt)
-	if !a.isSnapshotDue(&a.newest, a.logged) {
+	if !a.isSnapshotDue(&a.newest, &a.next.file, a.logged) {
 		a.openErr = nil
 	} else if a.copying == nil && !isPaused {
 		a.beginSnapshot(ctx)
@@ -468,7 +466,7 @@ func (a *Archive) merge(ctx context.Context, written *logFile) error {
 
 		list := a.parts[from:]
 		all := newLogFile(written.cluster, list[0].before, 0)
-		all.fromMs = list[0].fromMs
+		all.fromMs = slices.MinFunc(list, func(a, b *logFile) int { return cmp.Compare(a.fromMs, b.fromMs) }).fromMs
 		all.last, all.toMs = written.last, written.toMs
 		all.merged = list[0].merged + 1
 

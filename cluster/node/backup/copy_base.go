@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"slices"
+	"time"
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
@@ -31,6 +31,17 @@ type base struct {
 	file
 	// startIndex is the entry whose timestamp appears in the file's name, or 0 if that is the snapshot's last entry.
 	startIndex uint64
+	next       *pb.Entry // the first entry after the snapshot that has a timestamp, or nil
+}
+
+// beginAtNextEntry names the base after the first moment at which the log proves that the cluster had this state.
+func (b *base) beginAtNextEntry() {
+	if b.next == nil {
+		b.toMs = max(b.toMs, time.Now().UnixMilli())
+		return
+	}
+	b.toMs = cluster.EntryTime(b.next)
+	b.startIndex = b.next.GetIndex()
 }
 
 // openBase opens the oldest snapshot from which the node's log continues. If the node cannot provide one, the error
@@ -48,17 +59,16 @@ func openBase(ctx context.Context, node Node) (b base, err error) {
 		return b, err
 	}
 
-	first, err := firstTimedEntry(ctx, node, b.cluster, b.last)
-	if err != nil || first == nil {
+	b.next, err = firstTimedEntry(ctx, node, b.cluster, b.last)
+	if err != nil || b.next == nil {
 		return b, err
 	}
 	// A cluster's first snapshot gets the time of the following entry, because the backup must not claim to cover the
 	// time before the cluster began. After a restore or a recovery, the snapshot's own time is that of the old data,
 	// although the old cluster had other states after that time.
-	data, err := cluster.WholeBatch(first)
+	data, err := cluster.WholeBatch(b.next)
 	if b.Size == 0 || bytes.Equal(data, engine.GapBatch()) {
-		b.toMs = cluster.EntryTime(first)
-		b.startIndex = first.GetIndex()
+		b.beginAtNextEntry()
 	}
 	return b, err
 }
@@ -110,14 +120,15 @@ func (c *copier) copyLogOfBase(ctx context.Context, stored []*history, goal uint
 	if err != nil {
 		return b.file, nil, err
 	}
-	h := &history{}
-	if i := slices.IndexFunc(stored, func(h *history) bool { return h.cluster == b.cluster }); i >= 0 {
-		h = stored[i]
-	}
+	h := historyOf(stored, b.cluster)
 	if spans := h.spans(); len(spans) > 0 && compareEnds(b.last, spans[len(spans)-1].end) <= 0 {
 		// The node's log does not continue the store, so it may conflict with the entries that the store has.
 		return b.file, nil, errors.New(Compacted + " the store has entries that the node lacks")
 	}
+	if h.hasLaterWrites(b.file) {
+		b.beginAtNextEntry()
+	}
+
 	copied := h.spanFrom(b.file) // log files that an interrupted attempt has already copied
 	if _, err := c.node.Log(ctx, b.cluster, copied.end); err != nil {
 		return b.file, nil, err

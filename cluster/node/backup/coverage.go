@@ -41,10 +41,14 @@ func find(h *history, at pointInTime) (s span, err error) {
 	}
 
 	for _, f := range h.snapshots { // the first after the gap
-		if compareEnds(f.last, s.end) > 0 {
-			return s, fmt.Errorf("%w %d to %d, which %s needs: it covers %s",
-				errGap, s.end.Index+1, f.last.Index, at, h.periods())
+		if compareEnds(f.last, s.end) <= 0 {
+			continue
 		}
+		lacking := fmt.Sprintf("%d to %d", s.end.Index+1, f.last.Index)
+		if f.last.Index <= s.end.Index { // The disks were restored from copies, so the indexes repeat.
+			lacking = fmt.Sprintf("after %d", s.end.Index)
+		}
+		return s, fmt.Errorf("%w %s, which %s needs: it covers %s", errGap, lacking, at, h.periods())
 	}
 	return s, fmt.Errorf("%w before %s: it covers %s. %s", errTooLate, at, h.periods(), h.whyEnds())
 }

@@ -38,7 +38,7 @@ func TestRestoreHonorsLaterScriptVerdict(t *testing.T) {
 			return nil
 		}
 		data := newState()
-		err := data.replay(readLog, pointInTime{index: 1}, cluster.NewReplay(data, wal.End{Term: 1}))
+		err := data.replay(readLog, cutoff{at: pointInTime{index: 1}}, cluster.NewReplay(data, wal.End{Term: 1}))
 		if err != nil || data.keys() != c.keys {
 			t.Errorf("decisions %v: %d keys, want %d: %v", c.verdicts, data.keys(), c.keys, err)
 		}

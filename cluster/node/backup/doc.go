@@ -23,6 +23,7 @@
 //	archive.go        continuous log archiving
 //	point_in_time.go  times as users type them
 //	coverage.go       the points in time that a backup covers
+//	wrong_clocks.go   the entry that a time selects after a clock was wrong
 //	selection.go      the cluster, shards and point in time that a user selects
 //	plan.go           the plan of a restore, and its comparison with the request
 //	inventory.go      the keys, indexes and functions that a plan lists
@@ -33,6 +34,7 @@
 //	restore_keys.go   restoring single keys into a running cluster
 //	restore_keys_plan.go  comparing the state with that cluster; missing indexes
 //	state.go          the data, without a node
+//	loadable.go       whether a node can load a state
 //	decisions.go      the outcomes of long scripts
 //	directory.go      a stopped node as the source of a restore
 //	running.go        a running cluster as the source of a restore

@@ -134,6 +134,26 @@ func (d *testNode) compact() {
 	})
 }
 
+// resetTime sets the node's clock to unixMs, and then does what RAFT TIME RESET does.
+func (d *testNode) resetTime(unixMs int64) {
+	d.t.Helper()
+	d.now.UnixMs = unixMs
+	d.wait("a reset of the time", func(done func()) {
+		d.n.SetTime(1, func(err error) {
+			done()
+			if err != nil {
+				d.t.Error(err)
+			}
+		})
+	})
+}
+
+// newNodeOnDisk returns a node that runs on the given disk, and whose clock starts at unixMs.
+func newNodeOnDisk(t testing.TB, disk *wal.MemFS, unixMs int64) *testNode {
+	t.Helper()
+	return newTestNodeAt(t, uint64(unixMs), unixMs, func(cfg *cluster.Config) { cfg.FS, cfg.TailEntries = disk, 1 })
+}
+
 // call counts a call of a Node method, and returns an error if this is call number failAt.
 func (d *testNode) call() error {
 	d.calls++
