@@ -14,7 +14,8 @@ func TestAdoptedEngineServesNoOverdueKey(t *testing.T) {
 	e := engine.New(engine.DefaultOptions())
 	var b engine.BatchWriter
 	b.Command(0, [][]byte{[]byte("SET"), []byte("k"), []byte("secret"), []byte("PX"), []byte("1000")})
-	if err := e.Apply(engine.Entry{Index: 1, Term: 1, UnixMs: writtenMs, Data: b.Bytes()}, engine.NoClients); err != nil {
+	entry := engine.Entry{Index: 1, Term: 1, UnixMs: writtenMs, Data: b.Bytes()}
+	if err := e.Apply(entry, engine.NoClients); err != nil {
 		t.Fatal(err)
 	}
 
