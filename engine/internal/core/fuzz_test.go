@@ -48,7 +48,8 @@ func FuzzUser(f *testing.F) {
 	for _, line := range []string{
 		"user default on nopass ~* &* +@all", "user a off >p <q #" + string(bytes.Repeat([]byte("a1"), 32)) +
 			" ~k* %R~r %W~w allchannels -@all +get|x (+set ~s*)",
-		"user b resetkeys clearselectors sanitize-payload", "user c (", "user d +@nosuch",
+		"user b resetkeys clearselectors sanitize-payload", "user c (",
+		"user e %R~* ~a %W~* (~b %RW~*)", "user d +@nosuch",
 	} {
 		f.Add(line)
 	}

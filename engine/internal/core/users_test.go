@@ -2,11 +2,14 @@ package core
 
 import (
 	"bytes"
+	"strings"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 )
 
-// Snapshots contain the ACL users, and an invalid change of users has no effect.
-func TestUsersSurviveSnapshot(t *testing.T) {
+// An invalid change of users has no effect.
+func TestOperationsChangeUsers(t *testing.T) {
 	n := newNode(t)
 	change := func(want string, add func(b *BatchWriter)) {
 		t.Helper()
@@ -33,27 +36,6 @@ func TestUsersSurviveSnapshot(t *testing.T) {
 		"-@all)"
 	if got := n.e.User("u").Describe(); got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
-	}
-	var first, second bytes.Buffer
-	s := n.e.Snapshot()
-	if _, err := s.WriteTo(&first); err != nil {
-		t.Fatal(err)
-	}
-	s.Release()
-	e, err := Restore(n.e.opt, bytes.NewReader(first.Bytes()))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got := e.User("u").Describe(); got != want {
-		t.Errorf("restored: got  %s\nwant %s", got, want)
-	}
-	s = e.Snapshot()
-	defer s.Release()
-	if _, err := s.WriteTo(&second); err != nil {
-		t.Fatal(err)
-	}
-	if !bytes.Equal(first.Bytes(), second.Bytes()) {
-		t.Error("the snapshot of a restored engine is another one")
 	}
 	change("+OK\r\n", func(b *BatchWriter) {
 		b.LoadUsers([]string{"user z on nopass skip-sanitize-payload ~* &* +@all"})
@@ -96,6 +78,82 @@ func TestDatabaseACLRulesRequireAllNodesUpgraded(t *testing.T) {
 			n.e.users.setRules("u", nil, test.rules, &n.reply)
 			if refused := n.reply.out[0] == '-'; refused != (test.isNew && level < 2) {
 				t.Errorf("level %d: %q: %q", level, test.rules, n.reply.out)
+			}
+		}
+	}
+}
+
+// setUserAtLevel applies ACL SETUSER to the user app, and returns the reply.
+func (n *node) setUserAtLevel(level int, rules string) string {
+	return n.applyEntry(func(b *BatchWriter) {
+		b.SetUser("app", nil, strings.Fields(rules))
+		b.SetLevel(level)
+	})
+}
+
+// appLine returns the line of a new user app with the given key patterns.
+func appLine(patterns string) string {
+	return "user app off sanitize-payload " + patterns + " resetchannels -@all"
+}
+
+// Redis prints the pattern %RW~* as ~*, which its parser reads as allkeys.
+func TestPatternForAllKeysSurvivesEveryCopy(t *testing.T) {
+	for _, test := range []struct{ rules, listed, exact, belowLevel string }{
+		{"allkeys", "~*", "~*", "~*"},
+		{"%R~* %W~*", "~*", "%RW~*", "~*"},
+		{"%R~* %W~a:* %W~*", "%RW~* %W~a:*", "%RW~* %W~a:*", "~* %W~a:*"},
+		{"~a:* %RW~*", "~a:* %RW~*", "~a:* %RW~*", "~a:* ~*"},
+	} {
+		n := newNode(t)
+		n.setUserAtLevel(Level, test.rules)
+		if got := n.e.User("app").Describe(); got != appLine(test.listed) {
+			t.Errorf("%s is listed as %q, want %s", test.rules, got, test.listed)
+		}
+
+		restored, shard := mustRestore(t, snapshotBytes(t, n.e)), newNode(t)
+		shard.applySharedState(n.e.Shared())
+		n.applyEntry(func(b *BatchWriter) { b.Configure(n.e, map[string]string{"user other": "user other on"}) })
+		for name, e := range map[string]*Engine{"snapshot": restored, "shard": shard.e, "edited file": n.e} {
+			if user := e.User("app"); user == nil || user.storedLine(Level) != appLine(test.exact) {
+				t.Errorf("%s, %s: the user is %+v, want %s", test.rules, name, user, test.exact)
+			}
+		}
+
+		old := newNode(t)
+		old.setUserAtLevel(feature.ExactUsers-1, test.rules)
+		if !bytes.Contains(snapshotBytes(t, old.e), []byte(appLine(test.belowLevel))) {
+			t.Errorf("%s: a snapshot below the level lacks %s, which older nodes write", test.rules, test.belowLevel)
+		}
+	}
+}
+
+// Below ExactUsers, only a restarted node has allkeys instead of a lone %RW~*.
+func TestRestartedNodeHasTheSameUsersOnceTheLevelRises(t *testing.T) {
+	running, restarted := newNode(t), newNode(t)
+	running.setUserAtLevel(feature.ExactUsers-1, "%RW~* (%R~* %W~*) (~a %RW~*)")
+	restarted.e = mustRestore(t, snapshotBytes(t, running.e))
+	want := appLine("~*") + " (~* resetchannels -@all) (~a %RW~* resetchannels -@all)"
+	for _, n := range []*node{running, restarted} {
+		n.setUserAtLevel(feature.ExactUsers, "off")
+		if got := n.e.User("app").storedLine(Level); got != want {
+			t.Errorf("got  %s\nwant %s", got, want)
+		}
+	}
+}
+
+// A file that ACL SAVE has written must not undo a later command.
+func TestSavedLineWithPatternForAllKeysBecomesStale(t *testing.T) {
+	for _, level := range []int{feature.ExactUsers - 1, feature.ExactUsers} {
+		for _, rules := range []string{"on %RW~*", "on %RW~* ~a", "on ~a %RW~*"} {
+			n := newNode(t)
+			n.setUserAtLevel(level, rules)
+			saved := n.e.User("app").Describe()
+			if IsStaleLine(n.e, "user app", saved, 0) {
+				t.Errorf("level %d: %q is stale at once", level, saved)
+			}
+			n.setUserAtLevel(level, "off")
+			if !IsStaleLine(n.e, "user app", saved, 0) {
+				t.Errorf("level %d: %q is not stale after a command", level, saved)
 			}
 		}
 	}

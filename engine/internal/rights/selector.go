@@ -229,13 +229,18 @@ func (s *Selector) DBsText() string {
 
 // KeysText, ChannelsText and CommandsText are the rules as ACL GETUSER shows them.
 
-func (s *Selector) KeysText() string {
+func (s *Selector) KeysText() string { return s.keysText(false) }
+
+// keysText returns the key patterns, separated by spaces. Describe explains isExact.
+func (s *Selector) keysText(isExact bool) string {
 	if s.AllKeys {
 		return "~*"
 	}
 	var words []string
 	for _, k := range s.Keys {
 		switch {
+		case k.Read && k.Write && k.Pattern == "*" && isExact:
+			words = append(words, "%RW~*")
 		case k.Read && k.Write:
 			words = append(words, "~"+k.Pattern)
 		case k.Read:
@@ -269,10 +274,12 @@ func (s *Selector) CommandsText() string {
 	return text
 }
 
-// Describe returns the space-separated ACL rules that recreate the selector.
-func Describe(s *Selector) string {
+// Describe returns the space-separated ACL rules of the selector. They recreate the selector if isExact is true.
+// Otherwise the pattern %RW~* becomes ~*, as in Redis. That rule means allkeys: it allows the same keys, but removes
+// the patterns before it, and makes the patterns after it an error.
+func Describe(s *Selector, isExact bool) string {
 	var words []string
-	if keys := s.KeysText(); keys != "" {
+	if keys := s.keysText(isExact); keys != "" {
 		words = append(words, keys)
 	}
 	if !s.AllChannels {

@@ -115,9 +115,13 @@ func logged(state *engine.Engine, name string) (value string, ok bool) {
 	return "", true
 }
 
+// redisPatterns gives the lines of users the form that they have in the records of versions before 0.12. Another hash
+// would make an unchanged line look edited, and the line would then undo the commands that have changed the user.
+var redisPatterns = strings.NewReplacer(" %RW~* ", " ~* ", " (%RW~* ", " (~* ")
+
 // hash stands for a value in records, which must not hold secrets.
 func hash(value string) string {
-	sum := sha256.Sum256([]byte(value))
+	sum := sha256.Sum256([]byte(redisPatterns.Replace(value)))
 	return base64.RawStdEncoding.EncodeToString(sum[:12])
 }
 
