@@ -64,6 +64,11 @@ type RDBMeter struct {
 	// PacksFloats makes a decoded JSON document store float arrays in packed form (jsondoc.Parser.PacksFloats). The
 	// payload's text does not say which arrays were packed.
 	PacksFloats bool
+	// LimitsEachItem applies the limit on decompressed bytes to each item of a collection, such as a list node or a
+	// hash field, instead of their sum. Fits still limits the whole value.
+	LimitsEachItem bool
+	// RepairsEntriesRead accepts a consumer group whose entries-read counter has overflowed, and makes it unknown.
+	RepairsEntriesRead bool
 }
 
 // did records steps of decoding work, and periodically reports them and checks the memory limit. It returns false once

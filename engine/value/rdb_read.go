@@ -13,7 +13,7 @@ import (
 type rdbReader struct {
 	decoder
 	room     int64 // how many bytes may still be decompressed
-	itemRoom int64 // decompression limit for each item of a streamed payload, in bytes
+	itemRoom int64 // decompression limit for each item, in bytes, if nextItem resets the limit
 
 	mends  bool // wrong stream counters are repaired instead of causing an error
 	mended bool // a wrong counter has been found
@@ -40,10 +40,10 @@ var rdbScratches = sync.Pool{New: func() any { return new(rdbScratch) }}
 // newMemory, passed instead of the index of an rdbScratch buffer, requests a fresh allocation.
 const newMemory = -1
 
-// nextItem prepares for the next item of a streamed payload: it advances the input buffer and resets the decompression
-// limit. Such a payload may have any size, so the limit applies per item.
+// nextItem prepares for the next item of a collection. It advances the input buffer of a streamed payload, and resets
+// the decompression limit if that limit applies per item.
 func (d *rdbReader) nextItem() {
-	if d.IsStreaming() {
+	if d.IsStreaming() || d.meter.LimitsEachItem {
 		d.room = d.itemRoom
 		d.Advance()
 	}

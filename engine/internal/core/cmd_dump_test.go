@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
@@ -483,6 +484,62 @@ func TestRestoreBoundsMemoryForSmallPayloads(t *testing.T) {
 			[]byte("REPLACE")}); got != "-ERR Bad data format\r\n" {
 			t.Errorf("kind %d: %q", kind, got)
 		}
+	}
+}
+
+// dumpOfLongItems returns the DUMP of a collection with 40 compressible items of 30 KB. add is the command for an item.
+func dumpOfLongItems(t *testing.T, add string) string {
+	n := newNode(t)
+	for i := range 40 {
+		n.do(args(strings.Replace(add, "ITEM", strconv.Itoa(i)+strings.Repeat("x", 30_000), 1)))
+	}
+	_, payload, _ := strings.Cut(n.doWords("DUMP", "k"), "\r\n")
+	return payload
+}
+
+// The limit on the length of a string applies to each decompressed item, and the memory limit to their sum.
+func TestRestoreAcceptsCollectionLongerThanAString(t *testing.T) {
+	const badFormat = "-ERR Bad data format"
+	for _, add := range []string{"RPUSH k ITEM", "HSET k ITEM v", "SADD k ITEM", "ZADD k 1 ITEM", "XADD k * f ITEM"} {
+		payload := dumpOfLongItems(t, add)
+		for _, test := range []struct {
+			level, stringBytesMax, freeBytes int
+			want                             string
+		}{
+			{feature.RestoreLimitsEachItem, 100_000, 32 << 20, "+OK"},
+			{feature.RestoreLimitsEachItem - 1, 100_000, 32 << 20, badFormat},
+			{feature.RestoreLimitsEachItem, 20_000, 32 << 20, badFormat},
+			{feature.RestoreLimitsEachItem, 100_000, 500_000, "-" + string(errNoRoom)},
+		} {
+			n := newNode(t)
+			n.e = New(Options{StringBytesMax: int64(test.stringBytesMax)})
+			limit := MemoryLimit{Bytes: 1, Evicts: true}
+			n.e.data.chunkedRestores.bytes = limit.Ceiling() - test.freeBytes // This ballast counts as used memory.
+			got := n.applyWithLimit(limit, func(b *BatchWriter) {
+				b.Command(0, toArgs([]string{"RESTORE", "k", "0", payload}))
+				b.SetLevel(test.level)
+			})
+			if got != test.want {
+				t.Errorf("%s, %+v: %s", add, test, got)
+			} else if got == "+OK" && value.Len(n.recordOf("k")) != 40 {
+				t.Errorf("%s: the value has %d items, want 40", add, value.Len(n.recordOf("k")))
+			}
+		}
+	}
+}
+
+// The estimate of the indexes' growth decodes the payload before RESTORE does, and must accept the same payloads.
+func TestIndexGrowthCoversHashLongerThanAString(t *testing.T) {
+	n := newNode(t)
+	n.e = New(Options{StringBytesMax: 100_000})
+	n.want("DEL k", ":0") // This write raises the feature level.
+	n.want("FT.CREATE idx SCHEMA t TEXT", "+OK")
+	source := newNode(t)
+	source.do(toArgs([]string{"RESTORE", "k", "0", dumpOfLongItems(t, "HSET k ITEM v")}))
+	source.do(toArgs([]string{"HSET", "k", "t", "red fox"}))
+	_, payload, _ := strings.Cut(source.doWords("DUMP", "k"), "\r\n")
+	if estimate, grown := n.indexGrowthOf(toArgs([]string{"RESTORE", "k", "0", payload})); grown == 0 || estimate < grown {
+		t.Errorf("the index has grown by %d bytes, and the estimate is %d", grown, estimate)
 	}
 }
 

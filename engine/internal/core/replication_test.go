@@ -370,6 +370,30 @@ func TestPrimaryDecidesStreamEntryDeduplication(t *testing.T) {
 	}
 }
 
+// A replica, and therefore a move between shards, must accept the command and the payload for such a group.
+func TestOverflowedEntriesReadIsReplicatedAsUnknown(t *testing.T) {
+	const greatest = "9223372036854775807"
+	s, e := &shards{t: t, nowMs: 1000}, engine.New(engine.DefaultOptions())
+	s.apply(e, func(b *engine.BatchWriter) { b.Feed(engine.FeedOn) })
+	for _, line := range []string{
+		"XADD x 1-1 f v", "XSETID x 1-1 ENTRIESADDED " + greatest, "XGROUP CREATE x g 1-1 ENTRIESREAD " + greatest,
+		"XADD x 2-1 f v", "XREADGROUP GROUP g c STREAMS x >",
+	} {
+		s.do(e, strings.Fields(line)...)
+	}
+	s.do(e, "EVAL", "return redis.call('RESTORE', KEYS[2], 0, redis.call('DUMP', KEYS[1]))", "2", "x", "copy")
+
+	const script = "return tostring(redis.call('XINFO', 'GROUPS', KEYS[1])[1][10])"
+	if read := s.do(e, "EVAL", script, "1", "copy"); read != "false" {
+		t.Errorf("entries-read of the copy is %s, want it unknown", read)
+	}
+	feed := &replica{e: engine.New(engine.DefaultOptions()), sameClock: true}
+	s.do(e, "DEL", "x") // The replica's counter of x is unknown, and so differs.
+	if err := feed.applyFeedOf(e); err != nil {
+		t.Error(err)
+	}
+}
+
 // The stream-idmp-* settings apply only to streams that are created afterwards. Their values must reach a replica whose
 // own settings differ.
 func TestIdempotenceSettingsAreReplicated(t *testing.T) {

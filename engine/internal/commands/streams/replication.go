@@ -42,8 +42,12 @@ func sendsGroup(c *core.Call, key []byte, s *value.Stream, g *value.StreamGroup)
 		defer c.Replicate("XSETID", key, s.Last.Append(nil), []byte("ENTRIESADDED"), decimal(s.Added))
 	}
 
+	read := g.Read
+	if c.Level() >= feature.OverflowedEntriesRead {
+		read = max(read, value.ReadUnknown)
+	}
 	c.Replicate("XGROUP", []byte("SETID"), key, []byte(g.Name), g.Last.Append(nil), []byte("ENTRIESREAD"),
-		decimal(g.Read))
+		decimal(read))
 }
 
 // sendsTrim sends Redis replicas the exact effect of the completed trim t, normally as an XTRIM command.
