@@ -538,7 +538,8 @@ func TestIndexGrowthCoversHashLongerThanAString(t *testing.T) {
 	source.do(toArgs([]string{"RESTORE", "k", "0", dumpOfLongItems(t, "HSET k ITEM v")}))
 	source.do(toArgs([]string{"HSET", "k", "t", "red fox"}))
 	_, payload, _ := strings.Cut(source.doWords("DUMP", "k"), "\r\n")
-	if estimate, grown := n.indexGrowthOf(toArgs([]string{"RESTORE", "k", "0", payload})); grown == 0 || estimate < grown {
+	estimate, grown := n.indexGrowthOf(toArgs([]string{"RESTORE", "k", "0", payload}))
+	if grown == 0 || estimate < grown {
 		t.Errorf("the index has grown by %d bytes, and the estimate is %d", grown, estimate)
 	}
 }

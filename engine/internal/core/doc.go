@@ -26,6 +26,7 @@
 //
 // The next section has the other files. A test file has the name of its subject. family_*_test.go test the command
 // families that need access to the engine's state, and amplify_*_test.go send amplifying requests to every command.
+// property_*_test.go check with random logs that all nodes replay alike, and that every state loads again.
 //
 // # Components
 //

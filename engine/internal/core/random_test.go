@@ -138,3 +138,19 @@ func addArgsBySyntax(r *rand.Rand, as []cmdsyntax.Arg, add func(string)) {
 		}
 	}
 }
+
+// randomEntry fills the batch with random commands, some inside MULTI.
+func (n *node) randomEntry(r *rand.Rand, all []*Command) {
+	watch := []Watch{{Key: []byte("k1"), Index: n.e.Applied() - uint64(r.IntN(3))}}
+	for range 1 + r.IntN(5) {
+		c := all[r.IntN(len(all))]
+		switch {
+		case c.Doc().Group == "server" && r.IntN(30) > 0:
+		case r.IntN(8) == 0:
+			n.batch.Exec(0, watch, []Queued{{r.IntN(3), randomArgs(r, c)}, {0, randomArgs(r, all[r.IntN(len(all))])}})
+		default:
+			n.batch.Command(r.IntN(3), randomArgs(r, c))
+		}
+	}
+	n.nowMs += int64(r.IntN(400))
+}

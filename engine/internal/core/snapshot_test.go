@@ -6,11 +6,8 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"os"
 	"testing"
-
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
 )
 
 func snapshotBytes(t testing.TB, e *Engine) []byte {
@@ -32,57 +29,6 @@ func mustRestore(t testing.TB, data []byte) *Engine {
 		t.Fatal(err)
 	}
 	return e
-}
-
-// randomEntry fills the batch with random commands, some inside MULTI.
-func (n *node) randomEntry(r *rand.Rand, all []*Command) {
-	watch := []Watch{{Key: []byte("k1"), Index: n.e.Applied() - uint64(r.IntN(3))}}
-	for range 1 + r.IntN(5) {
-		c := all[r.IntN(len(all))]
-		switch {
-		case c.Doc().Group == "server" && r.IntN(30) > 0:
-		case r.IntN(8) == 0:
-			n.batch.Exec(0, watch, []Queued{{r.IntN(3), randomArgs(r, c)}, {0, randomArgs(r, all[r.IntN(len(all))])}})
-		default:
-			n.batch.Command(r.IntN(3), randomArgs(r, c))
-		}
-	}
-	n.nowMs += int64(r.IntN(400))
-}
-
-// Two engines apply the same log, and one of them is repeatedly restored from its snapshot. Their replies and snapshots
-// must stay equal.
-func TestSameLogSameState(t *testing.T) {
-	r := testRand(t)
-	all := Commands()
-	a := newNode(t)
-	a.e = New(Options{}) // Without a seed in the options, the engine takes its hash seed from the log.
-	b := New(Options{})
-	var replyB wireReply
-	replyB.proto = 2
-	rounds := tier.Size(3000, 10_000, 100_000)
-	for i := range rounds {
-		a.randomEntry(r, all)
-		a.reply.out, replyB.out = a.reply.out[:0], replyB.out[:0]
-		a.apply()
-		entry := a.log[len(a.log)-1]
-		if err := b.Apply(entry, oneReply{&replyB}); err != nil {
-			t.Fatal(err)
-		}
-		if !bytes.Equal(a.reply.out, replyB.out) {
-			t.Fatalf("entry %d answers differ\n%q\n%q", i, a.reply.out, replyB.out)
-		}
-		if i%100 == 99 {
-			sa, sb := snapshotBytes(t, a.e), snapshotBytes(t, b)
-			if !bytes.Equal(sa, sb) {
-				t.Fatalf("snapshots differ after entry %d", i)
-			}
-			b = mustRestore(t, sb)
-			if again := snapshotBytes(t, b); !bytes.Equal(again, sb) {
-				t.Fatalf("the snapshot of the restored state differs after entry %d", i)
-			}
-		}
-	}
 }
 
 // smallState returns an engine with a small example of everything that a snapshot can contain.
@@ -115,29 +61,6 @@ func TestSnapshotFindsEveryFlippedByte(t *testing.T) {
 	}
 	if _, err := Restore(Options{}, bytes.NewReader(append(data, 0))); !errors.Is(err, ErrSnapshot) {
 		t.Fatalf("a byte more: %v", err)
-	}
-}
-
-func TestRestoreKeepsEverything(t *testing.T) {
-	e := smallState(t)
-	n := newNode(t)
-	n.e = mustRestore(t, snapshotBytes(t, e))
-	if n.e.Applied() != e.Applied() || n.e.ClockMs() != e.ClockMs() {
-		t.Errorf("restored index %d and clock %d, want %d and %d", n.e.Applied(), n.e.ClockMs(), e.Applied(),
-			e.ClockMs())
-	}
-	if got, want := n.e.MemoryUsed(), e.MemoryUsed(); got != want {
-		t.Errorf("restored %d bytes, want %d", got, want)
-	}
-	n.want("GET a", "$2 12")
-	n.want("GET raw", "$4 \x00\x00\x00x")
-	n.want("OBJECT ENCODING raw", "$3 raw")
-	n.want("OBJECT ENCODING f", "$6 embstr")
-	if n.e.Unchanged([]Watch{{Key: []byte("gone"), Index: 4}}) {
-		t.Error("the deletion of a key before the snapshot is forgotten")
-	}
-	if n.e.Unchanged([]Watch{{DB: 4, Key: []byte("x"), Index: 4}}) {
-		t.Error("SWAPDB before the snapshot is forgotten")
 	}
 }
 
