@@ -321,6 +321,22 @@ func TestTrackingTableIsBounded(t *testing.T) {
 	}
 }
 
+func TestTrackingTableIsBoundedAfterAKilledScript(t *testing.T) {
+	h := newHarness(t, "--tracking-table-max-keys", "10")
+	h.rep.eng.OnLong(100_000, func(engine.LongScript, bool) engine.Verdict { return engine.Kill })
+	c := h.dial()
+	c.do("DEL", "n") // The first write raises the feature level.
+	c.do("HELLO", "3")
+	c.do("CLIENT", "TRACKING", "ON")
+	script := "redis.call('incr', 'n') for i = 1, 50 do redis.call('get', 'k' .. i) end while true do end"
+	if got := c.do("EVAL", script, "0"); !strings.Contains(got, "Script killed") {
+		t.Fatalf("got %q", got)
+	}
+	if n := h.srv.pushes.tracking.Keys(); n != 10 {
+		t.Errorf("%d keys are tracked, want 10", n)
+	}
+}
+
 // 1,000 clients read the same key and disconnect. The tracking table must not keep an item for each of them.
 func TestTrackingForgetsDisconnectedClients(t *testing.T) {
 	h := newHarness(t)
