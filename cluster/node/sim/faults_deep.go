@@ -51,17 +51,26 @@ func isolate(f *faults, r *rand.Rand) bool {
 	for _, o := range f.others(p) {
 		f.stallBoth(p, o, d)
 		if r.IntN(2) == 0 {
-			f.w.after(d/2, func() { f.w.net.snap(p, o, r) }) // The stalled entries never arrive.
+			f.laterUnlessBlocked(d/2, func() { f.w.net.snap(p, o, r) }) // The stalled entries never arrive.
 		}
 	}
 	return true
+}
+
+// laterUnlessBlocked runs a later part of a fault after the delay d, unless no fault may begin at that time.
+func (f *faults) laterUnlessBlocked(d time.Duration, do func()) {
+	f.later(d, func() {
+		if f.w.deep.mayInject() {
+			do()
+		}
+	})
 }
 
 // holdApplies makes a node's state machines accept no entries, as a full backlog behind a slow command does.
 func holdApplies(f *faults, r *rand.Rand) bool {
 	p := f.any(r)
 	if r.IntN(2) == 0 { // A node that is slow to apply entries often misses some, too.
-		f.later(faultDuration(r)/4, func() {
+		f.laterUnlessBlocked(faultDuration(r)/4, func() {
 			f.victim = p
 			isolate(f, r)
 		})
