@@ -1,0 +1,52 @@
+package client
+
+import (
+	"errors"
+	"sync/atomic"
+	"testing"
+)
+
+// writeInBothWays returns the errors of one write through Do and through Pipeline, each by a new client with
+// Options.Once. The function peers starts that client's nodes.
+func writeInBothWays(t *testing.T, peers func() []*peerNode) map[string]error {
+	_, single := dialPeers(t, Options{Once: true}, peers()...).Do(t.Context(), "SET", "k", 1)
+	_, pipelined := dialPeers(t, Options{Once: true}, peers()...).Pipeline(t.Context(), []any{"SET", "k", 1})
+	return map[string]error{"Do": single, "Pipeline": pipelined}
+}
+
+// repliesInTurn returns a function that starts one node, which injects the given faults at its first writes.
+func repliesInTurn(t *testing.T, faults ...string) func() []*peerNode {
+	return func() []*peerNode {
+		var writes atomic.Int32
+		return []*peerNode{startPeer(t, newPeerStore(), func(name string) string {
+			if name != "SET" {
+				return ""
+			}
+			return faults[writes.Add(1)-1]
+		})}
+	}
+}
+
+// ONCE does not store these errors, so they are the result of one attempt only.
+func TestRefusedRetryLeavesTheOutcomeUnknown(t *testing.T) {
+	for refusal, isUnknown := range map[ReplyError]bool{
+		"CROSSSLOT Keys in request don't hash to the same slot":                true,
+		"ERR Script killed by user with SCRIPT KILL.":                          true,
+		"ERR Script killed: it took too much memory.":                          true,
+		"ERR Command killed by user with SCRIPT KILL. It has changed nothing.": true,
+		"ERR Function not found":                                               true,
+		"ERR value is not an integer or out of range":                          false,
+	} {
+		reply := "-" + string(refusal) + "\r\n"
+		for way, err := range writeInBothWays(t, repliesInTurn(t, "apply+close", reply)) {
+			if errors.As(err, new(*UncertainError)) != isUnknown || !errors.Is(err, refusal) {
+				t.Errorf("%s after a lost reply: got %q, want an unknown outcome: %v", way, err, isUnknown)
+			}
+		}
+		for way, err := range writeInBothWays(t, repliesInTurn(t, reply)) {
+			if err != refusal {
+				t.Errorf("%s at the first attempt: got %q, want %q", way, err, refusal)
+			}
+		}
+	}
+}
