@@ -50,3 +50,13 @@ func TestRefusedRetryLeavesTheOutcomeUnknown(t *testing.T) {
 		}
 	}
 }
+
+// A node resends a write to another shard by itself, so the client's first attempt can find that the write has run.
+func TestMissingStoredReplyIsNoFailure(t *testing.T) {
+	const missing ReplyError = "NOREPLY The command has run, but its reply was too large to store. It did not run again"
+	for way, err := range writeInBothWays(t, repliesInTurn(t, "-"+string(missing)+"\r\n")) {
+		if !errors.As(err, new(*UncertainError)) || !errors.Is(err, missing) {
+			t.Errorf("%s: got %q, want an UncertainError", way, err)
+		}
+	}
+}
