@@ -1,6 +1,7 @@
 package client
 
 import (
+	"context"
 	"errors"
 	"sync/atomic"
 	"testing"
@@ -58,5 +59,30 @@ func TestMissingStoredReplyIsNoFailure(t *testing.T) {
 		if !errors.As(err, new(*UncertainError)) || !errors.Is(err, missing) {
 			t.Errorf("%s: got %q, want an UncertainError", way, err)
 		}
+	}
+}
+
+// A node in protected mode sends two errors to a new connection. Neither is the reply to a command.
+func TestClientLeavesANodeInProtectedMode(t *testing.T) {
+	const denied ReplyError = "DENIED This node is in protected mode: it has no password"
+	const loading ReplyError = "LOADING This node is in protected mode, and has not loaded its users yet"
+	protected := func(refusal ReplyError) *peerNode {
+		return startPeer(t, newPeerStore(), func(string) string { return "-" + string(refusal) + "\r\n-NODE 1\r\n" })
+	}
+
+	for _, refusal := range []ReplyError{denied, loading} {
+		peers := func() []*peerNode {
+			return []*peerNode{startPeer(t, newPeerStore(), failsAt("SET", 1, "apply+close")), protected(refusal)}
+		}
+		for way, err := range writeInBothWays(t, peers) {
+			if err != nil {
+				t.Errorf("%s, %s: the write was applied, but the error is %q", way, refusal.Code(), err)
+			}
+		}
+	}
+
+	_, err := Dial(t.Context(), []string{protected(denied).addr()}, Options{})
+	if !errors.Is(err, denied) || errors.Is(err, context.DeadlineExceeded) {
+		t.Errorf("Dial: got %q, want %q at once", err, denied)
 	}
 }
