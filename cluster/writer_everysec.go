@@ -74,10 +74,16 @@ func (w *writer) syncPeriodically() {
 		unsynced.syncBeganAt = 0
 		w.noteWriteTime(took)
 
+		// A failure must not wait for a running write, whose own fsync could succeed although earlier data is lost.
+		if err != nil {
+			w.proc.fail(finishSync(err))
+			return
+		}
+
 		w.afterWrite(func() {
 			w.syncing = false
 			unsynced.oldestSyncingAt = 0
-			if err := finishSync(err); err != nil {
+			if err := finishSync(nil); err != nil {
 				w.proc.fail(err)
 				return
 			}

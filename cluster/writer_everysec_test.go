@@ -157,3 +157,24 @@ func TestLateEntriesAreSynced(t *testing.T) {
 		t.Errorf("entry %d is the last one on its disk, and it has confirmed %d", got, committed)
 	}
 }
+
+func TestFailedBackgroundSyncStopsTheNodeDuringAStalledWrite(t *testing.T) {
+	c := newTestCluster(t, 1, 3, func(cfg *Config) {
+		cfg.Sync = EverySec
+		cfg.WAL = wal.Options{} // With the small default of the tests, each new segment would sync the log.
+	})
+	d := c.node(1 + c.leader().i%3)
+	c.commit("first") // The first entries after a pause count as late, and are synced at once.
+	c.commit("unsynced")
+	d.isBackgroundStalled = true
+	c.until("the fsync begins", 2*time.Second, func() bool { return d.n.writer.syncing })
+	d.n.cfg.Inline = func(_, _ func()) bool { return false }
+	c.commit("stalled")
+	c.until("the write stalls", time.Second, func() bool { return d.n.writer.writing })
+
+	broken := errors.New("input/output error")
+	d.fs.OnSync = func(string) error { return broken }
+	d.isExpectedError = func(err error) bool { return errors.Is(err, broken) }
+	d.endStall()
+	c.until("the node stops", 100*time.Millisecond, func() bool { return d.err != nil })
+}
