@@ -210,3 +210,26 @@ func TestCollectionSnapshotIsConsistentDuringWrites(t *testing.T) {
 		snap.Release()
 	}
 }
+
+func TestRestoreKeepsEverything(t *testing.T) {
+	e := smallState(t)
+	n := newNode(t)
+	n.e = mustRestore(t, snapshotBytes(t, e))
+	if n.e.Applied() != e.Applied() || n.e.ClockMs() != e.ClockMs() {
+		t.Errorf("restored index %d and clock %d, want %d and %d", n.e.Applied(), n.e.ClockMs(), e.Applied(),
+			e.ClockMs())
+	}
+	if got, want := n.e.MemoryUsed(), e.MemoryUsed(); got != want {
+		t.Errorf("restored %d bytes, want %d", got, want)
+	}
+	n.want("GET a", "$2 12")
+	n.want("GET raw", "$4 \x00\x00\x00x")
+	n.want("OBJECT ENCODING raw", "$3 raw")
+	n.want("OBJECT ENCODING f", "$6 embstr")
+	if n.e.Unchanged([]Watch{{Key: []byte("gone"), Index: 4}}) {
+		t.Error("the deletion of a key before the snapshot is forgotten")
+	}
+	if n.e.Unchanged([]Watch{{DB: 4, Key: []byte("x"), Index: 4}}) {
+		t.Error("SWAPDB before the snapshot is forgotten")
+	}
+}

@@ -30,7 +30,7 @@ var inEngine = []row{
 		{core, "completeIndex", `!ix.buildOneSlice(def, numbers)`, `false`},
 	}, test(core, "TestQueryWaitsForItsIndex", "a query does not wait")},
 	{"index-empty-after-snapshot", []change{
-		{core, "Restore", `e.events.recomputeObservers()`,
+		{core, "restore", `e.events.recomputeObservers()`,
 			`e.events.recomputeObservers(); e.indexes.ofKeyspace(0).isSwept = true`},
 	}, test(core, "TestIndexesAreBuiltAfterRestore", "has .Documents:0")},
 	{"index-lost-in-move", []change{
