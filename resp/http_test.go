@@ -237,7 +237,7 @@ func TestIdempotencyKeyDeduplicatesHTTPRequests(t *testing.T) {
 		c.expect("204 ", "DELETE /kv/k", "", key(5), "If-Match: *")
 	}
 	c.expect("400 ...", "POST /pipeline", `[["INCR","n"]]`, key(6))
-	for _, wrong := range []string{"8e03978e-40d5-43e8", "nobody 1", ""} {
+	for _, wrong := range []string{"8e03978e-40d5-43e8", "nobody 1", "new 1", ""} {
 		c.expect("400 ...", "POST /incr/n", "", "Idempotency-Key: "+wrong)
 		c.expect("400 ...", "POST /multi-exec", `[["INCR","n"]]`, "Idempotency-Key: "+wrong)
 	}

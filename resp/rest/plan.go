@@ -162,7 +162,8 @@ func (r *planner) beginOnce(h *head) fault {
 		return ""
 	}
 	session, number, _ := bytes.Cut(bytes.Trim(h.fields[fieldIdempotencyKey], `"`), []byte(" "))
-	if _, ok := decimal(number); !ok || len(session) == 0 {
+	isSession := len(session) > 0 && !engine.EqualFold(session, "new") // ONCE NEW would protect nothing.
+	if _, ok := decimal(number); !ok || !isSession {
 		return errOnce
 	}
 	r.word("ONCE")
