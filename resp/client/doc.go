@@ -26,6 +26,9 @@
 // The Client retries reads, and writes that were certainly not applied. If the outcome of a write is unknown, the error
 // is an *[UncertainError]. With Options.Once, the Client retries those writes too, and the server applies each once.
 //
+// WAIT and WAITAOF cover only the writes of one connection, and calls share connections. Their counts may therefore
+// omit an earlier write after a change of node, and never confirm a write that has returned an UncertainError.
+//
 // # Timeouts and cancellation
 //
 // Every call returns when its context ends, with an error that wraps the context's error. A write that was already sent
