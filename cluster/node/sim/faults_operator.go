@@ -3,6 +3,7 @@ package sim
 import (
 	"io"
 	"math/rand/v2"
+	"regexp"
 	"syscall"
 	"time"
 
@@ -132,12 +133,30 @@ func (m *stopped) Apply(run []cluster.Entry) error {
 	return m.machine.Apply(run)
 }
 
+// deleteCorruptedMembersFile deletes the members file that err names as corrupted, and reports whether there was one.
+// Without a readable log, that file is the only source of the node's identity, so the inspection refuses to continue.
+func (p *proc) deleteCorruptedMembersFile(err error) bool {
+	if err == nil {
+		return false
+	}
+	name := corruptedMembersFile.FindStringSubmatch(err.Error())
+	return name != nil && p.fs.Remove(name[1]) == nil
+}
+
+var corruptedMembersFile = regexp.MustCompile(`(data/members-\S+): corrupted`)
+
 // refill runs the equivalent of the command foxtail refill: it sets the node's damaged files aside, and restarts the
 // node.
 func (p *proc) refill() {
 	p.stop(false)
-	d, err := cluster.Inspect(p.fs, "data", p.addr,
-		func(uint32) cluster.StateMachine { return onlyRead{level: p.level} })
+	inspect := func() (*cluster.Directory, error) {
+		return cluster.Inspect(p.fs, "data", p.addr,
+			func(uint32) cluster.StateMachine { return onlyRead{level: p.level} })
+	}
+	d, err := inspect()
+	if p.deleteCorruptedMembersFile(err) {
+		d, err = inspect()
+	}
 	if err != nil {
 		p.w.failf("node %d: a damaged directory can't be inspected: %v", p.i, err)
 	}
