@@ -100,18 +100,20 @@ func (p *proc) checkInterruptedLog(r *rand.Rand) {
 	for group := range p.w.groups + 1 {
 		storage := log.Storage(group)
 		state, _, _ := storage.InitialState() // These calls never fail.
+		first, _ := storage.FirstIndex()
 		last, _ := storage.LastIndex()
-		if state.GetCommit() >= last {
+		commit := max(state.GetCommit(), first-1) // A starting node counts its snapshot as committed.
+		if commit >= last {
 			continue
 		}
-		entries, err := storage.Entries(state.GetCommit()+1, last+1, math.MaxUint64)
+		entries, err := storage.Entries(commit+1, last+1, math.MaxUint64)
 		if err != nil {
 			p.w.failf("node %d group %d: read the uncommitted entries: %v", p.i, group, err)
 		}
 		isData := func(e *pb.Entry) bool { return e.GetType() == pb.EntryNormal }
 		if changes := slices.DeleteFunc(slices.Clone(entries), isData); len(changes) > 1 {
 			p.w.failf("C41: node %d group %d: the log has %d membership changes after its commit index %d", p.i,
-				group, len(changes), state.GetCommit())
+				group, len(changes), commit)
 		}
 	}
 }
