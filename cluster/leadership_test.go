@@ -283,3 +283,20 @@ func TestWritesPassBetweenRefusedHandovers(t *testing.T) {
 	areBusy = false
 	c.awaitVoters(5*time.Second, 2, 3, 4)
 }
+
+// The leader cannot reach the learner that would replace the demoted voter, so only that voter can finish the change.
+func TestLeaderThatMissesMembersHandsOverToADemotedVoter(t *testing.T) {
+	c := newLendingCluster(t, 4, nil)
+	c.awaitVoters(time.Second, 1, 2, 3)
+	leader := c.leader()
+	demoted, cutOff := c.node(1+leader.i%3), c.node(1+(leader.i+1)%3)
+	c.net.partition(leader.addr.Bus(), cutOff.addr.Bus())
+	c.net.partition(leader.addr.Bus(), c.node(4).addr.Bus())
+	leader.n.Demote(demoted.n.NodeID, func(error) {})
+
+	c.until("another node leads", 10*time.Second, func() bool { return c.leader() != nil && c.leader() != leader })
+	c.run(10 * time.Second)
+	if !cutOff.acknowledgesWrite() {
+		t.Errorf("the voter that the former leader cannot reach gets no service\n%s", c)
+	}
+}
