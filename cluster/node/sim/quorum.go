@@ -202,7 +202,11 @@ func (p *proc) isSound() bool { return p.member() && !p.leaving && len(p.node.Lo
 // voters returns the nodes of the quorum that must serve clients.
 func (q *quorum) voters() []*proc {
 	return slices.DeleteFunc(slices.Clone(q.healed), func(p *proc) bool {
-		return !p.member() || p.leaving || p.of(p.group()).Role == "learner"
+		// A removed member leaves its data group first, and may still vote in group 0.
+		isRemoved := slices.ContainsFunc(p.stats.Leaving, func(m cluster.MemberStatus) bool {
+			return m.Number == p.stats.Number
+		})
+		return !p.member() || p.leaving || isRemoved || p.of(p.group()).Role == "learner"
 	})
 }
 

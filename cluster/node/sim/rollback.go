@@ -73,6 +73,13 @@ func (p *proc) losesPower() {
 	}
 }
 
+// noteVoters tells a data group's checker how many voters the group has, if g is the status of the group's leader.
+func (w *world) noteVoters(g *cluster.GroupStatus) {
+	if g.Role == "leader" && g.Group > 0 {
+		w.checkers[g.Group-1].voters = votersIn(g)
+	}
+}
+
 func votersIn(g *cluster.GroupStatus) (n int) {
 	for _, m := range g.Members {
 		if m.Voter {
