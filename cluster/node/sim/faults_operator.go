@@ -4,6 +4,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"regexp"
+	"slices"
 	"syscall"
 	"time"
 
@@ -23,6 +24,9 @@ func recoverSurvivor(f *faults, r *rand.Rand) bool {
 		all = f.w.procs[:f.w.size]
 	}
 	p := pick(r, all...)
+	if f.w.mode == Memory && slices.Equal(f.w.votersOf(p.group()), []uint64{p.stats.Number}) {
+		return false // A running sole voter keeps its quorum, and refuses a recovery.
+	}
 
 	f.changing++
 	f.striking = true
