@@ -16,7 +16,7 @@ import (
 //
 //	fRoundTrips = group 4 (0) | delay as leader 4 | for each reachable peer: number 8 | shortest 4 | longest 4
 //
-// Times are in microseconds. Versions before 0.6 neither send nor read this frame.
+// Times are in microseconds.
 type networkReport struct {
 	trips []peerTrip
 	// delayAsLeader is the delay to a quorum for which the node gave up the leadership, or 0. Only a leader's links

@@ -127,7 +127,7 @@ func (o *outbox) sendRefusal(g *group, f forwarded, reason byte) {
 }
 
 // announceExchanges tells the connected peers that this node serves reads or forwards writes, so that the peers can
-// move long fsyncs off their event loops (syncChooser). Older versions ignore the message.
+// move long fsyncs off their event loops (syncChooser).
 func (o *outbox) announceExchanges() {
 	for _, number := range o.peers.sortedNumbers {
 		if p := o.peers.byNumber[number]; p.isUp() {
