@@ -10,7 +10,7 @@ import (
 )
 
 // A request for a receipt follows each window of news. A link keeps the order of its messages, so the receipt proves
-// that the window has left all buffers. Versions before 0.6 ignore the request.
+// that the window has left all buffers.
 //
 //	request or receipt = kind 1 | sender 8 | number of the request 8
 const (
