@@ -14,13 +14,13 @@ type Greeting struct {
 	User  string `json:"user"` // empty if the sending node acts for itself, with all permissions
 	Name  string `json:"name,omitempty"`
 	Proto int    `json:"proto"`
-	// Born distinguishes the user from a deleted user of the same name (see engine.Identity). Version 0.5 does not
-	// send it.
+	// Born distinguishes the user from a deleted user of the same name (see engine.Identity).
 	Born *uint64 `json:"born,omitempty"`
 	// Presented is set if the sending node could not confirm the login, which the receiving node then has to do. It is
 	// the hash of the client's password, and empty if the client has presented none.
 	Presented *string `json:"presented,omitempty"`
-	// Unverified is how version 0.5 marks a client that gave no password to a restarted node.
+	// Unverified marks a client of the default user that gave no password. Nodes send Presented instead, but ignoring
+	// this field would accept such a session without a password.
 	Unverified bool `json:"unverified,omitempty"`
 }
 
@@ -48,7 +48,7 @@ func (s *Server) AcceptFar(sock Socket, greeting []byte) *Conn {
 		// The sending node could not confirm the login, so the session stays unconfirmed until this node has done so.
 		s.authorizer.logIn(c, credentials{user: g.User, hash: *g.Presented}, false)
 	case g.Unverified && g.User == "default":
-		// This is how version 0.5 marks a client that gave no password.
+		// The client gave no password, so the sending node does not vouch for it.
 		s.authorizer.logInAnonymously(c)
 	default:
 		// The sending node vouches for the login. Born distinguishes the user from a deleted one of the same name.

@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"bytes"
 	"strings"
 	"testing"
 
@@ -75,9 +76,9 @@ func (s *shardPair) expectTimeout(c *testConn) {
 }
 
 func TestFlushIsRepeatedIfAMoveEndsMeanwhile(t *testing.T) {
-	for _, older := range []uint32{0, 1, 2} {
+	for _, unmarked := range []uint32{0, 1, 2} {
 		eachFlush(t, func(s *shardPair, c *testConn, flush string) {
-			s.useOldVersionAt(older)
+			s.hideFlushedMarkOf(unmarked)
 			s.flushAround(c, flush, func() {
 				s.handOver(partOfA, s.remote, s.local, "a")
 				s.setPlacement(partOfA, 1)
@@ -164,4 +165,24 @@ func TestClusterPortStillFlushesOneShard(t *testing.T) {
 	c.mode = Cluster
 	s.expect(c, "+OK\r\n", "FLUSHDB")
 	s.expect(s.local.dial(), "*1\r\n$1\r\na\r\n", "KEYS *")
+}
+
+// unmarkedSocket hides flushedMark from a forwarded session.
+type unmarkedSocket struct{ *memoryPipe }
+
+func (s unmarkedSocket) Read(b []byte) (int, error) {
+	s.in = bytes.ReplaceAll(s.in, []byte("+flushed\r\n"), []byte("+other\r\n"))
+	return s.memoryPipe.Read(b)
+}
+
+// hideFlushedMarkOf makes all new sessions to the given shard use an unmarkedSocket.
+func (s *shardPair) hideFlushedMarkOf(unmarked uint32) {
+	open := s.local.rep.openSession
+	s.local.rep.openSession = func(shard uint32, greeting []byte, owner SocketOwner) ForwardSocket {
+		sock := open(shard, greeting, owner)
+		if shard == unmarked {
+			return unmarkedSocket{sock.(*memoryPipe)}
+		}
+		return sock
+	}
 }

@@ -19,9 +19,6 @@ import (
 //
 // No range is read again, so continuous moves cannot starve a long read. A range that no shard owns is awaited as it is
 // by GET, and the read fails after forwardTimeout without progress.
-//
-// Versions up to 0.9.0 reject the command, and neither send nor expect the mark. Once such a shard has replied, the
-// read visits the remaining shards unchecked.
 
 const (
 	// skipSlotsCommand takes a slotSet, and lasts until it is sent again. It has no row in the command table, so that
@@ -74,7 +71,7 @@ func (cmd *command) readsAllSlots(db int) bool { return cmd.mergesReads && db ==
 type slotCoverage struct {
 	merged      slotSet // the ranges in forwardedCall.mergedReply
 	inNextReply slotSet // the ranges of the reply that arrives next; empty if that reply has no mark
-	isUnchecked bool    // a shard has replied without a mark
+	isUnchecked bool    // a shard has replied without a mark, as it does unless the call reads all slots
 }
 
 // noteMerged adds the slot ranges of the reply that was just merged to s.merged. It reports whether the read has
@@ -108,11 +105,6 @@ func (f *forwardSession) appendSkipSlots(call *forwardedCall) {
 		f.out = client.AppendCommand(f.out, skipSlotsCommand, f.skippedSlots.String())
 		call.repliesToSkip++
 	}
-}
-
-// rejectsSkipSlots reports whether a message is the reply of an older version to skipSlotsCommand.
-func rejectsSkipSlots(message []byte) bool {
-	return bytes.HasPrefix(message, []byte("-ERR unknown command '"+skipSlotsCommand+"'"))
 }
 
 // takeSlotsMark reports whether a push message from another shard names the slot ranges that its next reply covers. If

@@ -1,7 +1,6 @@
 package resp
 
 import (
-	"bytes"
 	"fmt"
 	"slices"
 	"strings"
@@ -174,50 +173,8 @@ func TestClientsCannotSkipSlots(t *testing.T) {
 	s, c := newPairWithKey(t)
 	c.send(skipSlotsCommand, allSlots.String())
 	s.runTurns(c)
-	if got := c.takeOutput(); !rejectsSkipSlots([]byte(got)) {
+	if got := c.takeOutput(); !strings.HasPrefix(got, "-ERR unknown command '"+skipSlotsCommand+"'") {
 		t.Errorf("got %q, want the error for an unknown command", got)
-	}
-}
-
-// oldVersionSocket makes a forwarded session behave as if the remote node ran version 0.9.0, which does not know
-// skipSlotsCommand and does not send the "+slots" and "+flushed" markers.
-type oldVersionSocket struct{ *memoryPipe }
-
-func (s oldVersionSocket) Write(b []byte) (int, error) {
-	_, err := s.memoryPipe.Write(bytes.ReplaceAll(b, []byte(skipSlotsCommand), []byte("_skipslotz")))
-	return len(b), err
-}
-
-func (s oldVersionSocket) Read(b []byte) (int, error) {
-	s.in = bytes.ReplaceAll(s.in, []byte("_skipslotz"), []byte(skipSlotsCommand))
-	s.in = bytes.ReplaceAll(s.in, []byte("+slots\r\n"), []byte("+other\r\n"))
-	s.in = bytes.ReplaceAll(s.in, []byte("+flushed\r\n"), []byte("+other\r\n"))
-	return s.memoryPipe.Read(b)
-}
-
-// useOldVersionAt makes all new sessions to the given shard use an oldVersionSocket.
-func (s *shardPair) useOldVersionAt(older uint32) {
-	open := s.local.rep.openSession
-	s.local.rep.openSession = func(shard uint32, greeting []byte, owner SocketOwner) ForwardSocket {
-		sock := open(shard, greeting, owner)
-		if shard == older {
-			return oldVersionSocket{sock.(*memoryPipe)}
-		}
-		return sock
-	}
-}
-
-func TestReadOfAllSlotsIsAnsweredByShardsOfMixedVersions(t *testing.T) {
-	for _, older := range []uint32{1, 2} {
-		s := newShardPair(t)
-		s.partitionDB0()
-		s.useOldVersionAt(older)
-
-		c := s.local.dial()
-		s.expect(c, "+OK\r\n+OK\r\n", "SET a 1", "SET b 1")
-		for range 2 {
-			s.expect(c, ":2\r\n*2\r\n$1\r\na\r\n$1\r\nb\r\n", "DBSIZE", "RANGE - +")
-		}
 	}
 }
 
