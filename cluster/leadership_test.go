@@ -292,11 +292,31 @@ func TestLeaderThatMissesMembersHandsOverToADemotedVoter(t *testing.T) {
 	demoted, cutOff := c.node(1+leader.i%3), c.node(1+(leader.i+1)%3)
 	c.net.partition(leader.addr.Bus(), cutOff.addr.Bus())
 	c.net.partition(leader.addr.Bus(), c.node(4).addr.Bus())
+	c.run(time.Second) // Until the leader misses the learner's replies, it would still complete the change.
 	leader.n.Demote(demoted.n.NodeID, func(error) {})
 
 	c.until("another node leads", 10*time.Second, func() bool { return c.leader() != nil && c.leader() != leader })
 	c.run(10 * time.Second)
 	if !cutOff.acknowledgesWrite() {
 		t.Errorf("the voter that the former leader cannot reach gets no service\n%s", c)
+	}
+}
+
+// Only the demoted voter reaches its replacement. As the leader, it would hand over again at once, and so forever.
+func TestLeaderThatMissesOnlyALearnerAvoidsADemotedVoter(t *testing.T) {
+	c := newLendingCluster(t, 4, nil)
+	c.awaitVoters(time.Second, 1, 2, 3)
+	leader := c.leader()
+	demoted, other := c.node(1+leader.i%3), c.node(1+(leader.i+1)%3)
+	c.net.partition(leader.addr.Bus(), c.node(4).addr.Bus())
+	c.net.partition(other.addr.Bus(), c.node(4).addr.Bus())
+	c.run(time.Second)
+	leader.n.Demote(demoted.n.NodeID, func(error) {})
+
+	g := leader.n.groups.all[1]
+	term := g.term
+	c.run(20 * time.Second)
+	if g.term != term {
+		t.Errorf("the term has risen from %d to %d\n%s", term, g.term, c)
 	}
 }
