@@ -35,7 +35,7 @@ type Doc struct {
 	added, removed map[string]string
 }
 
-// Note documents one option of a command, or one construct of its query or filter syntax.
+// Note documents one option of a command, one construct of its query or filter syntax, or fields of its reply.
 type Note struct {
 	Heading    string // "Options", "Query syntax"
 	Term, Text string
@@ -44,6 +44,7 @@ type Note struct {
 // noteHeadings has the Heading for each word that starts a note in commands.txt.
 var noteHeadings = map[string]string{
 	"option": "Options", "field": "Attribute types and options", "query": "Query syntax", "filter": "Filter syntax",
+	"reply": "Reply fields",
 }
 
 // IsUnsupported reports whether Foxtail recognizes the command only in order to refuse it with an explanation.

@@ -29,8 +29,7 @@ func TestCommandsPage(t *testing.T) {
 	p.block("In a syntax line, `[x]` is optional, `<x | y>` is a choice, and `x [x ...]` means one or more. " +
 		"Versions below 1 are Foxtail versions. All other versions name the Redis or Valkey release that " +
 		"introduced the command. Search queries are described under [query syntax](#query-syntax).")
-	var groups []string
-	var unsupported [][]string
+	var groups, unsupported []string
 	members, links := map[string][]*engine.Doc{}, map[string][]string{}
 	for _, d := range engine.Docs() {
 		switch {
@@ -41,7 +40,7 @@ func TestCommandsPage(t *testing.T) {
 		}
 		members[d.Group] = append(members[d.Group], d)
 		if d.IsUnsupported() {
-			unsupported = append(unsupported, []string{link(title(d)), prose(d.Summary)})
+			unsupported = append(unsupported, link(title(d)))
 		} else if !strings.Contains(d.Name, "|") {
 			links[d.Group] = append(links[d.Group], link(title(d)))
 		}
@@ -62,7 +61,7 @@ func TestCommandsPage(t *testing.T) {
 	}
 	p.block("## Unsupported commands")
 	p.block("Foxtail recognizes these commands only to reply with an error that names an alternative.")
-	p.table([]string{"Command", "Alternative"}, unsupported)
+	p.block("%s", strings.Join(unsupported, ", "))
 	p.check(t, "commands.md")
 }
 
@@ -94,7 +93,11 @@ func (p *page) command(d *engine.Doc) {
 		rows = append(rows, []string{quoted(n.Term), prose(n.Text)})
 		if i+1 == len(d.Notes) || d.Notes[i+1].Heading != n.Heading {
 			p.block("#### %s", n.Heading)
-			p.table([]string{"Syntax", "Meaning"}, rows)
+			column := "Syntax"
+			if n.Heading == "Reply fields" {
+				column = "Field"
+			}
+			p.table([]string{column, "Meaning"}, rows)
 			rows = nil
 		}
 	}
