@@ -68,7 +68,7 @@ func observe(nodes []Node, views []view) serving {
 			s.add(o)
 		}
 		switch {
-		case !n.reportsServing() && (len(outages) == 0 || outages[0].Reads == ""):
+		case !n.reportsServing():
 			s.older = append(s.older, n)
 		case len(outages) > 0:
 			// The node is already listed in s.outages.
@@ -155,8 +155,6 @@ func (n *Node) observed(v *view) Outage {
 	o := Outage{Nodes: []string{n.ID}, Shard: v.shard, Seconds: -1}
 	isOwn := v.shard == "" || v.shard == n.Fields["shard"]
 	switch {
-	case !n.reportsServing():
-		n.observedByOlder(&o, v, isOwn)
 	case isOwn, n.observes(Loading) && n.Fields["serving_shard_"+v.shard] == "": // A new node knows no shards yet.
 		o.Reads, o.Writes = causeOf(n.Fields["serving_reads"]), causeOf(n.Fields["serving_writes"])
 		o.Seconds = n.servingSeconds()
@@ -189,30 +187,6 @@ func (n *Node) observed(v *view) Outage {
 func (n *Node) cannotForward(o Outage) bool {
 	isOtherShard := n.Fields["serving_shard_"+o.Shard] != ""
 	return isOtherShard && o.Reads != "" && o.Reads == causeOf(n.Fields["serving_reads"])
-}
-
-// observedByOlder fills in the failures that versions before 0.5 report in other fields. Those versions report no
-// successes, so the absence of a failure means nothing.
-func (n *Node) observedByOlder(o *Outage, v *view, isOwn bool) {
-	// field names the status field with the duration of the failure. Without that field, the duration is -1 (unknown).
-	fails := func(reads, writes Cause, field string) {
-		o.Reads, o.Writes, o.Seconds = reads, writes, cmp.Or(least([]*Node{n}, field), -1)
-	}
-	switch {
-	case !isOwn && v.lacksQuorum():
-		fails(NoQuorum, NoQuorum, "")
-	case !isOwn:
-	case n.Fields["loading"] == "1" || n.Fields["join_trouble"] != "":
-		fails(Loading, Loading, "")
-	case v.lacksQuorum(), n.Fields["raft_leader"] == "" && n.Int("leader_seconds") >= electionSeconds:
-		fails(NoLeader, NoLeader, "leader_seconds")
-	case n.Fields["aof_last_write_status"] == "err":
-		fails("", DiskFull, "disk_full_seconds")
-	case n.Fields["master_host"] != "":
-		fails("", ReadOnly, "")
-	case n.Fields["memory_full"] == "1":
-		fails("", MemoryFull, "memory_full_seconds")
-	}
 }
 
 func causeOf(state string) Cause {
