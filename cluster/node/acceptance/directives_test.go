@@ -98,13 +98,18 @@ func (m *directiveModel) set(name, value string) {
 
 // launch starts a node with the directives in file, and does not change the values that the model expects.
 func (m *directiveModel) launch(n *harness.Node, file directiveLines, flags ...string) {
+	m.launchWithoutWaiting(n, file, flags...)
+	n.WaitReady()
+}
+
+// launchWithoutWaiting is launch for a node that cannot become ready until further nodes have started.
+func (m *directiveModel) launchWithoutWaiting(n *harness.Node, file directiveLines, flags ...string) {
 	n.Args = append(file.flags(), flags...)
 	if !slices.Contains(m.nodes, n) {
 		m.nodes = append(m.nodes, n)
 	}
 	m.files[n], m.since[n] = file, m.now
 	n.Launch()
-	n.WaitReady()
 }
 
 func (m *directiveModel) stop(n *harness.Node) {
@@ -286,7 +291,7 @@ func TestEveryClusterWideDirectiveCanBeEditedInMemory(t *testing.T) {
 }
 
 // Version 0.6 kept most directives in each node's configuration instead of the log. Only the first node sets any
-// directives here, and the upgrade must make its values cluster-wide.
+// directives here, and an upgrade that stops all nodes must make its values cluster-wide.
 func TestEveryClusterWideDirectiveSurvivesAnUpgrade(t *testing.T) {
 	tier.Slow(t)
 	older := build(t, "3f2646fb")
@@ -302,13 +307,14 @@ func TestEveryClusterWideDirectiveSurvivesAnUpgrade(t *testing.T) {
 		n.Launch()
 	}
 	m.nodes = nodes
+	m.cluster().WaitReady()
+	m.cluster().WaitVoters(len(nodes))
+	stopTogether(t, nodes...)
 	for i, n := range nodes {
-		m.cluster().WaitReady()
-		m.cluster().WaitVoters(len(nodes))
-		m.stop(n)
 		n.Exe = harness.Binary(t)
-		m.launch(n, []directiveLines{file, nil, nil}[i])
+		m.launchWithoutWaiting(n, []directiveLines{file, nil, nil}[i])
 	}
+	m.cluster().WaitReady()
 	maps.Copy(m.logged, file)
 	// Where the nodes disagree on eviction, the upgrade chooses the values that evict no keys.
 	m.logged["maxmemory"], m.logged["maxmemory-policy"] = "0", "noeviction"

@@ -12,14 +12,14 @@ import (
 )
 
 // withOldMembers runs test on a stopped cluster whose first node was recovered by the current version. It runs the test
-// twice: the other members have either the current version or version 0.6, which keeps serving if it has later writes.
+// twice: the other members have either the current version or that of the last release.
 func withOldMembers(t *testing.T, test func(t *testing.T, recovered *harness.Node, old []*harness.Node)) {
-	for _, version := range []string{"current", "0.6"} {
+	for _, version := range []string{"current", lastRelease().version()} {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()
 			c := alike(t, 3)
-			if version == "0.6" {
-				exe := build(t, "3f2646fb")
+			if version != "current" {
+				exe := build(t, lastRelease().commit)
 				for _, n := range c.Nodes {
 					n.Exe = exe
 				}

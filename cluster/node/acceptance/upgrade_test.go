@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
@@ -13,12 +14,19 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
+// canRunBesideCurrent reports whether nodes of the release may run in one cluster with nodes of the current version. An
+// upgrade from any other release stops all nodes first.
+func (r release) canRunBesideCurrent() bool { return r.level >= engine.Level-1 }
+
+// lastRelease returns the newest released version.
+func lastRelease() release { return releases[len(releases)-1] }
+
 // Nodes are upgraded one at a time while the others serve. A node can be rolled back until the feature level rises,
 // which happens after the last upgrade. A release of the current level always remains usable.
 func TestRollingUpgradeAllowsRollbackUntilLastNode(t *testing.T) {
 	tier.Slow(t)
 	for _, before := range releases {
-		if before.level >= engine.Level-1 {
+		if before.canRunBesideCurrent() {
 			t.Run("from "+before.version(), func(t *testing.T) { upgradeAndRollBack(t, before) })
 		}
 	}
@@ -141,6 +149,19 @@ func uses(n *harness.Node, level int) error {
 		err = fmt.Errorf("%s does not use level %d: %s", n.Name, level, v.Str)
 	}
 	return err
+}
+
+// stopTogether stops nodes gracefully. It signals all of them first, so that no node delays its stop for the quorum.
+func stopTogether(t *testing.T, nodes ...*harness.Node) {
+	t.Helper()
+	for _, n := range nodes {
+		n.Signal(syscall.SIGTERM)
+	}
+	for _, n := range nodes {
+		if err := n.WaitExit(); err != nil {
+			t.Fatalf("%s: %v", n.Name, err)
+		}
+	}
 }
 
 // build compiles foxtail at a commit from the git history, and returns the path of the binary.

@@ -146,19 +146,18 @@ func TestRestoredClusterTakesItsOwnRequirepass(t *testing.T) {
 }
 
 // Version 0.5 keeps requirepass outside the log. The test changes only other users, so an upgrade from that version has
-// to move the password into the log while client sessions are open.
+// to move the password into the log. During a rolling upgrade, the sessions at the other nodes must keep working.
 func TestUpgradeKeepsUsersAndSessions(t *testing.T) {
 	tier.Slow(t)
 	for _, before := range releases {
 		if before.level >= 5 {
-			t.Run("from "+before.version(), func(t *testing.T) {
-				upgradeWithSessions(t, build(t, before.commit))
-			})
+			t.Run("from "+before.version(), func(t *testing.T) { upgradeWithSessions(t, before) })
 		}
 	}
 }
 
-func upgradeWithSessions(t *testing.T, older string) {
+func upgradeWithSessions(t *testing.T, before release) {
+	older := build(t, before.commit)
 	c := alike(t, 3, "--requirepass", "secret")
 	for _, n := range c.Nodes {
 		n.Exe = older
@@ -196,14 +195,23 @@ func upgradeWithSessions(t *testing.T, older string) {
 	for _, n := range c.Nodes {
 		logIn(n)
 	}
-	for _, n := range c.Nodes {
+	upgrade := func(nodes ...*harness.Node) {
 		check()
-		if err := n.Stop(); err != nil {
-			t.Fatalf("%s: %v", n.Name, err)
+		stopTogether(t, nodes...)
+		for _, n := range nodes {
+			n.Exe = harness.Binary(t)
+			n.Launch()
 		}
-		n.Exe = harness.Binary(t)
-		n.Launch()
-		logIn(n)
+		for _, n := range nodes {
+			logIn(n)
+		}
+	}
+	if before.canRunBesideCurrent() {
+		for _, n := range c.Nodes {
+			upgrade(n)
+		}
+	} else {
+		upgrade(c.Nodes...)
 	}
 	first := c.Nodes[0]
 	first.WaitFor("the password in the log", func() error {

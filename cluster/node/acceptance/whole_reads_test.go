@@ -90,11 +90,10 @@ func TestReadsAndImportsAreCompleteWhileSlotsMove(t *testing.T) {
 	}
 }
 
-// Reads of a whole partitioned database must be complete when one shard still runs version 0.9.0. That version does not
-// report which slots it has read, and does not skip the slots that another shard has already read.
+// Reads of a whole partitioned database must be complete when one shard still runs the last release.
 func TestShardsOfMixedVersionsAnswerWholeReads(t *testing.T) {
 	tier.Slow(t)
-	older := build(t, "d3ba2f8b")
+	older := build(t, lastRelease().commit)
 	for upgraded := range 2 {
 		first, second := harness.NewNode(t, "shard 1"), harness.NewNode(t, "shard 2", "--shard", "2")
 		second.Join = first.Addr()
