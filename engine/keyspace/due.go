@@ -40,6 +40,8 @@ func (s *Space) eachDue(d *deadlines, c *DueCursor, nowMs int64, f func(Record) 
 	}
 	more := true
 	s.ascend(d, first, func(it deadlineItem) bool {
+		// The visit ends at the first deadline that is not due. After f has returned false, the visit continues only
+		// for items with the cursor's deadline and hash, because the next visit would skip those items.
 		if it.ms > nowMs || !more && c.isBefore(it) {
 			return false
 		}

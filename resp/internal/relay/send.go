@@ -122,8 +122,10 @@ func (s *Source) Leads() bool { return s.sends }
 
 func (s *Source) announce() { s.broadcast(s.head, nil) }
 
+// broadcast sends all peers the records that follow the position from, together with the stream's current position.
 func (s *Source) broadcast(from uint64, records []byte) {
 	r := s.relay
+	// A follower only records its shard's stream. A stream whose head is 0 has not begun, and has nothing to announce.
 	if s.sends && s.head != 0 {
 		f := s.header()
 		f.from = from
