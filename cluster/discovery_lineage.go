@@ -9,8 +9,7 @@ import (
 // also has the cluster ID, and a node of another cluster at a remembered address counts as a missing member.
 //
 // A cluster that restarts empty needs a new ID, but members with older files must still recognize that cluster. The new
-// ID therefore inherits the last digits of the former ID, which are called the lineage. As a part of the ID, the
-// lineage is also stored and reported by members that run version 0.9.1 or older.
+// ID therefore inherits the last digits of the former ID, which are called the lineage.
 
 const lineageDigits = 16
 

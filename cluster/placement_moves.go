@@ -367,7 +367,7 @@ type dbLocations struct {
 	FirstKept uint64  `json:"first_kept,omitempty"`
 	Divided   bool    `json:"divided,omitempty"`
 
-	Members []uint64 `json:"members,omitempty"` // the members' Raft IDs; versions before 0.10 do not report them
+	Members []uint64 `json:"members,omitempty"` // the members' Raft IDs
 }
 
 // dbLocations returns the placement of databases on shards, their moves and the members, as this node's copy of the

@@ -25,7 +25,7 @@ type GroupInfo struct {
 	Term   uint64   `json:"term"` // the term of the last entry
 	Last   uint64   `json:"last"`
 
-	HasLeader bool `json:"has_leader,omitempty"` // version 0.5 does not report it
+	HasLeader bool `json:"has_leader,omitempty"`
 }
 
 func (rs *replicas) groupInfos() (list []GroupInfo) {

@@ -5,7 +5,7 @@ import "math/rand/v2"
 const (
 	// NodeStep is the modulus of an ID that names its node.
 	NodeStep = 1000
-	// idMax bounds the IDs that are passed on to other nodes. Version 0.5 issues IDs of up to 53 bits.
+	// idMax bounds the IDs that are passed on to other nodes.
 	idMax = 1 << 53
 	// serialsPerRange keeps the IDs of both ranges below 2^31, because Redis OM for .NET stores an ID in 32 bits.
 	serialsPerRange = 1 << 20

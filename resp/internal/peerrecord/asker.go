@@ -7,7 +7,7 @@ import "strconv"
 //
 //	asker = askerMark user born hash    born is empty unless the login is confirmed
 //
-// The mark is the name of no command, so a node of version 0.5 gives an empty answer.
+// The mark is the name of no command, so a receiver cannot mistake it for one.
 type Asker struct {
 	User        string
 	IsConfirmed bool   // The login was confirmed earlier, so a later change of the password does not matter.

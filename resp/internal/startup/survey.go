@@ -10,7 +10,7 @@ import (
 )
 
 // Survey holds what the members of all shards report about their configurations. A node takes a survey with
-// RAFT STATUS, which members of earlier versions answer too.
+// RAFT STATUS.
 type Survey struct {
 	Members    []Member
 	IsComplete bool // every member has replied
