@@ -339,6 +339,46 @@ func TestLogExplainsTheWaitForAVoterThatMayHaveLostEntries(t *testing.T) {
 	c.requireEntries("precious", "after")
 }
 
+// The leader commits the demotion of node 2 with the help of node 2 alone, and then loses that commit and a write with
+// its power. Node 2 has the only copy of the write, but cannot lead. The log must name a remedy that keeps the write.
+func TestLogExplainsTheWaitForADemotedVoterWithTheOnlyCopy(t *testing.T) {
+	logs := map[string]*bytes.Buffer{}
+	c, boots := newEverySecLendingCluster(t, 3, func(_ int, cfg *Config) { withLogBuffers(logs)(cfg) })
+	c.run(time.Second)
+	leader, demoted := c.node(1), c.node(2)
+	g := leader.dataGroup()
+	end := g.lastWrittenIndex()
+	leader.n.Demote(demoted.n.NodeID, func(error) {})
+	c.until("the leader has logged the demotion", time.Second, func() bool { return g.lastWrittenIndex() > end })
+	synced := leader.fs.Clone()
+	c.kill(3)
+	leader.propose("precious")
+	c.until("node 2 is a learner with the write", time.Second, func() bool {
+		return !demoted.dataGroup().isVoter() && demoted.dataGroup().lastWrittenIndex() > end+1
+	})
+
+	c.kill(1)
+	leader.fs = synced
+	boots[1]++
+	c.restart(1)
+	c.restart(3)
+	c.awaitLogText(logs["n1"], 20*time.Second, "node 1 may have lost acknowledged entries that only the node at n2:",
+		"recover the quorum on that node")
+	if l := c.leader(); l != nil {
+		t.Fatalf("node %d leads", l.i)
+	}
+
+	c.kill(1)
+	c.kill(3)
+	if err := demoted.recoverAndRestart(); err != nil {
+		t.Fatal(err)
+	}
+	c.commit("after")
+	if want := []string{"precious", "after"}; !slices.Equal(demoted.sm.entries, want) {
+		t.Errorf("the recovered node has %q, want %q", demoted.sm.entries, want)
+	}
+}
+
 // The old copy of node 2 lacks only metadata entries, as far as node 1 knows. That proves a rollback of the whole
 // directory, so the stored term of the data group may be outdated too.
 func TestRollbackThatShowsInOneGroupCountsForAllGroups(t *testing.T) {

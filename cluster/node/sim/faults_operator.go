@@ -66,6 +66,41 @@ func recoverSurvivor(f *faults, r *rand.Rand) bool {
 	return true
 }
 
+// recoverOnDemotedVoter ends the one wait that outlasts all faults, as the log advises, and reports whether there was
+// such a wait: a voter may have lost entries that only another voter has, which is a learner in its own view.
+func (w *world) recoverOnDemotedVoter() bool {
+	if w.allMembersTakeWrites() {
+		return false
+	}
+
+	all := slices.DeleteFunc(w.faults.others(), func(p *proc) bool { return !p.member() })
+	for _, p := range all {
+		own := p.of(p.group())
+		shard := slices.DeleteFunc(slices.Clone(all), func(o *proc) bool { return !o.has(own.Group) })
+		isOwnVote := func(m cluster.ReplicaStatus) bool { return m.Number == p.stats.Number && (m.Voter || m.Leaves) }
+		awaitsNode := func(o *proc) bool {
+			g := o.of(own.Group)
+			return g.MayLack && g.Last < own.Last && slices.ContainsFunc(g.Members, isOwnVote)
+		}
+		if own.Role != "learner" || w.leader(own.Group) != nil || !slices.ContainsFunc(shard, awaitsNode) {
+			continue
+		}
+
+		for _, o := range shard {
+			o.crash(false)
+		}
+		p.recover()
+		for _, o := range shard {
+			if o != p {
+				o.replaceDisk()
+			}
+			o.revive()
+		}
+		return true
+	}
+	return false
+}
+
 // recover runs the equivalent of the command foxtail recover on the directory of a stopped node.
 func (p *proc) recover() bool { return p.recoverWith(cluster.OpenSurvivor) }
 

@@ -14,6 +14,7 @@ var inConsensus = []row{
 	{"snapshot-omits-learners", []change{
 		{"cluster", "snapshots.freezeForWriting", `at.index, at.conf)`,
 			`at.index, &pb.ConfState{Voters: at.conf.Voters, VotersOutgoing: at.conf.VotersOutgoing})`},
+		{"cluster", "snapshots.suitsAllMembers", `s.g.isBehind()`, `true`}, // Otherwise, no learner could join.
 	}, test("cluster", "TestSnapshotKeepsTheLearners", "the learners are")},
 	{"unused-snapshot-blocks-a-transfer", []change{
 		{"cluster", "snapshotReceiver.newSink", `g.snapshots.removeUnusedFiles()`, ``},
