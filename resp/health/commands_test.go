@@ -43,7 +43,8 @@ func TestRepairsNameTheCommandOfTheRunbook(t *testing.T) {
 func TestWaitForLostEntriesLeadsToTheLogOfThatNode(t *testing.T) {
 	intact := leaderless + "raft_group_1=term=1,leader=0,leaderless=9,voters=1+2+3"
 	f := judged(t, intact, intact+",lacks=1", intact).Troubles[0]
-	if !strings.Contains(f.Detail, "fox2 may have lost the end of the log") || f.Steps[0].Text != "Read the log of fox2." {
+	namesLoss := strings.Contains(f.Detail, "fox2 may have lost the end of the log")
+	if !namesLoss || f.Steps[0].Text != "Read the log of fox2." {
 		t.Errorf("the status reports %+v, want the lost entries and the log of fox2", f)
 	}
 }
