@@ -362,8 +362,8 @@ func TestLogExplainsTheWaitForADemotedVoterWithTheOnlyCopy(t *testing.T) {
 	boots[1]++
 	c.restart(1)
 	c.restart(3)
-	c.awaitLogText(logs["n1"], 20*time.Second, "node 1 may have lost acknowledged entries that only the node at n2:",
-		"recover the quorum on that node")
+	c.awaitLogText(logs["n1"], 20*time.Second, "this node may have lost acknowledged entries",
+		"recover the quorum at n2:")
 	if l := c.leader(); l != nil {
 		t.Fatalf("node %d leads", l.i)
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster"
+	"github.com/laurocaetano/foxtail/cluster/wal"
 	"github.com/laurocaetano/foxtail/engine"
 )
 
@@ -75,14 +76,8 @@ func (w *world) recoverOnDemotedVoter() bool {
 
 	all := slices.DeleteFunc(w.faults.others(), func(p *proc) bool { return !p.member() })
 	for _, p := range all {
-		own := p.of(p.group())
-		shard := slices.DeleteFunc(slices.Clone(all), func(o *proc) bool { return !o.has(own.Group) })
-		isOwnVote := func(m cluster.ReplicaStatus) bool { return m.Number == p.stats.Number && (m.Voter || m.Leaves) }
-		awaitsNode := func(o *proc) bool {
-			g := o.of(own.Group)
-			return g.MayLack && g.Last < own.Last && slices.ContainsFunc(g.Members, isOwnVote)
-		}
-		if own.Role != "learner" || w.leader(own.Group) != nil || !slices.ContainsFunc(shard, awaitsNode) {
+		shard := slices.DeleteFunc(slices.Clone(all), func(o *proc) bool { return !o.has(p.group()) })
+		if !p.isAwaitedLearner(shard) {
 			continue
 		}
 
@@ -99,6 +94,32 @@ func (w *world) recoverOnDemotedVoter() bool {
 		return true
 	}
 	return false
+}
+
+// isAwaitedLearner reports whether p is a learner with the newest log of its shard, and a node that has lost entries
+// must wait for p. That is so if the voters in that node's view include p, if at most half of them have lost entries,
+// and if the intact voters without p are no quorum.
+func (p *proc) isAwaitedLearner(shard []*proc) bool {
+	own := p.of(p.group())
+	ownEnd := wal.End{Term: own.LastTerm, Index: own.Last}
+	isAsNew := func(o *proc) bool {
+		g := o.of(own.Group)
+		return o != p && !(wal.End{Term: g.LastTerm, Index: g.Last}).Less(ownEnd)
+	}
+	if own.Role != "learner" || slices.ContainsFunc(shard, isAsNew) {
+		return false
+	}
+
+	return slices.ContainsFunc(shard, func(viewer *proc) bool {
+		view := viewer.of(own.Group)
+		voters := slices.DeleteFunc(slices.Clone(shard), func(o *proc) bool {
+			isVote := func(m cluster.ReplicaStatus) bool { return m.Number == o.stats.Number && m.Voter }
+			return !slices.ContainsFunc(view.Members, isVote)
+		})
+		intact := slices.DeleteFunc(slices.Clone(voters), func(o *proc) bool { return o.of(own.Group).MayLack })
+		half := votersIn(view) / 2
+		return view.MayLack && slices.Contains(intact, p) && len(voters)-len(intact) <= half && len(intact)-1 <= half
+	})
 }
 
 // recover runs the equivalent of the command foxtail recover on the directory of a stopped node.
