@@ -218,6 +218,34 @@ func TestStandInKeepsItsVoteWhileAnotherVoterIsAbsent(t *testing.T) {
 	})
 }
 
+// In the metadata group, the stand-in keeps its vote while node 3 is absent, and a node of shard 2 cannot take the vote
+// of node 3. The replacement of node 4 must not wait for a vote, or it would serve nothing until node 3 returns.
+func TestReplacementServesWhileAVoterOfAnotherShardIsAbsent(t *testing.T) {
+	c := newLendingCluster(t, 3, func(i int, cfg *Config) {
+		if i > 3 {
+			cfg.Shard = 2
+		}
+	})
+	for range 3 {
+		c.join(c.addNode().i, 1)
+	}
+	metadata := c.node(1).n.groups.byID(metaGroup)
+	awaitVoters := func(want ...uint64) {
+		c.until(fmt.Sprint("the voters are ", want), testVoteTimeout+5*time.Second, func() bool {
+			return slices.Equal(metadata.conf.GetVoters(), want) && len(metadata.conf.GetVotersOutgoing()) == 0
+		})
+	}
+	awaitVoters(1, 2, 3, 4, 5)
+	c.until("node 6 serves", 5*time.Second, c.node(6).n.MayServe)
+	c.kill(4)
+	awaitVoters(1, 2, 3, 5, 6)
+
+	c.kill(3)
+	c.node(4).fs = wipedDisk()
+	c.join(4, 1)
+	c.until("the replacement serves", 5*time.Second, c.node(4).n.MayServe)
+}
+
 // The demoted stand-in leads, and the learner that can replace it is no desired voter.
 func TestDemotedStandInPassesItsVoteToAnotherLearner(t *testing.T) {
 	c := newLendingCluster(t, 7, nil)
