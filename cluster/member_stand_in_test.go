@@ -246,6 +246,55 @@ func TestReplacementServesWhileAVoterOfAnotherShardIsAbsent(t *testing.T) {
 	c.until("the replacement serves", 5*time.Second, c.node(4).n.MayServe)
 }
 
+// Node 4 stands in for node 2, and keeps that vote while node 3 is absent.
+func TestReplacementServesIfItMayNotTakeTheVoteOfAnAbsentVoter(t *testing.T) {
+	obstacles := map[string]struct {
+		zones       string
+		voteTimeout time.Duration // applies after the loan
+		sync        SyncMode      // applies to the replacement
+	}{
+		"zone majority":    {"abcb", testVoteTimeout, Always},
+		"loans turned off": {"aaaa", 0, Always},
+		"less durable":     {"aaaa", testVoteTimeout, EverySec},
+	}
+	for name, obstacle := range obstacles {
+		t.Run(name, func(t *testing.T) {
+			voteTimeout, sync := testVoteTimeout, Always
+			c := newLendingCluster(t, 4, func(i int, cfg *Config) {
+				cfg.Zone = obstacle.zones[i-1 : i]
+				cfg.VoteTimeout = func() time.Duration { return voteTimeout }
+				cfg.Sync = sync
+			})
+			c.kill(2)
+			c.awaitVoters(testVoteTimeout+time.Second, 1, 3, 4)
+
+			voteTimeout, sync = obstacle.voteTimeout, obstacle.sync
+			c.kill(3)
+			c.node(2).fs = wipedDisk()
+			c.join(2, 1)
+			c.until("the replacement serves", 5*time.Second, c.node(2).n.MayServe)
+		})
+	}
+}
+
+// The zones let the replacement take the vote of node 2, but not that of node 3. If the replacement served without a
+// vote, an operator could stop the next node, and the cluster would lose its quorum.
+func TestReplacementWaitsIfItMayTakeTheVoteOfOneAbsentVoter(t *testing.T) {
+	c := newLendingCluster(t, 6, func(i int, cfg *Config) { cfg.Zone = "abcabb"[i-1 : i] })
+	c.kill(5)
+	c.awaitVoters(testVoteTimeout+time.Second, 1, 2, 3, 4, 6)
+
+	c.kill(2)
+	c.kill(3)
+	c.node(5).fs = wipedDisk()
+	c.join(5, 1)
+	replacement := c.node(5).n
+	c.until("the replacement serves", testVoteTimeout+5*time.Second, replacement.MayServe)
+	if voters := c.node(1).n.groups.byID(1).conf.GetVoters(); !slices.Contains(voters, replacement.Number) {
+		t.Errorf("node %d serves, although the voters are %v", replacement.Number, voters)
+	}
+}
+
 // The demoted stand-in leads, and the learner that can replace it is no desired voter.
 func TestDemotedStandInPassesItsVoteToAnotherLearner(t *testing.T) {
 	c := newLendingCluster(t, 7, nil)
