@@ -277,21 +277,25 @@ func TestReplacementServesIfItMayNotTakeTheVoteOfAnAbsentVoter(t *testing.T) {
 	}
 }
 
-// The zones let the replacement take the vote of node 2, but not that of node 3. If the replacement served without a
-// vote, an operator could stop the next node, and the cluster would lose its quorum.
+// The zones forbid that the replacement takes the vote of node 3, but allow that of the other absent voter. If the
+// replacement served without a vote, an operator could stop the next node, and the cluster would lose its quorum.
 func TestReplacementWaitsIfItMayTakeTheVoteOfOneAbsentVoter(t *testing.T) {
-	c := newLendingCluster(t, 6, func(i int, cfg *Config) { cfg.Zone = "abcabb"[i-1 : i] })
-	c.kill(5)
-	c.awaitVoters(testVoteTimeout+time.Second, 1, 2, 3, 4, 6)
+	for name, otherAbsent := range map[string]int{"desired voter": 2, "stand-in": 6} {
+		t.Run(name, func(t *testing.T) {
+			c := newLendingCluster(t, 6, func(i int, cfg *Config) { cfg.Zone = "abcabb"[i-1 : i] })
+			c.kill(5)
+			c.awaitVoters(testVoteTimeout+time.Second, 1, 2, 3, 4, 6)
 
-	c.kill(2)
-	c.kill(3)
-	c.node(5).fs = wipedDisk()
-	c.join(5, 1)
-	replacement := c.node(5).n
-	c.until("the replacement serves", testVoteTimeout+5*time.Second, replacement.MayServe)
-	if voters := c.node(1).n.groups.byID(1).conf.GetVoters(); !slices.Contains(voters, replacement.Number) {
-		t.Errorf("node %d serves, although the voters are %v", replacement.Number, voters)
+			c.kill(3)
+			c.kill(otherAbsent)
+			c.node(5).fs = wipedDisk()
+			c.join(5, 1)
+			replacement := c.node(5).n
+			c.until("the replacement serves", testVoteTimeout+5*time.Second, replacement.MayServe)
+			if voters := c.node(1).n.groups.byID(1).conf.GetVoters(); !slices.Contains(voters, replacement.Number) {
+				t.Errorf("node %d serves, although the voters are %v", replacement.Number, voters)
+			}
+		})
 	}
 }
 
