@@ -299,6 +299,20 @@ func TestReplacementWaitsIfItMayTakeTheVoteOfOneAbsentVoter(t *testing.T) {
 	}
 }
 
+// Five voters tolerate two failures only when the joint configuration has ended, because two of the three former voters
+// are needed until then.
+func TestNewVoterServesOnlyWhenItsVoteToleratesAFailure(t *testing.T) {
+	c := newLendingCluster(t, 4, func(i int, cfg *Config) { cfg.Zone = "abcab"[i-1 : i] })
+	c.kill(3)
+	c.run(testVoteTimeout + time.Second)
+	c.joinNewMachine()
+
+	c.kill(2)
+	c.until("a leader is elected", 5*time.Second, func() bool { return c.node(1).n.groups.byID(1).isCaughtUp() })
+	c.node(1).propose("x")
+	c.until("a write commits", 5*time.Second, func() bool { return slices.Contains(c.node(1).sm.entries, "x") })
+}
+
 // The demoted stand-in leads, and the learner that can replace it is no desired voter.
 func TestDemotedStandInPassesItsVoteToAnotherLearner(t *testing.T) {
 	c := newLendingCluster(t, 7, nil)
