@@ -64,6 +64,43 @@ func TestConsistencyCheckRunsOnlyAfterWrites(t *testing.T) {
 	}
 }
 
+// Without an fsync before each acknowledgement, two voters can hash a state, and then lose its last entries in a power
+// failure. A lagging third voter reaches the same index with other entries, and its state has not diverged.
+func TestHashesOfLostEntriesQuarantineNoNode(t *testing.T) {
+	c := newConsistencyCheckCluster(t, 104, 3)
+	c.writeAndAwaitCheck("before")
+	leader := c.leader()
+	lagging := c.node(leader.i%3 + 1)
+	lostIndex := leader.n.groups.byID(1).applied + 5
+	lostHash := stateHash{1}
+
+	others := slices.DeleteFunc(slices.Clone(c.nodes), func(d *testNode) bool { return d == lagging })
+	for _, d := range others {
+		check := &d.n.groups.byID(1).stateCheck
+		check.begin(lostIndex)
+		check.send(lostHash[:])
+	}
+	c.until("the hashes arrive", time.Second, func() bool {
+		check := &lagging.n.groups.byID(1).stateCheck
+		return check.index == lostIndex && len(check.hashes) == 2
+	})
+	for _, d := range others {
+		c.kill(d.i)
+	}
+	for _, d := range others {
+		c.restart(d.i)
+	}
+
+	c.until("a leader", 10*time.Second, func() bool { return c.leader() != nil && c.settled() })
+	for lagging.n.groups.byID(1).applied < lostIndex {
+		c.write("after")
+	}
+	c.writeAndAwaitCheck("last")
+	if lagging.err != nil {
+		t.Errorf("the lagging voter has stopped: %v", lagging.err)
+	}
+}
+
 // A node whose state differs from that of the majority stops, whether or not it is the leader, and refuses to restart
 // with its directory. The other nodes keep serving.
 func TestDivergedNodeIsQuarantined(t *testing.T) {
