@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"strconv"
 	"testing"
 	"time"
 )
@@ -147,5 +148,18 @@ func TestReadsThatWaitThroughAStallAreCheckedQuickly(t *testing.T) {
 	}
 	if got := (Key{Type: Register}).Check(calls, time.Minute); got != Legal {
 		t.Errorf("the verdict is %v, want %v", got, Legal)
+	}
+}
+
+// The search must not try the 2^40 subsets of the increments before it finds that the read precedes them all.
+func TestUnseenIncrementsAreCheckedQuickly(t *testing.T) {
+	for reply, want := range map[string]Verdict{Null: Legal, "100": Legal, "99": Illegal} {
+		calls := []*Call{{Kind: Read, Reply: reply, Begin: 50, End: 51}}
+		for i := range 40 {
+			calls = append(calls, &Call{Kind: Add, Arg: strconv.Itoa(100 + i), Unknown: true, End: Never})
+		}
+		if got := (Key{Type: Counter}).Check(calls, time.Minute); got != want {
+			t.Errorf("the verdict for the reply %s is %v, want %v", reply, got, want)
+		}
 	}
 }

@@ -35,7 +35,7 @@ func (k Key) Draw(path string, calls []*Call, limit time.Duration) error {
 
 func operations(calls []*Call) (ops []porcupine.Operation) {
 	for _, c := range calls {
-		if !slices.ContainsFunc(calls, c.isImpliedBy) {
+		if !slices.ContainsFunc(calls, c.isImpliedBy) && !c.isUnseenIncrement(calls) {
 			ops = append(ops, porcupine.Operation{ClientId: c.Client, Input: c, Output: c, Call: int64(c.Begin), Return: int64(c.End)})
 		}
 	}
@@ -52,6 +52,23 @@ func (c *Call) isImpliedBy(other *Call) bool {
 
 	enclosesOther := c.Begin < other.Begin && other.End < c.End
 	return enclosesOther && c.Reply == other.Reply
+}
+
+// isUnseenIncrement reports whether c is an increment that may take effect at any time, and whose amount exceeds every
+// reply. A counter only grows, so such a call can only follow all answered calls. The search leaves such increments
+// out, because it would try every subset of them first.
+func (c *Call) isUnseenIncrement(calls []*Call) bool {
+	if c.Kind != Add || !c.Unknown || c.End != Never {
+		return false
+	}
+
+	return !slices.ContainsFunc(calls, func(other *Call) bool { return count(other.Reply) >= count(c.Arg) })
+}
+
+// count returns the number in a counter's value, reply or increment. An absent counter counts as 0.
+func count(text string) int {
+	n, _ := strconv.Atoi(text)
+	return n
 }
 
 // onlyReads reports whether c is an answered read that neither watches the key nor has a place in a pipeline.
@@ -193,9 +210,7 @@ func (h *hints) step(s *state, c *Call) bool {
 		s.set(c.Arg)
 		return c.says("1")
 	case Add:
-		n, _ := strconv.Atoi(cmp.Or(s.value, "0"))
-		by, _ := strconv.Atoi(c.Arg)
-		s.value = strconv.Itoa(n + by)
+		s.value = strconv.Itoa(count(s.value) + count(c.Arg))
 		return c.says(s.value)
 	case Append:
 		s.value += c.Arg
