@@ -96,6 +96,33 @@ func (w *world) recoverOnDemotedVoter() bool {
 	return false
 }
 
+// recoverMetadataAfterRestoredDisks recovers the metadata group as the manual says, if restored disks have made so many
+// of its voters discard their newer logs that the other voters form no quorum.
+func (w *world) recoverMetadataAfterRestoredDisks() {
+	survivor := w.leader(1)
+	if !w.hasCopies || survivor == nil {
+		return
+	}
+
+	metadata := survivor.of(0)
+	isGone := func(m cluster.ReplicaStatus) bool {
+		return !slices.ContainsFunc(w.procs, func(p *proc) bool { return p.used && p.stats.Number == m.Number })
+	}
+	gone := 0
+	for _, m := range metadata.Members {
+		if m.Voter && isGone(m) {
+			gone++
+		}
+	}
+	if 2*gone < votersIn(metadata) {
+		return
+	}
+
+	survivor.crash(false)
+	survivor.recover()
+	survivor.start("join")
+}
+
 // isAwaitedLearner reports whether p is a learner with the newest log of its shard, and a node that has lost entries
 // must wait for p. That is so if the voters in that node's view include p, if at most half of them have lost entries,
 // and if the intact voters without p are no quorum.
