@@ -31,6 +31,33 @@ func TestMemoryNodeSavesItsMembers(t *testing.T) {
 	c.until("settled again", 10*time.Second, c.settled)
 }
 
+// The event loop must not wait for a stalled disk, and must not be the first to see the failure of a background write.
+func TestRemovedNodeDeletesItsMembersFileInTheBackground(t *testing.T) {
+	c := newTestCluster(t, 78, 3, nil)
+	d := c.node(c.leader().i%3 + 1)
+	isFileDeleted := func() bool {
+		members, _, err := loadMembers(d.fs, "data", d.addr)
+		return err == nil && len(members) == 0
+	}
+	d.n.cfg.Inline = func(work, done func()) bool {
+		d.n.cfg.Background(work, done)
+		return false
+	}
+	d.isBackgroundStalled = true
+	d.n.SaveStart("a write that stalls")
+	c.until("the write has stalled", time.Second, func() bool { return len(d.stalledWork) > 0 })
+
+	d.n.onRemoved()
+	c.until("the node has noticed its removal", time.Second, func() bool { return d.n.store.hasDeletedMembersFile })
+	if isFileDeleted() {
+		t.Error("the event loop has used the stalled disk")
+	}
+
+	d.isBackgroundStalled = false
+	d.posted = append(d.posted, d.stalledWork...)
+	c.until("the file is deleted", time.Second, isFileDeleted)
+}
+
 // Each in-memory node has its own members file, so a node with another address that shares the directory must not find
 // the members of this cluster.
 func TestMemoryNodesMayShareADirectory(t *testing.T) {
