@@ -101,6 +101,31 @@ func TestHashesOfLostEntriesQuarantineNoNode(t *testing.T) {
 	}
 }
 
+// No node sends its hash twice, and an idle cluster starts no further check, so a node that is still hashing must keep
+// the other hashes through a change of the leader.
+func TestDivergenceIsFoundAcrossAChangeOfTheLeader(t *testing.T) {
+	c := newConsistencyCheckCluster(t, 104, 3)
+	c.writeAndAwaitCheck("before")
+	c.write("more")
+	leader := c.leader()
+	slow := c.node(leader.i%3 + 1)
+	successor := c.node(slow.i%3 + 1)
+	g := slow.n.groups.byID(1)
+	c.until("a check is announced", 5*time.Second, func() bool { return g.stateCheck.index == g.applied+1 })
+
+	slow.isExpectedError = isDivergedError
+	slow.sm.entries = slices.Concat([]string{"flipped"}, slow.sm.entries[1:])
+	slow.isBackgroundStalled = true
+	leader.propose("last")
+	c.until("the other hashes arrive", time.Second, func() bool { return len(g.stateCheck.hashes) == 2 })
+
+	term := g.term
+	leader.n.Transfer(1, successor.n.NodeID, func(error) {})
+	c.until("a new term", 5*time.Second, func() bool { return g.term > term })
+	slow.endStall()
+	c.until("the node is quarantined", 5*time.Second, func() bool { return isDivergedError(slow.err) })
+}
+
 // A node whose state differs from that of the majority stops, whether or not it is the leader, and refuses to restart
 // with its directory. The other nodes keep serving.
 func TestDivergedNodeIsQuarantined(t *testing.T) {
