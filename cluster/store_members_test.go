@@ -32,7 +32,7 @@ func TestMemoryNodeSavesItsMembers(t *testing.T) {
 }
 
 // The event loop must not wait for a stalled disk, and must not be the first to see the failure of a background write.
-func TestRemovedNodeDeletesItsMembersFileInTheBackground(t *testing.T) {
+func TestRemovedNodeDeletesItsMembersFileAfterARunningWrite(t *testing.T) {
 	c := newTestCluster(t, 78, 3, nil)
 	d := c.node(c.leader().i%3 + 1)
 	isFileDeleted := func() bool {
@@ -53,8 +53,7 @@ func TestRemovedNodeDeletesItsMembersFileInTheBackground(t *testing.T) {
 		t.Error("the event loop has used the stalled disk")
 	}
 
-	d.isBackgroundStalled = false
-	d.posted = append(d.posted, d.stalledWork...)
+	d.endStall()
 	c.until("the file is deleted", time.Second, isFileDeleted)
 }
 
