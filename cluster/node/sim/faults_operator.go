@@ -100,7 +100,7 @@ func (w *world) recoverOnDemotedVoter() bool {
 // of its voters discard their newer logs that the other voters form no quorum.
 func (w *world) recoverMetadataAfterRestoredDisks() {
 	survivor := w.leader(1)
-	if !w.hasCopies || survivor == nil {
+	if !w.hasRestoredSeveralDisks || survivor == nil {
 		return
 	}
 
@@ -114,7 +114,7 @@ func (w *world) recoverMetadataAfterRestoredDisks() {
 			gone++
 		}
 	}
-	if 2*gone < votersIn(metadata) {
+	if gone == 0 || 2*gone < votersIn(metadata) {
 		return
 	}
 
