@@ -19,15 +19,14 @@ type copied struct {
 }
 
 // mayReturn reports whether p can safely restart from this disk copy, which requires that p learns from its peers that
-// the copy is outdated. A sole voter without a join list becomes leader without asking any peer, so its copies are
-// unsafe once other nodes have joined.
+// the copy is outdated. A sole voter leads at once, unless its join list leads it to a member that has joined since.
 func (c *copied) mayReturn(p *proc) bool {
 	if p.stats.NodeID != c.nodeID {
 		return false
 	}
 
-	asksPeers := !c.alone || p.w.lists
-	return asksPeers || p.newest() == c.number
+	findsUnknownMember := p.w.lists && p.newest() > c.number
+	return !c.alone || findsUnknownMember
 }
 
 // newest returns the highest member number that this node knows.
