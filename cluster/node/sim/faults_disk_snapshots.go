@@ -25,7 +25,8 @@ func (c *copied) mayReturn(p *proc) bool {
 		return false
 	}
 
-	findsUnknownMember := p.w.lists && p.newest() > c.number
+	hasJoinedSince := func(o *proc) bool { return o.stats.Number > c.number }
+	findsUnknownMember := p.w.lists && slices.ContainsFunc(p.w.procs[:p.w.size], hasJoinedSince)
 	return !c.alone || findsUnknownMember
 }
 
