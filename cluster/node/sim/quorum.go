@@ -202,15 +202,16 @@ func (p *proc) isSound() bool { return p.member() && !p.leaving && len(p.node.Lo
 // voters returns the nodes of the quorum that must serve clients.
 func (q *quorum) voters() []*proc {
 	return slices.DeleteFunc(slices.Clone(q.healed), func(p *proc) bool {
-		return !p.member() || p.leaving || p.hasLeftDataGroup() || p.of(p.group()).Role == "learner"
+		return !p.member() || p.leaving || p.isRetiredFromService() || p.of(p.group()).Role == "learner"
 	})
 }
 
-// hasLeftDataGroup reports whether the node is a removed member whose vote its data group no longer needs. Such a node
-// may still vote in group 0.
-func (p *proc) hasLeftDataGroup() bool {
+// isRetiredFromService reports whether the node is a removed member that takes no clients, although it may still vote:
+// its data group no longer needs its vote, or the node was removed before it began to serve.
+func (p *proc) isRetiredFromService() bool {
 	isSelf := func(m cluster.MemberStatus) bool { return m.Number == p.stats.Number }
-	return slices.ContainsFunc(p.stats.Leaving, isSelf) && !slices.Contains(p.w.votersOf(p.group()), p.stats.Number)
+	votesOnData := slices.Contains(p.w.votersOf(p.group()), p.stats.Number)
+	return slices.ContainsFunc(p.stats.Leaving, isSelf) && (!votesOnData || p.node.Filling)
 }
 
 // canSpare reports whether a process outside the quorum may end. A node in memory then loses its vote for ever, so no
