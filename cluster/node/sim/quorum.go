@@ -211,7 +211,8 @@ func (q *quorum) voters() []*proc {
 func (p *proc) isRetiredFromService() bool {
 	isSelf := func(m cluster.MemberStatus) bool { return m.Number == p.stats.Number }
 	votesOnData := slices.Contains(p.w.votersOf(p.group()), p.stats.Number)
-	return slices.ContainsFunc(p.stats.Leaving, isSelf) && (!votesOnData || p.node.Filling)
+	refusesClients := p.core != nil && p.node.Filling // Only a node.Core ends that state.
+	return slices.ContainsFunc(p.stats.Leaving, isSelf) && (!votesOnData || refusesClients)
 }
 
 // canSpare reports whether a process outside the quorum may end. A node in memory then loses its vote for ever, so no
