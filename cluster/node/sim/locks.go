@@ -99,7 +99,8 @@ func (l *lockers) end() {
 		}
 		return true
 	})
-	if len(l.all) > 0 && l.given == 0 && !l.w.updates {
+	mayLackService := l.w.updates || l.w.deep != nil // The faults of a deep run may leave no quorum until the end.
+	if len(l.all) > 0 && l.given == 0 && !mayLackService {
 		l.w.failf("no lock was given: nothing was tested")
 	}
 }
