@@ -154,7 +154,7 @@ func (ro *roster) reportLeft() {
 // the leader of group 0 if that shard has no data.
 func (ro *roster) mayReportLeft(r leavingRecord) bool {
 	id := max(r.Shard, firstShard)
-	if shard := ro.meta.group(id); shard == nil || ro.meta.isShardWithoutData(shard) {
+	if shard := ro.meta.group(id); shard == nil || ro.isShardWithoutData(shard) {
 		id = 0
 	}
 	if g := ro.groups.byID(id); g == nil || !g.isReadyLeader() {
@@ -167,8 +167,8 @@ func (ro *roster) mayReportLeft(r leavingRecord) bool {
 }
 
 // isShardWithoutData reports whether g is a shard that no node has bootstrapped yet, or whose data is lost.
-func (m *meta) isShardWithoutData(g *GroupRecord) bool {
-	return g.Shard && (g.Founder == 0 || m.isShardLost(g))
+func (ro *roster) isShardWithoutData(g *GroupRecord) bool {
+	return g.Shard && (g.Founder == 0 || ro.isShardLost(g))
 }
 
 // ErrStillVotes is the ErrUncertain of a removal or a demotion that has begun, but has not ended in time.

@@ -19,8 +19,12 @@ import (
 // A member could report that it is empty, and then get the data from another member, which then loses it. So the
 // reports count only until another node is admitted (NextNumber). Any member that has data after that has not reported
 // an empty replica. The other member can also be removed, so a member withdraws its report when it hears of a leader.
+//
+// A leaving member keeps the data until its successors have it. So a shard is not lost while such a member is
+// connected, and does not restart until that member has left.
 
-// withdrawalLevel is the first feature level at which a member can withdraw its report of an empty replica.
+// withdrawalLevel is the first feature level at which a member can withdraw its report of an empty replica, and at
+// which the restart of a shard waits for its leaving members.
 const withdrawalLevel = 12
 
 // emptyCopy records that a member of a shard has reported that it has none of the shard's data.
@@ -34,17 +38,32 @@ func (g *GroupRecord) isEmptyAt(number uint64) bool {
 	return slices.ContainsFunc(g.Empty, func(c emptyCopy) bool { return c.Number == number })
 }
 
-// isShardLost reports whether every member of shard g has reported that it has none of the shard's data.
-func (m *meta) isShardLost(g *GroupRecord) bool {
+// areAllMembersEmpty reports whether every member of shard g has reported that it has none of the shard's data.
+func (m *meta) areAllMembersEmpty(g *GroupRecord) bool {
 	return len(g.Empty) > 0 && !slices.ContainsFunc(m.Nodes,
 		func(r NodeRecord) bool { return g.includes(&r) && !g.isEmptyAt(r.Number) })
+}
+
+// leavingHolders returns the Raft IDs of the leaving members that may still have the data of shard g.
+func (m *meta) leavingHolders(g *GroupRecord) (numbers []uint64) {
+	for _, r := range m.Leaving {
+		if !r.IsReplaced && g.includes(&r.NodeRecord) && !g.isEmptyAt(r.Number) {
+			numbers = append(numbers, r.Number)
+		}
+	}
+	return numbers
+}
+
+// isShardLost reports whether no member of shard g has its data, and this node reaches no leaving member that may.
+func (ro *roster) isShardLost(g *GroupRecord) bool {
+	return ro.meta.areAllMembersEmpty(g) && !slices.ContainsFunc(ro.meta.leavingHolders(g), ro.peers.isSelfOrUp)
 }
 
 // LostShards returns the shards whose members have all reported that they have no data. These shards stay unavailable
 // until an operator calls Abandon.
 func (n *Node) LostShards() (list []uint32) {
 	for i := range n.meta.Groups {
-		if g := &n.meta.Groups[i]; n.meta.isShardLost(g) {
+		if g := &n.meta.Groups[i]; n.roster.isShardLost(g) {
 			list = append(list, g.ID)
 		}
 	}
@@ -108,7 +127,9 @@ func (m *meta) forgetEmptyReplica(r *NodeRecord) {
 func (m *meta) restartLostShards() {
 	for i := range m.Groups {
 		g := &m.Groups[i]
-		if m.isShardLost(g) && !slices.ContainsFunc(g.Empty, func(c emptyCopy) bool { return !c.InMemory }) {
+		hasDisks := slices.ContainsFunc(g.Empty, func(c emptyCopy) bool { return !c.InMemory })
+		awaitsLeaving := m.Level >= withdrawalLevel && len(m.leavingHolders(g)) > 0
+		if m.areAllMembersEmpty(g) && !hasDisks && !awaitsLeaving {
 			m.restartEmpty(g, slices.MinFunc(g.Empty,
 				func(a, b emptyCopy) int { return int(a.Number) - int(b.Number) }).Number)
 			m.reassignLostDatabases(g.ID, g.ID)
@@ -159,14 +180,13 @@ func (ro *roster) mayAbandon(shard uint32) (founder string, err error) {
 	}
 
 	var withData []string
-	for i := range ro.meta.Nodes {
-		r := &ro.meta.Nodes[i]
+	for _, r := range ro.meta.possibleVoters() {
 		switch {
-		case !g.includes(r) || !ro.peers.isSelfOrUp(r.Number):
+		case !g.includes(&r) || !ro.peers.isSelfOrUp(r.Number):
 			// The node belongs to another shard, or cannot be reached.
 		case !g.isEmptyAt(r.Number):
 			withData = append(withData, r.Addr.Client())
-		case founder == "":
+		case founder == "" && !ro.meta.isFormer(r.Number):
 			founder = r.ID
 		}
 	}

@@ -137,15 +137,20 @@ func TestShardWithoutNodesIsAbandoned(t *testing.T) {
 	c.until("the shard has begun anew", 20*time.Second, func() bool { return d.n.HasLeader(2) })
 }
 
-// newShardWithLateMember returns a cluster whose in-memory shard 2 consists of nodes 2 and 3. Both have the data,
-// but node 3 has reported an empty replica, because it could not reach node 2 at first.
-func newShardWithLateMember(t *testing.T) *testCluster {
-	c := newTestCluster(t, 1, 1, func(cfg *Config) {
-		cfg.Level, cfg.InMemory = withdrawalLevel, true
+// newNodeAwaitingShard returns a cluster of one node. All further nodes belong to shard 2.
+func newNodeAwaitingShard(t *testing.T, inMemory bool) *testCluster {
+	return newTestCluster(t, 1, 1, func(cfg *Config) {
+		cfg.Level, cfg.InMemory = withdrawalLevel, inMemory
 		if cfg.Announce.Host != "n1" {
 			cfg.Shard = 2
 		}
 	})
+}
+
+// newShardWithLateMember returns a cluster whose in-memory shard 2 consists of nodes 2 and 3. Both have the data,
+// but node 3 has reported an empty replica, because it could not reach node 2 at first.
+func newShardWithLateMember(t *testing.T) *testCluster {
+	c := newNodeAwaitingShard(t, true)
 	c.join(c.addNode().i, 1)
 	c.writeTo(2, "kept", 2)
 
@@ -178,5 +183,63 @@ func TestShardIsNotAbandonedBesideAMemberThatWasEmpty(t *testing.T) {
 	c.killEach(2)
 	if _, err := c.abandonShard(1, 2); !errors.Is(err, ErrRefused) {
 		t.Errorf("got %v, want a refusal, because node 3 has the data", err)
+	}
+}
+
+// newShardWithCutOffSuccessors returns a cluster in which node 2 has the only copy of shard 2. Nodes 3 and 4 have
+// joined that shard, but cannot reach node 2, and have reported empty replicas.
+func newShardWithCutOffSuccessors(t *testing.T, inMemory bool) *testCluster {
+	c := newNodeAwaitingShard(t, inMemory)
+	c.join(c.addNode().i, 1)
+	c.writeTo(2, "before", 2)
+	for range 2 {
+		d := c.addNode()
+		c.net.partition(c.node(2).addr.Bus(), d.addr.Bus())
+		c.join(d.i, 1)
+	}
+	c.until("the reports", 10*time.Second, func() bool { return len(c.node(1).n.meta.group(2).Empty) == 2 })
+	return c
+}
+
+func TestShardKeepsItsDataAtALeavingMember(t *testing.T) {
+	for name, inMemory := range map[string]bool{"in memory": true, "on disk": false} {
+		t.Run(name, func(t *testing.T) {
+			c := newShardWithCutOffSuccessors(t, inMemory)
+			first, old := c.node(1).n, c.node(2)
+			var err error
+			c.callAndWait(1, func(n *Node, done func()) {
+				n.RemoveMember(old.n.NodeID, func(e error) { err = e; done() })
+			})
+			if !errors.Is(err, ErrStillVotes) {
+				t.Errorf("the removal ended with %v, although the old node has the only copy", err)
+			}
+			if lost := first.LostShards(); len(lost) > 0 {
+				t.Errorf("the shards %v count as lost", lost)
+			}
+			if _, err := c.abandonShard(1, 2); !errors.Is(err, ErrRefused) {
+				t.Errorf("got %v, want a refusal to abandon the shard", err)
+			}
+
+			for _, d := range c.nodes[2:] {
+				c.net.heal(old.addr.Bus(), d.addr.Bus())
+			}
+			c.until("the old node has left", 10*time.Second, func() bool { return first.meta.isRemoved(2) })
+			c.writeTo(2, "after", 3, 4)
+			if got, want := c.node(3).sm.entries, []string{"before", "after"}; !slices.Equal(got, want) {
+				t.Errorf("the shard has %q, want %q", got, want)
+			}
+		})
+	}
+}
+
+func TestInMemoryShardRestartsOnceItsDeadMemberIsRemoved(t *testing.T) {
+	c := newShardWithCutOffSuccessors(t, true)
+	deadID := c.node(2).n.NodeID
+	c.kill(2)
+	c.mustRemoveMembers(1, deadID)
+
+	c.writeTo(2, "after", 3, 4)
+	if got, want := c.node(3).sm.entries, []string{"after"}; !slices.Equal(got, want) {
+		t.Errorf("the shard has %q, want %q", got, want)
 	}
 }
