@@ -20,8 +20,8 @@ import (
 // reports count only until another node is admitted (NextNumber). Any member that has data after that has not reported
 // an empty replica. The other member can also be removed, so a member withdraws its report when it hears of a leader.
 //
-// A leaving member keeps the data until its successors have it. So a shard is not lost while such a member is
-// connected, and does not restart until that member has left.
+// A leaving member keeps the data until its successors have it. So a shard is not lost while such a member may
+// answer, and does not restart until that member has left.
 
 // withdrawalLevel is the first feature level at which a member can withdraw its report of an empty replica, and at
 // which the restart of a shard waits for its leaving members.
@@ -54,9 +54,11 @@ func (m *meta) leavingHolders(g *GroupRecord) (numbers []uint64) {
 	return numbers
 }
 
-// isShardLost reports whether no member of shard g has its data, and this node reaches no leaving member that may.
+// isShardLost reports whether no member of shard g has its data, and this node has tried in vain to reach each leaving
+// member that may.
 func (ro *roster) isShardLost(g *GroupRecord) bool {
-	return ro.meta.areAllMembersEmpty(g) && !slices.ContainsFunc(ro.meta.leavingHolders(g), ro.peers.isSelfOrUp)
+	mayAnswer := func(number uint64) bool { return !ro.peers.isUnreachable(ro.peers.byNumber[number]) }
+	return ro.meta.areAllMembersEmpty(g) && !slices.ContainsFunc(ro.meta.leavingHolders(g), mayAnswer)
 }
 
 // LostShards returns the shards whose members have all reported that they have no data. These shards stay unavailable

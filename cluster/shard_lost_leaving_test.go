@@ -1,0 +1,140 @@
+package cluster
+
+import (
+	"errors"
+	"slices"
+	"testing"
+	"time"
+)
+
+func (c *testCluster) tryRemove(via int, nodeID string) (err error) {
+	c.t.Helper()
+	c.callAndWait(via, func(n *Node, done func()) { n.RemoveMember(nodeID, func(e error) { err = e; done() }) })
+	return err
+}
+
+// newShardWithCutOffSuccessors returns a cluster in which node 2 has the only copy of shard 2. Nodes 3 and 4 have
+// joined that shard, but cannot reach node 2, and have reported empty replicas.
+func newShardWithCutOffSuccessors(t *testing.T, inMemory bool) *testCluster {
+	c := newNodeAwaitingShard(t, inMemory)
+	c.join(c.addNode().i, 1)
+	c.writeTo(2, "before", 2)
+	for range 2 {
+		d := c.addNode()
+		c.net.partition(c.node(2).addr.Bus(), d.addr.Bus())
+		c.join(d.i, 1)
+	}
+	c.until("the reports", 10*time.Second, func() bool { return len(c.node(1).n.meta.group(2).Empty) == 2 })
+	return c
+}
+
+func TestShardKeepsItsDataAtALeavingMember(t *testing.T) {
+	for name, inMemory := range map[string]bool{"in memory": true, "on disk": false} {
+		t.Run(name, func(t *testing.T) {
+			c := newShardWithCutOffSuccessors(t, inMemory)
+			first, old := c.node(1).n, c.node(2)
+			if err := c.tryRemove(1, old.n.NodeID); !errors.Is(err, ErrStillVotes) {
+				t.Errorf("the removal ended with %v, although the old node has the only copy", err)
+			}
+			if lost := first.LostShards(); len(lost) > 0 {
+				t.Errorf("the shards %v count as lost", lost)
+			}
+			if _, err := c.abandonShard(1, 2); !errors.Is(err, ErrRefused) {
+				t.Errorf("got %v, want a refusal to abandon the shard", err)
+			}
+
+			for _, d := range c.nodes[2:] {
+				c.net.heal(old.addr.Bus(), d.addr.Bus())
+			}
+			c.until("the old node has left", 10*time.Second, func() bool { return first.meta.isRemoved(2) })
+			c.writeTo(2, "after", 3, 4)
+			if got, want := c.node(3).sm.entries, []string{"before", "after"}; !slices.Equal(got, want) {
+				t.Errorf("the shard has %q, want %q", got, want)
+			}
+		})
+	}
+}
+
+func TestInMemoryShardRestartsOnceItsDeadMemberIsRemoved(t *testing.T) {
+	c := newShardWithCutOffSuccessors(t, true)
+	deadID := c.node(2).n.NodeID
+	c.kill(2)
+	c.mustRemoveMembers(1, deadID)
+
+	c.writeTo(2, "after", 3, 4)
+	if got, want := c.node(3).sm.entries, []string{"after"}; !slices.Equal(got, want) {
+		t.Errorf("the shard has %q, want %q", got, want)
+	}
+}
+
+// newLostShardWithEmptyLeavingMember returns a cluster whose shard 2 has lost all its data. Node 3 has returned empty,
+// and was removed before node 4 returned. It still runs, as the reply to its removal demands.
+func newLostShardWithEmptyLeavingMember(t *testing.T, inMemory bool) *testCluster {
+	c := newNodeAwaitingShard(t, inMemory)
+	for range 3 {
+		c.join(c.addNode().i, 1)
+	}
+	c.until("three voters", 10*time.Second, func() bool { return c.hasVoters(2, 2, 3, 4) })
+	c.kill(4)
+	c.rejoinEmpty(1, 2, 3)
+	c.run(5 * time.Second)
+	if err := c.tryRemove(1, c.node(3).n.NodeID); !errors.Is(err, ErrStillVotes) {
+		t.Fatalf("the removal ended with %v", err)
+	}
+	c.rejoinEmpty(1, 4)
+	return c
+}
+
+func TestInMemoryShardRestartsBesideAnEmptyLeavingMember(t *testing.T) {
+	c := newLostShardWithEmptyLeavingMember(t, true)
+	c.until("the shard works again", 60*time.Second, func() bool { return c.node(2).n.HasLeader(2) })
+}
+
+func TestShardIsAbandonedBesideAnEmptyLeavingMember(t *testing.T) {
+	c := newLostShardWithEmptyLeavingMember(t, false)
+	c.until("the shard is lost", 30*time.Second, func() bool { return slices.Contains(c.node(1).n.LostShards(), 2) })
+	if _, err := c.abandonShard(1, 2); err != nil {
+		t.Fatal(err)
+	}
+	c.writeTo(2, "after", 2, 4)
+}
+
+// Node 3 is leaving, but the quorum still needs it, and it is the only node that keeps the data.
+func TestEmptyRestartWaitsForALeavingMember(t *testing.T) {
+	c := newTestCluster(t, 82, 3, func(cfg *Config) { cfg.InMemory, cfg.Level = true, withdrawalLevel })
+	c.editConfig = func(cfg *Config) {
+		d := c.nodeAtBusAddr(cfg.Announce.Bus())
+		cfg.InMemory, cfg.Level = true, withdrawalLevel
+		cfg.Ask = func(addr string, q Question, body []byte, done func([]byte, error)) {
+			c.askNow(addr, q, body, func(b []byte, err error) { d.posted = append(d.posted, func() { done(b, err) }) })
+		}
+	}
+	c.writeTo(1, "kept", 1, 2, 3)
+	c.run(3 * time.Second)
+	c.killEach(2)
+	if err := c.tryRemove(1, c.node(3).n.NodeID); !errors.Is(err, ErrStillVotes) {
+		t.Fatalf("the removal ended with %v", err)
+	}
+
+	c.killEach(1)
+	c.restart(1)
+	c.node(2).fs = wipedDisk()
+	c.start(c.node(2), c.node(1).addr.Client())
+	c.run(10 * time.Second)
+	if n := c.node(1).n; !n.Joining() && n.ClusterID != c.node(3).n.ClusterID {
+		t.Fatalf("the cluster has restarted empty while node 3 has the data\n%s", c)
+	}
+}
+
+func TestBrokenConnectionDoesNotDiscardALeavingMembersData(t *testing.T) {
+	c := newShardWithCutOffSuccessors(t, true)
+	if err := c.tryRemove(1, c.node(2).n.NodeID); !errors.Is(err, ErrStillVotes) {
+		t.Fatalf("the removal ended with %v", err)
+	}
+	c.dialDelay = 100 * time.Millisecond // The new connection takes longer than a tick.
+	c.node(1).n.peers.byNumber[2].link.close(errors.New("connection reset"))
+	c.run(5 * time.Second)
+	if c.node(1).n.meta.isRemoved(2) {
+		t.Errorf("node 2 has left with the only copy\n%s", c)
+	}
+}
