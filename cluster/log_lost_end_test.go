@@ -142,6 +142,30 @@ func TestVoterWithATruncatedLogWaitsForNodesThatHaveItsEntries(t *testing.T) {
 	}
 }
 
+// The rest of node 1's log lists only node 1 as a voter. Even if most voters have lost entries, the node must not lead
+// alone, because the other two can elect a second leader.
+func TestTruncatedLogDoesNotMakeASoleVoter(t *testing.T) {
+	c := growAndTruncateLog(t, 1, 3)
+	c.node(2).truncateLog(c.node(2).logEndOffset() - 1)
+	c.restart(1)
+	c.restart(2)
+	first := c.node(1).n
+	c.until("node 1 hears of the loss at node 2", 5*time.Second, func() bool {
+		p := first.peers.byNumber[2]
+		return p != nil && len(p.log.lost) > 0
+	})
+
+	c.kill(2)
+	c.run(4 * time.Second)
+	if c.leader() != nil {
+		t.Fatal("node 1 leads alone")
+	}
+
+	c.restart(2)
+	c.restart(3)
+	c.requireEntries("early", "precious")
+}
+
 // The log is truncated at many offsets, also within the entries that bootstrap the cluster and admit its members. The
 // node must either catch up or refuse to start.
 func TestMemberCatchesUpWhereverItsLogEnds(t *testing.T) {
