@@ -130,8 +130,14 @@ func removeAtAnyTime(f *faults, r *rand.Rand) bool {
 	if (!d.shrinks || len(f.w.retired) > 0) && slices.ContainsFunc(f.others(), isBusy) {
 		return false
 	}
+	// An added shard without databases ends with its last member, but the checkers expect one log for each group.
+	stays := func(o *proc) bool { return o != p && o.member() && !slices.Contains(d.removedIDs, o.stats.NodeID) }
+	if p.shard != 0 && !slices.ContainsFunc(shard, stays) {
+		return false
+	}
 	id := p.stats.NodeID
 	d.removedID = id
+	d.removedIDs = append(d.removedIDs, id)
 	f.change(via, func(done func(error)) { via.node.RemoveMember(id, done) })
 	return true
 }

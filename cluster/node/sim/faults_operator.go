@@ -25,8 +25,8 @@ func recoverSurvivor(f *faults, r *rand.Rand) bool {
 		all = f.w.procs[:f.w.size]
 	}
 	p := pick(r, all...)
-	if f.w.mode == Memory && slices.Equal(f.w.votersOf(p.group()), []uint64{p.stats.Number}) {
-		return false // A running sole voter keeps its quorum, and refuses a recovery.
+	if slices.Equal(f.w.votersOf(p.group()), []uint64{p.stats.Number}) {
+		return false // A sole voter keeps its quorum, and refuses a recovery.
 	}
 
 	f.changing++
