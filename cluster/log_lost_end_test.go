@@ -166,6 +166,33 @@ func TestTruncatedLogDoesNotMakeASoleVoter(t *testing.T) {
 	c.requireEntries("early", "precious")
 }
 
+// The other nodes are learners in their own logs and never campaign, so node 1 must lead once they have reported that.
+func TestSoleVoterLeadsIfNoNodeHasTheTruncatedPromotion(t *testing.T) {
+	c := newTestCluster(t, 960, 1, nil)
+	c.commit("early")
+	c.join(c.addNode().i, 1)
+	c.run(2 * time.Second)
+	c.join(c.addNode().i, 1)
+	first := c.node(1)
+	g := first.n.groups.byID(1)
+	var sizeBeforePromotion int64
+	c.until("the promotion", 10*time.Second, func() bool {
+		if g.isSoleVoter() && g.applied == g.lastWrittenIndex() {
+			sizeBeforePromotion = first.logEndOffset()
+		}
+		return !g.isSoleVoter()
+	})
+
+	c.killEach(2, 3)
+	c.run(300 * time.Millisecond)
+	c.kill(1)
+	first.truncateLog(sizeBeforePromotion)
+	for _, d := range c.nodes {
+		c.restart(d.i)
+	}
+	c.requireEntries("early")
+}
+
 // The log is truncated at many offsets, also within the entries that bootstrap the cluster and admit its members. The
 // node must either catch up or refuse to start.
 func TestMemberCatchesUpWhereverItsLogEnds(t *testing.T) {
