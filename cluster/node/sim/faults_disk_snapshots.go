@@ -244,7 +244,6 @@ func (f *faults) copyAll(r *rand.Rand) {
 			}
 		}
 		f.strikeAll(all)
-		f.w.hasRestoredSeveralDisks = true
 
 		r.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 		// The second factor makes at least half of these disasters spare no disk.

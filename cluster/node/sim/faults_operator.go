@@ -96,11 +96,12 @@ func (w *world) recoverOnDemotedVoter() bool {
 	return false
 }
 
-// recoverMetadataAfterRestoredDisks recovers the metadata group as the manual says, if restored disks have made so many
-// of its voters discard their newer logs that the other voters form no quorum.
-func (w *world) recoverMetadataAfterRestoredDisks() {
+// recoverMetadataAfterLostEntries recovers the metadata group as the manual says, if most voters of the shard have lost
+// entries, and so many metadata voters have discarded their newer logs that the other voters form no quorum.
+func (w *world) recoverMetadataAfterLostEntries() {
 	survivor := w.leader(1)
-	if !w.hasRestoredSeveralDisks || survivor == nil {
+	hasLostEntries := len(w.checkers[0].replaced.all) > 0
+	if !hasLostEntries || survivor == nil {
 		return
 	}
 
