@@ -124,8 +124,7 @@ func (p *pod) runContainer() error {
 	defer exited()
 	helpers.Go(func() { p.probe(running, p.spec.ReadinessProbe, false, func(ok bool) { p.report("Running", ok) }) })
 
-	probed, failed := context.WithCancel(running)
-	defer failed()
+	probed, failed := context.WithCancel(running) // Only the probe may call failed. An exit cancels running first.
 	helpers.Go(func() { p.probe(probed, p.spec.LivenessProbe, true, func(bool) { failed() }) })
 	helpers.Go(func() {
 		select {
