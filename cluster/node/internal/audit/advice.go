@@ -39,11 +39,16 @@ var remedies = map[health.Action][]Remedy{
 // The record of an earlier data loss is passed over if the status knows of no outage. An operator would acknowledge the
 // loss and read on, but the audit must leave the record in place for the checks at the end of the run.
 func firstStep(nodes []Node, asked int, s statement) (advice, bool) {
+	// The operator knows which machines no longer exist, and skips the advice to look at them.
+	concernsLostMachine := func(step health.Step) bool {
+		return len(step.Nodes.List()) > 0 && len(nodesOf(step, nodes, asked, s)) == 0
+	}
 	i := slices.IndexFunc(s.report.Troubles, func(t health.Trouble) bool {
 		if t.Kind == "directive-differs" { // This notice follows every CONFIG SET, and explains no failure.
 			return false
 		}
-		return len(t.Steps) > 0 && (t.Kind != "data-lost" || len(s.report.Outages) > 0)
+		hasUsableStep := len(t.Steps) > 0 && !concernsLostMachine(t.Steps[0])
+		return hasUsableStep && (t.Kind != "data-lost" || len(s.report.Outages) > 0)
 	})
 	if i < 0 {
 		return advice{}, false
@@ -54,12 +59,7 @@ func firstStep(nodes []Node, asked int, s statement) (advice, bool) {
 		text: fmt.Sprintf("the first step at %s (%s: %s: %q)", nodes[asked].Name, trouble.Kind, step.Action, step.Text),
 
 		remedies: remedies[step.Action],
-	}
-	for k := range s.members {
-		if node := indexOf(nodes, asked, &s.members[k]); node >= 0 &&
-			slices.Contains(step.Nodes.List(), s.members[k].ID) {
-			a.nodes = append(a.nodes, node)
-		}
+		nodes:    nodesOf(step, nodes, asked, s),
 	}
 	if len(step.Nodes.List()) > 0 {
 		return a, true
@@ -74,4 +74,15 @@ func firstStep(nodes []Node, asked int, s statement) (advice, bool) {
 		a.nodes = []int{asked}
 	}
 	return a, true
+}
+
+// nodesOf returns the indexes of the existing nodes that a step in the statement s names by their IDs.
+func nodesOf(step health.Step, nodes []Node, asked int, s statement) (named []int) {
+	for k := range s.members {
+		node := indexOf(nodes, asked, &s.members[k])
+		if node >= 0 && slices.Contains(step.Nodes.List(), s.members[k].ID) {
+			named = append(named, node)
+		}
+	}
+	return named
 }
