@@ -209,10 +209,15 @@ func (q *quorum) voters() []*proc {
 // isRetiredFromService reports whether the node is a removed member that takes no clients, although it may still vote:
 // its data group no longer needs its vote, or the node was removed before it began to serve.
 func (p *proc) isRetiredFromService() bool {
-	isSelf := func(m cluster.MemberStatus) bool { return m.Number == p.stats.Number }
 	votesOnData := slices.Contains(p.w.votersOf(p.group()), p.stats.Number)
 	refusesClients := p.core != nil && p.node.Filling // Only a node.Core ends that state.
-	return slices.ContainsFunc(p.stats.Leaving, isSelf) && (!votesOnData || refusesClients)
+	return p.isLeavingMember() && (!votesOnData || refusesClients)
+}
+
+// isLeavingMember reports whether the node runs, and knows that its removal has begun.
+func (p *proc) isLeavingMember() bool {
+	isSelf := func(m cluster.MemberStatus) bool { return m.Number == p.stats.Number }
+	return p.node != nil && slices.ContainsFunc(p.stats.Leaving, isSelf)
 }
 
 // canSpare reports whether a process outside the quorum may end. A node in memory then loses its vote for ever, so no
