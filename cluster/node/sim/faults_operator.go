@@ -96,26 +96,25 @@ func (w *world) recoverOnDemotedVoter() bool {
 	return false
 }
 
-// recoverMetadataAfterLostEntries recovers the metadata group as the manual says, if most voters of the shard have lost
+// recoverMetadataAfterLostEntries recovers the metadata group as the manual says, if most voters of a shard have lost
 // entries, and so many metadata voters have discarded their newer logs that the other voters form no quorum.
 func (w *world) recoverMetadataAfterLostEntries() {
 	survivor := w.leader(1)
-	hasLostEntries := len(w.checkers[0].replaced.all) > 0
-	if !hasLostEntries || survivor == nil {
+	if survivor == nil {
 		return
 	}
 
 	metadata := survivor.of(0)
-	isGone := func(m cluster.ReplicaStatus) bool {
-		return !slices.ContainsFunc(w.procs, func(p *proc) bool { return p.used && p.stats.Number == m.Number })
-	}
-	gone := 0
+	discarded := 0
 	for _, m := range metadata.Members {
-		if m.Voter && isGone(m) {
-			gone++
+		hasDiscardedLog := func(p *proc) bool {
+			return p.node != nil && p.node.Joining() && len(p.stats.Asides) > 0 && p.addr == m.Addr
+		}
+		if m.Voter && slices.ContainsFunc(w.procs, hasDiscardedLog) {
+			discarded++
 		}
 	}
-	if gone == 0 || 2*gone < votersIn(metadata) {
+	if discarded == 0 || 2*discarded < votersIn(metadata) {
 		return
 	}
 

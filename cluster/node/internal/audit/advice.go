@@ -39,9 +39,10 @@ var remedies = map[health.Action][]Remedy{
 // The record of an earlier data loss is passed over if the status knows of no outage. An operator would acknowledge the
 // loss and read on, but the audit must leave the record in place for the checks at the end of the run.
 func firstStep(nodes []Node, asked int, s statement) (advice, bool) {
-	// The operator knows which machines no longer exist, and skips the advice to look at them.
+	// The operator knows which machines no longer exist, and skips a trouble whose first step concerns only those.
 	concernsLostMachine := func(step health.Step) bool {
-		return len(step.Nodes.List()) > 0 && len(nodesOf(step, nodes, asked, s)) == 0
+		isNamed := func(member health.Node) bool { return slices.Contains(step.Nodes.List(), member.ID) }
+		return slices.ContainsFunc(s.members, isNamed) && len(nodesOf(step, nodes, asked, s)) == 0
 	}
 	i := slices.IndexFunc(s.report.Troubles, func(t health.Trouble) bool {
 		if t.Kind == "directive-differs" { // This notice follows every CONFIG SET, and explains no failure.
