@@ -40,8 +40,9 @@ func (s *Space) eachDue(d *deadlines, c *DueCursor, nowMs int64, f func(Record) 
 	}
 	more := true
 	s.ascend(d, first, func(it deadlineItem) bool {
-		// The visit ends at the first deadline that is not due. After f has returned false, the visit continues only
-		// for items with the cursor's deadline and hash, because the next visit would skip those items.
+		// The visit ends at the first deadline that is not due. The cursor stores only a deadline and a hash, and the
+		// next visit begins after all items with both values. So when f asks to stop, this visit still finishes the
+		// items that share both values with the cursor.
 		if it.ms > nowMs || !more && c.isBefore(it) {
 			return false
 		}

@@ -39,7 +39,8 @@ var remedies = map[health.Action][]Remedy{
 // The record of an earlier data loss is passed over if the status knows of no outage. An operator would acknowledge the
 // loss and read on, but the audit must leave the record in place for the checks at the end of the run.
 func firstStep(nodes []Node, asked int, s statement) (advice, bool) {
-	// The operator knows which machines no longer exist, and skips a trouble whose first step concerns only those.
+	// An operator cannot repair a destroyed machine. So if the first step of a reported problem names only destroyed
+	// machines, the audit follows the advice for the next problem.
 	concernsLostMachine := func(step health.Step) bool {
 		isNamed := func(member health.Node) bool { return slices.Contains(step.Nodes.List(), member.ID) }
 		return slices.ContainsFunc(s.members, isNamed) && len(nodesOf(step, nodes, asked, s)) == 0
