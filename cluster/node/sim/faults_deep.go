@@ -121,7 +121,10 @@ func removeAtAnyTime(f *faults, r *rand.Rand) bool {
 	p, via := f.any(r), f.any(r)
 	d := f.w.deep
 	shard := slices.DeleteFunc(f.others(), func(o *proc) bool { return o.shard != p.shard })
-	isBusy := func(o *proc) bool { return o.stats.Number == 0 || o.stats.NodeID == d.removedID && o != p }
+	wasRemovedLast := func(o *proc) bool {
+		return len(d.removedIDs) > 0 && o.stats.NodeID == d.removedIDs[len(d.removedIDs)-1]
+	}
+	isBusy := func(o *proc) bool { return o.stats.Number == 0 || wasRemovedLast(o) && o != p }
 	if !via.member() || len(shard) < 3 || f.mustKeepVotes() || p.stats.Number == 0 {
 		return false
 	}
@@ -136,7 +139,6 @@ func removeAtAnyTime(f *faults, r *rand.Rand) bool {
 		return false
 	}
 	id := p.stats.NodeID
-	d.removedID = id
 	d.removedIDs = append(d.removedIDs, id)
 	f.change(via, func(done func(error)) { via.node.RemoveMember(id, done) })
 	return true
