@@ -60,8 +60,9 @@ func (m *membersModel) step(r *rand.Rand) (line, reply string) {
 		m.put(key, member, ms)
 		return fmt.Sprintf("SADD %s %s", key, member), is[!has]
 	case kind < 160:
+		hasChanged := ms != m.nowMs+ttl
 		m.put(key, member, m.nowMs+ttl)
-		return fmt.Sprintf("SADDEX %s PX %d MEMBERS 1 %s", key, ttl, member), ":1"
+		return fmt.Sprintf("SADDEX %s PX %d MEMBERS 1 %s", key, ttl, member), is[hasChanged]
 	case kind < 180:
 		delete(s, member)
 		return fmt.Sprintf("SREM %s %s", key, member), is[has]
