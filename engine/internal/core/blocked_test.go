@@ -353,7 +353,8 @@ func (m *blockingModel) serve(ready []string) {
 			answer, more := m.serveFromKey(k, key)
 			m.answers[k.id] = answer
 			for _, key := range more {
-				if !slices.Contains(ready[1:], key) {
+				// A move within the key that is being served does not make that key ready again.
+				if !slices.Contains(ready, key) {
 					ready = append(ready, key)
 				}
 			}
