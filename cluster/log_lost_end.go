@@ -17,7 +17,7 @@ import (
 // membershipNote is the membership of this node at the last sync of its log.
 type membershipNote struct {
 	Number       uint64              `json:"number"`
-	IsReplicated bool                `json:"replicated"` // other nodes can replace lost entries of the shard
+	IsReplicated bool                `json:"replicated"` // other nodes can replace lost entries
 	Voters       map[uint32][]uint64 `json:"voters"`     // by group
 }
 
@@ -35,9 +35,10 @@ func (st *store) noteMembership() {
 		return
 	}
 
+	mayHaveOnlyCopy := slices.ContainsFunc(st.groups.all, (*group).mayHaveCommittedAlone)
 	note := membershipNote{
 		Number:       st.id.Number,
-		IsReplicated: len(data.members()) >= replicatedMembers && !data.isSoleVoter(),
+		IsReplicated: len(data.members()) >= replicatedMembers && !mayHaveOnlyCopy,
 		Voters:       map[uint32][]uint64{},
 	}
 	for _, g := range st.groups.all {
@@ -51,6 +52,12 @@ func (st *store) noteMembership() {
 	if st.log.SetNote(b) {
 		st.saveIdentityLater() // An idle node has no other sync that would store the note.
 	}
+}
+
+// mayHaveCommittedAlone reports whether the group may have committed entries that no other node has. A sole voter also
+// commits the promotion of the next voters alone. Only the end of that joint configuration needs a majority of them.
+func (g *group) mayHaveCommittedAlone() bool {
+	return g.isSoleVoter() || slices.Equal(g.conf.GetVotersOutgoing(), []uint64{g.n.Number})
 }
 
 // canCatchUp implements wal.Options.CanCatchUp. It reports whether other members can supply the entries that are

@@ -166,28 +166,46 @@ func TestTruncatedLogDoesNotMakeASoleVoter(t *testing.T) {
 	c.requireEntries("early", "precious")
 }
 
-// The other nodes are learners in their own logs and never campaign, so node 1 must lead once they have reported that.
-func TestSoleVoterLeadsIfNoNodeHasTheTruncatedPromotion(t *testing.T) {
-	c := newTestCluster(t, 960, 1, nil)
+// beginFirstPromotion grows a cluster until node 1 has applied the joint configuration that promotes nodes 2 and 3. It
+// returns the size of each node's log just before that change.
+func beginFirstPromotion(t *testing.T) (c *testCluster, sizesBefore map[int]int64) {
+	c = newTestCluster(t, 960, 1, nil)
 	c.commit("early")
 	c.join(c.addNode().i, 1)
 	c.run(2 * time.Second)
 	c.join(c.addNode().i, 1)
-	first := c.node(1)
-	g := first.n.groups.byID(1)
-	var sizeBeforePromotion int64
+
+	g := c.node(1).n.groups.byID(1)
+	sizesBefore = map[int]int64{}
 	c.until("the promotion", 10*time.Second, func() bool {
 		if g.isSoleVoter() && g.applied == g.lastWrittenIndex() {
-			sizeBeforePromotion = first.logEndOffset()
+			for _, d := range c.nodes {
+				sizesBefore[d.i] = d.logEndOffset()
+			}
 		}
 		return !g.isSoleVoter()
 	})
+	return c, sizesBefore
+}
 
+// Node 1 has committed the promotion and all earlier writes alone, so no other node needs to have them yet.
+func TestFormerSoleVoterRefusesATruncatedLogDuringThePromotion(t *testing.T) {
+	c, sizesBefore := beginFirstPromotion(t)
 	c.killEach(2, 3)
 	c.run(300 * time.Millisecond)
 	c.kill(1)
-	first.truncateLog(sizeBeforePromotion)
+	c.node(1).truncateLog(sizesBefore[1])
+	c.node(1).requireStartRefused("delete data/synced")
+}
+
+// The other nodes are learners in their own logs and never campaign, so node 1 must lead once they have reported that.
+func TestSoleVoterLeadsIfNoNodeHasTheTruncatedPromotion(t *testing.T) {
+	c, sizesBefore := beginFirstPromotion(t)
+	c.until("all nodes vote", 20*time.Second, c.settled)
+	c.commit("late")
+	c.killEach(1, 2, 3)
 	for _, d := range c.nodes {
+		d.truncateLog(sizesBefore[d.i])
 		c.restart(d.i)
 	}
 	c.requireEntries("early")
