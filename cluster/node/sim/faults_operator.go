@@ -100,7 +100,7 @@ func (w *world) recoverOnDemotedVoter() bool {
 // entries, and so many metadata voters have discarded their newer logs that the other voters form no quorum.
 func (w *world) recoverMetadataAfterLostEntries() {
 	survivor := w.leader(1)
-	if survivor == nil {
+	if survivor == nil || !w.hasLostCommittedEntries() {
 		return
 	}
 

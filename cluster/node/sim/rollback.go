@@ -161,6 +161,11 @@ func (r *replacing) last() replacement {
 	return r.all[len(r.all)-1]
 }
 
+// hasLostCommittedEntries reports whether any data group has replaced entries that were committed.
+func (w *world) hasLostCommittedEntries() bool {
+	return slices.ContainsFunc(w.checkers, func(b *stateChecker) bool { return len(b.replaced.all) > 0 })
+}
+
 // mayStray records that the node's entries after the given index may have been lost and replaced by the cluster.
 func (r *replacing) mayStray(p *proc, to uint64) {
 	if was, ok := r.strays[p]; !ok || to < was {

@@ -250,10 +250,9 @@ func (c *claims) end() {
 // upgrades or restored disk copies are exempt (see checkGapMarker). So is the separate cluster that auditAbandoned
 // creates, which has no record of its origin.
 func (c *claims) check() {
-	hasLost := slices.ContainsFunc(c.w.checkers, func(b *stateChecker) bool { return len(b.replaced.all) > 0 })
 	mayBeSeparateCluster := c.w.audited && c.w.disaster
 	isExempt := c.w.updates || c.w.hasCopies || mayBeSeparateCluster
-	if !hasLost || isExempt {
+	if !c.w.hasLostCommittedEntries() || isExempt {
 		return
 	}
 
