@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"errors"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -196,6 +197,30 @@ func TestFormerSoleVoterRefusesATruncatedLogDuringThePromotion(t *testing.T) {
 	c.kill(1)
 	c.node(1).truncateLog(sizesBefore[1])
 	c.node(1).requireStartRefused("delete data/synced")
+}
+
+// The shard has three voters, but after the recovery, no other node needs to have the last metadata entries.
+func TestSoleMetadataVoterRefusesATruncatedLog(t *testing.T) {
+	c := newShardedCluster(t, 5, 3, 3)
+	c.killEach(1, 2, 3, 4)
+	d := c.node(4)
+	cfg := d.stoppedConfig()
+	cfg.Ask = c.askNow
+	cfg.Recovery.IgnoreShards = true
+	n, _, err := OpenSurvivor(cfg)
+	if err == nil {
+		err = errors.Join(n.Recover(), n.Close())
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	c.restart(4)
+	c.until("the metadata has a leader", 20*time.Second, d.n.groups.byID(metaGroup).isReadyLeader)
+	c.writeTo(d.n.DataGroup(), "late", 4)
+	c.kill(4)
+	d.truncateLog(d.logEndOffset() - 60)
+	d.requireStartRefused("the log has lost its end")
 }
 
 // The other nodes are learners in their own logs and never campaign, so node 1 must lead once they have reported that.
