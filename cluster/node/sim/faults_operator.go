@@ -125,7 +125,7 @@ func (w *world) recoverMetadataAfterLostEntries() {
 
 // isAwaitedLearner reports whether p is a learner with the newest log of its shard, and a node that has lost entries
 // must wait for p. That is so if the voters in that node's view include p, if at most half of them have lost entries,
-// and if the intact voters without p are no quorum.
+// and if the intact voters without p are no quorum. In a joint configuration, the old voters can cause the wait too.
 func (p *proc) isAwaitedLearner(shard []*proc) bool {
 	own := p.of(p.group())
 	ownEnd := wal.End{Term: own.LastTerm, Index: own.Last}
@@ -137,15 +137,20 @@ func (p *proc) isAwaitedLearner(shard []*proc) bool {
 		return false
 	}
 
-	return slices.ContainsFunc(shard, func(viewer *proc) bool {
-		view := viewer.of(own.Group)
+	needsLogOfLearner := func(view *cluster.GroupStatus, isVoter func(cluster.ReplicaStatus) bool) bool {
+		votes := slices.DeleteFunc(slices.Clone(view.Members), func(m cluster.ReplicaStatus) bool { return !isVoter(m) })
 		voters := slices.DeleteFunc(slices.Clone(shard), func(o *proc) bool {
-			isVote := func(m cluster.ReplicaStatus) bool { return m.Number == o.stats.Number && m.Voter }
-			return !slices.ContainsFunc(view.Members, isVote)
+			return !slices.ContainsFunc(votes, func(m cluster.ReplicaStatus) bool { return m.Number == o.stats.Number })
 		})
 		intact := slices.DeleteFunc(slices.Clone(voters), func(o *proc) bool { return o.of(own.Group).MayLack })
-		half := votersIn(view) / 2
-		return view.MayLack && slices.Contains(intact, p) && len(voters)-len(intact) <= half && len(intact)-1 <= half
+		half := len(votes) / 2
+		return slices.Contains(intact, p) && len(voters)-len(intact) <= half && len(intact)-1 <= half
+	}
+	isNewVoter := func(m cluster.ReplicaStatus) bool { return m.Voter }
+	isOldVoter := func(m cluster.ReplicaStatus) bool { return m.Leaves }
+	return slices.ContainsFunc(shard, func(viewer *proc) bool {
+		view := viewer.of(own.Group)
+		return view.MayLack && (needsLogOfLearner(view, isNewVoter) || needsLogOfLearner(view, isOldVoter))
 	})
 }
 

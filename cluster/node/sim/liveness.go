@@ -96,10 +96,16 @@ func (q *quorum) awaitService() time.Duration {
 		if err == nil {
 			return w.now - began - probes.Window
 		}
-		if w.now-began > livenessLimit {
-			w.failf("liveness: C28: nodes %v are a healthy quorum, and gave no normal service in %v: %v\n%s",
-				numbersOf(q.healed), livenessLimit, err, w.describe())
+		if w.now-began <= livenessLimit {
+			continue
 		}
+		// Even all nodes together are no healthy quorum if too many voters have lost entries. world.heal then
+		// requires service from the same nodes, but allows the recoveries that the manual prescribes.
+		if q.missing() != nil {
+			return w.now - began
+		}
+		w.failf("liveness: C28: nodes %v are a healthy quorum, and gave no normal service in %v: %v\n%s",
+			numbersOf(q.healed), livenessLimit, err, w.describe())
 	}
 }
 
