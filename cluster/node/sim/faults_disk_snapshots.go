@@ -232,7 +232,10 @@ func (f *faults) copyAll(r *rand.Rand) {
 		// The disaster starts over if a node has joined since one of the copies was taken.
 		if !joinsBetweenCopies && slices.ContainsFunc(all,
 			func(p *proc) bool { return copies[p] != nil && copies[p].number != f.w.newest() }) {
-			f.whenTrue(func() bool { return oldCopies(f, r) }, func() {})
+			f.whenTrue(func() bool {
+				f.endAll() // Frequent faults could keep the cluster from ever settling again.
+				return oldCopies(f, r)
+			}, func() {})
 			return
 		}
 
