@@ -62,10 +62,11 @@ func (ro *roster) isShardLost(g *GroupRecord) bool {
 }
 
 // LostShards returns the shards whose members have all reported that they have no data. These shards stay unavailable
-// until an operator calls Abandon.
+// until an operator calls Abandon. A shard is not listed until its leaving members have left, because a member that
+// this node cannot reach may still serve the data to other nodes.
 func (n *Node) LostShards() (list []uint32) {
 	for i := range n.meta.Groups {
-		if g := &n.meta.Groups[i]; n.roster.isShardLost(g) {
+		if g := &n.meta.Groups[i]; n.meta.areAllMembersEmpty(g) && len(n.meta.leavingHolders(g)) == 0 {
 			list = append(list, g.ID)
 		}
 	}

@@ -36,8 +36,12 @@ func TestShardKeepsItsDataAtALeavingMember(t *testing.T) {
 			if err := c.tryRemove(1, old.n.NodeID); !errors.Is(err, ErrStillVotes) {
 				t.Errorf("the removal ended with %v, although the old node has the only copy", err)
 			}
-			if lost := first.LostShards(); len(lost) > 0 {
-				t.Errorf("the shards %v count as lost", lost)
+			// The test network lets a dial across a partition wait forever, whereas a real dial times out.
+			c.node(3).n.peers.byNumber[2].dial.failure = errSilent
+			for _, d := range c.nodes {
+				if lost := d.n.LostShards(); len(lost) > 0 {
+					t.Errorf("node %d reports the shards %v as lost", d.i, lost)
+				}
 			}
 			if _, err := c.abandonShard(1, 2); !errors.Is(err, ErrRefused) {
 				t.Errorf("got %v, want a refusal to abandon the shard", err)
@@ -64,6 +68,17 @@ func TestInMemoryShardRestartsOnceItsDeadMemberIsRemoved(t *testing.T) {
 	c.writeTo(2, "after", 3, 4)
 	if got, want := c.node(3).sm.entries, []string{"after"}; !slices.Equal(got, want) {
 		t.Errorf("the shard has %q, want %q", got, want)
+	}
+}
+
+func TestDurableShardIsLostOnceItsDeadMemberIsRemoved(t *testing.T) {
+	c := newShardWithCutOffSuccessors(t, false)
+	deadID := c.node(2).n.NodeID
+	c.kill(2)
+	c.mustRemoveMembers(1, deadID)
+
+	for _, i := range []int{1, 3, 4} {
+		c.until("the shard is lost", time.Second, func() bool { return slices.Contains(c.node(i).n.LostShards(), 2) })
 	}
 }
 
