@@ -131,6 +131,7 @@ func oldCopy(f *faults, r *rand.Rand) bool {
 				}
 				p.crash(r.IntN(2) == 0)
 				p.putBack(c)
+				f.keepVotesUntil = max(f.keepVotesUntil, f.w.now+2*time.Second)
 				p.restartAfter(between(r, 0, time.Second))
 			})
 		})
