@@ -66,7 +66,7 @@ func (w *world) checkLiveness() {
 // was disturbed.
 func (q *quorum) awaitService() time.Duration {
 	w := q.w
-	var served []*proc
+	var served, demoted []*proc
 	var terms []uint64
 	probes := w.startProbes(nil)
 	defer func() { probes.stop() }()
@@ -82,7 +82,15 @@ func (q *quorum) awaitService() time.Duration {
 			began = w.now
 		}
 
-		if voters := q.voters(); !slices.Equal(voters, served) {
+		// A stand-in can lose and regain its vote whenever a faulty voter comes and goes. Each change of the probed
+		// nodes restarts the measurement, so a node is not probed again once it has lost its vote.
+		voters := slices.DeleteFunc(q.voters(), func(p *proc) bool { return slices.Contains(demoted, p) })
+		if !slices.Equal(voters, served) {
+			for _, p := range served {
+				if p.of(p.group()).Role == "learner" {
+					demoted = append(demoted, p)
+				}
+			}
 			probes.stop()
 			served = voters
 			probes = w.startProbes(voters)
