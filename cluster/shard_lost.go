@@ -62,11 +62,14 @@ func (ro *roster) isShardLost(g *GroupRecord) bool {
 }
 
 // LostShards returns the shards whose members have all reported that they have no data. These shards stay unavailable
-// until an operator calls Abandon. A shard is not listed until its leaving members have left, because a member that
-// this node cannot reach may still serve the data to other nodes.
+// until an operator calls Abandon. Only the metadata leader judges the leaving members, as it does for their removal,
+// because a member that another node cannot reach may still serve the data.
 func (n *Node) LostShards() (list []uint32) {
+	_, leadsMetadata := n.Leads(metaGroup)
 	for i := range n.meta.Groups {
-		if g := &n.meta.Groups[i]; n.meta.areAllMembersEmpty(g) && len(n.meta.leavingHolders(g)) == 0 {
+		g := &n.meta.Groups[i]
+		mayJudge := len(n.meta.leavingHolders(g)) == 0 || leadsMetadata
+		if mayJudge && n.roster.isShardLost(g) {
 			list = append(list, g.ID)
 		}
 	}

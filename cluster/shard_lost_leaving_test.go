@@ -82,6 +82,42 @@ func TestDurableShardIsLostOnceItsDeadMemberIsRemoved(t *testing.T) {
 	}
 }
 
+// Node 8 should get the metadata vote of a dead member, but is down, so that member cannot finish leaving.
+func TestShardIsLostWhileADeadMemberKeepsItsMetadataVote(t *testing.T) {
+	c := newTestCluster(t, 5, 3, func(cfg *Config) {
+		cfg.Level = withdrawalLevel
+		switch cfg.Announce.Host {
+		case "n4", "n5", "n6", "n10", "n11", "n12":
+			cfg.Shard = 2
+		case "n7", "n8", "n9":
+			cfg.Shard = 3
+		}
+	})
+	for range 6 {
+		c.join(c.addNode().i, 1)
+		c.run(time.Second)
+	}
+	c.writeTo(2, "lost", 4)
+	deadIDs := []string{c.node(4).n.NodeID, c.node(5).n.NodeID, c.node(6).n.NodeID}
+	c.killEach(4, 5, 6)
+	for range 3 {
+		c.join(c.addNode().i, 1)
+	}
+	c.run(5 * time.Second)
+	c.killEach(8)
+	for _, id := range deadIDs {
+		if err := c.tryRemove(1, id); err != nil && !errors.Is(err, ErrStillVotes) {
+			t.Fatal(err)
+		}
+	}
+
+	reportsLoss := func(d *testNode) bool { return d.n != nil && slices.Contains(d.n.LostShards(), 2) }
+	c.until("the shard is lost", 10*time.Second, func() bool { return slices.ContainsFunc(c.nodes, reportsLoss) })
+	if m := c.node(1).n.meta; len(m.leavingHolders(m.group(2))) == 0 {
+		t.Error("all dead members have left, so the test proves nothing")
+	}
+}
+
 // newLostShardWithEmptyLeavingMember returns a cluster whose shard 2 has lost all its data. Node 3 has returned empty,
 // and was removed before node 4 returned. It still runs, as the reply to its removal demands.
 func newLostShardWithEmptyLeavingMember(t *testing.T, inMemory bool) *testCluster {
