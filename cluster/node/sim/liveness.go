@@ -83,8 +83,11 @@ func (q *quorum) awaitService() time.Duration {
 		}
 
 		// A stand-in can lose and regain its vote whenever a faulty voter comes and goes. Each change of the probed
-		// nodes restarts the measurement, so a node is not probed again once it has lost its vote.
+		// nodes restarts the measurement, so a node that has lost its vote is probed again only if no other remains.
 		voters := slices.DeleteFunc(q.voters(), func(p *proc) bool { return slices.Contains(demoted, p) })
+		if len(voters) == 0 {
+			voters = q.voters()
+		}
 		if !slices.Equal(voters, served) {
 			for _, p := range served {
 				if p.of(p.group()).Role == "learner" {
@@ -107,8 +110,8 @@ func (q *quorum) awaitService() time.Duration {
 		if w.now-began <= livenessLimit {
 			continue
 		}
-		// Even all nodes together are no healthy quorum if too many voters have lost entries. world.heal then
-		// requires service from the same nodes, but allows the recoveries that the manual prescribes.
+		// Even all nodes together are no healthy quorum if too many voters have lost entries. The rest of the run
+		// then requires leaders and writes, after the recoveries that the manual prescribes, but checks no latency.
 		if q.missing() != nil {
 			return w.now - began
 		}
