@@ -405,3 +405,20 @@ func TestLoneNodeReadsAndAcceptsWritesDuringAStall(t *testing.T) {
 	d.endStall()
 	c.requireSameLeaderAndAllApplied(d, term, calls)
 }
+
+// An in-memory voter reports no fsync time, but a successor's quorum needs that voter.
+func TestLeadershipLeavesASlowDiskBesideAnInMemoryVoter(t *testing.T) {
+	c := newTestCluster(t, 121, 3, func(cfg *Config) { cfg.InMemory = cfg.Announce.Host == "n3" })
+	c.node(1).setSyncTime(time.Millisecond)
+	c.node(2).setSyncTime(time.Millisecond)
+	c.writeFor(2 * time.Second)
+	if c.leader() != c.node(1) {
+		t.Fatalf("node 1 does not lead\n%s", c)
+	}
+
+	c.node(1).setSyncTime(200 * time.Millisecond)
+	c.writeFor(3 * time.Second)
+	if next := c.leader(); next == nil || next == c.node(1) {
+		t.Fatalf("the leader is still the one with the slow disk\n%s", c)
+	}
+}
