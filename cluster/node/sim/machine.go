@@ -24,6 +24,8 @@ type machine struct {
 	given   uint64               // index of the last entry passed to Apply; the engine may lag
 	stray   bool                 // the state includes entries that the cluster has lost and replaced
 
+	hasReleasedState bool // Unload has discarded the state, and no snapshot has replaced that state yet
+
 	givenBytes int64 // total size of all entries passed to Apply
 
 	cannotWait   uint64 // index of the last entry predicted not to wait for a keep-or-kill decision
@@ -203,10 +205,13 @@ func (m *machine) Restore(r io.Reader) (commit func(), err error) {
 		m.traceCheckpoint(now)
 		m.p.w.trace.add(m.p.i, "restore", "group %d: %d -> %d", m.group, was, now)
 
-		// The state may go back only if it included entries that the cluster has lost.
+		// The state may go back only if it included entries that the cluster has lost, or if an in-memory node has
+		// discarded its state and log for a snapshot, and then gets an older snapshot from the next leader.
 		to, strays := m.checker.replaced.strays[m.p]
 		hadLostEntries := strays && was > to
-		if now < was && !hadLostEntries {
+		hadDiscardedLog := m.hasReleasedState && m.p.isInMemory()
+		m.hasReleasedState = false
+		if now < was && !hadLostEntries && !hadDiscardedLog {
 			m.p.w.failf("node %d group %d: a snapshot takes the state back from %d to %d", m.p.i, m.group, was, now)
 		}
 
@@ -228,6 +233,7 @@ func (m *machine) LowerLimits(limits *raftwire.Limits) {
 // Unload implements cluster.Unloader.
 func (m *machine) Unload() {
 	m.p.w.trace.add(m.p.i, "unload", "group %d", m.group)
+	m.hasReleasedState = true
 	if m.behind != nil {
 		m.behind.(cluster.Unloader).Unload()
 	} else {
