@@ -104,6 +104,7 @@ func (w *world) audit(operator *proc) {
 		w.failf("audit: %v\n%s", err, w.describe())
 	}
 	w.stats.Audits.add(result)
+	w.excuseIf(adviceForLostMachine, result.SkipsLostMachine)
 	w.auditing = false
 	f.release()
 }

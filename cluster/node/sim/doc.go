@@ -56,7 +56,7 @@
 // With everysec and no, a majority that loses power may lose what it had not synced. In a quarter of these runs, each
 // process has its own appendfsync.
 //
-// One in ten runs has a disaster (faults_disk_snapshots.go, faults_operator.go), and with -disaster every run has one.
+// One in ten runs has a disaster (faults_disaster.go), and with -disaster every run has one.
 // Either all machines lose power, get old snapshots of their disks, and start in any order. Those snapshots were taken
 // one at a time, while clients wrote and no database moved. Or all nodes but one are permanently lost, an operator
 // recovers that node, and new nodes join. A period without faults follows, so that later writes are tested. Clocks are
@@ -187,6 +187,41 @@
 //	C40 In the end, every blocked call of a live process has a waiting client (waiters.go).
 //	C41 No prefix of a log has two membership changes after its commit index (members.go).
 //	C42 After the same entry, all nodes have the same voters and learners (members.go).
+//
+// # Exceptions
+//
+// A passing seed proves the checks above, apart from these exceptions. The table in exceptions.go quotes the sentence
+// of the manual that permits each one, and bounds the share of the runs that may need it. TestSeeds and foxtail torture
+// --sim print the counts, and fail if a count is too far above its bound for unlucky seeds to explain it.
+//
+// The operator repairs the cluster (operator_repairs.go):
+//
+//	recovery-on-learner         C9       Only a demoted voter has entries that a voter has lost, and is recovered.
+//	metadata-recovery           C9       Restored disks have left the metadata group without a quorum.
+//	forgotten-node-emptied      C9       No member that a removed node knows is left to tell it of its removal.
+//	removed-node-emptied        C9       A node knows of its removal, but has not left all its groups in time.
+//	join-list-renewed           C9       A node that has only outdated addresses restarts with the current list.
+//	members-file-deleted        C11      A refill refuses a corrupted members file, which is then deleted.
+//	clock-corrected             C28      A wrong clock keeps a healthy voter from taking over.
+//	leader-healed               C28      The leader is only mildly slow, or belongs to another healthy quorum.
+//
+// A check is relaxed:
+//
+//	leaving-member-idle         C9, C28  A member whose removal has begun takes no writes.
+//	dead-member-votes           C38      A removal has left no learner that could take a dead member's vote.
+//	advice-for-lost-machine     C22      The first step of the status concerns a destroyed machine, and is skipped.
+//	older-snapshot              C6       An in-memory node has released its state, and then gets an older snapshot.
+//	demoted-node-unprobed       C28      A node that has lost and regained its vote is not measured again.
+//	no-healthy-quorum           C28      So many voters have lost entries that the latency is not checked.
+//	loss-of-copy-unreported     C13      The cluster does not report the entries that restored disks lack.
+//
+// A fault is withheld:
+//
+//	votes-kept                  C9, C13  Nobody is demoted or removed while a machine is destroyed or restored.
+//	last-voters-spared          C9, C13  One of the last two in-memory voters does not end while it is cut off.
+//	empty-node-keeps-address    C9       An empty node keeps its address until it has replaced its former member.
+//	sole-voter-copy-withheld    C7, C13  A sole voter's old disk is not restored if no peer could reveal its age.
+//	copies-retaken              C7, C13  The disk snapshots of a disaster are taken again if a node has joined since.
 //
 // # Testing the checks
 //

@@ -88,7 +88,9 @@ func changeAddresses(f *faults, r *rand.Rand) bool {
 	moves := f.others()
 	r.Shuffle(len(moves), func(i, j int) { moves[i], moves[j] = moves[j], moves[i] })
 	moves = moves[:pick(r, 1, min(2, len(moves)), len(moves))]
-	moves = slices.DeleteFunc(moves, func(p *proc) bool { return f.w.forgets() && p.stats.Number == 0 })
+	moves = slices.DeleteFunc(moves, func(p *proc) bool {
+		return f.w.excuseIf(emptyNodeKeepsAddress, f.w.forgets() && p.stats.Number == 0)
+	})
 	for _, p := range moves {
 		p.crash(false)
 		p.moves++

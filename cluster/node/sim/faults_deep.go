@@ -125,7 +125,7 @@ func removeAtAnyTime(f *faults, r *rand.Rand) bool {
 		return len(d.removedIDs) > 0 && o.stats.NodeID == d.removedIDs[len(d.removedIDs)-1]
 	}
 	isBusy := func(o *proc) bool { return o.stats.Number == 0 || wasRemovedLast(o) && o != p }
-	if !via.member() || len(shard) < 3 || f.mustKeepVotes() || p.stats.Number == 0 {
+	if !via.member() || len(shard) < 3 || p.stats.Number == 0 || f.mustKeepVotes() {
 		return false
 	}
 	// If all nodes of a join list were empty at the same time, they would begin a second cluster.

@@ -27,7 +27,7 @@ func (c *copied) mayReturn(p *proc) bool {
 
 	hasJoinedSince := func(o *proc) bool { return o.stats.Number > c.number }
 	findsUnknownMember := p.w.lists && slices.ContainsFunc(p.w.procs[:p.w.size], hasJoinedSince)
-	return !c.alone || findsUnknownMember
+	return !p.w.excuseIf(soleVoterCopyWithheld, c.alone && !findsUnknownMember)
 }
 
 // newest returns the highest member number that this node knows.
@@ -181,9 +181,6 @@ func oldVote(f *faults, r *rand.Rand) bool {
 	return true
 }
 
-// joinsBetweenCopies says whether the disaster oldCopies may restore disk copies taken before the newest node joined.
-const joinsBetweenCopies = false
-
 // newest returns the highest number of a member that any node knows.
 func (w *world) newest() (number uint64) {
 	for _, p := range w.procs {
@@ -231,8 +228,8 @@ func (f *faults) copyAll(r *rand.Rand) {
 	f.later(window+between(r, 0, time.Second), func() {
 		all := f.others()
 		// The disaster starts over if a node has joined since one of the copies was taken.
-		if !joinsBetweenCopies && slices.ContainsFunc(all,
-			func(p *proc) bool { return copies[p] != nil && copies[p].number != f.w.newest() }) {
+		lacksNewestMember := func(p *proc) bool { return copies[p] != nil && copies[p].number != f.w.newest() }
+		if f.w.excuseIf(copiesRetaken, slices.ContainsFunc(all, lacksNewestMember)) {
 			f.whenTrue(func() bool {
 				f.endAll() // Frequent faults could keep the cluster from ever settling again.
 				return oldCopies(f, r)
@@ -259,76 +256,4 @@ func (f *faults) copyAll(r *rand.Rand) {
 			p.restartAfter(between(r, 0, pick(r, time.Second, 4*time.Second)))
 		}
 	})
-}
-
-// strikeAll starts a disaster: it ends all faults, cuts the power of the given machines, and blocks new faults for six
-// seconds.
-func (f *faults) strikeAll(all []*proc) {
-	f.endAll()
-	for _, p := range all {
-		if p.node != nil || !p.off {
-			p.crash(true)
-		}
-	}
-	f.alone = f.w.now + 6*time.Second
-	for _, b := range f.w.checkers {
-		clear(b.leaders) // term numbers may be reused after the disaster
-		b.replaced.doubted = uint64(len(b.proposals))
-	}
-	f.w.load.retireKeys()
-}
-
-// disasters are the faults after which a majority may lack acknowledged writes. Some runs have one disaster, followed
-// by a period without faults.
-var disasters = []disaster{
-	{fault{"put back old copies of several disks", 2, oldCopies}, true},
-	{fault{"lose all nodes but one, and recover that", 1, recoverSurvivor}, false},
-}
-
-type disaster struct {
-	fault
-	shards bool // the disaster may also occur in runs with several shards
-}
-
-// disasters returns the total weight of the disasters that are possible in this run.
-func (w *world) disasters() (total int) {
-	for _, k := range disasters {
-		if k.shards || !w.shards {
-			total += k.weight
-		}
-	}
-	return total
-}
-
-// disasterPercent is the percentage of runs that have a disaster.
-const disasterPercent = 10
-
-// planDisaster schedules the run's disaster, if it has one, in the first half of the fault phase.
-func (f *faults) planDisaster() {
-	if !f.w.disaster || f.begun > 1 {
-		return
-	}
-	r := f.w.rng("disaster", 1)
-	f.later(between(r, f.w.opt.Faulty/5, f.w.opt.Faulty/2), func() { f.strike(r) })
-}
-
-// strike draws one of the run's possible disasters by weight. If that disaster is not applicable now, strike draws
-// again later.
-func (f *faults) strike(r *rand.Rand) {
-	at := r.IntN(f.w.disasters())
-	for _, k := range disasters {
-		if k.shards || !f.w.shards {
-			at -= k.weight
-		}
-		if at >= 0 {
-			continue
-		}
-		if !k.run(f, r) {
-			f.later(300*time.Millisecond, func() { f.strike(r) })
-			return
-		}
-		f.w.trace.add(0, "disaster", "%s", k.name)
-		f.injected[k.name]++
-		return
-	}
 }

@@ -76,7 +76,7 @@ func (q *quorum) awaitService() time.Duration {
 		isHandoverLate := w.now-began > handoverTime
 		hasIntervened := q.maintain()
 		if !hasIntervened && isHandoverLate {
-			hasIntervened = w.correctClocks(q.healed...) || q.adopt(q.rightfulLeaders())
+			hasIntervened = w.correctClocks(q.healed...) || w.excuseIf(leaderHealed, q.adopt(q.rightfulLeaders()))
 		}
 		if hasIntervened {
 			began = w.now
@@ -105,6 +105,7 @@ func (q *quorum) awaitService() time.Duration {
 
 		err := probes.Check(w.now)
 		if err == nil {
+			w.excuseIf(demotedNodeUnprobed, len(served) < len(q.voters()))
 			return w.now - began - probes.Window
 		}
 		if w.now-began <= livenessLimit {
@@ -112,7 +113,7 @@ func (q *quorum) awaitService() time.Duration {
 		}
 		// Even all nodes together are no healthy quorum if too many voters have lost entries. The rest of the run
 		// then requires leaders and writes, after the recoveries that the manual prescribes, but checks no latency.
-		if q.missing() != nil {
+		if w.excuseIf(noHealthyQuorum, q.missing() != nil) {
 			return w.now - began
 		}
 		w.failf("liveness: C28: nodes %v are a healthy quorum, and gave no normal service in %v: %v\n%s",

@@ -211,7 +211,7 @@ func (m *machine) Restore(r io.Reader) (commit func(), err error) {
 		hadLostEntries := strays && was > to
 		hadDiscardedLog := m.hasReleasedState && m.p.isInMemory()
 		m.hasReleasedState = false
-		if now < was && !hadLostEntries && !hadDiscardedLog {
+		if now < was && !hadLostEntries && !m.p.w.excuseIf(olderSnapshot, hadDiscardedLog) {
 			m.p.w.failf("node %d group %d: a snapshot takes the state back from %d to %d", m.p.i, m.group, was, now)
 		}
 

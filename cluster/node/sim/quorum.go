@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"cmp"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -181,20 +180,6 @@ func (q *quorum) rightfulLeaders() (numbers []uint64) {
 	return numbers
 }
 
-// correctClocks resets the clock of each given node that is far from the median, and reports whether it reset any. A
-// node with such a clock never takes over from a working leader, however slow that leader is.
-func (w *world) correctClocks(nodes ...*proc) (wasWrong bool) {
-	all := w.faults.others()
-	slices.SortFunc(all, func(a, b *proc) int { return cmp.Compare(a.skew, b.skew) })
-	for _, p := range nodes {
-		if median := all[len(all)/2].skew; len(all) > 2 && (p.skew-median).Abs() > 50*time.Second {
-			p.skew = median
-			wasWrong = true
-		}
-	}
-	return wasWrong
-}
-
 // isSound reports whether a healed node counts towards a quorum. A node that has lost acknowledged entries does not
 // count, because that node must refuse its vote to any candidate that may also lack the lost entries.
 func (p *proc) isSound() bool { return p.member() && !p.leaving && len(p.node.Lost) == 0 }
@@ -202,7 +187,8 @@ func (p *proc) isSound() bool { return p.member() && !p.leaving && len(p.node.Lo
 // voters returns the nodes of the quorum that must serve clients.
 func (q *quorum) voters() []*proc {
 	return slices.DeleteFunc(slices.Clone(q.healed), func(p *proc) bool {
-		return !p.member() || p.leaving || p.isRetiredFromService() || p.of(p.group()).Role == "learner"
+		isVoter := p.member() && !p.leaving && p.of(p.group()).Role != "learner"
+		return !isVoter || q.w.excuseIf(leavingMemberIdle, p.isRetiredFromService())
 	})
 }
 

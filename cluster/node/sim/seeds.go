@@ -16,6 +16,8 @@ type Total struct {
 	Answered  int // number of answered requests
 	Audits    AuditStats
 	Faults    map[string]int // number of injected faults, by name
+
+	exceptions exceptionCounts
 }
 
 // These are the garbage collector's settings during Seeds. Most runs are small and short, so a large heap is cheaper
@@ -76,6 +78,9 @@ func (t *Total) add(r Result) {
 	t.Audits.Compared += r.Stats.Audits.Compared
 	t.Audits.Failing += r.Stats.Audits.Failing
 	t.Audits.Steps += r.Stats.Audits.Steps
+	for e, runs := range r.Stats.exceptions {
+		t.exceptions[e] += runs
+	}
 	for kind, n := range r.Kinds {
 		t.Faults[kind] += n
 	}

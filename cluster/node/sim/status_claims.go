@@ -246,18 +246,16 @@ func (c *claims) end() {
 	}
 }
 
-// check fails the run if the cluster has lost committed entries, and a member does not report a loss. Runs with
-// upgrades or restored disk copies are exempt (see checkGapMarker). So is the separate cluster that auditAbandoned
-// creates, which has no record of its origin.
+// check fails the run if the cluster has lost committed entries, and a member does not report a loss. The separate
+// cluster that auditAbandoned creates is exempt, because that cluster has no record of its origin.
 func (c *claims) check() {
 	mayBeSeparateCluster := c.w.audited && c.w.disaster
-	isExempt := c.w.updates || c.w.hasCopies || mayBeSeparateCluster
-	if !c.w.hasLostCommittedEntries() || isExempt {
+	if !c.w.hasLostCommittedEntries() || mayBeSeparateCluster {
 		return
 	}
 
 	for _, p := range c.w.procs {
-		if p.member() && len(p.node.Status().Losses) == 0 {
+		if p.member() && len(p.node.Status().Losses) == 0 && !c.w.mayMissLoss() {
 			c.w.failf("claim: committed entries were lost, and node %d reports no loss", p.i)
 		}
 	}

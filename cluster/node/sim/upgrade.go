@@ -15,12 +15,18 @@ import (
 // level 2), and returns its argument. The nodes' states diverge if one node enables DELIFEQ before the others.
 const guard = "redis.call('SET', KEYS[1], '') redis.pcall('DELIFEQ', KEYS[1], '') return ARGV[1]"
 
+// lossReportLevel is the level of the first version that reports a loss of entries, as C13 requires.
+const lossReportLevel = 6
+
 func init() {
 	actorFactories = append(actorFactories, func(w *world) actor {
 		if !w.updates {
 			return nil
 		}
 		released := 1 + w.rng("released", 0).IntN(engine.Level-1)
+		if w.mode.loses() {
+			released = max(released, lossReportLevel)
+		}
 		for _, p := range w.procs[:w.size] {
 			p.level = released
 		}

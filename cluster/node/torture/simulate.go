@@ -35,8 +35,13 @@ func simulate(opt sim.Options, n int) int {
 		return ctx.Err() == nil
 	})
 	fmt.Println(total)
+	fmt.Println("exceptions  ", total.Exceptions())
 	if failed > 0 {
 		fmt.Printf("FAIL         %d seeds\n", failed)
+		return 1
+	}
+	if err := total.CheckExceptions(); err != nil {
+		fmt.Println("FAIL        ", err)
 		return 1
 	}
 	fmt.Println("PASS")

@@ -14,6 +14,8 @@ type advice struct {
 	text     string
 	nodes    []int
 	remedies []Remedy
+
+	skipsLostMachine bool // an earlier step concerns only destroyed machines
 }
 
 func (a advice) String() string { return a.text }
@@ -62,6 +64,10 @@ func firstStep(nodes []Node, asked int, s statement) (advice, bool) {
 
 		remedies: remedies[step.Action],
 		nodes:    nodesOf(step, nodes, asked, s),
+
+		skipsLostMachine: slices.ContainsFunc(s.report.Troubles[:i], func(t health.Trouble) bool {
+			return len(t.Steps) > 0 && concernsLostMachine(t.Steps[0])
+		}),
 	}
 	if len(step.Nodes.List()) > 0 {
 		return a, true

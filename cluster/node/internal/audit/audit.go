@@ -23,6 +23,8 @@ type Result struct {
 	Compared bool     // GET and SET gave stable results, so the reported health was compared with them
 	Failing  bool     // GET or SET failed at a running node in that comparison
 	Steps    []string // the repairs that were carried out
+
+	SkipsLostMachine bool // the status has advised a repair of a destroyed machine before the step that was taken
 }
 
 const (
@@ -129,6 +131,7 @@ func (a *auditor) chooseAdvice(seen observation) advice {
 	for i := range count {
 		at := (a.opt.Operator + i) % count
 		if found, ok := firstStep(seen.nodes, at, seen.statements[at]); ok {
+			a.result.SkipsLostMachine = a.result.SkipsLostMachine || found.skipsLostMachine
 			return found
 		}
 	}

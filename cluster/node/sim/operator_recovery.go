@@ -2,157 +2,14 @@ package sim
 
 import (
 	"io"
-	"math/rand/v2"
-	"regexp"
-	"slices"
 	"syscall"
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster"
-	"github.com/laurocaetano/foxtail/cluster/wal"
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// recoverSurvivor permanently destroys all nodes except one survivor, whose log may be behind. An operator recovers
-// the survivor, and new nodes join it.
-func recoverSurvivor(f *faults, r *rand.Rand) bool {
-	if f.isChanging() || f.w.now < f.alone || !f.w.settled() {
-		return false
-	}
-
-	all := f.others()
-	if f.w.lists { // the survivor must be in the join list, or new nodes would not find it
-		all = f.w.procs[:f.w.size]
-	}
-	p := pick(r, all...)
-	if slices.Equal(f.w.votersOf(p.group()), []uint64{p.stats.Number}) {
-		return false // A sole voter keeps its quorum, and refuses a recovery.
-	}
-
-	f.changing++
-	f.striking = true
-	// The second factor lets the survivor stay up to date in half of the cases.
-	behind := between(r, 0, time.Second) * time.Duration(r.IntN(2))
-	for _, o := range f.others(p) {
-		if behind > 0 {
-			f.stallFor(o, p, behind)
-		}
-	}
-
-	f.later(behind, func() {
-		f.changing--
-		f.changedAt = f.w.now
-		f.strikeAll(f.others(p))
-		for _, o := range f.others(p) {
-			o.replaceDisk()
-		}
-
-		again := func() {
-			f.striking = false
-			for _, o := range f.others(p) {
-				o.restartAfter(between(r, 0, 2*time.Second))
-			}
-		}
-		if f.w.mode == Memory {
-			p.recoverInMemory(again)
-			return
-		}
-
-		p.crash(r.IntN(2) == 0)
-		if p.recover() {
-			p.start("")
-		}
-		again()
-	})
-	return true
-}
-
-// recoverOnDemotedVoter ends the one wait that outlasts all faults, as the log advises, and reports whether there was
-// such a wait: a voter may have lost entries that only another voter has, which is a learner in its own view.
-func (w *world) recoverOnDemotedVoter() bool {
-	if w.allMembersTakeWrites() {
-		return false
-	}
-
-	all := slices.DeleteFunc(w.faults.others(), func(p *proc) bool { return !p.member() })
-	for _, p := range all {
-		shard := slices.DeleteFunc(slices.Clone(all), func(o *proc) bool { return !o.has(p.group()) })
-		if !p.isAwaitedLearner(shard) {
-			continue
-		}
-
-		for _, o := range shard {
-			o.crash(false)
-		}
-		p.recover()
-		for _, o := range shard {
-			if o != p {
-				o.replaceDisk()
-			}
-			o.revive()
-		}
-		return true
-	}
-	return false
-}
-
-// recoverMetadataAfterLostEntries recovers the metadata group as the manual says, if most voters of a shard have lost
-// entries, and so many metadata voters have discarded their newer logs that the other voters form no quorum.
-func (w *world) recoverMetadataAfterLostEntries() {
-	survivor := w.leader(1)
-	if survivor == nil || !w.hasLostCommittedEntries() {
-		return
-	}
-
-	metadata := survivor.of(0)
-	discarded := 0
-	for _, m := range metadata.Members {
-		hasDiscardedLog := func(p *proc) bool {
-			return p.node != nil && p.node.Joining() && len(p.stats.Asides) > 0 && p.addr == m.Addr
-		}
-		if m.Voter && slices.ContainsFunc(w.procs, hasDiscardedLog) {
-			discarded++
-		}
-	}
-	if discarded == 0 || 2*discarded < votersIn(metadata) {
-		return
-	}
-
-	survivor.crash(false)
-	survivor.recover()
-	survivor.start("join")
-}
-
-// isAwaitedLearner reports whether p is a learner with the newest log of its shard, and a node that has lost entries
-// must wait for p. That is so if the voters in that node's view include p, if at most half of them have lost entries,
-// and if the intact voters without p are no quorum. In a joint configuration, the old voters can cause the wait too.
-func (p *proc) isAwaitedLearner(shard []*proc) bool {
-	own := p.of(p.group())
-	ownEnd := wal.End{Term: own.LastTerm, Index: own.Last}
-	isAsNew := func(o *proc) bool {
-		g := o.of(own.Group)
-		return o != p && !(wal.End{Term: g.LastTerm, Index: g.Last}).Less(ownEnd)
-	}
-	if own.Role != "learner" || slices.ContainsFunc(shard, isAsNew) {
-		return false
-	}
-
-	needsLogOfLearner := func(view *cluster.GroupStatus, isVoter func(cluster.ReplicaStatus) bool) bool {
-		votes := slices.DeleteFunc(slices.Clone(view.Members), func(m cluster.ReplicaStatus) bool { return !isVoter(m) })
-		voters := slices.DeleteFunc(slices.Clone(shard), func(o *proc) bool {
-			return !slices.ContainsFunc(votes, func(m cluster.ReplicaStatus) bool { return m.Number == o.stats.Number })
-		})
-		intact := slices.DeleteFunc(slices.Clone(voters), func(o *proc) bool { return o.of(own.Group).MayLack })
-		half := len(votes) / 2
-		return slices.Contains(intact, p) && len(voters)-len(intact) <= half && len(intact)-1 <= half
-	}
-	isNewVoter := func(m cluster.ReplicaStatus) bool { return m.Voter }
-	isOldVoter := func(m cluster.ReplicaStatus) bool { return m.Leaves }
-	return slices.ContainsFunc(shard, func(viewer *proc) bool {
-		view := viewer.of(own.Group)
-		return view.MayLack && (needsLogOfLearner(view, isNewVoter) || needsLogOfLearner(view, isOldVoter))
-	})
-}
+// This file has the operator's commands foxtail recover, RAFT RECOVER and foxtail refill.
 
 // recover runs the equivalent of the command foxtail recover on the directory of a stopped node.
 func (p *proc) recover() bool { return p.recoverWith(cluster.OpenSurvivor) }
@@ -225,18 +82,6 @@ func (m *stopped) Apply(run []cluster.Entry) error {
 	return m.machine.Apply(run)
 }
 
-// deleteCorruptedMembersFile deletes the members file that err names as corrupted, and reports whether there was one.
-// Without a readable log, that file is the only source of the node's identity, so the inspection refuses to continue.
-func (p *proc) deleteCorruptedMembersFile(err error) bool {
-	if err == nil {
-		return false
-	}
-	name := corruptedMembersFile.FindStringSubmatch(err.Error())
-	return name != nil && p.fs.Remove(name[1]) == nil
-}
-
-var corruptedMembersFile = regexp.MustCompile(`(data/members-\S+): corrupted`)
-
 // refill runs the equivalent of the command foxtail refill: it sets the node's damaged files aside, and restarts the
 // node.
 func (p *proc) refill() {
@@ -246,7 +91,7 @@ func (p *proc) refill() {
 			func(uint32) cluster.StateMachine { return onlyRead{level: p.level} })
 	}
 	d, err := inspect()
-	if p.deleteCorruptedMembersFile(err) {
+	if p.w.excuseIf(membersFileDeleted, p.deleteCorruptedMembersFile(err)) {
 		d, err = inspect()
 	}
 	if err != nil {

@@ -1,0 +1,172 @@
+package sim
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"strings"
+)
+
+// An exception lets a run pass although the plain form of a check would fail, or spares the cluster a fault. Each one
+// can hide a fault of the product, so the table below has all of them, and the code of each one calls world.excuse.
+//
+// Before you add an exception for a failing seed, assume that the product is wrong. A second reader must agree that
+// the manual already permits the state. TestManualPermitsEveryException looks for the quoted sentence.
+type exception int
+
+const (
+	// The operator repairs the cluster.
+	recoveryOnLearner exception = iota
+	metadataRecovery
+	forgottenNodeEmptied
+	removedNodeEmptied
+	joinListRenewed
+	membersFileDeleted
+	clockCorrected
+	leaderHealed
+
+	// A check is relaxed.
+	leavingMemberIdle
+	deadMemberVotes
+	adviceForLostMachine
+	olderSnapshot
+	demotedNodeUnprobed
+	noHealthyQuorum
+	lossOfCopyUnreported
+
+	// A fault is withheld.
+	votesKept
+	lastVotersSpared
+	emptyNodeKeepsAddress
+	soleVoterCopyWithheld
+	copiesRetaken
+
+	exceptionCount
+)
+
+// exceptionRule says why an exception is acceptable, and how often.
+type exceptionRule struct {
+	name    string
+	weakens string // the numbers of the checks in doc.go
+
+	// percentMax bounds the share of the runs that need the exception. It must hold for every mode and size, and for
+	// ordinary, deep, audited and disaster runs.
+	percentMax float64
+
+	sentence string // the words of the manual that permit the state, without links and emphasis
+}
+
+var exceptionRules = [exceptionCount]exceptionRule{
+	recoveryOnLearner: {"recovery-on-learner", "C9", 1,
+		"If the only copy is on a voter that has just become a learner, recover the quorum there"},
+	metadataRecovery: {"metadata-recovery", "C9", 1,
+		"several at once can leave the metadata Raft group without a quorum, and that group then needs recovery"},
+	forgottenNodeEmptied: {"forgotten-node-emptied", "C9", 5,
+		"A removed node that returns after all its peers were replaced never learns of its removal"},
+	removedNodeEmptied: {"removed-node-emptied", "C9", 10,
+		"Removal is permanent, so the machine can join again only with an empty data directory"},
+	joinListRenewed: {"join-list-renewed", "C9", 10,
+		"All addresses may change at once, provided that each node can reach a running member at an address from " +
+			"`join` or remembered from the node's last run"},
+	membersFileDeleted: {"members-file-deleted", "C11", 1,
+		"If the refill refuses a corrupted file `members-*`, delete that file"},
+	clockCorrected: {"clock-corrected", "C28", 5,
+		"A voter with a wrong clock does not take over from a leader that is only slow"},
+	leaderHealed: {"leader-healed", "C28", 20,
+		"A leader with a slow network keeps leading while its round trips to a quorum take less than 200 ms"},
+
+	leavingMemberIdle: {"leaving-member-idle", "C9, C28", 20,
+		"A member whose removal has begun can refuse clients, although the member still votes"},
+	deadMemberVotes: {"dead-member-votes", "C38", 1,
+		"A learner can stand in only if its shard has quorum, and if the learner has caught up"},
+	adviceForLostMachine: {"advice-for-lost-machine", "C22", 20,
+		"Start the missing nodes. If they are permanently lost, recover from lost quorum"},
+	olderSnapshot: {"older-snapshot", "C6", 1,
+		"If its memory limit leaves no room for two copies, the node releases its old data first"},
+	demotedNodeUnprobed: {"demoted-node-unprobed", "C28", 20,
+		"If a majority of the voters can reach each other and have working disks, the clients of those voters get " +
+			"normal service"},
+	noHealthyQuorum: {"no-healthy-quorum", "C28", 2,
+		"that voter refuses its vote while a missing voter may have the only copy of those entries"},
+	lossOfCopyUnreported: {"loss-of-copy-unreported", "C13", 100,
+		"Foxtail cannot detect these losses from the remaining files: - A whole data directory is replaced with an " +
+			"older copy"},
+
+	votesKept: {"votes-kept", "C9, C13", 50,
+		"Remove a running node before you stop it, because a stopped member still counts for the quorum that a " +
+			"removal needs"},
+	lastVotersSpared: {"last-voters-spared", "C9, C13", 20,
+		"A signal stops a node within `shutdown-timeout`, even if the cluster then loses its quorum"},
+	emptyNodeKeepsAddress: {"empty-node-keeps-address", "C9", 20,
+		"start an empty node with its `node-name`, or at its address if it had no name"},
+	soleVoterCopyWithheld: {"sole-voter-copy-withheld", "C7, C13", 20,
+		"Take new snapshots after you add or promote nodes"},
+	copiesRetaken: {"copies-retaken", "C7, C13", 100,
+		"Take new snapshots after you add or promote nodes"},
+}
+
+// exceptionCounts has, for each exception, the number of runs that have needed the exception. Most conditions are
+// polled, so a number of uses within one run would say nothing.
+type exceptionCounts [exceptionCount]int
+
+// excuse records that the run needs an exception.
+func (w *world) excuse(e exception) {
+	if w.stats.exceptions[e] == 0 {
+		w.trace.add(0, "exception", "%s", exceptionRules[e].name)
+	}
+	w.stats.exceptions[e] = 1
+}
+
+// excuseIf records an exception if its condition holds, and returns that condition.
+func (w *world) excuseIf(e exception, condition bool) bool {
+	if condition {
+		w.excuse(e)
+	}
+	return condition
+}
+
+// Exceptions says how many runs have needed each exception of the simulator (see the package's documentation). It
+// omits the exceptions that no run has needed.
+func (t Total) Exceptions() string {
+	var needed []string
+	for e, runs := range t.exceptions {
+		if runs > 0 {
+			needed = append(needed, fmt.Sprintf("%s=%d", exceptionRules[e].name, runs))
+		}
+	}
+	if len(needed) == 0 {
+		return "none"
+	}
+	return strings.Join(needed, " ")
+}
+
+// CheckExceptions returns an error if so many runs have needed an exception that it may hide a fault of the product.
+// The bounds assume a random mix of faults, so they do not apply to runs with Options.Only.
+func (t Total) CheckExceptions() error {
+	var errs []error
+	for e, runs := range t.exceptions {
+		if rule := exceptionRules[e]; exceedsShare(runs, t.Seeds, rule.percentMax/100) {
+			errs = append(errs, fmt.Errorf("%d of %d runs have needed the exception %s, which weakens %s, and whose "+
+				"bound is %v %%", runs, t.Seeds, rule.name, rule.weakens, rule.percentMax))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// falseAlarmMax is the highest probability with which unlucky seeds break the bound of an exception.
+const falseAlarmMax = 1e-9
+
+// exceedsShare reports whether hits in so many independent trials prove a probability above shareMax. It uses the
+// Chernoff bound for the tail of the binomial distribution, which holds for any number of trials.
+func exceedsShare(hits, trials int, shareMax float64) bool {
+	if float64(hits) <= shareMax*float64(trials) {
+		return false
+	}
+
+	share := float64(hits) / float64(trials)
+	divergence := share * math.Log(share/shareMax)
+	if hits < trials {
+		divergence += (1 - share) * math.Log((1-share)/(1-shareMax))
+	}
+	return math.Exp(-float64(trials)*divergence) < falseAlarmMax
+}

@@ -1,0 +1,184 @@
+package sim
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"time"
+
+	"github.com/laurocaetano/foxtail/cluster"
+	"github.com/laurocaetano/foxtail/cluster/wal"
+)
+
+// The operator repairs the few states that a cluster cannot leave by itself. Each repair excuses an outage, and is
+// therefore an exception (exceptions.go).
+
+// recoverOnDemotedVoter ends the one wait that outlasts all faults, as the log advises, and reports whether there was
+// such a wait: a voter may have lost entries that only another voter has, which is a learner in its own view.
+func (w *world) recoverOnDemotedVoter() bool {
+	if w.allMembersTakeWrites() {
+		return false
+	}
+
+	all := slices.DeleteFunc(w.faults.others(), func(p *proc) bool { return !p.member() })
+	for _, p := range all {
+		shard := slices.DeleteFunc(slices.Clone(all), func(o *proc) bool { return !o.has(p.group()) })
+		if !p.isAwaitedLearner(shard) {
+			continue
+		}
+
+		w.excuse(recoveryOnLearner)
+		for _, o := range shard {
+			o.crash(false)
+		}
+		p.recover()
+		for _, o := range shard {
+			if o != p {
+				o.replaceDisk()
+			}
+			o.revive()
+		}
+		return true
+	}
+	return false
+}
+
+// recoverMetadataAfterRestoredDisks recovers the metadata group as the manual says, if restored disks have made so many
+// of its voters discard their newer logs that the other voters form no quorum. After power losses alone, a restart must
+// be enough.
+func (w *world) recoverMetadataAfterRestoredDisks() {
+	survivor := w.leader(1)
+	if survivor == nil || !w.hasCopies || !w.hasLostCommittedEntries() {
+		return
+	}
+
+	metadata := survivor.of(0)
+	discarded := 0
+	for _, m := range metadata.Members {
+		hasDiscardedLog := func(p *proc) bool {
+			return p.node != nil && p.node.Joining() && len(p.stats.Asides) > 0 && p.addr == m.Addr
+		}
+		if m.Voter && slices.ContainsFunc(w.procs, hasDiscardedLog) {
+			discarded++
+		}
+	}
+	if discarded == 0 || 2*discarded < votersIn(metadata) {
+		return
+	}
+
+	w.excuse(metadataRecovery)
+	survivor.crash(false)
+	survivor.recover()
+	survivor.start("join")
+}
+
+// isAwaitedLearner reports whether p is a learner with the newest log of its shard, and a node that has lost entries
+// must wait for p. That is so if the voters in that node's view include p, if at most half of them have lost entries,
+// and if the intact voters without p are no quorum. In a joint configuration, the old voters can cause the wait too.
+func (p *proc) isAwaitedLearner(shard []*proc) bool {
+	own := p.of(p.group())
+	ownEnd := wal.End{Term: own.LastTerm, Index: own.Last}
+	isAsNew := func(o *proc) bool {
+		g := o.of(own.Group)
+		return o != p && !(wal.End{Term: g.LastTerm, Index: g.Last}).Less(ownEnd)
+	}
+	if own.Role != "learner" || slices.ContainsFunc(shard, isAsNew) {
+		return false
+	}
+
+	needsLogOfLearner := func(view *cluster.GroupStatus, isVoter func(cluster.ReplicaStatus) bool) bool {
+		votes := slices.DeleteFunc(slices.Clone(view.Members), func(m cluster.ReplicaStatus) bool { return !isVoter(m) })
+		voters := slices.DeleteFunc(slices.Clone(shard), func(o *proc) bool {
+			return !slices.ContainsFunc(votes, func(m cluster.ReplicaStatus) bool { return m.Number == o.stats.Number })
+		})
+		intact := slices.DeleteFunc(slices.Clone(voters), func(o *proc) bool { return o.of(own.Group).MayLack })
+		half := len(votes) / 2
+		return slices.Contains(intact, p) && len(voters)-len(intact) <= half && len(intact)-1 <= half
+	}
+	isNewVoter := func(m cluster.ReplicaStatus) bool { return m.Voter }
+	isOldVoter := func(m cluster.ReplicaStatus) bool { return m.Leaves }
+	return slices.ContainsFunc(shard, func(viewer *proc) bool {
+		view := viewer.of(own.Group)
+		return view.MayLack && (needsLogOfLearner(view, isNewVoter) || needsLogOfLearner(view, isOldVoter))
+	})
+}
+
+// hasLostAllAddresses reports whether the addresses have changed so often that this node has no current address of a
+// running member that it knows, and no running node has the address of this node.
+func (p *proc) hasLostAllAddresses() bool {
+	isInTouch := func(o *proc) bool { return o.node != nil && (p.knowsAddressOf(o) || o.knowsAddressOf(p)) }
+	isListOutdated := !slices.Equal(p.list, p.w.addresses())
+	return isListOutdated && !slices.ContainsFunc(p.w.faults.others(p), isInTouch)
+}
+
+// knowsAddressOf reports whether the running node p knows the member o, and has its current address from the cluster or
+// in its join list.
+func (p *proc) knowsAddressOf(o *proc) bool {
+	addr, isKnown := p.node.Peers[o.stats.Number]
+	return isKnown && (addr == o.addr || slices.Contains(p.list, o.addr.Client()))
+}
+
+// noticeLimit is how long after the end of all faults a removed node may need to learn of its removal from all groups.
+const noticeLimit = 3 * time.Second
+
+// missesNoticeOfRemoval reports whether the operator must empty a removed node that has not left all its groups.
+func (p *proc) missesNoticeOfRemoval() bool {
+	w := p.w
+	isNoticeLate := w.healedAt > 0 && w.now > w.healedAt+noticeLimit
+	if !isNoticeLate {
+		return false
+	}
+	return w.excuseIf(removedNodeEmptied, p.knowsOfFinishedRemoval()) || w.excuseIf(forgottenNodeEmptied, p.isForgotten())
+}
+
+// knowsOfFinishedRemoval reports whether the node has learned of its removal from some group, and the cluster has
+// finished that removal. The node hears nothing of the other groups if its peers have changed their addresses since,
+// but its log already tells the operator to empty it.
+func (p *proc) knowsOfFinishedRemoval() bool {
+	leader := p.w.leader(0)
+	return p.stats.Removed && leader != nil && !leader.knowsMember(p.stats.NodeID)
+}
+
+// isForgotten reports whether the node was removed during its absence, and none of the members that it knows is left to
+// tell it so. Such a node serves nothing, and the operator has to empty it.
+func (p *proc) isForgotten() bool {
+	isAcquainted := func(o *proc) bool {
+		_, hasAddress := p.node.Peers[o.stats.Number]
+		return hasAddress || p.knowsMember(o.stats.NodeID) || o.knowsMember(p.stats.NodeID)
+	}
+	others := p.w.faults.others(p)
+	return slices.Contains(others, p.w.leader(0)) && !slices.ContainsFunc(others, isAcquainted)
+}
+
+// knowsMember reports whether the node's metadata lists the given node as a member, or as a leaving member.
+func (p *proc) knowsMember(nodeID string) bool {
+	hasID := func(m cluster.MemberStatus) bool { return m.ID == nodeID }
+	return slices.ContainsFunc(p.stats.Members, hasID) || slices.ContainsFunc(p.stats.Leaving, hasID)
+}
+
+// correctClocks resets the clock of each given node that is far from the median, and reports whether it reset any. A
+// node with such a clock never takes over from a working leader, however slow that leader is.
+func (w *world) correctClocks(nodes ...*proc) (wasWrong bool) {
+	all := w.faults.others()
+	slices.SortFunc(all, func(a, b *proc) int { return cmp.Compare(a.skew, b.skew) })
+	for _, p := range nodes {
+		if median := all[len(all)/2].skew; len(all) > 2 && (p.skew-median).Abs() > 50*time.Second {
+			w.excuse(clockCorrected)
+			p.skew = median
+			wasWrong = true
+		}
+	}
+	return wasWrong
+}
+
+// deleteCorruptedMembersFile deletes the members file that err names as corrupted, and reports whether there was one.
+// Without a readable log, that file is the only source of the node's identity, so the inspection refuses to continue.
+func (p *proc) deleteCorruptedMembersFile(err error) bool {
+	if err == nil {
+		return false
+	}
+	name := corruptedMembersFile.FindStringSubmatch(err.Error())
+	return name != nil && p.fs.Remove(name[1]) == nil
+}
+
+var corruptedMembersFile = regexp.MustCompile(`(data/members-\S+): corrupted`)
