@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"slices"
 	"testing"
 	"time"
 )
@@ -23,4 +24,102 @@ func TestSoleVoterLeadsAgainAfterCrashDuringJoin(t *testing.T) {
 		t.Fatalf("it knows that already: %v", first.n.Peers)
 	}
 	c.until("both are members", 10*time.Second, func() bool { return c.settled() && len(first.n.meta.Nodes) == 2 })
+}
+
+// The disk of node 1 is restored from a copy in which node 2 is a learner. Nodes 2 and 3 have every write.
+func TestRestoredSoleVoterFollowsItsPromotedLearner(t *testing.T) {
+	c := newLendingCluster(t, 2, nil)
+	c.commit("early")
+	older := c.node(1).fs.Clone()
+	c.joinNewMachine()
+	c.awaitVoters(5*time.Second, 1, 2, 3)
+	c.commit("precious")
+
+	c.kill(1)
+	c.run(3 * time.Second)
+	c.node(1).fs = older
+	c.restart(1)
+	for _, d := range c.nodes {
+		d.isExpectedError = isResyncError
+	}
+	c.run(5 * time.Second)
+	for _, d := range c.nodes {
+		if d.err != nil || !slices.Equal(d.sm.entries, []string{"early", "precious"}) {
+			t.Errorf("node %d has %q, and has stopped with: %v", d.i, d.sm.entries, d.err)
+		}
+	}
+}
+
+// All disks are copies. That of node 1 is the oldest, and node 3 is gone.
+func TestRestoredSoleVoterElectsItsPromotedLearner(t *testing.T) {
+	c := newLendingCluster(t, 2, nil)
+	c.commit("early")
+	older := c.node(1).fs.Clone()
+	c.joinNewMachine()
+	c.awaitVoters(5*time.Second, 1, 2, 3)
+	c.commit("precious")
+
+	c.killEach(1, 2, 3)
+	c.node(1).fs = older
+	c.restart(1)
+	c.restart(2)
+	c.until("a leader", 10*time.Second, func() bool { return c.leader() != nil })
+	c.commit("after")
+	if got := c.leader().sm.entries; !slices.Equal(got, []string{"early", "precious", "after"}) {
+		t.Errorf("the cluster continues with %q", got)
+	}
+}
+
+// After a power loss, the learner has a longer log than the sole voter, which must lead nevertheless.
+func TestSoleVoterLeadsBesideALearnerWithALongerLog(t *testing.T) {
+	c, boots := newEverySecLendingCluster(t, 2, nil)
+	c.run(time.Second)
+	synced := c.node(1).fs.Clone()
+	c.commit("lost")
+	c.kill(1)
+	c.node(1).fs = synced
+	boots[1]++
+	c.node(2).isExpectedError = isResyncError
+	c.restart(1)
+	c.until("a leader", 2*time.Second, func() bool { return c.leader() != nil })
+	c.commit("after")
+}
+
+// The second of two voters cannot begin a term by itself, so one entry of the restored node would outrank its whole log.
+func TestRestoredSoleVoterHearsItsLearnerBeforeItLeads(t *testing.T) {
+	c := newLendingCluster(t, 2, nil)
+	c.commit("early")
+	older := c.node(1).fs.Clone()
+	c.node(1).n.Promote(c.node(2).n.NodeID, func(error) {})
+	c.awaitVoters(5*time.Second, 1, 2)
+	c.commit("precious")
+
+	c.kill(1)
+	c.run(time.Second)
+	c.node(1).fs = older
+	c.restart(1)
+	c.until("a leader", 10*time.Second, func() bool { return c.leader() != nil })
+	c.commit("after")
+	if got := c.leader().sm.entries; !slices.Equal(got, []string{"early", "precious", "after"}) {
+		t.Errorf("the cluster continues with %q", got)
+	}
+}
+
+func TestSoleVoterLeadsWithoutItsLearner(t *testing.T) {
+	for name, test := range map[string]struct {
+		silence func(c *testCluster)
+		limit   time.Duration
+	}{
+		"the learner is dead":   {func(c *testCluster) { c.kill(2) }, 200 * time.Millisecond},
+		"the learner is frozen": {func(c *testCluster) { c.node(2).paused = true }, 2200 * time.Millisecond},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newLendingCluster(t, 2, nil)
+			c.run(time.Second)
+			test.silence(c)
+			c.kill(1)
+			c.restart(1)
+			c.until("node 1 leads", test.limit, c.node(1).leadsAll)
+		})
+	}
 }
