@@ -358,3 +358,34 @@ func TestMemberWithoutItsLogRejoins(t *testing.T) {
 	c.join(3, 1)
 	c.requireEntries("precious")
 }
+
+// Node 1 commits the promotion of node 2 alone, so node 2 need not have the last write when the log of node 1 is cut.
+func TestFormerSoleVoterRefusesATruncatedLogDuringThePromotionOfOneNode(t *testing.T) {
+	c := newLendingCluster(t, 3, nil)
+	for _, i := range []int{2, 3} {
+		c.node(1).n.Demote(c.node(i).n.NodeID, func(error) {})
+	}
+	c.awaitVoters(5*time.Second, 1)
+	c.commit("early")
+
+	d := c.node(1)
+	size := d.logEndOffset()
+	c.isolate(c.net.partition, 1)
+	d.propose("precious")
+	d.n.Promote(c.node(2).n.NodeID, func(error) {})
+	c.until("the promotion", time.Second, func() bool { return !d.dataGroup().isSoleVoter() })
+	c.run(300 * time.Millisecond)
+	if !slices.Contains(d.sm.entries, "precious") {
+		t.Fatal("the write was not acknowledged")
+	}
+	c.kill(1)
+	d.truncateLog(size)
+
+	if d.inspect().CanCatchUp() {
+		clear(c.net.partitions)
+		c.restart(1)
+		c.commit("after")
+		t.Fatalf("the node has started, and the cluster continues with %q", c.leader().sm.entries)
+	}
+	d.requireStartRefused("the log has lost its end")
+}
