@@ -71,3 +71,93 @@ func TestNewMemberBeginsAsALearner(t *testing.T) {
 		t.Error("the new member begins as a voter")
 	}
 }
+
+func withSmallReserve(_ int, cfg *Config) {
+	cfg.WAL.GraceBytes, cfg.WAL.ExtendBytes, cfg.WAL.ReserveBytes = 256<<10, 64<<10, 32<<10
+}
+
+func (c *testCluster) awaitStopPermission(i int) {
+	c.t.Helper()
+	c.until("the permission to stop", 5*time.Second, func() bool { return c.node(i).n.Serving().AskToStop(false) == nil })
+	c.run(200 * time.Millisecond)
+}
+
+func (c *testCluster) beginRemoval(via, removed int) {
+	c.node(via).n.RemoveMember(c.node(removed).n.NodeID, func(error) {})
+	c.node(via).needsTurn = true
+}
+
+// Node 3 will not store the next entries. The removal of node 2 must wait for node 3, because nodes 1 and 2 are the only
+// working quorum.
+func TestRemovalDoesNotRelyOnAVoterThatCannotHelp(t *testing.T) {
+	for name, impair := range map[string]func(c *testCluster, d *testNode) (fail, repair func()){
+		"the voter may stop": func(c *testCluster, d *testNode) (fail, repair func()) {
+			c.awaitStopPermission(d.i)
+			return func() { c.kill(d.i) }, func() { c.restart(d.i) }
+		},
+		"the voter is stopping": func(c *testCluster, d *testNode) (fail, repair func()) {
+			d.n.PrepareStop()
+			c.until("the node may stop", time.Second, d.n.MayStop)
+			d.n.Shutdown()
+			return func() { c.kill(d.i) }, func() { c.restart(d.i) }
+		},
+		"the disk is full": func(c *testCluster, d *testNode) (fail, repair func()) {
+			c.fillDisks(d)
+			return func() {}, func() { d.fs.SetQuota(0) }
+		},
+		"the disk is stalled": func(c *testCluster, d *testNode) (fail, repair func()) {
+			d.n.cfg.Inline = func(work, done func()) bool {
+				d.stalledWork = append(d.stalledWork, func() { work(); done() })
+				return false
+			}
+			c.commit("stalls the disk")
+			return func() {}, func() { d.n.cfg.Inline = nil; d.endStall() }
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newLendingCluster(t, 3, withSmallReserve)
+			c.run(time.Second)
+			fail, repair := impair(c, c.node(3))
+			c.run(200 * time.Millisecond)
+			c.beginRemoval(1, 2)
+			c.run(time.Second)
+			fail()
+			if !c.node(1).acknowledgesWrite() {
+				t.Fatalf("nodes 1 and 2 are healthy, and accept no write\n%s", c)
+			}
+
+			repair()
+			c.until("the removal ends", 10*time.Second, func() bool {
+				return slices.Equal(c.node(1).dataGroup().members(), []uint64{1, 3})
+			})
+		})
+	}
+}
+
+// Node 2 has a full disk when node 3 returns with a full disk. Nodes 1 and 4 are the only quorum that can write.
+func TestVoteDoesNotReturnIfThatStopsTheWrites(t *testing.T) {
+	c := newClusterWithSmallDisks(t)
+	c.fillDisks(c.node(3))
+	c.kill(3)
+	c.awaitVoters(testVoteTimeout+time.Second, 1, 2, 4)
+	c.fillDisks(c.node(2))
+	c.restart(3)
+	c.run(3 * time.Second)
+	if !c.node(1).acknowledgesWrite() {
+		t.Fatalf("nodes 1 and 4 are healthy, and accept no write\n%s", c)
+	}
+}
+
+// The removal of a dead voter waits for a full disk, but only until a new machine joins.
+func TestDeadVoterIsReplacedBesideAFullDisk(t *testing.T) {
+	c := newLendingCluster(t, 3, withSmallReserve)
+	c.fillDisks(c.node(2))
+	c.beginRemoval(1, 3)
+	c.kill(3)
+	c.run(5 * time.Second)
+	c.joinNewMachine()
+	c.awaitVoters(10*time.Second, 1, 2, 4)
+	if !c.node(1).acknowledgesWrite() {
+		t.Fatalf("nodes 1 and 4 are healthy, and accept no write\n%s", c)
+	}
+}
