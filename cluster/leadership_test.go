@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -319,4 +320,80 @@ func TestLeaderThatMissesOnlyALearnerAvoidsADemotedVoter(t *testing.T) {
 	if g.term != term {
 		t.Errorf("the term has risen from %d to %d\n%s", term, g.term, c)
 	}
+}
+
+// requireStableLeader checks that the data group has no election for a while, once it has had time to settle.
+func (c *testCluster) requireStableLeader() {
+	c.t.Helper()
+	c.run(15 * time.Second)
+	c.until("a leader", time.Second, func() bool { return c.leader() != nil })
+	term := c.term()
+	c.run(30 * time.Second)
+	c.until("a leader", time.Second, func() bool { return c.leader() != nil })
+	if c.term() != term {
+		c.t.Fatalf("%d elections in 30 s\n%s", c.term()-term, c)
+	}
+}
+
+// Only the demoted voter reaches both other voters, so it must lead until they reach each other again.
+func TestDemotedVoterLeadsWhileOnlyItReachesAllVoters(t *testing.T) {
+	c := newLendingCluster(t, 3, nil)
+	c.net.partition(c.node(1).addr.Bus(), c.node(3).addr.Bus())
+	c.run(time.Second)
+	c.node(1).n.Demote(c.node(2).n.NodeID, func(error) {})
+	c.requireStableLeader()
+	for _, d := range c.nodes {
+		if !d.acknowledgesWrite() {
+			t.Errorf("node %d gets no service", d.i)
+		}
+	}
+
+	clear(c.net.partitions)
+	c.awaitVoters(10*time.Second, 1, 3)
+}
+
+// Node 3 reaches only the learner, which gets its vote. No operator is involved.
+func TestStandInLeadsWhileOnlyItReachesTheOwnerOfItsVote(t *testing.T) {
+	c := newLendingCluster(t, 4, nil)
+	c.net.partition(c.node(1).addr.Bus(), c.node(3).addr.Bus())
+	c.net.partition(c.node(2).addr.Bus(), c.node(3).addr.Bus())
+	c.requireStableLeader()
+
+	clear(c.net.partitions)
+	c.awaitVoters(10*time.Second, 1, 2, 3)
+}
+
+// No voter passes the leadership back for the sake of a learner, so the demotion need not wait for that learner.
+func TestLeaderIsDemotedAlthoughOnlyItReachesALearner(t *testing.T) {
+	c := newLendingCluster(t, 4, nil)
+	c.node(1).n.Demote(c.node(4).n.NodeID, func(error) {})
+	c.net.partition(c.node(2).addr.Bus(), c.node(4).addr.Bus())
+	c.net.partition(c.node(3).addr.Bus(), c.node(4).addr.Bus())
+	c.run(5 * time.Second)
+	c.node(1).n.Demote(c.node(1).n.NodeID, func(error) {})
+	c.until("the demotion", 3*time.Second, func() bool { return !c.node(2).dataGroup().hasVoter(1) })
+}
+
+// Only the leader reaches both other voters. That must not keep a learner from getting the leader's vote.
+func TestLeaderIsRemovedAlthoughOnlyItReachesAllVoters(t *testing.T) {
+	c := newLendingCluster(t, 4, nil)
+	c.net.partition(c.node(1).addr.Bus(), c.node(3).addr.Bus())
+	c.until("node 2 leads", 10*time.Second, c.node(2).leadsAll)
+	c.run(5 * time.Second)
+	c.beginRemoval(2, 2)
+	c.until("the removal ends", 10*time.Second, func() bool {
+		return slices.Equal(c.node(4).dataGroup().members(), []uint64{1, 3, 4})
+	})
+}
+
+// The demotion of the leader waits for a broken link, until the operator demotes one end of that link too.
+func TestDemotionOfTheUnreachedVoterEndsTheWaitOfADemotedLeader(t *testing.T) {
+	c := newLendingCluster(t, 3, nil)
+	c.net.partition(c.node(1).addr.Bus(), c.node(3).addr.Bus())
+	c.until("node 2 leads", 10*time.Second, c.node(2).leadsAll)
+	for _, i := range []int{2, 3} {
+		c.run(5 * time.Second)
+		c.node(2).n.Demote(c.node(i).n.NodeID, func(error) {})
+	}
+	c.until("the demotions end", 10*time.Second, c.node(1).dataGroup().isSoleVoter)
 }
