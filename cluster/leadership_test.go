@@ -397,3 +397,29 @@ func TestDemotionOfTheUnreachedVoterEndsTheWaitOfADemotedLeader(t *testing.T) {
 	}
 	c.until("the demotions end", 10*time.Second, c.node(1).dataGroup().isSoleVoter)
 }
+
+// Nodes 1 and 2 are demoted, and every handover to node 3 fails, because its network is too slow. The attempts must
+// leave most of the time to the writes of the healthy quorum.
+func TestFailingHandoversOfADemotedLeaderLeaveTimeForWrites(t *testing.T) {
+	c := newLendingCluster(t, 3, nil)
+	c.net.delayFrom = map[string]time.Duration{c.node(3).addr.Bus(): 700 * time.Millisecond}
+	leader := c.node(1)
+	writeFor := func(d time.Duration) (acknowledged int) {
+		for end := c.net.now + d; c.net.now < end; acknowledged++ {
+			o := leader.propose("load")
+			c.until("the write is acknowledged", 5*time.Second, func() bool { return o.appliedCount == 1 })
+			c.run(20 * time.Millisecond)
+		}
+		return acknowledged
+	}
+	usual := writeFor(6 * time.Second)
+	leader.n.Demote(c.node(2).n.NodeID, func(error) {})
+	leader.n.Demote(leader.n.NodeID, func(error) {})
+	writeFor(3 * time.Second)
+	if got := writeFor(6 * time.Second); got < usual*3/4 {
+		t.Errorf("%d writes are acknowledged instead of %d\n%s", got, usual, c)
+	}
+
+	clear(c.net.delayFrom)
+	c.awaitVoters(10*time.Second, 3)
+}
