@@ -6,6 +6,7 @@ import "time"
 // failed.
 type peerDial struct {
 	dialing            bool
+	busAddr            string // the address of the last attempt
 	backoff            time.Duration
 	nextAt             time.Duration
 	failure            error // the error of the last attempt to connect
@@ -19,7 +20,10 @@ func (d *peerDial) isDue(now time.Duration) bool { return !d.dialing && now >= d
 // skipBackoff makes the next dial due at once.
 func (d *peerDial) skipBackoff() { d.nextAt = 0 }
 
-func (d *peerDial) begin() { d.dialing = true }
+func (d *peerDial) begin(busAddr string) {
+	d.dialing = true
+	d.busAddr = busAddr
+}
 
 // end records the result of a dial, and doubles the backoff.
 func (d *peerDial) end(now time.Duration, err error) {
