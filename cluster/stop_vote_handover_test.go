@@ -109,3 +109,21 @@ func TestStoppingNodeIsNotPromotedAgain(t *testing.T) {
 	voter.AbortStop()
 	c.until("it has its vote again, as it stays", 5*time.Second, voter.groups.byID(1).isVoter)
 }
+
+// An in-memory voter must hand over its vote even to a node with permission to stop, because the quorum would otherwise
+// be lost at once. It must stay until the joint configuration has ended, which needs that vote.
+func TestVoteIsHandedOverToANodeWithPermissionToStop(t *testing.T) {
+	c := newLendingCluster(t, 3, func(_ int, cfg *Config) { cfg.InMemory = true })
+	c.run(time.Second)
+	c.awaitStopPermission(1)
+	c.kill(3)
+	c.run(200 * time.Millisecond)
+	c.node(2).n.PrepareStop()
+	c.node(2).needsTurn = true
+	c.net.delayFrom = map[string]time.Duration{c.node(2).addr.Bus(): 5 * time.Millisecond}
+	c.until("node 2 may stop", 3*time.Second, c.node(2).n.MayStop)
+	c.kill(2)
+	if !c.node(1).acknowledgesWrite() {
+		t.Fatalf("the quorum has ended with node 2\n%s", c)
+	}
+}
