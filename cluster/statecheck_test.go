@@ -242,3 +242,45 @@ func TestConsistencyCheckAbortsInsteadOfHoldingWrites(t *testing.T) {
 		t.Errorf("after a completed check, checks count as unfinished for %v", unfinished)
 	}
 }
+
+// An in-memory follower still hashes its state when it discards its log for a snapshot. It then knows no voters, which
+// is no disagreement among them.
+func TestNodeWithoutALogIsNotQuarantinedByItsLastCheck(t *testing.T) {
+	c := newTestCluster(t, 72, 3, func(cfg *Config) {
+		cfg.SnapshotBytes, cfg.TailEntries, cfg.InMemory, cfg.StateCheck = 32<<10, 2, true, time.Minute
+	})
+	leader := c.leader()
+	follower := c.node(1 + leader.i%3)
+	other := c.node(6 - leader.i - follower.i)
+	write := func() {
+		o := leader.propose(fmt.Sprint(c.net.now, strings.Repeat("x", 16<<10)))
+		c.until("applied", time.Second, func() bool { return o.appliedCount == 1 })
+		c.run(20 * time.Millisecond)
+	}
+	write()
+
+	// Both followers hash for a long time.
+	follower.isBackgroundStalled, other.isBackgroundStalled = true, true
+	leader.dataGroup().stateCheck.nextAt = 1
+	c.run(200 * time.Millisecond)
+	write()
+	if !follower.dataGroup().stateCheck.isHashing {
+		t.Fatal("no check has begun")
+	}
+
+	c.net.partition(leader.addr.Bus(), follower.addr.Bus())
+	c.breakLink(leader, follower)
+	for range 24 {
+		write()
+	}
+	clear(c.net.partitions)
+	c.until("the follower discards its log", 20*time.Second, func() bool {
+		return follower.dataGroup().snapshotLoader.unloaded
+	})
+
+	other.endStall()
+	c.run(20 * time.Millisecond)
+	follower.endStall()
+	c.until("the follower has caught up", 10*time.Second, c.settled)
+	checkLogs(t, c)
+}
