@@ -61,3 +61,19 @@ func TestVerifyFailsIfADatabaseCannotBeSelected(t *testing.T) {
 		t.Errorf("got %v, want the refusal of SELECT", err)
 	}
 }
+
+// PTTL needs TIME, which a user may lack, and is less exact than PEXPIRETIME.
+func TestRedirectedProbeKeepsAbsoluteExpiryTimes(t *testing.T) {
+	for reply, want := range map[string]bool{
+		":-2": false, "-MOVED 0 127.0.0.1:1": false, "-ASK 0 127.0.0.1:1": false, "-CLUSTERDOWN Hash slot": false,
+		"-ERR unknown command": true, "-NOPERM no permission": true,
+	} {
+		replies, err := replying(t, reply+"\r\n").ask([]string{"PEXPIRETIME", ""})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := refusesCommand(replies[0]); got != want {
+			t.Errorf("%q counts as a refusal: %v, want %v", reply, got, want)
+		}
+	}
+}
