@@ -31,10 +31,10 @@ const (
 var releases = map[string]string{
 	"0.1": "b18dea2", "0.2": "08f79b5", "0.3": "7a3d945", "0.4": "e6fd0aa3", "0.5": "3224819a", "0.6": "3f2646fb",
 	"0.7": "a4afa512", "0.7.1": "9b1f3eca", "0.8": "c4e8fe56", "0.9": "d3ba2f8b", "0.9.1": "933555aa",
-	"0.10": "4d78152a", "0.11": "00f8392a", "0.11.1": "368ef175",
+	"0.10": "4d78152a", "0.11": "00f8392a", "0.11.1": "368ef175", "0.12": "4532140f",
 }
 
-const lastRelease = "0.11.1"
+const lastRelease = "0.12"
 
 var (
 	positions = token.NewFileSet()

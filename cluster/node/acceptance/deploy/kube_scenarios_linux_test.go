@@ -19,7 +19,7 @@ import (
 )
 
 // TestKubernetes and TestDocker upgrade from this release.
-const oldVersion, oldCommit = "0.11.1", "368ef175"
+const oldVersion, oldCommit = "0.12.0", "4532140f"
 
 // TestKubernetes runs the procedures of docs/operate/kubernetes.md. Each scenario installs its own Helm release, and
 // can run alone: -run TestKubernetes/scale-durable.
