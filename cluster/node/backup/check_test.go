@@ -6,7 +6,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"github.com/laurocaetano/foxtail/engine"
 )
 
 func expectVerdict(t *testing.T, from Store, o CheckOptions, want verdict, text string) {
@@ -81,4 +84,33 @@ func TestMaxAgeUsesLastBackupTime(t *testing.T) {
 	if stored, err := to.List(t.Context()); len(stored) != 2 || err != nil {
 		t.Errorf("%v, %v, want a snapshot and one mark", stored, err)
 	}
+}
+
+// The backup reaches its maximum age while the check reads the files.
+func TestMaxAgeDoesNotCountTheCheckItself(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d, to := newTestNodeAt(t, 1, time.Now().Add(-day).UnixMilli(), nil), newMemoryStore()
+		d.write("SET", "a", "1")
+		markAt(t, d, to, time.Now().Add(-59*time.Minute))
+		slow := hookedStore{Store: to, onOpen: func(string) error { time.Sleep(time.Hour); return nil }}
+		expectVerdict(t, slow, CheckOptions{MaxAge: time.Hour}, good, "1 keys")
+		expectVerdict(t, to, CheckOptions{MaxAge: time.Hour}, tooOld, "ago")
+	})
+}
+
+func TestShardWithoutASnapshotCountsOnlyIfItIsNeeded(t *testing.T) {
+	type batch = engine.BatchWriter
+	s, to := newTwoShards(t), newMemoryStore()
+	backUpLogs := func() {
+		markAt(t, s.shards[0], to, time.Now())
+		to.remove(copyAll(t, &copier{node: s.shards[1], to: to}).snapshots...)
+	}
+	s.step(0, func(b *batch, _ uint64) { setIn(b, 3, "a") })
+	s.step(1, func(b *batch, _ uint64) { b.Receive(1, 3) })
+	backUpLogs()
+	expectVerdict(t, to, CheckOptions{}, good, "no snapshot has arrived")
+
+	s.step(0, func(b *batch, _ uint64) { b.Leave(1, 3) })
+	backUpLogs()
+	expectVerdict(t, to, CheckOptions{}, incomplete, "no snapshot has arrived")
 }

@@ -100,3 +100,28 @@ func TestRestoreAfterTheEndOfAStoppedNodeIsRefused(t *testing.T) {
 		}
 	}
 }
+
+// The node restarts from an old copy of its disk, and uses the indexes of the lost writes again.
+func TestEntryOfTwoPeriodsIsRefused(t *testing.T) {
+	disk, to := wal.NewMemFS(), newMemoryStore()
+	d := newNodeOnDisk(t, disk, firstMs)
+	early, _ := d.write("SET", "a", "1")
+	old := disk.Clone()
+	for range 8 {
+		d.write("INCR", "lost")
+	}
+	copyAll(t, &copier{node: d, to: to})
+
+	d = newNodeOnDisk(t, old, firstMs+hourMs)
+	repeated, written := d.write("SET", "b", "1")
+	copyAll(t, &copier{node: d, to: to})
+	for range 8 {
+		d.write("INCR", "c")
+	}
+	copyAll(t, &copier{node: d, to: to})
+
+	expectRefusal(t, to, selection{at: pointInTime{index: repeated}}, "more than once")
+	expectKeys(t, to, atTime(written), "a b")
+	expectKeys(t, to, selection{at: pointInTime{index: early}}, "a")
+	expectKeys(t, to, selection{at: pointInTime{index: d.applied()}}, "a b c")
+}

@@ -21,6 +21,8 @@
 //	copy_base.go      copying the history that a node has
 //	keep_open.go      keeping a snapshot open while a store pauses
 //	archive.go        continuous log archiving
+//	archive_merge.go  merging the small log files of an archive
+//	listing.go        listing a store that a running archive changes
 //	point_in_time.go  times as users type them
 //	coverage.go       the points in time that a backup covers
 //	wrong_clocks.go   the entry that a time selects after a clock was wrong
@@ -58,4 +60,6 @@
 //	    uses a new ID for its backups if it has only one shard. No cluster removes the files of another cluster,
 //	    unless it has replaced that cluster.
 //	B4  Only a process that writes a backup changes a store.
+//	B5  A listing is not taken for instant or complete. A file is deleted only if a listed snapshot or a merged file
+//	    replaces it, and a reader that lists again still reads up to the entry that it has planned.
 package backup

@@ -82,9 +82,7 @@ func (h *history) marksOf(s span) []file {
 // unreachable returns the newest log or marker file that lies beyond the last restorable entry, if there is one. Such
 // a file means that a log file is lost, or that a snapshot has not been copied yet.
 func (h *history) unreachable() (newest file, ok bool) {
-	if spans := h.spans(); len(spans) > 0 {
-		newest.last = spans[len(spans)-1].end
-	}
+	newest.last = h.restorableEnd()
 	for _, list := range [][]file{h.logs, h.marks} {
 		for _, f := range list {
 			if compareEnds(f.last, newest.last) > 0 {
@@ -93,6 +91,11 @@ func (h *history) unreachable() (newest file, ok bool) {
 		}
 	}
 	return newest, ok
+}
+
+func (h *history) hasUnreachable() bool {
+	_, ok := h.unreachable()
+	return ok
 }
 
 // whyUnreachable returns a message that explains why the entries up to the file newest cannot be restored.

@@ -55,3 +55,23 @@ func TestWritesThatARestoredDiskHasLostStayRestorable(t *testing.T) {
 		expectKeys(t, to, selection{}, "a")
 	}
 }
+
+// The snapshot is still on its way from the leader of another shard, or the listing lacks it.
+func TestPruningKeepsTheLogOfAnUnlistedSnapshot(t *testing.T) {
+	d, to := newTestNode(t, 1, nil), newMemoryStore()
+	_, written := d.write("SET", "a", "1")
+	base := copyAll(t, &copier{node: d, to: to}).snapshots[0]
+	short := hookedStore{Store: to, onList: func(all []Stored) []Stored { return without(all, base) }}
+	expectNoPruning := func() {
+		t.Helper()
+		if removed, err := prune(t.Context(), short, d.n.ClusterID, time.UnixMilli(written+1)); removed != 0 || err != nil {
+			t.Errorf("%d needed files are removed, %v", removed, err)
+		}
+	}
+	expectNoPruning()
+
+	d.write("SET", "b", "1")
+	copyAll(t, &copier{node: d, to: to, keep: time.Hour}) // The new snapshot is too late for the retention period.
+	expectNoPruning()
+	expectKeys(t, to, atTime(written+1), "a")
+}

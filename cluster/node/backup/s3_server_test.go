@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
+	"encoding/xml"
 	"fmt"
 	"io"
 	"net"
@@ -11,7 +12,9 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/johannesboyne/gofakes3"
@@ -119,4 +122,85 @@ func textFile(t *testing.T, text string) string {
 		t.Fatal(err)
 	}
 	return path
+}
+
+// pager serves the listings of a fake S3 server in small pages, and with the faults of real servers.
+type pager struct {
+	size       int  // the number of keys in a page
+	isUnsorted bool // the keys come in descending order
+	// before, if set, runs before each page is built. Its argument counts the requests for pages, from 1. A slow
+	// listing lets the bucket change here.
+	before func(request int) pageFault
+
+	requests atomic.Int32
+}
+
+type pageFault int
+
+const (
+	noFault       pageFault = iota
+	pageIsRefused           // the reply is SlowDown
+	pageIsShort             // the reply is an error with the status 200
+	pageIsHTML              // the reply is the web page of a proxy
+	pageRepeats             // the next token is another spelling of the present one
+	pageIsEmpty             // the page has no key, and the next token is the present one
+)
+
+type listedPage struct {
+	XMLName               xml.Name `xml:"ListBucketResult"`
+	IsTruncated           bool
+	NextContinuationToken string
+	Contents              []listedKey
+}
+
+type listedKey struct {
+	Key  string
+	Size int64
+}
+
+// serve is an s3Front. A token is the last key of the previous page, a space, and any text.
+func (p *pager) serve(w http.ResponseWriter, r *http.Request, s3 http.Handler) {
+	if !r.URL.Query().Has("list-type") {
+		s3.ServeHTTP(w, r)
+		return
+	}
+	request, fault := int(p.requests.Add(1)), noFault
+	if p.before != nil {
+		fault = p.before(request)
+	}
+
+	whole := httptest.NewRecorder()
+	s3.ServeHTTP(whole, httptest.NewRequest(http.MethodGet, "/bucket?list-type=2", nil))
+	var page listedPage
+	if err := xml.Unmarshal(whole.Body.Bytes(), &page); err != nil {
+		panic(err)
+	}
+	if p.isUnsorted {
+		slices.Reverse(page.Contents)
+	}
+	after, _, _ := strings.Cut(r.URL.Query().Get("continuation-token"), " ")
+	rest := slices.DeleteFunc(page.Contents, func(k listedKey) bool {
+		return after != "" && (k.Key == after || k.Key < after != p.isUnsorted)
+	})
+	page.Contents = rest[:min(len(rest), p.size)]
+	if len(rest) > p.size {
+		page.IsTruncated, page.NextContinuationToken = true, rest[p.size-1].Key+" "
+	}
+
+	switch fault {
+	case pageIsRefused:
+		replyS3(w, r, http.StatusServiceUnavailable, "SlowDown", "Please reduce your request rate.")
+		return
+	case pageIsShort:
+		replyS3(w, r, http.StatusOK, "InternalError", "Please try again.")
+		return
+	case pageIsHTML:
+		fmt.Fprint(w, "<html><body>Please log in.</body></html>")
+		return
+	case pageRepeats:
+		page.IsTruncated, page.NextContinuationToken = true, fmt.Sprint(after, " ", request)
+	case pageIsEmpty:
+		page.IsTruncated, page.NextContinuationToken, page.Contents = true, after+" ", nil
+	}
+	xml.NewEncoder(w).Encode(page)
 }

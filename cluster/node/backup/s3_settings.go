@@ -134,6 +134,13 @@ func (a *awsSettings) get(name string) string {
 
 func (a *awsSettings) isOn(name string) bool { return strings.EqualFold(a.get(name), "true") }
 
+// allowsDualStack reports whether requests may go to the dual-stack hosts of AWS, which a private endpoint may not
+// serve. Unlike in the AWS tools, the default is true, because a machine with only IPv6 needs those hosts.
+func (a *awsSettings) allowsDualStack() bool {
+	const name = "use_dualstack_endpoint"
+	return !strings.EqualFold(cmp.Or(a.get(name), a.profile()["s3."+name]), "false")
+}
+
 // region returns the configured AWS region. If the result is empty, the S3 client asks the server for the bucket's
 // region.
 func (a *awsSettings) region() string {

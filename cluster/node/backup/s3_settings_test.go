@@ -14,6 +14,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 )
 
 const awsConfig = "\ufeff# as Windows saves it\r\n[default]\r\nregion = eu-west-3 # Paris\r\n" + `
@@ -183,5 +184,32 @@ func TestS3FollowsTheBucketsRegion(t *testing.T) {
 	useS3(t, mustOpenS3(t), 100)
 	if wrong.Load() != 1 {
 		t.Errorf("%d requests to the profile's region", wrong.Load())
+	}
+}
+
+// With a known region, the client builds a presigned URL without any request.
+func TestS3AvoidsDualStackHostsOnRequest(t *testing.T) {
+	const plain, dualStack = "bucket.s3.eu-west-1.amazonaws.com", "bucket.s3.dualstack.eu-west-1.amazonaws.com"
+	for _, c := range []struct{ variable, profile, want string }{
+		{"", "", dualStack},
+		{"false", "", plain},
+		{"FALSE", "use_dualstack_endpoint = true", plain},
+		{"true", "use_dualstack_endpoint = false", dualStack},
+		{"", "use_dualstack_endpoint = false", plain},
+		{"", "s3 =\n  use_dualstack_endpoint = false", plain},
+	} {
+		setAWS(t, "AWS_REGION", "us-east-2", "AWS_USE_DUALSTACK_ENDPOINT", c.variable,
+			"AWS_CONFIG_FILE", textFile(t, "[default]\n"+c.profile))
+		s := mustOpenS3(t)
+		if err := s.setRegion("eu-west-1"); err != nil { // The bucket turns out to be in another region.
+			t.Fatal(err)
+		}
+		if err := s.login.refresh(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		u, err := s.client.Load().PresignedGetObject(t.Context(), "bucket", "f", time.Hour, nil)
+		if err != nil || u.Host != c.want {
+			t.Errorf("%+v: %v, %v", c, u, err)
+		}
 	}
 }

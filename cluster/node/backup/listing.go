@@ -1,0 +1,85 @@
+package backup
+
+import (
+	"context"
+	"fmt"
+	"io/fs"
+	"slices"
+
+	"github.com/laurocaetano/foxtail/cluster/wal"
+)
+
+// The listing of a large store takes many seconds, and a running archive changes the store meanwhile. A healthy backup
+// can therefore seem to lack entries, in three ways:
+//
+//   - A bucket lists the marker files last, so a listed marker file can be newer than all listed log files.
+//   - A merge can delete small files before the listing reaches them, after the listing has passed the merged file.
+//   - A listed file can be merged before a reader opens it.
+
+// listingsMax limits the listings that decide whether entries are missing.
+const listingsMax = 4
+
+// listSettled lists the shards in a store. While entries seem to be missing, it lists the store again, until the
+// restorable log ends at the same entry twice, which shows that the entries are really missing.
+func listSettled(ctx context.Context, from Store) (list []*history, err error) {
+	ends := map[string]wal.End{} // the end of each shard's restorable log in the previous listing
+	marks := map[string][]file{} // each shard's marker files in the first listing that has any
+	for range listingsMax {
+		stored, err := from.List(ctx)
+		if err != nil {
+			return nil, err
+		}
+		list = histories(stored)
+
+		isSettled := true
+		for _, h := range list {
+			if len(marks[h.cluster]) == 0 {
+				marks[h.cluster] = h.marks
+			} else if h.hasUnreachable() { // The earlier marker files are older than this listing of the log files.
+				h.marks = marks[h.cluster]
+			}
+
+			end := h.restorableEnd()
+			if previous, ok := ends[h.cluster]; h.hasUnreachable() && (!ok || previous != end) {
+				isSettled = false
+			}
+			ends[h.cluster] = end
+		}
+		if isSettled {
+			break
+		}
+	}
+	return list, nil
+}
+
+// listAgain lists the store again after s.logs[i] was found missing, and replaces s.logs[i:] with the files that now
+// follow the entry last. The error wraps fs.ErrNotExist if no other file has the missing entries.
+func (s *span) listAgain(ctx context.Context, from Store, i int, last wal.End) error {
+	missing := s.logs[i].Name
+	for range 2 { // Another merge can hide the replacement from one listing.
+		stored, err := from.List(ctx)
+		if err != nil {
+			return err
+		}
+		rest := historyOf(histories(stored), s.base.cluster).spanFrom(file{last: last}).logs
+		if len(rest) > 0 && rest[0].Name != missing {
+			s.logs = slices.Concat(s.logs[:i], replaceLogs(s.logs[i:], rest))
+			return nil
+		}
+	}
+	return fmt.Errorf("%s: %w", missing, fs.ErrNotExist)
+}
+
+// replaceLogs returns the files of found that have the entries of planned. Later files are left out, because a running
+// archive would merge them before they are read. If found ends too early, the remaining planned files follow, so that
+// the reader notices their loss. REQUIRES: both lists are consecutive files, and neither is empty.
+func replaceLogs(planned, found []file) []file {
+	end := planned[len(planned)-1].last.Index
+	if i := slices.IndexFunc(found, func(f file) bool { return f.last.Index >= end }); i >= 0 {
+		return found[:i+1]
+	}
+
+	reached := found[len(found)-1].last.Index
+	next := slices.IndexFunc(planned, func(f file) bool { return f.last.Index > reached })
+	return slices.Concat(found, planned[next:])
+}

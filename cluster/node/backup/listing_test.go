@@ -1,0 +1,127 @@
+package backup
+
+import (
+	"errors"
+	"io/fs"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+func isLogName(s Stored) bool { return strings.HasPrefix(s.Name, logPrefix) }
+
+// A bucket lists the log files first. While it lists the others, the archive merges the listed files, and writes a
+// newer marker file.
+func TestRunningArchiveIsGoodAlthoughItsListingIsSlow(t *testing.T) {
+	d, to := newTestNode(t, 1, nil), newMemoryStore()
+	a := newArchiveIn(t, d, to)
+	a.count(d, 3)
+
+	listings := 0
+	slow := hookedStore{Store: to, onList: func(early []Stored) []Stored {
+		listings++
+		if listings > 3 {
+			t.Fatal("the check follows the archive without end")
+		}
+		a.count(d, mergeParts)
+		logs := slices.DeleteFunc(early, func(s Stored) bool { return !isLogName(s) })
+		return append(logs, slices.DeleteFunc(to.list(), isLogName)...)
+	}}
+	expectVerdict(t, slow, CheckOptions{}, good, "1 keys")
+}
+
+func TestOnlyAGapThatTwoListingsShowIsALoss(t *testing.T) {
+	d, to := newTestNode(t, 1, nil), newMemoryStore()
+	newArchiveIn(t, d, to).count(d, 5)
+	logs := to.history().logs
+	hiding := func(gaps ...int) Store {
+		return hookedStore{Store: to, onList: func(all []Stored) []Stored {
+			if len(gaps) > 0 {
+				all = without(all, logs[gaps[0]])
+				gaps = gaps[1:]
+			}
+			return all
+		}}
+	}
+	expectVerdict(t, hiding(1, 2, 3), CheckOptions{}, good, "1 keys")
+	expectVerdict(t, hiding(1, 1), CheckOptions{}, incomplete, "a file is lost")
+	expectVerdict(t, hiding(1, 2, 3, 4), CheckOptions{}, incomplete, "a file is lost")
+}
+
+// Only the second listing has the snapshot and the marker file, which proves the end of the backup, or a loss.
+func TestMarkersCountIfOnlyTheSecondListingHasThem(t *testing.T) {
+	d, to := newTestNode(t, 1, nil), newMemoryStore()
+	d.write("SET", "a", "1")
+	copyAll(t, &copier{node: d, to: to})
+	_, written := d.write("SET", "b", "1")
+	h := markAt(t, d, to, time.UnixMilli(written+hourMs))
+	listings := 0
+	late := hookedStore{Store: to, onList: func(all []Stored) []Stored {
+		listings++
+		return slices.DeleteFunc(all, func(s Stored) bool { return listings == 1 && !isLogName(s) })
+	}}
+	expectKeys(t, late, atTime(written+hourMs), "a b")
+
+	to.remove(h.newest)
+	listings = 0
+	expectVerdict(t, late, CheckOptions{}, incomplete, "a file is lost")
+}
+
+// The first planned file is merged, and the next listing ends before the last planned file.
+func TestRestoreKeepsItsPlannedEndAfterAnotherListing(t *testing.T) {
+	for _, isLost := range []bool{false, true} {
+		d, to := newTestNode(t, 1, nil), newMemoryStore()
+		a := newArchiveIn(t, d, to)
+		a.count(d, 2)
+		d.write("SET", "last", "1")
+		a.steps()
+
+		last, listings := to.history().newest, 0
+		changing := hookedStore{Store: to, onList: func(all []Stored) []Stored {
+			listings++
+			if listings > 1 {
+				return without(all, last)
+			}
+			if _, err := a.combine(t.Context(), a.parts[:2]); err != nil {
+				t.Fatal(err)
+			}
+			if isLost {
+				to.remove(last)
+			}
+			return all
+		}}
+		if isLost {
+			expectRefusal(t, changing, selection{}, last.Name)
+		} else {
+			expectKeys(t, changing, selection{}, "last n")
+		}
+	}
+}
+
+func TestBackupReplacesAListedFileThatIsLost(t *testing.T) {
+	d, to := newTestNode(t, 1, nil), newMemoryStore()
+	d.write("SET", "a", "1")
+	lost := copyAll(t, &copier{node: d, to: to}).logs[0].Name
+	store := hookedStore{Store: to, onOpen: func(name string) error {
+		if name == lost {
+			return fs.ErrNotExist
+		}
+		return nil
+	}}
+	d.write("SET", "b", "1")
+	c := &copier{node: d, to: store}
+	if err := c.verifyBase(t.Context(), copyAll(t, c)); !errors.Is(err, fs.ErrNotExist) {
+		t.Fatalf("the backup succeeds: %v", err)
+	}
+	expectKeys(t, store, selection{}, "a b")
+}
+
+func TestBackupFailsIfTheStoreDoesNotListIt(t *testing.T) {
+	d := newTestNode(t, 1, nil)
+	d.write("SET", "a", "1")
+	c := &copier{node: d, to: hookedStore{Store: newMemoryStore(), onList: func([]Stored) []Stored { return nil }}}
+	if _, err := c.run(t.Context()); err == nil || !strings.Contains(err.Error(), "does not list") {
+		t.Errorf("the backup ends with %v", err)
+	}
+}

@@ -1,0 +1,23 @@
+package planted
+
+// backupDir is the directory of the package with backups and archives.
+const backupDir = "cluster/node/backup"
+
+// inArchives lists deliberate bugs in how backups and archives deal with slow or faulty listings, and merge files.
+var inArchives = []row{
+	{"archive-trusts-late-markers", []change{
+		{backupDir, "listSettled", `h.marks = marks[h.cluster]`, ``},
+	}, test(backupDir, "TestRunningArchiveIsGoodAlthoughItsListingIsSlow", "follows the archive without end")},
+	{"archive-restore-ends-early", []change{
+		{backupDir, "replaceLogs", `planned[next:]`, `planned[next:next]`},
+	}, test(backupDir, "TestRestoreKeepsItsPlannedEndAfterAnotherListing", `want "last n"`)},
+	{"archive-takes-error-for-page", []change{
+		{backupDir, "pageCheck.RoundTrip", `if !isPage(body)`, `if false`},
+	}, test(backupDir, "TestS3RefusesAListingThatIsShortOrEndless", "the listing is")},
+	{"archive-prunes-without-base", []change{
+		{backupDir, "history.unneeded", `return nil`, `return h.logs`},
+	}, test(backupDir, "TestPruningKeepsTheLogOfAnUnlistedSnapshot", "needed files are removed")},
+	{"archive-merges-pruned-entries", []change{
+		{backupDir, "Archive.beginPruning", `a.forgetPartsBefore(since.UnixMilli())`, ``},
+	}, test(backupDir, "TestMergeDoesNotStorePrunedEntriesAgain", "were pruned")},
+}
