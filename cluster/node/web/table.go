@@ -224,6 +224,8 @@ var table = []row{
 		help: "Partial resynchronizations from the Redis primary that REPLICAOF names."},
 	{field: "archive_lag_seconds", name: "foxtail_archive_lag_seconds", kind: gauge,
 		help: "Time for which the archive has lacked committed writes. Only the leader archives."},
+	{field: "archive_failing", name: "foxtail_archive_failing", kind: gauge,
+		help: "1 while the archive has an error, such as a refused snapshot. Only the leader archives."},
 	{field: "backup_age_seconds", name: "foxtail_backup_age_seconds", kind: gauge,
 		help: "Time since the last successful run of foxtail backup began. Absent until the first run."},
 	{field: "archive_enabled", name: "foxtail_archive_enabled", kind: gauge,

@@ -139,6 +139,13 @@ var days = []struct {
 	{"an archive gets nothing, at one leader after the other", series{
 		"@a foxtail_archive_lag_seconds": "0+60x4 stale", "@b foxtail_archive_lag_seconds": "_x5 300+60x3 stale",
 	}, "ArchiveIsBehind"},
+	{"a snapshot of the archive is refused once", series{"@a foxtail_archive_failing": "0x9 1x5 0x164"}, ""},
+	{"the archive gets the log, but no snapshot", series{
+		"@a foxtail_archive_failing": "1x180", "@a foxtail_archive_lag_seconds": "0x180",
+	}, "ArchiveIsFailing"},
+	{"the archive is unreachable", series{
+		"@a foxtail_archive_failing": "1x180", "@a foxtail_archive_lag_seconds": "0+60x180",
+	}, "ArchiveIsBehind"},
 	{"the archive is enabled by a rolling restart", series{
 		"@a foxtail_archive_enabled": "1x180", "@bc foxtail_archive_enabled": "0x9 1x170",
 	}, ""},

@@ -20,6 +20,7 @@ var infoFields = []struct{ section, name, text string }{
 	{"persistence", "archive_enabled", "1 if the node has the directive `archive`."},
 	{"persistence", "archive_lag_seconds",
 		"Seconds for which the archive has lacked committed writes. Only the leader archives."},
+	{"persistence", "archive_failing", "1 while the archive has an error, such as a refused snapshot."},
 	{"persistence", "backup_age_seconds",
 		"Seconds since the last successful run of `foxtail backup` began. Absent until the first run."},
 	{"persistence", "archive_last_error", "Error of the last attempt to write to the archive, if the attempt failed."},
