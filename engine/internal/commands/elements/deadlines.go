@@ -14,6 +14,11 @@ const (
 	FieldDeleted = 2 // The field was deleted, for example by an expiry time in the past.
 )
 
+// DistantMs is a Unix time in the year 2286, which Redis replicas get as the expiry time of a field or member just
+// before that time is removed. A lagging replica ignores the removal of a time that has passed, but accepts a later
+// time. Sending the field again would work too, but its value may be large.
+const DistantMs = 10_000_000_000_000
+
 // ArgFieldDeadline parses argument i as the expiry time of a hash field or set member, and converts the time to Unix
 // milliseconds. If ok is false, ArgFieldDeadline has replied with an error.
 func ArgFieldDeadline(c *core.Call, i int, unit core.ExpireUnit) (unixMs int64, ok bool) {
