@@ -147,8 +147,9 @@
 //   - E1 The state after an entry depends on nothing but the entries up to it:
 //     no clock, no global randomness, no order of a Go map, no address, no rounding that
 //     a processor or a version of Go chooses (package exactmath).
-//   - E2 Reads change no state: they treat an expired key as absent. A log entry removes the key or, while the cluster
-//     replicates a Redis primary, a command from that primary does.
+//   - E2 Reads change no state: they treat an expired key as absent, and also a hash or set whose elements have all
+//     expired (isAbsent). A log entry removes the key or, while the cluster replicates a Redis primary, a command
+//     from that primary does.
 //   - E3 Nothing that a client sends makes Apply fail or panic: a command that can't run gets
 //     an error and changes nothing. Apply fails only for data that this version can't decode.
 //   - E4 A change of a key sets its version to the entry's index, and so do its deletion
