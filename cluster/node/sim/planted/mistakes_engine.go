@@ -22,7 +22,15 @@ var inEngine = []row{
 		{core, "dataset.moveKeysToParts", `if ds.dbs[0].len() > 0 {`, `if ds.dbs[0].len() > 1 {`},
 	}, test(core, "TestPartitioningMovesTheLastKey", "got :2")},
 
+	// Deliberate bugs in expiry.
+	{"emptied-key-exists", []change{
+		{core, "isAbsent", ` || value.AllDue(rec, nowMs)`, ``},
+	}, test(core, "TestEmptiedKeyIsAbsentFromItsFeatureLevelOn", "RENAME k live after")},
+
 	// Deliberate bugs in search indexes.
+	{"aggregation-walks-expired-keys", []change{
+		{core, "searchRun.walkKeysWithPrefix", ` || isAbsent(rec, s.c.e.entry.clockMs)`, ``},
+	}, test(core, "TestAggregationOmitsExpiredKeysThatAreStillStored", "FT.AGGREGATE")},
 	{"index-misses-expiry", []change{
 		{core, "events.notifyObservers", `NotifyRead|NotifyFlush`, `NotifyRead|NotifyFlush|NotifyExpired`},
 	}, test(core, "TestHsetRemovesExpiredFieldsFromIndex", `got \*1 :2\s+want \*1 :1`)},
