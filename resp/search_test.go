@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/engine"
 )
 
 // newSearchHarness returns a server with 3000 hashes, and an index over them that is not built yet.
@@ -169,4 +171,20 @@ func TestSearchMinPrefix(t *testing.T) {
 	}
 	c.expect("*3\r\n:1\r\n$1\r\nk\r\n*2\r\n$1\r\nw\r\n$10\r\n<b>fox</b>\r\n",
 		strings.Fields("FT.SEARCH i f* RETURN 1 w HIGHLIGHT")...)
+}
+
+// A transaction with a session command takes its view at once, where a query would build a private copy of the index.
+func TestQueryBesideASessionCommandFailsDuringTheBuild(t *testing.T) {
+	h, b := newSearchHarness(t)
+	c := h.dial()
+	for _, want := range []string{"-" + string(engine.ErrIndexing) + "\r\n", "*1\r\n:3000\r\n"} {
+		c.sendLines("MULTI", "PING", "FT.SEARCH i * LIMIT 0 0", "EXISTS d:1", "EXEC")
+		h.runUntilIdle(c)
+		b.runAll(h, c)
+		if got := c.takeOutput(); !strings.HasSuffix(got, "*3\r\n+PONG\r\n"+want+":1\r\n") {
+			t.Errorf("got %q, want the query's reply %q", got, want)
+		}
+		for h.srv.engine().Maintain(16) {
+		}
+	}
 }
