@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"syscall"
 	"time"
@@ -124,8 +125,8 @@ func (l *sourceLink) copy(c SourceConn, reported map[string]string) (db int, err
 
 	err = l.step(func(b *engine.BatchWriter, began uint64) { b.EndCopy(began, records, offset, id) },
 		func(f engine.Following, _ uint64) bool {
-			l.f.log.Info("full synchronization from the Redis primary is complete", "source", l.addr, "bytes",
-				len(data), "keys", keys,
+			l.log(slog.LevelInfo, "full synchronization from the Redis primary is complete",
+				"the moving data is copied; applying the writes that have followed", "bytes", len(data), "keys", keys,
 				"took", (l.f.Clock.TurnBegan() - l.copyAt).Round(time.Millisecond))
 			return !f.Copying && f.ID == id && f.Offset == offset
 		})

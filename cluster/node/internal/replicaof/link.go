@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"strconv"
 	"sync"
@@ -292,8 +293,19 @@ func (l *sourceLink) connected(c SourceConn) {
 	l.received.Store(offset)
 	l.applied.Store(offset)
 	l.state.Store("connected")
-	l.f.log.Info("replicating from the Redis primary", "source", l.addr, "offset", offset)
+	if l.from.Move == 0 {
+		l.f.log.Info("replicating from the Redis primary", "source", l.addr, "offset", offset)
+	}
 	l.acknowledgeNow()
+}
+
+// log logs an event of the link, with the text for a Redis primary or with the text for a move between shards.
+func (l *sourceLink) log(level slog.Level, ofPrimary, ofMove string, attrs ...any) {
+	log, text := l.f.log, ofPrimary
+	if l.from.Move != 0 {
+		log, text = log.With(DataAttr(l.from.Into)), ofMove
+	}
+	log.With("source", l.addr).Log(context.Background(), level, text, attrs...)
 }
 
 // fail stops replication because of an error that a reconnection would not fix. It records fault in the Raft log, and

@@ -293,7 +293,7 @@ func (f *Replicator) ended(l *sourceLink, err error) {
 	f.tell(f.failure)
 
 	if errors.Is(err, errOvertaken) {
-		f.log.Info("reconnecting to the Redis primary", "source", l.addr, "because", err)
+		l.log(slog.LevelInfo, "reconnecting to the Redis primary", "reconnecting to the source of a move", "because", err)
 		f.retryAt = 0
 		return
 	}
@@ -315,7 +315,8 @@ func (f *Replicator) ended(l *sourceLink, err error) {
 	}
 
 	f.retryAt = f.Clock.TurnBegan() + f.pause
-	f.log.Warn("the connection to the Redis primary was lost; reconnecting", "source", l.addr, "error", err)
+	l.log(slog.LevelWarn, "the connection to the Redis primary was lost; reconnecting",
+		"the connection to the source of a move was lost; reconnecting", "error", err)
 }
 
 // These errors close a replication connection that conflicts with that of another node. errOvertaken means that the

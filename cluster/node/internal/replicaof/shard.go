@@ -3,12 +3,23 @@ package replicaof
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
+	"log/slog"
 	"sync/atomic"
 
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/source"
 )
+
+// DataAttr returns the attribute by which the log names a database, or a slot range of database 0.
+func DataAttr(number int) slog.Attr {
+	if number < engine.PartsFrom {
+		return slog.Int("database", number)
+	}
+	first, last := engine.SlotsOf(number)
+	return slog.String("slots", fmt.Sprintf("%d-%d", first, last))
+}
 
 // shardSource implements Source for a database move: the primary is the shard that currently owns the database.
 type shardSource struct {
