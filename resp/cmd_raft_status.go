@@ -63,10 +63,10 @@ func (s *Server) ClusterStatus(replies [][]string) (members [][]string) {
 	}
 
 	for _, shard := range shards {
-		for i := range shard.Members {
+		for _, m := range slices.Concat(shard.Members, shard.Leaving) {
+			m.Voter = m.Voter && !m.Former // Only the reports of its shard can show that a former member still votes.
 			members = append(members,
-				append(mergeStatus(&GroupStatus{}, &shard.Members[i], reports),
-					s.topology.shardFields(shard.Number)...))
+				append(mergeStatus(&GroupStatus{}, &m, reports), s.topology.shardFields(shard.Number)...))
 		}
 	}
 	return members

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/laurocaetano/foxtail/resp/internal/flow"
 	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
@@ -62,6 +63,12 @@ func (l *longWork) runningWork() []Work {
 	all := l.nodeWork()
 	if keys := l.engine().Builds.KeysLeft(); keys > 0 {
 		all = append(all, Work{What: "building search indexes", Unit: "keys", Left: keys})
+	}
+
+	if !l.gate.Has(flow.Applying) && l.engine().Undivided() > 0 {
+		if _, leads := l.replica.Leader(); leads {
+			all = append(all, Work{What: "partitioning database 0", Unit: "keys", Left: int64(l.engine().Undivided())})
+		}
 	}
 
 	// A rebalancing consists of many moves, each of which can be short.

@@ -22,6 +22,9 @@ func (s shards) All() (list []resp.Shard) {
 		for i := range shard.Members {
 			out.Members = append(out.Members, toRespMember(&shard.Members[i]))
 		}
+		for i := range shard.Leaving {
+			out.Leaving = append(out.Leaving, toLeavingMember(&shard.Leaving[i]))
+		}
 		out.Waiting = s.blockedMovesFrom(shard.Number)
 		list = append(list, out)
 	}
@@ -35,6 +38,9 @@ func (s shards) blockedMovesFrom(from uint32) (list []resp.WaitingMove) {
 	for i, moves := range [][]cluster.Move{s.node.Places().Moves(), s.node.Places().Kept()} {
 		for _, m := range moves {
 			why := s.node.Awaits(m)
+			if i == 0 && why == "" {
+				why = s.earlierMoveAwaits(m)
+			}
 			if m.From != from || why == "" {
 				continue
 			}
@@ -45,6 +51,17 @@ func (s shards) blockedMovesFrom(from uint32) (list []resp.WaitingMove) {
 		}
 	}
 	return list
+}
+
+// earlierMoveAwaits explains why a move cannot begin if the previous move of its database is blocked, and otherwise
+// returns "".
+func (s shards) earlierMoveAwaits(move cluster.Move) string {
+	for _, earlier := range s.node.Places().Kept() {
+		if why := s.node.Awaits(earlier); earlier.DB == move.DB && why != "" {
+			return fmt.Sprintf("waits for the end of the earlier move from shard %d, which %s", earlier.From, why)
+		}
+	}
+	return ""
 }
 
 // Moves implements resp.Shards. It returns the requested moves of databases between shards that have not finished.
@@ -73,6 +90,14 @@ func toRespMember(m *cluster.MemberStatus) resp.MemberStatus {
 		Serving: resp.ServingState(m.Serving), NeverReached: m.NeverReached, DiskFull: m.NoSpace && m.Active,
 		Name: m.Name,
 	}
+}
+
+func toLeavingMember(leaving *cluster.MemberStatus) resp.MemberStatus {
+	m := toRespMember(leaving)
+	m.Former = true
+	m.Replaced = leaving.Replaced
+	m.Memory = 0 // the container of a former member must not limit the data
+	return m
 }
 
 // Lost implements resp.Shards by returning the numbers of the shards that have lost their data.

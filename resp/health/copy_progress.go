@@ -5,6 +5,22 @@ import (
 	"strings"
 )
 
+// stuckPartitioning finds a change stream that keeps the partitioning of database 0 from beginning.
+func stuckPartitioning(v *view) []finding {
+	stream, n := v.said("partitioning_awaits_stream")
+	if n == nil {
+		return nil
+	}
+	return []finding{{
+		Kind: "partitioning-stuck", Headline: "The partitioning of database 0 waits for a change stream",
+		Detail: "A partitioned database cannot record its changes, but database 0 records them in " + stream +
+			". No hash slots move until that stream is deleted.",
+		Nodes: []string{n.ID},
+		Steps: []Step{step(deleteStream, "When the consumers of the stream no longer need it, delete the stream",
+			cli(v.host, "DEL KEY"))},
+	}}
+}
+
 // stuckCopy finds a move to this shard, or a REPLICAOF, that makes no progress.
 func stuckCopy(v *view) []finding {
 	reason, n := v.said("stuck_reason")

@@ -45,6 +45,8 @@ func TestMaintenanceFindings(t *testing.T) {
 
 		"move": {[]string{up + "shard=1", stuck + "shard=2 stuck_move=slots~0-255 stuck_move_from=1"}, "move-stuck",
 			"slots 0-255 from shard 1 is stuck|3 attempts|failed for big|CONFIG SET maxmemory|MOVE SLOTS 0-255 TO 1"},
+		"partitioning": {[]string{up + `shard=1 partitioning_awaits_stream="log"`, up + "shard=2"},
+			"partitioning-stuck", `waits for a change stream|records them in "log"|DEL KEY`},
 		"import":      {[]string{stuck + primary}, "import-stuck", "from redis1:6379 is stuck|failed for big"},
 		"same reason": {[]string{stuck + primary + "master_link_error=x"}, "source-lost", ""},
 	} {
