@@ -3,6 +3,7 @@ package node
 import (
 	"log/slog"
 	"math/rand/v2"
+	"strings"
 	"testing"
 	"time"
 
@@ -100,5 +101,40 @@ func TestDatabaseReturnsBeforeItLeavesAgain(t *testing.T) {
 	l.until("it is here", 2*time.Second, func() bool { return l.State().IsHere(3) })
 	if l.node.Places().Moves()[0].Cancelled {
 		t.Error("the next move is cancelled")
+	}
+}
+
+// The only node of shard 2 is down, so the first move keeps its copy, and the move back cannot begin.
+func TestMoveNamesTheEarlierMoveThatItWaitsFor(t *testing.T) {
+	l := newSingleNode(t)
+	l.startMoveOfDatabase3()
+	l.node.Places().EndMove(1, true, func(error) {})
+	l.node.Places().WantMove(3, 1, func(cluster.Move, error) {})
+	l.until("the move back is wanted", time.Second, func() bool {
+		return l.node.Places().IsKept(3) && l.node.Places().IsMoving(3)
+	})
+
+	const want = "waits for the end of the earlier move from shard 1, which waits for n2:1, which can't be reached"
+	if waiting := (shards{l.Core}).blockedMovesFrom(2); len(waiting) != 1 || !strings.HasPrefix(waiting[0].Why, want) {
+		t.Errorf("the waiting moves are %+v, want one that %s", waiting, want)
+	}
+}
+
+func TestLogNamesTheDataAndTheShardsOfAMove(t *testing.T) {
+	l := newSingleNode(t)
+	var log strings.Builder
+	l.mover.steps.log = slog.New(slog.NewTextHandler(&log, nil))
+	l.startMoveOfDatabase3()
+	l.mover.steps.endMove(l.now.Mono, l.node.Places().Moves()[0], true)
+	l.until("the move has ended", time.Second, func() bool { return log.Len() > 0 })
+	logOfMove(l.mover.steps.log, cluster.Move{DB: engine.PartsFrom + 1, From: 2, To: 1}).Info("slots")
+
+	for _, want := range []string{
+		`the move has ended, and this shard serves the data" database=3 from_shard=1 to_shard=2`,
+		"slots=256-511 from_shard=2 to_shard=1",
+	} {
+		if !strings.Contains(log.String(), want) {
+			t.Errorf("the log lacks %s:\n%s", want, &log)
+		}
 	}
 }

@@ -44,5 +44,6 @@
 //	cluster.go          findings on shards, lost history and upgrades
 //
 // These files have the findings on one topic each: archive.go, certificate.go, copy_progress.go (moves and REPLICAOF),
-// unreachable.go (members that were never reachable) and users.go (passwords).
+// old_directories.go (replaced members that run again), unreachable.go (members that were never reachable) and
+// users.go (passwords).
 package health

@@ -90,6 +90,7 @@ func Read(v client.Value) ([]Node, error) {
 	shorten(nodes)
 
 	whole := view{nodes: nodes, groups: groupsOf(nodes)}
+	whole.nameReturned()
 	for i := range nodes {
 		n := &nodes[i]
 		n.StandsInFor = names(whole.where(n.standsInFor))
@@ -105,6 +106,9 @@ func Read(v client.Value) ([]Node, error) {
 func (n *Node) standsInFor(absent *Node) bool {
 	return absent.ID != "" && slices.Contains(strings.Split(n.Fields["stands_in_for"], ","), absent.ID)
 }
+
+// formerPrefix begins the name of a replaced member, which would otherwise have the name of its successor.
+const formerPrefix = "former "
 
 // shorten sets the display name of each node to its node-name or its shortened address. The address omits port 6379,
 // and a host or domain that all nodes share.
@@ -138,7 +142,7 @@ func shorten(nodes []Node) {
 		}
 
 		if n.isReplaced() {
-			n.Name = "former " + n.Name
+			n.Name = formerPrefix + n.Name
 		}
 	}
 }

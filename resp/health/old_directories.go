@@ -1,0 +1,67 @@
+package health
+
+import (
+	"slices"
+	"strings"
+)
+
+// A node that starts without its volume joins as a new member, and replaces the old member at its address. If all nodes
+// of a shard do so, the shard keeps its old members, which serve again when their directories return.
+
+// hasReturned reports whether a replaced member runs again, from its old directory, in place of its successor.
+func (v *view) hasReturned(n *Node) bool {
+	return n.isReplaced() && n.State != Down && slices.ContainsFunc(v.nodes, n.displaces)
+}
+
+// displaces reports whether n runs at the address of another member, which is down.
+func (n *Node) displaces(other Node) bool { return other.State == Down && other.Address == n.Address }
+
+// isDisplaced reports whether a member is down because the member that it has replaced runs at its address again.
+func (v *view) isDisplaced(n *Node) bool {
+	return len(v.where(func(old *Node) bool { return v.hasReturned(old) && old.displaces(*n) })) > 0
+}
+
+// nameReturned gives each returned member its plain name, and marks its successor instead.
+func (v *view) nameReturned() {
+	for _, n := range v.where(v.hasReturned) {
+		n.Name = strings.TrimPrefix(n.Name, formerPrefix)
+	}
+	for _, n := range v.where(v.isDisplaced) {
+		n.Name = "the successor of " + n.Name
+	}
+}
+
+// isLost reports whether the shard of v waits for an old directory, or for FOXTAIL ABANDON.
+func (v *view) isLost() bool {
+	shards, _ := (&view{nodes: v.cluster}).said("shards_lost")
+	return slices.Contains(strings.Fields(shards), v.shard)
+}
+
+// oldDirectories finds replaced members that run again. They cannot become regular members, so their data must pass to
+// new members, without a loss of the quorum.
+func oldDirectories(v *view) []finding {
+	returned := v.where(v.hasReturned)
+	if len(returned) == 0 || v.lacksQuorum() {
+		return nil
+	}
+
+	f := finding{
+		Kind: "old-directories", Nodes: ids(returned),
+		Headline: names(returned) + verb(returned, " runs from a directory", " run from directories") +
+			" of replaced members",
+		Detail: "An empty node has joined at the address of each such member, before the old directory returned. " +
+			"A replaced member keeps its data and its vote until a new member has the data.",
+	}
+	if v.up > v.needed {
+		next := returned[0]
+		f.Steps = []Step{step(RejoinNode, "Stop "+next.Name+", move the files out of its data directory, and start "+
+			next.Name+" again. Check the status before you change the next node", "", next)}
+		return []finding{f}
+	}
+
+	f.Steps = []Step{step(AddNode, "Keep "+names(returned)+" running, and add new nodes at other addresses", "")}
+	for _, n := range v.where(v.isDisplaced) {
+		f.Steps = append(f.Steps, step(RemoveNode, "Then remove "+n.Name, cli(v.host, "RAFT SERVER REMOVE "+n.ID), n))
+	}
+	return []finding{f}
+}
