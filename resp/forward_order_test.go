@@ -124,3 +124,11 @@ func TestChangeOfSharedStateWaitsForThePipeline(t *testing.T) {
 		t.Errorf("the first shard has proposed %d entries while SET has no reply", n)
 	}
 }
+
+func TestTransactionWithAScriptWithoutKeysFollowsItsKey(t *testing.T) {
+	s, c := newPairWithKey(t)
+	s.handOver(partOfB, s.local, s.remote)
+	s.expect(c, "+OK\r\n+QUEUED\r\n+QUEUED\r\n", "MULTI", "EVAL return(7) 0", "INCR b", "EXEC")
+	s.setPlacement(partOfB, 2)
+	s.expect(c, "*2\r\n:7\r\n:1\r\n")
+}
