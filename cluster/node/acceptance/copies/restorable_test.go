@@ -87,6 +87,8 @@ func TestArchiveLagSurvivesARestart(t *testing.T) {
 		})
 	}
 	await("a complete archive", func() bool { marks, _ := filepath.Glob(dest + "/whole-*"); return len(marks) > 0 })
+	isFailing := func() string { return field(do(t, n, "INFO", "persistence"), "archive_failing") }
+	await("an archive without an error", func() bool { return isFailing() == "0" })
 	if err := os.Rename(dest, dest+".away"); err != nil {
 		t.Fatal(err)
 	}
@@ -94,6 +96,7 @@ func TestArchiveLagSurvivesARestart(t *testing.T) {
 		t.Fatal(err)
 	}
 	do(t, n, "SET", "k", "1")
+	await("an archive with an error", func() bool { return isFailing() == "1" })
 	await("a lag that is saved", func() bool { return lag() >= 7 })
 	n.Kill()
 	n.Start()
