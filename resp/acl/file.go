@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/internal/atomicfile"
 	"github.com/laurocaetano/foxtail/resp/internal/userline"
 	"github.com/laurocaetano/foxtail/resp/textfile"
 )
@@ -61,11 +62,7 @@ func ReadFileWarning(path string, known engine.ACLKnown, warn func(string, ...an
 	return lines, nil
 }
 
-// WriteFile replaces the ACL file at path with the given lines, one per user.
+// WriteFile replaces the ACL file at path with the given lines, one per user, and syncs the file to the disk.
 func WriteFile(path string, lines []string) error {
-	temp := path + ".new"
-	if err := os.WriteFile(temp, []byte(strings.Join(lines, "\n")+"\n"), 0o600); err != nil {
-		return err
-	}
-	return os.Rename(temp, path)
+	return atomicfile.Replace(path, []byte(strings.Join(lines, "\n")+"\n"), 0o600)
 }
