@@ -1,0 +1,57 @@
+package resp
+
+import (
+	"os"
+	"strings"
+	"testing"
+)
+
+// dialWithoutQuorum logs in at a node that cannot make a linearizable read, from the node's own machine.
+func (h *harness) dialWithoutQuorum(password string) *testConn {
+	h.rep.completesAtOnce, h.rep.isCutOff = false, true
+	conn := h.dial()
+	conn.expect("+OK\r\n", "AUTH", "default", password)
+	return conn
+}
+
+func contentOf(t *testing.T, path string) string {
+	t.Helper()
+	text, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+func TestACLSaveKeepsTheFileUntilTheNodeHasCaughtUp(t *testing.T) {
+	for _, test := range []struct {
+		name                   string
+		isRestarted, isLoading bool
+		reply                  string
+	}{
+		{name: "loading", isRestarted: true, isLoading: true, reply: "-LOADING"},
+		{name: "started without a quorum", isRestarted: true, reply: "-MASTERDOWN"},
+		{name: "quorum lost after the start", reply: "+OK"},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			c := newFileCluster(t)
+			c.do("0 requirepass=a app:>p; 1 requirepass=a app:>p")
+			if test.isRestarted {
+				c.start(1, []string{"requirepass=a", "app:>q"})
+			}
+			h := c.running[1]
+			if test.isLoading {
+				h.srv.SetLoading(true)
+			}
+			path := h.srv.authorizer.aclFilePath()
+			before := contentOf(t, path)
+
+			if got := h.dialWithoutQuorum("a").do("ACL", "SAVE"); !strings.HasPrefix(got, test.reply) {
+				t.Errorf("got %q, want %s", got, test.reply)
+			}
+			if after := contentOf(t, path); (after == before) != test.isRestarted {
+				t.Errorf("the file was %q, and is %q", before, after)
+			}
+		})
+	}
+}
