@@ -66,7 +66,7 @@ func TestRewriteNamesTheLoginsThatARestartWouldRevive(t *testing.T) {
 			}
 
 			c.running[0].srv.SetLoading(true)
-			if err := c.running[0].srv.startup.rewriteFile(); err != nil {
+			if err := c.running[0].srv.startup.rewriteFile(false); err != nil {
 				t.Errorf("while the node loads: %v", err)
 			}
 		})

@@ -55,3 +55,21 @@ func TestACLSaveKeepsTheFileUntilTheNodeHasCaughtUp(t *testing.T) {
 		})
 	}
 }
+
+func TestRewriteKeepsClusterWideLinesUntilTheNodeHasCaughtUp(t *testing.T) {
+	c := newFileCluster(t)
+	c.do("0 requirepass=a maxmemory=1; 1 requirepass=a maxmemory=1")
+	c.start(1, []string{"requirepass=a", "maxmemory=2"})
+	h := c.running[1]
+	conn := h.dialWithoutQuorum("a")
+	if got := h.cfg.Str("maxmemory"); got != "1" {
+		t.Fatalf("before the edit is applied, maxmemory is %s, want the value of the log", got)
+	}
+
+	conn.expect("+OK\r\n", "CONFIG", "SET", "timeout", "77")
+	conn.expect("+OK\r\n", "CONFIG", "REWRITE")
+	if text := contentOf(t, h.cfg.File()); !strings.Contains(text, "maxmemory 2\n") ||
+		!strings.Contains(text, "timeout 77\n") {
+		t.Errorf("the file is %q, want the edited maxmemory and the new timeout", text)
+	}
+}
