@@ -73,3 +73,29 @@ func TestRewriteKeepsClusterWideLinesUntilTheNodeHasCaughtUp(t *testing.T) {
 		t.Errorf("the file is %q, want the edited maxmemory and the new timeout", text)
 	}
 }
+
+// ACL SAVE writes the initial user default, and the operator copies that file to node 1.
+func TestSavedInitialDefaultUserUndoesNoCommand(t *testing.T) {
+	const saved = "; 1 app:>p default:nopass,~*,&*,+@all"
+	const withoutPassword = "0 app:>p; 1 app:>p; "
+	for _, test := range []struct {
+		name, steps string
+		isOpen      bool
+	}{
+		{"a first password", withoutPassword + "CONFIG SET requirepass a" + saved, false},
+		{"a disabled user", withoutPassword + "ACL SETUSER default off" + saved, false},
+		{"a revoked permission", withoutPassword + "ACL SETUSER default -flushall" + saved, false},
+		{"no command", withoutPassword + "ACL SETUSER app +get" + saved, true},
+		{"an edit after a restart", withoutPassword + "CONFIG SET requirepass a; 1 app:>p" + saved, true},
+		{"an edit that overrides requirepass", "0 requirepass=a app:>p; 0 default:nopass,~*,&*,+@all", true},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			c := newFileCluster(t)
+			c.do(test.steps)
+			user := c.running[0].srv.authorizer.users.Named("default")
+			if isOpen := user.On && user.NoPass && user.Everything(); isOpen != test.isOpen {
+				t.Errorf("after %s: %s", test.steps, user.Describe())
+			}
+		})
+	}
+}
