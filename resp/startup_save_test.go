@@ -99,3 +99,20 @@ func TestSavedInitialDefaultUserUndoesNoCommand(t *testing.T) {
 		})
 	}
 }
+
+func TestRestoreAppliesTheRequirepassThatTheLineForDefaultRepeats(t *testing.T) {
+	for _, test := range []struct{ name, lines, want string }{
+		{"the line repeats requirepass", "requirepass=b default:>b,+@all", "b"},
+		{"the line overrides requirepass", "requirepass=b default:>c,+@all", "a"},
+		{"a line without requirepass", "default:>b,+@all", "a"},
+	} {
+		for _, hasUserLines := range []bool{false, true} {
+			c := newFileCluster(t)
+			c.hasUserLines = hasUserLines
+			c.do("0 requirepass=a app:>p; restore; 0 " + test.lines)
+			if got := strings.Join(c.validPasswords("a", "b", "c"), " "); got != test.want {
+				t.Errorf("%s (user lines: %v): the passwords are %q, want %q", test.name, hasUserLines, got, test.want)
+			}
+		}
+	}
+}

@@ -79,6 +79,19 @@ func (r *Record) Propose(n Node, state *engine.Engine) (p engine.PasswordProposa
 	return p, user == nil && p.Hash != "" && !r.isUnusedAt(n)
 }
 
+// IsOverridden reports whether a line for the user default keeps a node from proposing its requirepass. As in Redis,
+// such a line overrides requirepass. But a restored node applies no line, so the node must propose a password on which
+// the line and requirepass agree, and which the backup lacks. Other nodes could not join otherwise.
+func (r *Record) IsOverridden(p Password, f File, state *engine.Engine) bool {
+	line, hasLine := f.Lines[defaultUser]
+	if !hasLine || r.password != restored {
+		return hasLine
+	}
+
+	configured, fault := engine.ParseACLUser(line, nil)
+	return fault != "" || !p.IsAcceptedBy(configured) || p.IsAcceptedBy(state.User("default"))
+}
+
 // isChangedTo reports whether the operator has given the node another requirepass since its previous start.
 func (r *Record) isChangedTo(p Password) bool {
 	isFirstStart := r.password == ""
