@@ -159,6 +159,17 @@ func TestFlushInsideOnceIsUncertainIfItsStoredReplyMoves(t *testing.T) {
 	})
 }
 
+// The second shard has dropped the reply of this flush, as if the record had come with data from the first shard. The
+// call has flushed the first shard, so it must not claim that it has not run.
+func TestFlushInsideOnceIsUncertainIfALaterShardHasNoReply(t *testing.T) {
+	eachFlush(t, func(s *shardPair, c *testConn, flush string) {
+		flush = s.insideOnce(c, flush)
+		s.applyLine(s.remote, 0, strings.Replace(flush, " 1 ", "2 1 ", 1)) // In the log, the protocol ends the session.
+		s.apply(s.remote, func(b *engine.BatchWriter) { b.Leave(2, 9) })
+		s.expect(c, uncertainLine+":0\r\n", flush, "EXISTS b")
+	})
+}
+
 func TestClusterPortStillFlushesOneShard(t *testing.T) {
 	s, c := newPairWithKey(t)
 	s.expect(c, "+OK\r\n", "SET a 1")
