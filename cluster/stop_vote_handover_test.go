@@ -127,3 +127,13 @@ func TestVoteIsHandedOverToANodeWithPermissionToStop(t *testing.T) {
 		t.Fatalf("the quorum has ended with node 2\n%s", c)
 	}
 }
+
+// Both nodes are stopped, and the learner exits while the voter promotes it. That joint configuration can never end.
+func TestVoterDoesNotWaitForAHandoverToANodeThatHasExited(t *testing.T) {
+	c := newLendingCluster(t, 2, func(_ int, cfg *Config) { cfg.InMemory = true })
+	voter := c.node(1)
+	voter.n.PrepareStop()
+	c.until("the promotion", time.Second, func() bool { return len(voter.dataGroup().conf.GetVotersOutgoing()) > 0 })
+	c.kill(2)
+	c.until("node 1 no longer waits", time.Second, func() bool { return !voter.n.Serving().HandsOverVote() })
+}
