@@ -112,6 +112,11 @@ func (ls *leadership) sendRoundTrips(l *Link) {
 	l.putUrgent(fRoundTrips, b)
 }
 
+// reaches reports whether the node has a working connection to the given member.
+func (r *networkReport) reaches(number uint64) bool {
+	return slices.ContainsFunc(r.trips, func(trip peerTrip) bool { return trip.number == number })
+}
+
 // reset forgets the report.
 func (r *networkReport) reset() { *r = networkReport{} }
 

@@ -423,3 +423,33 @@ func TestFailingHandoversOfADemotedLeaderLeaveTimeForWrites(t *testing.T) {
 	clear(c.net.delayFrom)
 	c.awaitVoters(10*time.Second, 3)
 }
+
+// Half of the links between five nodes are cut, and node 1 is demoted.
+func TestLeadershipSettlesInASparseNetwork(t *testing.T) {
+	for name, test := range map[string]struct {
+		cuts      [][2]int
+		isDemoted bool // some successor can end the demotion
+	}{
+		"no successor reaches a quorum":             {[][2]int{{2, 3}, {2, 4}, {2, 5}, {3, 4}, {3, 5}, {4, 5}}, false},
+		"the leader misses an unheard member":       {[][2]int{{1, 2}, {2, 3}, {2, 5}, {3, 4}, {4, 5}}, false},
+		"only some successors can end the change":   {[][2]int{{1, 4}, {3, 4}, {4, 5}, {2, 5}}, true},
+		"no successor reaches more than the leader": {[][2]int{{1, 4}, {2, 3}, {2, 5}, {3, 4}, {3, 5}, {4, 5}}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newLendingCluster(t, 5, nil)
+			c.run(3 * time.Second)
+			for _, cut := range test.cuts {
+				c.net.partition(c.node(cut[0]).addr.Bus(), c.node(cut[1]).addr.Bus())
+			}
+			c.run(1900 * time.Millisecond)
+			c.node(1).n.Demote(c.node(1).n.NodeID, func(error) {})
+			c.requireStableLeader()
+			if got := !c.leader().dataGroup().hasVoter(1); got != test.isDemoted {
+				t.Errorf("node 1 is demoted: %v\n%s", got, c)
+			}
+
+			clear(c.net.partitions)
+			c.awaitVoters(10*time.Second, 2, 3, 4, 5)
+		})
+	}
+}
