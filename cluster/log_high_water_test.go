@@ -1,7 +1,10 @@
 package cluster
 
 import (
+	"bytes"
+	"log/slog"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 )
@@ -132,5 +135,29 @@ func TestSoleVoterLeadsWithoutItsLearner(t *testing.T) {
 			c.restart(1)
 			c.until("node 1 leads", test.limit, c.node(1).leadsAll)
 		})
+	}
+}
+
+// Three of five voters are down, so nobody can bring the restored node up to date.
+func TestRestoredSoleVoterSaysWhyItDoesNotLead(t *testing.T) {
+	var log bytes.Buffer
+	c := newLendingCluster(t, 2, func(i int, cfg *Config) {
+		if i == 1 {
+			cfg.Log = slog.New(slog.NewTextHandler(&log, nil))
+		}
+	})
+	older := c.node(1).fs.Clone()
+	for range 3 {
+		c.joinNewMachine()
+	}
+	c.awaitVoters(5*time.Second, 1, 2, 3, 4, 5)
+
+	c.killEach(1, 3, 4, 5)
+	c.node(1).fs = older
+	c.restart(1)
+	c.run(3 * time.Second)
+	const want = "the data directory of n1:1 is older than the cluster, and lists that node as the only voter. Start all"
+	if !strings.Contains(log.String(), want) {
+		t.Errorf("the log lacks %q:\n%s", want, &log)
 	}
 }
