@@ -256,6 +256,9 @@ func mergeStatus(g *GroupStatus, m *MemberStatus, reports [][]string) []string {
 	if m.Joins {
 		fields = append(fields, "joins", "1")
 	}
+	if m.Demoted {
+		fields = append(fields, "demoted", "1")
+	}
 	if m.Replaced {
 		fields = append(fields, "former", "replaced")
 	} else if m.Former {

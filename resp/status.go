@@ -126,6 +126,7 @@ type MemberStatus struct {
 	Voter        bool
 	Leaves       bool   // Leaves is true if the member was a voter before the membership change in progress.
 	Joins        bool   // Joins is true if the member will become a voter once it has caught up.
+	Demoted      bool   // Demoted is true if an operator has asked that the member has no vote.
 	Match        uint64 // Match is the member's Raft match index, which only the leader knows.
 	Lag          uint64 // entries behind the leader; known at the leader only
 	Active       bool

@@ -88,7 +88,7 @@ func toRespMember(m *cluster.MemberStatus) resp.MemberStatus {
 		ID: m.ID, Number: m.Number, Host: m.Addr.Host, Port: m.Addr.Port, BusPort: m.Addr.BusPort, ClusterPort: m.Addr.ClusterPort, SentinelPort: m.Addr.SentinelPort,
 		Voter: !m.NonVoter, Active: m.Active, SyncMean: m.SyncMean, Trouble: m.Trouble, Level: m.Level, Memory: m.Memory, Zone: m.Zone, Serves: m.Serves, Leads: m.Leads, Since: m.Since,
 		Serving: resp.ServingState(m.Serving), NeverReached: m.NeverReached, DiskFull: m.NoSpace && m.Active,
-		Name: m.Name,
+		Name: m.Name, Demoted: m.NonVoter,
 	}
 }
 

@@ -104,3 +104,25 @@ func TestSuggestedCommandsMatchUserEnvironment(t *testing.T) {
 		}
 	}
 }
+
+func TestStatusWarnsWhileADemotedMemberVotes(t *testing.T) {
+	const metadataVoters = "raft_group_0=term=2,leader=1,commit=9,voters=1:9:0+2:9:0+4:9:0 " +
+		"raft_group_1=term=2,leader=1,commit=9,voters=1:9:0+2:9:0+3:9:0"
+	for name, test := range map[string]struct {
+		lines []string
+		want  string
+	}{
+		"the member votes":              {[]string{up, up, up + "demoted=1"}, "The demotion of fox3 is not complete"},
+		"the member votes for metadata": {[]string{up + metadataVoters, up, up, up + "voter=0 demoted=1"}, "The demotion of fox4 is not complete"},
+		"the member is a learner":       {[]string{up, up, up, up + "voter=0 demoted=1"}, ""},
+	} {
+		r, _ := judgeLines(t, test.lines...)
+		got := ""
+		if r.Level != Well {
+			got = r.Troubles[0].Headline
+		}
+		if got != test.want {
+			t.Errorf("%s: the warning is %q, want %q", name, got, test.want)
+		}
+	}
+}
