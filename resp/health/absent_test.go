@@ -22,14 +22,14 @@ const (
 	service = `launch={"by":"systemd","name":"foxtail"} `
 	byHand  = `launch={"by":"hand","program":"/bin/f","args":["--port","7"],"dir":"/d"} `
 	docker  = `launch={"by":"docker","name":"c0ffee"} `
-	pod     = `launch={"by":"kubernetes","name":"fox-0"} `
+	pod     = `launch={"by":"kubernetes","name":"fox-0","control":"control","awaits_refill":true} `
 )
 
 func TestFindingsExplainWhyNodeIsAbsent(t *testing.T) {
 	because := func(why string) string { return down + "trouble=" + strings.ReplaceAll(why, " ", "~") }
 	unknown := because("the name certificate.example can't be resolved")
-	outdated := because("it has an older version: update it")
-	recovered := because("it belongs to another cluster. If so, delete the directory /TLS of fox1")
+	plaintext := because("it does not speak TLS")
+	recovered := because("it belongs to another cluster")
 	for _, c := range []struct {
 		lines      []string
 		has, lacks string // expected and forbidden substrings, separated by |
@@ -40,9 +40,9 @@ func TestFindingsExplainWhyNodeIsAbsent(t *testing.T) {
 		{[]string{up + service, recovered, down},
 			"If fox2 was recovered, keep fox3 stopped|empty directory and --join fox2",
 			"systemctl start|recover |tls-cluster"},
-		{[]string{up + service, up, because("it belongs to another cluster")},
+		{[]string{up + service, up, recovered},
 			"stop fox3, move the files out of its data directory", "stop fox1|delete"},
-		{[]string{up + service, up, up, because("it belongs to another cluster"), down},
+		{[]string{up + service, up, up, recovered, down},
 			"systemctl start foxtail|stop fox4, move", "keep fox5 stopped"},
 		{[]string{up + "loading=1 " + fails("loading", "loading") + " join_trouble=join~leads~to~another~cluster~at~b:1,~c:1"},
 			"choose one to keep|foxtail status b:1|stop fox1.example.org, move the files|remove b:1 and c:1 from its join", "delete"},
@@ -58,11 +58,11 @@ func TestFindingsExplainWhyNodeIsAbsent(t *testing.T) {
 			"because there is no route|ping -c 3 fox3.example.org|systemctl status", "is down|systemctl start"},
 		{[]string{up + service, up, because("timed out")}, "because connections to it time out", "systemctl start"},
 		{[]string{up + service, up, because("its certificate has expired")}, "openssl|journalctl", "REMOVE|start"},
-		{[]string{up + service, up, because("it does not speak TLS")}, "tls-cluster", "REMOVE"},
+		{[]string{up + service, up, plaintext}, "tls-cluster", "REMOVE"},
 		{[]string{up + service, up, because("something new")}, "because something new", "systemctl start"},
-		{[]string{up + service, outdated, outdated}, "reachable from here|systemctl restart foxtail",
+		{[]string{up + service, plaintext, plaintext}, "reachable from here|systemctl restart foxtail",
 			"recover|RECOVER"},
-		{[]string{up + "aof_enabled=0", outdated, down}, "fox2 is unreachable", "redis-cli"},
+		{[]string{up + "aof_enabled=0", plaintext, down}, "fox2 is unreachable", "redis-cli"},
 		{[]string{up + byHand, because("timed out"), down}, "keep those machines powered off|/bin/f recover /d",
 			"DIR"},
 		{[]string{up + service, down, down},

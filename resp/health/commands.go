@@ -91,17 +91,6 @@ func checkPeers(from *Node, nodes ...*Node) Step {
 	return step(CheckNetwork, text, cli(from.Address, "RAFT INFO 'raft_peer*'"), nodes...)
 }
 
-// controlOf is launchOf for the steps that use foxtail control. Version 0.6 does not report its control socket, but its
-// Helm chart sets one, together with await-refill.
-func (v *view) controlOf(n *Node) launch.Launch {
-	l := v.launchOf(n)
-	if l.By == launch.Kubernetes && l.Control == "" {
-		l.Control = "control"
-		l.AwaitsRefill = true
-	}
-	return l
-}
-
 // whereToControl returns the end of a step's text, which says where the operator runs foxtail control.
 func whereToControl(l launch.Launch) string {
 	switch {
@@ -118,7 +107,7 @@ func whereToControl(l launch.Launch) string {
 // refill returns the steps that resynchronize a node from the others. They name the command of the runbook, unless the
 // node was started without the directives which that command needs.
 func (v *view) refill(text string, n *Node) []Step {
-	l := v.controlOf(n)
+	l := v.launchOf(n)
 	if !l.AwaitsRefill {
 		if command := l.Refill(); command != "" {
 			return []Step{step(RefillNode, text, command, n)}
@@ -136,7 +125,7 @@ func (v *view) refill(text string, n *Node) []Step {
 // the runbook, unless the node has no control socket. An in-memory node is always recovered while it runs, because
 // stopping it would lose its data.
 func (v *view) recoverAt(when string, n *Node) Step {
-	l := v.controlOf(n)
+	l := v.launchOf(n)
 	running := when + "force a new quorum with the data of " + n.Name + ", and do not stop that node"
 	if command := l.ControlCommand("recover --yes"); command != "" {
 		return step(Recover, running+whereToControl(l), command, n)

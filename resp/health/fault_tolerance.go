@@ -249,8 +249,6 @@ func (v *view) unknown() (why string, isPassing bool) {
 		switch {
 		case g.leader == 0:
 			return "A leader is being elected.", true
-		case lacksLeaderReport && leader[0].State == Up && !leader[0].tells():
-			return olderVersion(leader), false
 		case lacksLeaderReport:
 			return leader[0].Name + " is the leader, and did not report the replication progress in time.", true
 		case !g.isKnown, slices.ContainsFunc(g.voters, func(v voter) bool { return v.fault == unheard }):
@@ -258,16 +256,6 @@ func (v *view) unknown() (why string, isPassing bool) {
 		}
 	}
 	return "", false
-}
-
-// tells reports whether the node's status includes the state of its Raft groups, which older versions omit.
-func (n *Node) tells() bool {
-	for name := range n.Fields {
-		if strings.HasPrefix(name, groupPrefix) {
-			return true
-		}
-	}
-	return false
 }
 
 func olderVersion(nodes []*Node) string {

@@ -49,8 +49,6 @@ func TestFaultToleranceReflectsNodeStates(t *testing.T) {
 			but + "the metadata group has no leader", "raft_peer"},
 		"the leader is silent": {"term=2,leader=3,commit=114,voters=1+2+3", "", "", -1,
 			available + " on fox1 and fox2", "fox3 is the leader, and did not report"},
-		"the leader is old": {"term=2,leader=2,commit=114,voters=1+2+3", "", "", -1,
-			available, "fox2 has an older version"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			common := c.common

@@ -285,7 +285,7 @@ func TestMissingNodeAdviceExplainsDataRisk(t *testing.T) {
 		"the only copies of acknowledged writes":  {leaderless, down, down},
 		"no remaining node has received are lost": {leaderless + "aof_enabled=0", down, down},
 		"in memory only: do not stop fox1.":       {leaderless + "aof_enabled=0", down, down + "trouble=timed~out"},
-		"because older version: update it.":       {up, up, down + "trouble=older~version:~update~it"},
+		"because it does not speak TLS.":          {up, up, down + "trouble=it~does~not~speak~TLS"},
 	} {
 		nodes, err := Read(reply(strings.Join(lines, "\n")))
 		if err != nil {

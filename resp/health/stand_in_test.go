@@ -29,7 +29,7 @@ func TestStatusNamesTheStandInAndCountsItsVote(t *testing.T) {
 }
 
 func TestStatusSaysWhatCanPreventALoan(t *testing.T) {
-	const reasons = "would give its zone a majority. The learner and the leader need version 0.11.1 or newer."
+	const reasons = "would give its zone a majority."
 	if r, _ := judgeLines(t, up, up, down, up+"voter=0"); !strings.Contains(r.Troubles[0].Detail, reasons) {
 		t.Errorf("with a learner, the detail is %q", r.Troubles[0].Detail)
 	}
