@@ -5,6 +5,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	pb "go.etcd.io/raft/v3/raftpb"
 )
 
 // restartInMemory stops a node gracefully as SIGTERM does, restarts it as a new member, and waits until it serves.
@@ -136,4 +138,30 @@ func TestVoterDoesNotWaitForAHandoverToANodeThatHasExited(t *testing.T) {
 	c.until("the promotion", time.Second, func() bool { return len(voter.dataGroup().conf.GetVotersOutgoing()) > 0 })
 	c.kill(2)
 	c.until("node 1 no longer waits", time.Second, func() bool { return !voter.n.Serving().HandsOverVote() })
+}
+
+// The leader demotes itself, and node 2 restarts before it hears that the demotion is committed.
+func TestDemotedLeaderStaysUntilTheOtherVoterKnowsOfTheDemotion(t *testing.T) {
+	c := newLendingCluster(t, 2, func(i int, cfg *Config) { cfg.InMemory = i == 1 })
+	leader := c.node(1)
+	leader.n.Promote(c.node(2).n.NodeID, func(error) {})
+	c.awaitVoters(5*time.Second, 1, 2)
+	c.run(time.Second)
+
+	c.net.delayFrom = map[string]time.Duration{leader.addr.Bus(): 10 * time.Millisecond}
+	leader.n.PrepareStop()
+	for _, g := range leader.n.groups.all {
+		g.reconciler.proposeConfChange(singleConfChange(pb.ConfChangeAddLearnerNode, 1))
+	}
+	leader.needsTurn = true
+	c.until("the demotion", time.Second, func() bool { return !slices.ContainsFunc(leader.n.groups.all, (*group).isVoter) })
+	c.kill(2)
+	c.restart(2)
+	c.until("node 2 is back", time.Second, func() bool {
+		return c.node(2).n.peers.isSelfOrUp(1) && leader.n.peers.isSelfOrUp(2)
+	})
+
+	c.until("node 1 may stop", 5*time.Second, leader.n.MayStop)
+	c.kill(1)
+	c.until("node 2 leads", 5*time.Second, c.node(2).leadsAll)
 }
