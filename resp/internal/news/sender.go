@@ -1,7 +1,6 @@
 package news
 
 import (
-	"encoding/binary"
 	"slices"
 	"time"
 
@@ -18,7 +17,7 @@ type Network interface {
 }
 
 // Headers are the bytes that begin each kind of message.
-type Headers struct{ Greeting, News, Receipt []byte }
+type Headers struct{ News, Receipt []byte }
 
 // Sender sends this node's subscriber counts and their changes (the news) to the other nodes, with flow control for
 // each node. All exported fields must be set.
@@ -133,7 +132,6 @@ func (s *Sender) collect(topics int, now time.Duration) (bytes int) {
 		s.isTargeted = false
 		s.listLeft = topics
 		s.listBytes = 0
-		s.Network.Broadcast(binary.LittleEndian.AppendUint64(slices.Clone(s.Headers.Greeting), node))
 	}
 
 	s.Hub.News(node, all, func(news []byte) {

@@ -46,7 +46,7 @@ func newNetwork(t *testing.T) *network {
 	for i := range uint64(3) {
 		n := &node{net: w}
 		n.Sender = Sender{Hub: new(pubsub.Hub), Others: new(pubsub.Others), Network: n, Patience: new(input.Patience),
-			Headers: Headers{[]byte("g"), []byte("n"), []byte("r")}, Self: func() uint64 { return i }, Wake: func() {}}
+			Headers: Headers{[]byte("n"), []byte("r")}, Self: func() uint64 { return i }, Wake: func() {}}
 		n.Reached()
 		w.nodes = append(w.nodes, n)
 	}
