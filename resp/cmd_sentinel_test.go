@@ -162,3 +162,22 @@ func TestSentinelForgetsSubscriptionsThatHaveEnded(t *testing.T) {
 		t.Error("the name of the channel is kept")
 	}
 }
+
+// The Sentinel channels need no permission, so a change of the users must not disconnect their subscribers.
+func TestSentinelSubscriberSurvivesChangesOfUsers(t *testing.T) {
+	h := newHarness(t, "--sentinel-port", "26379")
+	admin := h.dial()
+	admin.expect("+OK\r\n", "ACL", "SETUSER", "app", "on", ">x", "+@all", "~*", "resetchannels")
+	h.listenerMode = Sentinel
+	anonymous, limited := h.dial(), h.dial()
+	limited.expect("+OK\r\n", "AUTH", "app", "x")
+	for _, c := range []*testConn{anonymous, limited} {
+		c.expect("*3\r\n$9\r\nsubscribe\r\n$14\r\n+switch-master\r\n:1\r\n", "SUBSCRIBE", "+switch-master")
+	}
+
+	admin.expect("+OK\r\n", "ACL", "SETUSER", "default", "resetchannels")
+	h.turn()
+	if anonymous.sock.closed || limited.sock.closed {
+		t.Errorf("closed: the anonymous subscriber %v, the limited user %v", anonymous.sock.closed, limited.sock.closed)
+	}
+}
