@@ -239,3 +239,29 @@ func TestAdvertisedPortMatchesClientTLSMode(t *testing.T) {
 		}
 	}
 }
+
+// Behind NAT, clients reach only the announced ports, also with the kind of connection that the nodes do not use among
+// themselves.
+func TestAnnouncedPortsApplyToBothTLSModes(t *testing.T) {
+	for _, test := range []struct {
+		peersTLS, local, ask, want string
+		leader                     int // the port that the leader announces to the other nodes
+		mode                       ListenerMode
+	}{
+		{"no", "10.0.0.2:6380", "GET a", "10.0.0.1:31001\r\n", 30001, Cluster},
+		{"yes", "10.0.0.2:6379", "GET a", "10.0.0.1:30001\r\n", 31001, Cluster},
+		{"yes", "10.0.0.2:26379", "SENTINEL GET-MASTER-ADDR-BY-NAME mymaster", "\n30001\r\n", 31001, Sentinel},
+	} {
+		h := newHarness(t, "--bind", "10.0.0.2", "--port", "6379", "--tls-port", "6380", "--cluster-enabled", "yes",
+			"--cluster-announce-port", "30002", "--cluster-announce-tls-port", "31002", "--tls-cluster", test.peersTLS)
+		h.listenerMode = test.mode
+		h.rep.isFollower = true
+		leader := MemberStatus{Number: 1, Host: "10.0.0.1", Port: test.leader, ClusterPort: test.leader, Active: true}
+		h.rep.status = Status{Number: 2, Groups: []GroupStatus{{Group: 1, Leader: 1, Members: []MemberStatus{leader}}}}
+		c := h.dial()
+		c.sock.local = test.local
+		if got := c.do(strings.Fields(test.ask)...); !strings.HasSuffix(got, test.want) {
+			t.Errorf("%+v: got %q", test, got)
+		}
+	}
+}
