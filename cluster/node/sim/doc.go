@@ -74,14 +74,17 @@
 // An ordinary run draws ten faults from fifty kinds, and seldom changes its members. A deep run (-deep, deep.go) has a
 // few kinds of faults at a high rate, a busy operator, tiny limits and slow background work, after FoundationDB's
 // BUGGIFY and TigerBeetle's swarm testing. Any log message of a node can begin or end a fault, so the product needs no
-// hooks. Deep runs also swap addresses, mix an in-memory node with durable nodes, and check C41 and C42.
+// hooks. Deep runs also swap addresses, mix an in-memory node with durable nodes, and check C41 to C43. Their
+// operator restarts nodes with permission to stop (operator_stop.go), and restores the disk of a former sole voter
+// (faults_sole_voter.go).
 //
 // # The liveness phase
 //
 // Before the faults of a run end, the run heals only a quorum of each group, often without the leader (liveness.go).
 // The other nodes keep their faults, and each gets a permanent one: it is frozen, down, in a crash loop, wholly or
-// partly cut off, behind slow or narrow links, or its disk is slow, stalled or full. In a third of the runs, a follower
-// has just fallen far behind. Clients at each voter of the quorum then read, write and run long scripts on every shard.
+// partly cut off, connected only to a learner, behind slow or narrow links, or its disk is slow, stalled or full. In a
+// third of the runs, a follower has just fallen far behind. Clients at each voter of the quorum then read, write and
+// run long scripts on every shard.
 //
 // More nodes are healed if the chosen quorum alone could not make progress (quorum.go): if the members change, if one
 // of its disks has lost acknowledged entries, if the leader belongs to another healthy quorum, or if the leader's links
@@ -157,9 +160,9 @@
 //	    has one owner, and no later write is lost (scenario_recovery_test.go).
 //	C27 If all nodes ask for permission to stop, each gets it, one at a time, and only while the others are a
 //	    connected quorum (stop_permission_test.go).
-//	C28 While all other nodes keep their faults, a healthy quorum soon has two seconds without an election, in
-//	    which all requests succeed with normal latency. In the scenarios, one faulty node leaves the others half of
-//	    their write rate, and 90 % after a minute, and a fast copy of 100 s ends under load in a full cache.
+//	C28 While all other nodes keep their faults, a healthy quorum soon has eight seconds without an election. In the
+//	    last two, all requests succeed with normal latency. In the scenarios, one faulty node leaves the others half
+//	    of their write rate, and 90 % after a minute, and a fast copy of 100 s ends under load in a full cache.
 //	C29 With late, stale and partial DNS answers, lost volumes and scaling, no second cluster begins beside data, no
 //	    two members have one name, no wanted member is removed, and the members match the pods
 //	    (pods_test.go).
@@ -187,6 +190,8 @@
 //	C40 In the end, every blocked call of a live process has a waiting client (waiters.go).
 //	C41 No prefix of a log has two membership changes after its commit index (members.go).
 //	C42 After the same entry, all nodes have the same voters and learners (members.go).
+//	C43 No removal leaves voters whose majority needs a node that is down, frozen, cut off or out of disk space
+//	    (quorum_removal.go).
 //
 // # Exceptions
 //

@@ -60,7 +60,7 @@ var exceptionRules = [exceptionCount]exceptionRule{
 	recoveryOnLearner: {"recovery-on-learner", "C9", 1,
 		"If the only copy is on a voter that has just become a learner, recover the quorum there"},
 	metadataRecovery: {"metadata-recovery", "C9", 1,
-		"several at once can leave the metadata Raft group without a quorum, and that group then needs recovery"},
+		"If the other nodes form no quorum, the late node cannot rejoin, so recover from lost quorum"},
 	forgottenNodeEmptied: {"forgotten-node-emptied", "C9", 5,
 		"A removed node that returns after all its peers were replaced never learns of its removal"},
 	removedNodeEmptied: {"removed-node-emptied", "C9", 10,
@@ -71,7 +71,7 @@ var exceptionRules = [exceptionCount]exceptionRule{
 	membersFileDeleted: {"members-file-deleted", "C11", 1,
 		"If the refill refuses a corrupted file `members-*`, delete that file"},
 	clockCorrected: {"clock-corrected", "C28", 5,
-		"A voter with a wrong clock does not take over from a leader that is only slow"},
+		"A leader does not hand over to a voter with a wrong clock"},
 	leaderHealed: {"leader-healed", "C28", 20,
 		"A leader with a slow network keeps leading while its round trips to a quorum take less than 200 ms"},
 

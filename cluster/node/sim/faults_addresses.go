@@ -142,8 +142,8 @@ func (f *faults) restartNext(left []*proc) {
 	}
 	p := left[0]
 	p.post(func() { p.node.PrepareStop() })
-	f.whenTrue(func() bool { return p.node == nil || p.node.MayStop() }, func() {
-		if p.node != nil && !p.node.MayStop() { // fault injection has stopped, and the cluster still needs p
+	f.whenTrue(func() bool { return p.node == nil || p.mayEnd() }, func() {
+		if p.node != nil && !p.mayEnd() { // fault injection has stopped, and the cluster still needs p
 			p.post(func() { p.node.AbortStop() })
 			f.restartNext(nil)
 			return

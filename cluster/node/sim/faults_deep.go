@@ -118,7 +118,11 @@ func takeAllSnapshots(f *faults, r *rand.Rand) bool {
 
 // removeAtAnyTime removes a member, whatever state the cluster is in. The node runs until it reports its removal.
 func removeAtAnyTime(f *faults, r *rand.Rand) bool {
-	p, via := f.any(r), f.any(r)
+	return f.removeThrough(f.any(r), f.any(r))
+}
+
+// removeThrough asks the node via to remove the member p, unless the run could not continue without that member.
+func (f *faults) removeThrough(p, via *proc) bool {
 	d := f.w.deep
 	shard := slices.DeleteFunc(f.others(), func(o *proc) bool { return o.shard != p.shard })
 	wasRemovedLast := func(o *proc) bool {

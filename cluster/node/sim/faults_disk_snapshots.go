@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster"
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
@@ -16,18 +17,14 @@ type copied struct {
 	since  time.Duration // entries applied from this time on may be missing from the copy
 	number uint64        // highest member number at the time of the copy
 	alone  bool          // the node was the only voter of some group
+
+	learners map[uint64]cluster.Addr // the learners of its shard, by member number
 }
 
 // mayReturn reports whether p can safely restart from this disk copy, which requires that p learns from its peers that
-// the copy is outdated. A sole voter leads at once, unless its join list leads it to a member that has joined since.
+// the copy is outdated.
 func (c *copied) mayReturn(p *proc) bool {
-	if p.stats.NodeID != c.nodeID {
-		return false
-	}
-
-	hasJoinedSince := func(o *proc) bool { return o.stats.Number > c.number }
-	findsUnknownMember := p.w.lists && slices.ContainsFunc(p.w.procs[:p.w.size], hasJoinedSince)
-	return !p.w.excuseIf(soleVoterCopyWithheld, c.alone && !findsUnknownMember)
+	return p.stats.NodeID == c.nodeID && !p.w.excuseIf(soleVoterCopyWithheld, c.alone && !c.hasWitness(p))
 }
 
 // newest returns the highest member number that this node knows.
@@ -43,8 +40,11 @@ func (p *proc) copyDisk() *copied {
 	if !p.member() || p.disk.cut || p.disk.failSync {
 		return nil
 	}
-	c := &copied{p.fs.Clone(), p.stats.NodeID, p.w.now, min(p.w.now, p.lacksSince()), p.newest(), false}
 	now := p.node.Status()
+	c := &copied{
+		fs: p.fs.Clone(), nodeID: p.stats.NodeID, at: p.w.now, since: min(p.w.now, p.lacksSince()), number: p.newest(),
+		learners: learnersIn(statusOf(&now, p.group())),
+	}
 	for _, b := range p.w.checkers {
 		c.alone = c.alone || p.has(b.group) && votersIn(statusOf(&now, b.group)) == 1
 	}
@@ -126,17 +126,26 @@ func oldCopy(f *faults, r *rand.Rand) bool {
 		f.later(between(r, 0, 2*time.Second), func() {
 			end := f.w.now + 3*time.Second
 			f.whenTrue(func() bool { return f.w.now > end || f.mayLose(p) }, func() {
-				if f.stopped || f.w.now > end || !c.mayReturn(p) {
-					return
+				if !f.stopped && f.w.now <= end && c.mayReturn(p) {
+					f.restartFromCopy(p, c, r)
 				}
-				p.crash(r.IntN(2) == 0)
-				p.putBack(c)
-				f.keepVotesUntil = max(f.keepVotesUntil, f.w.now+2*time.Second)
-				p.restartAfter(between(r, 0, time.Second))
 			})
 		})
 	})
 	return true
+}
+
+// restartFromCopy ends the process of p, and soon starts p from an old copy of its disk.
+func (f *faults) restartFromCopy(p *proc, c *copied, r *rand.Rand) {
+	p.crash(r.IntN(2) == 0)
+	p.putBack(c)
+	f.keepVotesUntil = max(f.keepVotesUntil, f.w.now+2*time.Second)
+	if c.alone {
+		f.keepWitnessesReachable()
+		p.start("join")
+		return
+	}
+	p.restartAfter(between(r, 0, time.Second))
 }
 
 // oldVote makes a voter forget its vote. It isolates the leader, kills a voter as soon as that voter enters the new

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster/node/internal/audit"
@@ -39,6 +40,16 @@ func (q *quorum) permanentFaults(p *proc) []fault {
 		}),
 	}
 
+	if learner := q.learnerBeside(p); learner != nil {
+		kinds = append(kinds, always("keep a node cut off from all but a learner", 8, func(f *faults, _ *rand.Rand) {
+			if slices.Contains(q.rest, learner) {
+				q.adopt([]uint64{learner.stats.Number})
+			}
+			f.endFaultsOf(p)
+			f.cutPaths(p, true, true, f.others(p, learner)...)
+		}))
+	}
+
 	if q.canSpare(p) {
 		kinds = append(kinds,
 			always("keep a node down", 3, func(_ *faults, r *rand.Rand) { p.crash(r.IntN(2) == 0) }),
@@ -46,14 +57,38 @@ func (q *quorum) permanentFaults(p *proc) []fault {
 	}
 
 	if !p.isInMemory() && p.node != nil {
+		fullWeight := 3
+		if q.w.deep.testsRemoval() { // Unlike the other failed nodes, a node with a full disk keeps replying.
+			fullWeight = 20
+		}
 		kinds = append(kinds,
-			always("keep a disk full", 3, func(f *faults, _ *rand.Rand) { f.fill(p, 0, 0) }),
+			always("keep a disk full", fullWeight, func(f *faults, _ *rand.Rand) { f.fill(p, 0, 0) }),
 			always("keep a disk stalled", 1, func(f *faults, _ *rand.Rand) { f.stallUntilRepaired(p) }),
 			always("keep a disk slow", 2, func(f *faults, r *rand.Rand) {
 				f.slowSyncs(p, between(r, 100*time.Millisecond, time.Second), 0)
 			}))
 	}
 	return kinds
+}
+
+// learnerBeside returns another node of p's shard that is a learner, or nil. Such a learner can take the vote of p, and
+// may then be the only voter that reaches all members.
+func (q *quorum) learnerBeside(p *proc) *proc {
+	for _, o := range q.w.faults.others(p) {
+		if o.member() && o.of(p.group()).Role == "learner" {
+			return o
+		}
+	}
+	return nil
+}
+
+// endFaultsOf ends the lasting faults that concern the node p.
+func (f *faults) endFaultsOf(p *proc) {
+	for _, l := range f.lasting {
+		if slices.Contains(l.at, p) {
+			f.end(l)
+		}
+	}
 }
 
 // cutPaths stalls the paths from some nodes to p (in), and from p to these nodes (out).

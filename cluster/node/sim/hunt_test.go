@@ -40,8 +40,13 @@ var huntedKinds = map[string]runKind{
 	"late":     {Run, func(w *world) bool { return hasActor[*caches](w) && w.shards }},
 	"undone":   {Run, func(w *world) bool { return hasActor[*caches](w) && w.evicts }},
 	"waiters":  {Run, func(w *world) bool { return hasActor[*waiters](w) && !w.shards }},
-	"pods":     {run: func(opt Options) Result { return runPods(opt.Seed, (*podRun).operate) }},
-	"stops":    {run: func(opt Options) Result { return runStops(opt.Seed) }},
+	"removals": {Run, func(w *world) bool { return w.deep.removesBesideFaults && !w.beginsWithLearner && !w.shards }},
+	"loans": {Run, func(w *world) bool {
+		return w.deep.checksLiveness && !w.deep.removesBesideFaults && w.beginsWithLearner
+	}},
+	"copies": {Run, func(w *world) bool { return w.deep.restoresSoleVoter }},
+	"pods":   {run: func(opt Options) Result { return runPods(opt.Seed, (*podRun).operate) }},
+	"stops":  {run: func(opt Options) Result { return runStops(opt.Seed) }},
 	"recoveries": {run: func(opt Options) Result {
 		_, result := runRecovery(opt.Seed)
 		return result

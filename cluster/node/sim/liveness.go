@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -13,6 +14,10 @@ import (
 // livenessLimit is how long a healthy quorum may take to hold elections, transfer leadership, catch up, and then serve
 // normally for one measurement window.
 const livenessLimit = 20 * time.Second
+
+// calmTime is how long a healthy quorum must stay without an election. A leadership that circles leaves pauses of up to
+// six seconds, in which the service is normal.
+const calmTime = 8 * time.Second
 
 // handoverTime is how long the liveness phase waits for normal service before it corrects wrong clocks, or heals a
 // leader outside the chosen quorum.
@@ -55,6 +60,10 @@ func (w *world) checkLiveness() {
 		}
 	}
 
+	if w.deep.testsRemoval() {
+		q.checkRemoval(r)
+	}
+
 	w.load.isQuiet = true
 	w.stats.disturbed = q.awaitService()
 	w.stats.unhealed = len(f.others(q.healed...))
@@ -62,12 +71,14 @@ func (w *world) checkLiveness() {
 	f.release()
 }
 
-// awaitService fails the run unless the voters of the quorum soon give normal service. It returns how long the service
-// was disturbed.
+// awaitService fails the run unless the voters of the quorum soon give normal service, and the elections end. It returns
+// how long the service was disturbed.
 func (q *quorum) awaitService() time.Duration {
 	w := q.w
 	var served, demoted []*proc
 	var terms []uint64
+	elections := electionWatch{lastAt: w.now}
+	servedAt := time.Duration(-1) // when the service was first normal since the last intervention
 	probes := w.startProbes(nil)
 	defer func() { probes.stop() }()
 
@@ -103,13 +114,26 @@ func (q *quorum) awaitService() time.Duration {
 			terms = now
 		}
 
+		elections.observe(q)
+
 		err := probes.Check(w.now)
-		if err == nil {
-			w.excuseIf(demotedNodeUnprobed, len(served) < len(q.voters()))
-			return w.now - began - probes.Window
+		if err == nil && servedAt < began {
+			servedAt = w.now
 		}
-		if w.now-began <= livenessLimit {
+		if err == nil && w.now-elections.lastAt >= calmTime {
+			w.excuseIf(demotedNodeUnprobed, len(served) < len(q.voters()))
+			return servedAt - began - probes.Window
+		}
+		limit := livenessLimit
+		if servedAt >= began { // The time that proves the calm is no delay.
+			limit += calmTime
+		}
+		if w.now-began <= limit {
 			continue
+		}
+		if err == nil {
+			err = fmt.Errorf("the leadership circles: there were %d elections, and the last one %v ago", elections.count,
+				w.now-elections.lastAt)
 		}
 		// Even all nodes together are no healthy quorum if too many voters have lost entries. The rest of the run
 		// then requires leaders and writes, after the recoveries that the manual prescribes, but checks no latency.
@@ -117,8 +141,29 @@ func (q *quorum) awaitService() time.Duration {
 			return w.now - began
 		}
 		w.failf("liveness: C28: nodes %v are a healthy quorum, and gave no normal service in %v: %v\n%s",
-			numbersOf(q.healed), livenessLimit, err, w.describe())
+			numbersOf(q.healed), limit, err, w.describe())
 	}
+}
+
+// electionWatch notices the elections of all groups, whichever nodes are probed.
+type electionWatch struct {
+	terms  []uint64 // by group: the highest term at a node of the quorum
+	count  int
+	lastAt time.Duration
+}
+
+func (e *electionWatch) observe(q *quorum) {
+	terms := make([]uint64, q.w.groups+1)
+	for _, p := range q.healed {
+		for _, g := range p.stats.Groups {
+			terms[g.Group] = max(terms[g.Group], g.Term)
+		}
+	}
+	if e.terms != nil && !slices.Equal(terms, e.terms) {
+		e.count++
+		e.lastAt = q.w.now
+	}
+	e.terms = terms
 }
 
 // termsAt returns the term of each group at each node, or 0 where the node knows no leader.

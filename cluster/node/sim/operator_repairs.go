@@ -103,12 +103,17 @@ func (p *proc) isAwaitedLearner(shard []*proc) bool {
 	})
 }
 
-// hasLostAllAddresses reports whether the addresses have changed so often that this node has no current address of a
-// running member that it knows, and no running node has the address of this node.
+// hasLostAllAddresses reports whether the addresses have changed so often that this node has no current address of any
+// node that it could reach, and none of those nodes has the address of this node.
 func (p *proc) hasLostAllAddresses() bool {
-	isInTouch := func(o *proc) bool { return o.node != nil && (p.knowsAddressOf(o) || o.knowsAddressOf(p)) }
-	isListOutdated := !slices.Equal(p.list, p.w.addresses())
-	return isListOutdated && !slices.ContainsFunc(p.w.faults.others(p), isInTouch)
+	if slices.Equal(p.list, p.w.addresses()) {
+		return false
+	}
+
+	isUnreachable := func(o *proc) bool { return o.node == nil || o.paused > 0 || p.w.net.isStalled(p, o) }
+	reachable := slices.DeleteFunc(p.w.faults.others(p), isUnreachable)
+	isInTouch := func(o *proc) bool { return p.knowsAddressOf(o) || o.knowsAddressOf(p) }
+	return len(reachable) > 0 && !slices.ContainsFunc(reachable, isInTouch)
 }
 
 // knowsAddressOf reports whether the running node p knows the member o, and has its current address from the cluster or

@@ -66,7 +66,7 @@ func (x *stopRun) run() {
 	w.until("all are members with their votes", settleLimit, w.settled)
 }
 
-// ask lets each node in x.asking request permission to stop every 50 ms, as foxtail control does.
+// ask lets each node in x.asking request permission to stop again and again, as foxtail control does.
 func (x *stopRun) ask() {
 	for _, p := range x.nodes {
 		if p.node != nil {
@@ -78,7 +78,7 @@ func (x *stopRun) ask() {
 			})
 		}
 	}
-	x.w.after(50*time.Millisecond, x.ask)
+	x.w.after(askEvery, x.ask)
 }
 
 // disturb delays messages and transfers leadership, so that nodes decide on outdated information, and the leader

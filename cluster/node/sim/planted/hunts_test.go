@@ -19,7 +19,7 @@ type hunt struct {
 type flags = []string
 
 // hunts has one hunt for each check of the simulator, or several if the check has independent parts. The flags select
-// runs in which the mistake shows often, so that no hunt depends on a lucky seed. The checks C28, C30 to C33, C35,
+// runs in which the mistake shows often, so that no hunt depends on a lucky seed. The checks C30 to C33, C35,
 // C37 and C38 need no hunt, because TestEveryMistakeIsCaught makes them fail in scenario tests.
 var hunts = []hunt{
 	{"C1", "local-clock", `entry \d+ is \(term`, nil},
@@ -63,6 +63,7 @@ var hunts = []hunt{
 		flags{"-runs=users", "-only=hold up what a leader tells a follower"}},
 	{"C26", "recovery-epoch-is-ignored", "two clusters serve", flags{"-runs=recoveries"}},
 	{"C27", "permission-counts-own-vote", "C27: ", flags{"-runs=stops"}},
+	{"C28", "leadership-circles", "C28: ", flags{"-runs=loans", "-deep", "-faulty=2s"}},
 	{"C29", "pods-name-is-no-identity", "two members have the name", flags{"-runs=pods"}},
 	{"C34", "receipt-is-never-proposed", "delivered twice without any fault",
 		flags{"-runs=receipts", "-nodes=1", "-faulty=3s"}},
@@ -75,6 +76,8 @@ var hunts = []hunt{
 	{"C40", "call-of-a-closed-client-stays", "C40: ", flags{"-runs=waiters", "-faulty=3s"}},
 	{"C41", "change-precedes-its-commit", "C41: ", flags{"-runs=direct", "-deep"}},
 	{"C42", "snapshot-omits-learners", "C42: ", flags{"-runs=direct", "-deep"}},
+	{"C42", "restored-sole-voter-leads", "C42: ", flags{"-runs=copies", "-deep"}},
+	{"C43", "removal-relies-on-a-full-disk", "C43: ", flags{"-runs=removals", "-deep", "-faulty=1s"}},
 }
 
 //ci:all

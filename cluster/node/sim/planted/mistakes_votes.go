@@ -1,0 +1,29 @@
+package planted
+
+// inVotes lists deliberate bugs in the policy that moves votes and leadership.
+var inVotes = []row{
+	{"restored-sole-voter-leads", []change{
+		{"cluster", "group.wasPromotedElsewhere", `return hasNewerLog &&`, `return false && hasNewerLog &&`},
+	}, test("cluster", "TestRestoredSoleVoterFollowsItsPromotedLearner", `node \d has`)},
+	{"removal-relies-on-a-full-disk", []change{
+		{"cluster", "group.mayRelyOn", `if slices.ContainsFunc(`, `if true || slices.ContainsFunc(`},
+	}, test("cluster", "TestDeadVoterIsReplacedBesideAFullDisk", "in vain|accept no write")},
+	{"leadership-circles", []change{
+		{"cluster", "leadership.bestSuccessor", `ls.wouldPassBack(`, `false && ls.wouldPassBack(`},
+	}, test("cluster", "TestStandInLeadsWhileOnlyItReachesTheOwnerOfItsVote", "elections in 30 s")},
+	{"sole-voter-promotes-without-a-joint-change", []change{
+		{"cluster", "reconciler.proposeConfChange", `g.isSoleVoter() &&`, `false &&`},
+	}, test("cluster", "TestFormerSoleVoterRefusesATruncatedLogDuringThePromotionOfOneNode", "the node has started")},
+	{"failing-handover-never-pauses", []change{
+		{"cluster", "leadership.handOver", `ls.keepsFailing(`, `false && ls.keepsFailing(`},
+	}, test("cluster", "TestFailingHandoversOfADemotedLeaderLeaveTimeForWrites", "acknowledged")},
+	{"failed-dial-discards-a-new-address", []change{
+		{"cluster", "peers.tryOtherAddress", `p.addr.Bus() != p.dial.busAddr`, `false`},
+	}, test("cluster", "TestMovedVoterIsReachedAlthoughItsOldAddressIsSilent", "in vain: a leader")},
+	{"demoted-leader-exits-too-early", []change{
+		{"cluster", "Serving.HandsOverVote", `|| g.awaitsSuccessor()`, ``},
+	}, test("cluster", "TestDemotedLeaderStaysUntilTheOtherVoterKnowsOfTheDemotion", "in vain: node 2 leads")},
+	{"node-without-a-log-compares-hashes", []change{
+		{"cluster", "stateCheck.compareHashes", `len(voters) == 0`, `false`},
+	}, test("cluster", "TestNodeWithoutALogIsNotQuarantinedByItsLastCheck", "QUARANTINED")},
+}
