@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/pubsub"
@@ -122,5 +123,24 @@ func TestNodeReportsWhetherClientsAreListening(t *testing.T) {
 		if h.srv.ClientsWaiting() {
 			t.Errorf("%q: the client is gone, and the node listens", words)
 		}
+	}
+}
+
+// The other node is of the same shard, so it gets a script's message from the log, and must not get a second copy.
+func TestMessageFromBeforeTheSecondShardIsNotSentToOtherNodes(t *testing.T) {
+	l := newLinkedNodes(t, 2)
+	leader := l.nodes[0]
+	here, there := leader.dial(), l.nodes[1].dial()
+	here.do("SUBSCRIBE", "news")
+	there.do("SUBSCRIBE", "news")
+	l.settle(time.Second)
+
+	leader.srv.pushes.onPublish(engine.Message{Channel: []byte("news"), Text: []byte("hello")})
+	leader.rep.placement = &Placement{Own: 1, Shards: true}
+	leader.srv.Begin(leader.now)
+	leader.srv.pushes.deliver()
+	l.deliver()
+	if own, other := here.takeOutput(), there.takeOutput(); !strings.Contains(own, "hello") || other != "" {
+		t.Errorf("the leader's subscriber gets %q, and the other node's subscriber gets %q", own, other)
 	}
 }
