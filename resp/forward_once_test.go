@@ -62,3 +62,21 @@ func TestWatchedKeyLocatesATransactionWithoutKeys(t *testing.T) {
 		t.Errorf("%d bytes of replies have not left with the watched key", n)
 	}
 }
+
+// A refusal by the client's own shard would make the node resend the call, and give up the session of a later WATCH.
+func TestCallWithoutKeysGoesStraightToTheShardOfItsReply(t *testing.T) {
+	s, c := newPairWithKey(t)
+	s.remote.rep.openSession = s.local.rep.openSession
+	script, transaction := s.insideOnce(c, "EVAL return(7) 0"), s.insideOnce(c, "")
+	entries := s.remote.rep.index
+	other := s.remote.dial()
+	other.sendLines(script, "MULTI", transaction, "EVAL return(7) 0", "EXEC")
+	s.remote.turn(other)
+	s.runTurns()
+	if got, want := other.takeOutput(), ":7\r\n+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n+OK\r\n:7\r\n"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	if n := s.remote.rep.index - entries; n > 0 {
+		t.Errorf("the client's shard has applied %d entries", n)
+	}
+}
