@@ -88,34 +88,33 @@ func TestSoleVoterLeadsBesideALearnerWithALongerLog(t *testing.T) {
 	c.commit("after")
 }
 
-// The second of two voters cannot begin a term by itself, so one entry of the restored node would outrank its whole log.
+// The copy is from just after the join, so only its log names the learner. The second of two voters cannot begin a term
+// by itself, so one entry of the restored node would outrank its whole log.
 func TestRestoredSoleVoterHearsItsLearnerBeforeItLeads(t *testing.T) {
-	for name, forgetPeers := range map[string]bool{"the peers are stored": false, "only the log has the peers": true} {
-		t.Run(name, func(t *testing.T) {
-			c := newLendingCluster(t, 2, nil)
-			c.commit("early")
-			first := c.node(1)
-			if forgetPeers {
-				first.n.Peers = nil
-				if err := first.n.store.saveIdentity(); err != nil {
-					t.Fatal(err)
-				}
-			}
-			older := first.fs.Clone()
-			first.n.Promote(c.node(2).n.NodeID, func(error) {})
-			c.awaitVoters(5*time.Second, 1, 2)
-			c.commit("precious")
+	c := newLendingCluster(t, 1, nil)
+	c.commit("early")
+	first := c.node(1)
+	c.join(c.addNode().i, 1)
+	c.until("the learner is added", time.Second, func() bool {
+		return !slices.ContainsFunc(first.n.groups.all, (*group).isSoleMember)
+	})
+	first.n.Peers = nil // as before the tick that stores them
+	if err := first.n.store.saveIdentity(); err != nil {
+		t.Fatal(err)
+	}
+	older := first.fs.Clone()
+	first.n.Promote(c.node(2).n.NodeID, func(error) {})
+	c.awaitVoters(5*time.Second, 1, 2)
+	c.commit("precious")
 
-			c.kill(1)
-			c.run(time.Second)
-			first.fs = older
-			c.restart(1)
-			c.until("a leader", 10*time.Second, func() bool { return c.leader() != nil })
-			c.commit("after")
-			if got := c.leader().sm.entries; !slices.Equal(got, []string{"early", "precious", "after"}) {
-				t.Errorf("the cluster continues with %q", got)
-			}
-		})
+	c.kill(1)
+	c.run(time.Second)
+	first.fs = older
+	c.restart(1)
+	c.until("a leader", 10*time.Second, func() bool { return c.leader() != nil })
+	c.commit("after")
+	if got := c.leader().sm.entries; !slices.Equal(got, []string{"early", "precious", "after"}) {
+		t.Errorf("the cluster continues with %q", got)
 	}
 }
 
