@@ -430,10 +430,9 @@ func TestLeadershipSettlesInASparseNetwork(t *testing.T) {
 		cuts      [][2]int
 		isDemoted bool // some successor can end the demotion
 	}{
-		"no successor reaches a quorum":             {[][2]int{{2, 3}, {2, 4}, {2, 5}, {3, 4}, {3, 5}, {4, 5}}, false},
-		"the leader misses an unheard member":       {[][2]int{{1, 2}, {2, 3}, {2, 5}, {3, 4}, {4, 5}}, false},
-		"only some successors can end the change":   {[][2]int{{1, 4}, {3, 4}, {4, 5}, {2, 5}}, true},
-		"no successor reaches more than the leader": {[][2]int{{1, 4}, {2, 3}, {2, 5}, {3, 4}, {3, 5}, {4, 5}}, false},
+		"no successor reaches a quorum":           {[][2]int{{2, 3}, {2, 4}, {2, 5}, {3, 4}, {3, 5}, {4, 5}}, false},
+		"the leader misses an unheard member":     {[][2]int{{1, 2}, {2, 3}, {2, 5}, {3, 4}, {4, 5}}, false},
+		"only some successors can end the change": {[][2]int{{1, 4}, {3, 4}, {4, 5}, {2, 5}}, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := newLendingCluster(t, 5, nil)
@@ -452,4 +451,16 @@ func TestLeadershipSettlesInASparseNetwork(t *testing.T) {
 			c.awaitVoters(10*time.Second, 2, 3, 4, 5)
 		})
 	}
+}
+
+// Nodes 1 and 4 each reach a quorum. Node 2 ranks higher than node 1, because it reaches the learner, but it reaches
+// only one other voter.
+func TestLeaderDoesNotHandOverToAVoterWithoutAQuorum(t *testing.T) {
+	c := newLendingCluster(t, 5, nil)
+	c.node(1).n.Demote(c.node(5).n.NodeID, func(error) {})
+	c.awaitVoters(5*time.Second, 1, 2, 3, 4)
+	for _, cut := range [][2]int{{1, 3}, {1, 5}, {2, 3}, {2, 4}, {3, 5}, {4, 5}} {
+		c.net.partition(c.node(cut[0]).addr.Bus(), c.node(cut[1]).addr.Bus())
+	}
+	c.requireStableLeader()
 }
