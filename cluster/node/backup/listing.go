@@ -5,15 +5,18 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
+	"time"
 
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
 // The listing of a large store takes many seconds, and a running archive changes the store meanwhile. A healthy backup
-// can therefore seem to lack entries, in three ways:
+// can therefore seem to lack entries, in these ways:
 //
 //   - A bucket lists the marker files last, so a listed marker file can be newer than all listed log files.
 //   - A merge can delete small files before the listing reaches them, after the listing has passed the merged file.
+//   - MinIO reads all names first, and then omits the files that were deleted meanwhile, without their replacements.
+//     The marker file is among those, so nothing in the listing reveals that the log ends too early.
 //   - A listed file can be merged before a reader opens it.
 
 // listingsMax limits the listings that decide whether entries are missing.
@@ -25,11 +28,9 @@ func listSettled(ctx context.Context, from Store) (list []*history, err error) {
 	ends := map[string]wal.End{} // the end of each shard's restorable log in the previous listing
 	marks := map[string][]file{} // each shard's marker files in the first listing that has any
 	for range listingsMax {
-		stored, err := from.List(ctx)
-		if err != nil {
+		if list, err = listWithMarks(ctx, from); err != nil {
 			return nil, err
 		}
-		list = histories(stored)
 
 		isSettled := true
 		for _, h := range list {
@@ -52,20 +53,45 @@ func listSettled(ctx context.Context, from Store) (list []*history, err error) {
 	return list, nil
 }
 
+// listWithMarks lists the shards in a store. If a bucket shows no recent marker file of a shard, the marker files are
+// listed once more by themselves, which is quick.
+func listWithMarks(ctx context.Context, from Store) ([]*history, error) {
+	recentMs := time.Now().Add(-2 * markPause).UnixMilli()
+	stored, err := from.List(ctx)
+	if err != nil {
+		return nil, err
+	}
+	list := histories(stored)
+
+	bucket, isBucket := from.(*s3Store)
+	if !isBucket || !slices.ContainsFunc(list, func(h *history) bool {
+		mark, _ := h.lastMark()
+		return len(h.snapshots) > 0 && mark.toMs < recentMs
+	}) {
+		return list, nil
+	}
+	marks, err := bucket.listPrefix(ctx, markPrefix)
+	return histories(append(stored, marks...)), err
+}
+
 // listAgain lists the store again after s.logs[i] was found missing, and replaces s.logs[i:] with the files that now
 // follow the entry last. The error wraps fs.ErrNotExist if no other file has the missing entries.
 func (s *span) listAgain(ctx context.Context, from Store, i int, last wal.End) error {
 	missing := s.logs[i].Name
-	for range 2 { // Another merge can hide the replacement from one listing.
+	for range listingsMax { // Another merge can hide the replacement from a listing.
 		stored, err := from.List(ctx)
 		if err != nil {
 			return err
 		}
 		rest := historyOf(histories(stored), s.base.cluster).spanFrom(file{last: last}).logs
-		if len(rest) > 0 && rest[0].Name != missing {
-			s.logs = slices.Concat(s.logs[:i], replaceLogs(s.logs[i:], rest))
-			return nil
+		if len(rest) == 0 {
+			continue
 		}
+		if rest[0].Name == missing { // The store lists a file that it has lost.
+			break
+		}
+		s.logs = slices.Concat(s.logs[:i], replaceLogs(s.logs[i:], rest))
+		return nil
 	}
 	return fmt.Errorf("%s: %w", missing, fs.ErrNotExist)
 }

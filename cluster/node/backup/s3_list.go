@@ -18,10 +18,13 @@ const pageRepeatsMax = 1
 
 // List implements Store. Each page is retried by itself, with its continuation token, so a listing may take any time,
 // and the server may return the names in any order.
-func (s *s3Store) List(ctx context.Context) (files []Stored, err error) {
+func (s *s3Store) List(ctx context.Context) ([]Stored, error) { return s.listPrefix(ctx, "") }
+
+// listPrefix lists the files whose names start with prefix.
+func (s *s3Store) listPrefix(ctx context.Context, prefix string) (files []Stored, err error) {
 	visits := map[string]int{}
 	for token := ""; ; {
-		page, err := s.listPage(ctx, token)
+		page, err := s.listPage(ctx, prefix, token)
 		if err != nil {
 			return nil, s.explain("", err)
 		}
@@ -51,14 +54,14 @@ func (s *s3Store) List(ctx context.Context) (files []Stored, err error) {
 }
 
 // listPage returns the page with the given continuation token, or the first page if the token is empty.
-func (s *s3Store) listPage(ctx context.Context, token string) (page minio.ListBucketV2Result, err error) {
+func (s *s3Store) listPage(ctx context.Context, prefix, token string) (page minio.ListBucketV2Result, err error) {
 	err = s.retry(ctx, func(c *minio.Core) error {
 		// The library takes no context for a single page. An abandoned request ends with the idle timeout.
 		var reply minio.ListBucketV2Result
 		done := make(chan error, 1)
 		go func() {
 			var err error
-			reply, err = c.ListObjectsV2(s.bucket, s.prefix, "", token, "/", 0)
+			reply, err = c.ListObjectsV2(s.bucket, s.prefix+prefix, "", token, "/", 0)
 			done <- err
 		}()
 

@@ -110,3 +110,20 @@ func TestRunningArchiveInASlowBucketIsGood(t *testing.T) {
 	expectVerdict(t, a.to, CheckOptions{}, good, "1 keys")
 	expectKeys(t, a.to, selection{}, "n")
 }
+
+// The last log file and the marker file are replaced during the first listing, which shows neither version.
+func TestRestoreNoticesFilesThatVanishFromAListing(t *testing.T) {
+	d, p := newTestNode(t, 1, nil), &pager{size: 100}
+	a := newArchiveIn(t, d, storeBehind(t, p.serve))
+	a.count(d, 2)
+	d.write("SET", "last", "1")
+	a.markAt = time.Time{}
+	a.steps()
+
+	last := a.parts[len(a.parts)-1].name()
+	p.requests.Store(0)
+	p.omits = func(request int, key string) bool {
+		return request == 1 && (strings.HasSuffix(key, last) || strings.Contains(key, markPrefix))
+	}
+	expectKeys(t, a.to, selection{}, "last n")
+}

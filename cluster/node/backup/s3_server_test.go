@@ -131,6 +131,8 @@ type pager struct {
 	// before, if set, runs before each page is built. Its argument counts the requests for pages, from 1. A slow
 	// listing lets the bucket change here.
 	before func(request int) pageFault
+	// omits, if set, hides a key from the reply to a request.
+	omits func(request int, key string) bool
 
 	requests atomic.Int32
 }
@@ -180,7 +182,9 @@ func (p *pager) serve(w http.ResponseWriter, r *http.Request, s3 http.Handler) {
 	}
 	after, _, _ := strings.Cut(r.URL.Query().Get("continuation-token"), " ")
 	rest := slices.DeleteFunc(page.Contents, func(k listedKey) bool {
-		return after != "" && (k.Key == after || k.Key < after != p.isUnsorted)
+		isPassed := after != "" && (k.Key == after || k.Key < after != p.isUnsorted)
+		isOmitted := p.omits != nil && p.omits(request, k.Key)
+		return isPassed || isOmitted || !strings.HasPrefix(k.Key, r.URL.Query().Get("prefix"))
 	})
 	page.Contents = rest[:min(len(rest), p.size)]
 	if len(rest) > p.size {

@@ -11,6 +11,9 @@ var inArchives = []row{
 	{"archive-restore-ends-early", []change{
 		{backupDir, "replaceLogs", `planned[next:]`, `planned[next:next]`},
 	}, test(backupDir, "TestRestoreKeepsItsPlannedEndAfterAnotherListing", `want "last n"`)},
+	{"archive-misses-vanished-marker", []change{
+		{backupDir, "listWithMarks", `append(stored, marks...)`, `append(stored, marks[:0]...)`},
+	}, test(backupDir, "TestRestoreNoticesFilesThatVanishFromAListing", `want "last n"`)},
 	{"archive-takes-error-for-page", []change{
 		{backupDir, "pageCheck.RoundTrip", `if !isPage(body)`, `if false`},
 	}, test(backupDir, "TestS3RefusesAListingThatIsShortOrEndless", "the listing is")},
