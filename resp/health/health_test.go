@@ -148,7 +148,7 @@ func TestFindingsHaveExpectedTextAndSteps(t *testing.T) {
 		"differs, in a pod": {lines(up+"raft_state_differs=id3", up, down+pod), Warning,
 			but + "fox3 stopped after a failed consistency check", "kubectl exec fox-0 -- foxtail control refill"},
 		"snapshot": {first("rdb_last_bgsave_status=err"), Warning, but + "fox1 cannot save a snapshot", "df -h"},
-		"archive": {first("archive_last_error=denied"), Warning, but + "the archive is not being updated",
+		"archive": {first("archive_last_error=denied"), Warning, but + "the archive has an error",
 			"denied.|foxtail backup"},
 		"zones":    {lines(zone+"a", zone+"b", zone+"c"), Well, available, ""},
 		"one zone": {all("availability_zone=a"), Well, available, ""},

@@ -195,8 +195,8 @@ func snapshotFailed(v *view) (found []finding) {
 func archiveFailed(v *view) (found []finding) {
 	for _, n := range v.where(func(n *Node) bool { return n.Fields["archive_last_error"] != "" }) {
 		found = append(found, finding{
-			Kind: "archive-failed", Headline: "The archive is not being updated", Nodes: []string{n.ID},
-			Detail: "Archiving resumes automatically once this error is fixed: " + n.Fields["archive_last_error"] + ".",
+			Kind: "archive-failed", Headline: "The archive has an error", Nodes: []string{n.ID},
+			Detail: "The leader keeps retrying until this error is fixed: " + n.Fields["archive_last_error"] + ".",
 			Steps: []Step{step(Backup, "Until then, take a backup elsewhere",
 				"foxtail backup --from "+n.Address+" DIR")},
 		})
