@@ -7,7 +7,7 @@ var inVotes = []row{
 	}, test("cluster", "TestRestoredSoleVoterFollowsItsPromotedLearner", `node \d has`)},
 	{"removal-relies-on-a-full-disk", []change{
 		{"cluster", "group.mayRelyOn", `if slices.ContainsFunc(`, `if true || slices.ContainsFunc(`},
-	}, test("cluster", "TestDeadVoterIsReplacedBesideAFullDisk", "in vain|accept no write")},
+	}, test("cluster", "TestDeadVoterIsReplacedBesideAFullDisk", "no space left|accept no write")},
 	{"leadership-circles", []change{
 		{"cluster", "leadership.bestSuccessor", `ls.wouldPassBack(`, `false && ls.wouldPassBack(`},
 	}, test("cluster", "TestStandInLeadsWhileOnlyItReachesTheOwnerOfItsVote", "elections in 30 s")},
