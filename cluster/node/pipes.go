@@ -57,6 +57,8 @@ type pipes struct {
 	acceptForwardedSession func(sock resp.Socket, greeting []byte) *resp.Conn
 	bell                   *turn.Bell
 
+	windowBytes int // the flow control window, which must be the same at all nodes
+
 	isAsleep bool // the task is idle, and must be woken through bell
 	all      map[pipeID]*pipe
 	// lastNumber is the number of the last pipe that this node opened. Numbering starts at the process's incarnation,
@@ -65,6 +67,10 @@ type pipes struct {
 	ready        []*pipe
 	awaitingLink []*pipe // pipes that wait for buffer space in their peer link
 	outgoing     []outgoingRecords
+}
+
+func newPipes(accept func(sock resp.Socket, greeting []byte) *resp.Conn, windowBytes int) pipes {
+	return pipes{acceptForwardedSession: accept, windowBytes: windowBytes, all: map[pipeID]*pipe{}}
 }
 
 // outgoingRecords holds the encoded pipe records that wait to be sent to one peer.
@@ -102,7 +108,7 @@ func (t *pipes) open(shard uint32, peer uint64, greeting []byte, owner resp.Sock
 
 // add creates and registers a pipe, the byte stream of one forwarded client session, with a full send window.
 func (t *pipes) add(id pipeID) *pipe {
-	s := &pipe{pipeID: id, pipes: t, sendWindow: pipeWindow, wantRead: true}
+	s := &pipe{pipeID: id, pipes: t, sendWindow: t.windowBytes, wantRead: true}
 	t.all[id] = s
 	return s
 }
@@ -356,7 +362,7 @@ func (s *pipe) Read(p []byte) (n int, err error) {
 		}
 	}
 	s.uncreditedBytes += n
-	if s.uncreditedBytes >= pipeWindow/4 && !s.hasPeerClosed {
+	if s.uncreditedBytes >= s.pipes.windowBytes/4 && !s.hasPeerClosed {
 		s.pipes.queueRecord(s, pipeCredit, s.uncreditedBytes, nil)
 		s.uncreditedBytes = 0
 	}

@@ -8,7 +8,7 @@ import (
 // One node has closed a pipe because its link broke, while the other node has noticed only a new link. Data for the
 // closed pipe must get a reply that closes the sender's end too.
 func TestDataForClosedPipeNotifiesSender(t *testing.T) {
-	here, there := pipes{all: map[pipeID]*pipe{}}, pipes{all: map[pipeID]*pipe{}}
+	here, there := newPipes(nil, pipeWindow), newPipes(nil, pipeWindow)
 	s := here.add(pipeID{peer: 4, isOpenedLocally: true, number: 7})
 	here.queueRecord(s, pipeData, 2, []byte("hi"))
 	there.receive(1, here.outgoing[0].data)
@@ -30,7 +30,7 @@ func (o *closeRecorder) Closed()   { o.closed = true }
 // One node opens a pipe after it has seen the link close, but before its peer has. The peer then closes all pipes of
 // that node, and must tell the node so.
 func TestPeerIsNotifiedOfClosedPipe(t *testing.T) {
-	here, there := pipes{all: map[pipeID]*pipe{}}, pipes{all: map[pipeID]*pipe{}}
+	here, there := newPipes(nil, pipeWindow), newPipes(nil, pipeWindow)
 	s, o := here.add(pipeID{peer: 4, isOpenedLocally: true, number: 7}), &closeRecorder{}
 	there.add(pipeID{peer: 1, number: 7}).owner = o
 	there.closeAllTo(1)
