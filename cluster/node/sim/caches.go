@@ -80,7 +80,7 @@ func cachedValueIn(e *engine.Engine, key string) (value string, ok bool) {
 	return value, !strings.HasPrefix(value, "-")
 }
 
-// caches implements actor.
+// caches implements actor and growthChecker.
 type caches struct {
 	w       *world
 	clients []*cachingClient
@@ -102,22 +102,32 @@ func (x *caches) start() {
 // end alternates between work and quiet a few times, because most faults empty the caches.
 func (x *caches) end() {
 	for range 4 {
-		x.isQuiet = false
-		x.w.runFor(200 * time.Millisecond)
-		x.isQuiet = true
-		x.w.until("the caching clients have their replies", settleLimit, func() bool {
-			return !slices.ContainsFunc(x.clients, (*cachingClient).isWorking)
-		})
-		x.w.until("C39: every value in a client-side cache is current", settleLimit, x.areCurrent)
-		for _, c := range x.clients {
-			x.compared += len(c.values)
-		}
+		x.workAndCompare()
 	}
 
 	x.stopped = true
 	x.mover.stop()
 	for _, c := range x.clients {
 		c.restart()
+	}
+}
+
+func (x *caches) checkAfterGrowth() {
+	x.workAndCompare()
+	x.isQuiet = false
+}
+
+// workAndCompare lets the clients work for a moment, and then requires that their caches become current.
+func (x *caches) workAndCompare() {
+	x.isQuiet = false
+	x.w.runFor(200 * time.Millisecond)
+	x.isQuiet = true
+	x.w.until("the caching clients have their replies", settleLimit, func() bool {
+		return !slices.ContainsFunc(x.clients, (*cachingClient).isWorking)
+	})
+	x.w.until("C39: every value in a client-side cache is current", settleLimit, x.areCurrent)
+	for _, c := range x.clients {
+		x.compared += len(c.values)
 	}
 }
 

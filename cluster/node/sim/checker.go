@@ -26,8 +26,7 @@ type stateChecker struct {
 	lastTerm  uint64
 	replaced  replacing
 	voters    int                                  // number of voters, according to the latest leader
-	owned     uint64                               // bit mask of the database's parts that this shard owns
-	ownedAt   uint64                               // log index at which owned was recorded
+	owned     ownership                            // the parts of the database that this shard owns
 	verdicts  map[engine.LongScript]engine.Verdict // the first decision in the log to keep or kill each long script
 	undone    map[uint64]bool                      // entries with a script that was killed
 

@@ -11,6 +11,7 @@
 //	foxtail torture --sim 1000 --seed 5000
 //	go test ./cluster/node/sim -run TestSeeds -seeds 1000 -seed 5000
 //	go test ./cluster/node/sim -run TestSeeds -seeds 1000 -seed 5000 -deep
+//	go test ./cluster/node/sim -run TestSeeds -seeds 1000 -seed 5000 -runs shards
 //	go test ./cluster/node/sim -run TestSeeds -seeds 1 -seed 5078 -follow
 //	go test ./cluster/node/sim -run TestSeeds -seeds 1 -seed 5078 -shrink 100
 //	go test ./cluster/node/sim -run TestSeeds -seeds 100 -only "kill scripts"
@@ -48,7 +49,8 @@
 //
 // In other runs there is a second shard with as many nodes, and the database of all clients moves back and forth
 // between the two shards (shards.go). In half of these runs the database is partitioned at some time, and then its slot
-// ranges move.
+// ranges move. In half of them, the second shard is added under load (shard_growth.go). Forwarded sessions often have a
+// small window, and some runs keep flushing the databases instead of checking the other clients' keys (flushes.go).
 //
 // Faults never exceed what Foxtail guarantees to survive. Where disks are permanently lost or restored from an old
 // copy, or nothing is on disk, only a minority of the voters is hit, and only when the other voters have all entries.
@@ -114,7 +116,7 @@
 //	C7  The calls on every key are linearizable, with a last read of all keys
 //	    (check.go). A write of unknown outcome is looked up in the log: it happened
 //	    before its entry was first applied, or never. Acknowledged writes are in the log.
-//	    The requests of one connection happen in their order.
+//	    The requests of one connection happen in their order, also behind large replies (pipelines.go).
 //	C8  A node stops, or fails to start, only after a fault of its disk, and it does stop
 //	    after a failed sync.
 //	C9  When faults end, every member soon takes writes. All members get the votes that
@@ -192,6 +194,12 @@
 //	C42 After the same entry, all nodes have the same voters and learners (members.go).
 //	C43 No removal leaves voters whose majority needs a node that is down, frozen, cut off or out of disk space
 //	    (quorum_removal.go).
+//	C44 While its key moves, each waiting client has a blocked call at the key's owner, with its first deadline and
+//	    stream position. The call returns after a write or CLIENT UNBLOCK, and not without a reason (sleepers.go).
+//	C45 A flush, with all its retries inside ONCE, empties each slot range and database at most once, and never after
+//	    its OK. That reply means that all of them were emptied (flushes.go).
+//	C46 Until ABANDON, a durable shard serves its data again when its disks return, also after a start with empty
+//	    volumes, or after the removal of its members (shard_return.go).
 //
 // # Exceptions
 //
@@ -219,6 +227,10 @@
 //	demoted-node-unprobed       C28      A node that has lost and regained its vote is not measured again.
 //	no-healthy-quorum           C28      So many voters have lost entries that the latency is not checked.
 //	loss-of-copy-unreported     C13      The cluster does not report the entries that restored disks lack.
+//	watch-ended-by-move         C7       EXEC aborts, and data has moved since its WATCH.
+//	watch-ended-by-fault        C7       EXEC aborts, and a forwarded session may have ended since its WATCH.
+//	job-returned-by-move        C34      A job repeats, and its queue has moved before the receipt of the pop.
+//	worker-sees-shard-down      C34      A worker gets an error while its node finds no quorum of the other shard.
 //
 // A fault is withheld:
 //

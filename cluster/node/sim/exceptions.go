@@ -33,6 +33,10 @@ const (
 	demotedNodeUnprobed
 	noHealthyQuorum
 	lossOfCopyUnreported
+	watchEndedByMove
+	watchEndedByFault
+	jobReturnedByMove
+	workerSeesShardDown
 
 	// A fault is withheld.
 	votesKept
@@ -91,6 +95,16 @@ var exceptionRules = [exceptionCount]exceptionRule{
 	lossOfCopyUnreported: {"loss-of-copy-unreported", "C13", 100,
 		"Foxtail cannot detect these losses from the remaining files: - A whole data directory is replaced with an " +
 			"older copy"},
+	watchEndedByMove: {"watch-ended-by-move", "C7", 100,
+		"`EXEC` may return null although no watched key changed: after a move"},
+	watchEndedByFault: {"watch-ended-by-fault", "C7", 100,
+		"`MULTI` and `WATCH` belong to the connection, so they survive the death of another node, although `EXEC` " +
+			"may abort"},
+	jobReturnedByMove: {"job-returned-by-move", "C34", 20,
+		"A job can then run twice"},
+	workerSeesShardDown: {"worker-sees-shard-down", "C34", 50,
+		"If the node that runs a forwarded write or blocked call fails, the reply is `-UNCERTAIN`, and the " +
+			"connection stays open"},
 
 	votesKept: {"votes-kept", "C9, C13", 50,
 		"Remove a running node before you stop it, because a stopped member still counts for the quorum that a " +

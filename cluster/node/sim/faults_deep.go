@@ -196,7 +196,7 @@ func destroyNode(f *faults, r *rand.Rand) bool {
 // that the other nodes have caught up: no data is missing, and every node knows three living voters in each group.
 func (f *faults) toleratesLoss() bool {
 	w := f.w
-	if w.deep == nil || w.mode.loses() || w.disaster || w.shards || f.isChanging() {
+	if w.deep == nil || w.mode.loses() || w.disaster || f.isChanging() {
 		return false
 	}
 	var living []uint64

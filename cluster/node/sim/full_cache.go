@@ -63,7 +63,7 @@ func (w *world) checkFullCache(rounds int) {
 		}
 		control.do(expiringKeys())
 		for _, p := range c.nodes {
-			p.post(func() { p.node.Snapshot(sessionsGroup, c.snapshotEnded) })
+			p.post(func() { p.node.Snapshot(p.group(), c.snapshotEnded) })
 		}
 		control.do(c.write(pick(r, 1, reservePages))) // A batch job can spend the budget of a snapshot at once.
 		w.runFor(cacheRound)
@@ -120,7 +120,7 @@ func (c *fullCache) snapshotEnded(err error) {
 func (c *fullCache) heldForSnapshots() (sum time.Duration) {
 	for _, p := range c.nodes {
 		p.look()
-		sum += p.of(sessionsGroup).BrakeTimes["snapshot"]
+		sum += p.of(p.group()).BrakeTimes["snapshot"]
 	}
 	return sum
 }
@@ -136,10 +136,13 @@ type cacheClient struct {
 func (c *fullCache) connect(p *proc, next func() [][]string) *cacheClient {
 	client := &cacheClient{cache: c, next: next}
 	client.asyncClient = asyncClient{w: c.w, rand: c.w.rng("cache", p.i), of: client}
-	client.connectTo(p, client.proceed)
+	client.connectTo(p, client.selectDatabase)
 	c.w.until("a client of the cache connects", dialTimeout, func() bool { return client.sock != nil })
 	return client
 }
+
+// selectDatabase selects database 1, which is always on the first shard.
+func (c *cacheClient) selectDatabase() { c.request([][]string{{"SELECT", "1"}}) }
 
 func (c *cacheClient) proceed() {
 	if c.next != nil && !c.cache.isOver {

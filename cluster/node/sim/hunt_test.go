@@ -10,7 +10,7 @@ import (
 
 var (
 	huntedFailure = flag.String("hunt", "", "the pattern of the failure that TestHunt looks for")
-	huntedRuns    = flag.String("runs", "any", "the kind of runs of TestHunt: a key of huntedKinds")
+	huntedRuns    = flag.String("runs", "any", "the kind of runs of TestSeeds and TestHunt: a key of huntedKinds")
 )
 
 // huntRunsMax is far more runs than any hunt needs, because each change of the code changes the events of a seed.
@@ -29,6 +29,9 @@ var huntedKinds = map[string]runKind{
 	"direct":   {Run, func(w *world) bool { return !w.sessions }},
 	"shards":   {Run, func(w *world) bool { return w.shards }},
 	"parts":    {Run, func(w *world) bool { return w.cuts }},
+	"growth":   {Run, func(w *world) bool { return w.awaitsShard && !w.flushes }},
+	"flushes":  {Run, func(w *world) bool { return w.flushes }},
+	"windows":  {Run, func(w *world) bool { return hasActor[*pipelines](w) && w.cfg.pipeWindowBytes > 0 }},
 	"source":   {Run, func(w *world) bool { return w.source != nil }},
 	"consumer": {Run, func(w *world) bool { return w.hasConsumer() && !w.shards && !w.audited }},
 	"vectors":  {Run, func(w *world) bool { return w.vectors != nil }},
@@ -53,6 +56,14 @@ var huntedKinds = map[string]runKind{
 	}},
 }
 
+func kindFromFlag(t *testing.T) runKind {
+	kind, ok := huntedKinds[*huntedRuns]
+	if !ok {
+		t.Fatalf("-runs: there is no kind %q", *huntedRuns)
+	}
+	return kind
+}
+
 func hasActor[A actor](w *world) bool {
 	return slices.ContainsFunc(w.actors, func(a actor) bool {
 		_, ok := a.(A)
@@ -68,10 +79,7 @@ func TestHunt(t *testing.T) {
 		t.Skip("package planted runs this for each mistake that it hunts")
 	}
 	hunted := regexp.MustCompile(*huntedFailure)
-	kind, ok := huntedKinds[*huntedRuns]
-	if !ok {
-		t.Fatalf("-runs: there is no kind %q", *huntedRuns)
-	}
+	kind := kindFromFlag(t)
 	defer debug.SetGCPercent(debug.SetGCPercent(400))
 
 	opt := optionsFromFlags(t)

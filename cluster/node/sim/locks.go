@@ -73,7 +73,7 @@ func newLockers(w *world) *lockers {
 	}
 
 	for i := range locksCount {
-		l.locks = append(l.locks, &lock{name: fmt.Sprint("lock", i), owners: map[uint64]int{},
+		l.locks = append(l.locks, &lock{name: fmt.Sprintf("lock{%d}", i), owners: map[uint64]int{},
 			released: map[uint64]bool{}, undecided: map[uint64]int{}, freed: map[uint64]time.Duration{}})
 	}
 	for i := range lockersCount {
@@ -170,19 +170,19 @@ func (l *lockers) forget(k *lock, lost time.Duration) {
 	}
 }
 
-// relies records the token and expiry time of a lock that a client has just acquired or extended, as read from the
-// client's node. In the weaker fsync modes it sometimes cuts the power, to test that the lock survives.
+// relies records the token and expiry time of a lock that a client has just acquired or extended. In the weaker
+// fsync modes it sometimes cuts the power, to test that the lock survives.
 func (l *lockers) relies(c *locker) {
 	k := c.on
 	k.toldAt = l.w.now
-	if c.p.core == nil {
-		return // the node has died since it replied
+	e := c.grantingState()
+	if e == nil {
+		return
 	}
-	e := c.p.core.State()
 	if token, here := l.read(e, "GET", k.name); here && token == c.token && token >= k.relied {
 		until, _ := l.read(e, "PEXPIRETIME", k.name)
 		k.relied, k.reliedMs = token, int64(until)
-		if k.token == token && !l.w.shards { // with shards, the database may move before the next check
+		if k.token == token {
 			k.untilMs = k.reliedMs
 			k.released[token] = k.undecided[token] > 0
 		}
@@ -190,6 +190,18 @@ func (l *lockers) relies(c *locker) {
 	if l.w.mode.loses() && c.rand.IntN(10) == 0 {
 		l.w.after(between(c.rand, 0, 20*time.Millisecond), func() { l.cutPower(c.rand) })
 	}
+}
+
+// grantingState returns a state that includes the client's last request, or nil if no running node is known to have
+// one. With shards, the client's own node may have forwarded the request.
+func (c *locker) grantingState() *engine.Engine {
+	switch {
+	case c.l.w.shards:
+		return c.l.w.ownerState(c.on.name)
+	case c.p.core == nil:
+		return nil
+	}
+	return c.p.core.State()
 }
 
 // cutPower cuts the power of all machines, soon after a client was told that it holds a lock. It spares audits, which

@@ -24,6 +24,8 @@ type network struct {
 	paths   [][]*path  // indexed by sending machine, then by receiving machine
 	sockets []*socket  // open sockets, in the order of their creation
 	dials   []*dialing // connection attempts in progress
+
+	peerLossAt time.Duration // when a connection between two nodes last ended
 }
 
 // path holds the faults of one direction of the network between two machines.
@@ -32,6 +34,8 @@ type path struct {
 	slow      time.Duration
 	bytesPerS int64 // bandwidth limit; 0 means unlimited
 	segments  bool  // writes are split into small packets, so a large frame arrives gradually
+
+	closedAt time.Duration // when the sending machine last closed a connection to the other node
 }
 
 // dialing is a connection being made. It waits while a path is stalled or the
@@ -457,12 +461,20 @@ func (s *socket) tell() {
 // abort closes the socket as the kernel does for a dead process. The peer gets a reset, unless this machine has no
 // power.
 func (s *socket) abort() {
-	s.closed = true
+	s.markClosed()
 	s.readable = nil
 	if s.p.off {
 		s.ghost = true
 	} else {
 		s.send(packet{rst: true})
+	}
+}
+
+func (s *socket) markClosed() {
+	s.closed = true
+	if w := s.net.w; s.p != w.outside && s.other.p != w.outside {
+		s.net.peerLossAt = w.now
+		s.net.path(s.p, s.other.p).closedAt = w.now
 	}
 }
 
@@ -516,7 +528,7 @@ func (s *socket) Write(p []byte) (int, error) {
 
 func (s *socket) Close() error {
 	if !s.closed {
-		s.closed = true
+		s.markClosed()
 		s.send(packet{fin: true})
 		s.net.sweep()
 	}

@@ -31,6 +31,7 @@ type op struct {
 	p         *proc
 	key       *key     // the tested key; nil for requests such as ECHO
 	watch     uint64   // log index of the read on which a direct client's EXEC depends
+	watchMark moveMark // the moves at the time of the WATCH on which a session's EXEC depends
 	hasNumber bool     // Arg contains a unique request number (see load.named)
 	setting   []string // if not nil, the request is CONFIG SET with these arguments
 	begins    bool     // the request is ONCE NEW

@@ -38,7 +38,10 @@ func init() {
 	})
 }
 
-const audienceChannel = "audience"
+const (
+	audienceChannel = "audience"
+	publishScript   = "return redis.call('PUBLISH', ARGV[1], ARGV[2])"
+)
 
 type audience struct {
 	w           *world
@@ -52,13 +55,27 @@ type audience struct {
 // published is a message that a publisher has sent.
 type published struct {
 	number       int
+	sentAt       time.Duration
+	way          string     // how the message was published, for failure messages
 	before       *published // previous message on the same connection; nil for messages from scripts
 	origin       *proc      // node that received the PUBLISH; nil if a script published through the log
 	generation   int
 	acknowledged bool
 }
 
+func (m *published) text() string { return fmt.Sprint("message ", m.number) }
+
+func (x *audience) newMessage(way string) *published {
+	m := &published{number: len(x.messages), sentAt: x.w.now, way: way}
+	x.messages = append(x.messages, m)
+	x.byText[m.text()] = m
+	return m
+}
+
 func (x *audience) start() {
+	if x.w.shards && !x.w.forgets() {
+		newForwardedPublisher(x).restart()
+	}
 	for _, c := range x.publishers {
 		c.dropped()
 	}
@@ -108,16 +125,14 @@ func (c *publisher) next() {
 }
 
 func (c *publisher) publish() {
-	m := &published{number: len(c.x.messages)}
-	text := fmt.Sprint("message ", m.number)
-	command := []string{"EVAL", "return redis.call('PUBLISH', ARGV[1], ARGV[2])", "0", audienceChannel, text}
+	m := c.x.newMessage("by a script")
+	command := []string{"EVAL", publishScript, "0", audienceChannel, m.text()}
 	if !c.byScript {
+		m.way = "by PUBLISH"
 		m.before = c.last
 		m.origin, m.generation = c.p, c.sock.other.generation
-		command = []string{"PUBLISH", audienceChannel, text}
+		command = []string{"PUBLISH", audienceChannel, m.text()}
 	}
-	c.x.messages = append(c.x.messages, m)
-	c.x.byText[text] = m
 	c.last = m
 	c.then(giveUpAfter, c.dropped)
 	c.send(command)
@@ -180,8 +195,11 @@ func (c *subscriber) received(v respclient.Value) {
 	// A message has the form [type, channel, text]. m.before is the previous message from the same connection, which
 	// must have arrived if it was published after the subscription began.
 	switch m := c.x.byText[v.Elems[2].Str]; {
-	case m == nil || c.got[m]:
-		c.w.failf("a subscriber at node %d gets %q more often than it was published", c.p.i, v.Elems[2].Str)
+	case m == nil:
+		c.w.failf("a subscriber at node %d gets %q, which was not published", c.p.i, v.Elems[2].Str)
+	case c.got[m]:
+		c.w.failf("a subscriber at node %d gets %q more often than it was published, which was at %v %s",
+			c.p.i, m.text(), m.sentAt, m.way)
 	case m.before != nil && m.before.number >= c.from && !c.got[m.before]:
 		c.w.failf("a subscriber at node %d has missed message %d, and is not disconnected", c.p.i, m.before.number)
 	default:

@@ -39,7 +39,8 @@ func init() {
 	})
 }
 
-const jobList, jobSet = "{jobs}list", "{jobs}set"
+// The queues have tags of slot ranges that move.
+const jobList, jobSet = "jobs{0}", "jobs{1}"
 
 // queues implements actor and witness.
 type queues struct {
@@ -61,6 +62,10 @@ type job struct {
 	isDoubted    bool // entries were lost since the push, so nothing is promised
 	isWritten    bool // a node has written a whole reply with the job to a worker's socket
 	received     int  // how often workers have read the job
+
+	queue      string
+	pushedAt   time.Duration
+	receivedAt time.Duration // when a worker first read the job
 }
 
 func (x *queues) start() {
@@ -135,7 +140,7 @@ func (x *queues) check() {
 		case j.isDoubted || isPostponed:
 		case deliveries > 1 && !w.returnsPops:
 			w.failf("%s is delivered twice, although pop-delivery is at-most-once", j.name)
-		case deliveries > 1 && j.isCalm && !w.shards: // A move returns the pops that have no receipt yet.
+		case deliveries > 1 && j.isCalm && !w.excuseIf(jobReturnedByMove, x.mayHaveMovedUnconfirmed(j)):
 			w.failf("%s is delivered twice without any fault", j.name)
 		case j.acknowledged && j.isProtected:
 			protected++
@@ -145,6 +150,15 @@ func (x *queues) check() {
 		}
 	}
 	w.trace.add(0, "queues", "%d jobs, %d of them protected, %d repeats", len(x.jobs), protected, repeats)
+}
+
+// receiptDelayMax is how long the receipt of a pop may take without a fault.
+const receiptDelayMax = 500 * time.Millisecond
+
+// mayHaveMovedUnconfirmed reports whether a job's queue may have moved between the job's pop and its receipt. A move
+// returns such a job to its queue.
+func (x *queues) mayHaveMovedUnconfirmed(j *job) bool {
+	return x.w.handovers.include(partBit(j.queue), j.pushedAt, j.receivedAt+receiptDelayMax)
 }
 
 // jobsIn returns the jobs in the reply to a pop.
@@ -219,10 +233,12 @@ func (c *producer) push() {
 	c.last = &job{name: fmt.Sprint("job", len(x.jobs)), isProtected: x.isOn, isCalm: c.w.calm != 0}
 	x.jobs = append(x.jobs, c.last)
 	x.byName[c.last.name] = c.last
-	c.then(giveUpAfter, c.dropped)
-	c.send(pick(c.rand,
+	command := pick(c.rand,
 		[]string{"LPUSH", jobList, c.last.name},
-		[]string{"ZADD", jobSet, strconv.Itoa(len(x.jobs)), c.last.name}))
+		[]string{"ZADD", jobSet, strconv.Itoa(len(x.jobs)), c.last.name})
+	c.last.queue, c.last.pushedAt = command[1], c.w.now
+	c.then(giveUpAfter, c.dropped)
+	c.send(command)
 }
 
 // received implements replyHandler.
@@ -246,7 +262,8 @@ func (c *producer) dropped() {
 // worker is a client that takes jobs with blocking pops.
 type worker struct {
 	asyncClient
-	x *queues
+	x        *queues
+	poppedAt time.Duration // when the last pop was sent
 }
 
 func (c *worker) next() {
@@ -266,6 +283,7 @@ func (c *worker) pop() {
 		patience = between(c.rand, 0, pick(c.rand, 10*time.Millisecond, 200*time.Millisecond))
 	}
 	c.then(patience, c.dropped)
+	c.poppedAt = c.w.now
 	timeout := pick(c.rand, "0", "1")
 	c.send(pick(c.rand,
 		[]string{"BRPOP", jobList, timeout},
@@ -279,13 +297,17 @@ func (c *worker) received(v respclient.Value) {
 	if v.IsError() {
 		// These errors end a Celery or RQ worker, so a node closes the connection instead, unless another shard fails.
 		code, _, _ := strings.Cut(v.Str, " ")
-		if !c.w.shards && slices.Contains([]string{"MASTERDOWN", "UNCERTAIN", "UNBLOCKED"}, code) {
+		isFatal := slices.Contains([]string{"MASTERDOWN", "UNCERTAIN", "UNBLOCKED"}, code)
+		if isFatal && !c.w.excuseIf(workerSeesShardDown, c.p.hasLackedOtherShard(c.poppedAt)) {
 			c.w.failf("node %d sends a worker an error that ends its process: %s", c.p.i, v.Str)
 		}
 		c.dropped()
 		return
 	}
 	for _, j := range c.x.jobsIn(v) {
+		if j.received == 0 {
+			j.receivedAt = c.w.now
+		}
 		j.received++
 	}
 	c.then(between(c.rand, 0, 150*time.Millisecond), c.next)

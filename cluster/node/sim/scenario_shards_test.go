@@ -234,3 +234,15 @@ func TestWholeDatabaseIsReadAndCopiedWhilePartsMove(t *testing.T) {
 		}
 	})
 }
+
+func TestShardServesWhenItsDisksReturn(t *testing.T) {
+	for name, meanwhile := range map[string]absence{"start-empty": startEmpty, "remove-nodes": removeNodes} {
+		t.Run(name, func(t *testing.T) {
+			play(t, twoShards, func(s scenario) {
+				if !s.checkReturningShard(meanwhile, 12*time.Second) {
+					s.failf("the metadata group needs the second shard: nothing was tested")
+				}
+			})
+		})
+	}
+}

@@ -48,6 +48,11 @@ func Seeds(opt Options, n, shrink int, each func(Options, Result) (more bool)) T
 			for next < end {
 				opt := opt
 				opt.Seed = next
+				for opt.suits != nil && !opt.suits(newWorld(opt)) {
+					opt.Seed++
+					next++
+					end++
+				}
 				next++
 
 				mu.Unlock()

@@ -8,6 +8,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster/node"
@@ -38,6 +39,7 @@ func newCore(p *proc) *node.Core {
 			Config: cfg, Log: p.w.trace.logger(p.i), Rand: p.w.rng("sessions", p.i<<20+p.generation), Now: p.instant(), Propose: p.relay, BatchMax: batchMax, Level: p.level,
 			Pause: func() bool { return p.rand.IntN(8) == 0 && !p.w.cfg.neverPauses }, ScriptSteps: scriptSteps,
 			DivideKeys: 2, BuildSteps: 2, LinksFrom: vectorsets.LinksFrom, LinkSteps: 2,
+			PipeWindowBytes: p.w.cfg.pipeWindowBytes,
 			CursorStoredMax: 128, // so that small results have both kinds of cursors
 		})
 		if err == nil {
@@ -69,9 +71,10 @@ type session struct {
 	watch *key   // watched key whose EXEC starts the next pipeline, or nil
 	fixed []*op  // if not nil, the client sends these requests instead of random requests
 
-	refusedWatch bool // a WATCH was refused, so the next transaction must abort
-	earlyWatch   bool // a deposed leader has replied to WATCH, so the next transaction may abort
-	watching     bool // the pipeline being made has a WATCH
+	watchMark    moveMark // the moves at the time of the last WATCH
+	refusedWatch bool     // a WATCH was refused, so the next transaction must abort
+	earlyWatch   bool     // a deposed leader has replied to WATCH, so the next transaction may abort
+	watching     bool     // the pipeline being made has a WATCH
 	// isShared is true if the pipeline reads and writes one key, and grows while its writes are being committed, as on
 	// a connection that a whole process shares.
 	isShared bool
@@ -346,7 +349,12 @@ func (s *session) parseReplies() {
 func (s *session) abortsAfterWatch(o *op, v respclient.Value, multi bool) bool {
 	if o.key != nil && o.Kind == history.Watch {
 		s.refusedWatch = s.refusedWatch || v.IsError()
-		s.earlyWatch = s.earlyWatch || s.p.deposedAt >= o.Begin
+		mayHaveAnswered := func(p *proc) bool { return p.deposedAt >= o.Begin && (p == s.p || s.l.w.shards) }
+		s.earlyWatch = s.earlyWatch || slices.ContainsFunc(s.l.w.procs, mayHaveAnswered)
+	}
+	if o.key != nil && o.Kind == history.Exec && v.Null && s.mayHaveLostWatch(o.watchMark) {
+		s.refusedWatch, s.earlyWatch = false, false
+		return true
 	}
 	if !multi || !s.refusedWatch && !s.earlyWatch {
 		return false
@@ -356,6 +364,13 @@ func (s *session) abortsAfterWatch(o *op, v respclient.Value, multi bool) bool {
 	}
 	s.refusedWatch, s.earlyWatch = false, false
 	return v.Null
+}
+
+// mayHaveLostWatch reports whether a move, or the end of a forwarded session, may have ended a WATCH.
+func (s *session) mayHaveLostWatch(mark moveMark) bool {
+	w := s.l.w
+	return w.excuseIf(watchEndedByMove, s.p.hasSeenMoveSince(mark)) ||
+		w.excuseIf(watchEndedByFault, w.mayHaveLostSession(mark.at))
 }
 
 // drop closes the connection. The outcome of every unanswered write, including blocking calls, becomes unknown.

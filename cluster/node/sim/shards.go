@@ -19,9 +19,15 @@ const otherShard = 2
 func (w *world) drawShard() {
 	if r := w.rng("shards", 0); w.sessions && w.size <= 3 && r.IntN(2) == 0 {
 		w.cuts = r.IntN(2) == 0
+		w.awaitsShard = r.IntN(2) == 0
+		w.flushes = r.IntN(5) == 0 && !w.audited
+		w.cfg.pipeWindowBytes = pick(r, 0, smallWindowBytes)
 		w.addShard()
 	}
 }
+
+// smallWindowBytes is the flow control window of the forwarded sessions in half of the runs.
+const smallWindowBytes = 4 << 10
 
 // addShard makes the machines of a second shard.
 func (w *world) addShard() {
@@ -40,7 +46,7 @@ func (w *world) addShard() {
 // startShard starts the nodes of the second shard one at a time, and waits for each to join.
 func (w *world) startShard() {
 	for _, p := range w.procs {
-		if p.shard != 0 {
+		if p.shard != 0 && !w.awaitsShard {
 			p.start("join")
 			w.until("a node of the second shard is a member", formLimit, p.ready)
 		}
@@ -102,6 +108,7 @@ func (w *world) startMoves() {
 		return
 	}
 
+	w.outages.watch(w)
 	r := w.rng("moves", 0)
 	cutAt := w.now + between(r, 0, w.opt.Faulty)
 	var next func()
@@ -115,6 +122,9 @@ func (w *world) startMoves() {
 		if via != nil && mayMove {
 			cuts := w.cuts && w.now >= cutAt
 			part := engine.PartOf(engine.SlotOf([]byte(strconv.Itoa(r.IntN(tagsMax)))))
+			if r.IntN(8) == 0 { // ONCE stores the replies of calls without keys with slot 0.
+				part = engine.PartOf(0)
+			}
 			via.post(func() { w.change(via, cuts, part) })
 		}
 		w.after(between(r, 20*time.Millisecond, pick(r, 300*time.Millisecond, 3*time.Second)), next)
@@ -217,23 +227,3 @@ func (p *proc) asksOtherShard(e *engine.Engine, key string) bool {
 }
 
 const allParts = 1<<engine.Parts - 1
-
-// owns records which parts of the database this shard owns after its latest entry. It fails the run if another shard
-// owns any of the same parts. After some entries, it also checks the copies of the shards.
-func (b *stateChecker) owns(m *machine) {
-	if !b.w.shards || m.given != b.last || m.state().Applied() != b.last {
-		return
-	}
-	before, isNewEntry := b.owned, b.ownedAt != b.last
-	b.owned, b.ownedAt = partsOf(m.state()), b.last
-	for _, o := range b.w.checkers {
-		if both := b.owned & o.owned; o != b && both != 0 && o.ownedAt == o.last {
-			b.w.failf("two shards have the parts %064b of the database: %d after entry %d, and %d after entry %d", both, b.group, b.last, o.group, o.last)
-		}
-	}
-
-	isSampled := isNewEntry && b.w.rng("copies", int(b.last)).IntN(copiesOneIn) == 0
-	if b.owned != before || isSampled {
-		b.w.checkCopies()
-	}
-}

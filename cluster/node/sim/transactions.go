@@ -34,7 +34,7 @@ const (
 type transactions struct {
 	w       *world
 	all     []*transactor
-	lines   int // number of pipelines sent so far
+	lines   int // numbers the sequences of transactions that must keep their order
 	stopped bool
 	tags    []*tag
 	eras    []*era
@@ -159,7 +159,7 @@ type transactor struct {
 
 // sentTransaction is a request that waits for its replies.
 type sentTransaction struct {
-	*serial.Transaction // nil if the request is WATCH or ONCE NEW
+	*serial.Transaction // nil if the request is WATCH, ONCE NEW or an empty transaction
 	era                 *era
 	isLast              bool // the request is one of the final reads of the run
 	form                serial.Form
@@ -188,6 +188,8 @@ func (c *transactor) next() {
 
 	c.turns--
 	switch {
+	case c.watched != nil && c.rand.IntN(8) == 0:
+		c.commitNothing()
 	case c.watched != nil:
 		c.update()
 	case len(c.lost) > 0:
@@ -228,13 +230,21 @@ func (c *transactor) ask(t *sentTransaction) {
 // transact pipelines n random transactions. Transactions that use ONCE may be retried, so they need not take effect in
 // pipeline order.
 func (c *transactor) transact(n int) {
-	c.x.lines++
-	line := c.x.lines
-	keys := c.x.keys(c.rand) // a partitioned database keeps pipeline order only within one part
+	lineByTag := map[string]int{} // a partitioned database keeps pipeline order only within one part
+	var keys []string
 	for range n {
+		if keys == nil || c.w.cuts && c.rand.IntN(2) == 0 {
+			keys = c.x.keys(c.rand)
+		}
+		tag, _, _ := strings.Cut(keys[0], "}")
+		if lineByTag[tag] == 0 {
+			c.x.lines++
+			lineByTag[tag] = c.x.lines
+		}
+
 		t := &sentTransaction{Transaction: serial.Draw(c.rand, keys, c.name()), era: c.x.era}
 		t.form = t.DrawForm(c.rand)
-		t.Line = line
+		t.Line = lineByTag[tag]
 		if t.Writes() && c.session != "" && c.rand.IntN(3) == 0 {
 			c.number++
 			t.once = []string{"ONCE", c.session, strconv.Itoa(c.number)}
@@ -283,6 +293,12 @@ func (c *transactor) update() {
 	c.begin(&sentTransaction{Transaction: t, era: c.era})
 }
 
+// commitNothing ends a WATCH with an empty transaction, as a client library does if the reads leave nothing to change.
+func (c *transactor) commitNothing() {
+	c.watched = nil
+	c.ask(&sentTransaction{commands: [][]string{{"MULTI"}, {"EXEC"}}})
+}
+
 // readAll sends the final reads of all lists. The client repeats the call until every read has succeeded.
 func (c *transactor) readAll() {
 	c.last = c.x.lastReads()
@@ -307,7 +323,7 @@ func (c *transactor) received(v respclient.Value) {
 	}
 
 	c.queue = c.queue[1:]
-	// A request without a transaction is WATCH or ONCE NEW.
+	// A request without a transaction is WATCH, ONCE NEW or an empty transaction.
 	if t.Transaction == nil {
 		c.prepared(t.commands[0][0], text, v.IsError())
 	} else {
@@ -324,7 +340,11 @@ func isRefusal(text string) bool {
 	return isOneOf(code, notApplied) || strings.Contains(text, killedScript)
 }
 
-// prepared handles the reply to WATCH or ONCE NEW.
+func isUncertain(v respclient.Value) bool {
+	return v.IsError() && strings.HasPrefix(v.Str, "UNCERTAIN")
+}
+
+// prepared handles the reply to WATCH, ONCE NEW or an empty transaction.
 func (c *transactor) prepared(command, text string, failed bool) {
 	switch {
 	case failed && !isRefusal(text) && !strings.HasPrefix(text, "-UNCERTAIN"):
@@ -344,11 +364,10 @@ func (c *transactor) replied(t *sentTransaction, text string, v respclient.Value
 	}
 
 	refused := isRefusal(text)
-	isUncertain := strings.HasPrefix(text, "-UNCERTAIN")
 	// The refusal of a retry does not rule out that an earlier attempt takes effect.
 	staysInDoubt := refused && t.doubted
 	switch {
-	case t.once != nil && (isUncertain || staysInDoubt):
+	case t.once != nil && (isUncertain(v) || staysInDoubt):
 		t.doubted = true
 		if !refused || !c.x.stopped { // at the end, give up: the memory may stay full
 			c.lost = append(c.lost, t)
@@ -357,7 +376,7 @@ func (c *transactor) replied(t *sentTransaction, text string, v respclient.Value
 		t.Unanswered()
 	case refused, v.Null && t.Watched > 0:
 		t.Outcome = serial.Refused
-	case isUncertain:
+	case isUncertain(v):
 		t.Unanswered()
 	default:
 		if err := t.Replied(t.form, t.once, v); err != nil {

@@ -20,7 +20,7 @@ type flags = []string
 
 // hunts has one hunt for each check of the simulator, or several if the check has independent parts. The flags select
 // runs in which the mistake shows often, so that no hunt depends on a lucky seed. The checks C30 to C33, C35,
-// C37 and C38 need no hunt, because TestEveryMistakeIsCaught makes them fail in scenario tests.
+// C37, C38 and C46 need no hunt, because TestEveryMistakeIsCaught makes them fail in scenario tests.
 var hunts = []hunt{
 	{"C1", "local-clock", `entry \d+ is \(term`, nil},
 	{"C2", "clock-unchecked", "the time of a wrong clock",
@@ -32,6 +32,8 @@ var hunts = []hunt{
 	{"C7", "follower-read", "key .* is not linearizable", flags{"-runs=direct", "-faulty=3s"}},
 	{"C7", "transaction-in-part", "transactions is not linearizable", flags{"-runs=sessions", "-faulty=3s"}},
 	{"C7", "read-sees-later-write", "is not linearizable", flags{"-runs=sessions", "-faulty=3s"}},
+	{"C7", "replaced-session-is-overtaken", "runs out of order", flags{"-runs=windows", "-nodes=1", "-faulty=3s"}},
+	{"C7", "call-overtakes-its-function", "behind the load", flags{"-runs=windows", "-nodes=1", "-faulty=3s"}},
 	{"C8", "sync-error-ignored", "goes on after a failed sync", flags{"-runs=direct", "-only=fail a sync"}},
 	{"C9", "learner-votes", "liveness: waited", flags{"-runs=direct", "-only=add a node"}},
 	{"C10", "reply-order", "out of order|answers .* want", flags{"-runs=sessions"}},
@@ -71,6 +73,7 @@ var hunts = []hunt{
 	{"C36", "handover-is-unreported", "in the copy of no shard", flags{"-runs=shards", "-nodes=1"}},
 	{"C39", "overtaking-invalidation-is-not-repeated", "C39: every value",
 		flags{"-runs=late", "-nodes=1", "-faulty=2s"}},
+	{"C39", "idle-session-stops-reading", "C39: every value", flags{"-runs=late", "-nodes=1", "-faulty=1s"}},
 	{"C39", "rollback-discards-earlier-pushes", "C39: node", flags{"-runs=undone"}},
 	{"C39", "noloop-hides-served-call", "C39: node", flags{"-runs=caches", "-nodes=1"}},
 	{"C40", "call-of-a-closed-client-stays", "C40: ", flags{"-runs=waiters", "-faulty=3s"}},
@@ -78,6 +81,10 @@ var hunts = []hunt{
 	{"C42", "snapshot-omits-learners", "C42: ", flags{"-runs=direct", "-deep"}},
 	{"C42", "restored-sole-voter-leads", "C42: ", flags{"-runs=copies", "-deep"}},
 	{"C43", "removal-relies-on-a-full-disk", "C43: ", flags{"-runs=removals", "-deep", "-faulty=1s"}},
+	{"C44", "move-restarts-the-timeout", "shifted the deadline", flags{"-runs=growth", "-nodes=1", "-faulty=3s"}},
+	{"C44", "forwarded-call-forgets-its-position", "C44: ", flags{"-runs=growth", "-nodes=1", "-faulty=3s"}},
+	{"C44", "unblock-goes-to-the-asking-shard", "C44: ", flags{"-runs=growth", "-nodes=1", "-faulty=3s"}},
+	{"C45", "flush-reply-survives-a-move", "C45: ", flags{"-runs=flushes", "-nodes=1", "-faulty=3s"}},
 }
 
 //ci:all
