@@ -19,8 +19,9 @@ import (
 //     The marker file is among those, so nothing in the listing reveals that the log ends too early.
 //   - A listed file can be merged before a reader opens it.
 
-// listingsMax limits the listings that decide whether entries are missing.
-const listingsMax = 4
+// listingsMax limits the listings that decide whether entries are missing. A healthy archive can need one listing for
+// the marker file, and two for each merge level that the marked entry passes through.
+const listingsMax = 10
 
 // listSettled lists the shards in a store. While entries seem to be missing, it lists the store again, until the
 // restorable log ends at the same entry twice, which shows that the entries are really missing.

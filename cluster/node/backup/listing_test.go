@@ -44,9 +44,9 @@ func TestOnlyAGapThatTwoListingsShowIsALoss(t *testing.T) {
 			return all
 		}}
 	}
-	expectVerdict(t, hiding(1, 2, 3), CheckOptions{}, good, "1 keys")
+	expectVerdict(t, hiding(1, 2, 3, 4, 1), CheckOptions{}, good, "1 keys")
 	expectVerdict(t, hiding(1, 1), CheckOptions{}, incomplete, "a file is lost")
-	expectVerdict(t, hiding(1, 2, 3, 4), CheckOptions{}, incomplete, "a file is lost")
+	expectVerdict(t, hiding(slices.Repeat([]int{1, 2}, listingsMax)...), CheckOptions{}, incomplete, "a file is lost")
 }
 
 // Only the second listing has the snapshot and the marker file, which proves the end of the backup, or a loss.
