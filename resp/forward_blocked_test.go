@@ -125,3 +125,10 @@ func TestBlockedCallWithoutAReplyFollowsItsDatabase(t *testing.T) {
 		s.expect(c, ":1\r\n")
 	})
 }
+
+func TestImmediateNullOfAForwardedCallIsNoShutdown(t *testing.T) {
+	s := newShardPair(t)
+	c := s.local.dial()
+	s.expect(c, "+OK\r\n:0\r\n", "SELECT 3", "DEL k")
+	s.expect(c, "*-1\r\n", "BZMOVE k k MIN 0")
+}
