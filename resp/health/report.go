@@ -85,10 +85,14 @@ func Judge(nodes []Node) Report {
 	groups := groupsOf(nodes)
 	views, all := shards(nodes, groups), newView(nodes, groups)
 	var found []finding
-	for i := range views {
-		found = append(found, find(&views[i], finders, views[i].shard)...)
+	for _, finder := range finders {
+		for i := range views {
+			found = append(found, find(&views[i], finder, views[i].shard)...)
+		}
 	}
-	found = append(found, find(&all, clusterFinders, "")...)
+	for _, finder := range clusterFinders {
+		found = append(found, find(&all, finder, "")...)
+	}
 	if missing := founderMissing(&all); missing != nil {
 		found = missing
 	}
