@@ -15,6 +15,9 @@ import (
 // replaces EVALSHA by EVAL for a shard that may lack the script. A script from before the second shard is found in the
 // cache of the node's own shard.
 //
+// A source can be thousands of times larger than its EVALSHA. A transaction therefore gets each source once, and a
+// pipeline has only one unanswered request with added sources.
+//
 // A request inside ONCE stays as it is, because a retry must have the same words as the first attempt.
 
 // A generation has the limits of the engine's cache, so a node forgets no script that one server would keep.
@@ -117,23 +120,36 @@ func (script *evalScript) replaceSHA(eval *command, args [][]byte) [][]byte {
 	return args
 }
 
-// addScriptSource replaces EVALSHA by EVAL in the arguments if this node's shard lacks the script. It returns the new
-// command, or nil if it has changed nothing.
-func (c *Conn) addScriptSource(st queuedCommand) *command {
-	eval := c.evalFor(st)
-	if eval == nil {
-		return nil
+// scriptMissingHere returns the script of an EVALSHA or EVALSHA_RO, and the command that sends its source, if this
+// node's shard lacks the script. Otherwise the script is nil.
+func (c *Conn) scriptMissingHere(st queuedCommand) (script *evalScript, eval *command) {
+	if eval = c.evalFor(st); eval == nil {
+		return nil, nil
 	}
 	script, isAtOwnShard := c.srv.evalScripts.find(st.args[1])
-	if script == nil || isAtOwnShard {
-		return nil
+	if isAtOwnShard {
+		return nil, nil
 	}
-	script.replaceSHA(eval, st.args)
-	return eval
+	return script, eval
+}
+
+// admitScriptHere replaces EVALSHA by EVAL in the arguments if this node's shard lacks the script. It returns
+// actionUndecided if the request needs no source.
+func (c *Conn) admitScriptHere(cmd *command, args [][]byte) decision {
+	script, eval := c.scriptMissingHere(queuedCommand{cmd: cmd, args: args, db: c.db})
+	switch {
+	case script == nil:
+		return decision{}
+	case !c.queue.Empty(): // An earlier request may bring the script.
+		return holdFor(flow.Order)
+	}
+	script.replaceSHA(eval, args)
+	return decision{action: actionDispatchAgain}
 }
 
 // addScriptSources remembers the scripts of a transaction, and adds the sources that this node's shard needs for it.
 func (c *Conn) addScriptSources(ex *exec) {
+	var added []*evalScript
 	for i := range ex.steps {
 		st := &ex.steps[i]
 		if st.cmd.row.Flags&engine.CatScripting == 0 {
@@ -145,21 +161,36 @@ func (c *Conn) addScriptSources(ex *exec) {
 		if !mayRunHere || ex.isOnce {
 			continue
 		}
-		if eval := c.addScriptSource(*st); eval != nil {
-			st.cmd = eval
-			ex.size += len(st.args[1])
+		if script, eval := c.scriptMissingHere(*st); script != nil && !slices.Contains(added, script) {
+			added = append(added, script)
+			st.cmd, st.args = eval, script.replaceSHA(eval, st.args)
+			ex.size += len(script.source)
+			ex.stopsParsing = true
 		}
 	}
 }
 
+// scriptOf returns the remembered script that one of the call's commands names by its SHA-1, and the command that sends
+// its source. The script is nil if the command must stay as it is.
+func (call *forwardedCall) scriptOf(st queuedCommand) (script *evalScript, eval *command) {
+	if eval = call.conn.evalFor(st); eval != nil && !call.isOnce() {
+		script, _ = call.conn.srv.evalScripts.find(st.args[1])
+	}
+	return script, eval
+}
+
+// needsSourceAt reports whether the call must bring the source of a script to a shard.
+func (call *forwardedCall) needsSourceAt(shard uint32) bool {
+	return slices.ContainsFunc(call.commands(), func(st queuedCommand) bool {
+		script, _ := call.scriptOf(st)
+		return script != nil && !script.isAtShard[shard]
+	})
+}
+
 // argsForShard returns the arguments with which one of the call's commands is sent to a shard.
 func (call *forwardedCall) argsForShard(st queuedCommand, shard uint32) [][]byte {
-	eval := call.conn.evalFor(st)
-	if eval == nil || call.isOnce() {
-		return st.args
-	}
-	script, _ := call.conn.srv.evalScripts.find(st.args[1])
-	if script == nil {
+	script, eval := call.scriptOf(st)
+	if script == nil || slices.Contains(call.scripts, script) {
 		return st.args
 	}
 	call.scripts = append(call.scripts, script)

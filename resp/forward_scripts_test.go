@@ -110,3 +110,22 @@ func TestRememberedScriptsAreBoundedAndKeepThoseInUse(t *testing.T) {
 		}
 	}
 }
+
+func TestSourceIsSentOnceForAPipelineOrTransaction(t *testing.T) {
+	for first, second := range map[string]string{"{a}n": "{b}n", "{b}n": "{a}n"} {
+		evalsha := "EVALSHA " + shaOf(t, countScript) + " 1 " + second
+		for want, lines := range map[string][]string{
+			":1\r\n:2\r\n:3\r\n": {evalsha, evalsha, evalsha},
+			"+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n:1\r\n:2\r\n+OK\r\n+QUEUED\r\n*1\r\n:3\r\n": {
+				"MULTI", evalsha, evalsha, "EXEC", "MULTI", evalsha, "EXEC"},
+		} {
+			s, c := newPairWithKey(t)
+			s.expect(c, ":1\r\n", "EVAL "+countScript+" 1 "+first)
+			s.expect(c, want, lines...)
+			at := map[string]*harness{"{a}n": s.remote, "{b}n": s.local}[second]
+			if n := at.srv.table.find([]byte("eval")).stats.Calls; n != 1 {
+				t.Errorf("%q: the shard has got the source %d times", lines, n)
+			}
+		}
+	}
+}
