@@ -38,7 +38,8 @@ func Main(m *testing.M) int {
 
 // Binary builds the module's program, once for all tests of a package. With
 // TEST_RACE=1 in the environment it is built with the race detector. A change of the program
-// invalidates the cached results of these tests.
+// invalidates the cached results of these tests. If TEST_BINARY has the absolute path of a program, such as an older
+// release, Binary returns that path and builds nothing.
 func Binary(t testing.TB) string {
 	t.Helper()
 	build.once.Do(func() { build.err = buildBinary() })
@@ -49,6 +50,10 @@ func Binary(t testing.TB) string {
 }
 
 func buildBinary() error {
+	if build.bin = os.Getenv("TEST_BINARY"); build.bin != "" {
+		return nil
+	}
+
 	root, err := ModuleRoot()
 	if err != nil {
 		return err
