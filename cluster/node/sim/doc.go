@@ -231,6 +231,7 @@
 //	watch-ended-by-fault        C7       EXEC aborts, and a forwarded session may have ended since its WATCH.
 //	job-returned-by-move        C34      A job repeats, and its queue has moved before the receipt of the pop.
 //	worker-sees-shard-down      C34      A worker gets an error while its node finds no quorum of the other shard.
+//	flush-repeated-by-move      C45      A flush without ONCE empties a range twice, and data has moved meanwhile.
 //
 // A fault is withheld:
 //

@@ -37,6 +37,7 @@ const (
 	watchEndedByFault
 	jobReturnedByMove
 	workerSeesShardDown
+	flushRepeatedByMove
 
 	// A fault is withheld.
 	votesKept
@@ -105,6 +106,8 @@ var exceptionRules = [exceptionCount]exceptionRule{
 	workerSeesShardDown: {"worker-sees-shard-down", "C34", 50,
 		"If the node that runs a forwarded write or blocked call fails, the reply is `-UNCERTAIN`, and the " +
 			"connection stays open"},
+	flushRepeatedByMove: {"flush-repeated-by-move", "C45", 20,
+		"If data moves during a flush without `ONCE`, the flush can empty a shard twice before its reply"},
 
 	votesKept: {"votes-kept", "C9, C13", 15,
 		"Remove a running node before you stop it, because a stopped member still counts for the quorum that a " +

@@ -182,7 +182,7 @@ func (c *flusher) answered(v respclient.Value) {
 	case isUncertain(v):
 		f.isInDoubt = true
 	case isRefusal("-" + v.Str):
-	case strings.HasPrefix(v.Str, "NOREPLY") && isRepeated && w.handovers.include(allParts, 0, w.now):
+	case strings.HasPrefix(v.Str, "NOREPLY") && isRepeated && w.handovers.occurred(f.begin, w.now):
 	default:
 		w.failf("C45: node %d replies %q to %q", c.conn.p.i, v.Str, f.command)
 	}
@@ -264,12 +264,18 @@ func (m *marker) checkKept(calls []*flushCall) {
 			continue
 		}
 
+		isUnderWay := func(f *flushCall) bool { return f.begin <= after.end && before.begin <= f.end }
+		mayRepeat := func(f *flushCall) bool {
+			return isUnderWay(f) && !f.isOnce() && m.x.w.handovers.occurred(f.begin, min(f.end, after.end))
+		}
 		var cause *flushCall
 		for _, f := range calls {
-			isUnderWay := f.begin <= after.end && before.begin <= f.end
-			if isUnderWay && !isUsed[f] && (cause == nil || f.end < cause.end) {
+			if isUnderWay(f) && !isUsed[f] && (cause == nil || f.end < cause.end) {
 				cause = f
 			}
+		}
+		if cause == nil && m.x.w.excuseIf(flushRepeatedByMove, slices.ContainsFunc(calls, mayRepeat)) {
+			continue
 		}
 		if cause == nil {
 			m.x.w.failf("C45: %s of database %d was deleted between %v and %v, by a flush that had ended or had "+

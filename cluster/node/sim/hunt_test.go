@@ -41,6 +41,7 @@ var huntedKinds = map[string]runKind{
 	"pubsub":   {Run, hasActor[*audience]},
 	"caches":   {Run, func(w *world) bool { return hasActor[*caches](w) && !w.shards }},
 	"late":     {Run, func(w *world) bool { return hasActor[*caches](w) && w.shards }},
+	"split":    {Run, func(w *world) bool { return hasActor[*caches](w) && w.cuts && !w.flushes && !w.audited }},
 	"undone":   {Run, func(w *world) bool { return hasActor[*caches](w) && w.evicts }},
 	"waiters":  {Run, func(w *world) bool { return hasActor[*waiters](w) && !w.shards }},
 	"removals": {Run, func(w *world) bool { return w.deep.removesBesideFaults && !w.beginsWithLearner && !w.shards }},

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -41,10 +42,10 @@ func (x *pipelines) start() {
 	for _, c := range x.all {
 		c.restart()
 	}
-	x.w.handovers.listen(func(uint64) {
+	x.w.handovers.listen(func(parts uint64) {
 		for _, c := range x.all {
 			if c.isResting {
-				c.conn.then(0, c.beginBurst)
+				c.conn.then(0, func() { c.beginBurst(parts) })
 			}
 		}
 	})
@@ -69,6 +70,7 @@ type pipeliner struct {
 	conn      *handlerConn
 	isResting bool // the client is connected, and has all replies
 	db        int
+	places    []counterPlace       // the counters of the present burst
 	counts    map[counterPlace]int // the last value of each counter that the connection has seen
 
 	// library numbers the client's function libraries. A load of unknown outcome can take effect at any time, so the
@@ -97,13 +99,22 @@ func (c *pipeliner) rest() {
 		return
 	}
 	c.isResting = true
-	c.conn.then(c.x.w.load.think(c.conn.rand)+between(c.conn.rand, 0, time.Second), c.beginBurst)
+	c.conn.then(c.x.w.load.think(c.conn.rand)+between(c.conn.rand, 0, time.Second), func() { c.beginBurst(0) })
 }
 
-func (c *pipeliner) beginBurst() {
+// beginBurst chooses the counters of a burst: one in a database that stays, and one in database 0, if possible in one
+// of the parts that are moving.
+func (c *pipeliner) beginBurst(moving uint64) {
+	r := c.conn.rand
+	tags := r.Perm(tagsMax)
+	i := slices.IndexFunc(tags, func(tag int) bool { return partBit(strconv.Itoa(tag))&moving != 0 })
+	ownDB := int(c.conn.p.group())
+	otherDB := sessionsGroup + otherShard - ownDB
+	c.places = []counterPlace{{0, tags[max(i, 0)]}, {pick(r, ownDB, otherDB, otherDB), 0}}
+
 	c.isResting = false
 	c.conn.sock.WantRead(c.conn.rand.IntN(4) > 0)
-	c.continueBurst(1 + c.conn.rand.IntN(8))
+	c.continueBurst(1 + c.conn.rand.IntN(12))
 }
 
 // continueBurst sends a few requests in each of the remaining steps, and then waits for all replies.
@@ -123,13 +134,13 @@ func (c *pipeliner) continueBurst(steps int) {
 	for range 1 + conn.rand.IntN(4) {
 		c.addRequest()
 	}
-	conn.then(between(conn.rand, 0, 4*(cfg.netDelay+cfg.syncCost)), func() { c.continueBurst(steps - 1) })
+	conn.then(between(conn.rand, 0, 2*cfg.netDelay+cfg.syncCost), func() { c.continueBurst(steps - 1) })
 	conn.send()
 }
 
 func (c *pipeliner) addRequest() {
 	conn, r := c.conn, c.conn.rand
-	place := pick(r, counterPlace{0, r.IntN(tagsMax)}, counterPlace{1 + r.IntN(otherShard), 0})
+	place := pick(r, c.places...)
 	key := fmt.Sprintf("pipeline{%d}%d", place.tag, c.id)
 	if place.db != c.db {
 		c.db = place.db
@@ -139,7 +150,7 @@ func (c *pipeliner) addRequest() {
 	switch n := r.IntN(40); {
 	case n < 20:
 		conn.ask(c.compare(place, 1), "INCR", key)
-	case n < 30:
+	case n < 26:
 		conn.ask(c.compare(place, 0), "GET", key)
 	case n < 35:
 		conn.ask(nil, "EXISTS", key+strings.Repeat("x", c.largeBytes()))

@@ -352,7 +352,7 @@ func (s *session) abortsAfterWatch(o *op, v respclient.Value, multi bool) bool {
 		mayHaveAnswered := func(p *proc) bool { return p.deposedAt >= o.Begin && (p == s.p || s.l.w.shards) }
 		s.earlyWatch = s.earlyWatch || slices.ContainsFunc(s.l.w.procs, mayHaveAnswered)
 	}
-	if o.key != nil && o.Kind == history.Exec && v.Null && s.mayHaveLostWatch(o.watchMark) {
+	if o.key != nil && o.Kind == history.Exec && v.Null && o.mayHaveLostWatch() {
 		s.refusedWatch, s.earlyWatch = false, false
 		return true
 	}
@@ -366,11 +366,18 @@ func (s *session) abortsAfterWatch(o *op, v respclient.Value, multi bool) bool {
 	return v.Null
 }
 
-// mayHaveLostWatch reports whether a move, or the end of a forwarded session, may have ended a WATCH.
-func (s *session) mayHaveLostWatch(mark moveMark) bool {
-	w := s.l.w
-	return w.excuseIf(watchEndedByMove, s.p.hasSeenMoveSince(mark)) ||
-		w.excuseIf(watchEndedByFault, w.mayHaveLostSession(mark.at))
+// mayHaveLostWatch reports whether a move, or the end of a forwarded session, may have ended the WATCH of an aborted
+// EXEC. The exception is counted only if no write can explain the abort.
+func (o *op) mayHaveLostWatch() bool {
+	w, mark := o.load.w, o.watchMark
+	hasMoved, hasFailed := o.p.hasSeenMoveSince(mark), w.mayHaveLostSession(mark.at)
+	mayHaveChangedKey := func(other *op) bool {
+		return other != o && !other.reads() && other.state != void && (other.state != done || other.End >= mark.at)
+	}
+	if !slices.ContainsFunc(o.key.ops, mayHaveChangedKey) && !w.excuseIf(watchEndedByMove, hasMoved) {
+		w.excuseIf(watchEndedByFault, hasFailed)
+	}
+	return hasMoved || hasFailed
 }
 
 // drop closes the connection. The outcome of every unanswered write, including blocking calls, becomes unknown.

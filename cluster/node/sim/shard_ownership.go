@@ -15,6 +15,8 @@ type ownership struct {
 	parts   uint64 // a bit for each part that the shard owns after the entry at index
 	index   uint64
 	byEntry map[uint64]entryOwnership
+
+	hasAuditDatabase bool // the shard owns the only other database that moves (placeAuditDatabase)
 }
 
 // entryOwnership has the parts that a shard owned during an entry. The masks differ at a handover, and at the entries
@@ -72,8 +74,10 @@ func (b *stateChecker) owns(m *machine) {
 func (b *stateChecker) noteOwned(e *engine.Engine) {
 	parts := partsOf(e)
 	left := b.owned.parts &^ parts
+	hadAuditDatabase := b.owned.hasAuditDatabase
 	b.owned.note(b.last, parts)
-	if left != 0 {
+	b.owned.hasAuditDatabase = e.IsHere(otherShard)
+	if left != 0 || hadAuditDatabase && !b.owned.hasAuditDatabase {
 		b.w.handovers.add(b.w.now, left)
 	}
 }
@@ -88,7 +92,7 @@ func (w *world) ownerState(key string) *engine.Engine {
 	return nil
 }
 
-// handovers records when parts of database 0 have left a shard.
+// handovers records when data has left a shard.
 type handovers struct {
 	all       []handover
 	listeners []func(parts uint64)
@@ -96,7 +100,7 @@ type handovers struct {
 
 type handover struct {
 	at    time.Duration
-	parts uint64
+	parts uint64 // the parts of database 0; 0 if another database has left
 }
 
 func (h *handovers) add(at time.Duration, parts uint64) {
@@ -112,6 +116,11 @@ func (h *handovers) listen(listener func(parts uint64)) { h.listeners = append(h
 // include reports whether one of the parts has left a shard in the given period.
 func (h *handovers) include(parts uint64, from, to time.Duration) bool {
 	return slices.ContainsFunc(h.all, func(o handover) bool { return o.parts&parts != 0 && from <= o.at && o.at <= to })
+}
+
+// occurred reports whether any data has left a shard in the given period.
+func (h *handovers) occurred(from, to time.Duration) bool {
+	return slices.ContainsFunc(h.all, func(o handover) bool { return from <= o.at && o.at <= to })
 }
 
 // moveMark is the state of the moves at the time of a client's request.

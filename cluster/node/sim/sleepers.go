@@ -315,9 +315,12 @@ func (c *sleeper) wake() {
 		command = []string{"CLIENT", "UNBLOCK", c.clientID}
 		c.x.unblocked[c.clientID] = true
 	}
+	mark := c.conn.p.markMoves()
 	waker.ask(waker.require(func(v respclient.Value) {
 		waker.reset()
-		if call.isUnblocked && v.Int == 0 { // The waker's node has not reached the client's node.
+		// CLIENT UNBLOCK may miss a call while a fault separates the two nodes, or while the call changes shards.
+		mayMiss := !c.x.stopped || c.x.w.mayHaveLostSession(mark.at-giveUpAfter) || c.conn.p.hasSeenMoveSince(mark)
+		if call.isUnblocked && v.Int == 0 && mayMiss {
 			c.wakeAgain()
 		}
 	}), command...)

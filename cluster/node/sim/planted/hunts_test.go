@@ -73,7 +73,7 @@ var hunts = []hunt{
 	{"C36", "handover-is-unreported", "in the copy of no shard", flags{"-runs=shards", "-nodes=1"}},
 	{"C39", "overtaking-invalidation-is-not-repeated", "C39: every value",
 		flags{"-runs=late", "-nodes=1", "-faulty=2s"}},
-	{"C39", "idle-session-stops-reading", "C39: every value", flags{"-runs=late", "-nodes=1", "-faulty=1s"}},
+	{"C39", "idle-session-stops-reading", "C39: every value", flags{"-runs=split", "-faulty=1s"}},
 	{"C39", "rollback-discards-earlier-pushes", "C39: node", flags{"-runs=undone"}},
 	{"C39", "noloop-hides-served-call", "C39: node", flags{"-runs=caches", "-nodes=1"}},
 	{"C40", "call-of-a-closed-client-stays", "C40: ", flags{"-runs=waiters", "-faulty=3s"}},
@@ -83,7 +83,8 @@ var hunts = []hunt{
 	{"C43", "removal-relies-on-a-full-disk", "C43: ", flags{"-runs=removals", "-deep", "-faulty=1s"}},
 	{"C44", "move-restarts-the-timeout", "shifted the deadline", flags{"-runs=growth", "-nodes=1", "-faulty=3s"}},
 	{"C44", "forwarded-call-forgets-its-position", "C44: ", flags{"-runs=growth", "-nodes=1", "-faulty=3s"}},
-	{"C44", "unblock-goes-to-the-asking-shard", "C44: ", flags{"-runs=growth", "-nodes=1", "-faulty=3s"}},
+	{"C44", "unblock-goes-to-the-asking-shard", "C44: every blocked call returns",
+		flags{"-runs=growth", "-nodes=1", "-faulty=3s"}},
 	{"C45", "flush-reply-survives-a-move", "C45: ", flags{"-runs=flushes", "-nodes=1", "-faulty=3s"}},
 }
 
