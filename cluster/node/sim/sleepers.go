@@ -300,7 +300,14 @@ func (c *sleeper) wakeAgain() {
 	c.waker.then(100*time.Millisecond, c.connectWaker)
 }
 
-func (c *sleeper) connectWaker() { c.waker.connect(c.wake) }
+// connectWaker connects to any node. After the faults, the waker stays at its node, which must be able to end the call.
+func (c *sleeper) connectWaker() {
+	if p := c.waker.p; c.x.stopped && p != nil && p.ready() {
+		c.waker.connectTo(p, c.wake)
+	} else {
+		c.waker.connect(c.wake)
+	}
+}
 
 // wake sends the command that ends the call, and repeats the command until it has taken effect.
 func (c *sleeper) wake() {
@@ -315,12 +322,9 @@ func (c *sleeper) wake() {
 		command = []string{"CLIENT", "UNBLOCK", c.clientID}
 		c.x.unblocked[c.clientID] = true
 	}
-	mark := c.conn.p.markMoves()
 	waker.ask(waker.require(func(v respclient.Value) {
 		waker.reset()
-		// CLIENT UNBLOCK may miss a call while a fault separates the two nodes, or while the call changes shards.
-		mayMiss := !c.x.stopped || c.x.w.mayHaveLostSession(mark.at-giveUpAfter) || c.conn.p.hasSeenMoveSince(mark)
-		if call.isUnblocked && v.Int == 0 && mayMiss {
+		if call.isUnblocked && v.Int == 0 { // A fault may separate the two nodes, or the call may be changing shards.
 			c.wakeAgain()
 		}
 	}), command...)

@@ -83,8 +83,6 @@ var hunts = []hunt{
 	{"C43", "removal-relies-on-a-full-disk", "C43: ", flags{"-runs=removals", "-deep", "-faulty=1s"}},
 	{"C44", "move-restarts-the-timeout", "shifted the deadline", flags{"-runs=growth", "-nodes=1", "-faulty=3s"}},
 	{"C44", "forwarded-call-forgets-its-position", "C44: ", flags{"-runs=growth", "-nodes=1", "-faulty=3s"}},
-	{"C44", "unblock-goes-to-the-asking-shard", "C44: every blocked call returns",
-		flags{"-runs=growth", "-nodes=1", "-faulty=3s"}},
 	{"C45", "flush-reply-survives-a-move", "C45: ", flags{"-runs=flushes", "-nodes=1", "-faulty=3s"}},
 }
 

@@ -22,7 +22,7 @@ var inShards = []row{
 	}, test("resp", "TestPipelineWaitsForAChangeOfSharedState", "SET has overtaken SCRIPT LOAD")},
 	{"resent-transaction-publishes-again", []change{
 		{"resp", "forwardedCall.setTransaction", `call.isSafeToResend = false`, ``},
-	}, test("resp", "TestForwardedTransactionPublishesAtMostOnce", "UNCERTAIN")},
+	}, test("resp", "TestForwardedTransactionPublishesAtMostOnce", "gets the message 2 times")},
 	{"flush-reply-survives-a-move", []change{
 		{"engine/internal/core", "once.dropFlushes", `o.calls == nil ||`, `true ||`},
 	}, test("engine/internal/core", "TestFlushInsideOnceEndsWithAMove", "the first attempt has reached the")},
