@@ -98,7 +98,8 @@ nodeSelector: {}
 tolerations: []
 priorityClassName: ""
 
-# Entries as in a pod's specification.
+# Entries as in a pod's specification. An entry of extraEnv must not repeat a variable that the chart or config sets,
+# because the server-side apply of Helm 4 refuses a repeated name.
 extraEnv: []
 extraVolumes: []
 extraVolumeMounts: []
