@@ -214,6 +214,15 @@ func (b *sessionBackend) keepMoving(next *sessionConn, commands ...command) {
 	case !c.isMoving():
 		c.startMove(database(0), c.owners[database(0)]%len(c.leaders)+1)
 	}
+
+	// A blocked call continues at the new shard only after the move. Until then, later commands could overtake the call.
+	for _, other := range b.conns {
+		if other != next && other.isBlocked && b.mode.isMoving {
+			c.awaitMoves()
+			b.awaitBlocked(next)
+			return
+		}
+	}
 }
 
 func (b *sessionBackend) mayMeetDifference(state session, commands []command) bool {
@@ -256,9 +265,6 @@ func (b *sessionBackend) bringHome() {
 func (b *sessionBackend) block(c *sessionConn, words command) (v transcript.Value, isBlocked bool, err error) {
 	c.isBlocked = true
 	b.keepMoving(c, words)
-	if b.mayQueueUp() { // The earlier call may still be on its way to the shard of its database.
-		b.awaitBlocked(c)
-	}
 	c.send(words)
 	b.awaitBlocked(nil)
 	return transcript.Value{}, true, nil
