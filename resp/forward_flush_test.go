@@ -139,6 +139,18 @@ func TestFlushInsideOnceAwaitsAHandoverAndRunsOnce(t *testing.T) {
 	})
 }
 
+// The first shard deletes its spare copy of the selected database, but must keep its reply to the flush.
+func TestRetriedFlushDeletesNoWriteAfterASpareCopyHasGone(t *testing.T) {
+	s := newShardPair(t)
+	s.apply(s.local, func(b *engine.BatchWriter) { b.Spare(1, 3) })
+	c := s.local.dial()
+	flush := s.insideOnce(c, "FLUSHALL")
+	s.expect(c, "+OK\r\n+OK\r\n+OK\r\n+OK\r\n", "SELECT 3", flush, "SELECT 0", "SET k 1")
+
+	s.apply(s.local, func(b *engine.BatchWriter) { b.Forget(1, 3) })
+	s.expect(c, "+OK\r\n+OK\r\n+OK\r\n:1\r\n", "SELECT 3", flush, "SELECT 0", "EXISTS k")
+}
+
 func TestFlushInsideOnceReportsMissedData(t *testing.T) {
 	eachFlush(t, func(s *shardPair, c *testConn, flush string) {
 		s.flushAround(c, s.insideOnce(c, flush), func() {
