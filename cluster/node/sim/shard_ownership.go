@@ -152,7 +152,18 @@ func (p *proc) markMoves() moveMark {
 
 	own := w.checkers[p.group()-1].owned.parts
 	isSettled := owned == allParts && placed == own && partsOf(state) == own && wantsCut == isCut
-	return moveMark{at: w.now, isCut: isCut, isMoving: !isSettled}
+	isMoving := !isSettled || slices.ContainsFunc(w.procs, (*proc).hasUnnotedHandover)
+	return moveMark{at: w.now, isCut: isCut, isMoving: isMoving}
+}
+
+// hasUnnotedHandover reports whether the node has given up a part that the checker still counts for the node's shard.
+// The checker notes ownership only after a node has applied the newest entry without a pause.
+func (p *proc) hasUnnotedHandover() bool {
+	if p.node == nil {
+		return false
+	}
+	noted, state := &p.w.checkers[p.group()-1].owned, p.core.State()
+	return state.Applied() > noted.index && noted.parts&^partsOf(state) != 0
 }
 
 // knowsOfCut reports whether the node has learned that database 0 is to be partitioned.
