@@ -246,3 +246,44 @@ func TestShardServesWhenItsDisksReturn(t *testing.T) {
 		})
 	}
 }
+
+// A SCAN cursor is a position in hash order, so a new shard must adopt the hash seed of the first shard before any key
+// arrives. The seed comes with the users and settings, which race with a pending move here.
+func TestScanContinuesAfterAMoveToAStartingShard(t *testing.T) {
+	w := newScenarioWorld(layout{mode: Always, nodes: 1, shards: true, seedOffset: 9})
+	w.awaitsShard = true
+	r := w.perform(func() {
+		w.form()
+		s, first, added := scenario{w}, w.procs[0], w.procs[len(w.procs)-1]
+		c := s.connect(first)
+		c.fill()
+		before := c.do("SCAN", "0")
+
+		added.start("join")
+		s.until("the second shard exists", formLimit, func() bool {
+			return first.node != nil && first.node.HasShards()
+		})
+		s.until("the move is pending", healLimit, func() bool {
+			if first.node != nil {
+				first.post(func() { first.node.Places().WantMove(0, otherShard, func(cluster.Move, error) {}) })
+			}
+			return first.node != nil && len(first.node.Places().Moves()) > 0
+		})
+		s.until("the second shard has a leader", formLimit, func() bool { return s.leader(otherShard) != nil })
+		s.net.snap(first, added, s.rng("snap", 0))
+
+		beganEarly := false
+		s.until("the second shard serves the database", healLimit, func() bool {
+			e := added.core.State()
+			beganEarly = beganEarly || e.Followed().Move != 0 && e.SharedVersion(false) == 0
+			return e.IsHere(0) && added.core.Server().Ready() == nil
+		})
+		s.connect(added).expect(before, "SCAN", "0")
+		if beganEarly {
+			s.failf("the move began before the second shard had the hash seed")
+		}
+	})
+	if r.Err != nil {
+		t.Fatalf("the end of the trace:\n%s\nscenario failed: %v", strings.Join(r.Tail, "\n"), r.Err)
+	}
+}
