@@ -101,6 +101,10 @@ var differences = []difference{
 			"but not its place among the clients that wait for the same key.",
 	},
 	{
+		// See sessionBackend.isAnotherBlocked.
+		sentence: "A move runs a blocked call again, so the call can then notice a change that had not woken it",
+	},
+	{
 		// See conn.takePush.
 		sentence: "A message that a transaction or script publishes on another shard " +
 			"can arrive after a later message of the same client.",

@@ -209,19 +209,15 @@ func (b *sessionBackend) keepMoving(next *sessionConn, commands ...command) {
 	c := b.cluster
 	switch {
 	case !b.mode.isMoving:
-	case b.mayMeetDifference(next.session, commands):
+	case b.isAnotherBlocked(next), b.mayMeetDifference(next.session, commands):
 		b.bringHome()
 	case !c.isMoving():
 		c.startMove(database(0), c.owners[database(0)]%len(c.leaders)+1)
 	}
 
 	// A blocked call continues at the new shard only after the move. Until then, later commands could overtake the call.
-	for _, other := range b.conns {
-		if other != next && other.isBlocked && b.mode.isMoving {
-			c.awaitMoves()
-			b.awaitBlocked(next)
-			return
-		}
+	if b.mode.isMoving && b.isAnotherBlocked(next) {
+		b.awaitBlocked(next)
 	}
 }
 
@@ -231,9 +227,6 @@ func (b *sessionBackend) mayMeetDifference(state session, commands []command) bo
 			return true
 		}
 	}
-	if b.mayQueueUp() {
-		return true
-	}
 	return slices.ContainsFunc(commands, func(words command) bool {
 		next := state.observe(words, transcript.Value{})
 		applies := func(d difference) bool { return d.reply != nil && d.applies(next, circumstances{isSharded: true}) }
@@ -241,15 +234,15 @@ func (b *sessionBackend) mayMeetDifference(state session, commands []command) bo
 	})
 }
 
-// mayQueueUp reports whether several connections are blocked, whose order a move could change.
-func (b *sessionBackend) mayQueueUp() bool {
-	blocked := 0
+// isAnotherBlocked reports whether a connection other than next is blocked. Its call then moves only before the first
+// command of next, because a later move could change the order of the calls, or show the call that command's change.
+func (b *sessionBackend) isAnotherBlocked(next *sessionConn) bool {
 	for _, c := range b.conns {
-		if c.isBlocked {
-			blocked++
+		if c != next && c.isBlocked {
+			return true
 		}
 	}
-	return blocked > 1
+	return false
 }
 
 // bringHome waits until all databases are on one shard.
