@@ -343,6 +343,7 @@ func TestWriteYieldsWhileItRemovesExpiredFields(t *testing.T) {
 	if got := n.applyEntry(func(b *BatchWriter) { b.Command(0, set) }); got != ":1" {
 		t.Fatalf("HSETEX replies %q", got)
 	}
+	n.do(args("HSET h lasting v")) // A hash without a live field would be deleted in constant time.
 	n.nowMs += 1000
 	pauses := 0
 	n.e.OnPause(ShortRead, func(bool) { pauses++ })
