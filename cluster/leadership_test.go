@@ -3,6 +3,7 @@ package cluster
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -463,4 +464,28 @@ func TestLeaderDoesNotHandOverToAVoterWithoutAQuorum(t *testing.T) {
 		c.net.partition(c.node(cut[0]).addr.Bus(), c.node(cut[1]).addr.Bus())
 	}
 	c.requireStableLeader()
+}
+
+// Only the leaving voter reaches node 3, over a narrow link. The entries fill that link while the leaving voter leads,
+// so the link looks healthy only while node 2 leads.
+func TestLeadershipDoesNotCircleForAVoterBehindANarrowLink(t *testing.T) {
+	c := newLendingCluster(t, 3, nil)
+	c.net.partition(c.node(2).addr.Bus(), c.node(3).addr.Bus())
+	c.net.rateTo = map[string]int{c.node(3).addr.Bus(): 8000}
+	c.net.bufferBytes = 16 << 10
+	c.run(5 * time.Second)
+	c.beginRemoval(1, 1)
+
+	write := func(seconds int) {
+		for range 2 * seconds {
+			c.node(2).propose(strings.Repeat("x", 16<<10))
+			c.run(500 * time.Millisecond)
+		}
+	}
+	write(10)
+	term := c.node(2).dataGroup().term
+	write(20)
+	if got := c.node(2).dataGroup().term - term; got > 0 {
+		t.Errorf("%d elections in 20 s\n%s", got, c)
+	}
 }
