@@ -3,6 +3,7 @@ package cluster
 import (
 	"bytes"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -432,5 +433,31 @@ func TestCleanShutdownDuringDiskWorkIsNoPowerLoss(t *testing.T) {
 				t.Errorf("node 2 has %q", got)
 			}
 		})
+	}
+}
+
+// The data group has become a group of one voter, while the metadata group still needs the votes of the two learners.
+// They would discard those votes with their files if the voter lost entries that they have applied.
+func TestPowerLossOfASoleVoterSparesTheVotersOfTheMetadata(t *testing.T) {
+	boot := "first"
+	c := newLendingCluster(t, 3, func(_ int, cfg *Config) { cfg.Sync, cfg.Boot = No, boot })
+	voter := c.node(1)
+	voter.n.groups.all[metaGroup].reconciler.changePendingUntil = math.MaxUint64
+	for _, d := range c.nodes[1:] {
+		voter.n.Demote(d.n.NodeID, func(error) {})
+	}
+	c.until("the data group has one voter", 5*time.Second, voter.dataGroup().isSoleVoter)
+	for range 10 {
+		c.commit(strings.Repeat("x", 4096))
+	}
+
+	c.losePower(1)
+	boot = "second"
+	c.restart(1)
+	c.awaitVoters(10*time.Second, 1)
+	for _, d := range c.nodes {
+		if !d.acknowledgesWrite() {
+			t.Errorf("node %d gets no service\n%s", d.i, c)
+		}
 	}
 }
