@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"testing"
 	"time"
@@ -228,4 +229,39 @@ func TestStopPermissionFollowsARemoval(t *testing.T) {
 		t.Errorf("node 1 does not lead the metadata alone\n%s", c)
 	}
 	c.writeTo(1, "alone", 1)
+}
+
+// Node 4 is cut off just before its promotion, and the leader then dies. Nodes 2 and 4 are the only quorum.
+func TestLearnerThatHasMissedItsPromotionMayNotStop(t *testing.T) {
+	c := newLendingCluster(t, 4, func(_ int, cfg *Config) { cfg.InMemory = true })
+	leader, learner := c.node(1), c.node(4)
+	for _, g := range leader.n.groups.all {
+		g.reconciler.changePendingUntil = math.MaxUint64
+	}
+	leader.n.Demote(c.node(3).n.NodeID, func(error) {})
+	c.run(time.Second)
+
+	c.net.partition(leader.addr.Bus(), learner.addr.Bus())
+	for _, g := range leader.n.groups.all {
+		g.reconciler.changeEnded()
+	}
+	c.run(200 * time.Millisecond)
+	if !c.node(2).dataGroup().hasVoter(4) || learner.dataGroup().isVoter() {
+		t.Fatalf("node 4 has not missed its promotion\n%s", c)
+	}
+	for _, d := range c.nodes[1:3] {
+		c.net.partition(d.addr.Bus(), learner.addr.Bus())
+	}
+	c.kill(1)
+	c.run(time.Second)
+	for range 20 {
+		if learner.n.Serving().AskToStop(false) == nil {
+			t.Fatalf("node 4 has permission to stop\n%s", c)
+		}
+		c.run(50 * time.Millisecond)
+	}
+	learner.n.PrepareStop()
+	if learner.n.MayStop() {
+		t.Errorf("node 4 may stop after a signal\n%s", c)
+	}
 }
