@@ -11,6 +11,15 @@ var inVotes = []row{
 	{"leadership-circles", []change{
 		{"cluster", "leadership.bestSuccessor", `ls.wouldPassBack(`, `false && ls.wouldPassBack(`},
 	}, test("cluster", "TestStandInLeadsWhileOnlyItReachesTheOwnerOfItsVote", "elections in 30 s")},
+	{"leadership-circles-behind-a-narrow-link", []change{
+		{"cluster", "leadership.wouldPassBack", `return v != to &&`, `return false && v != to &&`},
+	}, test("cluster", "TestLeadershipDoesNotCircleForAVoterBehindANarrowLink", "elections in 20 s")},
+	{"sole-voter-outruns-the-metadata", []change{
+		{"cluster", "group.syncsAll", `|| g.couldDiscardMetadataQuorum()`, ``},
+	}, test("cluster", "TestPowerLossOfASoleVoterSparesTheVotersOfTheMetadata", "QUARANTINED")},
+	{"promoted-learner-may-stop", []change{
+		{"cluster", "stopPermission.mayBeVoter", `|| awaitsVote`, `|| false && awaitsVote`},
+	}, test("cluster", "TestLearnerThatHasMissedItsPromotionMayNotStop", "has permission to stop")},
 	{"sole-voter-promotes-without-a-joint-change", []change{
 		{"cluster", "reconciler.proposeConfChange", `g.isSoleVoter() &&`, `false &&`},
 	}, test("cluster", "TestFormerSoleVoterRefusesATruncatedLogDuringThePromotionOfOneNode", "the node has started")},
