@@ -26,6 +26,7 @@ type GroupInfo struct {
 	Last   uint64   `json:"last"`
 
 	HasLeader bool `json:"has_leader,omitempty"`
+	HasLost   bool `json:"has_lost,omitempty"` // the log may lack entries that the node has acknowledged
 }
 
 func (rs *replicas) groupInfos() (list []GroupInfo) {
@@ -33,7 +34,7 @@ func (rs *replicas) groupInfos() (list []GroupInfo) {
 		end := g.logEnd()
 		list = append(list, GroupInfo{
 			Group: g.id, Epoch: rs.id.Epochs[g.id], Conf: g.confIndex, Voters: g.conf.GetVoters(), Term: end.Term,
-			Last: end.Index, HasLeader: g.lead != raft.None,
+			Last: end.Index, HasLeader: g.lead != raft.None, HasLost: g.hasLostEntries(),
 		})
 	}
 	return list
@@ -295,7 +296,7 @@ func (s *forcedRecovery) hasMajority(group uint32, running []NodeInfo) bool {
 
 	// newest becomes the latest configuration of the group that this node or a running member knows.
 	newest := GroupInfo{Epoch: s.id.Epochs[group], Conf: g.confIndex, Voters: g.conf.GetVoters()}
-	if voters := s.id.LostVoters[group]; len(voters) > 0 && g.logEnd().Less(s.id.Lost[group]) {
+	if voters := s.id.LostVoters[group]; len(voters) > 0 && g.hasLostEntries() {
 		newest.Voters = voters // The lost end of the log may have added voters.
 	}
 
@@ -315,6 +316,12 @@ func (s *forcedRecovery) hasMajority(group uint32, running []NodeInfo) bool {
 				newest = o
 			}
 		}
+	}
+
+	// A voter that has lost entries waits for the missing voters (L1).
+	if slices.ContainsFunc(newest.Voters, func(v uint64) bool { return !slices.Contains(up, v) }) {
+		withheld := s.withheldVotes(group, running)
+		up = slices.DeleteFunc(up, func(v uint64) bool { return slices.Contains(withheld, v) })
 	}
 
 	canVote := func(v uint64) bool {

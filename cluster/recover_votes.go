@@ -1,0 +1,59 @@
+package cluster
+
+import (
+	"slices"
+
+	"github.com/laurocaetano/foxtail/cluster/wal"
+)
+
+// A voter of the metadata group that has lost entries withholds its vote while a missing voter may have those entries
+// (L1). With several shards, the metadata can then lack a leader although most of its voters run, and although every
+// shard has a quorum. If the missing voters are permanently lost, only a recovery can end that wait:
+//
+//   - The survivor of a recovered shard does not wait for the other members of that shard (hasGivenUp).
+//   - Any other wait counts as a lost quorum, so that the operator can recover the metadata (withheldVotes).
+
+// hasGivenUp reports whether this node's vote in a group need not wait for an absent voter, because an operator has
+// just recovered the voter's shard from this node. Such a voter never supplies its entries of the metadata: it is
+// permanently lost, or it moves its files aside when it returns (E2).
+//
+// The candidate's log, which ends at end, must be the newest one that remains. A learner may have acted on a later
+// entry, such as a move, and only a recovery of the metadata from that learner keeps the entry.
+func (s *forcedRecovery) hasGivenUp(group uint32, voter uint64, end wal.End) bool {
+	// A recovery stays unreported until the metadata has a leader again, so members that join later are not given up.
+	isRecovery := func(l Loss) bool { return l.Kind == lostInRecovery }
+	isJustRecovered := s.meta.Level >= lossLevel && slices.ContainsFunc(s.id.Unreported, isRecovery)
+	r := s.meta.memberOrLeaving(voter)
+	if group != metaGroup || !isJustRecovered || r == nil || r.Shard != s.id.Shard {
+		return false
+	}
+
+	return !slices.ContainsFunc(s.peers.sortedNumbers, func(number uint64) bool {
+		p := s.peers.byNumber[number]
+		return p.isUp() && (len(p.log.ends) == 0 || end.Less(p.log.ends[metaGroup]))
+	})
+}
+
+// withheldVotes returns the running members, possibly including this node, that do not vote in a group while another
+// voter is missing. Only the metadata of several shards has such members. In any other group, the operator can stop
+// them before a recovery, but a recovery of that metadata needs a reply from every shard.
+func (s *forcedRecovery) withheldVotes(group uint32, running []NodeInfo) (numbers []uint64) {
+	hasLeader := func(o NodeInfo) bool { return o.group(metaGroup).HasLeader }
+	if group != metaGroup || !s.groups.hasShards() || slices.ContainsFunc(running, hasLeader) {
+		return nil
+	}
+
+	for _, o := range running {
+		if o.group(metaGroup).HasLost {
+			numbers = append(numbers, o.Number)
+		}
+	}
+	// If this node's shard lacks a quorum, the recovery of that shard may be enough to release this node's vote.
+	if s.groups.byID(metaGroup).hasLostEntries() && s.hasMajority(s.groups.dataID(), running) {
+		numbers = append(numbers, s.id.Number)
+	}
+	return numbers
+}
+
+// hasLostEntries reports whether the log may lack entries that this node has acknowledged.
+func (g *group) hasLostEntries() bool { return g.logEnd().Less(g.n.Lost[g.id]) }
