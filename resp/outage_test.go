@@ -395,6 +395,21 @@ func TestBrokenSessionDisconnectsBlockedClientOnlyIfTheRemoteShardServes(t *test
 	}
 }
 
+func TestRefusalOfAnotherNodeDisconnectsBlockedClientOnlyIfTheRemoteShardServes(t *testing.T) {
+	for serves, want := range map[bool]string{true: "end", false: "-MASTERDOWN"} {
+		s := newShardPair(t)
+		c := s.local.dial()
+		s.expect(c, "+OK\r\n", "SELECT 3", "BRPOP q 0")
+		other := Shard{Number: 2, Members: []MemberStatus{{Number: 5, Active: serves, Serves: serves}}}
+		s.local.srv.topology.shards = listedShards{all: []Shard{other}}
+		s.pipes[0].in = append(s.pipes[0].in, "-"+errMasterDown+"\r\n"...)
+		s.pipes[0].owner.Readable()
+		s.local.srv.topology.shards = nil
+		s.runTurns(c)
+		c.expectOutcome(want)
+	}
+}
+
 func TestNodeThatCatchesUpAfterItsStartIsLoading(t *testing.T) {
 	n := newObservedNode(t)
 	n.rep.progress.Behind, n.rep.progress.LeaderServes = true, true
