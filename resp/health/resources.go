@@ -117,7 +117,11 @@ func diskFull(v *view) []finding {
 // because other causes, such as Loading, take precedence.
 const stalledSeconds = "disk_stalled_seconds"
 
-func (n *Node) diskStalled() bool { return n.observes(DiskStalled) || n.Fields[stalledSeconds] != "" }
+// diskStalled reports whether a node says that its disk is stalled. A node that has sent no status may still have
+// announced the stall to its peers.
+func (n *Node) diskStalled() bool {
+	return n.observes(DiskStalled) || n.announced() == DiskStalled || n.Fields[stalledSeconds] != ""
+}
 
 func diskStalled(v *view) []finding {
 	nodes := v.where((*Node).diskStalled)

@@ -47,6 +47,7 @@ type serving struct {
 	working []*Node // reads and writes succeed for all shards
 	older   []*Node // the version reports no serving state
 	unsure  []*Node // too few voters are reachable, and the node has not noticed yet
+	partly  []*Node // some requests fail, and a shard whose reads are not known to fail has not replied to the node
 	silent  []*Node
 }
 
@@ -71,7 +72,10 @@ func observe(nodes []Node, views []view) serving {
 		case !n.reportsServing():
 			s.older = append(s.older, n)
 		case len(outages) > 0:
-			// The node is already listed in s.outages.
+			// The node is already listed in s.outages, but those outages must not hide a shard that does not reply.
+			if n.Asked && slices.ContainsFunc(views, n.missesReplyOf) {
+				s.partly = append(s.partly, n)
+			}
 		case isUnsure:
 			s.unsure = append(s.unsure, n)
 		default:
@@ -147,6 +151,9 @@ func (n *Node) outages(views []view) (found []Outage, isUnsure bool) {
 func (v *view) isUnheard() bool {
 	return !slices.ContainsFunc(v.nodes, func(n Node) bool { return n.State == Up })
 }
+
+// missesReplyOf reports whether no node of a shard has replied, although this node knows of no failure of its reads.
+func (n *Node) missesReplyOf(v view) bool { return v.isUnheard() && n.observed(&v).Reads == "" }
 
 // observed returns whether and why reads and writes for one shard fail at this node. Both causes are empty if nothing
 // is known to fail.

@@ -11,7 +11,7 @@ import (
 // add to the headline.
 func (r *Report) verdict(s *serving, found []finding) {
 	r.Outages = s.outages
-	r.Serving, r.Unknown = ids(s.working), ids(slices.Concat(s.older, s.unsure, s.silent))
+	r.Serving, r.Unknown = ids(s.working), ids(slices.Concat(s.older, s.unsure, s.partly, s.silent))
 	var problems []finding
 	for _, f := range found {
 		if !slices.Contains(notices, f.Kind) {
@@ -174,6 +174,9 @@ func (s *serving) detail() string {
 	unknown(s.older, "versions before 0.5 do not report it")
 	unknown(s.unsure, "too few voters reply, and no failure has been observed yet")
 	unknown(s.silent, "no reply arrived in time")
+	if len(s.partly) > 0 {
+		sentences = append(sentences, "More requests may fail "+s.on(s.partly)+": a whole shard has not replied.")
+	}
 	return strings.Join(sentences, " ")
 }
 
