@@ -171,6 +171,72 @@ func (l shardLoss) strike(s scenario, survivor *proc) (lost, rest []*proc) {
 	return lost, rest
 }
 
+// oldCopyLoss is a disaster in which shard 1 loses all nodes but one, and a remaining voter of the metadata group
+// starts from an old copy of its directory. Most voters of the metadata then run, but the old copy withholds its vote.
+type oldCopyLoss struct {
+	survivor *proc // the remaining node of shard 1
+	other    *proc // a voter of the metadata in the other shard
+}
+
+// strikeWithOldCopy causes an oldCopyLoss, in which choose selects the node with the old copy. That node is stopped
+// afterwards. Database 0 has moved to the other shard since the copy was taken, and its keys have the value "a".
+func (s scenario) strikeWithOldCopy(choose func(oldCopyLoss) *proc) (l oldCopyLoss) {
+	s.until("the metadata has five voters", settleLimit, func() bool { return len(s.votersOf(0)) == 5 })
+	l.survivor = s.nodesOf(1, "follower")[0]
+	for _, p := range s.load.procs() {
+		if !p.has(1) && slices.Contains(s.votersOf(0), p.node.Number) {
+			l.other = p
+		}
+	}
+
+	old := choose(l)
+	disk := old.copyDisk()
+	s.moveAway(s.leader(0), 0)
+	s.connect(l.other).appendToRanges("a", 1)
+	s.runFor(giveUpAfter) // The peers learn how far the log of each node has grown.
+
+	old.crash(false)
+	old.putBack(disk)
+	for _, p := range s.faults.others(l.survivor) {
+		if p.has(1) {
+			p.replaceDisk()
+		}
+	}
+	s.runFor(giveUpAfter)
+	return l
+}
+
+func playOldCopyLoss(t *testing.T, script func(s scenario)) {
+	t.Helper()
+	w := newScenarioWorld(layout{mode: Always, nodes: 3, shards: true})
+	w.disaster = true
+	playIn(t, w, script)
+}
+
+func TestSurvivorWithAnOldCopyVotesForTheMetadata(t *testing.T) {
+	playOldCopyLoss(t, func(s scenario) {
+		l := s.strikeWithOldCopy(func(l oldCopyLoss) *proc { return l.survivor })
+		if err := l.survivor.tryRecovery(cluster.OpenSurvivor); err != nil {
+			s.failf("the recovery of the shard has failed: %v", err)
+		}
+		l.survivor.start("join")
+		s.until("the survivor detects its old copy", healLimit, func() bool { return len(l.survivor.node.Lost) > 0 })
+		s.until("the metadata has a leader", healLimit, s.led)
+		s.connect(l.survivor).appendToRanges("b", 2)
+	})
+}
+
+func TestWithheldVoteCountsAsMissingInARecoveryOfTheMetadata(t *testing.T) {
+	playOldCopyLoss(t, func(s scenario) {
+		l := s.strikeWithOldCopy(func(l oldCopyLoss) *proc { return l.other })
+		l.other.start("join")
+		s.until("the node knows that its copy is old", healLimit, func() bool { return len(l.other.node.Lost) > 0 })
+		s.followRefusals(l.survivor, nil)
+		s.until("the metadata has a leader", healLimit, s.led)
+		s.connect(l.survivor).appendToRanges("b", 2)
+	})
+}
+
 var (
 	namesNewerMember = regexp.MustCompile(`newer at ([^ ]+)\. `)
 	namesSilentShard = regexp.MustCompile(`no member of shard \d+ replies`)

@@ -29,4 +29,10 @@ var inShards = []row{
 	{"only-copy-leaves", []change{
 		{"cluster", "roster.isShardWithoutData", `!g.hasEmptyDisks() &&`, ``},
 	}, scenario("TestShardServesWhenItsDisksReturn/start-empty", "C46: ")},
+	{"survivor-awaits-its-lost-members", []change{
+		{"cluster", "forcedRecovery.hasGivenUp", `|| !isJustRecovered`, `|| !isJustRecovered || true`},
+	}, scenario("TestSurvivorWithAnOldCopyVotesForTheMetadata", "the metadata has a leader")},
+	{"withheld-vote-counts-for-a-quorum", []change{
+		{"cluster", "forcedRecovery.withheldVotes", `o.group(metaGroup).HasLost`, `false`},
+	}, scenario("TestWithheldVoteCountsAsMissingInARecoveryOfTheMetadata", "the metadata has a leader")},
 }
