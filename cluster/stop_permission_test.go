@@ -265,3 +265,31 @@ func TestLearnerThatHasMissedItsPromotionMayNotStop(t *testing.T) {
 		t.Errorf("node 4 may stop after a signal\n%s", c)
 	}
 }
+
+// An in-memory shard has lost its quorum, and a new node has joined in place of a voter. That node has no data to save.
+func TestEmptyNodeOfAShardWithoutAQuorumMayStop(t *testing.T) {
+	c := newTestCluster(t, 8, 3, func(cfg *Config) {
+		cfg.Level, cfg.InMemory = epochLevel, true
+		if cfg.Announce.Host > "n3" {
+			cfg.Shard = 2
+		}
+	})
+	for range 3 {
+		c.join(c.addNode().i, 1)
+	}
+	c.until("the shard has its voters", 20*time.Second, func() bool { return c.hasVoters(2, 4, 5, 6) })
+	c.run(2 * time.Second)
+	lost := c.node(6).n.NodeID
+	c.killEach(5, 6)
+	c.node(1).n.RemoveMember(lost, func(error) {})
+	empty := c.addNode()
+	c.join(empty.i, 1)
+	c.run(5 * time.Second)
+	if !slices.Contains(empty.n.meta.wantedVoters(2), empty.n.Number) {
+		t.Fatalf("the new node is not a desired voter: nothing was tested\n%s", c)
+	}
+
+	c.awaitStopPermission(empty.i)
+	empty.n.PrepareStop()
+	c.until("the node may stop after a signal", time.Second, empty.n.MayStop)
+}
