@@ -18,19 +18,24 @@ import (
 // permanently lost, or it moves its files aside when it returns (E2).
 //
 // The candidate's log, which ends at end, must be the newest one that remains. A learner may have acted on a later
-// entry, such as a move, and only a recovery of the metadata from that learner keeps the entry.
+// entry, such as a move, and only a recovery of the metadata from that learner keeps the entry. An absent
+// member of another shard may be such a learner.
 func (s *forcedRecovery) hasGivenUp(group uint32, voter uint64, end wal.End) bool {
 	// A recovery stays unreported until the metadata has a leader again, so members that join later are not given up.
 	isRecovery := func(l Loss) bool { return l.Kind == lostInRecovery }
 	isJustRecovered := s.meta.Level >= lossLevel && slices.ContainsFunc(s.id.Unreported, isRecovery)
-	r := s.meta.memberOrLeaving(voter)
-	if group != metaGroup || !isJustRecovered || r == nil || r.Shard != s.id.Shard {
+	isOfOwnShard := func(number uint64) bool {
+		r := s.meta.memberOrLeaving(number)
+		return r != nil && r.Shard == s.id.Shard
+	}
+	if group != metaGroup || !isJustRecovered || !isOfOwnShard(voter) {
 		return false
 	}
 
 	return !slices.ContainsFunc(s.peers.sortedNumbers, func(number uint64) bool {
 		p := s.peers.byNumber[number]
-		return p.isUp() && (len(p.log.ends) == 0 || end.Less(p.log.ends[metaGroup]))
+		remains := p.isUp() || !isOfOwnShard(number) && !s.peers.neverVotesAgain(number)
+		return remains && (len(p.log.ends) == 0 || end.Less(p.log.ends[metaGroup]))
 	})
 }
 

@@ -226,6 +226,30 @@ func TestSurvivorWithAnOldCopyVotesForTheMetadata(t *testing.T) {
 	})
 }
 
+// The absent learner may have acted on an entry that the other nodes lack, so the metadata needs a recovery of its own.
+func TestSurvivorWithAnOldCopyAwaitsALearnerOfAnotherShard(t *testing.T) {
+	playOldCopyLoss(t, func(s scenario) {
+		var voters []uint64
+		l := s.strikeWithOldCopy(func(l oldCopyLoss) *proc {
+			voters = s.votersOf(0)
+			return l.survivor
+		})
+		isLearner := func(p *proc) bool { return p.node != nil && !slices.Contains(voters, p.node.Number) }
+		s.procs[slices.IndexFunc(s.procs, isLearner)].crash(false)
+		if err := l.survivor.tryRecovery(cluster.OpenSurvivor); err != nil {
+			s.failf("the recovery of the shard has failed: %v", err)
+		}
+		l.survivor.start("join")
+		s.runFor(healLimit)
+		if s.leader(0) != nil {
+			s.failf("the metadata has a leader without the learner")
+		}
+		s.followRefusals(l.survivor, nil)
+		s.until("the metadata has a leader", healLimit, s.led)
+		s.connect(l.survivor).appendToRanges("b", 2)
+	})
+}
+
 func TestWithheldVoteCountsAsMissingInARecoveryOfTheMetadata(t *testing.T) {
 	playOldCopyLoss(t, func(s scenario) {
 		l := s.strikeWithOldCopy(func(l oldCopyLoss) *proc { return l.other })

@@ -32,6 +32,9 @@ var inShards = []row{
 	{"survivor-awaits-its-lost-members", []change{
 		{"cluster", "forcedRecovery.hasGivenUp", `|| !isJustRecovered`, `|| !isJustRecovered || true`},
 	}, scenario("TestSurvivorWithAnOldCopyVotesForTheMetadata", "the metadata has a leader")},
+	{"survivor-ignores-an-absent-learner", []change{
+		{"cluster", "forcedRecovery.hasGivenUp", `|| !isOfOwnShard(number)`, `|| false && !isOfOwnShard(number)`},
+	}, test("cluster", "TestSurvivorGivesUpOnlyItsOwnShard", "the survivor votes: true")},
 	{"withheld-vote-counts-for-a-quorum", []change{
 		{"cluster", "forcedRecovery.withheldVotes", `o.group(metaGroup).HasLost`, `false`},
 	}, scenario("TestWithheldVoteCountsAsMissingInARecoveryOfTheMetadata", "the metadata has a leader")},
