@@ -60,6 +60,7 @@ type longCall struct {
 type sighting struct {
 	at         time.Duration
 	id         uint64
+	logMs      int64 // the time of the owner's log
 	deadlineMs int64
 	position   string
 }
@@ -262,7 +263,7 @@ func (c *sleeper) look() {
 	if now == nil {
 		return
 	}
-	now.at = w.now
+	now.at, now.logMs = w.now, state.ClockMs()
 	call.seen = now
 	if before == nil {
 		w.after(between(c.waker.rand, 0, 12*time.Second), func() {
@@ -276,8 +277,9 @@ func (c *sleeper) look() {
 	if now.id != before.id {
 		c.x.continued++
 	}
-	// The new owner has another clock, and the call has spent some time on its way.
-	slackMs := call.clockSpreadMs + (now.at - before.at + sightingPeriod).Milliseconds()
+	// The new owner has another clock, and the call has spent some time on its way. That time begins with the former
+	// owner's last entry, which a stalled node applies late.
+	slackMs := max(call.clockSpreadMs+(now.at-before.at+sightingPeriod).Milliseconds(), now.logMs-before.logMs)
 	call.clockSpreadMs = w.clockSpreadMs()
 	if shiftMs := now.deadlineMs - before.deadlineMs; max(shiftMs, -shiftMs) > slackMs {
 		w.failf("C44: a move has shifted the deadline of %q by %d ms", call.command, shiftMs)
