@@ -27,6 +27,11 @@ func (r *blockedCallReply) forwardCall(suppressesReply bool) {
 		op.awaitsElement = r.awaitsElement
 	}
 	c.forwarder.forwardQueued(c.queue.Back(), nil, r.call.argsToResume(r.cmd)) // A blocked call is the last request.
+	if mode := r.call.pendingUnblock; mode != nil {
+		forwarded := c.queue.Back().Op.forwarded
+		forwarded.isUnblockedByClient = !r.call.isCanceling
+		forwarded.unblock(*mode)
+	}
 }
 
 // silentCallReply discards the reply to a blocked call, as CLIENT REPLY demands, but lets the call follow its data.

@@ -2,6 +2,7 @@ package resp
 
 import (
 	"bytes"
+	"fmt"
 	"strconv"
 	"strings"
 	"testing"
@@ -101,6 +102,20 @@ func TestBlockedCallKeepsItsDeadlineInAMove(t *testing.T) {
 			if leftMs < 2500 || leftMs > 3000 {
 				s.t.Errorf("%s waits for %d ms more, after 7 of its 10 seconds", line, leftMs)
 			}
+		})
+	}
+}
+
+func TestClientUnblockFromAnotherNodeFollowsAMove(t *testing.T) {
+	for mode, want := range map[string]string{"TIMEOUT": "*-1\r\n", "ERROR": "-" + string(errUnblocked) + "\r\n"} {
+		eachDirection(t, func(s *shardPair, c *testConn, _, _ *harness, move func()) {
+			s.expect(c, "", "BLPOP list 0")
+			args := bytes.Fields(fmt.Appendf(nil, "CLIENT UNBLOCK %d %s", c.id, mode))
+			if answerClientUnblock(s.local.srv, args) == nil {
+				s.t.Fatal("the client is not blocked")
+			}
+			move()
+			s.expect(c, want)
 		})
 	}
 }
