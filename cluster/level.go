@@ -103,8 +103,8 @@ func (r *levelRaise) propose(sm Leveled, to int) {
 		return
 	}
 
-	// An entry that the leader generates has neither a proposer nor a sequence number.
-	if g.proposeEntry(0, 0, fragment{}, sm.LevelEntry(to)) {
+	// A gap entry must come first (G2). An entry that the leader generates has no proposer and no sequence number.
+	if g.gaps.proposeGapIfNeeded() && g.proposeEntry(0, 0, fragment{}, sm.LevelEntry(to)) {
 		r.proposedLevel, r.proposedTerm = to, g.term
 	}
 }

@@ -143,6 +143,37 @@ func TestGapEntryIsLoggedFirstAfterDataLoss(t *testing.T) {
 	}
 }
 
+// The power fails when only the metadata has the new feature level, so the data group needs two entries at its start.
+func TestGapEntryPrecedesTheEntryThatRaisesTheLevel(t *testing.T) {
+	level, boot := gapLevel, "first"
+	c := newTestCluster(t, 2600, 1, func(cfg *Config) {
+		newMachine := cfg.NewStateMachine
+		cfg.NewStateMachine = func(group uint32) StateMachine {
+			return leveledGapRegister{&leveledRegister{newMachine(group).(*register), level}}
+		}
+		cfg.Level, cfg.Sync, cfg.Boot = level, No, boot
+	})
+	d := c.node(1)
+	isRaised := func() bool { return slices.Contains(d.sm.entries, fmt.Sprint("level ", level)) }
+	c.until("the first level is in use", 5*time.Second, isRaised)
+
+	level++
+	c.kill(1)
+	c.restart(1)
+	d.dataGroup().reconciler.changePendingUntil = math.MaxUint64
+	c.until("the metadata has the new level", 5*time.Second, func() bool { return d.n.meta.Level == level })
+	c.run(time.Second)
+
+	boot = "second"
+	c.losePower(1)
+	c.restart(1)
+	c.until("the new level is in use", 5*time.Second, isRaised)
+	want := []string{gapText, fmt.Sprint("level ", level)}
+	if got := d.sm.entries; !slices.Equal(got[max(0, len(got)-2):], want) {
+		t.Errorf("the log is %q, and should end with %q", got, want)
+	}
+}
+
 // Two nodes lose power in different terms. The first one was down ever since, so it lacks the later entries too. When
 // the two form a quorum, entries may be lost, and the log must get a gap entry.
 func TestPowerLossInAnEarlierTermCausesAGapEntry(t *testing.T) {

@@ -54,6 +54,9 @@ var inCluster = []row{
 	{"level-raised-early", []change{
 		{"cluster", "meta.recomputeLevels", `a.Level - b.Level`, `b.Level - a.Level`},
 	}, test("cluster", "TestFeatureLevelRisesAfterLastNodeIsUpgraded", "feature level is too high")},
+	{"level-precedes-the-gap", []change{
+		{"cluster", "levelRaise.propose", `g.gaps.proposeGapIfNeeded() &&`, ``},
+	}, test("cluster", "TestGapEntryPrecedesTheEntryThatRaisesTheLevel", "should end with")},
 	{"level-reaches-the-removed", []change{
 		{"cluster", "levelRaise.propose", `|| g.hasMemberBelowLevel(to)`, ``},
 	}, test("cluster", "TestRemovingLastOldNodeRaisesFeatureLevel", "still has the old node")},
