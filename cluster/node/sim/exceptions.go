@@ -67,7 +67,7 @@ var exceptionRules = [exceptionCount]exceptionRule{
 	metadataRecovery: {"metadata-recovery", "C9", 1,
 		"If the other nodes form no quorum, the late node cannot rejoin, so recover from lost quorum"},
 	forgottenNodeEmptied: {"forgotten-node-emptied", "C9", 3,
-		"A removed node that returns after all its peers were replaced never learns of its removal"},
+		"You start a removed node after all its peers were replaced | The node never learns of its removal"},
 	removedNodeEmptied: {"removed-node-emptied", "C9", 3,
 		"Removal is permanent, so the machine can join again only with an empty data directory"},
 	joinListRenewed: {"join-list-renewed", "C9", 5,
