@@ -6,9 +6,12 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
-// A voter of the metadata group that has lost entries withholds its vote while a missing voter may have those entries
-// (L1). With several shards, the metadata can then lack a leader although most of its voters run, and although every
-// shard has a quorum. If the missing voters are permanently lost, only a recovery can end that wait:
+// This file lets a disaster recovery end a blocked election of the metadata group in a cluster with several shards.
+//
+// A node can lose log entries that it had acknowledged, for example by starting from an old copy of its directory. Such
+// a node refuses to vote while an unreachable voter may have the only copy of those entries (invariant L1). The
+// metadata group can then lack a leader although most of its voters run, and although every shard has a quorum. If the
+// unreachable voters are permanently lost, only a recovery can end that wait:
 //
 //   - The survivor of a recovered shard does not wait for the other members of that shard (hasGivenUp).
 //   - Any other wait counts as a lost quorum, so that the operator can recover the metadata (withheldVotes).

@@ -72,7 +72,8 @@ func observe(nodes []Node, views []view) serving {
 		case !n.reportsServing():
 			s.older = append(s.older, n)
 		case len(outages) > 0:
-			// The node is already listed in s.outages, but those outages must not hide a shard that does not reply.
+			// s.outages already lists the failures that this node has reported, such as a full memory. If no member of
+			// some shard has replied, requests for that shard may fail too, so the status must say that as well.
 			if n.Asked && slices.ContainsFunc(views, n.missesReplyOf) {
 				s.partly = append(s.partly, n)
 			}
@@ -152,7 +153,8 @@ func (v *view) isUnheard() bool {
 	return !slices.ContainsFunc(v.nodes, func(n Node) bool { return n.State == Up })
 }
 
-// missesReplyOf reports whether no node of a shard has replied, although this node knows of no failure of its reads.
+// missesReplyOf reports whether no member of the shard v has replied to the status query, although this node has not
+// seen a read for that shard fail.
 func (n *Node) missesReplyOf(v view) bool { return v.isUnheard() && n.observed(&v).Reads == "" }
 
 // observed returns whether and why reads and writes for one shard fail at this node. Both causes are empty if nothing
