@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/laurocaetano/foxtail/engine/transcript"
 )
@@ -57,6 +58,7 @@ type call struct {
 	hasSetupAfterWatch bool
 	isRetry            bool             // An earlier call has had the same ONCE number.
 	reply              transcript.Value // The reply has no kind if CLIENT REPLY has suppressed it.
+	duration           time.Duration    // duration is the time that the whole pipeline of the call has taken.
 }
 
 // keyless lists the commands of the tests that need no database in a transaction.

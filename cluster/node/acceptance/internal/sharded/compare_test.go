@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/laurocaetano/foxtail/engine/transcript"
 )
@@ -21,11 +22,14 @@ func (r *run) compare(commands []command, exchange exchange) {
 	if r.hasDiverged {
 		return
 	}
+	began := time.Now()
 	got := exchange(r.sharded, r.sharded.bind(commands))
+	duration := time.Since(began)
 
 	remaining := slices.Clone(commands)
-	isRefused := make([]bool, len(commands))
+	mayDiffer := make([]bool, len(commands))
 	for i, c := range got {
+		c.duration = duration
 		if c.is("ONCE") {
 			c.isRetry = r.onceNumbers[c.command[2]]
 			r.onceNumbers[c.command[2]] = true
@@ -35,19 +39,20 @@ func (r *run) compare(commands []command, exchange exchange) {
 			continue
 		}
 		r.note("    request %d, %v, gets %s", i, c.command, strings.TrimSpace(c.reply.String()))
-		if d.isUncertain {
+		mayDiffer[i] = true
+		switch {
+		case d.effect == unknownEffect:
 			r.hasDiverged = true
 			return
-		}
-		isRefused[i] = true
-		remaining[i] = cmd("PING")
-		if c.is("EXEC") {
+		case d.effect == noEffect && c.is("EXEC"):
 			remaining[i] = cmd("DISCARD")
+		case d.effect == noEffect:
+			remaining[i] = cmd("PING")
 		}
 	}
 
 	for i, want := range exchange(r.single, r.single.bind(remaining)) {
-		if !isRefused[i] && !reflect.DeepEqual(normalized(got[i]), normalized(want)) {
+		if !mayDiffer[i] && !reflect.DeepEqual(normalized(got[i]), normalized(want)) {
 			r.t.Fatalf("request %d, %v, gets\n%.600v\ninstead of\n%.600v", i, commands[i], show(got[i]), show(want))
 		}
 		r.checkToken(got[i])

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 // circumstances is the state of a cluster on which the permitted differences depend.
@@ -21,9 +22,17 @@ type difference struct {
 	sentence string // the text in docs/operate/sharding.md that tells users of the difference
 	reply    *regexp.Regexp
 	applies  func(call, circumstances) bool
-	// isUncertain means that the call may have changed data. After any other difference, the call has had no effect.
-	isUncertain bool
+	effect   effect
 }
+
+// effect says whether a call has run although its reply differs.
+type effect int
+
+const (
+	noEffect effect = iota
+	unknownEffect
+	fullEffect
+)
 
 // differences lists every difference that the tests permit.
 var differences = []difference{
@@ -76,7 +85,7 @@ var differences = []difference{
 		applies: func(c call, in circumstances) bool {
 			return in.hasMoves && c.withoutOnce().isAny("FLUSHALL", "FLUSHDB")
 		},
-		isUncertain: true,
+		effect: unknownEffect,
 	},
 	{
 		sentence: "After a move, the retry of a flush inside `ONCE` can get `-NOREPLY`.",
@@ -94,6 +103,15 @@ var differences = []difference{
 		sentence: "A move can change the `OBJECT ENCODING` of a key.",
 		reply:    regexp.MustCompile(`^"\w+"`),
 		applies:  func(c call, in circumstances) bool { return in.hasMoves && c.is("OBJECT", "ENCODING") },
+	},
+	{
+		sentence: "`CLIENT KILL` and `CLIENT UNBLOCK` can reply 0 although they take effect, " +
+			"if the other client's node needs more than 100 ms to answer.",
+		reply: regexp.MustCompile(`^\(integer\) 0`),
+		applies: func(c call, _ circumstances) bool {
+			return (c.is("CLIENT", "KILL") || c.is("CLIENT", "UNBLOCK")) && c.duration >= 100*time.Millisecond
+		},
+		effect: fullEffect,
 	},
 	{
 		// See run.serveQueue.
