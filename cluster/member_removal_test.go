@@ -65,17 +65,7 @@ func TestLeavingVoterCanBeElected(t *testing.T) {
 }
 
 func TestRemovalWaitsForTheVotersOfAnotherShard(t *testing.T) {
-	c := newTestCluster(t, 503, 3, func(cfg *Config) {
-		withLeavingLevel(cfg)
-		if cfg.Announce.Host > "n3" {
-			cfg.Shard = 2
-		}
-	})
-	for i := 4; i <= 6; i++ {
-		c.addNode()
-		c.join(i, 1)
-	}
-	c.until("shard 2 has three voters", 20*time.Second, func() bool { return c.hasVoters(2, 4, 5, 6) })
+	c := newTwoShardCluster(t, 503, withLeavingLevel)
 	id := c.node(5).n.NodeID
 	c.kill(6)
 	c.run(time.Second)

@@ -9,13 +9,17 @@ import (
 	"time"
 )
 
-// newTwoShardCluster returns a cluster with nodes 1 to 3 in shard 1, and nodes 4 to 6 in shard 2.
-func newTwoShardCluster(t *testing.T, seed uint64) *testCluster {
+// newTwoShardCluster returns a cluster with nodes 1 to 3 in shard 1, and nodes 4 to 6 in shard 2. The options
+// change the configuration of each node.
+func newTwoShardCluster(t *testing.T, seed uint64, options ...func(*Config)) *testCluster {
 	t.Helper()
 	c := newTestCluster(t, seed, 3, func(cfg *Config) {
 		cfg.Level = shardLevel
 		if cfg.Announce.Host > "n3" {
 			cfg.Shard = 2
+		}
+		for _, option := range options {
+			option(cfg)
 		}
 	})
 	for i := 4; i <= 6; i++ {

@@ -268,16 +268,7 @@ func TestLearnerThatHasMissedItsPromotionMayNotStop(t *testing.T) {
 
 // An in-memory shard has lost its quorum, and a new node has joined in place of a voter. That node has no data to save.
 func TestEmptyNodeOfAShardWithoutAQuorumMayStop(t *testing.T) {
-	c := newTestCluster(t, 8, 3, func(cfg *Config) {
-		cfg.Level, cfg.InMemory = epochLevel, true
-		if cfg.Announce.Host > "n3" {
-			cfg.Shard = 2
-		}
-	})
-	for range 3 {
-		c.join(c.addNode().i, 1)
-	}
-	c.until("the shard has its voters", 20*time.Second, func() bool { return c.hasVoters(2, 4, 5, 6) })
+	c := newTwoShardCluster(t, 8, func(cfg *Config) { cfg.Level, cfg.InMemory = epochLevel, true })
 	c.run(2 * time.Second)
 	lost := c.node(6).n.NodeID
 	c.killEach(5, 6)
