@@ -461,3 +461,50 @@ func TestPowerLossOfASoleVoterSparesTheVotersOfTheMetadata(t *testing.T) {
 		}
 	}
 }
+
+// A single node grows, and the metadata group promotes the learners first. The promotion survives a power loss after
+// one fsync, but takes effect only after a second fsync (I10). The learners must get no unsynced commits in between.
+func TestPowerLossDuringAPromotionSparesTheVotersOfTheMetadata(t *testing.T) {
+	boot := "first"
+	c := newLendingCluster(t, 1, func(_ int, cfg *Config) { cfg.Sync, cfg.Boot = No, boot })
+	voter := c.node(1)
+	metadata := voter.n.groups.all[metaGroup]
+	c.join(c.addNode().i, 1)
+	c.until("the first learner is added", 5*time.Second, func() bool { return len(voter.dataGroup().members()) == 2 })
+	metadata.reconciler.changePendingUntil = math.MaxUint64
+	c.join(c.addNode().i, 1)
+	c.until("the second learner is added", 5*time.Second, func() bool { return len(voter.dataGroup().members()) == 3 })
+	voter.dataGroup().reconciler.changePendingUntil = math.MaxUint64
+	metadata.reconciler.changeEnded()
+	c.until("the metadata has both learners", 5*time.Second, func() bool { return len(metadata.members()) == 3 })
+
+	var pendingSync func()
+	voter.n.cfg.Inline = func(work, done func()) bool {
+		if voter.n.writer.write.Syncs() && metadata.reconciler.isChanging() {
+			pendingSync = func() { work(); done() }
+			return false
+		}
+		work()
+		return true
+	}
+	c.until("the promotion is being synced", 5*time.Second, func() bool { return pendingSync != nil })
+	for range 10 {
+		voter.propose(strings.Repeat("x", 4096))
+	}
+	c.step()
+	voter.posted = append(voter.posted, pendingSync)
+	c.run(100 * time.Millisecond)
+	if !metadata.isSoleVoter() || metadata.commitWanted <= metadata.commitDurable {
+		t.Fatalf("the promotion does not wait for its second fsync\n%s", c)
+	}
+
+	c.losePower(1)
+	boot = "second"
+	c.restart(1)
+	c.awaitVoters(10*time.Second, 1, 2, 3)
+	for _, d := range c.nodes {
+		if !d.acknowledgesWrite() {
+			t.Errorf("node %d gets no service\n%s", d.i, c)
+		}
+	}
+}
