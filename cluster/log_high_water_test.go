@@ -3,10 +3,13 @@ package cluster
 import (
 	"bytes"
 	"log/slog"
+	"math"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
 // The only voter admits a second node and is killed at once. After the restart, the admission is only in the unapplied
@@ -158,5 +161,54 @@ func TestRestoredSoleVoterSaysWhyItDoesNotLead(t *testing.T) {
 	const want = "the data directory of n1:1 is older than the cluster, and lists that node as the only voter. Start all"
 	if !strings.Contains(log.String(), want) {
 		t.Errorf("the log lacks %q:\n%s", want, &log)
+	}
+}
+
+// All nodes restart, and the disk of node 1 is a copy from before the other nodes joined. The metadata group elects its
+// leader first, so node 1 learns of the other members while its data group still lists it as the only voter.
+func TestRestoredSoleVoterDoesNotLeadAfterItsMetadataHasCaughtUp(t *testing.T) {
+	c := newLendingCluster(t, 1, nil)
+	c.commit("early")
+	first := c.node(1)
+	older := first.fs.Clone()
+	c.joinNewMachine()
+	c.joinNewMachine()
+	c.awaitVoters(5*time.Second, 1, 2, 3)
+	c.commit("precious")
+
+	c.killEach(1, 2, 3)
+	first.fs = older
+	for _, d := range c.nodes[1:] {
+		c.restart(d.i)
+		d.dataGroup().election.timeoutTicks = math.MaxInt
+		d.isExpectedError = isResyncError
+	}
+	c.run(time.Second)
+	configure := c.editConfig
+	c.editConfig = func(cfg *Config) { configure(cfg); cfg.Ask = c.askNow }
+	c.start(first, "n1:1 n2:1 n3:1")
+	c.until("node 1 knows the other members", 5*time.Second, func() bool { return len(first.n.meta.Nodes) == 3 })
+	c.run(3 * time.Second)
+	if first.dataGroup().isLeader() {
+		t.Fatalf("node 1 leads alone\n%s", c)
+	}
+
+	c.node(2).dataGroup().election.resetTimeout()
+	c.until("node 1 has every write", 5*time.Second, func() bool {
+		return slices.Equal(first.sm.entries, []string{"early", "precious"})
+	})
+}
+
+// A member that has joined after the copy has shown that the copy is old. The later report of a learner, which proves
+// nothing, must not undo that.
+func TestRestoredSoleVoterRemembersALaterMember(t *testing.T) {
+	c := newLendingCluster(t, 2, nil)
+	g := c.node(1).dataGroup()
+	earlierRun := highWaterMark{g.term, wal.End{Term: g.term, Index: g.lastWrittenIndex() + 1}}
+	const laterMember, learner = 3, 2
+	g.detectRollback(laterMember, earlierRun)
+	g.detectRollback(learner, earlierRun)
+	if g.isLeader() || g.mayLeadAlone() {
+		t.Errorf("node 1 may lead alone\n%s", c)
 	}
 }

@@ -5,6 +5,9 @@ var inVotes = []row{
 	{"restored-sole-voter-leads", []change{
 		{"cluster", "group.wasPromotedElsewhere", `return hasNewerLog &&`, `return false && hasNewerLog &&`},
 	}, test("cluster", "TestRestoredSoleVoterFollowsItsPromotedLearner", `node \d has`)},
+	{"restored-sole-voter-ignores-later-voters", []change{
+		{"cluster", "group.isOutdatedSoleVoter", `n.peers.sortedNumbers`, `g.conf.GetLearners()`},
+	}, test("cluster", "TestRestoredSoleVoterDoesNotLeadAfterItsMetadataHasCaughtUp", `node 1 leads alone`)},
 	{"removal-relies-on-a-full-disk", []change{
 		{"cluster", "group.mayRelyOn", `if slices.ContainsFunc(`, `if true || slices.ContainsFunc(`},
 	}, test("cluster", "TestDeadVoterIsReplacedBesideAFullDisk", "no space left|accept no write")},
