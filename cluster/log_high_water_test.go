@@ -212,3 +212,39 @@ func TestRestoredSoleVoterRemembersALaterMember(t *testing.T) {
 		t.Errorf("node 1 may lead alone\n%s", c)
 	}
 }
+
+// Node 1 probes its join list a second time before the other nodes have connected to it. While that round awaits its
+// replies, nothing shows that the disk is an old copy.
+func TestRestoredSoleVoterDoesNotLeadDuringARoundOfProbes(t *testing.T) {
+	c := newLendingCluster(t, 1, nil)
+	first := c.node(1)
+	older := first.fs.Clone()
+	c.joinNewMachine()
+	c.joinNewMachine()
+	c.awaitVoters(5*time.Second, 1, 2, 3)
+	c.commit("precious")
+
+	c.kill(1)
+	first.fs = older
+	c.dialDelay = 500 * time.Millisecond
+	configure := c.editConfig
+	c.editConfig = func(cfg *Config) {
+		configure(cfg)
+		cfg.Ask = func(addr string, q Question, body []byte, done func([]byte, error)) {
+			first.posted = append(first.posted, func() { c.askNow(addr, q, body, done) })
+		}
+	}
+	c.start(first, "n1:1 n2:1 n3:1")
+	c.awaitWriteWithoutLeadingAlone(first, "precious")
+}
+
+// awaitWriteWithoutLeadingAlone waits until the restored node d has the write, and fails if d leads alone before that.
+func (c *testCluster) awaitWriteWithoutLeadingAlone(d *testNode, write string) {
+	c.t.Helper()
+	c.until("the restored node has the write", 10*time.Second, func() bool {
+		if g := d.dataGroup(); g.isLeader() && g.isSoleVoter() {
+			c.t.Fatalf("node %d leads alone\n%s", d.i, c)
+		}
+		return slices.Contains(d.sm.entries, write)
+	})
+}
