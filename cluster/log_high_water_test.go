@@ -248,3 +248,21 @@ func (c *testCluster) awaitWriteWithoutLeadingAlone(d *testNode, write string) {
 		return slices.Contains(d.sm.entries, write)
 	})
 }
+
+// Node 1 reaches its former learner at once. That node connects back only after 1.5 s, as it does when a dial to a
+// machine that was switched off must time out first.
+func TestRestoredSoleVoterAwaitsTheReportOfAPeerThatItHasReached(t *testing.T) {
+	c := newLendingCluster(t, 2, nil)
+	first := c.node(1)
+	older := first.fs.Clone()
+	c.joinNewMachine()
+	c.awaitVoters(5*time.Second, 1, 2, 3)
+	c.commit("precious")
+
+	c.kill(1)
+	first.fs = older
+	late := c.net.now + 1500*time.Millisecond
+	c.net.dialsBlockedUntil = map[string]time.Duration{c.node(2).addr.Bus(): late, c.node(3).addr.Bus(): late}
+	c.restart(1)
+	c.awaitWriteWithoutLeadingAlone(first, "precious")
+}
