@@ -242,7 +242,7 @@ func TestRestoredSoleVoterDoesNotLeadDuringARoundOfProbes(t *testing.T) {
 func (c *testCluster) awaitWriteWithoutLeadingAlone(d *testNode, write string) {
 	c.t.Helper()
 	c.until("the restored node has the write", 10*time.Second, func() bool {
-		if g := d.dataGroup(); g.isLeader() && g.isSoleVoter() {
+		if g := d.n.groups.byID(d.n.groups.dataID()); g.isLeader() && g.isSoleVoter() {
 			c.t.Fatalf("node %d leads alone\n%s", d.i, c)
 		}
 		return slices.Contains(d.sm.entries, write)
@@ -265,4 +265,26 @@ func TestRestoredSoleVoterAwaitsTheReportOfAPeerThatItHasReached(t *testing.T) {
 	c.net.dialsBlockedUntil = map[string]time.Duration{c.node(2).addr.Bus(): late, c.node(3).addr.Bus(): late}
 	c.restart(1)
 	c.awaitWriteWithoutLeadingAlone(first, "precious")
+}
+
+// Node 4 was the only voter of shard 2. The metadata leader in shard 1 sends it the admissions of the later voters
+// before those voters have connected, so their replies to its probes no longer look like those of unknown members.
+func TestRestoredSoleVoterAwaitsTheReportOfAMemberThatItHasProbed(t *testing.T) {
+	c := newShardedCluster(t, 4, 3, 1)
+	restored := c.node(4)
+	older := restored.fs.Clone()
+	configure := c.editConfig
+	c.editConfig = func(cfg *Config) { configure(cfg); cfg.Shard = 2 }
+	c.join(c.addNode().i, 1)
+	c.join(c.addNode().i, 1)
+	c.until("shard 2 has three voters", 20*time.Second, func() bool { return c.hasVoters(2, 4, 5, 6) })
+	c.writeTo(2, "precious", 4)
+
+	c.kill(4)
+	restored.fs = older
+	late := c.net.now + 500*time.Millisecond
+	c.net.dialsBlockedUntil = map[string]time.Duration{c.node(5).addr.Bus(): late, c.node(6).addr.Bus(): late}
+	c.editConfig = func(cfg *Config) { configure(cfg); cfg.Ask = c.askNow }
+	c.start(restored, "n4:1 n5:1 n6:1")
+	c.awaitWriteWithoutLeadingAlone(restored, "precious")
 }
