@@ -33,9 +33,6 @@ func (w *world) recoverOnDemotedVoter() bool {
 		}
 		p.recover()
 		for _, o := range shard {
-			if o != p {
-				o.replaceDisk()
-			}
 			o.revive()
 		}
 		return true
@@ -78,11 +75,13 @@ func (w *world) recoverMetadataAfterRestoredDisks() {
 func (p *proc) isAwaitedLearner(shard []*proc) bool {
 	own := p.of(p.group())
 	ownEnd := wal.End{Term: own.LastTerm, Index: own.Last}
-	isAsNew := func(o *proc) bool {
+	// Another learner with the same log does not end the wait, because that learner cannot lead either.
+	isBetter := func(o *proc) bool {
 		g := o.of(own.Group)
-		return o != p && !(wal.End{Term: g.LastTerm, Index: g.Last}).Less(ownEnd)
+		end := wal.End{Term: g.LastTerm, Index: g.Last}
+		return ownEnd.Less(end) || end == ownEnd && g.Role != "learner"
 	}
-	if own.Role != "learner" || slices.ContainsFunc(shard, isAsNew) {
+	if own.Role != "learner" || slices.ContainsFunc(shard, isBetter) {
 		return false
 	}
 
