@@ -102,7 +102,7 @@ var exceptionRules = [exceptionCount]exceptionRule{
 		"`MULTI` and `WATCH` belong to the connection, so they survive the death of another node, although `EXEC` " +
 			"may abort"},
 	jobReturnedByMove: {"job-returned-by-move", "C34", 20,
-		"A job can then run twice"},
+		"a move returns the elements whose delivery is not confirmed yet, so a job can run twice"},
 	workerSeesShardDown: {"worker-sees-shard-down", "C34", 50,
 		"If the node that runs a forwarded write or blocked call fails, the reply is `-UNCERTAIN`, and the " +
 			"connection stays open"},

@@ -8,6 +8,9 @@ var inVotes = []row{
 	{"restored-sole-voter-ignores-later-voters", []change{
 		{"cluster", "group.isOutdatedSoleVoter", `n.peers.sortedNumbers`, `g.conf.GetLearners()`},
 	}, test("cluster", "TestRestoredSoleVoterDoesNotLeadAfterItsMetadataHasCaughtUp", `node 1 leads alone`)},
+	{"restored-sole-voter-leads-between-probes", []change{
+		{"cluster", "group.mayLeadAlone", ` && n.discovery.pendingProbes == 0`, ``},
+	}, test("cluster", "TestRestoredSoleVoterDoesNotLeadDuringARoundOfProbes", `node 1 leads alone`)},
 	{"removal-relies-on-a-full-disk", []change{
 		{"cluster", "group.mayRelyOn", `if slices.ContainsFunc(`, `if true || slices.ContainsFunc(`},
 	}, test("cluster", "TestDeadVoterIsReplacedBesideAFullDisk", "no space left|accept no write")},
