@@ -268,8 +268,9 @@ func (o *op) answered(out string, at time.Duration) {
 		o.session.watch = o.key
 	case o.Kind == history.Read && o.key.Type == history.Register:
 		o.key.last = out
-		if o.client != nil { // a read of a register watches it
-			o.client.seen = o
+		// A read of a register watches it, unless the client has given the read up and has sent later requests.
+		if c := o.client; c != nil && c.cur == o {
+			c.seen, o.Watches = o, true
 		}
 	}
 	o.over(at)
