@@ -42,7 +42,7 @@ type lock struct {
 	name     string
 	token    uint64 // fencing token in the replicated state; 0 if the lock is free
 	untilMs  int64
-	lookedAt time.Duration            // when the lock was last read from the replicated state
+	stateAt  time.Duration            // when the entry that token reflects was first applied
 	highest  uint64                   // highest token ever seen in the replicated state
 	told     uint64                   // highest token that a client has received
 	owners   map[uint64]int           // ID of the client that received each token
@@ -150,7 +150,7 @@ func (l *lockers) look(m *machine) {
 
 		k.token = token
 		k.highest = max(k.highest, token)
-		k.lookedAt = l.w.now
+		k.stateAt = m.checker.entries[e.Applied()].at
 		until, _ := l.read(e, "PEXPIRETIME", k.name)
 		k.untilMs = int64(until)
 	}
@@ -368,12 +368,12 @@ func (c *locker) store() {
 
 // refused fails the run if a fencing token that the guarded store rejected still holds the lock. The check is delayed,
 // because the checker's view of the lock lags behind the clients' replies, and is not updated while all nodes are
-// down.
+// down or replay their logs.
 func (c *locker) refused(k *lock, token uint64, at time.Duration) {
 	c.l.w.after(time.Second, func() {
 		switch {
 		case k.token != token:
-		case k.lookedAt < at+time.Second/2:
+		case k.stateAt < at+time.Second/2:
 			c.refused(k, token, at)
 		default:
 			c.l.w.failf("client %d holds %s with token %d, and the store has seen %d", c.id, k.name, token, k.stored)
