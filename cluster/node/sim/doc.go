@@ -209,7 +209,7 @@
 //
 // The operator repairs the cluster (operator_repairs.go):
 //
-//	recovery-on-learner         C9       Only a demoted voter has entries that a voter has lost, and is recovered.
+//	recovery-on-learner         C9       Only learners have entries that a voter has lost, so a demoted one is recovered.
 //	metadata-recovery           C9       Restored disks have left the metadata group without a quorum.
 //	forgotten-node-emptied      C9       No member that a removed node knows is left to tell it of its removal.
 //	removed-node-emptied        C9       A node knows of its removal, but has not left all its groups in time.
@@ -236,7 +236,7 @@
 // A fault is withheld:
 //
 //	votes-kept                  C9, C13  Nobody is demoted or removed while a machine is destroyed or restored.
-//	last-voters-spared          C9, C13  One of the last two in-memory voters does not end while it is cut off.
+//	last-voters-spared          C9, C13  One of the last two voters is in memory and has no successor, and does not end.
 //	empty-node-keeps-address    C9       An empty node keeps its address until it has replaced its former member.
 //	sole-voter-copy-withheld    C7, C13  A sole voter's old disk is not restored if no peer could reveal its age.
 //	copies-retaken              C7, C13  The disk snapshots of a disaster are taken again if a node has joined since.
