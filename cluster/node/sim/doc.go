@@ -239,6 +239,7 @@
 //	last-voters-spared          C9, C13  One of the last two voters is in memory and has no successor, and does not end.
 //	empty-node-keeps-address    C9       An empty node keeps its address until it has replaced its former member.
 //	sole-voter-copy-withheld    C7, C13  A sole voter's old disk is not restored if no peer could reveal its age.
+//	witnesses-kept-reachable    C7, C13  The faults pause when a sole voter starts from its old disk.
 //	copies-retaken              C7, C13  The disk snapshots of a disaster are taken again if a node has joined since.
 //
 // # Testing the checks

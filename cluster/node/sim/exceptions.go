@@ -44,6 +44,7 @@ const (
 	lastVotersSpared
 	emptyNodeKeepsAddress
 	soleVoterCopyWithheld
+	witnessesKeptReachable
 	copiesRetaken
 
 	exceptionCount
@@ -118,6 +119,9 @@ var exceptionRules = [exceptionCount]exceptionRule{
 		"start an empty node with its `node-name`, or at its address if it had no name"},
 	soleVoterCopyWithheld: {"sole-voter-copy-withheld", "C7, C13", 5,
 		"Take new snapshots after you add or promote nodes"},
+	witnessesKeptReachable: {"witnesses-kept-reachable", "C7, C13", 10,
+		"You restore a disk snapshot from a time when the node was the only voter, and the starting node finds none " +
+			"of the newer voters"},
 	copiesRetaken: {"copies-retaken", "C7, C13", 50,
 		"Take new snapshots after you add or promote nodes"},
 }

@@ -19,6 +19,15 @@ func (f *faults) stallBoth(a, b *proc, d time.Duration) {
 	f.stallFor(b, a, d)
 }
 
+// scheduleStall runs the callback, which stalls paths, after the delay d, unless the links must work at that time.
+func (f *faults) scheduleStall(d time.Duration, stall func()) {
+	f.later(d, func() {
+		if f.w.now >= f.keepLinksUntil {
+			stall()
+		}
+	})
+}
+
 func (f *faults) two(r *rand.Rand) (a, b *proc) {
 	a = f.likelyLeader(r)
 	for range 10 {
@@ -88,7 +97,7 @@ func flap(f *faults, r *rand.Rand) bool {
 	p := f.likelyLeader(r)
 	for t := time.Duration(0); t < 3*time.Second; {
 		d := between(r, 20*time.Millisecond, 400*time.Millisecond)
-		f.later(t, func() {
+		f.scheduleStall(t, func() {
 			for _, o := range f.others(p) {
 				f.stallBoth(p, o, d)
 			}

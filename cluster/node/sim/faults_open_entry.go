@@ -39,7 +39,7 @@ func cutLeaderInScript(f *faults, r *rand.Rand) bool {
 	var watch func()
 	watch = func() {
 		switch {
-		case f.stopped || f.w.now > end:
+		case f.stopped || f.w.now > end || f.w.now < f.keepLinksUntil:
 		case slices.ContainsFunc(f.others(l, lagging), isReady):
 			for _, p := range f.others(l) {
 				f.stallBoth(p, l, patience/2)

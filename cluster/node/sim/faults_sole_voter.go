@@ -52,10 +52,13 @@ func (c *copied) hasWitness(p *proc) bool {
 	})
 }
 
-// keepWitnessesReachable ends all faults, and begins none until a restored sole voter has heard its peers.
+// keepWitnessesReachable ends all faults. For three seconds, no new fault and no scheduled stall begins, so that a
+// restored sole voter can hear its peers.
 func (f *faults) keepWitnessesReachable() {
+	f.w.excuse(witnessesKeptReachable)
 	f.endAll()
-	f.alone = max(f.alone, f.w.now+3*time.Second)
+	f.keepLinksUntil = f.w.now + 3*time.Second
+	f.alone = max(f.alone, f.keepLinksUntil)
 }
 
 // learnersIn returns the addresses of a group's learners, by member number.
