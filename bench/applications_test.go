@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/laurocaetano/foxtail/bench/server"
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 )
 
 func TestOverallFiguresIncludeTheSlowRound(t *testing.T) {

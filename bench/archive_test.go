@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/laurocaetano/foxtail/bench/report"
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 )
 
 func TestArchiveIsMeasured(t *testing.T) {

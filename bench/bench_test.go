@@ -14,8 +14,8 @@ import (
 
 	"github.com/laurocaetano/foxtail/bench/report"
 	"github.com/laurocaetano/foxtail/bench/server"
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/harness"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 )
 
 func needLinux(t *testing.T) {

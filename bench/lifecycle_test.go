@@ -8,7 +8,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/bench/report"
 	"github.com/laurocaetano/foxtail/bench/server"
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/bench/internal/applications"
 	"github.com/laurocaetano/foxtail/bench/internal/sizes"
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 )
 
 func TestPublishedBenchmarksExist(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/bench/report"
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 )
 
 // A busy machine can raise any latency, so the test checks only a lower bound: a read takes at least one round trip.

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/testmain"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 )
 
 var (

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/testmain"
 )
 
 // withLogReserve gives the log reserved disk space for the entries that must pass a full disk. The log files grow in

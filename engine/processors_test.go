@@ -9,7 +9,7 @@ import (
 	"regexp"
 	"testing"
 
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 	"github.com/laurocaetano/foxtail/engine/internal/testhelp/sessiontest"
 	"github.com/laurocaetano/foxtail/engine/transcript"
 )

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 )
 
 // The engine must be deterministic (invariant E1). The test checks that its sources use no clock, network or disk, no

@@ -7,11 +7,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 	"github.com/laurocaetano/foxtail/resp/internal/flow"
 	"github.com/laurocaetano/foxtail/resp/internal/input"
+	"github.com/laurocaetano/foxtail/resp/internal/pubsub"
 	"github.com/laurocaetano/foxtail/resp/internal/relay"
-	"github.com/laurocaetano/foxtail/resp/pubsub"
 )
 
 // The transcript has no message that matches several patterns, because Redis delivers such a message in the order of

@@ -45,7 +45,7 @@ func TestSaveWritesAnRDBFile(t *testing.T) {
 }
 
 func TestRDBFileCountsAsReplacedOnlyIfRedisWroteIt(t *testing.T) {
-	ofRedis, err := filepath.Glob("../cluster/node/acceptance/copies/testdata/files/*/rdb/dump.rdb")
+	ofRedis, err := filepath.Glob("../cluster/verify/acceptance/copies/testdata/files/*/rdb/dump.rdb")
 	if err != nil || len(ofRedis) == 0 {
 		t.Fatalf("there are no files of Redis: %v", err)
 	}

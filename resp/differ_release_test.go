@@ -19,9 +19,9 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/laurocaetano/foxtail/cluster"
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
-	nodeprocess "github.com/laurocaetano/foxtail/cluster/node/torture/process"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/child"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
+	nodeprocess "github.com/laurocaetano/foxtail/cluster/verify/torture/process"
 	"github.com/laurocaetano/foxtail/cluster/wal"
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/wire"

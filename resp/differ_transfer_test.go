@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	nodes "github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
+	nodes "github.com/laurocaetano/foxtail/cluster/verify/acceptance/harness"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/client"
 )

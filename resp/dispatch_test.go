@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 )
 
 // The server has a fast path for a series of pipelined requests with the same command. In every state of the session,

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/engine"
-	"github.com/laurocaetano/foxtail/resp/pubsub"
+	"github.com/laurocaetano/foxtail/resp/internal/pubsub"
 )
 
 func TestExpensivePatternDisconnectsSubscriber(t *testing.T) {

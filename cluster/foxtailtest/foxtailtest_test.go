@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster/foxtailtest"
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 

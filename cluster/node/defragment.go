@@ -2,14 +2,14 @@ package node
 
 import (
 	"github.com/laurocaetano/foxtail/engine"
-	"github.com/laurocaetano/foxtail/resp/collector"
+	"github.com/laurocaetano/foxtail/resp/gcpace"
 )
 
 // defragmentation decides when the engine defragments the heap. A pass begins when a garbage collection has found
 // fragmentation that endangers the memory limit, so a healthy node does no such work. Each collection causes at most
 // one pass, which bounds the cost if the holes are in memory that the engine cannot move.
 type defragmentation struct {
-	lastFragmentedResult uint64 // the result of collector.Fragmented that caused the last pass
+	lastFragmentedResult uint64 // the result of gcpace.Fragmented that caused the last pass
 	writtenBytes         int    // bytes of the entries since the last pass began
 }
 
@@ -32,7 +32,7 @@ const (
 // the data begins if another garbage collection has found fragmentation, and enough was written since the last pass.
 func (d *defragmentation) afterEntry(e *engine.Engine, entryBytes int) {
 	d.writtenBytes += entryBytes
-	finding := collector.Fragmented()
+	finding := gcpace.Fragmented()
 	if finding != d.lastFragmentedResult && d.writtenBytes >= defragmentWrittenMin && e.BeginDefragment() {
 		*d = defragmentation{lastFragmentedResult: finding}
 	}

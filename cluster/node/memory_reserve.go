@@ -7,7 +7,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster"
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp"
-	"github.com/laurocaetano/foxtail/resp/collector"
+	"github.com/laurocaetano/foxtail/resp/gcpace"
 )
 
 // A node's process may use 1.25 times maxmemory plus 128 MB. Garbage, the program and buffers need most of that
@@ -89,7 +89,7 @@ func (m *machine) Checkpoint() cluster.Measured {
 
 // heapOverhead returns the live heap beyond the data, or 0 if the heap is not measured. A heap below the data was
 // measured before the data grew, and a snapshot must not be blamed when the next collection catches up.
-func (m *machine) heapOverhead() int { return max(collector.Live()-m.engine.MemoryUsed(), 0) }
+func (m *machine) heapOverhead() int { return max(gcpace.Live()-m.engine.MemoryUsed(), 0) }
 
 // KeepView implements resp.ViewKeeper by registering an open engine snapshot with the node, which calls giveUp if the
 // snapshot must be abandoned. The caller reports its progress by writing to progress, and calls end when it has
@@ -107,7 +107,7 @@ func (r replica) KeepView(state *engine.Snapshot, passes int, giveUp func()) (pr
 // the snapshot retained become garbage just when delayed writes resume.
 func (s *frozenState) Release() {
 	s.Snapshot.Release()
-	collector.MakeRoom(s.retained)
+	gcpace.MakeRoom(s.retained)
 }
 
 // Size implements cluster.Measured by returning the estimated number of bytes that will be written from the snapshot.

@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"testing"
 
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 )
 
 func TestPprofShowsProfilesButNoCommandLine(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/testmain"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 )
 
 // payloads lists data for entries. Some of them contain whole sectors of zeros, which look like unwritten sectors.

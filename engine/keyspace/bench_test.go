@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 )
 
 var benchKeys = flag.Int("keys", 1000000, "keys of the benchmarks and of TestBytesPerKey")

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 )
 
 func (t *deadlineTree) has(it deadlineItem) bool {

@@ -6,7 +6,7 @@ import (
 	"runtime"
 	"testing"
 
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 )
 
 // A process's resident memory includes the free parts of the Go allocator's spans, so the test bounds the spans in use

@@ -4,7 +4,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/testmain"
 )
 
 func TestMain(m *testing.M) { os.Exit(testmain.Run(m)) }

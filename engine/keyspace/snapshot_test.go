@@ -9,7 +9,7 @@ import (
 	"time"
 	"unsafe"
 
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 )
 
 // checksum reads all records of a snapshot, and returns their checksum and their number.

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/laurocaetano/foxtail/engine/exactmath"
+	"github.com/laurocaetano/foxtail/engine/internal/exactmath"
 	"github.com/laurocaetano/foxtail/engine/search/query"
 )
 

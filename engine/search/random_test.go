@@ -12,7 +12,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 )
 
 func seeds() uint64 { return tier.Size(tier.Sample[uint64](1, 4), 16, 200) }

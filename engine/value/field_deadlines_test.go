@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 )
 

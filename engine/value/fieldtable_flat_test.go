@@ -6,7 +6,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 )
 
 // observed returns all that replies and snapshots can show of a table.

@@ -3,7 +3,7 @@ package value
 import (
 	"errors"
 
-	"github.com/laurocaetano/foxtail/engine/jsondoc"
+	"github.com/laurocaetano/foxtail/engine/internal/jsondoc"
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 )
 

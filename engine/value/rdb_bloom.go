@@ -5,8 +5,8 @@ import (
 	"math"
 	"slices"
 
-	"github.com/laurocaetano/foxtail/engine/exactmath"
 	"github.com/laurocaetano/foxtail/engine/internal/bloom"
+	"github.com/laurocaetano/foxtail/engine/internal/exactmath"
 	"github.com/laurocaetano/foxtail/engine/internal/rdbmodule"
 )
 

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/laurocaetano/foxtail/engine/internal/jsondoc"
 	"github.com/laurocaetano/foxtail/engine/internal/rdbmodule"
 	"github.com/laurocaetano/foxtail/engine/internal/suggest"
-	"github.com/laurocaetano/foxtail/engine/jsondoc"
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 )
 

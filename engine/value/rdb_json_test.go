@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/laurocaetano/foxtail/engine/jsondoc"
+	"github.com/laurocaetano/foxtail/engine/internal/jsondoc"
 )
 
 // moduleValue returns a RedisJSON value in the given encoding version: the JSON text, the bytes in more, and the end

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 )
 
 // sharedTestValues returns short, empty and long elements. The long ones are large enough to be stored without a copy,

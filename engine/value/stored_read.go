@@ -3,7 +3,7 @@ package value
 import (
 	"slices"
 
-	"github.com/laurocaetano/foxtail/engine/jsondoc"
+	"github.com/laurocaetano/foxtail/engine/internal/jsondoc"
 )
 
 // IsHashRDB reports whether a value from OpenRDB is a hash.

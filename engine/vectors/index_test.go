@@ -10,7 +10,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 )
 
 // groups generates random vectors that are clustered around centres.

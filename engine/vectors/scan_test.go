@@ -8,7 +8,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 )
 
 func trueDistance(m Metric, a, b []float32) float64 {

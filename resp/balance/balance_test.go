@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/testmain"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 )
 
 // seed is fixed, because the bounds in these tests hold for most random loads but not for all. With 64 equal slot

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 )
 
 // A test's client switches to another node after testQuiet without a reply, and fails a call after testTimeout.

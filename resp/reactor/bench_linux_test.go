@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/testmain"
 )
 
 // echoClientsEnv makes the test binary run the benchmark's clients. They run in a separate process, so that the

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/bench/server"
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/harness"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/testmain"
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 

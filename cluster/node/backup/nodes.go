@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/laurocaetano/foxtail/resp/access"
+	"github.com/laurocaetano/foxtail/resp/cli/access"
 	"github.com/laurocaetano/foxtail/resp/health"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/laurocaetano/foxtail/resp/access"
+	"github.com/laurocaetano/foxtail/resp/cli/access"
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strconv"
 
-	"github.com/laurocaetano/foxtail/resp/access"
+	"github.com/laurocaetano/foxtail/resp/cli/access"
 )
 
 // keyFilter selects the keys that foxtail restore --keys writes.

@@ -8,7 +8,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster"
 	"github.com/laurocaetano/foxtail/cluster/wal"
 	"github.com/laurocaetano/foxtail/engine"
-	"github.com/laurocaetano/foxtail/resp/access"
+	"github.com/laurocaetano/foxtail/resp/cli/access"
 )
 
 // Load builds the first state of a new cluster in memory, for foxtail control restore, and prints the plan to out.

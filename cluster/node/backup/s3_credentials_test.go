@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 )
 
 // startLogins starts a local server that imitates three sources of AWS credentials: a container agent, the instance

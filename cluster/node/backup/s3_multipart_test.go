@@ -13,7 +13,7 @@ import (
 	"github.com/johannesboyne/gofakes3"
 	"github.com/minio/minio-go/v7"
 
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/laurocaetano/foxtail/resp/access"
+	"github.com/laurocaetano/foxtail/resp/cli/access"
 )
 
 const usage = `foxtail testserver [--nodes N] [--directive value ...] runs a node, or a cluster, for your tests.

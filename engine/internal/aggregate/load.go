@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/laurocaetano/foxtail/engine/internal/expression"
-	"github.com/laurocaetano/foxtail/engine/jsondoc"
+	"github.com/laurocaetano/foxtail/engine/internal/jsondoc"
 	"github.com/laurocaetano/foxtail/engine/search"
 	"github.com/laurocaetano/foxtail/engine/value"
 )

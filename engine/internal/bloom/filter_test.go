@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/testmain"
 	"github.com/laurocaetano/foxtail/engine/binread"
 )
 

@@ -3,7 +3,7 @@ package bloom
 import (
 	"math"
 
-	"github.com/laurocaetano/foxtail/engine/exactmath"
+	"github.com/laurocaetano/foxtail/engine/internal/exactmath"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"strconv"
 
 	"github.com/laurocaetano/foxtail/engine/binread"
-	"github.com/laurocaetano/foxtail/engine/jsondoc"
+	"github.com/laurocaetano/foxtail/engine/internal/jsondoc"
 )
 
 // The major types, in the three high bits of an item's first byte.

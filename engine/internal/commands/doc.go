@@ -30,7 +30,7 @@
 //	indexes       core.RegisterQuery, whose handler gets a core.Visit and a core.Query; core.CatalogOf
 //
 // A family imports no other family, because shared code belongs in package elements. The exception is geo, which
-// imports zsets. familyImports in cluster/node/acceptance/lint lists the other packages that each family may import.
+// imports zsets. familyImports in cluster/verify/acceptance/lint lists the other packages that each family may import.
 // The steps for adding a command are in docs/contributing.md.
 package commands
 

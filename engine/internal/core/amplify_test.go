@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 )
 
 // TestAmplification checks, for every command, that a small request cannot cause unbounded work or memory use.

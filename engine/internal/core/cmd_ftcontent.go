@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/laurocaetano/foxtail/engine/internal/jsondoc"
 	"github.com/laurocaetano/foxtail/engine/internal/replies"
-	"github.com/laurocaetano/foxtail/engine/jsondoc"
 	"github.com/laurocaetano/foxtail/engine/search"
 	"github.com/laurocaetano/foxtail/engine/value"
 )

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/laurocaetano/foxtail/engine/jsondoc"
+	"github.com/laurocaetano/foxtail/engine/internal/jsondoc"
 	"github.com/laurocaetano/foxtail/engine/search"
 	"github.com/laurocaetano/foxtail/engine/value"
 )

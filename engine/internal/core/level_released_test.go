@@ -78,7 +78,7 @@ func levelContents(t *testing.T) map[int][]string {
 
 	module := os.DirFS("../../..")
 	scan := func(file string, _ fs.DirEntry, err error) error {
-		if file == "cluster/node/sim" {
+		if file == "cluster/verify/sim" {
 			return fs.SkipDir
 		}
 		isSource := strings.HasSuffix(file, ".go") && !strings.HasSuffix(file, "_test.go")

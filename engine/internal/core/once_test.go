@@ -11,7 +11,7 @@ import (
 
 	"github.com/zeebo/xxh3"
 
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 	"github.com/laurocaetano/foxtail/engine/internal/feature"
 	"github.com/laurocaetano/foxtail/engine/internal/oncelog"
 	"github.com/laurocaetano/foxtail/engine/keyspace"

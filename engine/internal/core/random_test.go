@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/testmain"
 	"github.com/laurocaetano/foxtail/engine/internal/cmdsyntax"
 	"github.com/laurocaetano/foxtail/engine/internal/fieldset"
 )

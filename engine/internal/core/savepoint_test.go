@@ -7,7 +7,7 @@ import (
 	"runtime"
 	"testing"
 
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 )
 
 // hookSink is a Sink that calls before ahead of each operation of an entry, and once after the last.

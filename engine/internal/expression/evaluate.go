@@ -8,7 +8,7 @@ import (
 	"math"
 	"math/bits"
 
-	"github.com/laurocaetano/foxtail/engine/exactmath"
+	"github.com/laurocaetano/foxtail/engine/internal/exactmath"
 )
 
 // Env gives an expression access to the properties of the current row or document, and limits the bytes that it

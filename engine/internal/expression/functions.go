@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/laurocaetano/foxtail/engine/exactmath"
+	"github.com/laurocaetano/foxtail/engine/internal/exactmath"
 )
 
 type callback func(ev *Evaluator, name string, args []Value) Value

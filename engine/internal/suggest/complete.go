@@ -7,7 +7,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/laurocaetano/foxtail/engine/exactmath"
+	"github.com/laurocaetano/foxtail/engine/internal/exactmath"
 	"github.com/laurocaetano/foxtail/engine/internal/ordered"
 )
 

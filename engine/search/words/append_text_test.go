@@ -9,7 +9,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 )
 
 // usesOf returns everything that the index stores about a document, except the internal IDs of its words.

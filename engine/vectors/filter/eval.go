@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/laurocaetano/foxtail/engine/exactmath"
+	"github.com/laurocaetano/foxtail/engine/internal/exactmath"
 )
 
 // These constants are the estimated costs of evaluation steps, and the interval between work reports, in nanoseconds.

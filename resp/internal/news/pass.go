@@ -1,6 +1,6 @@
 package news
 
-import "github.com/laurocaetano/foxtail/resp/pubsub"
+import "github.com/laurocaetano/foxtail/resp/internal/pubsub"
 
 // Pass is a function that estimates how many channels or patterns a command will visit without yielding to the event
 // loop. A nil Pass means that the command visits none.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/resp/internal/input"
-	"github.com/laurocaetano/foxtail/resp/pubsub"
+	"github.com/laurocaetano/foxtail/resp/internal/pubsub"
 	"github.com/laurocaetano/foxtail/resp/turn"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/resp/internal/input"
-	"github.com/laurocaetano/foxtail/resp/pubsub"
+	"github.com/laurocaetano/foxtail/resp/internal/pubsub"
 )
 
 // network simulates three nodes. Node 0 has the subscriptions, and announces them to the other two.

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/laurocaetano/foxtail/resp/source"
+	"github.com/laurocaetano/foxtail/resp/psync"
 )
 
 // Sources provides the connections and goroutines that REPLICAOF needs, so that the simulator can replace them.
@@ -25,13 +25,13 @@ type Sources interface {
 
 // Source is a primary from which a shard can replicate: a Redis server, or another shard.
 type Source interface {
-	// Dial connects, and asks to resume the replication stream id at offset. See source.Dial.
+	// Dial connects, and asks to resume the replication stream id at offset. See psync.Dial.
 	Dial(ctx context.Context, id string, offset int64) (SourceConn, error)
 	// End returns the source's current replication offset. It takes at most three seconds.
 	End(ctx context.Context) (offset int64, err error)
 }
 
-// SourceConn is a replication connection to a primary. It has the methods of source.Link that the node needs.
+// SourceConn is a replication connection to a primary. It has the methods of psync.Link that the node needs.
 type SourceConn interface {
 	// Stream returns the replication ID, and the offset of the command that Next will return. The result full is true
 	// if the connection starts with a full synchronization.
@@ -49,14 +49,14 @@ type SourceConn interface {
 
 // Redis implements Source for a Redis server on the real network.
 type Redis struct {
-	source.Options
+	psync.Options
 	streamID string // the replication ID for which End asks; empty accepts any ID
 }
 
 // Dial implements Source by connecting to the source server and requesting replication from the given replication ID
 // and offset.
 func (s Redis) Dial(ctx context.Context, id string, offset int64) (SourceConn, error) {
-	l, err := source.Dial(ctx, s.Options, id, offset)
+	l, err := psync.Dial(ctx, s.Options, id, offset)
 	if err != nil {
 		return nil, err
 	}
@@ -70,14 +70,14 @@ var (
 )
 
 // End implements Source by asking the source server for its current replication offset. The error
-// source.ErrDetached comes with a valid offset.
+// psync.ErrDetached comes with a valid offset.
 func (s Redis) End(ctx context.Context) (offset int64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
 
-	id, offset, err := source.CheckedPosition(ctx, s.Options)
+	id, offset, err := psync.CheckedPosition(ctx, s.Options)
 	switch isComparable := id != "" && s.streamID != ""; {
-	case err != nil && !errors.Is(err, source.ErrDetached):
+	case err != nil && !errors.Is(err, psync.ErrDetached):
 		return 0, err
 	case offset < 0:
 		return 0, errNoOffset
@@ -87,8 +87,8 @@ func (s Redis) End(ctx context.Context) (offset int64, err error) {
 	return offset, err
 }
 
-// redisConn adapts a source.Link to the SourceConn interface.
-type redisConn struct{ *source.Link }
+// redisConn adapts a psync.Link to the SourceConn interface.
+type redisConn struct{ *psync.Link }
 
 // Stream implements SourceConn by returning the replication ID, the offset, and whether the stream begins with a full
 // synchronization.

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/internal/jsondoc"
 	"github.com/laurocaetano/foxtail/engine/internal/replies"
-	"github.com/laurocaetano/foxtail/engine/jsondoc"
 )
 
 // Commands that return documents, or parts of them.

@@ -1,8 +1,8 @@
 package documents
 
 import (
+	"github.com/laurocaetano/foxtail/engine/internal/jsondoc"
 	"github.com/laurocaetano/foxtail/engine/internal/replies"
-	"github.com/laurocaetano/foxtail/engine/jsondoc"
 )
 
 const (

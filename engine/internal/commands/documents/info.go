@@ -5,7 +5,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/engine/internal/core"
 	"github.com/laurocaetano/foxtail/engine/internal/feature"
-	"github.com/laurocaetano/foxtail/engine/jsondoc"
+	"github.com/laurocaetano/foxtail/engine/internal/jsondoc"
 )
 
 // This file has the commands that report a property of each match of a path, such as its length or type.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/engine/internal/core"
 	"github.com/laurocaetano/foxtail/engine/internal/feature"
-	"github.com/laurocaetano/foxtail/engine/jsondoc"
+	"github.com/laurocaetano/foxtail/engine/internal/jsondoc"
 )
 
 // Commands that put values into documents, or take them out, whatever their types.

@@ -3,7 +3,7 @@ package geo
 import (
 	"math"
 
-	"github.com/laurocaetano/foxtail/engine/exactmath"
+	"github.com/laurocaetano/foxtail/engine/internal/exactmath"
 )
 
 // As in Redis, a position is stored as a sorted set score that interleaves 26 bits of longitude and 26 bits of

@@ -3,7 +3,7 @@ package geo
 import (
 	"math"
 
-	"github.com/laurocaetano/foxtail/engine/exactmath"
+	"github.com/laurocaetano/foxtail/engine/internal/exactmath"
 )
 
 // geoDistance defines all results, but it is slow. This file has bounds and estimates that decide most cases. Where

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/tier"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 	"github.com/laurocaetano/foxtail/engine/internal/core"
 	"github.com/laurocaetano/foxtail/engine/value"
 )

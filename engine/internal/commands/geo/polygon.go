@@ -3,7 +3,7 @@ package geo
 import (
 	"math"
 
-	"github.com/laurocaetano/foxtail/engine/exactmath"
+	"github.com/laurocaetano/foxtail/engine/internal/exactmath"
 )
 
 // geoPolygon is the shape of BYPOLYGON. As in Valkey, its edges are straight lines on a map of longitudes and

@@ -1,9 +1,9 @@
 package geo
 
 import (
-	"github.com/laurocaetano/foxtail/engine/exactmath"
 	"github.com/laurocaetano/foxtail/engine/internal/commands/zsets"
 	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/internal/exactmath"
 	"github.com/laurocaetano/foxtail/engine/internal/feature"
 	"github.com/laurocaetano/foxtail/engine/value"
 )

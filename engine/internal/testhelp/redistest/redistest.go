@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/child"
 )
 
 // Start runs a redis-server until the test ends, and returns a function that connects to the server. It skips the test

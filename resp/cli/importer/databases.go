@@ -1,0 +1,66 @@
+package importer
+
+import (
+	"fmt"
+
+	"github.com/laurocaetano/foxtail/engine/value"
+	"github.com/laurocaetano/foxtail/resp/cli/access"
+)
+
+// intoDatabase is a reader that redirects keys and indexes into the database that the address of the cluster names.
+// It refuses a source with several databases, because their keys would overwrite each other.
+type intoDatabase struct {
+	reader
+	db int
+
+	from    int // the database of the source
+	hasFrom bool
+}
+
+// redirect wraps a reader so that all data goes to the database in the node's address. If the address names no
+// database, it returns the reader unchanged.
+func redirect(to reader, node *access.Node) reader {
+	if db, isNamed := node.Database(); isNamed {
+		return &intoDatabase{reader: to, db: db}
+	}
+	return to
+}
+
+func (d *intoDatabase) move(db *int) error {
+	if d.hasFrom && *db != d.from {
+		return fmt.Errorf("--to names database %d, but the source has data in the databases %d and %d: "+
+			"remove the database from --to to import all of them, or name one in the URL of a running source",
+			d.db, d.from, *db)
+	}
+	d.from, d.hasFrom = *db, true
+	*db = d.db
+	return nil
+}
+
+// record passes a key on with its database changed to the target database. Function libraries pass unchanged.
+func (d *intoDatabase) record(r *value.RDBRecord) error {
+	moved := *r
+	if r.Function == nil {
+		if err := d.move(&moved.DB); err != nil {
+			return err
+		}
+	}
+	return d.reader.record(&moved)
+}
+
+// index passes a search index on with its database changed to the target database.
+func (d *intoDatabase) index(x *index) error {
+	moved := *x
+	if err := d.move(&moved.db); err != nil {
+		return err
+	}
+	return d.reader.index(&moved)
+}
+
+// final returns the reader inside an intoDatabase wrapper, or the reader itself if it is not wrapped.
+func final(to reader) reader {
+	if d, ok := to.(*intoDatabase); ok {
+		return d.reader
+	}
+	return to
+}
