@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/resp/client"
 	"github.com/laurocaetano/foxtail/resp/wire"
 )
 
@@ -145,7 +146,7 @@ func newCursorClient(h *harness) cursorClient {
 func (c cursorClient) ask(words ...any) wire.Value {
 	c.send(strings.Split(strings.TrimSpace(fmt.Sprintln(words...)), " ")...) // A tab does not end an argument.
 	c.jobs.runAll(c.h, c.testConn)
-	v, err := wire.ReadReply(bufio.NewReader(strings.NewReader(c.takeOutput())), 0)
+	v, err := client.ReadReply(bufio.NewReader(strings.NewReader(c.takeOutput())), 0)
 	if err != nil {
 		c.h.t.Fatal(words, err)
 	}

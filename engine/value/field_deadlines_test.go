@@ -64,7 +64,7 @@ func changeDeadlines(t *testing.T, r *rand.Rand, typ Type, timed *timedValue, pl
 	case op == 0:
 		want := min(3, plain.CountBelow(float64(ms), true))
 		got := deleteDue(ms, 3, func(field []byte) {
-			if plain.Rank(field, 0) != 0 || !plain.Delete(field) {
+			if plain.RankAt(plain.Find(field), field) != 0 || !plain.Delete(field) {
 				t.Fatalf("%.20q has expired out of order", field)
 			}
 		})

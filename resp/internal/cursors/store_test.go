@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/resp/client"
 	"github.com/laurocaetano/foxtail/resp/turn"
 	"github.com/laurocaetano/foxtail/resp/wire"
 )
@@ -43,7 +44,7 @@ type page struct {
 func (f *fixture) parse(w *wire.Writer) page {
 	f.Helper()
 	in := bufio.NewReader(bytes.NewReader(Collect(w, bytesMax)))
-	v, err := wire.ReadReply(in, 0)
+	v, err := client.ReadReply(in, 0)
 	if _, end := in.ReadByte(); err != nil || end == nil {
 		f.Fatalf("not exactly one reply: %v", err)
 	}

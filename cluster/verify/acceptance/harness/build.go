@@ -30,7 +30,7 @@ func Main(m *testing.M) int {
 	switch {
 	case os.Getenv("TEST_RACE") != "":
 		return testmain.Run(m)
-	case *Thorough || testmain.IsLong():
+	case testmain.IsLong():
 		return testmain.RunWaiting(m, 4)
 	}
 	return testmain.RunWaiting(m, 6)
