@@ -19,7 +19,7 @@ import (
 )
 
 // TestKubernetes and TestDocker upgrade from this release.
-const oldVersion, oldCommit = "0.12.0", "4532140f"
+const oldVersion, oldCommit = "0.13.0", "63dd30bf"
 
 // TestKubernetes runs the procedures of docs/operate/kubernetes.md. Each scenario installs its own Helm release, and
 // can run alone: -run TestKubernetes/scale-durable.
