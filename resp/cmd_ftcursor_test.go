@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/laurocaetano/foxtail/resp/client"
-	"github.com/laurocaetano/foxtail/resp/wire"
 )
 
 const openCursor = "FT.AGGREGATE i * LOAD 1 __key WITHCURSOR COUNT 1"
@@ -143,7 +142,7 @@ func newCursorClient(h *harness) cursorClient {
 	return c
 }
 
-func (c cursorClient) ask(words ...any) wire.Value {
+func (c cursorClient) ask(words ...any) client.Value {
 	c.send(strings.Split(strings.TrimSpace(fmt.Sprintln(words...)), " ")...) // A tab does not end an argument.
 	c.jobs.runAll(c.h, c.testConn)
 	v, err := client.ReadReply(bufio.NewReader(strings.NewReader(c.takeOutput())), 0)
@@ -153,7 +152,7 @@ func (c cursorClient) ask(words ...any) wire.Value {
 	return v
 }
 
-func (c cursorClient) rowsOf(result wire.Value) []wire.Value {
+func (c cursorClient) rowsOf(result client.Value) []client.Value {
 	if c.out.Proto() == 3 {
 		return result.Elems[5].Elems
 	}
@@ -161,7 +160,7 @@ func (c cursorClient) rowsOf(result wire.Value) []wire.Value {
 }
 
 // readAll returns the rows of a page and of all later pages.
-func (c cursorClient) readAll(page wire.Value) (rows []wire.Value) {
+func (c cursorClient) readAll(page client.Value) (rows []client.Value) {
 	for ; len(page.Elems) == 2; page = c.ask("FT.CURSOR READ i", page.Elems[1].Int, "COUNT 700") {
 		rows = append(rows, c.rowsOf(page.Elems[0])...)
 		if page.Elems[1].Int == 0 {
