@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/laurocaetano/foxtail/resp/config"
+	"github.com/laurocaetano/foxtail/resp/launch"
 )
 
 // ownsBusPort reports whether the node announces a bus port on which it listens at all addresses. Another node on this
@@ -35,7 +36,8 @@ func explainOwner(err error, dir string) error {
 	}
 	return fmt.Errorf("%w\nthe node runs as the user %d, who must own the data directory and its files: "+
 		"run \"chown -R %[2]d %s\" as root, after creating the directory if it is missing. "+
-		"For a container, run chown on the host's directory that is mounted there", err, os.Geteuid(), dir)
+		"For a container, run chown on the host's directory that is mounted there", err, os.Geteuid(),
+		launch.Quote(dir))
 }
 
 // pathOf returns the file that an error is about, or "" if the error names none.

@@ -9,6 +9,7 @@ import (
 // said returns the text of the health report for the given RAFT STATUS lines, as it is shown to the Reader rd.
 func said(t *testing.T, rd Reader, lines ...string) string {
 	t.Helper()
+	checkQuoting(t, strings.Join(lines, "\n"))
 	nodes, err := Read(reply(strings.Join(lines, "\n")))
 	if err != nil {
 		t.Fatal(err)

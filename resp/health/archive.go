@@ -86,7 +86,7 @@ func archiveBehind(v *view) (found []finding) {
 			Nodes:  []string{n.ID},
 			Steps: []Step{
 				step(Backup, "Until the archive has caught up, take a backup elsewhere",
-					"foxtail backup --from "+n.Address+" DIR"),
+					"foxtail backup --from "+launch.Quote(n.Address)+" DIR"),
 				v.log(n),
 			},
 		})

@@ -80,7 +80,7 @@ func (v *view) log(n *Node) Step {
 
 // watch returns a step that tells the operator to wait and follow progress with foxtail status --watch.
 func (v *view) watch(text string, nodes ...*Node) Step {
-	return step(Wait, text, "foxtail status --watch "+v.host, nodes...)
+	return step(Wait, text, "foxtail status --watch "+launch.Quote(v.host), nodes...)
 }
 
 // checkPeers returns the step that advises repairing the network between the nodes. Its command lists the peer
@@ -145,10 +145,10 @@ func cli(address, command string) string {
 	}
 	text := "redis-cli"
 	if host != "127.0.0.1" {
-		text += " -h " + host
+		text += " -h " + launch.Quote(host)
 	}
 	if port != "6379" {
-		text += " -p " + port
+		text += " -p " + launch.Quote(port)
 	}
 	return text + " " + command
 }

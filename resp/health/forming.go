@@ -3,6 +3,8 @@ package health
 import (
 	"slices"
 	"strings"
+
+	"github.com/laurocaetano/foxtail/resp/launch"
 )
 
 // This file has the findings on a new cluster whose founder is still the only voter.
@@ -30,7 +32,7 @@ func forming(v *view) []finding {
 	if i := slices.IndexFunc(nodes, (*Node).isFounder); i >= 0 {
 		f.Steps = v.completeCluster(nodes[i])
 	} else {
-		f.Steps = []Step{step(Inspect, "Ask that node, which knows all members", "foxtail status "+founder)}
+		f.Steps = []Step{step(Inspect, "Ask that node, which knows all members", "foxtail status "+launch.Quote(founder))}
 	}
 	return []finding{f}
 }

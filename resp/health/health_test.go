@@ -201,6 +201,7 @@ func TestFindingsHaveExpectedTextAndSteps(t *testing.T) {
 			"The quorum is lost (shard 2). Reads and writes fail for shard 2 on fox4",
 			"The quorum is lost (shard 2)|fox5 and fox6"},
 	} {
+		checkQuoting(t, c.status)
 		nodes, err := Read(reply(c.status))
 		if err != nil {
 			t.Fatal(err)

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/laurocaetano/foxtail/resp/launch"
 )
 
 // This file has the findings that follow from what the nodes have seen of each other.
@@ -247,7 +249,7 @@ func twoVotes(v *view) []finding {
 	f := finding{
 		Kind: "two-votes", Headline: names(voters) + " are the only voters", Nodes: ids(voters),
 		Detail: "A quorum needs both of them. Three voters would tolerate one failure.",
-		Steps:  []Step{step(AddNode, "Add a third node on another machine", "foxtail --join "+v.host)},
+		Steps:  []Step{step(AddNode, "Add a third node on another machine", "foxtail --join "+launch.Quote(v.host))},
 	}
 	if learners := v.where(func(n *Node) bool { return !n.Voter && n.State != Down }); len(learners) > 0 {
 		n := learners[0]

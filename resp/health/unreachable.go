@@ -3,6 +3,8 @@ package health
 import (
 	"net"
 	"strings"
+
+	"github.com/laurocaetano/foxtail/resp/launch"
 )
 
 // isNeverReached reports whether a member was admitted through a client port, and no leader has connected to its
@@ -33,7 +35,7 @@ func neverReached(v *view) []finding {
 			host, port, _ := net.SplitHostPort(address) // the node has formatted it
 			f.Steps = append(f.Steps, step(CheckNetwork, "Open "+address+" in the firewall, or correct "+
 				"cluster-announce-ip and cluster-announce-bus-port of "+n.Name+". Test the port from another node",
-				"nc -vz "+host+" "+port, n))
+				"nc -vz "+launch.Quote(host)+" "+port, n))
 		}
 		removals = append(removals, step(RemoveNode, "If "+n.Name+" no longer runs and is not needed, remove it",
 			cli(v.host, "RAFT SERVER REMOVE "+n.ID), n))

@@ -106,7 +106,7 @@ func TestSecretsAreOmittedFromCommandLine(t *testing.T) {
 }
 
 func TestQuote(t *testing.T) {
-	for text, want := range map[string]string{"": "''", "a/b:1": "a/b:1", "it's $x": `'it'\''s $x'`, "a\n": "'a\n'"} {
+	for text, want := range map[string]string{"": "''", "a/b:1": "a/b:1", "it's $x": `'it'\''s $x'`, "a\n": `$'a\x0a'`} {
 		if got := Quote(text); got != want {
 			t.Errorf("%q: got %s, want %s", text, got, want)
 		}

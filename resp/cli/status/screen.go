@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/laurocaetano/foxtail/resp/health"
+	"github.com/laurocaetano/foxtail/resp/launch"
 )
 
 // terminal is the output to which the status is printed.
@@ -23,7 +24,9 @@ var looks = map[health.Level]struct{ sign, colour string }{
 	health.Well: {"✓", "32"}, health.Warning: {"▲", "33"}, health.Failure: {"✕", "31"},
 }
 
+// style returns text in an ANSI style. The text may quote users, so its own control characters become escapes.
 func (t terminal) style(code, text string) string {
+	text = launch.Printable(text)
 	if !t.styled {
 		return text
 	}
@@ -34,7 +37,7 @@ func (t terminal) headline(level health.Level, text, aside string) string {
 	look := looks[level]
 	line := t.style("1;"+look.colour, look.sign+" "+text)
 	if aside != "" {
-		line += "  (" + aside + ")"
+		line += "  (" + launch.Printable(aside) + ")"
 	}
 	return line + "\n"
 }
@@ -52,16 +55,16 @@ func (t terminal) report(r *health.Report) string {
 	var b strings.Builder
 	b.WriteString(t.headline(r.Level, r.Headline, r.Votes))
 	if r.Detail != "" {
-		fmt.Fprintf(&b, "  %s\n", r.Detail)
+		fmt.Fprintf(&b, "  %s\n", launch.Printable(r.Detail))
 	}
 	for _, trouble := range r.Troubles {
 		// The verdict quotes the headline of a single warning.
 		if len(r.Troubles) > 1 || !strings.HasSuffix(strings.ToLower(r.Headline), strings.ToLower(trouble.Headline)) {
 			b.WriteString("\n" + t.finding(&trouble))
 		}
-		fmt.Fprintf(&b, "  %s\n", trouble.Detail)
+		fmt.Fprintf(&b, "  %s\n", launch.Printable(trouble.Detail))
 		for _, s := range trouble.Steps {
-			fmt.Fprintf(&b, "  %s\n", s.Text)
+			fmt.Fprintf(&b, "  %s\n", launch.Printable(s.Text))
 			if s.Command != "" {
 				// The ANSI style 1 is bold.
 				fmt.Fprintf(&b, "      %s\n", t.style("1", s.Command))
@@ -176,7 +179,7 @@ func (t terminal) nodes(nodes []health.Node) string {
 
 		cells, width := []string{c.head}, utf8.RuneCountInString(c.head)
 		for j := range nodes {
-			text := c.text(&nodes[j])
+			text := launch.Printable(c.text(&nodes[j]))
 			if text == "" {
 				text = "–"
 			}
