@@ -105,8 +105,8 @@ type fixedShards struct {
 
 func (s fixedShards) All() []Shard { return s.list }
 
-// An unpartitioned database 0 is on one shard, which owns all hash slots. The other shards appear as masters without
-// slots.
+// An unpartitioned database 0 is on one shard, which owns all hash slots. The nodes of the other shards appear as
+// replicas without a master, so that a client which asks every master sees each key once.
 func TestShardOfDatabase0OwnsAllSlots(t *testing.T) {
 	h := newClusterModeHarness(t)
 	id := func(digit string) string { return strings.Repeat(digit, 40) }
@@ -139,16 +139,22 @@ func TestShardOfDatabase0OwnsAllSlots(t *testing.T) {
 	if got, want := words("CLUSTER NODES"), id("2")+` 10.0.1.2:7000@16379 master - 0 0 5 connected 0-16383
 `+id("1")+` 10.0.1.1:7000@16379 slave `+id("2")+` 0 0 5 connected
 `+id("3")+` 10.0.1.3:7000@16379 slave,fail `+id("2")+` 0 0 5 disconnected
-`+id("a")+` 10.0.0.1:7000@16379 master - 0 0 5 connected
-`+id("b")+` 10.0.0.2:7001@16379 myself,slave `+id("a")+` 0 0 5 connected
-`+id("d")+` 10.0.0.3:7000@16379 slave,fail `+id("a")+` 0 0 5 disconnected
+`+id("a")+` 10.0.0.1:7000@16379 slave - 0 0 5 connected
+`+id("b")+` 10.0.0.2:7001@16379 myself,slave - 0 0 5 connected
+`+id("d")+` 10.0.0.3:7000@16379 slave,fail - 0 0 5 disconnected
 `; !strings.HasSuffix(got, want+" ") {
 		t.Errorf("CLUSTER NODES:\n%s\nwant\n%s", got, want)
 	}
 	if got := words("CLUSTER SHARDS"); strings.Count(got, "$5 slots *2 :0 :16383 ") != 1 ||
-		strings.Count(got, "$5 slots *0 ") != 1 || strings.Count(got, "$6 master ") != 2 {
+		strings.Contains(got, "10.0.0.") || strings.Count(got, "$6 master ") != 1 {
 		t.Errorf("CLUSTER SHARDS: %s", got)
 	}
+	c.expect("-ERR The specified node is not a master\r\n", "CLUSTER", "REPLICAS", id("a"))
+	h.rep.isFollower = false
+	if got := words("ROLE"); !strings.HasPrefix(got, "*5 $5 slave $8 10.0.1.2 :7000 ") {
+		t.Errorf("ROLE at the leader of a shard without database 0: %s", got)
+	}
+	h.rep.isFollower = true
 	if got := words("CLUSTER INFO"); !strings.Contains(got, "cluster_known_nodes:6 cluster_size:1 ") {
 		t.Errorf("CLUSTER INFO: %s", got)
 	}
