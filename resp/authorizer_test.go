@@ -491,6 +491,9 @@ func (cell permissionCase) check(t *testing.T, dir string, cmd *command) {
 	case isOwnAffair && (cell.state == "behind" || cell.path == "forwarded"),
 		cmd.setsUpForwarding() && cell.path == "forwarded":
 		return // proofRuleGroups exempts these commands from waiting for the current users.
+	case cmd.proofRule.skipsProofWhileServing && cell.path != "multi" &&
+		(cell.state == "behind" || cell.path == "forwarded"):
+		return // The node confirms the subscription, and then ends it (TestSubscriptionEndsWithItsPermission).
 	case cell.state == "restarted" && (cmd.name == "quit" || cmd.name == "foxtail|who"):
 		// These commands need no login, but the lagging node closes the connection because of the login before them.
 		return
@@ -559,6 +562,61 @@ func TestLaggingNodeAuthorizesLikeCurrentNode(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// newLaggingSubscriber returns a client that is logged in as the user app, at a node whose reads no longer complete.
+func newLaggingSubscriber(t *testing.T, rules ...string) (*harness, *testConn) {
+	h := newHarness(t)
+	h.dial().expect("+OK\r\n", append([]string{"ACL", "SETUSER", "app", "on", ">p"}, rules...)...)
+	c := h.dial()
+	c.expect("+OK\r\n", "AUTH", "app", "p")
+	h.rep.completesAtOnce = false
+	h.withholdsProofs = true
+	return h, c
+}
+
+// Celery causes a message without awaiting the confirmation of its subscription.
+func TestSubscriptionDoesNotWaitForASlowLeader(t *testing.T) {
+	for subscribe, publish := range map[string]string{
+		"SUBSCRIBE": "PUBLISH", "PSUBSCRIBE": "PUBLISH", "SSUBSCRIBE": "SPUBLISH",
+	} {
+		h, c := newLaggingSubscriber(t, "&*", "+@all")
+		c.send(subscribe, "task")
+		h.turn(c)
+		h.dial().expect(":1\r\n", publish, "task", "result")
+		h.turn(c)
+		if got := c.takeOutput(); !strings.Contains(got, "result") {
+			t.Errorf("%s: the subscriber gets %q", subscribe, got)
+		}
+	}
+}
+
+func TestDeniedSubscriptionWaitsForTheCurrentUsers(t *testing.T) {
+	h, c := newLaggingSubscriber(t, "+@all")
+	c.expectPending("SUBSCRIBE", "task")
+	(&shardPair{t: t}).apply(h, setAppUser("&task"))
+	h.withholdsProofs = false
+	h.runUntilIdle(c)
+	if got, want := c.takeOutput(), "*3\r\n$9\r\nsubscribe\r\n$4\r\ntask\r\n:1\r\n"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+// The node applies the change of users only after it has accepted the subscription.
+func TestSubscriptionEndsWithItsPermission(t *testing.T) {
+	for _, command := range subscribeCommands {
+		for rule, wantsClosed := range map[string]bool{
+			"-" + command: true, "-@pubsub": true, "resetchannels": true, "-publish": false, "(&other)": false,
+		} {
+			h, c := newLaggingSubscriber(t, "&task", "+@all")
+			c.do(command, "task")
+			(&shardPair{t: t}).apply(h, setAppUser(rule))
+			h.runUntilIdle(c)
+			if c.sock.closed != wantsClosed {
+				t.Errorf("%s, then the rule %s: the connection is closed: %v", command, rule, c.sock.closed)
+			}
+		}
 	}
 }
 
