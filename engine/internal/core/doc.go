@@ -59,7 +59,7 @@
 //	memory           memory*.go           decides by accounted memory whether a write is refused or postponed
 //	locks            cmd_lock.go          locks with fencing tokens
 //	lockDurability   lock_durability.go   holds back the reply that grants a lock until the entry is on disk
-//	once             once.go              keeps replies, so that a retried command does not run twice
+//	once             once*.go             keeps replies, so that a retried command does not run twice
 //	chunkedRestores  restore_chunks.go    collects the chunks of a RESTORE payload that is too long for one entry
 //	pauses           yield.go             lets the node do other work during a long entry
 //	prefetched       prefetch.go          loads the keys of the next commands into the CPU cache

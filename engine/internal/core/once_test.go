@@ -549,3 +549,18 @@ func TestTransactionCanBeginWithOnceNew(t *testing.T) {
 		}
 	}
 }
+
+// ExpireOnceSessions expires all ONCE sessions of which e has no record, as 100,000 newer sessions would.
+func ExpireOnceSessions(e *Engine) { e.once.expireSessionsUpTo(newSessionID(1_900_000_000_000_000, 0)) }
+
+// ForgetOnceSessions drops all stored replies of ONCE, and expires all sessions.
+func ForgetOnceSessions(e *Engine) {
+	o := &e.once
+	for o.calls.Len() > 0 {
+		old := o.calls.Pop()
+		o.noteDroppedReply(old.Session(), old.Number())
+	}
+	for o.sessions.Len() > 0 {
+		o.expireOldestSession()
+	}
+}
