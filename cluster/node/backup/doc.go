@@ -30,6 +30,7 @@
 //	plan.go           the plan of a restore, and its comparison with the request
 //	inventory.go      the keys, indexes and functions that a plan lists
 //	clusters.go       several clusters in one store
+//	arrivals.go       refusing the restore of one shard to a time at which the shard was taking data over
 //	merge_shards.go   merging the states of all shards into one
 //	owner.go          the owner of a directory that root restores
 //	restore.go        restoring from a store into a directory
