@@ -248,3 +248,52 @@ func TestNewStreamIsNotSentUnderTheOldID(t *testing.T) {
 		t.Errorf("the shard gets %q; the feed grew from %d to %d", got, before, h.rep.eng.FeedLog().Last())
 	}
 }
+
+// A flush spares the keys of an arriving slot range, which a Redis replica would delete.
+func TestReplicaSynchronizesAgainAfterAFlushHasSparedSlots(t *testing.T) {
+	for _, test := range []struct {
+		flush       string
+		db          int
+		isDisturbed bool
+	}{{"FLUSHDB", 0, true}, {"FLUSHALL", 0, true}, {"FLUSHDB", 1, false}} {
+		h, _ := newHarnessWithFeed(t)
+		s := &shardPair{t: t}
+		s.applyLine(h, 1, "SET a 1")
+		s.apply(h, func(b *engine.BatchWriter) {
+			b.Cut()
+			b.Divide(1000)
+			b.Leave(1, partOfB)
+			b.Forget(1, partOfB)
+			b.Receive(2, partOfB)
+		})
+		s.apply(h, func(b *engine.BatchWriter) { b.BeginCopy(h.rep.eng.Followed().Began) })
+		s.apply(h, func(b *engine.BatchWriter) {
+			b.FromSource()
+			b.Command(0, [][]byte{[]byte("SET"), []byte("b"), []byte("1")})
+			b.Leads(h.rep.eng.Followed().Began, 0, 1, 0)
+		})
+
+		id, _ := h.rep.eng.FeedState()
+		resumesAt := func(offset int64) (*testConn, bool) {
+			replica := h.dial()
+			return replica, strings.HasPrefix(replica.do("PSYNC", id, fmt.Sprint(offset+1)), "+CONTINUE")
+		}
+		before := h.rep.eng.FeedLog().Last()
+		replica, resumes := resumesAt(before)
+		if !resumes {
+			t.Fatalf("%+v: the replica cannot resume before the flush", test)
+		}
+
+		s.applyLine(h, test.db, test.flush)
+		h.runUntilIdle(replica)
+		getsFlush := strings.Contains(replica.takeOutput(), "FLUSHDB")
+		_, resumes = resumesAt(before)
+		if getsFlush == test.isDisturbed || resumes == test.isDisturbed || replica.sock.closed != test.isDisturbed {
+			t.Errorf("%+v: the replica gets the flush: %v, resumes: %v, is closed: %v", test, getsFlush, resumes,
+				replica.sock.closed)
+		}
+		if _, resumes := resumesAt(h.rep.eng.FeedLog().Last()); !resumes {
+			t.Errorf("%+v: a replica cannot resume behind the flush", test)
+		}
+	}
+}
