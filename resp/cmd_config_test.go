@@ -98,3 +98,22 @@ func TestTLSFilesStayInTheirDirectory(t *testing.T) {
 	c = newHarness(t, "--enable-protected-configs", "yes").dial()
 	c.expect("+OK\r\n", "CONFIG", "SET", "tls-key-file", filepath.Join(other, "key"))
 }
+
+func TestClientsNodeAdoptsAForwardedPassword(t *testing.T) {
+	s := newShardPair(t)
+	s.remote.rep.openSession = s.local.rep.openSession
+	c := s.remote.dial()
+	s.local.rep.completesAtOnce = false
+	s.expect(c, "", "CONFIG SET requirepass lost")
+	s.local.rep.failOldest(ErrUncertain)
+	s.expect(c, uncertainLine)
+	if got := s.remote.cfg.Str("requirepass"); got != "" {
+		t.Errorf("after an error, requirepass is %q", got)
+	}
+
+	s.local.rep.completesAtOnce = true
+	s.expect(c, "+OK\r\n", "CONFIG SET requirepass new")
+	if got := s.remote.cfg.Str("requirepass"); got != "new" {
+		t.Errorf("requirepass is %q, want new", got)
+	}
+}

@@ -3,6 +3,7 @@ package resp
 import (
 	"encoding/binary"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -140,4 +141,60 @@ func TestDebugSleepDoesNotBlockOtherClients(t *testing.T) {
 	if got := c.takeOutput(); got != "+OK\r\n+PONG\r\n" {
 		t.Errorf("got %q", got)
 	}
+}
+
+// The first shard has a second copy of each write, whereas the second shard, which has database 3, has none.
+func TestWaitAsksTheShardsOfAllWrittenDatabases(t *testing.T) {
+	for requests, want := range map[string]int{
+		"SELECT 3, SET k 1, SELECT 4":                          0,
+		"SELECT 3, SET k 1, SELECT 4, SET k 1":                 0,
+		"SELECT 4, MULTI, SELECT 3, SET k 1, SELECT 4, EXEC":   0,
+		"SELECT 4, FLUSHALL":                                   0,
+		"SELECT 4, SET k 1, SELECT 3":                          0,
+		"SELECT 3, GET k, SELECT 4, SET k 1":                   1,
+		"SELECT 3, SCRIPT LOAD return(1), SELECT 4, SET k 1":   1,
+		"SELECT 3, MULTI, SET k 1, DISCARD, SELECT 4, SET k 1": 1,
+	} {
+		t.Run(requests, func(t *testing.T) {
+			s := newShardPair(t)
+			addTwoVoters(s.local)
+			c := s.local.dial()
+			c.sendLines(strings.Split(requests, ", ")...)
+			s.runTurns(c)
+			c.takeOutput()
+			s.expect(c, fmt.Sprintf(":%d\r\n", want), "WAIT 0 0")
+			c.sendLines("WAITAOF 0 0 0")
+			s.runTurns(c)
+			if got := c.takeOutput(); !strings.HasSuffix(got, fmt.Sprintf(":%d\r\n", want)) {
+				t.Errorf("WAITAOF replies %q, want %d other copies", got, want)
+			}
+		})
+	}
+}
+
+// The write precedes the second shard.
+func TestWaitFollowsAWrittenDatabaseToItsNewShard(t *testing.T) {
+	for _, write := range [][]string{{"SELECT 5", "SET k 1"}, {"SET k 1", "MOVE k 5"}} {
+		s := newShardPair(t)
+		addTwoVoters(s.local)
+		s.local.rep.placement.Shards = false
+		c := s.local.dial()
+		c.sendLines(write...)
+		s.runTurns(c)
+		c.takeOutput()
+
+		s.setPlacement(5, 2)
+		s.expect(c, "+OK\r\n:0\r\n", "SELECT 4", "WAIT 0 0")
+	}
+}
+
+func TestWaitAtSeveralShardsConfirmsNoUncertainWrite(t *testing.T) {
+	s := newShardPair(t)
+	c := s.local.dial()
+	s.expect(c, "+OK\r\n+OK\r\n+OK\r\n", "SELECT 3", "SET k 1", "SELECT 4")
+	s.propose(c, "SET k 1")
+	s.local.rep.failOldest(ErrUncertain)
+	s.local.rep.completesAtOnce = true
+	s.expect(c, uncertainLine+uncertainLine, "WAIT 0 0")
+	s.expect(c, "+OK\r\n+OK\r\n:0\r\n", "SELECT 3", "SET k 2", "WAIT 0 0")
 }

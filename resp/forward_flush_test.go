@@ -190,6 +190,32 @@ func TestClusterPortStillFlushesOneShard(t *testing.T) {
 	s.expect(s.local.dial(), "*1\r\n$1\r\na\r\n", "KEYS *")
 }
 
+var flushDuringMoveLine = "-" + string(errFlushDuringMove) + "\r\n"
+
+func TestClusterPortRefusesAFlushWhileSlotsMove(t *testing.T) {
+	s, c := newPairWithKey(t)
+	c.mode = Cluster
+	s.local.rep.placement.Moving[partOfA] = true
+	s.expect(c, flushDuringMoveLine+"$1\r\n1\r\n", "FLUSHDB", "GET b")
+	s.expect(s.local.dial(), "+OK\r\n:0\r\n", "FLUSHDB", "DBSIZE")
+
+	s.local.rep.placement.Moving[partOfA] = false
+	s.local.rep.placement.Moving[3] = true
+	s.expect(c, "+OK\r\n", "FLUSHDB")
+}
+
+// The shard hands slots over, although the node's placement shows no move yet.
+func TestClusterPortForwardsNoFlushDuringAHandover(t *testing.T) {
+	s, c := newPairWithKey(t)
+	s.expect(c, "+OK\r\n", "SET a 1")
+	c.mode = Cluster
+	s.apply(s.local, func(b *engine.BatchWriter) { b.Leave(2, partOfB) })
+	s.expect(c, flushDuringMoveLine+"+PONG\r\n", "FLUSHDB", "PING")
+
+	s.apply(s.local, func(b *engine.BatchWriter) { b.Take(2, partOfB) })
+	s.expect(s.local.dial(), ":2\r\n", "DBSIZE")
+}
+
 // unmarkedSocket hides flushedMark from a forwarded session.
 type unmarkedSocket struct{ *memoryPipe }
 

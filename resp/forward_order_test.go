@@ -74,6 +74,42 @@ func TestRefusedRequestIsNotResentBehindALaterOneAfterThreeMoves(t *testing.T) {
 	s.expect(c, "$1\r\n2\r\n", "GET a")
 }
 
+// The database moves three times, and large replies hide that the later request has run at the second shard.
+func TestRefusedRequestFailsBeforeLargeRepliesAfterThreeMoves(t *testing.T) {
+	s := newShardPair(t)
+	s.setPlacement(4, 2)
+	c := s.local.dial()
+	s.expect(c, "+OK\r\n+OK\r\n+OK\r\n", "SELECT 4", "SET a "+strings.Repeat("x", 300_000), "SELECT 3")
+	near, there := s.pipes[0], s.pipes[1]
+	var delayed []byte
+	sendWithoutReplies := func(lines ...string) {
+		c.sendLines(lines...)
+		s.local.turn(c)
+		for range 2 * len(lines) {
+			there.owner.Readable()
+			s.remote.turn()
+		}
+		delayed, near.in = append(delayed, near.in...), nil
+	}
+	s.giveUpDB(s.remote, 3)
+	sendWithoutReplies("SET a 1")
+	sendWithoutReplies(slices.Concat([]string{"SELECT 4"}, slices.Repeat([]string{"GET a"}, 20))...)
+	s.apply(s.remote, func(b *engine.BatchWriter) { b.Take(2, 3) })
+	sendWithoutReplies("SELECT 3", "SET a 2")
+	s.apply(s.remote, func(b *engine.BatchWriter) { b.Leave(3, 3) })
+	s.applyLine(s.local, 3, "SET a 2")
+	s.setPlacement(3, 1)
+	s.local.rep.placement.LastMove = 3
+
+	near.in = delayed
+	s.runTurns(c)
+	got := c.takeOutput()
+	if !strings.HasPrefix(got, "-"+string(errOvertaken)) || !strings.HasSuffix(got, "+OK\r\n+OK\r\n") {
+		t.Errorf("the replies begin with %.40q and end with %q", got, got[max(len(got)-40, 0):])
+	}
+	s.expect(c, "$1\r\n2\r\n", "GET a")
+}
+
 // The node does not buffer large replies in order to learn whether a later request was refused too.
 func TestRefusedRequestIsStillResentBeforeLargeReplies(t *testing.T) {
 	s := newShardPair(t)
@@ -85,6 +121,7 @@ func TestRefusedRequestIsStillResentBeforeLargeReplies(t *testing.T) {
 		[]string{"SELECT 3", "INCR n"})...)
 	s.runTurns(c)
 	s.setPlacement(3, 1)
+	s.local.rep.placement.LastMove = 1
 	s.runTurns(c)
 	got := c.takeOutput()
 	if !strings.HasPrefix(got, "+OK\r\n:1\r\n") || !strings.HasSuffix(got, "+OK\r\n:2\r\n") {
