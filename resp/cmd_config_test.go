@@ -102,6 +102,7 @@ func TestTLSFilesStayInTheirDirectory(t *testing.T) {
 func TestClientsNodeAdoptsAForwardedPassword(t *testing.T) {
 	s := newShardPair(t)
 	s.remote.rep.openSession = s.local.rep.openSession
+	s.runTurns()
 	c := s.remote.dial()
 	s.local.rep.completesAtOnce = false
 	s.expect(c, "", "CONFIG SET requirepass lost")

@@ -269,7 +269,7 @@ func TestReplicaSynchronizesAgainAfterAFlushHasSparedSlots(t *testing.T) {
 		s.apply(h, func(b *engine.BatchWriter) { b.BeginCopy(h.rep.eng.Followed().Began) })
 		s.apply(h, func(b *engine.BatchWriter) {
 			b.FromSource()
-			b.Command(0, [][]byte{[]byte("SET"), []byte("b"), []byte("1")})
+			b.Command(partOfB, [][]byte{[]byte("SET"), []byte("b"), []byte("1")})
 			b.Leads(h.rep.eng.Followed().Began, 0, 1, 0)
 		})
 

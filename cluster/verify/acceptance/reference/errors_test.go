@@ -73,7 +73,8 @@ var errorSections = []struct {
 			"Only after you correct the cause."},
 		{"CROSSSLOT", "The request uses databases on different shards, " +
 			"or several hash slots of a partitioned database 0.",
-			"Not by this call; an earlier attempt of a `ONCE` call may have run.", "No. Split the request, or use hash tags."},
+			"Not by this call; an earlier attempt of a `ONCE` call may have run.",
+			"No. Split the request, or use hash tags."},
 		{"NOSCRIPT", "No cached script has this SHA1.", "No", "Yes, with `EVAL` or after `SCRIPT LOAD`."},
 		{"NOTBUSY", "`SCRIPT KILL` or `FUNCTION KILL` found no running script.", "Not a write", "Yes."},
 		{"BUSYKEY", "The key of `RESTORE` exists.", "No", "Yes, with `REPLACE`."},
