@@ -746,7 +746,8 @@ func TestHealthyShardServesThroughANodeWithoutQuorum(t *testing.T) {
 		s.apply(h, setAppUser("on", hashRule("old"), hashRule("kept"), "~*", "+@all"))
 	}
 	s.apply(s.remote, setAppUser("resetpass", hashRule("kept")))
-	s.local.rep.completesAtOnce, s.local.rep.isCutOff, s.local.withholdsProofs = false, true, true
+	s.local.rep.completesAtOnce, s.local.withholdsProofs = false, true
+	s.local.setCutOff(true)
 	s.runTurns()
 	kept := s.local.dial()
 	revoked := s.local.dial()

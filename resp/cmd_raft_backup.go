@@ -96,27 +96,16 @@ func backupOfShard(c *Conn, args [][]byte, r engine.Reply) {
 	}
 }
 
-// backupOperator has the methods for the subcommands BASE and DONE. They are not a part of Operator, because other
-// modules may implement that interface.
-type backupOperator interface {
-	// OpenBase opens the oldest snapshot from which the log continues.
-	OpenBase() (OpenSnapshot, error)
-	// BackedUp records the completion of a backup that began agoMs milliseconds ago.
-	BackedUp(agoMs int64)
-}
-
 // noteBackup implements RAFT BACKUP DONE, which records the completion of a backup that began agoArg milliseconds
 // earlier. If op is nil, the caller has already replied with an error.
 func noteBackup(op Operator, agoArg []byte, r engine.Reply) {
 	agoMs, err := strconv.ParseUint(string(agoArg), 10, 32)
-	switch tracker, ok := op.(backupOperator); {
+	switch {
 	case op == nil:
 	case err != nil:
 		r.Err("ERR value is not an integer or out of range")
-	case !ok:
-		r.Err("ERR this node does not record backups")
 	default:
-		tracker.BackedUp(int64(agoMs))
+		op.BackedUp(int64(agoMs))
 		r.OK()
 	}
 }
@@ -126,8 +115,8 @@ func noteBackup(op Operator, agoArg []byte, r engine.Reply) {
 func openSnapshot(c *Conn, op Operator, wantsBase bool) {
 	finish := c.beginAsync()
 	open := op.OpenSnapshot
-	if base, ok := op.(backupOperator); ok && wantsBase {
-		open = func(done func(OpenSnapshot, error)) { done(base.OpenBase()) }
+	if wantsBase {
+		open = func(done func(OpenSnapshot, error)) { done(op.OpenBase()) }
 	}
 	open(func(s OpenSnapshot, err error) {
 		finish(func(r engine.Reply) {

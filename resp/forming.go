@@ -23,9 +23,7 @@ func (s *Server) SetForming(on bool) {
 	}
 
 	s.gate.Set(flow.Forming, on)
-	if s.serving.observer != nil {
-		s.serving.bell.Ring() // The peers must learn at once that this node serves.
-	}
+	s.serving.bell.Ring() // The peers must learn at once that this node serves.
 }
 
 // loadingError returns the -LOADING reply that names the reason.

@@ -1,7 +1,6 @@
 package resp
 
 import (
-	"bytes"
 	"strings"
 	"testing"
 
@@ -76,17 +75,14 @@ func (s *shardPair) expectTimeout(c *testConn) {
 }
 
 func TestFlushIsRepeatedIfAMoveEndsMeanwhile(t *testing.T) {
-	for _, unmarked := range []uint32{0, 1, 2} {
-		eachFlush(t, func(s *shardPair, c *testConn, flush string) {
-			s.hideFlushedMarkOf(unmarked)
-			s.flushAround(c, flush, func() {
-				s.handOver(partOfA, s.remote, s.local, "a")
-				s.setPlacement(partOfA, 1)
-				s.runTurns(c)
-			})
-			s.expect(c, "+OK\r\n$-1\r\n$-1\r\n", "GET a", "GET b")
+	eachFlush(t, func(s *shardPair, c *testConn, flush string) {
+		s.flushAround(c, flush, func() {
+			s.handOver(partOfA, s.remote, s.local, "a")
+			s.setPlacement(partOfA, 1)
+			s.runTurns(c)
 		})
-	}
+		s.expect(c, "+OK\r\n$-1\r\n$-1\r\n", "GET a", "GET b")
+	})
 }
 
 // The outdated placement assigns all slots to the first shard, although one slot range has moved to the second. The
@@ -214,24 +210,4 @@ func TestClusterPortForwardsNoFlushDuringAHandover(t *testing.T) {
 
 	s.apply(s.local, func(b *engine.BatchWriter) { b.Take(2, partOfB) })
 	s.expect(s.local.dial(), ":2\r\n", "DBSIZE")
-}
-
-// unmarkedSocket hides flushedMark from a forwarded session.
-type unmarkedSocket struct{ *memoryPipe }
-
-func (s unmarkedSocket) Read(b []byte) (int, error) {
-	s.in = bytes.ReplaceAll(s.in, []byte("+flushed\r\n"), []byte("+other\r\n"))
-	return s.memoryPipe.Read(b)
-}
-
-// hideFlushedMarkOf makes all new sessions to the given shard use an unmarkedSocket.
-func (s *shardPair) hideFlushedMarkOf(unmarked uint32) {
-	open := s.local.rep.openSession
-	s.local.rep.openSession = func(shard uint32, greeting []byte, owner SocketOwner) ForwardSocket {
-		sock := open(shard, greeting, owner)
-		if shard == unmarked {
-			return unmarkedSocket{sock.(*memoryPipe)}
-		}
-		return sock
-	}
 }

@@ -177,7 +177,7 @@ type trigger struct {
 func endInput(w *waitFixture) { w.sock.eof = true }
 func shutDown(w *waitFixture) { w.local.srv.BeginShutdown() }
 func loseQuorum(w *waitFixture) {
-	w.local.srv.disconnector.begin(giveUpObserver{rep: w.local.rep}, causeNoQuorum)
+	w.local.srv.disconnector.begin(causeNoQuorum)
 }
 
 var triggers = map[flow.Event][]trigger{
@@ -875,18 +875,6 @@ func (w *waitFixture) exists(at *harness, key string) bool {
 	row := at.srv.table.find([]byte("exists")).row
 	at.rep.eng.View(0, row, [][]byte{[]byte("exists"), []byte(key)}, at.now.UnixMs, reply, 0)
 	return string(reply.Pending()) == ":1\r\n"
-}
-
-// giveUpObserver is a stub Observer that implements only GiveUp, which the node calls in an outage.
-type giveUpObserver struct {
-	Observer
-	rep *stubReplica
-}
-
-func (g giveUpObserver) GiveUp() {
-	for len(g.rep.proposed) > 0 {
-		g.rep.failOldest(ErrUncertain)
-	}
 }
 
 // leakedState returns the names of the server's collections and counters that are not empty. After all clients have

@@ -73,13 +73,15 @@ func TestEachUnconfirmedHTTPRequestLogsInAtTheOtherShard(t *testing.T) {
 		}
 	}
 	expect("old", "200")
-	s.local.rep.completesAtOnce, s.local.rep.isCutOff, s.local.withholdsProofs = false, true, true
+	s.local.rep.completesAtOnce, s.local.withholdsProofs = false, true
+	s.local.setCutOff(true)
 	s.apply(s.remote, setAppUser("resetpass", hashRule("kept")))
 	s.runTurns()
 	expect("old", "401")
 	expect("kept", "200")
 	expect("old", "401")
-	s.local.rep.completesAtOnce, s.local.rep.isCutOff, s.local.withholdsProofs = true, false, false
+	s.local.rep.completesAtOnce, s.local.withholdsProofs = true, false
+	s.local.setCutOff(false)
 	s.runTurns()
 	expect("kept", "200")
 }
@@ -99,7 +101,8 @@ func TestPeersAuthorizeQueriesOfUnconfirmedSession(t *testing.T) {
 	earlier.expect("+OK\r\n", "AUTH", "app", "old")
 	other.expect("+OK\r\n", "CLIENT", "SETNAME", "elsewhere")
 	log.apply(current, setAppUser("resetpass", hashRule("kept"), "-client|kill"))
-	late.rep.completesAtOnce, late.rep.isCutOff, late.withholdsProofs = false, true, true
+	late.rep.completesAtOnce, late.withholdsProofs = false, true
+	late.setCutOff(true)
 	l.deliver()
 	revoked, kept := late.dial(), late.dial()
 	revoked.expect("+OK\r\n", "AUTH", "app", "old")

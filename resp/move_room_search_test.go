@@ -88,16 +88,32 @@ func TestMoveFromASilentShardIsRefusedIfTheTargetCanFill(t *testing.T) {
 	}
 }
 
-// The leader has an older version, one follower has built the index, and the other follower has just restarted.
+// The leader and one follower have just restarted, and the other follower has built the index.
 func TestLargestReportedIndexSizeCounts(t *testing.T) {
 	l := &topology{placement: &Placement{}}
 	v := shardSummary{Shard: Shard{Number: firstShard}}
-	v.addNode(l, nodeRecord{leads: true}, []string{encodeRecord(&databaseRecord{DB: 1, Keys: 1, Bytes: 100})})
+	ofLeader := indexedRecord{databaseRecord: databaseRecord{DB: 1, Keys: 1, Bytes: 100}}
+	v.addNode(l, nodeRecord{leads: true}, []string{encodeRecord(&ofLeader)})
 	for _, bytes := range []int{700, 0} {
 		v.addNode(l, nodeRecord{}, []string{encodeRecord(&indexedRecord{databaseRecord{DB: 1}, bytes})})
 	}
 
 	if v.indexBytes[1] != 700 || len(v.dbs) != 1 || v.dbs[0].Bytes != 100 {
 		t.Errorf("the shard has the databases %v and the indexes %v", v.dbs, v.indexBytes)
+	}
+}
+
+func TestArrivingDatabaseIsCountedBeforeAndAfterItsAssignment(t *testing.T) {
+	arriving := arrivingRecord{db: 1, keys: 2, bytes: 300, ageMs: 40}
+	l := &topology{placement: &Placement{}}
+	destination, owner := shardSummary{Shard: Shard{Number: 2}}, shardSummary{Shard: Shard{Number: firstShard}}
+	destination.addNode(l, nodeRecord{leads: true}, []string{encodeRecord(&arriving)})
+	owner.addNode(l, nodeRecord{leads: true}, []string{encodeRecord(&arriving)})
+
+	if destination.arriving != arriving || len(destination.dbs) != 0 {
+		t.Errorf("the destination has the databases %v, and receives %+v", destination.dbs, destination.arriving)
+	}
+	if len(owner.dbs) != 1 || owner.dbs[0].Keys != 2 {
+		t.Errorf("the owner has the databases %v", owner.dbs)
 	}
 }

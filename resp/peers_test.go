@@ -37,19 +37,3 @@ func TestPeerRecordEncodingIsStable(t *testing.T) {
 		}
 	}
 }
-
-func TestOlderPeerRecordIsDecoded(t *testing.T) {
-	var got databaseRecord
-	want := databaseRecord{DB: 1, Keys: 2, Bytes: 3, Expires: 4, AvgTTLMs: 5}
-	if !decodeRecord("\x011\x012\x013\x014\x015", &got) || got != want {
-		t.Errorf("%+v, want %+v", got, want)
-	}
-}
-
-func TestNodeRecordOfAnOlderVersionLacksThePartitioning(t *testing.T) {
-	var got nodeRecord
-	want := nodeRecord{number: 3, shard: 2, leads: true, commandsPerSec: 40, uptimeSec: 50}
-	if !decodeRecord("\x013\x012\x011\x0240\x0250", &got) || got != want {
-		t.Errorf("got %+v, want %+v", got, want)
-	}
-}

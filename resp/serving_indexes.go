@@ -34,7 +34,7 @@ func (w indexWait) next(p *Progress, isBuilt bool) indexWait {
 
 // lacksIndexes reports whether the node is available, and has not built its search indexes since its start.
 func (v *serving) lacksIndexes() bool {
-	if v.indexWait == indexWaitOver || v.observer == nil || !v.isAvailable() {
+	if v.indexWait == indexWaitOver || !v.isAvailable() {
 		return false
 	}
 

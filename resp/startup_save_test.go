@@ -8,7 +8,8 @@ import (
 
 // dialWithoutQuorum logs in at a node that cannot make a linearizable read, from the node's own machine.
 func (h *harness) dialWithoutQuorum(password string) *testConn {
-	h.rep.completesAtOnce, h.rep.isCutOff = false, true
+	h.rep.completesAtOnce = false
+	h.setCutOff(true)
 	conn := h.dial()
 	conn.expect("+OK\r\n", "AUTH", "default", password)
 	return conn

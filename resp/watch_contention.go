@@ -69,15 +69,6 @@ const (
 	claimForgetTime = 4 * claimTimeMax
 )
 
-// Leadership is an optional interface of Replica. The server uses it to answer WATCH faster on the leader, and to
-// choose the delays that make WATCH fair between nodes.
-type Leadership interface {
-	// LeadsAndIsLevel reports whether this node believes that it is the leader and has applied all committed entries.
-	LeadsAndIsLevel() bool
-	// RoundTrip returns the recent time of a round trip to a quorum; 0 if there are no other voters.
-	RoundTrip() time.Duration
-}
-
 // init registers turn, which retries the WATCH commands that were delayed in favor of another node's transactions. The
 // task sleeps until a WATCH is delayed.
 func (n *contention) init(e *env, blocked *blockedCalls) {
@@ -163,7 +154,7 @@ func (n *contention) noteFailure(key uint64, by contender) {
 	claims = slices.DeleteFunc(claims, isOld)
 
 	newClaim := claim{contender: by, failures: 1, failedAt: now}
-	roundTrip := n.roundTrip()
+	roundTrip := n.replica.RoundTrip()
 	timeoutMax := min(claimRoundTrips*roundTrip+claimSlack, claimTimeMax)
 	switch i := slices.IndexFunc(claims, func(c claim) bool { return c.contender == by }); {
 	case i >= 0 && now-claims[i].failedAt > timeoutMax: // the claim would expire before the next attempt
@@ -180,14 +171,6 @@ func (n *contention) noteFailure(key uint64, by contender) {
 		claims = append(claims, newClaim)
 	}
 	n.claimsByKey[key] = claims
-}
-
-// roundTrip returns the recent time of a round trip to a quorum, or 0 if the replica reports none.
-func (n *contention) roundTrip() time.Duration {
-	if node, ok := n.replica.(Leadership); ok {
-		return node.RoundTrip()
-	}
-	return 0
 }
 
 // claimant selects the node whose transactions go first on a contended key. Each claim records one node's failed

@@ -81,7 +81,6 @@
 //	long_work.go       the progress of loading, receiving and replaying the data
 //	operator.go        operators' requests to the cluster
 //	shards.go          operators' requests about shards
-//	deprecated.go      names of released versions
 //
 // Its tasks:
 //

@@ -91,7 +91,7 @@ func (m *machine) Checkpoint() cluster.Measured {
 // measured before the data grew, and a snapshot must not be blamed when the next collection catches up.
 func (m *machine) heapOverhead() int { return max(gcpace.Live()-m.engine.MemoryUsed(), 0) }
 
-// KeepView implements resp.ViewKeeper by registering an open engine snapshot with the node, which calls giveUp if the
+// KeepView implements resp.Replica by registering an open engine snapshot with the node, which calls giveUp if the
 // snapshot must be abandoned. The caller reports its progress by writing to progress, and calls end when it has
 // finished.
 func (r replica) KeepView(state *engine.Snapshot, passes int, giveUp func()) (progress io.Writer, end func()) {

@@ -228,19 +228,19 @@ func (v *view) spare() int {
 	return slices.MinFunc(v.groups, func(a, b *group) int { return a.spare() - b.spare() }).spare()
 }
 
-// unknown explains why the fault tolerance cannot be determined, or returns "" if it can. The result isPassing is true
-// for a transient reason, which soon ends or becomes a finding.
-func (v *view) unknown() (why string, isPassing bool) {
+// unknown explains why the fault tolerance cannot be determined, or returns "" if it can. Every reason is transient,
+// and soon ends or becomes a finding.
+func (v *view) unknown() string {
 	up := v.where(func(n *Node) bool { return n.State == Up })
 	switch {
 	case v.voters == 0 && len(up) > 0 && up[0].Fields["loading"] == "1":
-		return "This node is starting.", true
+		return "This node is starting."
 	case v.voters == 0:
-		return "This node is not in a cluster yet.", true
-	case len(v.groups) == 0 && len(up) == 0:
-		return names(v.where(func(n *Node) bool { return true })) + " did not reply in time.", true
+		return "This node is not in a cluster yet."
+	case len(v.groups) == 0 && len(up) > 0:
+		return "No node has reported the replication progress yet."
 	case len(v.groups) == 0:
-		return olderVersion(up), false
+		return names(v.where(func(n *Node) bool { return true })) + " did not reply in time."
 	}
 
 	for _, g := range v.groups {
@@ -248,17 +248,12 @@ func (v *view) unknown() (why string, isPassing bool) {
 		lacksLeaderReport := !g.isKnown && len(leader) == 1
 		switch {
 		case g.leader == 0:
-			return "A leader is being elected.", true
+			return "A leader is being elected."
 		case lacksLeaderReport:
-			return leader[0].Name + " is the leader, and did not report the replication progress in time.", true
+			return leader[0].Name + " is the leader, and did not report the replication progress in time."
 		case !g.isKnown, slices.ContainsFunc(g.voters, func(v voter) bool { return v.fault == unheard }):
-			return "The leader is new, and does not know the replication progress yet.", true
+			return "The leader is new, and does not know the replication progress yet."
 		}
 	}
-	return "", false
-}
-
-func olderVersion(nodes []*Node) string {
-	return names(nodes) + " " + verb(nodes, "has", "have") +
-		" an older version that does not report the replication progress, so the fault tolerance is not known."
+	return ""
 }

@@ -70,7 +70,7 @@ type view struct {
 	shard   string // the shard's number; empty for the whole cluster
 	nodes   []Node
 	cluster []Node   // the nodes of all shards
-	groups  []*group // a shard's view has only the group with its data. Empty if all nodes have an older version
+	groups  []*group // a shard's view has only the group with its data
 	voters  int
 	up      int // voters that are not down
 	needed  int
@@ -125,12 +125,10 @@ func (r *Report) countVotes(views []view, all *view) (unknown string) {
 		r.Needed, r.Votes = len(all.nodes), strings.Join(votes, "; ")
 	}
 
-	// A lasting reason takes precedence over a transient (passing) one.
 	for _, v := range append(slices.Clone(views), *all) {
-		if text, isPassing := v.unknown(); text != "" && (unknown == "" || !isPassing) {
-			unknown, r.IsPassing = text, isPassing
-		}
+		unknown = cmp.Or(unknown, v.unknown())
 	}
+	r.IsPassing = unknown != ""
 
 	r.Faults = all.faults()
 	r.MayFail = all.spare()
@@ -244,7 +242,7 @@ func (v *view) votes() string {
 
 	text := fmt.Sprintf("%d of %d %s", up, v.voters, what)
 	spare := v.spare()
-	switch unknown, _ := v.unknown(); {
+	switch unknown := v.unknown(); {
 	case up < v.needed:
 		return text + fmt.Sprintf(", a quorum needs %d", v.needed)
 	case unknown != "":

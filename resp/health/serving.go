@@ -45,7 +45,6 @@ type serving struct {
 	nodes   []Node
 	outages []Outage
 	working []*Node // reads and writes succeed for all shards
-	older   []*Node // the version reports no serving state
 	unsure  []*Node // too few voters are reachable, and the node has not noticed yet
 	partly  []*Node // some requests fail, and a shard whose reads are not known to fail has not replied to the node
 	silent  []*Node
@@ -69,8 +68,6 @@ func observe(nodes []Node, views []view) serving {
 			s.add(o)
 		}
 		switch {
-		case !n.reportsServing():
-			s.older = append(s.older, n)
 		case len(outages) > 0:
 			// s.outages already lists the failures that this node has reported, such as a full memory. If no member of
 			// some shard has replied, requests for that shard may fail too, so the status must say that as well.
@@ -205,8 +202,6 @@ func causeOf(state string) Cause {
 	return Cause(state)
 }
 
-func (n *Node) reportsServing() bool { return n.Fields["serving_reads"] != "" }
-
 // servingSeconds returns for how long reads or writes have failed in the node's own shard, or -1.
 func (n *Node) servingSeconds() int64 {
 	if n.Fields["serving_reads_seconds"] == "" && n.Fields["serving_writes_seconds"] == "" {
@@ -224,7 +219,7 @@ func (n *Node) observes(causes ...Cause) bool {
 // observing returns the nodes at which reads or writes fail for one of the given causes, and the longest duration of
 // the failure in seconds, or 0 if that is unknown.
 func (v *view) observing(causes ...Cause) (nodes []*Node, seconds int64) {
-	nodes = v.where(func(n *Node) bool { return n.reportsServing() && n.observes(causes...) })
+	nodes = v.where(func(n *Node) bool { return n.observes(causes...) })
 	for _, n := range nodes {
 		seconds = max(seconds, n.servingSeconds())
 	}

@@ -17,7 +17,7 @@ type survivor struct {
 	shardLog    string
 }
 
-// survivors returns the nodes of all shards that report the field recovery_rank. Versions before 0.10 lack that field.
+// survivors returns the nodes of all shards that report the field recovery_rank.
 func (v *view) survivors() (all []survivor) {
 	for i := range v.cluster {
 		n := &v.cluster[i]

@@ -11,7 +11,7 @@ import (
 // add to the headline.
 func (r *Report) verdict(s *serving, found []finding) {
 	r.Outages = s.outages
-	r.Serving, r.Unknown = ids(s.working), ids(slices.Concat(s.older, s.unsure, s.partly, s.silent))
+	r.Serving, r.Unknown = ids(s.working), ids(slices.Concat(s.unsure, s.partly, s.silent))
 	var problems []finding
 	for _, f := range found {
 		if !slices.Contains(notices, f.Kind) {
@@ -70,7 +70,7 @@ var notices = []string{
 // isFailure reports whether clients get errors. A node that is starting, stopping or removed counts like a stopped
 // node, unless the status was requested there.
 func (s *serving) isFailure() bool {
-	if len(s.outages) > 0 && len(s.working)+len(s.older)+len(s.unsure) == 0 {
+	if len(s.outages) > 0 && len(s.working)+len(s.unsure) == 0 {
 		return true
 	}
 	return slices.ContainsFunc(s.affected(s.outages...), func(n *Node) bool {
@@ -138,7 +138,7 @@ func (s *serving) whatWorks() string {
 	switch {
 	case len(s.working) == 0:
 		return "It is not known whether reads and writes are available"
-	case len(s.outages)+len(s.older)+len(s.unsure)+len(s.silent) > 0:
+	case len(s.outages)+len(s.unsure)+len(s.silent) > 0:
 		return "Reads and writes are available " + s.on(s.working)
 	}
 	return "Reads and writes are available"
@@ -171,7 +171,6 @@ func (s *serving) detail() string {
 			sentences = append(sentences, "The serving state of "+names(nodes)+" is not known: "+why+".")
 		}
 	}
-	unknown(s.older, "versions before 0.5 do not report it")
 	unknown(s.unsure, "too few voters reply, and no failure has been observed yet")
 	unknown(s.silent, "no reply arrived in time")
 	if len(s.partly) > 0 {

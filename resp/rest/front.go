@@ -90,13 +90,13 @@ func (f *Front) Readable() {
 	}
 
 	n, err := f.Socket.Read(room)
-	if session, waits := f.session.(waitingSession); waits && n > 0 {
-		session.Received()
+	if f.session != nil && n > 0 {
+		f.session.Received()
 	}
 	if !f.eof && errors.Is(err, io.EOF) {
 		f.eof = true
-		if session, ok := f.session.(eofListener); ok {
-			session.NoteEOF()
+		if f.session != nil {
+			f.session.NoteEOF()
 		}
 	}
 

@@ -67,7 +67,7 @@ func (x *exchange) isStream() bool { return x.kind == kindEvents && x.out.status
 // statusOf returns the HTTP status for an error reply. A script's error always gives 400, because a script can imitate
 // the server's refusals after it has already written data.
 func (x *exchange) statusOf(f fault) int {
-	if s, ok := x.session.(ScriptSession); ok && s.ScriptFailed() {
+	if x.session != nil && x.session.ScriptFailed() {
 		return 400
 	}
 	return statusOf(f)

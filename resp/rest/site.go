@@ -3,6 +3,7 @@ package rest
 import (
 	"time"
 
+	"github.com/laurocaetano/foxtail/resp/internal/input"
 	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
@@ -22,9 +23,15 @@ type Socket interface {
 
 // Session is the Redis protocol session that runs the commands of an HTTP connection. It uses the Front as its socket.
 type Session interface {
+	input.Session
 	Readable()
 	Writable()
 	Closed()
+	// Received is called whenever the client has sent more.
+	Received()
+	// MayBegin reports whether Begin may be called now. A login may have to wait, because the node must first learn the
+	// current users. The session then calls wake later.
+	MayBegin(wake func()) bool
 	// Begin resets the session and logs it in for a new request. The result proven is true if a password was verified.
 	// A non-empty refusal is the error reply that rejects the request.
 	Begin(l Login) (proven bool, refusal string)
@@ -32,23 +39,9 @@ type Session interface {
 	Holds(bytes int)
 	// IsBlocked reports whether a command may wait indefinitely, for example in BLPOP or during CLIENT PAUSE.
 	IsBlocked() bool
-}
-
-// waitingSession is a Session whose logins may have to wait, because its node must first learn the current users.
-type waitingSession interface {
-	// Received is called whenever the client has sent more.
-	Received()
-	// MayBegin reports whether Begin may be called now. Otherwise the session calls wake later.
-	MayBegin(wake func()) bool
-}
-
-// eofListener is a Session that must not wait for a client that has left. The Front reports the end of the input as
-// soon as it arrives, whereas Read returns io.EOF only after the last request.
-type eofListener interface{ NoteEOF() }
-
-// ScriptSession is a Session that can tell the errors of scripts from those of the server.
-type ScriptSession interface {
-	Session
+	// NoteEOF reports the end of the input as soon as it arrives, so that the session does not wait for a client that
+	// has left. Read returns io.EOF only after the last request.
+	NoteEOF()
 	// ScriptFailed reports whether a script has returned an error since Begin.
 	ScriptFailed() bool
 }
@@ -68,22 +61,13 @@ type Limits struct{ Request, Argument, Reserve int64 }
 type Host interface {
 	Limits() Limits
 	Now() time.Duration
+	UnixMs() int64
+	// UsesTLS reports whether connections use TLS. Without TLS, a target with https:// is refused.
+	UsesTLS() bool
 	// IsLeaving reports whether the server wants connections to close after their current response.
 	IsLeaving() bool
 	// Background calls work on another goroutine, and then calls done on the event loop.
 	Background(work, done func())
-}
-
-// WallHost is a Host that provides the wall-clock time. Responses have a Date header only if the host implements it.
-type WallHost interface {
-	Host
-	UnixMs() int64
-}
-
-// TLSHost is a Host that knows whether its connections use TLS. Without TLS, a target with https:// is refused.
-type TLSHost interface {
-	Host
-	UsesTLS() bool
 }
 
 // Site holds the buffers, timers and other state that all HTTP connections of a server share. Only the event loop may
@@ -140,11 +124,7 @@ func (s *Site) turn(now time.Duration) turn.Wake {
 
 // dateField returns the line with the Date of a response.
 func (s *Site) dateField() []byte {
-	clock, ok := s.host.(WallHost)
-	if !ok {
-		return nil
-	}
-	if now := clock.UnixMs() / 1000; now != s.dateOf || s.date == nil {
+	if now := s.host.UnixMs() / 1000; now != s.dateOf || s.date == nil {
 		s.date = time.Unix(now, 0).UTC().AppendFormat(append(s.date[:0], "Date: "...), "Mon, 02 Jan 2006 15:04:05")
 		s.date, s.dateOf = append(s.date, " GMT\r\n"...), now
 	}

@@ -17,15 +17,6 @@ import (
 // begins with the base, and not with a new snapshot, for two reasons. The backup then has all the history that the node
 // has. And a new snapshot would make the node compact its log, which may be the only way back after a mistake.
 
-// baseOpener is implemented by a Node that can open its base snapshot, the oldest snapshot from which its log
-// continues. The method is not part of Node, because adding it would break implementations in other modules.
-type baseOpener interface {
-	// OpenBase opens the base for ReadSnapshot. If Bytes is 0, the base is the empty state, which has no file.
-	OpenBase(ctx context.Context) (Snapshot, error)
-}
-
-var errOldNode = errors.New("versions before 0.6 do not serve their history")
-
 // base describes the oldest snapshot from which a node's log continues, after the node has opened it for copying.
 type base struct {
 	file
@@ -45,13 +36,9 @@ func (b *base) beginAtNextEntry() {
 }
 
 // openBase opens the oldest snapshot from which the node's log continues. If the node cannot provide one, the error
-// satisfies lacksBase.
+// satisfies isCompacted.
 func openBase(ctx context.Context, node Node) (b base, err error) {
-	opener, ok := node.(baseOpener)
-	if !ok {
-		return b, errOldNode
-	}
-	s, err := opener.OpenBase(ctx)
+	s, err := node.OpenBase(ctx)
 	if err != nil {
 		return b, err
 	}
@@ -72,10 +59,6 @@ func openBase(ctx context.Context, node Node) (b base, err error) {
 	}
 	return b, err
 }
-
-// lacksBase reports whether err means that the node cannot provide its existing snapshot and log, so that the backup
-// must start from a new snapshot.
-func lacksBase(err error) bool { return isCompacted(err) || errors.Is(err, errOldNode) }
 
 // firstTimedEntry reads the node's log from the given position, and returns the first entry that has a timestamp, or
 // nil if there is none. The string argument is the cluster's ID.
@@ -102,7 +85,7 @@ func firstTimedEntry(ctx context.Context, node Node, of string, after wal.End) (
 // snapshot, it copies a new one instead. The argument stored lists the store's existing files.
 func (c *copier) copyHistory(ctx context.Context, stored []*history, goal uint64) (f file, err error) {
 	f, _, err = c.copyLogOfBase(ctx, stored, goal)
-	if lacksBase(err) {
+	if isCompacted(err) {
 		return c.copySnapshot(ctx)
 	}
 	if err == nil {

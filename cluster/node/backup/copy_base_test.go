@@ -1,6 +1,8 @@
 package backup
 
 import (
+	"context"
+	"errors"
 	"testing"
 
 	"github.com/laurocaetano/foxtail/cluster"
@@ -28,13 +30,17 @@ func TestFirstBackupHasTheHistoryOfTheNode(t *testing.T) {
 	}
 }
 
-// withoutBase hides OpenBase, as a node of version 0.5 lacks it.
+// withoutBase is a node that has compacted its base away, so that a backup must begin with a new snapshot.
 type withoutBase struct{ Node }
+
+func (withoutBase) OpenBase(context.Context) (Snapshot, error) {
+	return Snapshot{}, errors.New(Compacted)
+}
 
 func TestBackupOfNodeWithoutBaseBeginsWithANewSnapshot(t *testing.T) {
 	inMemory := newTestNode(t, 1, func(cfg *cluster.Config) { cfg.InMemory = true })
-	old := newTestNode(t, 1, nil)
-	for d, node := range map[*testNode]Node{inMemory: inMemory, old: withoutBase{old}} {
+	durable := newTestNode(t, 1, nil)
+	for d, node := range map[*testNode]Node{inMemory: inMemory, durable: withoutBase{durable}} {
 		_, first := d.write("SET", "a", "1")
 		d.compact()
 		d.write("SET", "b", "1")

@@ -40,7 +40,7 @@ func backUp(ctx context.Context, nodes *finder, to Store, keep time.Duration) er
 	}
 	// The cluster shows the age of its last backup. The backup is good even if the cluster does not hear of it.
 	_, err := nodes.near.askBackup(ctx, "DONE", fmt.Sprint(time.Since(began).Milliseconds()))
-	if err != nil && !isUnknownSubcommand(err) {
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "the backup is complete, but foxtail status will not show its time:", err)
 	}
 	return tidy(ctx, to, copies[0].history, keep)

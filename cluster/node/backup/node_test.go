@@ -190,7 +190,7 @@ func (d *testNode) OpenSnapshot(context.Context) (s Snapshot, err error) {
 	return s, errors.Join(err, d.call())
 }
 
-// OpenBase implements baseOpener.
+// OpenBase implements Node.
 func (d *testNode) OpenBase(context.Context) (Snapshot, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -53,13 +52,8 @@ func (f *finder) find(ctx context.Context) (list []*remote, moved bool, err erro
 
 	nodes, err := f.status(ctx)
 	if err != nil && f.isNamed && strings.HasPrefix(err.Error(), "NOPERM") {
-		known, err := f.near.lacksShards(ctx)
-		if !known && f.near.address == "" {
-			fmt.Fprintln(os.Stderr,
-				"only the shard of this node is backed up: to find the other shards, the user needs +raft|status")
-		}
 		f.near.address = f.near.Addr
-		return []*remote{f.near}, false, err
+		return []*remote{f.near}, false, f.near.checkSingleShard(ctx)
 	}
 	if err != nil {
 		return nil, len(f.chosen) > 1, err
@@ -97,7 +91,6 @@ func (f *finder) find(ctx context.Context) (list []*remote, moved bool, err erro
 			for _, n := range members {
 				node.goal = max(node.goal, uint64(n.Int("raft_applied_index")))
 				moves[number] = max(moves[number], n.Int("moves"))
-				moved = moved || n.Fields["moves"] == "" && len(shards) > 1 // older versions do not tell
 			}
 
 			// Without a leader, the node cannot catch up with the other members.
@@ -200,7 +193,7 @@ func (f *finder) choose(ctx context.Context, shard int64, members []health.Node,
 	if _, err := through.CPU(ctx); err == nil {
 		return through
 	}
-	through.close() // older versions do not ask other shards
+	through.close()
 	if node := f.firstReached(ctx, members, "follower"); node != nil {
 		return node
 	}

@@ -8,7 +8,6 @@ import (
 	"net"
 	"os"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster/wal"
@@ -93,19 +92,8 @@ func (r *remote) ReadSnapshot(ctx context.Context, last wal.End, offset int64) (
 // OpenSnapshot implements Node.
 func (r *remote) OpenSnapshot(ctx context.Context) (Snapshot, error) { return r.open(ctx, "SNAPSHOT") }
 
-// OpenBase implements baseOpener.
-func (r *remote) OpenBase(ctx context.Context) (Snapshot, error) {
-	s, err := r.open(ctx, "BASE")
-	if isUnknownSubcommand(err) {
-		err = errOldNode
-	}
-	return s, err
-}
-
-// isUnknownSubcommand reports whether a node has refused a subcommand of RAFT BACKUP that its version lacks.
-func isUnknownSubcommand(err error) bool {
-	return err != nil && strings.HasPrefix(err.Error(), "ERR RAFT BACKUP takes")
-}
+// OpenBase implements Node.
+func (r *remote) OpenBase(ctx context.Context) (Snapshot, error) { return r.open(ctx, "BASE") }
 
 // open sends a subcommand of RAFT BACKUP that opens a snapshot.
 func (r *remote) open(ctx context.Context, subcommand string) (s Snapshot, err error) {

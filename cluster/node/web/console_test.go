@@ -25,6 +25,7 @@ type scripted struct {
 }
 
 func (n *scripted) Ready(context.Context) error { return n.ready }
+func (n *scripted) DiskBytes() int64            { return 0 }
 
 func (n *scripted) Ask(_ context.Context, _ string, commands ...[]string) (replies []client.Value, err error) {
 	authed := !n.secured

@@ -37,6 +37,7 @@ type scene struct {
 }
 
 func (scene) Ready(context.Context) error { return nil }
+func (scene) DiskBytes() int64            { return 0 }
 
 func (s scene) Ask(_ context.Context, _ string, commands ...[]string) (replies []client.Value, err error) {
 	now := time.Now().Unix()

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"hash/crc32"
 	"io"
+	"time"
 
 	"github.com/laurocaetano/foxtail/cluster"
 	"github.com/laurocaetano/foxtail/cluster/internal/raftwire"
@@ -247,6 +248,14 @@ func (m *machine) Deadline() (unixMs int64, ok bool) {
 		return m.behind.Deadline()
 	}
 	return m.engine.Deadline()
+}
+
+// ExtraTimeout implements cluster.TimeoutExtender. Only the commands of RESP clients extend the election timeout.
+func (m *machine) ExtraTimeout(now time.Duration) time.Duration {
+	if m.behind == nil {
+		return 0
+	}
+	return m.behind.(cluster.TimeoutExtender).ExtraTimeout(now)
 }
 
 // foreign discards replies to the clients of other nodes.

@@ -308,7 +308,7 @@ func (s scenario) advisedSurvivor(p *proc) string {
 	for _, trouble := range report.Troubles {
 		for _, step := range trouble.Steps {
 			if step.Action == health.Recover {
-				return step.Nodes.List()[0]
+				return step.Nodes[0]
 			}
 		}
 	}

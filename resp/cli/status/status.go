@@ -140,7 +140,7 @@ func (a asker) show(ctx context.Context, out terminal) int {
 	if nodes != nil && ctx.Err() == nil {
 		probing, cancel := context.WithTimeout(ctx, probeTime)
 		defer cancel()
-		if report, nodes = a.judge(probing, "RAFT", "STATUS", "PROBE"); nodes == nil { // versions before 0.5 refuse
+		if report, nodes = a.judge(probing, "RAFT", "STATUS", "PROBE"); nodes == nil { // The probe has timed out.
 			report, nodes = a.judge(ctx, "RAFT", "STATUS")
 		}
 	}

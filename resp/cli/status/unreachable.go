@@ -44,7 +44,6 @@ var refusals = []struct{ prefix, headline, advice string }{
 	{"DENIED", "is running in protected mode", "Ask from the node's own machine, or give the node a password."},
 	{"LOADING", "is starting", "Ask again in a moment. If this lasts, the node's log says what it is waiting for."},
 	{"ERR max number", "is running, and has reached maxclients", "Ask another node of the cluster."},
-	{"ERR unknown subcommand", "is running an older version", "That version has no RAFT STATUS: upgrade the node."},
 	{"ERR unknown command", "is running, but is not a Foxtail node", "It may be Redis, or rename-command hides RAFT."},
 	{"malformed reply", "is running, but speaks another protocol", "Give the client port, not http-port."},
 }

@@ -29,7 +29,6 @@ func TestConnectionErrorsAreExplained(t *testing.T) {
 		"is unreachable, because it accepts the":           &net.OpError{Op: "read", Err: net.ErrClosed},
 		"is unreachable, because it closes the connection": io.EOF,
 		"is running, but the password is wrong":            errors.New("WRONGPASS invalid"),
-		"is running an older version":                      errors.New("ERR unknown subcommand 'STATUS'"),
 		"is running, but is not a Foxtail":                 errors.New("ERR unknown command 'RAFT'"),
 		"is running, but speaks another protocol":          errors.New("malformed reply: type byte 'H'"),
 		"does not report its status":                       errors.New("something new"),

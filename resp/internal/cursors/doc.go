@@ -6,8 +6,8 @@
 //
 // A view keeps alive whatever is overwritten in its database, even outside the index. The cursor of a small result
 // therefore keeps the encoded rows instead (rows.go), which the first page loads (Page.BeginRest) unless the event loop
-// has computed them. So does the cursor of a result from shards that still run version 0.5. Any other cursor ends when
-// its view retains more old data than the node can keep, so a cursor never slows writers down.
+// has computed them. Any other cursor ends when its view retains more old data than the node can keep, so a cursor
+// never slows writers down.
 //
 // A cursor is not replicated, and ends with its process. The last three digits of an ID name the node, and package resp
 // passes FT.CURSOR on to that node (remote.go, portions.go). ids.go explains the other digits.

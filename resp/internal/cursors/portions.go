@@ -7,7 +7,7 @@ import (
 )
 
 // The link between two nodes drops messages once 16 MiB are waiting, and one large row or a few concurrent pages can
-// exceed that limit. From feature level 6 on, a node therefore parks a large reply: the node keeps the reply in
+// exceed that limit. A node therefore parks a large reply: the node keeps the reply in
 // memory, and the asking node fetches one portion at a time. A request for a portion has the same format as a request
 // to a pinned view (shards.go).
 //
@@ -16,10 +16,9 @@ import (
 //	answer   = size piece*
 
 const (
-	portionsLevel = 6
-	portionBytes  = 256 << 10
-	parkedMark    = "parked"
-	verbPortion   = "portion"
+	portionBytes = 256 << 10
+	parkedMark   = "parked"
+	verbPortion  = "portion"
 
 	// parkedIdleMax is how long a stored reply is kept without a request for its next portion. After that time, the
 	// requesting node is assumed to have failed or given up.
@@ -32,11 +31,11 @@ type parkedReply struct {
 	until time.Duration
 }
 
-// canPark reports whether a reply of the given size may be stored for another node to fetch in portions. The feature
-// level must support portions, and all stored replies together must stay within a memory limit. A single reply may
-// exceed that limit, because the reply is already in memory.
+// canPark reports whether a reply of the given size may be stored for another node to fetch in portions. All stored
+// replies together must stay within a memory limit. A single reply may exceed that limit, because the reply is already
+// in memory.
 func (s *Store) canPark(size int) bool {
-	return s.Level() >= portionsLevel && (s.parkedBytes == 0 || s.parkedBytes+size <= 2*s.limit())
+	return s.parkedBytes == 0 || s.parkedBytes+size <= 2*s.limit()
 }
 
 // canSend reports whether a reply of the given size can be passed to another node now.

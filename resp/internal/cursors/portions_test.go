@@ -9,9 +9,6 @@ func TestRowAboveTheLinkLimitReachesAnotherNode(t *testing.T) {
 	f := newFixture(t, 2, 1)
 	row := strings.Repeat("1234567", 17<<20/7)
 	id := f.expect(f.open("COUNT 1", "a", row), "a", true)
-	f.level = portionsLevel - 1
-	f.expect(f.run("READ i %d", id), string(errRowTooLarge), false)
-	f.level = portionsLevel
 	f.expect(f.run("READ i %d COUNT 2", id), row, false)
 	if f.store.Bytes() != 0 {
 		t.Errorf("%d bytes are left", f.store.Bytes())

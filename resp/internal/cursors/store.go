@@ -37,8 +37,6 @@ type Env struct {
 	Room func() int
 	// StoredMax is the size in bytes up to which a cursor stores its rows instead of keeping a view.
 	StoredMax int
-	// Level returns the feature level of the cluster.
-	Level func() int
 	// Now returns the time of the current turn.
 	Now func() (mono time.Duration, unixMs int64)
 	// Background runs work on another goroutine, and then done on the event loop. The work takes turns on CPUs.

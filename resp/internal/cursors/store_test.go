@@ -20,16 +20,14 @@ type fixture struct {
 	tasks turn.List
 	now   time.Duration
 	room  int
-	level int
 	from  Client
 }
 
 func newFixture(t *testing.T, proto int, seed uint64) *fixture {
 	f := &fixture{T: t, room: 1 << 30, from: Client{User: "ann", Rights: "~a*", Connection: "1", Proto: proto}}
-	f.level = portionsLevel
 	f.store = New(Env{
-		Level: func() int { return f.level },
-		Rand:  rand.New(rand.NewPCG(seed, 0)), Node: func() uint64 { return 7 }, Room: func() int { return f.room },
+
+		Rand: rand.New(rand.NewPCG(seed, 0)), Node: func() uint64 { return 7 }, Room: func() int { return f.room },
 		Now: func() (time.Duration, int64) { return f.now, f.now.Milliseconds() },
 	}, &f.tasks)
 	return f

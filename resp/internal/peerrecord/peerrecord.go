@@ -5,7 +5,7 @@
 // its position, new values go at the end, and a reader ignores values after those that it knows.
 //
 // Encode and Decode take pointers to the fields of a struct, in the order of the record: *int64, *int, *bool or
-// *string. The last field may also be an AddedInt, or a *[]string for all remaining values.
+// *string. The last field may also be a *[]string for all remaining values.
 package peerrecord
 
 import (
@@ -20,9 +20,6 @@ import (
 // ErrTruncated reports a message from another node that ends too early.
 var ErrTruncated = errors.New("the message is truncated")
 
-// AddedInt is a field that older versions do not send. Decode leaves the field unchanged if the record lacks it.
-type AddedInt struct{ Value *int }
-
 // Encode serializes the values to which fields point as a sequence of length-prefixed strings. It panics on an
 // unsupported type.
 func Encode(fields []any) string {
@@ -33,8 +30,6 @@ func Encode(fields []any) string {
 			b = AppendText(b, strconv.FormatInt(*v, 10))
 		case *int:
 			b = AppendText(b, strconv.Itoa(*v))
-		case AddedInt:
-			b = AppendText(b, strconv.Itoa(*v.Value))
 		case *bool:
 			text := "0"
 			if *v {
@@ -62,13 +57,6 @@ func Decode(text string, fields []any) bool {
 		if rest, ok := v.(*[]string); ok {
 			*rest = texts[i:]
 			break
-		}
-		// An older version ends its record before an AddedInt, which then keeps its value.
-		if added, ok := v.(AddedInt); ok {
-			v = added.Value
-			if i == len(texts) {
-				break
-			}
 		}
 		if err != nil || i == len(texts) {
 			return false

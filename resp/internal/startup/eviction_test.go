@@ -4,26 +4,24 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-
-	"github.com/laurocaetano/foxtail/resp/internal/sizing"
 )
 
 // surveyOf builds a Survey from text, in which "; " separates shards and ", " separates members. A member is "down", or
-// "MAXMEMORY POLICY EVICTED_KEYS USED [CONTAINER]" as version 0.6 reports it.
+// "MAXMEMORY POLICY EVICTED_KEYS USED [DERIVED]", where DERIVED is a limit that comes from the container.
 func surveyOf(text string) Survey {
-	names := []string{"maxmemory", "maxmemory_policy", "evicted_keys", "memory_counted", "container_memory"}
 	var replies [][]string
 	shardOf := map[string]uint32{}
 	for i, shard := range strings.Split(text, "; ") {
 		for member := range strings.SplitSeq(shard, ", ") {
 			id := strconv.Itoa(len(shardOf))
 			shardOf[id] = firstShard + uint32(i)
-			reply := []string{"raft_node_id", id}
-			for k, value := range strings.Fields(member) {
-				reply = append(reply, names[k], value)
-			}
-			if member != "down" {
-				replies = append(replies, reply)
+			if words := strings.Fields(member); member != "down" {
+				inForce := words[0]
+				if len(words) > 4 {
+					inForce = words[4]
+				}
+				replies = append(replies, []string{"raft_node_id", id, digestField, "digest", "maxmemory", inForce,
+					limitField, words[0] + " " + words[1], "evicted_keys", words[2], "memory_counted", words[3]})
 			}
 		}
 	}
@@ -31,7 +29,6 @@ func surveyOf(text string) Survey {
 }
 
 func TestUpgradeChoosesTheLimitThatDeletesLeast(t *testing.T) {
-	derived := strconv.FormatInt(sizing.DataWithin(1<<30), 10)
 	for _, test := range []struct{ name, members, want string }{
 		{"one node has a policy", "0 noeviction 0 50, 100 allkeys-lru 0 50", "0 noeviction"},
 		{"the limits differ", "200 allkeys-lru 0 50, 100 allkeys-lru 0 50", "200 allkeys-lru"},
@@ -40,7 +37,7 @@ func TestUpgradeChoosesTheLimitThatDeletesLeast(t *testing.T) {
 		{"a former leader has evicted", "0 noeviction 7 300, 100 allkeys-lru 7 300", "0 noeviction"},
 		{"a member is down", "down, 100 allkeys-lru 0 50", ""},
 		{"a member of an evicting cluster is down", "down, 100 allkeys-lru 7 99", "100 allkeys-lru"},
-		{"the limit comes from a container", derived + " allkeys-lru 7 99 1073741824", "0 allkeys-lru"},
+		{"the limit comes from a container", "0 allkeys-lru 7 99 100", "0 allkeys-lru"},
 		{"only another shard is evicting", "0 noeviction 0 300; 100 allkeys-lru 7 99", "0 noeviction"},
 		{"another shard has a higher limit", "100 allkeys-lru 7 99; 400 allkeys-lru 0 300", "400 allkeys-lru"},
 		{"another shard is down", "100 allkeys-lru 7 99; down", ""},

@@ -44,7 +44,7 @@ func firstStep(nodes []Node, asked int, s statement) (advice, bool) {
 	// An operator cannot repair a destroyed machine. So if the first step of a reported problem names only destroyed
 	// machines, the audit follows the advice for the next problem.
 	concernsLostMachine := func(step health.Step) bool {
-		isNamed := func(member health.Node) bool { return slices.Contains(step.Nodes.List(), member.ID) }
+		isNamed := func(member health.Node) bool { return slices.Contains(step.Nodes, member.ID) }
 		return slices.ContainsFunc(s.members, isNamed) && len(nodesOf(step, nodes, asked, s)) == 0
 	}
 	i := slices.IndexFunc(s.report.Troubles, func(t health.Trouble) bool {
@@ -69,7 +69,7 @@ func firstStep(nodes []Node, asked int, s statement) (advice, bool) {
 			return len(t.Steps) > 0 && concernsLostMachine(t.Steps[0])
 		}),
 	}
-	if len(step.Nodes.List()) > 0 {
+	if len(step.Nodes) > 0 {
 		return a, true
 	}
 	// The step is for any node, or its text has the addresses of nodes whose IDs are not known.
@@ -88,7 +88,7 @@ func firstStep(nodes []Node, asked int, s statement) (advice, bool) {
 func nodesOf(step health.Step, nodes []Node, asked int, s statement) (named []int) {
 	for k := range s.members {
 		node := indexOf(nodes, asked, &s.members[k])
-		if node >= 0 && slices.Contains(step.Nodes.List(), s.members[k].ID) {
+		if node >= 0 && slices.Contains(step.Nodes, s.members[k].ID) {
 			named = append(named, node)
 		}
 	}

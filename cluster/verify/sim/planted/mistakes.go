@@ -4,9 +4,7 @@ import "slices"
 
 // Mistake describes a deliberate bug.
 type Mistake struct {
-	Name string // the value of PLANT_MISTAKE that activates the bug
-	// Deprecated: Seed1 is always false, because no mistake depends on a seed of the simulator.
-	Seed1  bool
+	Name   string // the value of PLANT_MISTAKE that activates the bug
 	Caught string // pattern that the expected failure message must match
 }
 
