@@ -7,23 +7,15 @@ import (
 	"log/slog"
 	"log/syslog"
 	"os"
-	"syscall"
 	"time"
+
+	"github.com/coreos/go-systemd/v22/journal"
 )
 
-// isJournal reports whether w is connected to the systemd journal. It compares the device and inode with
-// JOURNAL_STREAM, because a process with redirected output also inherits that variable (systemd.exec(5)).
+// isJournal reports whether w is the standard error, and is connected to the systemd journal.
 func isJournal(w io.Writer) bool {
-	file, ok := w.(*os.File)
-	if !ok {
-		return false
-	}
-	info, err := file.Stat()
-	if err != nil {
-		return false
-	}
-	st, ok := info.Sys().(*syscall.Stat_t)
-	return ok && os.Getenv("JOURNAL_STREAM") == fmt.Sprintf("%d:%d", st.Dev, st.Ino)
+	isStream, err := journal.StderrIsJournalStream()
+	return w == os.Stderr && err == nil && isStream // A malformed JOURNAL_STREAM names no stream.
 }
 
 // writeJournal writes text with the priority prefix that the systemd journal expects on each line (sd-daemon(3)).

@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"syscall"
 	"testing"
+
+	"golang.org/x/sys/unix"
 )
 
 func TestJournalGetsPriorities(t *testing.T) {
@@ -37,7 +39,8 @@ func TestJournalGetsPriorities(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		log, file, err := cfg.OpenLogTo(out)
+		restore := redirectStderr(t, out)
+		log, file, err := cfg.OpenLogTo(os.Stderr)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -46,12 +49,30 @@ func TestJournalGetsPriorities(t *testing.T) {
 		log.With("k", "v").Warn("c")
 		log.Error("d")
 		file.Flush()
-		stderr := os.Stderr
-		os.Stderr = out
 		PrintFatal(errors.New("e\nf"))
-		os.Stderr = stderr
+		restore()
 		if got, err := os.ReadFile(out.Name()); err != nil || !regexp.MustCompile(c.want).Match(got) {
 			t.Errorf("%+v: got %v\n%s", c, err, got)
+		}
+	}
+}
+
+// redirectStderr points the descriptor of the standard error at a file, as systemd does for a service.
+func redirectStderr(t *testing.T, to *os.File) (restore func()) {
+	saved, err := unix.Dup(unix.Stderr)
+	if err == nil {
+		err = unix.Dup2(int(to.Fd()), unix.Stderr)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	stderr := os.Stderr // With -json, package testing has replaced this variable with the standard output.
+	os.Stderr = to
+	return func() {
+		os.Stderr = stderr
+		if err := errors.Join(unix.Dup2(saved, unix.Stderr), unix.Close(saved)); err != nil {
+			t.Fatal(err)
 		}
 	}
 }

@@ -1,31 +1,59 @@
 package textfile
 
 import (
-	"slices"
+	"errors"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
+
+	"golang.org/x/text/encoding"
+	"golang.org/x/text/encoding/unicode"
 )
 
-func TestLinesHandlesAllLineEndings(t *testing.T) {
-	for name, text := range map[string]string{
-		"Unix":             "a ä\n\nb\n",
-		"no last line end": "a ä\n\nb",
-		"Windows":          "\xef\xbb\xbfa ä\r\n\r\nb\r\n",
-		"DOS":              "a ä\r\n\r\nb\r\n\x1a",
-		"converted twice":  "a ä\r\r\n\r\r\nb\r\r\n",
-		"old Mac":          "a ä\r\rb\r",
-		"two files":        "\ufeffa ä\n\n\ufeffb\n",
-		"UTF-16LE":         "\xff\xfea\x00 \x00\xe4\x00\r\x00\n\x00\r\x00\n\x00b\x00",
-		"UTF-16BE":         "\xfe\xff\x00a\x00 \x00\xe4\x00\n\x00\n\x00b",
-		"UTF-16, no mark":  "a\x00 \x00\xe4\x00\n\x00\n\x00b\x00",
+func saved(t *testing.T, data string) (path string) {
+	path = filepath.Join(t.TempDir(), "file")
+	if err := os.WriteFile(path, []byte(data), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+func TestEachEncodingAndLineEndReadsLikeACleanFile(t *testing.T) {
+	const clean = "pä ss\n\nb\n"
+	for name, e := range map[string]encoding.Encoding{
+		"UTF-8": unicode.UTF8, "UTF-8 with a mark": unicode.UTF8BOM,
+		"UTF-16LE": unicode.UTF16(unicode.LittleEndian, unicode.UseBOM),
+		"UTF-16BE": unicode.UTF16(unicode.BigEndian, unicode.UseBOM),
 	} {
-		if got, err := Lines([]byte(text)); err != nil || !slices.Equal(got, []string{"a ä", "", "b"}) {
-			t.Errorf("%s: %q, %v", name, got, err)
+		for _, end := range []string{"\n", "\r\n", "\r"} {
+			data, err := e.NewEncoder().String(strings.ReplaceAll(clean, "\n", end))
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got, err := Read(saved(t, data+data)); got != clean+clean || err != nil {
+				t.Errorf("two concatenated files in %s with %q: got %q, %v", name, end, got, err)
+			}
+			if got, err := ReadPassword(saved(t, data), ""); got != "pä ss" || err != nil {
+				t.Errorf("a password in %s with %q: got %q, %v", name, end, got, err)
+			}
 		}
 	}
-	for _, text := range []string{"\xff\xfe\x00\x00a\x00\x00\x00", "\xff\xfe#\x00port 1\n", "\xff\xfe#\x00port 12\n"} {
-		if got, err := Lines([]byte(text)); err == nil || !strings.Contains(err.Error(), "UTF-8") {
-			t.Errorf("%q: %q, %v", text, got, err)
+}
+
+func TestOtherBytesStayAsTheyAre(t *testing.T) {
+	for _, text := range []string{"", "a", "p\xe4ss\n", "\ufeffp\xe4ss\n"} {
+		if got, err := Read(saved(t, text)); got != strings.TrimPrefix(text, ByteOrderMark) || err != nil {
+			t.Errorf("%q: got %q, %v", text, got, err)
+		}
+	}
+}
+
+func TestUnreadableEncodingIsNamed(t *testing.T) {
+	for _, data := range []string{"\xff\xfe\x00\x00a\x00\x00\x00", "#\x00a\x00", "\x00#\x00a"} {
+		path := saved(t, data)
+		if got, err := Read(path); !errors.Is(err, errZeroByte) || !strings.Contains(err.Error(), path) {
+			t.Errorf("%q: got %q, %v", data, got, err)
 		}
 	}
 }

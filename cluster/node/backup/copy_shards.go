@@ -7,6 +7,8 @@ import (
 	"os"
 	"slices"
 	"time"
+
+	"github.com/laurocaetano/foxtail/resp/health"
 )
 
 // shardCopy is the result of backing up one shard.
@@ -122,7 +124,7 @@ func (s *shardCopy) finish(ctx context.Context, to Store, hasOthers bool) error 
 		what = fmt.Sprintf("shard %d of %s", h.shard(), what)
 	}
 	fmt.Printf("copied %s in %s: %s has %s as of %s (entry %d)\n",
-		size(s.bytes), s.took.Round(10*time.Millisecond), to, what, showTime(last.endMs), last.end.Index)
+		health.Bytes(s.bytes), s.took.Round(10*time.Millisecond), to, what, showTime(last.endMs), last.end.Index)
 	return nil
 }
 

@@ -5,13 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"net/url"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"syscall"
+
+	"github.com/laurocaetano/foxtail/resp/textfile"
+	"gopkg.in/ini.v1"
 )
 
 // awsSection holds the settings of one section of an AWS configuration file. A setting that is nested under "s3 =" has
@@ -35,10 +36,10 @@ func readAWS() (*awsSettings, error) {
 	for _, f := range [][2]string{{"AWS_CONFIG_FILE", "config"}, {"AWS_SHARED_CREDENTIALS_FILE", "credentials"}} {
 		named := os.Getenv(f[0])
 		path := inHome(cmp.Or(named, "~/.aws/"+f[1]))
-		text, err := os.ReadFile(path)
+		text, err := textfile.Read(path)
 		switch {
 		case err == nil:
-			err = a.add(path, string(text), f[1] == "credentials")
+			err = a.add(path, text, f[1] == "credentials")
 		case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR):
 			path += " (not there)"
 			err = nil
@@ -70,56 +71,40 @@ func inHome(path string) string {
 	return path
 }
 
-var awsComment = regexp.MustCompile(`(^|\s)[#;].*`)
+// awsSyntax is the dialect of INI that the AWS tools read.
+var awsSyntax = ini.LoadOptions{
+	AllowNestedValues: true, InsensitiveKeys: true, IgnoreContinuation: true, SpaceBeforeInlineComment: true,
+}
 
-// add parses an AWS configuration file, and merges its sections into the settings. Errors never quote a line, because
-// it may contain a secret.
+// add parses an AWS configuration file, and merges its sections into the settings.
 func (a *awsSettings) add(path, text string, isCredentials bool) error {
-	if strings.Contains(text, "\x00") {
-		return fmt.Errorf("%s seems to be in UTF-16: save it as UTF-8", path)
+	// The parser's errors are not passed on, because they quote the line, which may contain a secret.
+	errSyntax := fmt.Errorf("%s has a line that is neither [SECTION] nor NAME = VALUE", path)
+	file, err := ini.LoadSources(awsSyntax, []byte(text))
+	if err != nil {
+		return errSyntax
 	}
 
-	section := awsSection{}
-	parent, parentIndent := "", 0 // a setting without a value, which may have others below it
-	for i, line := range strings.Split(strings.TrimPrefix(text, "\ufeff"), "\n") {
-		indent := len(line) - len(strings.TrimLeft(line, " \t"))
-		if line = strings.TrimSpace(awsComment.ReplaceAllString(line, "")); line == "" {
-			continue
+	for _, section := range file.Sections() {
+		name := strings.Join(strings.Fields(strings.ReplaceAll(section.Name(), `"`, "")), " ")
+		if name == "default" || isCredentials {
+			name = "profile " + name
+		}
+		if a.sections[name] == nil {
+			a.sections[name] = awsSection{}
 		}
 
-		if end := strings.IndexByte(line, ']'); line[0] == '[' && end > 0 {
-			name := strings.Join(strings.Fields(strings.ReplaceAll(line[1:end], `"`, "")), " ")
-			if name == "default" || isCredentials {
-				name = "profile " + name
+		for _, key := range section.Keys() {
+			a.sections[name][key.Name()] = key.Value()
+			// An indented "endpoint_url = URL" below the line "s3 =" is stored as "s3.endpoint_url".
+			nested, err := ini.LoadSources(awsSyntax, []byte(strings.Join(key.NestedValues(), "\n")))
+			if err != nil {
+				return errSyntax
 			}
-			section = awsSection{}
-			parent = ""
-			maps.Copy(section, a.sections[name])
-			a.sections[name] = section
-			continue
-		}
-
-		at := strings.IndexAny(line, "=:")
-		if at < 1 {
-			return fmt.Errorf("%s, line %d: neither [SECTION] nor NAME = VALUE", path, i+1)
-		}
-		name, value := strings.ToLower(strings.TrimSpace(line[:at])), strings.TrimSpace(line[at+1:])
-		// Quotes are removed only if a single pair encloses the whole value.
-		if n := len(value) - 1; n > 0 && strings.ContainsAny(value[:1], `"'`) &&
-			strings.IndexByte(value[1:], value[0]) == n-1 {
-			value = value[1:n]
-		}
-
-		// An indented "endpoint_url = URL" below the line "s3 =" is stored as "s3.endpoint_url".
-		if parent != "" && indent > parentIndent {
-			name = parent + "." + name
-		} else {
-			parent, parentIndent = "", indent
-			if value == "" {
-				parent = name
+			for _, child := range nested.Section("").Keys() {
+				a.sections[name][key.Name()+"."+child.Name()] = child.Value()
 			}
 		}
-		section[name] = value
 	}
 	return nil
 }

@@ -80,9 +80,12 @@ func TestAWSSettings(t *testing.T) {
 			t.Errorf("%s:\ngot  %s\nwant %s", variables, got, want)
 		}
 	}
-	for text, want := range map[string]string{"[default]\nsecret\n": "line 2: neither", "\xff\xfe[\x00": "UTF-16"} {
+	for text, want := range map[string]string{
+		"[default]\nsecret\n": "has a line that is neither [SECTION] nor", "[\x00d\x00": "UTF-16",
+	} {
 		setAWS(t, "AWS_SHARED_CREDENTIALS_FILE", textFile(t, text))
-		if _, err := readAWS(); !strings.Contains(fmt.Sprint(err), want) {
+		if _, err := readAWS(); !strings.Contains(fmt.Sprint(err), want) ||
+			strings.Contains(fmt.Sprint(err), "secret") {
 			t.Errorf("%q: %v", text, err)
 		}
 	}

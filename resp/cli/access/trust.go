@@ -25,13 +25,13 @@ func (n *Node) Trust(caFile string, isInsecure bool) error {
 }
 
 func readAuthorities(path string) (*x509.CertPool, error) {
-	text, err := textfile.ReadPEM(path)
+	text, err := textfile.Read(path)
 	if err != nil {
 		return nil, err
 	}
 
 	authorities := x509.NewCertPool()
-	if !authorities.AppendCertsFromPEM(text) {
+	if !authorities.AppendCertsFromPEM([]byte(text)) {
 		return nil, fmt.Errorf("%s has no certificate", path)
 	}
 	return authorities, nil

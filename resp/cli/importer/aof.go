@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/laurocaetano/foxtail/resp/textfile"
 	"github.com/laurocaetano/foxtail/resp/wire"
 )
 
@@ -31,12 +32,12 @@ func manifestsIn(dir string) (paths []string, err error) {
 // readManifest returns the files that an AOF manifest lists: the base file, followed by the incremental files. Each
 // line has the form "file NAME seq N type T", where T is b (base), i (incremental) or h (history, which is ignored).
 func readManifest(path string) (paths []string, err error) {
-	text, err := os.ReadFile(path)
+	text, err := textfile.Read(path)
 	if err != nil {
 		return nil, err
 	}
 
-	for line := range strings.Lines(string(text)) {
+	for line := range strings.Lines(text) {
 		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
 			continue
 		}

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/term"
+
 	"github.com/laurocaetano/foxtail/engine/value"
 	"github.com/laurocaetano/foxtail/resp/cli/access"
 	"github.com/laurocaetano/foxtail/resp/client"
@@ -61,12 +63,11 @@ func newSender(ctx context.Context, node *access.Node, o *options) (*sender, err
 		return nil, err
 	}
 
-	info, err := os.Stderr.Stat()
 	s := &sender{
 		o: o, report: report{skipUnknown: o.skipUnknown, log: say}, conn: conn,
 		stop:  context.AfterFunc(ctx, func() { conn.Close() }),
 		asked: asked, began: time.Now(), due: make(chan string, dueMax), ended: make(chan error, 1),
-		terminal: err == nil && info.Mode()&os.ModeCharDevice != 0,
+		terminal: term.IsTerminal(int(os.Stderr.Fd())),
 	}
 	s.pipelined.report = s.report
 	s.direct.report = s.report

@@ -14,6 +14,8 @@ import (
 	"syscall"
 	"time"
 
+	"golang.org/x/term"
+
 	"github.com/laurocaetano/foxtail/resp/cli/access"
 	"github.com/laurocaetano/foxtail/resp/health"
 	"github.com/laurocaetano/foxtail/resp/internal/hangup"
@@ -81,9 +83,7 @@ func Command(args []string) int {
 }
 
 func isTerminal(f *os.File) bool {
-	info, err := f.Stat()
-	isCharDevice := err == nil && info.Mode()&os.ModeCharDevice != 0
-	return isCharDevice && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb"
+	return term.IsTerminal(int(f.Fd())) && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb"
 }
 
 // asker queries one node for the status of the cluster.

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"strings"
 
 	"github.com/laurocaetano/foxtail/engine"
@@ -22,7 +21,7 @@ func ReadFile(path string, known engine.ACLKnown) (lines []string, err error) {
 // slog.Warn, for each line that is valid but probably mistyped, such as a line with quotes.
 func ReadFileWarning(path string, known engine.ACLKnown, warn func(string, ...any)) (lines []string, err error) {
 	const unchanged = "WARNING: ACL errors detected, no change to the previously active ACL rules was performed"
-	text, err := os.ReadFile(path)
+	text, err := textfile.Read(path)
 	if err != nil {
 		var at *fs.PathError
 		if errors.As(err, &at) {
@@ -30,13 +29,9 @@ func ReadFileWarning(path string, known engine.ACLKnown, warn func(string, ...an
 		}
 		return nil, fmt.Errorf("Error loading ACLs, opening file '%s': %w", path, err)
 	}
-	all, err := textfile.Lines(text)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w. %s", path, err, unchanged)
-	}
 
 	seen := map[string]bool{}
-	for i, line := range all {
+	for i, line := range strings.Split(text, "\n") {
 		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
 			continue
 		}

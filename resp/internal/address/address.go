@@ -13,7 +13,6 @@ import (
 	"net"
 	"net/netip"
 	"net/url"
-	"os"
 	"regexp"
 	"strconv"
 	"strings"
@@ -133,15 +132,4 @@ func (a Address) URL() *url.URL {
 		u.User = url.UserPassword(a.User, a.Password)
 	}
 	return u
-}
-
-// ReadPassword returns the password for an address that has none: the first line of a file, or the value of an
-// environment variable if the path is empty.
-func ReadPassword(path, variable string) (string, error) {
-	if path == "" {
-		return os.Getenv(variable), nil
-	}
-	text, err := os.ReadFile(path)
-	line, _, _ := strings.Cut(string(text), "\n")
-	return strings.TrimSuffix(line, "\r"), err
 }

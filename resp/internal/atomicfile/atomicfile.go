@@ -7,32 +7,23 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/google/renameio/v2"
+
 	"github.com/laurocaetano/foxtail/cluster/fsync"
 )
 
 // Replace writes and syncs a temporary file and renames it to path, so that a crash leaves either the old or the new
 // content. After a successful return, the new content survives a power loss.
 func Replace(path string, data []byte, mode os.FileMode) error {
-	tmp, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".tmp*")
+	tmp, err := renameio.NewPendingFile(path, renameio.WithTempDir(filepath.Dir(path)),
+		renameio.WithStaticPermissions(mode))
 	if err != nil {
 		return err
 	}
-	defer os.Remove(tmp.Name()) // fails once it was renamed, as it should
+	defer tmp.Cleanup()
 
-	_, err = tmp.Write(data)
-	if err == nil {
-		err = tmp.Chmod(mode)
-	}
-	if err == nil {
-		err = tmp.Sync()
-	}
-	cerr := tmp.Close()
-	if err == nil {
-		err = cerr
-	}
-
-	if err == nil {
-		err = os.Rename(tmp.Name(), path)
+	if _, err = tmp.Write(data); err == nil {
+		err = tmp.CloseAtomicallyReplace()
 	}
 	if err == nil {
 		err = fsync.Dir(filepath.Dir(path))

@@ -16,6 +16,9 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/laurocaetano/foxtail/resp/health"
+	"golang.org/x/term"
 )
 
 const (
@@ -34,9 +37,7 @@ type contextKey struct{}
 
 // OnTerminal returns a context whose steps appear on the standard error if that is a terminal, and ctx otherwise.
 func OnTerminal(ctx context.Context) context.Context {
-	info, err := os.Stderr.Stat()
-	isTerminal := err == nil && info.Mode()&os.ModeCharDevice != 0
-	if !isTerminal {
+	if !term.IsTerminal(int(os.Stderr.Fd())) {
 		return ctx
 	}
 	return On(ctx, os.Stderr)
@@ -92,7 +93,7 @@ func amount(done, total int64) string {
 	case total > 0:
 		return fmt.Sprintf("%d %%, ", min(done, total)*100/total)
 	case done > 0:
-		return fmt.Sprintf("%.1f MB, ", float64(done)/(1<<20))
+		return health.Bytes(done) + ", "
 	}
 	return ""
 }
