@@ -48,7 +48,7 @@
 //	markers.go        empty files that record when a store was complete
 //	entries.go        log files
 //	store.go          stores in directories
-//	s3.go             stores in S3 buckets
+//	store_s3.go       stores in S3 buckets, through internal/s3
 //	remote.go         a node at the other end of a connection
 //
 // # Invariants

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster"
+	"github.com/laurocaetano/foxtail/cluster/node/backup/internal/s3"
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
@@ -39,7 +40,7 @@ func (s pausingStore) Write(ctx context.Context, name string, from io.Reader, si
 }
 
 func TestBackupOutlastsTheRetriesOfItsStore(t *testing.T) {
-	for pause, succeeds := range map[time.Duration]bool{2*s3Silence + patience: true, 2 * keepOpenMax: false} {
+	for pause, succeeds := range map[time.Duration]bool{2*s3.Silence + s3.Patience: true, 2 * keepOpenMax: false} {
 		synctest.Test(t, func(t *testing.T) {
 			d := newTestNode(t, 1, func(cfg *cluster.Config) { cfg.TailEntries = 1 })
 			d.write("SET", "a", strings.Repeat("v", 5000))

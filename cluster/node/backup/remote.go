@@ -30,7 +30,7 @@ type remote struct {
 }
 
 const (
-	patience  = 30 * time.Second // how long failing requests to a node or to S3 are retried
+	patience  = 30 * time.Second // how long failing requests to a node are retried
 	retryWait = 200 * time.Millisecond
 	replyMax  = 2 << 30 // the maximum reply size in bytes, enough for the largest log entry
 )

@@ -1,4 +1,4 @@
-package backup
+package s3
 
 import (
 	"context"
@@ -11,10 +11,13 @@ import (
 )
 
 const (
-	s3CleanPause = time.Hour
-	// s3CleanTime limits one cleanup of abandoned uploads, because a write waits for it. The next cleanup does the
+	// abandonedAfter is the time without a new part after which the writer of an upload is assumed to have been killed.
+	abandonedAfter = 24 * time.Hour
+
+	cleanPause = time.Hour
+	// cleanTime limits one cleanup of abandoned uploads, because a write waits for it. The next cleanup does the
 	// rest.
-	s3CleanTime = 5 * time.Second
+	cleanTime = 5 * time.Second
 )
 
 // rateLimit allows an action at most once per interval. It is safe for concurrent use.
@@ -28,30 +31,30 @@ func (s *rateLimit) isDue(pause time.Duration) bool {
 	return now.UnixMilli() >= next && s.nextMs.CompareAndSwap(next, now.Add(pause).UnixMilli())
 }
 
-// clean aborts the multipart uploads that killed processes have left, at most once per s3CleanPause. Such uploads cost
+// clean aborts the multipart uploads that killed processes have left, at most once per cleanPause. Such uploads cost
 // money, and do not appear in object listings. A failure does not affect the backup, so it only causes a warning.
-func (s *s3Store) clean(ctx context.Context) {
-	if !s.cleaning.isDue(s3CleanPause) {
+func (s *Store) clean(ctx context.Context) {
+	if !s.cleaning.isDue(cleanPause) {
 		return
 	}
-	limited, cancel := context.WithTimeout(ctx, s3CleanTime)
+	limited, cancel := context.WithTimeout(ctx, cleanTime)
 	defer cancel()
-	if err := s.abortAbandoned(limited); err != nil && ctx.Err() == nil && s.cleanWarning.isDue(unfinishedMost) {
-		s.log.Warn("unfinished uploads can't be removed: allow s3:ListBucketMultipartUploads, "+
+	if err := s.abortAbandoned(limited); err != nil && ctx.Err() == nil && s.cleanWarning.isDue(abandonedAfter) {
+		s.Log.Warn("unfinished uploads can't be removed: allow s3:ListBucketMultipartUploads, "+
 			"s3:ListMultipartUploadParts and s3:AbortMultipartUpload", "place", s.String(), "error", err)
 	}
 }
 
 // abortAbandoned aborts the multipart uploads of backup files that have been inactive for a day.
-func (s *s3Store) abortAbandoned(ctx context.Context) error {
-	since := time.Now().Add(-unfinishedMost)
+func (s *Store) abortAbandoned(ctx context.Context) error {
+	since := time.Now().Add(-abandonedAfter)
 	for key, id := "", ""; ; {
 		var page minio.ListMultipartUploadsResult
 		err := s.retry(ctx, func(c *minio.Core) (err error) {
 			page, err = c.ListMultipartUploads(ctx, s.bucket, s.prefix, key, id, "/", 0)
 			return err
 		})
-		if s3Code(err) == minio.NoSuchUpload { // some servers report an empty list in this way
+		if errorCode(err) == minio.NoSuchUpload { // some servers report an empty list in this way
 			return nil
 		} else if err != nil {
 			return err
@@ -59,8 +62,7 @@ func (s *s3Store) abortAbandoned(ctx context.Context) error {
 
 		for _, u := range page.Uploads {
 			name, isBelow := strings.CutPrefix(u.Key, s.prefix)
-			_, hasBackupName := parseName(Stored{Name: name})
-			isOurs := isBelow && hasBackupName && !strings.Contains(name, "/")
+			isOurs := isBelow && s.isOurs(name) && !strings.Contains(name, "/")
 			if !isOurs || u.Initiated.After(since) {
 				continue
 			}
@@ -69,7 +71,7 @@ func (s *s3Store) abortAbandoned(ctx context.Context) error {
 			if err == nil && !last.IsZero() && last.Before(since) {
 				err = s.abort(ctx, u.Key, u.UploadID)
 			}
-			if err != nil && s3Code(err) != minio.NoSuchUpload {
+			if err != nil && errorCode(err) != minio.NoSuchUpload {
 				return err
 			}
 		}
@@ -84,7 +86,7 @@ func (s *s3Store) abortAbandoned(ctx context.Context) error {
 
 // lastActive returns the time of a multipart upload's newest part, or of its start if it has no parts. The result is
 // zero if the server reports no timestamps.
-func (s *s3Store) lastActive(ctx context.Context, u minio.ObjectMultipartInfo) (last time.Time, err error) {
+func (s *Store) lastActive(ctx context.Context, u minio.ObjectMultipartInfo) (last time.Time, err error) {
 	last = u.Initiated
 	for after := 0; ; {
 		var page minio.ListObjectPartsResult

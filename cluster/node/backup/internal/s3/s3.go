@@ -1,4 +1,13 @@
-package backup
+// Package s3 keeps files in an S3 bucket, with the settings and credentials that the AWS tools use.
+//
+//	settings.go     AWS environment variables and configuration files
+//	credentials.go  looking up credentials
+//	http.go         connections
+//	retry.go        retrying failed requests
+//	list.go         listings
+//	write.go        uploads
+//	multipart.go    removing abandoned multipart uploads
+package s3
 
 import (
 	"context"
@@ -14,38 +23,40 @@ import (
 	"github.com/minio/minio-go/v7"
 )
 
-// s3Store is a Store that keeps backup files under a key prefix in an S3 bucket. Writes are atomic, because S3 shows
+// Store keeps files under a key prefix in an S3 bucket. Writes are atomic, because S3 shows
 // an object only when it is complete.
-//
-//	s3_settings.go     AWS environment variables and configuration files
-//	s3_credentials.go  looking up credentials
-//	s3_http.go         connections
-//	s3_retry.go        retrying failed requests
-//	s3_list.go         listings
-//	s3_write.go        uploads
-//	s3_multipart.go    removing abandoned multipart uploads
-type s3Store struct {
+type Store struct {
 	bucket, prefix string
 	host           string
 	options        minio.Options
 	isDualStack    bool                       // requests to AWS go to the hosts that have IPv6 addresses too
 	client         atomic.Pointer[minio.Core] // replaced if the bucket turns out to be in another region
-	login          *s3Credentials
-	patience       time.Duration // for how long a request is tried again
-	known          atomic.Bool   // the server has replied once: its address is right
-	log            *slog.Logger  // receives warnings about problems that do not fail a backup
+	login          *credentialSource
+	patience       time.Duration          // for how long a request is tried again
+	known          atomic.Bool            // the server has replied once: its address is right
+	isOurs         func(name string) bool // whether an unfinished upload of that name may be aborted
+	Log            *slog.Logger           // receives warnings about problems that do not fail a backup
 
 	cleaning, cleanWarning, retentionWarning rateLimit
 }
 
 const (
-	s3Scheme  = "s3://"
-	s3Silence = time.Minute // the idle timeout of connections to S3
+	Scheme   = "s3://"
+	Silence  = time.Minute      // the idle timeout of connections to S3
+	Patience = 30 * time.Second // how long a failing request is retried
 )
 
-// openS3 returns the Store for a name of the form BUCKET/PREFIX. The endpoint, region and credentials come from the
+// Object is a file in a Store.
+type Object struct {
+	Name string
+	Size int64
+}
+
+// Open returns the Store for a name of the form BUCKET/PREFIX. The endpoint, region and credentials come from the
 // same environment variables and files that the AWS tools use.
-func openS3(name string) (Store, error) {
+//
+// The Store aborts abandoned uploads whose name isOurs accepts.
+func Open(name string, isOurs func(name string) bool) (*Store, error) {
 	bucket, prefix, _ := strings.Cut(name, "/")
 	if bucket == "" {
 		return nil, errors.New("s3:// lacks the name of a bucket")
@@ -53,8 +64,8 @@ func openS3(name string) (Store, error) {
 	if prefix = strings.Trim(prefix, "/"); prefix != "" {
 		prefix += "/"
 	}
-	s := &s3Store{bucket: bucket, prefix: prefix, patience: patience, log: slog.Default()}
-	if err := s.configure(s3Silence); err != nil {
+	s := &Store{bucket: bucket, prefix: prefix, patience: Patience, isOurs: isOurs, Log: slog.Default()}
+	if err := s.configure(Silence); err != nil {
 		return nil, fmt.Errorf("%s: %w", s, err)
 	}
 	return s, nil
@@ -62,7 +73,7 @@ func openS3(name string) (Store, error) {
 
 // configure creates the S3 client from the AWS settings, without sending a request. The argument silence is the idle
 // timeout of connections.
-func (s *s3Store) configure(silence time.Duration) error {
+func (s *Store) configure(silence time.Duration) error {
 	aws, err := readAWS()
 	if err != nil {
 		return err
@@ -71,14 +82,14 @@ func (s *s3Store) configure(silence time.Duration) error {
 	if err != nil {
 		return err
 	}
-	transport, err := newS3Transport(aws.get("ca_bundle"), silence)
+	transport, err := newTransport(aws.get("ca_bundle"), silence)
 	if err != nil {
 		return err
 	}
 
 	s.host = endpoint.Host
 	s.isDualStack = aws.allowsDualStack()
-	s.login = newS3Login(transport)
+	s.login = newCredentialSource(transport)
 	s.options = minio.Options{
 		Secure: endpoint.Scheme == "https", Creds: s.login.cache, Transport: pageCheck{transport}, MaxRetries: 1,
 	}
@@ -97,7 +108,7 @@ func (s *s3Store) configure(silence time.Duration) error {
 
 // setRegion replaces the S3 client with one for the given region. If region is empty, the client asks the server for
 // the bucket's region.
-func (s *s3Store) setRegion(region string) error {
+func (s *Store) setRegion(region string) error {
 	options := s.options
 	options.Region = region
 	client, err := minio.NewCore(s.host, &options)
@@ -108,57 +119,57 @@ func (s *s3Store) setRegion(region string) error {
 	return err
 }
 
-func (s *s3Store) String() string {
-	return s3Scheme + s.bucket + "/" + strings.TrimSuffix(s.prefix, "/")
+func (s *Store) String() string {
+	return Scheme + s.bucket + "/" + strings.TrimSuffix(s.prefix, "/")
 }
 
 // explain adds the object's URL to an S3 error, and converts NoSuchKey into fs.ErrNotExist.
-func (s *s3Store) explain(name string, err error) error {
+func (s *Store) explain(name string, err error) error {
 	if err == nil {
 		return nil
 	}
-	if s3Code(err) == minio.NoSuchKey {
+	if errorCode(err) == minio.NoSuchKey {
 		err = fs.ErrNotExist
 	} else if tried := s.login.tried.Load(); tried != nil && isLoginRefused(err) {
 		err = fmt.Errorf("%w (%s)", err, *tried)
 	}
-	return fmt.Errorf("%s%s/%s%s: %w", s3Scheme, s.bucket, s.prefix, name, err)
+	return fmt.Errorf("%s%s/%s%s: %w", Scheme, s.bucket, s.prefix, name, err)
 }
 
-// Remove implements Store. If an object lock or policy protects the file, Remove warns and returns errKept. The
+// Remove deletes a file. If an object lock or policy protects the file, Remove warns and returns ErrKept. The
 // leftover file is harmless: log files may overlap (invariant B2), and a later run deletes old files.
-func (s *s3Store) Remove(ctx context.Context, name string) error {
+func (s *Store) Remove(ctx context.Context, name string) error {
 	err := s.retry(ctx, func(c *minio.Core) error {
 		return c.RemoveObject(ctx, s.bucket, s.prefix+name, minio.RemoveObjectOptions{})
 	})
-	if s3Code(err) == minio.NoSuchKey { // some servers say so, as after a try whose reply was lost
+	if errorCode(err) == minio.NoSuchKey { // some servers say so, as after a try whose reply was lost
 		return nil
 	}
 	if isRetained(err) {
 		if s.retentionWarning.isDue(24 * time.Hour) {
-			s.log.Warn("old files were NOT removed: an object lock or a bucket policy protects them",
+			s.Log.Warn("old files were NOT removed: an object lock or a bucket policy protects them",
 				"error", s.explain(name, err))
 		}
-		return errKept
+		return ErrKept
 	}
 	return s.explain(name, err)
 }
 
-// errKept means that an object lock or a bucket policy prevents the deletion of a file. The backup remains valid.
-var errKept = errors.New("a retention keeps the file")
+// ErrKept means that an object lock or a bucket policy prevents the deletion of a file. The backup remains valid.
+var ErrKept = errors.New("a retention keeps the file")
 
-// Open implements Store.
-func (s *s3Store) Open(ctx context.Context, name string) (io.ReadCloser, error) {
-	o := &s3Object{ctx: ctx, s: s, name: name}
+// Open reads a file from its beginning.
+func (s *Store) Open(ctx context.Context, name string) (io.ReadCloser, error) {
+	o := &objectReader{ctx: ctx, s: s, name: name}
 	if err := s.retry(ctx, o.connect); err != nil {
 		return nil, s.explain(name, err)
 	}
 	return o, nil
 }
 
-// readFirstByte tests whether an object can be read. Open would request the whole object, and providers bill the bytes
+// ReadFirstByte tests whether an object can be read. Open would request the whole object, and providers bill the bytes
 // that they have sent when the connection is closed. A HEAD request would succeed for an object in cold storage too.
-func (s *s3Store) readFirstByte(ctx context.Context, name string) error {
+func (s *Store) ReadFirstByte(ctx context.Context, name string) error {
 	var opt minio.GetObjectOptions
 	opt.Set("Range", "bytes=0-0")
 	return s.explain(name, s.retry(ctx, func(c *minio.Core) error {
@@ -172,16 +183,16 @@ func (s *s3Store) readFirstByte(ctx context.Context, name string) error {
 	}))
 }
 
-// s3Object is a reader for an S3 object. If the connection breaks, it reconnects and resumes at the same offset.
-type s3Object struct {
+// objectReader is a reader for an S3 object. If the connection breaks, it reconnects and resumes at the same offset.
+type objectReader struct {
 	ctx  context.Context
-	s    *s3Store
+	s    *Store
 	name string
 	body io.ReadCloser // nil: there is no connection
 	off  int64
 }
 
-func (o *s3Object) connect(c *minio.Core) error {
+func (o *objectReader) connect(c *minio.Core) error {
 	var opt minio.GetObjectOptions
 	if o.off > 0 {
 		if err := opt.SetRange(o.off, 0); err != nil {
@@ -196,7 +207,7 @@ func (o *s3Object) connect(c *minio.Core) error {
 }
 
 // Read implements io.Reader.
-func (o *s3Object) Read(p []byte) (n int, err error) {
+func (o *objectReader) Read(p []byte) (n int, err error) {
 	ended := false
 	err = o.s.retry(o.ctx, func(c *minio.Core) (err error) {
 		if o.body == nil {
@@ -222,7 +233,7 @@ func (o *s3Object) Read(p []byte) (n int, err error) {
 }
 
 // Close implements io.Closer.
-func (o *s3Object) Close() (err error) {
+func (o *objectReader) Close() (err error) {
 	if o.body != nil {
 		err = o.body.Close()
 		o.body = nil

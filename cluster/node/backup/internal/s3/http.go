@@ -1,4 +1,4 @@
-package backup
+package s3
 
 import (
 	"context"
@@ -18,34 +18,34 @@ import (
 	"github.com/laurocaetano/foxtail/resp/textfile"
 )
 
-// s3Dial opens all connections to S3 and to credential services. Tests replace it to prevent connections to other
+// Dial opens all connections to S3 and to credential services. Tests replace it to prevent connections to other
 // machines. The timeout includes the lookup, which takes 10 s if the first two of three name servers are silent.
-var s3Dial = (&net.Dialer{Timeout: 15 * time.Second}).DialContext
+var Dial = (&net.Dialer{Timeout: 15 * time.Second}).DialContext
 
-// newS3Transport returns an HTTP transport that trusts the system's certificate authorities, plus those in the PEM
+// newTransport returns an HTTP transport that trusts the system's certificate authorities, plus those in the PEM
 // file bundle if that path is not empty. The argument silence is the idle timeout of its connections.
-func newS3Transport(bundle string, silence time.Duration) (*http.Transport, error) {
+func newTransport(bundle string, silence time.Duration) (*http.Transport, error) {
 	t, err := minio.DefaultTransport(true)
 	if err != nil {
 		return nil, err
 	}
 	t.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
-		conn, err := s3Dial(ctx, network, addr)
+		conn, err := Dial(ctx, network, addr)
 		if err != nil {
 			return nil, err
 		}
 		return idleTimeoutConn{conn, silence}, nil
 	}
 
-	t.TLSClientConfig.RootCAs, err = s3Authorities(bundle)
+	t.TLSClientConfig.RootCAs, err = authorities(bundle)
 	if err != nil {
 		return nil, err
 	}
 	return t, nil
 }
 
-// s3Authorities returns the system's certificate authorities, plus those in SSL_CERT_FILE and in the file bundle.
-func s3Authorities(bundle string) (*x509.CertPool, error) {
+// authorities returns the system's certificate authorities, plus those in SSL_CERT_FILE and in the file bundle.
+func authorities(bundle string) (*x509.CertPool, error) {
 	extraFile := os.Getenv("SSL_CERT_FILE")
 	if extraFile == "" && bundle == "" {
 		return nil, nil // A nil pool stands for the system's, which is then loaded only for a TLS connection.

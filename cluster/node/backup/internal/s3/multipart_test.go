@@ -1,7 +1,8 @@
-package backup
+package s3
 
 import (
 	"bytes"
+	"fmt"
 	"log/slog"
 	"net/http"
 	"slices"
@@ -13,8 +14,8 @@ import (
 	"github.com/johannesboyne/gofakes3"
 	"github.com/minio/minio-go/v7"
 
+	"github.com/laurocaetano/foxtail/cluster/node/backup/internal/s3/s3test"
 	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
-	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
 func TestS3AbortsOnlyItsAbandonedUploads(t *testing.T) {
@@ -33,9 +34,7 @@ func TestS3AbortsOnlyItsAbandonedUploads(t *testing.T) {
 		s3.ServeHTTP(w, r)
 	}, gofakes3.WithTimeSource(clock), gofakes3.WithTimeSkewLimit(0))
 	c, ctx := s.client.Load(), t.Context()
-	name := func(index uint64) string {
-		return (&file{cluster: "0123456789ab", last: wal.End{Term: 1, Index: index}}).name()
-	}
+	name := func(index uint64) string { return fmt.Sprintf("ours-%012d-file", index) }
 	ids := map[string]string{}
 	begin := func(keys ...string) {
 		for _, key := range keys {
@@ -65,7 +64,7 @@ func TestS3AbortsOnlyItsAbandonedUploads(t *testing.T) {
 	clock.Advance(29 * time.Hour)
 	send(slow, 2)
 	begin(young)
-	if _, err := s.List(ctx); err != nil || len(left()) != 7 {
+	if _, err := s.List(ctx, ""); err != nil || len(left()) != 7 {
 		t.Errorf("after a list: %q, %v", left(), err)
 	}
 	if err := s.Write(ctx, name(5), strings.NewReader("x"), 1); err != nil {
@@ -85,16 +84,17 @@ func TestS3BucketWithObjectLockAcceptsBackups(t *testing.T) {
 		q := r.URL.Query()
 		switch {
 		case r.Method == http.MethodPut && r.Header.Get("Content-MD5") == "":
-			replyS3(w, r, http.StatusBadRequest, "InvalidRequest", "Content-MD5 is required with Object Lock")
+			s3test.ReplyError(w, r, http.StatusBadRequest, "InvalidRequest", "Content-MD5 is required with Object Lock")
 		case r.Method == http.MethodGet && q.Has("uploads"), r.Method == http.MethodDelete && r.URL.Path[10] == 'a':
-			replyS3(w, r, http.StatusForbidden, "AccessDenied", "Access Denied")
+			s3test.ReplyError(w, r, http.StatusForbidden, "AccessDenied", "Access Denied")
 		case r.Method == http.MethodDelete && r.URL.Path[10] == 'b':
-			replyS3(w, r, http.StatusBadRequest, "InvalidRequest", "Object is WORM protected and cannot be overwritten")
+			s3test.ReplyError(w, r, http.StatusBadRequest, "InvalidRequest",
+				"Object is WORM protected and cannot be overwritten")
 		case r.Method == http.MethodDelete:
-			replyS3(w, r, http.StatusNotFound, "NoSuchBucket", "The bucket does not exist")
+			s3test.ReplyError(w, r, http.StatusNotFound, "NoSuchBucket", "The bucket does not exist")
 		case r.Method == http.MethodPut && !q.Has("uploadId"):
 			if _, is := has.LoadOrStore(r.URL.Path, true); is {
-				replyS3(w, r, http.StatusConflict, "ObjectLockedByBucketPolicy", "The object is locked")
+				s3test.ReplyError(w, r, http.StatusConflict, "ObjectLockedByBucketPolicy", "The object is locked")
 				return
 			}
 			fallthrough
@@ -103,19 +103,19 @@ func TestS3BucketWithObjectLockAcceptsBackups(t *testing.T) {
 		}
 	})
 	var said bytes.Buffer
-	s.log = slog.New(slog.NewTextHandler(&said, nil))
+	s.Log = slog.New(slog.NewTextHandler(&said, nil))
 	write := func(name string, size int) error {
 		return s.Write(t.Context(), name, bytes.NewReader(make([]byte, size)), int64(size))
 	}
-	for i, err := range []error{write("a", 1), write("a", 1), write("b", s3WholeMost+1)} {
+	for i, err := range []error{write("a", 1), write("a", 1), write("b", wholeBytesMax+1)} {
 		if err != nil {
 			t.Errorf("step %d: %v", i, err)
 		}
 	}
-	if a, b := s.Remove(t.Context(), "a"), s.Remove(t.Context(), "b"); a != errKept || b != errKept {
+	if a, b := s.Remove(t.Context(), "a"), s.Remove(t.Context(), "b"); a != ErrKept || b != ErrKept {
 		t.Errorf("files that stay: %v, %v", a, b)
 	}
-	if err := s.Remove(t.Context(), "c"); write("a", 2) == nil || err == nil || err == errKept {
+	if err := s.Remove(t.Context(), "c"); write("a", 2) == nil || err == nil || err == ErrKept {
 		t.Error("another error is taken for a retention")
 	}
 	for _, warning := range []string{"s3:ListBucketMultipartUploads", "NOT removed"} {

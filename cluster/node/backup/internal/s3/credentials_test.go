@@ -1,4 +1,4 @@
-package backup
+package s3
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/node/backup/internal/s3/s3test"
 	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 )
 
@@ -76,9 +77,9 @@ web_identity_token_file = TOKEN_PATH
 aws_access_key_id = half`))
 	keys := textFile(t, "[file]\naws_access_key_id = file\naws_secret_access_key = secret\n")
 	var seen atomic.Value
-	server := newBucket(t, func(w http.ResponseWriter, r *http.Request, s3 http.Handler) {
+	server := s3test.NewBucket(t, func(w http.ResponseWriter, r *http.Request, s3 http.Handler) {
 		if key, _ := signedBy(r, "secret"); key == "" {
-			replyS3(w, r, http.StatusForbidden, "AccessDenied", "Access Denied")
+			s3test.ReplyError(w, r, http.StatusForbidden, "AccessDenied", "Access Denied")
 		} else {
 			seen.Store(key)
 			s3.ServeHTTP(w, r)
@@ -113,14 +114,15 @@ aws_access_key_id = half`))
 		{"AWS_EC2_METADATA_SERVICE_ENDPOINT LOGINS",
 			"Access Denied (" + noProfile + "AWS_EC2_METADATA_DISABLED forbids to ask the machine's metadata)"},
 	} {
-		setAWS(t, append([]string{"AWS_ACCESS_KEY_ID", "", "AWS_SECRET_ACCESS_KEY", "", "AWS_REGION", "us-east-1",
+		s3test.SetAWS(t, append([]string{"AWS_ACCESS_KEY_ID", "", "AWS_SECRET_ACCESS_KEY", "", "AWS_REGION",
+			"us-east-1",
 			"AWS_CONFIG_FILE", config, "AWS_SHARED_CREDENTIALS_FILE", keys, "AWS_ENDPOINT_URL_S3", server.URL,
 			"AWS_ENDPOINT_URL_STS", words.Replace("LOGINS")}, strings.Fields(words.Replace(test[0]))...)...)
 		s, want := mustOpenS3(t), words.Replace(test[1])
 		if strings.Contains(want, "50ms") {
 			s.login.limit = 50 * time.Millisecond
 		}
-		_, err := s.List(t.Context())
+		_, err := s.List(t.Context(), "")
 		got := strings.TrimPrefix(fmt.Sprint(err), "s3://bucket/x/: ")
 		if err == nil {
 			got = seen.Load().(string)
@@ -143,7 +145,7 @@ func TestS3RefreshesExpiringCredentials(t *testing.T) {
 	var valid atomic.Value
 	storeBehind(t, func(w http.ResponseWriter, r *http.Request, s3 http.Handler) {
 		if key, _ := signedBy(r, "secret"); key != valid.Load() {
-			replyS3(w, r, http.StatusBadRequest, "ExpiredToken", "The provided token has expired.")
+			s3test.ReplyError(w, r, http.StatusBadRequest, "ExpiredToken", "The provided token has expired.")
 			return
 		}
 		s3.ServeHTTP(w, r)
@@ -181,11 +183,12 @@ func TestS3LookupEndsWithItsRequest(t *testing.T) {
 		<-r.Context().Done()
 	}))
 	defer agent.Close() // Close waits until the lookup has closed its connection.
-	setAWS(t, "AWS_ACCESS_KEY_ID", "", "AWS_SECRET_ACCESS_KEY", "", "AWS_REGION", "r", "AWS_ENDPOINT_URL", agent.URL,
+	s3test.SetAWS(t, "AWS_ACCESS_KEY_ID", "", "AWS_SECRET_ACCESS_KEY", "", "AWS_REGION", "r", "AWS_ENDPOINT_URL",
+		agent.URL,
 		"AWS_EC2_METADATA_DISABLED", "false", "AWS_EC2_METADATA_SERVICE_ENDPOINT", agent.URL)
 	s := mustOpenS3(t)
 	s.login.limit = time.Hour
-	if _, err := s.List(ctx); !errors.Is(err, context.Canceled) {
+	if _, err := s.List(ctx, ""); !errors.Is(err, context.Canceled) {
 		t.Errorf("List returned %v, want context.Canceled", err)
 	}
 	if len(s.login.lock) != 0 || !s.login.isStale.Load() {
@@ -195,7 +198,7 @@ func TestS3LookupEndsWithItsRequest(t *testing.T) {
 
 func TestS3ContainerEndpointIsExplicit(t *testing.T) {
 	const uri = "http://127.0.0.1:1/agent"
-	setAWS(t, "AWS_CONTAINER_CREDENTIALS_FULL_URI", uri)
+	s3test.SetAWS(t, "AWS_CONTAINER_CREDENTIALS_FULL_URI", uri)
 	iam, err := containerProvider(t.Context())
 	if err != nil || iam.Endpoint != uri || iam.Container.CredentialsFullURI != uri {
 		t.Errorf("got %+v, %v", iam, err)

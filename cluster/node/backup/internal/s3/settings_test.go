@@ -1,4 +1,4 @@
-package backup
+package s3
 
 import (
 	"bytes"
@@ -15,6 +15,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/node/backup/internal/s3/s3test"
 )
 
 const awsConfig = "\ufeff# as Windows saves it\r\n[default]\r\nregion = eu-west-3 # Paris\r\n" + `
@@ -66,7 +68,7 @@ func TestAWSSettings(t *testing.T) {
 		"AWS_PROFILE plain AWS_IGNORE_CONFIGURED_ENDPOINT_URLS TRUE":                     "https://s3.amazonaws.com ",
 	} {
 		files := []string{"AWS_CONFIG_FILE", config, "AWS_SHARED_CREDENTIALS_FILE", credentials}
-		setAWS(t, append(files, strings.Fields(variables)...)...)
+		s3test.SetAWS(t, append(files, strings.Fields(variables)...)...)
 		a, err := readAWS()
 		got := fmt.Sprint(err)
 		if err == nil {
@@ -83,7 +85,7 @@ func TestAWSSettings(t *testing.T) {
 	for text, want := range map[string]string{
 		"[default]\nsecret\n": "has a line that is neither [SECTION] nor", "[\x00d\x00": "UTF-16",
 	} {
-		setAWS(t, "AWS_SHARED_CREDENTIALS_FILE", textFile(t, text))
+		s3test.SetAWS(t, "AWS_SHARED_CREDENTIALS_FILE", textFile(t, text))
 		if _, err := readAWS(); !strings.Contains(fmt.Sprint(err), want) ||
 			strings.Contains(fmt.Sprint(err), "secret") {
 			t.Errorf("%q: %v", text, err)
@@ -120,21 +122,21 @@ func signedBy(r *http.Request, secret string) (key, region string) {
 }
 
 func TestS3SupportsEndpointPathAndCustomCA(t *testing.T) {
-	server := newBucket(t, func(w http.ResponseWriter, r *http.Request, s3 http.Handler) {
+	server := s3test.NewBucket(t, func(w http.ResponseWriter, r *http.Request, s3 http.Handler) {
 		if key, _ := signedBy(r, "secret"); key != "key" || r.Header.Get("X-Amz-Security-Token") != "token" {
-			replyS3(w, r, http.StatusForbidden, "SignatureDoesNotMatch", "the signature is wrong")
+			s3test.ReplyError(w, r, http.StatusForbidden, "SignatureDoesNotMatch", "the signature is wrong")
 			return
 		}
 		http.StripPrefix("/storage/v1/s3", s3).ServeHTTP(w, r)
 	})
 	server.Config.ErrorLog = log.New(io.Discard, "", 0)
 	server.StartTLS()
-	setAWS(t, "AWS_ENDPOINT_URL_S3", server.URL+"/storage/v1/s3/", "AWS_SESSION_TOKEN", "token")
-	if _, err := mustOpenS3(t).List(t.Context()); !strings.HasSuffix(fmt.Sprint(err), "unknown authority") {
+	s3test.SetAWS(t, "AWS_ENDPOINT_URL_S3", server.URL+"/storage/v1/s3/", "AWS_SESSION_TOKEN", "token")
+	if _, err := mustOpenS3(t).List(t.Context(), ""); !strings.HasSuffix(fmt.Sprint(err), "unknown authority") {
 		t.Errorf("without the authority: %v", err)
 	}
 	t.Setenv("AWS_CA_BUNDLE", textFile(t, "no certificate"))
-	if _, err := openS3("bucket"); !strings.Contains(fmt.Sprint(err), "has no certificate") {
+	if _, err := Open("bucket", nil); !strings.Contains(fmt.Sprint(err), "has no certificate") {
 		t.Errorf("with another file: %v", err)
 	}
 	bundle := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
@@ -142,11 +144,11 @@ func TestS3SupportsEndpointPathAndCustomCA(t *testing.T) {
 	s := mustOpenS3(t)
 	s.prefix = "a b+ü/"
 	useS3(t, s, 100)
-	useS3(t, s, s3WholeMost+1)
+	useS3(t, s, wholeBytesMax+1)
 }
 
 func TestS3TrustsSSLCertFileWithByteOrderMark(t *testing.T) {
-	server := newBucket(t, func(w http.ResponseWriter, r *http.Request, s3 http.Handler) { s3.ServeHTTP(w, r) })
+	server := s3test.NewBucket(t, func(w http.ResponseWriter, r *http.Request, s3 http.Handler) { s3.ServeHTTP(w, r) })
 	server.StartTLS()
 
 	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
@@ -162,8 +164,9 @@ func TestS3TrustsSSLCertFileWithByteOrderMark(t *testing.T) {
 		{"beside a bundle", marked, unrelated},
 		{"missing", missing, marked},
 	} {
-		setAWS(t, "AWS_ENDPOINT_URL_S3", server.URL, "SSL_CERT_FILE", test.certFile, "AWS_CA_BUNDLE", test.bundle)
-		if _, err := mustOpenS3(t).List(t.Context()); err != nil {
+		s3test.SetAWS(t, "AWS_ENDPOINT_URL_S3", server.URL, "SSL_CERT_FILE", test.certFile, "AWS_CA_BUNDLE",
+			test.bundle)
+		if _, err := mustOpenS3(t).List(t.Context(), ""); err != nil {
 			t.Errorf("SSL_CERT_FILE %s: %v", test.name, err)
 		}
 	}
@@ -181,7 +184,7 @@ func TestS3FollowsTheBucketsRegion(t *testing.T) {
 			wrong.Add(1)
 		}
 		w.Header().Set("X-Amz-Bucket-Region", "eu-north-1")
-		replyS3(w, r, http.StatusMovedPermanently, "PermanentRedirect", "use another endpoint")
+		s3test.ReplyError(w, r, http.StatusMovedPermanently, "PermanentRedirect", "use another endpoint")
 	})
 	t.Setenv("AWS_CONFIG_FILE", textFile(t, awsConfig))
 	useS3(t, mustOpenS3(t), 100)
@@ -201,7 +204,7 @@ func TestS3AvoidsDualStackHostsOnRequest(t *testing.T) {
 		{"", "use_dualstack_endpoint = false", plain},
 		{"", "s3 =\n  use_dualstack_endpoint = false", plain},
 	} {
-		setAWS(t, "AWS_REGION", "us-east-2", "AWS_USE_DUALSTACK_ENDPOINT", c.variable,
+		s3test.SetAWS(t, "AWS_REGION", "us-east-2", "AWS_USE_DUALSTACK_ENDPOINT", c.variable,
 			"AWS_CONFIG_FILE", textFile(t, "[default]\n"+c.profile))
 		s := mustOpenS3(t)
 		if err := s.setRegion("eu-west-1"); err != nil { // The bucket turns out to be in another region.

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"net/http"
@@ -9,9 +10,12 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/johannesboyne/gofakes3"
 	"github.com/johannesboyne/gofakes3/backend/s3mem"
+	"github.com/laurocaetano/foxtail/cluster/node/backup/internal/s3"
+	"github.com/laurocaetano/foxtail/cluster/node/backup/internal/s3/s3test"
 )
 
 // startS3 starts a fake S3 server with a bucket. The reply to every second request is cut off after 10,000 bytes if the
@@ -22,15 +26,15 @@ func startS3(t *testing.T) {
 	if err := backend.CreateBucket("bucket"); err != nil {
 		t.Fatal(err)
 	}
-	s3, gets := gofakes3.New(backend).Server(), new(atomic.Int32)
+	server, gets := gofakes3.New(backend).Server(), new(atomic.Int32)
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if gets.Add(1)%2 == 0 && r.Method == http.MethodGet {
 			w = &breaking{ResponseWriter: w, left: 10_000}
 		}
-		s3.ServeHTTP(w, r)
+		server.ServeHTTP(w, r)
 	}))
 	t.Cleanup(s.Close)
-	setAWS(t, "AWS_ENDPOINT_URL", s.URL, "AWS_REGION", "us-east-1")
+	s3test.SetAWS(t, "AWS_ENDPOINT_URL", s.URL, "AWS_REGION", "us-east-1")
 }
 
 // breaking is an http.ResponseWriter that aborts the reply after left bytes.
@@ -111,3 +115,55 @@ func (zeros) Read(p []byte) (int, error) {
 type failing struct{}
 
 func (failing) Read([]byte) (int, error) { return 0, errors.New("broken") }
+
+func init() { s3.Dial = s3test.LoopbackOnly(s3.Dial) }
+
+// storeBehind starts a fake S3 server whose requests pass through front, and returns the store s3://bucket/x on it.
+func storeBehind(t *testing.T, front s3test.Front) Store {
+	s3test.Start(t, front)
+	s, err := openStore("s3://bucket/x")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+// The archive writes a log file and a marker file before each page of a listing.
+func TestRunningArchiveInASlowBucketIsGood(t *testing.T) {
+	var isSlow bool
+	d, p := newTestNode(t, 1, nil), &s3test.Pager{Size: 4}
+	a := newArchiveIn(t, d, storeBehind(t, p.Serve))
+	p.Before = func(int) s3test.PageFault {
+		if isSlow {
+			a.count(d, 1)
+		}
+		return s3test.NoFault
+	}
+	a.count(d, 3)
+	for i := range 12 { // These files keep the marker file several pages away from the log files.
+		if err := a.to.Write(t.Context(), fmt.Sprint("other", i), strings.NewReader(""), 0); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	isSlow = true
+	expectVerdict(t, a.to, CheckOptions{}, good, "1 keys")
+	expectKeys(t, a.to, selection{}, "n")
+}
+
+// The last log file and the marker file are replaced during the first listing, which shows neither version.
+func TestRestoreNoticesFilesThatVanishFromAListing(t *testing.T) {
+	d, p := newTestNode(t, 1, nil), &s3test.Pager{Size: 100}
+	a := newArchiveIn(t, d, storeBehind(t, p.Serve))
+	a.count(d, 2)
+	d.write("SET", "last", "1")
+	a.markAt = time.Time{}
+	a.steps()
+
+	last := a.parts[len(a.parts)-1].name()
+	p.Requests.Store(0)
+	p.Omits = func(request int, key string) bool {
+		return request == 1 && (strings.HasSuffix(key, last) || strings.Contains(key, markPrefix))
+	}
+	expectKeys(t, a.to, selection{}, "last n")
+}

@@ -1,4 +1,4 @@
-package backup
+package s3
 
 import (
 	"bytes"
@@ -16,12 +16,9 @@ import (
 // pageRepeatsMax is how often a listing may return to one page. Beyond that, the listing runs in a circle.
 const pageRepeatsMax = 1
 
-// List implements Store. Each page is retried by itself, with its continuation token, so a listing may take any time,
-// and the server may return the names in any order.
-func (s *s3Store) List(ctx context.Context) ([]Stored, error) { return s.listPrefix(ctx, "") }
-
-// listPrefix lists the files whose names start with prefix.
-func (s *s3Store) listPrefix(ctx context.Context, prefix string) (files []Stored, err error) {
+// List lists the files whose names start with prefix. Each page is retried by itself, with its continuation token, so a
+// listing may take any time, and the server may return the names in any order.
+func (s *Store) List(ctx context.Context, prefix string) (files []Object, err error) {
 	visits := map[string]int{}
 	for token := ""; ; {
 		page, err := s.listPage(ctx, prefix, token)
@@ -30,7 +27,7 @@ func (s *s3Store) listPrefix(ctx context.Context, prefix string) (files []Stored
 		}
 		for _, o := range page.Contents {
 			if name := strings.TrimPrefix(o.Key, s.prefix); name != "" && !strings.HasSuffix(name, "/") {
-				files = append(files, Stored{name, o.Size})
+				files = append(files, Object{name, o.Size})
 			}
 		}
 		if !page.IsTruncated {
@@ -49,12 +46,12 @@ func (s *s3Store) listPrefix(ctx context.Context, prefix string) (files []Stored
 	}
 
 	// Pruning would take a repeated name for an older snapshot, and would delete the only one.
-	slices.SortFunc(files, func(a, b Stored) int { return strings.Compare(a.Name, b.Name) })
-	return slices.CompactFunc(files, func(a, b Stored) bool { return a.Name == b.Name }), nil
+	slices.SortFunc(files, func(a, b Object) int { return strings.Compare(a.Name, b.Name) })
+	return slices.CompactFunc(files, func(a, b Object) bool { return a.Name == b.Name }), nil
 }
 
 // listPage returns the page with the given continuation token, or the first page if the token is empty.
-func (s *s3Store) listPage(ctx context.Context, prefix, token string) (page minio.ListBucketV2Result, err error) {
+func (s *Store) listPage(ctx context.Context, prefix, token string) (page minio.ListBucketV2Result, err error) {
 	err = s.retry(ctx, func(c *minio.Core) error {
 		// The library takes no context for a single page. An abandoned request ends with the idle timeout.
 		var reply minio.ListBucketV2Result

@@ -1,4 +1,4 @@
-package backup
+package s3
 
 import (
 	"bytes"
@@ -16,26 +16,26 @@ import (
 )
 
 const (
-	s3WholeMost   = logFileBytes + 2*PieceBytes // a file up to this size takes one request
-	s3PartBytes   = 8 << 20                     // all parts but the last have one size, as some servers demand
-	s3PartsMost   = 10_000                      // the maximum number of parts in a multipart upload
-	s3PartsAtOnce = 4
-	s3UnknownSize = 256 << 30 // the file size assumed for choosing a part size, if the real size is unknown
-	s3AbortTime   = 5 * time.Second
+	wholeBytesMax = 18 << 20 // a file up to this size, such as a log file of a backup, takes one request
+	partBytes     = 8 << 20  // all parts but the last have one size, as some servers demand
+	partsMax      = 10_000   // the maximum number of parts in a multipart upload
+	partsAtOnce   = 4
+	unknownSize   = 256 << 30 // the file size assumed for choosing a part size, if the real size is unknown
+	abortTime     = 5 * time.Second
 )
 
-// Write implements Store. Each request body is buffered in memory, so that it can be retried. Each upload has a
+// Write creates a file. Each request body is buffered in memory, so that it can be retried. Each upload has a
 // Content-MD5 header, which buckets with Object Lock require and all servers support.
-func (s *s3Store) Write(ctx context.Context, name string, from io.Reader, size int64) error {
+func (s *Store) Write(ctx context.Context, name string, from io.Reader, size int64) error {
 	write := s.writeParts
-	if size >= 0 && size <= s3WholeMost {
+	if size >= 0 && size <= wholeBytesMax {
 		write = s.writeWhole
 	}
 
 	file := &sized{from: from, size: size}
 	err := write(ctx, s.prefix+name, file)
 	// The file may be there already: by another backup, or by a try whose reply was lost.
-	mayExist := file.ended && (isRetained(err) || s3Code(err) == minio.NoSuchUpload)
+	mayExist := file.ended && (isRetained(err) || errorCode(err) == minio.NoSuchUpload)
 	if mayExist && s.has(ctx, s.prefix+name, file.got) {
 		err = nil
 	}
@@ -80,7 +80,7 @@ func contentMD5(data []byte) string {
 	return base64.StdEncoding.EncodeToString(sum[:])
 }
 
-func (s *s3Store) writeWhole(ctx context.Context, key string, from *sized) error {
+func (s *Store) writeWhole(ctx context.Context, key string, from *sized) error {
 	data, err := from.fill(make([]byte, from.size+1)) // one more, to see the end
 	if err != nil {
 		return err
@@ -94,7 +94,7 @@ func (s *s3Store) writeWhole(ctx context.Context, key string, from *sized) error
 }
 
 // writeParts stores a file with a multipart upload, and aborts the upload after a failure.
-func (s *s3Store) writeParts(ctx context.Context, key string, from *sized) error {
+func (s *Store) writeParts(ctx context.Context, key string, from *sized) error {
 	var id string
 	err := s.retry(ctx, func(c *minio.Core) (err error) {
 		id, err = c.NewMultipartUpload(ctx, s.bucket, key, minio.PutObjectOptions{})
@@ -113,7 +113,7 @@ func (s *s3Store) writeParts(ctx context.Context, key string, from *sized) error
 	}
 
 	if err != nil {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), s3AbortTime) // also when the process is to end
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTime) // also when the process is to end
 		defer cancel()
 		if left := s.abort(ctx, key, id); left != nil {
 			err = fmt.Errorf("%w; its parts are left: %v", err, left)
@@ -123,19 +123,19 @@ func (s *s3Store) writeParts(ctx context.Context, key string, from *sized) error
 }
 
 // sendParts sends the parts of an upload, several at a time, while it reads the next.
-func (s *s3Store) sendParts(ctx context.Context, key, id string, from *sized) ([]minio.CompletePart, error) {
+func (s *Store) sendParts(ctx context.Context, key, id string, from *sized) ([]minio.CompletePart, error) {
 	size := from.size
 	if size < 0 {
-		size = s3UnknownSize
+		size = unknownSize
 	}
-	partBytes := max(s3PartBytes, size/s3PartsMost+1)
+	partBytes := max(partBytes, size/partsMax+1)
 
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 
 	// The number of buffers limits the parts in flight. Each buffer is allocated at its first use.
-	free := make(chan []byte, s3PartsAtOnce)
-	for range s3PartsAtOnce {
+	free := make(chan []byte, partsAtOnce)
+	for range partsAtOnce {
 		free <- nil
 	}
 
@@ -180,7 +180,7 @@ func (s *s3Store) sendParts(ctx context.Context, key, id string, from *sized) ([
 	return parts, context.Cause(ctx)
 }
 
-func (s *s3Store) sendPart(ctx context.Context, key, id string, n int, data []byte) (part minio.ObjectPart, err error) {
+func (s *Store) sendPart(ctx context.Context, key, id string, n int, data []byte) (part minio.ObjectPart, err error) {
 	opt := minio.PutObjectPartOptions{Md5Base64: contentMD5(data), DisableContentSha256: true}
 	err = s.retry(ctx, func(c *minio.Core) (err error) {
 		body := &lent{data: data}
@@ -222,7 +222,7 @@ func (l *lent) takeBack() {
 
 // has reports whether the object key exists with the given size. The contents need no comparison, because a backup
 // file's name determines them.
-func (s *s3Store) has(ctx context.Context, key string, size int64) bool {
+func (s *Store) has(ctx context.Context, key string, size int64) bool {
 	var info minio.ObjectInfo
 	err := s.retry(ctx, func(c *minio.Core) (err error) {
 		info, err = c.StatObject(ctx, s.bucket, key, minio.StatObjectOptions{})
@@ -232,9 +232,9 @@ func (s *s3Store) has(ctx context.Context, key string, size int64) bool {
 }
 
 // abort removes the parts of an upload, if it has not ended yet.
-func (s *s3Store) abort(ctx context.Context, key, id string) error {
+func (s *Store) abort(ctx context.Context, key, id string) error {
 	err := s.retry(ctx, func(c *minio.Core) error { return c.AbortMultipartUpload(ctx, s.bucket, key, id) })
-	if s3Code(err) == minio.NoSuchUpload {
+	if errorCode(err) == minio.NoSuchUpload {
 		return nil
 	}
 	return err

@@ -1,4 +1,4 @@
-package backup
+package s3
 
 import (
 	"errors"
@@ -13,14 +13,15 @@ import (
 	"testing/iotest"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/node/backup/internal/s3/s3test"
 	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 )
 
 func TestEachRequestToS3IsTriedAgain(t *testing.T) {
 	tier.Medium(t)
-	faults := map[string]s3Front{
+	faults := map[string]s3test.Front{
 		"SlowDown": func(w http.ResponseWriter, r *http.Request, _ http.Handler) {
-			replyS3(w, r, http.StatusServiceUnavailable, "SlowDown", "Please reduce your request rate.")
+			s3test.ReplyError(w, r, http.StatusServiceUnavailable, "SlowDown", "Please reduce your request rate.")
 		},
 		"a proxy": func(w http.ResponseWriter, _ *http.Request, _ http.Handler) {
 			http.Error(w, "<html>", http.StatusBadGateway)
@@ -42,7 +43,7 @@ func TestEachRequestToS3IsTriedAgain(t *testing.T) {
 		},
 		"an error with 200": func(w http.ResponseWriter, r *http.Request, s3 http.Handler) {
 			if r.Method == http.MethodPost && r.URL.Query().Has("uploadId") {
-				replyS3(w, r, http.StatusOK, "InternalError", "Please try again.")
+				s3test.ReplyError(w, r, http.StatusOK, "InternalError", "Please try again.")
 				return
 			}
 			s3.ServeHTTP(w, r)
@@ -60,8 +61,8 @@ func TestEachRequestToS3IsTriedAgain(t *testing.T) {
 			}
 			s3.ServeHTTP(w, r)
 		})
-		for _, size := range []int{100, s3WholeMost + 1} {
-			if size > s3WholeMost && (name == "a proxy" || name == "half a reply") {
+		for _, size := range []int{100, wholeBytesMax + 1} {
+			if size > wholeBytesMax && (name == "a proxy" || name == "half a reply") {
 				continue // Multipart uploads are slow, and the other faults already cover their retries.
 			}
 			s := mustOpenS3(t)
@@ -84,7 +85,7 @@ func TestS3GivesUp(t *testing.T) {
 			return
 		}
 		puts.Add(1)
-		replyS3(w, r, int(status.Load()), "Code", "not now")
+		s3test.ReplyError(w, r, int(status.Load()), "Code", "not now")
 	})
 	s.patience = 100 * time.Millisecond
 	status.Store(http.StatusForbidden)
@@ -103,7 +104,7 @@ func TestS3GivesUp(t *testing.T) {
 func TestS3DiscardsUploadWhenSourceFails(t *testing.T) {
 	s := storeBehind(t, handOn)
 	damage := errors.New("damaged")
-	for _, size := range []int64{10, 3 * s3PartBytes} {
+	for _, size := range []int64{10, 3 * partBytes} {
 		from := io.MultiReader(io.LimitReader(zeros{}, size), iotest.ErrReader(damage))
 		if err := s.Write(t.Context(), "f", from, size); !errors.Is(err, damage) {
 			t.Errorf("%d bytes: %v", size, err)
@@ -117,7 +118,7 @@ func TestS3DiscardsUploadWhenSourceFails(t *testing.T) {
 	if err := s.Write(t.Context(), "unknown", io.LimitReader(zeros{}, 10), -1); err != nil {
 		t.Error(err)
 	}
-	if list, err := s.List(t.Context()); len(list) != 1 || list[0] != (Stored{"unknown", 10}) {
+	if list, err := s.List(t.Context(), ""); len(list) != 1 || list[0] != (Object{"unknown", 10}) {
 		t.Errorf("%v, %v", list, err)
 	}
 	left, err := s.client.Load().ListMultipartUploads(t.Context(), "bucket", "", "", "", "", 0)
