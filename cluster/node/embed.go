@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -219,7 +220,7 @@ func (e *Embedded) AwaitReady(ctx context.Context, addrs []string) error {
 		if err := e.db.checkReady(); err != nil {
 			return err
 		}
-		if !st.Ready || e.db.IsBehind() || e.db.State().Level() < engine.Level {
+		if !st.Ready || e.db.IsBehind() || e.db.State().Level() < cmp.Or(st.HeldLevel, engine.Level) {
 			return errors.New("the node has not applied its log yet")
 		}
 		for _, m := range st.Members {

@@ -59,12 +59,12 @@ func (r *Report) verdict(s *serving, found []finding) {
 }
 
 // notices are the kinds of findings that leave the level at Well. A rolling upgrade waits for exit code 0 after each
-// node, so mixed versions must not change the exit code. Neither must the findings on users, files and overdue
+// node, so mixed versions must not change the exit code. Neither must a held level, users, files and overdue
 // checks, which can describe a deliberate and permanent setup, nor the progress of long work, nor a certificate that
 // matters only to nodes that do not exist yet.
 var notices = []string{
 	"upgrade-unfinished", "no-password", "requirepass-differs", "aclfile-differs", "user-differs", "directive-differs",
-	"check-overdue", "in-progress", "certificate-blocks-joins",
+	"check-overdue", "in-progress", "certificate-blocks-joins", "level-held",
 }
 
 // isFailure reports whether clients get errors. A node that is starting, stopping or removed counts like a stopped

@@ -69,6 +69,8 @@ service:
   annotations: {}
 
 # Further directives, such as {maxmemory-policy: allkeys-lru}.
+# Set feature-level-max together with a new image.tag, to the minor number of the old version, such as 13 for 0.13.0.
+# "helm rollback" then works until you release the level with the value 0.
 config: {}
 
 # A CronJob that runs "foxtail backup".

@@ -197,6 +197,20 @@ func notes(t *testing.T, values string) string {
 	return output(t, helm(t, values, "template", "fox", copied))
 }
 
+func TestChartHoldsTheFeatureLevel(t *testing.T) {
+	needHelm(t)
+	for values, want := range map[string]string{
+		"config: {feature-level-max: 13}":   `FOXTAIL_FEATURE_LEVEL_MAX\s+value: "13"`,
+		"config: {feature-level-max: '12'}": "is held at 12",
+		"config: {feature-level-max: 0}":    "also set config.feature-level-max",
+		"":                                  "also set config.feature-level-max",
+	} {
+		if got := notes(t, values); !regexp.MustCompile(want).MatchString(got) {
+			t.Errorf("%s: the manifests and notes lack %s:\n%s", values, want, got)
+		}
+	}
+}
+
 func TestChartNamesIgnoredKeysOfEnvSecrets(t *testing.T) {
 	needHelm(t)
 	note := regexp.MustCompile(`ignore these keys in envSecrets[^.]*`)
