@@ -193,3 +193,7 @@ func TestNodeRenamesOnlyItsOwnMembersFile(t *testing.T) {
 		})
 	}
 }
+
+func parseMembers(b []byte) (members []savedMember, err error) {
+	return members, parseNote(b, membersMagic, &members)
+}

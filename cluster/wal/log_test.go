@@ -59,3 +59,12 @@ func must(t *testing.T, err error) {
 		t.Fatal(err)
 	}
 }
+
+// Mark adds, once and without a sync, a record that says up to where the log is
+// durable, so that recovery can distinguish damage in earlier records from a torn tail
+// (W2). Call it when the log is at rest. While records wait for a sync, or the disk is
+// full, it does nothing.
+func (l *Log) Mark() error {
+	l.Wait()
+	return l.mark()
+}

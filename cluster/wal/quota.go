@@ -49,13 +49,6 @@ func (q *Quota) SetMax(bytes int64) {
 	q.max = bytes
 }
 
-// Used is the sum of the files' sizes.
-func (q *Quota) Used() int64 {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	return q.used
-}
-
 // grow charges the quota for growing a file to the given size, or returns ErrNoSpace. f points to the file's recorded
 // size.
 func (q *Quota) grow(f *int64, size int64) error {

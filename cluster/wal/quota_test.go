@@ -59,3 +59,10 @@ func TestExceededQuotaActsLikeFullDisk(t *testing.T) {
 	}
 	must(t, l.Close())
 }
+
+// Used is the sum of the files' sizes.
+func (q *Quota) Used() int64 {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.used
+}

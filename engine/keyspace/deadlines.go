@@ -273,9 +273,3 @@ func (s *Space) loadDue(nowMs int64, most int) (n int) {
 	runtime.KeepAlive(sum)
 	return n
 }
-
-// PartsChanged is an alias of ElementsChanged, which updates the expiry index after a collection has changed.
-func (s *Space) PartsChanged(key []byte) { s.ElementsChanged(key) }
-
-// NextPart is an alias of NextElement, which returns the record that contains the next element to expire.
-func (s *Space) NextPart() (Record, int64, bool) { return s.NextElement() }

@@ -3,7 +3,7 @@
 //	d, _ := search.ParseCreate(args, nil)
 //	x := search.NewIndex(d)
 //	x.Put(key, document)
-//	r, _ := search.ParseSearch(d, queryAndOptions)
+//	r, _ := search.ParseSearch(d, synonyms, queryAndOptions, level, nil)
 //	result, _ := search.Run([]*search.Index{x}, r, search.Env{})
 //	reply(result.Total, r.Page(result.Hits))
 //

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 )
 
 // split splits a line into arguments at spaces. Text in backquotes stays one argument, and an argument that begins with
@@ -38,7 +40,7 @@ func create(t testing.TB, line string) *Definition {
 
 func request(t testing.TB, d *Definition, line string) *Request {
 	t.Helper()
-	r, err := ParseSearch(d, split(line))
+	r, err := ParseSearch(d, nil, split(line), testLevel, nil)
 	if err != nil {
 		t.Fatalf("%s: %v", line, err)
 	}
@@ -125,7 +127,7 @@ func (s *store) env() Env {
 
 // search returns the total and the keys of a reply, or its error.
 func (s *store) search(line string) string {
-	r, err := ParseSearch(s.def, split(line))
+	r, err := ParseSearch(s.def, nil, split(line), testLevel, nil)
 	if err != nil {
 		return err.Error()
 	}
@@ -149,3 +151,6 @@ func (s *store) expect(t *testing.T, pairs ...string) {
 		}
 	}
 }
+
+// testLevel is the feature level whose syntax the tests use. The tests of package core cover the later changes.
+const testLevel = feature.ValkeyNearest - 1

@@ -98,9 +98,6 @@ func (x *Index) allocateFields() {
 	}
 }
 
-// Definition returns the schema and options of the index.
-func (x *Index) Definition() *Definition { return x.def }
-
 // OnWork sets the function to which changes report their work, at least once a millisecond, in steps of 0.1 to 1 µs.
 // f may be nil. It may block in the middle of a change. Meanwhile the document must stay valid, and nobody may call a
 // method of x other than Stats, VectorBytes and Bytes.

@@ -67,14 +67,6 @@ func (x *tagIndex) memory(keys int64) int64 {
 		min(2*x.records, 4*guessCount)
 }
 
-// Memory returns the statistics of the index, with the byte counts set to the amounts that count toward maxmemory. Its
-// running time depends only on the number of fields.
-func (x *Index) Memory() Stats {
-	s := x.Stats()
-	x.countMemory(&s)
-	return s
-}
-
 // countMemory replaces the byte counts in s with estimates of the memory of the index's structures.
 func (x *Index) countMemory(s *Stats) {
 	keys := int64(x.keys.buckets)

@@ -234,7 +234,7 @@ func FuzzSearch(f *testing.F) {
 	f.Add("`red @t:{a} fox` SLOP 1 INORDER FILTER n 0 1 GEOFILTER g 1 2 3 km INKEYS 1 a HIGHLIGHT SUMMARIZE LEN 1")
 	f.Add("`ismissing(@t) @x:{a}|@y:b|@g:[1 2 $r km]` PARAMS 2 r 5 DIALECT 2 SCORER TFIDF RETURN 3 w AS v")
 	f.Fuzz(func(t *testing.T, line string) {
-		r, err := ParseSearch(s.def, split(line))
+		r, err := ParseSearch(s.def, nil, split(line), testLevel, nil)
 		if err != nil {
 			return
 		}

@@ -188,7 +188,7 @@ func (e embeddings) index(t testing.TB, algorithm, metric string, numbers []int,
 // nearest returns the keys of the ten documents that are nearest to the document with the number to.
 func (e embeddings) nearest(t testing.TB, parts []*Index, to int) (keys []string) {
 	args := append(split("`*=>[KNN 10 @v $b AS d]` SORTBY d DIALECT 2 PARAMS 2 b"), e.at(to))
-	r, err := ParseSearch(parts[0].def, args)
+	r, err := ParseSearch(parts[0].def, nil, args, testLevel, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

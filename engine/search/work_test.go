@@ -39,7 +39,7 @@ func TestParsingReportsWork(t *testing.T) {
 		"*" + strings.Repeat(" VERBATIM", 10_000),
 	} {
 		calls := 0
-		if _, err := ParseSearchCounting(d, split(line), func(int) { calls++ }); err != nil || calls < 100 {
+		if _, err := ParseSearch(d, nil, split(line), testLevel, func(int) { calls++ }); err != nil || calls < 100 {
 			t.Errorf("%.30s: %v after %d reports", line, err, calls)
 		}
 	}

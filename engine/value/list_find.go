@@ -3,9 +3,6 @@ package value
 // This file finds and removes the elements of a List that equal a string. Unlike the searches in list_search.go, these
 // functions do not report their progress.
 
-// Find returns the position of the first element that equals s.
-func (l *List) Find(s []byte) (ListPosition, bool) { return l.find(want(s)) }
-
 func (l *List) find(w wanted) (ListPosition, bool) {
 	for i, b := range l.blocks() {
 		if pos := b.find(b.head, w); pos >= 0 {
@@ -72,41 +69,10 @@ func (l *List) removeBackward(w wanted, most uint64) (n int) {
 	}
 }
 
-// FindOptions holds the options of the LPOS command, for List.Positions.
+// FindOptions holds the options of the LPOS command.
 type FindOptions struct {
 	Backward bool   // begin at the end
 	Skip     uint64 // how many matches to leave out
 	Count    uint64 // maximum number of matches to return, or 0 for all
 	Limit    uint64 // maximum number of elements to compare, or 0 for all
-}
-
-// Positions returns the indexes of elements that equal s.
-func (l *List) Positions(s []byte, o FindOptions) (hits []int) {
-	w := want(s)
-	i := 0
-	step := 1
-	p := ListPosition{0, l.blocks()[0].head}
-	more := true
-	if o.Backward {
-		i, step = l.Len()-1, -1
-		p = l.Seek(i)
-	}
-
-	for looked := uint64(0); more && (o.Limit == 0 || looked < o.Limit); looked++ {
-		if w.is(l.Get(p)) {
-			if o.Skip > 0 {
-				o.Skip--
-			} else if hits = append(hits, i); uint64(len(hits)) == o.Count {
-				return hits
-			}
-		}
-
-		if o.Backward {
-			p, more = l.prev(p)
-		} else {
-			p, more = l.next(p)
-		}
-		i += step
-	}
-	return hits
 }

@@ -8,15 +8,11 @@ import (
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 )
 
-// ReadRDB decodes a value that OpenRDB returned. It chooses the in-memory encoding as commands would, regardless of
-// the encoding in the payload. ok is false if the payload is malformed or no command could have created the value: a
-// field or member is duplicated, a score is NaN, a collection is empty, or a string is longer than stringBytesMax.
-func (w *Workspace) ReadRDB(p []byte, version uint16, stringBytesMax int64) (v Stored, ok bool) {
-	return RDBMeter{}.Read(w, p, version, stringBytesMax)
-}
-
-// Read decodes a value that OpenRDB returned, as Workspace.ReadRDB does, and reports the work and memory to m. A
-// decoded vector set has not been assigned an ID yet.
+// Read decodes a value that OpenRDB returned, and reports the work and memory to m. It chooses the in-memory encoding
+// as commands would, regardless of the encoding in the payload. A decoded vector set has not been assigned an ID yet.
+//
+// ok is false if the payload is malformed or no command could have created the value: a field or member is duplicated,
+// a score is NaN, a collection is empty, or a string is longer than stringBytesMax.
 func (m RDBMeter) Read(w *Workspace, p []byte, version uint16, stringBytesMax int64) (v Stored, ok bool) {
 	d := rdbReader{decoder: decoderIn(p), meter: m}
 	v, ok = w.readRDB(&d, d.Byte(), version, stringBytesMax)

@@ -8,11 +8,6 @@ import (
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 )
 
-// AppendRDB appends the DUMP payload of a record's value to dst. The encoding does not depend on the feature level.
-func AppendRDB(dst []byte, rec keyspace.Record) []byte {
-	return RDBMeter{LongBackLenOnly: true}.Append(dst, rec)
-}
-
 // Append appends the DUMP payload of a record's value to dst, using the encoding options of m and reporting the work
 // to m.Work.
 func (m RDBMeter) Append(dst []byte, rec keyspace.Record) []byte {

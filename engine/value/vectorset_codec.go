@@ -43,10 +43,6 @@ func appendProjection(dst []byte, p *vectors.Projection, out flusher) []byte {
 	return dst
 }
 
-// AppendContents appends the client-visible contents of s to dst, for computing a digest. The output is independent of
-// slot numbers and graph links.
-func (s *VectorSet) AppendContents(dst []byte) []byte { return s.ContentsPieces(dst, nil) }
-
 // ContentsPieces streams the client-visible contents of s through flush, for computing a digest. It returns the last
 // piece, as Piecewise.EncodePieces does.
 func (s *VectorSet) ContentsPieces(dst []byte, flush func([]byte) []byte) []byte {

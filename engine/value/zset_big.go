@@ -62,13 +62,6 @@ func scoreOf(value []byte) float64 {
 	return math.Float64frombits(binary.LittleEndian.Uint64(value))
 }
 
-// set stores the score of a member and reports whether the member is new.
-func (z *bigZset) set(member []byte, score float64) bool {
-	old := z.find(member)
-	z.put(old, member, score)
-	return !old.Found
-}
-
 // put stores the score of a member that has been looked up.
 func (z *bigZset) put(old ZsetSpot, member []byte, score float64) {
 	if !old.Found {

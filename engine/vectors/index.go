@@ -121,10 +121,6 @@ func (x *Index) Options() IndexOptions { return x.options }
 // Store returns the vectors, for reading only. It also has those that are removed and not yet freed.
 func (x *Index) Store() *Store { return x.store }
 
-// Effort returns the number of neighbour candidates that Work searches for when it links a vector (efConstruction in
-// HNSW).
-func (x *Index) Effort() int { return x.effort }
-
 // SetEffort sets Effort, for all vectors that get links from now on. Work keeps it between 32 and 1024.
 func (x *Index) SetEffort(effort int) { x.effort = min(max(effort, 1), maxSlots-1) }
 
@@ -140,9 +136,6 @@ func (x *Index) Has(slot uint32) bool { return x.live.has(slot) }
 // Waiting returns the number of vectors that are not in the graph. For an index too small to have a graph, this equals
 // Len.
 func (x *Index) Waiting() int { return x.Len() - (x.linked.count - x.removed) }
-
-// Edits returns how many edits were applied.
-func (x *Index) Edits() uint64 { return x.edits }
 
 // Bytes returns the memory of x. It comes from counts, so it is the same on all nodes. It counts the list of each
 // vector before Work has filled it, so that edits do not take memory which no write was checked for.

@@ -14,10 +14,6 @@ const indexVersion = 1
 
 var errIndexDamaged = errors.New("the index of vectors is damaged")
 
-// AppendTo appends the serialized index to b. Equal indexes give equal bytes. The enclosing format must provide the
-// checksum.
-func (x *Index) AppendTo(b []byte) []byte { return x.Encode(b, nil) }
-
 // Encode appends the serialized index to b. If flush is not nil, Encode calls it whenever the buffer reaches 64 KB,
 // and continues with the buffer that flush returns.
 //
@@ -54,15 +50,6 @@ func (x *Index) Encode(b []byte, flush func([]byte) []byte) []byte {
 }
 
 func (x *Index) sets() [4]*slotSet { return [...]*slotSet{&x.used, &x.live, &x.linked, &x.doomed} }
-
-// DecodeIndex reads and checks what AppendTo has appended, and returns the bytes that follow.
-func DecodeIndex(b []byte) (x *Index, rest []byte, err error) {
-	r := readerOf(b)
-	if x, err = r.index(); err != nil {
-		return nil, nil, err
-	}
-	return x, r.Rest, nil
-}
 
 // ReadIndex decodes and validates an index from a streaming reader, so the input need not be in memory all at once. It
 // calls the reader's Advance method.

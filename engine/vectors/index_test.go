@@ -438,3 +438,6 @@ func BenchmarkIndex(b *testing.B) {
 		}
 	}
 }
+
+// Edits returns how many edits were applied.
+func (x *Index) Edits() uint64 { return x.edits }

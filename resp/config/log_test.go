@@ -3,6 +3,7 @@ package config
 import (
 	"bytes"
 	"log/slog"
+	"os"
 	"strings"
 	"testing"
 )
@@ -37,3 +38,7 @@ func TestLogOmitsEmptyFields(t *testing.T) {
 		t.Errorf("syslog gets %q, want %q", &out, want)
 	}
 }
+
+// OpenLog makes the logger that loglevel, log-format, logfile and syslog-enabled ask for. Its first lines say which
+// settings have no effect.
+func (c *Config) OpenLog() (*slog.Logger, *LogFile, error) { return c.OpenLogTo(os.Stderr) }

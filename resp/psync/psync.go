@@ -440,15 +440,6 @@ func (l *Link) Close() {
 	}
 }
 
-// End asks a primary for its current replication offset (master_repl_offset).
-func End(ctx context.Context, o Options) (offset int64, err error) {
-	_, offset, err = Position(ctx, o)
-	if offset < 0 {
-		return 0, errors.New("the primary does not report its replication offset")
-	}
-	return offset, err
-}
-
 // ErrDetached means that the source's offset does not show the last write, because its own primary may have later ones.
 var ErrDetached = errors.New("the source is a replica without a connection to its primary")
 

@@ -66,7 +66,7 @@
 //
 // Everywhere else a connection is served by goroutines of its own: one
 // reads a bounded chunk and waits until the loop has consumed it, so that back-pressure
-// reaches the peer; one writes a bounded buffer. NewPortable makes a reactor that has only these.
+// reaches the peer; one writes a bounded buffer.
 //
 // # The sender
 //

@@ -659,3 +659,6 @@ func TestClosingAnAlreadyClosedPortableConnSucceeds(t *testing.T) {
 		}
 	}
 }
+
+// NewPortable returns a reactor that serves every connection with goroutines, as systems other than Linux do.
+func NewPortable() (*Reactor, error) { return newReactor(nil), nil }

@@ -83,19 +83,8 @@ func (l *CommandLog) trim() {
 	}
 }
 
-// These are the default limits on the number and size of arguments in a log entry, as in Redis.
-const (
-	logArgsMax    = 32
-	logArgSizeMax = 128
-)
-
 // ArgLimits say how much of a call an entry keeps: the number of arguments, and the bytes of each.
 type ArgLimits struct{ Count, Bytes int }
-
-// LogArgs returns a command's arguments for a log entry, truncated to the default limits and with secrets redacted.
-func LogArgs(args [][]byte, isSecret func(i int) bool) []string {
-	return ArgLimits{logArgsMax, logArgSizeMax}.Shorten(args, isSecret)
-}
 
 // Shorten returns a command's arguments for a log entry, truncated to the limits. It redacts argument i if isSecret(i)
 // is true.

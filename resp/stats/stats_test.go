@@ -85,8 +85,8 @@ func TestLoggedArgumentsAreTruncated(t *testing.T) {
 	for range 40 {
 		args = append(args, []byte("x"))
 	}
-	got := LogArgs(args, func(i int) bool { return i == 2 })
-	if len(got) != logArgsMax || got[2] != Redacted || got[31] != "... (12 more arguments)" || !strings.HasSuffix(got[1], "... (872 more bytes)") {
+	got := ArgLimits{Count: 32, Bytes: 128}.Shorten(args, func(i int) bool { return i == 2 })
+	if len(got) != 32 || got[2] != Redacted || got[31] != "... (12 more arguments)" || !strings.HasSuffix(got[1], "... (872 more bytes)") {
 		t.Errorf("%q", got)
 	}
 }

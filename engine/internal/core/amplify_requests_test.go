@@ -51,9 +51,9 @@ func handwrittenRequests(t *testing.T, a *amplifier) []request {
 	l.addSearchRequests(a.sizes)
 	for _, key := range everyType {
 		rec, _ := a.fixtures.values.open(t, nil).data.dbs[templatesDB].space.Get([]byte(key))
-		l.add("RESTORE", key, "0", value.AppendRDB(nil, rec), "REPLACE")
+		l.add("RESTORE", key, "0", payloadForReplicas(rec), "REPLACE")
 		if key == "list" {
-			l.add("RESTORE-ASKING", key, "0", value.AppendRDB(nil, rec), "REPLACE")
+			l.add("RESTORE-ASKING", key, "0", payloadForReplicas(rec), "REPLACE")
 		}
 	}
 	l.add("ONCE", a.fixtures.nextOnceID(), "LREM list 0 none")

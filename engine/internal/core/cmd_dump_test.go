@@ -370,7 +370,7 @@ func TestDumpPayloadsInteroperateWithRedis(t *testing.T) {
 			payload := bulk(way.from(args("DUMP " + key)))
 			if way.name == "to Redis" && payload[len(payload)-dumpFooter] == value.RDBVersion72 {
 				rec, _ := n.e.data.dbs[0].space.Get([]byte(key))
-				payload = value.AppendRDB(nil, rec) // Use the encoding for replicas, which Redis 7.0 can read too.
+				payload = payloadForReplicas(rec) // Use the encoding for replicas, which Redis 7.0 can read too.
 			}
 			if got := way.to([][]byte{[]byte("RESTORE"), []byte("copy"), []byte("0"), payload,
 				[]byte("REPLACE")}); got != "+OK\r\n" {
@@ -741,4 +741,9 @@ func TestChunkedPayloadMatchesDump(t *testing.T) {
 	if keys != 10 {
 		t.Errorf("%d keys, want 10", keys)
 	}
+}
+
+// payloadForReplicas returns the DUMP payload of a record, in an encoding that does not depend on the level.
+func payloadForReplicas(rec keyspace.Record) []byte {
+	return value.RDBMeter{LongBackLenOnly: true}.Append(nil, rec)
 }

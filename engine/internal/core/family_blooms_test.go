@@ -4,13 +4,11 @@ import (
 	"bytes"
 	"strings"
 	"testing"
-
-	"github.com/laurocaetano/foxtail/engine/value"
 )
 
 func (n *node) bloomPayload(key string) string {
 	rec, _ := n.e.data.dbs[0].space.Get([]byte(key))
-	return string(value.AppendRDB(nil, rec))
+	return string(payloadForReplicas(rec))
 }
 
 func TestBloomFiltersStartAtLevel5(t *testing.T) {

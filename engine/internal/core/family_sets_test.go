@@ -111,7 +111,7 @@ func TestSetMemberExpiryMatchesModel(t *testing.T) {
 		}
 		key := []byte(fmt.Sprint("s", r.IntN(4)))
 		if rec, found := n.e.data.spaceForWrite(0).Get(key); found && i%300 == 0 {
-			n.do([][]byte{[]byte("RESTORE"), key, []byte("0"), value.AppendRDB(nil, rec), []byte("REPLACE")})
+			n.do([][]byte{[]byte("RESTORE"), key, []byte("0"), payloadForReplicas(rec), []byte("REPLACE")})
 			if got := string(n.reply.out); got != "+OK\r\n" {
 				t.Fatalf("command %d: RESTORE: %q", i, got)
 			}

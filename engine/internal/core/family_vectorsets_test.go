@@ -229,7 +229,7 @@ func TestVectorSetsHaveIdentities(t *testing.T) {
 
 func TestDigestOfAVectorSetHasOnlyItsContents(t *testing.T) {
 	n := vectorNode(t, 0, 2)
-	digest := func(key string) string { return string(n.vectorSet(key).AppendContents(nil)) }
+	digest := func(key string) string { return string(n.vectorSet(key).ContentsPieces(nil, nil)) }
 	for _, line := range []string{"a VALUES 2 1 2 x", "a VALUES 2 3 1 y", "b VALUES 2 9 9 y", "b VALUES 2 1 2 x"} {
 		n.do(args("VADD " + line))
 	}

@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
-	"github.com/laurocaetano/foxtail/engine/value"
 )
 
 // jsonIndexes lists schemas that index the documents of jsonChange through different paths and field types.
@@ -268,6 +267,6 @@ func TestIndexGrowthIsAnUpperEstimate(t *testing.T) {
 	}
 	for from, to := range map[string]string{"x3": "h6", "x4": "j6"} {
 		rec, _ := n.e.data.dbs[0].space.Get([]byte(from))
-		check(append(args("RESTORE "+to+" 0"), value.AppendRDB(nil, rec)), 100_000, 8<<20)
+		check(append(args("RESTORE "+to+" 0"), payloadForReplicas(rec)), 100_000, 8<<20)
 	}
 }

@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-
-	"github.com/laurocaetano/foxtail/engine/value"
 )
 
 // Depending on the node, a large value is copied, points into its log entry, or points into the client's request
@@ -42,7 +40,7 @@ func TestSharedValuesGiveTheSameState(t *testing.T) {
 		fmt.Fprintln(&states[i], e.data.dbs[0].space.DataBytes())
 		for _, key := range []string{"l", "short", "s"} {
 			rec, _ := e.data.dbs[0].space.Get([]byte(key))
-			states[i].Write(value.AppendRDB(nil, rec))
+			states[i].Write(payloadForReplicas(rec))
 		}
 		snapshot := e.Snapshot()
 		if _, err := snapshot.WriteTo(&states[i]); err != nil {

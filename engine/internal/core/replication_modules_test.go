@@ -89,7 +89,7 @@ func TestDocumentIsDumpedForRedis(t *testing.T) {
 	n.want("SET first 1", "+OK") // This write raises the feature level.
 	n.want(`JSON.SET k $ {"a":1.50}`, "+OK")
 	rec, _ := n.e.data.dbs[0].space.Get([]byte("k"))
-	payload := string(value.AppendRDB(nil, rec))
+	payload := string(payloadForReplicas(rec))
 	if !strings.HasPrefix(payload, "\x07\x81\x45\xe2\x52\x38\xdf\x91\x2c\x03\x05\x0a{\"a\":1.50}\x00\x0a\x00") {
 		t.Fatalf("DUMP replies %q", payload)
 	}

@@ -38,14 +38,14 @@ func smallRestoreChunks(t *testing.T) [][][]byte {
 		n.batch.Command(0, argsOf("SADD", "k", incompressibleText(i, 100)))
 	}
 	n.apply()
-	return restoreChunksOf(value.AppendRDB(nil, n.recordOf("k")), 100_000)
+	return restoreChunksOf(payloadForReplicas(n.recordOf("k")), 100_000)
 }
 
 func TestRestoreAssemblesChunkedPayload(t *testing.T) {
 	tier.Medium(t)
 	for _, k := range keysOfEachType {
 		t.Run(k.name, func(t *testing.T) {
-			payload := value.AppendRDB(nil, k.build(t).recordOf("k"))
+			payload := payloadForReplicas(k.build(t).recordOf("k"))
 			// This chunk size splits the checksum across two chunks.
 			commands := restoreChunksOf(payload, (len(payload)-4)/9)
 			half := commands[:len(commands)/2]
@@ -78,7 +78,7 @@ func TestRestoreAssemblesChunkedPayload(t *testing.T) {
 // While the last chunk builds the value, the engine must free the payload step by step, so that it never holds both in
 // full.
 func TestLastRestoreChunkFreesPayload(t *testing.T) {
-	commands := restoreChunksOf(value.AppendRDB(nil, keysOfEachType[1].build(t).recordOf("k")), largeKeyBytes()/16)
+	commands := restoreChunksOf(payloadForReplicas(keysOfEachType[1].build(t).recordOf("k")), largeKeyBytes()/16)
 	n := newNode(t)
 	n.wantOK(commands[:len(commands)-1]...)
 	before, peak, pauses := collectedHeap(), 0, 0
@@ -165,7 +165,7 @@ func TestAbandonedChunkedRestoreIsDiscarded(t *testing.T) {
 // Nodes learn at different times that the last chunk of a RESTORE was killed. All of them must discard the earlier
 // chunks, and reach the same state.
 func TestKilledRestoreChunkDiscardsEarlierChunks(t *testing.T) {
-	pieces := restoreChunksOf(value.AppendRDB(nil, keysOfEachType[1].build(t).recordOf("k")), largeKeyBytes()/8)
+	pieces := restoreChunksOf(payloadForReplicas(keysOfEachType[1].build(t).recordOf("k")), largeKeyBytes()/8)
 	var states [][]byte
 	for _, asks := range []int{0, 3, 1 << 30} {
 		n := newVerdictNode(t, asks, constantVerdict(Kill))

@@ -125,9 +125,6 @@ func (e *Editor) current() Value { return e.parents[len(e.steps)] }
 // DepthMax.
 type Shape struct{ size, height int }
 
-// ShapeOf traverses values and returns their total size and maximum nesting depth.
-func ShapeOf(values ...Value) Shape { return new(Budget).ShapeOf(values...) }
-
 // ShapeOf returns the total size and maximum nesting depth of values. It may call b.Pause, but does not count against
 // the limit.
 func (b *Budget) ShapeOf(values ...Value) (s Shape) {

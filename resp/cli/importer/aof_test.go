@@ -67,7 +67,8 @@ func TestImportHandlesRealWorldAOFDirectories(t *testing.T) {
 			}
 		}
 		said := ""
-		_, err := Load(dir, c.skip, func(text string) { said += text + "\n" })
+		say := func(text string) { said += text + "\n" }
+		_, err := Load(dir, c.skip, say, say, nil)
 		said += fmt.Sprint(err)
 		if !strings.Contains(said, c.want) {
 			t.Errorf("%s: %s\nwhich lacks %q", c.name, said, c.want)

@@ -21,7 +21,7 @@ func TestLoadAcceptsRewrittenXtrim(t *testing.T) {
 	if err := os.WriteFile(path, log, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	state, err := Load(path, false, func(string) {})
+	state, err := Load(path, false, func(string) {}, func(string) {}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

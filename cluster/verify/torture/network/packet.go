@@ -6,7 +6,6 @@ import "encoding/binary"
 const (
 	ipMin    = 20
 	ipProto  = 9
-	ipSum    = 10
 	ipSource = 12
 	ipTarget = 16
 	tcpMin   = 20
