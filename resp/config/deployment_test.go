@@ -28,6 +28,28 @@ func TestDefaultsOfDeploymentRankBelowTheFile(t *testing.T) {
 	}
 }
 
+func TestOpenImageTakesThePasswordOfOtherImages(t *testing.T) {
+	const image = "FOXTAIL_DEFAULT_PROTECTED_MODE=no|"
+	for given, want := range map[start]string{
+		{"", image + "VALKEY_PASSWORD=b|REDIS_PASSWORD=a", ""}:        "a",
+		{"", image + "REDIS_PASSWORD=|VALKEY_PASSWORD=b", ""}:         "b",
+		{"protected-mode no", image + "REDIS_PASSWORD=a", ""}:         "a",
+		{"", image + "REDIS_PASSWORD=null", ""}:                       "",
+		{"requirepass own", image + "REDIS_PASSWORD=a", ""}:           "own",
+		{"user default on >own +get", image + "REDIS_PASSWORD=a", ""}: "",
+		{"aclfile users.acl", image + "REDIS_PASSWORD=a", ""}:         "",
+		{"protected-mode no", "REDIS_PASSWORD=a", ""}:                 "",
+	} {
+		c, _, err := given.load(t)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := c.Str("requirepass"); got != want || want != "" && !c.Given("requirepass") {
+			t.Errorf("%q: requirepass is %q, want %q", given, got, want)
+		}
+	}
+}
+
 func TestDirOfTheFileCountsUnlessTheDefaultHoldsData(t *testing.T) {
 	for _, test := range []struct {
 		files, line, want string

@@ -29,6 +29,8 @@ type compatService struct {
 
 var compatServices = map[string]compatService{
 	"flags":    {"999", []string{"command: --requirepass change-me", dataDirectory}},
+	"password": {"999", []string{"environment: {REDIS_PASSWORD: change-me}"}},
+	"stack":    {"999", []string{"environment: {REDIS_ARGS: --requirepass change-me}"}},
 	"variable": {"999", []string{"environment: {VALKEY_EXTRA_FLAGS: --requirepass change-me}"}},
 	"shell":    {"0", []string{`command: [sh, -c, "valkey-server --requirepass change-me"]`}},
 	"user":     {"999", []string{redisCommand, "user: redis:redis"}},

@@ -30,6 +30,7 @@ func TestDocker(t *testing.T) {
 	}
 
 	try("volume", backUpAndRestoreOneNode)
+	try("no-password", refuseWithoutPassword)
 	try("directory", mountDirectory)
 	try("user", func(sh *dockerShell) { keepDataIn(sh, "--user 1000 "+namedVolume) })
 	try("tmpfs", func(sh *dockerShell) { sh.startNode("--tmpfs /data"); sh.set(6379, "written") })
@@ -58,6 +59,19 @@ func buildImages(sh *dockerShell) {
 		if out := sh.run("docker run --rm " + command); !strings.HasPrefix(out, "foxtail 0.") {
 			sh.t.Errorf("%s: got %q, want the version", command, out)
 		}
+	}
+}
+
+// refuseWithoutPassword checks that, without a password, a published port serves only with compat or on request.
+func refuseWithoutPassword(sh *dockerShell) {
+	for image, reply := range map[string]string{
+		"foxtail":                              "FOXTAIL_REQUIREPASS",
+		"-e FOXTAIL_PROTECTED_MODE=no foxtail": "PONG",
+		"foxtail:compat":                       "PONG",
+	} {
+		sh.run("docker run -d --name foxtail -p 127.0.0.1:6379:6379 " + image)
+		sh.waitSays(reply, "env -u REDISCLI_AUTH redis-cli PING 2>&1 || true")
+		sh.run("docker rm --force --volumes foxtail")
 	}
 }
 

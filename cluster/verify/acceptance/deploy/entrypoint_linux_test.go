@@ -42,3 +42,23 @@ func TestEntrypointHonoursTheSkipVariables(t *testing.T) {
 		}
 	}
 }
+
+func TestEntrypointPutsRedisArgsBetweenTheFileAndTheFlags(t *testing.T) {
+	need(t, "bash")
+	dir := t.TempDir()
+	write(t, dir+"/redis-server", "#!/bin/sh\necho \"$@\"\n")
+	must(t, os.Chmod(dir+"/redis-server", 0o755))
+
+	for command, want := range map[string]string{
+		"redis-server":                 "--bind * --extra",
+		"redis-server a.conf --port 1": "a.conf --bind * --port 1 --extra",
+		"refill a.conf":                "refill a.conf --bind * --extra",
+		"--port 1":                     "--bind * --port 1 --extra",
+	} {
+		args := []string{"-i", "PATH=" + dir + ":/usr/bin:/bin", "SKIP_DROP_PRIVS=1", "REDIS_ARGS=--bind *",
+			"VALKEY_EXTRA_FLAGS=--extra", "bash", files + "docker-entrypoint.sh"}
+		if got := run(t, "env", append(args, strings.Fields(command)...)...); strings.TrimSpace(got) != want {
+			t.Errorf("%s: the server gets %q, want %q", command, got, want)
+		}
+	}
+}

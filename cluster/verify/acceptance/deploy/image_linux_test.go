@@ -77,6 +77,24 @@ func TestImageIsHealthy(t *testing.T) {
 	})
 }
 
+func TestImageWithoutPasswordRefusesOtherMachines(t *testing.T) {
+	if !isIsolated(t) {
+		return
+	}
+	const outside = "192.0.2.1" // in the test's own network namespace
+	run(t, "ip", "address", "add", outside+"/32", "dev", "lo")
+	c := newContainer(t)
+	c.run()
+	c.waitHealthy()
+
+	conn, err := harness.Dial(outside + ":6379")
+	must(t, err)
+	defer conn.Close()
+	if reply, err := conn.Receive(); err != nil || !strings.Contains(reply.Str, "FOXTAIL_REQUIREPASS") {
+		t.Errorf("the client gets %q (%v), want a refusal that names the variable", reply.Str, err)
+	}
+}
+
 func TestImageRunsAsAnyUser(t *testing.T) {
 	if !isIsolated(t) {
 		return
@@ -132,12 +150,12 @@ func TestMountedFileOverridesTheImage(t *testing.T) {
 		return
 	}
 	c := newContainer(t)
-	write(t, c.root+"/redis.conf", "bind 127.0.0.1\nprotected-mode yes\ndir ./\n")
+	write(t, c.root+"/redis.conf", "bind 127.0.0.1\nprotected-mode no\ndir ./\n")
 	c.run("redis-server", "/redis.conf")
 	c.waitHealthy()
 
 	for name, want := range map[string]string{
-		"bind": "127.0.0.1", "http-bind": "127.0.0.1 -::1", "protected-mode": "yes", "dir": "/data",
+		"bind": "127.0.0.1", "http-bind": "127.0.0.1 -::1", "protected-mode": "no", "dir": "/data",
 	} {
 		reply, err := harness.Ask("127.0.0.1:6379", "CONFIG", "GET", name)
 		must(t, err)
