@@ -35,6 +35,8 @@ func (n *scripted) Ask(_ context.Context, _ string, commands ...[]string) (repli
 		switch {
 		case text == "AUTH ann pw":
 			authed, reply = true, "+OK\r\n"
+		case c[0] == "AUTH" && c[1] == "guest":
+			authed, reply = true, "+NOPASS\r\n"
 		case c[0] == "AUTH":
 			reply = "-WRONGPASS no\r\n"
 		case !authed:
@@ -214,6 +216,20 @@ func TestConsoleLogin(t *testing.T) {
 	b.expect(200, "", "POST", "/console/logout", nil)
 	b.cookies = b.cookies[:1] // Reuse the cookie after the logout, as a thief would.
 	b.expect(401, "NOAUTH", "GET", "/console.json", nil)
+}
+
+func TestLoginWithoutAPasswordNeedsTheNodesOwnName(t *testing.T) {
+	n := healthy()
+	n.secured = true
+	b := newBrowser(t, n)
+	foreign := func(r *http.Request) { r.Host = "pages.example:9121" }
+	b.expect(401, "no password", "POST", "/console/login user=guest&password=any", foreign)
+	b.expect(200, "", "POST", "/console/login user=guest&password=any", nil)
+	b.expect(200, "", "GET", "/console.json", nil)
+	b.expect(401, "no password", "GET", "/console.json", foreign)
+	b.cookies = nil
+	b.expect(200, "", "POST", "/console/login user=ann&password=pw", foreign)
+	b.expect(200, "", "GET", "/console.json", foreign)
 }
 
 // The console's page must load nothing from other hosts, and its content security policy must allow only its own script
