@@ -105,6 +105,7 @@ func (f *bootstrapper) awaitsRestore() bool { return f.cfg.HasBackup != nil && !
 // its log may lack entries that the original cluster committed after the backup.
 func (id *identity) markRestored(groups uint32) {
 	id.Started = "restored" // this value tells the first start to apply its requirepass setting
+	id.HasStartFile = false
 	for group := uint32(1); group <= groups; group++ {
 		id.noteGap(group, bootstrapTerm)
 	}

@@ -50,7 +50,7 @@ func TestDbfilenameRejectsPathsAndReservedFiles(t *testing.T) {
 	for reason, names := range map[string][]string{
 		"can't be a path": {"../x", at("x"), "a/b", `a\b`, "..", ".", ""},
 		"is reserved": {"wal-0000000000000009.seg", "snap-00000001-0000000000000001-0000000000000001", "LOCK", "Lock",
-			"members-127.0.0.1_16379", "histories", "synced", "last-save", "temp-foxtail.rdb"},
+			"members-127.0.0.1_16379", "histories", "synced", "last-save", "last-start", "temp-foxtail.rdb"},
 		"is the same file":   {"conf", "users", "users.new", "log", "pid"},
 		"is not an RDB file": {"included"},
 	} {

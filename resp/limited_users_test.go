@@ -248,3 +248,37 @@ func TestSeriesChecksEachKeyOfLimitedUser(t *testing.T) {
 		}
 	}
 }
+
+func TestDenialInAScriptReachesTheACLLog(t *testing.T) {
+	h := newHarness(t)
+	admin, app := h.dial(), h.dial()
+	admin.expect("+OK\r\n", "ACL", "SETUSER", "app", "on", ">p", "~a", "+@all", "-del", "-time")
+	app.expect("+OK\r\n", "AUTH", "app", "p")
+	for _, test := range []struct{ command, script, want string }{
+		{"EVAL", "redis.call('DEL', 'a')", "command lua del app"},
+		{"EVAL", "redis.pcall('SET', 'b', 1)", "key lua b app"},
+		{"EVAL", "redis.call('TIME')", "command lua time app"},
+		{"EVAL_RO", "redis.call('GET', 'b')", "key lua b app"},
+		{"EVAL", "redis.acl_check_cmd('DEL', 'a')", ""},
+	} {
+		admin.expect("+OK\r\n", "ACL", "LOG", "RESET")
+		app.do(test.command, test.script, "0")
+		var got []string
+		for _, d := range h.srv.authorizer.denials.Last(10) {
+			got = append(got, fmt.Sprintf("%s %s %s %s", d.Reason, d.Context, d.Object, d.User))
+		}
+		if strings.Join(got, "; ") != test.want {
+			t.Errorf("%s %s: ACL LOG has %q, want %q", test.command, test.script, got, test.want)
+		}
+	}
+}
+
+func TestLoginForAPageSaysWhetherItHasProvedAPassword(t *testing.T) {
+	h := newHarness(t)
+	h.dial().expect("+OK\r\n", "ACL", "SETUSER", "app", "on", ">p")
+	h.dial().expect("+OK\r\n", "AUTH", "default", "any")
+	page := h.dial()
+	page.ServePage()
+	page.expect("+NOPASS\r\n", "AUTH", "default", "any")
+	page.expect("+OK\r\n", "AUTH", "app", "p")
+}

@@ -37,7 +37,7 @@ type Gate struct {
 	// permits has the permits of existing users by name. Sessions of one user share a permit, so that a batch can
 	// compare permits by their addresses, and a request by HTTP need not allocate one.
 	permits     map[string]*Permit
-	onRefusal   func(r Refusal, blockedID uint64, inExec bool)
+	onRefusal   func(r Refusal, blockedID uint64, context string)
 	onPostponed func(sink Sink, op, usedMax int, ahead func(e *Engine, nowMs int64) int, encode func(*BatchWriter))
 
 	entry   *currentEntry
@@ -77,8 +77,9 @@ func (g *Gate) Permit(id Identity) *Permit {
 
 // Observe sets two callbacks for operations that do not run. Either may be nil, and neither may change state.
 //
-// The refused callback reports each operation and blocked call that fails the permission check. It is called after
-// Sink.Reply for an operation, with blockedID 0, and before Sink.Unblock for a blocked call.
+// The refused callback reports each operation, blocked call and command of a script that fails the permission check. It
+// is called after Sink.Reply for an operation, with blockedID 0, and before Sink.Unblock for a blocked call. context is
+// "toplevel", "multi" or "lua", as in ACL LOG.
 //
 // The postponed callback reports an operation that must wait until eviction has freed memory (memory_postpone.go).
 // Such an operation gets no reply yet. To retry the operation, the callback calls encode, which adds the operation to
@@ -88,7 +89,7 @@ func (g *Gate) Permit(id Identity) *Permit {
 // far Engine.MemoryUsed must fall before the other batch is proposed. For an operation that is postponed only to keep
 // the order, usedMax is 0, and the engine does not call Sink.Reply. The function ahead may be kept, and returns the
 // number of postponed writes that other nodes should retry first.
-func (g *Gate) Observe(refused func(r Refusal, blockedID uint64, inExec bool),
+func (g *Gate) Observe(refused func(r Refusal, blockedID uint64, context string),
 	postponed func(sink Sink, op, usedMax int, ahead func(e *Engine, nowMs int64) int, encode func(*BatchWriter))) {
 	g.onRefusal, g.onPostponed = refused, postponed
 }
@@ -167,14 +168,21 @@ func (g *Gate) refuse(r Refusal, reply Reply, inExec bool) bool {
 	if r.Err == "" {
 		return false
 	}
-	if g.onRefusal != nil {
-		g.onRefusal(r, 0, inExec)
-	}
 	if inExec {
+		g.report(r, 0, "multi")
 		r.Err = errDiscarded + r.Err
+	} else {
+		g.report(r, 0, "toplevel")
 	}
 	reply.Err(r.Err)
 	return true
+}
+
+// report passes a refusal to the callback of Observe, if there is one.
+func (g *Gate) report(r Refusal, blockedID uint64, context string) {
+	if g.onRefusal != nil {
+		g.onRefusal(r, blockedID, context)
+	}
 }
 
 // onUsersChanged is called after an operation has changed the users. It ends the blocked calls that are no longer
@@ -203,10 +211,7 @@ func (g *Gate) onUsersChanged(sink Sink) (steps int) {
 	})
 
 	for i, call := range refusedCalls {
-		if g.onRefusal != nil {
-			// The argument false says that the refused call is not part of a transaction.
-			g.onRefusal(refusals[i], call.ID, false)
-		}
+		g.report(refusals[i], call.ID, "toplevel")
 		g.blocked.remove(call)
 		sink.Unblock(call.ID).Err(refusals[i].Err)
 	}
@@ -229,18 +234,26 @@ func (g *Gate) restrictedUser(applying bool) (u *ACLUser, level int) {
 	return u, g.entry.level
 }
 
-// checkPermission returns the ACL error for a command that a script calls, or "" if the script's user may run the
-// command.
-func (h *scriptHost) checkPermission(cmd *Command, args [][]byte) string {
+// refusalOf checks a command against the permissions of the script's user, and returns the zero Refusal if the user may
+// run the command.
+func (h *scriptHost) refusalOf(cmd *Command, args [][]byte) Refusal {
 	u, level := h.caller.e.Gate.restrictedUser(h.caller.applying)
 	if u == nil {
+		return Refusal{}
+	}
+	denial, object := u.checkAtLevel(level, h.db, cmd, args)
+	return Refusal{denial, object, denial.Reply(u.Name, cmd, "")}
+}
+
+// checkPermission returns the ACL error for a command that a script calls, and reports the refusal. The result is "" if
+// the script's user may run the command.
+func (h *scriptHost) checkPermission(cmd *Command, args [][]byte) string {
+	r := h.refusalOf(cmd, args)
+	if r.Denial == Allowed {
 		return ""
 	}
-	denial, _ := u.checkAtLevel(level, h.db, cmd, args)
-	if denial == Allowed {
-		return ""
-	}
-	return "ERR ACL failure in script: " + strings.TrimPrefix(string(denial.Reply(u.Name, cmd, "")), "NOPERM ")
+	h.caller.e.Gate.report(r, 0, "lua")
+	return "ERR ACL failure in script: " + strings.TrimPrefix(string(r.Err), "NOPERM ")
 }
 
 // A batch says by which permit its operations were admitted. A node cannot know at which level its batch will be

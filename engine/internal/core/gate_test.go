@@ -150,7 +150,7 @@ func TestBatchWithSeveralPermits(t *testing.T) {
 	old, other := n.permit("app"), n.permit("other")
 	n.setUser("app", "-incr")
 	var refused []string
-	n.e.Gate.Observe(func(r Refusal, _ uint64, _ bool) { refused = append(refused, r.Object) }, nil)
+	n.e.Gate.Observe(func(r Refusal, _ uint64, _ string) { refused = append(refused, r.Object) }, nil)
 	got := n.run(func(b *BatchWriter) {
 		for _, p := range []*Permit{old, old, other, nil, old, n.permit("other")} {
 			b.Admit(p)

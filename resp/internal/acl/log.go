@@ -13,7 +13,7 @@ type Log struct {
 type Denial struct {
 	ID, Count            int64
 	Reason               string // "auth", "command", "key" or "channel"
-	Context              string // "toplevel" or "multi"
+	Context              string // "toplevel", "multi" or "lua"
 	Object               string // the command, key or channel that was denied
 	User                 string
 	Client               string // the client's line in CLIENT LIST

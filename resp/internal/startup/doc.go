@@ -7,11 +7,13 @@
 //   - The lines of the bootstrap node enter the log.
 //   - Afterwards a node proposes only the lines that were added, changed or removed since its last start, unless the
 //     cluster's history shows that such a line is stale (engine.IsStaleLine).
+//   - An edited user's line applies without the permissions that the user has lost since the recorded line
+//     (revocations.go).
 //   - A node without a Record has no edits.
 //
 // In-memory nodes never have a Record, so the cluster keeps one of its own in the Notes: the last File that all members
 // of the first shard had. When an in-memory node finds that all those members have another File, the difference
-// is an edit (Start.Agree).
+// is an edit (Start.Agree). Once all members have restarted after an ACL LOAD, the users lose what that File lacks.
 //
 // Before feature level 7, a node used its own value for every directive that the log lacked. The Notes of an upgraded
 // cluster are therefore open at first, and every member may add the lines that the log lacks. The exceptions are
