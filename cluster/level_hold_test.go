@@ -85,7 +85,22 @@ func TestHeldLevelPermitsARollbackAndRisesWithoutARestart(t *testing.T) {
 }
 
 func TestNewClusterBeginsAtTheHeldLevel(t *testing.T) {
-	newHeldCluster(t, 3, 9, 8).requireLevels(8, 8)
+	c := newHeldCluster(t, 3, 9, 8)
+	c.requireLevels(8, 8)
+	c.requireLogged("has risen", 0, 0, 0)
+}
+
+func TestRestoredClusterLogsNoRiseToItsFirstLevel(t *testing.T) {
+	c := newHeldCluster(t, 1, 9, 8)
+	d := c.node(1)
+	c.kill(1)
+	d.fs = wipedDisk()
+	if err := Restore(d.stoppedConfig(), func(r *Replay) error { return nil }); err != nil {
+		t.Fatal(err)
+	}
+	c.restart(1)
+	c.requireLevels(8, 8)
+	c.requireLogged("has risen", 0)
 }
 
 // The rise follows the replay of the log within one turn of a single node.
