@@ -46,7 +46,7 @@ func (h *harness) suspendMidReply(words ...string) (finish func()) {
 }
 
 func TestOtherOutputStaysOutsideALargeReplyToABlockedCall(t *testing.T) {
-	h := newHarness(t).enableAtLeastOncePops()
+	h := newHarness(t).withOwnOrigin()
 	a, other := h.dial(), h.dial()
 	a.do("HELLO", "3")
 	a.do("SUBSCRIBE", "c")
@@ -91,7 +91,7 @@ func TestBufferedReplyEqualsTheReplyWithoutWaiting(t *testing.T) {
 }
 
 func TestElementsAreRequeuedIfTheClientLeavesWhileItsReplyIsBuffered(t *testing.T) {
-	h := newHarness(t).enableAtLeastOncePops()
+	h := newHarness(t).withOwnOrigin()
 	a, other := h.dial(), h.dial()
 	a.expectBlocks(popAll...)
 

@@ -516,11 +516,14 @@ func TestDisconnectedPipeliningHTTPClientPopsNothing(t *testing.T) {
 	c.checkData(w, "dropped")
 }
 
-// A half-closed client pipelines BLPOPs for another shard, and only that shard knows whether a call blocks. The calls
-// that find an element must still get their replies.
+// A half-closed client pipelines BLPOPs for another shard, and only that shard knows whether a call blocks. Under
+// at-most-once, the calls that find an element must still get their replies.
 func TestHalfClosedClientGetsTheElementsThatAnotherShardHas(t *testing.T) {
 	w := newWaitFixture(newShardPair(t), pathLocal)
 	w.setPlacement(0, 2)
+	w.remote.srv.writes.batch.enc.SetSettings(map[string]string{"pop-delivery": "at-most-once"})
+	w.remote.srv.writes.registerInternalOp(nil)
+	w.remote.runUntilIdle()
 	w.send("RPUSH jobs a b", "BLPOP jobs 0", "BLPOP jobs 0", "BLPOP jobs 0", "SET n 1")
 	w.sock.eof = true
 	w.advance(time.Second)

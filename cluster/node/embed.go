@@ -255,11 +255,16 @@ func (e *Embedded) AwaitLead(ctx context.Context) error {
 	})
 }
 
+// receiptWaitMax limits how long AwaitTime waits for the receipts of pops, because busy workers always have some. The
+// time exceeds the delay of a TCP acknowledgement.
+const receiptWaitMax = 250 * time.Millisecond
+
 // AwaitTime blocks until this node has processed all deadlines up to t: keys and hash fields have expired, and blocked
 // commands have timed out. If expectsLeader is false, it also returns when the shard has no leader.
 func (e *Embedded) AwaitTime(ctx context.Context, t time.Time, expectsLeader bool) error {
 	// The barrier is an empty entry: once it is applied, so are all writes acknowledged earlier.
 	var barrier barrierEntry
+	began := time.Now()
 	return e.await(ctx, func() error {
 		n := e.db.node
 		if !n.HasLeader(n.DataGroup()) {
@@ -283,6 +288,10 @@ func (e *Embedded) AwaitTime(ctx context.Context, t time.Time, expectsLeader boo
 		}
 		if dueMs, ok := e.db.State().Deadline(); ok && dueMs <= t.UnixMilli() {
 			return errors.New("some keys or timeouts that are due have not expired yet")
+		}
+		// Further steps of the clock could otherwise return an element that a client has just received.
+		if e.db.server.OwesReceipts() && time.Since(began) < receiptWaitMax {
+			return errors.New("the delivery of a popped element is not confirmed yet")
 		}
 		return nil
 	})

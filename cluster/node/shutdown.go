@@ -2,6 +2,7 @@ package node
 
 import (
 	"errors"
+	"math"
 	"time"
 
 	"github.com/laurocaetano/foxtail/resp/turn"
@@ -128,16 +129,31 @@ func (c *Core) ShutdownDone() bool {
 	case c.server.IsBusy():
 		return true
 	}
-	return c.server.IsDrained() && !c.server.OwesReceipts() && c.node.Idle()
+	return c.server.IsDrained() && !c.server.OwesReceipts() && c.node.Idle() && !c.isNeededForReceipts()
 }
 
+// isNeededForReceipts reports whether this follower must stay in the quorum for the receipts of other nodes, because
+// its whole shard is stopping. An entry that this node has acknowledged but not applied may be a pop too. The wait ends
+// at the latest when the last pop is too old for a receipt.
+func (c *Core) isNeededForReceipts() bool {
+	if !c.stopsWithBusyQueues() {
+		return false
+	}
+	follows, isCurrent := c.node.FollowsShardLeader()
+	return follows && (!isCurrent || c.State().AwaitsReceipt(math.MaxUint64))
+}
+
+// stopsWithBusyQueues reports whether the whole shard is stopping while workers take jobs from it.
+func (c *Core) stopsWithBusyQueues() bool { return c.server.HasRecentPops() && c.node.StopsWithShard() }
+
 // drainClients is the event loop task that closes the client sessions during a shutdown, as soon as this node has no
-// leadership left to transfer.
+// leadership left to transfer. A leader without a successor normally serves until it has lost its quorum. It stops
+// earlier if workers take jobs, because the receipts of their last pops need that quorum.
 func (c *Core) drainClients(time.Duration) turn.Wake {
 	if !c.isShuttingDown {
 		return turn.Idle() // Sleep until Core.BeginShutdown wakes this task.
 	}
-	if c.node.LeadershipTransferred() {
+	if c.node.LeadershipTransferred() || c.stopsWithBusyQueues() {
 		c.server.BeginShutdown()
 	}
 	return turn.Each(turn.Never) // Check again in each event loop iteration, without a timer.

@@ -31,6 +31,7 @@ type Bare struct {
 	conns map[string]*bareConn
 	// waiters maps the ID of each blocked call, which is the same on all engines, to its connection.
 	waiters map[uint64]*bareConn
+	pops    []uint64 // the blocking pops whose receipts are not applied yet
 }
 
 type bareConn struct {
@@ -202,9 +203,22 @@ func (b *Bare) Apply(fill func(*engine.BatchWriter)) error {
 	return err
 }
 
-// apply applies b.batch as the next log entry on all engines. It returns their common reply and whether the command
-// blocks. c is nil for an entry that no client sent.
+// apply applies b.batch like applyEntry, and then confirms the delivery of its blocking pops, as a server does.
 func (b *Bare) apply(c *bareConn) (Value, bool, error) {
+	b.engines[0].OnPop(func(pop engine.Pop) { b.pops = append(b.pops, pop.ID) })
+	v, blocks, err := b.applyEntry(c)
+	if err != nil || len(b.pops) == 0 {
+		return v, blocks, err
+	}
+
+	sent := b.pops
+	b.pops = nil
+	return v, blocks, b.Apply(func(batch *engine.BatchWriter) { batch.Receipts(sent, nil) })
+}
+
+// applyEntry applies b.batch as the next log entry on all engines. It returns their common reply and whether the
+// command blocks. c is nil for an entry that no client sent.
+func (b *Bare) applyEntry(c *bareConn) (Value, bool, error) {
 	b.index++
 	entry := engine.Entry{Index: b.index, Term: b.term, UnixMs: b.nowMs, Seed: b.index * 0x9e3779b97f4a7c15, Data: b.batch.Bytes()}
 	if c != nil {

@@ -88,6 +88,17 @@ func TestResetDoesNotAcknowledgeUnsentOutput(t *testing.T) {
 	}
 }
 
+func TestPeerThatDoesNotReadRespondsUntilItsReset(t *testing.T) {
+	c, peer := retainedPair(t)
+	fillSocket(t, c)
+	awaitKernel(t, "a responding peer", c.IsPeerResponding)
+
+	resetAndClose(t, c, peer)
+	if c.IsPeerResponding() {
+		t.Error("a peer that has reset the connection counts as responding")
+	}
+}
+
 func TestResetReplacesADelayedAcknowledgement(t *testing.T) {
 	c, peer := retainedPair(t)
 	raw, err := peer.SyscallConn()

@@ -10,13 +10,13 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/verify/torture/load"
 )
 
-// underJobs runs a busy job queue on three nodes with "pop-delivery at-least-once". It stops the nodes in turn with end
-// and restarts them, the given number of times in total. It returns the verified report of the clients.
+// underJobs runs a busy job queue on three nodes with the default settings. It stops the nodes in turn with end and
+// restarts them, the given number of times in total. It returns the verified report of the clients.
 func underJobs(t *testing.T, times int, end func(*harness.Node)) load.Report {
-	c := harness.Start(t, 3, "--pop-delivery", "at-least-once")
+	c := harness.Start(t, 3)
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
-	opt := load.Options{Addrs: c.Addrs(), Seed: seed, Rate: 50, Jobs: 4000, AtLeastOnce: true, Pages: t.ArtifactDir()}
+	opt := load.Options{Addrs: c.Addrs(), Seed: seed, Rate: 50, Jobs: 4000, Pages: t.ArtifactDir()}
 	l := &underLoad{load.Start(opt), t}
 	for i := range times {
 		// Wait for 500 more jobs, so that the workers have time to reconnect to all nodes.

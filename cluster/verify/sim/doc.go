@@ -177,8 +177,9 @@
 //	    (scenario_members_test.go).
 //	C33 The status names each leaving member, and reports no fault that was not injected (status_claims.go).
 //	C34 With pop-delivery at-least-once, each acknowledged job is written to a worker or is in its queue, and no job
-//	    repeats without a fault or a move. Otherwise no job repeats at all. No outage gives a worker an error that ends
-//	    its process (queues.go). A push serves no worker that its node has seen leave (queues_departure.go).
+//	    repeats without a fault, even for a slow reader or in a move. Otherwise no job repeats at all. No outage gives a
+//	    worker an error that ends its process (queues.go). A push serves no worker that its node has seen leave
+//	    (queues_departure.go).
 //	C35 Without a fault, no member of a full cache refuses a request during snapshots and consistency checks, and a
 //	    check holds no writes. The runs with evictions end with this phase (full_cache.go).
 //	C36 A detached copy of a shard has exactly the keys and values that the shard serves. Each lasting key is in the
@@ -229,7 +230,6 @@
 //	loss-of-copy-unreported     C13      The cluster does not report the entries that restored disks lack.
 //	watch-ended-by-move         C7       EXEC aborts, and data has moved since its WATCH.
 //	watch-ended-by-fault        C7       EXEC aborts, and a forwarded session may have ended since its WATCH.
-//	job-returned-by-move        C34      A job repeats, and its queue has moved before the receipt of the pop.
 //	worker-sees-shard-down      C34      A worker gets an error while its node finds no quorum of the other shard.
 //	flush-repeated-by-move      C45      A flush without ONCE empties a range twice, and data has moved meanwhile.
 //

@@ -35,7 +35,6 @@ const (
 	lossOfCopyUnreported
 	watchEndedByMove
 	watchEndedByFault
-	jobReturnedByMove
 	workerSeesShardDown
 	flushRepeatedByMove
 
@@ -102,8 +101,6 @@ var exceptionRules = [exceptionCount]exceptionRule{
 	watchEndedByFault: {"watch-ended-by-fault", "C7", 100,
 		"`MULTI` and `WATCH` belong to the connection, so they survive the death of another node, although `EXEC` " +
 			"may abort"},
-	jobReturnedByMove: {"job-returned-by-move", "C34", 20,
-		"a move returns the elements whose delivery is not confirmed yet, so a job can run twice"},
 	workerSeesShardDown: {"worker-sees-shard-down", "C34", 50,
 		"If the node that runs a forwarded write or blocked call fails, the reply is `-UNCERTAIN`, and the " +
 			"connection stays open"},

@@ -57,7 +57,7 @@ func (w *world) addFlushes() {
 
 	w.lockers = &lockers{w: w}
 	w.vectors = nil
-	w.returnsPops = false
+	w.popDelivery = ""
 	w.actors = append(slices.DeleteFunc(w.actors, func(a actor) bool {
 		switch a.(type) {
 		case *caches, *audience, *waiters, *claims:

@@ -35,7 +35,9 @@ var huntedKinds = map[string]runKind{
 	"source":   {Run, func(w *world) bool { return w.source != nil }},
 	"consumer": {Run, func(w *world) bool { return w.hasConsumer() && !w.shards && !w.audited }},
 	"vectors":  {Run, func(w *world) bool { return w.vectors != nil }},
-	"receipts": {Run, func(w *world) bool { return w.returnsPops && !w.shards }},
+	"receipts": {Run, func(w *world) bool {
+		return hasActor[*queues](w) && w.popDelivery != "at-most-once" && !w.shards
+	}},
 	"locks":    {Run, func(w *world) bool { return len(w.lockers.all) > 0 }},
 	"users":    {Run, hasActor[*users]},
 	"pubsub":   {Run, hasActor[*audience]},

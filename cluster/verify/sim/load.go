@@ -305,7 +305,7 @@ func (l *load) some(r *rand.Rand, b *stateChecker, types string) *op {
 	case history.BlockingPop, history.BlockingMove:
 		if !speaksRESP || l.w.callsWait(timeoutMax) {
 			o.Kind = history.Pop
-		} else if l.w.returnsPops { // The model of a queue has no returns, so queues.go checks the blocking pops.
+		} else if !l.w.popsAreFinal { // The model of a queue has no returns, so queues.go checks the blocking pops.
 			o.Kind = history.BlockingMove
 		}
 	}

@@ -15,9 +15,9 @@ import (
 )
 
 // In some runs a producer pushes numbered jobs to a list and to a sorted set, and workers take the jobs with blocking
-// pops at any node. Workers leave at any time. In most of these runs, pop-delivery is at-least-once, and each
-// acknowledged job must then be written to a worker's socket or be in its queue. In the other runs, no job may reach
-// two workers.
+// pops at any node. Workers leave at any time, and sometimes read a reply only after several seconds. In most of these
+// runs, pop-delivery is at-least-once, by default or by a command, and each acknowledged job must then be written to a
+// worker's socket or be in its queue. In the other runs, no job may reach two workers.
 
 func init() {
 	actorFactories = append(actorFactories, func(w *world) actor {
@@ -25,7 +25,7 @@ func init() {
 		if !w.sessions || w.source != nil || r.IntN(2) == 0 {
 			return nil
 		}
-		w.returnsPops = r.IntN(3) > 0
+		w.popDelivery = pick(r, "", "", "at-least-once", "at-most-once", "at-most-once")
 		x := &queues{w: w, byName: map[string]*job{}}
 		x.producer = &producer{x: x, asyncClient: asyncClient{w: w, rand: w.rng("producer", 0)}}
 		x.producer.of = x.producer
@@ -49,7 +49,7 @@ type queues struct {
 	workers  []*worker
 	jobs     []*job
 	byName   map[string]*job
-	isOn     bool // all nodes have been seen to use pop-delivery at-least-once, and no entry was lost since
+	isOn     bool // all nodes have been seen to keep to at-least-once, and no entry was lost since
 	stopped  bool
 }
 
@@ -58,14 +58,11 @@ type job struct {
 	name         string
 	acknowledged bool
 	isProtected  bool // the job was pushed under pop-delivery at-least-once
+	isFinal      bool // the job was pushed under pop-delivery at-most-once
 	isCalm       bool // the job was pushed after the faults had ended
 	isDoubted    bool // entries were lost since the push, so nothing is promised
 	isWritten    bool // a node has written a whole reply with the job to a worker's socket
 	received     int  // how often workers have read the job
-
-	queue      string
-	pushedAt   time.Duration
-	receivedAt time.Duration // when a worker first read the job
 }
 
 func (x *queues) start() {
@@ -79,27 +76,34 @@ func (x *queues) end() {
 	x.stopped = true
 	x.producer.hangUp()
 	for _, c := range x.workers {
-		c.hangUp()
+		if !c.hasUnreadReply() {
+			c.hangUp()
+		}
 	}
 }
 
 func (x *queues) cut(uint32, uint64) {
-	x.isOn = false
+	x.isOn, x.w.popsAreFinal = false, false
 	for _, j := range x.jobs {
 		j.isDoubted = true
 	}
 }
 
-// popDeliveryLevel is the first feature level at which the directive pop-delivery has an effect.
-const popDeliveryLevel = 7
-
 // keepsPops reports whether a node's engine keeps copies of popped elements.
-func keepsPops(p *proc) bool {
+func keepsPops(p *proc) bool { return p.core != nil && p.core.State().PopsAtLeastOnce() }
+
+// hasPopDelivery reports whether a node has the value of pop-delivery that this run has chosen.
+func hasPopDelivery(p *proc) bool {
 	if p.core == nil {
 		return false
 	}
 	settings, _ := p.core.State().Settings()
-	return settings["pop-delivery"] == "at-least-once" && p.core.State().Level() >= popDeliveryLevel
+	return settings["pop-delivery"] == p.w.popDelivery
+}
+
+// holdsAtAllNodes reports whether a condition holds at each node that the run uses.
+func (x *queues) holdsAtAllNodes(condition func(*proc) bool) bool {
+	return !slices.ContainsFunc(x.w.procs, func(p *proc) bool { return p.used && !condition(p) })
 }
 
 // check waits until all copies are confirmed or returned, and then looks for lost and for repeated jobs.
@@ -128,6 +132,13 @@ func (x *queues) check() {
 		return true
 	})
 
+	for _, c := range x.workers {
+		if c.hasUnreadReply() {
+			c.Readable()
+		}
+		c.hangUp()
+	}
+
 	protected, repeats := 0, 0
 	for _, j := range x.jobs {
 		deliveries := j.received
@@ -138,9 +149,9 @@ func (x *queues) check() {
 
 		switch {
 		case j.isDoubted || isPostponed:
-		case deliveries > 1 && !w.returnsPops:
+		case deliveries > 1 && j.isFinal:
 			w.failf("%s is delivered twice, although pop-delivery is at-most-once", j.name)
-		case deliveries > 1 && j.isCalm && !w.excuseIf(jobReturnedByMove, x.mayHaveMovedUnconfirmed(j)):
+		case deliveries > 1 && j.isCalm:
 			w.failf("%s is delivered twice without any fault", j.name)
 		case j.acknowledged && j.isProtected:
 			protected++
@@ -150,15 +161,6 @@ func (x *queues) check() {
 		}
 	}
 	w.trace.add(0, "queues", "%d jobs, %d of them protected, %d repeats", len(x.jobs), protected, repeats)
-}
-
-// receiptDelayMax is how long the receipt of a pop may take without a fault.
-const receiptDelayMax = 500 * time.Millisecond
-
-// mayHaveMovedUnconfirmed reports whether a job's queue may have moved between the job's pop and its receipt. A move
-// returns such a job to its queue.
-func (x *queues) mayHaveMovedUnconfirmed(j *job) bool {
-	return x.w.handovers.include(partBit(j.queue), j.pushedAt, j.receivedAt+receiptDelayMax)
 }
 
 // jobsIn returns the jobs in the reply to a pop.
@@ -204,7 +206,23 @@ func (s *workerSocket) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// producer is a client that pushes jobs, one at a time. It also switches pop-delivery on.
+// Retain and Release do nothing, because a simulated socket stays valid after Close.
+func (s *workerSocket) Retain()        {}
+func (s *workerSocket) Release() error { return nil }
+
+// Unacknowledged counts the whole reply while the worker does not read, as if the reply exceeded the worker's receive
+// window.
+func (s *workerSocket) Unacknowledged() int {
+	if !s.other.deaf {
+		return 0
+	}
+	return s.x.w.cfg.sendBuffer - s.room()
+}
+
+// IsPeerResponding reports whether the worker still has the connection.
+func (s *workerSocket) IsPeerResponding() bool { return !s.other.closed }
+
+// producer is a client that pushes jobs, one at a time. It also sets pop-delivery.
 type producer struct {
 	asyncClient
 	x    *queues
@@ -218,25 +236,28 @@ func (c *producer) next() {
 		c.hangUp()
 	case c.sock == nil:
 		c.connect(c.next)
-	case c.w.returnsPops && !keepsPops(c.p) && c.rand.IntN(4) == 0:
+	case c.w.popDelivery != "" && !hasPopDelivery(c.p) && c.rand.IntN(4) == 0:
 		c.last = nil
 		c.then(giveUpAfter, c.dropped)
-		c.send([]string{"CONFIG", "SET", "pop-delivery", "at-least-once"})
+		c.send([]string{"CONFIG", "SET", "pop-delivery", c.w.popDelivery})
 	default:
 		c.push()
 	}
 }
 
 func (c *producer) push() {
-	x := c.x
-	x.isOn = x.isOn || !slices.ContainsFunc(c.w.procs, func(p *proc) bool { return p.used && !keepsPops(p) })
-	c.last = &job{name: fmt.Sprint("job", len(x.jobs)), isProtected: x.isOn, isCalm: c.w.calm != 0}
+	x, w := c.x, c.w
+	if w.popDelivery == "at-most-once" {
+		w.popsAreFinal = w.popsAreFinal || x.holdsAtAllNodes(hasPopDelivery)
+	} else {
+		x.isOn = x.isOn || x.holdsAtAllNodes(keepsPops)
+	}
+	c.last = &job{name: fmt.Sprint("job", len(x.jobs)), isProtected: x.isOn, isFinal: w.popsAreFinal, isCalm: w.calm != 0}
 	x.jobs = append(x.jobs, c.last)
 	x.byName[c.last.name] = c.last
 	command := pick(c.rand,
 		[]string{"LPUSH", jobList, c.last.name},
 		[]string{"ZADD", jobSet, strconv.Itoa(len(x.jobs)), c.last.name})
-	c.last.queue, c.last.pushedAt = command[1], c.w.now
 	c.then(giveUpAfter, c.dropped)
 	c.send(command)
 }
@@ -283,6 +304,9 @@ func (c *worker) pop() {
 		patience = between(c.rand, 0, pick(c.rand, 10*time.Millisecond, 200*time.Millisecond))
 	}
 	c.then(patience, c.dropped)
+	if c.rand.IntN(slowReadOdds) == 0 {
+		c.readLater()
+	}
 	c.poppedAt = c.w.now
 	timeout := pick(c.rand, "0", "1")
 	c.send(pick(c.rand,
@@ -290,6 +314,25 @@ func (c *worker) pop() {
 		[]string{"BLMPOP", timeout, "1", jobList, "RIGHT", "COUNT", "3"},
 		[]string{"BZPOPMIN", jobSet, timeout},
 		[]string{"BZMPOP", timeout, "1", jobSet, "MIN", "COUNT", "3"}))
+}
+
+// slowReadOdds is the number of pops of which one has a slow reader.
+const slowReadOdds = 40
+
+// hasUnreadReply reports whether the worker is a slow reader whose reply has arrived.
+func (c *worker) hasUnreadReply() bool {
+	return c.sock != nil && c.sock.deaf && len(c.sock.readable) > 0
+}
+
+// readLater makes the worker leave its next reply unread for longer than the timeout of a receipt.
+func (c *worker) readLater() {
+	c.sock.WantRead(false)
+	c.then(engine.ReceiptTimeoutMs*time.Millisecond+between(c.rand, 200*time.Millisecond, time.Second), func() {
+		c.then(giveUpAfter, c.dropped)
+		if c.sock != nil {
+			c.sock.WantRead(true)
+		}
+	})
 }
 
 // received implements replyHandler.
@@ -305,9 +348,6 @@ func (c *worker) received(v respclient.Value) {
 		return
 	}
 	for _, j := range c.x.jobsIn(v) {
-		if j.received == 0 {
-			j.receivedAt = c.w.now
-		}
 		j.received++
 	}
 	c.then(between(c.rand, 0, 150*time.Millisecond), c.next)

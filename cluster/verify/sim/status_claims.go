@@ -79,7 +79,7 @@ func (w *world) isSetByClients(t health.Trouble) bool {
 	if w.evicts && (isAbout("maxmemory") || isAbout("maxmemory-policy")) {
 		return true
 	}
-	return w.returnsPops && isAbout("pop-delivery")
+	return w.popDelivery != "" && isAbout("pop-delivery")
 }
 
 // killNodeThatMayFail kills a node if the status says that any one node may fail, and keeps it down until all other

@@ -159,7 +159,8 @@ type world struct {
 	handovers   handovers
 	outages     outages
 
-	returnsPops bool // pop-delivery becomes at-least-once (queues.go)
+	popDelivery  string // the value that a client gives pop-delivery (queues.go); empty for the default
+	popsAreFinal bool   // all nodes have been seen to use at-most-once, and no entry was lost since
 
 	deep       *deepRun // nil in an ordinary run
 	memoryNode int      // the only node that is in memory; 0: all nodes have the run's mode

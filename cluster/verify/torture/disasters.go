@@ -18,7 +18,7 @@ import (
 // startLoad starts the client workload. After each disaster, the workload uses a new seed.
 func (r *run) startLoad() {
 	r.load = load.Start(load.Options{Addrs: r.clientAddrs(), Seed: r.opt.Seed + r.lives, Rate: r.opt.Rate,
-		Moves: r.opt.Shards > 1, Pages: r.opt.Dir, Searches: true, Jobs: jobRate, AtLeastOnce: r.returnsPops()})
+		Moves: r.opt.Shards > 1, Pages: r.opt.Dir, Searches: true, Jobs: jobRate, AtMostOnce: !r.returnsPops()})
 }
 
 // jobRate is the number of jobs per second in the workload's job queue.

@@ -174,8 +174,8 @@ func (r *run) start() error {
 	// Any five consecutive seeds cover all combinations of reply-thread and io-uring, on any number of cores.
 	args = append(args, "--reply-thread", []string{"yes", "yes", "yes", "no", "no"}[r.opt.Seed%5])
 	args = append(args, "--io-uring", []string{"yes", "yes", "no", "yes", "no"}[r.opt.Seed%5])
-	if r.returnsPops() {
-		args = append(args, "--pop-delivery", "at-least-once")
+	if !r.returnsPops() {
+		args = append(args, "--pop-delivery", "at-most-once")
 	}
 	if r.opt.Shards > 1 {
 		args = append(args, "--archive", r.archive())

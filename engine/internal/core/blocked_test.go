@@ -195,6 +195,8 @@ func TestPostponingTimeoutsOfBlockedReadsDoesNotAllocate(t *testing.T) {
 
 func TestNewTermKeepsBlockedCallsOfLiveNodes(t *testing.T) {
 	c := newBlockingNode(t)
+	c.batch.SetSettings(map[string]string{"pop-delivery": "at-most-once"}) // Receipts have deadlines of their own.
+	c.apply(1)
 	a, b, lost := c.block(1, "BLPOP q 0"), c.block(2, "BLPOP q 0"), c.block(3, "BLPOP q 0")
 	c.term++
 	c.do(2, "RPUSH q x y z")
@@ -393,9 +395,17 @@ func (m *blockingModel) markPresent(origin uint64) {
 }
 
 func TestBlockedCallsMatchAModel(t *testing.T) {
+	for _, delivery := range []string{"at-least-once", "at-most-once"} {
+		t.Run(delivery, func(t *testing.T) { compareBlockedCallsWithModel(t, delivery) })
+	}
+}
+
+func compareBlockedCallsWithModel(t *testing.T, delivery string) {
 	r := testRand(t)
-	rounds := tier.Size(20_000, 100_000, 1_000_000)
+	rounds := tier.Size(10_000, 100_000, 1_000_000)
 	c := newBlockingNode(t)
+	c.batch.SetSettings(map[string]string{"pop-delivery": delivery})
+	c.apply(0)
 	m := &blockingModel{lists: map[string][]string{}, absent: map[uint64]bool{}, answers: map[uint64]string{}}
 	key := func() string { return string(rune('a' + r.IntN(4))) }
 	for i := range rounds {
@@ -414,7 +424,13 @@ func TestBlockedCallsMatchAModel(t *testing.T) {
 				delete(m.absent, o)
 			}
 		}
+		var pops []uint64
+		c.e.OnPop(func(p Pop) { pops = append(pops, p.ID) })
 		stepBlockingModel(c, m, r, i, origin, key)
+		if len(pops) > 0 {
+			c.batch.Receipts(pops, nil)
+			c.apply(0)
+		}
 		for id, want := range m.answers {
 			c.wantReply(id, want)
 			delete(c.unblockedReplies, id)

@@ -69,6 +69,8 @@ var hunts = []hunt{
 	{"C29", "pods-name-is-no-identity", "two members have the name", flags{"-runs=pods"}},
 	{"C34", "receipt-is-never-proposed", "delivered twice without any fault",
 		flags{"-runs=receipts", "-nodes=1", "-faulty=3s"}},
+	{"C34", "slow-reader-gets-no-receipt", "delivered twice without any fault",
+		flags{"-runs=receipts", "-nodes=1", "-faulty=3s"}},
 	{"C36", "detach-adopts-old-copy", "but its copy has", flags{"-runs=shards", "-nodes=1"}},
 	{"C36", "handover-is-unreported", "in the copy of no shard", flags{"-runs=shards", "-nodes=1"}},
 	{"C39", "overtaking-invalidation-is-not-repeated", "C39: every value",

@@ -10,8 +10,14 @@ var inQueues = []row{
 		{core, "BeginPop", `c.inExec ||`, `c.inExec || from == blocking.SortedSet ||`},
 	}, test(core, "TestPoppedElementIsRequeuedUnlessConfirmed", `BZPOPMIN.*\n.*the engine announced \[\]`)},
 	{"move-forgets-unconfirmed-pops", []change{
-		{core, "shardMoves.giveUpOwnership", `m.data.popped.returnAllIn(db)`, `m.data.popped.flush(db)`},
-	}, test(core, "TestOnlyTheMovedSlotRangeRequeuesItsPops", `got "", want "a"`)},
+		{core, "shardMoves.endStream", `len(m.data.popped.copiesIn(db)) > 0`, `false`},
+	}, test(core, "TestMoveWaitsForTheReceiptsOfPops", `the database arrives before its pops are settled`)},
+	{"stall-counts-toward-the-receipt", []change{
+		{core, "poppedCopies.skipStall", `p.shiftReturns(gapMs - receiptTickMs)`, ``},
+	}, test(core, "TestStalledLogPostponesReturns", `got "a", want ""`)},
+	{"slow-reader-gets-no-receipt", []change{
+		{"resp", "popReply.hasSlowReader", `ok && sock.IsPeerResponding()`, `ok && sock.IsPeerResponding() && false`},
+	}, test("resp", "TestSlowReaderIsConfirmedIfItsMachineResponds", "1 copies and 0 returns, want 0")},
 	{"snapshot-omits-popped-copies", []change{
 		{core, "Engine.Snapshot", `e.data.popped.clone()`, `poppedState{lastID: e.data.popped.lastID}`},
 	}, test(core, "TestUnconfirmedPopsSurviveASnapshot", "the restored state differs")},

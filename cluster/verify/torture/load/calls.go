@@ -145,7 +145,7 @@ func (l *Load) consume(id int) {
 	for !l.stopped() {
 		k, _ := l.take(c, history.Queue)
 		kind := history.BlockingMove
-		if !l.opt.AtLeastOnce && c.rng.IntN(2) == 0 { // The model of a queue has no returns, so L12 checks those pops.
+		if l.opt.AtMostOnce && c.rng.IntN(2) == 0 { // The model of a queue has no returns, so L12 checks those pops.
 			kind = history.BlockingPop
 		}
 		l.call(c, k, history.Call{Kind: kind, Arg: "0.5"})

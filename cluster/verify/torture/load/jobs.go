@@ -135,7 +135,7 @@ func (l *Load) receiveJob(reply respclient.Value) {
 		return
 	}
 	l.plus(&l.report.JobsRepeated)
-	if !l.opt.AtLeastOnce {
+	if l.opt.AtMostOnce {
 		l.problem("L12: job %d reaches two workers, although pop-delivery is at-most-once", n)
 	}
 }
@@ -150,7 +150,7 @@ func (l *Load) verifyJobs(c *client) error {
 			return err
 		}
 		// Each pop whose reply a worker has stopped waiting for can explain one missing job.
-		if !l.opt.AtLeastOnce || len(lost) <= l.jobs.abandoned {
+		if l.opt.AtMostOnce || len(lost) <= l.jobs.abandoned {
 			break
 		}
 		if time.Since(began) > process.WaitMax {

@@ -25,8 +25,8 @@ type Options struct {
 
 	// Jobs is the number of jobs per second for a queue with blocking workers; 0 leaves that queue out. With jobs, no
 	// subscriber may be left deaf either, which requires version 0.7 on all nodes.
-	Jobs        int
-	AtLeastOnce bool // the nodes run with "pop-delivery at-least-once"
+	Jobs       int
+	AtMostOnce bool // the nodes run with "pop-delivery at-most-once"
 }
 
 const (
