@@ -96,6 +96,7 @@
 //	serve.go             startup: from the directives to ports, the Core and the configuration of package cluster
 //	shutdown.go          the graceful shutdown
 //	process.go           a node with a process of its own: signals, the garbage collector
+//	container.go         the memory limit of the container, which can change
 //	daemon.go            the directive daemonize
 //	processors.go        the number of Go's processors on a small machine
 //	huge_pages_linux.go  the directive disable-thp, with huge_pages_other.go

@@ -18,6 +18,8 @@ type singleNode struct {
 	*Core
 	t   *testing.T
 	now cluster.Instant
+
+	containerBytes int64 // the container's memory limit, or 0 for none
 }
 
 func newSingleNode(t *testing.T) *singleNode { return newSingleNodeInContainer(t, 0) }
@@ -40,7 +42,8 @@ func newSingleNodeInContainer(t *testing.T, container int64, flags ...string) *s
 		InMemory: true, Groups: 1, Announce: cluster.Addr{Host: "n1", Port: 1, BusPort: 2}, Rand: rand.New(rand.NewPCG(1, 2)),
 		Background: func(work, done func()) { work(); done() }, Dial: func(string, func(cluster.Socket, error) *cluster.Link) {},
 	}
-	cfg.Memory = container
+	l.containerBytes = container
+	cfg.Memory = func() int64 { return l.containerBytes }
 	l.Connect(&cfg)
 	n, err := cluster.Open(cfg)
 	if err != nil {
