@@ -283,8 +283,8 @@ func TestOrphanedBlockingCallStopsWaiting(t *testing.T) {
 	}
 }
 
-// A blocked client keeps sending requests. Its input buffer must not exceed the memory that is free under maxmemory, so
-// the server closes the connection and cancels the blocked call.
+// A blocked client keeps sending requests. Its input must not exceed a third of the memory that is free under maxmemory,
+// so the server closes the connection and cancels the blocked call.
 func TestBlockedClientInputIsBoundedByFreeMemory(t *testing.T) {
 	h := newHarness(t, "--maxmemory", "1mb")
 	a := h.dial()
@@ -295,7 +295,7 @@ func TestBlockedClientInputIsBoundedByFreeMemory(t *testing.T) {
 		a.sock.in, most = pings, max(most, a.in.Buffered())
 		h.turn(a)
 	}
-	if free := h.srv.replyMemory.freeBytes; most > free || !a.sock.closed {
+	if free := h.srv.replyMemory.freeBytes; most > free/3+len(pings) || !a.sock.closed {
 		t.Errorf("%d bytes were buffered where %d are free; closed: %v", most, free, a.sock.closed)
 	}
 	h.runUntilIdle()

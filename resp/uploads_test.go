@@ -285,3 +285,33 @@ func TestOversizedTransactionIsFreed(t *testing.T) {
 		c.expect(":0\r\n", "EXISTS", "k")
 	}
 }
+
+// With maxmemory 16mb, the ceiling is 50 MB, of which the data leaves 35 MB.
+func TestRequestIsRefusedIfTheDataLeavesNoRoomForIt(t *testing.T) {
+	for _, policy := range []string{"noeviction", "allkeys-lru"} {
+		c := newHarness(t, "--maxmemory", "16mb", "--maxmemory-policy", policy).dial()
+		c.expect(":15728640\r\n", "SETRANGE", "data", "15728639", "x")
+
+		c.expect("+OK\r\n", "MULTI")
+		for _, want := range []string{"+QUEUED\r\n", oversizedReply} {
+			if got, _ := sendLarge(c, "EXISTS", 20); got != want {
+				t.Errorf("%s: a command of a transaction gets %q, want %q", policy, got, want)
+			}
+		}
+		c.expect(abortReply, "EXEC")
+
+		want := map[string]string{"noeviction": oversizedReply, "allkeys-lru": ":0\r\n"}[policy]
+		if got, _ := sendLarge(c, "EXISTS", 40); got != want {
+			t.Errorf("%s: a single command gets %q, want %q", policy, got, want)
+		}
+		// The request may be a retry, for which a refusal would hide that the first attempt has run.
+		if got, _ := sendLarge(c, "ONCE", 40); got == oversizedReply {
+			t.Errorf("%s: the data causes the refusal of ONCE", policy)
+		}
+
+		c.expect(":1\r\n", "DEL", "data")
+		if got, _ := sendLarge(c, "EXISTS", 40); got != ":0\r\n" {
+			t.Errorf("%s: an empty node replies %q", policy, got)
+		}
+	}
+}

@@ -11,9 +11,9 @@ const (
 	// deafAfter is how long a client must accept no reply before the node starts to buffer the client's further input.
 	// A client that reads while it writes thus stays under TCP flow control, and needs no extra memory.
 	deafAfter = TurnPeriod / 2
-	// aheadFactor is the number of bytes reserved for each byte of buffered input. While the buffer grows, the old
+	// AheadFactor is the number of bytes reserved for each byte of buffered input. While the buffer grows, the old
 	// buffer and a new buffer of twice the size both exist.
-	aheadFactor = 3
+	AheadFactor = 3
 )
 
 // pipeline is the part of an Upload that tracks how much input may be buffered for a client that sends requests
@@ -63,13 +63,13 @@ func (l *Uploads) Widen(u *Upload, buffered int, c Conditions) {
 		return
 	}
 	window := buffered + StrideBytes
-	if !u.budget.Ask(&u.claim, u.Memory+aheadFactor*window, l.room(u, c)) {
+	if !u.budget.Ask(&u.claim, u.Memory+AheadFactor*window, l.room(u, c)) {
 		return
 	}
 	// Check the limits here, because the budget never refuses its oldest holder. That is safe for a single request,
 	// which has a maximum size, but a pipeline could grow without bound.
 	free := c.Free - l.others - (l.own.Held() + l.forwarded.Held() - u.claim.size)
-	if u.isFull = window+SmallMax > c.InputMax || u.claim.isHolder && aheadFactor*window > free; !u.isFull {
+	if u.isFull = window+SmallMax > c.InputMax || u.claim.isHolder && AheadFactor*window > free; !u.isFull {
 		u.window = window
 		u.deaf = 0
 	}
