@@ -115,6 +115,31 @@ func TestNodesThatAllStopDoNotWait(t *testing.T) {
 	}
 }
 
+// The leader may hear that its followers stop before or after it has asked one of them to take over.
+func TestNodesThatAllStopStillCommit(t *testing.T) {
+	for _, hearsFirst := range []bool{true, false} {
+		c := newTestCluster(t, 1, 3, nil)
+		leader := c.leader()
+		for _, d := range c.nodes {
+			d.n.PrepareStop()
+			d.needsTurn = true
+		}
+		if hearsFirst {
+			c.run(100 * time.Millisecond)
+		}
+		for _, d := range c.nodes {
+			d.n.Shutdown()
+			d.needsTurn = true
+		}
+
+		for range 3 {
+			o := leader.propose("receipt")
+			c.until("the write is applied", 200*time.Millisecond, func() bool { return o.appliedCount == 1 })
+			c.run(300 * time.Millisecond)
+		}
+	}
+}
+
 // A rolling restart stops the next node as soon as the new member serves, so the new member must be a voter by then.
 func TestNewMemberServesOnlyWithItsVote(t *testing.T) {
 	c := newTestCluster(t, 1, 2, nil)

@@ -3,6 +3,7 @@ package acceptance
 import (
 	"fmt"
 	"math/rand/v2"
+	"syscall"
 	"testing"
 
 	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/harness"
@@ -10,9 +11,9 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/verify/torture/load"
 )
 
-// underJobs runs a busy job queue on three nodes with the default settings. It stops the nodes in turn with end and
-// restarts them, the given number of times in total. It returns the verified report of the clients.
-func underJobs(t *testing.T, times int, end func(*harness.Node)) load.Report {
+// underJobs runs a busy job queue on three nodes with the default settings. It calls restart the given number of times,
+// with each node in turn. It returns the verified report of the clients.
+func underJobs(t *testing.T, times int, restart func(*harness.Cluster, *harness.Node)) load.Report {
 	c := harness.Start(t, 3)
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
@@ -29,9 +30,7 @@ func underJobs(t *testing.T, times int, end func(*harness.Node)) load.Report {
 				return nil
 			})
 		}
-		n := c.Nodes[i%len(c.Nodes)]
-		end(n)
-		n.Start()
+		restart(c, c.Nodes[i%len(c.Nodes)])
 	}
 	l.end(c.Nodes[0])
 	return l.Report()
@@ -44,7 +43,10 @@ func TestKillsUnderABusyQueueLoseNoJob(t *testing.T) {
 	if tier.IsSoak() {
 		kills = 50
 	}
-	r := underJobs(t, kills, (*harness.Node).Kill)
+	r := underJobs(t, kills, func(_ *harness.Cluster, n *harness.Node) {
+		n.Kill()
+		n.Start()
+	})
 	if r.JobsLost > 0 {
 		t.Errorf("%d jobs are lost", r.JobsLost)
 	}
@@ -57,10 +59,35 @@ func TestKillsUnderABusyQueueLoseNoJob(t *testing.T) {
 //ci:quiet
 func TestRollingRestartRepeatsNoJob(t *testing.T) {
 	tier.Slow(t)
-	r := underJobs(t, 6, func(n *harness.Node) {
+	r := underJobs(t, 6, func(_ *harness.Cluster, n *harness.Node) {
 		if err := n.Stop(); err != nil {
 			t.Fatal(err)
 		}
+		n.Start()
+	})
+	if r.JobsLost > 0 || r.JobsRepeated > 0 {
+		t.Errorf("of %d jobs, %d are lost and %d repeated", r.Jobs, r.JobsLost, r.JobsRepeated)
+	}
+}
+
+// The followers keep the quorum until the leader's clients have their receipts too.
+//
+//ci:quiet
+func TestGracefulStopOfAllNodesRepeatsNoJob(t *testing.T) {
+	tier.Slow(t)
+	r := underJobs(t, 3, func(c *harness.Cluster, _ *harness.Node) {
+		for _, n := range c.Nodes {
+			n.Signal(syscall.SIGTERM)
+		}
+		for _, n := range c.Nodes {
+			if err := n.WaitExit(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for _, n := range c.Nodes {
+			n.Launch()
+		}
+		c.WaitReady()
 	})
 	if r.JobsLost > 0 || r.JobsRepeated > 0 {
 		t.Errorf("of %d jobs, %d are lost and %d repeated", r.Jobs, r.JobsLost, r.JobsRepeated)
