@@ -28,6 +28,7 @@
 //	wrong_clocks.go   the entry that a time selects after a clock was wrong
 //	selection.go      the cluster, shards and point in time that a user selects
 //	plan.go           the plan of a restore, and its comparison with the request
+//	plan_entry.go     refusing an entry that a running cluster has replaced
 //	inventory.go      the keys, indexes and functions that a plan lists
 //	clusters.go       several clusters in one store
 //	arrivals.go       refusing the restore of one shard to a time at which the shard was taking data over
@@ -35,7 +36,8 @@
 //	owner.go          the owner of a directory that root restores
 //	restore.go        restoring from a store into a directory
 //	restore_keys.go   restoring single keys into a running cluster
-//	restore_keys_plan.go  comparing the state with that cluster; missing indexes
+//	restore_keys_plan.go  the plan for that cluster; missing indexes
+//	restore_keys_compare.go  the keys that the cluster already has
 //	state.go          the data, without a node
 //	loadable.go       whether a node can load a state
 //	decisions.go      the outcomes of long scripts

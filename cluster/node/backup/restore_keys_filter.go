@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strconv"
@@ -8,19 +9,26 @@ import (
 	"github.com/laurocaetano/foxtail/resp/cli/access"
 )
 
-// keyFilter selects the keys that foxtail restore --keys writes.
+// keyFilter selects the keys that foxtail restore --keys writes, and their destination.
 type keyFilter struct {
 	patterns
-	db    int
-	hasDB bool // only the database db is restored
+	db       database // the only database that is restored
+	toDB     database // the database that receives the keys, instead of their own
+	replaces bool     // keys that exist with another value are overwritten
 }
 
-func (f *keyFilter) setDatabase(text string) error {
+// database is the optional number of a database on the command line.
+type database struct {
+	number int
+	isSet  bool
+}
+
+func (d *database) set(text string) error {
 	db, err := strconv.ParseUint(text, 10, 31)
 	if err != nil {
 		return errors.New("give the number of one database")
 	}
-	f.db, f.hasDB = int(db), true
+	*d = database{int(db), true}
 	return nil
 }
 
@@ -32,15 +40,23 @@ func (f *keyFilter) complete(reach *access.Flags, dir, from, to string) error {
 		return access.UsageError("give --dir to create a new cluster, " +
 			"or --keys and --to to restore keys into a running cluster")
 	}
-	if err := f.takeDatabase(reach, from); err != nil {
+	if !hasKeys && (f.replaces || f.toDB.isSet) {
+		return access.UsageError("--replace and --to-db need --keys and --to")
+	}
+
+	dbOfTarget := &f.db
+	if f.toDB.isSet {
+		dbOfTarget = &f.toDB
+	}
+	if err := cmp.Or(f.db.take(reach, from), dbOfTarget.take(reach, to)); err != nil {
 		return err
 	}
-	if err := f.takeDatabase(reach, to); err != nil {
-		return err
-	}
-	if f.hasDB && !hasKeys {
+	if f.db.isSet && !hasKeys {
 		return access.UsageError(fmt.Sprintf("--dir restores all databases: to restore only database %d, "+
-			"give --keys and --to instead", f.db))
+			"give --keys and --to instead", f.db.number))
+	}
+	if f.toDB.isSet && !f.db.isSet {
+		return access.UsageError("--to-db restores one database: name that database with --db")
 	}
 	if from == "" && to == "" {
 		return reach.CheckUnused("without --from or --to")
@@ -48,9 +64,8 @@ func (f *keyFilter) complete(reach *access.Flags, dir, from, to string) error {
 	return nil
 }
 
-// takeDatabase limits the filter to the database that the address names, if any. It fails if the filter already has
-// another database.
-func (f *keyFilter) takeDatabase(reach *access.Flags, address string) error {
+// take sets d to the database that the address names, if any. It fails if d already is another database.
+func (d *database) take(reach *access.Flags, address string) error {
 	if address == "" {
 		return nil
 	}
@@ -59,23 +74,31 @@ func (f *keyFilter) takeDatabase(reach *access.Flags, address string) error {
 		return err
 	}
 	db, isNamed := node.Database()
-	if isNamed && !f.hasDatabase(db) {
-		return access.UsageError(fmt.Sprintf("the command line names the databases %d and %d, but each key returns "+
-			"to the database that it came from: name only one database", f.db, db))
+	if isNamed && d.isSet && d.number != db {
+		return access.UsageError(fmt.Sprintf("the command line names the databases %d and %d: name only one "+
+			"database, or give --to-db to restore one database into another", d.number, db))
 	}
 	if isNamed {
-		f.db, f.hasDB = db, true
+		*d = database{db, true}
 	}
 	return nil
 }
 
 // hasDatabase reports whether keys of a database may be restored.
-func (f keyFilter) hasDatabase(db int) bool { return !f.hasDB || db == f.db }
+func (f keyFilter) hasDatabase(db int) bool { return !f.db.isSet || db == f.db.number }
+
+// destination returns the database of the target that receives the keys of database db.
+func (f keyFilter) destination(db int) int {
+	if f.toDB.isSet {
+		return f.toDB.number
+	}
+	return db
+}
 
 // String completes "keys that match".
 func (f keyFilter) String() string {
-	if f.hasDB {
-		return fmt.Sprintf("%s in database %d", f.patterns, f.db)
+	if f.db.isSet {
+		return fmt.Sprintf("%s in database %d", f.patterns, f.db.number)
 	}
 	return f.patterns.String()
 }

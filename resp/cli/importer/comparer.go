@@ -13,18 +13,18 @@ import (
 	"github.com/laurocaetano/foxtail/resp/wire"
 )
 
-// comparer compares DUMP payloads by their logical contents, because one value can have several encodings.
-type comparer struct {
+// Comparer compares DUMP payloads by their logical contents, because one value can have several encodings.
+type Comparer struct {
 	engine.Sink // receives the events of the private engine
 	state       *engine.Engine
 	replies     bufio.Reader
 	fault       bool
-	dueMs       int64 // fields and members that expire by this Unix time may be gone on one side, and are ignored
+	DueMs       int64 // fields and members that expire by this Unix time may be gone on one side, and are ignored
 }
 
-// same reports whether the source's payload and the cluster's payload hold the same value. Writers wait for the
+// Same reports whether the source's payload and the cluster's payload hold the same value. Writers wait for the
 // result during a cutover, so the cheap proofs of equality come first.
-func (c *comparer) same(source, cluster []byte) bool {
+func (c *Comparer) Same(source, cluster []byte) bool {
 	if sameEncoding(source, cluster) {
 		return true
 	}
@@ -65,7 +65,7 @@ func isOldStream(payload []byte) bool {
 }
 
 // read returns the canonical form of the value in a DUMP payload, or the payload itself if RESTORE refuses it.
-func (c *comparer) read(payload []byte, counts bool) []byte {
+func (c *Comparer) read(payload []byte, counts bool) []byte {
 	if !c.restore(payload) {
 		return payload
 	}
@@ -73,7 +73,7 @@ func (c *comparer) read(payload []byte, counts bool) []byte {
 }
 
 // restore stores a DUMP payload under the key "k" of the private engine.
-func (c *comparer) restore(payload []byte) (ok bool) {
+func (c *Comparer) restore(payload []byte) (ok bool) {
 	if c.state == nil {
 		c.state = engine.New(engine.DefaultOptions())
 		c.Sink = engine.NoClients
@@ -89,7 +89,7 @@ func (c *comparer) restore(payload []byte) (ok bool) {
 
 // canonical returns a form of the restored value that does not depend on its encoding, with sets and hashes sorted. A
 // stream's counters are included only if counts is true.
-func (c *comparer) canonical(counts bool) []byte {
+func (c *Comparer) canonical(counts bool) []byte {
 	kind := c.view("TYPE", "k").Str
 	request := []string{"DUMP", "k"} // Unlike DUMP, JSON.GET has limits, and two errors would compare as equal.
 
@@ -110,7 +110,7 @@ func (c *comparer) canonical(counts bool) []byte {
 
 // sortedWithExpiry returns the canonical form of a set or hash, which is empty if all entries have expired. Each entry
 // consists of size elements. The command and its keyword read the expiry times of entries.
-func (c *comparer) sortedWithExpiry(elems []client.Value, size int, command, keyword string) []byte {
+func (c *Comparer) sortedWithExpiry(elems []client.Value, size int, command, keyword string) []byte {
 	var entries [][]byte
 	var encoded []byte
 	for page := range slices.Chunk(elems, size*scanCount) {
@@ -121,8 +121,8 @@ func (c *comparer) sortedWithExpiry(elems []client.Value, size int, command, key
 		times := c.view(request...).Elems
 
 		for i := range len(page) / size {
-			// A negative time means no expiry. An entry that expires by dueMs may be gone on one side, and is ignored.
-			if untilMs := times[i].Int; untilMs < 0 || untilMs > c.dueMs {
+			// A negative time means no expiry. An entry that expires by DueMs may be gone on one side, and is ignored.
+			if untilMs := times[i].Int; untilMs < 0 || untilMs > c.DueMs {
 				entry := client.Value{Int: untilMs, Elems: page[i*size : (i+1)*size]}
 				encoded = appendReply(encoded[:0], &entry)
 				entries = append(entries, bytes.Clone(encoded))
@@ -171,7 +171,7 @@ func appendReply(dst []byte, v *client.Value) []byte {
 	return dst
 }
 
-func (c *comparer) view(args ...string) client.Value {
+func (c *Comparer) view(args ...string) client.Value {
 	c.replies.Reset(bytes.NewReader(wire.Ask(c.state, 0, args...)))
 	v, err := client.ReadReply(&c.replies, replyBytesMax)
 	if err != nil {
@@ -181,11 +181,11 @@ func (c *comparer) view(args ...string) client.Value {
 }
 
 // Reply implements engine.Sink. It returns a reply writer that only records whether RESTORE has failed.
-func (c *comparer) Reply(int) engine.Reply { return faultReply{engine.Discard, c} }
+func (c *Comparer) Reply(int) engine.Reply { return faultReply{engine.Discard, c} }
 
 type faultReply struct {
 	engine.Reply
-	c *comparer
+	c *Comparer
 }
 
 // Err records that the payload could not be restored.

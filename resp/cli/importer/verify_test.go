@@ -71,8 +71,8 @@ func TestCompareIgnoresEncodingAndDetectsChangedBytes(t *testing.T) {
 		{[][]string{{"JSON.SET", "k", "$", "[1]"}}, [][]string{{"JSON.SET", "k", "$", "[2]"}}, false},
 		{[][]string{{"JSON.SET", "k", "$", "[1]"}}, [][]string{{"SET", "k", "[1]"}}, false},
 	} {
-		c := comparer{dueMs: 3_000_000_000_000}
-		if got := c.same(dump(t, tc.a...), dump(t, tc.b...)); got != tc.same {
+		c := Comparer{dueMs: 3_000_000_000_000}
+		if got := c.Same(dump(t, tc.a...), dump(t, tc.b...)); got != tc.same {
 			t.Errorf("%.40q and %.40q: the same: %v", tc.a, tc.b, got)
 		}
 	}
@@ -83,11 +83,11 @@ func TestCompareIgnoresEncodingAndDetectsChangedBytes(t *testing.T) {
 func TestCompareIgnoresCountersMissingInRedis5Streams(t *testing.T) {
 	old := []byte("\x0f\x01\x10\x00\x00\x00\x00\x00\x00\x00\x01\x00\x00\x00\x00\x00\x00\x00\x01\x1d\x1d\x00\x00\x00\n\x00\x01\x01\x00\x01\x01\x01\x81f\x02\x00\x01\x02\x01\x00\x01\x00\x01\x81v\x02\x04\x01\xff\x01\x01\x01\x01\x01g\x00\x00\x00\x00\t\x00\x1ck\xffud(\x86\xc8")
 	group := []string{"XGROUP", "CREATE", "x", "g", "0"}
-	c := comparer{}
-	if !c.same(old, dump(t, []string{"XADD", "x", "1-1", "f", "v"}, group)) {
+	c := Comparer{}
+	if !c.Same(old, dump(t, []string{"XADD", "x", "1-1", "f", "v"}, group)) {
 		t.Error("the same stream differs")
 	}
-	if c.same(old, dump(t, []string{"XADD", "x", "1-1", "f", "w"}, group)) {
+	if c.Same(old, dump(t, []string{"XADD", "x", "1-1", "f", "w"}, group)) {
 		t.Error("another value is the same")
 	}
 }
@@ -95,13 +95,13 @@ func TestCompareIgnoresCountersMissingInRedis5Streams(t *testing.T) {
 func TestCompareDoesNotDecodePayloadsThatDifferOnlyInVersion(t *testing.T) {
 	old := []byte("\x00\xc0\n\t\x00\xbem\x06\x89Z(\x00\n") // the number 10 in RDB version 9
 	here := dump(t, []string{"SET", "k", "10"})
-	var c comparer
-	if isSame := c.same(old, here); !isSame || c.state != nil {
+	var c Comparer
+	if isSame := c.Same(old, here); !isSame || c.state != nil {
 		t.Errorf("the same: %v; decoded: %v", isSame, c.state != nil)
 	}
 
 	old[len(old)-1]++
-	if c.same(old, here) {
+	if c.Same(old, here) {
 		t.Error("a payload with a wrong checksum is the same")
 	}
 }
@@ -118,20 +118,20 @@ func TestCompareIgnoresOnlyTheUnreplicatedPartsOfStreams(t *testing.T) {
 			[]string{"XGROUP", "CREATE", "k", "g", lastID, "ENTRIESREAD", entriesRead})
 	}
 
-	var c comparer
-	if !c.same(group("1", "1"), group("1", "-1")) {
+	var c Comparer
+	if !c.Same(group("1", "1"), group("1", "-1")) {
 		t.Error("an unknown count of read entries is a difference")
 	}
-	if c.same(group("1", "-1"), group("2", "-1")) {
+	if c.Same(group("1", "-1"), group("2", "-1")) {
 		t.Error("another position of a group is the same")
 	}
-	if !c.same(stream("a", 1), stream("a", 2)) {
+	if !c.Same(stream("a", 1), stream("a", 2)) {
 		t.Error("a later poll of a consumer is a difference")
 	}
-	if c.same(stream("a", 1), stream("b", 1)) {
+	if c.Same(stream("a", 1), stream("b", 1)) {
 		t.Error("another consumer is the same")
 	}
-	if c.same(entry("1"), entry("2")) {
+	if c.Same(entry("1"), entry("2")) {
 		t.Error("another value in an entry is the same")
 	}
 }

@@ -244,7 +244,7 @@ func TestKeysAreRestored(t *testing.T) {
 	on("SELECT", "0")
 	on("BLESS", "CLEAR", "user:1", "NO-EVICT")
 	on("SET", "user:1", "new")
-	foxtail(t, 0, "restore", dest, "--keys", "user:*", "--to", n.Addr())
+	foxtail(t, 0, "restore", dest, "--keys", "user:*", "--to", n.Addr(), "--replace")
 	if got := do(t, n, "EVAL", "return redis.call('bless', 'get', 'user:1')[1]", "0"); got != "NO-EVICT" {
 		t.Errorf("the flag of BLESS is %q", got)
 	}

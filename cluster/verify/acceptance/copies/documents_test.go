@@ -146,7 +146,7 @@ func TestDroppedIndexIsRestoredFromBackup(t *testing.T) {
 	wantKeys(t, restored, "h", "fox", "h:1")
 
 	do(t, n, strings.Fields("FT.CREATE again ON JSON SCHEMA $.n AS n NUMERIC")...)
-	foxtail(t, 0, "restore", dest, "--at", before, "--keys", "j:[13]", "--to", n.Addr())
+	foxtail(t, 0, "restore", dest, "--at", before, "--keys", "j:[13]", "--to", n.Addr(), "--replace")
 	wantKeys(t, n, "again", "*", "j:3 j:1")
 }
 

@@ -60,7 +60,7 @@ func TestProgressAppearsOnlyOnATerminal(t *testing.T) {
 		{[]string{"backup", store, "--from", n.Addr()}, `copying the log: 1.0 MB.*\[Kcopied`},
 		{[]string{"check", store}, `verifying the files: 100 %.*loading the backup: 100 %.*\[K1 keys`},
 		{[]string{"restore", store, "--dir", dir}, `100 %.*\[Ksource:.*writing the data directory: \S+ MB`},
-		{[]string{"restore", store, "--keys", "*", "--to", n.Addr()}, `restoring the keys: \S+ MB`},
+		{[]string{"restore", store, "--keys", "*", "--to", n.Addr(), "--replace"}, `restoring the keys: \S+ MB`},
 		{[]string{"check", dir}, `reading the data directory: \S+ MB`},
 	} {
 		if got := onTerminal(t, test.args...); !regexp.MustCompile("(?s)" + test.want).MatchString(got) {

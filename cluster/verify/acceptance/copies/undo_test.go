@@ -63,7 +63,7 @@ func TestFlushallIsUndoneWithoutABackup(t *testing.T) {
 	want, before := contents(t, n), pointInTime(t, n)
 	doAll(t, n, "FLUSHALL", "FUNCTION FLUSH", "SET other new")
 	restore := func(args ...string) string {
-		common := []string{"restore", "--from", n.Addr(), "--at", before, "--to", n.Addr()}
+		common := []string{"restore", "--from", n.Addr(), "--at", before, "--to", n.Addr(), "--replace"}
 		return foxtail(t, 0, append(common, args...)...)
 	}
 	wantTexts(t, restore("--keys", "*", "--dry-run"), "database 0: 3 keys, of which 1 overwrite",
@@ -153,7 +153,8 @@ func TestAllShardsOfARunningClusterAreRestored(t *testing.T) {
 	afterMove := pointInTime(t, first, second)
 	inDatabase(t, first, 2, "return redis.call('del', 'k')")
 	for _, tc := range [][2]string{{beforeShard, "early"}, {afterMove, "moved"}} {
-		foxtail(t, 0, "restore", "--from", first.Addr(), "--at", tc[0], "--keys", "*", "--to", second.Addr())
+		foxtail(t, 0, "restore", "--from", first.Addr(), "--at", tc[0], "--keys", "*", "--to", second.Addr(),
+			"--replace")
 		if got := inDatabase(t, first, 2, "return redis.call('get', 'k')"); got != tc[1] {
 			t.Errorf("the restored value is %q, want %q", got, tc[1])
 		}
@@ -186,6 +187,11 @@ func TestRestoreChangesOnlyTheSelectedKeys(t *testing.T) {
 		{"--from URL/3 --to URL --keys a --keys c", 0, "nnn ono"},
 		{"--from URL --to URL/0 --keys b", 0, "non nnn"},
 		{"--from URL --to URL --keys a --keys b", 0, "oon oon"},
+		{"--from URL --to URL --keys a --db 3 --to-db 0", 0, "onn nnn"},
+		{"--from URL/0 --to URL/3 --keys b --to-db 3", 0, "nnn non"},
+		{"--from URL --to URL --keys * --to-db 3", 64, "nnn nnn"},
+		{"--from URL --to URL/0 --keys * --db 3 --to-db 2", 64, "nnn nnn"},
+		{"--from URL --to URL --keys * --db 3 --to-db 99", 1, "nnn nnn"},
 		{"--from URL --to URL --keys * --db 2", 1, "nnn nnn"},
 		{"--from URL/0 --to URL/3 --keys *", 64, "nnn nnn"},
 		{"--from URL --to URL/0 --keys * --db 3", 64, "nnn nnn"},
@@ -193,7 +199,8 @@ func TestRestoreChangesOnlyTheSelectedKeys(t *testing.T) {
 		{"--from URL --db 3 --dir " + t.TempDir(), 64, "nnn nnn"},
 	} {
 		setAll("n")
-		foxtail(t, c.code, strings.Fields("restore --at "+before+" "+strings.ReplaceAll(c.flags, "URL", url))...)
+		line := "restore --replace --at " + before + " " + strings.ReplaceAll(c.flags, "URL", url)
+		foxtail(t, c.code, strings.Fields(line)...)
 		const values = "return table.concat(redis.call('mget', 'a', 'b', 'c'))"
 		if got := inDatabase("0", values) + " " + inDatabase("3", values); got != c.want {
 			t.Errorf("%s: got %s, want %s", c.flags, got, c.want)
