@@ -10,6 +10,7 @@ require (
 	github.com/blevesearch/snowballstem v0.9.0 // search: stems of words; another version may change results
 	github.com/cockroachdb/datadriven v1.0.2 // tests: the cluster's scripts
 	github.com/coreos/go-systemd/v22 v22.8.0 // tells systemd how the node is
+	github.com/google/renameio/v2 v2.0.2 // replaces files atomically
 	github.com/johannesboyne/gofakes3 v1.4.0 // tests: a server of S3
 	github.com/minio/minio-go/v7 v7.4.1 // backups in S3
 	github.com/prometheus/client_golang v1.25.0 // writes /metrics
@@ -20,11 +21,13 @@ require (
 	github.com/zeebo/xxh3 v1.1.0 // the hash of DIGEST
 	go.etcd.io/raft/v3 v3.7.0 // the Raft core of etcd; cluster/doc.go says why this one
 	go.yaml.in/yaml/v3 v3.0.6 // tests: reads the files of cluster/deploy
-	golang.org/x/exp v0.0.0-20260811152304-ee035b5b010f // tests: apidiff
 	golang.org/x/net v0.62.0 // tests: a DNS server
 	golang.org/x/sys v0.50.0 // epoll; network namespaces for foxtail torture
+	golang.org/x/term v0.47.0 // recognizes terminals
+	golang.org/x/text v0.44.0 // decodes text files
 	gonum.org/v1/plot v0.17.0 // bench: charts
 	google.golang.org/protobuf v1.36.12 // Raft's messages
+	gopkg.in/ini.v1 v1.67.3 // reads the configuration files of AWS
 )
 
 require (
@@ -45,7 +48,6 @@ require (
 	github.com/dustin/go-humanize v1.0.1 // indirect
 	github.com/go-json-experiment/json v0.0.0-20260213210345-44df1a37e875 // indirect
 	github.com/golang/freetype v0.0.0-20170609003504-e2365dfdc4a0 // indirect
-	github.com/google/renameio/v2 v2.0.2 // indirect
 	github.com/google/uuid v1.6.0 // indirect
 	github.com/klauspost/compress v1.20.1 // indirect
 	github.com/klauspost/cpuid/v2 v2.4.0 // indirect
@@ -71,10 +73,7 @@ require (
 	golang.org/x/image v0.30.0 // indirect
 	golang.org/x/mod v0.42.0 // indirect
 	golang.org/x/sync v0.25.0 // indirect
-	golang.org/x/term v0.47.0 // indirect
-	golang.org/x/text v0.44.0 // indirect
 	golang.org/x/tools v0.52.0 // indirect
-	gopkg.in/ini.v1 v1.67.3 // indirect
 	honnef.co/go/tools v0.8.2 // indirect
 )
 

@@ -4,15 +4,11 @@ package fsync
 import (
 	"cmp"
 	"os"
-	"runtime"
 )
 
 // Dir flushes a directory to the disk, so that files which were created, renamed or removed in it stay so after a power
-// loss. On Windows Dir does nothing, because that system has no such call, and its file system journals directories.
+// loss.
 func Dir(path string) error {
-	if runtime.GOOS == "windows" {
-		return nil
-	}
 	dir, err := os.Open(path)
 	if err != nil {
 		return err
