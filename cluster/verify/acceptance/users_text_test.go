@@ -40,7 +40,7 @@ func TestUsersTextStaysText(t *testing.T) {
 	for _, command := range [][]string{
 		{"AUTH", word, "any"},
 		{"EVAL", "redis.call('SET', ARGV[1], ARGV[1]) return redis.error_reply(ARGV[1])", "0", text},
-		{"REPLICAOF", text, "1"}, // The resolver refuses this name without a query.
+		{"REPLICAOF", text, "1"}, // This address is invalid, so the node sends no DNS query.
 	} {
 		if _, err := conn.Do(command...); err != nil {
 			t.Fatal(err)
@@ -53,7 +53,7 @@ func TestUsersTextStaysText(t *testing.T) {
 	}
 	outputs := map[string]string{}
 	n.WaitFor("the advice on the primary", func() error {
-		if outputs["status"] = output("status", n.Addr()); !strings.Contains(outputs["status"], "REPLICAOF $'") {
+		if outputs["status"] = output("status", n.Addr()); !strings.Contains(outputs["status"], "REPLICAOF '") {
 			return errors.New(outputs["status"])
 		}
 		return nil
