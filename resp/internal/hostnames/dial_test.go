@@ -2,11 +2,12 @@ package hostnames
 
 import (
 	"context"
-	"errors"
+	"fmt"
 	"net"
 	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -71,7 +72,11 @@ func dialWord(ctx context.Context, _, addr string) (net.Conn, error) {
 		<-ctx.Done()
 		return nil, ctx.Err()
 	case strings.HasPrefix(addr, "refused"):
-		return nil, errors.New(addr)
+		return nil, fmt.Errorf("%s%.0w", addr, syscall.ECONNREFUSED)
+	case strings.HasPrefix(addr, "unrouted"):
+		return nil, fmt.Errorf("%s%.0w", addr, syscall.ENETUNREACH)
+	case strings.HasPrefix(addr, "down"):
+		return nil, fmt.Errorf("%s%.0w", addr, syscall.EHOSTUNREACH)
 	}
 	return connTo{addr: addr}, nil
 }
@@ -174,10 +179,28 @@ func TestDialTriesEveryAddress(t *testing.T) {
 			{"silent silent silent silent fifth", "fifth:1", 800 * time.Millisecond},
 			{"refused-first refused-second", "refused-first:1", 0},
 			{"silent refused", context.DeadlineExceeded.Error(), time.Second},
+			{"refused silent", context.DeadlineExceeded.Error(), time.Second},
+			{"refused down", "down:1", 0},
+			{"refused unrouted", "refused:1", 0},
+			{"unrouted refused", "refused:1", 0},
+			{"unrouted", "unrouted:1", 0},
 		} {
 			w.replyAfter(0, nil, strings.Fields(test.ips)...)
 			w.expect(WithoutAnswer, test.want, test.time)
 		}
+	})
+}
+
+func TestLostRouteToTheUsedAddressMayHideAServer(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.replyAfter(0, nil, "refused", "unrouted")
+		withRoute := func(ctx context.Context, network, addr string) (net.Conn, error) {
+			return dialWord(ctx, network, strings.TrimPrefix(addr, "un"))
+		}
+		if _, err := dialThrough(Allow(w.t.Context(), WithoutAnswer), w.names, withRoute, "tcp", "fox:1"); err != nil {
+			w.t.Fatal(err)
+		}
+		w.expect(WithoutAnswer, "unrouted:1", 0)
 	})
 }
 
