@@ -175,8 +175,8 @@ func TestNodeRenamesOnlyItsOwnMembersFile(t *testing.T) {
 			}
 
 			cfg := Config{Dir: "data", FS: disk, OwnsBusPort: !test.sharesPort}
-			st := store{cfg: &cfg, membersFile: membersFile(addr)}
-			if err := st.renameMembersFile(); err != nil {
+			st := store{cfg: &cfg, membersFile: membersFile(addr), membersClaim: newMembersClaim(&cfg)}
+			if err := st.claimMembersFile(); err != nil {
 				t.Fatal(err)
 			}
 
@@ -196,4 +196,55 @@ func TestNodeRenamesOnlyItsOwnMembersFile(t *testing.T) {
 
 func parseMembers(b []byte) (members []savedMember, err error) {
 	return members, parseNote(b, membersMagic, &members)
+}
+
+// Two containers have the same port and the same directory, which is on the real file system because of its locks.
+func TestNodeLeavesTheMembersFileOfItsNeighbour(t *testing.T) {
+	const first, second = "10.0.0.1", "10.0.0.2"
+	for name, test := range map[string]struct {
+		host, name       string
+		join             []string
+		isNeighbourUp    bool
+		finds, isRefused bool
+	}{
+		"the node itself":           {host: second, name: "a", join: []string{"y:1", "x:1"}, finds: true},
+		"a running twin":            {host: second, name: "a", join: []string{"x:1", "y:1"}, isNeighbourUp: true},
+		"another name":              {host: second, name: "b", join: []string{"x:1", "y:1"}},
+		"another join list":         {host: second, name: "a", join: []string{"x:1"}},
+		"no join list":              {host: second, name: "a"},
+		"edits at the same address": {host: first, finds: true},
+		"a running node's address":  {host: first, isNeighbourUp: true, isRefused: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := t.TempDir()
+			newStore := func(host, name string, join []string) *store {
+				cfg := &Config{Dir: dir, FS: wal.OS, InMemory: true, OwnsBusPort: true, Name: name, Join: join,
+					Announce: Addr{Host: host, BusPort: 7}}
+				st := &store{cfg: cfg, membersFile: membersFile(cfg.Announce), membersClaim: newMembersClaim(cfg)}
+				t.Cleanup(st.membersClaim.release)
+				return st
+			}
+			neighbour := newStore(first, "a", []string{"x:1", "y:1"})
+			for range 2 { // The second write replaces the locked file.
+				err := neighbour.membersClaim.write(filepath.Join(dir, neighbour.membersFile), []Addr{{Host: "x"}}, "id")
+				if err != nil {
+					t.Fatal(err)
+				}
+			}
+			if !test.isNeighbourUp {
+				neighbour.membersClaim.release()
+			}
+
+			st := newStore(test.host, test.name, test.join)
+			if err := st.claimMembersFile(); (err != nil) != test.isRefused {
+				t.Fatalf("got the error %v, want a refusal: %v", err, test.isRefused)
+			}
+			if !test.isRefused && st.knowsMembers() != test.finds {
+				t.Errorf("the node finds members: %v, want %v", st.knowsMembers(), test.finds)
+			}
+			if !test.finds && !neighbour.knowsMembers() {
+				t.Error("the neighbour has lost its file")
+			}
+		})
+	}
 }

@@ -54,6 +54,9 @@ func (e *FatalError) Error() string {
 
 func (e *FatalError) Unwrap() error { return e.Err }
 
+// ErrFileLocked is the error of FS.LockFile for a file that is claimed already.
+var ErrFileLocked = errors.New("the file is in use by another process")
+
 // LockedError says that another process uses the directory.
 type LockedError struct {
 	Dir string

@@ -25,6 +25,9 @@ type FS interface {
 	// Lock claims a directory for this process until the Closer is closed or
 	// the process ends. A directory in use gives a *LockedError.
 	Lock(dir string) (io.Closer, error)
+	// LockFile claims an existing file in the same way. The claim follows the file through a Rename, and prevents no
+	// access. A claimed file gives ErrFileLocked.
+	LockFile(name string) (io.Closer, error)
 	// FreeBytes returns the number of bytes that an unprivileged process can still write in dir.
 	FreeBytes(dir string) (int64, error)
 }
