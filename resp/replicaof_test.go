@@ -144,3 +144,29 @@ func TestFailingMoveIsReportedAsWaitingWithItsError(t *testing.T) {
 		t.Errorf("after the copy has succeeded: %v", waiting(0))
 	}
 }
+
+func TestCutoverIsRefusedOnlyAfterAFailoverOfTheCurrentSource(t *testing.T) {
+	const source = `{"Source":"127.0.0.1:1","IsKnown":true,`
+	for record, isRefused := range map[string]bool{
+		source + `"Upstream":"q:1"}`:               true,
+		source + `"First":"p:1","Upstream":"q:1"}`: true,
+		source + `"First":"q:1","Upstream":"q:1"}`: false,
+		source + `"First":"p:1"}`:                  false,
+		`{"Source":"other:1","Upstream":"q:1"}`:    false,
+	} {
+		c, step := newReplica(t)
+		step(func(b *engine.BatchWriter, _ uint64) { b.SetSettings(map[string]string{SourceRoleSetting: record}) })
+		c.h.runUntilIdle()
+		if refusal, _ := c.h.srv.primaryLink.checkCutover(); (refusal != "") != isRefused {
+			t.Errorf("%s: got %q", record, refusal)
+		}
+
+		// A new migration from the same address begins without a role.
+		step(func(b *engine.BatchWriter, began uint64) { b.EndFollowing(began) })
+		c.h.runUntilIdle()
+		c.expect("+OK\r\n", "REPLICAOF", "127.0.0.1", "1")
+		if role := SourceRoleOf(c.h.srv.engine()); role.IsKnown || role.Failover() != nil {
+			t.Errorf("%s: the next migration has the role %+v", record, role)
+		}
+	}
+}

@@ -167,6 +167,13 @@ func TestFindingsHaveExpectedTextAndSteps(t *testing.T) {
 			"cannot replicate from redis1:6379|refused.|REPLICAOF NO WAIT|-READONLY"},
 		"replica": {all(readOnly + source + "up"), Failure, "Writes fail on all nodes",
 			"a replica of redis1:6379|REPLICAOF NO ONE"},
+		"replica of a replica": {all(readOnly + source + "up master_upstream=redis2:1 master_failed_over=0"), Failure,
+			"Writes fail on all nodes", "stopped writing to redis2:1|REPLICAOF NO ONE"},
+		"demoted source": {all(readOnly + source + "up master_upstream=redis2:1 master_failed_over=1"), Failure,
+			"Writes fail on all nodes", "redis1:6379 has become a replica of redis2:1|REPLICAOF redis2 1"},
+		"demoted source lost": {
+			all(readOnly + source + "down master_link_error=refused master_upstream=redis2:1 master_failed_over=1"),
+			Failure, "Writes fail on all nodes", "has become a replica of redis2:1|REPLICAOF redis2 1"},
 		"set aside": {first("aside_dir=/data/history-1 aside_first=310 aside_last=457"), Warning,
 			but + "acknowledged writes that only fox1 had may be lost",
 			"entries 310 to 457|foxtail log /data/history-1"},

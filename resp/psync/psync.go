@@ -22,6 +22,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -440,36 +441,44 @@ func (l *Link) Close() {
 	}
 }
 
-// ErrDetached means that the source's offset does not show the last write, because its own primary may have later ones.
-var ErrDetached = errors.New("the source is a replica without a connection to its primary")
-
-// Position asks a primary for its current replication ID and offset. The offset is negative if the primary refuses to
-// report it, usually because the user may not run INFO. After an error, another attempt may succeed.
-func Position(ctx context.Context, o Options) (id string, offset int64, err error) {
-	id, offset, err = CheckedPosition(ctx, o)
-	if errors.Is(err, ErrDetached) {
-		return id, offset, nil
-	}
-	return id, offset, err
+// Position is what a server reports about its replication.
+type Position struct {
+	ID     string // the replication ID
+	Offset int64  // negative if the server refuses to report it, usually because the user may not run INFO
+	// Upstream is the HOST:PORT of the server's own primary, or "" if the server is no replica.
+	Upstream   string
+	IsDetached bool // the server is a replica without a connection to its primary
 }
 
-// CheckedPosition is like Position, but returns ErrDetached, with a valid ID and offset, if the server is a replica
-// that has lost its primary.
-func CheckedPosition(ctx context.Context, o Options) (id string, offset int64, err error) {
+// AskPosition asks a server for its position over a new connection. After an error, another attempt may succeed.
+func AskPosition(ctx context.Context, o Options) (Position, error) {
 	ctx = hostnames.Allow(ctx, hostnames.WithoutAnswer)
 	info, err := client.Ask(ctx, o.Addr, o.TLS, append(o.login(), []string{"INFO", "replication"})...)
 	if err != nil && !isLastingRefusal(info) {
-		return "", 0, err
+		return Position{}, err
+	}
+	return ParsePosition(info.Str), nil
+}
+
+// plainAddr matches the addresses that are safe to show in an error reply, and in a command for the operator's shell.
+var plainAddr = regexp.MustCompile(`^[\w.:%\[\]-]{1,300}$`)
+
+// ParsePosition reads a server's reply to INFO replication.
+func ParsePosition(info string) Position {
+	offset, err := strconv.ParseInt(field(info, "master_repl_offset"), 10, 64)
+	if err != nil {
+		return Position{Offset: -1}
 	}
 
-	offset, err = strconv.ParseInt(field(info.Str, "master_repl_offset"), 10, 64)
-	if err != nil {
-		return "", -1, nil
+	p := Position{ID: field(info, "master_replid"), Offset: offset}
+	p.IsDetached = field(info, "master_link_status") == "down"
+	if host := field(info, "master_host"); host != "" {
+		p.Upstream = net.JoinHostPort(host, field(info, "master_port"))
+		if !plainAddr.MatchString(p.Upstream) {
+			p.Upstream = "HOST:PORT"
+		}
 	}
-	if field(info.Str, "master_link_status") == "down" {
-		err = ErrDetached
-	}
-	return field(info.Str, "master_replid"), offset, err
+	return p
 }
 
 // isLastingRefusal reports whether a reply is an error that a retry would get too, unlike -BUSY or -LOADING.

@@ -200,16 +200,18 @@ func TestSpoolBuffersUnreadStreamUpToLimit(t *testing.T) {
 	}
 }
 
-func TestOnlyCheckedPositionFailsAtADetachedReplica(t *testing.T) {
-	const info = "# Replication\r\nmaster_link_status:down\r\nmaster_replid:abc\r\nmaster_repl_offset:42\r\n"
-	addr, _ := fakeSource(t, map[string]string{"INFO": bulk(info)})
-	o := Options{Addr: addr}
-
-	if id, offset, err := Position(t.Context(), o); id != "abc" || offset != 42 || err != nil {
-		t.Errorf("Position: got %q, %d, %v", id, offset, err)
-	}
-	if id, offset, err := CheckedPosition(t.Context(), o); id != "abc" || offset != 42 || !errors.Is(err, ErrDetached) {
-		t.Errorf("CheckedPosition: got %q, %d, %v", id, offset, err)
+func TestPositionNamesThePrimaryOfAReplica(t *testing.T) {
+	const stream = "# Replication\r\nmaster_replid:abc\r\nmaster_repl_offset:42\r\n"
+	for role, want := range map[string]Position{
+		"role:master": {"abc", 42, "", false},
+		"master_host:q master_port:1 master_link_status:up":     {"abc", 42, "q:1", false},
+		"master_host:::1 master_port:1 master_link_status:down": {"abc", 42, "[::1]:1", true},
+		"master_host:$(q) master_port:1 master_link_status:up":  {"abc", 42, "HOST:PORT", false},
+	} {
+		addr, _ := fakeSource(t, map[string]string{"INFO": bulk(stream + strings.ReplaceAll(role, " ", "\r\n"))})
+		if got, err := AskPosition(t.Context(), Options{Addr: addr}); got != want || err != nil {
+			t.Errorf("%s: got %+v and %v, want %+v", role, got, err, want)
+		}
 	}
 }
 

@@ -22,6 +22,7 @@
 //	stream.go      the translation of the replication stream into log operations, and the handover of a database
 //	proposals.go   the log entries of a connection: their sizes, pacing and retries
 //	settings.go    adopting the primary's settings that change replicated commands
+//	role.go        the detection of a failover, which makes the Redis primary a replica of another server
 //	source.go      the interfaces that the simulator replaces, and a Redis server as the source
 //	shard.go       another shard as the source
 //	shard_conn.go  a session at that shard as a net.Conn

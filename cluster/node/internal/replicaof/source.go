@@ -50,7 +50,6 @@ type SourceConn interface {
 // Redis implements Source for a Redis server on the real network.
 type Redis struct {
 	psync.Options
-	streamID string // the replication ID for which End asks; empty accepts any ID
 }
 
 // Dial implements Source by connecting to the source server and requesting replication from the given replication ID
@@ -63,28 +62,39 @@ func (s Redis) Dial(ctx context.Context, id string, offset int64) (SourceConn, e
 	return redisConn{l}, nil
 }
 
-// These errors of Redis.End mean that the primary has replied without a usable offset.
+// These errors of Redis.position mean that the primary has replied without a usable offset.
 var (
 	errNoOffset    = errors.New("the primary does not report its offset, for which masteruser needs +info")
 	errOtherStream = errors.New("the primary has a new replication ID")
 )
 
-// End implements Source by asking the source server for its current replication offset. The error
-// psync.ErrDetached comes with a valid offset.
+// errDetached means that the source's offset does not show the last write, because its own primary may have later ones.
+var errDetached = errors.New("the source is a replica without a connection to its primary")
+
+// positionTimeMax limits a question for the source's position.
+const positionTimeMax = 3 * time.Second
+
+// End implements Source by asking the source server for its current replication offset.
 func (s Redis) End(ctx context.Context) (offset int64, err error) {
-	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	p, err := s.position(ctx, "")
+	return p.Offset, err
+}
+
+// position asks the source server for its position in the stream streamID. An empty streamID accepts any stream.
+func (s Redis) position(ctx context.Context, streamID string) (psync.Position, error) {
+	ctx, cancel := context.WithTimeout(ctx, positionTimeMax)
 	defer cancel()
 
-	id, offset, err := psync.CheckedPosition(ctx, s.Options)
-	switch isComparable := id != "" && s.streamID != ""; {
-	case err != nil && !errors.Is(err, psync.ErrDetached):
-		return 0, err
-	case offset < 0:
-		return 0, errNoOffset
-	case isComparable && id != s.streamID:
-		return 0, errOtherStream
+	p, err := psync.AskPosition(ctx, s.Options)
+	switch isComparable := p.ID != "" && streamID != ""; {
+	case err != nil:
+		return p, err
+	case p.Offset < 0:
+		return p, errNoOffset
+	case isComparable && p.ID != streamID:
+		return p, errOtherStream
 	}
-	return offset, err
+	return p, nil
 }
 
 // redisConn adapts a psync.Link to the SourceConn interface.

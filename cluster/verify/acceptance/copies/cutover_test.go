@@ -190,6 +190,50 @@ func TestCutoverFailsAtAReplicaWithoutItsPrimary(t *testing.T) {
 	}
 }
 
+// A failover makes the source a replica of its former replica. A cluster that has chosen a replica from the start may
+// still cut over.
+func TestCutoverFailsAfterAFailoverOfTheSource(t *testing.T) {
+	tier.Medium(t)
+	t.Parallel()
+	first, second := emptyRedis(t), emptyRedis(t)
+	n, later := startInMemory(t), startInMemory(t)
+	follow := func(replica, primary string) {
+		replicaOf(t, replica, primary)
+		waitForInfo(t, dial(t, replica), "master_link_status:up")
+	}
+	follow(second, first)
+	follow(n.Addr(), first)
+
+	mustAsk(t, second, "REPLICAOF", "NO", "ONE")
+	follow(first, second)
+	waitForInfo(t, dial(t, n.Addr()), "master_failed_over:1")
+	wantTexts(t, fmt.Sprint(cutOver(t, n.Addr(), "ONE")), "has become a replica of "+second)
+
+	follow(later.Addr(), first)
+	if err := cutOver(t, later.Addr(), "ONE"); err != nil {
+		t.Errorf("a deliberate migration from a replica fails: %v", err)
+	}
+
+	mustAsk(t, second, "SET", "k", "last")
+	wantResumedCutover(t, n, second)
+}
+
+// The cutover itself asks for the role, because the source keeps its link until it reaches its new primary.
+func TestCutoverFailsRightAfterADemotionOfTheSource(t *testing.T) {
+	tier.Medium(t)
+	t.Parallel()
+	from, n := emptyRedis(t), startInMemory(t)
+	replicaOf(t, n.Addr(), from)
+	waitForInfo(t, dial(t, n.Addr()), "master_link_status:up")
+
+	path := startRelay(t, emptyRedis(t))
+	path.setStall(stallsEverything)
+	replicaOf(t, from, path.addr())
+	wantTexts(t, fmt.Sprint(cutOver(t, n.Addr(), "ONE")), "has become a replica of "+path.addr())
+	do(t, n, "REPLICAOF", "NO", "WAIT")
+	do(t, n, "SET", "k", "new")
+}
+
 func TestLogNamesOutputBufferLimitWhenRedisDropsTheLink(t *testing.T) {
 	tier.Medium(t)
 	t.Parallel()

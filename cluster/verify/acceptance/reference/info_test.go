@@ -35,6 +35,8 @@ var infoFields = []struct{ section, name, text string }{
 	{"stats", "vector_links_pending", "Vectors that wait for graph construction."},
 	{"stats", "vector_link_edits", "Updates that graph construction has applied to vector sets."},
 	{"replication", "master_link_error", "Reason why replication from the Redis primary has stopped."},
+	{"replication", "master_upstream", "Address of the primary of the `REPLICAOF` source, if that source is a replica."},
+	{"replication", "master_failed_over", "1 if `master_upstream` has changed since the migration began."},
 	{"latencystats", "reply_times_usec", "Histogram of the time from the arrival of a command to its reply: " +
 		"the count, the sum, and the number of replies within each bound, in microseconds."},
 	{"cluster", "cluster_slots",
