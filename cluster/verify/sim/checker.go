@@ -147,7 +147,7 @@ func (b *stateChecker) first(p *proc, e *cluster.Entry, got entry) {
 	if e.Term < b.lastTerm || e.UnixMs < b.lastMs {
 		b.w.failf("group %d: entry %d has term %d and time %d, the one before it %d and %d", b.group, e.Index, e.Term, e.UnixMs, b.lastTerm, b.lastMs)
 	}
-	if ahead := time.Duration(e.UnixMs-epochMs)*time.Millisecond - b.w.now; ahead > yearMax {
+	if ahead := time.Duration(e.UnixMs-epochMs)*time.Millisecond - b.w.now; ahead > b.w.logAheadMax() {
 		b.w.failf("group %d: entry %d is %v ahead: it has the time of a wrong clock", b.group, e.Index, ahead)
 	}
 

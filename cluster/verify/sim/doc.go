@@ -107,7 +107,7 @@
 //
 //	C1  Every entry that a state machine gets is the same on all nodes: index, term,
 //	    time, seed, data, and the entry before it (checker.go).
-//	C2  Terms and times in a log never go back, and one wrong clock sets no time ahead.
+//	C2  Terms and times in a log never go back, and a clock that is wrong by seconds or years sets no time ahead.
 //	C3  A term has at most one leader.
 //	C4  Each proposal is applied at most once, and never if it was reported as not applied.
 //	C5  Exactly one outcome is reported for each proposal, to its own proposer.
@@ -216,7 +216,6 @@
 //	removed-node-emptied        C9       A node knows of its removal, but has not left all its groups in time.
 //	join-list-renewed           C9       A node that has only outdated addresses restarts with the current list.
 //	members-file-deleted        C11      A refill refuses a corrupted members file, which is then deleted.
-//	clock-corrected             C28      A wrong clock keeps a healthy voter from taking over.
 //	leader-healed               C28      The leader is only mildly slow, or belongs to another healthy quorum.
 //
 // A check is relaxed:

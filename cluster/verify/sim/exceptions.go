@@ -22,7 +22,6 @@ const (
 	removedNodeEmptied
 	joinListRenewed
 	membersFileDeleted
-	clockCorrected
 	leaderHealed
 
 	// A check is relaxed.
@@ -75,8 +74,6 @@ var exceptionRules = [exceptionCount]exceptionRule{
 			"`join` or remembered from the node's last run"},
 	membersFileDeleted: {"members-file-deleted", "C11", 1,
 		"If the refill refuses a corrupted file `members-*`, delete that file"},
-	clockCorrected: {"clock-corrected", "C28", 15,
-		"A leader does not hand over to a voter with a wrong clock"},
 	leaderHealed: {"leader-healed", "C28", 15,
 		"A leader with a slow network keeps leading while its round trips to a quorum take less than 200 ms"},
 

@@ -52,6 +52,7 @@ var kinds = []fault{
 	{"stall the connections of clients", 4, stallClients},
 	{"set a clock", 4, setClock},
 	{"set a leader's clock years ahead or back", 3, wrongByYears},
+	{"set a leader's clock seconds ahead or back", 3, wrongBySeconds},
 	{faultReturn, 3, removedReturns},
 	{"transfer leadership", 5, transferLeader},
 	{"take a snapshot", 3, takeSnapshot},
@@ -547,6 +548,7 @@ func setClock(f *faults, r *rand.Rand) bool {
 		d = -d
 	}
 	p.skew += d
+	f.w.skewMax = max(f.w.skewMax, p.skew)
 	return true
 }
 

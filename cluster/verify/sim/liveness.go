@@ -87,7 +87,7 @@ func (q *quorum) awaitService() time.Duration {
 		isHandoverLate := w.now-began > handoverTime
 		hasIntervened := q.maintain()
 		if !hasIntervened && isHandoverLate {
-			hasIntervened = w.correctClocks(q.healed...) || w.excuseIf(leaderHealed, q.adopt(q.rightfulLeaders()))
+			hasIntervened = w.excuseIf(leaderHealed, q.adopt(q.rightfulLeaders()))
 		}
 		if hasIntervened {
 			began = w.now

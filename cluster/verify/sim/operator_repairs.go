@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"cmp"
 	"regexp"
 	"slices"
 	"time"
@@ -158,21 +157,6 @@ func (p *proc) isForgotten() bool {
 func (p *proc) knowsMember(nodeID string) bool {
 	hasID := func(m cluster.MemberStatus) bool { return m.ID == nodeID }
 	return slices.ContainsFunc(p.stats.Members, hasID) || slices.ContainsFunc(p.stats.Leaving, hasID)
-}
-
-// correctClocks resets the clock of each given node that is far from the median, and reports whether it reset any. A
-// node with such a clock never takes over from a working leader, however slow that leader is.
-func (w *world) correctClocks(nodes ...*proc) (wasWrong bool) {
-	all := w.faults.others()
-	slices.SortFunc(all, func(a, b *proc) int { return cmp.Compare(a.skew, b.skew) })
-	for _, p := range nodes {
-		if median := all[len(all)/2].skew; len(all) > 2 && (p.skew-median).Abs() > 50*time.Second {
-			w.excuse(clockCorrected)
-			p.skew = median
-			wasWrong = true
-		}
-	}
-	return wasWrong
 }
 
 // deleteCorruptedMembersFile deletes the members file that err names as corrupted, and reports whether there was one.

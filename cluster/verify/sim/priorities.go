@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -106,7 +107,7 @@ func (w *world) checkPriorities() {
 	members := slices.DeleteFunc(slices.Clone(w.procs), func(p *proc) bool { return !p.member() })
 	for range 2 {
 		preferred := pick(x.rand, members...)
-		w.correctClocks(preferred)
+		w.correctClock(preferred)
 		x.set(preferred, priorityTop)
 	}
 	w.runFor(2 * stableTime) // a handover for the former priorities may be under way
@@ -115,6 +116,16 @@ func (w *world) checkPriorities() {
 	w.runFor(4 * stableTime)
 	if now := x.terms(); !slices.Equal(now, terms) {
 		w.failf("C24: leadership moves without a reason: the terms were %v, and are %v\n%s", terms, now, w.describe())
+	}
+}
+
+// correctClock resets the clock of p if that clock is far from the median, because priorities decide only among equally
+// healthy voters.
+func (w *world) correctClock(p *proc) {
+	all := w.faults.others()
+	slices.SortFunc(all, func(a, b *proc) int { return cmp.Compare(a.skew, b.skew) })
+	if median := all[len(all)/2].skew; len(all) > 2 && (p.skew-median).Abs() > 50*time.Second {
+		p.skew = median
 	}
 }
 

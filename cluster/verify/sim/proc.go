@@ -46,7 +46,7 @@ type proc struct {
 	heldApplies int // number of faults that keep the state machines from accepting entries
 
 	skew   time.Duration // offset of the wall clock
-	years  time.Duration // additional, temporary offset of the wall clock (see wrongByYears)
+	step   time.Duration // additional, temporary offset of the wall clock (see stepLeadersClock)
 	drift  float64       // relative rate error of the wall clock and the monotonic clock
 	booted time.Duration
 
@@ -111,8 +111,8 @@ func newProc(w *world, i int) *proc {
 	p := &proc{
 		w: w, i: i, addr: cluster.Addr{Host: fmt.Sprintf("n%d", i), Port: 1, BusPort: 2}, rand: w.rng("process", i), turnAt: never, level: engine.Level,
 	}
-	p.drift = (p.rand.Float64() - 0.5) * 0.01
-	p.skew = time.Duration(p.rand.Int64N(int64(2*time.Second))) - time.Second
+	p.drift = (p.rand.Float64() - 0.5) * 2 * driftMax
+	p.skew = time.Duration(p.rand.Int64N(int64(2*skewAtStartMax))) - skewAtStartMax
 	p.wake = p.wakeUp
 	p.newDisk()
 	return p
@@ -285,7 +285,7 @@ func (p *proc) stop(power bool) {
 	p.inTurn = false
 	p.turnAt = never
 	p.off = power
-	p.years = 0
+	p.step = 0
 	p.ledTerm = 0
 	p.w.net.gone(p)
 
@@ -415,8 +415,11 @@ func (p *proc) clock() time.Duration {
 
 func (p *proc) instant() cluster.Instant {
 	mono := time.Duration(float64(p.w.now) * (1 + p.drift))
-	return cluster.Instant{Mono: mono, UnixMs: epochMs + int64((mono+p.skew+p.years)/time.Millisecond)}
+	return cluster.Instant{Mono: mono, UnixMs: epochMs + int64((mono+p.skew+p.step)/time.Millisecond)}
 }
+
+// clusterMs returns the Unix time that the running node would give to a new entry.
+func (p *proc) clusterMs() int64 { return p.node.Corrected(p.instant()).UnixMs }
 
 const epochMs = 1_700_000_000_000
 

@@ -120,7 +120,7 @@ func (x *queues) check() {
 			}
 			e := l.core.State()
 			if e.Stats().PopCopies > 0 { // The log's time stands still after a leader whose clock was ahead.
-				isPostponed = e.ClockMs() > l.instant().UnixMs+engine.ReceiptTimeoutMs
+				isPostponed = e.ClockMs() > l.clusterMs()+engine.ReceiptTimeoutMs
 				return isPostponed
 			}
 

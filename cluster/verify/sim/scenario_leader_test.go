@@ -91,8 +91,8 @@ func TestSlowLeaderThatMissesAVoterGivesWay(t *testing.T) {
 	})
 }
 
-// The only voter that the slow leader reaches has a wrong clock, and takes over once its clock is corrected.
-func TestSlowLeaderGivesWayToACorrectedClock(t *testing.T) {
+// The only voter that the slow leader reaches has a wrong clock, and must still take over.
+func TestSlowLeaderGivesWayToAWrongClock(t *testing.T) {
 	play(t, layout{mode: EverySec, nodes: 3}, func(s scenario) {
 		leader, reached, missed := s.voters(1)
 		reached.skew -= time.Hour

@@ -120,6 +120,7 @@ type world struct {
 	mode      Mode
 	size      int // initial number of nodes in a shard
 	now       time.Duration
+	skewMax   time.Duration // the highest offset that setClock has given to a wall clock
 	queue     eventQueue
 	net       *network
 	procs     []*proc
@@ -516,7 +517,7 @@ func (w *world) callsWait(least time.Duration) bool {
 			continue
 		}
 		e := l.machines[b.group].state()
-		if at, ok := e.Deadline(); e.Blocked() > 0 && ok && at > l.instant().UnixMs+least.Milliseconds() {
+		if at, ok := e.Deadline(); e.Blocked() > 0 && ok && at > l.clusterMs()+least.Milliseconds() {
 			return true
 		}
 	}

@@ -23,8 +23,8 @@ type flags = []string
 // C37, C38 and C46 need no hunt, because TestEveryMistakeIsCaught makes them fail in scenario tests.
 var hunts = []hunt{
 	{"C1", "local-clock", `entry \d+ is \(term`, nil},
-	{"C2", "clock-unchecked", "the time of a wrong clock",
-		flags{"-runs=direct", "-only=set a leader's clock years ahead or back"}},
+	{"C2", "clock-unagreed", "the time of a wrong clock",
+		flags{"-runs=direct", "-only=set a leader's clock seconds ahead or back"}},
 	{"C3", "vote-forgotten", "two leaders", flags{"-runs=direct", "-only=kill voters between two candidates"}},
 	{"C4", "unknown-as-failed", "reported as not applied|and failed with: ", flags{"-runs=direct"}},
 	{"C5", "owner-by-number", "is given to the owner", flags{"-runs=direct"}},
