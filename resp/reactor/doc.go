@@ -64,9 +64,9 @@
 // then be reported for records without data, or for a part of a record. crypto/tls allocates a few bytes whenever it
 // asks for input; nothing else allocates.
 //
-// Everywhere else a connection is served by goroutines of its own: one
-// reads a bounded chunk and waits until the loop has consumed it, so that back-pressure
-// reaches the peer; one writes a bounded buffer.
+// Everywhere else, and at a listener with optional TLS, a connection is served by goroutines of its own: one reads a
+// bounded chunk and waits until the loop has consumed it, so that back-pressure reaches the peer; one writes a bounded
+// buffer.
 //
 // # The sender
 //

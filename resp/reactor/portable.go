@@ -1,7 +1,6 @@
 package reactor
 
 import (
-	"context"
 	"crypto/tls"
 	"errors"
 	"io"
@@ -259,7 +258,7 @@ func (e *portable) serve(nc net.Conn, unix string) *portableConn {
 func (c *portableConn) begin(handsOver bool) {
 	if secure, ok := c.nc.(*tls.Conn); ok {
 		// A failure closes the connection: the read tells the loop of it.
-		if _, err := handshake(context.Background(), secure, handshakeTimeout); err == nil && handsOver {
+		if c.e.r.acceptHandshake(secure) == nil && handsOver {
 			c.e.r.Post(c.handOver)
 			return
 		}
