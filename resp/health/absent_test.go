@@ -36,7 +36,7 @@ func TestFindingsExplainWhyNodeIsAbsent(t *testing.T) {
 		has, lacks string // expected and forbidden substrings, separated by |
 	}{
 		{[]string{up + service, up, because("connection refused")},
-			"fox3 is down|fox3 is not running|systemctl start foxtail|--join, and then remove fox3:|REMOVE",
+			"fox3 is down|fox3 is not running|systemctl start foxtail|directive join fox1.example.org:6379,fox2|REMOVE",
 			"unreachable"},
 		{[]string{up + service, recovered, down},
 			"If fox2 was recovered, keep fox3 stopped|empty directory and --join fox2",
@@ -49,7 +49,7 @@ func TestFindingsExplainWhyNodeIsAbsent(t *testing.T) {
 			"choose one to keep|foxtail status b:1|stop fox1.example.org, move the files|remove b:1 and c:1 from its join", "delete"},
 		{[]string{up + "aof_enabled=0", down, down}, "force a new quorum with the data of fox1", "this node"},
 		{[]string{up + service, up, down + byHand}, "/bin/f --port 7", "systemctl"},
-		{[]string{up + byHand, up, down}, "Start fox3 in the same way as before.", "systemctl|--port"},
+		{[]string{up + byHand, up, down}, "Start fox3 in the same way as before.|foxtail --join fox1", "systemctl|--port"},
 		{[]string{up + docker, up, down}, "docker ps --all", "systemctl|c0ffee"},
 		{[]string{up, up, down + pod}, "kubectl describe pod fox-0", "systemctl"},
 		{[]string{up, up, docker + unknown}, "docker start c0ffee", "systemctl"},

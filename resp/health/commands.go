@@ -12,10 +12,15 @@ import (
 // The commands of steps fit the installation: how each node was started, and how the reader logs in.
 
 // launchOf returns how a node was started. If that is unknown, launchOf assumes that the node is deployed like the
-// other nodes.
+// other nodes. A command line without join gets that directive, because the node may have lost its directory, and would
+// then bootstrap a second cluster.
 func (v *view) launchOf(n *Node) launch.Launch {
 	if text := n.Fields["launch"]; text != "" {
-		return launch.Parse(text)
+		l := launch.Parse(text)
+		if join := v.joinList(n.Address); l.LacksJoin && join != "" {
+			return l.WithFlag("join", join)
+		}
+		return l
 	}
 	text, _ := v.said("launch")
 	host, _, _ := net.SplitHostPort(n.Address)
@@ -57,6 +62,67 @@ func startStep(l launch.Launch, nodes []*Node) Step {
 	}
 	return step(StartNode, "Start "+who+" in the same way as before", "", nodes...)
 }
+
+// joinListMax is the number of addresses in a suggested join. One running member is enough.
+const joinListMax = 3
+
+// joinList returns the value of join for a node at the given address, or "" if no other member is known to run.
+func (v *view) joinList(own string) string {
+	var addresses []string
+	for i := range v.cluster {
+		if n := &v.cluster[i]; n.State == Up && n.Address != "" && n.Address != own && !n.isFormer() {
+			addresses = append(addresses, n.Address)
+		}
+	}
+	return strings.Join(addresses[:min(len(addresses), joinListMax)], ",")
+}
+
+// addNode returns the step that starts an additional node in the shard of v. The flags are words for a shell.
+func (v *view) addNode(text string, flags ...string) Step {
+	l := v.launchOf(&v.nodes[0])
+	if l.HasSeed {
+		return step(AddNode, text+": raise the number in cluster-size-file, and start the next node", "")
+	}
+	if v.nodes[0].Int("shard") > 1 {
+		flags = append(flags, "--shard", v.nodes[0].Fields["shard"])
+	}
+	words := slices.Concat([]string{"foxtail", "--join", launch.Quote(cmp.Or(v.joinList(""), v.host))}, flags)
+	return step(AddNode, text+". Add the directives of the other nodes, such as bind, requirepass and those for TLS",
+		strings.Join(words, " "))
+}
+
+// replaceLost returns the step that starts an empty node in place of a lost member. The text begins with when.
+func (v *view) replaceLost(when string, n *Node) Step {
+	l, name, join := v.launchOf(n), n.Fields["name"], cmp.Or(v.joinList(n.Address), v.host)
+	text := when + "start an empty node, which replaces the member if it has the same address"
+	if name != "" {
+		text = when + "start an empty node with the node-name " + name + ", which replaces the member at any address"
+		l = l.WithFlag("node-name", name)
+	}
+
+	switch {
+	case l.HasSeed:
+		return step(AddNode, text+". Keep its cluster-seed, which takes the place of join", "", n)
+	case l.By == launch.Hand && l.Program != "":
+		return step(AddNode, text+". On another machine, adapt the addresses and paths",
+			l.WithFlag("join", join).Start(), n)
+	case l.By != launch.Hand && l.By != "": // The configuration of a service or a container is not known here.
+		return step(AddNode, text+". Its configuration must have the directive join "+join+
+			", or the node bootstraps a second cluster", "", n)
+	}
+
+	var flags []string
+	if name != "" {
+		flags = []string{"--node-name", launch.Quote(name)}
+	}
+	add := v.addNode(text, flags...)
+	add.Nodes = joinIDs([]string{n.ID})
+	return add
+}
+
+// variable returns the word for a value that only the operator knows. Unlike a placeholder such as PASSWORD, it does no
+// harm in a command that runs as printed, because the shell refuses the command while the variable is not set.
+func variable(name string) string { return `"${` + name + `:?}"` }
 
 // restart returns the steps that restart a node.
 func (v *view) restart(action Action, text string, n *Node) []Step {

@@ -58,3 +58,37 @@ func TestRecoveryBesideANodeThatHasLostEntries(t *testing.T) {
 		}
 	}
 }
+
+// An empty node without join would bootstrap a second cluster.
+func TestStepsThatStartANodeLeadToThisCluster(t *testing.T) {
+	const (
+		join    = "fox1.example.org:6379,fox2.example.org:6379"
+		alone   = `launch={"by":"hand","program":"/bin/f","args":["--port","7"],"lacks_join":true} `
+		joining = `launch={"by":"hand","program":"/bin/f","args":["--join","gone:1"]} `
+		seeded  = `launch={"by":"kubernetes","name":"fox-0","has_seed":true} `
+	)
+	for _, c := range []struct {
+		lines      []string
+		has, lacks string
+	}{
+		{[]string{up, up, down + alone}, "on its machine: /bin/f --port 7 --join " + join + " start-node", "fox3.example"},
+		{[]string{up, up, down + joining + "name=c"}, ": /bin/f --node-name c --join " + join + " add-node", "REMOVE"},
+		{[]string{up, up, down + "name=c"}, ": foxtail --join " + join + " --node-name c add-node", "--shard"},
+		{[]string{up, up, down + service + "name=c"}, "must have the directive join " + join, "foxtail --"},
+		{[]string{up + seeded, up, down + "name=c"}, "Keep its cluster-seed", "--join"},
+		{[]string{up + "shard=2", up + "shard=2", up + "shard=1"}, " --shard 2 add-node", "--node-name"},
+	} {
+		if got := said(t, Reader{}, c.lines...); !strings.Contains(got, c.has) || strings.Contains(got, c.lacks) {
+			t.Errorf("want %q, and no %q, in: %s", c.has, c.lacks, got)
+		}
+	}
+}
+
+func TestRemovedNodeReportsOnlyItsRemoval(t *testing.T) {
+	r := judged(t, leaderless+fails("removed", "removed")+
+		"address= number= voter=0 raft_role=removed raft_group_1=term=2,leader=0,voters=2+3")
+	const want = "This node was removed from the cluster. Reads and writes fail on this node"
+	if r.Headline != want || r.Votes != "not a member" || len(r.Troubles) != 1 {
+		t.Errorf("the status says %q (%s), and has %+v", r.Headline, r.Votes, r.Troubles)
+	}
+}

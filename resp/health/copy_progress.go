@@ -2,7 +2,10 @@ package health
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
+
+	"github.com/laurocaetano/foxtail/resp/launch"
 )
 
 // stuckPartitioning finds a change stream that keeps the partitioning of database 0 from beginning.
@@ -11,13 +14,20 @@ func stuckPartitioning(v *view) []finding {
 	if n == nil {
 		return nil
 	}
+
+	// The node quotes the key, and truncates a long one. A shell cannot pass a null byte.
+	const keyBytesMax = 128
+	key := variable("STREAM")
+	if name, err := strconv.Unquote(stream); err == nil && len(name) < keyBytesMax && !strings.Contains(name, "\x00") {
+		key = launch.Quote(name)
+	}
 	return []finding{{
 		Kind: "partitioning-stuck", Headline: "The partitioning of database 0 waits for a change stream",
 		Detail: "A partitioned database cannot record its changes, but database 0 records them in " + stream +
 			". No hash slots move until that stream is deleted.",
 		Nodes: []string{n.ID},
 		Steps: []Step{step(deleteStream, "When the consumers of the stream no longer need it, delete the stream",
-			cli(v.host, "DEL KEY"))},
+			cli(v.host, "DEL "+key))},
 	}}
 }
 

@@ -81,7 +81,8 @@ func groupsOf(nodes []Node) (groups []*group) {
 		for name, text := range n.Fields {
 			id, ok := strings.CutPrefix(name, groupPrefix)
 			number, err := strconv.Atoi(id)
-			if !ok || err != nil || n.Fields["recovery_declined"] != "" { // such a node describes the old history
+			isOutdated := n.Fields["recovery_declined"] != "" || n.isRemoved()
+			if !ok || err != nil || isOutdated {
 				continue
 			}
 

@@ -237,11 +237,13 @@ func TestFindingsHaveExpectedTextAndSteps(t *testing.T) {
 
 func TestFindingsReportTheirDuration(t *testing.T) {
 	for status, want := range map[string]int64{
-		up + "\n" + up + "\n" + down + "down_seconds=720":                        720,
-		up + "\n" + up + "\n" + down:                                             -1,
-		up + "leader_seconds=0\n" + down + "down_seconds=9\n" + down:             1,
-		up + "aof_last_write_status=err disk_full_seconds=60\n" + up + "\n" + up: 60,
-		up + "raft_disk_slow=1 disk_stalled_seconds=7\n" + up + "\n" + up:        7,
+		up + "\n" + up + "\n" + down + "down_seconds=720":                                 720,
+		up + "\n" + up + "\n" + down:                                                      -1,
+		up + "leader_seconds=0\n" + down + "down_seconds=9\n" + down:                      1,
+		up + "leader_seconds=900\n" + down + "down_seconds=9\n" + down + "down_seconds=2": 2,
+		leaderless + "leader_seconds=900\n" + down + "down_seconds=2\n" + down:            900,
+		up + "aof_last_write_status=err disk_full_seconds=60\n" + up + "\n" + up:          60,
+		up + "raft_disk_slow=1 disk_stalled_seconds=7\n" + up + "\n" + up:                 7,
 	} {
 		nodes, err := Read(reply(status))
 		if err != nil {

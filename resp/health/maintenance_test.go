@@ -48,7 +48,7 @@ func TestMaintenanceFindings(t *testing.T) {
 		"move beside a dead node": {[]string{stuck + "shard=1 stuck_move=database~0 stuck_move_from=2",
 			up + "shard=2", up + "shard=2", down + "shard=2"}, "node-down move-stuck", "fox4 is down"},
 		"partitioning": {[]string{up + `shard=1 partitioning_awaits_stream="log"`, up + "shard=2"},
-			"partitioning-stuck", `waits for a change stream|records them in "log"|DEL KEY`},
+			"partitioning-stuck", `waits for a change stream|records them in "log"|DEL log`},
 		"import":      {[]string{stuck + primary}, "import-stuck", "from redis1:6379 is stuck|failed for big"},
 		"same reason": {[]string{stuck + primary + "master_link_error=x"}, "source-lost", ""},
 	} {

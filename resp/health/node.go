@@ -51,6 +51,9 @@ func (n *Node) diskFull() bool {
 	return n.Fields["aof_last_write_status"] == "err" && n.Fields[dirTrouble] == ""
 }
 
+// isRemoved reports whether the node has learned of its own removal. Such a node lists no other member.
+func (n *Node) isRemoved() bool { return n.Address == "" && n.Fields["raft_role"] == "removed" }
+
 // Read reads the reply to RAFT STATUS. The nodes are in the order of their addresses.
 func Read(v client.Value) ([]Node, error) {
 	if v.IsError() {

@@ -7,8 +7,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/laurocaetano/foxtail/resp/launch"
 )
 
 // This file has the findings that follow from what the nodes have seen of each other.
@@ -249,7 +247,7 @@ func twoVotes(v *view) []finding {
 	f := finding{
 		Kind: "two-votes", Headline: names(voters) + " are the only voters", Nodes: ids(voters),
 		Detail: "A quorum needs both of them. Three voters would tolerate one failure.",
-		Steps:  []Step{step(AddNode, "Add a third node on another machine", "foxtail --join "+launch.Quote(v.host))},
+		Steps:  []Step{v.addNode("Add a third node on another machine")},
 	}
 	if learners := v.where(func(n *Node) bool { return !n.Voter && n.State != Down }); len(learners) > 0 {
 		n := learners[0]
@@ -334,7 +332,7 @@ func timeAhead(v *view) []finding {
 		Kind: "time-ahead", Headline: "The cluster's time is " + off(nodes[0].Int("data_time_ahead_ms")),
 		Detail: "A wrong clock has set that time. No key expires until the clocks have caught up.", Nodes: ids(nodes),
 		Steps: []Step{step(ResetTime, "Check the clocks first (date). If they are correct, reset the cluster's time",
-			cli(v.host, "RAFT TIME RESET"))},
+			cli(nodes[0].Address, "RAFT TIME RESET"))}, // The command concerns only the shard of that node.
 	}}
 }
 

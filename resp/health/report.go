@@ -227,6 +227,9 @@ func (v *view) votes() string {
 	if v.voters == 0 && len(v.where((*Node).isReadingData)) > 0 {
 		return "starting"
 	}
+	if v.voters == 0 && len(v.where((*Node).isRemoved)) > 0 {
+		return "not a member"
+	}
 	if v.voters == 0 {
 		return "not in a cluster yet"
 	}

@@ -8,10 +8,11 @@ func noPassword(v *view) []finding {
 		return nil
 	}
 	users := nodes[0].Fields[field]
-	fix := step(FixConfig, "Give each of these users a password, or turn the user off",
-		cli(v.host, "ACL SETUSER USER resetpass '>PASSWORD'"))
+	fix := step(FixConfig, "Turn each of these users off, or give the user a password. Set the two variables first",
+		cli(v.host, "ACL SETUSER "+variable("ACL_USER")+" resetpass '>'"+variable("PASSWORD")))
 	if users == "default" {
-		fix = step(FixConfig, "Set a password for all nodes", cli(v.host, "CONFIG SET requirepass PASSWORD"))
+		fix = step(FixConfig, "Put a new password into the variable PASSWORD, and set it for all nodes",
+			cli(v.host, "CONFIG SET requirepass "+variable("PASSWORD")))
 	}
 	return []finding{{
 		Kind: "no-password", Headline: "Remote clients can use the cluster without a password", Nodes: ids(nodes),
@@ -48,8 +49,8 @@ func usersFileDiffers(v *view) (found []finding) {
 			f.Headline = "The user lines of " + names(nodes) + " differ from the users of the cluster"
 			f.Steps = []Step{
 				step(FixConfig, "If the lines of "+nodes[0].Name+" are right, give each of these users the rules of "+
-					"its line, and delete a user without a line with ACL DELUSER",
-					cli(nodes[0].Address, "ACL SETUSER USER reset RULES"), nodes[0]),
+					"its line with ACL SETUSER, after the rule reset. Delete a user without a line with ACL DELUSER",
+					"", nodes[0]),
 				step(FixConfig, "If the cluster is right, copy the lines of these users into the configuration. A "+
 					"corrected file needs no restart, but a flag does", cli(v.host, "ACL LIST"), nodes...),
 			}

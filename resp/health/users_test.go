@@ -10,13 +10,14 @@ import (
 func TestUserFindingsAreOnlyNotices(t *testing.T) {
 	for _, test := range []struct{ field, kind, texts string }{
 		{"users_without_password=default", "no-password", "reach fox2 can log in as: default|CONFIG SET requirepass"},
-		{"users_without_password=app", "no-password", "log in as: app|ACL SETUSER"},
+		{"users_without_password=default", "no-password", `requirepass "${PASSWORD:?}"`},
+		{"users_without_password=app", "no-password", `log in as: app|"${ACL_USER:?}" resetpass '>'"${PASSWORD:?}"`},
 		{"users_differ_from=requirepass", "requirepass-differs", "requirepass of fox2 differs|needs no restart"},
 		{"users_differ_from=aclfile", "aclfile-differs", "aclfile of fox2 differs|-h fox2.example.org ACL LOAD|ACL LIST"},
-		{"users_differ_from=user", "user-differs", "user lines of fox2 differ|ACL SETUSER USER reset|ACL LIST"},
+		{"users_differ_from=user", "user-differs", "user lines of fox2 differ|ACL SETUSER, after the rule reset|ACL LIST"},
 		{`directives_differ=[["maxmemory","5","0"]]`, "directive-differs", "maxmemory of fox2 differs|SET maxmemory 5"},
 		{`directives_differ=[["maxmemory","0","5"]]`, "directive-differs", "its default of 0|set maxmemory to 5"},
-		{`directives_differ=[["masterauth","x","x"]]`, "directive-differs", "CONFIG SET masterauth PASSWORD"},
+		{`directives_differ=[["masterauth","x","x"]]`, "directive-differs", `SET masterauth "${PASSWORD:?}"`},
 		{`directives_differ=[["masterauth","","x"]]`, "directive-differs", `CONFIG SET masterauth ""`},
 	} {
 		r := judged(t, up, up+test.field, up)

@@ -22,8 +22,9 @@ func (r *Report) verdict(s *serving, found []finding) {
 	switch {
 	case s.isFailure():
 		r.Level, r.Headline = Failure, s.whatFails()
-		// A lost quorum explains all other failures and needs the operator, so the headline begins with it.
-		if len(found) > 0 && found[0].Kind == "no-majority" {
+		// A lost quorum explains all other failures and needs the operator, so the headline begins with it. So does
+		// the removal of the asked node, whose failures say nothing about the cluster.
+		if len(found) > 0 && (found[0].Kind == "no-majority" || found[0].Kind == "removed" && len(s.nodes) == 1) {
 			r.Headline = found[0].Headline + ". " + r.Headline
 		}
 	case len(s.outages) > 0:

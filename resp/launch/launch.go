@@ -42,6 +42,9 @@ type Launch struct {
 	Dir string `json:"dir,omitempty"` // the data directory, shell-quoted
 	TLS bool   `json:"tls,omitempty"` // the node's advertised address uses TLS
 
+	LacksJoin bool `json:"lacks_join,omitempty"` // with an empty directory, the node would bootstrap its own cluster
+	HasSeed   bool `json:"has_seed,omitempty"`   // the node has cluster-seed, which excludes join
+
 	// Control holds the shell-quoted arguments with which foxtail reaches the node's control socket, such as
 	// "control --socket /s". It is empty if the node has no socket, or has a version before 0.7.
 	Control      string `json:"control,omitempty"`
@@ -68,7 +71,7 @@ func Parse(text string) (l Launch) {
 
 // Sibling guesses how the node on another host was started, assuming that it is deployed like this node.
 func (l Launch) Sibling(host string) Launch {
-	other := Launch{By: l.By, Namespace: l.Namespace, User: l.User, TLS: l.TLS}
+	other := Launch{By: l.By, Namespace: l.Namespace, User: l.User, TLS: l.TLS, HasSeed: l.HasSeed}
 	switch pod, _, _ := strings.Cut(host, "."); {
 	case l.isService() && !strings.Contains(l.Name, "@"):
 		other.Name = l.Name
@@ -98,6 +101,22 @@ func (l Launch) Start() string {
 		return l.line("")
 	}
 	return l.manage("start")
+}
+
+// WithFlag returns l with a command line that sets a directive, in place of any flag for the same directive.
+func (l Launch) WithFlag(name, value string) Launch {
+	var args []string
+	isReplaced := false
+	for _, word := range l.Args {
+		if m := flagName.FindStringSubmatch(strings.TrimPrefix(word, "'")); m != nil {
+			isReplaced = strings.EqualFold(m[1], name)
+		}
+		if !isReplaced {
+			args = append(args, word)
+		}
+	}
+	l.Args = append(args, "--"+name, Quote(value))
+	return l
 }
 
 // Restart returns the command that restarts the node. It returns "" for a node that was started by hand, where no

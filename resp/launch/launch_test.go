@@ -119,3 +119,13 @@ func TestEachUserFlagGetsAVariableOfItsOwn(t *testing.T) {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
+
+func TestWithFlagReplacesEveryFormOfTheFlag(t *testing.T) {
+	l := Launch{By: Hand, Program: "foxtail", Args: []string{
+		"f.conf", "--join", "a:1", "b:1", "--join-user", "u", "--JOIN=c:1", "'--join d:1'", "--port", "7",
+	}}
+	const want = "foxtail f.conf --join-user u --port 7 --join '[::1]:1'"
+	if got := l.WithFlag("join", "[::1]:1").Start(); got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
