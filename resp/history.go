@@ -17,6 +17,9 @@ type statusSampler struct {
 	meter   *meter
 	clients *clients
 
+	bell   *turn.Bell
+	leader uint64 // the leader at the last call of noteLeader
+
 	history     *history.Recorder
 	progress    memberProgress
 	minReplicas minReplicas
@@ -28,23 +31,37 @@ func (o *statusSampler) init(e *env, meter *meter, clients *clients, topology *t
 	*o = statusSampler{env: e, meter: meter, clients: clients}
 	o.minReplicas = minReplicas{env: e, topology: topology, satisfiedAt: e.now.Mono}
 	o.history = history.New(history.Env{Now: e.turnTime, Measure: o.measure, SnapshotBytes: o.snapshotBytes})
-	e.beforeFlush.Add(o.observe)
+	o.bell = e.beforeFlush.Add(o.observe)
 	e.beforeFlush.Add(func(time.Duration) turn.Wake { return turn.At(o.history.TakeSample()) })
+}
+
+// noteLeader brings the next observation forward if the leader has changed, so that the history also has the leaders
+// that lead for less than a second.
+func (o *statusSampler) noteLeader() {
+	if leader, _ := o.replica.Leader(); leader != o.leader {
+		o.leader = leader
+		o.bell.Ring()
+	}
 }
 
 // observe runs about once per second, and passes the replica's status to the node's history, to the tracking of lagging
 // members, and to the check of min-replicas-to-write.
 func (o *statusSampler) observe(now time.Duration) turn.Wake {
 	st := o.replica.Status()
+	o.recordEvents(&st)
+	o.progress.observe(&st, o.now.Mono)
+	o.minReplicas.observe(&st)
+	return turn.After(now + time.Second)
+}
+
+// recordEvents lets the history compare the status with the previous one.
+func (o *statusSampler) recordEvents(st *Status) {
 	g := st.dataGroup()
 	o.history.Observe(&history.Observation{
 		NodeID: st.NodeID, Number: st.Number, Members: historyMembers(g), Leader: g.Leader, Term: g.Term,
 		IsDiskFull: st.DiskError != "", IsMemoryFull: o.gate.Has(flow.MemoryFull),
 		SnapshotUnixMs: st.SnapshotLastUnixMs,
 	})
-	o.progress.observe(&st, o.now.Mono)
-	o.minReplicas.observe(&st)
-	return turn.After(now + time.Second)
 }
 
 func historyMembers(g *GroupStatus) []history.Member {
@@ -66,7 +83,7 @@ func (o *statusSampler) measure() (history.Counters, stats.Sample) {
 		}
 	})
 	return counters, stats.Sample{Clients: uint32(len(o.clients.byID)), Memory: uint64(o.engine().MemoryUsed()),
-		Waits: o.meter.replyLatencies.Take()}
+		Nodes: uint32(len(o.peers.remoteNodes.Nodes()) + 1), Waits: o.meter.replyLatencies.Take()}
 }
 
 // snapshotBytes returns the size of the newest snapshot on this node's disk. ok is false if there is none.
@@ -81,6 +98,7 @@ func (o *statusSampler) snapshotBytes() (size int64, ok bool) {
 
 // statusFields returns the fields of RAFT STATUS that depend on earlier observations.
 func (o *statusSampler) statusFields(st *Status) []string {
+	o.recordEvents(st) // Otherwise a duration could belong to the state of a second ago.
 	return append(o.history.DurationFields(historyMembers(st.dataGroup()), peerDownPrefix),
 		o.progress.groupFields(o.now, st)...)
 }

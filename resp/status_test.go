@@ -242,3 +242,54 @@ func TestOnlyAStandInOfTheShardIsReported(t *testing.T) {
 		}
 	}
 }
+
+func TestRaftStatusOmitsALagThatTheLeaderDoesNotKnow(t *testing.T) {
+	l := newLinkedNodes(t, 3)
+	l.setMembers(2, true)
+	l.nodes[1].rep.status.Groups[0].Members[2].IsLagUnknown = true
+	if nodes := l.status(l.nodes[0].dial()); nodes[0].Lag != 0 || nodes[2].Lag != -1 {
+		t.Errorf("the lags are %d and %d, want 0 and -1", nodes[0].Lag, nodes[2].Lag)
+	}
+}
+
+func TestRaftStatusDoesNotCountTheConsoleAsAClient(t *testing.T) {
+	l := newLinkedNodes(t, 3)
+	l.setMembers(2, false)
+	closed, console := l.nodes[0].dial(), l.nodes[0].dial()
+	closed.ServePage()
+	console.ServePage()
+	closed.Closed()
+	if clients := l.status(console)[0].Fields["connected_clients"]; clients != "0" {
+		t.Errorf("the idle node has %s clients", clients)
+	}
+}
+
+// A node that learns of its removal from a peer still has its old list of members.
+func TestRemovedNodeListsNoMembers(t *testing.T) {
+	l := newLinkedNodes(t, 3)
+	l.setMembers(2, false)
+	l.nodes[0].rep.status.Groups[0].Role = "removed"
+	if nodes := l.status(l.nodes[0].dial()); len(nodes) != 1 || nodes[0].ID != "id1" {
+		t.Errorf("the removed node lists %+v", nodes)
+	}
+}
+
+func TestRaftHistoryHasLeadersOfLessThanASecond(t *testing.T) {
+	l := newLinkedNodes(t, 3)
+	c := l.nodes[0].dial()
+	for term, leader := range []uint64{1, 2, 3, 2} {
+		l.setMembers(leader, false)
+		for _, h := range l.nodes {
+			h.rep.status.Groups[0].Term = uint64(term + 1)
+			h.turn()
+		}
+	}
+	var got []string
+	_, events := l.history(c)
+	for _, e := range events {
+		got = append(got, e.Elems[1].Str+" "+e.Elems[2].Str)
+	}
+	if want := "leader id2, leader id3, leader id2"; strings.Join(got, ", ") != want {
+		t.Errorf("the events are %q, want %s", got, want)
+	}
+}

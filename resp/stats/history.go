@@ -9,6 +9,7 @@ type Sample struct {
 	Errors   uint32
 	Evicted  uint32 // evicted keys; all nodes have the same count
 	Clients  uint32
+	Nodes    uint32 // the nodes that ran during the period, as far as this node knows
 	Memory   uint64 // bytes of data, as compared with maxmemory
 	Waits    WaitCounts
 }
@@ -18,7 +19,7 @@ const (
 	samplesMax   = 3600/10 + 1 // one hour of samples, including both endpoints
 )
 
-// History holds the samples of the last hour, in 26 KB. The zero value is ready.
+// History holds the samples of the last hour. The zero value is ready.
 type History struct {
 	samples []Sample // sorted by Slot
 }

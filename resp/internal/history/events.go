@@ -10,7 +10,7 @@ type event struct {
 	unixMs int64
 	kind   string
 	node   string // the ID of the node that the event concerns
-	detail string // the size of a snapshot in bytes; empty for other kinds
+	detail string // the size of a snapshot in bytes, or the term of a leader; empty for other kinds
 }
 
 // fields returns pointers to the event's fields, in the order in which package peerrecord encodes them for other
@@ -110,19 +110,18 @@ func (h *Recorder) observePeers(o *Observation, nowMs int64) {
 }
 
 func (h *Recorder) observeLeader(o *Observation, nowMs int64) {
-	if o.Leader == h.leader.number && h.leader.sinceMs != 0 {
-		return
+	if o.Leader != h.leader.number || h.leader.sinceMs == 0 {
+		h.leader.number = o.Leader
+		h.leader.sinceMs = nowMs
 	}
-	term := h.leader.term
 	if i := slices.IndexFunc(o.Members, func(m Member) bool { return m.Number == o.Leader }); i >= 0 {
 		// Only an election is an event. The first leader that this node sees is not, and neither is the leader of the
 		// same term after this node has reconnected.
-		if term != 0 && term != o.Term {
-			h.addEvent(event{nowMs, eventLeader, o.Members[i].ID, ""})
+		if h.leader.term != 0 && h.leader.term != o.Term {
+			h.addEvent(event{nowMs, eventLeader, o.Members[i].ID, strconv.FormatUint(o.Term, 10)})
 		}
-		term = o.Term
+		h.leader.term = o.Term
 	}
-	h.leader = leaderState{o.Leader, term, nowMs}
 }
 
 func (h *Recorder) addEvent(e event) {

@@ -18,7 +18,7 @@ func TestEventsKeepTheirFormat(t *testing.T) {
 	}
 	var m merged
 	m.add([]string{text, text + "\x03new", text[:len(text)-1], "e", ""})
-	if want := (event{unixMs: 7, kind: eventDown, node: "n"}); !slices.Equal(m.events, []event{want, want}) {
+	if want := (event{unixMs: 7, kind: eventDown, node: "n"}); !slices.Equal(m.distinctEvents(), []event{want, want}) {
 		t.Errorf("decoded %+v, want %+v from the complete record and from the longer one", m.events, want)
 	}
 }

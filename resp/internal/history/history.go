@@ -17,8 +17,8 @@ import (
 type Env struct {
 	// Now returns the time of the current loop iteration, by the monotonic clock and by the wall clock.
 	Now func() (mono time.Duration, unixMs int64)
-	// Measure returns the current counters, and a sample with the fields Clients, Memory and Waits. Waits covers the
-	// time since the previous call.
+	// Measure returns the current counters, and a sample with the fields Clients, Nodes, Memory and Waits. Waits covers
+	// the time since the previous call.
 	Measure func() (Counters, stats.Sample)
 	// SnapshotBytes returns the size of the node's newest snapshot, if the size is known.
 	SnapshotBytes func() (size int64, ok bool)
@@ -41,6 +41,7 @@ type Recorder struct {
 	samples      stats.History
 	nextSampleAt time.Duration
 	counters     Counters // the totals at the time of the last sample
+	nodes        uint32   // the running nodes at that time
 
 	events       []event              // the oldest first
 	peers        map[uint64]peerState // by node number
@@ -70,7 +71,10 @@ func (h *Recorder) TakeSample() (next time.Duration) {
 	last := h.counters
 	var sample stats.Sample
 	h.counters, sample = h.Measure()
-	if now-h.startedAt < time.Second { // the first call only sets the base of the counters
+	nodesBefore := h.nodes
+	h.nodes = sample.Nodes
+	sample.Nodes = max(sample.Nodes, nodesBefore) // A node that has stopped during the period had requests too.
+	if now-h.startedAt < time.Second {            // the first call only sets the base of the counters
 		return h.nextSampleAt
 	}
 

@@ -31,7 +31,8 @@ func (h *Recorder) Encode(sinceSec int64) (texts []string) {
 		for _, n := range []uint32{x.Slot, x.Requests, x.Writes, x.Errors, x.Evicted, x.Clients} {
 			b = binary.AppendUvarint(b, uint64(n))
 		}
-		texts = append(texts, string(binary.AppendUvarint(b, x.Memory)))
+		b = binary.AppendUvarint(b, x.Memory)
+		texts = append(texts, string(binary.AppendUvarint(b, uint64(x.Nodes))))
 	}
 	_, nowMs := h.Now()
 	oldest := max(sinceSec*1000, nowMs-eventAgeMax.Milliseconds())
@@ -57,7 +58,14 @@ func Reply(r engine.Reply, parts [][]string, nowUnixMs int64) {
 // merged is the combined history of all nodes.
 type merged struct {
 	slots  map[uint32]*slotSum
-	events []event
+	events []observedEvent
+	parts  int // the number of nodes that were added
+}
+
+// observedEvent is an event in the history of one node.
+type observedEvent struct {
+	event
+	observer int // the number of the node's part
 }
 
 // slotSum combines the samples of all nodes for one period. Replicas hold and evict the same keys, so memory and
@@ -65,9 +73,13 @@ type merged struct {
 type slotSum struct {
 	requests, writes, errors, evicted, clients, memory uint64
 	waits                                              [stats.WaitSteps]float64
+
+	// A node loses its samples when it stops, so fewer nodes may report a period than ran during that period.
+	reported, running uint64
 }
 
 func (m *merged) add(part []string) {
+	m.parts++
 	for _, text := range part {
 		switch {
 		case text == "":
@@ -75,7 +87,7 @@ func (m *merged) add(part []string) {
 			m.addSample(text[1:])
 		case text[0] == 'e':
 			if x := (event{}); peerrecord.Decode(text[1:], x.fields()) {
-				m.events = append(m.events, x)
+				m.events = append(m.events, observedEvent{x, m.parts})
 			}
 		}
 	}
@@ -112,6 +124,9 @@ func (m *merged) addSample(text string) {
 	slot.clients += n[5]
 	slot.memory = max(slot.memory, n[6])
 	waits.AddTo(&slot.waits)
+	slot.reported++
+	// The samples of version 0.13 end before the number of running nodes, which then reads as 0.
+	slot.running = max(slot.running, slot.reported, r.Uvarint())
 }
 
 // reply writes the reply of RAFT HISTORY: the load samples up to and including the period numbered newest, and then
@@ -132,7 +147,7 @@ func (m *merged) reply(r engine.Reply, newest uint32) {
 		x := m.slots[slot]
 		usec := func(p float64) uint64 { return uint64(stats.WaitPercentile(&x.waits, p).Microseconds()) }
 		fields := []uint64{uint64(slot) * stats.SamplePeriod, x.requests, x.writes, x.errors, x.evicted, x.clients,
-			x.memory, usec(50), usec(99), usec(99.9)}
+			x.memory, usec(50), usec(99), usec(99.9), x.running - x.reported}
 		r.Array(len(fields))
 		for _, n := range fields {
 			r.Int(int64(n))
@@ -151,15 +166,33 @@ func (m *merged) reply(r engine.Reply, newest uint32) {
 	}
 }
 
-// distinctEvents returns the events in the order of time. An event that several nodes have observed appears once.
+// distinctEvents returns the events in the order of time. An event that several nodes have observed appears once, but
+// two events that the same node has observed are never the same.
 func (m *merged) distinctEvents() (distinct []event) {
-	slices.SortStableFunc(m.events, func(a, b event) int { return cmp.Compare(a.unixMs, b.unixMs) })
+	slices.SortStableFunc(m.events, func(a, b observedEvent) int { return cmp.Compare(a.unixMs, b.unixMs) })
+	var observers [][]int // for each element of distinct
+next:
 	for _, x := range m.events {
-		if !slices.ContainsFunc(distinct, func(y event) bool {
-			return x.kind == y.kind && x.node == y.node && x.unixMs-y.unixMs < duplicateWindow.Milliseconds()
-		}) {
-			distinct = append(distinct, x)
+		for i, earlier := range distinct {
+			if x.repeats(earlier) && !slices.Contains(observers[i], x.observer) {
+				observers[i] = append(observers[i], x.observer)
+				continue next
+			}
 		}
+		distinct = append(distinct, x.event)
+		observers = append(observers, []int{x.observer})
 	}
 	return distinct
+}
+
+// repeats reports whether e can be another node's observation of an earlier event. The term identifies an election,
+// however late a paused node learns of it. Version 0.13 reports no term.
+func (e *event) repeats(earlier event) bool {
+	if e.kind != earlier.kind || e.node != earlier.node {
+		return false
+	}
+	if e.kind == eventLeader && e.detail != "" && earlier.detail != "" {
+		return e.detail == earlier.detail
+	}
+	return e.unixMs-earlier.unixMs < duplicateWindow.Milliseconds()
 }
