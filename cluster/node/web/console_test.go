@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -172,16 +173,90 @@ func TestConsoleExplainsUnavailableNode(t *testing.T) {
 	b.expect(401, "NOPERM", "GET", "/console.json", nil)
 }
 
+// setMembers makes the node report one member for each text, which has further fields as names and values.
+func (n *scripted) setMembers(members ...string) {
+	status := fmt.Sprintf("*%d\r\n", len(members))
+	for i, fields := range members {
+		status += bulks(strings.Fields(fmt.Sprintf("id n%d number %[1]d address 10.0.0.%[1]d:6379 voter 1 "+
+			"role follower state up %s", i+1, fields))...)
+	}
+	n.replies["RAFT STATUS"] = status
+}
+
+// offer returns the request for an action that the console offers at present, or "" if there is no such button.
+func (b *browser) offer(action, id string) string {
+	_, state := b.do("GET", "/console.json", nil)
+	seen, isOffered := state["offers"].(map[string]any)[id].(map[string]any)[action]
+	if !isOffered {
+		return ""
+	}
+	return fmt.Sprintf("/console/%s node=%s&seen=%s&downSeconds=60", action, id, seen)
+}
+
+const leads, isDown = "role leader", "state down down_seconds 60"
+
+func TestActionIsRefusedIfTheStateHasChanged(t *testing.T) {
+	for name, c := range map[string]struct {
+		action, id string
+		now        []string
+	}{
+		"the node is back":            {"remove", "n3", []string{leads, "", ""}},
+		"the node is connecting":      {"remove", "n3", []string{leads, "", "state silent"}},
+		"the node was back meanwhile": {"remove", "n3", []string{leads, "", "state down down_seconds 2"}},
+		"the node may run":            {"remove", "n3", []string{leads, "", isDown + " trouble timeout"}},
+		"the quorum is lost":          {"remove", "n3", []string{leads, isDown, isDown}},
+		"a member was added":          {"remove", "n3", []string{leads, "", isDown, ""}},
+		"the node was removed":        {"remove", "n3", []string{leads, ""}},
+		"another node leads":          {"transfer", "n2", []string{"", "", leads}},
+		"the successor is down":       {"transfer", "n2", []string{leads, isDown, ""}},
+		"the disk is full":            {"snapshot", "n2", []string{leads, "aof_last_write_status err", isDown}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := healthy()
+			n.setMembers(leads, "", isDown)
+			b := newBrowser(t, n)
+			request := b.offer(c.action, c.id)
+			n.setMembers(c.now...)
+			b.expect(409, "has changed", "POST", request, nil)
+			if last := n.ran[len(n.ran)-1]; strings.HasSuffix(last, c.id) {
+				t.Errorf("the console has run %s", last)
+			}
+		})
+	}
+}
+
+func TestConsoleOffersOnlyPermittedActions(t *testing.T) {
+	n := healthy()
+	n.setMembers(leads+" console_denied raft|server", "", isDown)
+	if b := newBrowser(t, n); b.offer("remove", "n3") != "" || b.offer("transfer", "n2") == "" {
+		t.Error("the offers differ from the permissions")
+	}
+}
+
+func TestConsoleCountsTheClientsThatItOmits(t *testing.T) {
+	list := "name=app0 addr=a:1\n"
+	for i := range 77 {
+		list += fmt.Sprintf("name=app%d addr=a:1\n", i)
+	}
+	n := healthy()
+	n.replies["CLIENT LIST"] = bulks(list)[len("*1\r\n"):]
+	_, got := newBrowser(t, n).do("GET", "/console.json?details=1", nil)
+	if counts := fmt.Sprint(got["connections"], got["clientGroups"], len(got["clients"].([]any))); counts != "78 77 12" {
+		t.Errorf("the connections, groups and rows are %s, want 78 77 12", counts)
+	}
+}
+
 func TestConsoleActions(t *testing.T) {
 	n := healthy()
+	n.setMembers(leads, "", isDown)
 	b := newBrowser(t, n)
 	b.expect(403, "Reload the page", "POST", "/console/transfer node=n2", nil) // The browser has no token yet.
-	b.do("GET", "/console.json", nil)
-	n.ran = nil
-	b.expect(200, "", "POST", "/console/transfer node=n2", nil)
-	b.expect(200, "", "POST", "/console/remove node=n2", nil)
-	b.expect(403, "no node", "POST", "/console/snapshot node=n2", nil)
-	if got := strings.Join(n.ran, ", "); got != "RAFT TRANSFER n2, RAFT SERVER REMOVE n2, RAFT SNAPSHOT NOW n2" {
+	b.expect(200, "", "POST", b.offer("transfer", "n2"), nil)
+	b.expect(200, "", "POST", b.offer("remove", "n3"), nil)
+	b.expect(403, "no node", "POST", b.offer("snapshot", "n2"), nil)
+	b.expect(409, "has changed", "POST", "/console/remove node=n2", nil)
+	actions := regexp.MustCompile(`RAFT [A-Z ]+ n\d`).FindAllString(strings.Join(n.ran, ", "), -1)
+	if got := strings.Join(actions, ", "); got != "RAFT TRANSFER n2, RAFT SERVER REMOVE n3, RAFT SNAPSHOT NOW n2" {
 		t.Errorf("it ran %s", got)
 	}
 	n.ran = nil

@@ -6,6 +6,7 @@
 //
 //	web.go           paths, limits and credentials
 //	console.go       the data and the actions of the console
+//	actions.go       which actions suit a member, and the state on which each depends
 //	console_page.go  joining console.html, console.css and the scripts in js/ into the console's page
 //	auth.go          the users of the console
 //	metrics.go       translating replies into metrics

@@ -80,6 +80,9 @@ func (s scene) status() (v client.Value) {
 		shard, leader, role := (i+2)/3, (i+2)/3*3-1, "follower"
 		f := []any{"id", nodeID(i), "address", fmt.Sprintf(s.host, i) + ":6379", "number", i, "voter", 1,
 			"launch", s.started}
+		if s.name == "long" && i <= 2 {
+			f = append(f, "name", fmt.Sprint(strings.Repeat("checkout_", 7), i))
+		}
 		if s.shards > 1 {
 			f = append(f, "shard", shard, "slots", fmt.Sprintf("%d-%d", (shard-1)*5461, shard*5461-1))
 		}
@@ -178,7 +181,7 @@ func TestConsoleLayoutHasNoClippedOrOverlappingText(t *testing.T) {
 		}
 		// DejaVu Sans and Verdana are the widest common system fonts.
 		for _, font := range []string{"", "DejaVu Sans, Verdana"} {
-			for _, width := range []int64{1000, 1181, 1280, 1400} {
+			for _, width := range []int64{360, 1000, 1181, 1280, 1400} {
 				b.do(chromedp.EmulateViewport(width, 900))
 				b.text(fmt.Sprintf("document.body.style.fontFamily = %q", font))
 				if found := b.text("draw(); " + cutOff); found != "" {

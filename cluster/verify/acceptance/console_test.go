@@ -127,6 +127,7 @@ func TestConsoleWorksInBrowser(t *testing.T) {
 	do(t, c.Nodes[0], "SET", "<marquee>", "1")
 	b.do(chromedp.Navigate(fmt.Sprintf("http://127.0.0.1:%d/", port)))
 	b.until(`document.querySelector('.votes')?.innerText.includes('3 of 3 up, tolerates 1 failure')`)
+	b.until(`document.querySelector('.votes').innerText.includes('Leader: node ')`)
 	b.until(`document.body.innerText.includes('<marquee>') && !document.querySelector('marquee')`)
 
 	if slow := b.text(`document.querySelector('#slow').innerText`); strings.Contains(slow, "RAFT HISTORY") {
@@ -189,7 +190,12 @@ func TestConsoleShowsOnlyWhatItsUserMayRead(t *testing.T) {
 	b.until(sections + ` === 'nodes history keys'`)
 	n.expectErrors("watching the console")
 
+	b.until(`!document.querySelector('#nodes button')`)
+
+	// The permission ends while the dialog is open.
+	n.do("ACL SETUSER ann +raft|snapshot")
 	b.press("snapshot")
+	n.setRules(watcherRules)
 	b.do(chromedp.Click(chromedp.CSS("dialog .danger")))
 	b.until(`document.querySelector('#said').innerText.startsWith('NOPERM')`)
 	n.expectErrors("a refused button", "denied raft|snapshot")

@@ -2,22 +2,38 @@
 
 const MESSAGE_SHOWN_MS = 6000;
 
-// ACTIONS has the handler for each value of a button's attribute data-do. The attribute data-node selects the node.
+// ACTIONS has the handler for each value of a button's attribute data-do. The attribute data-node selects the node, and
+// perform requests the action for the state that the page showed at the click.
 const ACTIONS = {
 	copy: ({ button }) => copyText(button.previousSibling),
 	close: () => byId('dialog').close(),
 	login: askForLogin,
 	logout: logOut,
-	transfer: ({ node }) => actOnNode('transfer', node, node.name + ' is the leader now'),
-	snapshot: ({ node }) => confirmSnapshot(node),
-	remove: ({ node }) => confirmRemoval(node),
+	transfer: ({ node, perform }) => perform(node.name + ' is the leader now'),
+	snapshot: ({ node, perform }) => confirmSnapshot(node, perform),
+	remove: ({ node, perform }) => confirmRemoval(node, perform),
+};
+
+// LOGIN_ERRORS explains the error replies to a login, by their first word.
+const LOGIN_ERRORS = {
+	WRONGPASS: 'The user name or the password is wrong, or the user is disabled.',
+	NOPERM: 'This user lacks the permission to run RAFT STATUS.',
 };
 
 let messageTimer;
 
 function handleClick(event) {
 	const button = event.target.closest('[data-do]');
-	if (button) ACTIONS[button.dataset.do]({ button, node: nodeById(button.dataset.node) });
+	if (!button) return;
+
+	const action = button.dataset.do;
+	const node = nodeById(button.dataset.node);
+	const form = node && {
+		node: node.id,
+		seen: cluster.offers[node.id][action],
+		downSeconds: node.fields.down_seconds ?? 0,
+	};
+	ACTIONS[action]({ button, node, perform: successText => actOnNode(action, form, successText) });
 }
 
 function showMessage(text) {
@@ -35,8 +51,9 @@ function copyText(element) {
 	showMessage(document.execCommand('copy') ? 'Copied' : 'Selected: press Ctrl-C to copy');
 }
 
-// openDialog calls onConfirm with the dialog's fields if the user confirms. In a dangerous dialog, Enter cancels.
-function openDialog({ title, content, confirmText, isDangerous = false, onConfirm }) {
+// openDialog calls onConfirm with the dialog's fields if the user confirms, and closes the dialog unless staysOpen is
+// true. In a dangerous dialog, Enter cancels.
+function openDialog({ title, content, confirmText, isDangerous = false, staysOpen = false, onConfirm }) {
 	const buttons = html(
 		'div',
 		{ class: 'buttons' },
@@ -44,7 +61,10 @@ function openDialog({ title, content, confirmText, isDangerous = false, onConfir
 		html('button', { class: isDangerous && 'danger' }, confirmText),
 	);
 	const form = html('form', { method: 'dialog' }, html('h2', {}, title), content, buttons);
-	form.addEventListener('submit', () => onConfirm(form.elements));
+	form.addEventListener('submit', event => {
+		if (staysOpen) event.preventDefault();
+		onConfirm(form.elements);
+	});
 
 	const dialog = byId('dialog');
 	dialog.addEventListener('close', () => form.remove(), { once: true }); // The form may hold a password.
@@ -54,6 +74,7 @@ function openDialog({ title, content, confirmText, isDangerous = false, onConfir
 
 function askForLogin() {
 	const field = (label, attributes) => html('label', {}, label, html('input', attributes));
+	const error = html('p', { class: 'error', role: 'alert' });
 
 	openDialog({
 		title: 'Log in',
@@ -61,15 +82,27 @@ function askForLogin() {
 			html('p', { class: 'soft' }, 'The console has the permissions of this user.'),
 			field('User', { name: 'user', value: 'default', autocomplete: 'username' }),
 			field('Password', { name: 'password', type: 'password', autocomplete: 'current-password', autofocus: true }),
+			error,
 		],
 		confirmText: 'Log in',
-		onConfirm: fields => logIn(fields.user.value, fields.password.value),
+		staysOpen: true,
+		onConfirm: fields => logIn(fields, error),
 	});
 }
 
-async function logIn(user, password) {
-	const reply = await request('console/login', { user, password }).catch(() => ({ error: 'The node did not answer' }));
-	if (reply.error) showMessage(reply.error);
+// logIn closes the dialog if the login succeeds, and otherwise shows the reason in the element error.
+async function logIn({ user, password }, error) {
+	error.textContent = '';
+	const form = { user: user.value, password: password.value };
+	const reply = await request('console/login', form).catch(() => ({ error: 'The node did not answer.' }));
+
+	if (reply.error) {
+		error.textContent = LOGIN_ERRORS[reply.error.split(' ')[0]] ?? reply.error;
+		password.focus();
+		password.select();
+		return;
+	}
+	if (error.isConnected) byId('dialog').close(); // The user may have opened another dialog meanwhile.
 	pollEverything();
 }
 
@@ -78,7 +111,7 @@ async function logOut() {
 	location.reload();
 }
 
-function confirmSnapshot(node) {
+function confirmSnapshot(node, perform) {
 	openDialog({
 		title: `Write a snapshot on ${node.name}?`,
 		content: html(
@@ -90,11 +123,11 @@ function confirmSnapshot(node) {
 		),
 		confirmText: 'Write snapshot',
 		isDangerous: true,
-		onConfirm: () => actOnNode('snapshot', node, 'The node writes a snapshot'),
+		onConfirm: () => perform('The node writes a snapshot'),
 	});
 }
 
-function confirmRemoval(node) {
+function confirmRemoval(node, perform) {
 	const downSeconds = node.fields.down_seconds;
 	const consequence = html(
 		'p',
@@ -103,7 +136,8 @@ function confirmRemoval(node) {
 		'Its ID is never used again: the machine can come back only as a new node, with an empty directory.',
 	);
 
-	const hasFewVoters = node.voter && cluster.nodes.filter(member => member.voter).length <= 3;
+	const voters = cluster.nodes.filter(member => member.voter && member.fields.shard === node.fields.shard);
+	const hasFewVoters = node.voter && voters.length <= 3;
 	const warning = html(
 		'p',
 		{},
@@ -117,13 +151,13 @@ function confirmRemoval(node) {
 		content: [consequence, hasFewVoters && warning, command],
 		confirmText: 'Remove permanently',
 		isDangerous: true,
-		onConfirm: () => actOnNode('remove', node, 'The node was removed'),
+		onConfirm: () => perform('The node was removed'),
 	});
 }
 
-async function actOnNode(action, node, successText) {
+async function actOnNode(action, form, successText) {
 	const noReply = { error: 'The node did not answer. Check the state before you try again.' };
-	const reply = await request('console/' + action, { node: node.id }).catch(() => noReply);
+	const reply = await request('console/' + action, form).catch(() => noReply);
 	showMessage(reply.error || successText);
 	poll();
 }

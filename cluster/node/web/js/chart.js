@@ -18,6 +18,8 @@ const LETTER_WIDTH = 11;
 const GAP_SECONDS = 25; // A line is interrupted between points that are further apart.
 const TICK_SECONDS = [5, 10, 20, 30, 60, 120, 300, 600, 900, 1800];
 
+const LINE_CLASSES = ['main', 'second', 'third']; // Each class has a colour.
+
 const hasValue = point => point.value !== null;
 const eventLetter = index => String.fromCharCode('A'.charCodeAt(0) + index);
 
@@ -42,10 +44,11 @@ function chartDrawing(chart, view) {
 	return svg(
 		'svg',
 		{ class: 'chart', tabindex: 0, role: 'img', viewBox: `0 0 ${width} ${CHART_HEIGHT}`, 'aria-label': summary },
+		svg('path', { class: 'incomplete', d: incompletePath(plot) }),
 		scale.ticks.map(value => gridLine(plot, chart, value)),
 		timeLabels(plot),
 		!chart.isLogarithmic && mainPoints.length > 1 && svg('path', { class: 'area', d: areaPath(plot, mainPoints) }),
-		series.map((points, i) => svg('path', { class: i === 0 ? 'main' : '', d: linePath(plot, points) })),
+		series.map((points, i) => svg('path', { class: LINE_CLASSES[i], d: linePath(plot, points) })),
 		chart.limit > 0 && svg('path', { class: 'limit', d: `M${MARGIN_LEFT} ${plot.y(chart.limit)}H${right}` }),
 		lineLabels(plot, chart, series),
 		eventMarks(plot, view.events),
@@ -138,14 +141,25 @@ function areaPath(plot, points) {
 	return `M${below(points[0])}L${outline}L${below(points.at(-1))}z`;
 }
 
+const incompleteSamples = begin => samples.filter(sample => sample.time > begin && sample.missing > 0);
+
+// incompletePath covers the periods whose samples lack a node.
+function incompletePath(plot) {
+	const band = sample => {
+		const left = plot.x(startOf(sample, plot.begin).time).toFixed(1);
+		return `M${left} ${PLOT_TOP}H${plot.x(sample.time).toFixed(1)}V${PLOT_BOTTOM}H${left}z`;
+	};
+	return incompleteSamples(plot.begin).map(band).join('');
+}
+
 // lineLabels puts the name of each line next to its end.
 function lineLabels(plot, chart, series) {
 	const labels = [];
 	chart.lines.forEach(({ name }, i) => {
 		const last = series[i].findLast(hasValue);
-		if (last) labels.push({ name, y: plot.y(last.value) });
+		if (last) labels.push({ name, colour: LINE_CLASSES[i], y: plot.y(last.value) });
 	});
-	if (chart.limit) labels.push({ name: 'limit', y: plot.y(chart.limit) });
+	if (chart.limit) labels.push({ name: 'limit', colour: '', y: plot.y(chart.limit) });
 
 	// Overlapping labels move down, as far as the plot has room.
 	labels.sort((a, b) => a.y - b.y);
@@ -153,9 +167,9 @@ function lineLabels(plot, chart, series) {
 		labels[i].y = Math.max(labels[i].y, labels[i - 1].y + LABEL_HEIGHT);
 	}
 
-	return labels.map(({ name, y }, i) => {
+	return labels.map(({ name, colour, y }, i) => {
 		const yMax = PLOT_BOTTOM - (labels.length - 1 - i) * LABEL_HEIGHT;
-		return svg('text', { class: 'name', x: plot.right + 6, y: Math.min(y, yMax) + 4 }, name);
+		return svg('text', { class: 'name ' + colour, x: plot.right + 6, y: Math.min(y, yMax) + 4 }, name);
 	});
 }
 
@@ -187,6 +201,8 @@ function cursorMarks(plot, series, time) {
 	const x = plot.x(marked[0].time);
 	return [
 		svg('line', { class: 'now', x1: x, x2: x, y1: PLOT_TOP, y2: PLOT_BOTTOM }),
-		marked.map(point => svg('circle', { cx: x, cy: plot.y(point.value), r: 3.5 })),
+		marked.map(point =>
+			svg('circle', { class: LINE_CLASSES[nearest.indexOf(point)], cx: x, cy: plot.y(point.value), r: 3.5 }),
+		),
 	];
 }

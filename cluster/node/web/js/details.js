@@ -1,6 +1,5 @@
 // The tables of slow commands, clients and keys. The page omits a table that the user may not read.
 
-const CLIENTS_SHOWN_MAX = 12;
 const COMMAND_LENGTH_MAX = 240;
 const COMMAND_LENGTH_SHORTENED = 200;
 const SLOW_LOG_NODE_NUMBERS = 900; // The ID of a slow command holds its node's member number modulo this value.
@@ -9,7 +8,7 @@ function detailsSections() {
 	const { slow, slower, clients, databases } = details;
 	return [
 		slow && slowCommandsSection(slow, slower),
-		html('div', { class: 'two' }, clients && clientsSection(clients), databases && keysSection(databases)),
+		html('div', { class: 'two' }, clients && clientsSection(details), databases && keysSection(databases)),
 	];
 }
 
@@ -64,10 +63,12 @@ function shortenedCommand(line) {
 	return html('code', { title: line }, `${line.slice(0, COMMAND_LENGTH_SHORTENED)}… (${omitted} more characters)`);
 }
 
-function clientsSection(groups) {
+function clientsSection({ clients, clientGroups, connections }) {
+	const omitted = clientGroups - clients.length;
+
 	return tableSection({
 		id: 'clients',
-		note: formatCount(groups.reduce((sum, group) => sum + group.connections, 0)),
+		note: formatCount(connections),
 		columns: [
 			{ heading: 'Clients', classes: 'left', cellOf: group => group.name },
 			{ heading: 'Library', classes: 'left wide', cellOf: group => group.library },
@@ -75,8 +76,9 @@ function clientsSection(groups) {
 			{ heading: 'Blocked', cellOf: group => formatCount(group.blocked) },
 			{ heading: 'Buffers, MB', cellOf: group => (group.memory / MB.bytes).toFixed(1) },
 		],
-		items: groups.slice(0, CLIENTS_SHOWN_MAX),
+		items: clients,
 		emptyText: 'No client is connected.',
+		footer: omitted > 0 && html('p', { class: 'soft' }, `${formatCount(omitted)} more not shown. See CLIENT LIST.`),
 	});
 }
 

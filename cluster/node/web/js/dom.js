@@ -24,14 +24,21 @@ function fillElement(element, attributes, children) {
 }
 
 // updateChildren makes the children of parent equal to the given ones. Existing nodes are reused, so that the focus and
-// the selection survive a redraw.
+// the selection survive a redraw. An element with the attribute data-key is reused only for the same key, so that a
+// focused button never gets another meaning.
 function updateChildren(parent, children) {
 	const wanted = children.flat(Infinity).filter(Boolean);
+	const keyOf = node => node.dataset?.key;
+
+	const wantedKeys = new Set(wanted.map(keyOf));
+	for (const existing of [...parent.childNodes]) {
+		if (!wantedKeys.has(keyOf(existing))) existing.remove();
+	}
 
 	wanted.forEach((child, i) => {
-		const existing = parent.childNodes[i];
-		if (existing) updateNode(existing, child);
-		else parent.append(child);
+		const existing = parent.childNodes[i] ?? null;
+		if (existing && keyOf(existing) === keyOf(child)) updateNode(existing, child);
+		else parent.insertBefore(child, existing);
 	});
 	while (parent.childNodes.length > wanted.length) parent.lastChild.remove();
 }
@@ -62,5 +69,6 @@ const remark = text => [' ', html('span', { class: 'soft' }, text)];
 function commandBox(line) {
 	// Each word is a box of its own, because a browser would otherwise break a line at the hyphens of a flag.
 	const words = line.split(/(\s+)/).map((part, i) => (i % 2 ? part : html('span', {}, part)));
-	return html('div', { class: 'command' }, html('code', {}, words), html('button', { 'data-do': 'copy' }, 'Copy'));
+	const copy = html('button', { 'data-do': 'copy' }, 'Copy');
+	return html('div', { class: 'command', 'data-key': line }, html('code', {}, words), copy);
 }

@@ -4,6 +4,8 @@ const EVENTS_SHOWN_MAX = 8;
 const CHART_WIDTH_MIN = 200;
 const CHART_WIDTH_DEFAULT = 290; // This width applies until the browser has laid out the charts.
 
+const INCOMPLETE_NOTE = 'The shaded periods lack the share of a node that has stopped since, or does not reply.';
+
 const EVENT_TEXTS = {
 	down: name => `${name} stopped answering`,
 	back: name => `${name} is back`,
@@ -39,12 +41,13 @@ function historySection() {
 		'section',
 		{ id: 'history' },
 		html('div', { class: 'charts' }, panels),
+		incompleteSamples(begin).length > 0 && html('p', { class: 'soft', id: 'incomplete' }, INCOMPLETE_NOTE),
 		shownEvents.length > 0 && html('ol', {}, shownEvents.map(eventEntry)),
 	);
 }
 
 function eventEntry(event, index) {
-	const name = nodeById(event.nodeId)?.name ?? 'a removed node';
+	const name = nodeById(event.nodeId)?.name ?? 'node ' + event.nodeId.slice(0, 8);
 	const text = EVENT_TEXTS[event.kind]?.(name, event.detail) ?? `${event.kind}: ${name}`;
 	const time = html('span', { class: 'soft' }, formatSecond(event.timeMs));
 	return html('li', {}, html('b', {}, eventLetter(index)), time, text);
@@ -59,8 +62,9 @@ function chartFigures(chart) {
 
 	const { main, caption, minor } = chart.figuresOf(selected);
 	const when = hasCursor ? ' at ' + formatSecond(selected.time * 1000) : '';
+	const share = selected.missing > 0 ? ' (incomplete)' : '';
 	return [
-		html('div', { class: 'figure' }, html('b', {}, main), html('span', {}, ' ' + caption + when)),
+		html('div', { class: 'figure' }, html('b', {}, main), html('span', {}, ' ' + caption + when + share)),
 		html('div', { class: 'more' }, minor),
 	];
 }
@@ -173,7 +177,10 @@ function timeAtPointer(event) {
 }
 
 // moveCursorByKey lets the arrow keys move the cursor of a focused chart by a sample, or by a minute in a long history.
+// Escape and a step beyond the newest sample return to the live figures.
 function moveCursorByKey(event) {
+	if (event.key === 'Escape') moveCursor(null);
+
 	const direction = { ArrowLeft: -1, ArrowRight: 1 }[event.key];
 	if (!direction || !document.activeElement.closest('.chart') || samples.length === 0) return;
 	event.preventDefault();
@@ -182,5 +189,5 @@ function moveCursorByKey(event) {
 	const newest = samples.at(-1).time;
 	const stepSeconds = samples.length > 60 ? 60 : SAMPLE_SECONDS;
 	const time = (cursorTime ?? newest) + direction * stepSeconds;
-	moveCursor(Math.min(Math.max(time, oldest), newest));
+	moveCursor(time > newest ? null : Math.max(time, oldest));
 }

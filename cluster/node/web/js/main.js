@@ -30,7 +30,8 @@ function drawCluster() {
 	showLoginButton(cluster.loggedIn);
 
 	updateChildren(byId('verdict'), [outdated ? outdatedPanel(name) : verdictPanel()]);
-	updateChildren(byId('rest'), [nodesSection(), cluster.hasHistory && historySection(), detailsSections()]);
+	const sections = isRemoved() ? [] : [nodesSection(), cluster.hasHistory && historySection(), detailsSections()];
+	updateChildren(byId('rest'), sections);
 }
 
 function titleOf({ level, headline }) {
@@ -52,6 +53,9 @@ function pollIfDue() {
 document.addEventListener('click', handleClick);
 document.addEventListener('pointermove', event => moveCursor(timeAtPointer(event)));
 document.addEventListener('keydown', moveCursorByKey);
+document.documentElement.addEventListener('pointerleave', () => moveCursor(null));
+// A redraw can remove the focused element, and must end before the next redraw begins.
+document.addEventListener('focusout', () => queueMicrotask(() => moveCursor(null)));
 document.addEventListener('visibilitychange', pollIfDue);
 window.addEventListener('resize', draw);
 

@@ -60,7 +60,7 @@ function nodeRow(node, columns) {
 	const standIn = node.standsInFor && remark('· stands in for ' + node.standsInFor);
 	return html(
 		'tr',
-		{ class: node.state === 'up' ? '' : 'off' },
+		{ class: node.state === 'up' ? '' : 'off', 'data-key': node.id },
 		html('td', { class: 'left name' }, node.name),
 		html('td', { class: 'left role' }, roleLabel(node), standIn, shard && remark('· shard ' + shard)),
 		columns.map(column => html('td', { 'data-head': column.heading }, column.textOf(node))),
@@ -87,17 +87,10 @@ function roleLabel(node) {
 }
 
 function nodeButtons(node) {
-	const button = (action, text) => html('button', { 'data-do': action, 'data-node': node.id }, text);
+	if (node.state === 'silent') return [];
 
-	const canWrite = node.state === 'up' && !hasFullDisk(node);
-	const canLead = canWrite && node.voter && node.role === 'follower';
-	const isInOwnShard = node.fields.shard === servingNode()?.fields.shard;
-	const isGone = node.state === 'down' && node.absence !== 'refused';
-	const hasQuorum = !cluster.report.troubles.some(problem => problem.kind === 'no-majority');
-
-	return [
-		canLead && isInOwnShard && button('transfer', 'Make leader'),
-		canWrite && button('snapshot', 'Snapshot…'),
-		isGone && hasQuorum && button('remove', 'Remove…'),
-	];
+	const button = (action, text) =>
+		action in cluster.offers[node.id] &&
+		html('button', { 'data-do': action, 'data-node': node.id, 'data-key': action }, text);
+	return [button('transfer', 'Make leader'), button('snapshot', 'Snapshot…'), button('remove', 'Remove…')];
 }

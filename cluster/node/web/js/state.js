@@ -32,6 +32,9 @@ const nodeById = id => cluster?.nodes.find(node => node.id === id);
 // servingNode returns the node that serves this page, or undefined if the user may not run INFO.
 const servingNode = () => nodeById(cluster.node);
 
+// isRemoved reports whether the serving node has left the cluster, and so knows nothing about its present state.
+const isRemoved = () => cluster.nodes.length === 1 && cluster.nodes[0].fields.raft_role === 'removed';
+
 // request returns the node's JSON reply, with the HTTP status added. A request with a form is a POST.
 async function request(path, form) {
 	const response = await fetch(path, {
@@ -83,7 +86,9 @@ function noteLoggedOut() {
 	details = {};
 	obstacle = {
 		headline: 'Log in to see the cluster',
-		detail: 'The user needs permission to run RAFT STATUS. The password of the user “default” is requirepass.',
+		detail:
+			'The user needs permission to run RAFT STATUS. ' +
+			'For the user “default”, enter the password that you have set with the directive requirepass.',
 		needsLogin: true,
 	};
 }
@@ -110,26 +115,39 @@ function noteCluster(reply, hasDetails) {
 }
 
 // parseSample and parseEvent name the columns of RAFT HISTORY that the page shows.
-function parseSample([time, requests, writes, errors, evicted, , memoryBytes, p50Usec, p99Usec, p999Usec]) {
-	return { time, requests, writes, errors, evicted, memoryBytes, p50Usec, p99Usec, p999Usec };
+function parseSample([time, requests, writes, errors, evicted, , memoryBytes, p50Usec, p99Usec, p999Usec, missing]) {
+	return { time, requests, writes, errors, evicted, memoryBytes, p50Usec, p99Usec, p999Usec, missing: missing ?? 0 };
 }
 
 function parseEvent([timeMs, kind, nodeId, detail]) {
 	return { timeMs, kind, nodeId, detail };
 }
 
-// mergeSamples lets the received samples replace those of the same period, which may lack a node.
+// mergeSamples keeps, for each period, the sample that lacks the fewest nodes. A node loses its share when it stops.
 function mergeSamples(received, keptSince) {
-	const receivedSince = received[0]?.time ?? Infinity;
-	const earlier = samples.filter(sample => sample.time > keptSince && sample.time < receivedSince);
-	samples = earlier.concat(received);
+	const byTime = new Map(samples.map(sample => [sample.time, sample]));
+	for (const sample of received) {
+		if (sample.missing <= (byTime.get(sample.time)?.missing ?? Infinity)) byTime.set(sample.time, sample);
+	}
+	samples = [...byTime.values()].filter(sample => sample.time > keptSince).sort((a, b) => a.time - b.time);
 }
 
+// mergeEvents adds the new events. The time of a known event can differ, because it depends on the nodes that reply.
 function mergeEvents(received, keptSince) {
+	const hasTerm = event => event.kind === 'leader' && event.detail !== '';
 	const isSame = (a, b) =>
-		a.kind === b.kind && a.nodeId === b.nodeId && Math.abs(a.timeMs - b.timeMs) < SAME_EVENT_WITHIN_MS;
-	const added = received.filter(event => !events.some(known => isSame(known, event)));
-	events = events.concat(added).filter(event => event.timeMs / 1000 > keptSince);
+		a.kind === b.kind &&
+		a.nodeId === b.nodeId &&
+		(hasTerm(a) && hasTerm(b) ? a.detail === b.detail : Math.abs(a.timeMs - b.timeMs) < SAME_EVENT_WITHIN_MS);
+
+	const unmatched = [...events]; // Each known event stands for only one received event.
+	const isNew = event => {
+		const i = unmatched.findIndex(known => isSame(known, event));
+		if (i >= 0) unmatched.splice(i, 1);
+		return i < 0;
+	};
+	events = events.concat(received.filter(isNew)).filter(event => event.timeMs / 1000 > keptSince);
+	events.sort((a, b) => a.timeMs - b.timeMs);
 }
 
 // fillInSilentNodes gives a node that has not replied its recent figures, because a busy node may miss a request.

@@ -88,7 +88,9 @@ function consoleURL(node) {
 
 function problemEntry(problem) {
 	const { headline, troubles } = cluster.report;
-	const isInHeadline = troubles.length === 1 && headline.toLowerCase().endsWith(problem.headline.toLowerCase());
+	const isInHeadline =
+		troubles.length === 1 &&
+		(headline.toLowerCase().endsWith(problem.headline.toLowerCase()) || headline.startsWith(problem.headline));
 
 	const beganMs = cluster.time - problem.seconds * 1000;
 	const age =
@@ -110,12 +112,20 @@ function remedyStep({ text, command }) {
 // votersSummary has one row for the cluster, or one for each shard.
 function votersSummary() {
 	const { nodes, report } = cluster;
-	const row = (members, { needed, votes }) => html('div', {}, voterSquares(members, needed), votes);
+	const row = (members, { needed, votes }) =>
+		html('div', {}, voterSquares(members, needed), html('div', {}, votes, leaderNote(members)));
 	if (!report.shards) return html('div', { class: 'votes soft' }, row(nodes, report));
 
 	const membersOf = ({ shard }) => nodes.filter(node => node.fields.shard === shard);
 	const rows = report.shards.map(shard => row(membersOf(shard), shard));
 	return html('div', { class: 'votes shards soft' }, rows);
+}
+
+// leaderNote names the leader among the members. A leader that was cut off can still report its role in an older term.
+function leaderNote(members) {
+	const leaders = members.filter(node => node.role === 'leader' && node.state !== 'down');
+	const [leader] = leaders.sort((a, b) => (b.fields.raft_term ?? 0) - (a.fields.raft_term ?? 0));
+	return leader ? html('div', {}, 'Leader: ' + leader.name) : null;
 }
 
 const SQUARE_PITCH = 25;
