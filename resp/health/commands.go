@@ -116,7 +116,7 @@ func (v *view) replaceLost(when string, n *Node) Step {
 		flags = []string{"--node-name", launch.Quote(name)}
 	}
 	add := v.addNode(text, flags...)
-	add.Nodes = joinIDs([]string{n.ID})
+	add.Nodes = []string{n.ID}
 	return add
 }
 

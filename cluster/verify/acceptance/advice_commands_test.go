@@ -15,6 +15,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/child"
 	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/harness"
 	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
+	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/health"
 )
 
@@ -381,6 +382,11 @@ var adviceCases = []struct {
 		source.Start()
 		o.run(restart)
 		o.follow(health.EndReplication, "complete the migration")
+		o.expectEnd()
+	}},
+	{"held feature level", []health.Action{"release-level"}, func(t *testing.T, o *obedientOperator) {
+		o.startCluster(1, "--feature-level-max", fmt.Sprint(engine.Level-1))
+		o.follow("release-level", "")
 		o.expectEnd()
 	}},
 	{"time ahead", []health.Action{health.ResetTime}, func(t *testing.T, o *obedientOperator) {
