@@ -111,6 +111,7 @@
 //	join.go              the declared members, and how the cluster asks other nodes for their identity and address
 //	tls.go               certificates, their renewal and their expiry
 //	tls_refusal.go       whether other nodes would refuse this node's certificates
+//	tls_handshakes.go    logging failed handshakes at a bounded rate
 //	disk.go              the file system: its quota, its free space, and the duration of fsyncs
 //	disk_delay.go        slow and stalled fsyncs for tests, with disk_delay_linux.go and disk_delay_other.go
 //	log_files.go         log files that are removed while the node runs
