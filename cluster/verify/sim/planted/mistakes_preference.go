@@ -5,7 +5,7 @@ var inPreference = []row{
 	{"priority-flaps-among-equals", []change{
 		{"cluster", "leadership.watchCandidates", `ls.priorityOf(v) > ls.priority`,
 			`v != ls.id.Number && ls.priorityOf(v) >= ls.priority`},
-		{"cluster", "leadership.bestSuccessor", `rank.compare(own) <= 0`,
+		{"cluster", "leadership.higherRankedVoters", `rank.compare(own) <= 0`,
 			`rank.compare(own) < 0 || succ.candidates[v] == nil`},
 	}, test("cluster", "TestEqualPrioritiesCauseNoLeadershipTransfer", `the leadership of term \d+ moves`)},
 	{"priority-loses-to-old-choice", []change{
