@@ -15,7 +15,8 @@ func surveyOf(text string) Survey {
 		for member := range strings.SplitSeq(shard, ", ") {
 			id := strconv.Itoa(len(shardOf))
 			shardOf[id] = firstShard + uint32(i)
-			if words := strings.Fields(member); member != "down" {
+			if member != "down" {
+				words := strings.Fields(member)
 				inForce := words[0]
 				if len(words) > 4 {
 					inForce = words[4]

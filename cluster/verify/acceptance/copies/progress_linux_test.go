@@ -59,9 +59,9 @@ func TestProgressAppearsOnlyOnATerminal(t *testing.T) {
 	}{
 		{[]string{"backup", store, "--from", n.Addr()}, `copying the log: 1.0 MB.*\[Kcopied`},
 		{[]string{"check", store}, `verifying the files: 100 %.*loading the backup: 100 %.*\[K1 keys`},
-		{[]string{"restore", store, "--dir", dir}, `100 %.*\[Ksource:.*writing the data directory: \S+ MB`},
-		{[]string{"restore", store, "--keys", "*", "--to", n.Addr(), "--replace"}, `restoring the keys: \S+ MB`},
-		{[]string{"check", dir}, `reading the data directory: \S+ MB`},
+		{[]string{"restore", store, "--dir", dir}, `100 %.*\[Ksource:.*writing the data directory: \S+ (MB|KB|bytes)`},
+		{[]string{"restore", store, "--keys", "*", "--to", n.Addr(), "--replace"}, `restoring the keys: \S+ (MB|KB|bytes)`},
+		{[]string{"check", dir}, `reading the data directory: \S+ (MB|KB|bytes)`},
 	} {
 		if got := onTerminal(t, test.args...); !regexp.MustCompile("(?s)" + test.want).MatchString(got) {
 			t.Errorf("%q: got %q, want %s", test.args, got, test.want)

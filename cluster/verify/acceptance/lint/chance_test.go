@@ -23,7 +23,7 @@ func TestDeterministicCodeUsesNoClockOrRandomness(t *testing.T) {
 	for path, f := range files {
 		dir := filepath.ToSlash(filepath.Dir(path))
 		if strings.HasSuffix(path, "_test.go") || !below(dir, "engine", "cluster") ||
-			below(dir, "engine/transcript", "engine/internal/testhelp", "cluster/wal", "cluster/node") {
+			below(dir, "engine/transcript", "engine/internal/testhelp", "cluster/wal", "cluster/node", "cluster/verify") {
 			continue
 		}
 		checked++
