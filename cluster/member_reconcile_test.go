@@ -134,6 +134,33 @@ func TestRemovalDoesNotRelyOnAVoterThatCannotHelp(t *testing.T) {
 	}
 }
 
+// The leader still counts node 3 as present when the removal of node 2 begins.
+func TestRemovalDoesNotRelyOnAVoterThatHasJustGoneSilent(t *testing.T) {
+	c := newLendingCluster(t, 3, nil)
+	c.run(time.Second)
+	for _, d := range c.nodes[:2] {
+		c.net.partition(d.addr.Bus(), c.node(3).addr.Bus())
+	}
+	c.beginRemoval(1, 2)
+	c.requireVotersStay(3*time.Second, 1, 2, 3)
+	if !c.node(1).acknowledgesWrite() {
+		t.Fatalf("nodes 1 and 2 are healthy, and accept no write\n%s", c)
+	}
+}
+
+func TestStandInKeepsItsVoteWhileTheOwnersDiskIsFull(t *testing.T) {
+	c := newClusterWithSmallDisks(t)
+	c.fillDisks(c.node(3))
+	c.kill(3)
+	c.awaitVoters(testVoteTimeout+time.Second, 1, 2, 4)
+	c.restart(3)
+	c.run(3 * time.Second)
+	c.requireVotersStay(time.Second, 1, 2, 4)
+
+	c.node(3).fs.SetQuota(0)
+	c.awaitVoters(10*time.Second, 1, 2, 3)
+}
+
 // Node 2 has a full disk when node 3 returns with a full disk. Nodes 1 and 4 are the only quorum that can write.
 func TestVoteDoesNotReturnIfThatStopsTheWrites(t *testing.T) {
 	c := newClusterWithSmallDisks(t)
