@@ -32,6 +32,18 @@ func TestHimport(t *testing.T) {
 	}
 }
 
+func TestAbortedTransactionKeepsTheFieldsets(t *testing.T) {
+	const ok, queued = "+OK\r\n", "+QUEUED\r\n"
+	for _, db := range []string{"0", "3"} {
+		s := newShardPair(t)
+		c, other := s.local.dial(), s.local.dial()
+		s.expect(c, ok+ok+ok, "SELECT "+db, "HIMPORT PREPARE u old", "WATCH w")
+		s.expect(other, ok+ok, "SELECT "+db, "SET w 1")
+		s.expect(c, ok+queued+queued+"*-1\r\n"+ok+"*1\r\n$3\r\nold\r\n",
+			"MULTI", "HIMPORT PREPARE u new", "SET w 2", "EXEC", "HIMPORT SET h u 1", "HKEYS h")
+	}
+}
+
 // No HIMPORT subcommand waits for an earlier write to commit, so the whole pipeline becomes one log entry.
 func TestHimportDoesNotWaitForEarlierCommits(t *testing.T) {
 	h := newHarness(t)
