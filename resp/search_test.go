@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/wire"
 )
 
 // newSearchHarness returns a server with 3000 hashes, and an index over them that is not built yet.
@@ -171,6 +172,21 @@ func TestSearchMinPrefix(t *testing.T) {
 	}
 	c.expect("*3\r\n:1\r\n$1\r\nk\r\n*2\r\n$1\r\nw\r\n$10\r\n<b>fox</b>\r\n",
 		strings.Fields("FT.SEARCH i f* RETURN 1 w HIGHLIGHT")...)
+}
+
+// The write behind the transaction would force the transaction to take its view before the index is built.
+func TestSearchCommandInATransactionWaitsForEarlierRequests(t *testing.T) {
+	h, _ := newSearchHarness(t)
+	c := h.dial()
+	h.rep.completesAtOnce = false
+	c.sendLines("SET k 1", "MULTI", "FT.INFO i", "EXEC", "SET k 2")
+	h.turn(c)
+	if err := h.rep.applyOldest(); err != nil {
+		t.Fatal(err)
+	}
+	if got := string(wire.Ask(h.rep.eng, 0, "GET", "k")); got != "$1\r\n1\r\n" {
+		t.Errorf("the later write has entered the log before the transaction has run: k is %q", got)
+	}
 }
 
 // A transaction with a session command takes its view at once, where a query would build a private copy of the index.
