@@ -122,3 +122,14 @@ func TestExpiryBacklogDoesNotHideLiveKeysFromRandomkey(t *testing.T) {
 		n.want("RANDOMKEY", "$1 k")
 	}
 }
+
+func TestRandomkeyInTheLogFindsALiveKeyAmongExpiredKeys(t *testing.T) {
+	n := newNodeWithExpiryBacklog(t, 20*expiredPerEntry, "SET k v")
+	n.e.OnLong(0, func(LongScript, bool) Verdict { return Keep })
+	for range 3 {
+		inScript, inExec := n.inScript("RANDOMKEY"), n.exec(nil, Queued{Args: args("RANDOMKEY")})
+		if !strings.Contains(inScript, "k") || !strings.Contains(inExec, "k") {
+			t.Errorf("RANDOMKEY replies %q in a script, and %q in a transaction", inScript, inExec)
+		}
+	}
+}
