@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -169,5 +170,39 @@ func TestReadThatIsConfirmedDuringAnEntryWaitsForItsEnd(t *testing.T) {
 
 	if got := reader.takeOutput(); got != "$5\r\nwhole\r\n" {
 		t.Errorf("the read sees a half-applied entry: %q", got)
+	}
+}
+
+// Only a log entry advances the clock of scripts.
+func TestReadOnlyScriptGetsTheCurrentTime(t *testing.T) {
+	for _, clock := range []string{
+		"redis.call('TIME')[1]", "select(2, pcall(redis.pcall, 'TIME'))[1]", "select(2, pcall(os.clock))",
+		"coroutine.wrap(function() return os.clock() end)()",
+	} {
+		h := newHarness(t)
+		h.rep.eng.OnLong(0, new(engine.Verdicts).Final)
+		c := h.dial()
+		script := "return ARGV[1] == 'time' and math.floor(" + clock + ") or 0"
+		sha := strings.Fields(c.do("SCRIPT", "LOAD", script))[1]
+		for _, step := range []struct {
+			arg                       string
+			startsInLog, needsAnEntry bool
+		}{{"time", false, true}, {"time", true, true}, {"none", true, true}, {"none", false, false}} {
+			h.rep.unixMs += 60_000
+			request := [][]byte{[]byte("EVALSHA_RO"), []byte(sha), []byte("0")}
+			startsInLog := h.rep.eng.ReadsThroughLog(engine.Lookup(request[0]), request)
+			before := h.rep.eng.Applied()
+			got := c.do("EVALSHA_RO", sha, "0", step.arg)
+
+			want := ":0\r\n"
+			if step.arg == "time" {
+				want = fmt.Sprintf(":%d\r\n", h.rep.unixMs/1000)
+			}
+			hasEntry := h.rep.eng.Applied() > before
+			if got != want || startsInLog != step.startsInLog || hasEntry != step.needsAnEntry {
+				t.Errorf("%s, %+v: got %q, want %q; starts in the log %v, has an entry %v", clock, step, got, want,
+					startsInLog, hasEntry)
+			}
+		}
 	}
 }

@@ -3,11 +3,13 @@ package resp
 import (
 	"fmt"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
+	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/internal/memory"
 )
 
@@ -247,4 +249,46 @@ func TestWriteWithItsOptionalDestinationGoesThroughTheLogUnderAMemoryLimit(t *te
 			t.Errorf("%s: got %q with %d log entries", write, got, entries)
 		}
 	}
+}
+
+// The nodes have no memory limit.
+func TestIdleTimeCountsTheReadsOfAllNodes(t *testing.T) {
+	l := newLinkedNodes(t, 2)
+	reader, cleaner := l.nodes[0].dial(), l.nodes[1].dial()
+	pass := func(d time.Duration) {
+		for _, h := range l.nodes {
+			h.now.Mono += d
+			h.now.UnixMs += d.Milliseconds()
+			h.turn()
+		}
+		l.deliver()
+	}
+	for _, c := range []*testConn{reader, cleaner} {
+		c.expect("+OK\r\n", "CONFIG", "SET", "maxmemory-policy", "volatile-lru")
+		c.expect("+OK\r\n", "MSET", "hot", "1", "cold", "1")
+	}
+	pass(time.Minute)
+	reader.expect("$1\r\n1\r\n", "GET", "hot")
+	pass(accessedKeysPeriod)
+	cleaner.expect(":0\r\n", "OBJECT", "IDLETIME", "hot")
+	cleaner.expect(":60\r\n", "OBJECT", "IDLETIME", "cold")
+
+	// Reads may have been lost before a new connection.
+	cleaner.h.srv.Reached()
+	cleaner.expect(":0\r\n", "OBJECT", "IDLETIME", "cold")
+}
+
+func TestIdleTimeCountsABackgroundRead(t *testing.T) {
+	h, b := newBackgroundHarness(t)
+	c := h.dial()
+	c.expect("+OK\r\n", "CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
+	c.expect("+OK\r\n", "SET", "k", "1")
+	h.now.UnixMs += 60_000
+	c.send(append([]string{"MGET"}, slices.Repeat([]string{"k"}, engine.ShortRead+1)...)...)
+	h.runUntilIdle(c)
+	if len(*b) == 0 {
+		t.Fatal("the read does not run in the background")
+	}
+	b.runAll(h, c)
+	h.dial().expect(":0\r\n", "OBJECT", "IDLETIME", "k")
 }

@@ -272,7 +272,8 @@ func (w *watchdog) inspect(seen *sighting, now time.Time) (idle bool) {
 			append(attrs, "next", "check with foxtail status that this shard has a leader and a quorum")...)
 	case attrs != nil:
 		w.log.Warn("a log entry is still being applied, and all later commands wait for it", append(attrs, "next",
-			"wait, or end it with SCRIPT KILL or FUNCTION KILL. If it does not end, "+
+			"wait, or end it with SCRIPT KILL or FUNCTION KILL, or after -UNKILLABLE with FOXTAIL KILL. "+
+				"If it does not end, "+
 				w.lastResortAdvice(seen.index))...)
 	case !isRunning && before.reportedAge > 0:
 		w.log.Info("the long log entry has ended", "index", before.index, "after", age.Round(time.Second))

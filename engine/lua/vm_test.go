@@ -28,6 +28,7 @@ func (plainHost) Pause() string                 { return "" }
 func (plainHost) Ended() string                 { return "" }
 func (h plainHost) Unbounded() (int, bool)      { return h.steps, false }
 func (plainHost) Long()                         {}
+func (plainHost) MayReadClock() bool            { return true }
 func (plainHost) Seed() uint64                  { return 1 }
 func (plainHost) Level() int                    { return math.MaxInt }
 

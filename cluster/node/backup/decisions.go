@@ -1,6 +1,8 @@
 package backup
 
 import (
+	"fmt"
+
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/laurocaetano/foxtail/cluster"
@@ -13,12 +15,12 @@ import (
 type decisions struct {
 	readLog func(each func(*pb.Entry) error) error // reads the whole log; nil after use, or without a log
 	known   engine.Verdicts
-	err     error // the error that readLog returned
+	err     error // the error that readLog returned, or the reason why the replay is incomplete
 }
 
 // verdict is the callback for Engine.OnLong, and returns the logged decision to keep or kill the long script s.
 // Without a logged decision, the script is killed and undone: no client had seen its result when the log ended, and it
-// might never finish.
+// might never finish. If that leaves the script half done, verdict sets d.err.
 func (d *decisions) verdict(s engine.LongScript, _ bool) engine.Verdict {
 	if read := d.readLog; read != nil {
 		d.readLog = nil
@@ -26,6 +28,10 @@ func (d *decisions) verdict(s engine.LongScript, _ bool) engine.Verdict {
 	}
 	if v := d.known.Of(s); v != engine.Undecided {
 		return v
+	}
+	if s.HasLastingWrites() && d.err == nil {
+		d.err = fmt.Errorf("the log ends before the outcome of the script in entry %d, whose first writes cannot be "+
+			"undone: restore the state before that script, with --at %d or an earlier time", s.Entry, s.Entry-1)
 	}
 	return engine.Kill
 }

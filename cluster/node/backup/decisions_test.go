@@ -2,6 +2,7 @@ package backup
 
 import (
 	"encoding/binary"
+	"strings"
 	"testing"
 
 	pb "go.etcd.io/raft/v3/raftpb"
@@ -24,23 +25,38 @@ func TestRestoreHonorsLaterScriptVerdict(t *testing.T) {
 		for i, v := range c.verdicts {
 			batches[i+1].Decide(engine.LongScript{Entry: 1}, v)
 		}
-		readLog := func(each func(*pb.Entry) error) error {
-			for i := range batches {
-				header := []byte{1} // The entry header has a version, and then origin, sequence number, time and seed.
-				for range 4 {
-					header = binary.LittleEndian.AppendUint64(header, 1)
-				}
-				e := wal.NewEntry(1, uint64(i+1), pb.EntryNormal, append(header, batches[i].Bytes()...))
-				if err := each(e); err != nil {
-					return err
-				}
-			}
-			return nil
-		}
-		data := newState()
-		err := data.replay(readLog, cutoff{at: pointInTime{index: 1}}, cluster.NewReplay(data, wal.End{Term: 1}))
+		data, err := restoreFirstEntry(batches)
 		if err != nil || data.keys() != c.keys {
 			t.Errorf("decisions %v: %d keys, want %d: %v", c.verdicts, data.keys(), c.keys, err)
 		}
 	}
+}
+
+// The script is usually short, so a kill would keep its first write.
+func TestRestoreRefusesAScriptThatWouldStayHalfDone(t *testing.T) {
+	batches := make([]engine.BatchWriter, 1)
+	batches[0].EndsSoon()
+	batches[0].Command(0, [][]byte{[]byte("EVAL"), []byte("redis.call('SET', 'a', 1) while true do end"), []byte("0")})
+	if _, err := restoreFirstEntry(batches); err == nil || !strings.Contains(err.Error(), "script in entry 1") {
+		t.Errorf("the restore returns %v", err)
+	}
+}
+
+// restoreFirstEntry replays the first entry of a log that has one entry for each batch.
+func restoreFirstEntry(batches []engine.BatchWriter) (*state, error) {
+	readLog := func(each func(*pb.Entry) error) error {
+		for i := range batches {
+			header := []byte{1} // The entry header has a version, and then origin, sequence number, time and seed.
+			for range 4 {
+				header = binary.LittleEndian.AppendUint64(header, 1)
+			}
+			e := wal.NewEntry(1, uint64(i+1), pb.EntryNormal, append(header, batches[i].Bytes()...))
+			if err := each(e); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	data := newState()
+	return data, data.replay(readLog, cutoff{at: pointInTime{index: 1}}, cluster.NewReplay(data, wal.End{Term: 1}))
 }

@@ -186,6 +186,9 @@ func killScripts(t *testing.T, n *harness.Node) {
 		}
 		n.WaitFor("a script to kill", func() error {
 			_, err := harness.Ask(n.Addr(), "SCRIPT", "KILL")
+			if err != nil && strings.Contains(err.Error(), "UNKILLABLE") {
+				_, err = harness.Ask(n.Addr(), "FOXTAIL", "KILL")
+			}
 			return err
 		})
 		if v, err := conn.Receive(); err != nil || !strings.Contains(v.Str, "killed by user") {

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -89,4 +91,33 @@ func TestShutdownEndsAScript(t *testing.T) {
 	if err := n.WaitExit(); err != nil {
 		t.Errorf("the process ends with %v", err)
 	}
+}
+
+// The verdict on the rest of an entry spares scripts whose first writes cannot be undone. Repeated forced kills must
+// still end a transaction of such scripts without visiting each.
+func TestForcedKillsEndATransactionOfScriptsWithLastingWrites(t *testing.T) {
+	tier.Medium(t)
+	const scripts = 1000
+	const script = "redis.call('INCR', 'n') while ARGV[1] do end"
+	n := harness.Start(t, 1).Nodes[0]
+	client := talkTo(t, n.Addr())
+	client.each(20, func(int) []string { return []string{"EVAL", script, "0"} })
+
+	reply := client.sendTransaction(slices.Repeat([][]string{{"EVAL", script, "0", "endless"}}, scripts)...)
+	hasKilled := false
+	within(t, harness.WaitMax, "the end of the transaction", func() error {
+		_, err := harness.Ask(n.Addr(), "FOXTAIL", "KILL")
+		hasKilled = hasKilled || err == nil
+		if !hasKilled || err == nil {
+			return fmt.Errorf("FOXTAIL KILL replies %v", err)
+		}
+		return nil
+	})
+
+	got := reply()
+	halfDone := strings.Count(got, "first writes stay")
+	if killed := strings.Count(got, "killed by user"); killed != scripts || halfDone == 0 || halfDone > scripts/2 {
+		t.Errorf("%d of %d scripts were killed, and %d are half done", killed, scripts, halfDone)
+	}
+	client.want("GET n", strconv.Itoa(20+halfDone))
 }

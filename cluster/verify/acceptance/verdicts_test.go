@@ -122,8 +122,8 @@ func TestLongQueriesInTransactionsTimeOutOrCanBeKilled(t *testing.T) {
 
 	// One SCRIPT KILL ends all queries of a transaction, and the commands between them run.
 	endless := []string{"FT.SEARCH", "i", query, "TIMEOUT", "0"}
-	// Wait until this node has applied the previous query, which SCRIPT KILL could otherwise hit.
-	do(t, followers[1], "DBSIZE")
+	// Wait until the leader has applied the previous query, which SCRIPT KILL could otherwise hit.
+	do(t, c.Leader(), "DBSIZE")
 	reply := client.sendTransaction(incr, endless, endless, incr, endless, incr)
 	killWhenBusy(t, followers[1])
 	if got := reply(); strings.Count(got, "killed by user") != 3 || !strings.HasSuffix(got, " 5") {

@@ -576,13 +576,14 @@ func takeSnapshot(f *faults, r *rand.Rand) bool {
 	return true
 }
 
-// killScripts kills whatever script a node is running, again and again.
+// killScripts kills whatever script a node is running, again and again. The kills are not forced, so none may leave a
+// script half done.
 func killScripts(f *faults, r *rand.Rand) bool {
 	p := f.any(r)
 	end := f.w.now + faultDuration(r)
 	var kill func()
 	kill = func() {
-		if p.core != nil && p.core.KillScript() {
+		if p.core != nil && p.core.KillScript(false) {
 			p.kick(f.w.now)
 		}
 		if f.w.now < end && !f.stopped {

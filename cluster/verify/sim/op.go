@@ -166,6 +166,9 @@ func (o *op) reply(v respclient.Value, at time.Duration) bool {
 	// A read at another shard is canceled when it keeps a half-closed client waiting for two seconds.
 	sure = sure || o.reads() && strings.HasPrefix(out, "-ERR the read was canceled")
 	if strings.Contains(out, killedScript) {
+		if strings.Contains(out, "first writes stay") {
+			w.failf("node %d has left the script of %v half done: %s", o.p.i, o, out)
+		}
 		sure = true
 		w.stats.Killed++
 	}

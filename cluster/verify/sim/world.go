@@ -183,6 +183,7 @@ type knobs struct {
 	requestCost   time.Duration // CPU time for one request of a client, and for applying one entry
 	netDelay      time.Duration
 	neverPauses   bool // entries are not suspended at random, which would distort the times that a scenario measures
+	extraSteps    int  // added to scriptSteps, which alone makes a script long before its first command
 	think         time.Duration
 	sendBuffer    int
 	voteTimeout   time.Duration // 0: no learner stands in for an absent voter

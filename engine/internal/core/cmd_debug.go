@@ -13,7 +13,7 @@ import (
 // debugRows defines the DEBUG subcommands that read the data. They are not in the command table: package resp runs
 // them as reads.
 var debugRows = []*Command{
-	{Name: "object", Arity: -3, Flags: ReadOnly, Do: cmdDebugObject, Keys: []KeySpec{KeyAt(2, KeyRO)}},
+	{Name: "object", Arity: -3, Flags: ReadOnly, Do: cmdDebugObject, Keys: []KeySpec{KeyAt(2, KeyRO)}, traits: Inspects},
 	{Name: "digest", Arity: 2, Flags: ReadOnly, Do: cmdDebugDigest},
 	{Name: "digest-value", Arity: -2, Flags: ReadOnly, Do: cmdDebugDigestValue, Keys: []KeySpec{KeysFrom(2, KeyRO)}},
 }
@@ -43,9 +43,8 @@ func cmdDebugObject(c *Call) {
 	}
 	count(encodeState(nil, rec, count))
 
-	// The idle time counts from the key's last write, whose log index is the version. The version also stands in for
-	// the address, and lru imitates the 24-bit clock of Redis, in seconds.
-	idle := max(c.ttlBaseMs-c.e.entry.indexTimes.timeOf(rec.Version(), c.e.entry.clockMs), 0) / 1000
+	// The version stands in for the address, and lru imitates the 24-bit clock of Redis, in seconds.
+	idle, _ := c.idleSeconds(rec)
 	c.Status(fmt.Sprintf("Value at:%#x refcount:1 encoding:%s serializedlength:%d lru:%d lru_seconds_idle:%d",
 		rec.Version(), value.EncodingOf(rec), size,
 		(c.e.entry.clockMs/1000-idle)&(1<<24-1), idle))

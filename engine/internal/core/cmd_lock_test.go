@@ -94,7 +94,7 @@ func TestEvictionSparesLocks(t *testing.T) {
 		}
 		n.want("SWAPDB 0 1", "+OK")
 		n.e = mustRestore(t, snapshotBytes(t, n.e))
-		n.e.TrackUse(true)
+		n.e.TrackUse(true, n.nowMs)
 		n.want("SWAPDB 0 1", "+OK")
 		for i := 0; n.e.CanEvict(policy); i++ {
 			n.e.Evict(&n.batch, policy, 1<<20, 10, n.nowMs)

@@ -4,7 +4,7 @@ package core
 // the hash index and the ordered tree.
 const keyOverhead = 40
 
-var _ = Register("memory|usage", -3, ReadOnly, cmdMemoryUsage, KeyAt(2, KeyRO)).WalksKeys(1)
+var _ = Register("memory|usage", -3, ReadOnly, cmdMemoryUsage, KeyAt(2, KeyRO)).With(Inspects).WalksKeys(1)
 
 // cmdMemoryUsage implements MEMORY USAGE. The size of a value is known without sampling, so SAMPLES is validated and
 // then ignored.

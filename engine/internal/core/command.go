@@ -351,6 +351,9 @@ const (
 	// StoresOnRequest marks a write, such as SORT, that only reads its first key unless an option names a destination
 	// key. A call without a destination may run outside the log.
 	StoresOnRequest
+	// Inspects marks a command, such as TTL, that describes a key without counting as a use of the key. Cleanup jobs
+	// send such commands before they ask for the idle time.
+	Inspects
 )
 
 // With adds traits to the command, and returns c.

@@ -12,6 +12,7 @@
 //	level.go                            raise the feature level; package feature names the changes of each level
 //	errors.go                           shared error replies, and their texts at older feature levels
 //	clock.go, stats.go                  the time of scripts and of old entries, and the figures of INFO
+//	idle_time.go                        the time since a key's last use
 //	call*.go                            everything that a command handler may use
 //	command*.go                         the rows of the command table, their keys, and the replies of COMMAND
 //	cmd_*.go                            commands on any key, and those of scripts, locks, change streams and search

@@ -114,8 +114,9 @@ func TestCommandsEmitKeyspaceEvents(t *testing.T) {
 // OBJECT IDLETIME returns the seconds since a key's last write. The engine derives that time from a bounded list of
 // (log index, time) marks, which get sparser with age.
 func TestObjectIdletimeTracksLastWrite(t *testing.T) {
-	n := newNode(t)
+	n := newNodeWithSpreadHashes(t)
 	n.do(args("SET old 1"))
+	n.e.TrackUse(true, 0)
 	for i := range 3 * timeMarksMax {
 		n.nowMs += 1000
 		n.do(args(fmt.Sprintf("SET k%d 1", i%50)))

@@ -31,6 +31,9 @@ func TestReadViewHasTheStateBesideTheKeys(t *testing.T) {
 		{"XREAD STREAMS changes 1-1", "-TRIMMED Changes after 1-1 are missing in the stream: no entry is left",
 			func(n *node) { n.do(args("FOXTAIL CHANGES changes MATCH *")) }},
 		{"OBJECT IDLETIME h", ":90", func(n *node) {
+			n.e.TrackUse(true, n.nowMs)
+			n.nowMs += 10_000
+			n.want("HLEN h", ":2")
 			n.nowMs += 90_000
 			n.want("SET other 1", "+OK")
 		}},
@@ -40,7 +43,7 @@ func TestReadViewHasTheStateBesideTheKeys(t *testing.T) {
 			n.e.ShowLimits(limits)
 		}},
 		{"OBJECT FREQ h", ":6", func(n *node) {
-			n.e.TrackUse(true)
+			n.e.TrackUse(true, n.nowMs)
 			SetLFU(n.e, LFU{Selected: true, DecayMinutes: 1})
 			for range 4 {
 				n.want("HLEN h", ":2")
@@ -70,6 +73,7 @@ func TestReadViewKeepsItsIdleTimes(t *testing.T) {
 	}
 	writeEachSecond(100)
 	n.want("SET k 1", "+OK")
+	n.e.TrackUse(true, 0)
 	writeEachSecond(timeMarksMax - 200)
 	read := n.viewFor("OBJECT IDLETIME k")
 	writeEachSecond(200)

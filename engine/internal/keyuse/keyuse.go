@@ -97,6 +97,17 @@ func (u *Table) Of(hash, tick uint32) (count uint8, used uint32) {
 	return u.decayed(at, tick), u.ticks[at]
 }
 
+// UsedAtMs returns the Unix time in milliseconds of the last access to the key with the given hash, or 0 if the access
+// is unknown. nowMs is the present, which tells how often the ticks have wrapped around.
+func (u *Table) UsedAtMs(hash uint32, nowMs int64) int64 {
+	now := Tick(nowMs)
+	_, used := u.Of(hash, now)
+	if used == 0 {
+		return 0
+	}
+	return nowMs - int64(int32(now-used))*tickMs
+}
+
 // Excerpt returns a small, independent table whose method Of gives every hash the present values of the given hash.
 func (u *Table) Excerpt(hash uint32) *Table {
 	excerpt := &Table{decayTicks: u.decayTicks}

@@ -106,14 +106,14 @@ func cmdPersist(c *core.Call) {
 }
 
 var _ = core.Register("ttl", 2, core.ReadOnly|core.Fast|core.CatKeyspace, cmdTtl,
-	core.KeyAt(1, core.KeyRO|core.KeyAccess))
+	core.KeyAt(1, core.KeyRO|core.KeyAccess)).With(core.Inspects)
 
 func cmdTtl(c *core.Call) {
 	ttl(c, func(leftMs int64) int64 { return leftMs/1000 + (leftMs%1000+500)/1000 })
 }
 
 var _ = core.Register("pttl", 2, core.ReadOnly|core.Fast|core.CatKeyspace, cmdPttl,
-	core.KeyAt(1, core.KeyRO|core.KeyAccess))
+	core.KeyAt(1, core.KeyRO|core.KeyAccess)).With(core.Inspects)
 
 func cmdPttl(c *core.Call) { ttl(c, func(leftMs int64) int64 { return leftMs }) }
 
@@ -130,12 +130,12 @@ func ttl(c *core.Call, show func(leftMs int64) int64) {
 }
 
 var _ = core.Register("expiretime", 2, core.ReadOnly|core.Fast|core.CatKeyspace, cmdExpiretime,
-	core.KeyAt(1, core.KeyRO|core.KeyAccess))
+	core.KeyAt(1, core.KeyRO|core.KeyAccess)).With(core.Inspects)
 
 func cmdExpiretime(c *core.Call) { expireTime(c, 1000) }
 
 var _ = core.Register("pexpiretime", 2, core.ReadOnly|core.Fast|core.CatKeyspace, cmdPexpiretime,
-	core.KeyAt(1, core.KeyRO|core.KeyAccess))
+	core.KeyAt(1, core.KeyRO|core.KeyAccess)).With(core.Inspects)
 
 func cmdPexpiretime(c *core.Call) { expireTime(c, 1) }
 
