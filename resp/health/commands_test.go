@@ -71,7 +71,8 @@ func TestStepsThatStartANodeLeadToThisCluster(t *testing.T) {
 		lines      []string
 		has, lacks string
 	}{
-		{[]string{up, up, down + alone}, "on its machine: /bin/f --port 7 --join " + join + " start-node", "fox3.example"},
+		{[]string{up, up, down + alone}, "on its machine: /bin/f --port 7 --join " + join + " start-node",
+			"fox3.example"},
 		{[]string{up, up, down + joining + "name=c"}, ": /bin/f --node-name c --join " + join + " add-node", "REMOVE"},
 		{[]string{up, up, down + "name=c"}, ": foxtail --join " + join + " --node-name c add-node", "--shard"},
 		{[]string{up, up, down + service + "name=c"}, "must have the directive join " + join, "foxtail --"},
