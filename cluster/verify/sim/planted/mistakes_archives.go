@@ -15,8 +15,8 @@ var inArchives = []row{
 		{backupDir, "listWithMarks", `append(stored, marks...)`, `append(stored, marks[:0]...)`},
 	}, test(backupDir, "TestRestoreNoticesFilesThatVanishFromAListing", `want "last n"`)},
 	{"archive-takes-error-for-page", []change{
-		{backupDir, "pageCheck.RoundTrip", `if !isPage(body)`, `if false`},
-	}, test(backupDir, "TestS3RefusesAListingThatIsShortOrEndless", "the listing is")},
+		{backupDir + "/internal/s3", "pageCheck.RoundTrip", `if !isPage(body)`, `if false`},
+	}, test(backupDir+"/internal/s3", "TestS3RefusesAListingThatIsShortOrEndless", "the listing is")},
 	{"archive-prunes-without-base", []change{
 		{backupDir, "history.unneeded", `return nil`, `return h.logs`},
 	}, test(backupDir, "TestPruningKeepsTheLogOfAnUnlistedSnapshot", "needed files are removed")},
