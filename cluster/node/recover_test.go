@@ -3,7 +3,9 @@ package node
 import (
 	"io"
 	"net"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/laurocaetano/foxtail/cluster"
 	"github.com/laurocaetano/foxtail/engine"
@@ -72,5 +74,18 @@ func TestProbeAsksAfterTheAddressAcceptsConnections(t *testing.T) {
 	}()
 	if said, err := askWho(l.Addr().String(), nil); string(said) != "{}" || err != nil {
 		t.Errorf("askWho returns %q and %v, want the node's reply", said, err)
+	}
+}
+
+func TestRecoveryReportNamesACopy(t *testing.T) {
+	state := newShardEngine(1, engine.Level)
+	report := describeRecovery(cluster.SurvivorState{Voter: true, CopyOf: "fox1:/data"}, state, time.Now())
+	if !strings.Contains(report, "is a copy of fox1:/data") || !strings.Contains(report, "add --new-cluster") {
+		t.Errorf("the report does not name the original and the flag:\n%s", report)
+	}
+
+	report = describeRecovery(cluster.SurvivorState{Voter: true}, state, time.Now())
+	if strings.Contains(report, "RISK") {
+		t.Errorf("the report on an original directory names a risk:\n%s", report)
 	}
 }

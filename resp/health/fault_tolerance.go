@@ -81,7 +81,7 @@ func groupsOf(nodes []Node) (groups []*group) {
 		for name, text := range n.Fields {
 			id, ok := strings.CutPrefix(name, groupPrefix)
 			number, err := strconv.Atoi(id)
-			isOutdated := n.Fields["recovery_declined"] != "" || n.isRemoved()
+			isOutdated := n.awaitsChoice() || n.isRemoved()
 			if !ok || err != nil || isOutdated {
 				continue
 			}

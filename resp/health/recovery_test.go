@@ -18,6 +18,9 @@ func TestLossesAndConflictsAreReported(t *testing.T) {
 		{[]string{up + "recovery_rivals=fox2.example.org:6379", down, up + "recovery_declined=1 raft_applied_index=9"},
 			"choose one side|fox2 and fox3 have acknowledged|recovered data, stop fox2 and fox3.|data of the old members, " +
 				"stop the nodes that have the recovered data until fox3|foxtail recover DIR"},
+		{[]string{up, up, up + "recovery_contested=fox1.example.org:6379"},
+			"fox3 was recovered beside a running quorum|data of the quorum, stop fox3.|--join fox1.example.org:6379|" +
+				"stop the other nodes of its shard until fox3 is recovered again"},
 	} {
 		text := said(t, Reader{}, c.lines...)
 		for part := range strings.SplitSeq(c.has, "|") {

@@ -94,12 +94,43 @@ func TestOldMembersRejoinARecoveredNode(t *testing.T) {
 	})
 }
 
-// The two members that were not recovered start first, form a quorum, and accept a write. When the recovered node
-// starts, they must stop serving but keep their data. The operator then chooses their side.
+// The two members that were not recovered start first, form a quorum, and accept a write. They must keep serving when
+// the recovered node starts. A leader of the last release cannot show that it has the node's writes.
+func TestRecoveredNodeGivesWayToAnOldQuorum(t *testing.T) {
+	tier.Slow(t)
+	t.Parallel()
+	withOldMembers(t, func(t *testing.T, recovered *harness.Node, old []*harness.Node) {
+		// A long election timeout makes the node listen long enough for a busy machine.
+		recovered.Args = append(recovered.Args, "--cluster-node-timeout", "30000")
+		for _, n := range old {
+			n.Launch()
+		}
+		old[0].WaitReady()
+		do(t, old[0], "SET", "owner", "old")
+		awaitOwner("old", old...)
+
+		recovered.Launch()
+		if old[0].Exe == recovered.Exe {
+			awaitOwner("old", recovered)
+		} else {
+			awaitStatus(t, recovered, "was recovered beside a running quorum", true)
+			awaitStatus(t, old[0], "was recovered beside a running quorum", true)
+		}
+		awaitOwner("old", old...)
+	})
+}
+
+// The recovered node serves and stops. The other two members then form a quorum, and accept a write. When the recovered
+// node starts again, they must stop serving but keep their data. The operator then chooses their side.
 func TestOldQuorumWaitsForTheOperator(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
 	withOldMembers(t, func(t *testing.T, recovered *harness.Node, old []*harness.Node) {
+		recovered.Start()
+		recovered.WaitReady()
+		do(t, recovered, "SET", "owner", "recovered")
+		recovered.Kill()
+
 		for _, n := range old {
 			n.Launch()
 		}

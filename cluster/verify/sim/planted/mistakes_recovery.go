@@ -16,11 +16,17 @@ var inRecovery = []row{
 		{"cluster", "epochs.isSuspended", `return es.id`, `return !es.id.hasDeclined() && es.id`},
 	}, test("cluster", "TestRecoveryStopsAllOldMembers", "serves: true, want false")},
 	{"recovery-choice-is-declined", []change{
-		{"cluster", "epochs.newEpoch", `lastMs = math.MaxInt64`, `lastMs = 0`},
+		{"cluster", "epochs.newEpoch", `point.last.unixMs = math.MaxInt64`, `point.last.unixMs = 0`},
 	}, test("cluster", "TestEpochConflictIsDetectedInMemoryMode", "in vain: the other nodes give up")},
 	{"recovery-serves-before-members-answer", []change{
-		{"cluster", "epochs.beginElectionWait", `uint64(memberWaitMs / es.cfg.TickMs)`, `0`},
+		{"cluster", "epochs.beginElectionWait", `es.memberWaitTicks()`, `0`},
 	}, test("cluster", "TestRestartedQuorumWaitsForASlowMember", "does not wait for the slow")},
+	{"recovery-yields-without-proof", []change{
+		{"cluster", "epochs.judgeOldMember", `case report.HasNeededEntries:`, `case true:`},
+	}, test("cluster", "TestRecoveredNodeKeepsWritesThatALongerLogLacks", "stopped: cluster: QUARANTINED")},
+	{"clone-yields-without-a-leader", []change{
+		{"cluster", "transport.refuseSecondProcess", `g.isReadyLeader() ||`, `true ||`},
+	}, test("cluster", "TestSecondProcessKeepsItsFilesWithoutALeader", "stopped: cluster: QUARANTINED")},
 	{"recovery-loss-is-not-replicated", []change{
 		{"cluster", "roster.reportLosses", `ro.meta.Level >= lossLevel`, `false`},
 	}, test("cluster", "TestRecoveryIsReportedUntilAcknowledged", "after a recovery, the nodes report")},
