@@ -159,7 +159,9 @@
 //	    chooses. Otherwise the old members keep their files and rejoin, also if keys have expired there. No archive
 //	    mixes the two histories, and every node reports the loss (recovery_test.go). If the metadata is lost with a
 //	    shard whose survivor has missed moves, the refusals and the status lead to the same recoveries. Each range then
-//	    has one owner, and no later write is lost (scenario_recovery_test.go).
+//	    has one owner, and no later write is lost (scenario_recovery_test.go). A recovered node that meets a running
+//	    quorum at its start yields or stands by, and that quorum loses nothing. Old members keep their data beside a
+//	    recovered copy or an outdated survivor, and a forgotten clone loses no write (scenario_clone_test.go).
 //	C27 If all nodes ask for permission to stop, each gets it, one at a time, and only while the others are a
 //	    connected quorum (stop_permission_test.go).
 //	C28 While all other nodes keep their faults, a healthy quorum soon has eight seconds without an election. In the
@@ -237,7 +239,6 @@
 //	votes-kept                  C9, C13  Nobody is demoted or removed while a machine is destroyed or restored.
 //	last-voters-spared          C9, C13  One of the last two voters is in memory and has no successor, and does not end.
 //	empty-node-keeps-address    C9       An empty node keeps its address until it has replaced its former member.
-//	sole-voter-copy-withheld    C7, C13  A sole voter's old disk is not restored if no peer could reveal its age.
 //	witnesses-kept-reachable    C7, C13  The faults pause when a sole voter starts from its old disk.
 //	copies-retaken              C7, C13  The disk snapshots of a disaster are taken again if a node has joined since.
 //

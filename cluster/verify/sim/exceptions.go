@@ -41,7 +41,6 @@ const (
 	votesKept
 	lastVotersSpared
 	emptyNodeKeepsAddress
-	soleVoterCopyWithheld
 	witnessesKeptReachable
 	copiesRetaken
 
@@ -111,11 +110,9 @@ var exceptionRules = [exceptionCount]exceptionRule{
 		"A signal stops a node within `shutdown-timeout`, even if the cluster then loses its quorum"},
 	emptyNodeKeepsAddress: {"empty-node-keeps-address", "C9", 10,
 		"start an empty node with its `node-name`, or at its address if it had no name"},
-	soleVoterCopyWithheld: {"sole-voter-copy-withheld", "C7, C13", 5,
-		"Take new snapshots after you add or promote nodes"},
 	witnessesKeptReachable: {"witnesses-kept-reachable", "C7, C13", 10,
-		"You restore a disk snapshot from a time when the node was the only voter, and the starting node finds none " +
-			"of the newer voters"},
+		"You restore a disk snapshot from a time when the node was the only voter, and no newer voter runs and " +
+			"reaches the starting node"},
 	copiesRetaken: {"copies-retaken", "C7, C13", 50,
 		"Take new snapshots after you add or promote nodes"},
 }

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/laurocaetano/foxtail/cluster"
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
@@ -17,15 +16,10 @@ type copied struct {
 	since  time.Duration // entries applied from this time on may be missing from the copy
 	number uint64        // highest member number at the time of the copy
 	alone  bool          // the node was the only voter of some group
-
-	learners map[uint64]cluster.Addr // the learners of its shard, by member number
 }
 
-// mayReturn reports whether p can safely restart from this disk copy, which requires that p learns from its peers that
-// the copy is outdated.
-func (c *copied) mayReturn(p *proc) bool {
-	return p.stats.NodeID == c.nodeID && !p.w.excuseIf(soleVoterCopyWithheld, c.alone && !c.hasWitness(p))
-}
+// mayReturn reports whether p is still the member of this disk copy.
+func (c *copied) mayReturn(p *proc) bool { return p.stats.NodeID == c.nodeID }
 
 // newest returns the highest member number that this node knows.
 func (p *proc) newest() (number uint64) {
@@ -43,7 +37,6 @@ func (p *proc) copyDisk() *copied {
 	now := p.node.Status()
 	c := &copied{
 		fs: p.fs.Clone(), nodeID: p.stats.NodeID, at: p.w.now, since: min(p.w.now, p.lacksSince()), number: p.newest(),
-		learners: learnersIn(statusOf(&now, p.group())),
 	}
 	for _, b := range p.w.checkers {
 		c.alone = c.alone || p.has(b.group) && votersIn(statusOf(&now, b.group)) == 1

@@ -54,7 +54,7 @@ var huntedKinds = map[string]runKind{
 	"pods":   {run: func(opt Options) Result { return runPods(opt.Seed, (*podRun).operate) }},
 	"stops":  {run: func(opt Options) Result { return runStops(opt.Seed) }},
 	"recoveries": {run: func(opt Options) Result {
-		_, result := runRecovery(opt.Seed)
+		_, result := runRecovery(opt.Seed, (*recoveryRun).run)
 		return result
 	}},
 }

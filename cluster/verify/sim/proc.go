@@ -37,6 +37,8 @@ type proc struct {
 	off        bool          // the machine has no power
 	list       []string      // the addresses in the node's --join setting
 	boots      int           // number of times that the machine has lost power
+	disks      int           // number of disks that the machine has had, including copies
+	place      int           // number of times that the data directory has got another path
 	sync       cluster.SyncMode
 	setbacks   []diskRollback
 	wentBack   []time.Duration // times of all disk rollbacks, including overlapping rollbacks
@@ -125,6 +127,7 @@ func (p *proc) newDisk() { p.use(wal.NewMemFS()) }
 // use installs fs as the machine's disk, with simulated fsync delays and failures.
 func (p *proc) use(fs *wal.MemFS) {
 	p.fs = fs
+	p.disks++
 	p.fs.CanAllocate = p.w.rng("allocate", p.i).IntN(2) == 0
 	p.disk = disk{}
 	p.fs.SyncCost = func(bytes int64) time.Duration {
@@ -238,6 +241,12 @@ func (p *proc) begin(join string) cluster.Config {
 	}
 
 	cfg.VoteTimeout = func() time.Duration { return w.cfg.voteTimeout }
+	cfg.Home = func() cluster.Home {
+		return cluster.Home{Files: fmt.Sprint(p.i, p.disks), Place: fmt.Sprint(p.i, p.place), Boot: cfg.Boot}
+	}
+	if join != "" { // The first node of a run need not wait before it bootstraps.
+		cfg.AloneWait = time.Second
+	}
 	p.prefer(&cfg)
 	if w.lists {
 		p.list = w.addresses()

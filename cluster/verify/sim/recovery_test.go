@@ -25,11 +25,12 @@ var recoveries = flag.Int("recoveries", 0, "how many seeds TestRecoveries runs, 
 // TestRecoveries stops a cluster, forces the recovery of one node, and then starts that node and the old members in
 // every order (check C26 in doc.go). Any 24 consecutive seeds cover the six orders of three nodes, with and without a
 // network partition, and with and without clients at the old members. Each further block of 24 seeds draws other times,
-// modes and sizes. Keys expire all the time, and sometimes a pause of one side replaces the partition.
+// modes and sizes. Keys expire all the time, and sometimes a pause of one side replaces the partition. Some survivors
+// are far behind, or are copies of their directories.
 func TestRecoveries(t *testing.T) {
 	outcomes, runs := map[string]int{}, cmp.Or(*recoveries, tier.Size(tier.Sample(4, 24), 144, 144))
 	for s := *seed; s < *seed+uint64(runs); s++ {
-		outcome, r := runRecovery(s)
+		outcome, r := runRecovery(s, (*recoveryRun).run)
 		outcomes[outcome]++
 		if r.Err != nil {
 			t.Fatalf("the end of the trace:\n%s\nseed %d: %v\nrepeat it with: go test ./cluster/verify/sim "+
@@ -37,8 +38,19 @@ func TestRecoveries(t *testing.T) {
 		}
 	}
 	t.Log(outcomes)
-	if runs >= 24 && len(outcomes) < 3 {
-		t.Errorf("the runs ended with %v, want a rejoin and a choice of each side", outcomes)
+	if runs >= 24 && len(outcomes) < 4 {
+		t.Errorf("the runs ended with %v, want rejoins, abandoned recoveries and choices of each side", outcomes)
+	}
+}
+
+// TestRecoveriesBesideOldDisks restores the old members from disk snapshots, and starts the recovered node when their
+// log has become the longer one. The node has the only copy of some writes, so it must stand by (check C26 in doc.go).
+func TestRecoveriesBesideOldDisks(t *testing.T) {
+	tier.Medium(t)
+	for s := *seed; s < *seed+uint64(tier.Size(2, 6, 72)); s++ {
+		if _, r := runRecovery(s, (*recoveryRun).runBesideOldDisks); r.Err != nil {
+			t.Fatalf("the end of the trace:\n%s\nseed %d: %v", strings.Join(r.Tail, "\n"), s, r.Err)
+		}
 	}
 }
 
@@ -53,6 +65,8 @@ type recoveryRun struct {
 	isHidden      bool    // a partition hides the old members from the recovered node for some time
 	hasOldClients bool    // clients write to the old members after the recovery
 	isBehind      bool    // the recovered node lacks acknowledged writes
+	isOutdated    bool    // it has stopped long before the old members
+	isCopy        bool    // its directory is a copy at another path
 	dropsWrites   bool    // the recovery discards the last writes, as foxtail recover --before does
 
 	isPause bool // instead of a partition, a pause of the side that started first separates the sides
@@ -88,9 +102,15 @@ const meetingTime = 2 * time.Second
 // handshakeTime is how long a node that starts may take to tell its epoch to the running members.
 const handshakeTime = 500 * time.Millisecond
 
+// redialTime is how long the running members may take to dial a node that has started.
+const redialTime = 600 * time.Millisecond
+
+// outdatedAfter is a lag at which old members no longer take a survivor for nearly level with them.
+const outdatedAfter = 6 * time.Second
+
 const ttlMax = 15 * time.Second
 
-func runRecovery(seed uint64) (outcome string, res Result) {
+func runRecovery(seed uint64, script func(*recoveryRun) string) (outcome string, res Result) {
 	r := rand.New(rand.NewPCG(seed, 25))
 	opt := Options{Seed: seed, Nodes: 3, Mode: pick(r, Always, Always, EverySec), Disaster: true, Audit: true}
 	if seed/24%3 == 2 {
@@ -109,6 +129,8 @@ func runRecovery(seed uint64) (outcome string, res Result) {
 		isBehind: r.IntN(2) == 0, dropsWrites: r.IntN(3) == 0, archives: map[string]map[uint64]uint64{},
 	}
 	x.isPause = x.isHidden && r.IntN(2) == 0
+	x.isOutdated = x.isBehind && r.IntN(3) == 0
+	x.isCopy = r.IntN(6) == 0
 	r.Shuffle(len(x.nodes), func(i, j int) { x.nodes[i], x.nodes[j] = x.nodes[j], x.nodes[i] })
 	x.withoutAside = []*proc{x.nodes[0]}
 	x.order = slices.Clone(x.nodes[1:])
@@ -125,7 +147,7 @@ func runRecovery(seed uint64) (outcome string, res Result) {
 			res = w.result(f.err)
 		}
 	}()
-	return x.run(), w.result(nil)
+	return script(x), w.result(nil)
 }
 
 func (x *recoveryRun) run() (outcome string) {
@@ -137,6 +159,14 @@ func (x *recoveryRun) run() (outcome string) {
 	kept, dropped := x.strike()
 	metAt := x.restart()
 	w.runFor(meetingTime + 2*time.Second)
+	if sideOf(x.nodes[0]) == oldSide {
+		x.checkQuorumKeptAll()
+		return "abandoned"
+	}
+	if x.nodes[0].node.Status().ContestedBy != "" {
+		return x.endContest(kept)
+	}
+
 	// The old members must stop serving before the recovered node becomes the leader (invariant E5).
 	if !x.isHidden && x.leadsAt != 0 {
 		metAt = min(metAt, x.leadsAt)
@@ -144,8 +174,12 @@ func (x *recoveryRun) run() (outcome string) {
 	x.checkOneSideServes(metAt)
 
 	outcome, side := "rejoined", sideOf(x.nodes[0])
+	mustAsk := x.isOutdated || x.isCopy
+	if mustAsk && len(x.rivals()) == 0 {
+		w.failf("the old members have given up their data to a copy or to an outdated survivor\n%s", w.describe())
+	}
 	if rivals := x.rivals(); len(rivals) > 0 {
-		if !x.hasOldClients && (!x.isBehind || x.order[0] == x.nodes[0] && !x.isHidden) {
+		if !mustAsk && !x.hasOldClients && (!x.isBehind || x.order[0] == x.nodes[0] && !x.isHidden) {
 			w.failf("the nodes %v had no reason to keep their data", numbersOf(rivals))
 		}
 		outcome, side = x.choose()
@@ -161,6 +195,39 @@ func (x *recoveryRun) run() (outcome string) {
 	x.paused = true
 	x.checkBackup()
 	return outcome
+}
+
+func (x *recoveryRun) runBesideOldDisks() (outcome string) {
+	w, recovered, old := x.w, x.nodes[0], x.nodes[1:]
+	w.startWithJoinList()
+	w.until("all are members with their votes", formLimit, w.settled)
+	x.write()
+	x.rest()
+	copiedAt, copies := w.now, map[*proc]*wal.MemFS{}
+	for _, p := range old {
+		copies[p] = p.fs.Clone()
+	}
+	w.runFor(300 * time.Millisecond)
+
+	x.dropsWrites, x.isBehind, x.isOutdated = false, false, false
+	kept, _ := x.strike()
+	x.writes = slices.DeleteFunc(x.writes, func(t *recoveryWrite) bool { return t.began >= copiedAt })
+	clear(x.archives) // The restored members repeat the indexes of the archived entries.
+	x.hasOldClients = true
+	for _, p := range old {
+		p.use(copies[p])
+		p.start("join")
+	}
+	w.until("the old members have the longer log", healLimit, func() bool {
+		return !slices.ContainsFunc(old, func(p *proc) bool { return p.of(1).Last <= recovered.of(1).Last })
+	})
+
+	recovered.start("join")
+	w.runFor(meetingTime)
+	if recovered.node.Status().ContestedBy == "" {
+		w.failf("the recovered node does not stand by\n%s", w.describe())
+	}
+	return x.endContest(kept)
 }
 
 // write lets a client of each running node write, and lets each node archive its log, until the run ends.
@@ -257,8 +324,15 @@ func (x *recoveryRun) strike() (kept, dropped []uint64) {
 	if x.isBehind {
 		w.runFor(between(x.r, 100*time.Millisecond, 2*time.Second))
 	}
+	if x.isOutdated {
+		w.runFor(outdatedAfter)
+	}
 	for _, p := range x.nodes[1:] {
 		p.crash(false)
+	}
+	if x.isCopy {
+		survivor.use(survivor.fs.Clone())
+		survivor.place++
 	}
 	x.isRecovered = true
 	w.runFor(time.Second)
@@ -286,7 +360,7 @@ func (x *recoveryRun) restart() (metAt time.Duration) {
 	var toldAt time.Duration
 	for _, p := range x.order {
 		if p == x.nodes[0] {
-			toldAt = w.now + handshakeTime
+			toldAt = w.now + redialTime + handshakeTime
 		}
 		p.start("join")
 		w.runFor(between(x.r, 0, pick(x.r, 10*time.Millisecond, time.Second, 3*time.Second, 3*time.Second)))
@@ -349,6 +423,47 @@ func (x *recoveryRun) checkOneSideServes(metAt time.Duration) {
 	if said, want := x.nodes[0].node.Status().Rivals, x.rivals(); len(said) != len(want) {
 		x.w.failf("the recovered node reports the rivals %v, want the nodes %v", said, numbersOf(want))
 	}
+}
+
+// checkQuorumKeptAll fails the run unless all nodes have all acknowledged writes, after the recovered node has given
+// way to the old quorum (invariant E7).
+func (x *recoveryRun) checkQuorumKeptAll() {
+	x.rest()
+	x.paused = true
+	for _, id := range x.acknowledged(func(*recoveryWrite) bool { return true }) {
+		if i := slices.IndexFunc(x.nodes, func(p *proc) bool { return !hasWrite(p, id) }); i >= 0 {
+			x.w.failf("node %d has lost the acknowledged write %d", x.nodes[i].i, id)
+		}
+	}
+}
+
+// endContest checks that only the old quorum serves beside a contested recovery, and keeps a random side as the manual
+// tells an operator to.
+func (x *recoveryRun) endContest(kept []uint64) (outcome string) {
+	w, recovered := x.w, x.nodes[0]
+	if len(x.acknowledged(func(t *recoveryWrite) bool { return t.side != oldSide })) > 0 || w.leader(1) == nil {
+		w.failf("only the old quorum must serve beside a contested recovery\n%s", w.describe())
+	}
+	if x.r.IntN(2) == 0 {
+		recovered.wipe()
+		x.checkQuorumKeptAll()
+		return "kept the running quorum"
+	}
+
+	x.paused = true
+	for _, p := range x.nodes {
+		p.crash(false)
+	}
+	w.runFor(time.Second)
+	recovered.recoverWith(cluster.OpenSurvivor)
+	for _, p := range x.order {
+		p.start("join")
+		w.runFor(between(x.r, 0, 2*time.Second))
+	}
+	x.rest()
+	x.paused = true
+	x.checkData(sideOf(recovered), kept, nil)
+	return "kept the contested side"
 }
 
 func hasWrite(p *proc, id uint64) bool {

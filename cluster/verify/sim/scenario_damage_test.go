@@ -6,6 +6,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 	"github.com/laurocaetano/foxtail/cluster/verify/history"
+	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
 // Only the leader and one follower have an acknowledged write. Both crash, and that follower loses the end of its log.
@@ -39,6 +40,38 @@ func TestWriteOnTwoNodesSurvivesOneTruncatedLog(t *testing.T) {
 			if report, _ := s.judge(holder); len(report.Troubles) > 0 {
 				s.failf("the status reports %+v", report.Troubles)
 			}
+		})
+	}
+}
+
+// All nodes crash, and both followers lose the end of their logs. They are a majority, but must wait for the leader.
+func TestWriteSurvivesTwoTruncatedLogs(t *testing.T) {
+	tier.Medium(t)
+	for _, how := range []damage{cutShort, zeroEnd} {
+		play(t, layout{mode: Always, nodes: 3}, func(s scenario) {
+			leader, a, b := s.voters(1)
+			s.runFor(time.Second)
+			before := []wal.SegmentReport{a.lastSegment(), b.lastSegment()}
+			s.connect(leader).expect(history.OK, "SET", "precious", "1")
+			s.runFor(time.Second)
+
+			for _, p := range s.faults.others() {
+				p.crash(false)
+			}
+			for i, p := range []*proc{a, b} {
+				p.damageFile(before[i].File, how, func(int64) int64 { return before[i].Used })
+				if err := p.tryDamagedStart(); err != nil {
+					s.failf("the damaged node does not start: %v", err)
+				}
+			}
+			s.runFor(5 * time.Second)
+			if l := s.leader(1); l != nil {
+				s.failf("node %d leads without the acknowledged write", l.i)
+			}
+
+			leader.start("join")
+			s.until("all nodes have caught up", healLimit, s.settled)
+			s.connect(a).expect("2", "INCR", "precious")
 		})
 	}
 }
