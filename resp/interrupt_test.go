@@ -255,6 +255,9 @@ func (c waitCase) begin(w *waitFixture, wait flow.Wait) (before int) {
 	if w.path == pathBehindForwardedWrite {
 		lines = append([]string{"SELECT 3", "SET other 1", "SELECT 0"}, lines...)
 	}
+	if w.path == pathBehindForwardedWrite && wait == flow.RemoteElement { // By default, the pop would be held.
+		w.apply(w.local, func(b *engine.BatchWriter) { b.SetSettings(map[string]string{"pop-delivery": "at-most-once"}) })
+	}
 	w.send(lines...)
 	request := w.sock.in
 	w.sock.in = nil

@@ -35,9 +35,8 @@ var huntedKinds = map[string]runKind{
 	"source":   {Run, func(w *world) bool { return w.source != nil }},
 	"consumer": {Run, func(w *world) bool { return w.hasConsumer() && !w.shards && !w.audited }},
 	"vectors":  {Run, func(w *world) bool { return w.vectors != nil }},
-	"receipts": {Run, func(w *world) bool {
-		return hasActor[*queues](w) && w.popDelivery != "at-most-once" && !w.shards
-	}},
+	"receipts": {Run, func(w *world) bool { return hasReceipts(w) && !w.shards }},
+	"handover": {Run, func(w *world) bool { return hasReceipts(w) && w.shards }},
 	"locks":    {Run, func(w *world) bool { return len(w.lockers.all) > 0 }},
 	"users":    {Run, hasActor[*users]},
 	"pubsub":   {Run, hasActor[*audience]},
@@ -73,6 +72,9 @@ func hasActor[A actor](w *world) bool {
 		return ok
 	})
 }
+
+// hasReceipts reports whether workers take jobs under pop-delivery at-least-once.
+func hasReceipts(w *world) bool { return hasActor[*queues](w) && w.popDelivery != "at-most-once" }
 
 // TestHunt runs seeds with the flags of TestSeeds, and fails at the first seed whose error matches the flag -hunt.
 // Package planted uses this test to prove that a particular check detects a deliberate bug. Other errors are only
