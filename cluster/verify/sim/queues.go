@@ -189,9 +189,10 @@ func (x *queues) acceptWorker(s *socket) socketHandler {
 	return nil
 }
 
-// Write implements resp.Socket. It sometimes takes only a part, as a full send buffer does.
+// Write implements resp.Socket. It sometimes takes only a part, as a full send buffer does. The reply to
+// a slow reader always fits, because the promise for a slow reader ends before an incomplete reply does.
 func (s *workerSocket) Write(p []byte) (int, error) {
-	if s.x.w.calm == 0 && s.p.rand.IntN(4) == 0 {
+	if s.x.w.calm == 0 && !s.other.deaf && s.p.rand.IntN(4) == 0 {
 		p = p[:len(p)/2]
 	}
 	n, err := s.socket.Write(p)
@@ -219,8 +220,8 @@ func (s *workerSocket) Unacknowledged() int {
 	return s.x.w.cfg.sendBuffer - s.room()
 }
 
-// IsPeerResponding reports whether the worker still has the connection.
-func (s *workerSocket) IsPeerResponding() bool { return !s.other.closed }
+// IsPeerResponding reports whether the worker still has the connection, and only its reading delays the reply.
+func (s *workerSocket) IsPeerResponding() bool { return s.other.deaf && !s.other.closed }
 
 // producer is a client that pushes jobs, one at a time. It also sets pop-delivery.
 type producer struct {
