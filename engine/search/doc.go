@@ -57,8 +57,9 @@
 // (unions.go).
 //
 // No tree keeps keys or numbers in order, as each write would pay for it. The bounds of the pages do that work: a
-// range skips pages, and the best hits are taken from the few pages that promise most (rank.go). Scores have no such
-// bounds: where they decide the order and can differ, each document that matches is scored.
+// range skips pages, and the best hits are taken from the few pages that promise most (rank.go). Scores have no stored
+// bounds. For the standard BM25, one pass over the postings bounds the score of each match, and only a match that can
+// be among the best hits is scored (words/ceiling.go). Otherwise each match is scored.
 //
 // # Vectors
 //
