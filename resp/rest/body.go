@@ -143,7 +143,9 @@ func (b *body) keep(data []byte) {
 	}
 	for len(data) > 0 {
 		if n := len(b.pieces); n == 0 || len(b.pieces[n-1]) >= pieceMax {
-			b.pieces = append(b.pieces, make([]byte, 0, min(b.size+int64(len(data)), pieceMax)))
+			// Twice the bytes that have arrived often hold the whole body, which then needs no second copy.
+			size := min(2*(b.size+int64(len(data))), b.size+b.left, pieceMax)
+			b.pieces = append(b.pieces, make([]byte, 0, size))
 		}
 		last := &b.pieces[len(b.pieces)-1]
 		n := min(len(data), pieceMax-len(*last))

@@ -34,12 +34,12 @@ func (c *commands) cut() {
 	c.last = nil
 }
 
-// add appends arguments to the current command. Arguments longer than pieceMax are not copied, so they must not change
-// afterwards.
+// add appends arguments to the current command. Arguments longer than gatherMax are not copied, so they must not
+// change afterwards. Only a large body, which has its own memory, can hold such an argument.
 func (c *commands) add(words ...[]byte) {
 	for _, w := range words {
 		c.count('$', len(w))
-		if len(w) > pieceMax || c.blob.Is(w) {
+		if len(w) > gatherMax || c.blob.Is(w) {
 			c.cut()
 			c.last = w
 			c.cut()

@@ -32,6 +32,8 @@ var someRequests = []string{
 
 var someCommands = []string{
 	`["SET", "a\n\"\\\/", -1.5e3, true, null]`, `[{"a": ["]", "\""]}, [[]], ""]`, `["\ud83e\udd8a\ud83e \u00e4", "ä"] `,
+	`["a long text\nwith \"escapes\"\tat\tmany\/distances \\ from\r\neach other, \u00e4nd \n\n\n with ä and 🦊 in it"]`,
+	`[1, "2", 3, "4", 5, "6", 7, "8", 9, "10", 11, "12", 13, "14", 15, "16", "\"17\"", [18, ","], "\\"]`,
 }
 
 var roomy = Limits{Request: 1 << 20, Argument: 1 << 20}

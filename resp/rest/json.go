@@ -2,7 +2,9 @@ package rest
 
 import (
 	"bytes"
+	"encoding/binary"
 	"encoding/json"
+	"math/bits"
 	"unicode/utf16"
 	"unicode/utf8"
 )
@@ -56,19 +58,33 @@ func (r *jsonReader) command(to *commands, before [][]byte) (name []byte, f faul
 		return nil, errEmpty
 	}
 
-	// A RESP command begins with the number of its arguments, so a copy of the reader counts them first.
-	n := 0
-	for ahead, more := *r, true; more; more = ahead.takes(',') {
+	// A RESP command begins with the number of its arguments. The first arguments are therefore set aside, and a copy
+	// of the reader counts any others, which are read twice.
+	first := make([][]byte, 0, 16)
+	for len(first) == 0 || len(first) < cap(first) && r.takes(',') {
+		arg, ok := r.argument()
+		if !ok {
+			return nil, errJSON
+		}
+		first = append(first, arg)
+	}
+	n := len(first)
+	for ahead := *r; ahead.takes(','); n++ {
 		ahead.value()
-		n++
 	}
 
 	to.begin(len(before) + n)
 	to.add(before...)
 	for i := range n {
-		arg, ok := argument(r.value())
+		var arg []byte
+		ok := i < len(first)
+		if ok {
+			arg = first[i]
+		} else if r.takes(',') {
+			arg, ok = r.argument()
+		}
 		switch {
-		case !ok || !r.takes(',') && i < n-1:
+		case !ok:
 			return nil, errJSON
 		case int64(len(arg)) > r.limits.Argument:
 			return nil, errLong
@@ -140,22 +156,17 @@ func stringSize(b []byte) int {
 	return len(b)
 }
 
-// argument converts a JSON value into a command argument. A string is unquoted, and any other value keeps its JSON
-// text. The result ok is false for invalid JSON.
-func argument(v []byte) (_ []byte, ok bool) {
-	if len(v) < 2 || v[0] != '"' {
-		return v, json.Valid(v) && utf8.Valid(v)
+// argument consumes the next JSON value and returns it as a command argument. A string is unquoted, and any other value
+// keeps its JSON text. The result ok is false for invalid JSON.
+func (r *jsonReader) argument() (arg []byte, ok bool) {
+	if r.takes('"') {
+		arg, r.b, ok = unquote(r.b)
+	} else {
+		arg = r.value()
+		ok = json.Valid(arg)
 	}
-	text := v[1 : len(v)-1]
-	n := 0
-	for n < len(text) && isPlain[text[n]] {
-		n++
-	}
-	if n < len(text) {
-		text, ok = unquote(text, n)
-		return text, ok && v[len(v)-1] == '"'
-	}
-	return text, v[len(v)-1] == '"'
+	// An escape yields a whole character, so it cannot make invalid UTF-8 valid.
+	return arg, ok && utf8.Valid(arg)
 }
 
 // isPlain marks the ASCII characters that need no escape in a JSON string.
@@ -168,36 +179,63 @@ var isPlain = func() (is [256]bool) {
 
 var unescaped = [256]byte{'"': '"', '\\': '\\', '/': '/', 'b': '\b', 'f': '\f', 'n': '\n', 'r': '\r', 't': '\t'}
 
-// unquote replaces the escapes of a string from an offset on, in place.
-func unquote(b []byte, from int) (_ []byte, ok bool) {
-	out := b[:from]
-	for b = b[from:]; len(b) > 0; {
-		c, size := b[0], 1
-		switch {
-		case isPlain[c]:
-			out = append(out, c)
-		case c >= utf8.RuneSelf:
-			// For a byte outside ASCII, a size of 1 means invalid UTF-8.
-			if _, size = utf8.DecodeRune(b); size == 1 {
-				return nil, false
+// unquote replaces the escapes of a string in place. b begins after the opening quote, and rest after the closing one.
+func unquote(b []byte) (text, rest []byte, ok bool) {
+	const wordBytes = 8
+	for from, to := 0, 0; from < len(b); {
+		if from+wordBytes <= len(b) {
+			word := binary.LittleEndian.Uint64(b[from:])
+			special := specialBytes(word)
+			if special == 0 {
+				binary.LittleEndian.PutUint64(b[to:], word)
+				from += wordBytes
+				to += wordBytes
+				continue
 			}
-			out = append(out, b[:size]...)
-		case c == '\\' && len(b) > 1 && unescaped[b[1]] != 0:
-			out, size = append(out, unescaped[b[1]]), 2
+
+			n := bits.TrailingZeros64(special) / 8
+			if to+wordBytes <= from { // Otherwise the whole word would overwrite unread input.
+				binary.LittleEndian.PutUint64(b[to:], word)
+			} else {
+				copy(b[to:], b[from:from+n])
+			}
+			from += n
+			to += n
+		}
+
+		switch c := b[from]; {
+		case c == '\\' && from+1 < len(b) && unescaped[b[from+1]] != 0:
+			b[to] = unescaped[b[from+1]]
+			from += 2
+			to++
+		case c == '"':
+			return b[:to], b[from+1:], true
+		case c != '\\' && c >= ' ':
+			b[to] = c
+			from++
+			to++
 		default:
-			r := codeUnit(b)
-			size = len(`\u0000`)
+			r, size := codeUnit(b[from:]), len(`\u0000`)
 			if r < 0 {
-				return nil, false
+				return nil, nil, false
 			}
-			if pair := utf16.DecodeRune(r, codeUnit(b[size:])); pair != utf8.RuneError {
+			if pair := utf16.DecodeRune(r, codeUnit(b[from+size:])); pair != utf8.RuneError {
 				r, size = pair, 2*size
 			}
-			out = utf8.AppendRune(out, r) // half a pair becomes U+FFFD
+			from += size
+			to += utf8.EncodeRune(b[to:], r) // Half a pair becomes U+FFFD.
 		}
-		b = b[size:]
 	}
-	return out, true
+	return nil, nil, false
+}
+
+// specialBytes returns 0 if none of the eight bytes of word is a quote, a backslash or a control character. Otherwise
+// the lowest bit of the result is in the lowest such byte.
+func specialBytes(word uint64) uint64 {
+	const each = 0x0101010101010101
+	// A subtraction sets the top bit of an ASCII byte only if that byte, or a lower one, is less than the subtrahend.
+	borrows := (word - ' '*each) | ((word ^ '"'*each) - each) | ((word ^ '\\'*each) - each)
+	return borrows &^ word & (0x80 * each)
 }
 
 // codeUnit parses a \uXXXX escape at the start of b. It returns a negative value if there is no valid escape.
