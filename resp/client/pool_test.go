@@ -273,7 +273,8 @@ func TestCallTimesOutWhileWaitingForAnotherCallsOnceSession(t *testing.T) {
 }
 
 func TestDurationErrorSuggestsAUnit(t *testing.T) {
-	if _, err := newCall([]any{"PEXPIRE", "k", time.Second}); err == nil || !strings.Contains(err.Error(), "Milliseconds()") {
+	err := new(call).parse([]any{"PEXPIRE", "k", time.Second}, nil)
+	if err == nil || !strings.Contains(err.Error(), "Milliseconds()") {
 		t.Errorf("got %v", err)
 	}
 }

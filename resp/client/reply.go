@@ -2,6 +2,7 @@ package client
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -66,32 +67,48 @@ const (
 	DefaultReplySizeMax = 1 << 30
 	// valueSize is the memory that an element takes besides its bytes.
 	valueSize = 128
+	// trustedBytes is how much memory a reply gets for the lengths that it announces, before the data has arrived.
+	trustedBytes = 1 << 20
+	// The strings of an array that have at most shortBytes share allocations of sharedBytes. A caller that keeps one
+	// such string keeps the whole allocation, which is therefore small.
+	shortBytes, sharedBytes = 64, 512
 )
 
 // ErrReply is wrapped by every error about a malformed reply. The connection cannot be used after such an error.
 var ErrReply = errors.New("malformed reply")
 
-// ReadReply reads one reply. The memory it takes is bounded by sizeMax (0 means
-// DefaultReplySizeMax) and never runs ahead of the bytes that arrived. io.EOF
-// means the stream ended between two replies, io.ErrUnexpectedEOF inside one.
+// ReadReply reads one reply. The memory it takes is bounded by sizeMax (0 means DefaultReplySizeMax), and a false
+// length in the reply wastes only about 1 MiB. io.EOF means the stream ended between two replies, io.ErrUnexpectedEOF
+// inside one.
 func ReadReply(r *bufio.Reader, sizeMax int) (Value, error) {
-	if _, err := r.Peek(1); err != nil {
-		return Value{}, err
-	}
-	if sizeMax == 0 {
-		sizeMax = DefaultReplySizeMax
-	}
-	d := decoder{r: r, room: sizeMax}
-	v, err := d.value(0)
-	if err == io.EOF {
-		err = io.ErrUnexpectedEOF
-	}
+	var v Value
+	err := readReply(r, cmp.Or(sizeMax, DefaultReplySizeMax), &v)
 	return v, err
 }
 
+// readReply is ReadReply without the copies of a Value. After an error, *v is zero.
+func readReply(r *bufio.Reader, sizeMax int, v *Value) error {
+	*v = Value{}
+	if _, err := r.Peek(1); err != nil {
+		return err
+	}
+	d := decoder{r: r, room: sizeMax, trusted: min(trustedBytes, sizeMax)}
+	err := d.value(v, 0)
+	if err != nil {
+		*v = Value{}
+	}
+	if err == io.EOF {
+		return io.ErrUnexpectedEOF
+	}
+	return err
+}
+
 type decoder struct {
-	r    *bufio.Reader
-	room int // bytes this reply may still cost
+	r        *bufio.Reader
+	room     int    // bytes this reply may still cost
+	trusted  int    // what is left of trustedBytes for the elements of arrays
+	elements int    // the elements that the reply has announced so far
+	shared   []byte // the unused rest of an allocation for short strings
 }
 
 func (d *decoder) spend(n int) error {
@@ -102,23 +119,27 @@ func (d *decoder) spend(n int) error {
 	return nil
 }
 
-func (d *decoder) value(depth int) (Value, error) {
+// value decodes the next value into v. REQUIRES: all fields of v except Kind are zero.
+func (d *decoder) value(v *Value, depth int) error {
 	if depth > replyDepthMax {
-		return Value{}, fmt.Errorf("%w: nested deeper than %d", ErrReply, replyDepthMax)
+		return fmt.Errorf("%w: nested deeper than %d", ErrReply, replyDepthMax)
 	}
 	line, err := d.line()
 	if err != nil {
-		return Value{}, err
+		return err
 	}
 	if len(line) == 0 {
-		return Value{}, fmt.Errorf("%w: empty line", ErrReply)
+		return fmt.Errorf("%w: empty line", ErrReply)
 	}
 
-	v := Value{Kind: Kind(line[0])}
+	v.Kind = Kind(line[0])
 	rest := line[1:]
 	switch v.Kind {
 	case Status, ErrorKind, BigNumber:
-		v.Str = string(rest)
+		v.Str = "OK" // The most common status needs no allocation.
+		if string(rest) != v.Str {
+			v.Str = string(rest)
+		}
 	case Integer:
 		v.Int, err = strconv.ParseInt(string(rest), 10, 64)
 	case Null:
@@ -142,9 +163,9 @@ func (d *decoder) value(depth int) (Value, error) {
 		err = fmt.Errorf("type byte %q", line[0])
 	}
 	if err != nil {
-		return Value{}, fmt.Errorf("%w: %w", ErrReply, err)
+		return fmt.Errorf("%w: %w", ErrReply, err)
 	}
-	return v, nil
+	return nil
 }
 
 // attribute is the type byte of RESP3 attributes. Callers never see this Kind, because the decoder attaches attributes
@@ -199,79 +220,105 @@ func (d *decoder) size(digits []byte) (int, error) {
 	return n, nil
 }
 
-func (d *decoder) bulk(v Value, digits []byte) (Value, error) {
+func (d *decoder) bulk(v *Value, digits []byte) error {
 	n, err := d.size(digits)
 	if err != nil {
-		return Value{}, err
+		return err
 	}
 	if n < 0 {
 		v.Null = true
-		return v, nil
+		return nil
 	}
 	if err := d.spend(n); err != nil {
-		return Value{}, err
+		return err
 	}
 
-	// The buffer grows only as bytes arrive, so that a false length in the header cannot cause a large allocation.
-	b := make([]byte, 0, min(n+2, 64<<10))
-	for len(b) < n+2 {
-		if len(b) == cap(b) {
-			b = append(make([]byte, 0, min(n+2, 2*cap(b))), b...)
-		}
-		got, err := io.ReadFull(d.r, b[len(b):cap(b)])
-		b = b[:len(b)+got]
-		if err != nil {
-			return Value{}, err
-		}
+	b, err := d.read(n + 2)
+	if err != nil {
+		return err
 	}
 	if b[n] != '\r' || b[n+1] != '\n' {
-		return Value{}, fmt.Errorf("%w: bulk without CRLF", ErrReply)
+		return fmt.Errorf("%w: bulk without CRLF", ErrReply)
 	}
 	b = b[:n]
 
 	if v.Kind == Verbatim {
 		if n < 4 || b[3] != ':' {
-			return Value{}, fmt.Errorf("%w: verbatim string without format", ErrReply)
+			return fmt.Errorf("%w: verbatim string without format", ErrReply)
 		}
 		v.Format, b = string(b[:3]), b[4:]
 	}
 	v.Str = unsafe.String(unsafe.SliceData(b), len(b)) // safe, because b has no other reference
-	return v, nil
+	return nil
 }
 
-func (d *decoder) aggregate(v Value, digits []byte, depth int) (Value, error) {
+// read returns the next n bytes, in memory that nothing else uses.
+func (d *decoder) read(n int) ([]byte, error) {
+	const manyElements = 16
+	var b []byte
+	if n <= shortBytes && d.elements >= manyElements {
+		if len(d.shared) < n {
+			d.shared = make([]byte, sharedBytes)
+		}
+		b, d.shared = d.shared[:n:n], d.shared[n:]
+	} else {
+		b = make([]byte, min(n, trustedBytes))
+	}
+
+	// A longer buffer grows only as bytes arrive, so that a false length cannot cause a large allocation.
+	for filled := 0; filled < n; {
+		if filled == len(b) {
+			b = append(make([]byte, 0, min(n, 2*filled)), b...)
+			b = b[:cap(b)]
+		}
+		got, err := d.r.Read(b[filled:])
+		filled += got
+		if err != nil && filled < n {
+			return nil, err
+		}
+	}
+	return b, nil
+}
+
+func (d *decoder) aggregate(v *Value, digits []byte, depth int) error {
 	n, err := d.size(digits)
 	if err != nil {
-		return Value{}, err
+		return err
 	}
 	if n < 0 {
 		v.Null = true
-		return v, nil
+		return nil
 	}
 
 	if v.Kind == Map || v.Kind == attribute {
 		n *= 2
 	}
-	v.Elems = make([]Value, 0, min(n, 64))
-	for range n {
+	reserved := min(n, max(64, d.trusted/valueSize))
+	d.trusted -= min(reserved*valueSize, d.trusted)
+	d.elements += n
+	elems := make([]Value, reserved)
+	for i := range n {
 		if err := d.spend(valueSize); err != nil {
-			return Value{}, err
+			return err
 		}
-		elem, err := d.value(depth + 1)
-		if err != nil {
-			return Value{}, err
+		if i == len(elems) {
+			elems = append(make([]Value, 0, min(n, 2*i)), elems...)
+			elems = elems[:cap(elems)]
 		}
-		v.Elems = append(v.Elems, elem)
+		if err := d.value(&elems[i], depth+1); err != nil {
+			return err
+		}
 	}
 
 	if v.Kind != attribute {
-		return v, nil
+		v.Elems = elems
+		return nil
 	}
 
 	// An attribute is not a value of its own, but annotates the value that follows.
-	next, err := d.value(depth + 1)
-	next.Attrs = append(v.Elems, next.Attrs...)
-	return next, err
+	err = d.value(v, depth+1)
+	v.Attrs = append(elems, v.Attrs...)
+	return err
 }
 
 // AppendCommand appends a command to b, encoded as a RESP array of bulk strings.

@@ -2,10 +2,12 @@ package client
 
 import (
 	"bufio"
+	"bytes"
 	"errors"
 	"io"
 	"reflect"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -46,6 +48,19 @@ func TestReadReply(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// These replies outgrow the memory that their headers reserve, and their short strings share allocations.
+func TestReadLongReplies(t *testing.T) {
+	words := make([]string, 3*trustedBytes/valueSize)
+	for i := range words {
+		words[i] = strings.Repeat(string(rune('a'+i%26)), i%(2*shortBytes))
+	}
+	words[7] = strings.Repeat("0123456789", trustedBytes/4)
+	v, err := ReadReply(bufio.NewReader(bytes.NewReader(AppendCommand(nil, words...))), 0)
+	if err != nil || !slices.EqualFunc(v.Elems, words, func(e Value, word string) bool { return e.Str == word }) {
+		t.Errorf("%d elements differ from the %d that were sent: %v", len(v.Elems), len(words), err)
 	}
 }
 
