@@ -1,6 +1,10 @@
 package lua
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
+)
 
 func stringFind(vm *VM, args []Value) []Value { return findAux(vm, args, true) }
 
@@ -17,8 +21,7 @@ func findAux(vm *VM, args []Value, find bool) []Value {
 	}
 	// A plain substring search suffices if the fourth argument asks for one, or the pattern has no special characters.
 	if find && (truthy(arg(args, 4)) || !strings.ContainsAny(p, patternSpecial)) {
-		vm.step((len(s) - init) >> 4)
-		i := strings.Index(s[init:], p)
+		i := vm.findPlain(s[init:], p)
 		if i < 0 {
 			return vm.one(nil)
 		}
@@ -49,6 +52,26 @@ func findAux(vm *VM, args []Value, find bool) []Value {
 			return vm.one(nil)
 		}
 	}
+}
+
+// findPlain returns the offset of the first p in s, or -1. It charges one step for every 16 bytes before the match, and
+// searches in overlapping pieces, so that the script can yield or end during a long search.
+func (vm *VM) findPlain(s, p string) int {
+	if vm.level < feature.FindPricedToMatch {
+		vm.step(len(s) >> 4)
+		return strings.Index(s, p)
+	}
+
+	stride := max(bytesPerProgress, len(p))
+	for at := 0; at <= len(s); at += stride {
+		piece := s[at:min(len(s), at+stride+len(p))]
+		if i := strings.Index(piece, p); i >= 0 {
+			vm.step(i >> 4)
+			return at + i
+		}
+		vm.step(min(len(piece), stride) >> 4)
+	}
+	return -1
 }
 
 // stringGmatch implements string.gmatch. Each call of the returned iterator resumes after the previous match.

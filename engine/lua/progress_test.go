@@ -1,8 +1,11 @@
 package lua
 
 import (
+	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 )
 
 // pausingHost is a Host that counts how often a script yields.
@@ -37,6 +40,43 @@ func TestSurchargesCountAgainstBudgetFromLevel5(t *testing.T) {
 			NewAt(level).Run(p, Run{Name: "sha"}, host, &out)
 			if strings.Contains(out.String(), string(abortSteps)) != exceeds || *host.pauses < 3 {
 				t.Errorf("%s at level %d: %.80q after %d pauses", src, level, out.String(), *host.pauses)
+			}
+		}
+	}
+}
+
+// From level 14 on, a plain find pays only for the text before its match, so that splitting a text takes linear work.
+func TestPlainFindIsChargedUpToItsMatch(t *testing.T) {
+	const split = "local s, at = ('abcdefghi,'):rep(2000), 0 for i = 1, 2000 do at = s:find(',', at + 1, true) end"
+	const miss = "local s = ('a'):rep(100000) for i = 1, 20 do s:find(',', 1, true) end"
+	for _, tt := range []struct {
+		src     string
+		level   int
+		exceeds bool
+	}{
+		{split, feature.FindPricedToMatch - 1, true},
+		{split, feature.FindPricedToMatch, false},
+		{miss, feature.FindPricedToMatch, true},
+	} {
+		p, err := Compile("user_script", tt.src)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var out textReply
+		NewAt(tt.level).Run(p, Run{Name: "sha"}, plainHost{steps: 100_000}, &out)
+		if strings.Contains(out.String(), string(abortSteps)) != tt.exceeds {
+			t.Errorf("%s at level %d: %.80q", tt.src, tt.level, out.String())
+		}
+	}
+}
+
+func TestPlainFindMatchesAcrossPieces(t *testing.T) {
+	vm := New()
+	for _, length := range []int{1, 3, bytesPerProgress + 5} {
+		for _, at := range []int{0, bytesPerProgress - 2, bytesPerProgress - 1, bytesPerProgress, 2*bytesPerProgress + 7} {
+			src := fmt.Sprintf("local p = ('b'):rep(%d) return (('a'):rep(%d) .. p):find(p, 1, true)", length, at)
+			if got, want := eval(vm, src), eval(vm, fmt.Sprint("return ", at+1)); got != want {
+				t.Errorf("%s: got %s, want %s", src, got, want)
 			}
 		}
 	}

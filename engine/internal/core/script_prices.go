@@ -74,13 +74,18 @@ func (h *scriptHost) growableKeySize(cmd *Command, args [][]byte) int {
 	return h.SizeOf(args[1])
 }
 
-// SizeOf returns the number of elements at key. A string counts one element for every 64 bytes.
-func (pricer *Pricer) SizeOf(key []byte) int {
+// Peek returns the record at key.
+func (pricer *Pricer) Peek(key []byte) (rec Record, found bool) {
 	space := pricer.caller.e.data.dbs[pricer.caller.e.data.keyspaceNumberOf(pricer.db, key)].space
 	if space == nil {
-		return 0
+		return rec, false
 	}
-	rec, found := space.Get(key)
+	return space.Get(key)
+}
+
+// SizeOf returns the number of elements at key. A string counts one element for every 64 bytes.
+func (pricer *Pricer) SizeOf(key []byte) int {
+	rec, found := pricer.Peek(key)
 	if !found {
 		return 0
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine/binread"
 	"github.com/laurocaetano/foxtail/engine/internal/aggregate"
 	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
 	"github.com/laurocaetano/foxtail/engine/internal/replies"
 	"github.com/laurocaetano/foxtail/engine/search"
 	"github.com/laurocaetano/foxtail/engine/search/words"
@@ -92,12 +93,7 @@ type aggregation struct {
 // The last shard replies with all rows. Any other shard stores the merged state in v.Found for the next shard.
 func (a *aggregation) visit(c *core.Call, v *core.Visit) (err error) {
 	run := a.pipeline.Start(a.q)
-	if c.IsApplying() {
-		if err := charge(a.q, a.request, a.pipeline); err != nil {
-			return err
-		}
-	}
-	if err := a.scan(run); err != nil {
+	if err := a.feed(c, run); err != nil {
 		return err
 	}
 	if !v.IsLast {
@@ -115,12 +111,58 @@ func (a *aggregation) visit(c *core.Call, v *core.Visit) (err error) {
 	return err
 }
 
-// scan restores the pipeline state of the previous shards into run, and then adds this shard's matching documents.
-func (a *aggregation) scan(run *aggregate.Run) error {
-	if len(a.state.run) > 0 {
-		if err := run.Restore(a.state.run); err != nil {
+// feed gives run the state of the previous shards and the rows of this shard. In a log entry, it charges their price.
+func (a *aggregation) feed(c *core.Call, run *aggregate.Run) error {
+	if top := a.pipeline.TopRequest(); top != nil && c.Level() >= feature.AggregatesTopHits {
+		return a.feedTop(c, run, top)
+	}
+	if c.IsApplying() {
+		unscored := *a.request
+		unscored.WithScores = false
+		opensAll := func(hits int) int { return hits }
+		var price rowsPrice
+		add := func(hit *search.Hit, _ search.Stored) error { return price.add(a.q, hit) }
+		if err := a.q.Scan(&unscored, nil, opensAll, add); err != nil {
 			return err
 		}
+		a.q.Price(a.pipeline.Price(price.rows, price.bytes))
+	}
+	return a.scan(run)
+}
+
+// feedTop is feed for a pipeline that needs only the hits of the request top.
+func (a *aggregation) feedTop(c *core.Call, run *aggregate.Run, top *search.Request) error {
+	result, err := a.q.Search(top, nil)
+	if err != nil {
+		return err
+	}
+	if c.IsApplying() {
+		var price rowsPrice
+		for i := range result.Hits {
+			if err := price.add(a.q, &result.Hits[i]); err != nil {
+				return err
+			}
+		}
+		a.q.Price(a.pipeline.Price(price.rows, price.bytes))
+	}
+	if err := a.restore(run); err != nil {
+		return err
+	}
+	return run.AddTop(result)
+}
+
+// restore loads the pipeline state of the previous shards into run.
+func (a *aggregation) restore(run *aggregate.Run) error {
+	if len(a.state.run) == 0 {
+		return nil
+	}
+	return run.Restore(a.state.run)
+}
+
+// scan restores the pipeline state of the previous shards into run, and then adds this shard's matching documents.
+func (a *aggregation) scan(run *aggregate.Run) error {
+	if err := a.restore(run); err != nil {
+		return err
 	}
 	if a.state.isCounted {
 		return a.q.Scan(a.request, &a.state.counts, run.Expect, run.AddHit)
@@ -133,23 +175,16 @@ func (a *aggregation) source() aggregate.Page {
 	return aggregate.Page{Pipeline: a.pipeline, Source: a.q, Scan: a.scan}
 }
 
-// charge computes the price (the metered work) of an aggregation from the number and size of the matching documents,
-// and charges it to q. All nodes must charge the same price, so the price cannot be the steps that the pipeline
+// rowsPrice counts the documents that enter a pipeline and their size, from which the price (the metered work) of an
+// aggregation follows. All nodes must charge the same price, so the price cannot be the steps that the pipeline
 // actually takes, which depend on the order of the documents.
-func charge(q core.Query, request *search.Request, pipeline *aggregate.Pipeline) error {
-	rows, bytes := 0, 0
-	unscored := *request
-	unscored.WithScores = false
-	opensAll := func(hits int) int { return hits }
-	err := q.Scan(&unscored, nil, opensAll, func(hit *search.Hit, _ search.Stored) error {
-		_, _, size, _ := q.Open(hit.Part, hit.Key)
-		rows, bytes = rows+1, bytes+len(hit.Key)+size
-		return q.Work(1)
-	})
-	if err == nil {
-		q.Price(pipeline.Price(rows, bytes))
-	}
-	return err
+type rowsPrice struct{ rows, bytes int }
+
+func (p *rowsPrice) add(q core.Query, hit *search.Hit) error {
+	_, _, size, _ := q.Open(hit.Part, hit.Key)
+	p.rows++
+	p.bytes += len(hit.Key) + size
+	return q.Work(1)
 }
 
 // reply sends the complete result of FT.AGGREGATE in one reply, with the cursor ID 0 if WITHCURSOR was given.

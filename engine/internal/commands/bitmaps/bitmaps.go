@@ -283,12 +283,20 @@ func cmdBitpos(c *core.Call) {
 	}
 
 	r, ok := argBitRange(c, 3, len(val), false)
-	if !ok || c.TooSlow(int((r.to-r.from)/8/core.BytesPerStep)) {
+	if !ok {
+		return
+	}
+	// A read leaves the event loop only if the first piece lacks the bit, because most searches end early.
+	steps, isOnLoop := int((r.to-r.from)/8/core.BytesPerStep), c.ReadBudget() > 0
+	if !isOnLoop && c.TooSlow(steps) {
 		return
 	}
 	for from, to := range r.pieces(c) {
 		if pos, hit := findBit(val, bit, from, to); hit {
 			c.Int(pos)
+			return
+		}
+		if isOnLoop && !core.Affords(c, steps) {
 			return
 		}
 	}

@@ -62,3 +62,8 @@ func ArgCardinality(c *core.Call, approx bool) (keys [][]byte, limit int64, ok b
 	}
 	return c.Args[2 : 2+n], limit, true
 }
+
+// MayStopEarly reports whether a count with the given LIMIT should begin whatever the size of its keys, and charge its
+// steps to a core.Tally. That holds for a read on the event loop, whose price affects no result, because the count
+// usually reaches its LIMIT in less time than a move to the background takes.
+func MayStopEarly(c *core.Call, limit int64) bool { return limit > 0 && limit < int64(c.ReadBudget()) }

@@ -69,11 +69,16 @@ const indexedSetsMax = 64
 // readSets looks up the input sets of op and checks the estimated work against the command's budget. If it returns
 // false, the handler must return.
 func readSets(c *core.Call, op elements.SetOperation, keys [][]byte) ([]value.Set, bool) {
-	sets, price := make([]value.Set, len(keys)), 0
+	sets, price, ok := lookUpSets(c, op, keys)
+	return sets, ok && core.Affords(c, price)
+}
+
+// lookUpSets returns the input sets of op and the estimated work. If ok is false, it has replied with an error.
+func lookUpSets(c *core.Call, op elements.SetOperation, keys [][]byte) (sets []value.Set, price int, ok bool) {
+	sets = make([]value.Set, len(keys))
 	for i, key := range keys {
-		var ok bool
 		if sets[i], ok = c.ReadSet(key); !ok {
-			return nil, false
+			return nil, 0, false
 		}
 		if i >= indexedSetsMax {
 			sets[i].LimitMemory()
@@ -81,7 +86,7 @@ func readSets(c *core.Call, op elements.SetOperation, keys [][]byte) ([]value.Se
 		price = op.Price(price, elements.StepsToWalk(c, key), i, len(keys))
 		c.CountSteps(1)
 	}
-	return sets, core.Affords(c, price)
+	return sets, price, true
 }
 
 func setOperation(c *core.Call, op elements.SetOperation, keys [][]byte) {
@@ -170,8 +175,15 @@ func setCard(c *core.Call, op elements.SetOperation, approx bool) {
 	if !ok {
 		return
 	}
-	sets, ok := readSets(c, op, keys)
+	sets, price, ok := lookUpSets(c, op, keys)
 	if !ok {
+		return
+	}
+	if op == elements.Intersection && elements.MayStopEarly(c, limit) && price > c.ReadBudget() {
+		tryCountCommon(c, sets, limit)
+		return
+	}
+	if !core.Affords(c, price) {
 		return
 	}
 	n := int64(0)
@@ -180,4 +192,27 @@ func setCard(c *core.Call, op elements.SetOperation, approx bool) {
 		return n != limit
 	})
 	c.Int(n)
+}
+
+// tryCountCommon replies with the number of members that all sets have, up to limit, unless the count exceeds the
+// budget of the event loop. It takes the members one by one, because Set.EachIn can stop only at a common member.
+func tryCountCommon(c *core.Call, sets []value.Set, limit int64) {
+	slices.SortStableFunc(sets, func(a, b value.Set) int { return a.Len() - b.Len() })
+	var text []byte
+	work, n := core.NewTally(c), int64(0)
+	sets[0].Each(func(m value.Element) bool {
+		if !work.Add(core.StepsTimes(core.StepsFor(len(m.Str)), len(sets))) {
+			return false
+		}
+		for i := range sets[1:] {
+			if !sets[1+i].Has(m, &text) {
+				return true
+			}
+		}
+		n++
+		return n != limit
+	})
+	if !work.Stopped {
+		c.Int(n)
+	}
 }

@@ -83,19 +83,21 @@ func cmdSortRo(c *core.Call) { sort(c, false) }
 
 // sort runs SORT if mayStore is true, and otherwise SORT_RO.
 func sort(c *core.Call, mayStore bool) {
-	o, ok := parseSort(c, mayStore)
-	if !ok {
+	o, err := parseSort(c.Args, mayStore, func(i int) core.Error { return checkSlot(c, i) })
+	if err != "" {
+		c.Err(err)
 		return
 	}
 
 	if rec, found := c.Peek(c.Args[1]); found && isSortable(rec) {
-		if !o.affords(c, rec, mayStore) {
+		n, size, ok := o.measure(c, rec)
+		if !ok || !o.affords(c, n, size, mayStore) {
 			return
 		}
 
-		bytes := value.Len(rec) * itemBytes
+		bytes := n * itemBytes
 		if o.by != nil || o.gets != nil { // sortInput copies the elements.
-			bytes += rec.Size()
+			bytes += size
 		}
 		if elements.ExceedsRoom(c, bytes) {
 			sortInPasses(c, &o, rec)
@@ -159,14 +161,44 @@ func (o *sortOptions) limits(n int) (start, end int) {
 	return start, start + int(min(o.count, int64(n-start)))
 }
 
-// affords reports whether the work and memory limits allow sorting the key at argument 1, including one key lookup per
-// element and BY or GET pattern. If it returns false, the handler must return.
-func (o *sortOptions) affords(c *core.Call, rec core.Record, mayStore bool) bool {
-	n, patternBytes := value.Len(rec), len(o.by)
+// window returns the ranks in rec of the elements within LIMIT, as the lowest rank and a count. ok is false if SORT
+// needs all elements to find them, because it sorts, or because rec is a set, which has no ranks.
+func (o *sortOptions) window(rec core.Record) (first, n int, ok bool) {
+	if !o.unsorted || o.count < 0 && o.offset <= 0 || !isSortable(rec) || value.TypeOf(rec) == value.TypeSet {
+		return 0, 0, false
+	}
+	start, end := o.limits(value.Len(rec))
+	if o.desc {
+		return value.Len(rec) - end, end - start, true
+	}
+	return start, end - start, true
+}
+
+// measure returns the number of elements of rec for which SORT is charged, and their size in bytes. If ok is false, the
+// handler must return.
+func (o *sortOptions) measure(c *core.Call, rec core.Record) (n, size int, ok bool) {
+	first, n, hasWindow := o.window(rec)
+	if !hasWindow || c.Level() < feature.SortPricedByLimit {
+		return value.Len(rec), rec.Size(), true
+	}
+	if !core.Affords(c, n) {
+		return 0, 0, false
+	}
+	eachInRange(c, rec, first, n, func(e value.Element) {
+		c.CountSteps(1)
+		size += e.Len()
+	})
+	return n, size, true
+}
+
+// affords reports whether the work and memory limits allow sorting n elements of size bytes in total, including one key
+// lookup per element and BY or GET pattern. If it returns false, the handler must return.
+func (o *sortOptions) affords(c *core.Call, n, size int, mayStore bool) bool {
+	patternBytes := len(o.by)
 	for _, get := range o.gets {
 		patternBytes += len(get)
 	}
-	walk := elements.StepsToWalk(c, c.Args[1])
+	walk := n + size/core.BytesPerStep
 	names := patternBytes / core.BytesPerStep
 	price := core.StepsTimes(walk, 4+len(o.gets)) + core.StepsTimes(n, names)
 
@@ -182,10 +214,10 @@ func (o *sortOptions) affords(c *core.Call, rec core.Record, mayStore bool) bool
 		return false
 	}
 
-	sorting := n*itemBytes + rec.Size()
+	sorting := n*itemBytes + size
 	// If memory is short, the write waits until eviction has made room for the sort and for its result.
 	if o.store != nil && core.NeedOf(c).Lacks(sorting) {
-		core.NeedOf(c).Postpone(max(sorting, o.resultBytesMax(n, rec.Size())))
+		core.NeedOf(c).Postpone(max(sorting, o.resultBytesMax(n, size)))
 		return false
 	}
 	return !mayStore || c.Fits(sorting)
@@ -206,49 +238,57 @@ func (o *sortOptions) resultBytesMax(n, size int) int {
 	return 2*size + n*(valueOverhead+2*intGrowthMax)
 }
 
-func parseSort(c *core.Call, mayStore bool) (o sortOptions, ok bool) {
+// parseSort returns the options in args, or the first error. Unless check is nil, check gets the index of the last
+// argument of each option, and may refuse that option.
+func parseSort(args [][]byte, mayStore bool, check func(i int) core.Error) (o sortOptions, err core.Error) {
 	o.count = -1
-	for i := 2; i < len(c.Args); i++ {
-		left := len(c.Args) - i - 1
+	for i := 2; i < len(args) && err == ""; i++ {
+		option, left := args[i], len(args)-i-1
 		switch {
-		case c.ArgIs(i, "asc"):
+		case core.EqualFold(option, "asc"):
 			o.desc = false
-		case c.ArgIs(i, "desc"):
+		case core.EqualFold(option, "desc"):
 			o.desc = true
-		case c.ArgIs(i, "alpha"):
+		case core.EqualFold(option, "alpha"):
 			o.alpha = true
-		case c.ArgIs(i, "limit") && left >= 2:
-			if o.offset, ok = c.ArgInt(i + 1); !ok {
-				return o, false
+		case core.EqualFold(option, "limit") && left >= 2:
+			offset, isOffset := value.ParseInt(args[i+1])
+			count, isCount := value.ParseInt(args[i+2])
+			if !isOffset || !isCount {
+				return o, core.ErrNotInt
 			}
-			if o.count, ok = c.ArgInt(i + 2); !ok {
-				return o, false
-			}
+			o.offset, o.count = offset, count
 			i += 2
-		case mayStore && c.ArgIs(i, "store") && left >= 1:
+		case mayStore && core.EqualFold(option, "store") && left >= 1:
 			i++
-			o.store = c.Args[i]
-		case c.ArgIs(i, "by") && left >= 1:
+			o.store = args[i]
+		case core.EqualFold(option, "by") && left >= 1:
 			i++
-			o.by = c.Args[i]
+			o.by = args[i]
 			// A pattern without '*', as in BY nosort, turns sorting off.
 			o.unsorted = bytes.IndexByte(o.by, '*') < 0
-		case c.ArgIs(i, "get") && left >= 1:
+		case core.EqualFold(option, "get") && left >= 1:
 			i++
-			o.gets = append(o.gets, c.Args[i])
+			o.gets = append(o.gets, args[i])
 		default:
-			c.Err(core.ErrSyntax)
-			return o, false
+			return o, core.ErrSyntax
 		}
 
-		mustStayInSlot := core.IsPartitioned(c) && (c.ArgIs(i-1, "by") || c.ArgIs(i-1, "get"))
-		if mustStayInSlot && !staysInSlot(c, c.Args[i]) {
-			c.Err(core.Error("ERR " + strings.ToUpper(string(c.Args[i-1])) +
-				" option of SORT denied in cluster mode when keys formed by the pattern may be in different slots."))
-			return o, false
+		if check != nil {
+			err = check(i)
 		}
 	}
-	return o, true
+	return o, err
+}
+
+// checkSlot returns an error if argument i is a BY or GET pattern that can leave the slot of a partitioned key.
+func checkSlot(c *core.Call, i int) core.Error {
+	mustStayInSlot := core.IsPartitioned(c) && (c.ArgIs(i-1, "by") || c.ArgIs(i-1, "get"))
+	if !mustStayInSlot || staysInSlot(c, c.Args[i]) {
+		return ""
+	}
+	return core.Error("ERR " + strings.ToUpper(string(c.Args[i-1])) +
+		" option of SORT denied in cluster mode when keys formed by the pattern may be in different slots.")
 }
 
 // staysInSlot reports whether every key name that a BY or GET pattern can produce is in the slot of the sorted key.
@@ -270,22 +310,27 @@ func staysInSlot(c *core.Call, pattern []byte) bool {
 	return hasFixedTag && core.SlotOf(pattern) == core.SlotOf(c.Args[1])
 }
 
-// sortInput collects the elements of a list, set or sorted set. If it returns false, it has replied.
+// sortInput collects the elements of a list, set or sorted set. If it can apply LIMIT while it collects, it removes the
+// LIMIT from o. If it returns false, it has replied.
 func sortInput(c *core.Call, o *sortOptions, items *sortItems) bool {
 	rec, found := c.Lookup(c.Args[1])
 	if !found {
 		return true
 	}
 
-	// A BY or GET lookup may delete an expired key, which can move the elements in memory, so they are copied.
-	looksUp := o.by != nil || o.gets != nil
 	if !isSortable(rec) {
 		c.Err(core.ErrWrongType)
 		return false
 	}
 
-	items.elements = slices.Grow(items.elements, value.Len(rec))
-	items.order, items.spare = c.Workspace().SortKeys(value.Len(rec))
+	first, n, hasWindow := o.window(rec)
+	if !hasWindow {
+		n = value.Len(rec)
+	}
+	// A BY or GET lookup may delete an expired key, which can move the elements in memory, so they are copied.
+	looksUp := o.by != nil && !hasWindow || o.gets != nil
+	items.elements = slices.Grow(items.elements, n)
+	items.order, items.spare = c.Workspace().SortKeys(n)
 	add := func(e value.Element) bool {
 		c.CountSteps(core.StepsFor(len(e.Str)))
 		if looksUp {
@@ -295,7 +340,12 @@ func sortInput(c *core.Call, o *sortOptions, items *sortItems) bool {
 		items.elements = value.Collect(items.elements, &e)
 		return true
 	}
-	eachElement(c, rec, add)
+	if hasWindow {
+		eachInRange(c, rec, first, n, func(e value.Element) { add(e) })
+		o.offset, o.count = 0, -1
+	} else {
+		eachElement(c, rec, add)
+	}
 
 	scriptNeedsOrder := c.InScript() && c.Level() >= feature.OrderedSortInScripts
 	switch isSet := value.TypeOf(rec) == value.TypeSet; {
@@ -309,6 +359,16 @@ func sortInput(c *core.Call, o *sortOptions, items *sortItems) bool {
 		slices.Reverse(items.order)
 	}
 	return true
+}
+
+// eachInRange calls f for n elements of the list or sorted set rec, from the rank first on.
+func eachInRange(c *core.Call, rec core.Record, first, n int, f func(value.Element)) {
+	if value.TypeOf(rec) == value.TypeList {
+		c.ListOf(rec).Range(first, n, f)
+		return
+	}
+	z := value.ReadZset(rec, true)
+	z.Walk(first, n, false, false, func(member value.Element, _ float64) { f(member) })
 }
 
 // sortWeights computes each element's sort key from the element itself or from the BY pattern. If it returns false,
@@ -464,5 +524,12 @@ func sortStore(c *core.Call, o *sortOptions, items *sortItems) {
 // sortPrice estimates the steps of work for SORT before the command runs. Each GET option adds one key lookup per
 // element.
 func sortPrice(h *core.Pricer, cmd *core.Command, args [][]byte) int {
-	return core.StepsTimes(h.SizeOfKeys(cmd, args), 4+len(args)/2)
+	size := h.SizeOfKeys(cmd, args)
+	if rec, found := h.Peek(args[1]); found && h.Level() >= feature.SortPricedByLimit {
+		o, err := parseSort(args, true, nil)
+		if _, n, hasWindow := o.window(rec); hasWindow && err == "" {
+			size -= value.Len(rec) - n
+		}
+	}
+	return core.StepsTimes(size, 4+len(args)/2)
 }

@@ -473,14 +473,19 @@ func cmdZintercard(c *core.Call) {
 		}
 	}
 	_, limit, ok := elements.ArgCardinality(c, false)
-	if !ok || !zinter.affords(c, o.sources) {
+	mayStopEarly := elements.MayStopEarly(c, limit)
+	if !ok || !mayStopEarly && !zinter.affords(c, o.sources) {
 		return
 	}
 
 	o.bySize(c)
+	work := core.NewTally(c)
 	// From here on, n counts the common members. n never equals a limit of 0 after an increment, so 0 means no limit.
 	n = 0
 	o.sources[0].each(func(m value.Scored) bool {
+		if mayStopEarly && !work.Add(core.StepsTimes(core.StepsFor(len(m.Member)), len(o.sources))) {
+			return false
+		}
 		c.CountSteps(core.StepsFor(len(m.Member)))
 		for i := range o.sources[1:] {
 			c.CountSteps(core.StepsFor(len(m.Member)))
@@ -491,5 +496,7 @@ func cmdZintercard(c *core.Call) {
 		n++
 		return n != limit
 	})
-	c.Int(n)
+	if !work.Stopped {
+		c.Int(n)
+	}
 }
