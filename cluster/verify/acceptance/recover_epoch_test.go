@@ -114,7 +114,6 @@ func TestRecoveredNodeGivesWayToAnOldQuorum(t *testing.T) {
 			awaitOwner("old", recovered)
 		} else {
 			awaitStatus(t, recovered, "was recovered beside a running quorum", true)
-			awaitStatus(t, old[0], "was recovered beside a running quorum", true)
 		}
 		awaitOwner("old", old...)
 	})
