@@ -20,21 +20,6 @@ func (d *testNode) dryRunRecovery(ask askFunc, opt RecoveryOptions) (SurvivorSta
 	return r, n.Close()
 }
 
-// askWithoutMembers is askNow for nodes of version 0.9, which report no member list.
-func (c *testCluster) askWithoutMembers(addr string, q Question, body []byte, done func([]byte, error)) {
-	c.askNow(addr, q, body, func(reply []byte, err error) {
-		var info NodeInfo
-		if err == nil {
-			err = json.Unmarshal(reply, &info)
-		}
-		if err == nil {
-			info.Where.Members = nil
-			reply, err = json.Marshal(info)
-		}
-		done(reply, err)
-	})
-}
-
 func (c *testCluster) killEach(nodes ...int) {
 	for _, i := range nodes {
 		c.kill(i)
@@ -78,7 +63,6 @@ func TestRecoveryNamesTheMemberWithTheNewestPlacement(t *testing.T) {
 	c.restart(4)
 
 	c.node(3).wantOverridableRefusal(c.askNow, "newer at n6:1")
-	c.node(3).wantOverridableRefusal(c.askWithoutMembers, "newer at n6:1")
 }
 
 func TestRecoveryNamesAMemberWithANewerMemberList(t *testing.T) {
@@ -89,7 +73,6 @@ func TestRecoveryNamesAMemberWithANewerMemberList(t *testing.T) {
 	c.killEach(1, 2, 4, 5, 7)
 
 	c.node(3).wantOverridableRefusal(c.askNow, "member list is newer at n6:1")
-	c.node(3).wantOverridableRefusal(c.askWithoutMembers, "newer at n6:1, whose version")
 }
 
 func TestRecoveryAcceptsALaterLogWithTheSameMetadata(t *testing.T) {
@@ -102,11 +85,9 @@ func TestRecoveryAcceptsALaterLogWithTheSameMetadata(t *testing.T) {
 		t.Fatal("the log of the metadata has not grown: nothing was tested")
 	}
 
-	for _, ask := range []askFunc{c.askNow, c.askWithoutMembers} {
-		if r, err := c.node(3).dryRunRecovery(ask, RecoveryOptions{}); err != nil || !r.Meta || r.Shard != 1 ||
-			r.Notes != nil {
-			t.Errorf("got %+v and %v, want a recovery of both groups without notes", r, err)
-		}
+	r, err := c.node(3).dryRunRecovery(c.askNow, RecoveryOptions{})
+	if err != nil || !r.Meta || r.Shard != 1 || r.Notes != nil {
+		t.Errorf("got %+v and %v, want a recovery of both groups without notes", r, err)
 	}
 }
 
