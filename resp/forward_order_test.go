@@ -110,6 +110,30 @@ func TestRefusedRequestFailsBeforeLargeRepliesAfterThreeMoves(t *testing.T) {
 	s.expect(c, "$1\r\n2\r\n", "GET a")
 }
 
+func TestMovesOfOtherSlotRangesDoNotCountAsRepeatedMoves(t *testing.T) {
+	const ranges = engine.Numbers - engine.PartsFrom
+	for name, test := range map[string]struct {
+		isCut    bool
+		number   int
+		lastMove uint64
+		want     bool
+	}{
+		"each range has moved once":               {true, engine.PartsFrom, ranges, false},
+		"one range has moved three times":         {true, engine.PartsFrom, ranges + 2, true},
+		"database 0 has moved once as a whole":    {false, 0, 1, false},
+		"the whole database has moved repeatedly": {false, 0, 3, true},
+	} {
+		before := Placement{Cut: test.isCut}
+		now := Placement{Cut: test.isCut, LastMove: test.lastMove}
+		for number := engine.PartsFrom; number < engine.Numbers; number++ {
+			before.Of[number], now.Of[number] = 1, 2
+		}
+		if got := now.mayHaveMovedTwice(test.number, &before); got != test.want {
+			t.Errorf("%s: got %v, want %v", name, got, test.want)
+		}
+	}
+}
+
 // The node does not buffer large replies in order to learn whether a later request was refused too.
 func TestRefusedRequestIsStillResentBeforeLargeReplies(t *testing.T) {
 	s := newShardPair(t)
@@ -121,7 +145,10 @@ func TestRefusedRequestIsStillResentBeforeLargeReplies(t *testing.T) {
 		[]string{"SELECT 3", "INCR n"})...)
 	s.runTurns(c)
 	s.setPlacement(3, 1)
-	s.local.rep.placement.LastMove = 1
+	// One command has also requested the moves of two other databases, of which one has ended.
+	s.setPlacement(5, 2)
+	s.local.rep.placement.Moving[6] = true
+	s.local.rep.placement.LastMove = 3
 	s.runTurns(c)
 	got := c.takeOutput()
 	if !strings.HasPrefix(got, "+OK\r\n:1\r\n") || !strings.HasSuffix(got, "+OK\r\n:2\r\n") {
