@@ -71,9 +71,10 @@ func TestPlainFindIsChargedUpToItsMatch(t *testing.T) {
 }
 
 func TestPlainFindMatchesAcrossPieces(t *testing.T) {
+	const piece = bytesPerProgress
 	vm := New()
-	for _, length := range []int{1, 3, bytesPerProgress + 5} {
-		for _, at := range []int{0, bytesPerProgress - 2, bytesPerProgress - 1, bytesPerProgress, 2*bytesPerProgress + 7} {
+	for _, length := range []int{1, 3, piece + 5} {
+		for _, at := range []int{0, piece - 2, piece - 1, piece, 2*piece + 7} {
 			src := fmt.Sprintf("local p = ('b'):rep(%d) return (('a'):rep(%d) .. p):find(p, 1, true)", length, at)
 			if got, want := eval(vm, src), eval(vm, fmt.Sprint("return ", at+1)); got != want {
 				t.Errorf("%s: got %s, want %s", src, got, want)

@@ -8,7 +8,8 @@ import (
 )
 
 // rankedWords has common words first. Some words share a stem or a prefix.
-var rankedWords = strings.Fields("fox run running runs owl owls forest form formal forge fork fort forum force ford den")
+var rankedWords = strings.Fields(
+	"fox run running runs owl owls forest form formal forge fork fort forum force ford den")
 
 func rankedWord(random *rand.Rand) string {
 	return rankedWords[random.IntN(1+random.IntN(len(rankedWords)))]

@@ -32,7 +32,7 @@ var someRequests = []string{
 
 var someCommands = []string{
 	`["SET", "a\n\"\\\/", -1.5e3, true, null]`, `[{"a": ["]", "\""]}, [[]], ""]`, `["\ud83e\udd8a\ud83e \u00e4", "ä"] `,
-	`["a long text\nwith \"escapes\"\tat\tmany\/distances \\ from\r\neach other, \u00e4nd \n\n\n with ä and 🦊 in it"]`,
+	`["text\nwith \"escapes\"\tat\tmany\/distances \\ from\r\neach other, \u00e4nd \n\n\n with ä and 🦊"]`,
 	`[1, "2", 3, "4", 5, "6", 7, "8", 9, "10", 11, "12", 13, "14", 15, "16", "\"17\"", [18, ","], "\\"]`,
 }
 
