@@ -818,3 +818,26 @@ func TestWriteAtLaggingNodeIsCheckedAgainstCurrentACL(t *testing.T) {
 		})
 	}
 }
+
+// Round 1 starts when the connection is accepted, and round 2 when the request arrives.
+func TestFirstRequestWaitsForExactlyItsOwnRound(t *testing.T) {
+	h := newHarness(t)
+	h.rep.completesAtOnce, h.withholdsProofs = false, true
+	sock := newSocket()
+	c := &testConn{Conn: h.srv.Accept(sock, Standalone), h: h, sock: sock}
+	h.rep.ticket++
+	c.do("GET", "k")
+	h.rep.ticket++
+	h.dial().do("GET", "k") // This read waits for round 3, and must not hide the earlier ticket.
+
+	h.srv.ReadsReady(1)
+	h.runUntilIdle(c)
+	if got := c.takeOutput(); got != "" || c.loginState != loginConfirmed {
+		t.Fatalf("after the round of the login, the reply is %q and the login's state is %d", got, c.loginState)
+	}
+	h.srv.ReadsReady(2)
+	h.runUntilIdle(c)
+	if got := c.takeOutput(); got != "$-1\r\n" {
+		t.Errorf("after its own round, GET replies %q", got)
+	}
+}

@@ -754,6 +754,7 @@ func newWaitFixture(s *shardPair, path waitPath) *waitFixture {
 		w.owner = c.Conn
 	}
 	h.rep.completesAtOnce = false
+	h.rep.probesAtOnce = true // A stalled read alone is no outage.
 	h.rep.origin = ownNode
 	h.srv.SetOrigin(ownNode)
 	h.srv.background = func(work, done func()) { w.jobs = append(w.jobs, func() { work(); done() }) }
