@@ -29,7 +29,7 @@ func (plainHost) Ended() string                 { return "" }
 func (h plainHost) Unbounded() (int, bool)      { return h.steps, false }
 func (plainHost) Long()                         {}
 func (plainHost) MayReadClock() bool            { return true }
-func (plainHost) Seed() uint64                  { return 1 }
+func (plainHost) Seed() (uint64, bool)          { return 1, true }
 func (plainHost) Level() int                    { return math.MaxInt }
 
 // textReply collects a reply as text.
