@@ -310,7 +310,8 @@ func (c *cachingClient) read(key string) {
 	args := readOf(key)
 	switch n := c.rand.IntN(6); {
 	case n == 0:
-		args = append([]string{"EVAL_RO", "return redis.call(ARGV[1], unpack(ARGV, 2))", "1", key}, args...)
+		eval := pick(c.rand, "EVAL_RO", "EVAL") // After a few calls, EVAL skips the log too.
+		args = append([]string{eval, "return redis.call(ARGV[1], unpack(ARGV, 2))", "1", key}, args...)
 	case n < 4 && c.x.w.shards && args[0] == "GET":
 		args = []string{"LCS", key, key}
 	}

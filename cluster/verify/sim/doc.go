@@ -117,6 +117,7 @@
 //	    (check.go). A write of unknown outcome is looked up in the log: it happened
 //	    before its entry was first applied, or never. Acknowledged writes are in the log.
 //	    The requests of one connection happen in their order, also behind large replies (pipelines.go).
+//	    A script that seldom writes reads the latest value and writes once, also during moves (scripts.go).
 //	C8  A node stops, or fails to start, only after a fault of its disk, and it does stop
 //	    after a failed sync.
 //	C9  When faults end, every member soon takes writes. All members get the votes that

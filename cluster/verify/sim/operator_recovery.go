@@ -78,7 +78,7 @@ func (m *stopped) Foresee(data []byte) {
 
 // Apply implements cluster.StateMachine.
 func (m *stopped) Apply(run []cluster.Entry) error {
-	m.engine.OnLong(scriptSteps, m.known.Final)
+	m.engine.OnLong(scriptSteps+m.p.w.cfg.extraSteps, m.known.Final)
 	return m.machine.Apply(run)
 }
 

@@ -82,6 +82,7 @@ func (m *machine) detachedCopy() *engine.Engine {
 // contentsOf returns the keys of database 0 that an engine serves, each followed by its value if that is a string.
 func contentsOf(e *engine.Engine) []string {
 	var out answer
+	e.ReadAs(nil) // The user of the last script or RANGE would hide keys.
 	e.View(0, engine.Lookup([]byte("range")), bytesOf("RANGE", "-", "+", "VALUES"), 0, &out, 0)
 	return out.parts[1:] // The first part is the array's length, or the error of a shard that lacks the database.
 }

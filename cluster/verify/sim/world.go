@@ -201,6 +201,7 @@ func Run(opt Options) Result {
 		opt.Faulty = 12 * time.Second
 	}
 	w := newWorld(opt)
+	w.drawScriptBudget()
 	return w.perform(w.run)
 }
 
