@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"unsafe"
 
 	"github.com/laurocaetano/foxtail/engine"
 )
@@ -98,6 +99,15 @@ func TestLogMergesEqualDenialsWithinAMinute(t *testing.T) {
 	l.Add(Denial{Reason: "auth"}, mergeMs, 0)
 	if l.Count("key") != 5 || l.Count("auth") != 1 || len(l.Last(10)) != 2 {
 		t.Errorf("%d keys, %d logins, %d entries", l.Count("key"), l.Count("auth"), len(l.Last(10)))
+	}
+}
+
+func TestLogDoesNotRetainALongKey(t *testing.T) {
+	var l Log
+	key := strings.Repeat("k", 2*objectMax)
+	l.Add(Denial{Reason: "key", Object: key}, 0, 1)
+	if got := l.Last(1)[0].Object; got != key[:objectMax] || unsafe.StringData(got) == unsafe.StringData(key) {
+		t.Errorf("the entry has %d bytes of the key, want a copy of %d bytes", len(got), objectMax)
 	}
 }
 

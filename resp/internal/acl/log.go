@@ -1,6 +1,9 @@
 package acl
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // Log is ACL LOG: the last denials, newest first. The zero value is ready.
 type Log struct {
@@ -32,7 +35,7 @@ func (l *Log) Add(d Denial, nowMs int64, most int) {
 	}
 	l.counts[d.Reason]++
 
-	d.Object = d.Object[:min(len(d.Object), objectMax)]
+	d.Object = strings.Clone(d.Object[:min(len(d.Object), objectMax)]) // A substring would retain the whole key.
 	d.Count, d.CreatedMs, d.UpdatedMs = 1, nowMs, nowMs
 	// A repeated denial is merged with its recent entry, which keeps its ID and moves to the front.
 	i := slices.IndexFunc(l.entries, func(e Denial) bool {
