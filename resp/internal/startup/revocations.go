@@ -33,7 +33,7 @@ func (v *version) learnRules(f File) (hasLearned bool) {
 }
 
 // edits returns the lines that apply the edits from last to the File. An edited user lacks the permissions that the
-// user has lost since last. isNoted is true if the notes have changed.
+// user has lost since last, or since a later ACL LOAD at another node. isNoted is true if the notes have changed.
 //
 // The history does not show that such a user came from the edited line. Notes.Merged therefore keeps the other nodes
 // from applying the same edit again, which would undo the revocations in between.
@@ -53,7 +53,11 @@ func (s Start) edits(last version, k kind, notes *Notes, state *engine.Engine) (
 
 		delete(notes.Merged, name)
 		current, _ := logged(state, name)
-		if lines[name] = s.keepRevocations(last.Rules[name], line, current); lines[name] == line {
+		lines[name] = s.keepRevocations(last.Rules[name], line, current)
+		if l := notes.Load; l != nil && l.Users.UsersSince > last.UsersSince {
+			lines[name] = s.keepRevocations(l.Users.Rules[name], lines[name], current)
+		}
+		if lines[name] == line {
 			continue
 		}
 		if lines[name] == current {
@@ -91,8 +95,8 @@ func parseUser(line string) *engine.ACLUser {
 	return user
 }
 
-// load describes the last ACL LOAD at an in-memory node. The Agreed files do not show what that command has granted, so
-// the removal of such a grant from the files would be no edit.
+// load describes the last ACL LOAD. Neither the Records of other nodes nor the Agreed files show what that command has
+// granted. Such a grant would look new after its revocation, and in memory its removal from the files would be no edit.
 type load struct {
 	Users version `json:"users"`
 	// Members holds the IDs of the first shard's members at that time. An in-memory node gets a new ID at each start.
@@ -102,7 +106,9 @@ type load struct {
 // NoteLoad returns the lines that record an ACL LOAD of the given users among the members of the first shard.
 func (s Start) NoteLoad(loaded, members []string, state *engine.Engine) map[string]string {
 	notes := notesOf(state)
-	notes.Load = &load{version{}.with(File{Lines: userLines(loaded)}, users, engine.LinePosition(state)), members}
+	f := File{Lines: userLines(loaded)}
+	notes.Load = &load{version{}.with(f, users, engine.LinePosition(state)), members}
+	notes.Load.Users.learnRules(f)
 	return s.withNotes(nil, notes, state)
 }
 
