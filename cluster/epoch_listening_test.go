@@ -24,22 +24,16 @@ func (d *testNode) recoverUnasked() SurvivorState {
 	return report
 }
 
-// The recovery could not reach the other members, but they reach the node at its start. They must not notice it. A
-// former leader yields although its log ends with a write that the quorum lacks, because it has not acknowledged that.
+// The recovery could not reach the other members, but they reach the node at its start. They must not notice it.
 func TestRecoveredNodeYieldsToARunningQuorum(t *testing.T) {
 	for _, wasLeader := range []bool{false, true} {
 		c := newTestCluster(t, 409, 3, withEpochs)
 		c.commit("at all nodes")
 		d := c.leader()
-		if wasLeader {
-			c.isolate(c.net.partition, d.i)
-			d.propose("unacknowledged")
-			c.run(50 * time.Millisecond)
-		} else {
+		if !wasLeader {
 			d = c.node(d.i%3 + 1)
 		}
 		c.kill(d.i)
-		c.isolate(c.net.heal, d.i)
 		c.commit("only at the quorum")
 		d.recoverUnasked()
 
@@ -50,6 +44,44 @@ func TestRecoveredNodeYieldsToARunningQuorum(t *testing.T) {
 		c.rejoinEmpty(c.leader().i, d.i)
 		c.requireEntries("at all nodes", "only at the quorum", "later")
 	}
+}
+
+// The leader stops before it hears that a write is committed, and its successor acknowledges the write. The other two
+// nodes then return from old copies, so the recovered node has the only copy of that write.
+func TestRecoveredLeaderKeepsAWriteThatItsSuccessorHasAcknowledged(t *testing.T) {
+	c := newTestCluster(t, 414, 3, withEpochs)
+	c.commit("early")
+	d := c.leader()
+	follower := c.node(d.i%3 + 1)
+	copies := map[int]*wal.MemFS{}
+	for _, o := range c.nodes {
+		copies[o.i] = o.fs.Clone()
+	}
+
+	c.net.delay = 10 * time.Millisecond
+	index := d.dataGroup().lastWrittenIndex() + 1
+	write := follower.propose("precious")
+	c.until("the follower has the write", time.Second, func() bool {
+		return follower.dataGroup().lastWrittenIndex() == index
+	})
+	if g := d.dataGroup(); g.lastWrittenIndex() != index || g.commit == index {
+		t.Fatalf("the leader must have the write without knowing that it is committed:\n%s", c)
+	}
+	c.kill(d.i)
+	c.until("the write is acknowledged", 10*time.Second, func() bool { return write.appliedCount == 1 })
+	d.recoverUnasked()
+
+	others := []*testNode{follower, c.node(follower.i%3 + 1)}
+	for _, o := range others {
+		c.kill(o.i)
+	}
+	for _, o := range others {
+		o.fs = copies[o.i]
+		c.restart(o.i)
+	}
+	c.commit("other")
+	c.restart(d.i)
+	c.until("the recovered node stands by", 2*time.Second, func() bool { return d.n.contestedBy() != "" })
 }
 
 // recoverBesideOldCopies recovers node 3, which has the write "precious", and starts the other nodes from copies that
