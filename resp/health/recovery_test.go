@@ -31,6 +31,20 @@ func TestLossesAndConflictsAreReported(t *testing.T) {
 	}
 }
 
+// A recovered node that stands by dials nobody. The operator must not be told to repair or remove the running members,
+// or to acknowledge a loss before the choice.
+func TestContestedRecoveryIsTheOnlyFinding(t *testing.T) {
+	const undialled = down + "voter=0 trouble=this~node~dials~no~member\n"
+	nodes, err := Read(reply(undialled + undialled + leaderless +
+		"recovery_contested=fox1.example.org:6379 losses=recovery:1:1700000000000"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if r := Judge(nodes); r.Level != Failure || len(r.Troubles) != 1 || r.Troubles[0].Kind != "recovery-conflict" {
+		t.Errorf("the report is %+v, want a failure with only the conflict", r)
+	}
+}
+
 // The operator has stopped the recovered node in order to keep the old data, so the old members deliberately wait
 // without a leader. That must not be reported as a failed election.
 func TestMembersWaitingAfterARecoveryAreNotAFailedElection(t *testing.T) {

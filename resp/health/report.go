@@ -96,6 +96,9 @@ func Judge(nodes []Node) Report {
 	if missing := founderMissing(&all); missing != nil {
 		found = missing
 	}
+	if contested := contestedRecovery(&all); contested != nil {
+		found = contested
+	}
 
 	unknown := r.countVotes(views, &all)
 	s := observe(nodes, views)
