@@ -15,6 +15,7 @@ import (
 type decisions struct {
 	readLog func(each func(*pb.Entry) error) error // reads the whole log; nil after use, or without a log
 	known   engine.Verdicts
+	entryMs int64 // the time of the entry that is being replayed
 	err     error // the error that readLog returned, or the reason why the replay is incomplete
 }
 
@@ -30,8 +31,9 @@ func (d *decisions) verdict(s engine.LongScript, _ bool) engine.Verdict {
 		return v
 	}
 	if s.HasLastingWrites() && d.err == nil {
-		d.err = fmt.Errorf("the log ends before the outcome of the script in entry %d, whose first writes cannot be "+
-			"undone: restore the state before that script, with --at %d or an earlier time", s.Entry, s.Entry-1)
+		d.err = fmt.Errorf("%w: the log ends before the outcome of the script in entry %d, whose first writes cannot "+
+			"be undone. --at %q, or for this shard alone --at %d, restores the state before that script",
+			errIncomplete, s.Entry, showTime(d.entryMs-1), s.Entry-1)
 	}
 	return engine.Kill
 }

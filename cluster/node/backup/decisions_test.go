@@ -2,6 +2,8 @@ package backup
 
 import (
 	"encoding/binary"
+	"errors"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -37,18 +39,25 @@ func TestRestoreRefusesAScriptThatWouldStayHalfDone(t *testing.T) {
 	batches := make([]engine.BatchWriter, 1)
 	batches[0].EndsSoon()
 	batches[0].Command(0, [][]byte{[]byte("EVAL"), []byte("redis.call('SET', 'a', 1) while true do end"), []byte("0")})
-	if _, err := restoreFirstEntry(batches); err == nil || !strings.Contains(err.Error(), "script in entry 1") {
-		t.Errorf("the restore returns %v", err)
+	_, err := restoreFirstEntry(batches)
+	if !errors.Is(err, errIncomplete) || !strings.Contains(err.Error(), "script in entry 1") {
+		t.Fatalf("the restore returns %v", err)
+	}
+	// Several shards can be restored only to a time.
+	if advice := fmt.Sprintf("--at %q", showTime(restoredEntryMs-1)); !strings.Contains(err.Error(), advice) {
+		t.Errorf("the error lacks %s: %v", advice, err)
 	}
 }
+
+const restoredEntryMs = 5000
 
 // restoreFirstEntry replays the first entry of a log that has one entry for each batch.
 func restoreFirstEntry(batches []engine.BatchWriter) (*state, error) {
 	readLog := func(each func(*pb.Entry) error) error {
 		for i := range batches {
 			header := []byte{1} // The entry header has a version, and then origin, sequence number, time and seed.
-			for range 4 {
-				header = binary.LittleEndian.AppendUint64(header, 1)
+			for _, field := range []uint64{1, 1, restoredEntryMs, 1} {
+				header = binary.LittleEndian.AppendUint64(header, field)
 			}
 			e := wal.NewEntry(1, uint64(i+1), pb.EntryNormal, append(header, batches[i].Bytes()...))
 			if err := each(e); err != nil {
