@@ -19,7 +19,7 @@ func TestEvictionKeepsKeysReadOnAnyNode(t *testing.T) {
 	if got := do(t, c.Nodes[0], "CONFIG", "SET", "notify-keyspace-events", "Ee"); got != "OK" {
 		t.Fatal(got)
 	}
-	reads := []string{"EXISTS"}
+	reads := []string{"TOUCH"}
 	for i := range hot {
 		reads = append(reads, fmt.Sprint("hot:", i))
 		do(t, c.Nodes[0], "SET", reads[i+1], "x")

@@ -23,7 +23,6 @@ func TestIdleTimeCountsEveryKindOfUse(t *testing.T) {
 	for name, use := range map[string]func(n *node){
 		"GET":    func(n *node) { n.want("GET a", "$1 1") },
 		"TOUCH":  func(n *node) { n.want("TOUCH a", ":1") },
-		"EXISTS": func(n *node) { n.want("EXISTS a", ":1") },
 		"write":  func(n *node) { n.want("INCR a", ":2") },
 		"script": func(n *node) { n.do(evalOf("return redis.call('GET', 'a')")) },
 		"background read": func(n *node) {
@@ -47,7 +46,7 @@ func TestIdleTimeCountsEveryKindOfUse(t *testing.T) {
 
 func TestInspectingAKeyKeepsItIdle(t *testing.T) {
 	n := newNodeWithIdleKeys(t)
-	for _, command := range []string{"TYPE", "TTL", "PTTL", "EXPIRETIME", "PEXPIRETIME", "MEMORY USAGE",
+	for _, command := range []string{"EXISTS", "TYPE", "TTL", "PTTL", "EXPIRETIME", "PEXPIRETIME", "MEMORY USAGE",
 		"OBJECT ENCODING", "OBJECT REFCOUNT", "OBJECT IDLETIME"} {
 		n.do(args(command + " a"))
 		if got := n.do(args("OBJECT IDLETIME a")); got != ":100\r\n" {
