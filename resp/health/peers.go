@@ -303,7 +303,7 @@ func wrongClocks(v *view) (found []finding) {
 		found = append(found, finding{
 			Kind: "clock", Headline: fmt.Sprintf("The clock of %s is %s", n.Name, off(ahead)), Nodes: []string{n.ID},
 			Detail: "Most nodes agree on a different time. " + n.Name + " avoids the leadership until its clock is " +
-				"correct, so that no key expires at the wrong time.",
+				"correct. Expiry follows the other clocks, but a further wrong clock could expire keys early.",
 			Steps: []Step{step(FixClock, "On "+n.Name+", correct the clock and its synchronization", showClock, n)},
 		})
 	}
