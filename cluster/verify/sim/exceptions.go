@@ -111,8 +111,8 @@ var exceptionRules = [exceptionCount]exceptionRule{
 	emptyNodeKeepsAddress: {"empty-node-keeps-address", "C9", 10,
 		"start an empty node with its `node-name`, or at its address if it had no name"},
 	witnessesKeptReachable: {"witnesses-kept-reachable", "C7, C13", 10,
-		"You restore a disk snapshot from a time when the node was the only voter, and no newer voter runs and " +
-			"reaches the starting node"},
+		"A node that was the only voter in its disk snapshot starts only while a newer voter runs and reaches it | " +
+			"The node leads alone again"},
 	copiesRetaken: {"copies-retaken", "C7, C13", 50,
 		"Take new snapshots after you add or promote nodes"},
 }

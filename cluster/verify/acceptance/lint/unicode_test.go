@@ -28,12 +28,12 @@ var quotingFunc = regexp.MustCompile(`^(IsPrint|IsGraphic|(Append)?Quote(Rune)?(
 // unicodeUses lists the files below engine/ that may use Go's Unicode tables. Those tables change with the version of
 // Go, so a result that depends on them can differ between two nodes, or in a replay of the log.
 var unicodeUses = []struct{ use, reason, files string }{
-	{"regexp", "The filters of JSONPath are released, and known-issues.md lists the fault.", "internal/jsondoc/pattern.go"},
+	{"regexp", "The filters of JSONPath are released, and guarantees.md lists the risk.", "internal/jsondoc/pattern.go"},
 	{"%q", "The text explains damaged data or a failed copy to an operator, and changes no key.", `
 		internal/core/indexes.go internal/core/indexes_catalog.go internal/core/indexes_state.go internal/core/loading.go
 		internal/core/replicaof.go internal/core/snapshot_restore.go internal/core/vector_graph.go
 		value/rdb_file.go value/rdb_file_lenient.go value/rdb_file_write.go`},
-	{caseMapping, "ACL rules for a first argument are released, and known-issues.md lists the fault.",
+	{caseMapping, "ACL rules for a first argument are released, and guarantees.md lists the risk.",
 		"internal/rights/selector.go"},
 	{caseMapping, "The text is ASCII, or is only compared with ASCII names and keywords.", `
 		internal/aggregate/plan.go internal/aggregate/reducers.go internal/aggregate/steps.go internal/blocking/read.go
