@@ -128,7 +128,7 @@ func TestRecoverRejectsInvalidDirectoriesAndFlags(t *testing.T) {
 }
 
 // Three of six nodes are permanently lost, so both the metadata Raft group and shard 1 lose their quorum. Following
-// docs/operate/disaster-recovery.md, the test recovers the metadata group from a node that was not one of its voters,
+// docs/operate/sharding.md, the test recovers the metadata group from a node that was not one of its voters,
 // and shard 1 from its last node. A lost node that returns later must be resynchronized.
 func TestMetadataGroupIsRecoveredAfterQuorumLoss(t *testing.T) {
 	tier.Slow(t)
