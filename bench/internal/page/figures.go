@@ -164,21 +164,6 @@ func (g group) Medians(prefix, who, metric string) (all figures) {
 	return all
 }
 
-// Sum returns the total of a metric over all rounds of the workloads whose name starts with prefix.
-func (g group) Sum(prefix, who, metric string) figure {
-	sum, isMeasured := 0.0, false
-	for _, s := range g {
-		if strings.HasPrefix(s.Cell, prefix) && s.Who == who && s.Metric == metric {
-			sum += s.Value
-			isMeasured = true
-		}
-	}
-	if !isMeasured {
-		return missing
-	}
-	return figure(sum)
-}
-
 // figures has one figure for each workload.
 type figures []figure
 
