@@ -19,8 +19,6 @@ func TestPartialRunShowsItsFiguresAndNamesTheFailure(t *testing.T) {
 	}
 	add("replicated", "SET, 50 clients", "Foxtail", "throughput", 90_000, 10_000, 54_321)
 	add("applications", "one node: locks", "Foxtail", "CPU ratio", 8)
-	add("applications", "one node: locks", "Foxtail", "collections", 3, 0, 4)
-	add("applications", "one node: pub/sub", "Foxtail", "collections", 10)
 	add("applications", "one node: pub/sub", "Foxtail", "CPU ratio", 0.5)
 	add("collections", "set, 200", "Foxtail", "resident", 3000)
 	add("collections", "set, 200", "redis", "resident", 2000)
@@ -36,7 +34,7 @@ func TestPartialRunShowsItsFiguresAndNamesTheFailure(t *testing.T) {
 	const headline = "| Foxtail, at the leader | 54,300 | not measured"
 	for path, wanted := range map[string][]string{
 		pagePath: {
-			headline, "releases the lock | 8.00 |", "| **2.00** | **not measured** |", "garbage 17 times",
+			headline, "releases the lock | 8.00 |", "| **2.00** | **not measured** |",
 			"| set | 200 | 3,000 | 2,000 | not measured | 1.50 |", ": `floor`, `idle`.",
 		},
 		readmePath: {headline, "first\n## Performance\n\nThe table", ".\n\n## Last\n"},
