@@ -71,7 +71,7 @@ func TestCompareIgnoresEncodingAndDetectsChangedBytes(t *testing.T) {
 		{[][]string{{"JSON.SET", "k", "$", "[1]"}}, [][]string{{"JSON.SET", "k", "$", "[2]"}}, false},
 		{[][]string{{"JSON.SET", "k", "$", "[1]"}}, [][]string{{"SET", "k", "[1]"}}, false},
 	} {
-		c := Comparer{dueMs: 3_000_000_000_000}
+		c := Comparer{DueMs: 3_000_000_000_000}
 		if got := c.Same(dump(t, tc.a...), dump(t, tc.b...)); got != tc.same {
 			t.Errorf("%.40q and %.40q: the same: %v", tc.a, tc.b, got)
 		}
