@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"syscall"
 
@@ -73,14 +74,30 @@ func inHome(path string) string {
 
 // awsSyntax is the dialect of INI that the AWS tools read.
 var awsSyntax = ini.LoadOptions{
-	AllowNestedValues: true, InsensitiveKeys: true, IgnoreContinuation: true, SpaceBeforeInlineComment: true,
+	AllowNestedValues: true, InsensitiveKeys: true, IgnoreContinuation: true, IgnoreInlineComment: true,
+}
+
+var (
+	awsComment = regexp.MustCompile(`(?m)(^|[ \t])[#;].*`)
+	awsHeading = regexp.MustCompile(`(?m)^[ \t]+\[`)
+	// awsBody matches the lines of a section, and the indentation of its first setting.
+	awsBody = regexp.MustCompile(`(?m)^([ \t]*)[^\s[].*(\s*\n[ \t]*[^\s[].*)*`)
+)
+
+// withoutLayout removes comments, and the indentation that the settings of a section share. Package ini misses a
+// comment after a tab, and nests every indented line below an empty value, even if that value is indented as far.
+func withoutLayout(text string) string {
+	text = awsHeading.ReplaceAllString(awsComment.ReplaceAllString(text, ""), "[")
+	return awsBody.ReplaceAllStringFunc(text, func(body string) string {
+		return strings.ReplaceAll("\n"+body, "\n"+awsBody.FindStringSubmatch(body)[1], "\n")
+	})
 }
 
 // add parses an AWS configuration file, and merges its sections into the settings.
 func (a *awsSettings) add(path, text string, isCredentials bool) error {
 	// The parser's errors are not passed on, because they quote the line, which may contain a secret.
 	errSyntax := fmt.Errorf("%s has a line that is neither [SECTION] nor NAME = VALUE", path)
-	file, err := ini.LoadSources(awsSyntax, []byte(text))
+	file, err := ini.LoadSources(awsSyntax, []byte(withoutLayout(text)))
 	if err != nil {
 		return errSyntax
 	}

@@ -93,6 +93,23 @@ func TestAWSSettings(t *testing.T) {
 	}
 }
 
+func TestCommentsAndIndentationChangeNoAWSSetting(t *testing.T) {
+	for _, text := range []string{
+		"[default]\nregion = a\t# Paris\n",
+		"[default]\nregion = a ; not b # nor c\n",
+		"[default] # was [old]\nregion = a\n",
+		"[default]\nregion = a\ns3 = # tuning\n  region = nested\n",
+		"[default]\n  aws_session_token =\n\n  region = a\n",
+		"\t[default]\n\ts3 =\n\t\tregion = nested\n\tregion = a\n",
+		"  [profile other]\n  output =\n  [default]\nregion = a\ns3 =\n  region = nested\n",
+	} {
+		s3test.SetAWS(t, "AWS_CONFIG_FILE", textFile(t, text))
+		if a, err := readAWS(); err != nil || a.region() != "a" {
+			t.Errorf("%q: got %+v, %v, want the region a", text, a, err)
+		}
+	}
+}
+
 var authorization = regexp.MustCompile(`Credential=(.*?)/(.*), ?SignedHeaders=(.*), ?Signature=(.*)`)
 
 // signedBy verifies the AWS Signature Version 4 of a request. It returns the access key and the region, or empty
