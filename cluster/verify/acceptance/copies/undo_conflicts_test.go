@@ -37,6 +37,18 @@ func TestRestoreOfKeysOverwritesNothingUnasked(t *testing.T) {
 	}
 }
 
+func TestRestoreIntoAnotherDatabaseNamesTheIndexesOfTheFlushedOne(t *testing.T) {
+	t.Parallel()
+	n := startOne(t)
+	doAll(t, n, "FT.CREATE idx SCHEMA f TEXT", "HSET doc f v")
+	before := pointInTime(t, n)
+	doAll(t, n, "FLUSHDB")
+
+	said := foxtail(t, 0, "restore", "--from", n.Addr(), "--at", before, "--keys", "*", "--db", "0", "--to-db", "9",
+		"--to", n.Addr())
+	wantTexts(t, said, `"idx" in database 0 is missing, and is NOT created`, "redis-cli -n 0 FT.CREATE idx", "1 keys of")
+}
+
 // The user may not run EXISTS, so the restore meets the key only when it writes, as if a client had just created it.
 func TestRestoreSparesAKeyThatTheComparisonHasMissed(t *testing.T) {
 	t.Parallel()
