@@ -296,6 +296,24 @@ var adviceCases = []struct {
 		o.expectEnd("node-down")
 		o.expectData(o.asked)
 	}},
+	{"old member after a recovery", []health.Action{health.DeleteFiles}, func(t *testing.T, o *obedientOperator) {
+		c := o.startCluster(3)
+		o.expectData(c.Nodes[0])
+		o.expectData(o.asked)
+		c.Nodes[0].Kill()
+		o.lose(c.Nodes[1])
+		recovery := o.advised(health.Recover, "")
+		o.asked.Kill()
+		o.run(recovery)
+		o.asked.Start()
+		o.follow("acknowledge-loss", "")
+		c.Nodes[0].Launch()
+		o.follow(health.Inspect, "lost commands")
+		o.follow(health.DeleteFiles, "")
+		c.Nodes[1].Launch()
+		o.expectEnd()
+		o.expectData(c.Nodes[0])
+	}},
 	{"lost quorum in memory", nil, func(t *testing.T, o *obedientOperator) {
 		c := o.startCluster(3, "--appendonly", "no")
 		o.expectData(o.asked)
@@ -348,6 +366,19 @@ var adviceCases = []struct {
 	{"full cache", []health.Action{health.FixConfig}, func(t *testing.T, o *obedientOperator) {
 		o.fillMemory()
 		o.follow(health.FixConfig, "enable eviction")
+		o.expectEnd()
+	}},
+	{"failed RDB file", []health.Action{health.Snapshot}, func(t *testing.T, o *obedientOperator) {
+		obstacle := filepath.Join(o.startCluster(1).Nodes[0].Dir, "dump.rdb")
+		if err := os.Mkdir(obstacle, 0o700); err != nil {
+			t.Fatal(err)
+		}
+		do(t, o.asked, "BGSAVE")
+		retry := o.advised(health.Snapshot, "")
+		if err := os.Remove(obstacle); err != nil {
+			t.Fatal(err)
+		}
+		o.run(retry)
 		o.expectEnd()
 	}},
 	{"many clients", nil, func(t *testing.T, o *obedientOperator) {
@@ -403,7 +434,6 @@ var adviceCases = []struct {
 
 // actionsNotRun gives, for each action without a case, the reason.
 var actionsNotRun = map[health.Action]string{
-	health.RestartNode:      "no step has the action",
 	health.RestoreDirectory: "the steps have no command",
 	health.Fence:            "the step has no command",
 	"add-memory":            "the step has no command",
@@ -416,8 +446,6 @@ var actionsNotRun = map[health.Action]string{
 	health.Wait:             "the commands only show the progress",
 	health.UpgradeNode:      "the commands are those of a lost directory, and need a new program at the old path",
 	health.RefillNode:       "a test cannot make the data of a real node diverge",
-	health.DeleteFiles:      "the problem needs a log that has diverged",
-	health.Snapshot:         "the problem needs a disk on which only snapshots fail",
 	"demote-node":           "a cluster passes the vote to a learner in a free zone by itself",
 	"partition":             "the problem needs a recovery from a node that has missed the partitioning",
 	"delete-stream":         "the problem needs a stream that is created at the start of a partitioning",

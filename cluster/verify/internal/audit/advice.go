@@ -24,7 +24,6 @@ func (a advice) String() string { return a.text }
 // change nothing, such as inspect and wait, are not listed.
 var remedies = map[health.Action][]Remedy{
 	health.StartNode:      {Start},
-	health.RestartNode:    {Unblock, Start},
 	health.RejoinNode:     {Rejoin},
 	health.RefillNode:     {Rejoin},
 	health.CheckNetwork:   {FixNetwork},
