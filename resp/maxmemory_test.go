@@ -139,7 +139,7 @@ func TestReadsOnAFullNodeReplyAsWithFreeMemory(t *testing.T) {
 			redis.call('RPUSH', 'l', unpack(t)) end
 			redis.call('MSET', 'w1', 5, 'w2', -1, 'w3', '', 'bad7', 'x')`, []string{
 			"SORT_RO l", "SORT_RO l ALPHA DESC LIMIT 25000 30000", "SORT_RO l BY w* ALPHA DESC LIMIT 0 99 GET w* GET #",
-			"SORT_RO l BY w* LIMIT 0 99", "SORT_RO l BY nosort DESC LIMIT 109990 99", "SORT_RO l BY bad*",
+			"SORT_RO l BY w* LIMIT 0 99", "SORT_RO l BY nosort DESC LIMIT 10 109999", "SORT_RO l BY bad*",
 		}},
 		{`for b = 0, 89999, 1000 do local t = {} for i = 1, 1000 do t[i] = b + i end
 			redis.call('SADD', 's', unpack(t)) end
