@@ -54,8 +54,13 @@ func TestBestHitsBeginTheFullRanking(t *testing.T) {
 			parts[i%10/9].Put(fmt.Append(nil, random.Uint32()), document{d, o})
 		}
 
+		// The product of the two outer weights underflows, but the score does not.
+		queries := []string{"(((((fox)=>{$weight:1e300})|owl)=>{$weight:1e-300}) ~fork)=>{$weight:1e-29}"}
 		for range 40 {
-			line := "`" + rankedQuery(random, 3) + "` DIALECT 2 WITHSCORES SCORER " +
+			queries = append(queries, rankedQuery(random, 3))
+		}
+		for _, query := range queries {
+			line := "`" + query + "` DIALECT 2 WITHSCORES SCORER " +
 				[]string{"BM25STD", "BM25STD", "BM25STD", "BM25STD.NORM", "BM25STD.TANH"}[random.IntN(5)]
 			run := func(count int) Result {
 				result, err := Run(parts, request(t, d, fmt.Sprint(line, " LIMIT 0 ", count)), Env{})
