@@ -222,7 +222,7 @@ func (d *testNode) recoverInMemory() error { return d.recoverInMemoryWith(Recove
 
 func (d *testNode) recoverInMemoryWith(opt RecoveryOptions) (err error) {
 	done := false
-	d.n.RecoverInMemoryWith(opt, func(_ SurvivorState, e error) { err, done = e, true })
+	d.n.RecoverInMemory(opt, func(_ SurvivorState, e error) { err, done = e, true })
 	d.needsTurn = true
 	d.c.until("recovered", time.Second, func() bool { return done })
 	return err

@@ -12,9 +12,6 @@ import (
 
 // The command table, replies and errors.
 
-// Call is the context that a handler receives for one execution of a command.
-type Call = core.Call
-
 // DebugCommand returns the definition of a DEBUG subcommand that reads the data, or nil for any other subcommand.
 func DebugCommand(sub []byte) *Command { return core.DebugCommand(sub) }
 
@@ -48,25 +45,14 @@ func NewCommand(name string, arity int, flags Flags, keys ...KeySpec) *Command {
 // CategoryNames are the ACL categories' names without "@", in the order of the flags.
 var CategoryNames = core.CategoryNames
 
-// Category is the name that version 0.1 had for the ACL categories among the Flags.
-type Category = Flags
-
 // CategoryNamed returns the flag of the ACL category with the given name, or 0 for an unknown name.
 func CategoryNamed(name string) Flags { return core.CategoryNamed(name) }
-
-// Spread describes how to combine the replies to a whole-database command, such as DBSIZE, when the database spans
-// several shards.
-type Spread = core.Spread
 
 // DBSpec describes which arguments of a command are database numbers.
 type DBSpec = core.DBSpec
 
 // Doc is the documentation of one command, from commands.txt.
 type Doc = cmddocs.Doc
-
-// Note documents one option of a command, or one construct of a language that the command accepts, such as the query
-// syntax.
-type Note = cmddocs.Note
 
 // Docs returns the documentation of all commands, in the order of commands.txt.
 func Docs() []*Doc { return cmddocs.All() }
@@ -86,17 +72,11 @@ type Arg = cmdsyntax.Arg
 
 // These error replies are shared by many commands. Their texts match Redis.
 const (
-	ErrWrongType     = core.ErrWrongType
-	ErrSyntax        = core.ErrSyntax
-	ErrNotInt        = core.ErrNotInt
-	ErrNotFloat      = core.ErrNotFloat
-	ErrNoSuchKey     = core.ErrNoSuchKey
-	ErrDBRange       = core.ErrDBRange
-	ErrSameObject    = core.ErrSameObject
-	ErrOutOfRange    = core.ErrOutOfRange
-	ErrNotPositive   = core.ErrNotPositive
-	ErrInvalidCursor = core.ErrInvalidCursor
-	ErrTooLong       = core.ErrTooLong
+	ErrWrongType = core.ErrWrongType
+	ErrSyntax    = core.ErrSyntax
+	ErrNotInt    = core.ErrNotInt
+	ErrNoSuchKey = core.ErrNoSuchKey
+	ErrDBRange   = core.ErrDBRange
 )
 
 // UnknownCommand returns the error reply for an unknown command name.
@@ -133,9 +113,6 @@ const (
 
 // Event is a keyspace event: one change of a key by an applied log entry.
 type Event = core.Event
-
-// Listener receives the events of applied entries in order, on the goroutine that applies them.
-type Listener = core.Listener
 
 // Match reports whether s matches the glob-style pattern as Redis understands it: * ? [abc] [^a-z] and \ to escape.
 func Match(pattern, s []byte) bool { return glob.Match(pattern, s) }

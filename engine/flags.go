@@ -22,17 +22,13 @@ const (
 	NoAuth          = core.NoAuth
 	NoMulti         = core.NoMulti
 	MovableKeys     = core.MovableKeys
-	SkipMonitor     = core.SkipMonitor
 	SkipSlowlog     = core.SkipSlowlog
 	AllowBusy       = core.AllowBusy
-	Asking          = core.Asking
 	NoAsyncLoading  = core.NoAsyncLoading
 	MayReplicate    = core.MayReplicate
 	NoMandatoryKeys = core.NoMandatoryKeys
-	Protected       = core.Protected
 	Slow            = core.Slow
 	Log             = core.Log
-	UnblockOnDelete = core.UnblockOnDelete
 	Cheap           = core.Cheap
 	FiltersKeys     = core.FiltersKeys
 )
@@ -43,30 +39,18 @@ const SessionFlags = core.SessionFlags
 // These flags are the ACL categories, such as @string and @write.
 const (
 	CatKeyspace    = core.CatKeyspace
-	CatRead        = core.CatRead
-	CatWrite       = core.CatWrite
-	CatSet         = core.CatSet
 	CatSortedSet   = core.CatSortedSet
 	CatList        = core.CatList
 	CatHash        = core.CatHash
-	CatString      = core.CatString
 	CatBitmap      = core.CatBitmap
-	CatHyperLogLog = core.CatHyperLogLog
-	CatGeo         = core.CatGeo
 	CatStream      = core.CatStream
-	CatPubSub      = core.CatPubSub
 	CatAdmin       = core.CatAdmin
-	CatFast        = core.CatFast
-	CatSlow        = core.CatSlow
-	CatBlocking    = core.CatBlocking
 	CatDangerous   = core.CatDangerous
 	CatConnection  = core.CatConnection
 	CatTransaction = core.CatTransaction
 	CatScripting   = core.CatScripting
 	CatSearch      = core.CatSearch
-	CatJSON        = core.CatJSON
 	CatVectorSet   = core.CatVectorSet
-	CatBloom       = core.CatBloom
 )
 
 // KeyFlags say what a command does to the keys of one KeySpec.
@@ -76,15 +60,10 @@ type KeyFlags = core.KeyFlags
 const (
 	KeyRW         = core.KeyRW
 	KeyRO         = core.KeyRO
-	KeyOW         = core.KeyOW
-	KeyRM         = core.KeyRM
 	KeyAccess     = core.KeyAccess
-	KeyUpdate     = core.KeyUpdate
-	KeyInsert     = core.KeyInsert
 	KeyDelete     = core.KeyDelete
 	KeyNotKey     = core.KeyNotKey
 	KeyIncomplete = core.KeyIncomplete
-	KeyVariable   = core.KeyVariable
 )
 
 // Traits are the properties of a command that Redis has no flag for.
@@ -92,20 +71,19 @@ type Traits = core.Traits
 
 // These constants are values of Traits.
 const (
-	IgnoresDB       = core.IgnoresDB
-	AllDBs          = core.AllDBs
-	AnyShard        = core.AnyShard
-	ByCursor        = core.ByCursor
-	ChangesShared   = core.ChangesShared
-	KillsScript     = core.KillsScript
-	ShowsScript     = core.ShowsScript
-	Wraps           = core.Wraps
-	BlocksOnRequest = core.BlocksOnRequest
-	NamesChannel    = core.NamesChannel
-	NamesChannels   = core.NamesChannels
-	NamesPatterns   = core.NamesPatterns
-	UsesFieldsets   = core.UsesFieldsets
-	Relays          = core.Relays
+	IgnoresDB     = core.IgnoresDB
+	AllDBs        = core.AllDBs
+	AnyShard      = core.AnyShard
+	ByCursor      = core.ByCursor
+	ChangesShared = core.ChangesShared
+	KillsScript   = core.KillsScript
+	ShowsScript   = core.ShowsScript
+	Wraps         = core.Wraps
+	NamesChannel  = core.NamesChannel
+	NamesChannels = core.NamesChannels
+	NamesPatterns = core.NamesPatterns
+	UsesFieldsets = core.UsesFieldsets
+	Relays        = core.Relays
 )
 
 // Join selects how the replies of two shards are merged into one reply.

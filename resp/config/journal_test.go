@@ -40,7 +40,7 @@ func TestJournalGetsPriorities(t *testing.T) {
 			t.Fatal(err)
 		}
 		restore := redirectStderr(t, out)
-		log, file, err := cfg.OpenLogTo(os.Stderr)
+		log, file, err := cfg.OpenLog(os.Stderr)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -20,7 +20,7 @@ func TestLogFollowsItsPathWithoutASignal(t *testing.T) {
 
 	c, err := Load([]string{"--logfile", path}, nil)
 	must(err, os.Mkdir(dir, 0o700))
-	log, file, err := c.OpenLog()
+	log, file, err := c.OpenLog(os.Stderr)
 	must(err)
 	defer file.Close()
 

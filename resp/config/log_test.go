@@ -3,7 +3,6 @@ package config
 import (
 	"bytes"
 	"log/slog"
-	"os"
 	"strings"
 	"testing"
 )
@@ -19,7 +18,7 @@ func TestLogOmitsEmptyFields(t *testing.T) {
 			t.Fatal(err)
 		}
 		var out bytes.Buffer
-		log, file, err := c.OpenLogTo(&out)
+		log, file, err := c.OpenLog(&out)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -38,7 +37,3 @@ func TestLogOmitsEmptyFields(t *testing.T) {
 		t.Errorf("syslog gets %q, want %q", &out, want)
 	}
 }
-
-// OpenLog makes the logger that loglevel, log-format, logfile and syslog-enabled ask for. Its first lines say which
-// settings have no effect.
-func (c *Config) OpenLog() (*slog.Logger, *LogFile, error) { return c.OpenLogTo(os.Stderr) }

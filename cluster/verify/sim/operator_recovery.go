@@ -144,7 +144,7 @@ func (p *proc) recoverInMemory(then func()) {
 func (p *proc) tryRecoveryInMemory(done func(error)) {
 	p.post(func() {
 		p.beginRecovery()
-		p.node.RecoverInMemory(func(left cluster.SurvivorState, err error) {
+		p.node.RecoverInMemory(cluster.RecoveryOptions{}, func(left cluster.SurvivorState, err error) {
 			p.endRecovery(left, err)
 			done(err)
 		})

@@ -107,7 +107,7 @@ func TestHookKeepsTheSurvivingPod(t *testing.T) {
 		}
 		if x.w.mode == Memory {
 			survivor.post(func() {
-				survivor.node.RecoverInMemory(func(_ cluster.SurvivorState, err error) {
+				survivor.node.RecoverInMemory(cluster.RecoveryOptions{}, func(_ cluster.SurvivorState, err error) {
 					if err != nil {
 						x.w.failf("the recovery: %v", err)
 					}

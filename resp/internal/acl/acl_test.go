@@ -117,7 +117,7 @@ func TestFileRoundTrips(t *testing.T) {
 	if err := WriteFile(path, want); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := ReadFile(path, nil); err != nil || !slices.Equal(got, want) {
+	if got, err := ReadFile(path, nil, func(string, ...any) {}); err != nil || !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q (%v)", got, want, err)
 	}
 }

@@ -12,14 +12,9 @@ import (
 	"github.com/laurocaetano/foxtail/resp/textfile"
 )
 
-// ReadFile parses an ACL file and returns one line of rules per user, in the format of ACL LIST.
-func ReadFile(path string, known engine.ACLKnown) (lines []string, err error) {
-	return ReadFileWarning(path, known, func(string, ...any) {})
-}
-
-// ReadFileWarning parses an ACL file and returns one line of rules per user. It calls warn, with the arguments of
+// ReadFile parses an ACL file and returns one line of rules per user. It calls warn, with the arguments of
 // slog.Warn, for each line that is valid but probably mistyped, such as a line with quotes.
-func ReadFileWarning(path string, known engine.ACLKnown, warn func(string, ...any)) (lines []string, err error) {
+func ReadFile(path string, known engine.ACLKnown, warn func(string, ...any)) (lines []string, err error) {
 	const unchanged = "WARNING: ACL errors detected, no change to the previously active ACL rules was performed"
 	text, err := textfile.Read(path)
 	if err != nil {

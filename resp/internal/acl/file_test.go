@@ -16,7 +16,7 @@ func TestFileParserHandlesEncodingsAndLineEndings(t *testing.T) {
 			t.Fatal(err)
 		}
 		knowsNone := func(string) string { return "Unknown" }
-		lines, err := ReadFileWarning(path, knowsNone, func(text string, _ ...any) { said += text })
+		lines, err := ReadFile(path, knowsNone, func(text string, _ ...any) { said += text })
 		if err != nil {
 			said = err.Error()
 		}
@@ -60,7 +60,7 @@ func TestFileMayDenyUnknownCommands(t *testing.T) {
 			t.Fatal(err)
 		}
 		warnings := 0
-		lines, err := ReadFileWarning(path, known, func(string, ...any) { warnings++ })
+		lines, err := ReadFile(path, known, func(string, ...any) { warnings++ })
 		if (err == nil) != isAccepted || (warnings == 1) != isAccepted {
 			t.Errorf("%s: %v, and %d warnings", rule, err, warnings)
 		}
