@@ -108,6 +108,7 @@
 //	bootstrap_import.go  bootstrapping a cluster from the files of Redis
 //	savepoints.go        a directory with both a log and an RDB file
 //	directory_owner.go   whose the files in a data directory are: the advice on chown, and the claim to a members file
+//	home.go              what tells a data directory from its copies, with home_linux.go and home_other.go
 //	join.go              the declared members, and how the cluster asks other nodes for their identity and address
 //	tls.go               certificates, their renewal and their expiry
 //	tls_refusal.go       whether other nodes would refuse this node's certificates
