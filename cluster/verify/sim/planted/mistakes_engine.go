@@ -52,7 +52,7 @@ var inEngine = []row{
 			`if r.passed != 3 || r.p.stages[0].grouping == nil { r.collector.add(row) }`},
 	}, seededTest(core, "TestShardedAggregationsMatchSingleShard", "(?s)GROUPBY.*One shard replies")},
 	{"aggregation-forgets-shards", []change{
-		{"engine/internal/commands/aggregation", "aggregation.scan", `len(a.state.run) > 0`, `false`},
+		{"engine/internal/commands/aggregation", "aggregation.restore", `len(a.state.run) == 0`, `true`},
 	}, seededTest(core, "TestShardedAggregationsMatchSingleShard", "One shard replies")},
 
 	// Deliberate bugs in rolling upgrades.
