@@ -262,11 +262,11 @@ func TestOversizedRequestIsNotBuffered(t *testing.T) {
 	}
 }
 
-// With maxmemory 1mb, a transaction may use at most 33.125 MB. A large command that exceeds this ceiling is refused as
-// soon as its header arrives, and a small one when it is queued.
+// With maxmemory 1mb, the three copies of a transaction may use about 65 MB. A large command that exceeds this
+// limit is refused as soon as its header arrives, and a small one when it is queued.
 func TestOversizedTransactionIsFreed(t *testing.T) {
 	c := newHarness(t, "--maxmemory", "1mb").dial()
-	for _, step := range []struct{ size, fitting int }{{1 << 20, 33}, {32 << 10, 1053}} {
+	for _, step := range []struct{ size, fitting int }{{1 << 20, 22}, {16 << 10, 1370}} {
 		value := strings.Repeat("x", step.size)
 		c.expect("+OK\r\n", "MULTI")
 		for i := range step.fitting + 2 {
@@ -313,5 +313,22 @@ func TestRequestIsRefusedIfTheDataLeavesNoRoomForIt(t *testing.T) {
 		if got, _ := sendLarge(c, "EXISTS", 40); got != ":0\r\n" {
 			t.Errorf("%s: an empty node replies %q", policy, got)
 		}
+	}
+}
+
+// With maxmemory 1mb, one value of 30 MB fits. As 3,000 arguments, the same bytes would be copied twice.
+func TestCopiesOfManyArgumentsCountTowardTheLimit(t *testing.T) {
+	c := newHarness(t, "--maxmemory", "1mb").dial()
+	if got, _ := sendLarge(c, "EXISTS", 30); got != ":0\r\n" {
+		t.Errorf("one argument gets %q", got)
+	}
+
+	c.sock.in = []byte("*3001\r\n$4\r\nMSET\r\n")
+	for range 3000 {
+		c.sock.in = append(c.sock.in, "$10240\r\n"+strings.Repeat("x", 10240)+"\r\n"...)
+		c.h.runUntilIdle(c)
+	}
+	if got := c.takeOutput(); got != oversizedReply {
+		t.Errorf("many arguments get %q", got)
 	}
 }

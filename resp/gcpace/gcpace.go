@@ -98,6 +98,9 @@ func ResidentMax(maxMemory int) int {
 	return maxMemory + maxMemory/4 + 128<<20
 }
 
+// LiveMax returns the size of the live heap that fits into ResidentMax beside the program and its garbage.
+func LiveMax(maxMemory int) int { return ResidentMax(maxMemory) - programSize - garbageMin }
+
 // Live returns the size of the live heap at the last collection, or 0 if Pace was not called. While the data grows,
 // the result can lag behind by a third. Near ResidentMax, the soft memory limit keeps the result recent.
 func Live() int { return int(liveHeap.Load()) }
@@ -141,8 +144,8 @@ func needsRoom(bytes int) bool {
 	heap := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}
 	metrics.Read(heap)
 	objects := int64(heap[0].Value.Uint64())
-	limit := int64(ResidentMax(int(min(maxMemory.Load(), math.MaxInt))))
-	return int64(bytes) >= objects/roomShare && objects+2*int64(bytes) > limit-programSize-garbageMin
+	limit := int64(LiveMax(int(min(maxMemory.Load(), math.MaxInt))))
+	return int64(bytes) >= objects/roomShare && objects+2*int64(bytes) > limit
 }
 
 // renewLargeExtra sets the extra garbage allowance to the total size of the large values written since the last call,

@@ -24,7 +24,7 @@ const (
 	// subscribers until the list is complete.
 	ListStep = 4 * StepArgs
 
-	// ErrOversized is the reply to a request that has no room below the ceiling of the memory limit.
+	// ErrOversized is the reply to a request for which the memory limit leaves no room.
 	ErrOversized = "OOM command not allowed: the request or transaction is too large for 'maxmemory'."
 )
 
