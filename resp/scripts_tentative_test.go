@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/laurocaetano/foxtail/engine"
 )
@@ -151,6 +152,43 @@ func TestTriedScriptFollowsChangesDuringItsRound(t *testing.T) {
 			admin.takeOutput()
 			admin.expect("*1\r\n:1\r\n", "SCRIPT", "EXISTS", fmt.Sprintf("%x", sha1.Sum([]byte(request[1]))))
 		})
+	}
+}
+
+func TestTriedScriptWaitsForAPauseThatBeginsDuringItsRound(t *testing.T) {
+	for name, end := range map[string]func(admin *testConn){
+		"unpause":  func(admin *testConn) { admin.do("CLIENT", "UNPAUSE") },
+		"deadline": func(admin *testConn) { admin.h.now.Mono += time.Second },
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := newHarness(t)
+			admin, c := h.dial(), h.dial()
+			c.startTriedScript(c.trainScript(incrScript))
+			h.srv.pause.start(time.Second, false)
+			c.sendLines("GET n")
+			if got := c.finishTriedScript(); got != "" {
+				t.Fatalf("the script replies %q during the pause", got)
+			}
+			admin.expect("$-1\r\n", "GET", "n")
+
+			end(admin)
+			if got, want := c.finishTriedScript(), ":1\r\n$1\r\n1\r\n"; got != want {
+				t.Errorf("after the pause, got %q, want %q", got, want)
+			}
+		})
+	}
+}
+
+func TestPauseOfWritesSparesATriedScriptThatCannotWrite(t *testing.T) {
+	h := newHarness(t)
+	h.limitScripts()
+	c := h.dial()
+	eval := []string{"EVAL", "#!lua flags=no-writes\nreturn 1", "0"}
+	c.exchange(eval, eval, eval, eval)
+	h.srv.pause.start(time.Second, false)
+	c.startTriedScript(eval)
+	if got := c.finishTriedScript(); got != ":1\r\n" {
+		t.Errorf("the script replies %q during the pause", got)
 	}
 }
 
