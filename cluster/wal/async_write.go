@@ -69,10 +69,10 @@ func (l *Log) hasDiskWork(size int64, sync bool) bool {
 	return sync && l.unsynced()
 }
 
-// NeedsMark reports whether Mark would write a record.
+// NeedsMark reports whether StartMark would write a record.
 func (l *Log) NeedsMark() bool { return !l.pending.isOpen && l.needsMark() }
 
-// StartMark returns a Write that records how much of the log is durable. It is the asynchronous form of Mark.
+// StartMark returns a Write that records how much of the log is durable.
 func (l *Log) StartMark() *Write {
 	w := l.start(false)
 	w.records = l.mark

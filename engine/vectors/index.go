@@ -121,7 +121,8 @@ func (x *Index) Options() IndexOptions { return x.options }
 // Store returns the vectors, for reading only. It also has those that are removed and not yet freed.
 func (x *Index) Store() *Store { return x.store }
 
-// SetEffort sets Effort, for all vectors that get links from now on. Work keeps it between 32 and 1024.
+// SetEffort sets the number of neighbour candidates (efConstruction in HNSW) for all vectors that get links from now
+// on. Work keeps the number between 32 and 1024.
 func (x *Index) SetEffort(effort int) { x.effort = min(max(effort, 1), maxSlots-1) }
 
 // Len returns the number of vectors.

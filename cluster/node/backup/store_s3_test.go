@@ -16,6 +16,7 @@ import (
 	"github.com/johannesboyne/gofakes3/backend/s3mem"
 	"github.com/laurocaetano/foxtail/cluster/node/backup/internal/s3"
 	"github.com/laurocaetano/foxtail/cluster/node/backup/internal/s3/s3test"
+	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
 // startS3 starts a fake S3 server with a bucket. The reply to every second request is cut off after 10,000 bytes if the
@@ -166,4 +167,11 @@ func TestRestoreNoticesFilesThatVanishFromAListing(t *testing.T) {
 		return request == 1 && (strings.HasSuffix(key, last) || strings.Contains(key, markPrefix))
 	}
 	expectKeys(t, a.to, selection{}, "last n")
+}
+
+func TestOnlyUploadsOfBackupFilesMayBeAborted(t *testing.T) {
+	snapshot := (&file{cluster: "0123456789ab", last: wal.End{Term: 1, Index: 2}}).name()
+	if !isBackupFile(snapshot) || isBackupFile("a film") {
+		t.Errorf("a snapshot is a backup file: %v; a film: %v", isBackupFile(snapshot), isBackupFile("a film"))
+	}
 }

@@ -17,7 +17,7 @@ type report struct {
 
 	skipUnknown bool
 	log         func(string)
-	onRead      func(done, total int64) // see LoadWithProgress
+	onRead      func(done, total int64) // see Load
 	refusal     error                   // the error for the first item that was skipped
 }
 

@@ -111,7 +111,7 @@ type listedKey struct {
 	Size int64
 }
 
-// Serve is an Front. A token is the last key of the previous page, a space, and any text.
+// Serve is a Front. A token is the last key of the previous page, a space, and any text.
 func (p *Pager) Serve(w http.ResponseWriter, r *http.Request, s3 http.Handler) {
 	if !r.URL.Query().Has("list-type") {
 		s3.ServeHTTP(w, r)
