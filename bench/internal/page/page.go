@@ -42,12 +42,11 @@ type Run struct {
 
 // Benchmark holds the parameters and the outcome of one benchmark. Parameters that do not apply are zero.
 type Benchmark struct {
-	Name            string
-	Keys            int
-	Rounds          int
-	Reading         time.Duration
-	IsComplete      bool
-	Rows, NoisyRows int
+	Name       string
+	Keys       int
+	Rounds     int
+	Reading    time.Duration
+	IsComplete bool
 
 	// Repeated has the conditions under which the benchmark was measured, if that was after the rest of the run.
 	Repeated string `json:",omitempty"`
@@ -69,28 +68,7 @@ func (r *Run) Benchmark(name string) Benchmark {
 // Finish records the outcome of the named benchmark, which must be in r.Benchmarks.
 func (r *Run) Finish(name string, rows []report.Row) {
 	b := &r.Benchmarks[slices.IndexFunc(r.Benchmarks, func(b Benchmark) bool { return b.Name == name })]
-	b.Rows, b.IsComplete = len(rows), !slices.ContainsFunc(rows, func(row report.Row) bool { return row.Err != nil })
-	for _, row := range rows {
-		if row.Noise != "" {
-			b.NoisyRows++
-		}
-	}
-}
-
-// Rows returns the number of results of all benchmarks.
-func (r *Run) Rows() (sum int) {
-	for _, b := range r.Benchmarks {
-		sum += b.Rows
-	}
-	return sum
-}
-
-// NoisyRows returns the number of results that other programs or the host have disturbed.
-func (r *Run) NoisyRows() (sum int) {
-	for _, b := range r.Benchmarks {
-		sum += b.NoisyRows
-	}
-	return sum
+	b.IsComplete = !slices.ContainsFunc(rows, func(row report.Row) bool { return row.Err != nil })
 }
 
 // Incomplete returns the names of the benchmarks that have failed or have not run.
