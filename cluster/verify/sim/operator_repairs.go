@@ -27,16 +27,35 @@ func (w *world) recoverOnDemotedVoter() bool {
 		}
 
 		w.excuse(recoveryOnLearner)
-		for _, o := range shard {
-			o.crash(false)
-		}
-		p.recover()
-		for _, o := range shard {
-			o.revive()
-		}
+		p.recoverShard(shard)
 		return true
 	}
 	return false
+}
+
+// recoverShard stops the members of a shard, recovers the member p, and starts the nodes as the report of the recovery
+// says. A node whose removal has begun founds a separate cluster, which the others must join with empty directories.
+func (p *proc) recoverShard(shard []*proc) {
+	for _, o := range shard {
+		o.crash(false)
+	}
+
+	isNewCluster := false
+	p.recoverWith(func(cfg cluster.Config) (*cluster.Node, cluster.SurvivorState, error) {
+		n, report, err := cluster.OpenSurvivor(cfg)
+		isNewCluster = report.NewCluster
+		return n, report, err
+	})
+	if isNewCluster {
+		p.revive()
+		for _, o := range p.w.faults.others(p) {
+			o.wipe()
+		}
+		return
+	}
+	for _, o := range shard {
+		o.revive()
+	}
 }
 
 // recoverMetadataAfterRestoredDisks recovers the metadata group as the manual says, if restored disks have made so many

@@ -11,6 +11,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/cluster"
 	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
+	"github.com/laurocaetano/foxtail/cluster/verify/history"
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/health"
 )
@@ -329,4 +330,30 @@ func (s scenario) attemptRecovery(p *proc) (err error) {
 	p.tryRecoveryInMemory(func(result error) { err, isDone = result, true })
 	s.until("the attempt to recover has ended", healLimit, func() bool { return isDone })
 	return err
+}
+
+// A node whose removal has begun is no member in its own metadata, so its recovery founds a separate cluster. The
+// operator must empty the other nodes, which would otherwise continue the former cluster.
+func TestRecoveryOfALeavingNodeFoundsASeparateCluster(t *testing.T) {
+	play(t, layout{mode: Always, nodes: 3}, func(s scenario) {
+		leader, leaving, _ := s.voters(1)
+		s.connect(leader).expect(history.OK, "SET", "precious", "1")
+		formerID, nodeID := leader.node.ClusterID, leaving.node.NodeID
+		leader.post(func() { leader.node.RemoveMember(nodeID, func(error) {}) })
+		s.until("the node knows that it is leaving", healLimit, func() bool {
+			leaving.look()
+			return len(leaving.stats.Leaving) > 0
+		})
+
+		nodes := s.faults.others()
+		leaving.recoverShard(nodes)
+		if leaving.node.ClusterID == formerID {
+			s.failf("the recovered node has kept the cluster's ID")
+		}
+		isMissing := func(p *proc) bool { return !p.ready() || p.node.ClusterID != leaving.node.ClusterID }
+		s.until("all nodes vote in the new cluster", healLimit, func() bool {
+			return !slices.ContainsFunc(nodes, isMissing) && s.settled() && len(s.votersOf(1)) == 3
+		})
+		s.connect(leader).expect("2", "INCR", "precious")
+	})
 }
