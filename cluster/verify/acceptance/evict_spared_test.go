@@ -46,8 +46,8 @@ func TestCacheRespectsMaxmemoryWithUnevictableKeys(t *testing.T) {
 			t.Errorf("%d nodes: of %d keys that must stay, there are %d", nodes, len(spared), got)
 		}
 
-		// An unbounded change stream cannot be evicted, so it eventually fills the memory, and writes fail with OOM.
-		do(t, at, "FOXTAIL", "CHANGES", "changes", "MATCH", "*")
+		// A long change stream cannot be evicted, so it eventually fills the memory, and writes fail with OOM.
+		do(t, at, "FOXTAIL", "CHANGES", "changes", "MATCH", "*", "MAXLEN", "100000")
 		for round := 0; ; round++ {
 			replies := sendSets(t, at, fmt.Sprint("last:", round), 2000, 20)
 			if strings.HasPrefix(replies[0].Str, "OOM ") {
