@@ -71,7 +71,7 @@ func TestSameStateOnAllProcessors(t *testing.T) {
 			}
 			dir := t.TempDir()
 			t.Setenv(p.variable, p.value)
-			run(t, "go", "test", "-c", "-o", dir, ".", "./exactmath")
+			run(t, "go", "test", "-c", "-o", dir, ".", "./internal/exactmath")
 			run(t, p.emulator, dir+"/exactmath.test", "-test.run=^TestRecordedBits$")
 			if got := state.FindString(run(t, p.emulator, dir+"/engine.test", "-test.run=^TestState$",
 				"-test.v")); got != want || got == "" {
