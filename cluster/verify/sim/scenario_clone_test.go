@@ -34,7 +34,8 @@ func TestForgottenCloneLosesNoWrite(t *testing.T) {
 			}
 
 			behind.crash(false)
-			s.requireService(original, holder)
+			ofShard2 := slices.DeleteFunc(slices.Clone(s.procs), func(p *proc) bool { return !p.used || p.shard != 2 })
+			s.requireService(append(ofShard2, original, holder)...)
 			s.connect(holder).expect(history.OK, "SET", "precious", "1")
 			original.crash(false)
 			holder.crash(false)
