@@ -501,6 +501,8 @@ func (cell permissionCase) check(t *testing.T, dir string, cmd *command) {
 		return // The cluster port refuses MOVE for every user, so permissions do not matter.
 	case cell.path == "once" && !cmd.mayRunOnce():
 		return
+	case cell.path == "once" && cmd.row.Has(engine.Relays):
+		return // Only nodes know these commands, so ONCE refuses them for every user.
 	case cell.change.name == "password added" && cell.state != "connecting":
 		return // The client would log in with the new password before the node can know that password.
 	}

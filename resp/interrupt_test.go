@@ -864,6 +864,8 @@ func (w *waitFixture) replies() (words []string) {
 		switch {
 		case err != nil:
 			w.t.Fatalf("the replies %.200q cannot be parsed: %v", text, err)
+		case kind == '>' && v.Elems[0].Str == "pop":
+			// popMark precedes a popped element in a forwarded session, and is no reply.
 		case kind == ':':
 			words = append(words, fmt.Sprint(v.Int))
 		case len(v.Elems) > 0:
