@@ -88,6 +88,9 @@ func (s scenario) cutOff(p *proc) { s.faults.cutPaths(p, true, true, s.faults.ot
 
 // requireService fails the scenario unless the given nodes are a quorum and soon serve requests with normal latency.
 func (s scenario) requireService(healthy ...*proc) {
+	for _, p := range s.load.procs() { // The last sample of a status may precede a change of the voters.
+		p.look()
+	}
 	q := &quorum{w: s.world, healed: healthy, rest: s.faults.others(healthy...)}
 	q.awaitService()
 	if len(q.healed) > len(healthy) {
