@@ -22,8 +22,13 @@ func (n *Node) SaveStart(settings string) {
 	head, rest, _ := strings.Cut(settings, startSeparator)
 	n.Started = head
 	n.HasStartFile = rest != ""
-	n.store.start.set(rest)
-	n.store.saveIdentityLater()
+	n.store.saveStartLater(rest)
+}
+
+// saveStartLater saves the identity, and rest as the content of startFile.
+func (st *store) saveStartLater(rest string) {
+	st.start.set(rest)
+	st.saveIdentityLater()
 }
 
 // LastStart returns the text last passed to SaveStart, also in an earlier run of the node.
