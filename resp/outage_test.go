@@ -259,18 +259,63 @@ func TestAppliedWriteKeepsOnlyItsOwnPipelineOpen(t *testing.T) {
 }
 
 func TestPipelineThatArrivesInPartsCountsAsOneInAnOutage(t *testing.T) {
-	for gap, want := range map[time.Duration]string{0: "-MASTERDOWN", time.Second: "end"} {
-		n := newServingNode(t)
-		c := n.dialAsRedisPy(Standalone)
-		c.sendLines("INCR n", "SET k "+strings.Repeat("v", 6000))
-		n.advance(30 * time.Millisecond)
-		c.expectOutcome(":1 +OK")
-		n.advance(gap)
-		n.cutOff()
-		c.sendLines("GET n")
-		n.failReads()
-		c.expectOutcome(want)
+	const down, slow = "-MASTERDOWN", time.Second
+	large := strings.Repeat("v", 6000)
+	for _, row := range []struct {
+		parts string // the answered parts, separated by |, in which * is a large argument
+		gap   time.Duration
+		last  string
+		want  string
+	}{
+		{"INCR n, SET k *", 0, "GET n", down},
+		{"INCR n, SET k *", slow, "GET n", down},
+		{"INCR n, SET k * | EXISTS * | EXISTS *", slow, "GET n", down},
+		{"INCR n, MULTI, GET n", slow, "EXEC", down},
+		{"SET k *", 0, "GET n", down},
+		{"SET k * | SET k *", 0, "GET n", down},
+
+		// These are the complete requests and pipelines of workers, which need the close.
+		{"INCR n, INCR n", 0, "GET n", "end"},
+		{"INCR n, SET k * | INCR n", 0, "GET n", "end"},
+		{"INCR n | MULTI | GET n", 0, "EXEC", "end"},
+		{"SET k *", slow, "GET n", "end"},
+		{"MULTI, INCR n, SET k *, EXEC", slow, "GET n", "end"},
+		{"MULTI, SET k *, PUBLISH c m, EXEC", slow, "GET n", "end"},
+	} {
+		t.Run(fmt.Sprintf("%s/%v", row.parts, row.gap), func(t *testing.T) {
+			n := newServingNode(t)
+			c := n.dialAsRedisPy(Standalone)
+			for part := range strings.SplitSeq(strings.ReplaceAll(row.parts, "*", large), " | ") {
+				c.sendLines(strings.Split(part, ", ")...)
+				n.advance(30*time.Millisecond + row.gap)
+				if got := c.takeOutput(); got == "" || strings.Contains(got, "-") {
+					t.Fatalf("the replies to a part are %q", got)
+				}
+			}
+
+			n.cutOff()
+			c.sendLines(row.last)
+			n.failReads()
+			c.expectOutcome(row.want)
+		})
 	}
+}
+
+// A worker stores several large jobs in quick succession, and acknowledges the first one much later.
+func TestSeriesOfLargeWritesIsNoSlowPipeline(t *testing.T) {
+	n := newServingNode(t)
+	c := n.dialAsRedisPy(Standalone)
+	for range 3 {
+		c.sendLines("SET k " + strings.Repeat("v", 6000))
+		n.advance(30 * time.Millisecond)
+		c.expectOutcome("+OK")
+	}
+	n.advance(time.Second)
+
+	n.cutOff()
+	c.sendLines("GET k")
+	n.failReads()
+	c.expectOutcome("end")
 }
 
 // After a closed connection, redis-py fails the watched transaction, and the job queue RQ then retries instead of
