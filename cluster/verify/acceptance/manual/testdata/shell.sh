@@ -120,10 +120,10 @@ add_tls_lines() {
 	cat /root/tls-lines >>/etc/foxtail.conf
 }
 
-# keep_session opens a connection of the user default at fox1 that stays open, as an application does.
+# keep_session opens a connection of the user default at fox1 that stays open after the user has lost its permissions.
 keep_session() {
-	REDISCLI_AUTH=node-secret redis-cli $TLS -h fox1 SUBSCRIBE news >/lab/session &
-	await grep news /lab/session
+	REDISCLI_AUTH=node-secret redis-cli $TLS -h fox1 MONITOR >/lab/session &
+	await grep OK /lab/session
 }
 
 # install_package NAME LINE... creates the user, the configuration directory and the unit of a Debian package, because
