@@ -201,7 +201,8 @@ func TestBackupRetentionExpiresAndReportsMissingEntries(t *testing.T) {
 	if got := d.entriesAfter(early); len(got) != 15 {
 		t.Fatalf("%d entries after the last 15th", len(got))
 	}
-	if _, err := d.n.EntriesAfter(1, wal.End{Term: early.Term + 1, Index: early.Index}, 1000); !errors.Is(err, ErrCompacted) {
+	_, err := d.n.EntriesAfter(1, wal.End{Term: early.Term + 1, Index: early.Index}, 1000)
+	if !errors.Is(err, ErrCompacted) || !errors.Is(err, ErrOtherEntry) {
 		t.Errorf("an entry of another term: %v", err)
 	}
 	if ents, err := d.n.EntriesAfter(1, early, 1); len(ents) != 1 || err != nil {

@@ -11,6 +11,9 @@ var inArchives = []row{
 	{"archive-restore-ends-early", []change{
 		{backupDir, "replaceLogs", `planned[next:]`, `planned[next:next]`},
 	}, test(backupDir, "TestRestoreKeepsItsPlannedEndAfterAnotherListing", `want "last n"`)},
+	{"restore-ignores-another-term", []change{
+		{"cluster", "Node.EntriesAfter", `hasOtherTerm && at.Index <= g.applied`, `false`},
+	}, test("cluster", "TestBackupRetentionExpiresAndReportsMissingEntries", "an entry of another term")},
 	{"archive-misses-vanished-marker", []change{
 		{backupDir, "listWithMarks", `append(stored, marks...)`, `append(stored, marks[:0]...)`},
 	}, test(backupDir, "TestRestoreNoticesFilesThatVanishFromAListing", `want "last n"`)},

@@ -12,6 +12,11 @@ var inNode = []row{
 			`from.Move != 0 && (from.Into >= engine.PartsFrom && s.inside || `},
 	}, test("cluster/node/internal/replicaof", "TestEachWriteBelongsToOneMovingSlotRange", "reaches 0 parts")},
 
+	// Deliberate bugs in the migration from Redis.
+	{"cutover-ignores-a-failover", []change{
+		{"resp", "SourceRole.Failover", `r.Upstream == r.First`, `true`},
+	}, test("resp", "TestCutoverIsRefusedOnlyAfterAFailoverOfTheCurrentSource", `got ""`)},
+
 	// Deliberate bugs in the replicated state machine.
 	{"restore-ignored", []change{
 		{"cluster/node", "machine.replaceEngine", `m.engine = e`, `if m.opening { m.engine = e }`},

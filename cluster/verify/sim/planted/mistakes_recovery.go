@@ -27,6 +27,12 @@ var inRecovery = []row{
 	{"clone-yields-without-a-leader", []change{
 		{"cluster", "transport.refuseSecondProcess", `g.isReadyLeader() ||`, `true ||`},
 	}, test("cluster", "TestSecondProcessKeepsItsFilesWithoutALeader", "stopped: cluster: QUARANTINED")},
+	{"recovery-takes-one-denial-for-all", []change{
+		{"resp/internal/hostnames", "confirmDenial", `!isNotFound(err)`, `err == nil`},
+	}, test("resp/internal/hostnames", "TestEverySearchDomainMustDenyAName", "refused denied: got")},
+	{"refusal-hides-a-silent-address", []change{
+		{"resp/internal/hostnames", "decisiveError", `refusal = cmp.Or(refusal, err)`, `return err`},
+	}, test("resp/internal/hostnames", "TestDialTriesEveryAddress", `got "refused:1"`)},
 	{"recovery-loss-is-not-replicated", []change{
 		{"cluster", "roster.reportLosses", `ro.meta.Level >= lossLevel`, `false`},
 	}, test("cluster", "TestRecoveryIsReportedUntilAcknowledged", "after a recovery, the nodes report")},
