@@ -3,6 +3,7 @@ package engine
 import (
 	"slices"
 
+	"github.com/laurocaetano/foxtail/engine/internal/core"
 	"github.com/laurocaetano/foxtail/engine/internal/rights"
 )
 
@@ -13,8 +14,10 @@ type ACLMerge struct{ selectors rights.Merge }
 func NewACLMerge(commands []*Command) ACLMerge {
 	m := rights.Merge{Databases: PartsFrom}
 	for _, cmd := range commands {
-		m.Commands = append(m.Commands,
-			rights.Command{Name: cmd.Name, Categories: uint64(cmd.Categories()), HasSubcommands: cmd.Sub != nil})
+		m.Commands = append(m.Commands, rights.Command{
+			Name: cmd.Name, Categories: uint64(cmd.Categories()), HasSubcommands: cmd.Sub != nil,
+			HasKeys: len(cmd.Keys) > 0, IsPubSub: cmd.Categories()&core.CategoryNamed("pubsub") != 0,
+		})
 	}
 	return ACLMerge{m}
 }

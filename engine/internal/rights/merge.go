@@ -12,6 +12,8 @@ type Command struct {
 	Name           string // "get" or "config|get"
 	Categories     uint64
 	HasSubcommands bool
+	HasKeys        bool
+	IsPubSub       bool
 }
 
 // Merge combines an edit of a user's selectors with the revocations that the user has had meanwhile.
@@ -21,20 +23,47 @@ type Merge struct {
 }
 
 // KeepRevocations returns the selectors wanted, without the permissions that were lost between was and now. Each list
-// begins with the root selector. A key or channel pattern that was lacks applies as written, because no rule denies a
-// key.
+// begins with the root selector. A key or channel pattern that is new in its selector applies as written, because no
+// rule denies a key. A selector that may return what another selector has lost gets no new permissions.
 func (m Merge) KeepRevocations(was, wanted, now []Selector) []Selector {
 	origins, successors := pair(wanted, was), pair(was, now)
+	isCurrent := map[string]bool{}
+	for i := range now {
+		isCurrent[Describe(&now[i], true)] = true
+	}
+	var changed []int
+	for i := range was {
+		if !isCurrent[Describe(&was[i], true)] {
+			changed = append(changed, i)
+		}
+	}
+
 	var merged []Selector
-	for i := range wanted {
-		switch origin := origins[i]; {
-		case origin < 0:
+	for i, origin := range origins {
+		if isCurrent[Describe(&wanted[i], true)] {
 			merged = append(merged, wanted[i])
-		case successors[origin] >= 0:
-			merged = append(merged, m.selector(&was[origin], &wanted[i], &now[successors[origin]]))
-		case !isEqual(&wanted[i], &was[origin]):
+			continue
+		}
+
+		s, successor := wanted[i], -1
+		if origin >= 0 {
+			successor = successors[origin]
+		}
+		switch {
+		case successor >= 0:
+			s = m.selector(&was[origin], &s, &now[successor])
+		case origin >= 0 && isEqual(&s, &was[origin]):
+			continue
+		case origin >= 0 && m.mayReturn(&s, &was[origin], now):
 			// The selector was deleted, so only the additions of the edit remain.
-			merged = append(merged, m.selector(&was[origin], &wanted[i], &Selector{}))
+			s = m.selector(&was[origin], &s, &Selector{})
+		}
+
+		isMoved := slices.ContainsFunc(changed, func(j int) bool { return j != origin && m.mayReturn(&s, &was[j], now) })
+		if !isMoved {
+			merged = append(merged, s)
+		} else if successor >= 0 {
+			merged = append(merged, m.selector(&s, &s, &now[successor]))
 		}
 	}
 	return merged
@@ -105,15 +134,12 @@ func (m Merge) revokeCommands(s, was, wanted, now *Selector) {
 	}
 
 	for _, cmd := range m.Commands {
-		allows := func(s *Selector, firstArg string) bool {
-			return AllowsCommand(s, cmd.Name, cmd.Categories, [][]byte{nil, []byte(firstArg)})
-		}
 		isKept := func(firstArg string) bool {
-			return allows(wanted, firstArg) && (allows(now, firstArg) || !allows(was, firstArg))
+			return wanted.allows(cmd, firstArg) && (now.allows(cmd, firstArg) || !was.allows(cmd, firstArg))
 		}
 		// The empty argument stands for all arguments that no rule names.
 		firstArgs := slices.Concat([]string{""}, wanted.firstArgs(cmd), now.firstArgs(cmd))
-		if !slices.ContainsFunc(firstArgs, func(arg string) bool { return allows(s, arg) != isKept(arg) }) {
+		if !slices.ContainsFunc(firstArgs, func(arg string) bool { return s.allows(cmd, arg) != isKept(arg) }) {
 			continue
 		}
 
@@ -130,6 +156,12 @@ func (m Merge) revokeCommands(s, was, wanted, now *Selector) {
 	}
 }
 
+func (s *Selector) allows(cmd Command, firstArg string) bool {
+	return AllowsCommand(s, cmd.Name, cmd.Categories, [][]byte{nil, []byte(firstArg)})
+}
+
+func (s *Selector) hasDB(db int) bool { return !s.OnlyDBs || slices.Contains(s.DBs, db) }
+
 // firstArgs returns the arguments of the selector's rules such as +select|0 for a command.
 func (s *Selector) firstArgs(cmd Command) (args []string) {
 	for _, r := range s.rules {
@@ -142,8 +174,7 @@ func (s *Selector) firstArgs(cmd Command) (args []string) {
 
 // revokeDBs takes from s the databases that were lost between was and now.
 func (m Merge) revokeDBs(s, was, now *Selector) {
-	has := func(s *Selector, db int) bool { return !s.OnlyDBs || slices.Contains(s.DBs, db) }
-	isLost := func(db int) bool { return has(was, db) && !has(now, db) }
+	isLost := func(db int) bool { return was.hasDB(db) && !now.hasDB(db) }
 	dbs := slices.Clone(s.DBs)
 	for db := 0; !s.OnlyDBs && db < m.Databases; db++ {
 		dbs = append(dbs, db)

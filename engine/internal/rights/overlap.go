@@ -1,0 +1,114 @@
+package rights
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// mayReturn reports whether the selector s may allow a request that the selector was has allowed, and that no selector
+// of now allows. Patterns count as overlapping unless their literal beginnings differ.
+func (m Merge) mayReturn(s, was *Selector, now []Selector) bool {
+	isChecked := map[string]bool{} // Most commands have the same holders, and comparing patterns is slow.
+	for _, cmd := range m.Commands {
+		for _, arg := range slices.Concat([]string{""}, s.firstArgs(cmd), was.firstArgs(cmd)) {
+			if !s.allows(cmd, arg) || !was.allows(cmd, arg) {
+				continue
+			}
+			var holders []int
+			for i := range now {
+				if now[i].allows(cmd, arg) {
+					holders = append(holders, i)
+				}
+			}
+
+			group := fmt.Sprint(cmd.HasKeys, cmd.IsPubSub, holders)
+			if !isChecked[group] && m.mayReturnCommand(cmd, s, was, now, holders) {
+				return true
+			}
+			isChecked[group] = true
+		}
+	}
+	return false
+}
+
+// mayReturnCommand implements mayReturn for a command that both s and was allow. holders has the indexes of the
+// selectors of now that allow the command.
+func (m Merge) mayReturnCommand(cmd Command, s, was *Selector, now []Selector, holders []int) bool {
+	for db := range m.Databases {
+		if !s.hasDB(db) || !was.hasDB(db) {
+			continue
+		}
+		isHeld := false
+		var keys, channels []Key
+		for _, i := range holders {
+			if now[i].hasDB(db) {
+				isHeld = true
+				keys = append(keys, now[i].keyPatterns()...)
+				channels = append(channels, now[i].channelPatterns()...)
+			}
+		}
+
+		switch {
+		case cmd.IsPubSub && overlapsBeyond(s.channelPatterns(), was.channelPatterns(), channels),
+			cmd.HasKeys && overlapsBeyond(s.keyPatterns(), was.keyPatterns(), keys),
+			!cmd.HasKeys && !isHeld:
+			return true
+		}
+	}
+	return false
+}
+
+// overlapsBeyond reports whether a and b may both allow an access to some name that held does not allow.
+func overlapsBeyond(a, b, held []Key) bool {
+	for _, x := range a {
+		for _, y := range b {
+			read, write := x.Read && y.Read, x.Write && y.Write
+			includes := func(n Key) bool {
+				return (n.Read || !read) && (n.Write || !write) && (covers(n, x) || covers(n, y))
+			}
+			if (read || write) && mayOverlap(x.Pattern, y.Pattern) && !slices.ContainsFunc(held, includes) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// mayOverlap returns false only if no name matches both patterns.
+func mayOverlap(a, b string) bool {
+	const special = `*?[\`
+	for i := range min(len(a), len(b)) {
+		if strings.IndexByte(special, a[i]) >= 0 || strings.IndexByte(special, b[i]) >= 0 {
+			return true
+		}
+		if a[i] != b[i] {
+			return false
+		}
+	}
+	rest := a[min(len(a), len(b)):] + b[min(len(a), len(b)):]
+	return rest == "" || rest[0] == '*'
+}
+
+// Extends reports whether the selectors next only append grants to the selectors old. The function needs no table of
+// commands, so all versions get the same result.
+func Extends(next, old []Selector) bool {
+	if len(next) < len(old) {
+		return false
+	}
+	denies := func(r commandRule) bool { return r.text[0] == '-' }
+	for i := range old {
+		n, o := &next[i], &old[i]
+		isKept := n.AllCommands == o.AllCommands && n.AllKeys == o.AllKeys && n.AllChannels == o.AllChannels &&
+			n.OnlyDBs == o.OnlyDBs && slices.Equal(n.DBs, o.DBs) &&
+			hasPrefix(n.Keys, o.Keys) && hasPrefix(n.Channels, o.Channels) && hasPrefix(n.rules, o.rules)
+		if !isKept || slices.ContainsFunc(n.rules[len(o.rules):], denies) {
+			return false
+		}
+	}
+	return true
+}
+
+func hasPrefix[T comparable](list, prefix []T) bool {
+	return len(list) >= len(prefix) && slices.Equal(list[:len(prefix)], prefix)
+}
