@@ -21,3 +21,9 @@ func LinePosition(e *Engine) uint64 { return core.LinePosition(e) }
 func IsStaleLine(e *Engine, name, value string, since uint64) bool {
 	return core.IsStaleLine(e, name, value, since)
 }
+
+// FormerDefinitions returns the lines, without passwords, that cover all permissions which the named user has lost
+// since a result of LinePosition. isComplete is false if the user may have lost other permissions too.
+func FormerDefinitions(e *Engine, name string, since uint64) (lines []string, isComplete bool) {
+	return core.FormerDefinitions(e, name, since)
+}

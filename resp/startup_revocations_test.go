@@ -2,6 +2,7 @@ package resp
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -11,7 +12,35 @@ import (
 func TestRestartReturnsNoRevokedPermission(t *testing.T) {
 	const inMemory = "memory; 0 a:>p,+get,+del; 1 a:>p,+get,+del; "
 	roll := func(lines string) string { return "; wipe 1; 1 " + lines + "; wipe 0; 0 " + lines }
+	repeat := func(count int, step string) (steps string) {
+		for i := range count {
+			steps += "; " + strings.ReplaceAll(step, "%", strconv.Itoa(i))
+		}
+		return steps
+	}
 	for _, test := range []struct{ name, steps, want string }{
+		{"a grant of a command", "0 a:>p; SETUSER +set; SETUSER -set; 0 a:>p,+set,+get", "on >p +get -set"},
+		{"a grant of a command before ACL LOAD at another node",
+			"0 a:>p; 1 a:>p; SETUSER ~k; SETUSER resetkeys; ACL LOAD; 1 a:>p,~k,+get", "on >p +get"},
+		{"a grant of a command after a reset", "0 a:>p; SETUSER ~k &c; SETUSER reset on >p; 0 a:>p,~k,&c,+get",
+			"on >p +get"},
+		{"a grant of a command in memory",
+			inMemory + "SETUSER ~k; SETUSER resetkeys" + roll("a:>p,~k,+get"), "on >p +get"},
+		{"a grant of a command during a rolling restart",
+			"0 a:>p; 1 a:>p; SETUSER ~k; SETUSER resetkeys; 0 a:>p,~k,&c; 1 a:>p,~k,&c", "on >p &c"},
+		{"a user of a command", "0 b:>p; SETUSER on >p ~k; SETUSER off resetkeys; 0 a:>p,~k,+get", "off >p +get"},
+		{"a deleted user of a command", "0 b:>p; SETUSER on nopass; ACL DELUSER a; 0 a:nopass,+get", ""},
+		{"a user that was created again", "0 a:>p; SETUSER ~k; ACL DELUSER a; SETUSER on >p; 0 a:>p,~k,&c", "on >p"},
+		{"a channel in another selector",
+			"0 a:>p,&a,&b,+publish; SETUSER resetchannels &a; 0 a:>p,&a,+publish,(&b,+publish),(&c,+publish)",
+			"on >p &a +publish (&c +publish)"},
+		{"a revocation before the last start", "0 a:>p; SETUSER ~k; SETUSER resetkeys; 0 a:>p; 0 a:>p,~k", "on >p ~k"},
+		{"more revocations than the history holds",
+			"0 a:>p" + repeat(40, "SETUSER resetkeys ~k%") + "; 0 a:>q,~k0,~k39", "on >q ~k39"},
+		{"a full history ends with the next start",
+			"0 a:>p" + repeat(40, "SETUSER resetkeys ~k%") + "; 0 a:>p; 0 a:>p,~k0", "on >p ~k0"},
+		{"grants and passwords do not fill the history",
+			"0 a:>p" + repeat(40, "SETUSER ~k% >p%") + "; 0 a:>p,+get", "on >p +get"},
 		{"a disabled user", "0 a:>p; SETUSER off; 0 a:>p,+get", "off >p +get"},
 		{"a command", "0 a:>p,+@all; SETUSER -acl|setuser; 0 a:>p,+@all,~k", "on >p ~k +@all -acl|setuser"},
 		{"two edits", "0 a:>p,~k; SETUSER resetkeys; 0 a:>p,~k,+get; 0 a:>p,~k,+set", "on >p +set"},

@@ -69,7 +69,7 @@ func (e *Engine) applyAdmin(r *batchReader, sink Sink, op int) {
 	case adminConfigure:
 		e.applyConfigure(r, base, words, reply)
 	case adminRequirepass:
-		e.users.applyRequirepass(r, words, reply)
+		e.users.applyRequirepass(r, words, &e.lineHistory, reply)
 	case adminSetUser:
 		e.users.setRules(head[1], base, words, reply)
 	case adminDelUsers:

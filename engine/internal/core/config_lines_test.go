@@ -3,7 +3,11 @@ package core
 import (
 	"bytes"
 	"strconv"
+	"strings"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/engine/internal/feature"
+	"github.com/laurocaetano/foxtail/engine/internal/requirepass"
 )
 
 func (n *node) setAtLevel(level int, name, value string) {
@@ -33,16 +37,7 @@ func TestLineHistoryIsBoundedAndSurvivesSnapshot(t *testing.T) {
 	}
 	n.batch.SetLevel(ConfigureLevel)
 	n.apply()
-	var data bytes.Buffer
-	s := n.e.Snapshot()
-	defer s.Release()
-	if _, err := s.WriteTo(&data); err != nil {
-		t.Fatal(err)
-	}
-	e, err := Restore(n.e.opt, &data)
-	if err != nil {
-		t.Fatal(err)
-	}
+	e := n.restoredCopy(t)
 	end, last := LinePosition(n.e), strconv.Itoa(recentPairsMax)
 	for _, test := range []struct {
 		name, value string
@@ -71,5 +66,62 @@ func TestConfigureIsListedAsCommands(t *testing.T) {
 	}
 	if want := "ACL SETUSER a reset on +get;ACL DELUSER b;CONFIG SET maxmemory 5;"; err != nil || string(got) != want {
 		t.Errorf("got %s (%v), want %s", got, err, want)
+	}
+}
+
+// restoredCopy returns the engine that a snapshot of the node gives.
+func (n *node) restoredCopy(t *testing.T) *Engine {
+	t.Helper()
+	var data bytes.Buffer
+	s := n.e.Snapshot()
+	defer s.Release()
+	if _, err := s.WriteTo(&data); err != nil {
+		t.Fatal(err)
+	}
+	e, err := Restore(n.e.opt, &data)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return e
+}
+
+func TestRevokedPasswordIsNeverForgotten(t *testing.T) {
+	for level, want := range map[int]bool{feature.RevokedPasswordsStay - 1: false, feature.RevokedPasswordsStay: true} {
+		for name, count := range map[string]int{"default": 300, "u": recentPairsMax + 2} {
+			n := newNode(t)
+			for i := range count {
+				n.batch.SetUser(name, nil, []string{"resetpass", ">" + strconv.Itoa(i)})
+			}
+			n.batch.ProposePassword(requirepass.Proposal{Hash: HashPassword([]byte("0")), Condition: requirepass.IfNew})
+			n.batch.SetLevel(level)
+			n.apply()
+
+			e := n.restoredCopy(t)
+			isRefused := IsStaleLine(e, UserLine+name, UserLine+name+" on >0 +get", LinePosition(e))
+			if isRefused != want {
+				t.Errorf("level %d: the first password of %s is refused: %v, want %v", level, name, isRefused, want)
+			}
+		}
+	}
+}
+
+func TestFormerDefinitionsBeginAtTheirLevelAndSurviveSnapshot(t *testing.T) {
+	for level, want := range map[int]int{feature.FormerDefinitions - 1: 0, feature.FormerDefinitions: 32} {
+		n := newNode(t)
+		for i := range formerDefinitionsMax + 2 {
+			n.batch.SetUser("u", nil, []string{">p", "resetkeys", "~" + strconv.Itoa(i)})
+		}
+		n.batch.SetLevel(level)
+		n.apply()
+
+		e := n.restoredCopy(t)
+		lines, isComplete := FormerDefinitions(e, "u", 0)
+		if len(lines) != want || isComplete != (want == 0) || strings.Contains(strings.Join(lines, ""), "#") {
+			t.Errorf("level %d: the history is complete: %v, and has %q, want %d lines", level, isComplete, lines, want)
+		}
+		lines, isComplete = FormerDefinitions(e, "u", LinePosition(e)-1)
+		if len(lines) != min(want, 1) || !isComplete {
+			t.Errorf("level %d: the last change is complete: %v, and has %q", level, isComplete, lines)
+		}
 	}
 }

@@ -49,7 +49,7 @@
 //	primaryLink      replicaof.go         "the source": makes the cluster a replica of a Redis primary
 //	shardMoves       shard_move.go        moves a database to another shard, with its dbMetadata
 //	clusterMetadata  cluster_metadata.go  the state that is the same on all shards
-//	users            users.go             ACL users, and the proposals of requirepass
+//	users            user*.go             ACL users, their former definitions, and the proposals of requirepass
 //	Gate             gate.go, permit.go   checks writes and blocked calls again after the users have changed
 //	settings         settings.go          the directives that all nodes share
 //	lineHistory      config_lines.go      the values that settings and users have lost, which no stale file may restore

@@ -55,8 +55,8 @@ func Parse(words []string) (p Proposal, ok bool) {
 	return p, err == nil && slices.Contains([]Condition{IfUnset, IfNew, Always}, p.Condition)
 }
 
-// formerMax is the number of former passwords that a History keeps. It bounds the state for clusters that rotate
-// their password automatically.
+// formerMax is the number of former passwords that a History keeps. It bounds the work of each change. The engine
+// remembers older revoked passwords in its history of the lines.
 const formerMax = 256
 
 // former is a password that the user default no longer has.
@@ -98,6 +98,13 @@ func (h *History) Accepts(p Proposal, current []string, isSet bool) bool {
 
 	changesSource := p.Hash != "" && h.Source != p.Node
 	return !slices.Equal(current, []string{p.Hash}) || changesSource
+}
+
+// IsRevoked reports whether a command has removed a former password. isKnown is false if the History lacks that
+// password.
+func (h *History) IsRevoked(hash string) (isRevoked, isKnown bool) {
+	i := slices.IndexFunc(h.former, func(f former) bool { return f.hash == hash })
+	return i >= 0 && h.former[i].revoked && hash != "", i >= 0
 }
 
 // Record notes that a revision of the users has changed the passwords from before to after. source is the node whose

@@ -7,8 +7,8 @@
 //   - The lines of the bootstrap node enter the log.
 //   - Afterwards a node proposes only the lines that were added, changed or removed since its last start, unless the
 //     cluster's history shows that such a line is stale (engine.IsStaleLine).
-//   - An edited user's line applies without the permissions that the user has lost since the recorded line, or since
-//     a later ACL LOAD (revocations.go).
+//   - An edited user's line applies without the permissions that the user has lost since the recorded line, or from
+//     any later definition (revocations.go).
 //   - A node without a Record has no edits.
 //
 // In-memory nodes never have a Record, so the cluster keeps one of its own in the Notes: the last File that all members

@@ -33,7 +33,7 @@ func (v *version) learnRules(f File) (hasLearned bool) {
 }
 
 // edits returns the lines that apply the edits from last to the File. An edited user lacks the permissions that the
-// user has lost since last, or since a later ACL LOAD at another node. isNoted is true if the notes have changed.
+// user has lost since last, even if they were granted after last. isNoted is true if the notes have changed.
 //
 // The history does not show that such a user came from the edited line. Notes.Merged therefore keeps the other nodes
 // from applying the same edit again, which would undo the revocations in between.
@@ -53,9 +53,12 @@ func (s Start) edits(last version, k kind, notes *Notes, state *engine.Engine) (
 
 		delete(notes.Merged, name)
 		current, _ := logged(state, name)
-		lines[name] = s.keepRevocations(last.Rules[name], line, current)
-		if l := notes.Load; l != nil && l.Users.UsersSince > last.UsersSince {
-			lines[name] = s.keepRevocations(l.Users.Rules[name], lines[name], current)
+		former, isComplete := engine.FormerDefinitions(state, strings.TrimPrefix(name, engine.UserLine), last.UsersSince)
+		if !isComplete { // Each permission of the line may have been revoked.
+			former = append(former, withoutPasswords(line))
+		}
+		for _, rules := range slices.Compact(append([]string{last.Rules[name]}, former...)) {
+			lines[name] = s.keepRevocations(rules, lines[name], current)
 		}
 		if lines[name] == line {
 			continue
@@ -95,8 +98,8 @@ func parseUser(line string) *engine.ACLUser {
 	return user
 }
 
-// load describes the last ACL LOAD. Neither the Records of other nodes nor the Agreed files show what that command has
-// granted. Such a grant would look new after its revocation, and in memory its removal from the files would be no edit.
+// load describes the last ACL LOAD at an in-memory node. The Agreed files do not show what that command has granted, so
+// the removal of such a grant from the files would be no edit.
 type load struct {
 	Users version `json:"users"`
 	// Members holds the IDs of the first shard's members at that time. An in-memory node gets a new ID at each start.
@@ -108,7 +111,6 @@ func (s Start) NoteLoad(loaded, members []string, state *engine.Engine) map[stri
 	notes := notesOf(state)
 	f := File{Lines: userLines(loaded)}
 	notes.Load = &load{version{}.with(f, users, engine.LinePosition(state)), members}
-	notes.Load.Users.learnRules(f)
 	return s.withNotes(nil, notes, state)
 }
 
