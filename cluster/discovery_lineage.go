@@ -16,6 +16,10 @@ const lineageDigits = 16
 var errOtherLineage = errors.New("this address of a former member now belongs to another cluster, which this node " +
 	"joins only if --join names the address")
 
+var errOtherOwner = errors.New("this address comes from a members file that was written with another --join or " +
+	"--node-name, possibly by another node that had this IP address; add the address to --join if it belongs to " +
+	"this node's cluster, and otherwise give this node its own directory")
+
 // lineageOf returns the last digits of a cluster ID, called the lineage. A cluster that restarts empty gets a new ID
 // with the same lineage, by which its former members recognize it.
 func lineageOf(clusterID string) string { return clusterID[max(0, len(clusterID)-lineageDigits):] }
@@ -31,10 +35,24 @@ func inheritLineage(newID, formerID string) string {
 // rejects such a cluster's reply if the address comes only from the saved members file, and not from the configuration.
 func (s *discovery) checkLineage(answer probeResult, who whoReply) error {
 	isConfigured := answer.isSurplus || slices.Contains(s.cfg.Join, answer.addr)
-	if s.id.Number != 0 || isConfigured || s.mayShareLineage(who) {
+	switch {
+	case s.id.Number != 0 || isConfigured:
 		return nil
+	case !s.mayShareLineage(who):
+		return errOtherLineage
+	case s.store.otherOwner != nil && !s.confirmsEditOfJoin(who):
+		return errOtherOwner
 	}
-	return errOtherLineage
+	return nil
+}
+
+// confirmsEditOfJoin reports whether a reply shows that the members file is this node's own, although the file has
+// another configuration. That is so if only Config.Join differs, and the remembered member has the new list too.
+//
+// REQUIRES: store.otherOwner is not nil.
+func (s *discovery) confirmsEditOfJoin(who whoReply) bool {
+	hasSameJoin := len(who.Join) > 0 && sortedJoin(who.Join) == sortedJoin(s.cfg.Join)
+	return hasSameJoin && s.store.otherOwner.Name == s.cfg.Name
 }
 
 // mayShareLineage reports whether the replying node may belong to this node's former cluster. It compares lineages,

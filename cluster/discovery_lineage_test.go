@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"errors"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -166,4 +167,40 @@ func TestEmptyRestartWaitsForAMemberThatTheFounderDoesNotKnow(t *testing.T) {
 	c.kill(4)
 	c.restart(4)
 	c.until("the cluster restarts once all are empty", 20*time.Second, func() bool { return !c.node(2).n.Joining() })
+}
+
+// A node without a log finds a members file under its own address. The node named "a" has written that file with the
+// list x:1, and the member n2 of that node's cluster replies.
+func TestMembersFileOfAnotherConfigurationNeedsConfirmation(t *testing.T) {
+	const ip = "10.0.0.1"
+	for name, test := range map[string]struct {
+		host, name, join, joinOfMember string
+		want                           error
+	}{
+		"the same configuration":         {host: ip, name: "a", join: "x:1"},
+		"another name":                   {host: ip, name: "b", join: "x:1", joinOfMember: "x:1", want: errOtherOwner},
+		"another list":                   {host: ip, name: "a", join: "y:1", joinOfMember: "x:1", want: errOtherOwner},
+		"no list":                        {host: ip, name: "a", want: errOtherOwner},
+		"a list with the member":         {host: ip, name: "b", join: "n2:1"},
+		"the same new list at all nodes": {host: ip, name: "a", join: "x:1 y:1", joinOfMember: "y:1 x:1"},
+		"a host name":                    {host: "n1", name: "b"},
+		"a loopback address":             {host: "127.0.0.1", name: "b"},
+	} {
+		cfg := &Config{Dir: "data", FS: wal.NewMemFS(), Announce: Addr{Host: test.host, Port: 1, BusPort: 2},
+			Name: test.name, Join: strings.Fields(test.join)}
+		st := &store{cfg: cfg, membersFile: membersFile(cfg.Announce), membersClaim: newMembersClaim(cfg)}
+		saved := toSavedMembers([]Addr{{Host: "n2", Port: 1}}, "id", &membersOwner{Join: "x:1", Name: "a"})
+		if err := writeNote(cfg.FS, filepath.Join("data", st.membersFile), membersMagic, saved); err != nil {
+			t.Fatal(err)
+		}
+		if err := st.loadSavedMembers(); err != nil || len(st.savedMembers) != 1 {
+			t.Fatalf("%s: the node remembers %v (%v), want n2:1", name, st.savedMembers, err)
+		}
+
+		s := discovery{cfg: cfg, id: &identity{}, store: st}
+		who := whoReply{NodeInfo: NodeInfo{NodeID: "n2", ClusterID: "id"}, Join: strings.Fields(test.joinOfMember)}
+		if got := s.checkLineage(probeResult{addr: "n2:1"}, who); !errors.Is(got, test.want) {
+			t.Errorf("%s: got %v, want %v", name, got, test.want)
+		}
+	}
 }

@@ -248,3 +248,24 @@ func TestNodeLeavesTheMembersFileOfItsNeighbour(t *testing.T) {
 		})
 	}
 }
+
+// The node returns at the IP address of a stopped neighbour, whose file is in the same directory.
+func TestNodePrefersItsFormerMembersFileToThatOfANeighbour(t *testing.T) {
+	cfg := &Config{Dir: t.TempDir(), FS: wal.OS, InMemory: true, OwnsBusPort: true, Name: "a",
+		Announce: Addr{Host: "10.0.0.2", BusPort: 7}}
+	for file, owner := range map[string]string{"members-10.0.0.1_7": "a", "members-10.0.0.2_7": "b"} {
+		saved := toSavedMembers([]Addr{{Host: "x"}}, "cluster of "+owner, &membersOwner{Name: owner})
+		if err := writeNote(cfg.FS, filepath.Join(cfg.Dir, file), membersMagic, saved); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	st := &store{cfg: cfg, membersFile: membersFile(cfg.Announce), membersClaim: newMembersClaim(cfg)}
+	t.Cleanup(st.membersClaim.release)
+	if err := st.claimMembersFile(); err != nil {
+		t.Fatal(err)
+	}
+	if err := st.loadSavedMembers(); err != nil || st.formerClusterID != "cluster of a" || st.otherOwner != nil {
+		t.Errorf("the node remembers the %s, with the other owner %v (%v)", st.formerClusterID, st.otherOwner, err)
+	}
+}
