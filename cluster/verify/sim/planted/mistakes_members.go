@@ -32,4 +32,7 @@ var inMembers = []row{
 	{"loan-is-missed-by-the-status", []change{
 		{"resp/health", "Read", `g != nil`, `g != nil && g.isKnown`},
 	}, scenario("TestStatusOfANodeThatHasMissedALoan", "C38: ")},
+	{"node-takes-a-neighbours-members-file", []change{
+		{"cluster", "membersClaim.mayOwn", `owner == nil ||`, `true ||`},
+	}, test("cluster", "TestNodeLeavesTheMembersFileOfItsNeighbour", "the node finds members: true")},
 }
