@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/laurocaetano/foxtail/engine/internal/feature"
 	"github.com/laurocaetano/foxtail/engine/internal/requirepass"
@@ -122,6 +123,54 @@ func TestFormerDefinitionsBeginAtTheirLevelAndSurviveSnapshot(t *testing.T) {
 		lines, isComplete = FormerDefinitions(e, "u", LinePosition(e)-1)
 		if len(lines) != min(want, 1) || !isComplete {
 			t.Errorf("level %d: the last change is complete: %v, and has %q", level, isComplete, lines)
+		}
+	}
+}
+
+// Each change of a user sends all users to the other shards as one log entry.
+func TestCopyForOtherShardsOmitsFormerDefinitions(t *testing.T) {
+	n := newNode(t)
+	n.batch.SetUser("u", nil, []string{"~former"})
+	n.batch.SetUser("u", nil, []string{"resetkeys", "~current"})
+	n.batch.SetLevel(feature.FormerDefinitions)
+	n.apply()
+
+	lines, _ := FormerDefinitions(n.e, "u", 0)
+	data := string(n.e.Shared().Data)
+	if len(lines) != 1 || strings.Contains(data, "~former") || !strings.Contains(data, "~current") {
+		t.Errorf("the former definitions are %q, and the copy is %q", lines, data)
+	}
+}
+
+func TestRepeatedPairOutlivesItsFirstOccurrence(t *testing.T) {
+	var p recentPairs
+	p.add("repeated", "")
+	p.add("single", "")
+	p.add("repeated", "")
+	for i := range recentPairsMax - 1 {
+		p.add("other", strconv.Itoa(i))
+	}
+	p.dropOldest()
+	got := [...]bool{p.has("repeated", "", 2), p.has("repeated", "", 3), p.has("single", "", 0)}
+	if want := [...]bool{true, false, false}; got != want {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+// A start looks up the password of each edited user on the event loop.
+func TestLookupAmongManyRevokedPasswordsIsQuick(t *testing.T) {
+	const count = 300_000
+	var p recentPairs
+	for i := range count {
+		p.add("u", strconv.Itoa(2*i))
+	}
+	began := time.Now()
+	for i := range count {
+		if got := p.has("u", strconv.Itoa(count+i), 0); got != (i%2 == 0) {
+			t.Fatalf("password %d is revoked: %v", count+i, got)
+		}
+		if time.Since(began) > 10*time.Second {
+			t.Fatalf("%d lookups have taken 10 s", i)
 		}
 	}
 }
