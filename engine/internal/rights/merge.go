@@ -3,6 +3,7 @@ package rights
 import (
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/laurocaetano/foxtail/engine/internal/glob"
 )
@@ -38,6 +39,9 @@ func (m Merge) KeepRevocations(was, wanted, now []Selector) []Selector {
 		}
 	}
 
+	distinct := sync.OnceValue(func() Merge { return m.withDistinctCommands(slices.Concat(was, wanted, now)) })
+	mayReturn := func(s *Selector, j int) bool { return distinct().mayReturn(s, &was[j], now) }
+
 	var merged []Selector
 	for i, origin := range origins {
 		if isCurrent[Describe(&wanted[i], true)] {
@@ -54,12 +58,12 @@ func (m Merge) KeepRevocations(was, wanted, now []Selector) []Selector {
 			s = m.selector(&was[origin], &s, &now[successor])
 		case origin >= 0 && isEqual(&s, &was[origin]):
 			continue
-		case origin >= 0 && m.mayReturn(&s, &was[origin], now):
+		case origin >= 0 && mayReturn(&s, origin):
 			// The selector was deleted, so only the additions of the edit remain.
 			s = m.selector(&was[origin], &s, &Selector{})
 		}
 
-		isMoved := slices.ContainsFunc(changed, func(j int) bool { return j != origin && m.mayReturn(&s, &was[j], now) })
+		isMoved := slices.ContainsFunc(changed, func(j int) bool { return j != origin && mayReturn(&s, j) })
 		if !isMoved {
 			merged = append(merged, s)
 		} else if successor >= 0 {

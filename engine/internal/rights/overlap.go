@@ -1,15 +1,40 @@
 package rights
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 )
 
+// withDistinctCommands returns m with only one of each set of commands that all the selectors treat alike. mayReturn
+// runs for each pair of selectors, and has the same result for the few commands that remain.
+func (m Merge) withDistinctCommands(selectors []Selector) Merge {
+	type traits struct {
+		hasKeys, isPubSub bool
+		holders           string // one byte for each selector
+	}
+	isSeen := map[traits]bool{}
+	m.Commands = slices.DeleteFunc(slices.Clone(m.Commands), func(cmd Command) bool {
+		holders := make([]byte, len(selectors))
+		for i := range selectors {
+			if selectors[i].firstArgs(cmd) != nil {
+				return false
+			}
+			if selectors[i].allows(cmd, "") {
+				holders[i] = 1
+			}
+		}
+
+		t := traits{cmd.HasKeys, cmd.IsPubSub, string(holders)}
+		isRepeated := isSeen[t]
+		isSeen[t] = true
+		return isRepeated
+	})
+	return m
+}
+
 // mayReturn reports whether the selector s may allow a request that the selector was has allowed, and that no selector
 // of now allows. Patterns count as overlapping unless their literal beginnings differ.
 func (m Merge) mayReturn(s, was *Selector, now []Selector) bool {
-	isChecked := map[string]bool{} // Most commands have the same holders, and comparing patterns is slow.
 	for _, cmd := range m.Commands {
 		for _, arg := range slices.Concat([]string{""}, s.firstArgs(cmd), was.firstArgs(cmd)) {
 			if !s.allows(cmd, arg) || !was.allows(cmd, arg) {
@@ -22,11 +47,9 @@ func (m Merge) mayReturn(s, was *Selector, now []Selector) bool {
 				}
 			}
 
-			group := fmt.Sprint(cmd.HasKeys, cmd.IsPubSub, holders)
-			if !isChecked[group] && m.mayReturnCommand(cmd, s, was, now, holders) {
+			if m.mayReturnCommand(cmd, s, was, now, holders) {
 				return true
 			}
-			isChecked[group] = true
 		}
 	}
 	return false
