@@ -127,6 +127,30 @@ func TestFormerDefinitionsBeginAtTheirLevelAndSurviveSnapshot(t *testing.T) {
 	}
 }
 
+func TestDeletionOfAUserOutlastsTheFormerValues(t *testing.T) {
+	n := newNode(t)
+	n.batch.SetUser("kept", nil, []string{"+get"})
+	n.batch.SetUser("deleted", nil, []string{"+get"})
+	n.batch.DelUsers([]string{"deleted"})
+	n.batch.SetUser("deleted", nil, []string{"on"})
+	for i := range recentPairsMax + 2 {
+		n.batch.SetSettings(map[string]string{"maxmemory": strconv.Itoa(i)})
+	}
+	n.batch.SetLevel(feature.FormerDefinitions)
+	n.apply()
+
+	e := n.restoredCopy(t)
+	for _, test := range []struct {
+		name  string
+		since uint64
+		want  bool
+	}{{"deleted", 0, false}, {"deleted", LinePosition(e) - 1, true}, {"kept", 0, true}} {
+		if _, got := FormerDefinitions(e, test.name, test.since); got != test.want {
+			t.Errorf("the history of %s since %d is complete: %v, want %v", test.name, test.since, got, test.want)
+		}
+	}
+}
+
 // Each change of a user sends all users to the other shards as one log entry.
 func TestCopyForOtherShardsOmitsFormerDefinitions(t *testing.T) {
 	n := newNode(t)

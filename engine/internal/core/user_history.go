@@ -25,8 +25,23 @@ type formerDefinition struct {
 // formerDefinitionsMax keeps the history in proportion to its user. Beyond that number, an edit grants nothing.
 const formerDefinitionsMax = 32
 
-// deletedByCommand is the value in lineHistory.formerValues that marks the deletion of a user, and so of its history.
+// deletedByCommand is the value in a lineHistory that marks the deletion of a user, and so of the user's history.
 const deletedByCommand = "deleted"
+
+// noteDeletion records that a command has deleted the named user. The former values tell when that happened, and the
+// revoked passwords keep the fact after the former values have dropped the mark.
+func (h *lineHistory) noteDeletion(name string) {
+	h.formerValues.add(UserLine+name, deletedByCommand)
+	h.revokedPasswords.add(name, deletedByCommand)
+}
+
+// mayHaveDeleted reports whether a command may have deleted the named user at or after a position.
+func (h *lineHistory) mayHaveDeleted(name string, since uint64) bool {
+	if since < h.formerValues.dropped {
+		return h.revokedPasswords.has(name, deletedByCommand, 0)
+	}
+	return h.formerValues.has(UserLine+name, deletedByCommand, since)
+}
 
 // FormerDefinitions returns the lines, without passwords, that cover all permissions which the named user has lost at
 // or after a result of LinePosition. isComplete is false if the user may have lost other permissions too.
@@ -40,7 +55,7 @@ func FormerDefinitions(e *Engine, name string, since uint64) (lines []string, is
 			lines = append(lines, f.line)
 		}
 	}
-	return lines, since >= h.completeSince && !e.lineHistory.formerValues.has(UserLine+name, deletedByCommand, since)
+	return lines, since >= h.completeSince && !e.lineHistory.mayHaveDeleted(name, since)
 }
 
 // historyAfter returns the history of the user next, which replaces u at a position.
