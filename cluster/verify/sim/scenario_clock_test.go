@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster"
 	"github.com/laurocaetano/foxtail/cluster/verify/history"
 )
 
@@ -42,4 +43,25 @@ func TestWrongClockOfTheLeaderChangesNoTTL(t *testing.T) {
 			s.connect(a).expect("0", "EXISTS", "before", "after")
 		})
 	}
+}
+
+// The node of a worker dies before its receipt, while the log's time stands still after all clocks were set back. The
+// handover of a move waits for that receipt, and no shard serves the database meanwhile.
+func TestMoveEndsAlthoughTheTimeOfAnUnconfirmedPopStandsStill(t *testing.T) {
+	play(t, twoShards, func(s scenario) {
+		leader, doomed, _ := s.voters(1)
+		c := s.connect(leader)
+		c.expect("1", "RPUSH", "queue", "job")
+		for _, p := range s.procs {
+			p.step = -time.Hour
+		}
+		s.runFor(time.Second)
+
+		s.connect(doomed).send([]string{"BLPOP", "queue", "0"})
+		s.until("the job is popped", healLimit, func() bool { return leader.core.State().Stats().PopCopies > 0 })
+		s.cutOff(doomed)
+		leader.post(func() { leader.node.Places().WantMove(0, otherShard, func(cluster.Move, error) {}) })
+		s.until("the move ends", 15*time.Second, func() bool { return leader.node.Places().ShardOf(0) == otherShard })
+		c.expect("job", "LINDEX", "queue", "0")
+	})
 }
