@@ -233,6 +233,7 @@
 //	watch-ended-by-move         C7       EXEC aborts, and data has moved since its WATCH.
 //	watch-ended-by-fault        C7       EXEC aborts, and a forwarded session may have ended since its WATCH.
 //	worker-sees-shard-down      C34      A worker gets an error while its node finds no quorum of the other shard.
+//	job-repeated-by-removal     C34      A job repeats after the faults, and a late removal has ended its worker's node.
 //	flush-repeated-by-move      C45      A flush without ONCE empties a range twice, and data has moved meanwhile.
 //
 // A fault is withheld:

@@ -35,6 +35,7 @@ const (
 	watchEndedByMove
 	watchEndedByFault
 	workerSeesShardDown
+	jobRepeatedByRemoval
 	flushRepeatedByMove
 
 	// A fault is withheld.
@@ -100,6 +101,8 @@ var exceptionRules = [exceptionCount]exceptionRule{
 	workerSeesShardDown: {"worker-sees-shard-down", "C34", 50,
 		"If the node that runs a forwarded write or blocked call fails, the reply is `-UNCERTAIN`, and the " +
 			"connection stays open"},
+	jobRepeatedByRemoval: {"job-repeated-by-removal", "C34", 5,
+		"A job can run twice if its worker's node fails or is removed"},
 	flushRepeatedByMove: {"flush-repeated-by-move", "C45", 20,
 		"If data moves during a flush without `ONCE`, the flush can empty a shard twice before its reply"},
 

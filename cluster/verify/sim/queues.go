@@ -63,6 +63,15 @@ type job struct {
 	isDoubted    bool // entries were lost since the push, so nothing is promised
 	isWritten    bool // a node has written a whole reply with the job to a worker's socket
 	received     int  // how often workers have read the job
+
+	firstWriter       *proc // the first node that has written the job to a worker's socket
+	firstWriterNumber uint64
+}
+
+// hasLostItsWriter reports whether the member that has first delivered the job has left the cluster since.
+func (j *job) hasLostItsWriter() bool {
+	p := j.firstWriter
+	return p != nil && (p.stats.Number != j.firstWriterNumber || p.isLeavingMember() || p.removed())
 }
 
 func (x *queues) start() {
@@ -151,7 +160,7 @@ func (x *queues) check() {
 		case j.isDoubted || isPostponed:
 		case deliveries > 1 && j.isFinal:
 			w.failf("%s is delivered twice, although pop-delivery is at-most-once", j.name)
-		case deliveries > 1 && j.isCalm:
+		case deliveries > 1 && j.isCalm && !w.excuseIf(jobRepeatedByRemoval, j.hasLostItsWriter()):
 			w.failf("%s is delivered twice without any fault", j.name)
 		case j.acknowledged && j.isProtected:
 			protected++
@@ -201,6 +210,9 @@ func (s *workerSocket) Write(p []byte) (int, error) {
 	if v, err := respclient.ReadReply(bufio.NewReader(bytes.NewReader(s.written)), 0); err == nil {
 		s.written = nil
 		for _, j := range s.x.jobsIn(v) {
+			if !j.isWritten {
+				j.firstWriter, j.firstWriterNumber = s.p, s.p.stats.Number
+			}
 			j.isWritten = true
 		}
 	}
