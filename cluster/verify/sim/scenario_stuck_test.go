@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"fmt"
 	"strconv"
 	"strings"
 	"testing"
@@ -48,9 +49,12 @@ func TestLeaderDiesInScriptWhileFollowerNeedsSnapshot(t *testing.T) {
 // The log entry of a long script takes the last free bytes of the disk. Reads wait until the script ends, so the entry
 // with the script's verdict (keep or kill) must still be written.
 func TestScriptThatFillsTheDiskStopsNoReads(t *testing.T) {
-	for _, nodes := range []int{1, 3} {
-		t.Run(strconv.Itoa(nodes), func(t *testing.T) {
-			play(t, layout{mode: Always, nodes: nodes}, func(s scenario) {
+	// The size of the value decides whether the script or its verdict takes the last bytes.
+	for _, test := range []struct{ nodes, valueBytes int }{
+		{1, 100}, {1, 400}, {1, 768}, {1, 10_000}, {3, 100}, {3, 400}, {3, 768}, {3, 10_000},
+	} {
+		t.Run(fmt.Sprint(test.nodes, "-", test.valueBytes), func(t *testing.T) {
+			play(t, layout{mode: Always, nodes: test.nodes}, func(s scenario) {
 				c := s.connect(s.leader(1))
 				c.expect(history.OK, "SET", "kept", "value")
 				for _, p := range s.faults.others() {
@@ -58,7 +62,7 @@ func TestScriptThatFillsTheDiskStopsNoReads(t *testing.T) {
 				}
 				reply := "1"
 				for i := 0; i < 1000 && reply == "1"; i++ {
-					reply = c.do("EVAL", longScript, "1", "key"+strconv.Itoa(i), probeValue)
+					reply = c.do("EVAL", longScript, "1", "key"+strconv.Itoa(i), strings.Repeat("x", test.valueBytes))
 				}
 				if !strings.HasPrefix(reply, "-NOSPACE") {
 					s.failf("the last script got %q, want -NOSPACE", reply)

@@ -25,9 +25,17 @@ func (s scenario) startTimed(p *proc, times *[]time.Duration, command ...string)
 	request()
 }
 
-// The implicit login of a new connection needs one ReadIndex round trip. The round trip for the first request begins
-// late in the loop iteration that ends the login, and must not wait for the next timer of an idle node.
+// The first request of a new connection shares one ReadIndex round trip with the implicit login. The round trip for a
+// read behind WATCH begins late in the loop iteration that ends the first one, and must not wait for the next timer of
+// an idle node.
 func TestFirstReadOfAConnectionWaitsForNoTimer(t *testing.T) {
+	requireQuickFirstReads(t, 10*time.Millisecond, []string{"GET", "key"})
+	requireQuickFirstReads(t, 15*time.Millisecond, []string{"WATCH", "key"}, []string{"GET", "key"})
+}
+
+// requireQuickFirstReads sends a pipeline on each of many new connections to a learner, and limits the time to its
+// replies.
+func requireQuickFirstReads(t *testing.T, limit time.Duration, pipeline ...[]string) {
 	const connections = 100 // Unrelated events can wake the node in time for dozens of connections in a row.
 	play(t, layout{mode: Always, nodes: 2}, func(s scenario) {
 		s.cfg.syncCost, s.cfg.netDelay, s.cfg.neverPauses = 50*time.Microsecond, 50*time.Microsecond, true
@@ -41,11 +49,11 @@ func TestFirstReadOfAConnectionWaitsForNoTimer(t *testing.T) {
 			reader, began := &scriptedClient{}, s.now
 			reader.asyncClient = asyncClient{w: s.world, rand: s.rng("reader", i), of: reader, p: learner}
 			reader.onReply = func(respclient.Value) { times = append(times, s.now-began) }
-			reader.dial(func() { reader.send([]string{"GET", "key"}) })
+			reader.dial(func() { reader.send(pipeline...) })
 		}
 		s.runFor(time.Second)
-		if len(times) != connections || slices.Max(times) > 10*time.Millisecond {
-			s.failf("C28: the first reads take %v, want at most 10 ms", times)
+		if len(times) != connections*len(pipeline) || slices.Max(times) > limit {
+			s.failf("C28: the first reads take %v, want at most %v", times, limit)
 		}
 	})
 }

@@ -32,7 +32,7 @@ var hunts = []hunt{
 	{"C7", "follower-read", "key .* is not linearizable", flags{"-runs=direct", "-faulty=3s"}},
 	{"C7", "transaction-in-part", "transactions is not linearizable", flags{"-runs=sessions", "-faulty=3s"}},
 	{"C7", "read-sees-later-write", "is not linearizable", flags{"-runs=sessions", "-faulty=3s"}},
-	{"C7", "replaced-session-is-overtaken", "runs out of order", flags{"-runs=windows", "-nodes=1", "-faulty=6s"}},
+	{"C7", "moved-request-is-overtaken", "runs out of order", flags{"-runs=windows", "-nodes=1", "-faulty=6s"}},
 	{"C7", "call-overtakes-its-function", "behind the load", flags{"-runs=windows", "-nodes=1", "-faulty=3s"}},
 	{"C8", "sync-error-ignored", "goes on after a failed sync", flags{"-runs=direct", "-only=fail a sync"}},
 	{"C9", "learner-votes", "liveness: waited", flags{"-runs=direct", "-only=add a node"}},

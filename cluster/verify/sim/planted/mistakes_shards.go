@@ -17,6 +17,10 @@ var inShards = []row{
 	{"replaced-session-is-overtaken", []change{
 		{"resp", "forwarder.sessionForResend", `fw.holdNewRequests()`, ``},
 	}, test("resp", "TestNewRequestWaitsForAReplacedSession", `\\n21\\r`)},
+	{"moved-request-is-overtaken", []change{
+		{"resp", "Conn.mayOvertakeMoved", `return c.routedPlacementVersion`, `return false && c.routedPlacementVersion`},
+		{"resp", "Conn.mayOvertakeMoved", `|| c.forwarder.awaitingResend > 0`, ``},
+	}, test("resp", "TestNewRequestWaitsForAReplacedSession", `\\n21\\r`)},
 	{"call-overtakes-its-function", []change{
 		{"resp", "forwarder.send", `c.route.maySpread || cmd.changesSharedState`, `c.route.maySpread`},
 	}, test("resp", "TestPipelineWaitsForAChangeOfSharedState", "SET has overtaken SCRIPT LOAD")},
