@@ -71,7 +71,7 @@ type job struct {
 // hasLostItsWriter reports whether the member that has first delivered the job has left the cluster since.
 func (j *job) hasLostItsWriter() bool {
 	p := j.firstWriter
-	return p != nil && (p.stats.Number != j.firstWriterNumber || p.isLeavingMember() || p.removed())
+	return p != nil && (p.stats.Number != j.firstWriterNumber || p.isRetiredFromService() || p.removed())
 }
 
 func (x *queues) start() {
@@ -160,7 +160,7 @@ func (x *queues) check() {
 		case j.isDoubted || isPostponed:
 		case deliveries > 1 && j.isFinal:
 			w.failf("%s is delivered twice, although pop-delivery is at-most-once", j.name)
-		case deliveries > 1 && j.isCalm && !w.excuseIf(jobRepeatedByRemoval, j.hasLostItsWriter()):
+		case deliveries > 1 && j.isCalm && !w.excuseIf(jobRepeatedByRemoval, deliveries == 2 && j.hasLostItsWriter()):
 			w.failf("%s is delivered twice without any fault", j.name)
 		case j.acknowledged && j.isProtected:
 			protected++

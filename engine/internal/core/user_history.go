@@ -32,7 +32,9 @@ const deletedByCommand = "deleted"
 // revoked passwords keep the fact after the former values have dropped the mark.
 func (h *lineHistory) noteDeletion(name string) {
 	h.formerValues.add(UserLine+name, deletedByCommand)
-	h.revokedPasswords.add(name, deletedByCommand)
+	if !h.revokedPasswords.has(name, deletedByCommand, 0) {
+		h.revokedPasswords.add(name, deletedByCommand)
+	}
 }
 
 // mayHaveDeleted reports whether a command may have deleted the named user at or after a position.

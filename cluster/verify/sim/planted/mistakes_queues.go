@@ -13,7 +13,7 @@ var inQueues = []row{
 		{core, "shardMoves.endStream", `len(m.data.popped.copiesIn(db)) > 0`, `false`},
 	}, test(core, "TestMoveWaitsForTheReceiptsOfPops", `the database arrives before its pops are settled`)},
 	{"handover-waits-for-a-standing-time", []change{
-		{"resp", "receipts.expireIfTimeStands", `!isLogAhead ||`, `true || !isLogAhead ||`},
+		{"resp", "receipts.expireIfTimeStands", `!isLogAhead {`, `true || !isLogAhead {`},
 	}, scenario("TestMoveEndsAlthoughTheTimeOfAnUnconfirmedPopStandsStill", "in vain: the move ends")},
 	{"stall-counts-toward-the-receipt", []change{
 		{core, "poppedCopies.skipStall", `p.shiftReturns(gapMs - receiptTickMs)`, ``},
