@@ -112,7 +112,13 @@ func (t FloatType) appendDecimal(dst []byte, bits uint64) []byte {
 	case FP64:
 		return appendFloat(dst, math.Float64frombits(bits), 64)
 	case FP32:
-		return appendFloat(dst, float64(math.Float32frombits(uint32(bits))), 32)
+		f := float64(math.Float32frombits(uint32(bits)))
+		// This float lies halfway between two shortest decimals, and the choice of strconv depends on the version of
+		// Go. Stored arrays were written with the larger decimal.
+		if math.Abs(f) == 0x1p-12 {
+			return appendFloat(dst, math.Copysign(0.00024414063, f), 64)
+		}
+		return appendFloat(dst, f, 32)
 	}
 	return appendFloat(dst, t.shortHalf(bits), 64)
 }

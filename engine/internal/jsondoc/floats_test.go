@@ -49,6 +49,14 @@ func TestFloatsAreRounded(t *testing.T) {
 	}
 }
 
+// Stored floats must read as in the releases that wrote them, whichever version of Go has built the node.
+func TestFloatBetweenTwoShortestDecimalsKeepsItsText(t *testing.T) {
+	const want = "[0.00024414063,-0.00024414063]"
+	if got := string(parseFloats(t, "[0.000244140625,-0.000244140625]", FP32).AppendText(nil)); got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
 func TestFloatArraysKeepTheirSize(t *testing.T) {
 	for _, count := range []int{1536, floatsMax / 4, floatsMax/4 + 1, floatsMax/4 + 700} {
 		var numbers []string
