@@ -17,7 +17,7 @@ jobs:
     steps:
       - uses: actions/checkout@v7
       - uses: actions/setup-go@v7
-        with: {go-version: "1.26", cache: false}
+        with: {go-version: "1.27", cache: false}
       - id: list
         run: |
           .ci/run -l ${{ (inputs.all || github.event_name == 'schedule') && 'all' || '' }} |
@@ -34,7 +34,7 @@ jobs:
       - uses: actions/checkout@v7
         with: {fetch-depth: 0} # The tests build released versions from the history.
       - uses: actions/setup-go@v7
-        with: {go-version: "1.26", check-latest: true} # A release is built with the same version.
+        with: {go-version: "1.27", check-latest: true} # A release is built with the same version.
       - name: Install micromamba, which provides Redis 8.8 and Kubernetes
         run: |
           "$CONDA/bin/conda" create -y -q -p "$RUNNER_TEMP/mamba" --override-channels -c conda-forge micromamba
@@ -52,7 +52,7 @@ jobs:
       - uses: actions/checkout@v7
         with: {fetch-depth: 0}
       - uses: actions/setup-go@v7
-        with: {go-version: "1.26", check-latest: true}
+        with: {go-version: "1.27", check-latest: true}
       - uses: actions/download-artifact@v7
         with: {path: .ci/results, merge-multiple: true}
       - run: .ci/run skips
@@ -62,7 +62,7 @@ jobs:
     steps:
       - uses: actions/checkout@v7
       - uses: actions/setup-go@v7
-        with: {go-version: "1.26", check-latest: true}
+        with: {go-version: "1.27", check-latest: true}
       - run: go test ./...
   newest-go: # A newcomer installs the newest Go, whatever go.mod names.
     runs-on: ubuntu-latest
@@ -78,5 +78,5 @@ jobs:
     steps:
       - uses: actions/checkout@v7
       - uses: actions/setup-go@v7
-        with: {go-version: "1.26", check-latest: true}
+        with: {go-version: "1.27", check-latest: true}
       - run: go run golang.org/x/vuln/cmd/govulncheck@latest ./...

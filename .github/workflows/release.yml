@@ -18,7 +18,7 @@ jobs:
     steps:
       - uses: actions/checkout@v7
       - uses: actions/setup-go@v7
-        with: {go-version: "1.26", check-latest: true} # go.mod would give 1.26.0, without the later fixes
+        with: {go-version: "1.27", check-latest: true} # go.mod would give 1.27.0, without the later fixes
       - run: .ci/release "$TAG"
       - run: gh release create "$TAG" --generate-notes dist/foxtail* dist/SHA256SUMS
       - uses: docker/setup-qemu-action@v4

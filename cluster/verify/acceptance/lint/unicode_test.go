@@ -175,7 +175,7 @@ func TestReleasesKeepTheirUnicodeVersion(t *testing.T) {
 	}
 
 	released := "go" + string(regexp.MustCompile(`(?m)^go (\S+)$`).FindSubmatch(text)[1])
-	if version.Lang(runtime.Version()) == version.Lang(released) && unicode.Version != "15.0.0" {
+	if version.Lang(runtime.Version()) == version.Lang(released) && unicode.Version != "17.0.0" {
 		t.Errorf("%s has Unicode %s, so the files in unicodeUses apply old log entries differently: make the "+
 			"release notes require a snapshot at each node, and then update this test", released, unicode.Version)
 	}
