@@ -52,7 +52,7 @@ func jsonHelpers(t task, c *redis.Client) error {
 		replied(c.JSONDel(t.ctx, "doc", "$.name"), "1"),
 		replied(c.JSONMSet(t.ctx, "other", "$", `{"n":9}`), "OK"),
 		replied(c.JSONMGet(t.ctx, "$.n", "doc", "other", "none"), "[[3] [9] <nil>]"),
-		replied(c.JSONGet(t.ctx, "doc"), `{"n":3,"list":[]}`),
+		replied(c.JSONGet(t.ctx, "doc"), `{"list":[],"n":3}`), // The last member took the place of the deleted one.
 	)
 }
 
