@@ -12,7 +12,7 @@ import warnings
 try:
     import redisvl
 except ImportError:
-    print("skipped: there is no redisvl: install micromamba, or name a Python that has it in REDISVL_PYTHON")
+    print("skipped: there is no redisvl: install Python 3.14, or name a Python that has it in REDISVL_PYTHON")
     sys.exit()
 import redis
 from redis.commands.search import reducers

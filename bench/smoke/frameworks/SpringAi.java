@@ -10,7 +10,7 @@ import org.springframework.ai.embedding.EmbeddingResponse;
 import org.springframework.ai.vectorstore.SearchRequest;
 import org.springframework.ai.vectorstore.redis.RedisVectorStore;
 import org.springframework.ai.vectorstore.redis.RedisVectorStore.MetadataField;
-import redis.clients.jedis.JedisPooled;
+import redis.clients.jedis.RedisClient;
 
 /**
  * Usage: java SpringAi.java PORT
@@ -48,7 +48,7 @@ public class SpringAi {
     }
 
     public static void main(String[] args) {
-        try (JedisPooled jedis = new JedisPooled("127.0.0.1", Integer.parseInt(args[0]))) {
+        try (RedisClient jedis = RedisClient.create("127.0.0.1", Integer.parseInt(args[0]))) {
             jedis.flushDB();
             open(jedis).add(List.of(
                     new Document("1", "red fox", Map.of("country", "UK", "year", 2020)),
@@ -65,7 +65,7 @@ public class SpringAi {
         }
     }
 
-    static RedisVectorStore open(JedisPooled jedis) {
+    static RedisVectorStore open(RedisClient jedis) {
         RedisVectorStore store = RedisVectorStore.builder(jedis, new FixedModel())
                 .metadataFields(MetadataField.tag("country"), MetadataField.numeric("year"))
                 .initializeSchema(true)

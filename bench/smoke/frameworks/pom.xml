@@ -6,11 +6,15 @@
   <artifactId>frameworks</artifactId>
   <version>1</version>
 
+  <properties>
+    <maven.compiler.release>25</maven.compiler.release>
+  </properties>
+
   <dependencies>
     <dependency>
       <groupId>org.springframework.ai</groupId>
       <artifactId>spring-ai-redis-store</artifactId>
-      <version>1.1.3</version>
+      <version>2.0.0</version>
     </dependency>
   </dependencies>
 </project>
