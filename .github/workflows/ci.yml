@@ -39,6 +39,11 @@ jobs:
         run: |
           "$CONDA/bin/conda" create -y -q -p "$RUNNER_TEMP/mamba" --override-channels -c conda-forge micromamba
           sudo ln -s "$RUNNER_TEMP/mamba/bin/micromamba" /usr/local/bin/micromamba
+      - name: Install Rust, for the applications of the fault trials
+        if: matrix.step == 'faults'
+        run: |
+          rustup toolchain install 1.100 --profile minimal
+          dirname "$(rustup which --toolchain 1.100 cargo)" >>"$GITHUB_PATH"
       - name: Run the checks as root, because the tests of deployments create namespaces and mounts
         env: {DOCKER_HOST: "unix:///var/run/docker.sock"} # The step docker uses the runner's engine.
         run: sudo env "PATH=$PATH" "DOCKER_HOST=$DOCKER_HOST" .ci/run ${{ matrix.step }}
