@@ -33,8 +33,6 @@ var unicodeUses = []struct{ use, reason, files string }{
 		internal/core/indexes.go internal/core/indexes_catalog.go internal/core/indexes_state.go internal/core/loading.go
 		internal/core/replicaof.go internal/core/snapshot_restore.go internal/core/vector_graph.go
 		value/rdb_file.go value/rdb_file_lenient.go value/rdb_file_write.go`},
-	{caseMapping, "ACL rules for a first argument are released, and guarantees.md lists the risk.",
-		"internal/rights/selector.go"},
 	{caseMapping, "The text is ASCII, or is only compared with ASCII names and keywords.", `
 		internal/aggregate/plan.go internal/aggregate/reducers.go internal/aggregate/steps.go internal/blocking/read.go
 		internal/cmddocs/docs.go internal/cmddocs/help.go internal/cmdsyntax/cmdsyntax.go
@@ -46,7 +44,7 @@ var unicodeUses = []struct{ use, reason, files string }{
 		internal/core/replicaof.go internal/core/replication_filter.go internal/core/script_compile.go
 		internal/core/script_run.go internal/core/script_session.go internal/core/script_store.go
 		internal/expression/dates.go internal/expression/parse.go internal/expression/value.go
-		internal/longdouble/longdouble.go internal/redisversion/redisversion.go
+		internal/longdouble/longdouble.go internal/redisversion/redisversion.go internal/rights/selector.go
 		lua/format.go lua/json_decode.go lua/redis.go lua/value.go
 		search/args.go search/definition.go search/request.go vectors/filter/value.go`},
 }
