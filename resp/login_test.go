@@ -146,3 +146,21 @@ func TestJoinAtANodeWithoutQuorumIsRecordedButNotGranted(t *testing.T) {
 		t.Errorf("the cluster was asked %q", calls)
 	}
 }
+
+// The client's own node knows the user, so a denial from a node that has missed the user's creation would be wrong.
+func TestNodeWithoutAQuorumDeniesNoForwardedTransaction(t *testing.T) {
+	n := newCutOffNode(t)
+	sock := newSocket()
+	c := &testConn{Conn: n.srv.AcceptFar(sock, []byte(`{"user":"new","proto":2,"born":5}`)), h: n.harness, sock: sock}
+	n.conns = append(n.conns, c)
+
+	for _, step := range []struct{ line, want string }{
+		{"MULTI", "+OK"},
+		{"LLEN list", "-" + string(errMasterDown)},
+		{"EXEC", "-" + string(errDiscarded+errMasterDown)},
+	} {
+		if got := n.doWithFailingReads(c, step.line); got != step.want+"\r\n" {
+			t.Errorf("%s: got %q, want %q", step.line, got, step.want)
+		}
+	}
+}
