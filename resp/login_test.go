@@ -147,20 +147,39 @@ func TestJoinAtANodeWithoutQuorumIsRecordedButNotGranted(t *testing.T) {
 	}
 }
 
-// The client's own node knows the user, so a denial from a node that has missed the user's creation would be wrong.
+// The client's own node knows the user and its permissions, so a refusal by a node that has missed them would be wrong.
 func TestNodeWithoutAQuorumDeniesNoForwardedTransaction(t *testing.T) {
-	n := newCutOffNode(t)
-	sock := newSocket()
-	c := &testConn{Conn: n.srv.AcceptFar(sock, []byte(`{"user":"new","proto":2,"born":5}`)), h: n.harness, sock: sock}
-	n.conns = append(n.conns, c)
+	for _, user := range []string{"new", "app"} {
+		n := newCutOffNode(t)
+		(&shardPair{t: t}).apply(n.harness, setAppUser("-llen"))
+		sock := newSocket()
+		greeting := `{"user":"` + user + `","proto":2}`
+		c := &testConn{Conn: n.srv.AcceptFar(sock, []byte(greeting)), h: n.harness, sock: sock}
+		n.conns = append(n.conns, c)
 
-	for _, step := range []struct{ line, want string }{
-		{"MULTI", "+OK"},
-		{"LLEN list", "-" + string(errMasterDown)},
-		{"EXEC", "-" + string(errDiscarded+errMasterDown)},
-	} {
-		if got := n.doWithFailingReads(c, step.line); got != step.want+"\r\n" {
-			t.Errorf("%s: got %q, want %q", step.line, got, step.want)
+		for _, step := range []struct{ line, want string }{
+			{"MULTI", "+OK"},
+			{"LLEN list", "-" + string(errMasterDown)},
+			{"EXEC", "-" + string(errDiscarded+errMasterDown)},
+		} {
+			if got := n.doWithFailingReads(c, step.line); got != step.want+"\r\n" {
+				t.Errorf("%s of %s: got %q, want %q", step.line, user, got, step.want)
+			}
 		}
+	}
+}
+
+// The database of a queued command is known only at EXEC, so only EXEC can find that the node's users deny it.
+func TestTransactionInADeniedDatabaseWaitsForTheCurrentUsers(t *testing.T) {
+	h, c := newLaggingSubscriber(t, "~*", "+@all", "db=1")
+	c.expect("+OK\r\n", "MULTI")
+	c.expect("+QUEUED\r\n", "SET", "k", "v")
+	c.expectPending("EXEC")
+
+	(&shardPair{t: t}).apply(h, setAppUser("db=0,1"))
+	h.withholdsProofs, h.rep.completesAtOnce = false, true
+	h.runUntilIdle(c)
+	if got, want := c.takeOutput(), "*1\r\n+OK\r\n"; got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
