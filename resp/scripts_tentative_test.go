@@ -235,3 +235,28 @@ func TestScriptMeetsOnlyItsOwnDueKeys(t *testing.T) {
 		}
 	}
 }
+
+// A lagging node learns only during the round that other scripts have pushed the script toward its eviction.
+func TestTriedScriptStaysCachedAlthoughItAgesDuringItsRound(t *testing.T) {
+	const evalsMax = 500
+	for _, command := range []string{"EVAL", "EVALSHA"} {
+		h := newHarness(t)
+		c := h.dial()
+		request := c.trainScript("return 1")
+		sha := fmt.Sprintf("%x", sha1.Sum([]byte(request[1])))
+		if command == "EVALSHA" {
+			request[0], request[1] = command, sha
+		}
+
+		c.startTriedScript(request)
+		for i := range evalsMax - 1 {
+			h.applyFromNode(7, "EVAL", fmt.Sprint("return -", i), "0")
+		}
+		if got := c.finishTriedScript(); got != ":1\r\n" {
+			t.Fatalf("%s: got %q", command, got)
+		}
+
+		h.applyFromNode(7, "EVAL", "return 'new'", "0")
+		c.expect("*1\r\n:1\r\n", "SCRIPT", "EXISTS", sha)
+	}
+}
