@@ -74,6 +74,18 @@ func (j *job) hasLostItsWriter() bool {
 	return p != nil && (p.stats.Number != j.firstWriterNumber || p.isRetiredFromService() || p.removed())
 }
 
+// isHandoverAwaitingReceipt reports whether a shard has given up database 0, but still has unconfirmed pops in it.
+func (w *world) isHandoverAwaitingReceipt() bool {
+	for _, b := range w.withSessions() {
+		if l := w.leader(b.group); l != nil {
+			if e := l.machines[b.group].state(); !e.IsHere(0) && len(e.UnconfirmedPops(0)) > 0 {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 func (x *queues) start() {
 	x.producer.dropped()
 	for _, c := range x.workers {

@@ -209,7 +209,8 @@ func (s *session) talk() {
 		}
 
 		wasSentInCalm := s.l.w.calm > 0 && since >= s.l.w.calm
-		if wasSentInCalm && !waited && !s.l.w.callsWait(-time.Second) {
+		isOverdue := wasSentInCalm && !waited && !s.l.w.callsWait(-time.Second)
+		if isOverdue && !s.l.w.excuseIf(handoverAwaitsReceipt, s.l.w.isHandoverAwaitingReceipt()) {
 			s.l.w.failf("node %d is well, and does not answer client %d: %v was sent %v ago\n%s", s.p.i, s.id, s.queue[0], giveUpAfter, s.l.w.describe())
 		}
 		s.drop()
