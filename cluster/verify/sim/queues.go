@@ -74,11 +74,19 @@ func (j *job) hasLostItsWriter() bool {
 	return p != nil && (p.stats.Number != j.firstWriterNumber || p.isRetiredFromService() || p.removed())
 }
 
-// isHandoverAwaitingReceipt reports whether a shard has given up database 0, but still has unconfirmed pops in it.
+// isHandoverAwaitingReceipt reports whether a shard has given up the database or slot range of a queue, but still has
+// unconfirmed pops in it.
 func (w *world) isHandoverAwaitingReceipt() bool {
+	partOf := func(key string) int { return engine.PartOf(engine.SlotOf([]byte(key))) }
 	for _, b := range w.withSessions() {
-		if l := w.leader(b.group); l != nil {
-			if e := l.machines[b.group].state(); !e.IsHere(0) && len(e.UnconfirmedPops(0)) > 0 {
+		l := w.leader(b.group)
+		if l == nil {
+			continue
+		}
+
+		e := l.machines[b.group].state()
+		for _, number := range []int{0, partOf(jobList), partOf(jobSet)} {
+			if !e.IsHere(number) && len(e.UnconfirmedPops(number)) > 0 {
 				return true
 			}
 		}
