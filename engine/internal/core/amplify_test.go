@@ -222,6 +222,7 @@ func (tr *commandTrial) boundsFor(r request, m sendMode, limit MemoryLimit) boun
 func (tr *commandTrial) attempt(r request, m sendMode, collects, warms bool) (out outcome, found finding) {
 	f := tr.fixtures.forCommand(tr.row)
 	e := f.prepare(tr.t, r, m == replicated)
+	e.TrackUse(tr.row.Name == "object|idletime", testStartMs) // That command needs an LRU policy.
 	limit, input := MemoryLimit{Bytes: e.MemoryUsed() + 1<<20}, requestBytes(r.args)
 	if m == nearlyFull || r.wantsOOM {
 		limit = f.tightLimit(tr.t, input+64<<10)
