@@ -164,12 +164,14 @@ func (p *proc) knowsOfFinishedRemoval() bool {
 // isForgotten reports whether the node was removed during its absence, and none of the members that it knows is left to
 // tell it so. Such a node serves nothing, and the operator has to empty it.
 func (p *proc) isForgotten() bool {
-	isAcquainted := func(o *proc) bool {
+	leader := p.w.leader(0)
+	isAcquaintedMember := func(o *proc) bool {
 		_, hasAddress := p.node.Peers[o.stats.Number]
-		return hasAddress || p.knowsMember(o.stats.NodeID) || o.knowsMember(p.stats.NodeID)
+		isAcquainted := hasAddress || p.knowsMember(o.stats.NodeID) || o.knowsMember(p.stats.NodeID)
+		return isAcquainted && leader.knowsMember(o.stats.NodeID)
 	}
 	others := p.w.faults.others(p)
-	return slices.Contains(others, p.w.leader(0)) && !slices.ContainsFunc(others, isAcquainted)
+	return slices.Contains(others, leader) && !slices.ContainsFunc(others, isAcquaintedMember)
 }
 
 // knowsMember reports whether the node's metadata lists the given node as a member, or as a leaving member.
