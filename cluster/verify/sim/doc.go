@@ -235,7 +235,7 @@
 //	worker-sees-shard-down      C34      A worker gets an error while its node finds no quorum of the other shard.
 //	job-repeated-by-removal     C34      A job repeats after the faults, and a late removal has ended its worker's node.
 //	flush-repeated-by-move      C45      A flush without ONCE empties a range twice, and data has moved meanwhile.
-//	handover-awaits-receipt     C10      A request waits for a handover, which waits for the receipt of a pop.
+//	handover-awaits-receipt     C9, C10  A request waits for a handover, which waits for the receipt of a pop.
 //
 // A fault is withheld:
 //

@@ -106,7 +106,7 @@ var exceptionRules = [exceptionCount]exceptionRule{
 		"A job can run twice if its worker's node fails or is removed"},
 	flushRepeatedByMove: {"flush-repeated-by-move", "C45", 20,
 		"If data moves during a flush without `ONCE`, the flush can empty a shard twice before its reply"},
-	handoverAwaitsReceipt: {"handover-awaits-receipt", "C10", 1,
+	handoverAwaitsReceipt: {"handover-awaits-receipt", "C9, C10", 1,
 		"The handover of a move waits until the delivery of popped elements is confirmed. That can take 5 s"},
 
 	votesKept: {"votes-kept", "C9, C13", 15,

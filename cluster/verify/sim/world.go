@@ -466,7 +466,8 @@ func (w *world) heal() {
 	w.load.progress = map[*proc]bool{}
 	deadline := w.now + healLimit
 	w.until("the limit for healing", healLimit, func() bool { return w.allMembersTakeWrites() || w.now >= deadline })
-	if w.recoverOnDemotedVoter() {
+	if w.recoverOnDemotedVoter() ||
+		w.excuseIf(handoverAwaitsReceipt, !w.allMembersTakeWrites() && w.isHandoverAwaitingReceipt()) {
 		deadline = w.now + healLimit
 	}
 	w.until("every member takes a write again", deadline-w.now, w.allMembersTakeWrites)
