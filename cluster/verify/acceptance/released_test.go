@@ -29,6 +29,7 @@ var releases = []release{
 	{"3224819a", 5, 0, true}, {"3f2646fb", 6, 0, true}, {"a4afa512", 7, 0, true}, {"9b1f3eca", 7, 1, true},
 	{"c4e8fe56", 8, 0, true}, {"d3ba2f8b", 9, 0, true}, {"933555aa", 9, 1, true}, {"4d78152a", 10, 0, true},
 	{"00f8392a", 11, 0, true}, {"368ef175", 11, 1, true}, {"4532140f", 12, 0, true}, {"63dd30bf", 13, 0, true},
+	{"1bc3e8bb", 14, 0, true},
 }
 
 func (r release) version() string { return fmt.Sprintf("0.%d.%d", r.level, r.patch) }
