@@ -11,9 +11,9 @@ import (
 // A Redis replica must not get commands and values for which it is too old.
 //
 // A replica skips a command that it does not know, and Redis does not announce its version. So a replica gets a newer
-// command only if repl-redis-version declares the version, or if the replica has loaded an RDB file of that version.
-// Otherwise its link ends before the command. A replica that may be new enough then gets a file of that version, which
-// an older Redis refuses with a message. A replica that is known to be too old is refused here, and keeps its data.
+// command or value only if its handshake or repl-redis-version proves the version. Otherwise its link ends before the
+// command, and a full synchronization with such a value is refused, because Redis deletes its data before it reads a
+// file.
 //
 // All versions are those of the RDB format.
 
@@ -23,8 +23,6 @@ type replicaVersion struct {
 	hasRDBChannel bool
 	isFoxtail     bool // isFoxtail is true for a Foxtail replica, which stops with an error at an unknown command.
 	storesFile    bool // storesFile is true if the client only stores the RDB file, for an unknown reader.
-	// loadedRDBVersion is the version of the RDB file from the replica's last full synchronization.
-	loadedRDBVersion uint16
 
 	isValkey      bool
 	valkeyRelease int // 901 for Valkey 9.1
@@ -55,11 +53,10 @@ func (r *replicaVersion) versionRange(e *engine.Engine) (least, most uint16) {
 	case declared != 0:
 		return declared, declared
 	case r.hasRDBChannel:
-		// The capability rdb-channel-repl is new in Redis 8.0. r.loadedRDBVersion comes from the last file that the
-		// replica got.
-		return max(engine.Redis74, r.loadedRDBVersion), engine.Redis812
+		// The capability rdb-channel-repl is new in Redis 8.0.
+		return engine.Redis74, engine.Redis812
 	}
-	return max(engine.Redis70, r.loadedRDBVersion), engine.Redis74
+	return engine.Redis70, engine.Redis74
 }
 
 // stopReason returns a message if the replication stream after offset has a command for which the replica may be too
@@ -78,53 +75,24 @@ func (r *replicaVersion) stopReason(e *engine.Engine, offset int64) string {
 		engine.RedisName(needed))
 }
 
-// rdbTarget returns the RDB format options for the replica's full synchronization. id and offset are the replication ID
-// and offset from which the replica asked to resume.
-func (r *replicaVersion) rdbTarget(e *engine.Engine, id string, offset int64) value.RDBTarget {
-	least, most := r.versionRange(e)
+// rdbTarget returns the RDB format options for the replica's full synchronization.
+func (r *replicaVersion) rdbTarget(e *engine.Engine) value.RDBTarget {
+	_, most := r.versionRange(e)
 	// Before88 selects the encoding for readers that are older than Redis 8.8 or Valkey 9.1 (release 901).
 	t := value.RDBTarget{Valkey: r.isValkey, Before88: most < engine.Redis88}
 	if r.isValkey && !r.storesFile {
 		t.Before88 = r.valkeyRelease < 901
 	}
-	// The replica could have resumed, but for a command that it may not know. The file declares that command's version.
-	if needed := e.FeedLog().Versions.After(offset); e.FeedGoesOn(id, offset) && least < needed && needed <= most {
-		t.VersionMin = needed // A replica that loads the file thereby proves that it is new enough.
-	}
 	return t
 }
 
-// checkCopyVersion returns the RDB version that the snapshot needs. If that version exceeds most, the highest version
-// that the replica may support, refusal is an error text that names an offending key.
-func checkCopyVersion(state *engine.Snapshot, target value.RDBTarget, most uint16) (version uint16, refusal string) {
+// checkCopyVersion returns an error text that names a key for which the RDB version proven is too low, or "".
+func checkCopyVersion(state *engine.Snapshot, target value.RDBTarget, proven uint16) (refusal string) {
 	version, key, db := state.RDBVersion(target, func(int) bool { return true })
-	if version > most {
+	if version > proven {
 		refusal = fmt.Sprintf("key %.64q in database %d needs Redis %s, which this replica does not seem to be. "+
 			"If all replicas are that new, CONFIG SET repl-redis-version %[3]s at their master",
 			key, db, engine.RedisName(version))
 	}
-	return version, refusal
-}
-
-// loadedVersions has the version of the file that each replica has loaded from this node, by the replica's address. A
-// replica that reconnects after an election therefore needs no second full synchronization.
-type loadedVersions map[[2]string]uint16
-
-const loadedVersionsMax = 1024
-
-// note remembers the RDB version that the replica at host and port has loaded. It is called for each REPLCONF ACK,
-// which a replica sends only after it has loaded the file.
-func (l loadedVersions) note(host, port string, r *replicaVersion) {
-	if r.loadedRDBVersion != 0 && port != "" {
-		if len(l) >= loadedVersionsMax {
-			clear(l)
-		}
-		l[[2]string{host, port}] = r.loadedRDBVersion
-	}
-}
-
-// recall sets r.loadedRDBVersion to the RDB version that the replica at host and port loaded over an earlier
-// connection, or to 0.
-func (l loadedVersions) recall(host, port string, r *replicaVersion) {
-	r.loadedRDBVersion = l[[2]string{host, port}]
+	return refusal
 }

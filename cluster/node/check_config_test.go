@@ -40,7 +40,7 @@ func TestCheckConfigNamesMistakesAndWritesNothing(t *testing.T) {
 		{args: "--dir . --aclfile good.acl --requirepass other", says: "requirepass is overridden"},
 		{args: "--maxmemory 2048", says: "without a unit means bytes"},
 		{args: "--maxmemory 1mb --archive archive --archive-keep 1h"},
-		{args: "--archive archive --archive-keep 6m", says: "m means minutes"},
+		{args: "--archive archive --archive-keep 6m", fails: "ambiguous"},
 		{args: secure("good.pem") + " --port 0 --join 127.0.0.1:7001", says: "set tls-cluster yes"},
 		{args: secure("good.pem") + " --port 0 --join 127.0.0.1:7001 --tls-cluster yes"},
 		{args: "--logfile missing/log", says: "directory of logfile"},
