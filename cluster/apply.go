@@ -202,6 +202,9 @@ func (g *group) applyConfChange(e *pb.Entry) error {
 // confChanged updates the state that depends on the group's membership, after g.conf has been replaced.
 func (g *group) confChanged() {
 	g.removed = !g.isMember()
+	if g.confIndex > g.highWaterMarkAtStart.end.Index && !g.isSoleVoter() {
+		g.hasMetOtherVoters = true
+	}
 	g.checkpoints.membersChanged()
 	g.reconciler.changeEnded()
 	g.confTick = g.n.proc.ticks

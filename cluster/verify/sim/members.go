@@ -69,6 +69,10 @@ type memberSet struct {
 
 func (c *memberChecker) compare(p *proc, set memberSet, got []uint64) {
 	if was, ok := c.members[set]; ok && !slices.Equal(was, got) {
+		// The receiver of a snapshot may pass that snapshot on, with itself as an early learner.
+		if set.role == "learners" && slices.Equal(was, c.omitLaterLearners(set, got, was)) {
+			return
+		}
 		c.w.failf("C42: group %d: after entry %d, the %s are %v at node %d, and were %v", set.group, set.index, set.role, got,
 			p.i, was)
 	}
@@ -116,4 +120,16 @@ func (p *proc) checkInterruptedLog(r *rand.Rand) {
 				group, len(changes), commit)
 		}
 	}
+}
+
+// omitLaterLearners returns got without the learners that was lacks and that a later entry has added.
+func (c *memberChecker) omitLaterLearners(set memberSet, got, was []uint64) []uint64 {
+	return slices.DeleteFunc(slices.Clone(got), func(number uint64) bool {
+		for later, members := range c.members {
+			if later.group == set.group && later.index > set.index && slices.Contains(members, number) {
+				return !slices.Contains(was, number)
+			}
+		}
+		return false
+	})
 }
