@@ -66,9 +66,7 @@ func TestChangedCertificatesAreNoticed(t *testing.T) {
 	if changes.Load() != 0 {
 		t.Error("nothing has changed, and it says so")
 	}
-	if err := os.Chtimes(path, time.Time{}, time.Now().Add(time.Minute)); err != nil {
-		t.Fatal(err)
-	}
+	writeCertificate(t, path, 2)
 	for range 3 {
 		ticks <- time.Time{}
 	}
