@@ -76,12 +76,6 @@ func (s *discovery) mayShareLineage(who whoReply) bool {
 // written the members file without a cluster ID. The member must list this node's address among its peers. As that
 // address may have changed, the member may instead list all other saved addresses and one more.
 func (s *discovery) mayBeAmongPeers(who whoReply) bool {
-	if who.Peers == nil {
-		// An older version reports no peers. A rolling upgrade must trust such a member, unless it has always been
-		// alone.
-		hasInitialMembership := func(g GroupInfo) bool { return g.Group == 0 && g.Conf == bootstrapIndex }
-		return !slices.ContainsFunc(who.Groups, hasInitialMembership)
-	}
 	if slices.Contains(who.Peers, s.cfg.Announce.Client()) {
 		return true
 	}

@@ -102,7 +102,6 @@ func TestRestartedNodeRecognizesPeersOfItsFormerCluster(t *testing.T) {
 		saved               string // the cluster ID in n1's members file
 		clusterID, formerID string
 		peers               []string
-		groups              []GroupInfo
 		isFounder           bool
 		want                bool
 	}{
@@ -115,8 +114,6 @@ func TestRestartedNodeRecognizesPeersOfItsFormerCluster(t *testing.T) {
 		"a stranger without data":       {saved: own, formerID: other},
 		"a member that has gone over":   {saved: own, clusterID: other, formerID: own},
 
-		"no ID, an older version":  {clusterID: own, groups: []GroupInfo{{Conf: 9}}, want: true},
-		"no ID, older and alone":   {clusterID: other, groups: []GroupInfo{{Conf: bootstrapIndex}}},
 		"no ID, a known address":   {clusterID: own, peers: []string{"n1:1"}, want: true},
 		"no ID, a changed address": {clusterID: own, peers: []string{"n9:1", "n3:1"}, want: true},
 		"no ID, a sole member":     {clusterID: other, peers: []string{}},
@@ -127,7 +124,7 @@ func TestRestartedNodeRecognizesPeersOfItsFormerCluster(t *testing.T) {
 			cfg: &Config{Announce: Addr{Host: "n1", Port: 1}}, id: &identity{},
 			store: &store{formerClusterID: test.saved, savedMembers: []string{"n2:1", "n3:1"}},
 		}
-		info := NodeInfo{NodeID: "n2", ClusterID: test.clusterID, Groups: test.groups, Addr: Addr{Host: "n2", Port: 1}}
+		info := NodeInfo{NodeID: "n2", ClusterID: test.clusterID, Addr: Addr{Host: "n2", Port: 1}}
 		if test.isFounder {
 			s.id.Agreed.Founder = info.NodeID
 		}

@@ -8,7 +8,7 @@ import (
 // A leader that fails during a change of voters can leave the other nodes with different members, because only some of
 // them have heard that the change is committed. The node with the longest log may then be a learner in its own view,
 // while the other nodes still need its vote, so no election could succeed. Pre-votes therefore spread the commit of the
-// change (invariant I12), as in TiKV's raft-rs. Versions before 0.12 ignore the additional fields.
+// change (invariant I12), as in TiKV's raft-rs.
 //
 // Only a refused pre-vote has that effect, because a granted pre-vote could end a campaign that has just won.
 

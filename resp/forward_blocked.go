@@ -65,7 +65,7 @@ func (call *blockedCall) argsToResume(cmd *command) [][]byte {
 }
 
 // resumeMark begins the push that precedes the refusal of a forwarded blocked call whose data has moved. The arguments
-// for the next shard follow in JSON, and then CRLF. Versions up to 0.12 ignore the mark, and send none.
+// for the next shard follow in JSON, and then CRLF.
 const resumeMark = ">2\r\n+resume\r\n+"
 
 func resumeMarkOf(args [][]byte) []byte {

@@ -99,7 +99,7 @@ func TestUserWhoseNameIsNotUTF8IsNoEdit(t *testing.T) {
 	}
 }
 
-// The part of the record before its empty line goes into the metadata of the log, and is all that version 0.13 reads.
+// The part of the record before its empty line goes into the metadata of the log, whose size is limited.
 func TestRecordOfManyUsersKeepsItsFirstPartSmall(t *testing.T) {
 	for count, wantHashes := range map[int]bool{2: true, 3000: false} {
 		lines := make([]string, count)

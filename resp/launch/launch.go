@@ -46,7 +46,7 @@ type Launch struct {
 	HasSeed   bool `json:"has_seed,omitempty"`   // the node has cluster-seed, which excludes join
 
 	// Control holds the shell-quoted arguments with which foxtail reaches the node's control socket, such as
-	// "control --socket /s". It is empty if the node has no socket, or has a version before 0.7.
+	// "control --socket /s". It is empty if the node has no socket.
 	Control      string `json:"control,omitempty"`
 	AwaitsRefill bool   `json:"awaits_refill,omitempty"` // with corrupted files, the node waits instead of exiting
 }

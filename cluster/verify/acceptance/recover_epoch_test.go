@@ -95,7 +95,7 @@ func TestOldMembersRejoinARecoveredNode(t *testing.T) {
 }
 
 // The two members that were not recovered start first, form a quorum, and accept a write. They must keep serving when
-// the recovered node starts. A leader of the last release cannot show that it has the node's writes.
+// the recovered node starts.
 func TestRecoveredNodeGivesWayToAnOldQuorum(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
@@ -110,11 +110,7 @@ func TestRecoveredNodeGivesWayToAnOldQuorum(t *testing.T) {
 		awaitOwner("old", old...)
 
 		recovered.Launch()
-		if old[0].Exe == recovered.Exe {
-			awaitOwner("old", recovered)
-		} else {
-			awaitStatus(t, recovered, "was recovered beside a running quorum", true)
-		}
+		awaitOwner("old", recovered)
 		awaitOwner("old", old...)
 	})
 }
