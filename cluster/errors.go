@@ -19,6 +19,8 @@ var (
 	ErrRefused      = errors.New("refused")
 	ErrNotMoved     = errors.New("leadership was not transferred: no other voter took over in time; " +
 		"check the voters with foxtail status")
+	ErrNotMovedYet = errors.New("leadership has not moved in time, and can still move: a node that hangs takes over " +
+		"when it resumes; check the leader with foxtail status")
 	ErrBusy    = errors.New("another change is in progress; try again when it is complete")
 	ErrStopped = errors.New("the node is stopping")
 )
