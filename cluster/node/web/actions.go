@@ -44,7 +44,10 @@ func canWrite(n *health.Node) bool {
 	return n.State != health.Down && n.Fields["aof_last_write_status"] != "err"
 }
 
-func snapshotState(_ *clusterView, n *health.Node) (string, bool) { return "", canWrite(n) }
+// snapshotState excludes an in-memory node, which writes no files.
+func snapshotState(_ *clusterView, n *health.Node) (string, bool) {
+	return "", canWrite(n) && n.Fields["aof_enabled"] != "0"
+}
 
 // transferState returns the present leader. RAFT TRANSFER works only within the shard of the serving node.
 func transferState(c *clusterView, n *health.Node) (leader string, ok bool) {
@@ -81,21 +84,23 @@ func (c *clusterView) digest(a action, n *health.Node) string {
 	return fmt.Sprintf("%.8x", sha256.Sum256([]byte(text)))
 }
 
+// permits reports whether the user may run the command of an action.
+func (c *clusterView) permits(a action) bool {
+	name := strings.ToLower(a.command[0] + "|" + a.command[1])
+	return !slices.ContainsFunc(c.nodes, func(n health.Node) bool {
+		return slices.Contains(strings.Fields(n.Fields["console_denied"]), name)
+	})
+}
+
 // offers returns the digests of the actions that suit a member and that the user may run, by the member's ID and the
 // action's name.
 func (c *clusterView) offers() map[string]map[string]string {
-	var denied []string
-	for _, n := range c.nodes {
-		denied = append(denied, strings.Fields(n.Fields["console_denied"])...)
-	}
-
 	all := map[string]map[string]string{}
 	for i := range c.nodes {
 		n := &c.nodes[i]
 		all[n.ID] = map[string]string{}
 		for name, a := range actions {
-			isDenied := slices.Contains(denied, strings.ToLower(a.command[0]+"|"+a.command[1]))
-			if digest := c.digest(a, n); digest != "" && !isDenied {
+			if digest := c.digest(a, n); digest != "" && c.permits(a) {
 				all[n.ID][name] = digest
 			}
 		}

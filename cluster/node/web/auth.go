@@ -1,6 +1,7 @@
 package web
 
 import (
+	"maps"
 	"net"
 	"net/http"
 	"sync"
@@ -67,6 +68,13 @@ func (l *logins) end(w http.ResponseWriter, r *http.Request) {
 		l.mu.Unlock()
 	}
 	http.SetCookie(w, cookie(r, "", -1))
+}
+
+// revoke ends a session whose password is no longer valid.
+func (l *logins) revoke(user *login) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	maps.DeleteFunc(l.by, func(_ string, other *login) bool { return other == user })
 }
 
 func cookie(r *http.Request, value string, seconds int) *http.Cookie {

@@ -23,6 +23,8 @@ type scripted struct {
 	ready   error
 	replies map[string]string
 	ran     []string // the commands that were run after the login
+
+	hasNewPassword bool // the password pw is no longer valid
 }
 
 func (n *scripted) Ready(context.Context) error { return n.ready }
@@ -34,7 +36,7 @@ func (n *scripted) Ask(_ context.Context, _ string, commands ...[]string) (repli
 		text := strings.Join(c, " ")
 		reply := "-ERR what is " + text + "?\r\n"
 		switch {
-		case text == "AUTH ann pw":
+		case text == "AUTH ann pw" && !n.hasNewPassword:
 			authed, reply = true, "+OK\r\n"
 		case c[0] == "AUTH" && c[1] == "guest":
 			authed, reply = true, "+NOPASS\r\n"
@@ -130,7 +132,7 @@ func TestConsoleShowsWhatTheNodeReplies(t *testing.T) {
 	}
 	for _, part := range []string{
 		`"level":"well"`,
-		`"node":"n1"`, `"name":"10.0.0.1"`, `"samples":[[10,7]]`, `"events":[[9,"down","n2",""]]`,
+		`"node":"n1"`, `"name":"10.0.0.1"`, `"samples":[[10,7]]`, `"events":[{"detail":"","kind":"down","name":"","nodeId":"n2","timeMs":9}]`,
 		`"command":"SET \"a b\" \"\""`, `"slower":10000`, `"hasHistory":true`,
 		`"node":1,"time":1700000000,"usec":12000`, `{"blocked":1,"connections":1,"library":"go 1","memory":2048,"name":"\u003cb\u003eshop\u003c/b\u003e"}`, `"name":"10.0.0.9"`,
 		`{"expires":1,"keys":3,"name":"db0","ttl":2000}`,
@@ -337,4 +339,78 @@ func TestContentPolicyAllowsTheJoinedPage(t *testing.T) {
 			t.Errorf("the policy %q forbids the page's %s", policy, element)
 		}
 	}
+}
+
+func TestConsoleOffersNoSnapshotOfAnInMemoryNode(t *testing.T) {
+	n := healthy()
+	n.setMembers(leads+" aof_enabled 1", "aof_enabled 0")
+	if b := newBrowser(t, n); b.offer("snapshot", "n1") == "" || b.offer("snapshot", "n2") != "" {
+		t.Error("only the node with a disk must have the button")
+	}
+}
+
+func TestConsoleNamesTheNodesAndShardsThatItsTablesLack(t *testing.T) {
+	n := healthy()
+	n.setMembers(leads, "", isDown, "state silent", isDown+" former removed")
+	n.replies["INFO keyspace"] = bulks("db0:keys=3\r\ndb1:keys=4\r\n\r\n# Coverage\r\nunanswered_nodes:2\r\n" +
+		"uncounted_shards:2 3\r\nuncounted_databases:0 10\r\n")[len("*1\r\n"):]
+	_, got := newBrowser(t, n).do("GET", "/console.json?details=1", nil)
+	for key, want := range map[string]string{
+		"unheard":         "[10.0.0.2 10.0.0.3 10.0.0.4]",
+		"uncountedShards": "[2 3]",
+		"databases":       "[map[expires:0 isIncomplete:true keys:3 name:db0 ttl:0] map[expires:0 keys:4 name:db1 ttl:0]]",
+	} {
+		if fmt.Sprint(got[key]) != want {
+			t.Errorf("%s is %v, want %s", key, got[key], want)
+		}
+	}
+}
+
+func TestConsoleSaysWhyItListsNoClients(t *testing.T) {
+	n := healthy()
+	n.setMembers(leads+" connected_clients 1", fmt.Sprint("connected_clients ", clientsMax))
+	_, got := newBrowser(t, n).do("GET", "/console.json?details=1", nil)
+	if got["hasTooManyClients"] != true || got["clients"] != nil || len(got["databases"].([]any)) != 1 {
+		t.Errorf("got %v", got)
+	}
+}
+
+func TestMetricsOmitADatabaseThatLacksAShard(t *testing.T) {
+	n := healthy()
+	n.replies["INFO all"] = bulks("db0:keys=3\r\ndb1:keys=4\r\nuncounted_databases:0 2\r\n")[len("*1\r\n"):]
+	n.replies["CONFIG GET"] = bulks("databases", "4")
+	got := regexp.MustCompile(`redis_db_keys\{.*`).FindAllString(get(n, "/metrics", nil).Body.String(), -1)
+	if want := `[redis_db_keys{db="db1"} 4 redis_db_keys{db="db3"} 0]`; fmt.Sprint(got) != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+func TestSessionEndsWhenItsPasswordIsRefused(t *testing.T) {
+	n := healthy()
+	n.secured = true
+	b := newBrowser(t, n)
+	b.expect(200, "", "POST", "/console/login user=ann&password=pw", nil)
+	b.expect(401, "WRONGPASS", "POST", "/console/login user=ann&password=mistyped", nil)
+	b.expect(200, "", "GET", "/console.json", nil)
+
+	n.hasNewPassword = true
+	b.expect(401, "WRONGPASS", "GET", "/console.json", nil)
+	b.expect(401, "NOAUTH", "GET", "/console.json", nil) // The console has not tried the old password again.
+}
+
+// lateNode is a node that never replies to RAFT TRANSFER.
+type lateNode struct{ *scripted }
+
+func (n lateNode) Ask(ctx context.Context, from string, commands ...[]string) ([]client.Value, error) {
+	if commands[0][1] == "TRANSFER" {
+		return nil, context.DeadlineExceeded
+	}
+	return n.scripted.Ask(ctx, from, commands...)
+}
+
+func TestActionWithoutAReplyIsNotReportedAsFailed(t *testing.T) {
+	n := healthy()
+	n.setMembers(leads, "")
+	b := newBrowser(t, lateNode{n})
+	b.expect(504, "may still take effect", "POST", b.offer("transfer", "n2"), nil)
 }

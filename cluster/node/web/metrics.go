@@ -208,13 +208,14 @@ func (e emitter) config(reply client.Value) map[string]string {
 	return config
 }
 
-// databases emits key counts for the first n databases, and for any other database that has keys.
+// databases emits key counts for the first n databases, and for any other database that has keys. A database that
+// lacks the keys of a shard gets no series, because a lower count would look like a loss of data.
 func (e emitter) databases(info map[string]string, n int) {
-	const databasesMax = 16
+	gaps := readCoverage(info)
 	for i := range databasesMax {
-		db := "db" + strconv.Itoa(i)
+		db := databaseName(i)
 		text, used := info[db]
-		if !used && i >= n {
+		if !used && i >= n || gaps.lacksKeysOf(i) {
 			continue
 		}
 		keys := pairs(text)

@@ -9,12 +9,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 
 	"github.com/laurocaetano/foxtail/cluster/node/web"
 	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/harness"
 	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
+	started "github.com/laurocaetano/foxtail/resp/launch"
 )
 
 // These tests check that the console does not mislead an operator while the cluster changes.
@@ -26,13 +28,18 @@ type consoleCluster struct {
 	urls []string
 }
 
+// add starts a node with a name and a console.
+func (c *consoleCluster) add(name string, args ...string) {
+	port := fmt.Sprint(harness.FreePort(c.tab.t))
+	c.Add(append([]string{"--node-name", name, "--http-port", port}, args...)...)
+	c.urls = append(c.urls, "http://127.0.0.1:"+port)
+}
+
 // startConsoleCluster opens the console of the last node.
-func startConsoleCluster(t *testing.T) consoleCluster {
+func startConsoleCluster(t *testing.T, args ...string) consoleCluster {
 	c := consoleCluster{tab: newTab(t), Cluster: harness.Start(t, 0)}
 	for _, name := range []string{"a", "b", "c"} {
-		port := fmt.Sprint(harness.FreePort(t))
-		c.Add("--node-name", name, "--http-port", port)
-		c.urls = append(c.urls, "http://127.0.0.1:"+port)
+		c.add(name, args...)
 	}
 	c.WaitVoters(3)
 	c.do(chromedp.Navigate(c.urls[2]))
@@ -44,6 +51,14 @@ func startConsoleCluster(t *testing.T) consoleCluster {
 func (b *tab) shows(selector, part string) {
 	b.t.Helper()
 	b.until(fmt.Sprintf(`document.querySelector(%q)?.innerText.includes(%q)`, selector, part))
+}
+
+// lacks fails the test if the present text of an element contains part.
+func (b *tab) lacks(selector, part string) {
+	b.t.Helper()
+	if text := b.text(fmt.Sprintf(`document.querySelector(%q).innerText`, selector)); strings.Contains(text, part) {
+		b.t.Errorf("%s has %q:\n%s", selector, part, text)
+	}
 }
 
 func TestConsoleDoesNotRemoveANodeThatHasReturned(t *testing.T) {
@@ -143,12 +158,7 @@ func TestConsoleListsEachChangeOfTheLeaderOnce(t *testing.T) {
 
 func TestChartsReturnToTheLiveFigures(t *testing.T) {
 	t.Parallel()
-	b := newTab(t)
-	cluster := scene{name: "idle", host: "10.0.0.%d", shards: 1, age: 400}
-	server := httptest.NewServer(web.NewServer(cluster, slog.New(slog.DiscardHandler), nil).Handler)
-	t.Cleanup(server.Close)
-	b.do(chromedp.Navigate(server.URL))
-	b.until(`document.querySelector('.chart')`)
+	b := openScene(t, scene{name: "idle", host: "10.0.0.%d", shards: 1, age: 400})
 
 	for _, key := range []string{kb.Escape, kb.Tab} {
 		b.text(`document.querySelector('.chart').focus(); ''`)
@@ -171,4 +181,110 @@ func TestLoginDialogShowsAWrongPassword(t *testing.T) {
 	b.shows(".votes", "1 of 1 up")
 	b.until(`!document.querySelector('dialog[open]') && !/wrong/i.test(document.body.innerText)`)
 	b.hasNoErrors()
+}
+
+func TestConsoleStopsAskingWhenItsUserIsRefused(t *testing.T) {
+	t.Parallel()
+	b := newTab(t)
+	n := startMonitoredNode(t)
+	n.setRules(watcherRules)
+	b.do(chromedp.Navigate("http://" + n.httpAddr))
+	b.logIn("ann", "secret")
+	b.shows(".votes", "1 of 1 up")
+	const skipsPolls = `(() => {
+		const before = pollCount;
+		pollIfDue();
+		return !isPolling && pollCount === before;
+	})()`
+
+	n.setRules("")
+	b.shows("h1", "This user may not see the cluster")
+	b.shows("#login", "Log out")
+	b.until(skipsPolls)
+
+	n.setRules(watcherRules)
+	b.do(chromedp.Navigate("http://" + n.httpAddr))
+	b.shows(".votes", "1 of 1 up")
+	n.do("ACL LOG RESET")
+	n.do("ACL SETUSER ann resetpass >changed")
+	b.shows("h1", "Log in to see the cluster")
+	b.until(skipsPolls)
+	b.do(chromedp.Navigate("http://" + n.httpAddr))
+	b.logIn("ann", "changed")
+	b.shows(".votes", "1 of 1 up")
+	n.expectErrors("a changed password",
+		"denied AUTH", "errorstat_WRONGPASS:count=1", "failed_calls=1", "total_error_replies:1")
+	b.hasNoErrors()
+}
+
+func TestRemovalDialogNamesTheLearnerThatGetsTheVote(t *testing.T) {
+	t.Parallel()
+	c := startConsoleCluster(t)
+	c.Nodes[1].Kill()
+	c.press("remove")
+	c.shows("dialog[open]", "Start the new node first")
+	c.press("close")
+
+	// A learner soon stands in for a member that is down, so the test gives the page the state before that moment.
+	c.text(`cluster.nodes.push({ name: 'd', state: 'up', voter: false, fields: {} });
+		document.querySelector('[data-do=remove]').click();
+		cluster.nodes.pop(); ''`)
+	c.shows("dialog[open]", "d has joined, and gets the vote")
+	c.lacks("dialog[open]", "Start the new node first")
+	c.hasNoErrors()
+}
+
+// openScene shows a fake cluster in a new tab.
+func openScene(t *testing.T, s scene) *tab {
+	b := newTab(t)
+	server := httptest.NewServer(web.NewServer(s, slog.New(slog.DiscardHandler), nil).Handler)
+	t.Cleanup(server.Close)
+	b.do(chromedp.Navigate(server.URL))
+	b.until(`document.querySelector('.chart')`)
+	return b
+}
+
+func TestCopiedCommandKeepsConsecutiveSpaces(t *testing.T) {
+	t.Parallel()
+	b := openScene(t, scene{host: "10.0.0.%d", shards: 1, age: 400, absent: map[int]string{3: "connection refused"},
+		started: started.Launch{By: started.Hand, Program: "'/opt/my  tools/foxtail'", Dir: "/data"}})
+	b.press("copy")
+	copied, want := b.text(`getSelection().toString()`), b.text(`cluster.report.troubles[0].steps[0].command`)
+	if copied != want || !strings.Contains(copied, "my  tools") {
+		t.Errorf("the button has copied %q, want %q with two spaces", copied, want)
+	}
+	b.hasNoErrors()
+}
+
+func TestConsoleWorksOnAPhone(t *testing.T) {
+	t.Parallel()
+	b := openScene(t, scene{host: "10.0.0.%d", shards: 1, age: 400})
+	b.do(chromedp.EmulateViewport(360, 800, chromedp.EmulateMobile, chromedp.EmulateTouch))
+	b.shows("#slow tbody", "1234.6 ms")
+
+	// The second tap also moves the focus from one chart to another.
+	for chart := range 2 {
+		b.tap(fmt.Sprintf(`document.querySelectorAll('.chart')[%d]`, chart))
+		b.until(`document.querySelector('.figure').innerText.includes(' at ')`)
+	}
+	b.tap(`document.querySelector('#history h2')`)
+	b.lacks(".figure", " at ")
+	b.hasNoErrors()
+}
+
+// tap touches the middle of the element that a JavaScript expression returns, and waits until the finger has left.
+func (b *tab) tap(element string) {
+	b.t.Helper()
+	point := input.SynthesizeTapGestureParams{GestureSourceType: "touch"}
+	middle := b.text(`window.isTapped = false;
+		document.documentElement.addEventListener('pointerleave', () => (isTapped = true), { once: true });
+		` + element + `.scrollIntoView({ block: 'center' });
+		(box => box.x + box.width / 2 + ' ' + (box.y + box.height / 2))(` + element + `.getBoundingClientRect())`)
+	if _, err := fmt.Sscan(middle, &point.X, &point.Y); err != nil {
+		b.t.Fatal(err)
+	}
+	if _, err := chromedp.Call(b.ctx, input.SynthesizeTapGesture, point); err != nil {
+		b.t.Fatal(err)
+	}
+	b.until(`isTapped`)
 }

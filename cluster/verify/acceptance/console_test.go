@@ -45,7 +45,7 @@ func startBrowser(t *testing.T) {
 }
 
 // newTab starts a headless browser, or skips the test if no browser is installed.
-func newTab(t *testing.T) *tab {
+func newTab(t *testing.T, more ...chromedp.ExecAllocatorOption) *tab {
 	t.Helper()
 	if browser() == "" {
 		t.Skip("no browser is installed (Debian: chromium)")
@@ -55,7 +55,7 @@ func newTab(t *testing.T) *tab {
 		chromedp.Flag("disable-component-update", true),
 		// The browser must not contact other hosts.
 		chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"))
-	ctx, cancel := chromedp.NewExecAllocator(context.Background(), options...)
+	ctx, cancel := chromedp.NewExecAllocator(context.Background(), append(options, more...)...)
 	t.Cleanup(cancel)
 	ctx, cancel = chromedp.NewContext(ctx)
 	t.Cleanup(cancel)

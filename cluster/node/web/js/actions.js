@@ -14,7 +14,7 @@ const ACTIONS = {
 	remove: ({ node, perform }) => confirmRemoval(node, perform),
 };
 
-// LOGIN_ERRORS explains the error replies to a login, by their first word.
+// LOGIN_ERRORS explains the error replies to a login, by their code.
 const LOGIN_ERRORS = {
 	WRONGPASS: 'The user name or the password is wrong, or the user is disabled.',
 	NOPERM: 'This user lacks the permission to run RAFT STATUS.',
@@ -97,7 +97,7 @@ async function logIn({ user, password }, error) {
 	const reply = await request('console/login', form).catch(() => ({ error: 'The node did not answer.' }));
 
 	if (reply.error) {
-		error.textContent = LOGIN_ERRORS[reply.error.split(' ')[0]] ?? reply.error;
+		error.textContent = LOGIN_ERRORS[reply.code] ?? reply.error;
 		password.focus();
 		password.select();
 		return;
@@ -136,23 +136,28 @@ function confirmRemoval(node, perform) {
 		'Its ID is never used again: the machine can come back only as a new node, with an empty directory.',
 	);
 
-	const voters = cluster.nodes.filter(member => member.voter && member.fields.shard === node.fields.shard);
-	const hasFewVoters = node.voter && voters.length <= 3;
-	const warning = html(
-		'p',
-		{},
-		html('b', {}, 'Start the new node first. '),
-		'Until there are three voters again, the cluster tolerates no failure.',
-	);
 	const command = html('div', { class: 'command' }, html('code', {}, 'RAFT SERVER REMOVE ' + node.id));
 
 	openDialog({
 		title: `Remove ${node.name} permanently?`,
-		content: [consequence, hasFewVoters && warning, command],
+		content: [consequence, removalAdvice(node), command],
 		confirmText: 'Remove permanently',
 		isDangerous: true,
 		onConfirm: () => perform('The node was removed'),
 	});
+}
+
+// removalAdvice says what becomes of the vote of a node whose shard needs that vote for its fault tolerance.
+function removalAdvice(node) {
+	const members = cluster.nodes.filter(member => member.fields.shard === node.fields.shard);
+	if (!node.voter || members.filter(member => member.voter).length > 3) return null;
+
+	const mayVote = ({ voter, state, fields }) => !voter && state !== 'down' && !fields.demoted && !fields.former;
+	const learner = members.find(mayVote);
+	if (learner) return html('p', {}, `${learner.name} has joined, and gets the vote once it has caught up.`);
+
+	const risk = 'Until there are three voters again, the cluster tolerates no failure.';
+	return html('p', {}, html('b', {}, 'Start the new node first. '), risk);
 }
 
 async function actOnNode(action, form, successText) {

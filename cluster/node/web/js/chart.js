@@ -27,7 +27,6 @@ const eventLetter = index => String.fromCharCode('A'.charCodeAt(0) + index);
 function chartDrawing(chart, view) {
 	const { width, begin, end } = view;
 	const series = chart.lines.map(line => pointsOf(line, begin));
-	const mainPoints = series[0].filter(hasValue);
 
 	const values = series.flat().map(point => point.value);
 	const scale = chart.isLogarithmic ? logarithmicScale(values) : linearScale(values, chart.limit);
@@ -40,14 +39,14 @@ function chartDrawing(chart, view) {
 		y: value => PLOT_BOTTOM - (PLOT_BOTTOM - PLOT_TOP) * scale.fractionOf(value),
 	};
 
-	const summary = chartSummary(chart, mainPoints, begin);
+	const summary = chartSummary(chart, series[0], begin);
 	return svg(
 		'svg',
 		{ class: 'chart', tabindex: 0, role: 'img', viewBox: `0 0 ${width} ${CHART_HEIGHT}`, 'aria-label': summary },
 		svg('path', { class: 'incomplete', d: incompletePath(plot) }),
 		scale.ticks.map(value => gridLine(plot, chart, value)),
 		timeLabels(plot),
-		!chart.isLogarithmic && mainPoints.length > 1 && svg('path', { class: 'area', d: areaPath(plot, mainPoints) }),
+		!chart.isLogarithmic && svg('path', { class: 'area', d: areaPath(plot, series[0]) }),
 		series.map((points, i) => svg('path', { class: LINE_CLASSES[i], d: linePath(plot, points) })),
 		chart.limit > 0 && svg('path', { class: 'limit', d: `M${MARGIN_LEFT} ${plot.y(chart.limit)}H${right}` }),
 		lineLabels(plot, chart, series),
@@ -87,10 +86,10 @@ function logarithmicScale(values) {
 
 // chartSummary describes the main line for a screen reader.
 function chartSummary(chart, points, begin) {
-	if (points.length === 0) return chart.title + ': no data yet';
+	const values = points.filter(hasValue).map(point => point.value);
+	if (values.length === 0) return chart.title + ': no data yet';
 
-	const values = points.map(point => point.value);
-	const latest = formatShort(values.at(-1));
+	const latest = hasValue(points.at(-1)) ? formatShort(values.at(-1)) : 'no value';
 	const range = `from ${formatShort(Math.min(...values))} to ${formatShort(Math.max(...values))}${chart.unit}`;
 	return `${chart.title}, ${chart.lines[0].name}: now ${latest}, since ${formatMinute(begin * 1000)} ${range}`;
 }
@@ -123,27 +122,35 @@ function timeLabels(plot) {
 
 const coordinates = (plot, point) => plot.x(point.time).toFixed(1) + ' ' + plot.y(point.value).toFixed(1);
 
-function linePath(plot, points) {
-	let path = '';
+// segmentsOf divides the points of a line at its gaps.
+function segmentsOf(plot, points) {
+	const segments = [];
 	let previousTime = -Infinity;
 
 	for (const point of points.filter(hasValue)) {
-		if (point.time - previousTime > GAP_SECONDS) path += 'M' + coordinates(plot, startOf(point, plot.begin));
-		path += 'L' + coordinates(plot, point);
+		if (point.time - previousTime > GAP_SECONDS) segments.push([startOf(point, plot.begin)]);
+		segments.at(-1).push(point);
 		previousTime = point.time;
 	}
-	return path;
+	return segments;
+}
+
+const outlineOf = (plot, segment) => segment.map(point => coordinates(plot, point)).join('L');
+
+function linePath(plot, points) {
+	const line = segment => 'M' + outlineOf(plot, segment);
+	return segmentsOf(plot, points).map(line).join('');
 }
 
 function areaPath(plot, points) {
 	const below = point => `${plot.x(point.time)} ${PLOT_BOTTOM}`;
-	const outline = points.map(point => coordinates(plot, point)).join('L');
-	return `M${below(points[0])}L${outline}L${below(points.at(-1))}z`;
+	const area = segment => `M${below(segment[0])}L${outlineOf(plot, segment)}L${below(segment.at(-1))}z`;
+	return segmentsOf(plot, points).map(area).join('');
 }
 
-const incompleteSamples = begin => samples.filter(sample => sample.time > begin && sample.missing > 0);
+const incompleteSamples = begin => samples.filter(sample => sample.time > begin && isIncomplete(sample));
 
-// incompletePath covers the periods whose samples lack a node.
+// incompletePath covers the periods whose samples lack a node or a shard.
 function incompletePath(plot) {
 	const band = sample => {
 		const left = plot.x(startOf(sample, plot.begin).time).toFixed(1);

@@ -28,6 +28,8 @@ const formatAsMs = usec => (usec / 1000).toFixed(usec < 99950 ? 1 : 0);
 
 const formatCount = value => Math.round(value).toLocaleString('en');
 
+const formatList = words => new Intl.ListFormat('en-GB').format(words);
+
 // formatFigure gives decimals only to fractions below 100. The value may be null.
 function formatFigure(value, decimals = 1) {
 	if (value === null) return NO_VALUE;

@@ -4,7 +4,7 @@ const EVENTS_SHOWN_MAX = 8;
 const CHART_WIDTH_MIN = 200;
 const CHART_WIDTH_DEFAULT = 290; // This width applies until the browser has laid out the charts.
 
-const INCOMPLETE_NOTE = 'The shaded periods lack the share of a node that has stopped since, or does not reply.';
+const INCOMPLETE_NOTE = 'The shaded periods lack the share of a node or a shard that has stopped or does not reply.';
 
 const EVENT_TEXTS = {
 	down: name => `${name} stopped answering`,
@@ -29,7 +29,9 @@ function shownPeriod() {
 
 function historySection() {
 	const { begin, end } = shownPeriod();
-	const shownEvents = events.filter(event => event.timeMs / 1000 >= begin).slice(-EVENTS_SHOWN_MAX);
+	const recentEvents = events.filter(event => event.timeMs / 1000 >= begin);
+	const shownEvents = recentEvents.slice(-EVENTS_SHOWN_MAX);
+	const omitted = recentEvents.length - shownEvents.length;
 	const width = Math.max(CHART_WIDTH_MIN, document.querySelector('.charts > div')?.clientWidth || CHART_WIDTH_DEFAULT);
 	const view = { width, begin, end, events: shownEvents, cursorTime };
 
@@ -43,14 +45,16 @@ function historySection() {
 		html('div', { class: 'charts' }, panels),
 		incompleteSamples(begin).length > 0 && html('p', { class: 'soft', id: 'incomplete' }, INCOMPLETE_NOTE),
 		shownEvents.length > 0 && html('ol', {}, shownEvents.map(eventEntry)),
+		omitted > 0 && html('p', { class: 'soft' }, `${formatCount(omitted)} earlier not shown. See RAFT HISTORY.`),
 	);
 }
 
 function eventEntry(event, index) {
-	const name = nodeById(event.nodeId)?.name ?? 'node ' + event.nodeId.slice(0, 8);
+	const node = nodeById(event.nodeId);
+	const name = event.name || (node?.name ?? 'A former member');
 	const text = EVENT_TEXTS[event.kind]?.(name, event.detail) ?? `${event.kind}: ${name}`;
 	const time = html('span', { class: 'soft' }, formatSecond(event.timeMs));
-	return html('li', {}, html('b', {}, eventLetter(index)), time, text);
+	return html('li', {}, html('b', {}, eventLetter(index)), time, text, shardRemark(node));
 }
 
 // chartFigures shows the selected sample above a chart. chart.figuresOf returns the main figure, its caption, and a
@@ -62,7 +66,7 @@ function chartFigures(chart) {
 
 	const { main, caption, minor } = chart.figuresOf(selected);
 	const when = hasCursor ? ' at ' + formatSecond(selected.time * 1000) : '';
-	const share = selected.missing > 0 ? ' (incomplete)' : '';
+	const share = isIncomplete(selected) ? ' (incomplete)' : '';
 	return [
 		html('div', { class: 'figure' }, html('b', {}, main), html('span', {}, ' ' + caption + when + share)),
 		html('div', { class: 'more' }, minor),
@@ -119,23 +123,27 @@ function memoryChart() {
 	const hasLimit = limits.length > 0;
 	const limitBytes = hasLimit ? Math.min(...limits) : 0;
 
-	const unit = commonUnit([limitBytes, ...samples.map(sample => sample.memoryBytes)]);
+	const sizes = [limitBytes, ...samples.map(sample => sample.memoryBytes)];
+	const unit = sizes.some(bytes => bytes >= MB.bytes) ? commonUnit(sizes) : KB; // A few keys must not read as 0.0 MB.
 	const limit = limitBytes / unit.bytes;
-	const used = sample => sample.memoryBytes / unit.bytes;
+	const used = sample => (sample.memoryBytes === null ? null : sample.memoryBytes / unit.bytes);
+
+	const unknownFigures = { main: NO_VALUE, caption: 'unknown', minor: [] };
+	const knownFigures = sample => ({
+		main: formatFigure(used(sample)),
+		caption: unit.name + (hasLimit ? ' of ' + formatFigure(limit) : ', no limit'),
+		minor: [
+			hasLimit && minorFigure('used', Math.round((sample.memoryBytes * 100) / limitBytes) + ' %'),
+			cluster.report.shards && minorFigure('of the fullest shard', ''),
+		],
+	});
 
 	return {
 		title: 'Data size',
 		unit: ' ' + unit.name,
 		limit,
 		lines: [{ name: 'data', read: used }],
-		figuresOf: sample => ({
-			main: formatFigure(used(sample)),
-			caption: unit.name + (hasLimit ? ' of ' + formatFigure(limit) : ', no limit'),
-			minor: [
-				hasLimit && minorFigure('used', Math.round((sample.memoryBytes * 100) / limitBytes) + ' %'),
-				cluster.report.shards && minorFigure('of the fullest shard', ''),
-			],
-		}),
+		figuresOf: sample => (sample.memoryBytes === null ? unknownFigures : knownFigures(sample)),
 	};
 }
 

@@ -10,10 +10,11 @@ function draw() {
 }
 
 function drawObstacle() {
-	document.title = obstacle.needsLogin ? 'Foxtail' : '? Foxtail';
+	document.title = obstacle.button === 'login' ? 'Foxtail' : '? Foxtail';
 	byId('from').textContent = '';
 	byId('clock').textContent = '';
-	if (obstacle.needsLogin) showLoginButton(false);
+	document.body.classList.remove('old');
+	if (obstacle.button) showLoginButton(obstacle.button === 'logout');
 
 	updateChildren(byId('verdict'), [noticePanel(obstacle.headline, obstacle.detail)]);
 	updateChildren(byId('rest'), []);
@@ -46,14 +47,20 @@ function showLoginButton(isLoggedIn) {
 }
 
 function pollIfDue() {
+	if (obstacle?.stopsPolls) return;
 	if (!document.hidden || Date.now() - lastReplyMs > HIDDEN_POLL_AFTER_MS) poll();
 	if (hasPollFailed) draw(); // The figures can become outdated while a poll hangs.
 }
 
 document.addEventListener('click', handleClick);
-document.addEventListener('pointermove', event => moveCursor(timeAtPointer(event)));
+// A tap moves no pointer, and changes the focus between its two other events.
+for (const type of ['pointermove', 'pointerdown', 'click']) {
+	document.addEventListener(type, event => moveCursor(timeAtPointer(event)));
+}
 document.addEventListener('keydown', moveCursorByKey);
-document.documentElement.addEventListener('pointerleave', () => moveCursor(null));
+document.documentElement.addEventListener('pointerleave', event => {
+	if (event.pointerType !== 'touch') moveCursor(null); // A finger leaves the page at the end of each tap.
+});
 // A redraw can remove the focused element, and must end before the next redraw begins.
 document.addEventListener('focusout', () => queueMicrotask(() => moveCursor(null)));
 document.addEventListener('visibilitychange', pollIfDue);

@@ -11,7 +11,8 @@ const FAULT_TEXTS = {
 };
 
 const hasFullDisk = node => node.fields.aof_last_write_status === 'err';
-const absenceOf = node => (node.absence === 'down' ? 'down' : 'unreachable');
+const absenceOf = node => (isUnreachable(node) ? 'unreachable' : 'down');
+const shardRemark = node => node?.fields.shard && remark('· shard ' + node.fields.shard);
 
 // faultOf says why a running node does not count for the quorum. The result is undefined for a healthy node.
 function faultOf(node) {
@@ -41,7 +42,20 @@ function nodesSection() {
 		html('th', {}),
 	);
 	const rows = cluster.nodes.map(node => nodeRow(node, columns));
-	return html('section', { id: 'nodes' }, html('table', {}, html('thead', {}, headings), html('tbody', {}, rows)));
+	const table = html('table', {}, html('thead', {}, headings), html('tbody', {}, rows));
+	return html('section', { id: 'nodes' }, table, cluster.mayTransfer && cluster.report.shards?.map(transferHint));
+}
+
+// transferHint says where the leader of another shard can be changed, because RAFT TRANSFER stays within its shard.
+function transferHint({ shard }) {
+	const members = cluster.nodes.filter(node => node.fields.shard === shard && node.state === 'up');
+	if (members.length < 2 || members.includes(servingNode())) return null;
+
+	const host = members.find(node => node.fields.http_port);
+	const way = host
+		? ['open the console of ', html('a', { href: consoleURL(host) }, host.name)]
+		: ['send RAFT TRANSFER to ', members[0].name];
+	return html('p', { class: 'soft' }, `To change the leader of shard ${shard}, `, way, '.');
 }
 
 // numberColumn describes the column for a field of RAFT STATUS, which an unreachable node lacks.
@@ -56,13 +70,12 @@ function sizeColumn(heading, field) {
 }
 
 function nodeRow(node, columns) {
-	const { shard } = node.fields;
 	const standIn = node.standsInFor && remark('· stands in for ' + node.standsInFor);
 	return html(
 		'tr',
 		{ class: node.state === 'up' ? '' : 'off', 'data-key': node.id },
 		html('td', { class: 'left name' }, node.name),
-		html('td', { class: 'left role' }, roleLabel(node), standIn, shard && remark('· shard ' + shard)),
+		html('td', { class: 'left role' }, roleLabel(node), standIn, shardRemark(node)),
 		columns.map(column => html('td', { 'data-head': column.heading }, column.textOf(node))),
 		html('td', { class: 'act' }, nodeButtons(node)),
 	);

@@ -11,7 +11,7 @@ const SILENCE_TOLERATED_MS = 10000;
 const SAME_EVENT_WITHIN_MS = 10000;
 
 let cluster = null; // the latest console.json (state in console.go), or null if the page cannot show the cluster
-let obstacle = null; // the reason why cluster is null: {headline, detail, needsLogin}
+let obstacle = null; // the reason why cluster is null: {headline, detail, button, stopsPolls}
 let details = {}; // the latest console.json that had the slow commands, the clients and the databases
 let samples = []; // the figures of the last hour, oldest first
 let events = []; // the failures, elections and snapshots of the last hour
@@ -35,6 +35,9 @@ const servingNode = () => nodeById(cluster.node);
 // isRemoved reports whether the serving node has left the cluster, and so knows nothing about its present state.
 const isRemoved = () => cluster.nodes.length === 1 && cluster.nodes[0].fields.raft_role === 'removed';
 
+// isUnreachable reports whether a node may still run, although no other node is connected to it.
+const isUnreachable = node => node.state === 'down' && node.absence !== 'down';
+
 // request returns the node's JSON reply, with the HTTP status added. A request with a form is a POST.
 async function request(path, form) {
 	const response = await fetch(path, {
@@ -55,7 +58,7 @@ async function poll() {
 	if (isPolling) return;
 
 	const since = Math.max(completeUntil - OVERLAP_SECONDS, 0);
-	const wantsDetails = pollCount % POLLS_PER_DETAILS === 0;
+	const wantsDetails = pollCount % POLLS_PER_DETAILS === 0 || haveDetailsExpired();
 	pollCount++;
 
 	isPolling = true;
@@ -63,10 +66,22 @@ async function poll() {
 	isPolling = false;
 
 	if (!reply) noteNoReply();
-	else if (reply.status === 401) noteLoggedOut();
-	else if (reply.status !== 200) noteRefusal(reply.error);
+	else if (reply.status === 401) noteLoggedOut(reply);
+	else if (reply.status !== 200) noteRefusal(reply);
 	else noteCluster(reply, wantsDetails);
 	draw();
+}
+
+// haveDetailsExpired reports whether the details lack a part that may be available now, or are older than the latest
+// change of the nodes.
+function haveDetailsExpired() {
+	if (!cluster || !details.nodes) return true;
+
+	const stateOf = ({ id, state, fields }) => [id, state, fields.serving_reads, fields.keys > 0];
+	const statesOf = ({ nodes }) => nodes.map(stateOf).join();
+	const isHeardNow = name => cluster.nodes.some(node => node.name === name && node.state === 'up');
+	const mayGrow = details.uncountedShards?.length > 0 || details.unheard?.some(isHeardNow);
+	return mayGrow || statesOf(details) !== statesOf(cluster);
 }
 
 // pollEverything is like poll, but also asks for the details and the whole history, which depend on the user.
@@ -81,7 +96,7 @@ function noteNoReply() {
 	obstacle = { headline: 'This node does not answer', detail: 'The console retries every two seconds.' };
 }
 
-function noteLoggedOut() {
+function noteLoggedOut({ code }) {
 	cluster = null;
 	details = {};
 	obstacle = {
@@ -89,45 +104,66 @@ function noteLoggedOut() {
 		detail:
 			'The user needs permission to run RAFT STATUS. ' +
 			'For the user “default”, enter the password that you have set with the directive requirepass.',
-		needsLogin: true,
+		button: 'login',
+		stopsPolls: code === 'NOPERM' || code === 'WRONGPASS', // Each poll could add a denial to ACL LOG.
 	};
 }
 
-function noteRefusal(error) {
+function noteRefusal({ code, error }) {
 	cluster = null;
-	obstacle = { headline: 'This node can’t show the cluster yet', detail: error };
+	details = {};
+	if (code === 'NOPERM') {
+		obstacle = {
+			headline: 'This user may not see the cluster',
+			detail: 'The user needs permission to run RAFT STATUS. Reload the page once the user has it, or log out.',
+			button: 'logout',
+			stopsPolls: true, // Each poll would add a denial to ACL LOG.
+		};
+	} else if (code === 'NOCERTIFICATE') {
+		obstacle = { headline: 'The console needs a client certificate', detail: error };
+	} else {
+		obstacle = { headline: 'This node can’t show the cluster at the moment', detail: error };
+	}
 }
 
 function noteCluster(reply, hasDetails) {
 	const keptSince = reply.time / 1000 - HISTORY_SECONDS - OVERLAP_SECONDS;
 	mergeSamples(reply.samples.map(parseSample), keptSince);
-	mergeEvents(reply.events.map(parseEvent), keptSince);
+	mergeEvents(reply.events, keptSince);
 	fillInSilentNodes(reply);
 
-	const haveAllReported = !reply.nodes.some(node => node.state === 'silent');
+	const haveAllReported = !reply.nodes.some(node => node.state === 'silent' || isUnreachable(node));
 	if (haveAllReported && samples.length > 0) completeUntil = samples.at(-1).time;
 
 	cluster = reply;
+	obstacle = null;
 	if (hasDetails) details = reply;
 	csrfToken = reply.token;
 	lastReplyMs = Date.now();
 	hasPollFailed = false;
 }
 
-// parseSample and parseEvent name the columns of RAFT HISTORY that the page shows.
-function parseSample([time, requests, writes, errors, evicted, , memoryBytes, p50Usec, p99Usec, p999Usec, missing]) {
-	return { time, requests, writes, errors, evicted, memoryBytes, p50Usec, p99Usec, p999Usec, missing: missing ?? 0 };
+// parseSample names the columns of RAFT HISTORY that the page shows. The data size is null if a shard is missing.
+function parseSample([time, requests, writes, errors, evicted, , bytes, p50Usec, p99Usec, p999Usec, ...gaps]) {
+	const [missing = 0, missingShards = 0] = gaps;
+	const memoryBytes = missingShards > 0 ? null : bytes;
+	return { time, requests, writes, errors, evicted, memoryBytes, p50Usec, p99Usec, p999Usec, missing, missingShards };
 }
 
-function parseEvent([timeMs, kind, nodeId, detail]) {
-	return { timeMs, kind, nodeId, detail };
+// isIncomplete reports whether a sample may lack the share of a node or a shard.
+function isIncomplete(sample) {
+	const ageSeconds = cluster.time / 1000 - sample.time;
+	const wasUnreachable = node => isUnreachable(node) && ageSeconds < (node.fields.down_seconds ?? Infinity);
+	return sample.missing > 0 || sample.missingShards > 0 || cluster.nodes.some(wasUnreachable);
 }
 
-// mergeSamples keeps, for each period, the sample that lacks the fewest nodes. A node loses its share when it stops.
+// mergeSamples keeps, for each period, the sample that lacks the least. A node loses its share when it stops.
 function mergeSamples(received, keptSince) {
 	const byTime = new Map(samples.map(sample => [sample.time, sample]));
 	for (const sample of received) {
-		if (sample.missing <= (byTime.get(sample.time)?.missing ?? Infinity)) byTime.set(sample.time, sample);
+		const known = byTime.get(sample.time) ?? sample;
+		const extraGaps = sample.missingShards - known.missingShards || sample.missing - known.missing;
+		if (extraGaps <= 0) byTime.set(sample.time, sample);
 	}
 	samples = [...byTime.values()].filter(sample => sample.time > keptSince).sort((a, b) => a.time - b.time);
 }
