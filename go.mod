@@ -29,7 +29,6 @@ require (
 	golang.org/x/text v0.45.0 // decodes text files
 	gonum.org/v1/plot v0.17.0 // bench: charts
 	google.golang.org/protobuf v1.36.12 // Raft's messages
-	gopkg.in/ini.v1 v1.68.0 // reads the configuration files of AWS
 )
 
 require (
@@ -72,6 +71,7 @@ require (
 	golang.org/x/mod v0.44.0 // indirect
 	golang.org/x/sync v0.25.0 // indirect
 	golang.org/x/tools v0.54.0 // indirect
+	gopkg.in/ini.v1 v1.68.0 // indirect
 	honnef.co/go/tools v0.8.2 // indirect
 )
 

@@ -204,3 +204,51 @@ func TestS3ContainerEndpointIsExplicit(t *testing.T) {
 		t.Errorf("got %+v, %v", iam, err)
 	}
 }
+
+func TestS3LooksCredentialsUpAgainAfterAccessDenied(t *testing.T) {
+	var allowed atomic.Value
+	storeBehind(t, func(w http.ResponseWriter, r *http.Request, s3 http.Handler) {
+		if key, _ := signedBy(r, "secret"); key != allowed.Load() || r.Method == http.MethodDelete {
+			s3test.ReplyError(w, r, http.StatusForbidden, "AccessDenied", "Access Denied")
+			return
+		}
+		s3.ServeHTTP(w, r)
+	})
+	file := textFile(t, "")
+	save := func(text string) {
+		t.Helper()
+		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	const profile = "[default]\nregion = r\naws_secret_access_key = secret\naws_access_key_id = "
+	save(profile + "first")
+	allowed.Store("first")
+	t.Setenv("AWS_ACCESS_KEY_ID", "")
+	t.Setenv("AWS_SECRET_ACCESS_KEY", "")
+	t.Setenv("AWS_SHARED_CREDENTIALS_FILE", file)
+	s := mustOpenS3(t)
+	expect := func(when string, sinceLookup time.Duration, wantCode string) {
+		t.Helper()
+		s.login.lookedUpAt = time.Now().Add(-sinceLookup)
+		if _, err := s.List(t.Context(), ""); errorCode(err) != wantCode || (err == nil) != (wantCode == "") {
+			t.Errorf("%s: got %v, want the error code %q", when, err, wantCode)
+		}
+	}
+	expect("at first", 0, "")
+
+	save(profile + "second")
+	allowed.Store("second")
+	expect("before any denial", s3LoginPause, "AccessDenied")
+	expect("during the pause", -time.Hour, "AccessDenied")
+	expect("after the pause", s3LoginPause, "")
+
+	// A denied deletion must not cost the working key, even if the lookup then fails or finds nothing.
+	for _, text := range []string{"broken", ""} {
+		save(text)
+		if err := s.Remove(t.Context(), "locked"); err != ErrKept {
+			t.Errorf("got %v, want ErrKept", err)
+		}
+		expect("with the file "+text, s3LoginPause, "")
+	}
+}

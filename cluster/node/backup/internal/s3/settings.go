@@ -5,15 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"net/url"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"syscall"
 
 	"github.com/laurocaetano/foxtail/resp/textfile"
-	"gopkg.in/ini.v1"
 )
 
 // awsSection holds the settings of one section of an AWS configuration file. A setting that is nested under "s3 =" has
@@ -57,6 +56,9 @@ func readAWS() (*awsSettings, error) {
 	if a.name != "default" && a.profile() == nil {
 		return nil, a.lacks("profile " + a.name)
 	}
+	if err := a.profile().checkIndentation(); err != nil {
+		return nil, fmt.Errorf("profile %s in %s: %w", a.name, strings.Join(a.files, " or "), err)
+	}
 	return a, nil
 }
 
@@ -72,55 +74,34 @@ func inHome(path string) string {
 	return path
 }
 
-// awsSyntax is the dialect of INI that the AWS tools read.
-var awsSyntax = ini.LoadOptions{
-	AllowNestedValues: true, InsensitiveKeys: true, IgnoreContinuation: true, IgnoreInlineComment: true,
-}
-
-var (
-	awsComment = regexp.MustCompile(`(?m)(^|[ \t])[#;].*`)
-	awsHeading = regexp.MustCompile(`(?m)^[ \t]+\[`)
-	// awsBody matches the lines of a section, and the indentation of its first setting.
-	awsBody = regexp.MustCompile(`(?m)^([ \t]*)[^\s[].*(\s*\n[ \t]*[^\s[].*)*`)
-)
-
-// withoutLayout removes comments, and the indentation that the settings of a section share. Package ini misses a
-// comment after a tab, and nests every indented line below an empty value, even if that value is indented as far.
-func withoutLayout(text string) string {
-	text = awsHeading.ReplaceAllString(awsComment.ReplaceAllString(text, ""), "[")
-	return awsBody.ReplaceAllStringFunc(text, func(body string) string {
-		return strings.ReplaceAll("\n"+body, "\n"+awsBody.FindStringSubmatch(body)[1], "\n")
-	})
-}
-
 // add parses an AWS configuration file, and merges its sections into the settings.
 func (a *awsSettings) add(path, text string, isCredentials bool) error {
-	// The parser's errors are not passed on, because they quote the line, which may contain a secret.
-	errSyntax := fmt.Errorf("%s has a line that is neither [SECTION] nor NAME = VALUE", path)
-	file, err := ini.LoadSources(awsSyntax, []byte(withoutLayout(text)))
+	sections, err := parseAWSFile(text, isCredentials)
 	if err != nil {
-		return errSyntax
+		return fmt.Errorf("%s, %w", path, err)
 	}
-
-	for _, section := range file.Sections() {
-		name := strings.Join(strings.Fields(strings.ReplaceAll(section.Name(), `"`, "")), " ")
-		if name == "default" || isCredentials {
-			name = "profile " + name
-		}
+	for name, section := range sections {
 		if a.sections[name] == nil {
 			a.sections[name] = awsSection{}
 		}
+		maps.Copy(a.sections[name], section)
+	}
+	return nil
+}
 
-		for _, key := range section.Keys() {
-			a.sections[name][key.Name()] = key.Value()
-			// An indented "endpoint_url = URL" below the line "s3 =" is stored as "s3.endpoint_url".
-			nested, err := ini.LoadSources(awsSyntax, []byte(strings.Join(key.NestedValues(), "\n")))
-			if err != nil {
-				return errSyntax
-			}
-			for _, child := range nested.Section("").Keys() {
-				a.sections[name][key.Name()+"."+child.Name()] = child.Value()
-			}
+// oneLineSettings lists the settings for which a second line is a mistake in the indentation. That line may have a
+// secret, which would otherwise appear in a request or in an error.
+var oneLineSettings = []string{
+	"aws_access_key_id", "aws_secret_access_key", "aws_session_token", "ca_bundle", "endpoint_url", "region",
+	"role_arn", "services", "source_profile", "web_identity_token_file",
+}
+
+// checkIndentation returns an error if an indented line continues one of the oneLineSettings of a profile.
+func (p awsSection) checkIndentation() error {
+	for _, name := range oneLineSettings {
+		if strings.Contains(p[name], "\n") {
+			return fmt.Errorf("the line below %s is indented further, and so continues that setting: "+
+				"remove the indentation", name)
 		}
 	}
 	return nil

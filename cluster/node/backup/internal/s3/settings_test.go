@@ -25,7 +25,7 @@ endpoint_url="http://plain:9000/a/b"
 [profile  both]
 services = mine
 endpoint_url = http://profile
-  Region: us-west-2
+Region: us-west-2
 [services mine]
 dynamodb =
   endpoint_url = http://dynamodb
@@ -83,7 +83,9 @@ func TestAWSSettings(t *testing.T) {
 		}
 	}
 	for text, want := range map[string]string{
-		"[default]\nsecret\n": "has a line that is neither [SECTION] nor", "[\x00d\x00": "UTF-16",
+		"[default]\nsecret\n": ", line 2: the line is neither [SECTION] nor", "[\x00d\x00": "UTF-16",
+		"[default]\ns3 =\n\n  secret\n":                                      ", line 4: the line is indented below an empty setting",
+		"[default]\nendpoint_url = http://a\n  aws_session_token = secret\n": "the line below endpoint_url is indented",
 	} {
 		s3test.SetAWS(t, "AWS_SHARED_CREDENTIALS_FILE", textFile(t, text))
 		if _, err := readAWS(); !strings.Contains(fmt.Sprint(err), want) ||
