@@ -79,7 +79,7 @@ func (db *Node) watchCertificates() (stop func()) {
 // watch checks the certificate files at each tick, and calls changed if they were modified. It also logs certificates
 // that are due for renewal. It returns when done is closed.
 func (s *security) watch(ticks <-chan time.Time, done <-chan struct{}, changed func(), log *slog.Logger) {
-	triedStamp := ""
+	var tried filesChange
 	expiry := expiryLog{log: log}
 	for {
 		expiry.check(s.certificates(time.Now()), time.Now())
@@ -88,13 +88,22 @@ func (s *security) watch(ticks <-chan time.Time, done <-chan struct{}, changed f
 			return
 		case <-ticks:
 		}
-		// A stamp identifies one version of the files. Each version is tried once, so invalid files cause only one
-		// warning.
-		if loadedStamp, fileStamp := s.current.Load().Stamp(); fileStamp != loadedStamp && fileStamp != triedStamp {
-			triedStamp = fileStamp
+		// Each change is tried once, so invalid files cause only one warning.
+		loaded := s.current.Load()
+		loadedStamp, fileStamp := loaded.Stamp()
+		change := filesChange{loaded, fileStamp}
+		if fileStamp != loadedStamp && change != tried {
 			changed()
 		}
+		tried = change
 	}
+}
+
+// filesChange identifies a change of the TLS files. The stamp alone would not, because the files can return to an
+// earlier version after a reload.
+type filesChange struct {
+	from    *config.TLS
+	toStamp string
 }
 
 // reloadingConfig returns a server TLS configuration that looks up the current settings at each handshake, so that

@@ -14,8 +14,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/laurocaetano/foxtail/resp/config"
@@ -44,37 +44,72 @@ func writeCertificate(t *testing.T, path string, serial int64) {
 }
 
 func TestChangedCertificatesAreNoticed(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "both.pem")
-	writeCertificate(t, path, 1)
-	cfg, err := config.Load([]string{"--tls-port", "1", "--tls-auth-clients", "no", "--tls-cert-file", path, "--tls-key-file", path}, nil)
-	if err != nil {
-		t.Fatal(err)
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
 	}
+	own, dir := filepath.Join(t.TempDir(), "both.pem"), filepath.Join(t.TempDir(), "cas [1]")
+	must(os.Mkdir(dir, 0o700))
+	// All versions of a file have the same size and modification time, as in an image or after cp -p.
+	now := time.Now()
+	save := func(path, name string) {
+		must(os.WriteFile(path, []byte(selfSignedPEM(t, name, 1, now, now.Add(day))), 0o600))
+		must(os.Chtimes(path, now, now))
+	}
+	save(own, "s1")
+	save(dir+"/ca.crt", "a1")
+	cfg, err := config.Load([]string{"--tls-port", "1", "--tls-cert-file", own, "--tls-key-file", own,
+		"--tls-ca-cert-dir", dir}, nil)
+	must(err)
 	var s security
-	if err := s.configure(cfg, slog.New(slog.DiscardHandler)); err != nil {
-		t.Fatal(err)
-	}
-	var changes atomic.Int32
-	ticks, done := make(chan time.Time), make(chan struct{})
-	ended := make(chan struct{})
-	go func() {
-		s.watch(ticks, done, func() { changes.Add(1) }, slog.New(slog.DiscardHandler))
-		close(ended)
-	}()
-	ticks <- time.Time{}
-	ticks <- time.Time{} // The second send returns only after the first tick was handled.
-	if changes.Load() != 0 {
-		t.Error("nothing has changed, and it says so")
-	}
-	writeCertificate(t, path, 2)
-	for range 3 {
-		ticks <- time.Time{}
-	}
-	close(done)
-	<-ended
-	if n := changes.Load(); n != 1 {
-		t.Errorf("one change is noticed %d times", n)
-	}
+	log := slog.New(slog.DiscardHandler)
+	must(s.configure(cfg, log))
+
+	synctest.Test(t, func(t *testing.T) {
+		reloads := 0
+		ticks, done := make(chan time.Time), make(chan struct{})
+		defer close(done)
+		go s.watch(ticks, done, func() { reloads++; s.reread(log) }, log)
+		expect := func(after string, wantReloads int, server string, authorities ...string) {
+			t.Helper()
+			reloads = 0
+			ticks <- time.Time{}
+			synctest.Wait()
+			want := x509.NewCertPool()
+			for _, name := range authorities {
+				want.AppendCertsFromPEM([]byte(selfSignedPEM(t, name, 1, now, now.Add(day))))
+			}
+			got := s.current.Load().Clients
+			name := got.Certificates[0].Leaf.Subject.CommonName
+			if reloads != wantReloads || name != server || !got.ClientCAs.Equal(want) {
+				t.Errorf("after %s: %d reloads and the certificate %s, want %d, %s and exactly the CAs %s",
+					after, reloads, name, wantReloads, server, authorities)
+			}
+		}
+
+		expect("no change", 0, "s1", "a1")
+		save(dir+"/ca.crt", "a2")
+		expect("a replaced CA", 1, "s1", "a2")
+		save(dir+"/more.crt", "a3")
+		expect("an added CA", 1, "s1", "a2", "a3")
+		must(os.Remove(dir + "/ca.crt"))
+		expect("a removed CA", 1, "s1", "a3")
+		save(own, "s2")
+		expect("a renewal", 1, "s2", "a3")
+
+		save(own, "s3")
+		s.reread(log) // as on SIGHUP
+		save(own, "s2")
+		expect("a return to the previous files", 1, "s2", "a3")
+
+		must(os.WriteFile(own, []byte("broken"), 0o600))
+		expect("an invalid renewal", 1, "s2", "a3")
+		expect("the same invalid renewal", 0, "s2", "a3")
+		save(own, "s4")
+		expect("a repair", 1, "s4", "a3")
+	})
 }
 
 const day = 24 * time.Hour
