@@ -55,6 +55,8 @@ func unknown(name string) error {
 	case name == "sentinel":
 		return cannot("this is a line of sentinel.conf: the nodes elect their own leader, so do not run Sentinel. " +
 			"For Sentinel clients, set sentinel-port and sentinel-master-name on every node")
+	case name == "role":
+		return cannot("ACL roles are not supported: add the rules of the role to each of its users, in parentheses")
 	case ofModules.MatchString(name):
 		return cannot("modules cannot be loaded, and JSON and search are built in: " +
 			"remove this directive if your applications need only the commands in foxtail help commands")

@@ -22,6 +22,8 @@ var fixedDirectives = []Directive{
 	{Name: "rdb-version-check", Default: "strict", Fixed: "payloads and files of an unknown RDB version are rejected"},
 	{Name: "key-memory-histograms", Kind: Bool, Default: "no",
 		Fixed: "INFO has no histograms of key sizes: use MEMORY USAGE or redis-cli --memkeys"},
+	{Name: "stream-stats", Kind: Bool, Default: "no", Fixed: "INFO has no histograms of streams: use XINFO"},
+	{Name: "bitmap-default-roaring", Kind: Bool, Default: "no", Fixed: "every bitmap is stored as a string"},
 	{Name: "cluster-slot-stats-enabled", Kind: Words, Default: "no",
 		Fixed: "CLUSTER SLOT-STATS is not supported: use HOTKEYS"},
 	{Name: "cluster-allow-reads-when-down", Kind: Bool, Default: "no",
