@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -74,4 +75,59 @@ func TestPruningKeepsTheLogOfAnUnlistedSnapshot(t *testing.T) {
 	copyAll(t, &copier{node: d, to: to, keep: time.Hour}) // The new snapshot is too late for the retention period.
 	expectNoPruning()
 	expectKeys(t, to, atTime(written+1), "a")
+}
+
+func TestRetentionPeriodThatMayMeanMonthsIsRefused(t *testing.T) {
+	for text, want := range map[string]time.Duration{
+		"7d": 7 * day, "2w": 14 * day, "60m": time.Hour, "90m": 90 * time.Minute, "1h30m": 90 * time.Minute,
+		"10min": 10 * time.Minute, "6 minutes": 6 * time.Minute, "30s": 30 * time.Second, "1ms": time.Millisecond,
+	} {
+		if got, err := parseKeep(text); got != want || err != nil {
+			t.Errorf("%q: got %v, %v, want %v", text, got, err, want)
+		}
+	}
+
+	for reason, texts := range map[string][]string{
+		"such as 180d":           {"6m", "1m", "59m", "1.5m", "6 m", "6m ", "+6m"},
+		"not a retention period": {"", "7", "-3d", "0h", "0m", "6M", "6mo", "1y"},
+	} {
+		for _, text := range texts {
+			if got, err := parseKeep(text); err == nil || !strings.Contains(err.Error(), reason) {
+				t.Errorf("%q: got %v, %v, want an error with %q", text, got, err, reason)
+			}
+		}
+	}
+}
+
+// The original still runs, but is backed up rarely. A test copy shares its destination, and so looks like a successor.
+func TestPruningByACopyKeepsTheLatestStateOfTheOriginal(t *testing.T) {
+	original, to := newTestNode(t, 1, nil), dirStore{t.TempDir()}
+	_, first := original.write("SET", "a", "1")
+	copyAll(t, &copier{node: original, to: to})
+	original.now.UnixMs += hourMs
+	original.write("SET", "b", "1")
+	copyAll(t, &copier{node: original, to: to, keep: time.Hour}) // This backup takes a second snapshot.
+	_, last := original.write("SET", "c", "1")
+	copyAll(t, &copier{node: original, to: to})
+
+	testCopy := restoredAt(t, to, selection{}, last+hourMs)
+	pruneAfter := func(age time.Duration) {
+		t.Helper()
+		testCopy.now.UnixMs = last + age.Milliseconds()
+		_, now := testCopy.write("SET", "test", "1")
+		copyAll(t, &copier{node: testCopy, to: to})
+		if _, err := prune(t.Context(), to, testCopy.n.ClusterID, time.UnixMilli(now)); err != nil {
+			t.Fatal(err)
+		}
+		expectKeys(t, to, selection{cluster: original.n.ClusterID}, "a b c")
+		expectKeys(t, to, selection{}, "a b c test")
+	}
+	history := selection{cluster: original.n.ClusterID, at: pointInTime{unixMs: first}}
+
+	pruneAfter(7 * day)
+	expectKeys(t, to, history, "a")
+	pruneAfter(9 * day)
+	expectRefusal(t, to, history, "the backup begins after")
+	pruneAfter(100 * day)
+	expectVerdict(t, to, CheckOptions{}, good, "")
 }
