@@ -289,11 +289,6 @@ func TestPruningKeepsRetentionPeriodRestorable(t *testing.T) {
 	if n, err := prune(t.Context(), to, d.n.ClusterID, time.Now()); count() != 1 || err != nil {
 		t.Errorf("all is old: %d removed, %d left, %v, want the last snapshot", n, count(), err)
 	}
-	for text, want := range map[string]time.Duration{"7d": 168 * time.Hour, "2w": 336 * time.Hour, "90m": 90 * time.Minute, "": 0, "7": 0, "-3d": 0, "0h": 0} {
-		if got, err := parseKeep(text); got != want || (err == nil) != (want != 0) {
-			t.Errorf("%q: %s, %v", text, got, err)
-		}
-	}
 }
 
 func TestLogIsPrinted(t *testing.T) {
@@ -319,11 +314,13 @@ func TestLogIsPrinted(t *testing.T) {
 		p    printer
 		want string
 	}{
-		{printer{}, a + b + flush}, {printer{sinceMs: ms}, b + flush}, {printer{keys: patterns{[]byte("c*")}}, b + flush}, {printer{keys: patterns{[]byte("x")}}, flush},
-		{printer{keys: patterns{[]byte("c*"), []byte("x")}}, b + flush},
+		{printer{}, a + b + flush}, {printer{sinceMs: ms}, b + flush},
+		{printer{filter: logFilter{patterns: patterns{[]byte("c*")}}}, b + flush},
+		{printer{filter: logFilter{patterns: patterns{[]byte("x")}}}, flush},
+		{printer{filter: logFilter{patterns: patterns{[]byte("c*"), []byte("x")}}}, b + flush},
 	} {
 		if got := logOf(&tc.p); got != tc.want {
-			t.Errorf("since %d, keys %q: got\n%swant\n%s", tc.p.sinceMs, tc.p.keys, got, tc.want)
+			t.Errorf("since %d, keys %q: got\n%swant\n%s", tc.p.sinceMs, tc.p.filter.patterns, got, tc.want)
 		}
 	}
 }

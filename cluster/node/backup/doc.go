@@ -45,6 +45,7 @@
 //	running.go        a running cluster as the source of a restore
 //	check.go          verifying a backup
 //	log.go            printing the logged writes
+//	log_filter.go     the logged writes that may have changed a key
 //	retention.go      removing old files
 //	files.go          the names of files
 //	markers.go        empty files that record when a store was complete

@@ -54,11 +54,7 @@ func TestLogNamesUsersOnlyOnRequest(t *testing.T) {
 		if err := p.Apply([]cluster.Entry{{Index: 8, Data: batch.Bytes()}}); err != nil {
 			t.Fatal(err)
 		}
-		var got []string
-		for line := range strings.Lines(out.String()) {
-			_, command, _ := strings.Cut(strings.TrimSpace(line), " 8 - ")
-			got = append(got, command)
-		}
+		got := listedCommands(out.String())
 		if !slices.Equal(got, want) {
 			t.Errorf("with showUsers %v, foxtail log prints\n%q, want\n%q", showUsers, got, want)
 		}

@@ -62,7 +62,7 @@ func TestPointInTimeRestoreIsExactUnderLoadAndCrashes(t *testing.T) {
 	do(t, reader, "SET", "last", "1")
 	within(t, harness.WaitMax, "the archive", func() error {
 		out, err := child.Command(harness.Binary(t), "log", dest, "--keys", "last").CombinedOutput()
-		if err != nil || len(out) == 0 {
+		if err != nil || !strings.Contains(string(out), `SET "last"`) {
 			return fmt.Errorf("it lacks the last write: %v\n%s", err, out)
 		}
 		return nil
@@ -70,7 +70,10 @@ func TestPointInTimeRestoreIsExactUnderLoadAndCrashes(t *testing.T) {
 	for i, state := range states {
 		entry := ""
 		for line := range strings.Lines(foxtail(t, 0, "log", dest, "--keys", fmt.Sprint("look:", i, ":"))) {
-			entry = strings.Fields(line)[2] // If the read was retried, the recorded state belongs to its last entry.
+			// If the read was retried, the recorded state belongs to its last entry.
+			if !strings.Contains(line, "[possible writer]") {
+				entry = strings.Fields(line)[2]
+			}
 		}
 		n := harness.NewNode(t, fmt.Sprint("restored ", i))
 		said := foxtail(t, 0, "restore", dest, "--dir", n.Dir, "--at", entry)

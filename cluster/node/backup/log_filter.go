@@ -1,0 +1,134 @@
+package backup
+
+import (
+	"crypto/sha1"
+	"encoding/hex"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/laurocaetano/foxtail/engine"
+)
+
+// relevance says whether a logged command concerns the keys of foxtail log --keys.
+type relevance uint8
+
+const (
+	unrelated      relevance = iota
+	writer                   // the command names a matching key, or changes keys in bulk, as FLUSHALL does
+	possibleWriter           // the command runs a script that may write keys that it does not declare
+)
+
+// logFilter selects the commands that may have changed a matching key. The log holds requests, and not their effects,
+// so the filter omits a command only if the request proves that no matching key has changed.
+type logFilter struct {
+	patterns patterns // an empty list selects all commands
+	// isConfined has the result of writesOnlyDeclaredKeys for each script that the filter has seen, by SHA-1 digest.
+	isConfined map[string]bool
+}
+
+// classify returns the relevance of c. Call it for the commands in their order, because the source of a script precedes
+// the script's calls by EVALSHA.
+func (f *logFilter) classify(c *engine.Change) relevance {
+	switch {
+	case len(c.Args) == 0:
+		return unrelated
+	case len(f.patterns) == 0:
+		return writer
+	case c.Links: // An update of a vector set's graph changes none of the set's elements.
+		return unrelated
+	}
+
+	cmd, args := clientCommand(c.Args)
+	if cmd == nil {
+		return unrelated
+	}
+	mayWriteOthers := false
+	switch cmd.Name {
+	case "flushall", "flushdb", "swapdb":
+		return writer
+	case "script|load":
+		f.learn(args[len(args)-1])
+	case "eval":
+		mayWriteOthers = len(args) > 1 && !f.learn(args[1])
+	case "evalsha":
+		mayWriteOthers = len(args) > 1 && !f.isConfined[strings.ToLower(string(args[1]))]
+	case "fcall":
+		mayWriteOthers = true
+	}
+
+	switch keys, _ := cmd.KeysOf(args, nil); {
+	case cmd.DeletesDocuments(args), slices.ContainsFunc(keys, f.patterns.match):
+		return writer
+	case mayWriteOthers:
+		return possibleWriter
+	}
+	return unrelated
+}
+
+// clientCommand returns the command or subcommand that a client has sent, and its arguments. In the log, that command
+// may follow the prefix "ONCE session number", or the three words of a relay between shards. The command is nil if the
+// engine does not have it, as for ACL SETUSER.
+func clientCommand(logged [][]byte) (*engine.Command, [][]byte) {
+	args, _ := engine.SplitOnce(logged)
+	cmd := engine.Lookup(args[0])
+	if cmd != nil && cmd.Has(engine.Relays) && len(args) > 3 {
+		args, _ = engine.Relayed(args)
+		cmd = engine.Lookup(args[0])
+	}
+	if cmd != nil && len(cmd.Sub) > 0 && len(args) > 1 {
+		cmd = engine.LookupSub(cmd, args[1])
+	}
+	return cmd, args
+}
+
+// learn returns the result of writesOnlyDeclaredKeys, and remembers that result for later calls of the script.
+func (f *logFilter) learn(source []byte) (isConfined bool) {
+	sum := sha1.Sum(source)
+	digest := hex.EncodeToString(sum[:])
+	isConfined, isKnown := f.isConfined[digest]
+	if !isKnown {
+		if f.isConfined == nil {
+			f.isConfined = map[string]bool{}
+		}
+		isConfined = writesOnlyDeclaredKeys(string(source))
+		f.isConfined[digest] = isConfined
+	}
+	return isConfined
+}
+
+var (
+	// literalCall matches the start of a call such as redis.call('set', KEYS[1], value). The groups are the quoted
+	// command, the optional first key, and the comma or parenthesis that follows. A match stays on one line, so that it
+	// cannot begin in a comment and end in code.
+	literalCall = regexp.MustCompile(`\b(?:redis|server)\.p?call\( *('\w+'|"\w+") *(, *KEYS\[\d+\] *)?([,)])`)
+	// commandAccess matches every global through which Lua code can run a command, or change the declared keys.
+	commandAccess = regexp.MustCompile(`\b(redis|server|KEYS|_G|load|loadstring)\b`)
+)
+
+// writesOnlyDeclaredKeys reports whether the text of a Lua script proves that the script writes only to its declared
+// keys. The proof holds if every call names its command literally, and every write has one element of KEYS as its only
+// key. The result is false for any other script, including many that are harmless.
+func writesOnlyDeclaredKeys(source string) bool {
+	rest := literalCall.ReplaceAllStringFunc(source, func(call string) string {
+		m := literalCall.FindStringSubmatch(call)
+		cmd := engine.Lookup([]byte(strings.Trim(m[1], `'"`)))
+		hasDeclaredKey, hasMoreArguments := m[2] != "", m[3] == ","
+		if cmd == nil || len(cmd.Sub) > 0 {
+			return call
+		}
+		if !cmd.Flags.Logged() || hasDeclaredKey && hasOnlyFirstKey(cmd, hasMoreArguments) {
+			return " "
+		}
+		return call
+	})
+	return !commandAccess.MatchString(rest)
+}
+
+// hasOnlyFirstKey reports whether the first argument of a call is the only key of that call.
+func hasOnlyFirstKey(cmd *engine.Command, hasMoreArguments bool) bool {
+	if len(cmd.Keys) != 1 || cmd.Flags&engine.MovableKeys != 0 {
+		return false
+	}
+	return cmd.Keys[0].Index == 1 && (cmd.Keys[0].Last == 0 || !hasMoreArguments)
+}
