@@ -6,6 +6,8 @@ import (
 
 	pb "go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
 // apply passes the queued committed entries to the state machine, and returns the size of their data. The entries are
@@ -202,7 +204,8 @@ func (g *group) applyConfChange(e *pb.Entry) error {
 // confChanged updates the state that depends on the group's membership, after g.conf has been replaced.
 func (g *group) confChanged() {
 	g.removed = !g.isMember()
-	if g.confIndex > g.highWaterMarkAtStart.end.Index && !g.isSoleVoter() {
+	isNewerThanDisk := g.highWaterMarkAtStart.end.Less(wal.End{Term: g.appliedTerm, Index: g.confIndex})
+	if isNewerThanDisk && !g.isSoleVoter() {
 		g.hasMetOtherVoters = true
 	}
 	g.checkpoints.membersChanged()

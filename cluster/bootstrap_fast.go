@@ -63,7 +63,6 @@ func (h *fastBootstrap) turn() {
 // sendHeartbeats makes a leader send heartbeats now. The replies make raft retry replication to a new member.
 func (g *group) sendHeartbeats() {
 	if g.isLeader() && !g.isSoleMember() {
-		// Raft accepts MsgBeat only from a local sender, and returns no error for it.
-		_ = g.rawNode.Step(&pb.Message{Type: pb.MsgBeat.Enum(), From: new(raft.LocalApplyThread)})
+		g.stepOwn(&pb.Message{Type: pb.MsgBeat.Enum(), From: new(raft.LocalApplyThread)})
 	}
 }

@@ -42,7 +42,6 @@ func (e *election) commitConfPosition(m *pb.Message) {
 		return
 	}
 
-	// Step cannot fail, because the message is valid.
-	_ = g.rawNode.Step(&pb.Message{Type: pb.MsgHeartbeat.Enum(), From: m.From, Term: new(g.term), Commit: m.Commit})
+	g.stepOwn(&pb.Message{Type: pb.MsgHeartbeat.Enum(), From: m.From, Term: new(g.term), Commit: m.Commit})
 	e.forgetLeader()
 }

@@ -288,3 +288,57 @@ func TestRestoredSoleVoterAwaitsTheReportOfAMemberThatItHasProbed(t *testing.T) 
 	c.start(restored, "n4:1 n5:1 n6:1")
 	c.awaitWriteWithoutLeadingAlone(restored, "precious")
 }
+
+// Node 1 returns from an old disk, catches up, and later becomes the only voter. Its peers still remember how far its
+// log had reached before the restore, and repeat that mark while they leave.
+func TestRestoredNodeThatBecomesTheSoleVoterKeepsLeading(t *testing.T) {
+	c := newLendingCluster(t, 3, nil)
+	restored := c.node(1)
+	older := restored.fs.Clone()
+	c.commit("precious")
+	c.run(time.Second)
+	earlierRun := restored.dataGroup().highWaterMark()
+	c.kill(1)
+	restored.fs = older
+	c.restart(1)
+	c.until("node 1 has caught up", 10*time.Second, c.settled)
+	for _, d := range c.nodes[1:] {
+		restored.n.Demote(d.n.NodeID, func(error) {})
+	}
+	c.awaitVoters(10*time.Second, 1)
+
+	const unlistedPeer = 9
+	restored.dataGroup().detectRollback(unlistedPeer, earlierRun)
+	if !restored.acknowledgesWrite() {
+		t.Errorf("the only voter has stopped serving\n%s", c)
+	}
+}
+
+// The sole voter has continued from an old disk, and its learner repeats the old mark after its removal.
+func TestRestoredSoleVoterKeepsLeadingWhileItsLearnerLeaves(t *testing.T) {
+	c := newLendingCluster(t, 2, nil)
+	g := c.node(1).dataGroup()
+	earlierRun := highWaterMark{g.term, wal.End{Term: g.term, Index: g.lastWrittenIndex() + 1}}
+	c.beginRemoval(1, 2)
+	c.until("the data group drops the learner", 5*time.Second, g.isSoleMember)
+
+	g.detectRollback(2, earlierRun)
+	if !c.node(1).acknowledgesWrite() {
+		t.Errorf("the only voter has stopped serving\n%s", c)
+	}
+}
+
+// An empty log lists no members, and raft refuses the responses of a node that is no member.
+func TestNodeWithAnEmptyLogSkipsTheTermsOfItsEarlierRun(t *testing.T) {
+	c := newLendingCluster(t, 1, nil)
+	c.join(c.addNode().i, 1)
+	g := c.node(2).dataGroup()
+	if g.isMember() {
+		t.Fatalf("the log of node 2 is not empty\n%s", c)
+	}
+
+	g.detectRollback(1, highWaterMark{term: 70})
+	if g.term != 71 {
+		t.Errorf("the node is in term %d after an earlier run in term 70, want 71", g.term)
+	}
+}
