@@ -177,6 +177,11 @@ func (succ *succession) addFailure(number uint64, address string, now uint64) {
 	succ.backoffs = append(others, next)
 }
 
+// forgetFailuresBefore forgets the failures of the nodes that have not failed since the given tick.
+func (succ *succession) forgetFailuresBefore(tick uint64) {
+	succ.backoffs = slices.DeleteFunc(succ.backoffs, func(s leaderBackoff) bool { return s.failedTick < tick })
+}
+
 // requiredHealthyTicks returns how long a node must be healthy before it gets the leadership.
 func (ls *leadership) requiredHealthyTicks(succ *succession, number uint64) uint64 {
 	failures := succ.failuresOf(number, ls.memberLog.nameOrAddress(number))
