@@ -36,6 +36,9 @@ Back up and restore:
   foxtail log SOURCE [--since T]             lists the writes, to find the point in time to restore
   foxtail check SOURCE [--max-age 26h]       verifies a backup
 
+Send commands with the login and the TLS settings of a profile:
+  foxtail cli --profile FILE -h HOST ...     runs redis-cli; FOXTAILCLI_PROFILE selects the profile for all tools
+
 Manage members and shards with redis-cli on any node:
   RAFT INFO, RAFT SERVER LIST, RAFT SERVER REMOVE ID, RAFT TRANSFER [ID], RAFT SNAPSHOT NOW
   RAFT STATUS, FOXTAIL SHARDS; RAFT HELP and FOXTAIL HELP list all subcommands

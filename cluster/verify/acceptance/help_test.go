@@ -47,7 +47,9 @@ func TestHelpHasEachSubcommand(t *testing.T) {
 		if out, errs := commandLine(t, 0, name+" --help"); out+errs == "" || !strings.HasPrefix(help, out+errs) {
 			t.Errorf("foxtail %s --help says something else:\n%s", name, out+errs)
 		}
-		commandLine(t, 64, name+" --nosuch")
+		if name != "cli" { // redis-cli judges its own options.
+			commandLine(t, 64, name+" --nosuch")
+		}
 	}
 }
 

@@ -14,7 +14,7 @@ import (
 // connectionHelp matches the paragraph and the flags that every subcommand has which connects to a node. The page
 // prints them once.
 var connectionHelp = regexp.MustCompile(`(?m)^A node's address is .*\n.*\n\n|` +
-	`^  -(cacert|cert|key|password-file|timeout|tls|user)( .*)?\n.*\n`)
+	`^  -(cacert|cert|key|password-file|profile|timeout|tls|user)( .*)?\n.*\n`)
 
 // helpOf returns the help text of a subcommand, with spaces in place of tabs.
 func helpOf(t *testing.T, name string) string {
