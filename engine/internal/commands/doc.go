@@ -22,7 +22,7 @@
 //	              core.ReplicatesElement, core.FirstChangedKey, core.AffordsResending
 //	changes       core.HasChangeStreams, core.LacksChanges, core.NoteTrimmedChanges
 //	blocking      Block, MayBlock, WaitKeys, Signal, IsServing, ServedKey, core.HasTimedWaiters, core.BeginPop,
-//	              core.KeepPopped, core.EndPop
+//	              core.ReplyPopped, core.EndPop
 //	bounded work  CountSteps, Charge, TooSlow, TooSlowSearch, ReadBudget, DeferRead, SetSpent, core.Affords,
 //	              core.MayRepeat, core.NewTally, core.IsMetered, core.IsUnpriced
 //	memory        Fits, core.NeedOf, core.MemoryLeft, and the reusable buffers Scratch, Workspace and

@@ -120,7 +120,7 @@
 // An element that is popped for a disconnected client is lost. So when a client disconnects or its node stops, the
 // session ends the call with an Unblock operation. No element is popped for the clients of a process that may be dead
 // (blocked_origin.go). With "pop-delivery at-least-once", an element whose reply was not sent returns to its key: a
-// handler that removes elements calls BeginPop, KeepPopped and EndPop (popped.go).
+// handler that removes elements calls BeginPop, ReplyPopped and EndPop (popped.go).
 //
 // # Search indexes
 //
