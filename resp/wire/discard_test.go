@@ -47,6 +47,32 @@ func TestDiscardedCommandIsNotBuffered(t *testing.T) {
 	}
 }
 
+func TestAnnouncedWordsAreCompleteAndShort(t *testing.T) {
+	want := []string{"ONCE", "", "1"}
+	stream := client.AppendCommand(nil, "ONCE", "", "1", strings.Repeat("x", nameSizeMax+1), "a", "b")
+	in := NewInput(NewScratch(DefaultLimits))
+	var got []string
+	for _, b := range stream[:len(stream)-1] {
+		in.Filled(copy(in.Space(), []byte{b}))
+		if args, err := in.Next(true); args != nil || err != nil {
+			t.Fatalf("an incomplete command gives %q and %v", args, err)
+		}
+		if size, _ := in.Announced(); size == 0 {
+			continue
+		}
+		got = nil
+		for _, word := range in.AnnouncedWords(5) {
+			got = append(got, string(word))
+		}
+		if len(got) > len(want) || !slices.Equal(got, want[:len(got)]) {
+			t.Fatalf("got %q, want a prefix of %q", got, want)
+		}
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 // All buffers that are allocated for a command add up to a small multiple of its size. For one large value, the last
 // buffer is barely larger than the command.
 func TestGrowthIsLinear(t *testing.T) {
