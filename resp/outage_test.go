@@ -440,6 +440,21 @@ func TestBrokenSessionDisconnectsBlockedClientOnlyIfTheRemoteShardServes(t *test
 	}
 }
 
+// A shard announces a missing database while a handover is late, and still serves its other databases.
+func TestBrokenSessionDisconnectsBlockedClientIfTheRemoteShardOnlyLacksADatabase(t *testing.T) {
+	for why, want := range map[cause]string{causeDatabaseMissing: "end", causeNoLeader: "-UNCERTAIN"} {
+		s := newShardPair(t)
+		c := s.local.dial()
+		s.expect(c, "+OK\r\n", "SELECT 3", "BRPOP q 0")
+		member := MemberStatus{Number: 5, Active: true, Serving: ServingState{Reads: string(why), Writes: string(why)}}
+		s.local.srv.topology.shards = listedShards{all: []Shard{{Number: 2, Members: []MemberStatus{member}}}}
+		s.pipes[0].owner.Closed()
+		s.local.srv.topology.shards = nil
+		s.runTurns(c)
+		c.expectOutcome(want)
+	}
+}
+
 func TestRefusalOfAnotherNodeDisconnectsBlockedClientOnlyIfTheRemoteShardServes(t *testing.T) {
 	for serves, want := range map[bool]string{true: "end", false: "-MASTERDOWN"} {
 		s := newShardPair(t)
