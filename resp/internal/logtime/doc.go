@@ -7,6 +7,10 @@
 // therefore proposes a tick, which is an entry without operations, and the read waits for that entry. At most one tick
 // is in flight, and all reads share it.
 //
+// A read also waits for a tick if a key is late, which means that the key's entry is missing long after the deadline
+// (grace.go). That happens after a restart, an election or a pause, when reads can be confirmed before any new entry
+// has been committed.
+//
 // Clocks decide only whether a read waits, so a wrong clock cannot break linearizability.
 //
 // The event loop calls all methods.

@@ -13,8 +13,8 @@ type Node interface {
 	Now() (mono time.Duration, unixMs int64)
 	// StateMs returns the Unix time of the last applied log entry.
 	StateMs() int64
-	// Held returns the next deadline of a key, and the time until which the leader may delay expiring keys. If firstMs
-	// > lastMs, no expiry is being delayed.
+	// Held returns the range of key deadlines for which a read must wait once they have passed, because the leader may
+	// delay their entry, or because they are late. firstMs is the next deadline. The range is empty if firstMs > lastMs.
 	Held() (firstMs, lastMs int64)
 	// IsCached reports whether a client may have cached a key that expires by upToMs.
 	IsCached(upToMs int64) bool
@@ -40,8 +40,10 @@ type Ticker struct {
 	// tick gives an upper bound.
 	offsetMs int64
 	stateMs  int64 // the time of the last applied entry, as of the last call of Observe
+	grace    grace
 
 	proposed, ended uint64 // the numbers of the last proposed tick and of the last one that has ended
+	applied         uint64 // the number of the last tick that has ended without a failure
 	waiting         []func()
 	wakings         uint64 // how often the waiting reads have been resumed
 
@@ -61,10 +63,17 @@ type Wait struct {
 // LeaderMs converts a time of this node's wall clock to the estimated time of the leader's clock.
 func (t *Ticker) LeaderMs(unixMs int64) int64 { return unixMs + t.offsetMs }
 
+// LateMs returns the time up to which deadlines are late when this node's wall clock shows unixMs. The entry that
+// expires a key with such a deadline should have been applied by now (grace.go).
+func (t *Ticker) LateMs(unixMs int64) int64 { return t.LeaderMs(unixMs) - t.grace.periodMs() }
+
 // IsOver reports whether the tick (empty log entry) for which a read waits has been applied or has failed. The read
-// then runs even if further keys have become due, because those keys had not expired when the read arrived. If the
-// tick has failed, expired keys are still stored, and engine.Overdue refuses a read that would return their values.
+// then waits no longer, even if further keys have become due, because those keys had not expired when the read arrived.
 func (t *Ticker) IsOver(w Wait) bool { return w.tick != 0 && t.ended >= w.tick }
+
+// HasFailed reports whether the wait of a read is over although no tick has been applied for the read. The keys that
+// had expired when the read arrived may then still be visible.
+func (t *Ticker) HasFailed(w Wait) bool { return t.IsOver(w) && t.applied < w.tick }
 
 // Await makes a read wait for a tick (an empty log entry), and proposes a tick unless one is in flight. It calls
 // resume once, when the read should be tried again.
@@ -82,9 +91,13 @@ func (t *Ticker) Await(w *Wait, resume func()) {
 // AdmitsUnknownKeys reports whether a read that may examine any key, such as SCAN or a script, can run without waiting
 // although some key is due to expire. That is the case in eager mode, in which the node has proposed the entry that
 // expires the key without delay. Calls in quick succession start and extend eager mode, so a series of such reads
-// waits only at its start.
+// waits only at its start. Eager mode never admits a read while a key is late, because the entry may be far away.
 func (t *Ticker) AdmitsUnknownKeys() bool {
-	now, _ := t.Node.Now()
+	now, unixMs := t.Node.Now()
+	if firstMs, _ := t.Node.Held(); firstMs <= t.LateMs(unixMs) {
+		return false
+	}
+
 	isEager := now < t.eagerUntil && now >= t.retryAt
 	if isEager {
 		t.eagerUntil = now + eagerFor
@@ -107,6 +120,7 @@ func (t *Ticker) propose() {
 		now, _ := t.Node.Now()
 		t.ended++
 		if !failed {
+			t.applied = t.ended
 			// The leader has stamped the tick after proposedMs, which gives an upper bound on the offset of its clock.
 			t.offsetMs = min(t.offsetMs, t.Node.StateMs()-proposedMs)
 		}
@@ -130,11 +144,13 @@ func (t *Ticker) wake() {
 	}
 }
 
-// Observe updates the estimate of the leader's clock from the time of the state and this node's wall clock.
+// Observe updates the estimates of the leader's clock and of the commit time from the time of the state and this
+// node's wall clock.
 func (t *Ticker) Observe(stateMs, unixMs int64) {
 	if stateMs != t.stateMs {
 		t.stateMs = stateMs
 		t.offsetMs = max(t.offsetMs, stateMs-unixMs)
+		t.grace.noteApplied(stateMs, t.LeaderMs(unixMs))
 	}
 }
 
@@ -148,7 +164,6 @@ func (t *Ticker) Turn(now time.Duration, hasCaches bool) time.Duration {
 
 	_, unixMs := t.Node.Now()
 	nowMs := t.LeaderMs(unixMs)
-	// firstMs is the next deadline of a key, and lastMs is the time until which the leader may delay expiring keys.
 	switch firstMs, lastMs := t.Node.Held(); {
 	case firstMs > lastMs: // Another entry has come first, or the disks have stalled.
 		t.wake()
