@@ -39,6 +39,7 @@ var huntedKinds = map[string]runKind{
 	"handover": {Run, func(w *world) bool { return hasReceipts(w) && w.shards }},
 	"locks":    {Run, func(w *world) bool { return len(w.lockers.all) > 0 }},
 	"users":    {Run, hasActor[*users]},
+	"expiring": {Run, hasActor[*expiringData]},
 	"pubsub":   {Run, hasActor[*audience]},
 	"caches":   {Run, func(w *world) bool { return hasActor[*caches](w) && !w.shards }},
 	"late":     {Run, func(w *world) bool { return hasActor[*caches](w) && w.shards }},

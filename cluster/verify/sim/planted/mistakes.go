@@ -21,7 +21,7 @@ func describe(rows []row) (mistakes []Mistake) {
 // rows defines the mistakes, with one file for each package or topic.
 var rows = slices.Concat(inCluster, inNode, inEngine, inVectors, inResp, inStatus, inPreference, inUsers, inVotes,
 	inPods, inRecovery, inLiveness, inPostponing, inStopPermission, inMembers, inQueues, inFlow, inBootstrap,
-	inConsensus, inCaches, inShards, inArchives)
+	inConsensus, inCaches, inShards, inArchives, inExpiry)
 
 type row struct {
 	name     string
