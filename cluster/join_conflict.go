@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/laurocaetano/foxtail/cluster/nodestatus"
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
@@ -110,7 +111,7 @@ func (c *joinCheck) evaluateRound(probes []probeResult) {
 		// The restarted node waits for the end of the conflict before it serves again.
 		c.restart()
 	case hasChanged:
-		c.cfg.Log.Error(c.problem() + ". This node keeps its data, and does not serve. " + c.remedy())
+		c.cfg.Log.Error(c.problem().Text + ". This node keeps its data, and does not serve. " + c.remedy())
 	}
 }
 
@@ -127,7 +128,7 @@ func (c *joinCheck) restart() {
 	if err := c.store.saveIdentity(); err != nil && !errors.Is(err, wal.ErrNoSpace) {
 		c.proc.fail(err)
 	} else if !c.readiness.isPreparingStop { // a restart would cancel the shutdown
-		c.cfg.Log.Warn("this node stops serving, because " + c.problem())
+		c.cfg.Log.Warn("this node stops serving, because " + c.problem().Text)
 		c.proc.fail(ErrJoinConflict)
 	}
 }
@@ -174,12 +175,14 @@ func (c *joinCheck) storeConflicts(conflicts []string) {
 	c.store.saveIdentityLater()
 }
 
-// problem describes the conflict, and is empty if there is none. Package health matches the text.
-func (c *joinCheck) problem() string {
+// problem describes the conflict, and is empty if there is none.
+func (c *joinCheck) problem() nodestatus.JoinTrouble {
 	if !c.hasReplies || len(c.id.LastJoin.Conflicts) == 0 {
-		return ""
+		return nodestatus.JoinTrouble{}
 	}
-	return "join leads to another cluster at " + strings.Join(c.id.LastJoin.Conflicts, ", ")
+	others := c.id.LastJoin.Conflicts
+	text := "join leads to another cluster at " + strings.Join(others, ", ")
+	return nodestatus.JoinTrouble{Cause: nodestatus.JoinConflict, Text: text, Addresses: others}
 }
 
 // remedy returns the advice for an operator whose directive join leads to another cluster.

@@ -1,6 +1,10 @@
 package cluster
 
-import "maps"
+import (
+	"maps"
+
+	"github.com/laurocaetano/foxtail/cluster/nodestatus"
+)
 
 // A group can permanently lose committed entries: in a power loss if appendfsync is not always, in a disaster recovery
 // from one surviving node, or in a restore from a backup. Consumers of the state machine's changes must learn of such
@@ -116,7 +120,7 @@ func (gs *gaps) proposeGapIfNeeded() (done bool) {
 			// A sole voter's gap may come from a restore, which is no loss, or from a recovery, which has noted one.
 			isUnexplained := !g.isSoleVoter() || g.n.Gaps[g.id] > max(g.n.RecoveredTerm, bootstrapTerm)
 			if gs.isLossProven || gs.mayLackCommitted() && isUnexplained {
-				g.n.noteLoss(lostUnsynced, g.id, g.n.proc.now.UnixMs)
+				g.n.noteLoss(nodestatus.LostUnsynced, g.id, g.n.proc.now.UnixMs)
 				g.n.store.saveIdentityLater()
 			}
 		}

@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"go.etcd.io/raft/v3"
+
+	"github.com/laurocaetano/foxtail/cluster/nodestatus"
 )
 
 // A cluster that has lost acknowledged writes works normally afterwards, so a log line is easy to miss. Each loss is
@@ -20,35 +22,17 @@ const lossLevel = 6
 // list while there is room, so that a repeated proposal does not report them again.
 const lossesMax = 32
 
-// Loss is an event in which a shard has lost acknowledged writes, or may have lost some.
-type Loss struct {
-	Kind         string `json:"kind"` // recovery, empty-restart or unsynced
-	Shard        uint32 `json:"shard"`
-	UnixMs       int64  `json:"unix_ms"` // when a node noticed the loss
-	Acknowledged bool   `json:"acknowledged,omitempty"`
-}
-
-const (
-	lostInRecovery = "recovery"      // an operator has recovered the shard from one node
-	lostEverything = "empty-restart" // no member had any data, and the shard restarted empty
-	lostUnsynced   = "unsynced"      // most voters lacked the end of their logs, as after a power loss with everysec
-)
-
-func (l Loss) isSame(o Loss) bool {
-	return l.Kind == o.Kind && l.Shard == o.Shard && l.UnixMs == o.UnixMs
-}
-
 // mergeLosses returns a new list with the losses of both lists. A loss is acknowledged if either list says so. A full
 // list drops its oldest acknowledged loss, or else its oldest loss.
-func mergeLosses(list, more []Loss) []Loss {
+func mergeLosses(list, more []nodestatus.Loss) []nodestatus.Loss {
 	list = slices.Clone(list)
 	for _, l := range more {
-		if i := slices.IndexFunc(list, l.isSame); i >= 0 {
+		if i := slices.IndexFunc(list, l.IsSame); i >= 0 {
 			list[i].Acknowledged = list[i].Acknowledged || l.Acknowledged
 			continue
 		}
 		if len(list) >= lossesMax {
-			oldest := max(slices.IndexFunc(list, func(o Loss) bool { return o.Acknowledged }), 0)
+			oldest := max(slices.IndexFunc(list, func(o nodestatus.Loss) bool { return o.Acknowledged }), 0)
 			list = slices.Delete(list, oldest, oldest+1)
 		}
 		list = append(list, l)
@@ -59,12 +43,13 @@ func mergeLosses(list, more []Loss) []Loss {
 // noteLoss records a data loss event that this node must still report to the metadata group. The caller must save the
 // identity.
 func (id *identity) noteLoss(kind string, shard uint32, unixMs int64) {
-	id.Unreported = mergeLosses(id.Unreported, []Loss{{Kind: kind, Shard: shard, UnixMs: unixMs}})
+	id.Unreported = mergeLosses(id.Unreported, []nodestatus.Loss{{Kind: kind, Shard: shard, UnixMs: unixMs}})
 }
 
 // unacknowledgedLosses returns the data loss events that no operator has acknowledged, oldest first.
-func (ro *roster) unacknowledgedLosses() []Loss {
-	return slices.DeleteFunc(mergeLosses(ro.meta.Losses, ro.id.Unreported), func(l Loss) bool { return l.Acknowledged })
+func (ro *roster) unacknowledgedLosses() []nodestatus.Loss {
+	all := mergeLosses(ro.meta.Losses, ro.id.Unreported)
+	return slices.DeleteFunc(all, func(l nodestatus.Loss) bool { return l.Acknowledged })
 }
 
 // reportLosses proposes this node's unreported data loss events to the metadata group, and forgets the events that the
@@ -73,7 +58,7 @@ func (ro *roster) reportLosses() {
 	if len(ro.id.Unreported) == 0 {
 		return
 	}
-	isReported := func(l Loss) bool { return slices.ContainsFunc(ro.meta.Losses, l.isSame) }
+	isReported := func(l nodestatus.Loss) bool { return slices.ContainsFunc(ro.meta.Losses, l.IsSame) }
 	if left := slices.DeleteFunc(slices.Clone(ro.id.Unreported), isReported); len(left) < len(ro.id.Unreported) {
 		ro.id.Unreported = left
 		ro.store.saveIdentityLater()

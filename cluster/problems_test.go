@@ -14,6 +14,9 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/nodestatus"
+	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
 )
 
 // withLogBuffers returns a Config option that writes each node's log messages to logs[host].
@@ -130,9 +133,24 @@ func TestPeerConnectionErrorsAreClassified(t *testing.T) {
 		{tls.RecordHeaderError{}, "does not speak TLS", false},
 		{&net.OpError{Op: "read", Err: syscall.ECONNRESET}, "hangs up", false},
 	} {
-		if got := describeConnError(x.err); !strings.Contains(got, x.want) || isTransient(x.err) != x.passes {
+		if got := describeConnError(x.err).Text; !strings.Contains(got, x.want) || isTransient(x.err) != x.passes {
 			t.Errorf("%v: %q, passes %v", x.err, got, isTransient(x.err))
 		}
+		checkCauseOfText(t, x.err)
+	}
+	for _, err := range []error{errStarting, errEmpty, errSilent, errUnproven, errSecondProcess, errOtherCluster} {
+		checkCauseOfText(t, err)
+	}
+}
+
+// checkCauseOfText fails unless the status of the previous release finds the cause of an error in its description.
+func checkCauseOfText(t *testing.T, err error) {
+	t.Helper()
+	trouble := describeConnError(err)
+	fields := map[string]string{field.PeerTrouble: trouble.Text}
+	nodestatus.AddMissingCauses(fields)
+	if got := fields[field.PeerCause]; got != string(trouble.Cause) || trouble.Cause == nodestatus.OtherPeerCause {
+		t.Errorf("%v: the text shows the cause %s, and the code is %s", err, got, trouble.Cause)
 	}
 }
 

@@ -3,6 +3,7 @@ package cluster
 import (
 	"slices"
 
+	"github.com/laurocaetano/foxtail/cluster/nodestatus"
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
@@ -25,7 +26,7 @@ import (
 // member of another shard may be such a learner.
 func (s *forcedRecovery) hasGivenUp(group uint32, voter uint64, end wal.End) bool {
 	// A recovery stays unreported until the metadata has a leader again, so members that join later are not given up.
-	isRecovery := func(l Loss) bool { return l.Kind == lostInRecovery }
+	isRecovery := func(l nodestatus.Loss) bool { return l.Kind == nodestatus.LostInRecovery }
 	isJustRecovered := s.meta.Level >= lossLevel && slices.ContainsFunc(s.id.Unreported, isRecovery)
 	isOfOwnShard := func(number uint64) bool {
 		r := s.meta.memberOrLeaving(number)

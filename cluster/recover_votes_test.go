@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/nodestatus"
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
@@ -43,7 +44,7 @@ func TestSurvivorGivesUpOnlyItsOwnShard(t *testing.T) {
 				t.Fatal("the node votes before the recovery of its shard")
 			}
 
-			n.noteLoss(lostInRecovery, firstShard, 1)
+			n.noteLoss(nodestatus.LostInRecovery, firstShard, 1)
 			if tc.isNewer {
 				n.peers.byNumber[member.n.Number].log.ends[metaGroup] = newer
 			}

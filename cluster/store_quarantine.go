@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"path/filepath"
 
+	"github.com/laurocaetano/foxtail/cluster/nodestatus"
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
@@ -62,18 +63,6 @@ func (st *store) quarantine(e *DivergedError) {
 	st.proc.fail(e)
 }
 
-// QuarantinedLog describes a log that diverged from the cluster's log, and was moved to a backup directory.
-type QuarantinedLog struct {
-	Dir    string `json:"dir"`
-	Group  uint32 `json:"group"`
-	First  uint64 `json:"first"` // the first of the entries that only this node had; 0: unknown
-	Last   uint64 `json:"last"`
-	Moving bool   `json:"moving,omitempty"` // some files have not been moved to Dir yet
-
-	// Obsolete says that the log is only out of date. The node deletes the log when it has the current data.
-	Obsolete bool `json:"obsolete,omitempty"`
-}
-
 // quarantineFile lists the quarantined logs.
 const (
 	quarantineFile  = "histories"
@@ -87,7 +76,8 @@ func (st *store) quarantineLog() error {
 	backupDir := filepath.Join(st.cfg.Dir, "history-"+st.id.NodeID[:nodeIDPrefixDigits])
 	// The record is saved with Moving set to true, which makes st.open below move the files.
 	*st.quarantinedLogs = append(*st.quarantinedLogs,
-		QuarantinedLog{backupDir, diverged.Group, diverged.First, diverged.Last, true, diverged.Obsolete})
+		nodestatus.QuarantinedLog{Dir: backupDir, Group: diverged.Group, First: diverged.First, Last: diverged.Last,
+			Moving: true, Obsolete: diverged.Obsolete})
 	err := errors.Join(st.saveMembers(), st.log.Close(), st.saveQuarantinedLogs())
 	*st.id = identity{}
 	if err == nil {
@@ -182,7 +172,7 @@ const quarantineCheckTicks = 200
 // pruneQuarantinedLogs maintains the list of this node's former logs that were moved to backup directories. It forgets
 // the logs whose directories were removed, and deletes the logs that hold nothing that the cluster lacks (Obsolete).
 func (st *store) pruneQuarantinedLogs() {
-	var remaining []QuarantinedLog
+	var remaining []nodestatus.QuarantinedLog
 	for _, a := range *st.quarantinedLogs {
 		// A log stays in the list while its directory has files, or cannot be read. An obsolete log is deleted only
 		// when this node has the current data, which is when Filling has ended.

@@ -22,7 +22,7 @@ func (c *testConn) expectPending(words ...string) {
 // collects the messages that the node sends to the other nodes.
 func addTwoVoters(h *harness) (told *[][]byte) {
 	g := &h.rep.status.Groups[0]
-	g.LastIndex, g.LastTerm, g.Durable = 1000, 3, 1000
+	g.Last, g.LastTerm, g.Durable = 1000, 3, 1000
 	for n := uint64(2); n <= 3; n++ {
 		g.Members = append(g.Members, MemberStatus{Number: n, Voter: true})
 	}

@@ -59,8 +59,8 @@ func (o *statusSampler) recordEvents(st *Status) {
 	g := st.dataGroup()
 	o.history.Observe(&history.Observation{
 		NodeID: st.NodeID, Number: st.Number, Members: historyMembers(g), Leader: g.Leader, Term: g.Term,
-		IsDiskFull: st.DiskError != "", IsMemoryFull: o.gate.Has(flow.MemoryFull),
-		SnapshotUnixMs: st.SnapshotLastUnixMs,
+		IsDiskFull: st.hasDiskError(), IsMemoryFull: o.gate.Has(flow.MemoryFull),
+		SnapshotUnixMs: st.dataGroup().SnapshotUnixMs,
 	})
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
 	"github.com/laurocaetano/foxtail/resp/internal/flow"
 	"github.com/laurocaetano/foxtail/resp/turn"
 )
@@ -161,7 +162,7 @@ func (l *longWork) statusFields() (texts []string) {
 	l.sample()
 	for i, s := range l.steps {
 		seconds := int64(s.elapsed(l.now.Mono).Seconds())
-		texts = append(texts, fmt.Sprint("work_", i),
+		texts = append(texts, fmt.Sprint(field.WorkPrefix, i),
 			fmt.Sprintf("done=%d,total=%d,unit=%s,seconds=%d,what=%s", s.Done, s.Total, s.Unit, seconds, s.What))
 	}
 	return texts

@@ -46,7 +46,7 @@ func (s *Server) answersScriptLoadLocally(cmd *command, args [][]byte) bool {
 
 	isFirstShardUp := slices.ContainsFunc(s.topology.allShards(), func(shard Shard) bool {
 		return shard.Number == firstShard &&
-			slices.ContainsFunc(shard.Members, func(m MemberStatus) bool { return m.isAvailable() })
+			slices.ContainsFunc(shard.Members, func(m MemberStatus) bool { return m.IsAvailable() })
 	})
 	if isFirstShardUp {
 		return false

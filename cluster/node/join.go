@@ -16,6 +16,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/cluster"
 	"github.com/laurocaetano/foxtail/cluster/internal/ordinal"
+	"github.com/laurocaetano/foxtail/cluster/nodestatus"
 	"github.com/laurocaetano/foxtail/resp"
 	"github.com/laurocaetano/foxtail/resp/client"
 )
@@ -54,8 +55,25 @@ func (db *Node) newAskFunc() func(addr string, q cluster.Question, body []byte, 
 			ctx, cancel := context.WithTimeout(db.lifetimeCtx, timeout)
 			defer cancel()
 			reply, err = resp.AskNodeAs(ctx, addr, login, secret, tlsConfig, string(q), string(body))
-		}, func() { done(reply, explainRefusedLogin(q, user, explainHangUp(q, err))) })
+		}, func() { done(reply, explainAskError(q, user, err)) })
 	}
+}
+
+// explainAskError adds hints to the error of a request to another node, and the cause that an error reply shows.
+func explainAskError(q cluster.Question, user string, err error) error {
+	if err == nil {
+		return nil
+	}
+
+	reply := err.Error()
+	err = explainRefusedLogin(q, user, explainHangUp(q, err))
+	switch code := client.ReplyError(reply).Code(); {
+	case code == "WRONGPASS", code == "NOAUTH", strings.HasPrefix(reply, "ERR AUTH"):
+		return nodestatus.JoinError{Cause: nodestatus.WrongPassword, Err: err}
+	case code == "MASTERDOWN", nodestatus.IsOldQuorumRefusal(reply):
+		return nodestatus.JoinError{Cause: nodestatus.NoQuorum, Err: err}
+	}
+	return err
 }
 
 // explainRefusedLogin names the login as the cause of an error with which another node has refused this node's
@@ -77,7 +95,8 @@ func explainRefusedLogin(q cluster.Question, user string, err error) error {
 		return err
 	}
 
-	return fmt.Errorf("the login was refused for the user %s: %w", cmp.Or(user, "default"), err)
+	err = fmt.Errorf("the login was refused for the user %s: %w", cmp.Or(user, "default"), err)
+	return nodestatus.JoinError{Cause: nodestatus.LoginRefused, Err: err}
 }
 
 // explainHangUp adds likely causes to the error from an address that accepts a connection but does not speak the

@@ -18,15 +18,7 @@ func (s shards) All() (list []resp.Shard) {
 		return nil
 	}
 	for _, shard := range s.node.Shards() {
-		out := resp.Shard{Number: shard.Number, Voters: shard.Voters, CurrentVoters: shard.CurrentVoters}
-		for i := range shard.Members {
-			out.Members = append(out.Members, toRespMember(&shard.Members[i]))
-		}
-		for i := range shard.Leaving {
-			out.Leaving = append(out.Leaving, toLeavingMember(&shard.Leaving[i]))
-		}
-		out.Waiting = s.blockedMovesFrom(shard.Number)
-		list = append(list, out)
+		list = append(list, resp.Shard{Shard: shard, Waiting: s.blockedMovesFrom(shard.Number)})
 	}
 	return list
 }
@@ -82,23 +74,6 @@ func (s shards) Move(db int, to uint32, done func(error)) {
 
 // Cut implements resp.Shards by requesting that database 0 be partitioned by hash slot.
 func (s shards) Cut(done func(error)) { s.node.Places().WantCut(withClientError(done)) }
-
-func toRespMember(m *cluster.MemberStatus) resp.MemberStatus {
-	return resp.MemberStatus{
-		ID: m.ID, Number: m.Number, Host: m.Addr.Host, Port: m.Addr.Port, BusPort: m.Addr.BusPort, ClusterPort: m.Addr.ClusterPort, SentinelPort: m.Addr.SentinelPort,
-		Voter: !m.NonVoter, Active: m.Active, SyncMean: m.SyncMean, Trouble: m.Trouble, Level: m.Level, Memory: m.Memory, Zone: m.Zone, Serves: m.Serves, Leads: m.Leads, Since: m.Since,
-		Serving: resp.ServingState(m.Serving), NeverReached: m.NeverReached, DiskFull: m.NoSpace && m.Active,
-		Name: m.Name, Demoted: m.NonVoter,
-	}
-}
-
-func toLeavingMember(leaving *cluster.MemberStatus) resp.MemberStatus {
-	m := toRespMember(leaving)
-	m.Former = true
-	m.Replaced = leaving.Replaced
-	m.Memory = 0 // the container of a former member must not limit the data
-	return m
-}
 
 // Lost implements resp.Shards by returning the numbers of the shards that have lost their data.
 func (s shards) Lost() []uint32 {

@@ -3,31 +3,32 @@ package health
 import (
 	"slices"
 
+	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
 	"github.com/laurocaetano/foxtail/resp/launch"
 )
 
 // archiveMissing finds leaders and voters without the archive that other nodes have, in any shard. Nodes of older
 // versions do not report the directive, so they are not judged.
 func archiveMissing(v *view) (found []finding) {
-	destination, by := v.said("archive")
+	destination, by := v.said(field.Archive)
 	if by == nil {
 		return nil
 	}
 
 	for _, shard := range shards(v.nodes, v.groups) {
 		lacking := shard.where(func(n *Node) bool {
-			if n.Fields["archive_enabled"] != "0" {
+			if n.Fields[field.ArchiveEnabled] != "0" {
 				return false
 			}
 			// A joining node counts too, because the node is going to be promoted to voter.
-			return n.Voter || n.Role == "leader" || n.Fields["joins"] == "1"
+			return n.Voter || n.Role == "leader" || n.Fields[field.Joins] == "1"
 		})
 		if len(lacking) == 0 {
 			continue
 		}
 
 		// has is a node of this shard with an archive, or nil, and own is the destination of that archive.
-		own, has := shard.said("archive")
+		own, has := shard.said(field.Archive)
 		f := finding{
 			Kind: "archive-missing", Nodes: ids(lacking),
 			Headline: "The archive is not configured on " + names(lacking),
@@ -77,12 +78,12 @@ const archiveLagMost = 300
 // archiveBehind finds an archive that lags without an error, because its destination hangs or is too slow.
 func archiveBehind(v *view) (found []finding) {
 	for _, n := range v.where(func(n *Node) bool {
-		return n.Int("archive_lag_seconds") >= archiveLagMost && n.Fields["archive_last_error"] == ""
+		return n.Int(field.ArchiveLagSeconds) >= archiveLagMost && n.Fields[field.ArchiveLastError] == ""
 	}) {
-		lag := n.Int("archive_lag_seconds")
+		lag := n.Int(field.ArchiveLagSeconds)
 		found = append(found, finding{
 			Kind: "archive-behind", Headline: "The archive is " + span(lag*1000) + " behind", Seconds: lag,
-			Detail: "The destination " + n.Fields["archive"] + " is slow or hangs, or the snapshot is large.",
+			Detail: "The destination " + n.Fields[field.Archive] + " is slow or hangs, or the snapshot is large.",
 			Nodes:  []string{n.ID},
 			Steps: []Step{
 				step(Backup, "Until the archive has caught up, take a backup elsewhere",
@@ -97,8 +98,8 @@ func archiveBehind(v *view) (found []finding) {
 // lastBackup returns a sentence with the age of the last backup, or nothing if no node knows of a backup.
 func lastBackup(v *view) string {
 	var ages []int64
-	for _, n := range v.where(func(n *Node) bool { return n.Fields["backup_age_seconds"] != "" }) {
-		ages = append(ages, n.Int("backup_age_seconds"))
+	for _, n := range v.where(func(n *Node) bool { return n.Fields[field.BackupAgeSeconds] != "" }) {
+		ages = append(ages, n.Int(field.BackupAgeSeconds))
 	}
 	if len(ages) == 0 {
 		return ""

@@ -3,6 +3,8 @@ package health
 import (
 	"slices"
 	"strings"
+
+	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
 )
 
 // brakeCauses describes the work for which a leader slows writes, by the value of raft_brake_cause.
@@ -15,12 +17,12 @@ var brakeCauses = map[string]string{
 
 // writesSlowed finds a leader that slows writes on purpose.
 func writesSlowed(v *view) (found []finding) {
-	for _, leader := range v.where(func(n *Node) bool { return brakeCauses[n.Fields["raft_brake_cause"]] != "" }) {
-		for _, n := range v.where(func(n *Node) bool { return n.ID == leader.Fields["raft_brake_member"] }) {
+	for _, leader := range v.where(func(n *Node) bool { return brakeCauses[n.Fields[field.RaftBrakeCause]] != "" }) {
+		for _, n := range v.where(func(n *Node) bool { return n.ID == leader.Fields[field.RaftBrakeMember] }) {
 			found = append(found, finding{
 				Kind: "writes-slowed", Nodes: []string{n.ID},
 				Headline: "The leader applies backpressure while " + n.Name + " " +
-					brakeCauses[leader.Fields["raft_brake_cause"]],
+					brakeCauses[leader.Fields[field.RaftBrakeCause]],
 				Detail: "Each write holds memory until that work ends, and too little memory is free below maxmemory " +
 					"for the present write rate.",
 				Steps: []Step{v.watch("Wait until the work has ended", n), v.limitOfMemory()[0]},
@@ -34,7 +36,7 @@ func writesSlowed(v *view) (found []finding) {
 func outpaced(v *view) []finding {
 	var listed []string
 	for i := range v.nodes {
-		listed = append(listed, strings.FieldsFunc(v.nodes[i].Fields["raft_outpaced"], func(r rune) bool {
+		listed = append(listed, strings.FieldsFunc(v.nodes[i].Fields[field.RaftOutpaced], func(r rune) bool {
 			return r == ','
 		})...)
 	}
@@ -46,7 +48,7 @@ func outpaced(v *view) []finding {
 
 	first := nodes[0]
 	steps := []Step{step(CheckNetwork, "Check the bandwidth, disk and CPU of "+first.Name+", or write less", "", first)}
-	if len(v.where(func(n *Node) bool { return n.Int("maxmemory") > 0 && n.Fields["aof_enabled"] == "0" })) > 0 {
+	if len(v.where(func(n *Node) bool { return n.Int(field.Maxmemory) > 0 && n.Fields[field.AOFEnabled] == "0" })) > 0 {
 		steps = append(steps, v.limitOfMemory()[0]) // an in-memory leader keeps the entries below its memory limit
 	}
 	return []finding{{
@@ -60,7 +62,7 @@ func outpaced(v *view) []finding {
 func (v *view) whyOutpaced(n *Node) string {
 	isUnpacedFor := func(reason string) bool {
 		return slices.ContainsFunc(v.nodes, func(leader Node) bool {
-			return strings.Contains(leader.Fields["raft_unpaced"], n.ID+"="+reason)
+			return strings.Contains(leader.Fields[field.RaftUnpaced], n.ID+"="+reason)
 		})
 	}
 	abandons := "The leader abandons its copies of the data for " + n.Name + " to stay within its memory. "
@@ -81,15 +83,14 @@ const checkOverdueSeconds = 24 * 60 * 60
 
 // checkOverdue finds nodes whose consistency checks keep giving way to clients.
 func checkOverdue(v *view) []finding {
-	const field = "raft_state_unfinished_seconds"
-	nodes := v.where(func(n *Node) bool { return n.Int(field) >= checkOverdueSeconds })
+	nodes := v.where(func(n *Node) bool { return n.Int(field.RaftStateUnfinishedSeconds) >= checkOverdueSeconds })
 	if len(nodes) == 0 {
 		return nil
 	}
 
 	return []finding{{
 		Kind: "check-overdue", Headline: "No consistency check has completed on " + names(nodes) + " for a day",
-		Seconds: least(nodes, field), Nodes: ids(nodes),
+		Seconds: least(nodes, field.RaftStateUnfinishedSeconds), Nodes: ids(nodes),
 		Detail: "A divergence of the data would go unnoticed. A check needs a majority of the voters, and a node " +
 			"gives up its check if the node is busy, or if the values that clients replace take too much memory.",
 		Steps: []Step{v.watch("Lower the write rate or free memory below maxmemory, and wait for a check", nodes...)},

@@ -1,10 +1,14 @@
 package health
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
+)
 
 // certificateKinds lists the TLS certificates that a node reports, each with its key in the tls_*_cert_* fields and
 // its display name.
-var certificateKinds = []struct{ field, name string }{
+var certificateKinds = []struct{ key, name string }{
 	{"server", "server certificate"}, {"client", "client certificate"}, {"ca", "CA certificate"},
 }
 
@@ -13,7 +17,7 @@ func certificateDue(v *view) (found []finding) {
 	for _, expired := range []bool{true, false} {
 		for _, kind := range certificateKinds {
 			// file and left name status fields: the file that is due, and its remaining seconds, where 0 means expired.
-			file, left := "tls_"+kind.field+"_cert_due", "tls_"+kind.field+"_cert_expires_in_seconds"
+			file, left := field.CertificateDue(kind.key), field.CertificateSeconds(kind.key)
 			nodes := v.where(func(n *Node) bool { return n.Fields[file] != "" && (n.Int(left) == 0) == expired })
 			if len(nodes) == 0 {
 				continue
@@ -29,7 +33,7 @@ func certificateDue(v *view) (found []finding) {
 				f.Headline = "The " + kind.name + " of " + names(nodes) + " expires in " + span(least(nodes, left)*1000)
 				f.Detail = "The certificate has not been renewed, or the new certificate was not loaded."
 			}
-			f.Steps = renewalSteps(nodes, file, kind.field == "ca")
+			f.Steps = renewalSteps(nodes, file, kind.key == "ca")
 			found = append(found, f)
 		}
 	}
@@ -39,8 +43,7 @@ func certificateDue(v *view) (found []finding) {
 // certificateRefused finds certificates with which no new connection between nodes can succeed. The existing
 // connections hide that fault until a node restarts or the network fails briefly.
 func certificateRefused(v *view) []finding {
-	const field = "tls_cert_refusal"
-	nodes := v.where(func(n *Node) bool { return n.Fields[field] != "" })
+	nodes := v.where(func(n *Node) bool { return n.Fields[field.TLSCertRefusal] != "" })
 	if len(nodes) == 0 {
 		return nil
 	}
@@ -54,17 +57,17 @@ func certificateRefused(v *view) []finding {
 		"tls-client-key-file to a certificate from that CA"
 	return []finding{{
 		Kind: kind, Nodes: ids(nodes), Headline: "Other nodes would refuse the certificate of " + names(nodes),
-		Detail: effect + " The reason at " + nodes[0].Name + ": " + nodes[0].Fields[field] + ".",
+		Detail: effect + " The reason at " + nodes[0].Name + ": " + nodes[0].Fields[field.TLSCertRefusal] + ".",
 		Steps:  []Step{step(FixCertificate, text, "", nodes...)},
 	}}
 }
 
-// renewalSteps returns one step for each certificate file that must be replaced. The argument field names the status
-// field in which each node reports the file.
-func renewalSteps(nodes []*Node, field string, isCA bool) (steps []Step) {
+// renewalSteps returns one step for each certificate file that must be replaced. fileField names the status field
+// in which each node reports the file.
+func renewalSteps(nodes []*Node, fileField string, isCA bool) (steps []Step) {
 	for len(nodes) > 0 {
-		file := nodes[0].Fields[field]
-		hasFile := func(n *Node) bool { return n.Fields[field] == file }
+		file := nodes[0].Fields[fileField]
+		hasFile := func(n *Node) bool { return n.Fields[fileField] == file }
 		alike := slices.DeleteFunc(slices.Clone(nodes), func(n *Node) bool { return !hasFile(n) })
 		nodes = slices.DeleteFunc(slices.Clone(nodes), hasFile)
 		text := "On " + names(alike) + ", replace the certificate in " + file

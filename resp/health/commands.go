@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
 	"github.com/laurocaetano/foxtail/resp/launch"
 )
 
@@ -15,14 +16,14 @@ import (
 // other nodes. A command line without join gets that directive, because the node may have lost its directory, and would
 // then bootstrap a second cluster.
 func (v *view) launchOf(n *Node) launch.Launch {
-	if text := n.Fields["launch"]; text != "" {
+	if text := n.Fields[field.Launch]; text != "" {
 		l := launch.Parse(text)
 		if join := v.joinList(n.Address); l.LacksJoin && join != "" {
 			return l.WithFlag("join", join)
 		}
 		return l
 	}
-	text, _ := v.said("launch")
+	text, _ := v.said(field.Launch)
 	host, _, _ := net.SplitHostPort(n.Address)
 	return launch.Parse(text).Sibling(host)
 }
@@ -83,8 +84,8 @@ func (v *view) addNode(text string, flags ...string) Step {
 	if l.HasSeed {
 		return step(AddNode, text+": raise the number in cluster-size-file, and start the next node", "")
 	}
-	if v.nodes[0].Int("shard") > 1 {
-		flags = append(flags, "--shard", v.nodes[0].Fields["shard"])
+	if v.nodes[0].Int(field.Shard) > 1 {
+		flags = append(flags, "--shard", v.nodes[0].Fields[field.Shard])
 	}
 	words := slices.Concat([]string{"foxtail", "--join", launch.Quote(cmp.Or(v.joinList(""), v.host))}, flags)
 	return step(AddNode, text+". Add the directives of the other nodes, such as bind, requirepass and those for TLS",
@@ -93,7 +94,7 @@ func (v *view) addNode(text string, flags ...string) Step {
 
 // replaceLost returns the step that starts an empty node in place of a lost member. The text begins with when.
 func (v *view) replaceLost(when string, n *Node) Step {
-	l, name, join := v.launchOf(n), n.Fields["name"], cmp.Or(v.joinList(n.Address), v.host)
+	l, name, join := v.launchOf(n), n.Fields[field.Name], cmp.Or(v.joinList(n.Address), v.host)
 	text := when + "start an empty node, which replaces the member if it has the same address"
 	if name != "" {
 		text = when + "start an empty node with the node-name " + name + ", which replaces the member at any address"
@@ -252,7 +253,7 @@ func (rd Reader) adapt(command string, nodes []Node) string {
 	if rd.User != "" && rd.User != "default" {
 		flags = append(flags, "--user", launch.Quote(rd.User))
 	}
-	if text, _ := (&view{nodes: nodes}).said("launch"); launch.Parse(text).TLS {
+	if text, _ := (&view{nodes: nodes}).said(field.Launch); launch.Parse(text).TLS {
 		flags = append(flags, "--tls")
 		for _, word := range rd.TLS {
 			flags = append(flags, launch.Quote(word))

@@ -5,12 +5,14 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/laurocaetano/foxtail/cluster/nodestatus"
+	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
 	"github.com/laurocaetano/foxtail/resp/launch"
 )
 
 // stuckPartitioning finds a change stream that keeps the partitioning of database 0 from beginning.
 func stuckPartitioning(v *view) []finding {
-	stream, n := v.said("partitioning_awaits_stream")
+	stream, n := v.said(field.PartitioningAwaitsStream)
 	if n == nil {
 		return nil
 	}
@@ -33,25 +35,25 @@ func stuckPartitioning(v *view) []finding {
 
 // stuckCopy finds a move to this shard, or a REPLICAOF, that makes no progress.
 func stuckCopy(v *view) []finding {
-	reason, n := v.said("stuck_reason")
+	reason, n := v.said(field.StuckReason)
 	if n == nil {
 		return nil
 	}
 
-	f := finding{Seconds: n.Int("stuck_seconds"), Nodes: []string{n.ID}, Detail: capitalized(reason) + "."}
-	if failures := n.Int("stuck_failures"); failures > 0 {
+	f := finding{Seconds: n.Int(field.StuckSeconds), Nodes: []string{n.ID}, Detail: capitalized(reason) + "."}
+	if failures := n.Int(field.StuckFailures); failures > 0 {
 		f.Detail = fmt.Sprintf("%d attempts have failed. The last error: %s.", failures,
 			strings.TrimSuffix(reason, "."))
 	}
 
-	if strings.Contains(reason, "OOM ") {
+	switch nodestatus.CopyCause(n.Fields[field.StuckCause]) {
+	case nodestatus.LacksMemory:
 		f.Steps = append(f.Steps, v.limitOfMemory()[0])
-	}
-	if strings.Contains(reason, "no space") {
+	case nodestatus.LacksDisk:
 		f.Steps = append(f.Steps, step(FreeDisk, "Free disk space on "+n.Name, "df -h", n))
 	}
 
-	if move, from := n.Fields["stuck_move"], n.Fields["stuck_move_from"]; move != "" {
+	if move, from := n.Fields[field.StuckMove], n.Fields[field.StuckMoveFrom]; move != "" {
 		f.Kind, f.Headline = "move-stuck", "The move of "+move+" from shard "+from+" is stuck"
 		what := strings.NewReplacer("database", "DB", "slots", "SLOTS").Replace(move)
 		f.Steps = append(f.Steps,

@@ -19,11 +19,12 @@
 // is made from the serving states that the nodes have observed. Findings give causes and steps. They have no level,
 // and never state an effect on clients, because a guess from one cause is wrong as soon as a second cause is present.
 //
+// A finding follows from typed fields and cause codes (package nodestatus), and never from the words of an error text.
+//
 // To add a finding, write a finder and list it in finding.go. If its steps can end an outage, also list its kind in
 // remedies there.
 //
 //	node.go             the members and their fields
-//	nodeids.go          the list of nodes in a step
 //	report.go           Judge, and the report
 //	serving.go          what the nodes have observed of reads and writes
 //	verdict.go          the statement about reads and writes, and the levels

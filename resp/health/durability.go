@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
 )
 
 // promises returns text that describes the durability of acknowledged writes, per shard if the shards differ. For a
@@ -13,14 +15,14 @@ func promises(views []view) string {
 	for i := range views {
 		texts = append(texts, views[i].promise())
 		if views[i].voters == 1 {
-			single = append(single, views[i].nodes[0].Fields["shard"])
+			single = append(single, views[i].nodes[0].Fields[field.Shard])
 		}
 	}
 
 	text := texts[0]
 	if len(slices.Compact(slices.Clone(texts))) > 1 {
 		for i := range views {
-			texts[i] = "Shard " + views[i].nodes[0].Fields["shard"] + ": " + texts[i]
+			texts[i] = "Shard " + views[i].nodes[0].Fields[field.Shard] + ": " + texts[i]
 		}
 		text = strings.Join(texts, " ")
 	}
@@ -51,11 +53,11 @@ const (
 
 func (n *Node) mode() mode {
 	switch {
-	case n.Fields["aof_enabled"] == "0":
+	case n.Fields[field.AOFEnabled] == "0":
 		return inMemory
-	case n.Fields["appendfsync"] == "no":
+	case n.Fields[field.Appendfsync] == "no":
 		return syncsNever
-	case n.Fields["appendfsync"] == "everysec":
+	case n.Fields[field.Appendfsync] == "everysec":
 		return syncsLater
 	}
 	return syncsAlways
@@ -96,7 +98,7 @@ func (v *view) promise() string {
 		text = "Every acknowledged write is in the memory of a quorum."
 	default:
 		text = "Acknowledged writes reach the disks after a delay: appendfsync is " +
-			weak[0].Fields["appendfsync"] + "."
+			weak[0].Fields[field.Appendfsync] + "."
 	}
 	return text
 }

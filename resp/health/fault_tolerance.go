@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
 )
 
 // A node's failure is tolerated if every Raft group then still has a majority of voters with all acknowledged writes.
@@ -69,17 +71,13 @@ func (g *group) spare() int {
 	return least
 }
 
-// groupPrefix, followed by a group number, is the name of the status field that describes that Raft group
-// (resp/member_progress.go).
-const groupPrefix = "raft_group_"
-
 // groupsOf returns the state of each Raft group, sorted by number. It uses the newest report on a group, and within a
 // term prefers the leader's report.
 func groupsOf(nodes []Node) (groups []*group) {
 	for i := range nodes {
 		n := &nodes[i]
 		for name, text := range n.Fields {
-			id, ok := strings.CutPrefix(name, groupPrefix)
+			id, ok := strings.CutPrefix(name, field.GroupPrefix)
 			number, err := strconv.Atoi(id)
 			isOutdated := n.awaitsChoice() || n.isRemoved()
 			if !ok || err != nil || isOutdated {
@@ -88,7 +86,7 @@ func groupsOf(nodes []Node) (groups []*group) {
 
 			g := parseGroup(number, text)
 			// Only the leader's own report includes the replication progress.
-			g.isKnown = g.leader != 0 && g.leader == n.Int("number")
+			g.isKnown = g.leader != 0 && g.leader == n.Int(field.Number)
 			at := slices.IndexFunc(groups, func(other *group) bool { return other.number == number })
 			switch {
 			case at < 0:
@@ -108,7 +106,7 @@ func groupsOf(nodes []Node) (groups []*group) {
 
 // dataGroupOf returns the group that replicates the shard of a node, or nil if no node reports that group's voters.
 func dataGroupOf(n *Node, groups []*group) *group {
-	shard := max(int(n.Int("shard")), 1) // A cluster of one shard omits the field.
+	shard := max(int(n.Int(field.Shard)), 1) // A cluster of one shard omits the field.
 	i := slices.IndexFunc(groups, func(g *group) bool { return g.number == shard && len(g.voters) > 0 })
 	if i < 0 {
 		return nil
@@ -186,7 +184,7 @@ func (g *group) judgeVoters(nodes []Node) {
 	for _, voters := range [][]voter{g.voters, g.leaving} {
 		for i := range voters {
 			v := &voters[i]
-			at := slices.IndexFunc(nodes, func(n Node) bool { return n.Int("number") == v.number })
+			at := slices.IndexFunc(nodes, func(n Node) bool { return n.Int(field.Number) == v.number })
 			switch {
 			case at < 0 || nodes[at].State == Down:
 				// A removed or replaced node remains a voter until the membership change has completed.
@@ -208,13 +206,13 @@ func (g *group) judgeVoters(nodes []Node) {
 // fault tolerance.
 func (n *Node) ownFault(group int) fault {
 	switch {
-	case n.Fields[dirTrouble] != "":
+	case n.Fields[field.DataDirTrouble] != "":
 		return noFiles
 	case n.diskFull():
 		return noRoom
-	case n.Fields["stopping"] == "1":
+	case n.Fields[field.Stopping] == "1":
 		return leaves
-	case strings.Contains(n.Fields[groupPrefix+strconv.Itoa(group)], ",lacks=1"):
+	case strings.Contains(n.Fields[field.GroupPrefix+strconv.Itoa(group)], ",lacks=1"):
 		return hasLost
 	}
 	return noFault
@@ -234,7 +232,7 @@ func (v *view) spare() int {
 func (v *view) unknown() string {
 	up := v.where(func(n *Node) bool { return n.State == Up })
 	switch {
-	case v.voters == 0 && len(up) > 0 && up[0].Fields["loading"] == "1":
+	case v.voters == 0 && len(up) > 0 && up[0].Fields[field.Loading] == "1":
 		return "This node is starting."
 	case v.voters == 0:
 		return "This node is not in a cluster yet."
@@ -245,7 +243,7 @@ func (v *view) unknown() string {
 	}
 
 	for _, g := range v.groups {
-		leader := v.where(func(n *Node) bool { return n.Int("number") == g.leader })
+		leader := v.where(func(n *Node) bool { return n.Int(field.Number) == g.leader })
 		lacksLeaderReport := !g.isKnown && len(leader) == 1
 		switch {
 		case g.leader == 0:

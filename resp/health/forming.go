@@ -4,15 +4,16 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
 	"github.com/laurocaetano/foxtail/resp/launch"
 )
 
 // This file has the findings on a new cluster whose founder is still the only voter.
 
-func (n *Node) awaitsVoters() bool { return n.Fields["waiting_founder"] != "" }
+func (n *Node) awaitsVoters() bool { return n.Fields[field.WaitingFounder] != "" }
 
 // isFounder reports whether the node has bootstrapped its cluster.
-func (n *Node) isFounder() bool { return n.Int("number") == 1 }
+func (n *Node) isFounder() bool { return n.Int(field.Number) == 1 }
 
 // forming finds a new cluster that waits for its voters. Other findings name the obstacle, if there is one.
 func forming(v *view) []finding {
@@ -21,7 +22,7 @@ func forming(v *view) []finding {
 		return nil
 	}
 
-	founder := nodes[0].Fields["waiting_founder"]
+	founder := nodes[0].Fields[field.WaitingFounder]
 	_, seconds := v.observing(Loading)
 	f := finding{
 		Kind: "forming", Headline: "The new cluster waits for its other nodes to become voters",
@@ -39,7 +40,7 @@ func forming(v *view) []finding {
 
 // completeCluster returns the ways to end the wait of a running founder, beginning with the way to three voters.
 func (v *view) completeCluster(founder *Node) (steps []Step) {
-	others := v.where(func(n *Node) bool { return n != founder && n.Fields["shard"] == founder.Fields["shard"] })
+	others := v.where(func(n *Node) bool { return n != founder && n.Int(field.Shard) == founder.Int(field.Shard) })
 	down := slices.DeleteFunc(slices.Clone(others), func(n *Node) bool { return n.State != Down })
 	const withTwo = "To continue with two voters, which tolerate no failure, "
 
@@ -83,7 +84,7 @@ func founderMissing(v *view) []finding {
 	const startOver = "stop all nodes, move the files out of their data directories, and start the nodes again. " +
 		"Repeat any import or restore, ACL SETUSER and CONFIG SET"
 
-	if nodes := v.where(func(n *Node) bool { return n.Fields["founder_lost"] != "" }); len(nodes) > 0 {
+	if nodes := v.where(func(n *Node) bool { return n.Fields[field.FounderLost] != "" }); len(nodes) > 0 {
 		return []finding{{
 			Kind: "founder-lost", Headline: "The only voter of the new cluster has lost its data",
 			Detail: "The other nodes that reply still wait for that node, so the cluster must be bootstrapped again.",

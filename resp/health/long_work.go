@@ -4,17 +4,15 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
-)
 
-// workPrefix, followed by a number from 0, names the status fields that describe a node's long work
-// (resp/long_work.go).
-const workPrefix = "work_"
+	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
+)
 
 // inProgress returns a notice for each long step that a node is working on.
 func inProgress(v *view) (found []finding) {
 	for _, n := range v.where(func(n *Node) bool { return n.State == Up }) {
-		for i := 0; n.Fields[workPrefix+strconv.Itoa(i)] != ""; i++ {
-			w := parseWork(n.Fields[workPrefix+strconv.Itoa(i)])
+		for i := 0; n.Fields[field.WorkPrefix+strconv.Itoa(i)] != ""; i++ {
+			w := parseWork(n.Fields[field.WorkPrefix+strconv.Itoa(i)])
 			found = append(found, finding{
 				Kind: "in-progress", Headline: n.Name + " is " + w.what, Detail: w.progress(), Seconds: w.seconds,
 				Nodes: []string{n.ID}, Steps: []Step{},
@@ -68,7 +66,7 @@ func (w work) progress() string {
 // isReadingData reports whether a node is reading its files or receiving its first snapshot. Such a node can be a
 // member of a cluster without knowing the voters yet.
 func (n *Node) isReadingData() bool {
-	return n.Fields["loading"] == "1" && (n.ID == "" || n.Fields[workPrefix+"0"] != "")
+	return n.Fields[field.Loading] == "1" && (n.ID == "" || n.Fields[field.WorkPrefix+"0"] != "")
 }
 
 // campaignsAfterReplay reports whether only the replay of its log keeps a voter from an election. A node that has
@@ -77,12 +75,12 @@ func (n *Node) campaignsAfterReplay() bool {
 	return n.Voter && n.isReplaying() && !n.observes(NoLeader)
 }
 
-func (n *Node) isReplaying() bool { return parseWork(n.Fields[workPrefix+"0"]).unit == "entries" }
+func (n *Node) isReplaying() bool { return parseWork(n.Fields[field.WorkPrefix+"0"]).unit == "entries" }
 
 // indexing finds the nodes that are not ready only for lack of their search indexes. The finding is a warning, because
 // a rolling restart can wait for the exit code of the status.
 func indexing(v *view) []finding {
-	nodes := v.where(func(n *Node) bool { return n.Fields["awaits_indexes"] == "1" })
+	nodes := v.where(func(n *Node) bool { return n.Fields[field.AwaitsIndexes] == "1" })
 	if len(nodes) == 0 {
 		return nil
 	}

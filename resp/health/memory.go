@@ -3,6 +3,7 @@ package health
 import (
 	"fmt"
 
+	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
 	"github.com/laurocaetano/foxtail/resp/internal/sizing"
 )
 
@@ -13,7 +14,7 @@ const megabyte = 1 << 20
 // memory returns the bytes that a node can use, or 0 if they are unknown, and whether its container or its machine sets
 // that bound.
 func (n *Node) memory() (bytes int64, of string) {
-	machine, container := n.Int("total_system_memory"), n.Int("container_memory")
+	machine, container := n.Int(field.TotalSystemMemory), n.Int(field.ContainerMemory)
 	if container > 0 && (machine == 0 || container < machine) {
 		return container, "container"
 	}
@@ -47,8 +48,8 @@ func enlarge(nodes []*Node, maxmemory int64) Step {
 // would delete those bytes at once.
 func (v *view) excess() (bytes, limit int64) {
 	for i := range v.cluster {
-		own := v.cluster[i].Int("maxmemory")
-		if over := v.cluster[i].Int("memory_counted") - own; own > 0 && over > bytes {
+		own := v.cluster[i].Int(field.Maxmemory)
+		if over := v.cluster[i].Int(field.MemoryCounted) - own; own > 0 && over > bytes {
 			bytes, limit = over, own
 		}
 	}
@@ -65,10 +66,10 @@ const overshootShare = 100
 func (v *view) limitOfMemory() (steps []Step) {
 	limit, used := int64(0), int64(0)
 	for i := range v.nodes {
-		if own := v.nodes[i].Int("maxmemory"); own > 0 && (limit == 0 || own < limit) {
+		if own := v.nodes[i].Int(field.Maxmemory); own > 0 && (limit == 0 || own < limit) {
 			limit = own
 		}
-		used = max(used, v.nodes[i].Int("memory_counted"))
+		used = max(used, v.nodes[i].Int(field.MemoryCounted))
 	}
 
 	present := min(max(limit, used, 1), sizeMax)
@@ -95,7 +96,7 @@ const sizeMax = 1 << 60
 func limitTooHigh(v *view) []finding {
 	limit := int64(0)
 	for i := range v.nodes {
-		limit = max(limit, min(v.nodes[i].Int("maxmemory"), sizeMax))
+		limit = max(limit, min(v.nodes[i].Int(field.Maxmemory), sizeMax))
 	}
 	small, fitting := v.tooSmallFor(limit)
 	if len(small) == 0 {
@@ -118,29 +119,29 @@ func limitTooHigh(v *view) []finding {
 }
 
 func memoryFull(v *view) []finding {
-	full := v.where(func(n *Node) bool { return n.Fields["memory_full"] == "1" || n.observes(MemoryFull) })
+	full := v.where(func(n *Node) bool { return n.Fields[field.MemoryFull] == "1" || n.observes(MemoryFull) })
 	if len(full) == 0 {
 		return nil
 	}
 	detail := "The data has reached maxmemory, and eviction is off."
-	if policy := full[0].Fields["maxmemory_policy"]; policy != "noeviction" {
+	if policy := full[0].Fields[field.MaxmemoryPolicy]; policy != "noeviction" {
 		detail = "The data has reached maxmemory, and the policy " + policy + " finds no key to evict."
 	}
 	return []finding{{
-		Kind: "memory-full", Headline: "Memory is full", Detail: detail, Seconds: least(full, "memory_full_seconds"),
+		Kind: "memory-full", Headline: "Memory is full", Detail: detail, Seconds: least(full, field.MemoryFullSeconds),
 		Nodes: ids(full), Steps: v.limitOfMemory(),
 	}}
 }
 
 func memoryNearlyFull(v *view) []finding {
 	near := v.where(func(n *Node) bool {
-		return n.Fields["maxmemory_policy"] == "noeviction" && n.Fields["memory_full"] == "0" &&
-			nearly(n.Int("memory_counted"), n.Int("maxmemory"))
+		return n.Fields[field.MaxmemoryPolicy] == "noeviction" && n.Fields[field.MemoryFull] == "0" &&
+			nearly(n.Int(field.MemoryCounted), n.Int(field.Maxmemory))
 	})
 	if len(near) == 0 || len(memoryFull(v)) > 0 {
 		return nil
 	}
-	percent := near[0].Int("memory_counted") * 100 / near[0].Int("maxmemory")
+	percent := near[0].Int(field.MemoryCounted) * 100 / near[0].Int(field.Maxmemory)
 	return []finding{{
 		Kind: "memory-nearly-full", Headline: fmt.Sprintf("Memory is at %d %% of its limit", percent),
 		Detail: "The data is near or above maxmemory, and eviction is off.", Nodes: ids(near), Steps: v.limitOfMemory(),
@@ -152,13 +153,13 @@ func machineFull(v *view) (found []finding) {
 	for i := range v.nodes {
 		n := &v.nodes[i]
 		limit, of := n.memory()
-		if !nearly(n.Int("used_memory_rss"), limit) {
+		if !nearly(n.Int(field.UsedMemoryRSS), limit) {
 			continue
 		}
 		found = append(found, finding{
 			Kind: "machine-full", Headline: fmt.Sprintf("The %s of %s is short of memory", of, n.Name),
 			Detail: fmt.Sprintf("The node uses %s of %s. The kernel may kill the process.",
-				Bytes(n.Int("used_memory_rss")), Bytes(limit)),
+				Bytes(n.Int(field.UsedMemoryRSS)), Bytes(limit)),
 			Nodes: []string{n.ID},
 			Steps: []Step{step(Inspect, "On "+n.Name+", find out what uses the memory", "ps aux --sort -rss | head",
 				n)},

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/laurocaetano/foxtail/cluster/nodestatus"
+	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
@@ -39,8 +41,8 @@ const (
 )
 
 // Int returns a field that is a number, or 0 if there is none.
-func (n *Node) Int(field string) int64 {
-	v, err := strconv.ParseInt(n.Fields[field], 10, 64)
+func (n *Node) Int(name string) int64 {
+	v, err := strconv.ParseInt(n.Fields[name], 10, 64)
 	if err != nil {
 		return 0
 	}
@@ -48,11 +50,11 @@ func (n *Node) Int(field string) int64 {
 }
 
 func (n *Node) diskFull() bool {
-	return n.Fields["aof_last_write_status"] == "err" && n.Fields[dirTrouble] == ""
+	return n.Fields[field.AOFLastWriteStatus] == "err" && n.Fields[field.DataDirTrouble] == ""
 }
 
 // isRemoved reports whether the node has learned of its own removal. Such a node lists no other member.
-func (n *Node) isRemoved() bool { return n.Address == "" && n.Fields["raft_role"] == "removed" }
+func (n *Node) isRemoved() bool { return n.Address == "" && n.Fields[field.RaftRole] == "removed" }
 
 // Read reads the reply to RAFT STATUS. The nodes are in the order of their addresses.
 func Read(v client.Value) ([]Node, error) {
@@ -66,17 +68,21 @@ func Read(v client.Value) ([]Node, error) {
 		for i := 0; i+1 < len(m.Elems); i += 2 {
 			f[m.Elems[i].Str] = m.Elems[i+1].Str
 		}
+		nodestatus.AddMissingCauses(f)
 
-		n := Node{ID: f["id"], Address: f["address"], Role: f["role"], State: State(f["state"]), Voter: f["voter"] == "1", Lag: -1, Fields: f}
+		n := Node{
+			ID: f[field.ID], Address: f[field.Address], Role: f[field.Role], State: State(f[field.State]),
+			Voter: f[field.Voter] == "1", Lag: -1, Fields: f,
+		}
 		if n.State == "" {
 			return nil, errors.New("this is no reply to RAFT STATUS")
 		}
 
-		if _, ok := f["lag"]; ok {
-			n.Lag = n.Int("lag")
+		if _, ok := f[field.Lag]; ok {
+			n.Lag = n.Int(field.Lag)
 		}
 		if n.State == Down {
-			n.Absence = n.cause().absence
+			n.Absence = n.repair().absence
 		}
 		if n.State == Down && n.isReplaced() { // the error of the connection concerns the node at its address
 			n.Absence = Ended
@@ -107,7 +113,7 @@ func Read(v client.Value) ([]Node, error) {
 
 // standsInFor reports whether n has the vote of the absent member.
 func (n *Node) standsInFor(absent *Node) bool {
-	return absent.ID != "" && slices.Contains(strings.Split(n.Fields["stands_in_for"], ","), absent.ID)
+	return absent.ID != "" && slices.Contains(strings.Split(n.Fields[field.StandsInFor], ","), absent.ID)
 }
 
 // formerPrefix begins the name of a replaced member, which would otherwise have the name of its successor.
@@ -128,8 +134,8 @@ func shorten(nodes []Node) {
 		n := &nodes[i]
 		_, port, err := net.SplitHostPort(n.Address)
 		switch {
-		case n.Fields["name"] != "":
-			n.Name = n.Fields["name"]
+		case n.Fields[field.Name] != "":
+			n.Name = n.Fields[field.Name]
 		case err != nil:
 			n.Name = n.Address
 			if n.Name == "" {

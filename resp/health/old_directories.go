@@ -3,6 +3,8 @@ package health
 import (
 	"slices"
 	"strings"
+
+	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
 )
 
 // A node that starts without its volume joins as a new member, and replaces the old member at its address. If all nodes
@@ -33,7 +35,7 @@ func (v *view) nameReturned() {
 
 // isLost reports whether the shard of v waits for an old directory, or for FOXTAIL ABANDON.
 func (v *view) isLost() bool {
-	shards, _ := (&view{nodes: v.cluster}).said("shards_lost")
+	shards, _ := (&view{nodes: v.cluster}).said(field.ShardsLost)
 	return slices.Contains(strings.Fields(shards), v.shard)
 }
 

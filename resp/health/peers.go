@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
 )
 
 // This file has the findings that follow from what the nodes have seen of each other.
@@ -34,7 +36,7 @@ func (v *view) faults() map[string]fault {
 // voter returns the node's replication state in the group, or the zero value if the node is not a voter.
 func (g *group) voter(n *Node) voter {
 	for _, one := range slices.Concat(g.voters, g.leaving) {
-		if one.number == n.Int("number") {
+		if one.number == n.Int(field.Number) {
 			return one
 		}
 	}
@@ -47,7 +49,7 @@ func (v *view) leader() *Node {
 		return nil
 	}
 	number := v.groups[len(v.groups)-1].leader
-	if found := v.where(func(n *Node) bool { return number != 0 && n.Int("number") == number }); len(found) > 0 {
+	if found := v.where(func(n *Node) bool { return number != 0 && n.Int(field.Number) == number }); len(found) > 0 {
 		return found[0]
 	}
 	return nil
@@ -55,7 +57,7 @@ func (v *view) leader() *Node {
 
 // lacks reports whether a node has no peer connection to another.
 func lacks(n, other *Node) bool {
-	return slices.Contains(strings.Split(n.Fields["unreached"], ","), other.Address)
+	return slices.Contains(strings.Split(n.Fields[field.Unreached], ","), other.Address)
 }
 
 // isCutFromLeader reports whether a running node and the leader of its shard do not hear each other.
@@ -77,7 +79,7 @@ func (v *view) isCutFromLeader(n *Node) bool {
 	if isUnheard || lacks(n, leader) || lacks(leader, n) {
 		return true
 	}
-	return n.observes(NoLeader) && leader.Fields["trouble"] != ""
+	return n.observes(NoLeader) && leader.cause() != ""
 }
 
 // cutFromLeader finds running nodes that cannot communicate with the leader of their shard.
@@ -124,8 +126,8 @@ func cutOff(v *view) (found []finding) {
 				Detail: "Other nodes are connected to both.", Nodes: []string{a.ID, b.ID},
 				Steps: []Step{checkPeers(a, a, b)},
 			}
-			if why := a.Fields["trouble"] + b.Fields["trouble"]; why != "" {
-				f.Detail += " The reason: " + inClause(why) + "."
+			if why := cmp.Or(a.troubleClause(), b.troubleClause()); why != "" {
+				f.Detail += " The reason: " + why + "."
 			}
 			found = append(found, f)
 		}
@@ -184,7 +186,7 @@ func behind(v *view) []finding {
 
 // announced returns why a node that gave no status is unavailable, according to its last message to the node that was
 // asked. The result is empty for all other nodes.
-func (n *Node) announced() Cause { return Cause(n.Fields["unavailable"]) }
+func (n *Node) announced() Cause { return Cause(n.Fields[field.Unavailable]) }
 
 // silent finds nodes that give no status, and that do not reply to the leader either or are known to be unavailable.
 func silent(v *view) []finding {
@@ -252,7 +254,7 @@ func twoVotes(v *view) []finding {
 	if learners := v.where(func(n *Node) bool { return !n.Voter && n.State != Down }); len(learners) > 0 {
 		n := learners[0]
 		f.Steps = []Step{step(PromoteNode, "Promote "+n.Name, cli(v.host, "RAFT SERVER PROMOTE "+n.ID), n)}
-		if n.Fields["joins"] == "1" {
+		if n.Fields[field.Joins] == "1" {
 			f.Steps = []Step{v.watch("Wait until "+n.Name+" has caught up and is promoted", n)}
 		}
 	}
@@ -263,7 +265,7 @@ func twoVotes(v *view) []finding {
 func joining(v *view) []finding {
 	nodes := v.where(func(n *Node) bool {
 		isLearner := !n.Voter && n.State != Down
-		return isLearner && n.Fields["joins"] == "1" && !n.awaitsVoters()
+		return isLearner && n.Fields[field.Joins] == "1" && !n.awaitsVoters()
 	})
 	if len(nodes) == 0 {
 		return nil
@@ -290,8 +292,8 @@ func wrongClocks(v *view) (found []finding) {
 		ahead := int64(0)
 		for _, by := range v.where(func(n *Node) bool { return n.State == Up }) {
 			// The field has the form NUMBER:MS+NUMBER:MS, with a node number and the offset of that node's clock.
-			for pair := range strings.SplitSeq(by.Fields["clocks_wrong_ms"], "+") {
-				if number, ms, ok := strings.Cut(pair, ":"); ok && number == n.Fields["number"] {
+			for pair := range strings.SplitSeq(by.Fields[field.ClocksWrongMs], "+") {
+				if number, ms, ok := strings.Cut(pair, ":"); ok && number == n.Fields[field.Number] {
 					ahead, _ = strconv.ParseInt(ms, 10, 64)
 				}
 			}
@@ -311,25 +313,25 @@ func wrongClocks(v *view) (found []finding) {
 }
 
 func clocksApart(v *view) []finding {
-	nodes := v.where(func(n *Node) bool { return n.Fields["clocks_apart_ms"] != "" })
+	nodes := v.where(func(n *Node) bool { return n.Fields[field.ClocksApartMs] != "" })
 	if len(nodes) == 0 {
 		return nil
 	}
 	return []finding{{
 		Kind:     "clocks-apart",
-		Headline: "The clocks of the two nodes differ by " + span(nodes[0].Int("clocks_apart_ms")),
+		Headline: "The clocks of the two nodes differ by " + span(nodes[0].Int(field.ClocksApartMs)),
 		Detail:   "Keys may expire at the wrong time. Two nodes cannot tell which clock is wrong.", Nodes: ids(nodes),
 		Steps: []Step{step(FixClock, "On both nodes, check the clock and its synchronization", showClock, nodes...)},
 	}}
 }
 
 func timeAhead(v *view) []finding {
-	nodes := v.where(func(n *Node) bool { return n.Fields["data_time_ahead_ms"] != "" })
+	nodes := v.where(func(n *Node) bool { return n.Fields[field.DataTimeAheadMs] != "" })
 	if len(nodes) == 0 {
 		return nil
 	}
 	return []finding{{
-		Kind: "time-ahead", Headline: "The cluster's time is " + off(nodes[0].Int("data_time_ahead_ms")),
+		Kind: "time-ahead", Headline: "The cluster's time is " + off(nodes[0].Int(field.DataTimeAheadMs)),
 		Detail: "A wrong clock has set that time. No key expires until the clocks have caught up.", Nodes: ids(nodes),
 		Steps: []Step{step(ResetTime, "Check the clocks first (date). If they are correct, reset the cluster's time",
 			cli(nodes[0].Address, "RAFT TIME RESET"))}, // The command concerns only the shard of that node.

@@ -13,9 +13,11 @@ var (
 )
 
 // checkQuoting adds shell syntax to the host names and paths of a status, and fails if a suggested command has that
-// syntax outside quotes. Each scenario of this package's tests passes through this check.
+// syntax outside quotes. Each scenario of this package's tests passes through this check, and through
+// checkRewording.
 func checkQuoting(t *testing.T, status string) {
 	t.Helper()
+	checkRewording(t, status)
 	const syntax = "`id`"
 	v := reply(usersText.ReplaceAllString(status, "${0}"+syntax))
 	for _, member := range v.Elems {

@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
 )
 
 // Level is the severity of a problem or of a whole report.
@@ -79,6 +81,11 @@ type view struct {
 
 func (v *view) lacksQuorum() bool { return v.voters > 0 && v.up < v.needed }
 
+// hasShards reports whether the view has a node of another shard than the first.
+func (v *view) hasShards() bool {
+	return slices.ContainsFunc(v.nodes, func(n Node) bool { return n.Int(field.Shard) > 1 })
+}
+
 // Judge returns the health report of a cluster, from the nodes that Read has returned.
 func Judge(nodes []Node) Report {
 	r := Report{Troubles: []Trouble{}}
@@ -122,7 +129,7 @@ func (r *Report) countVotes(views []view, all *view) (unknown string) {
 		var votes []string
 		for i := range views {
 			v := &views[i]
-			votes = append(votes, "shard "+v.shard+slots(v.nodes[0].Fields["slots"])+": "+v.votes())
+			votes = append(votes, "shard "+v.shard+slots(v.nodes[0].Fields[field.Slots])+": "+v.votes())
 			r.Shards = append(r.Shards, ShardVotes{v.shard, votes[i], v.needed})
 		}
 		r.Needed, r.Votes = len(all.nodes), strings.Join(votes, "; ")
@@ -157,7 +164,7 @@ func slots(text string) string {
 func shards(nodes []Node, groups []*group) (views []view) {
 	parts := map[int64][]Node{}
 	for i := range nodes {
-		shard := nodes[i].Int("shard")
+		shard := nodes[i].Int(field.Shard)
 		parts[shard] = append(parts[shard], nodes[i])
 	}
 	if len(parts) < 2 {
@@ -202,7 +209,7 @@ func newView(nodes []Node, groups []*group) view {
 // unlistedVoters returns how many voters of a leaderless shard the asked node does not list, because they have joined
 // while that node was away. Those voters count as down. If the shard has a leader, they may well run.
 func (v *view) unlistedVoters() int {
-	isOfOtherShard := func(n Node) bool { return n.Int("shard") != v.nodes[0].Int("shard") }
+	isOfOtherShard := func(n Node) bool { return n.Int(field.Shard) != v.nodes[0].Int(field.Shard) }
 	if len(v.nodes) == 0 || slices.ContainsFunc(v.nodes, isOfOtherShard) {
 		return 0
 	}
@@ -240,7 +247,7 @@ func (v *view) votes() string {
 	up, what := v.up, "up"
 	full := v.where(func(n *Node) bool {
 		isRunningVoter := n.Voter && n.State != Down
-		return isRunningVoter && (n.diskFull() || n.Fields[dirTrouble] != "")
+		return isRunningVoter && (n.diskFull() || n.Fields[field.DataDirTrouble] != "")
 	})
 	if len(full) > 0 {
 		up, what = up-len(full), "up with a writable disk"

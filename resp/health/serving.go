@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
 )
 
 // Cause is why reads or writes fail at a node, as that node has observed it. Later versions may add causes.
@@ -120,7 +122,7 @@ func (n *Node) outages(views []view) (found []Outage, isUnsure bool) {
 		v := &views[i]
 		o := n.observed(v)
 		if o.Reads == "" && o.Writes == "" {
-			isOwn := v.shard == "" || v.shard == n.Fields["shard"]
+			isOwn := v.shard == "" || v.shard == n.Fields[field.Shard]
 			lacksOwnQuorum := isOwn && v.lacksQuorum()
 			if !isUnsure {
 				isUnsure = lacksOwnQuorum || n.Asked && v.isUnheard()
@@ -130,7 +132,7 @@ func (n *Node) outages(views []view) (found []Outage, isUnsure bool) {
 		byShard[o.Shard] = o
 	}
 
-	for _, shard := range strings.Fields(n.Fields["shards_lost"]) {
+	for _, shard := range strings.Fields(n.Fields[field.ShardsLost]) {
 		byShard[shard] = Outage{Nodes: []string{n.ID}, Shard: shard, Reads: DataLost, Writes: DataLost, Seconds: -1}
 	}
 	for _, shard := range slices.Sorted(maps.Keys(byShard)) {
@@ -138,7 +140,7 @@ func (n *Node) outages(views []view) (found []Outage, isUnsure bool) {
 	}
 
 	isNamed := slices.ContainsFunc(found, func(o Outage) bool { return o.Reads == Unplaced })
-	if n.Fields["databases_unserved"] != "" && !isNamed {
+	if n.Fields[field.DatabasesUnserved] != "" && !isNamed {
 		found = append(found, Outage{Nodes: []string{n.ID}, Reads: Unplaced, Writes: Unplaced, Seconds: -1})
 	}
 	return found, isUnsure
@@ -159,14 +161,15 @@ func (n *Node) missesReplyOf(v view) bool { return v.isUnheard() && n.observed(&
 func (n *Node) observed(v *view) Outage {
 	// A duration of -1 means unknown.
 	o := Outage{Nodes: []string{n.ID}, Shard: v.shard, Seconds: -1}
-	isOwn := v.shard == "" || v.shard == n.Fields["shard"]
+	isOwn := v.shard == "" || v.shard == n.Fields[field.Shard]
 	switch {
-	case isOwn, n.observes(Loading) && n.Fields["serving_shard_"+v.shard] == "": // A new node knows no shards yet.
-		o.Reads, o.Writes = causeOf(n.Fields["serving_reads"]), causeOf(n.Fields["serving_writes"])
+	// A new node knows no shards yet.
+	case isOwn, n.observes(Loading) && n.Fields[field.ServingShardPrefix+v.shard] == "":
+		o.Reads, o.Writes = causeOf(n.Fields[field.ServingReads]), causeOf(n.Fields[field.ServingWrites])
 		o.Seconds = n.servingSeconds()
 	default:
 		// The field for another shard has the form "reads=CAUSE,writes=CAUSE".
-		for pair := range strings.SplitSeq(n.Fields["serving_shard_"+v.shard], ",") {
+		for pair := range strings.SplitSeq(n.Fields[field.ServingShardPrefix+v.shard], ",") {
 			switch name, value, _ := strings.Cut(pair, "="); name {
 			case "reads":
 				o.Reads = causeOf(value)
@@ -181,7 +184,7 @@ func (n *Node) observed(v *view) Outage {
 		} else if n.cannotForward(o) {
 			o.Seconds = n.servingSeconds()
 		} else if o.Reads == Unreachable {
-			o.Seconds = cmp.Or(least(v.where(func(*Node) bool { return true }), "down_seconds"), -1)
+			o.Seconds = cmp.Or(least(v.where(func(*Node) bool { return true }), field.DownSeconds), -1)
 		}
 	}
 	return o
@@ -191,8 +194,8 @@ func (n *Node) observed(v *view) Outage {
 // node's own outage. The report then assumes that the node fails to forward requests. That assumption hides no fault of
 // the other shard, because the nodes of that shard report their own outages.
 func (n *Node) cannotForward(o Outage) bool {
-	isOtherShard := n.Fields["serving_shard_"+o.Shard] != ""
-	return isOtherShard && o.Reads != "" && o.Reads == causeOf(n.Fields["serving_reads"])
+	isOtherShard := n.Fields[field.ServingShardPrefix+o.Shard] != ""
+	return isOtherShard && o.Reads != "" && o.Reads == causeOf(n.Fields[field.ServingReads])
 }
 
 func causeOf(state string) Cause {
@@ -204,16 +207,16 @@ func causeOf(state string) Cause {
 
 // servingSeconds returns for how long reads or writes have failed in the node's own shard, or -1.
 func (n *Node) servingSeconds() int64 {
-	if n.Fields["serving_reads_seconds"] == "" && n.Fields["serving_writes_seconds"] == "" {
+	if n.Fields[field.ServingReadsSeconds] == "" && n.Fields[field.ServingWritesSeconds] == "" {
 		return -1
 	}
-	return max(n.Int("serving_reads_seconds"), n.Int("serving_writes_seconds"))
+	return max(n.Int(field.ServingReadsSeconds), n.Int(field.ServingWritesSeconds))
 }
 
 // observes reports whether the node says that reads or writes in its own shard fail for one of the given causes.
 func (n *Node) observes(causes ...Cause) bool {
-	return slices.Contains(causes, Cause(n.Fields["serving_reads"])) ||
-		slices.Contains(causes, Cause(n.Fields["serving_writes"]))
+	return slices.Contains(causes, Cause(n.Fields[field.ServingReads])) ||
+		slices.Contains(causes, Cause(n.Fields[field.ServingWrites]))
 }
 
 // observing returns the nodes at which reads or writes fail for one of the given causes, and the longest duration of

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+
+	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
 )
 
 // With several shards, a node refuses to recover the metadata while another member has a newer copy. The steps of a
@@ -21,7 +23,7 @@ type survivor struct {
 func (v *view) survivors() (all []survivor) {
 	for i := range v.cluster {
 		n := &v.cluster[i]
-		if words := strings.Fields(n.Fields["recovery_rank"]); len(words) >= 3 {
+		if words := strings.Fields(n.Fields[field.RecoveryRank]); len(words) >= 3 {
 			all = append(all, survivor{n, words[0], words[1], words[2]})
 		}
 	}
@@ -43,9 +45,9 @@ func (v *view) betterInformed(n *Node) *Node {
 	current := slices.DeleteFunc(slices.Clone(all), isOutdated)
 	return slices.MinFunc(current, func(a, b survivor) int {
 		return cmp.Or(
-			cmp.Compare(a.Int("shard"), b.Int("shard")),
+			cmp.Compare(a.Int(field.Shard), b.Int(field.Shard)),
 			cmp.Compare(b.shardLog, a.shardLog),
-			cmp.Compare(a.Int("number"), b.Int("number")),
+			cmp.Compare(a.Int(field.Number), b.Int(field.Number)),
 		)
 	}).Node
 }

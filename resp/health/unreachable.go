@@ -4,12 +4,13 @@ import (
 	"net"
 	"strings"
 
+	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
 	"github.com/laurocaetano/foxtail/resp/launch"
 )
 
 // isNeverReached reports whether a member was admitted through a client port, and no leader has connected to its
 // cluster-port since. The node probably runs, so a refused connection does not mean that it has stopped.
-func (n *Node) isNeverReached() bool { return n.Fields["never_reached"] != "" }
+func (n *Node) isNeverReached() bool { return n.Fields[field.NeverReached] != "" }
 
 // neverReached finds members behind a firewall, or with a wrong announced address.
 func neverReached(v *view) []finding {
@@ -27,10 +28,10 @@ func neverReached(v *view) []finding {
 	var reasons []string
 	var removals []Step
 	for _, n := range nodes {
-		address, why := n.Fields["never_reached"], n.Fields["trouble"]
-		reasons = append(reasons, "The cluster-port of "+n.Name+" at "+address+" is unreachable ("+inClause(why)+").")
-		if n.cause().absence == Refused { // the network works
-			f.Steps = append(f.Steps, n.cause().steps(v, n)...)
+		address, why := n.Fields[field.NeverReached], n.troubleClause()
+		reasons = append(reasons, "The cluster-port of "+n.Name+" at "+address+" is unreachable ("+why+").")
+		if n.repair().absence == Refused { // the network works
+			f.Steps = append(f.Steps, n.repair().steps(v, n)...)
 		} else {
 			host, port, _ := net.SplitHostPort(address) // the node has formatted it
 			f.Steps = append(f.Steps, step(CheckNetwork, "Open "+address+" in the firewall, or correct "+

@@ -1,13 +1,14 @@
 package health
 
+import "github.com/laurocaetano/foxtail/cluster/nodestatus/field"
+
 // noPassword finds nodes that clients on other machines can use without a password.
 func noPassword(v *view) []finding {
-	const field = "users_without_password"
-	nodes := v.where(func(n *Node) bool { return n.Fields[field] != "" })
+	nodes := v.where(func(n *Node) bool { return n.Fields[field.UsersWithoutPassword] != "" })
 	if len(nodes) == 0 {
 		return nil
 	}
-	users := nodes[0].Fields[field]
+	users := nodes[0].Fields[field.UsersWithoutPassword]
 	fix := step(FixConfig, "Turn each of these users off, or give the user a password. Set the two variables first",
 		cli(v.host, "ACL SETUSER "+variable("ACL_USER")+" resetpass '>'"+variable("PASSWORD")))
 	if users == "default" {
@@ -23,7 +24,7 @@ func noPassword(v *view) []finding {
 // usersFileDiffers finds nodes whose requirepass, aclfile or user lines contradict the users of the cluster.
 func usersFileDiffers(v *view) (found []finding) {
 	for _, directive := range []string{"requirepass", "aclfile", "user"} {
-		nodes := v.where(func(n *Node) bool { return n.Fields["users_differ_from"] == directive })
+		nodes := v.where(func(n *Node) bool { return n.Fields[field.UsersDifferFrom] == directive })
 		if len(nodes) == 0 {
 			continue
 		}
@@ -39,7 +40,7 @@ func usersFileDiffers(v *view) (found []finding) {
 
 		if directive != "requirepass" {
 			f.Detail = "The users of the cluster stay in effect."
-			if differing := nodes[0].Fields["users_differing"]; differing != "" {
+			if differing := nodes[0].Fields[field.UsersDiffering]; differing != "" {
 				f.Detail += " These users differ on " + nodes[0].Name + ": " + differing + "."
 			}
 		}

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
 )
 
 // verdict fills in the report's headline, details and severity levels. The statement on reads and writes, and the
@@ -75,7 +77,7 @@ func (s *serving) isFailure() bool {
 		return true
 	}
 	return slices.ContainsFunc(s.affected(s.outages...), func(n *Node) bool {
-		return n.Asked || !n.observes(Loading, Stopping, Removed) && n.Fields["loading"] != "1"
+		return n.Asked || !n.observes(Loading, Stopping, Removed) && n.Fields[field.Loading] != "1"
 	})
 }
 

@@ -6,6 +6,7 @@ import (
 	"hash/crc32"
 	"io"
 	"math/rand/v2"
+	"net"
 	"slices"
 	"strings"
 	"syscall"
@@ -192,7 +193,8 @@ func (n *network) dial(from *proc, addr string, done func(cluster.Socket, error)
 			return
 		}
 	}
-	from.post(func() { done(nil, fmt.Errorf("dial %s: no such host", addr)) })
+	unknown := &net.OpError{Op: "dial", Net: "tcp", Err: &net.DNSError{Err: "no such host", Name: addr}}
+	from.post(func() { done(nil, unknown) })
 }
 
 func (n *network) connect(from, to *proc, accept func(*socket) socketHandler, done func(*socket, error) socketHandler) {

@@ -9,6 +9,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
 	"github.com/laurocaetano/foxtail/resp/health"
 	"github.com/laurocaetano/foxtail/resp/launch"
 )
@@ -102,22 +103,24 @@ var columns = []column{
 	{"NODE", func(n *health.Node) string { return n.Name }},
 	{"ROLE", role},
 	{headStandIn, func(n *health.Node) string { return n.StandsInFor }},
-	{headShard, figure("shard", decimal)},
-	{headPriority, figure("leader_priority", decimal)},
+	{headShard, figure(field.Shard, decimal)},
+	{headPriority, figure(field.LeaderPriority, decimal)},
 	{"LAG", func(n *health.Node) string {
 		if n.Lag < 0 {
 			return ""
 		}
 		return strconv.FormatInt(n.Lag, 10)
 	}},
-	{"SYNC", figure("raft_fsync_mean_usec", func(usec int64) string { return fmt.Sprintf("%.1f ms", float64(usec)/1000) })},
-	{"DISK FREE", figure("raft_disk_free_bytes", health.Bytes)},
+	{"SYNC", figure(field.RaftFsyncMeanUsec, func(usec int64) string {
+		return fmt.Sprintf("%.1f ms", float64(usec)/1000)
+	})},
+	{"DISK FREE", figure(field.RaftDiskFreeBytes, health.Bytes)},
 	{"DATA", dataSize},
-	{"PROCESS", figure("used_memory_rss", health.Bytes)},
-	{"CLIENTS", figure("connected_clients", decimal)},
-	{"REQ/S", figure("instantaneous_ops_per_sec", decimal)},
-	{"UP FOR", figure("uptime_in_seconds", func(s int64) string { return duration(time.Duration(s) * time.Second) })},
-	{"VERSION", func(n *health.Node) string { return n.Fields["foxtail_version"] }},
+	{"PROCESS", figure(field.UsedMemoryRSS, health.Bytes)},
+	{"CLIENTS", figure(field.ConnectedClients, decimal)},
+	{"REQ/S", figure(field.InstantaneousOpsPerSec, decimal)},
+	{"UP FOR", figure(field.UptimeInSeconds, func(s int64) string { return duration(time.Duration(s) * time.Second) })},
+	{"VERSION", func(n *health.Node) string { return n.Fields[field.FoxtailVersion] }},
 }
 
 func role(n *health.Node) string {
@@ -132,18 +135,18 @@ func role(n *health.Node) string {
 
 // dataSize formats the size of a node's data. Data that is being loaded is counted only when it is complete.
 func dataSize(n *health.Node) string {
-	if n.Fields["loading"] == "1" && n.Int("keys") == 0 {
+	if n.Fields[field.Loading] == "1" && n.Int(field.Keys) == 0 {
 		return "loading"
 	}
-	return figure("used_memory_dataset", health.Bytes)(n)
+	return figure(field.UsedMemoryDataset, health.Bytes)(n)
 }
 
-func figure(field string, write func(int64) string) func(*health.Node) string {
+func figure(name string, write func(int64) string) func(*health.Node) string {
 	return func(n *health.Node) string {
-		if n.Fields[field] == "" {
+		if n.Fields[name] == "" {
 			return ""
 		}
-		return write(n.Int(field))
+		return write(n.Int(name))
 	}
 }
 
@@ -167,10 +170,10 @@ func duration(d time.Duration) string {
 // right-aligned.
 func (t terminal) nodes(nodes []health.Node) string {
 	lines := make([]strings.Builder, len(nodes)+1)
-	hasPriority := slices.ContainsFunc(nodes, func(n health.Node) bool { return n.Int("leader_priority") > 0 })
+	hasPriority := slices.ContainsFunc(nodes, func(n health.Node) bool { return n.Int(field.LeaderPriority) > 0 })
 	hasStandIn := slices.ContainsFunc(nodes, func(n health.Node) bool { return n.StandsInFor != "" })
 	for i, c := range columns {
-		if c.head == headShard && nodes[0].Fields["shard"] == "" {
+		if c.head == headShard && nodes[0].Fields[field.Shard] == "" {
 			continue
 		}
 		if c.head == headPriority && !hasPriority || c.head == headStandIn && !hasStandIn {

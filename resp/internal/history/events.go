@@ -3,6 +3,8 @@ package history
 import (
 	"slices"
 	"strconv"
+
+	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
 )
 
 // event is a change in the cluster that a node has observed.
@@ -141,9 +143,9 @@ func (h *Recorder) DurationFields(members []Member, downPrefix string) (texts []
 			texts = append(texts, name, strconv.FormatInt(max(nowMs-sinceMs, 0)/1000, 10))
 		}
 	}
-	add("leader_seconds", h.leader.sinceMs)
-	add("disk_full_seconds", h.diskFullMs)
-	add("memory_full_seconds", h.memoryFullMs)
+	add(field.LeaderSeconds, h.leader.sinceMs)
+	add(field.DiskFullSeconds, h.diskFullMs)
+	add(field.MemoryFullSeconds, h.memoryFullMs)
 	for _, m := range members {
 		if peer := h.peers[m.Number]; !peer.isActive {
 			add(downPrefix+m.ID, peer.sinceMs)

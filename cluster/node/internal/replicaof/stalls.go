@@ -3,8 +3,12 @@ package replicaof
 import (
 	"errors"
 	"fmt"
+	"strings"
+	"syscall"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster"
+	"github.com/laurocaetano/foxtail/cluster/nodestatus"
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp"
 )
@@ -17,9 +21,10 @@ type stallWatch struct {
 	fault string // Following.Fault at the last observation
 
 	failures int
-	reason   string        // the error text of the last failed attempt
-	failedIn copyStage     // the stage that the last failed attempt reached
-	firstAt  time.Duration // time of the first failure
+	reason   string               // the error text of the last failed attempt
+	cause    nodestatus.CopyCause // the cause of that error
+	failedIn copyStage            // the stage that the last failed attempt reached
+	firstAt  time.Duration        // time of the first failure
 
 	stage      copyStage // the stage of the current attempt
 	stageAt    time.Duration
@@ -96,6 +101,10 @@ func (w *stallWatch) observe(now time.Duration, state engine.Following, stage co
 	}
 	if state.Fault != w.fault && state.Fault != "" {
 		w.failed(now, errors.New(state.Fault))
+		// A fault is a part of the replicated state, and ends with the error reply of the failed command.
+		if strings.Contains(state.Fault, ": OOM ") {
+			w.cause = nodestatus.LacksMemory
+		}
 	}
 	w.fault = state.Fault
 	if position := (copyPosition{received, state.Offset}); position != w.position || stage != w.stage {
@@ -116,6 +125,10 @@ func (w *stallWatch) failed(now time.Duration, why error) {
 		w.firstAt = now
 	}
 	w.reason = why.Error()
+	w.cause = nodestatus.OtherCopyCause
+	if errors.Is(why, cluster.ErrNoSpace) || errors.Is(why, syscall.ENOSPC) {
+		w.cause = nodestatus.LacksDisk
+	}
 	w.failedIn = max(w.stage, stageConnecting)
 }
 
@@ -131,7 +144,7 @@ func (w *stallWatch) report(now time.Duration) resp.StuckCopy {
 	hasRecovered := w.stage > w.failedIn || streamed >= stallRecovered
 	switch silence := now - w.progressAt; {
 	case keepsFailing && !hasRecovered:
-		return resp.StuckCopy{Reason: w.reason, For: now - w.firstAt, Failures: w.failures}
+		return resp.StuckCopy{Reason: w.reason, Cause: w.cause, For: now - w.firstAt, Failures: w.failures}
 	case w.stage == stageWaiting, w.stage == stageStreaming && w.job.move == 0: // a primary may be idle
 	case silence >= stallSilence:
 		return resp.StuckCopy{Reason: "no data has been received or applied", For: silence}

@@ -37,8 +37,8 @@ var importRules = []struct {
 	{"", []string{"/engine/transcript", "/cluster/verify/acceptance", "/bench", "gonum.org/", "HdrHistogram/"}, nil},
 }
 
-// utilities are the packages that any layer may import. They import nothing else of the module.
-var utilities = []string{"cluster/fsync", "engine/binread"}
+// utilities are the packages that any layer may import. They import no other package of the module.
+var utilities = []string{"cluster/fsync", "cluster/nodestatus", "cluster/nodestatus/field", "engine/binread"}
 
 func TestImportsFollowLayeringRules(t *testing.T) {
 	goFiles(t) // Read all sources, so that a change to any of them invalidates the cached test result.
@@ -65,7 +65,7 @@ func TestImportsFollowLayeringRules(t *testing.T) {
 		})
 		forbid(t, pkg, module, needs, rule.needs)
 		if slices.Contains(utilities, pkg) {
-			forbid(t, pkg, module, strings.Fields(parts[2]), []string{"/engine", "/resp", "/cluster"})
+			forbid(t, pkg, module, needs, []string{"/engine", "/resp", "/cluster"})
 		}
 	}
 	if len(used) != len(importRules) {

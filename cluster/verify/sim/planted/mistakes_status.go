@@ -31,8 +31,8 @@ var inStatus = []row{
 			`append([]Step{v.log(down[0])}, v.regainQuorum(down, here, v.voters)...)`},
 	}, test("resp/health", "TestFirstStepRestoresService", "got no-majority inspect")},
 	{"disaster-audit-revives-old-cluster", []change{
-		{"resp/health", "view.regainQuorum", `if recovered := withSign(missing, otherCluster);`,
+		{"resp/health", "view.regainQuorum", `if recovered := refusedFor(missing, nodestatus.OtherCluster);`,
 			`if ended := absent(missing, Ended); len(ended) > 0 { return v.start("", ended...) }
-			if recovered := withSign(missing, otherCluster);`},
+			if recovered := refusedFor(missing, nodestatus.OtherCluster);`},
 	}, test("resp/health", "TestNoStepCreatesASecondCluster", "started beside a recovered node")},
 }

@@ -1,0 +1,75 @@
+package cluster
+
+import (
+	"errors"
+	"net"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/laurocaetano/foxtail/cluster/nodestatus"
+)
+
+// addressError is the failure of a request to the node at one address.
+type addressError struct {
+	addr string
+	err  error
+}
+
+func (e addressError) Error() string { return e.addr + ": " + e.err.Error() }
+func (e addressError) Unwrap() error { return e.err }
+
+// joinCauses lists the causes for which a node cannot join. If a round of discovery has met several, the first counts.
+var joinCauses = []nodestatus.JoinCause{
+	nodestatus.WrongPassword, nodestatus.LoginRefused, nodestatus.JoinCertificate, nodestatus.NoQuorum,
+	nodestatus.NodesAbsent, nodestatus.AwaitsFirstNode, nodestatus.OtherJoinCause,
+}
+
+// describeJoinErrors returns the trouble of a node whose round of discovery has ended with the joined errors.
+func describeJoinErrors(joined error) nodestatus.JoinTrouble {
+	errs := splitErrors(joined)
+	t := nodestatus.JoinTrouble{Text: strings.ReplaceAll(joined.Error(), "\n", "; ")}
+	t.Cause = joinCauses[slices.IndexFunc(joinCauses, func(cause nodestatus.JoinCause) bool {
+		return slices.ContainsFunc(errs, func(err error) bool { return joinCauseOf(err) == cause })
+	})]
+
+	for _, err := range errs {
+		at, ok := errors.AsType[addressError](err)
+		switch {
+		case !ok || joinCauseOf(err) != t.Cause:
+		case t.Cause == nodestatus.NodesAbsent && !errors.Is(err, syscall.ECONNREFUSED):
+			t.Unreached = append(t.Unreached, at.addr)
+		default:
+			t.Addresses = append(t.Addresses, at.addr)
+		}
+	}
+	return t
+}
+
+// splitErrors returns the single errors in a result of errors.Join.
+func splitErrors(err error) (errs []error) {
+	joined, ok := err.(interface{ Unwrap() []error })
+	if !ok {
+		return []error{err}
+	}
+	for _, part := range joined.Unwrap() {
+		errs = append(errs, splitErrors(part)...)
+	}
+	return errs
+}
+
+func joinCauseOf(err error) nodestatus.JoinCause {
+	if known, ok := errors.AsType[nodestatus.JoinError](err); ok {
+		return known.Cause
+	}
+	if describeConnError(err).Cause == nodestatus.BadCertificate {
+		return nodestatus.JoinCertificate
+	}
+	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
+		return nodestatus.NodesAbsent
+	}
+	if errors.Is(err, ErrDropped) {
+		return nodestatus.NoQuorum
+	}
+	return nodestatus.OtherJoinCause
+}

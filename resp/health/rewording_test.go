@@ -1,0 +1,97 @@
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
+	"github.com/laurocaetano/foxtail/resp/client"
+)
+
+// errorTexts are the fields whose values are messages for people.
+var errorTexts = []string{
+	field.PeerTrouble, field.JoinTrouble, field.StuckReason, field.DataDirTrouble, field.ArchiveLastError,
+	field.MasterLinkError, field.TLSCertRefusal,
+}
+
+// misleadingTexts have the words by which the errors of version 0.14.0 are recognized.
+var misleadingTexts = []string{
+	"something else", "connection refused", "it belongs to another cluster", "it has restarted without its data",
+	"certificate", "it does not speak TLS", "it does not reply", "timed out", "the name x can't be resolved",
+	"a:1: WRONGPASS", "the login was refused", "a:1: MASTERDOWN", "a:1: dial tcp: connection refused",
+	"waiting for the first node", "join leads to another cluster at b:1", "OOM x", "no space left",
+}
+
+// adviceFor returns everything in the report on a status, except for the details, which quote errors. A text that is
+// not empty replaces all error texts, and leaves the cause codes as they are.
+func adviceFor(t *testing.T, status, text string) string {
+	t.Helper()
+	nodes, err := Read(reply(status))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	var reworded client.Value
+	for _, n := range nodes {
+		var member client.Value
+		for name, value := range n.Fields {
+			if value != "" && slices.Contains(errorTexts, name) {
+				value = cmp.Or(text, value)
+			}
+			member.Elems = append(member.Elems, client.Value{Str: name}, client.Value{Str: value})
+		}
+		reworded.Elems = append(reworded.Elems, member)
+	}
+	if nodes, err = Read(reworded); err != nil {
+		t.Fatal(err)
+	}
+
+	r := Judge(nodes)
+	for i := range r.Troubles {
+		r.Troubles[i].Detail = ""
+	}
+	return fmt.Sprintf("%+v", r)
+}
+
+// checkRewording fails if the advice for a status depends on the words of an error text.
+func checkRewording(t *testing.T, status string) {
+	t.Helper()
+	if !slices.ContainsFunc(errorTexts, func(name string) bool { return strings.Contains(status, name+"=") }) {
+		return
+	}
+	want := adviceFor(t, status, "")
+	for _, text := range misleadingTexts {
+		if got := adviceFor(t, status, text); got != want {
+			t.Errorf("the error text %q changes the advice for\n%s\ngot  %s\nwant %s", text, status, got, want)
+		}
+	}
+}
+
+func TestRewordingAnErrorChangesNoAdvice(t *testing.T) {
+	const (
+		absent  = up + "\n" + up + "\n" + down + "trouble=x trouble_cause="
+		joining = "state=up voter=0 join_trouble=x join_addresses=a:1 join_cause="
+		stuck   = up + "stuck_reason=x stuck_cause="
+	)
+	for status, want := range map[string]Action{
+		absent + "port-closed": StartNode, absent + "other-cluster": RejoinNode, absent + "emptied": Wait,
+		absent + "certificate": FixCertificate, absent + "no-tls": FixConfig, absent + "second-process": Inspect,
+		absent + "hangs-up": Inspect, absent + "unproven": Inspect, absent + "unresolved": CheckNetwork,
+		absent + "no-route": CheckNetwork, absent + "timed-out": CheckNetwork, absent + "one-way": CheckNetwork,
+		absent + "no-reply": CheckProcess, absent + "other": CheckProcess, absent + "of-a-later-version": CheckProcess,
+
+		joining + "conflict": Inspect, joining + "wrong-password": FixConfig, joining + "login-refused": FixConfig,
+		joining + "certificate": FixCertificate, joining + "no-quorum": Inspect, joining + "nodes-absent": StartNode,
+		joining + "awaits-first-node": Inspect, joining + "other": CheckNetwork,
+
+		stuck + "memory": RaiseMaxmemory, stuck + "disk": FreeDisk, stuck + "other": Wait,
+	} {
+		checkRewording(t, status)
+		if got := judged(t, status).Troubles[0].Steps[0].Action; got != want {
+			t.Errorf("the first step is %s, want %s, for\n%s", got, want, status)
+		}
+	}
+}
