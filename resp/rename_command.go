@@ -5,10 +5,11 @@ import (
 	"strings"
 
 	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/config"
 )
 
 // renameTable maps the command names set by rename-command to the real names. Renaming applies only to this node's
-// clients: the log, scripts, other nodes and the web console use the real names.
+// clients: the log, other nodes and the web console use the real names. Scripts follow script-hidden-commands.
 type renameTable struct{ names engine.Names[*renamedCommand] }
 
 // renamedCommand is the table entry for a command name that rename-command has introduced or disabled.
@@ -44,6 +45,18 @@ func newRenameTable(pairs []string, isCommand func(name string) bool) (*renameTa
 		r.names.Add(newName, &renamedCommand{real: []byte(name)})
 	}
 	return r, nil
+}
+
+// checkHiddenCommands refuses a value of script-hidden-commands with a word that is not the original name of a command.
+// Such a word would hide nothing, and might be a secret new name.
+func (s *Server) checkHiddenCommands(names string) error {
+	for name := range strings.FieldsSeq(names) {
+		if s.table.find([]byte(name)) == nil {
+			return fmt.Errorf("%s: there is no command '%.64s': give the original names, without subcommands",
+				config.ScriptHiddenCommands, name)
+		}
+	}
+	return nil
 }
 
 // apply replaces args[0] with the command's original name if the client has used a name from rename-command. The

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/config"
 )
 
@@ -68,5 +69,69 @@ func TestInvalidRenameCommandPreventsStartup(t *testing.T) {
 	}
 	if _, err := config.Load([]string{"--rename-command", "get"}, nil); err == nil {
 		t.Error("half a pair was taken")
+	}
+}
+
+func TestRenamesOfTheConfigurationHideCommandsFromScripts(t *testing.T) {
+	expand := strings.NewReplacer(" del", "\tDEL\tsesame", " keys", "\tkeys\t\"\"", "level old", fmt.Sprint("level ",
+		engine.HiddenCommandsLevel-1), "level new", fmt.Sprint("level ", engine.HiddenCommandsLevel))
+	for _, test := range []struct{ name, steps, want, differing string }{
+		{"the first start", "0 del; 1 del", "del", ""},
+		{"an added line", "0; 0 del", "del", ""},
+		{"an edited line", "0 del; 0 keys", "keys", ""},
+		{"a removed line", "0 del; 0", "", ""},
+		{"a joining node with other lines", "0; 1 del", "", "1"},
+		{"a rolling upgrade", "level old; 0; 1; 1 del; 0 del; level new", "del", ""},
+		{"an upgrade by new nodes", "level old; 0; 1 del; wipe 0; 0 del; level new", "del", ""},
+		{"a backup without the directive", "0; restore; 0 del", "del", ""},
+		{"a backup with the directive", "0 keys; restore; 0 del", "keys", "0"},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			c := newFileCluster(t)
+			for step := range strings.SplitSeq(expand.Replace(test.steps), "; ") {
+				step, rename, hasRename := strings.Cut(step, "\t")
+				c.commonLines = ""
+				if hasRename {
+					c.commonLines = "rename-command " + rename + "\n"
+				}
+				c.do(step)
+			}
+
+			settings, _ := c.state.Settings()
+			if got := settings[config.ScriptHiddenCommands]; got != test.want {
+				t.Errorf("the hidden commands are %q, want %q", got, test.want)
+			}
+			if got := c.nodesWithField("directives_differ"); got != test.differing {
+				t.Errorf("the nodes %q report a difference, want %q", got, test.differing)
+			}
+			if strings.Contains(fmt.Sprint(settings), "sesame") {
+				t.Errorf("the replicated settings have the new name: %v", settings)
+			}
+		})
+	}
+}
+
+func TestOnlyOriginalNamesCanBeHidden(t *testing.T) {
+	h := newHarness(t, "--rename-command", "del", "sesame")
+	h.setLevel(engine.Level)
+	c := h.dial()
+	c.expect("+OK\r\n", "SET", "k", "1")
+	for _, name := range []string{"sesame", "flushal", "object|freq"} {
+		want := "script-hidden-commands: there is no command '" + name +
+			"': give the original names, without subcommands"
+		c.expect("-ERR "+want+"\r\n", "CONFIG", "SET", "script-hidden-commands", "get "+name)
+
+		cfg, err := config.Load([]string{"--script-hidden-commands", name}, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err = NewServer(Options{Config: cfg}); err == nil || err.Error() != want {
+			t.Errorf("a start with %s: got %v, want %s", name, err, want)
+		}
+	}
+
+	c.expect("+OK\r\n", "CONFIG", "SET", "script-hidden-commands", "GET")
+	if got := c.do("EVAL", "return redis.call('get', 'k')", "0"); !strings.HasPrefix(got, "-ERR Unknown Redis") {
+		t.Errorf("a script has called a hidden command: %q", got)
 	}
 }
