@@ -80,8 +80,8 @@ func isOversized(c *Conn, bytes int64, args int) bool {
 		// still read and delete. The data counts for neither, so the client's own node has already made this check.
 		return c.mode != Forwarded && !need.fitsBeside(0, limit)
 	case isSingleRequestToCache && (c.srv.busy.suspended || c.srv.memory.canEvict()):
-		// Eviction makes room, but only after the request has been copied. While an entry is half applied, the keys must
-		// not be searched (invariant B1), so the policy alone decides.
+		// Eviction makes room, but only after the request has been copied. While an entry is half applied, the keys
+		// must not be searched (invariant B1), so the policy alone decides.
 		return !need.fitsBeside(0, limit) || !need.copiesFitBeside(dataBytes, limit)
 	}
 	return true

@@ -15,7 +15,7 @@ import (
 // before the read was sent (C47).
 
 const (
-	// expiryGraceMax is the longest time for which the manual lets a key stay readable while no disk is full or stalled.
+	// expiryGraceMax is for how long the manual lets a key stay readable while no disk is full or stalled.
 	expiryGraceMax = time.Second
 	// expiryWatchPeriod is the interval at which the check looks at the clocks and the disks.
 	expiryWatchPeriod = 5 * time.Millisecond

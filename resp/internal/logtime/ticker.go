@@ -14,7 +14,7 @@ type Node interface {
 	// StateMs returns the Unix time of the last applied log entry.
 	StateMs() int64
 	// Held returns the range of key deadlines for which a read must wait once they have passed, because the leader may
-	// delay their entry, or because they are late. firstMs is the next deadline. The range is empty if firstMs > lastMs.
+	// delay their entry, or because they are late. firstMs is the next deadline, and may exceed lastMs.
 	Held() (firstMs, lastMs int64)
 	// IsCached reports whether a client may have cached a key that expires by upToMs.
 	IsCached(upToMs int64) bool
