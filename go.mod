@@ -3,6 +3,7 @@ module github.com/laurocaetano/foxtail
 go 1.27.0
 
 require (
+	filippo.io/age v1.4.0 // encrypts backups
 	github.com/HdrHistogram/hdrhistogram-go v1.4.0 // bench: latency percentiles
 	github.com/KimMachineGun/automemlimit v1.0.2 // the memory limit of a container
 	github.com/RoaringBitmap/roaring/v2 v2.37.0 // search: sets of documents
@@ -14,6 +15,7 @@ require (
 	github.com/coreos/go-systemd/v22 v22.8.0 // tells systemd how the node is
 	github.com/google/renameio/v2 v2.0.2 // replaces files atomically
 	github.com/johannesboyne/gofakes3 v1.4.0 // tests: a server of S3
+	github.com/klauspost/compress v1.21.1 // zstd for encrypted backups
 	github.com/minio/minio-go/v7 v7.4.1 // backups in S3
 	github.com/prometheus/client_golang v1.25.0 // writes /metrics
 	github.com/redis/go-redis/v9 v9.24.1 // tests: a client to work with
@@ -35,6 +37,7 @@ require (
 	codeberg.org/go-fonts/liberation v0.6.0 // indirect
 	codeberg.org/go-latex/latex v0.3.0 // indirect
 	codeberg.org/go-pdf/fpdf v0.12.0 // indirect
+	filippo.io/hpke v0.4.0 // indirect
 	git.sr.ht/~sbinet/gg v0.8.0 // indirect
 	github.com/BurntSushi/toml v1.6.0 // indirect
 	github.com/ajstarks/svgo v0.0.0-20211024235047-1546f124cd8b // indirect
@@ -45,7 +48,6 @@ require (
 	github.com/go-json-experiment/json v1.27.2 // indirect
 	github.com/golang/freetype v0.0.0-20170609003504-e2365dfdc4a0 // indirect
 	github.com/google/uuid v1.6.0 // indirect
-	github.com/klauspost/compress v1.21.1 // indirect
 	github.com/klauspost/cpuid/v2 v2.4.2 // indirect
 	github.com/klauspost/crc32 v1.3.0 // indirect
 	github.com/minio/crc64nvme v1.1.1 // indirect

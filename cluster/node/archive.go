@@ -10,6 +10,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/backup"
 	"github.com/laurocaetano/foxtail/cluster/wal"
 	"github.com/laurocaetano/foxtail/resp"
+	"github.com/laurocaetano/foxtail/resp/config"
 	"github.com/laurocaetano/foxtail/resp/stats"
 	"github.com/laurocaetano/foxtail/resp/turn"
 	pb "go.etcd.io/raft/v3/raftpb"
@@ -19,11 +20,26 @@ import (
 // system call on a file server that hangs. A call that completes later is harmless, as with a former leader.
 const archiveStopTimeout = 2 * time.Second
 
+func archiveLocation(cfg *config.Config) backup.Location {
+	return backup.Location{Name: cfg.Str("archive"), KeyFile: cfg.Str("archive-key-file")}
+}
+
+// checkArchiveKey checks archive-key-file, also without an archive, because foxtail control restore uses the key too.
+func checkArchiveKey(cfg *config.Config) error {
+	if err := backup.CheckKeyFile(cfg.Str("archive-key-file")); err != nil {
+		return fmt.Errorf("archive-key-file: %w", err)
+	}
+	return nil
+}
+
 // startArchive starts a goroutine that continuously copies the Raft log to the destination in the "archive" directive,
 // until stop is called. It does nothing if the directive is not set.
 func (db *Node) startArchive() (stop func(), err error) {
-	dest := db.cfg.Str("archive")
-	if dest == "" {
+	if err := checkArchiveKey(db.cfg); err != nil {
+		return nil, err
+	}
+	dest := archiveLocation(db.cfg)
+	if dest.Name == "" {
 		return func() {}, nil
 	}
 

@@ -40,6 +40,8 @@ func TestCheckConfigNamesMistakesAndWritesNothing(t *testing.T) {
 		{args: "--dir . --aclfile good.acl --requirepass other", says: "requirepass is overridden"},
 		{args: "--maxmemory 2048", says: "without a unit means bytes"},
 		{args: "--maxmemory 1mb --archive archive --archive-keep 1h"},
+		{args: "--archive-key-file good.pem", fails: "archive-key-file: good.pem is not a backup key"},
+		{args: "--archive archive --archive-key-file missing", fails: "cannot read the backup key"},
 		{args: "--archive archive --archive-keep 6m", fails: "ambiguous"},
 		{args: secure("good.pem") + " --port 0 --join 127.0.0.1:7001", says: "set tls-cluster yes"},
 		{args: secure("good.pem") + " --port 0 --join 127.0.0.1:7001 --tls-cluster yes"},

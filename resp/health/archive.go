@@ -1,7 +1,9 @@
 package health
 
 import (
+	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
 	"github.com/laurocaetano/foxtail/resp/launch"
@@ -70,6 +72,34 @@ func (v *view) addArchive(lacking []*Node, destination string) []Step {
 		text += ", and restart the node"
 	}
 	return []Step{step(FixConfig, text, "", lacking...)}
+}
+
+// archiveKeyDiffers finds nodes that would write to one destination with different keys. The destination decides which
+// of the keys is right, so the finding lists all of them.
+func archiveKeyDiffers(v *view) []finding {
+	archivers := v.where(func(n *Node) bool { return n.Fields[field.Archive] != "" })
+	differing := slices.DeleteFunc(slices.Clone(archivers), func(n *Node) bool {
+		return !slices.ContainsFunc(archivers, func(other *Node) bool {
+			return other.Fields[field.Archive] == n.Fields[field.Archive] &&
+				other.Fields[field.ArchiveKey] != n.Fields[field.ArchiveKey]
+		})
+	})
+	if len(differing) == 0 {
+		return nil
+	}
+
+	var keys []string
+	for _, n := range differing {
+		keys = append(keys, n.Name+" has "+cmp.Or(n.Fields[field.ArchiveKey], "no key"))
+	}
+	return []finding{{
+		Kind: "archive-key-differs", Nodes: ids(differing),
+		Headline: "The nodes have different keys for the archive",
+		Detail: strings.Join(keys, ", ") + ". One destination has one key, so archiving stops when a node with " +
+			"another key is elected.",
+		Steps: []Step{step(FixConfig, "Give every node the archive-key-file with the key whose ID is in the names "+
+			"of the archive's files, and restart one changed node at a time", "", differing...)},
+	}}
 }
 
 // archiveLagMost is the lag in seconds from which an archive without an error is reported. A first snapshot takes time.

@@ -10,6 +10,7 @@ import (
 func TestMaintenanceFindings(t *testing.T) {
 	const (
 		has, lacks = up + "archive_enabled=1 archive=s3://b/fox ", up + "archive_enabled=0 "
+		keyed      = has + "archive_key=1a"
 		caDue      = up + "tls_ca_cert_due=/ca.crt tls_ca_cert_expires_in_seconds="
 		unreached  = down + "voter=0 role=learner never_reached=fox2:16379 trouble="
 		stuck      = up + "stuck_seconds=9 stuck_failures=3 stuck_reason=SET~failed~for~big:~OOM~x "
@@ -35,6 +36,10 @@ func TestMaintenanceFindings(t *testing.T) {
 			"on the leader fox3, nor on fox1|not being updated"},
 		"shard lacks it": {[]string{has + "shard=1", lacks + "shard=2 role=leader"}, "archive-missing",
 			"not configured on shard 2|archive s3://b/fox to the configuration of fox2"},
+		"one key": {[]string{keyed, keyed, keyed}, "", ""},
+		"keys differ": {[]string{keyed, has + "archive_key=2b", has}, "archive-key-differs",
+			"fox1 has 1a, fox2 has 2b, fox3 has no key"},
+		"key rotates":    {[]string{keyed, keyed, has + "archive=s3://b/new archive_key=2b"}, "", ""},
 		"first snapshot": {[]string{has + "archive_lag_seconds=100"}, "", ""},
 		"archive hangs":  {[]string{has + "archive_lag_seconds=600"}, "archive-behind", "10 minutes behind"},
 		"archive fails":  {[]string{has + "archive_lag_seconds=600 archive_last_error=x"}, "archive-failed", ""},

@@ -86,6 +86,10 @@ backup:
 
 # The remaining values apply to the nodes and to the backup job.
 
+# The name of a Secret whose key "backup.key" holds age identities. Backups and the archive are then compressed and
+# encrypted, so give both new destinations when you set this value or change the first identity.
+backupKeySecret: ""
+
 # Foxtail needs no permission in Kubernetes.
 serviceAccount:
   create: false

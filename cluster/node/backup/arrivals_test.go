@@ -50,7 +50,7 @@ func TestRestoresOfSingleShardsHaveMovingDataOnceDespiteDifferentClocks(t *testi
 
 		copiesAt := func(at string) (copies int, err error) {
 			for shard := 2; shard > 0; shard-- {
-				e, _, err := Load(t.Context(), to.dir, at, "", shard, false, io.Discard)
+				e, _, err := Load(t.Context(), Location{Name: to.dir}, at, "", shard, false, io.Discard)
 				if err != nil {
 					return 0, err
 				}

@@ -301,7 +301,7 @@ func TestLogIsPrinted(t *testing.T) {
 	logOf := func(p *printer) string {
 		var b strings.Builder
 		p.out = &b
-		if err := p.print(t.Context(), to.dir); err != nil {
+		if err := p.print(t.Context(), Location{Name: to.dir}); err != nil {
 			t.Fatal(err)
 		}
 		return b.String()
@@ -341,7 +341,7 @@ func TestPrintedLogReassemblesLargeBatches(t *testing.T) {
 	d.until("the batch", func() bool { return d.data.keys() > 0 })
 	copyAll(t, &copier{node: d, to: to})
 	var out strings.Builder
-	if err := (&printer{out: &out}).print(t.Context(), to.dir); err != nil || !strings.Contains(out.String(), `SET "large"`) {
+	if err := (&printer{out: &out}).print(t.Context(), Location{Name: to.dir}); err != nil || !strings.Contains(out.String(), `SET "large"`) {
 		t.Errorf("%v:\n%s", err, out.String())
 	}
 	out.Reset()

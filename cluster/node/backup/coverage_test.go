@@ -87,7 +87,7 @@ func TestRestoreAfterTheEndOfAStoppedNodeIsRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	for at, want := range map[int64]string{written: "1 keys", written + 1: "to " + showTime(written)} {
-		p, err := atTime(at).planOf(t.Context(), dir)
+		p, err := atTime(at).planOf(t.Context(), Location{Name: dir}, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

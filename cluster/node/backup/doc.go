@@ -52,6 +52,7 @@
 //	entries.go        log files
 //	store.go          stores in directories
 //	store_s3.go       stores in S3 buckets, through internal/s3
+//	store_keyed.go    the files of one key in a store, through internal/seal
 //	remote.go         a node at the other end of a connection
 //
 // # Invariants
@@ -66,4 +67,6 @@
 //	B4  Only a process that writes a backup changes a store.
 //	B5  A listing is not taken for instant or complete. A file is deleted only if a listed snapshot or a merged file
 //	    replaces it, and a reader that lists again still reads up to the entry that it has planned.
+//	B6  One destination has one key, or none. A writer lists the store before its first write or deletion, and stops if
+//	    any backup file has another key.
 package backup

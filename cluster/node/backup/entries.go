@@ -14,7 +14,6 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/laurocaetano/foxtail/cluster/node/internal/progress"
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
@@ -122,7 +121,7 @@ func readLog(ctx context.Context, from Store, f *file, each func(*pb.Entry) erro
 	defer in.Close()
 
 	bufferBytes := int(min(f.Size, 256<<10)) // An archive can have very many small files.
-	r := entryReader{from: bufio.NewReaderSize(progress.Reader(ctx, in), bufferBytes), name: f.Name, at: f.before}
+	r := entryReader{from: bufio.NewReaderSize(in, bufferBytes), name: f.Name, at: f.before}
 	// The header's layout, with sizes in bytes, is: magic 8 | version 4.
 	h := make([]byte, logHeader)
 	_, err = io.ReadFull(r.from, h)

@@ -42,7 +42,7 @@ func TestUnloadableStateFailsRestoreAndCheck(t *testing.T) {
 	if _, err := os.Stat(dir); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("the failed restore leaves its directory: %v", err)
 	}
-	if _, _, err := Load(t.Context(), to.dir, "", "", 0, true, io.Discard); !errors.Is(err, errUnloadable) {
+	if _, _, err := Load(t.Context(), Location{Name: to.dir}, "", "", 0, true, io.Discard); !errors.Is(err, errUnloadable) {
 		t.Errorf("the restore into a waiting node returns %v", err)
 	}
 

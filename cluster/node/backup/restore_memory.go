@@ -14,13 +14,14 @@ import (
 // Load builds the first state of a new cluster in memory, for foxtail control restore, and prints the plan to out.
 // The parameters are those of foxtail restore. The caller sets State and Commit from the returned engine.
 func Load(
-	ctx context.Context, source, when, clusterID string, shard int, allowsPartial bool, out io.Writer,
+	ctx context.Context, source Location, when, clusterID string, shard int, allowsPartial bool, out io.Writer,
 ) (*engine.Engine, *cluster.InitialState, error) {
 	at, err := parseMoment(when, time.Now())
 	if err != nil {
 		return nil, nil, access.UsageError(err.Error())
 	}
-	p, err := selection{at: at, shard: shard, cluster: clusterID, allowsPartial: allowsPartial}.planOf(ctx, source)
+	want := selection{at: at, shard: shard, cluster: clusterID, allowsPartial: allowsPartial}
+	p, err := want.planOf(ctx, source, out)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -51,7 +51,7 @@ func TestRestoreOfOneShardLacksTheCopyOfMovedData(t *testing.T) {
 		s.backUp(to)
 
 		for shard, want := range []string{"{deleted}new", "", "{deleted}new"} {
-			e, _, err := Load(t.Context(), to.dir, "", "", shard, false, io.Discard)
+			e, _, err := Load(t.Context(), Location{Name: to.dir}, "", "", shard, false, io.Discard)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -82,13 +82,13 @@ func TestRestoreOfOneShardDuringAHandoverNamesATimeThatWorks(t *testing.T) {
 			}
 		}
 
-		_, _, err := Load(t.Context(), to.dir, "", "", 1, false, io.Discard)
+		_, _, err := Load(t.Context(), Location{Name: to.dir}, "", "", 1, false, io.Discard)
 		advice := advisedMoments.FindStringSubmatch(fmt.Sprint(err))
 		if advice == nil || !strings.Contains(err.Error(), "database 0 was changing shards") {
 			t.Fatalf("got %v, want a refusal with a time", err)
 		}
 		for _, at := range advice[1:] {
-			e, _, err := Load(t.Context(), to.dir, at, "", 1, false, io.Discard)
+			e, _, err := Load(t.Context(), Location{Name: to.dir}, at, "", 1, false, io.Discard)
 			if err != nil {
 				t.Fatalf("--at %s: %v", at, err)
 			}
@@ -98,7 +98,7 @@ func TestRestoreOfOneShardDuringAHandoverNamesATimeThatWorks(t *testing.T) {
 		}
 
 		var out strings.Builder
-		if _, _, err := Load(t.Context(), to.dir, "", "", 1, true, &out); err != nil ||
+		if _, _, err := Load(t.Context(), Location{Name: to.dir}, "", "", 1, true, &out); err != nil ||
 			!strings.Contains(out.String(), "the result is the shard without database 0") {
 			t.Errorf("with --allow-partial: %v\n%s", err, &out)
 		}
@@ -143,7 +143,7 @@ func TestRestoreOfSeveralShardsEvictsNothing(t *testing.T) {
 		s.backUp(to)
 
 		var plan strings.Builder
-		e, _, err := Load(t.Context(), to.dir, "", "", 0, false, &plan)
+		e, _, err := Load(t.Context(), Location{Name: to.dir}, "", "", 0, false, &plan)
 		if err != nil {
 			t.Fatal(err)
 		}

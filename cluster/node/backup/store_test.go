@@ -47,6 +47,13 @@ func (s *memoryStore) Open(_ context.Context, name string) (io.ReadCloser, error
 	return io.NopCloser(bytes.NewReader(data)), nil
 }
 
+func (s *memoryStore) RelistMarks(context.Context) ([]Stored, error) { return nil, nil }
+
+func (s *memoryStore) Probe(ctx context.Context, name string) error {
+	_, err := s.Open(ctx, name)
+	return err
+}
+
 func (s *memoryStore) Write(_ context.Context, name string, from io.Reader, _ int64) error {
 	var data bytes.Buffer
 	if _, err := io.Copy(&data, from); err != nil {

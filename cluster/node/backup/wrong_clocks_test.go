@@ -26,7 +26,7 @@ func (d *testNode) writeAhead(aheadMs int64, key string) (trueMs, loggedMs int64
 // keysFrom returns the keys that a restore from a backup or a node's directory builds.
 func keysFrom(t *testing.T, source string, w selection) (string, error) {
 	data := newState()
-	p, err := w.planOf(t.Context(), source)
+	p, err := w.planOf(t.Context(), Location{Name: source}, nil)
 	if err == nil {
 		_, err = p.build(t.Context(), data, cluster.NewReplay(data, wal.End{}))
 	}

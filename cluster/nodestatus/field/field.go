@@ -139,6 +139,7 @@ const (
 // These fields describe the archive, upgrades and the configuration.
 const (
 	Archive              = "archive"
+	ArchiveKey           = "archive_key"
 	ArchiveEnabled       = "archive_enabled"
 	ArchiveLagSeconds    = "archive_lag_seconds"
 	BackupAgeSeconds     = "backup_age_seconds"

@@ -110,7 +110,7 @@ func showTime(unixMs int64) string {
 // restore returns the state that foxtail restore builds for a time, and the printed plan. Shard 0 means all shards.
 func (r *run) restore(ctx context.Context, unixMs int64, shard int) (e *engine.Engine, plan string, err error) {
 	var out strings.Builder
-	e, _, err = backup.Load(ctx, r.archive(), showTime(unixMs), "", shard, false, &out)
+	e, _, err = backup.Load(ctx, backup.Location{Name: r.archive()}, showTime(unixMs), "", shard, false, &out)
 	return e, out.String(), err
 }
 

@@ -51,6 +51,9 @@ valueFrom:
 {{- if .Values.tls.secretName }}
 - {name: tls, mountPath: /tls, readOnly: true}
 {{- end }}
+{{- if .Values.backupKeySecret }}
+- {name: backup-key, mountPath: /backup-key, readOnly: true}
+{{- end }}
 {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 0 }}{{ end }}
 {{- end }}
 
@@ -59,6 +62,10 @@ valueFrom:
 {{- with .Values.tls.secretName }}
 - name: tls
   secret: {secretName: {{ quote . }}, defaultMode: 288} # 0440: readable by fsGroup
+{{- end }}
+{{- with .Values.backupKeySecret }}
+- name: backup-key
+  secret: {secretName: {{ quote . }}, defaultMode: 288, items: [{key: backup.key, path: backup.key}]}
 {{- end }}
 {{- with .Values.extraVolumes }}{{ toYaml . | nindent 0 }}{{ end }}
 {{- end }}

@@ -32,6 +32,9 @@ spec:
                 {{- with $backup.keep }}
                 - {{ print "--keep=" . | quote }}
                 {{- end }}
+                {{- if .Values.backupKeySecret }}
+                - --backup-key=/backup-key/backup.key
+                {{- end }}
                 {{- if .Values.tls.secretName }}
                 - --tls
                 - --cacert=/tls/ca.crt

@@ -197,6 +197,21 @@ func notes(t *testing.T, values string) string {
 	return output(t, helm(t, values, "template", "fox", copied))
 }
 
+func TestChartGivesOneBackupKeyToTheNodesAndTheJob(t *testing.T) {
+	needHelm(t)
+	got := notes(t, `{backupKeySecret: keys, backup: {schedule: "0 3 * * *", destination: "s3://b/fox"}}`)
+	for want, count := range map[string]int{
+		`FOXTAIL_ARCHIVE_KEY_FILE,?\s+value: /backup-key/backup.key`: 1,
+		`--backup-key=/backup-key/backup.key`:                        1,
+		`mountPath: /backup-key\b`:                                   2,
+		`secretName: "?keys\b`:                                       2,
+	} {
+		if found := regexp.MustCompile(want).FindAllString(got, -1); len(found) != count {
+			t.Errorf("the manifests have %s %d times, want %d:\n%s", want, len(found), count, got)
+		}
+	}
+}
+
 func TestChartHoldsTheFeatureLevel(t *testing.T) {
 	needHelm(t)
 	for values, want := range map[string]string{

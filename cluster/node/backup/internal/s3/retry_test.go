@@ -115,7 +115,7 @@ func TestS3DiscardsUploadWhenSourceFails(t *testing.T) {
 			t.Errorf("10 bytes are written as %d", size)
 		}
 	}
-	if err := s.Write(t.Context(), "unknown", io.LimitReader(zeros{}, 10), -1); err != nil {
+	if err := s.WriteUpTo(t.Context(), "unknown", io.LimitReader(zeros{}, 10), 1<<30); err != nil {
 		t.Error(err)
 	}
 	if list, err := s.List(t.Context(), ""); len(list) != 1 || list[0] != (Object{"unknown", 10}) {

@@ -20,19 +20,26 @@ const (
 	partBytes     = 8 << 20  // all parts but the last have one size, as some servers demand
 	partsMax      = 10_000   // the maximum number of parts in a multipart upload
 	partsAtOnce   = 4
-	unknownSize   = 256 << 30 // the file size assumed for choosing a part size, if the real size is unknown
 	abortTime     = 5 * time.Second
 )
 
 // Write creates a file. Each request body is buffered in memory, so that it can be retried. Each upload has a
 // Content-MD5 header, which buckets with Object Lock require and all servers support.
 func (s *Store) Write(ctx context.Context, name string, from io.Reader, size int64) error {
+	return s.write(ctx, name, &sized{from: from, bytesMin: size, bytesMax: size})
+}
+
+// WriteUpTo is like Write, for a file of whose size only an upper bound is known.
+func (s *Store) WriteUpTo(ctx context.Context, name string, from io.Reader, bytesMax int64) error {
+	return s.write(ctx, name, &sized{from: from, bytesMax: bytesMax})
+}
+
+func (s *Store) write(ctx context.Context, name string, file *sized) error {
 	write := s.writeParts
-	if size >= 0 && size <= wholeBytesMax {
+	if file.bytesMax <= wholeBytesMax {
 		write = s.writeWhole
 	}
 
-	file := &sized{from: from, size: size}
 	err := write(ctx, s.prefix+name, file)
 	// The file may be there already: by another backup, or by a try whose reply was lost.
 	mayExist := file.ended && (isRetained(err) || errorCode(err) == minio.NoSuchUpload)
@@ -46,11 +53,12 @@ func (s *Store) Write(ctx context.Context, name string, from io.Reader, size int
 	return s.explain(name, err)
 }
 
-// sized wraps a reader, and fails if the data's length differs from the expected size.
+// sized wraps a reader, and fails if the data's length is outside the expected range.
 type sized struct {
-	from      io.Reader
-	size, got int64 // size is -1 if it is unknown
-	ended     bool
+	from               io.Reader
+	bytesMin, bytesMax int64
+	got                int64
+	ended              bool
 }
 
 // fill reads until b is full or the file ends, and returns the filled part. Only io.EOF counts as the end, not the
@@ -67,10 +75,8 @@ func (r *sized) fill(b []byte) ([]byte, error) {
 	}
 
 	r.got += int64(n)
-	isTooLong := r.size >= 0 && r.got > r.size
-	isTooShort := r.size >= 0 && r.ended && r.got < r.size
-	if isTooLong || isTooShort {
-		return nil, fmt.Errorf("%d bytes have come, and the file has %d", r.got, r.size)
+	if r.got > r.bytesMax || r.ended && r.got < r.bytesMin {
+		return nil, fmt.Errorf("%d bytes have come, and the file has %d", r.got, r.bytesMax)
 	}
 	return b[:n], nil
 }
@@ -81,14 +87,14 @@ func contentMD5(data []byte) string {
 }
 
 func (s *Store) writeWhole(ctx context.Context, key string, from *sized) error {
-	data, err := from.fill(make([]byte, from.size+1)) // one more, to see the end
+	data, err := from.fill(make([]byte, from.bytesMax+1)) // one more, to see the end
 	if err != nil {
 		return err
 	}
 	sum := contentMD5(data)
 	opt := minio.PutObjectOptions{DisableContentSha256: true}
 	return s.retry(ctx, func(c *minio.Core) error {
-		_, err := c.PutObject(ctx, s.bucket, key, bytes.NewReader(data), from.size, sum, "", opt)
+		_, err := c.PutObject(ctx, s.bucket, key, bytes.NewReader(data), from.got, sum, "", opt)
 		return err
 	})
 }
@@ -124,11 +130,7 @@ func (s *Store) writeParts(ctx context.Context, key string, from *sized) error {
 
 // sendParts sends the parts of an upload, several at a time, while it reads the next.
 func (s *Store) sendParts(ctx context.Context, key, id string, from *sized) ([]minio.CompletePart, error) {
-	size := from.size
-	if size < 0 {
-		size = unknownSize
-	}
-	partBytes := max(partBytes, size/partsMax+1)
+	partBytes := max(partBytes, from.bytesMax/partsMax+1)
 
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)

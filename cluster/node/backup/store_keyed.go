@@ -1,0 +1,278 @@
+package backup
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"github.com/laurocaetano/foxtail/cluster/node/backup/internal/seal"
+)
+
+// The name of an encrypted file carries the ID of its key, so a listing decides whether a key fits, and a wrong key is
+// never mistaken for damage. Trying the key on each file could not tell a wrong key from a corrupted header.
+//
+//	snapshot.KEYID-CLUSTER-....zst.age
+//	log.KEYID-CLUSTER-....zst.age
+//	whole.KEYID-CLUSTER-...-ADDRESS (an empty marker file)
+//
+// The ID follows the first word, because version 0.14 then refuses the destination instead of adding plain files.
+const sealedSuffix = ".zst.age"
+
+// Location is a backup or an archive as the user names it.
+type Location struct {
+	Name    string // a directory, or s3://BUCKET/PREFIX
+	KeyFile string // the path of an age identity file; empty: no encryption
+}
+
+// CheckKeyFile returns an error if the path is not empty, and does not lead to a valid key file.
+func CheckKeyFile(path string) error {
+	_, err := readKeys(path)
+	return err
+}
+
+func readKeys(path string) ([]*seal.Key, error) {
+	if path == "" {
+		return nil, nil
+	}
+	return seal.ReadKeys(path)
+}
+
+// forWriting opens the location for a process that adds and deletes files. Only the first key of the key file is used.
+func (l Location) forWriting() (*keyedStore, error) {
+	s, err := l.open()
+	if err != nil {
+		return nil, err
+	}
+	s.isWriter = true
+	var c coding
+	if len(s.keys) > 0 {
+		c.key = s.keys[0]
+	}
+	s.coding.Store(&c)
+	return s, nil
+}
+
+// forReading opens the location for a process that changes no file. The first listing chooses the key, and prints that
+// choice to notices.
+func (l Location) forReading(notices io.Writer) (*keyedStore, error) {
+	s, err := l.open()
+	if err == nil {
+		s.notices = notices
+	}
+	return s, err
+}
+
+func (l Location) open() (*keyedStore, error) {
+	keys, err := readKeys(l.KeyFile)
+	if err != nil {
+		return nil, err
+	}
+	raw, err := openStore(l.Name)
+	return &keyedStore{raw: raw, keys: keys}, err
+}
+
+// keyedStore is a Store with the files of one key, or with only the plain files. Its callers see plain names and
+// contents, but the stored sizes. A writer's listing fails if any backup file has another coding, which suffices
+// because every writer lists the store before it writes or deletes (invariant B6 in doc.go).
+type keyedStore struct {
+	raw      rawStore
+	keys     []*seal.Key
+	isWriter bool
+	notices  io.Writer
+	coding   atomic.Pointer[coding] // nil until a reader has listed a backup file
+}
+
+// coding is the form of the files in a store. The zero value stands for plain files.
+type coding struct{ key *seal.Key }
+
+// keyID is the ID of a key, or empty for plain files.
+type keyID string
+
+func (c coding) id() keyID {
+	if c.key == nil {
+		return ""
+	}
+	return keyID(c.key.ID)
+}
+
+func (id keyID) describe() string {
+	if id == "" {
+		return "not encrypted"
+	}
+	return "encrypted with the key " + string(id)
+}
+
+// storedName returns the name under which a backup file is stored.
+func (id keyID) storedName(name string) string {
+	if id == "" {
+		return name
+	}
+	kind, rest, _ := strings.Cut(name, "-")
+	if kind != markPrefix {
+		rest += sealedSuffix
+	}
+	return kind + "." + string(id) + "-" + rest
+}
+
+// parseStoredName is the inverse of keyID.storedName. ok is false if the name is not that of a backup file.
+func parseStoredName(stored string) (name string, id keyID, ok bool) {
+	first, rest, _ := strings.Cut(stored, "-")
+	kind, tag, _ := strings.Cut(first, ".")
+	if tag != "" && (len(tag) != seal.IDChars || strings.Trim(tag, "0123456789abcdef") != "") {
+		return "", "", false
+	}
+	if tag != "" && kind != markPrefix {
+		rest = strings.TrimSuffix(rest, sealedSuffix)
+	}
+
+	name, id = kind+"-"+rest, keyID(tag)
+	_, ok = parseName(Stored{Name: name})
+	return name, id, ok && id.storedName(name) == stored
+}
+
+func isBackupFile(stored string) bool {
+	_, _, ok := parseStoredName(stored)
+	return ok
+}
+
+func (s *keyedStore) String() string { return s.raw.String() }
+
+// current returns the coding of the store's files.
+func (s *keyedStore) current() coding {
+	if c := s.coding.Load(); c != nil {
+		return *c
+	}
+	return coding{}
+}
+
+// List implements Store.
+func (s *keyedStore) List(ctx context.Context) ([]Stored, error) {
+	stored, err := s.raw.List(ctx)
+	if err == nil && s.coding.Load() == nil {
+		err = s.chooseCoding(stored)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return s.ownFiles(stored)
+}
+
+// RelistMarks implements Store.
+func (s *keyedStore) RelistMarks(ctx context.Context) ([]Stored, error) {
+	stored, err := s.raw.RelistMarks(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return s.ownFiles(stored)
+}
+
+// ownFiles gives the files of the store's coding their plain names, and omits the other backup files, in place.
+// Unrelated files remain.
+func (s *keyedStore) ownFiles(stored []Stored) ([]Stored, error) {
+	own := s.current().id()
+	kept := stored[:0]
+	for _, f := range stored {
+		switch name, id, isBackup := parseStoredName(f.Name); {
+		case !isBackup:
+			kept = append(kept, f)
+		case id == own:
+			kept = append(kept, Stored{name, f.Size})
+		case s.isWriter:
+			return nil, fmt.Errorf("%s has the file %s, which is %s, but the new files would be %s. One destination "+
+				"has one key: %s, or name a new destination", s, f.Name, id.describe(), own.describe(), id.howToUse())
+		}
+	}
+	return kept, nil
+}
+
+// howToUse returns the advice for a writer that is to continue a destination with this key.
+func (id keyID) howToUse() string {
+	if id == "" {
+		return "omit --backup-key or archive-key-file"
+	}
+	return "give --backup-key or archive-key-file a file that begins with the key " + string(id)
+}
+
+// chooseCoding chooses the first of a reader's keys that has files in the listing. Without such a key, plain files are
+// read, unless a key was given and other files need another key.
+func (s *keyedStore) chooseCoding(stored []Stored) error {
+	var listed []keyID
+	for _, f := range stored {
+		if _, id, ok := parseStoredName(f.Name); ok && !slices.Contains(listed, id) {
+			listed = append(listed, id)
+		}
+	}
+	if len(listed) == 0 {
+		return nil
+	}
+	slices.Sort(listed) // The plain files come first.
+
+	var c coding
+	if i := slices.IndexFunc(s.keys, func(k *seal.Key) bool { return slices.Contains(listed, keyID(k.ID)) }); i >= 0 {
+		c.key = s.keys[i]
+	} else if listed[0] != "" || len(s.keys) > 0 && len(listed) > 1 {
+		return s.missingKey(listed[len(listed)-1])
+	}
+	s.coding.Store(&c)
+
+	if c.key != nil {
+		fmt.Fprintln(s.notices, "encryption: key", c.key.ID)
+	} else if len(s.keys) > 0 {
+		fmt.Fprintln(s.notices, "encryption: none")
+	}
+	for _, id := range listed {
+		if id != c.id() {
+			fmt.Fprintf(s.notices, "warning: %s also has files that are %s, which are ignored\n", s, id.describe())
+		}
+	}
+	return nil
+}
+
+func (s *keyedStore) missingKey(needed keyID) error {
+	if len(s.keys) == 0 {
+		return fmt.Errorf("%s is %s: give the key's file as --backup-key, or on a node as archive-key-file",
+			s, needed.describe())
+	}
+	var given []string
+	for _, k := range s.keys {
+		given = append(given, k.ID)
+	}
+	return fmt.Errorf("%s is %s, but the key file has only %s: give the file with that key",
+		s, needed.describe(), strings.Join(given, ", "))
+}
+
+// Open implements Store. REQUIRES: the file is no marker file.
+func (s *keyedStore) Open(ctx context.Context, name string) (io.ReadCloser, error) {
+	c := s.current()
+	stored := c.id().storedName(name)
+	in, err := s.raw.Open(ctx, stored)
+	if err != nil || c.key == nil {
+		return in, err
+	}
+	return c.key.Open(in, stored)
+}
+
+// Probe implements Store.
+func (s *keyedStore) Probe(ctx context.Context, name string) error {
+	return s.raw.Probe(ctx, s.current().id().storedName(name))
+}
+
+// Write implements Store. An empty file, which is a marker file, stays empty.
+func (s *keyedStore) Write(ctx context.Context, name string, from io.Reader, size int64) error {
+	c := s.current()
+	stored := c.id().storedName(name)
+	if c.key == nil || size == 0 {
+		return s.raw.Write(ctx, stored, from, size)
+	}
+	return c.key.Seal(from, func(sealed io.Reader) error {
+		return s.raw.WriteUpTo(ctx, stored, sealed, c.key.SealedBytesMax(size))
+	})
+}
+
+// Remove implements Store.
+func (s *keyedStore) Remove(ctx context.Context, name string) error {
+	return s.raw.Remove(ctx, s.current().id().storedName(name))
+}
