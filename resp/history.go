@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"slices"
 	"time"
 
 	"github.com/laurocaetano/foxtail/engine"
@@ -14,11 +15,14 @@ import (
 // other members, and for min-replicas-to-write.
 type statusSampler struct {
 	*env
-	meter   *meter
-	clients *clients
+	meter    *meter
+	clients  *clients
+	topology *topology
 
 	bell   *turn.Bell
 	leader uint64 // the leader at the last call of noteLeader
+
+	wasReady bool // the node has caught up with a leader since its start
 
 	history     *history.Recorder
 	progress    memberProgress
@@ -28,7 +32,7 @@ type statusSampler struct {
 // init registers two periodic tasks of the event loop: one observes the replica's status, and the other takes the
 // samples for RAFT HISTORY.
 func (o *statusSampler) init(e *env, meter *meter, clients *clients, topology *topology) {
-	*o = statusSampler{env: e, meter: meter, clients: clients}
+	*o = statusSampler{env: e, meter: meter, clients: clients, topology: topology}
 	o.minReplicas = minReplicas{env: e, topology: topology, satisfiedAt: e.now.Mono}
 	o.history = history.New(history.Env{Now: e.turnTime, Measure: o.measure, SnapshotBytes: o.snapshotBytes})
 	o.bell = e.beforeFlush.Add(o.observe)
@@ -48,6 +52,7 @@ func (o *statusSampler) noteLeader() {
 // members, and to the check of min-replicas-to-write.
 func (o *statusSampler) observe(now time.Duration) turn.Wake {
 	st := o.replica.Status()
+	o.wasReady = o.wasReady || st.Ready
 	o.recordEvents(&st)
 	o.progress.observe(&st, o.now.Mono)
 	o.minReplicas.observe(&st)
@@ -57,17 +62,35 @@ func (o *statusSampler) observe(now time.Duration) turn.Wake {
 // recordEvents lets the history compare the status with the previous one.
 func (o *statusSampler) recordEvents(st *Status) {
 	g := st.dataGroup()
-	o.history.Observe(&history.Observation{
-		NodeID: st.NodeID, Number: st.Number, Members: historyMembers(g), Leader: g.Leader, Term: g.Term,
-		IsDiskFull: st.hasDiskError(), IsMemoryFull: o.gate.Has(flow.MemoryFull),
-		SnapshotUnixMs: st.dataGroup().SnapshotUnixMs,
-	})
+	seen := history.Observation{
+		Self: history.Member{ID: st.NodeID, Number: st.Number}, Members: historyMembers(g.Members), Leader: g.Leader,
+		Term: g.Term, IsDiskFull: st.hasDiskError(), IsMemoryFull: o.gate.Has(flow.MemoryFull),
+	}
+	if own := g.Member(st.Number); own != nil {
+		seen.Self.Name, seen.Self.Address = own.Name, own.Client()
+	}
+	if st.AppendOnly { // An in-memory node takes snapshots only to send them.
+		seen.SnapshotUnixMs = g.SnapshotUnixMs
+	}
+	// A node loses its events when it stops, so only the other shards can record the outage of a whole shard.
+	for _, shard := range o.otherShards() {
+		seen.Members = append(seen.Members, historyMembers(shard.Members)...)
+	}
+	o.history.Observe(&seen)
 }
 
-func historyMembers(g *GroupStatus) []history.Member {
-	members := make([]history.Member, len(g.Members))
-	for i, m := range g.Members {
-		members[i] = history.Member{ID: m.ID, Number: m.Number, IsActive: m.Active}
+// otherShards is like topology.otherShards, but costs nothing in a cluster of one shard.
+func (o *statusSampler) otherShards() []Shard {
+	if !o.topology.placement.Shards {
+		return nil
+	}
+	return o.topology.otherShards()
+}
+
+func historyMembers(list []MemberStatus) []history.Member {
+	members := make([]history.Member, len(list))
+	for i, m := range list {
+		members[i] = history.Member{ID: m.ID, Number: m.Number, IsActive: m.Active, Name: m.Name, Address: m.Client()}
 	}
 	return members
 }
@@ -82,8 +105,20 @@ func (o *statusSampler) measure() (history.Counters, stats.Sample) {
 			counters.Writes += c.stats.Calls
 		}
 	})
-	return counters, stats.Sample{Clients: uint32(len(o.clients.byID)), Memory: uint64(o.engine().MemoryUsed()),
-		Nodes: uint32(len(o.peers.remoteNodes.Nodes()) + 1), Waits: o.meter.replyLatencies.Take()}
+
+	sample := stats.Sample{Clients: uint32(len(o.clients.byID)), Memory: uint64(o.engine().MemoryUsed()),
+		Nodes: uint32(len(o.peers.remoteNodes.Nodes()) + 1), Waits: o.meter.replyLatencies.Take(),
+		Shards: 1, ShardsReached: 1}
+	if o.wasReady && !o.gate.Has(flow.Loading) {
+		sample.Shard = o.topology.ownShard()
+	}
+	for _, shard := range o.otherShards() {
+		sample.Shards++
+		if slices.ContainsFunc(shard.Members, func(m MemberStatus) bool { return m.Active }) {
+			sample.ShardsReached++
+		}
+	}
+	return counters, sample
 }
 
 // snapshotBytes returns the size of the newest snapshot on this node's disk. ok is false if there is none.
@@ -99,7 +134,7 @@ func (o *statusSampler) snapshotBytes() (size int64, ok bool) {
 // statusFields returns the fields of RAFT STATUS that depend on earlier observations.
 func (o *statusSampler) statusFields(st *Status) []string {
 	o.recordEvents(st) // Otherwise a duration could belong to the state of a second ago.
-	return append(o.history.DurationFields(historyMembers(st.dataGroup()), peerDownPrefix),
+	return append(o.history.DurationFields(historyMembers(st.dataGroup().Members), peerDownPrefix),
 		o.progress.groupFields(o.now, st)...)
 }
 

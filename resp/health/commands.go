@@ -249,19 +249,27 @@ func (rd Reader) CLI(nodes []Node, address, command string) string {
 // adapt rewrites a suggested redis-cli or foxtail command with the operator's program path, login and TLS flags. Other
 // commands are returned unchanged.
 func (rd Reader) adapt(command string, nodes []Node) string {
+	program, rest, _ := strings.Cut(command, " ")
+	sub, args, _ := strings.Cut(rest, " ")
+	all := &view{nodes: nodes}
+
 	var flags []string
-	if rd.User != "" && rd.User != "default" {
+	_, denier := all.said(field.UserDenied)
+	switch isWatching := program == "foxtail" && sub == "status"; {
+	case denier != nil && !isWatching: // The reader is no administrator, so the command needs another login.
+		flags = append(flags, "--user", variable("ADMIN_USER"))
+		rd.PasswordFile = ""
+		rd.AskPassword = true
+	case rd.User != "" && rd.User != "default":
 		flags = append(flags, "--user", launch.Quote(rd.User))
 	}
-	if text, _ := (&view{nodes: nodes}).said(field.Launch); launch.Parse(text).TLS {
+	if text, _ := all.said(field.Launch); launch.Parse(text).TLS {
 		flags = append(flags, "--tls")
 		for _, word := range rd.TLS {
 			flags = append(flags, launch.Quote(word))
 		}
 	}
 
-	program, rest, _ := strings.Cut(command, " ")
-	sub, args, _ := strings.Cut(rest, " ")
 	switch {
 	case program == "redis-cli" && rd.PasswordFile != "":
 		program = `REDISCLI_AUTH="$(head -n 1 ` + launch.Quote(rd.PasswordFile) + `)" redis-cli`

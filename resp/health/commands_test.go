@@ -3,6 +3,8 @@ package health
 import (
 	"strings"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
 )
 
 // The suggested repair commands are those of the runbooks in docs/operate, if the node is configured for them.
@@ -91,5 +93,38 @@ func TestRemovedNodeReportsOnlyItsRemoval(t *testing.T) {
 	const want = "This node was removed from the cluster. Reads and writes fail on this node"
 	if r.Headline != want || r.Votes != "not a member" || len(r.Troubles) != 1 {
 		t.Errorf("the status says %q (%s), and has %+v", r.Headline, r.Votes, r.Troubles)
+	}
+}
+
+func TestRemediesDoNotNameAUserWhoOnlyWatches(t *testing.T) {
+	rd := Reader{User: "ann", PasswordFile: "pw"}
+	nodes := []Node{{Fields: map[string]string{field.UserDenied: "raft|server"}}}
+	for command, want := range map[string]string{
+		"redis-cli SHUTDOWN":     `redis-cli --user "${ADMIN_USER:?}" --askpass SHUTDOWN`,
+		"foxtail backup DIR":     `foxtail backup --user "${ADMIN_USER:?}" DIR`,
+		"foxtail status --watch": "foxtail status --user ann --password-file pw --watch",
+	} {
+		if got := rd.adapt(command, nodes); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
+
+func TestFullDiskIsInspectedWhereTheDataIs(t *testing.T) {
+	const want = `du -xh "$(findmnt -fno TARGET -T /d)" | sort`
+	if got := said(t, Reader{}, up, up, up+byHand+"aof_last_write_status=err"); !strings.Contains(got, want) {
+		t.Errorf("%s is not in: %s", want, got)
+	}
+}
+
+func TestFormerMemberIsNamedLikeThePresentOnes(t *testing.T) {
+	nodes := []Node{{Address: "127.0.0.1:7001"}, {Address: "127.0.0.1:7002"}}
+	for _, c := range []struct{ name, address, want string }{
+		{"fox3", "127.0.0.1:7003", "fox3"}, {"", "127.0.0.1:7003", "node 7003"}, {"", "127.0.0.1:7001", "node 7001"},
+		{"", "", ""},
+	} {
+		if got := NameAmong(nodes, c.name, c.address); got != c.want {
+			t.Errorf("%+v is named %q", c, got)
+		}
 	}
 }

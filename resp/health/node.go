@@ -156,6 +156,23 @@ func shorten(nodes []Node) {
 	}
 }
 
+// NameAmong returns the display name of a node with the given node-name and address, which may have left the cluster of
+// nodes. The result is empty if both are empty.
+func NameAmong(nodes []Node, name, address string) string {
+	if name != "" || address == "" {
+		return name
+	}
+
+	list := []Node{{Address: address}}
+	for i := range nodes {
+		if nodes[i].Address != address {
+			list = append(list, Node{Address: nodes[i].Address})
+		}
+	}
+	shorten(list)
+	return list[0].Name
+}
+
 // commonDomain returns the longest domain suffix that all hosts share, including the leading dot. It returns "" for IP
 // addresses and for a single host.
 func commonDomain(hosts []string) string {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
 	"github.com/laurocaetano/foxtail/resp/health"
 )
 
@@ -88,7 +89,7 @@ func (c *clusterView) digest(a action, n *health.Node) string {
 func (c *clusterView) permits(a action) bool {
 	name := strings.ToLower(a.command[0] + "|" + a.command[1])
 	return !slices.ContainsFunc(c.nodes, func(n health.Node) bool {
-		return slices.Contains(strings.Fields(n.Fields["console_denied"]), name)
+		return slices.Contains(strings.Fields(n.Fields[field.UserDenied]), name)
 	})
 }
 

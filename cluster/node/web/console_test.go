@@ -67,7 +67,7 @@ func healthy() *scripted {
 	text := "id=5 addr=10.0.0.9:5 laddr=1 name=<b>shop</b> flags=b tot-mem=2048 lib-name=go lib-ver=1\nid=6 addr=10.0.0.9:6 laddr=1 name= flags=N tot-mem=1\nid=7 addr=1 laddr=http name=\n"
 	return &scripted{replies: map[string]string{
 		"RAFT STATUS":   "*1\r\n" + bulks("id", "n1", "address", "10.0.0.1:6379", "role", "leader", "state", "up", "voter", "1", "lag", "0", "appendfsync", "always", "raft_leader", "x", "number", "1", "raft_group_1", "term=1,leader=1,commit=9,voters=1:9:0"),
-		"RAFT HISTORY":  "*4\r\n$7\r\nsamples\r\n*1\r\n*2\r\n:10\r\n:7\r\n$6\r\nevents\r\n*1\r\n*4\r\n:9\r\n$4\r\ndown\r\n$2\r\nn2\r\n$0\r\n\r\n",
+		"RAFT HISTORY":  "*4\r\n$7\r\nsamples\r\n*1\r\n*2\r\n:10\r\n:7\r\n$6\r\nevents\r\n*1\r\n*6\r\n:9\r\n$4\r\ndown\r\n$2\r\nn2\r\n$0\r\n\r\n$0\r\n\r\n$13\r\n10.0.0.2:6379\r\n",
 		"INFO server":   "+raft_node_id:n1\r\n",
 		"INFO keyspace": "+db0:keys=3,expires=1,avg_ttl=2000\r\n",
 		"SLOWLOG GET":   "*1\r\n*6\r\n:5001\r\n:1700000000\r\n:12000\r\n" + bulks("SET", "a b", "") + "$3\r\n1:2\r\n$3\r\nann\r\n",
@@ -132,7 +132,7 @@ func TestConsoleShowsWhatTheNodeReplies(t *testing.T) {
 	}
 	for _, part := range []string{
 		`"level":"well"`,
-		`"node":"n1"`, `"name":"10.0.0.1"`, `"samples":[[10,7]]`, `"events":[{"detail":"","kind":"down","name":"","nodeId":"n2","timeMs":9}]`,
+		`"node":"n1"`, `"name":"10.0.0.1"`, `"samples":[[10,7]]`, `"events":[{"detail":"","kind":"down","name":"10.0.0.2","nodeId":"n2","timeMs":9}]`,
 		`"command":"SET \"a b\" \"\""`, `"slower":10000`, `"hasHistory":true`,
 		`"node":1,"time":1700000000,"usec":12000`, `{"blocked":1,"connections":1,"library":"go 1","memory":2048,"name":"\u003cb\u003eshop\u003c/b\u003e"}`, `"name":"10.0.0.9"`,
 		`{"expires":1,"keys":3,"name":"db0","ttl":2000}`,
@@ -229,7 +229,7 @@ func TestActionIsRefusedIfTheStateHasChanged(t *testing.T) {
 
 func TestConsoleOffersOnlyPermittedActions(t *testing.T) {
 	n := healthy()
-	n.setMembers(leads+" console_denied raft|server", "", isDown)
+	n.setMembers(leads+" user_denied raft|server", "", isDown)
 	if b := newBrowser(t, n); b.offer("remove", "n3") != "" || b.offer("transfer", "n2") == "" {
 		t.Error("the offers differ from the permissions")
 	}

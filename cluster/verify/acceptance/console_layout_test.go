@@ -115,8 +115,8 @@ func (s scene) history(now int64) client.Value {
 			340, int64(3900+900*wave), int64(7300+900*wave)))
 	}
 	if len(s.absent) > 0 {
-		events = valueOf(valueOf((now-2400)*1000, "snapshot", nodeID(2), "6335076761"),
-			valueOf((now-720)*1000, "down", nodeID(3), ""), valueOf((now-715)*1000, "leader", nodeID(2), ""))
+		events = valueOf(valueOf((now-2400)*1000, "snapshot", nodeID(2), "6335076761", "", ""),
+			valueOf((now-720)*1000, "down", nodeID(3), "", "", ""), valueOf((now-715)*1000, "leader", nodeID(2), "", "", ""))
 	}
 	return valueOf("samples", samples, "events", events)
 }

@@ -191,6 +191,7 @@ func TestConsoleShowsOnlyWhatItsUserMayRead(t *testing.T) {
 	n.expectErrors("watching the console")
 
 	b.until(`!document.querySelector('#nodes button')`)
+	b.until(`cluster.bigKeys.includes('--user "${ADMIN_USER:?}"')`)
 
 	// The permission ends while the dialog is open.
 	n.do("ACL SETUSER ann +raft|snapshot")

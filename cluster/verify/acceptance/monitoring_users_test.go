@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/harness"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
@@ -125,4 +126,15 @@ func TestRefusalsOverHTTPAreRecorded(t *testing.T) {
 	n.expectPage("ann:secret@127.0.0.1:"+restPort+"/kv/greeting", 403, "NOPERM")
 	n.expectErrors("a refused request of the HTTP API",
 		"denied getmeta", "errorstat_NOPERM:count=1", "rejected_calls=1", "total_error_replies:1")
+}
+
+func TestStatusSuggestsAnotherUserToAWatcher(t *testing.T) {
+	tier.Medium(t)
+	t.Parallel()
+	c := harness.Start(t, 1)
+	do(t, c.Nodes[0], append([]string{"ACL", "SETUSER", "ann", "on", ">secret"}, strings.Fields(watcherRules)...)...)
+	do(t, c.Nodes[0], "SET", "large", strings.Repeat("x", 1<<20))
+	do(t, c.Nodes[0], "CONFIG", "SET", "maxmemory", "1")
+	statusSays(t, 2, `redis-cli --user "\$\{ADMIN_USER:\?\}" --askpass .*CONFIG SET`, "secret", "--user", "ann",
+		c.Nodes[0].Addr())
 }

@@ -13,11 +13,18 @@ type event struct {
 	kind   string
 	node   string // the ID of the node that the event concerns
 	detail string // the size of a snapshot in bytes, or the term of a leader; empty for other kinds
+
+	// The name and the address outlast the ID, which an in-memory node loses at each restart. Version 0.14 sends neither.
+	name, address string
 }
 
 // fields returns pointers to the event's fields, in the order in which package peerrecord encodes them for other
-// nodes.
-func (e *event) fields() []any { return []any{&e.unixMs, &e.kind, &e.node, &e.detail} }
+// nodes. The first fieldsMin of them are in every record.
+func (e *event) fields() []any {
+	return []any{&e.unixMs, &e.kind, &e.node, &e.detail, &e.name, &e.address}
+}
+
+const fieldsMin = 4
 
 // The kinds of events, as RAFT HISTORY names them.
 const (
@@ -36,27 +43,35 @@ const eventsMax = 64
 
 // Observation is the current state of a node, and of the Raft group that holds the node's keys.
 type Observation struct {
-	NodeID         string
-	Number         uint64   // this node's number
-	Members        []Member // including this node
-	Leader         uint64   // the number of the leader; 0 if no leader is known
+	Self           Member
+	Members        []Member // the members of all shards, including this node
+	Leader         uint64   // the number of the group's leader; 0 if no leader is known
 	Term           uint64
 	IsDiskFull     bool
 	IsMemoryFull   bool
-	SnapshotUnixMs int64 // the time of the newest snapshot; 0 if there is none
+	SnapshotUnixMs int64 // the time of the newest snapshot file; 0 if there is none
 }
 
-// Member is a member of the observed Raft group.
+// Member is a node of the cluster.
 type Member struct {
 	ID       string
 	Number   uint64
 	IsActive bool // this node is connected to the member
+
+	Name    string // the node-name, which may be empty
+	Address string // the address for clients
+}
+
+// succeeds reports whether m is another member with the name or the address of old, as after a restart without data.
+func (m *Member) succeeds(old *Member) bool {
+	return m.Number != old.Number && (m.Address != "" && m.Address == old.Address || m.Name != "" && m.Name == old.Name)
 }
 
 // peerState is the last observed state of another member.
 type peerState struct {
-	isActive bool
-	sinceMs  int64 // Unix time of the last change; 0 if the state has not changed since the first observation
+	member    Member
+	wasActive bool  // this node has been connected to the member at some time
+	sinceMs   int64 // Unix time of the last change; 0 if the state has not changed since the first observation
 }
 
 // leaderState is the last observed leader.
@@ -75,62 +90,79 @@ func (h *Recorder) Observe(o *Observation) {
 		switch {
 		case holds && *sinceMs == 0:
 			*sinceMs = nowMs
-			h.addEvent(event{nowMs, begins, o.NodeID, ""})
+			h.addEvent(nowMs, begins, &o.Self, "")
 		case !holds && *sinceMs != 0:
 			*sinceMs = 0
-			h.addEvent(event{nowMs, ends, o.NodeID, ""})
+			h.addEvent(nowMs, ends, &o.Self, "")
 		}
 	}
 	observeCondition(&h.diskFullMs, o.IsDiskFull, eventDiskFull, eventDiskFree)
 	observeCondition(&h.memoryFullMs, o.IsMemoryFull, eventMemoryFull, eventMemoryFree)
 	if o.SnapshotUnixMs != h.snapshotMs {
 		h.snapshotMs = o.SnapshotUnixMs
-		detail := ""
 		if size, ok := h.SnapshotBytes(); ok {
-			detail = strconv.FormatInt(size, 10)
+			h.addEvent(nowMs, eventSnapshot, &o.Self, strconv.FormatInt(size, 10))
 		}
-		h.addEvent(event{nowMs, eventSnapshot, o.NodeID, detail})
 	}
 }
 
 func (h *Recorder) observePeers(o *Observation, nowMs int64) {
 	for _, m := range o.Members {
-		switch last, isKnown := h.peers[m.Number]; {
-		case m.Number == o.Number:
-		case !isKnown:
-			h.peers[m.Number] = peerState{isActive: m.IsActive}
-		case last.isActive != m.IsActive:
-			// The first connection to a peer is no event: this node has just started, and the peer was not down.
-			if !m.IsActive {
-				h.addEvent(event{nowMs, eventDown, m.ID, ""})
-			} else if last.sinceMs != 0 {
-				h.addEvent(event{nowMs, eventBack, m.ID, ""})
-			}
-			h.peers[m.Number] = peerState{m.IsActive, nowMs}
+		if m.Number == o.Self.Number {
+			continue
 		}
+
+		peer, isKnown := h.peers[m.Number]
+		switch {
+		case m.IsActive == peer.member.IsActive:
+		case !m.IsActive:
+			h.addEvent(nowMs, eventDown, &m, "")
+		case peer.wasActive || h.hasSeenPredecessorOf(&m):
+			// Any other first connection is no event: one of the two nodes is new, and the peer was not down.
+			h.addEvent(nowMs, eventBack, &m, "")
+		}
+
+		if isKnown && m.IsActive != peer.member.IsActive {
+			peer.sinceMs = nowMs
+		}
+		peer.member = m
+		peer.wasActive = peer.wasActive || m.IsActive
+		h.peers[m.Number] = peer
 	}
 }
 
+// hasSeenPredecessorOf reports whether this node was connected to a member whose place m has taken.
+func (h *Recorder) hasSeenPredecessorOf(m *Member) bool {
+	for _, peer := range h.peers {
+		if peer.wasActive && m.succeeds(&peer.member) {
+			return true
+		}
+	}
+	return false
+}
+
 func (h *Recorder) observeLeader(o *Observation, nowMs int64) {
+	// After a restart of the whole shard, only the winner knows that its first leader is the result of an election.
+	hasWon := o.Leader == o.Self.Number && h.leader.number == 0 && h.leader.sinceMs != 0
 	if o.Leader != h.leader.number || h.leader.sinceMs == 0 {
 		h.leader.number = o.Leader
 		h.leader.sinceMs = nowMs
 	}
 	if i := slices.IndexFunc(o.Members, func(m Member) bool { return m.Number == o.Leader }); i >= 0 {
-		// Only an election is an event. The first leader that this node sees is not, and neither is the leader of the
+		// Only an election is an event. The first leader that a follower sees is not, and neither is the leader of the
 		// same term after this node has reconnected.
-		if h.leader.term != 0 && h.leader.term != o.Term {
-			h.addEvent(event{nowMs, eventLeader, o.Members[i].ID, strconv.FormatUint(o.Term, 10)})
+		if (h.leader.term != 0 || hasWon) && h.leader.term != o.Term {
+			h.addEvent(nowMs, eventLeader, &o.Members[i], strconv.FormatUint(o.Term, 10))
 		}
 		h.leader.term = o.Term
 	}
 }
 
-func (h *Recorder) addEvent(e event) {
+func (h *Recorder) addEvent(unixMs int64, kind string, m *Member, detail string) {
 	if len(h.events) == eventsMax {
 		h.events = slices.Delete(h.events, 0, 1)
 	}
-	h.events = append(h.events, e)
+	h.events = append(h.events, event{unixMs, kind, m.ID, detail, m.Name, m.Address})
 }
 
 // DurationFields returns names and values for RAFT STATUS: for how many seconds this node has had its current leader,
@@ -147,7 +179,7 @@ func (h *Recorder) DurationFields(members []Member, downPrefix string) (texts []
 	add(field.DiskFullSeconds, h.diskFullMs)
 	add(field.MemoryFullSeconds, h.memoryFullMs)
 	for _, m := range members {
-		if peer := h.peers[m.Number]; !peer.isActive {
+		if peer := h.peers[m.Number]; !peer.member.IsActive {
 			add(downPrefix+m.ID, peer.sinceMs)
 		}
 	}

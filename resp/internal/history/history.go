@@ -17,8 +17,8 @@ import (
 type Env struct {
 	// Now returns the time of the current loop iteration, by the monotonic clock and by the wall clock.
 	Now func() (mono time.Duration, unixMs int64)
-	// Measure returns the current counters, and a sample with the fields Clients, Nodes, Memory and Waits. Waits covers
-	// the time since the previous call.
+	// Measure returns the current counters, and a sample without the fields that follow from them or from the clock.
+	// Waits covers the time since the previous call.
 	Measure func() (Counters, stats.Sample)
 	// SnapshotBytes returns the size of the node's newest snapshot, if the size is known.
 	SnapshotBytes func() (size int64, ok bool)

@@ -32,7 +32,10 @@ func (h *Recorder) Encode(sinceSec int64) (texts []string) {
 			b = binary.AppendUvarint(b, uint64(n))
 		}
 		b = binary.AppendUvarint(b, x.Memory)
-		texts = append(texts, string(binary.AppendUvarint(b, uint64(x.Nodes))))
+		for _, n := range []uint32{x.Nodes, x.Shard, x.Shards, x.ShardsReached} {
+			b = binary.AppendUvarint(b, uint64(n))
+		}
+		texts = append(texts, string(b))
 	}
 	_, nowMs := h.Now()
 	oldest := max(sinceSec*1000, nowMs-eventAgeMax.Milliseconds())
@@ -76,6 +79,19 @@ type slotSum struct {
 
 	// A node loses its samples when it stops, so fewer nodes may report a period than ran during that period.
 	reported, running uint64
+
+	measuredShards        []uint64 // the shards whose data the samples have measured
+	shards, shardsReached uint64   // the highest values that any node reports
+	hasUnknownShard       bool     // a sample is of version 0.14, which does not name its shard
+}
+
+// missingShards returns the number of shards whose data no sample of the period has measured.
+func (s *slotSum) missingShards() uint64 {
+	present := uint64(len(s.measuredShards))
+	if s.hasUnknownShard {
+		present = s.shardsReached
+	}
+	return s.shards - min(present, s.shards)
 }
 
 func (m *merged) add(part []string) {
@@ -86,10 +102,18 @@ func (m *merged) add(part []string) {
 		case text[0] == 's':
 			m.addSample(text[1:])
 		case text[0] == 'e':
-			if x := (event{}); peerrecord.Decode(text[1:], x.fields()) {
-				m.events = append(m.events, observedEvent{x, m.parts})
-			}
+			m.addEvent(text[1:])
 		}
+	}
+}
+
+// addEvent adds one node's event, in the format of Recorder.Encode. It ignores a truncated event.
+func (m *merged) addEvent(text string) {
+	var x event
+	isValid := peerrecord.Decode(text, x.fields()) || peerrecord.Decode(text, x.fields()[:fieldsMin])
+	// An in-memory node of version 0.14 reports a snapshot without a size for each copy that it sends to another node.
+	if isValid && (x.kind != eventSnapshot || x.detail != "") {
+		m.events = append(m.events, observedEvent{x, m.parts})
 	}
 }
 
@@ -125,8 +149,14 @@ func (m *merged) addSample(text string) {
 	slot.memory = max(slot.memory, n[6])
 	waits.AddTo(&slot.waits)
 	slot.reported++
-	// The samples of version 0.13 end before the number of running nodes, which then reads as 0.
 	slot.running = max(slot.running, slot.reported, r.Uvarint())
+
+	slot.hasUnknownShard = slot.hasUnknownShard || r.Left() == 0
+	if shard := r.Uvarint(); shard != 0 && !slices.Contains(slot.measuredShards, shard) {
+		slot.measuredShards = append(slot.measuredShards, shard)
+	}
+	slot.shards = max(slot.shards, r.Uvarint())
+	slot.shardsReached = max(slot.shardsReached, r.Uvarint())
 }
 
 // reply writes the reply of RAFT HISTORY: the load samples up to and including the period numbered newest, and then
@@ -147,7 +177,7 @@ func (m *merged) reply(r engine.Reply, newest uint32) {
 		x := m.slots[slot]
 		usec := func(p float64) uint64 { return uint64(stats.WaitPercentile(&x.waits, p).Microseconds()) }
 		fields := []uint64{uint64(slot) * stats.SamplePeriod, x.requests, x.writes, x.errors, x.evicted, x.clients,
-			x.memory, usec(50), usec(99), usec(99.9), x.running - x.reported}
+			x.memory, usec(50), usec(99), usec(99.9), x.running - x.reported, x.missingShards()}
 		r.Array(len(fields))
 		for _, n := range fields {
 			r.Int(int64(n))
@@ -158,11 +188,13 @@ func (m *merged) reply(r engine.Reply, newest uint32) {
 	r.BulkString("events")
 	r.Array(len(events))
 	for _, x := range events {
-		r.Array(4)
+		r.Array(6)
 		r.Int(x.unixMs)
 		r.BulkString(x.kind)
 		r.BulkString(x.node)
 		r.BulkString(x.detail)
+		r.BulkString(x.name)
+		r.BulkString(x.address)
 	}
 }
 
@@ -170,9 +202,19 @@ func (m *merged) reply(r engine.Reply, newest uint32) {
 // two events that the same node has observed are never the same.
 func (m *merged) distinctEvents() (distinct []event) {
 	slices.SortStableFunc(m.events, func(a, b observedEvent) int { return cmp.Compare(a.unixMs, b.unixMs) })
+	named := map[string]event{} // by node ID, for the events of version 0.14
+	for _, x := range m.events {
+		if x.address != "" {
+			named[x.node] = x.event
+		}
+	}
+
 	var observers [][]int // for each element of distinct
 next:
 	for _, x := range m.events {
+		if x.address == "" {
+			x.name, x.address = named[x.node].name, named[x.node].address
+		}
 		for i, earlier := range distinct {
 			if x.repeats(earlier) && !slices.Contains(observers[i], x.observer) {
 				observers[i] = append(observers[i], x.observer)

@@ -31,7 +31,11 @@ func newObserver() *observer {
 func (o *observer) see(seconds int, leader, term uint64, isConnected bool) {
 	o.now = time.Duration(seconds) * time.Second
 	o.Observe(&Observation{Leader: leader, Term: term,
-		Members: []Member{{"a", 1, true}, {"b", 2, true}, {"c", 3, isConnected}}})
+		Members: []Member{member("a", 1, true), member("b", 2, true), member("c", 3, isConnected)}})
+}
+
+func member(name string, number uint64, isActive bool) Member {
+	return Member{ID: name, Number: number, IsActive: isActive, Name: name, Address: name + ":6379"}
 }
 
 func merge(observers ...*observer) *merged {
@@ -90,5 +94,58 @@ func TestSamplesCountTheMissingNodes(t *testing.T) {
 		if got := fmt.Sprint(missing); got != want {
 			t.Errorf("the samples lack %s nodes, want %s", got, want)
 		}
+	}
+}
+
+func TestSamplesCountTheMissingShards(t *testing.T) {
+	// sample returns a node's sample in a cluster of three shards.
+	sample := func(shard, reached uint32) string {
+		o := newObserver()
+		o.Measure = func() (Counters, stats.Sample) {
+			return Counters{}, stats.Sample{Shard: shard, Shards: 3, ShardsReached: reached}
+		}
+		o.now = stats.SamplePeriod * time.Second
+		o.TakeSample()
+		return o.Encode(0)[0]
+	}
+	old := strings.TrimSuffix(sample(1, 3), "\x01\x03\x03") // Version 0.14 ends its samples before these numbers.
+
+	for name, c := range map[string]struct {
+		samples []string
+		want    uint64
+	}{
+		"all shards":                    {[]string{sample(1, 3), sample(2, 3), sample(3, 3)}, 0},
+		"a shard is down":               {[]string{sample(1, 2), sample(1, 2), sample(3, 2)}, 1},
+		"two shards have stopped":       {[]string{sample(1, 3)}, 2},
+		"a shard loads its data":        {[]string{sample(1, 3), sample(0, 3), sample(3, 3)}, 1},
+		"a partition has healed":        {[]string{sample(1, 1), sample(2, 2), sample(3, 2)}, 0},
+		"old nodes of other shards":     {[]string{sample(1, 3), old, old}, 0},
+		"old nodes and a missing shard": {[]string{sample(1, 2), old, old}, 1},
+	} {
+		m := merge()
+		m.add(c.samples)
+		if got := m.slots[101].missingShards(); got != c.want {
+			t.Errorf("%s: %d shards are missing, want %d", name, got, c.want)
+		}
+	}
+}
+
+func TestSuccessorOfAMemberIsBack(t *testing.T) {
+	o := newObserver()
+	o.see(2, 1, 1, false)
+	successor := member("c", 4, true)
+	successor.ID = "new-c"
+	o.Observe(&Observation{Members: []Member{successor, member("d", 5, true)}})
+	expectEvents(t, "down c, back new-c", o)
+}
+
+func TestFirstLeaderIsAnEventOnlyAtTheWinner(t *testing.T) {
+	for own, want := range map[uint64]string{1: "leader a 7", 2: ""} {
+		o := &observer{Recorder: New(newObserver().Env)}
+		for _, leader := range []uint64{0, 1, 1} {
+			o.Observe(&Observation{Self: Member{Number: own}, Leader: leader, Term: 7,
+				Members: []Member{member("a", 1, true), member("b", 2, true)}})
+		}
+		expectEvents(t, want, o)
 	}
 }

@@ -1,0 +1,79 @@
+package resp
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/laurocaetano/foxtail/engine"
+)
+
+// Replies such as those of INFO and CLIENT LIST omit the nodes that do not answer, and Redis' formats cannot say so.
+// The node's own HTTP pages therefore get one more section of INFO, so that they do not present a gap as less data.
+
+// infoCoverage returns the Coverage section of INFO. Each field is a list of numbers:
+//
+//	unanswered_nodes     the nodes that have missed a cluster-wide command of a page since this session began
+//	uncounted_shards     the shards whose keys the Keyspace section of this reply may lack
+//	uncounted_databases  the databases with a part on these shards; empty if the cluster has only one shard
+//
+// REQUIRES: s.client is not nil.
+func infoCoverage(s *infoSource) []infoField {
+	shards := s.uncountedShards()
+	var databases []int
+	for db := range engine.PartsFrom {
+		hasPart := func(shard uint32) bool { return s.topology.hasPartOf(shard, db) }
+		if s.topology.placement.Shards && slices.ContainsFunc(shards, hasPart) {
+			databases = append(databases, db)
+		}
+	}
+
+	missedAt := s.peerQueries.missedPageAt
+	nodes := slices.DeleteFunc(slices.Sorted(maps.Keys(missedAt)), func(node uint64) bool {
+		return missedAt[node] < s.client.created
+	})
+	return []infoField{
+		{"unanswered_nodes", numberList(nodes)},
+		{"uncounted_shards", numberList(shards)},
+		{"uncounted_databases", numberList(databases)},
+	}
+}
+
+// uncountedShards returns the shards whose statistics do not come from a node that serves reads. Any other node may be
+// loading or behind, or may have restarted without its data.
+func (s *infoSource) uncountedShards() (numbers []uint32) {
+	s.serving.updateOutages()
+	servesReads := s.serving.readOutage.cause == causeNone
+	if s.shards == nil && !servesReads {
+		return []uint32{s.topology.ownShard()}
+	}
+
+	for i := range s.shards {
+		shard := &s.shards[i]
+		isCounted := false
+		if leader := shard.leader; leader != nil && leader.Number == s.status.Number {
+			isCounted = servesReads
+		} else if leader != nil {
+			// A leader that only refuses writes takes no clients, but names that cause.
+			isCounted = leader.Serving.Reads == "" && (leader.Serves || leader.Serving.Writes != "")
+		}
+		if !isCounted {
+			numbers = append(numbers, shard.Number)
+		}
+	}
+	return numbers
+}
+
+// hasPartOf reports whether a shard has a database, or a slot range of that database.
+func (l *topology) hasPartOf(shard uint32, db int) bool {
+	if db == 0 && l.placement.Cut {
+		return len(l.slotsOf(shard)) > 0
+	}
+	return l.shardOf(db) == shard
+}
+
+// numberList returns the numbers with spaces between them.
+func numberList[T int | uint32 | uint64](numbers []T) string {
+	return strings.Trim(fmt.Sprint(numbers), "[]")
+}
