@@ -116,3 +116,14 @@ func TestResetstatAfterAnErrorDoesNotCountAsFailedCall(t *testing.T) {
 		t.Errorf("a call counts as failed:\n%s", got)
 	}
 }
+
+func TestQuestionsOfOtherNodesAreNoLoad(t *testing.T) {
+	h := newHarness(t)
+	peer := h.dial()
+	peer.do("FOXTAIL", "WHO")
+	peer.do("FOXTAIL", "JOIN", "{}")
+	h.dial().do("PING")
+	if commands, replies := h.srv.stats.Commands, h.srv.meter.replyLatencies.Total; commands != 1 || replies != 1 {
+		t.Errorf("the node has counted %d commands and %d replies, want only those of PING", commands, replies)
+	}
+}
