@@ -97,6 +97,7 @@ func TestConsoleShowsFullDisks(t *testing.T) {
 	c.shows(".votes", "2 of 3 up with a writable disk")
 	c.shows("#nodes", "disk full")
 	c.shows("#history ol", "The disk of c was full")
+	c.until(`servingNode().fields.raft_disk_free_bytes === '0'`)
 	c.until(fmt.Sprintf(`!document.querySelector('[data-node="%s"]')`, memberID(t, c.Nodes[2])))
 	c.picture("real-disk-full", true)
 
