@@ -109,7 +109,7 @@ func (s *sender) record(r *value.RDBRecord) error {
 	if missing, err := s.missing(r); missing {
 		return err
 	}
-	if r.UntilMs != 0 && r.UntilMs <= time.Now().UnixMilli() {
+	if hasExpired(r) {
 		s.expired++
 		return nil
 	}

@@ -1,0 +1,79 @@
+package importer
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/laurocaetano/foxtail/engine/value"
+)
+
+// A conflict is a key or a library that the cluster has with other contents than the source, as after a rehearsal of
+// the import. Only the user knows which side is current, so an import must not succeed with a conflict unless a flag
+// decides. Equal and missing data is no conflict, so that an incomplete import can be repeated.
+
+const conflictAdvice = "If the source is current, --replace overwrites the cluster's data. " +
+	"If the cluster is current, --allow-partial keeps its data"
+
+// decidesConflicts reports whether a flag says what happens to existing data.
+func (o *options) decidesConflicts() bool { return o.replace || o.skipUnknown }
+
+// findConflicts compares the existing keys and libraries with the source. If any differ, the plan lists them, and
+// refuses the import.
+func (p *plan) findConflicts(ctx context.Context, from origin) error {
+	if p.o.decidesConflicts() || !p.hasOverlap || p.refusal != nil {
+		return nil
+	}
+
+	v, err := newVerifier(ctx, p.target, report{log: func(text string) { p.conflicts = append(p.conflicts, text) }})
+	if err != nil {
+		return err
+	}
+	defer v.node.close()
+	v.allowsMissing = true
+
+	switch err := v.compareWith(from, redirect(conflictFinder{v}, p.target)); {
+	case err != nil:
+		p.refusal = fmt.Errorf("the existing data cannot be compared with the source: %v. %s", err, conflictAdvice)
+	case v.differs > 0:
+		p.refusal = fmt.Errorf("%d keys or libraries exist with other contents. %s", v.differs, conflictAdvice)
+	}
+	return nil
+}
+
+// checkKept fails if a finished import has kept existing data that the plan was not allowed to look up. Such an import
+// cannot be refused beforehand, because a user who may only write must be able to fill a cluster.
+func (p *plan) checkKept(result *report) error {
+	kept := result.kept + result.known
+	if p.o.decidesConflicts() || p.lookupDenial == "" || kept == 0 {
+		return nil
+	}
+	return fmt.Errorf("%d keys or libraries already existed, and cannot be compared with the source: %s. %s",
+		kept, p.lookupDenial, conflictAdvice)
+}
+
+// conflictFinder is a reader that gives a verifier only the keys and libraries that an import would send.
+type conflictFinder struct{ *verifier }
+
+func (f conflictFinder) record(r *value.RDBRecord) error {
+	switch {
+	case r.Function != nil:
+		return f.library(r.Function)
+	case hasExpired(r):
+		return nil
+	}
+	key := *r
+	key.Note = "" // The plan already has that note.
+	return f.addKey(&key)
+}
+
+// note does nothing, because the plan already has the notes on the source.
+func (conflictFinder) note(string) {}
+
+// index compares nothing, because an interrupted import can leave an index without its aliases.
+func (conflictFinder) index(*index) error { return nil }
+
+// hasExpired reports whether the expiry time of a key has passed, so that an import skips the key.
+func hasExpired(r *value.RDBRecord) bool {
+	return r.UntilMs != 0 && r.UntilMs <= time.Now().UnixMilli()
+}
