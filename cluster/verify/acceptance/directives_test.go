@@ -28,20 +28,20 @@ func (lines directiveLines) flags() (flags []string) {
 
 // sampleTexts has sample values for those cluster-wide directives for which none can be derived from config.Table.
 var sampleTexts = map[string][]string{
-	"masterauth": {"one", "two", "three"}, "masteruser": {"ann", "bob", "eve"},
+	"masteruser": {"ann", "bob", "eve"},
 	"notify-keyspace-events": {"KEA", "Ex", "Kl"}, "bf-error-rate": {"0.02", "0.03", "0.04"},
 	"once-window": {"1001 1000000", "1002 1000000", "1003 1000000"},
 	"maxmemory":   {"1gb", "2gb", "3gb"},
 }
 
-// sampleLines returns the n-th sample value of every cluster-wide directive in the table. The samples with n = 0 differ
-// from the defaults wherever a directive has a second value.
+// sampleLines returns the n-th sample value of every cluster-wide directive that a start proposes, which excludes
+// masterauth. The samples with n = 0 differ from the defaults wherever a directive has a second value.
 func sampleLines(t *testing.T, n int) directiveLines {
 	var pairs []config.Pair
 	for _, d := range config.Table() {
 		values := sampleTexts[d.Name]
 		switch {
-		case d.Is&config.Shared == 0:
+		case d.Is&config.Shared == 0 || d.Name == "masterauth":
 			continue
 		case values != nil:
 		case d.Kind == config.Bool:
