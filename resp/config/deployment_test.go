@@ -50,6 +50,35 @@ func TestOpenImageTakesThePasswordOfOtherImages(t *testing.T) {
 	}
 }
 
+func TestOpenImageTakesThePasswordFileOfOtherImages(t *testing.T) {
+	const image = "FOXTAIL_DEFAULT_PROTECTED_MODE=no|"
+	secret, missing := secretFile(t, "sesame\n"), t.TempDir()+"/missing"
+	for given, want := range map[start]string{
+		{"", image + "REDIS_PASSWORD_FILE=" + secret, ""}:                       "sesame",
+		{"", image + "REDIS_PASSWORD_FILE=|VALKEY_PASSWORD_FILE=" + secret, ""}: "sesame",
+		{"", image + "REDIS_PASSWORD=null|REDIS_PASSWORD_FILE=" + secret, ""}:   "sesame",
+		{"", image + "REDIS_PASSWORD=a|REDIS_PASSWORD_FILE=" + secret, ""}:      "a",
+		{"requirepass own", image + "REDIS_PASSWORD_FILE=" + missing, ""}:       "own",
+		{"aclfile users.acl", image + "REDIS_PASSWORD_FILE=" + missing, ""}:     "",
+		{"", "REDIS_PASSWORD_FILE=" + missing, ""}:                              "",
+	} {
+		c, _, err := given.load(t)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := c.Str("requirepass"); got != want {
+			t.Errorf("%q: requirepass is %q, want %q", given, got, want)
+		}
+	}
+
+	for _, path := range []string{missing, secretFile(t, "\n"), "null"} {
+		_, _, err := start{env: image + "REDIS_PASSWORD_FILE=" + path}.load(t)
+		if err == nil || !strings.Contains(err.Error(), "REDIS_PASSWORD_FILE") {
+			t.Errorf("with the file %s, the error is %v, want one that names the variable", path, err)
+		}
+	}
+}
+
 func TestDirOfTheFileCountsUnlessTheDefaultHoldsData(t *testing.T) {
 	for _, test := range []struct {
 		files, line, want string
