@@ -201,27 +201,26 @@ func describeStream(v client.Value) string {
 	return b.String()
 }
 
-// Without repl-redis-version, Foxtail does not know whether a replica supports XADD IDMP. The first such write costs
-// one full synchronization, in which the replica proves its version. Later writes and reconnections must not need
-// another.
-//
-//ci:redis8
-func TestDetectingReplicaVersionCostsOneFullSync(t *testing.T) {
+// Redis deletes its data before it reads an RDB file, so Foxtail must not try whether the replica can load a newer one.
+func TestOldRedisReplicaKeepsItsKeysWhenAFieldGetsATTL(t *testing.T) {
+	tier.Medium(t)
 	t.Parallel()
-	redis, _ := redis88(t, "--appendonly", "no")
+	redis, _ := redisServer(t, "--appendonly", "no")
+	replica := dial(t, redis)
+	if !canFollow(t, replica) || knowsCommand(t, replica, "hexpire") {
+		t.Skip("the test needs Redis 7.0 or 7.2")
+	}
 	n := startInMemory(t)
-	primary, replica := dial(t, n.Addr()), dial(t, redis)
+	primary := dial(t, n.Addr())
+	ask(t, primary, "HSET", "h", "f", "v")
 	replicaOf(t, redis, n.Addr())
 	waitForMark(t, primary, replica, "first")
-	for _, order := range []string{"1", "2", "3"} {
-		ask(t, primary, "XADD", "q", "IDMP", "shop", order, "*", "f", "v")
-		waitForMark(t, primary, replica, order)
-		sameKeys(t, "XADD IDMP", primary, replica, []string{"q"})
-		if order == "2" {
-			ask(t, replica, "CLIENT", "KILL", "TYPE", "master")
-		}
+
+	ask(t, primary, "HEXPIRE", "h", "100000", "FIELDS", "1", "f")
+	waitForText(t, "needs Redis 7.4, which this replica", n.Log)
+	if got := valueOf(t, replica, "HGET", "h", "f").Str; got != "v" {
+		t.Errorf("the replica has the value %q, not the one that it had", got)
 	}
-	waitForText(t, "sync_full:2\r\nsync_partial_ok:1", replyOf(n.Addr(), "INFO", "stats"))
 }
 
 // For stream commands that an older Redis lacks, Foxtail replicates equivalent older commands. If there is no
