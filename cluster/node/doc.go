@@ -105,7 +105,7 @@
 //	early_clients.go     the connections that wait while a single node starts
 //	loop_takeover.go     the loop continues on another goroutine while the disk stalls
 //	control.go           requests of foxtail control: permission to stop, recovery, refill, and restoring a backup
-//	bootstrap_import.go  bootstrapping a cluster from the files of Redis
+//	bootstrap_import.go  bootstrapping a cluster from the files of Redis, which internal/redisfiles finds and checks
 //	savepoints.go        a directory with both a log and an RDB file
 //	directory_owner.go   whose the files in a data directory are: the advice on chown, and the claim to a members file
 //	home.go              what tells a data directory from its copies, with home_linux.go and home_other.go

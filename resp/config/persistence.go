@@ -54,6 +54,17 @@ func (l *loader) choosePersistence() {
 // files (appendonly no with save points).
 func (c *Config) LogStandsIn() bool { return c.logStandsIn }
 
+// RedisIgnoresAOF reports whether the configuration may have been written for Redis, and lacks appendonly yes, so that
+// Redis would load its RDB file. Mere flags of the program foxtail say nothing about Redis, unless they ask for RDB
+// files in place of a log.
+func (c *Config) RedisIgnoresAOF() bool {
+	if c.logStandsIn {
+		return true
+	}
+	asksForAOF := c.Given("appendonly") && c.Bool("appendonly")
+	return !asksForAOF && (c.file != "" || c.input != nil || HasServerName() || beginsWithServerName(c.args))
+}
+
 // RDBFile is the path of the file that SAVE writes.
 func (c *Config) RDBFile() string { return filepath.Join(c.Str("dir"), c.Str("dbfilename")) }
 

@@ -12,6 +12,11 @@ import (
 // a symbolic link. The caller of the program then expects the conventions of Redis.
 func HasServerName() bool { return slices.Contains(serverNames, filepath.Base(os.Args[0])) }
 
+// beginsWithServerName reports whether the arguments are a command line of Redis or Valkey, with the program's name.
+func beginsWithServerName(args []string) bool {
+	return len(args) > 0 && slices.Contains(serverNames, filepath.Base(args[0]))
+}
+
 // descriptorPath matches the paths that name an open file of the reading process.
 var descriptorPath = regexp.MustCompile(`^/(dev/stdin$|dev/fd/|proc/self/fd/)`)
 

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/harness"
 	"github.com/laurocaetano/foxtail/cluster/wal"
@@ -194,6 +195,41 @@ func TestForeignRDBFileWarningDependsOnRecordedSave(t *testing.T) {
 	putDataFile(t, n, "dump.rdb", string(backup))
 	n.Start()
 	awaitFileText(t, n.LogFile, "which this node did not write")
+}
+
+func TestNodeNoticesALaterRunOfRedisByTheContentsOfItsFiles(t *testing.T) {
+	t.Parallel()
+	n := harness.NewNode(t, "single")
+	putNewerFile := func(content string) string {
+		path, later := putDataFile(t, n, "dump.rdb", content), time.Now().Add(2*time.Hour)
+		if err := os.Chtimes(path, later, later); err != nil {
+			t.Fatal(err)
+		}
+		return path
+	}
+
+	// A failed import leaves a log, but no data that a newer file could outdate.
+	putDataFile(t, n, "dump.rdb", rdbWithTimeSeries)
+	n.Launch()
+	if err := n.WaitExit(); err == nil {
+		t.Fatal("the node has started without a key of the file")
+	}
+
+	for _, want := range []string{"redis", "foxtail"} {
+		putNewerFile(rdbOfRedis)
+		n.Start()
+		n.WaitReady()
+		if got := harness.Do(t, n, "GETSET", "k", "foxtail"); got != want {
+			t.Fatalf("the key has the value %q, want %q", got, want)
+		}
+		n.Kill()
+	}
+
+	path := putNewerFile(strings.Replace(rdbOfRedis, "\x05redis", "\x06friday", 1))
+	n.Launch()
+	if err := n.WaitExit(); err == nil || !strings.Contains(n.Log(), path+" is newer than the log") {
+		t.Fatalf("the node ends with %v, want an error that names the file", err)
+	}
 }
 
 func TestReplacedRDBFileStopsOnlyAStandInForRedis(t *testing.T) {

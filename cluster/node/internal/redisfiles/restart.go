@@ -1,0 +1,128 @@
+package redisfiles
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/laurocaetano/foxtail/resp"
+	"github.com/laurocaetano/foxtail/resp/config"
+)
+
+// newerMargin is how much newer than the log a changed file must be to show a later run of Redis. A Redis that shares
+// the directory also saves when the whole machine shuts down.
+const newerMargin = time.Minute
+
+// CheckStart fails if Redis has written data that the log in the files logPaths may lack, because the node would serve
+// the data from before that run of Redis. Otherwise it returns the record that the node must save for its next start,
+// or nil if there is nothing to save.
+func CheckStart(cfg *config.Config, logPaths []string) (*Record, error) {
+	if !cfg.Bool("appendonly") {
+		return nil, nil
+	}
+
+	dir := cfg.Str("dir")
+	hasLog := len(logPaths) > 0
+	// Under the name of Redis, a user who has replaced the RDB file expects its data, whatever its age.
+	if hasLog && config.HasServerName() && resp.IsRDBReplacedByRedis(dir, cfg.RDBFile()) {
+		return nil, refusal(cfg.RDBFile(), "comes from Redis, and has replaced the file that this node saved")
+	}
+
+	last, isCopy := readRecord(dir)
+	files := filesIn(cfg, dir, dataPlace)
+	// A Redis in the working directory matters only if its files were there when the node began.
+	if !cfg.Given("dir") && (!hasLog || last.has(workingPlace)) {
+		files = append(files, filesIn(cfg, workingDir, workingPlace)...)
+	}
+
+	loggedAt := lastModification(logPaths)
+	next := &Record{}
+	for _, f := range files {
+		next.entries = append(next.entries, f.entry)
+		switch {
+		case !hasLog || last.lists(f.entry):
+			// The modification time alone proves nothing, because a copy of the directory can renew that time.
+		case isCopy:
+			return nil, refusal(f.path, "has changed since the last start of this node, and a copy of the directory "+
+				"has lost the modification times, so Redis may have newer data")
+		case f.modifiedAt.After(loggedAt.Add(newerMargin)):
+			return nil, refusal(f.path, "is newer than the log of this node, so Redis may have newer data")
+		}
+	}
+
+	if !isCopy && slices.Equal(next.entries, last.entries) {
+		return nil, nil
+	}
+	return next, nil
+}
+
+// refusal returns the error for a file of Redis that competes with the log. Either may hold the only current data, so
+// both choices keep both.
+func refusal(path, finding string) error {
+	return fmt.Errorf("%s %s. To use the data of this node, move the RDB file and the append-only files of Redis to "+
+		"another directory. To use the data of Redis, copy those files with cp -a into a new data directory, and "+
+		"start a new cluster there", path, finding)
+}
+
+// lastModification returns the latest modification time of the files. Opening the log reports an inaccessible file.
+func lastModification(paths []string) (latest time.Time) {
+	for _, path := range paths {
+		if info, err := os.Stat(path); err == nil && info.ModTime().After(latest) {
+			latest = info.ModTime()
+		}
+	}
+	return latest
+}
+
+// file is an AOF, or an RDB file that Redis has written.
+type file struct {
+	entry
+	path       string
+	modifiedAt time.Time
+}
+
+// filesIn returns the files of Redis in a directory. A file or an AOF directory that the node cannot read counts as
+// Redis', because Redis may run as another user.
+func filesIn(cfg *config.Config, dir string, at place) (files []file) {
+	add := func(name string, isRDB bool) {
+		path := filepath.Join(dir, name)
+		info, err := os.Stat(path)
+		if err != nil || !info.Mode().IsRegular() {
+			return // Redis would not load anything from this path either.
+		}
+		mark, err := resp.MarkOfFile(path)
+		if err != nil {
+			mark = unreadableMark(info)
+		} else if isRDB && !resp.IsRDBFromRedis(path) {
+			return
+		}
+		files = append(files, file{entry{at, name, mark}, path, info.ModTime()})
+	}
+
+	aofDir := cfg.Str("appenddirname")
+	aofPath := filepath.Join(dir, aofDir)
+	parts, err := os.ReadDir(aofPath)
+	if errors.Is(err, fs.ErrPermission) {
+		if info, err := os.Stat(aofPath); err == nil {
+			files = append(files, file{entry{at, aofDir, unreadableMark(info)}, aofPath, info.ModTime()})
+		}
+	}
+	for _, part := range parts {
+		if extension := filepath.Ext(part.Name()); extension == ".aof" || extension == ".rdb" {
+			add(filepath.Join(aofDir, part.Name()), extension == ".rdb")
+		}
+	}
+
+	add(cfg.Str("appendfilename"), false)
+	add(cfg.Str("dbfilename"), true)
+	return files
+}
+
+// unreadableMark stands in for the last bytes of a file that cannot be read.
+func unreadableMark(info fs.FileInfo) string {
+	return fmt.Sprintf("unreadable %d %d", info.Size(), info.ModTime().Unix())
+}
