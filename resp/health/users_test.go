@@ -19,7 +19,7 @@ func TestUserFindingsAreOnlyNotices(t *testing.T) {
 		{`directives_differ=[["maxmemory","5","0"]]`, "directive-differs", "maxmemory of fox2 differs|SET maxmemory 5"},
 		{`directives_differ=[["maxmemory","0","5"]]`, "directive-differs", "its default of 0|set maxmemory to 5"},
 		{`directives_differ=[["masterauth","x","x"]]`, "directive-differs", `SET masterauth "${PASSWORD:?}"`},
-		{`directives_differ=[["masterauth","","x"]]`, "directive-differs", `CONFIG SET masterauth ""`},
+		{`directives_differ=[["masterauth","","x"]]`, "directive-differs", `in clear text|CONFIG SET masterauth ""`},
 	} {
 		r := judged(t, up, up+test.field, up)
 		if r.Level != Well || len(r.Troubles) != 1 || r.Troubles[0].Kind != test.kind {
