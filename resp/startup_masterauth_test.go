@@ -28,7 +28,8 @@ func (c *fileCluster) cutOver() {
 	client := h.dial()
 	reply := client.do("REPLICAOF", "NO", "WAIT")
 	c.run()
-	if reply += client.takeOutput(); reply != "+OK\r\n" {
+	reply += client.takeOutput()
+	if reply != "+OK\r\n" {
 		c.t.Fatalf("the cutover replies %q", reply)
 	}
 }

@@ -28,7 +28,7 @@ func (lines directiveLines) flags() (flags []string) {
 
 // sampleTexts has sample values for those cluster-wide directives for which none can be derived from config.Table.
 var sampleTexts = map[string][]string{
-	"masteruser": {"ann", "bob", "eve"},
+	"masteruser": {"ann", "bob", "eve"}, "script-hidden-commands": {"flushall", "flushdb", "keys"},
 	"notify-keyspace-events": {"KEA", "Ex", "Kl"}, "bf-error-rate": {"0.02", "0.03", "0.04"},
 	"once-window": {"1001 1000000", "1002 1000000", "1003 1000000"},
 	"maxmemory":   {"1gb", "2gb", "3gb"},

@@ -147,7 +147,8 @@ func TestWorkingDirectoryCountsOnlyIfTheNodeBeganWithItsFiles(t *testing.T) {
 		}
 
 		working.put("dump.rdb", rdbOfRedis+"friday", 0)
-		if err := v.startWith(cfg); hasImported {
+		err := v.startWith(cfg)
+		if hasImported {
 			expectRefusal(t, err, "dump.rdb is newer")
 		} else if err != nil {
 			t.Errorf("an unrelated Redis prevents the start: %v", err)
