@@ -62,8 +62,8 @@ type Trouble struct {
 	Level    Level    `json:"level"` // Failure if the problem explains an outage; Well for a mere notice
 	Headline string   `json:"headline"`
 	Detail   string   `json:"detail"`
-	Seconds  int64    `json:"seconds"`         // how long the problem has lasted; -1 if unknown
-	Nodes    []string `json:"nodes,omitempty"` // IDs of the affected nodes
+	Seconds  int64    `json:"seconds"` // how long the problem has lasted; -1 if unknown
+	Nodes    []string `json:"nodes"`   // IDs of the affected nodes
 	Steps    []Step   `json:"steps"`
 }
 
@@ -117,7 +117,13 @@ func Judge(nodes []Node) Report {
 
 	// IsPassing means that the state is transient, so that a later report will be more conclusive.
 	isStarting := slices.ContainsFunc(s.outages, func(o Outage) bool { return o.Reads == Loading })
-	isInconclusive := r.Level != Failure && (r.IsPassing || len(s.silent) > 0)
+	// A node may be silent for a moment. Once the leader has confirmed the silence, waiting would show nothing new.
+	mayStillReply := slices.ContainsFunc(s.silent, func(n *Node) bool {
+		return !slices.ContainsFunc(found, func(f finding) bool {
+			return f.Kind == "silent" && slices.Contains(f.Nodes, n.ID)
+		})
+	})
+	isInconclusive := r.Level != Failure && (r.IsPassing || mayStillReply)
 	r.IsPassing = isStarting || len(s.unsure) > 0 || isInconclusive
 	return r
 }

@@ -70,8 +70,8 @@ func TestStatusReportsPasswordMismatch(t *testing.T) {
 	first.Launch()
 	second.Launch()
 	statusSays(t, 2, "cannot join its cluster: it has a different password", "other", second.Addr())
-	statusSays(t, 2, "running, but the password is wrong", "other", first.Addr())
-	statusSays(t, 2, "running, and requires a password", "", first.Addr())
+	statusSays(t, 3, "running, but the password is wrong", "other", first.Addr())
+	statusSays(t, 3, "running, and requires a password", "", first.Addr())
 }
 
 func TestStatusReportsRefusedLoginBetweenEmptyNodes(t *testing.T) {

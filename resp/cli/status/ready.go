@@ -33,9 +33,8 @@ func readyHere(ctx context.Context) int {
 	if err == nil {
 		err = askHere(ctx, cfg)
 	}
-	if err != nil {
-		fmt.Fprintln(os.Stderr, "foxtail status:", err)
-		return exitFailure
+	if readyCode(err) != exitWell {
+		return exitFailure // This check uses the node's own password, so a refused login is a fault of the node.
 	}
 	return exitWell
 }

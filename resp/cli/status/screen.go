@@ -17,7 +17,18 @@ import (
 // terminal is the output to which the status is printed.
 type terminal struct {
 	io.Writer
-	styled bool // the output supports ANSI colours and cursor movement
+	styled    bool // the output supports ANSI colours and cursor movement
+	isInPlace bool // on a styled terminal, each result replaces the previous one
+}
+
+func (t terminal) print(r *result) error {
+	text := t.screen(&r.report, r.nodes)
+	if t.styled && t.isInPlace {
+		// The ANSI codes move the cursor home (H), and erase the rest of each line (K) and of the screen (J).
+		text = "\x1b[H" + strings.ReplaceAll(text, "\n", "\x1b[K\n") + "\x1b[J"
+	}
+	_, err := io.WriteString(t, text)
+	return err
 }
 
 // looks maps each severity level to its symbol and ANSI colour code.
@@ -124,18 +135,28 @@ var columns = []column{
 }
 
 func role(n *health.Node) string {
-	if n.State == health.Down && n.Absence != health.Ended {
-		return "unreachable"
-	}
 	if n.State != health.Up {
-		return string(n.State)
+		return state(n)
 	}
 	return n.Role
 }
 
-// dataSize formats the size of a node's data. Data that is being loaded is counted only when it is complete.
+// state returns up, silent, down, or unreachable for a node that is down but may still run.
+func state(n *health.Node) string {
+	if n.State == health.Down && n.Absence != health.Ended {
+		return "unreachable"
+	}
+	return string(n.State)
+}
+
+// isUncounted reports whether a node is loading its data, which is counted only when it is complete.
+func isUncounted(n *health.Node) bool {
+	return n.Fields[field.Loading] == "1" && n.Int(field.Keys) == 0
+}
+
+// dataSize formats the size of a node's data.
 func dataSize(n *health.Node) string {
-	if n.Fields[field.Loading] == "1" && n.Int(field.Keys) == 0 {
+	if isUncounted(n) {
 		return "loading"
 	}
 	return figure(field.UsedMemoryDataset, health.Bytes)(n)

@@ -90,10 +90,10 @@ func TestStatusOutputAndExitCode(t *testing.T) {
 		{"no majority", members(strings.ReplaceAll(first, " ok", " no-leader"),
 			strings.Replace(second, "state up", "state down", 1), gone), exitFailure,
 			[]string{"✕ The quorum is lost. Reads and writes fail on 10.0.0.1", "\n✕ The quorum is lost\n"}},
-		{"no rights", "-NOPERM no\r\n", exitFailure, []string{"this user lacks permission\n", "NOPERM no\n"}},
+		{"no rights", "-NOPERM no\r\n", exitLogin, []string{"this user lacks permission\n", "NOPERM no\n"}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			a := asker{node: &access.Node{Addr: serve(t, func(string) string { return test.reply })}}
+			a := asker{nodes: []*access.Node{{Addr: serve(t, func(string) string { return test.reply })}}}
 			var out strings.Builder
 			if code := a.show(t.Context(), terminal{Writer: &out}); code != test.code {
 				t.Errorf("exit code %d, want %d", code, test.code)
@@ -110,7 +110,7 @@ func TestStatusOutputAndExitCode(t *testing.T) {
 func TestWatchDrawsInPlaceUntilItIsStopped(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	var asked atomic.Int32
-	a := asker{node: &access.Node{Addr: serve(t, func(command string) string {
+	a := asker{nodes: []*access.Node{{Addr: serve(t, func(command string) string {
 		if command != "RAFT STATUS" {
 			t.Errorf("polling sends %s", command)
 		}
@@ -118,9 +118,9 @@ func TestWatchDrawsInPlaceUntilItIsStopped(t *testing.T) {
 			stop()
 		}
 		return members(first)
-	})}}
+	})}}}
 	var out strings.Builder
-	if code := a.watch(ctx, terminal{Writer: &out, styled: true}, time.Millisecond); code != exitWell {
+	if code := a.watch(ctx, terminal{Writer: &out, styled: true, isInPlace: true}, time.Millisecond); code != exitWell {
 		t.Errorf("exit code %d", code)
 	}
 	if n := strings.Count(out.String(), "\x1b[H"); n != 2 || !strings.HasSuffix(out.String(), "\x1b[J") {
@@ -172,13 +172,13 @@ func TestProbesOnce(t *testing.T) {
 	stuck := members(strings.Replace(first, "writes ok", "writes no-quorum", 1), second, third)
 	for probed, want := range map[string]int{stuck: exitFailure, "-ERR wrong number of arguments\r\n": exitWell} {
 		var probes atomic.Int32
-		a := asker{node: &access.Node{Addr: serve(t, func(command string) string {
+		a := asker{nodes: []*access.Node{{Addr: serve(t, func(command string) string {
 			if command == "RAFT STATUS PROBE" {
 				probes.Add(1)
 				return probed
 			}
 			return members(first, second, third)
-		})}}
+		})}}}
 		var out strings.Builder
 		if code := a.show(t.Context(), terminal{Writer: &out}); code != want || probes.Load() != 1 {
 			t.Errorf("exit code %d after %d probes, want %d after one: %s", code, probes.Load(), want, &out)
@@ -188,12 +188,12 @@ func TestProbesOnce(t *testing.T) {
 
 func TestStoppingNodeFailsOnlyWhereItIsAsked(t *testing.T) {
 	for id, want := range map[string]int{"aa": exitWarning, "bb": exitFailure} {
-		a := asker{node: &access.Node{Addr: serve(t, func(command string) string {
+		a := asker{nodes: []*access.Node{{Addr: serve(t, func(command string) string {
 			if command == "INFO raft" {
 				return "+raft_node_id:" + id + "\r\n"
 			}
 			return members(first, strings.ReplaceAll(second, " ok", " stopping"), third)
-		})}}
+		})}}}
 		var out strings.Builder
 		if code := a.show(t.Context(), terminal{Writer: &out}); code != want {
 			t.Errorf("at %s: exit code %d, want %d: %s", id, code, want, &out)
@@ -204,14 +204,14 @@ func TestStoppingNodeFailsOnlyWhereItIsAsked(t *testing.T) {
 // The queried node has heard that the other shard serves, but no node of that shard has answered the status request.
 // The command must therefore report that availability is unknown.
 func TestSilentShardLeavesTheVerdictOpen(t *testing.T) {
-	a := asker{node: &access.Node{Addr: serve(t, func(command string) string {
+	a := asker{nodes: []*access.Node{{Addr: serve(t, func(command string) string {
 		if command == "INFO raft" {
 			return "+raft_node_id:aa\r\n"
 		}
 		return members(serves+"id aa address 10.0.0.1:6379 number 1 shard 1 state up voter 1 role leader "+
 			"serving_shard_2 reads=ok,writes=ok "+durable,
 			"id bb address 10.0.0.2:6379 number 2 shard 2 state silent voter 1 role leader")
-	})}}
+	})}}}
 	var out strings.Builder
 	code := a.show(t.Context(), terminal{Writer: &out})
 	if code != exitWarning || !strings.Contains(out.String(), "It is not known whether reads and writes") {

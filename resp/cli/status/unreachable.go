@@ -4,48 +4,95 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
+	"fmt"
 	"io/fs"
 	"net"
 	"slices"
 	"strings"
 	"syscall"
 
+	"github.com/laurocaetano/foxtail/cluster/nodestatus"
+	"github.com/laurocaetano/foxtail/resp/client"
 	"github.com/laurocaetano/foxtail/resp/health"
 	"github.com/laurocaetano/foxtail/resp/internal/hangup"
 )
 
-// unanswered returns the report for a node that has given no status.
+// These are the kinds of findings on an address that gives no status.
+const (
+	noReply      = "no-reply"
+	loginRefused = "login-refused"
+)
+
+// unanswered returns the report for a node that has given no status. The level is Failure, because the node is not
+// known to serve.
 func unanswered(addr string, err error, root fs.FS) health.Report {
-	if errors.Is(err, syscall.ECONNREFUSED) {
-		return health.Unanswered(addr+" is not running", "Nothing listens on that port. Ask another node for the "+
-			"state of the cluster.", howToStart(addr, root)...)
+	t := health.Trouble{Kind: noReply, Level: health.Failure, Seconds: -1}
+	if isRefusedLogin(err) {
+		t.Kind = loginRefused
 	}
-	if because, advice := whyUnreached(err); because != "" {
-		return health.Unanswered(addr+" is unreachable, because "+because, advice)
-	}
+
 	reply := strings.TrimPrefix(err.Error(), addr+": ")
-	for _, r := range refusals {
-		if strings.HasPrefix(reply, r.prefix) {
-			return health.Unanswered(addr+" "+r.headline, r.advice+" The reply was: "+reply)
-		}
+	i := slices.IndexFunc(refusals, func(r refusal) bool { return strings.HasPrefix(reply, r.prefix) })
+	switch because, advice := whyUnreached(err); {
+	case errors.Is(err, syscall.ECONNREFUSED):
+		t.Headline = addr + " is not running"
+		t.Detail = "Nothing listens on that port. Ask another node for the state of the cluster."
+		t.Steps = howToStart(addr, root)
+	case because != "":
+		t.Headline = addr + " is unreachable, because " + because
+		t.Detail = advice
+	case i >= 0:
+		t.Headline = addr + " " + refusals[i].headline
+		t.Detail = refusals[i].advice + " The reply was: " + reply
+	default:
+		t.Headline = addr + " does not report its status"
+		t.Detail = reply
 	}
-	return health.Unanswered(addr+" does not report its status", reply)
+	return health.Report{Level: health.Failure, Headline: t.Headline, Troubles: []health.Trouble{t}, MayFail: -1}
+}
+
+// mergeUnanswered returns one report for the results of addresses that have given no status.
+func mergeUnanswered(results []result) health.Report {
+	report := results[0].report
+	for _, r := range results[1:] {
+		report.Headline = fmt.Sprintf("None of the %d addresses gives a status", len(results))
+		report.Troubles = append(report.Troubles, r.report.Troubles...)
+		report.IsPassing = report.IsPassing || r.report.IsPassing
+	}
+	return report
+}
+
+// isRefusedLogin reports whether a running node has refused this client's credentials, certificate or permissions.
+// Such an error says nothing about the health of the cluster.
+func isRefusedLogin(err error) bool {
+	reply, _ := errors.AsType[client.ReplyError](err)
+	return nodestatus.IsCertificateAlert(err) || slices.ContainsFunc(refusals, func(r refusal) bool {
+		return r.isOfLogin && strings.HasPrefix(string(reply), r.prefix)
+	})
 }
 
 const wherePassword = "The password comes from the environment variable REDISCLI_AUTH or from --password-file, " +
 	"and the user from --user."
 
-// refusals maps the prefixes of a running server's error replies to an explanation and advice.
-var refusals = []struct{ prefix, headline, advice string }{
-	{"NOAUTH", "is running, and requires a password", wherePassword},
-	{"WRONGPASS", "is running, but the password is wrong", wherePassword},
-	{"ERR AUTH", "is running, and has no password", "Ask without REDISCLI_AUTH and --password-file."},
-	{"NOPERM", "is running, but this user lacks permission", "The user needs the permission +raft|status."},
-	{"DENIED", "is running in protected mode", "Ask from the node's own machine, or give the node a password."},
-	{"LOADING", "is starting", "Ask again in a moment. If this lasts, the node's log says what it is waiting for."},
-	{"ERR max number", "is running, and has reached maxclients", "Ask another node of the cluster."},
-	{"ERR unknown command", "is running, but is not a Foxtail node", "It may be Redis, or rename-command hides RAFT."},
-	{"malformed reply", "is running, but speaks another protocol", "Give the client port, not http-port."},
+// refusal explains the error replies of a running server that have a prefix.
+type refusal struct {
+	prefix           string
+	isOfLogin        bool
+	headline, advice string
+}
+
+var refusals = []refusal{
+	{"NOAUTH", true, "is running, and requires a password", wherePassword},
+	{"WRONGPASS", true, "is running, but the password is wrong", wherePassword},
+	{"ERR AUTH", true, "is running, and has no password", "Ask without REDISCLI_AUTH and --password-file."},
+	{"NOPERM", true, "is running, but this user lacks permission", "The user needs the permission +raft|status."},
+	{"DENIED", true, "is running in protected mode", "Ask from the node's own machine, or give the node a password."},
+	{"LOADING", false, "is starting",
+		"Ask again in a moment. If this lasts, the node's log says what it is waiting for."},
+	{"ERR max number", false, "is running, and has reached maxclients", "Ask another node of the cluster."},
+	{"ERR unknown command", false, "is running, but is not a Foxtail node",
+		"It may be Redis, or rename-command hides RAFT."},
+	{"malformed reply", false, "is running, but speaks another protocol", "Give the client port, not http-port."},
 }
 
 // whyUnreached explains a network or TLS error, and suggests a remedy. It returns empty strings for other errors, such
@@ -73,7 +120,7 @@ func whyUnreached(err error) (because, advice string) {
 		return "its certificate has expired, or is not valid yet", runs + invalid.Detail + "."
 	case errors.As(err, &misname):
 		return "its certificate is for another name", runs + "Use a name in the certificate: " + misname.Error() + "."
-	case op != nil && op.Op == "remote error" && strings.Contains(op.Err.Error(), "certificate"):
+	case nodestatus.IsCertificateAlert(err):
 		return "it requires a client certificate from its CA", runs + "Pass a certificate with --cert and --key."
 	case errors.As(err, new(tls.RecordHeaderError)):
 		return "it does not speak TLS on this port", runs + "Ask without --tls, or use its tls-port."

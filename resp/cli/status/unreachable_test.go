@@ -60,12 +60,12 @@ func TestSystemctlOnlyWhereTheServiceIs(t *testing.T) {
 
 func TestWaitsForANodeThatStarts(t *testing.T) {
 	var asked atomic.Int32
-	a := asker{node: &access.Node{Addr: serve(t, func(string) string {
+	a := asker{nodes: []*access.Node{{Addr: serve(t, func(string) string {
 		if asked.Add(1) == 1 {
 			return "-LOADING wait\r\n"
 		}
 		return members(first, second, third)
-	})}}
+	})}}}
 	var out strings.Builder
 	if code := a.show(t.Context(), terminal{Writer: &out}); code != exitWell {
 		t.Errorf("exit code %d: %s", code, &out)
