@@ -68,7 +68,7 @@ func joinCauseOf(err error) nodestatus.JoinCause {
 	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
 		return nodestatus.NodesAbsent
 	}
-	if errors.Is(err, ErrDropped) {
+	if errors.Is(err, ErrNoLeader) || errors.Is(err, ErrDropped) {
 		return nodestatus.NoQuorum
 	}
 	return nodestatus.OtherJoinCause

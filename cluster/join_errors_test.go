@@ -22,6 +22,7 @@ func TestJoinTroubleFollowsFromTheTypesOfErrors(t *testing.T) {
 		"nodes-absent [a:1] [b:1]":   errors.Join(errors.Join(caused(nodestatus.AwaitsFirstNode), closed), unknown),
 		"awaits-first-node [c:1] []": errors.Join(errors.New("x"), caused(nodestatus.AwaitsFirstNode)),
 		"no-quorum [d:1] []":         errors.Join(closed, addressError{"d:1", ErrDropped}),
+		"no-quorum [e:1] []":         addressError{"e:1", ErrNoLeader},
 		"certificate [d:1] []":       errors.Join(closed, addressError{"d:1", x509.UnknownAuthorityError{}}),
 		"wrong-password [c:1] []":    errors.Join(caused(nodestatus.NoQuorum), caused(nodestatus.WrongPassword)),
 	} {

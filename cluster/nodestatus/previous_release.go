@@ -36,7 +36,9 @@ func AddMissingCauses(fields map[string]string) {
 
 // IsOldQuorumRefusal reports whether a text has the error reply with which a member of version 0.14.0 refuses a join
 // for lack of a quorum.
-func IsOldQuorumRefusal(text string) bool { return strings.Contains(text, "was not applied") }
+func IsOldQuorumRefusal(text string) bool {
+	return strings.Contains(text, "ERR no leader") || strings.Contains(text, "was not applied")
+}
 
 func peerCauseOf(text string) PeerCause {
 	// The first match wins. The host name in the first error could match any other entry.

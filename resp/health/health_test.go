@@ -165,10 +165,17 @@ func TestFindingsHaveExpectedTextAndSteps(t *testing.T) {
 			but + "fox2 and fox3 have no peer connection", "connected to both"},
 		"source lost": {all(readOnly + source + "down master_link_error=refused"), Failure, "Writes fail on all nodes",
 			"cannot replicate from redis1:6379|refused.|REPLICAOF NO WAIT|-READONLY"},
-		"replica": {all(readOnly + source + "up"), Failure, "Writes fail on all nodes",
-			"a replica of redis1:6379|REPLICAOF NO ONE"},
-		"replica of a replica": {all(readOnly + source + "up master_upstream=redis2:1 master_failed_over=0"), Failure,
-			"Writes fail on all nodes", "stopped writing to redis2:1|REPLICAOF NO ONE"},
+		"replica": {all(readOnly + source + "up"), Well, "Reads are available",
+			"a replica of redis1:6379|REPLICAOF NO ONE|-READONLY"},
+		"replica with a lag": {all(readOnly + source + "up master_last_io_seconds_ago=4 slave_read_repl_offset=3072 " +
+			"slave_repl_offset=1024"), Well, "Reads are available", "The lag is 2.0 KB|sent data 4 seconds ago"},
+		"replica with a node down": {lines(up+readOnly+source+"up", up+readOnly+source+"up", down), Warning,
+			"Reads are available, but fox3 is down", "a replica of redis1:6379"},
+		"replica without a link": {all(readOnly + source + "down"), Failure, "Writes fail on all nodes", ""},
+		"replica during its copy": {all(fails("copying", "copying") + source + "up"), Failure,
+			"Reads and writes fail on all nodes", "Wait for the end of the full synchronization"},
+		"replica of a replica": {all(readOnly + source + "up master_upstream=redis2:1 master_failed_over=0"), Well,
+			"Reads are available", "stopped writing to redis2:1|REPLICAOF NO ONE"},
 		"demoted source": {all(readOnly + source + "up master_upstream=redis2:1 master_failed_over=1"), Failure,
 			"Writes fail on all nodes", "redis1:6379 has become a replica of redis2:1|REPLICAOF redis2 1"},
 		"demoted source lost": {
@@ -220,7 +227,8 @@ func TestFindingsHaveExpectedTextAndSteps(t *testing.T) {
 			if slices.ContainsFunc(trouble.Steps, func(s Step) bool { return s.Action == "" }) {
 				t.Errorf("%s: a step has no action: %+v", name, trouble.Steps)
 			}
-			if len(trouble.Steps) == 0 || len(trouble.Nodes) == 0 || trouble.Kind == "" || trouble.Level == Well {
+			hasWrongLevel := (trouble.Level == Well) != (trouble.Kind == "replica")
+			if len(trouble.Steps) == 0 || len(trouble.Nodes) == 0 || trouble.Kind == "" || hasWrongLevel {
 				t.Errorf("%s: %+v lacks something", name, trouble)
 			}
 		}

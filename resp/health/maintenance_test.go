@@ -62,7 +62,7 @@ func TestMaintenanceFindings(t *testing.T) {
 		for _, trouble := range r.Troubles {
 			kinds = append(kinds, trouble.Kind)
 		}
-		kinds = slices.DeleteFunc(kinds, func(kind string) bool { return kind == "replica" })
+		kinds = slices.DeleteFunc(kinds, func(kind string) bool { return kind == "replica-syncing" })
 		text := fmt.Sprint(r.Troubles)
 		if strings.Join(kinds, " ") != c.kinds || (r.Level == Warning) != (c.kinds != "") {
 			t.Errorf("%s: level %v, %s, want %q", name, r.Level, text, c.kinds)

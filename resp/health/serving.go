@@ -50,12 +50,19 @@ type serving struct {
 	unsure  []*Node // too few voters are reachable, and the node has not noticed yet
 	partly  []*Node // some requests fail, and a shard whose reads are not known to fail has not replied to the node
 	silent  []*Node
+
+	// intended lists the refusals of writes by a healthy replica. Such a refusal is not in outages, and does not keep a
+	// node out of working.
+	intended []Outage
 }
 
 // observe collects from all nodes whether their reads and writes succeed. The argument views has one element per
 // shard.
 func observe(nodes []Node, views []view) serving {
 	s := serving{nodes: nodes}
+	isReplica := (&view{nodes: nodes}).replicates() && !slices.ContainsFunc(views, func(v view) bool {
+		return v.lacksQuorum()
+	})
 	for i := range nodes {
 		n := &nodes[i]
 		if n.State == Silent {
@@ -66,8 +73,15 @@ func observe(nodes []Node, views []view) serving {
 		}
 
 		outages, isUnsure := n.outages(views)
+		outages = slices.DeleteFunc(outages, func(o Outage) bool {
+			isIntended := isReplica && o.Reads == "" && o.Writes == ReadOnly
+			if isIntended {
+				s.intended = addOutage(s.intended, o)
+			}
+			return isIntended
+		})
 		for _, o := range outages {
-			s.add(o)
+			s.outages = addOutage(s.outages, o)
 		}
 		switch {
 		case len(outages) > 0:
@@ -90,15 +104,15 @@ func observe(nodes []Node, views []view) serving {
 	return s
 }
 
-// add merges an outage with one that differs only in its nodes and duration.
-func (s *serving) add(o Outage) {
-	for i := range s.outages {
-		if same := &s.outages[i]; same.Shard == o.Shard && same.Reads == o.Reads && same.Writes == o.Writes {
+// addOutage appends an outage to a list, or merges it with one that differs only in its nodes and duration.
+func addOutage(outages []Outage, o Outage) []Outage {
+	for i := range outages {
+		if same := &outages[i]; same.Shard == o.Shard && same.Reads == o.Reads && same.Writes == o.Writes {
 			same.Nodes, same.Seconds = append(same.Nodes, o.Nodes...), max(same.Seconds, o.Seconds)
-			return
+			return outages
 		}
 	}
-	s.outages = append(s.outages, o)
+	return append(outages, o)
 }
 
 // primaryOutages returns the outages that the report uses to choose its advice. It omits an outage that is only a side

@@ -12,8 +12,11 @@ import (
 // level Failure, depend only on the failures that the nodes have observed. Findings can only raise Well to Warning and
 // add to the headline.
 func (r *Report) verdict(s *serving, found []finding) {
-	r.Outages = s.outages
-	r.Serving, r.Unknown = ids(s.working), ids(slices.Concat(s.unsure, s.partly, s.silent))
+	r.Outages = slices.Concat(s.outages, s.intended)
+	r.Serving = slices.DeleteFunc(ids(s.working), func(id string) bool {
+		return slices.ContainsFunc(s.intended, func(o Outage) bool { return slices.Contains(o.Nodes, id) })
+	})
+	r.Unknown = ids(slices.Concat(s.unsure, s.partly, s.silent))
 	var problems []finding
 	for _, f := range found {
 		if !slices.Contains(notices, f.Kind) {
@@ -25,8 +28,10 @@ func (r *Report) verdict(s *serving, found []finding) {
 	case s.isFailure():
 		r.Level, r.Headline = Failure, s.whatFails()
 		// A lost quorum explains all other failures and needs the operator, so the headline begins with it. So does
-		// the removal of the asked node, whose failures say nothing about the cluster.
-		if len(found) > 0 && (found[0].Kind == "no-majority" || found[0].Kind == "removed" && len(s.nodes) == 1) {
+		// the reason why the asked node is in no cluster, because that node's failures say nothing about the cluster.
+		isOfOnlyNode := len(s.nodes) == 1 && len(found) > 0 &&
+			(found[0].Kind == "removed" || found[0].Kind == "no-quorum-to-join")
+		if isOfOnlyNode || len(found) > 0 && found[0].Kind == "no-majority" {
 			r.Headline = found[0].Headline + ". " + r.Headline
 		}
 	case len(s.outages) > 0:
@@ -62,12 +67,12 @@ func (r *Report) verdict(s *serving, found []finding) {
 }
 
 // notices are the kinds of findings that leave the level at Well. A rolling upgrade waits for exit code 0 after each
-// node, so mixed versions must not change the exit code. Neither must a held level, users, files and overdue
-// checks, which can describe a deliberate and permanent setup, nor the progress of long work, nor a certificate that
+// node, so mixed versions must not change the exit code. Neither must a held level, a replica, users, files and
+// overdue checks, which can describe a deliberate setup, nor the progress of long work, nor a certificate that
 // matters only to nodes that do not exist yet.
 var notices = []string{
 	"upgrade-unfinished", "no-password", "requirepass-differs", "aclfile-differs", "user-differs", "directive-differs",
-	"check-overdue", "in-progress", "certificate-blocks-joins", "level-held",
+	"check-overdue", "in-progress", "certificate-blocks-joins", "level-held", "replica",
 }
 
 // isFailure reports whether clients get errors. A node that is starting, stopping or removed counts like a stopped
@@ -142,7 +147,15 @@ func (s *serving) whatWorks() string {
 	case len(s.working) == 0:
 		return "It is not known whether reads and writes are available"
 	case len(s.outages)+len(s.unsure)+len(s.silent) > 0:
-		return "Reads and writes are available " + s.on(s.working)
+		return s.available() + " " + s.on(s.working)
+	}
+	return s.available()
+}
+
+// available says which requests succeed at the working nodes.
+func (s *serving) available() string {
+	if len(s.intended) > 0 {
+		return "Reads are available"
 	}
 	return "Reads and writes are available"
 }
@@ -167,7 +180,10 @@ func (s *serving) detail() string {
 		sentences = append(sentences, sentence+": "+s.why(o)+".")
 	}
 	if s.isFailure() && len(s.working) > 0 {
-		sentences = append(sentences, "Reads and writes are available "+s.on(s.working)+".")
+		sentences = append(sentences, s.available()+" "+s.on(s.working)+".")
+	}
+	if len(s.intended) > 0 {
+		sentences = append(sentences, "Writes get -READONLY until REPLICAOF ends.")
 	}
 	unknown := func(nodes []*Node, why string) {
 		if len(nodes) > 0 {
@@ -217,11 +233,4 @@ func (s *serving) why(o Outage) string {
 		}
 	}
 	return strings.Join(reasons, ", and ")
-}
-
-// Unanswered returns the report for a node that gave no status. The level is Failure, because the node that was asked
-// is not known to serve.
-func Unanswered(headline, detail string, steps ...Step) Report {
-	t := Trouble{Kind: "no-reply", Level: Failure, Headline: headline, Detail: detail, Seconds: -1, Steps: steps}
-	return Report{Level: Failure, Headline: headline, Troubles: []Trouble{t}, MayFail: -1}
 }

@@ -75,6 +75,9 @@ const (
 	MasterPort                 = "master_port"
 	MasterLinkStatus           = "master_link_status"
 	MasterLinkError            = "master_link_error"
+	MasterIdleSeconds          = "master_last_io_seconds_ago"
+	ReceivedOffset             = "slave_read_repl_offset"
+	AppliedOffset              = "slave_repl_offset"
 	MasterUpstream             = "master_upstream"
 	MasterFailedOver           = "master_failed_over"
 )

@@ -81,6 +81,9 @@ func isSilentShard(members []health.Node, shard int) (isSilent bool) {
 func checkAccess(r *health.Report, member *health.Node, a access) error {
 	isMentioned := slices.Contains(r.Serving, member.ID)
 	readsFail, writesFail := false, false
+	// A healthy replica refuses writes by intention, which the report lists as an outage but not as a failure.
+	isReplica := slices.ContainsFunc(r.Troubles, func(t health.Trouble) bool { return t.Kind == "replica" })
+	isIntended := false
 	for _, outage := range r.Outages {
 		if !slices.Contains(outage.Nodes, member.ID) {
 			continue
@@ -93,6 +96,7 @@ func checkAccess(r *health.Report, member *health.Node, a access) error {
 		if outage.Shard == "" || outage.Shard == strconv.Itoa(a.shard) {
 			readsFail = readsFail || outage.Reads != ""
 			writesFail = writesFail || outage.Writes != ""
+			isIntended = isReplica && outage.Reads == "" && outage.Writes == health.ReadOnly
 		}
 	}
 
@@ -107,7 +111,7 @@ func checkAccess(r *health.Report, member *health.Node, a access) error {
 		return fmt.Errorf("the result of GET is %v", a.get)
 	case writesFail == a.set.succeeded():
 		return fmt.Errorf("the result of SET is %v", a.set)
-	case !a.isServed() && r.Level != health.Failure && !countsAsStopped:
+	case !a.isServed() && r.Level != health.Failure && !countsAsStopped && !isIntended:
 		return fmt.Errorf("the level is %v although requests fail", r.Level)
 	}
 	return nil

@@ -1,0 +1,72 @@
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
+)
+
+// This file has the findings on a cluster that replicates from another server (REPLICAOF).
+
+// replicates reports whether REPLICAOF works as intended: the link is up, and the data is complete and advances. The
+// refusal of writes is then the purpose of the setup, and no outage.
+func (v *view) replicates() bool {
+	isLinked := func(n Node) bool { return n.Fields[field.MasterLinkStatus] == "up" }
+	hasFault := func(n Node) bool {
+		return n.observes(Copying) || n.hasLostSource() || n.hasDemotedSource() || n.Fields[field.StuckReason] != ""
+	}
+	return slices.ContainsFunc(v.nodes, isLinked) && !slices.ContainsFunc(v.nodes, hasFault)
+}
+
+// replica finds a cluster that replicates from another server.
+func replica(v *view) []finding {
+	nodes := v.where(func(n *Node) bool { return n.observes(ReadOnly, Copying) || n.Fields[field.MasterHost] != "" })
+	if len(nodes) == 0 || slices.ContainsFunc(nodes, (*Node).hasLostSource) {
+		return nil
+	}
+	if i := slices.IndexFunc(nodes, (*Node).hasDemotedSource); i >= 0 {
+		return []finding{sourceFailedOver(v, "source-failed-over", nodes[i], nodes)}
+	}
+
+	primary, writtenTo := "another server", "another server"
+	if _, by := v.said(field.MasterHost); by != nil {
+		primary = by.primary()
+		writtenTo = cmp.Or(by.Fields[field.MasterUpstream], primary)
+	}
+	f := finding{
+		Kind: "replica", Headline: "The cluster is a replica of " + primary, Nodes: ids(nodes),
+		Detail: "REPLICAOF is in effect, which is expected during a migration.",
+	}
+	if v.replicates() {
+		f.Detail += replicationLag(nodes)
+	} else {
+		f.Kind = "replica-syncing"
+	}
+	if copying, _ := v.observing(Copying); len(copying) > 0 {
+		f.Steps = []Step{v.watch("Wait for the end of the full synchronization", copying...)}
+	}
+	f.Steps = append(f.Steps, step(EndReplication, "When the applications have stopped writing to "+writtenTo+
+		", complete the migration", cli(v.host, "REPLICAOF NO ONE")))
+	return []finding{f}
+}
+
+// replicationLag returns a sentence on how far the nodes are behind their primary, or "" if no node reports that. The
+// cluster cannot know of changes that the primary has not sent yet.
+func replicationLag(nodes []*Node) string {
+	nodes = slices.DeleteFunc(slices.Clone(nodes), func(n *Node) bool {
+		return n.Fields[field.MasterLinkStatus] != "up" || n.Fields[field.ReceivedOffset] == ""
+	})
+	if len(nodes) == 0 {
+		return ""
+	}
+
+	var received, applied int64
+	for _, n := range nodes {
+		received = max(received, n.Int(field.ReceivedOffset))
+		applied = max(applied, n.Int(field.AppliedOffset))
+	}
+	return fmt.Sprintf(" The lag is %s of changes that have arrived but are not applied yet. The primary last sent "+
+		"data %s ago.", Bytes(max(received-applied, 0)), span(least(nodes, field.MasterIdleSeconds)*1000))
+}
