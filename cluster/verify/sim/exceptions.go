@@ -107,7 +107,8 @@ var exceptionRules = [exceptionCount]exceptionRule{
 	flushRepeatedByMove: {"flush-repeated-by-move", "C45", 20,
 		"If data moves during a flush without `ONCE`, the flush can empty a shard twice before its reply"},
 	handoverAwaitsReceipt: {"handover-awaits-receipt", "C9, C10", 1,
-		"The handover of a move waits until the delivery of popped elements is confirmed. That can take 5 s"},
+		"The requests wait too, for 5 s or more, if a worker's node fails within 200 ms before the handover, or if " +
+			"the log's time is ahead of the clocks"},
 
 	votesKept: {"votes-kept", "C9, C13", 15,
 		"Remove a running node before you stop it, because a stopped member still counts for the quorum that a " +

@@ -74,10 +74,38 @@ func (j *job) hasLostItsWriter() bool {
 	return p != nil && (p.stats.Number != j.firstWriterNumber || p.isRetiredFromService() || p.removed())
 }
 
-// isHandoverAwaitingReceipt reports whether a shard has given up the database or slot range of a queue, but still has
-// unconfirmed pops in it.
-func (w *world) isHandoverAwaitingReceipt() bool {
+// queueKeyspaces returns the numbers under which the queues move between shards: database 0, or their slot ranges.
+func queueKeyspaces() []int {
 	partOf := func(key string) int { return engine.PartOf(engine.SlotOf([]byte(key))) }
+	return []int{0, partOf(jobList), partOf(jobSet)}
+}
+
+// recentPopMs is the age up to which the manual lets a pop without a receipt delay requests at a handover. The value
+// includes 100 ms between the shard's decision and the time of its log entry.
+const recentPopMs = 200 + 100
+
+// latePops records the queues that have left a shard although a receipt was late. The shard should have kept them.
+type latePops struct{ byKeyspace map[int]bool }
+
+// note examines a shard's state after its latest entry. A queue is judged at the entry with which it leaves. nowMs is
+// the time at the node that has applied the entry. If the log's time is ahead of that time, the node cannot see the age
+// of a pop, so the earlier of the two times counts.
+func (l *latePops) note(e *engine.Engine, nowMs int64) {
+	if l.byKeyspace == nil {
+		l.byKeyspace = map[int]bool{}
+	}
+	for _, number := range queueKeyspaces() {
+		if _, hasLeftBefore := l.byKeyspace[number]; e.IsHere(number) {
+			delete(l.byKeyspace, number)
+		} else if !hasLeftBefore {
+			l.byKeyspace[number] = e.HasPopBefore(number, min(e.ClockMs(), nowMs)-recentPopMs)
+		}
+	}
+}
+
+// isHandoverAwaitingReceipt reports whether a shard has given up the database or slot range of a queue, and still has
+// unconfirmed pops in it. At the handover, those pops must have been recent, or the log's time ahead of the clocks.
+func (w *world) isHandoverAwaitingReceipt() bool {
 	for _, b := range w.withSessions() {
 		l := w.leader(b.group)
 		if l == nil {
@@ -85,8 +113,8 @@ func (w *world) isHandoverAwaitingReceipt() bool {
 		}
 
 		e := l.machines[b.group].state()
-		for _, number := range []int{0, partOf(jobList), partOf(jobSet)} {
-			if !e.IsHere(number) && len(e.UnconfirmedPops(number)) > 0 {
+		for _, number := range queueKeyspaces() {
+			if !e.IsHere(number) && len(e.UnconfirmedPops(number)) > 0 && !b.owned.latePops.byKeyspace[number] {
 				return true
 			}
 		}

@@ -17,6 +17,7 @@ type ownership struct {
 	byEntry map[uint64]entryOwnership
 
 	hasAuditDatabase bool // the shard owns the only other database that moves (placeAuditDatabase)
+	latePops         latePops
 }
 
 // entryOwnership has the parts that a shard owned during an entry. The masks differ at a handover, and at the entries
@@ -57,6 +58,7 @@ func (b *stateChecker) owns(m *machine) {
 	}
 	before, isNewEntry := b.owned.parts, b.owned.index != b.last
 	b.noteOwned(m.state())
+	b.owned.latePops.note(m.state(), m.p.clusterMs())
 	for _, o := range b.w.checkers {
 		if both := b.owned.parts & o.owned.parts; o != b && both != 0 && o.owned.index == o.last {
 			b.w.failf("two shards have the parts %064b of the database: %d after entry %d, and %d after entry %d",
