@@ -195,7 +195,8 @@
 //	    long reads and rollbacks. With one shard, a node never omits the invalidation of a change (caches.go).
 //	C40 In the end, every blocked call of a live process has a waiting client (waiters.go).
 //	C41 No prefix of a log has two membership changes after its commit index (members.go).
-//	C42 After the same entry, all nodes have the same voters and learners (members.go).
+//	C42 After the same entry, all nodes have the same voters and learners, except for a learner that a snapshot
+//	    lists before the log adds that learner (members.go).
 //	C43 No removal leaves voters whose majority needs a node that is down, frozen, cut off or out of disk space
 //	    (quorum_removal.go).
 //	C44 While its key moves, each waiting client has a blocked call at the key's owner, with its first deadline and
@@ -235,7 +236,7 @@
 //	worker-sees-shard-down      C34      A worker gets an error while its node finds no quorum of the other shard.
 //	job-repeated-by-removal     C34      A job repeats after the faults, and a late removal has ended its worker's node.
 //	flush-repeated-by-move      C45      A flush without ONCE empties a range twice, and data has moved meanwhile.
-//	handover-awaits-receipt     C9, C10  A request waits for a handover, which waits for the receipt of a pop.
+//	handover-awaits-receipt     C9, C10  A handover awaits a receipt: the pop was recent, or the log's time was ahead.
 //
 // A fault is withheld:
 //

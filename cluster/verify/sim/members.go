@@ -67,16 +67,50 @@ type memberSet struct {
 	index uint64
 }
 
+// compare fails the run if got differs from the members that another node has reported.
 func (c *memberChecker) compare(p *proc, set memberSet, got []uint64) {
-	if was, ok := c.members[set]; ok && !slices.Equal(was, got) {
-		// The receiver of a snapshot may pass that snapshot on, with itself as an early learner.
-		if set.role == "learners" && slices.Equal(was, c.omitLaterLearners(set, got, was)) {
-			return
-		}
-		c.w.failf("C42: group %d: after entry %d, the %s are %v at node %d, and were %v", set.group, set.index, set.role, got,
-			p.i, was)
+	if was, isSame := c.record(set, got); !isSame {
+		c.w.failf("C42: group %d: after entry %d, the %s are %v at node %d, and were %v", set.group, set.index,
+			set.role, got, p.i, was)
 	}
-	c.members[set] = got
+}
+
+// record stores the members in got. It returns the members of earlier reports, and whether got agrees with them.
+//
+// The receiver of a snapshot may pass that snapshot on, with itself as an early learner. Either report may therefore
+// have an extra learner that a later entry adds.
+func (c *memberChecker) record(set memberSet, got []uint64) (was []uint64, isSame bool) {
+	was, isKnown := c.members[set]
+	if !isKnown || slices.Equal(was, got) {
+		c.members[set] = got
+		return got, true
+	}
+	if set.role != "learners" {
+		return was, false
+	}
+
+	isLater := func(index uint64) bool { return index > set.index }
+	isEarlier := func(index uint64) bool { return index < set.index }
+	got = slices.DeleteFunc(slices.Clone(got), func(number uint64) bool {
+		return !slices.Contains(was, number) && c.hasListed(set.group, number, isLater)
+	})
+	// A learner of an earlier entry is no early learner, but one that the present node has lost.
+	common := slices.DeleteFunc(slices.Clone(was), func(number uint64) bool {
+		isAddedLater := c.hasListed(set.group, number, isLater) && !c.hasListed(set.group, number, isEarlier)
+		return !slices.Contains(got, number) && isAddedLater
+	})
+	c.members[set] = common
+	return was, slices.Equal(common, got)
+}
+
+// hasListed reports whether a node has reported a member of a group, after an entry whose index matches.
+func (c *memberChecker) hasListed(group uint32, number uint64, matches func(index uint64) bool) bool {
+	for set, members := range c.members {
+		if set.group == group && matches(set.index) && slices.Contains(members, number) {
+			return true
+		}
+	}
+	return false
 }
 
 // checkInterruptedLog examines the log that a power failure could have left shortly before this moment. It fails the
@@ -120,16 +154,4 @@ func (p *proc) checkInterruptedLog(r *rand.Rand) {
 				group, len(changes), commit)
 		}
 	}
-}
-
-// omitLaterLearners returns got without the learners that was lacks and that a later entry has added.
-func (c *memberChecker) omitLaterLearners(set memberSet, got, was []uint64) []uint64 {
-	return slices.DeleteFunc(slices.Clone(got), func(number uint64) bool {
-		for later, members := range c.members {
-			if later.group == set.group && later.index > set.index && slices.Contains(members, number) {
-				return !slices.Contains(was, number)
-			}
-		}
-		return false
-	})
 }
