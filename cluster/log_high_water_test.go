@@ -159,8 +159,12 @@ func TestRestoredSoleVoterSaysWhyItDoesNotLead(t *testing.T) {
 	c.restart(1)
 	c.run(3 * time.Second)
 	const want = "the data directory of n1:1 is older than the cluster, and lists that node as the only voter. Start all"
-	if !strings.Contains(log.String(), want) {
-		t.Errorf("the log lacks %q:\n%s", want, &log)
+	// The restored node may have acknowledged writes before it heard of the other members.
+	const precaution = "stop n1:1 and keep a copy of its directory"
+	for _, text := range []string{want, precaution} {
+		if !strings.Contains(log.String(), text) {
+			t.Errorf("the log lacks %q:\n%s", text, &log)
+		}
 	}
 }
 
