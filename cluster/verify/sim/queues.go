@@ -95,7 +95,8 @@ func (l *latePops) note(e *engine.Engine, nowMs int64) {
 		l.byKeyspace = map[int]bool{}
 	}
 	for _, number := range queueKeyspaces() {
-		if _, hasLeftBefore := l.byKeyspace[number]; e.IsHere(number) {
+		_, hasLeftBefore := l.byKeyspace[number]
+		if e.IsHere(number) {
 			delete(l.byKeyspace, number)
 		} else if !hasLeftBefore {
 			l.byKeyspace[number] = e.HasPopBefore(number, min(e.ClockMs(), nowMs)-recentPopMs)
