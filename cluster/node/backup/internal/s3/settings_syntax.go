@@ -62,12 +62,23 @@ func parseAWSFile(text string, isCredentials bool) (map[string]awsSection, error
 		}
 	}
 
-	// Every section inherits the settings of [DEFAULT], which is not the profile [default].
 	for title, own := range sections {
-		sections[title] = maps.Clone(defaults)
-		maps.Copy(sections[title], own)
+		sections[title] = own.withDefaults(defaults)
 	}
 	return sections, nil
+}
+
+// withDefaults adds the settings of the section [DEFAULT], which is not the profile [default]. A setting of the section
+// replaces a default together with all settings that are nested below that default.
+func (p awsSection) withDefaults(defaults awsSection) awsSection {
+	merged := maps.Clone(p)
+	for name, value := range defaults {
+		parent, _, _ := strings.Cut(name, ".")
+		if _, isReplaced := p[parent]; !isReplaced {
+			merged[name] = value
+		}
+	}
+	return merged
 }
 
 // sectionName converts the text of a heading to a name such as "profile my store" or "services local".

@@ -15,6 +15,7 @@ func TestAWSFilesReadAsInTheAWSCLI(t *testing.T) {
 		"[profile a\\ b]\nregion = r":        {"region": "r"},
 
 		"[DEFAULT]\nregion = r\noutput = json\n[profile 'a b']\noutput = text": {"region": "r", "output": "text"},
+		"[DEFAULT]\ns3 =\n  url = 1\n[profile 'a b']\ns3 =\n  style = 2":       {"s3": "", "s3.style": "2"},
 		"[profile c]\nx = 1\n  --user helen\n[profile 'a b']\n  region = r":    {"region": "r"},
 
 		"[profile 'a b']\n  sts =\n    url = 1\ns3 =\n  url = 2": {"sts": "", "sts.url": "1", "s3": "", "s3.url": "2"},
