@@ -170,9 +170,6 @@ func Arrange(rows []*Command) ([]*Command, error) { return core.Arrange(rows) }
 // power of two.
 type Names[T any] = core.Names[T]
 
-// NameMax is an upper bound on the length of a command name. It limits the work of looking up an overlong name.
-const NameMax = core.NameMax
-
 // Lookup returns the command with the given name, ignoring case, or nil if there is none. It also finds commands that
 // the cluster's feature level does not enable yet.
 func Lookup(name []byte) *Command { return core.Lookup(name) }

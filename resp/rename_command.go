@@ -39,8 +39,8 @@ func newRenameTable(pairs []string, isCommand func(name string) bool) (*renameTa
 		if newName == `""` {
 			continue
 		}
-		if isCommand(newName) || r.names.Find([]byte(newName)) != nil || len(newName) > engine.NameMax {
-			return nil, fmt.Errorf("rename-command: the name '%s' is already in use, or too long", newName)
+		if isCommand(newName) || r.names.Find([]byte(newName)) != nil {
+			return nil, fmt.Errorf("rename-command: the name '%s' is already in use", newName)
 		}
 		r.names.Add(newName, &renamedCommand{real: []byte(name)})
 	}

@@ -31,6 +31,15 @@ func TestRenameCommandReplacesOrDisablesCommand(t *testing.T) {
 	own.expect("+OK\r\n", "SET", "a", "4")
 }
 
+// The stock redis.conf suggests a name of 40 hexadecimal digits.
+func TestRenameCommandAcceptsALongName(t *testing.T) {
+	name := strings.Repeat("0a1b", 10)
+	c := newHarness(t, "--rename-command", "CONFIG", name).dial()
+	c.expect("*2\r\n$4\r\nport\r\n$4\r\n6379\r\n", strings.ToUpper(name), "GET", "port")
+	c.expectError("ERR unknown command", name[:32], "GET", "port")
+	c.expectError("ERR unknown command", name+"0", "GET", "port")
+}
+
 func TestRenamedCommandsAreDescribed(t *testing.T) {
 	plain := newHarness(t).dial()
 	c := newHarness(t, "--rename-command", "FLUSHALL", "", "set", "Put", "config", "secret").dial()
@@ -57,7 +66,6 @@ func TestInvalidRenameCommandPreventsStartup(t *testing.T) {
 		{`get set`, "'set' is already in use"},
 		{`get x set X`, "'x' is already in use"},
 		{`get x GET y`, "there is no command 'GET'"},
-		{`get ` + strings.Repeat("x", 33), "or too long"},
 	} {
 		cfg, err := config.Load(append([]string{"--rename-command"}, strings.Fields(test.given)...), nil)
 		if err != nil {

@@ -68,6 +68,7 @@ type Names[T any] struct {
 		name  string
 		value T
 	}
+	longest int // the length of the longest name; Find rejects a longer name without hashing it
 }
 
 // Add puts a value under a name that is not taken.
@@ -77,11 +78,12 @@ func (n *Names[T]) Add(name string, value T) {
 		i = (i + 1) % len(n.slots)
 	}
 	n.slots[i].name, n.slots[i].value = name, value
+	n.longest = max(n.longest, len(name))
 }
 
 // Find returns the value of a name, or the zero value.
 func (n *Names[T]) Find(name []byte) (value T) {
-	if len(name) > NameMax {
+	if len(name) > n.longest {
 		return value
 	}
 	for i := nameHash(name) % len(n.slots); n.slots[i].name != ""; i = (i + 1) % len(n.slots) {
@@ -101,7 +103,7 @@ func nameHash(name []byte) int {
 	return int(h>>16 ^ h)
 }
 
-// NameMax is the maximum length of a command name. Longer names are rejected without being hashed.
+// NameMax is the length to which an error or a lookup shortens a command name. No original name is longer.
 const NameMax = 32
 
 // Lookup returns the command with a case-insensitive name, or nil. It also finds commands that the current feature
