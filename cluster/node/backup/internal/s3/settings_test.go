@@ -84,7 +84,8 @@ func TestAWSSettings(t *testing.T) {
 	}
 	for text, want := range map[string]string{
 		"[default]\nsecret\n": ", line 2: the line is neither [SECTION] nor", "[\x00d\x00": "UTF-16",
-		"[default]\ns3 =\n\n  secret\n":                                      ", line 4: the line is indented below an empty setting",
+		"[default]\ns3 =\n\n  secret\n": ", line 4: the line is indented below an empty setting",
+
 		"[default]\nendpoint_url = http://a\n  aws_session_token = secret\n": "the line below endpoint_url is indented",
 	} {
 		s3test.SetAWS(t, "AWS_SHARED_CREDENTIALS_FILE", textFile(t, text))
