@@ -3,6 +3,7 @@ package health
 import (
 	"cmp"
 	"net"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -228,6 +229,15 @@ type Reader struct {
 	PasswordFile string
 	AskPassword  bool     // redis-cli must prompt, because no variable or file holds the password
 	TLS          []string // flags with the files of certificates, which redis-cli and foxtail share
+
+	// Profile is the reader's profile, if any. PasswordFile and TLS then hold only the flags that override it.
+	Profile Profile
+}
+
+// Profile describes what a profile supplies, and a command therefore need not repeat.
+type Profile struct {
+	Path, User          string
+	HasPassword, HasTLS bool
 }
 
 // Adapt adds the operator's program path, credentials and TLS flags to the commands in a report. Pass the same nodes
@@ -246,45 +256,69 @@ func (rd Reader) CLI(nodes []Node, address, command string) string {
 	return rd.adapt(cli(address, command), nodes)
 }
 
-// adapt rewrites a suggested redis-cli or foxtail command with the operator's program path, login and TLS flags. Other
-// commands are returned unchanged.
+// adapt rewrites a suggested redis-cli or foxtail command with the operator's program path, profile, login and TLS
+// flags. Other commands are returned unchanged.
 func (rd Reader) adapt(command string, nodes []Node) string {
 	program, rest, _ := strings.Cut(command, " ")
 	sub, args, _ := strings.Cut(rest, " ")
 	all := &view{nodes: nodes}
+	foxtail := cmp.Or(rd.Program, "foxtail")
 
-	var flags []string
+	var profile []string
+	if rd.Profile.Path != "" {
+		profile = []string{"--profile", launch.Quote(rd.Profile.Path)}
+	}
+	flags := profile
 	_, denier := all.said(field.UserDenied)
 	switch isWatching := program == "foxtail" && sub == "status"; {
 	case denier != nil && !isWatching: // The reader is no administrator, so the command needs another login.
 		flags = append(flags, "--user", variable("ADMIN_USER"))
 		rd.PasswordFile = ""
 		rd.AskPassword = true
-	case rd.User != "" && rd.User != "default":
-		flags = append(flags, "--user", launch.Quote(rd.User))
+	case cmp.Or(rd.User, "default") != cmp.Or(rd.Profile.User, "default"):
+		flags = append(flags, "--user", launch.Quote(cmp.Or(rd.User, "default")))
+	case rd.Profile.HasPassword:
+		rd.AskPassword = false
 	}
 	if text, _ := all.said(field.Launch); launch.Parse(text).TLS {
-		flags = append(flags, "--tls")
+		if !rd.Profile.HasTLS {
+			flags = append(flags, "--tls")
+		}
 		for _, word := range rd.TLS {
 			flags = append(flags, launch.Quote(word))
 		}
 	}
 
+	if program == "redis-cli" && rd.PasswordFile == "" && rd.AskPassword {
+		flags = append(flags, "--askpass")
+	}
 	switch {
+	case program == "redis-cli" && profile != nil:
+		program, rest = foxtail+" cli", withHostAndPort(rest)
 	case program == "redis-cli" && rd.PasswordFile != "":
 		program = `REDISCLI_AUTH="$(head -n 1 ` + launch.Quote(rd.PasswordFile) + `)" redis-cli`
-	case program == "redis-cli" && rd.AskPassword:
-		flags = append(flags, "--askpass")
+		rd.PasswordFile = ""
 	case program == "redis-cli":
 	case program == "foxtail" && (sub == "status" || sub == "backup"):
-		if rd.PasswordFile != "" {
-			flags = append(flags, "--password-file", launch.Quote(rd.PasswordFile))
-		}
-		program, rest = cmp.Or(rd.Program, program)+" "+sub, args
+		program, rest = foxtail+" "+sub, args
+	case program == "foxtail" && sub == "restore": // The profile has the key of the backup that a step has taken.
+		return strings.Join(slices.Concat([]string{foxtail, sub}, profile, []string{args}), " ")
 	case program == "foxtail":
-		return cmp.Or(rd.Program, program) + " " + rest
+		return foxtail + " " + rest
 	default:
 		return command
 	}
+	if rd.PasswordFile != "" {
+		flags = append(flags, "--password-file", launch.Quote(rd.PasswordFile))
+	}
 	return strings.Join(slices.Concat([]string{program}, flags, []string{rest}), " ")
+}
+
+// cliTarget matches the options with which cli starts the arguments of redis-cli.
+var cliTarget = regexp.MustCompile(`^(-h (?:'[^']*'|\S)+ )?(-p \S+ )?`)
+
+// withHostAndPort spells out the defaults that cli omits, because foxtail cli would look for them in the profile.
+func withHostAndPort(args string) string {
+	m := cliTarget.FindStringSubmatch(args)
+	return cmp.Or(m[1], "-h 127.0.0.1 ") + cmp.Or(m[2], "-p 6379 ") + args[len(m[0]):]
 }

@@ -128,3 +128,26 @@ func TestFormerMemberIsNamedLikeThePresentOnes(t *testing.T) {
 		}
 	}
 }
+
+func TestSuggestedCommandsUseTheProfile(t *testing.T) {
+	nodes := []Node{{State: Up, Fields: map[string]string{field.Launch: `{"by":"hand","tls":true}`}}}
+	profile := Profile{Path: "my profile", User: "admin", HasPassword: true, HasTLS: true}
+	admin := Reader{User: "admin", AskPassword: true, Profile: profile}
+	other := Reader{User: "default", PasswordFile: "pw", TLS: []string{"--cacert", "ca"}, Profile: profile}
+	for _, c := range []struct {
+		reader        Reader
+		command, want string
+	}{
+		{admin, cli("fox1:6379", "SHUTDOWN"), "foxtail cli --profile 'my profile' -h fox1 -p 6379 SHUTDOWN"},
+		{admin, cli("127.0.0.1:7001", "PING"), "foxtail cli --profile 'my profile' -h 127.0.0.1 -p 7001 PING"},
+		{admin, "foxtail backup --from fox1 DIR", "foxtail backup --profile 'my profile' --from fox1 DIR"},
+		{admin, "foxtail restore B --dir NEW", "foxtail restore --profile 'my profile' B --dir NEW"},
+		{admin, "foxtail recover DIR", "foxtail recover DIR"},
+		{other, cli("fox1:7001", "PING"),
+			"foxtail cli --profile 'my profile' --user default --cacert ca --password-file pw -h fox1 -p 7001 PING"},
+	} {
+		if got := c.reader.adapt(c.command, nodes); got != c.want {
+			t.Errorf("got %s, want %s", got, c.want)
+		}
+	}
+}

@@ -198,6 +198,11 @@ func applyProfile(flags *flag.FlagSet, words []string) error {
 		return err
 	}
 
+	// The default of --to would combine the profile's login with a cluster that the user may not mean.
+	if to := flags.Lookup("to"); to != nil && to.DefValue != "" && selected.path != "" && !IsGiven(flags, "to") {
+		return errors.New("give --to, because a profile never chooses the cluster that a command changes")
+	}
+
 	for name, value := range selected.settings {
 		// The password file depends on the user, whom a URL can name. A certificate and its key belong together.
 		isOverridden := IsGiven(flags, name) || (name == "cert" || name == "key") && IsGiven(flags, "cert", "key")
@@ -224,6 +229,12 @@ func (f *Flags) IgnoreProfileVariable(ignores func(words []string) bool) {
 
 // Profile returns the path of the profile in use, or "".
 func (f *Flags) Profile() string { return f.profile.path }
+
+// ProfileLogin returns the profile's user, and whether the profile has that user's password and turns TLS on.
+func (f *Flags) ProfileLogin() (user string, hasPassword, hasTLS bool) {
+	p := f.profile.settings
+	return p["user"], p["password-file"] != "", p["tls"] == "true"
+}
 
 // ProfileAddresses returns the comma-separated addresses of the profile, or "". Only a command that changes no data may
 // use them.

@@ -75,7 +75,7 @@ func Command(args []string) int {
 		return askReady(ctx, nodes[0])
 	}
 
-	a := asker{nodes: nodes, reader: readerOf(flags)}
+	a := asker{nodes: nodes, reader: readerOf(flags, &reach)}
 	var out output = terminal{Writer: os.Stdout, styled: isTerminal(os.Stdout), isInPlace: *watch}
 	if *asJSON {
 		out = jsonLines{os.Stdout}
@@ -90,13 +90,15 @@ func isTerminal(f *os.File) bool {
 	return term.IsTerminal(int(f.Fd())) && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb"
 }
 
-// readerOf returns the program name, password file and TLS options of this invocation, so that suggested commands can
-// use the same ones.
-func readerOf(flags *flag.FlagSet) health.Reader {
+// readerOf returns the program name, profile, password file and TLS options of this invocation, so that suggested
+// commands can use the same ones.
+func readerOf(flags *flag.FlagSet, reach *access.Flags) health.Reader {
 	value := func(name string) string { return flags.Lookup(name).Value.String() }
 	r := health.Reader{Program: launch.Quote(os.Args[0]), PasswordFile: value("password-file")}
+	r.Profile.Path = reach.Profile()
+	r.Profile.User, r.Profile.HasPassword, r.Profile.HasTLS = reach.ProfileLogin()
 	for _, name := range []string{"cacert", "cert", "key"} {
-		if file := value(name); file != "" {
+		if file := value(name); file != "" && access.IsGiven(flags, name) {
 			r.TLS = append(r.TLS, "--"+name, file)
 		}
 	}
