@@ -123,8 +123,9 @@
 //	http.go              how monitoring (package web) queries the loop
 //	archive.go           how the archive (package backup) queries the loop, and the archive's status
 //
-// Commands for a stopped node:
+// Commands for a stopped or a future node:
 //
+//	init_command.go  foxtail init, which package internal/setup implements
 //	check_config.go  foxtail check-config
 //	directory.go     foxtail check and foxtail refill
 //	recover.go       foxtail recover: a surviving node continues without the others, or without the end of its log

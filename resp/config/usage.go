@@ -22,6 +22,10 @@ Try a cluster on this machine:
 Test your application:
   foxtail testserver [--nodes N]             runs on free ports, prints them, and exits with its parent
 
+Set up a production cluster:
+  foxtail init DIR NODE... [--archive DEST]  generates certificates, secrets and all configuration files
+  foxtail init DIR --create-users            creates the first users; see also --add and --renew
+
 Monitor a cluster:
   foxtail status [HOST:PORT] [--watch]       shows the health of the cluster, problems and remedies
 

@@ -76,7 +76,7 @@ func TestUsageErrorsExitWithCode64(t *testing.T) {
 func TestHelpFlagUsedAsHostFlagIsAUsageError(t *testing.T) {
 	t.Parallel()
 	for _, name := range strings.Fields("backup restore log check recover control import export status demo torture " +
-		"testserver serve refill") {
+		"testserver serve refill init") {
 		commandLine(t, 0, name+" -h")
 		commandLine(t, 64, name+" -h 127.0.0.1")
 	}

@@ -101,7 +101,7 @@ func TestNodesAreScraped(t *testing.T) {
 	write(t, dir+"/alerts.yaml", read(t, files+"alerts.yaml"))
 	// These nodes use neither TLS nor ACL users, so the test edits prometheus.yaml. The tests of the manual cover the
 	// unchanged file.
-	quick := strings.NewReplacer("/etc/prometheus", dir, "15s", "1s",
+	quick := strings.NewReplacer("15s", "1s",
 		"scheme:", "# scheme:", "tls_config:", "# tls_config:", "username: prometheus", "username: default")
 	write(t, dir+"/prometheus.yaml", quick.Replace(read(t, files+"prometheus.yaml")))
 	start(t, exec.Command("prometheus", "--config.file", dir+"/prometheus.yaml", "--storage.tsdb.path", dir+"/data",

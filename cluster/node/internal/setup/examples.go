@@ -1,0 +1,73 @@
+package setup
+
+import (
+	"fmt"
+	"net"
+	"strconv"
+	"strings"
+
+	"github.com/laurocaetano/foxtail/cluster/deploy"
+)
+
+// replaceLines puts the given lines in place of all lines of an example that start with prefix, at the position and
+// with the indentation of the first one. REQUIRES: the example has such a line.
+func replaceLines(example, prefix string, lines ...string) string {
+	var b strings.Builder
+	isFound := false
+	for line := range strings.Lines(example) {
+		content := strings.TrimLeft(line, " ")
+		if !strings.HasPrefix(content, prefix) {
+			b.WriteString(line)
+			continue
+		}
+
+		for _, replacement := range lines {
+			b.WriteString(strings.TrimSuffix(line, content) + replacement + "\n")
+		}
+		lines = nil
+		isFound = true
+	}
+	if !isFound {
+		panic("setup: an example in cluster/deploy has no line that starts with " + prefix)
+	}
+	return b.String()
+}
+
+func (s *spec) haproxyConfig(p ports) string {
+	var servers []string
+	for _, n := range s.Nodes {
+		line := fmt.Sprintf("server %s %s port %d", n.Name, n.address(p.client), p.http)
+		if net.ParseIP(n.Host) == nil { // HAProxy would refuse to start while one name does not resolve.
+			line += " init-addr libc,none"
+		}
+		servers = append(servers, line)
+	}
+	return replaceLines(deploy.HAProxyConfig, "server ", servers...)
+}
+
+func (s *spec) prometheusConfig(p ports) string {
+	targets := s.addresses(p.http)
+	for i := range targets {
+		targets[i] = strconv.Quote(targets[i])
+	}
+	return replaceLines(deploy.PrometheusConfig, "- targets: ", "- targets: ["+strings.Join(targets, ", ")+"]")
+}
+
+func (s *spec) adminProfile(p ports) string {
+	return `# The administrator's profile. Select it with --profile or FOXTAILCLI_PROFILE.
+addresses ` + strings.Join(s.addresses(p.client), ",") + `
+user ` + adminUser + `
+password-file ` + adminPasswordFile + `
+tls yes
+cacert ` + caCertificateFile + `
+backup-key ` + backupKeyFile + "\n"
+}
+
+func nodeProfile(p ports) string {
+	return `# The profile for commands on this node. REDISCLI_AUTH supplies the password.
+addresses ` + node{Host: "127.0.0.1"}.address(p.client) + `
+user ` + adminUser + `
+tls yes
+cacert ` + nodeCAFile + `
+backup-key ` + nodeBackupKeyFile + "\n"
+}

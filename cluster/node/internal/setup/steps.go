@@ -1,0 +1,117 @@
+package setup
+
+import (
+	"fmt"
+	"io"
+	"path/filepath"
+	"strings"
+
+	"github.com/laurocaetano/foxtail/resp/cli/access"
+	"github.com/laurocaetano/foxtail/resp/launch"
+)
+
+// step is something that the user does next.
+type step struct {
+	text     string
+	commands []string // lines for a shell
+}
+
+func printSteps(out io.Writer, steps []step) error {
+	var b strings.Builder
+	for i, s := range steps {
+		fmt.Fprintf(&b, "\n%d. %s\n", i+1, strings.ReplaceAll(s.text, "\n", "\n   "))
+		for _, command := range s.commands {
+			fmt.Fprintf(&b, "     %s\n", command)
+		}
+	}
+	_, err := io.WriteString(out, b.String())
+	return err
+}
+
+func stepsForCluster(dir directory, s *spec) []step {
+	steps := []step{{text: "Store a copy of " + dir.path(secretsDir) + " elsewhere, such as in a password manager.\n" +
+		"Without its backup.key, no backup can be restored."}}
+	if !s.sets("maxmemory") {
+		steps = append(steps, step{text: "The nodes get maxmemory 1gb. For another size, add a line such as " +
+			`"maxmemory 8gb" to the directives` + "\nin " + dir.path(specFile) + ", and run " + dir.command() + "."})
+	}
+	return append(steps,
+		startStep(dir, s, s.Nodes),
+		step{"Create the users.", []string{dir.command() + " --create-users"}},
+		statusStep(dir),
+		prometheusStep(dir),
+		haproxyStep(dir),
+	)
+}
+
+func stepsForAddedNodes(dir directory, s *spec, added []node) []step {
+	return []step{
+		startStep(dir, s, added),
+		statusStep(dir),
+		{text: "Copy the line join of the new configuration into /etc/foxtail.conf on the other nodes. They need no " +
+			"restart."},
+		prometheusStep(dir),
+		haproxyStep(dir),
+	}
+}
+
+// stepsForRenewal copies only the certificates, because runbooks edit the configuration on the nodes.
+func stepsForRenewal(dir directory, s *spec) []step {
+	install := step{text: "Install the certificates. The nodes need no restart."}
+	for _, n := range s.Nodes {
+		install.commands = append(install.commands, copyToNode(dir, n, "systemctl reload foxtail", nodeTLSDir))
+	}
+	return []step{install, statusStep(dir)}
+}
+
+func startStep(dir directory, s *spec, nodes []node) step {
+	start := step{text: "Install the package on each new machine, copy the files, and start the service."}
+	switch {
+	case s.Archive == "":
+		start.text += "\nThe cluster has no archive, so schedule foxtail backup."
+	case s3Location.MatchString(s.Archive):
+		start.text += "\nEach node needs credentials for " + s.Archive + "."
+	default:
+		start.text += "\nAll nodes must share " + s.Archive + ", which must belong to the user foxtail."
+	}
+
+	for _, n := range nodes {
+		start.commands = append(start.commands, copyToNode(dir, n, "systemctl enable --now --no-block foxtail",
+			nodeConfigFile, nodeTLSDir, nodeBackupKeyFile, nodeProfileFile))
+	}
+	return start
+}
+
+func statusStep(dir directory) step {
+	profile := launch.Quote(dir.path(adminProfileFile))
+	if !filepath.IsAbs(string(dir)) {
+		profile = `"$PWD"/` + profile
+	}
+	return step{"Check the cluster.", []string{"export " + access.ProfileVariable + "=" + profile, "foxtail status"}}
+}
+
+func prometheusStep(dir directory) step {
+	return step{"Set PROMETHEUS to the host of your Prometheus server, and replace its configuration.\n" +
+		"If the server has other jobs, merge prometheus.yml into its configuration instead.",
+		[]string{copyCommand(dir.path(prometheusDir), "prometheus", `"${PROMETHEUS:?}"`,
+			"tar -C /etc/prometheus --backup -xf - && systemctl restart prometheus",
+			"prometheus.yml", "alerts.yaml", "foxtail-ca.crt", "foxtail-password")}}
+}
+
+func haproxyStep(dir directory) step {
+	return step{"Set APP to each application host in turn, and replace the configuration of its HAProxy.",
+		[]string{copyCommand(string(dir), "root", `"${APP:?}"`,
+			"tar -C /etc/haproxy --backup -xf - && systemctl restart haproxy", haproxyFile, caCertificateFile)}}
+}
+
+func copyToNode(dir directory, n node, then string, entries ...string) string {
+	return copyCommand(dir.path(n.file("")), "foxtail", launch.Quote(n.Host), "tar -C /etc -xf - && "+then, entries...)
+}
+
+// copyCommand returns a command that pipes entries of a directory into a remote command. The host is a word for a
+// shell. Unlike scp, tar gives the files to the group through which a service reads its secrets. The entries are named,
+// because "." would change the mode of the target directory.
+func copyCommand(from, group, host, remote string, entries ...string) string {
+	return fmt.Sprintf("tar -C %s --owner=root:0 --group=%s:0 -cf - %s | ssh root@%s %s",
+		launch.Quote(from), group, strings.Join(entries, " "), host, launch.Quote(remote))
+}
