@@ -2,15 +2,18 @@ package core
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/laurocaetano/foxtail/engine/internal/feature"
 	"github.com/laurocaetano/foxtail/engine/internal/rights"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// A change stream copies values to a key that its creator can read. The creator's permissions must therefore hold for
-// as long as the stream records (C5 in changestream.go). The stream stores only the creator's name, so that a user who
-// is deleted and created again with fewer permissions does not inherit the recording.
+// A change stream copies values to a key that its creator can read. For as long as the creator can read that key, the
+// creator must therefore have access to the recorded keys too (C5 in changestream.go). A creator who cannot read the
+// stream learns nothing from it, so the recording continues for the other consumers, as after the user default has
+// been limited. The stream stores only the creator's name, so that the rule also covers a user who is deleted and
+// created again.
 
 // errCreatorRevoked ends the reads that are blocked on a change stream whose creator has lost access.
 const errCreatorRevoked Error = "TRIMMED The change stream was deleted, because its creator may no longer read the keys"
@@ -24,26 +27,28 @@ func (c *Call) callerAsCreator() string {
 	return ""
 }
 
-// creatorAfterRepeat returns the creator of a change stream after the user named caller has repeated its definition.
-// The caller replaces a missing creator. A restricted caller also replaces an unrestricted creator, because that caller
-// reads by permissions of its own, which may be revoked. No caller replaces a restricted creator.
-func (cs *changeStreams) creatorAfterRepeat(creator, caller string) string {
-	old, next := cs.users.named(creator), cs.users.named(caller)
+// creatorAfterRepeat returns the creator of the change stream def of database db after the user named caller has
+// repeated the definition. The caller replaces a creator who is missing or has lost access to the keys. A restricted
+// caller also replaces an unrestricted creator, because that caller reads by permissions of its own, which may be
+// revoked. No caller replaces a restricted creator who has access.
+func (cs *changeStreams) creatorAfterRepeat(db int, def changeStream, caller string) string {
+	old, next := cs.users.named(def.creator), cs.users.named(caller)
+	hasAccess := old != nil && old.readsAllMatching(db, def.pattern)
 	isCallerRestricted := next != nil && !next.Everything()
-	if caller != "" && (old == nil || old.Everything() && isCallerRestricted) {
+	if caller != "" && (!hasAccess || old.Everything() && isCallerRestricted) {
 		return caller
 	}
-	return creator
+	return def.creator
 }
 
-// deleteRevoked deletes the change streams whose creators exist, but may not read all matching keys. It must run
+// deleteRevoked deletes the change streams whose creators may read the stream, but not all matching keys. It must run
 // whenever the users change, and whenever streams arrive from a shard whose users may have been older.
 func (cs *changeStreams) deleteRevoked(sink Sink) {
 	for db := range cs.data.dbs {
 		// A deletion replaces the list, and leaves this slice as it is.
 		for _, def := range cs.data.dbs[db].changeStreams {
 			creator := cs.users.named(def.creator)
-			if creator != nil && cs.data.ownsDB(db) && !creator.readsAllMatching(db, def.pattern) {
+			if creator != nil && cs.data.ownsDB(db) && creator.exceedsAccess(db, def) {
 				cs.deleteStream(db, def.key, sink)
 			}
 		}
@@ -71,25 +76,52 @@ func (cs *changeStreams) deleteStream(db int, key []byte, sink Sink) {
 	}
 }
 
-// changeReadingRequests holds the commands with which a user reads a value, directly or from a change stream. A
-// selector that allows none of them, such as (~* +publish), gives no read access to its keys. The list decides results
-// of Apply, so a change needs a feature level.
-var changeReadingRequests = [][][]byte{
-	{[]byte("foxtail"), []byte("changes")}, {[]byte("get")}, {[]byte("xread")}, {[]byte("xreadgroup")},
-	{[]byte("xrange")},
+// The following lists name commands as the ACL rules do. They decide results of Apply, so a change needs a feature
+// level.
+var (
+	// keyReadingCommands holds the commands with which a user reads a value, directly or from a change stream. A
+	// selector that allows none of them, such as (~* +publish), gives no read access to its keys.
+	keyReadingCommands = []string{"foxtail|changes", "get", "xread", "xreadgroup", "xrange"}
+	// streamExposingCommands holds the commands that return the entries of a stream, or bring them to another key.
+	streamExposingCommands = []string{
+		"xread", "xreadgroup", "xrange", "xrevrange", "xclaim", "xautoclaim", "xinfo|stream",
+		"dump", "copy", "move", "rename", "renamenx",
+	}
+)
+
+// exceedsAccess reports whether the change stream def of database db shows the user values that the user may not read.
+func (u *ACLUser) exceedsAccess(db int, def changeStream) bool {
+	return u.readsStream(db, def.key) && !u.readsAllMatching(db, def.pattern)
+}
+
+// readsStream reports whether one selector of the user may read the entries of the stream at key in database db.
+func (u *ACLUser) readsStream(db int, key []byte) bool {
+	return slices.ContainsFunc(u.Selectors, func(s ACLSelector) bool {
+		hasKey := s.AllKeys || rights.AllowsKey(&s, key, true, false)
+		return hasKey && selectorAllowsAny(&s, db, streamExposingCommands, key)
+	})
 }
 
 // readsAllMatching reports whether one selector of the user may read all keys of database db that match pattern.
 func (u *ACLUser) readsAllMatching(db int, pattern []byte) bool {
 	return slices.ContainsFunc(u.Selectors, func(s ACLSelector) bool {
-		hasDB := !s.OnlyDBs || slices.Contains(s.DBs, db)
 		hasKeys := s.AllKeys || rights.ReadsAll(&s, pattern)
-		return hasDB && hasKeys && slices.ContainsFunc(changeReadingRequests, func(args [][]byte) bool {
-			cmd := Lookup(args[0])
-			if len(args) > 1 {
-				cmd = LookupSub(cmd, args[1])
-			}
-			return selectorAllowsCommand(&s, cmd, args)
-		})
+		return hasKeys && selectorAllowsAny(&s, db, keyReadingCommands, nil)
+	})
+}
+
+// selectorAllowsAny reports whether the selector allows one of the named commands in database db. key counts for a rule
+// that allows only one first argument, such as +xrange|changes.
+func selectorAllowsAny(s *ACLSelector, db int, names []string, key []byte) bool {
+	if s.OnlyDBs && !slices.Contains(s.DBs, db) {
+		return false
+	}
+	return slices.ContainsFunc(names, func(name string) bool {
+		parent, sub, isSub := strings.Cut(name, "|")
+		cmd := Lookup([]byte(parent))
+		if isSub {
+			cmd = LookupSub(cmd, []byte(sub))
+		}
+		return selectorAllowsCommand(s, cmd, [][]byte{[]byte(parent), key})
 	})
 }

@@ -33,19 +33,25 @@ func (n *gateNode) wantRecording(what string, want bool) {
 	}
 }
 
-func TestChangeStreamLastsWhileItsCreatorMayReadTheKeys(t *testing.T) {
+func TestChangeStreamLastsUnlessItShowsItsCreatorForbiddenKeys(t *testing.T) {
 	for rules, want := range map[string]bool{
-		"resetkeys ~shop:*":                      false,
-		"resetkeys ~shop:* %W~pay:*":             false,
-		"resetkeys ~shop:* ~pay:1*":              false,
-		"db=0":                                   false,
-		"-@all":                                  false,
-		"reset":                                  false,
-		"resetkeys ~shop:* (~* +publish +set)":   false,
-		"resetkeys ~shop:* (~pay:* +@all db=2)":  false,
-		">new -keys off":                         true,
-		"-@write":                                true,
-		"-@all +xread":                           true,
+		"resetkeys ~shop:*":                     false,
+		"resetkeys ~shop:* %W~pay:*":            false,
+		"resetkeys ~shop:* ~pay:1*":             false,
+		"db=0":                                  true,
+		"-@all":                                 true,
+		"reset":                                 true,
+		"resetkeys ~shop:* (~* +publish +set)":  false,
+		"resetkeys ~shop:* (~pay:* +@all db=2)": false,
+		">new -keys off":                        true,
+		"-@write":                               true,
+		"-@all +xread":                          true,
+		"resetkeys %W~shop:*":                   true,
+		"-@all +foxtail|found +foxtail|join +ping":     true,
+		"resetkeys ~shop:* -@all +xinfo|stream":        false,
+		"resetkeys ~shop:* -@all +rename":              false,
+		"resetkeys (%R~shop:* +dump)":                  false,
+		"resetkeys ~shop:* -@all +xrange|shop:changes": false,
 		"db=1":                                   true,
 		"resetkeys %R~p*":                        true,
 		"allkeys":                                true,
@@ -57,6 +63,28 @@ func TestChangeStreamLastsWhileItsCreatorMayReadTheKeys(t *testing.T) {
 		n.wantRecording(rules, want)
 		n.restart()
 	}
+}
+
+func TestChangeStreamOfALockedOutCreatorDependsOnTheNextGrant(t *testing.T) {
+	for rules, want := range map[string]bool{shopRules: true, "on ~shop:* +@all": false} {
+		n := newRecordingNode(t, Level)
+		n.setUser("shop", "reset")
+		n.wantRecording("after the reset", true)
+		n.setUser("shop", rules)
+		n.wantRecording(rules, want)
+	}
+}
+
+func TestConsumerTakesOverTheChangeStreamOfALimitedUserDefault(t *testing.T) {
+	n := newGateNode(t, Level)
+	n.setUser("shop", shopRules)
+	n.expect("default", n.send(n.e.Gate.Permit(Identity{User: "default"}), 1, recordPayment), "$")
+	n.setUser("default", "-@all +foxtail|found +foxtail|join +ping")
+	n.wantRecording("after default was limited", true)
+
+	n.expect("shop", n.send(n.permit("shop"), 1, recordPayment), "$")
+	n.setUser("shop", "resetkeys ~shop:*")
+	n.wantRecording("after the consumer has lost the keys", false)
 }
 
 func TestEveryChangeOfUsersEndsTheRecordingInItsEntry(t *testing.T) {
@@ -189,7 +217,7 @@ func TestRestoreEndsAStreamThatAnotherShardHasRevoked(t *testing.T) {
 func findRevokedChangeStream(e *Engine) *historyFault {
 	for db := range e.data.dbs {
 		for _, def := range e.data.dbs[db].changeStreams {
-			if u := e.User(def.creator); u != nil && e.IsHere(db) && !u.readsAllMatching(db, def.pattern) {
+			if u := e.User(def.creator); u != nil && e.IsHere(db) && u.exceedsAccess(db, def) {
 				return &historyFault{kind: "a change stream outlasts its creator's access", detail: u.Describe()}
 			}
 		}
