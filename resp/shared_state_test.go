@@ -160,6 +160,38 @@ func TestSharedChangeReportsUnreachableShards(t *testing.T) {
 	other.expect("+OK\r\n", "AUTH", "bob", "p")
 }
 
+// A shard with outdated users would delete an arriving change stream whose creator has just been granted the keys.
+func TestChangeStreamIsHandedOverOnlyToAShardWithCurrentUsers(t *testing.T) {
+	l := newShardedNodes(t, 2)
+	l.settle(time.Second)
+	source, receiver := l.nodes[0], l.nodes[1]
+	source.srv.topology.shards.(*stubShards).moves = []balance.Move{{DB: 0, From: 1, To: 2}, {DB: 1, From: 1, To: 2}}
+	isKeptAfterRequest := func(db int) bool {
+		sock := newSocket()
+		node := &testConn{Conn: source.srv.AcceptFar(sock, []byte(`{"proto":2}`)), h: source, sock: sock}
+		node.expect("+OK\r\n", "REPLCONF", "database", strconv.Itoa(db), "leave", "1")
+		l.settle(time.Second)
+		return source.srv.engine().IsHere(db)
+	}
+
+	send := receiver.srv.peers.sendTo
+	receiver.srv.peers.sendTo = func(uint64, []byte) bool { return false }
+	source.dial().do("ACL", "SETUSER", "shop", "on", ">p", "~*", "+@all")
+	source.dial().do("FOXTAIL", "CHANGES", "changes", "MATCH", "pay:*")
+	if !isKeptAfterRequest(0) {
+		t.Error("the change stream was handed over to a shard that lacks the grant")
+	}
+	if isKeptAfterRequest(1) {
+		t.Error("a database without a change stream waits for the users")
+	}
+
+	receiver.srv.peers.sendTo = send
+	l.settle(time.Second)
+	if isKeptAfterRequest(0) {
+		t.Error("the database stays although the receiving shard has caught up")
+	}
+}
+
 // A restarted follower accepts logins before it announces that it serves, so a change of users must wait for that
 // follower too.
 func TestSharedChangeWaitsForARestartedFollower(t *testing.T) {
