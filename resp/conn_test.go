@@ -551,7 +551,7 @@ func TestRaftLeaderRoleAndClusterRepliesOfASingleNode(t *testing.T) {
 func TestConfig(t *testing.T) {
 	h := newHarness(t)
 	c := h.dial()
-	c.expect("*2\r\n$10\r\nmaxclients\r\n$5\r\n10000\r\n", "CONFIG", "GET", "maxc*")
+	c.expect("*2\r\n$10\r\nmaxclients\r\n$5\r\n10000\r\n", "CONFIG", "GET", "maxc*s")
 	c.expect("+OK\r\n", "CONFIG", "SET", "maxclients", "5", "timeout", "7")
 	if h.srv.lim.maxClients != 5 || h.srv.lim.idleTimeout != 7*time.Second {
 		t.Errorf("the server does not follow: %+v", h.srv.lim)

@@ -205,6 +205,9 @@
 //	    its OK. That reply means that all of them were emptied (flushes.go).
 //	C46 Until ABANDON, a durable shard serves its data again when its disks return, also after a start with empty
 //	    volumes, or after the removal of its members (shard_return.go).
+//	C47 No read returns data whose deadline had passed long before the read was sent, also after restarts and pauses.
+//	    The margin grows with the errors of the clocks. Reads beside a full or stalled disk are not judged
+//	    (workload_expiry.go).
 //
 // # Exceptions
 //

@@ -100,7 +100,8 @@ func (x *expiringData) look() {
 func (x *expiringData) expiredUpToMs() int64 {
 	slowestMs, fastestMs := int64(math.MaxInt64), int64(0)
 	for _, p := range x.w.procs {
-		if ms := p.instant().UnixMs; p.used {
+		if p.used {
+			ms := p.instant().UnixMs
 			slowestMs, fastestMs = min(slowestMs, ms), max(fastestMs, ms)
 		}
 	}

@@ -228,12 +228,12 @@ next:
 }
 
 // repeats reports whether e can be another node's observation of an earlier event. The term identifies an election,
-// however late a paused node learns of it. Version 0.13 reports no term.
+// however late a paused node learns of it.
 func (e *event) repeats(earlier event) bool {
 	if e.kind != earlier.kind || e.node != earlier.node {
 		return false
 	}
-	if e.kind == eventLeader && e.detail != "" && earlier.detail != "" {
+	if e.kind == eventLeader {
 		return e.detail == earlier.detail
 	}
 	return e.unixMs-earlier.unixMs < duplicateWindow.Milliseconds()
