@@ -107,6 +107,20 @@ var infoFields = []struct{ section, name, text string }{
 // INFO fields, so the search for INFO fields must skip them.
 var ofSnapshotList = []string{"index", "term", "time", "bytes"}
 
+// ofCoverage lists the fields of a section that only the node's own HTTP pages get, so the manual omits them.
+var ofCoverage = []string{"unanswered_nodes", "uncounted_shards", "uncounted_databases"}
+
+// fieldConstants returns the values of the constants in package field, by their names.
+func fieldConstants(t *testing.T) map[string]string {
+	values := map[string]string{}
+	inspect(t, func(_ string, n ast.Node) {
+		if spec, ok := n.(*ast.ValueSpec); ok && len(spec.Values) == 1 {
+			values[spec.Names[0].Name] = literal(spec.Values[0])
+		}
+	}, "cluster/nodestatus/field/*.go")
+	return values
+}
+
 // Every field that package resp puts into INFO is either a field of Redis or Valkey, or described in infoFields.
 func TestInfoFieldsAreDocumented(t *testing.T) {
 	text, err := os.ReadFile("testdata/redis_info_fields.txt")
@@ -114,17 +128,24 @@ func TestInfoFieldsAreDocumented(t *testing.T) {
 		t.Fatal(err)
 	}
 	ofRedis, inCode := strings.Fields(string(text)), map[string]bool{}
+	constants := fieldConstants(t)
 	note := func(field ast.Expr) {
 		pair, ok := field.(*ast.CompositeLit)
 		if !ok || len(pair.Elts) != 2 {
 			return
 		}
-		name := pair.Elts[0]
+		name, suffix := pair.Elts[0], ""
 		if call, ok := name.(*ast.CallExpr); ok && calledName(call) == "Sprintf" {
 			name = call.Args[0]
+		} else if ok && calledName(call) == "Sprint" { // A number follows a prefix.
+			name, suffix = call.Args[0], "N"
 		}
-		if text := literal(name); text != "" && !slices.Contains(ofSnapshotList, text) {
-			inCode[strings.ReplaceAll(text, "%d", "N")] = true
+		text := literal(name)
+		if constant, ok := name.(*ast.SelectorExpr); ok && lastName(constant.X) == "field" {
+			text = constants[constant.Sel.Name]
+		}
+		if text != "" && !slices.Contains(ofSnapshotList, text) && !slices.Contains(ofCoverage, text) {
+			inCode[strings.ReplaceAll(text, "%d", "N")+suffix] = true
 		}
 	}
 	inspect(t, func(_ string, n ast.Node) {
