@@ -270,6 +270,16 @@ func TestReplacedRDBFileStopsOnlyAStandInForRedis(t *testing.T) {
 		t.Fatal(err)
 	}
 	aof := putDataFile(t, n, "appendonly.aof", rdbOfRedis)
+	n.Launch()
+	if err := n.WaitExit(); err == nil || !strings.Contains(n.Log(), aof+" is newer than the log") {
+		t.Fatalf("the node ends with %v, want an error that names the new AOF", err)
+	}
+
+	// An AOF that is older than the log only causes a warning.
+	yesterday := time.Now().AddDate(0, 0, -1)
+	if err := os.Chtimes(aof, yesterday, yesterday); err != nil {
+		t.Fatal(err)
+	}
 	expect(standIn, "foxtail")
 	awaitFileText(t, n.LogFile, `Redis loads outdated data" path=`+aof)
 }

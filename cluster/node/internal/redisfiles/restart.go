@@ -13,9 +13,17 @@ import (
 	"github.com/laurocaetano/foxtail/resp/config"
 )
 
-// newerMargin is how much newer than the log a changed file must be to show a later run of Redis. A Redis that shares
-// the directory also saves when the whole machine shuts down.
-const newerMargin = time.Minute
+// newerMargin returns how much newer than the log a file that the record lacks must be to show a later run of Redis.
+//
+// If the record has files of the data directory, a copy of that directory is recognized, so any write after the log
+// counts. Without such a record, a copy may have reached the file after the log. In the working directory, an unrelated
+// Redis may be running, which saves when the whole machine shuts down.
+func newerMargin(last Record, at place) time.Duration {
+	if at == dataPlace && last.has(dataPlace) {
+		return 0
+	}
+	return time.Minute
+}
 
 // CheckStart fails if Redis has written data that the log in the files logPaths may lack, because the node would serve
 // the data from before that run of Redis. Otherwise it returns the record that the node must save for its next start,
@@ -49,7 +57,7 @@ func CheckStart(cfg *config.Config, logPaths []string) (*Record, error) {
 		case isCopy:
 			return nil, refusal(f.path, "has changed since the last start of this node, and a copy of the directory "+
 				"has lost the modification times, so Redis may have newer data")
-		case f.modifiedAt.After(loggedAt.Add(newerMargin)):
+		case f.modifiedAt.After(loggedAt.Add(newerMargin(last, f.place))):
 			return nil, refusal(f.path, "is newer than the log of this node, so Redis may have newer data")
 		}
 	}

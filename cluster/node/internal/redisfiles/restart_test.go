@@ -77,11 +77,10 @@ func TestStartIsRefusedAfterRedisHasWritten(t *testing.T) {
 
 func TestNodeRestartsBesideFilesThatShowNoLaterRunOfRedis(t *testing.T) {
 	for name, change := range map[string]func(volume){
-		"unchanged files":                func(volume) {},
-		"the node's own RDB file":        func(v volume) { v.put("dump.rdb", rdbOfFoxtail, 0) },
-		"a file of another time zone":    func(v volume) { v.put("dump.rdb", rdbOfRedis, -2*time.Hour) },
-		"a Redis that stopped earlier":   func(v volume) { v.put(incrName, "tuesday", day+time.Hour) },
-		"a Redis that stopped just then": func(v volume) { v.put(incrName, "tuesday", day-time.Minute/2) },
+		"unchanged files":              func(volume) {},
+		"the node's own RDB file":      func(v volume) { v.put("dump.rdb", rdbOfFoxtail, 0) },
+		"a file of another time zone":  func(v volume) { v.put("dump.rdb", rdbOfRedis, -2*time.Hour) },
+		"a Redis that stopped earlier": func(v volume) { v.put(incrName, "tuesday", day+time.Hour) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			v := importedVolume(t)
@@ -96,6 +95,38 @@ func TestNodeRestartsBesideFilesThatShowNoLaterRunOfRedis(t *testing.T) {
 			slowCopy.put(incrName, "wednesday", 2*time.Hour)
 			slowCopy.mustStart()
 		})
+	}
+}
+
+func TestStartIsRefusedAfterAShortRunOfRedis(t *testing.T) {
+	for _, name := range []string{incrName, "dump.rdb"} {
+		v := importedVolume(t)
+		v.put(name, rdbOfRedis+"tuesday", day-time.Second)
+		expectRefusal(t, v.start(), v.path(name), "is newer than the log")
+	}
+}
+
+func TestCopyWithoutARecordMayReachTheFilesOfRedisAfterTheLog(t *testing.T) {
+	v := importedVolume(t)
+	if err := os.Remove(v.path(recordName)); err != nil {
+		t.Fatal(err)
+	}
+	v.put(incrName, "monday", day-time.Minute/2)
+	v.mustStart()
+}
+
+func TestRedisInTheWorkingDirectoryMayStopJustAfterTheNode(t *testing.T) {
+	working := volume{t, t.TempDir()}
+	t.Chdir(working.dir)
+	cfg := load(t)
+	v := volume{t, cfg.Str("dir")}
+	working.put("dump.rdb", rdbOfRedis, 2*day)
+	if err := v.startWith(cfg); err != nil {
+		t.Fatal(err)
+	}
+	working.put("dump.rdb", rdbOfRedis+"tuesday", day-time.Minute/2)
+	if err := v.startWith(cfg); err != nil {
+		t.Error(err)
 	}
 }
 
