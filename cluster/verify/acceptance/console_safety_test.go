@@ -139,6 +139,9 @@ func TestChartsKeepOrMarkTheShareOfAStoppedNode(t *testing.T) {
 	c.shows("#incomplete", "lack the share of a node")
 	c.until(`document.querySelector('.chart .incomplete').getBBox().width > 0`)
 	c.picture("real-incomplete", true)
+
+	// The nodes keep asking for the stopped node, and those questions are no requests of clients.
+	c.until(`samples.some(sample => sample.missing === 0 && sample.requests === 0 && sample.p99Usec === 0)`)
 	c.hasNoErrors()
 }
 

@@ -79,6 +79,8 @@ type leaderState struct {
 	number  uint64 // 0 if there is no leader
 	term    uint64 // the term of the last known leader
 	sinceMs int64  // Unix time at which number last changed
+
+	wasAbsent bool // some observation had no leader
 }
 
 // Observe records an event for each change since the previous observation. The server calls it about once per second.
@@ -143,12 +145,15 @@ func (h *Recorder) hasSeenPredecessorOf(m *Member) bool {
 
 func (h *Recorder) observeLeader(o *Observation, nowMs int64) {
 	// After a restart of the whole shard, only the winner knows that its first leader is the result of an election.
-	hasWon := o.Leader == o.Self.Number && h.leader.number == 0 && h.leader.sinceMs != 0
+	h.leader.wasAbsent = h.leader.wasAbsent || o.Leader == 0
+	hasWon := o.Leader == o.Self.Number && h.leader.wasAbsent
 	if o.Leader != h.leader.number || h.leader.sinceMs == 0 {
 		h.leader.number = o.Leader
 		h.leader.sinceMs = nowMs
 	}
-	if i := slices.IndexFunc(o.Members, func(m Member) bool { return m.Number == o.Leader }); i >= 0 {
+
+	// A member has no ID until this node has applied its record.
+	if i := slices.IndexFunc(o.Members, func(m Member) bool { return m.Number == o.Leader && m.ID != "" }); i >= 0 {
 		// Only an election is an event. The first leader that a follower sees is not, and neither is the leader of the
 		// same term after this node has reconnected.
 		if (h.leader.term != 0 || hasWon) && h.leader.term != o.Term {

@@ -142,10 +142,13 @@ func TestSuccessorOfAMemberIsBack(t *testing.T) {
 func TestFirstLeaderIsAnEventOnlyAtTheWinner(t *testing.T) {
 	for own, want := range map[uint64]string{1: "leader a 7", 2: ""} {
 		o := &observer{Recorder: New(newObserver().Env)}
-		for _, leader := range []uint64{0, 1, 1} {
-			o.Observe(&Observation{Self: Member{Number: own}, Leader: leader, Term: 7,
-				Members: []Member{member("a", 1, true), member("b", 2, true)}})
-		}
+		seen := Observation{Self: Member{Number: own}, Term: 7, Members: []Member{{Number: 1, IsActive: true}}}
+		o.Observe(&seen)
+		seen.Leader = 1
+		o.Observe(&seen) // The leader's record is not known yet.
+		seen.Members[0] = member("a", 1, true)
+		o.Observe(&seen)
+		o.Observe(&seen)
 		expectEvents(t, want, o)
 	}
 }
