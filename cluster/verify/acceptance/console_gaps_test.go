@@ -144,3 +144,25 @@ func TestConsoleOfInMemoryNodesHasNoSnapshotsAndKeepsNames(t *testing.T) {
 	c.until(`!events.some(event => event.kind === 'snapshot')`)
 	c.hasNoErrors()
 }
+
+func TestConsoleOfARestartedInMemoryNodeProtectsTheOnlyCopy(t *testing.T) {
+	tier.Medium(t)
+	t.Parallel()
+	c := startConsoleCluster(t, "--appendonly", "no")
+	do(t, c.Nodes[0], "SET", "kept", "1")
+	killAll(c.Nodes[1:])
+	for _, n := range c.Nodes[1:] {
+		n.Launch()
+	}
+
+	c.shows(".verdict", "has the only copy of the data, in memory: do not stop")
+	c.lacks(".verdict", "Check that the nodes in --join are running")
+	c.shows("#keys", "may not know all keys")
+	c.lacks("#rest", "There are no keys")
+	c.lacks("#rest", "No client is connected")
+	c.picture("real-only-copy", true)
+
+	c.do(chromedp.Navigate(c.urls[0]))
+	c.shows("#keys", "db0\t1\t")
+	c.hasNoErrors()
+}
