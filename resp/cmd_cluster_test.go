@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"slices"
 	"strings"
 	"testing"
 )
@@ -103,7 +104,7 @@ type fixedShards struct {
 	list []Shard
 }
 
-func (s fixedShards) All() []Shard { return s.list }
+func (s fixedShards) All() []Shard { return slices.Clone(s.list) }
 
 // An unpartitioned database 0 is on one shard, which owns all hash slots. The nodes of the other shards appear as
 // replicas without a master, so that a client which asks every master sees each key once.
