@@ -15,7 +15,7 @@ import (
 func expectVerdict(t *testing.T, from Store, o CheckOptions, want verdict, text string) {
 	t.Helper()
 	var out strings.Builder
-	got, err := o.check(t.Context(), from, &out)
+	got, _, err := o.check(t.Context(), from, &out)
 	if got != want || err != nil || !strings.Contains(out.String(), text) {
 		t.Errorf("%s, %v, want %s with %q:\n%s", got, err, want, text, out.String())
 	}
@@ -35,7 +35,7 @@ func markAt(t *testing.T, d *testNode, to Store, at time.Time) *history {
 
 func TestCheckDetectsMissingFiles(t *testing.T) {
 	d, to := newTestNode(t, 9, nil), dirStore{t.TempDir()}
-	if _, err := (CheckOptions{}).check(t.Context(), to, &strings.Builder{}); !errors.Is(err, errNoBackup) {
+	if _, _, err := (CheckOptions{}).check(t.Context(), to, &strings.Builder{}); !errors.Is(err, errNoBackup) {
 		t.Errorf("an empty directory: %v", err)
 	}
 	var h *history

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"slices"
 	"time"
@@ -26,8 +27,8 @@ type shardCopy struct {
 const roundsMost = 5
 
 // backUp copies all shards into a store, verifies the copies, records them as complete, and deletes the files that are
-// past the retention period keep.
-func backUp(ctx context.Context, nodes *finder, to Store, keep time.Duration) error {
+// past the retention period keep. It prints its summary to out.
+func backUp(ctx context.Context, nodes *finder, to Store, keep time.Duration, out io.Writer) (Result, error) {
 	began := time.Now()
 	copies, failed := copyShards(ctx, nodes, to, keep)
 	for _, s := range copies {
@@ -35,17 +36,18 @@ func backUp(ctx context.Context, nodes *finder, to Store, keep time.Duration) er
 			failed = errors.Join(failed, err)
 			continue
 		}
-		failed = errors.Join(failed, s.finish(ctx, to, len(copies) > 1 || failed != nil))
+		failed = errors.Join(failed, s.finish(ctx, to, len(copies) > 1 || failed != nil, out))
 	}
 	if failed != nil { // old files may be needed then
-		return failed
+		return Result{}, failed
 	}
 	// The cluster shows the age of its last backup. The backup is good even if the cluster does not hear of it.
 	_, err := nodes.near.askBackup(ctx, "DONE", fmt.Sprint(time.Since(began).Milliseconds()))
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "the backup is complete, but foxtail status will not show its time:", err)
 	}
-	return tidy(ctx, to, copies[0].history, keep)
+	own, err := tidy(ctx, to, copies[0].history, keep, out)
+	return Result{Outcome: Good, Shards: rangesOf(own)}, err
 }
 
 // copyShards copies all shards into a store. A failure of one shard does not stop the others.
@@ -109,7 +111,7 @@ func (s *shardCopy) mark(ctx context.Context, to Store) error {
 }
 
 // finish writes the marker file that records the shard's copy as complete, and prints a summary.
-func (s *shardCopy) finish(ctx context.Context, to Store, hasOthers bool) error {
+func (s *shardCopy) finish(ctx context.Context, to Store, hasOthers bool, out io.Writer) error {
 	h := s.history
 	spans := h.spans()
 	last := spans[len(spans)-1]
@@ -123,29 +125,29 @@ func (s *shardCopy) finish(ctx context.Context, to Store, hasOthers bool) error 
 	if hasOthers || h.shard() != 1 {
 		what = fmt.Sprintf("shard %d of %s", h.shard(), what)
 	}
-	fmt.Printf("copied %s in %s: %s has %s as of %s (entry %d)\n",
+	fmt.Fprintf(out, "copied %s in %s: %s has %s as of %s (entry %d)\n",
 		health.Bytes(s.bytes), s.took.Round(10*time.Millisecond), to, what, showTime(last.endMs), last.end.Index)
 	return nil
 }
 
 // tidy deletes the files that are past the retention period keep, unless keep is 0. It also prints which other
-// clusters use the store.
-func tidy(ctx context.Context, to Store, own *history, keep time.Duration) error {
+// clusters use the store, and returns what remains of the own cluster.
+func tidy(ctx context.Context, to Store, own *history, keep time.Duration, out io.Writer) ([]*clusterBackup, error) {
 	if keep != 0 {
 		removed, err := prune(ctx, to, own.cluster, time.Now().Add(-keep))
 		if removed > 0 {
-			fmt.Printf("removed %d old files\n", removed)
+			fmt.Fprintf(out, "removed %d old files\n", removed)
 		}
 		if err != nil {
-			return err
+			return nil, err
 		}
 	}
 	list, err := listClusters(ctx, to, "")
 	if others := slices.DeleteFunc(current(list), func(c *clusterBackup) bool {
 		return c.id == own.clusterID()
 	}); len(others) > 0 {
-		fmt.Printf("%s also has other clusters, whose files stay. To restore this one, give --cluster %s:%s\n",
+		fmt.Fprintf(out, "%s also has other clusters, whose files stay. To restore this one, give --cluster %s:%s\n",
 			to, own.clusterID(), describeAll(others))
 	}
-	return err
+	return slices.DeleteFunc(list, func(c *clusterBackup) bool { return c.id != own.clusterID() }), err
 }

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"io"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -17,7 +18,7 @@ func atTime(unixMs int64) selection { return selection{at: pointInTime{unixMs: u
 func backUpAt(t *testing.T, d *testNode, to Store, unixMs int64) {
 	t.Helper()
 	s := shardCopy{node: &remote{}, history: copyAll(t, &copier{node: d, to: to}), whole: time.UnixMilli(unixMs)}
-	if err := s.finish(t.Context(), to, false); err != nil {
+	if err := s.finish(t.Context(), to, false, io.Discard); err != nil {
 		t.Fatal(err)
 	}
 }

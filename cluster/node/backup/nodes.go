@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
 	"github.com/laurocaetano/foxtail/resp/cli/access"
 	"github.com/laurocaetano/foxtail/resp/health"
 )
@@ -35,10 +36,24 @@ type finder struct {
 
 func newFinder(reach *access.Flags, addr string) (*finder, error) {
 	near, err := reach.Node(cmp.Or(addr, "127.0.0.1:6379"))
-	return &finder{
-		near: &remote{Node: near}, isNamed: addr != "", leaderWait: leaderWaitMax,
-		chosen: map[int64]*remote{},
-	}, err
+	return finderAt(near, addr != ""), err
+}
+
+// chooseFinder is like newFinder, for a comma-separated list of addresses. Without a list, it uses that of the profile.
+func chooseFinder(ctx context.Context, reach *access.Flags, list string) (*finder, error) {
+	nodes, err := reach.Nodes(cmp.Or(list, reach.ProfileAddresses(), "127.0.0.1:6379"))
+	if err != nil {
+		return nil, err
+	}
+	near, err := access.Choose(ctx, nodes, func(ctx context.Context, node *access.Node) (bool, error) {
+		v, err := node.Ask(ctx, "RAFT", "INFO", field.ServingReads)
+		return v.Field(field.ServingReads).Str == "ok", err
+	})
+	return finderAt(near, list != ""), err
+}
+
+func finderAt(near *access.Node, isNamed bool) *finder {
+	return &finder{near: &remote{Node: near}, isNamed: isNamed, leaderWait: leaderWaitMax, chosen: map[int64]*remote{}}
 }
 
 // find returns one node of each shard to copy from. Each node's Applied method returns an index that covers all writes
