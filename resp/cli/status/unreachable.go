@@ -62,11 +62,12 @@ func mergeUnanswered(results []result) health.Report {
 	return report
 }
 
-// isRefusedLogin reports whether a running node has refused this client's credentials, certificate or permissions.
-// Such an error says nothing about the health of the cluster.
+// isRefusedLogin reports whether a running node has refused this client's credentials or permissions, which says
+// nothing about the health of the cluster. A refused certificate does not count, because a client often sees only that
+// the connection closes.
 func isRefusedLogin(err error) bool {
 	reply, _ := errors.AsType[client.ReplyError](err)
-	return nodestatus.IsCertificateAlert(err) || slices.ContainsFunc(refusals, func(r refusal) bool {
+	return slices.ContainsFunc(refusals, func(r refusal) bool {
 		return r.isOfLogin && strings.HasPrefix(string(reply), r.prefix)
 	})
 }
