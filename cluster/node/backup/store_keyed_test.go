@@ -214,7 +214,7 @@ func TestReaderChoosesItsKeyFromTheListing(t *testing.T) {
 		from := readerOf(t, test.from, &notices)
 		if test.refusal == "" {
 			expectKeys(t, from, selection{}, test.keys)
-		} else if _, err := (CheckOptions{}).check(t.Context(), from, io.Discard); err == nil ||
+		} else if _, _, err := (CheckOptions{}).check(t.Context(), from, io.Discard); err == nil ||
 			!strings.Contains(err.Error(), test.refusal) {
 			t.Errorf("%s: %v, want %q", name, err, test.refusal)
 		}
