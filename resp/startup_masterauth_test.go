@@ -86,6 +86,15 @@ func TestStatusReportsAStoredMasterauthThatNoMigrationNeeds(t *testing.T) {
 	}
 }
 
+func TestFinishedMigrationLeavesNoDifference(t *testing.T) {
+	c := newFileCluster(t)
+	c.do("0; CONFIG SET masteruser mover; CONFIG SET masterauth a; REPLICAOF 127.0.0.1 1")
+	c.cutOver()
+	if nodes := c.nodesWithField("directives_differ"); nodes != "" {
+		t.Errorf("the nodes %q report a difference", nodes)
+	}
+}
+
 func TestOnlyACompletedCutoverClearsMasterauth(t *testing.T) {
 	c, step := newReplica(t)
 	expectStored := func(want string) {

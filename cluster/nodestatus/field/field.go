@@ -180,3 +180,7 @@ func CertificateDue(kind string) string { return "tls_" + kind + "_cert_due" }
 
 // CertificateSeconds names the field with the seconds until a certificate expires. kind is server, client or ca.
 func CertificateSeconds(kind string) string { return "tls_" + kind + "_cert_expires_in_seconds" }
+
+// UserDenied lists those of raft|transfer, raft|snapshot and raft|server that the user who has asked may not run, with
+// spaces between them. Only the first member of a reply has the field, and only if the list is not empty.
+const UserDenied = "user_denied"
