@@ -283,6 +283,9 @@ func TestBadArgumentsWriteNothing(t *testing.T) {
 		{withConfig("requirepass hunter2"), "secrets/node.password"},
 		{withConfig("include other.conf"), "remove include"},
 		{withConfig("port 6379"), "must differ"},
+		{withConfig("rest-port 9121"), "http-port and rest-port must differ"},
+		{withConfig("sentinel-port 16379"), "cluster-port and sentinel-port must differ"},
+		{withConfig("archive-keep 6m"), "more.conf: archive-keep: the retention period \"6m\" is ambiguous"},
 		{withConfig("http-port 0"), "must not be 0"},
 	} {
 		parent := t.TempDir()

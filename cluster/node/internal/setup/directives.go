@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/laurocaetano/foxtail/cluster/deploy"
+	"github.com/laurocaetano/foxtail/cluster/node/backup"
 	"github.com/laurocaetano/foxtail/resp/config"
 )
 
@@ -50,11 +51,15 @@ func (s *spec) checkDirectives(source string) error {
 			}
 		}
 	}
-	if _, err := config.Parse(source, strings.Join(s.Directives, "\n")); err != nil {
+	cfg, err := config.Parse(source, strings.Join(s.Directives, "\n"))
+	if err != nil {
 		return err
 	}
+	if err := backup.CheckKeep(cfg.Str("archive-keep")); err != nil {
+		return fmt.Errorf("%s: archive-keep: %w", source, err)
+	}
 
-	_, err := s.ports()
+	_, err = s.ports()
 	return err
 }
 
@@ -69,12 +74,18 @@ func (s *spec) ports() (ports, error) {
 	}
 
 	p := ports{client: cfg.Int("tls-port"), http: cfg.Int("http-port")}
-	all := []int64{p.client, p.http, cfg.Int("port"), int64(cfg.BusPort())}
 	if p.client == 0 || p.http == 0 {
 		return p, errors.New("tls-port and http-port must not be 0, because clients, HAProxy and Prometheus use them")
 	}
-	if len(slices.Compact(slices.Sorted(slices.Values(all)))) < len(all) {
-		return p, fmt.Errorf("tls-port, http-port, port and cluster-port must differ, but are %v", all)
+
+	names := []string{"tls-port", "http-port", "port", "cluster-client-port", "sentinel-port", "rest-port"}
+	owners := map[int64]string{int64(cfg.BusPort()): "cluster-port"}
+	for _, name := range names {
+		port := cfg.Int(name)
+		if owner, isTaken := owners[port]; isTaken && port != 0 {
+			return p, fmt.Errorf("%s and %s must differ, but are both %d", owner, name, port)
+		}
+		owners[port] = name
 	}
 	return p, nil
 }
