@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -135,9 +136,15 @@ func (u *userSetup) attempt(ctx context.Context, address string) error {
 	if err != nil && !hasCode(err, "WRONGPASS", "NOPERM") {
 		return err
 	}
-	isDefaultRefused := hasCode(err, "WRONGPASS")
+	var defaultRefusal error
+	if hasCode(err, "WRONGPASS") {
+		defaultRefusal = u.node.explain(err)
+	}
 
-	if err := u.create(ctx, address, u.admin, u.prometheus); err != nil {
+	// The administrator may be missing only because default could not log in to create that user.
+	if err := u.create(ctx, address, u.admin, u.prometheus); hasCode(err, "WRONGPASS") {
+		return cmp.Or(defaultRefusal, u.admin.explain(err))
+	} else if err != nil {
 		return u.admin.explain(err)
 	}
 	u.record(adminUser, unchanged)
@@ -145,8 +152,8 @@ func (u *userSetup) attempt(ctx context.Context, address string) error {
 		return u.admin.explain(err)
 	}
 
-	if isDefaultRefused {
-		return u.node.explain(err)
+	if defaultRefusal != nil {
+		return defaultRefusal
 	}
 	_, err = u.ask(ctx, address, u.prometheus)
 	return u.prometheus.explain(err)
