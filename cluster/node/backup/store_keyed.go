@@ -172,6 +172,12 @@ func (s *keyedStore) RelistMarks(ctx context.Context) ([]Stored, error) {
 // ownFiles gives the files of the store's coding their plain names, and omits the other backup files, in place.
 // Unrelated files remain.
 func (s *keyedStore) ownFiles(stored []Stored) ([]Stored, error) {
+	if s.isWriter {
+		if err := s.requireOwnCoding(stored); err != nil {
+			return nil, err
+		}
+	}
+
 	own := s.current().id()
 	kept := stored[:0]
 	for _, f := range stored {
@@ -180,12 +186,36 @@ func (s *keyedStore) ownFiles(stored []Stored) ([]Stored, error) {
 			kept = append(kept, f)
 		case id == own:
 			kept = append(kept, Stored{name, f.Size})
-		case s.isWriter:
-			return nil, fmt.Errorf("%s has the file %s, which is %s, but the new files would be %s. One destination "+
-				"has one key: %s, or name a new destination", s, f.Name, id.describe(), own.describe(), id.howToUse())
 		}
 	}
 	return kept, nil
+}
+
+// requireOwnCoding returns an error if a listing has a backup file that the writer's coding does not fit.
+func (s *keyedStore) requireOwnCoding(stored []Stored) error {
+	own := s.current().id()
+	var foreignFile string
+	var foreign keyID
+	hasOwn := false
+	for _, f := range stored {
+		switch _, id, isBackup := parseStoredName(f.Name); {
+		case isBackup && id == own:
+			hasOwn = true
+		case isBackup && foreignFile == "":
+			foreignFile = f.Name
+			foreign = id
+		}
+	}
+	if foreignFile == "" {
+		return nil
+	}
+
+	advice := foreign.howToUse()
+	if hasOwn { // The destination is mixed, so a writer with the other key would refuse too.
+		advice = "move the files that are " + foreign.describe() + " to another place"
+	}
+	return fmt.Errorf("%s has the file %s, which is %s, but the new files would be %s. One destination has one key: "+
+		"%s, or name a new destination", s, foreignFile, foreign.describe(), own.describe(), advice)
 }
 
 // howToUse returns the advice for a writer that is to continue a destination with this key.

@@ -177,6 +177,23 @@ func TestWriterWithAnotherKeyChangesNothing(t *testing.T) {
 	}
 }
 
+func TestWriterAtAMixedDestinationIsNotToldToDropItsKey(t *testing.T) {
+	dir, key := t.TempDir(), newTestKey(t)
+	for _, keys := range [][]testKey{nil, {key}} {
+		own := t.TempDir()
+		copyAll(t, &copier{node: newTestNode(t, 1, nil), to: writerOf(t, withKeys(t, own, keys...))})
+		if err := os.CopyFS(dir, os.DirFS(own)); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	const want = "move the files that are not encrypted to another place"
+	_, err := writerOf(t, withKeys(t, dir, key)).List(t.Context())
+	if err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("%v, want %q", err, want)
+	}
+}
+
 func TestReaderChoosesItsKeyFromTheListing(t *testing.T) {
 	one, other := newTestKey(t), newTestKey(t)
 	// backupsOf fills one directory with a backup for each coding. The only key of a backup names its coding.
