@@ -34,7 +34,31 @@ func (m *meta) memberReplacedBy(name string, a Addr) uint64 {
 		return r.Number
 	}
 	for _, r := range m.Nodes {
-		if r.Addr.Bus() == a.Bus() && (name == "" || r.Name == "") {
+		if r.isIdentifiedBy(name, a) {
+			return r.Number
+		}
+	}
+	return 0
+}
+
+// isIdentifiedBy reports whether a node claims to be this member: by its name if both have one, or else by its address.
+func (r *NodeRecord) isIdentifiedBy(name string, a Addr) bool {
+	if name != "" && r.Name != "" {
+		return name == r.Name
+	}
+	return r.Addr.Bus() == a.Bus()
+}
+
+// replacesLeavingLevel is the first feature level with metaOp.ReplacesLeaving.
+const replacesLeavingLevel = 15
+
+// leavingMemberReplacedBy returns the number of the removed member that a new node replaces, or 0. A shard without a
+// leader cannot finish a removal, and its election may wait for that member until the member is replaced (L5). A member
+// that still answers is not replaced (N2), but the new node may join, because the removal has freed name and address.
+func (ro *roster) leavingMemberReplacedBy(req JoinRequest) uint64 {
+	for _, r := range ro.meta.Leaving {
+		isClaimed := !r.IsReplaced && r.Shard == req.Shard && r.isIdentifiedBy(req.Name, req.Addr)
+		if isClaimed && ro.peers.isUnreachable(ro.peers.byNumber[r.Number]) {
 			return r.Number
 		}
 	}
