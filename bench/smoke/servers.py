@@ -74,7 +74,7 @@ class BehindHAProxy(Foxtail):
         self.spawn("haproxy", "haproxy", "-db", "-f", "haproxy.cfg")
 
     def configuration(self):
-        return block("operate/load-balancer.md", "haproxy").splitlines()
+        return (MANUAL.parent / "cluster/deploy/haproxy.cfg").read_text().splitlines()
 
     @staticmethod
     def servers():
@@ -97,7 +97,7 @@ class InOwnZone(BehindHAProxy):
 
     def configuration(self):
         common = [line for line in super().configuration() if line.split()[:1] != ["server"]]
-        return common + block("operate/load-balancer.md", "haproxy", 2).splitlines()
+        return common + block("operate/load-balancer.md", "haproxy").splitlines()
 
     def move_leadership(self, node):
         def leads():
@@ -120,7 +120,7 @@ class OnOneNode(BehindHAProxy):
 
     def configuration(self):
         common = [line for line in super().configuration() if line.split()[:1] != ["balance"]]
-        return common + block("operate/load-balancer.md", "haproxy", 3).splitlines()
+        return common + block("operate/load-balancer.md", "haproxy", 2).splitlines()
 
     def used_nodes(self):
         """Returns the nodes to which HAProxy has connections of clients."""

@@ -5,7 +5,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"os"
 	"os/exec"
 	"regexp"
 	"strconv"
@@ -13,7 +12,6 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/laurocaetano/foxtail/cluster/deploy"
 	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/harness"
 	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 )
@@ -176,18 +174,4 @@ func TestHAProxyAndPrometheusAcceptTheGeneratedFiles(t *testing.T) {
 	s.copyAsPrinted(s.run(`foxtail init "$D" localhost b=127.0.0.12 c=::1`))
 	s.expect(`promtool check config machines/monitor/etc/prometheus/prometheus.yml`, 0, "rules found")
 	s.expect(`cd machines/app/etc/haproxy; sed -i "s|/etc/haproxy|$PWD|" haproxy.cfg; haproxy -c -f haproxy.cfg`, 0)
-}
-
-func TestManualShowsTheHAProxyFileOfInit(t *testing.T) {
-	root, err := harness.ModuleRoot()
-	if err != nil {
-		t.Fatal(err)
-	}
-	page, err := os.ReadFile(root + "/docs/operate/load-balancer.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if !strings.Contains(strings.ReplaceAll(string(page), "\n   ", "\n"), "```haproxy\n"+deploy.HAProxyConfig+"```") {
-		t.Error("docs/operate/load-balancer.md differs from cluster/deploy/haproxy.cfg")
-	}
 }

@@ -308,17 +308,18 @@ func (b *balanced) startHAProxy(t *testing.T) {
 	})
 }
 
-// configuration returns the HAProxy configuration of docs/operate/load-balancer.md with the addresses of this cluster.
-// It fails the test if any other address remains, because HAProxy would listen on that address or connect to it.
+// configuration returns cluster/deploy/haproxy.cfg with the variants of docs/operate/load-balancer.md, and with the
+// addresses of this cluster. It fails the test if any other address remains, because HAProxy would listen on that
+// address or connect to it.
 func (b *balanced) configuration(t *testing.T) string {
 	page := read(t, module+"/docs/operate/load-balancer.md")
 	blocks := regexp.MustCompile("(?s)```haproxy\n(.*?)```").FindAllStringSubmatch(page, -1)
-	text := blocks[0][1]
+	text := read(t, module+"/cluster/deploy/haproxy.cfg")
 	if b.isZonal {
-		text = regexp.MustCompile(`(?m)^ *server .*\n`).ReplaceAllString(text, "") + blocks[1][1]
+		text = regexp.MustCompile(`(?m)^ *server .*\n`).ReplaceAllString(text, "") + blocks[0][1]
 	}
 	if b.isSticky {
-		text = regexp.MustCompile(`(?m)^ *balance .*\n`).ReplaceAllString(text, blocks[2][1])
+		text = regexp.MustCompile(`(?m)^ *balance .*\n`).ReplaceAllString(text, blocks[1][1])
 	}
 
 	lines := map[string]string{"bind 127.0.0.1:6379": "bind " + b.addr}

@@ -27,7 +27,8 @@
 // has no route to the outside: admin (10.0.0.100, the default), fox1 to fox6 (10.0.0.1 to 10.0.0.6), and redis1
 // (10.0.0.11). A machine has the host's /usr, Go, foxtail in /usr/local/bin, and a /backup that all machines share.
 // A shell starts in /root, and $REPO is a writable view of this source tree. testdata/shell.sh has the functions that
-// setup instructions can call, and the stand-ins for the two commands that need a server: git clone and scp.
+// setup instructions can call, and the stand-ins for the commands that need a server: git clone, scp and ssh. For ssh,
+// the hosts app1 and monitor are the machine admin.
 //
 // # Instructions
 //

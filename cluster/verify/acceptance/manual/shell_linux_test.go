@@ -48,7 +48,8 @@ func runInLab(t *testing.T, name string, test func(*testing.T, *lab)) {
 // runIsolated runs the subtest again in new namespaces, so that its network, mounts and processes end with it.
 func runIsolated(t *testing.T) {
 	for _, name := range strings.Fields("unshare nsenter ip bash useradd openssl curl redis-cli redis-server " +
-		"haproxy prometheus promtool setpriv /usr/bin/celery /usr/bin/sidekiq /usr/lib/systemd/systemd") {
+		"haproxy prometheus promtool setpriv runuser tar python3 /usr/bin/celery /usr/bin/sidekiq " +
+		"/usr/lib/systemd/systemd") {
 		if _, err := exec.LookPath(name); err != nil {
 			t.Skip(err)
 		}

@@ -72,13 +72,13 @@ func TestEveryCodeBlockIsTestedOrExempt(t *testing.T) {
 // The manual's commands must access /backup as the service user. Root can use that directory on the test machines, but
 // has no permissions on a default NFS export, so running the commands would not reveal the mistake.
 func TestRootDoesNotUseTheBackupStorage(t *testing.T) {
-	runsAsService := regexp.MustCompile(`\$AS_FOXTAIL |setpriv |foxtail control `).MatchString
+	runsAsService := regexp.MustCompile(`runuser -u foxtail -- |foxtail control |foxtail init `).MatchString
 	for _, p := range readPages(t) {
 		for _, b := range p.blocks {
 			for line := range strings.Lines(b.text) {
 				isCommand := b.language == "sh" || strings.HasPrefix(line, "$ ")
 				if isCommand && strings.Contains(line, " /backup/") && !runsAsService(line) {
-					t.Errorf("%s: put $AS_FOXTAIL before the command: %s", b.place, line)
+					t.Errorf("%s: put runuser -u foxtail -- before the command: %s", b.place, line)
 				}
 			}
 		}

@@ -1,18 +1,9 @@
 # The shell of a machine. For each line of its input, it runs /lab/script and prints an exit code.
-export HOME=/root PATH=/usr/local/bin:/usr/sbin:/usr/bin:$GOROOT/bin TZ=UTC
+export HOME=/root PATH=/lab/bin:/usr/local/bin:/usr/sbin:/usr/bin:$GOROOT/bin TZ=UTC
 # The compiler's settings are those of .ci/run, so that the build cache has the packages already.
 export GOPROXY=off GOTOOLCHAIN=local GOFLAGS='-buildvcs=false -trimpath' CGO_ENABLED=0
 set -o physical
 cd
-
-# redis-cli formats replies as on a terminal, unless the page redirects them.
-redis-cli() {
-	if [ /dev/fd/1 -ef /lab/output ]; then
-		command redis-cli --no-raw "$@"
-	else
-		command redis-cli "$@"
-	fi
-}
 
 # git clone of the module's address yields the source tree under test.
 git() {
@@ -31,6 +22,45 @@ scp() {
 	local target=${*: -1}
 	target=${target#root@}
 	cp "${@:1:$#-1}" "/lab/homes/${target%%:*}/${target#*:}"
+}
+
+# ssh root@HOST COMMAND runs a command on another machine, in a shell without the variables of the page. The machine
+# admin is also the application host and the Prometheus server.
+ssh() {
+	local host=${1#root@} request
+	case $host in app1 | monitor) host=admin ;; esac
+	[ -p "/lab/homes/$host.ssh" ] || { echo "ssh: $host is not running" >&2 && return 255; }
+	request=$(mktemp -d /lab/homes/ssh-XXXXXX) && mkfifo "$request/status" || return
+	echo "${*:2}" >"$request/command"
+	cat >"$request/input"
+	echo "$request" >"/lab/homes/$host.ssh"
+	set -- "$(cat "$request/status")"
+	cat "$request/output"
+	return "$1"
+}
+
+serve_ssh() {
+	while read -r request; do
+		(source "$request/command") <"$request/input" >"$request/output" 2>&1
+		echo $? >"$request/status"
+	done
+}
+
+# create_ca creates a certificate authority as the manual of version 0.14.0 did.
+create_ca() {
+	openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 3650 \
+		-subj /CN=foxtail-ca -addext keyUsage=critical,keyCertSign -keyout ca.key -out ca.crt
+}
+
+# forget_node NAME deletes a node from the generated directory, as docs/operate/cluster.md says.
+forget_node() {
+	python3 - "$1" <<-'END' && rm -r "prod/nodes/$1" && foxtail init prod
+		import json, pathlib, sys
+		file = pathlib.Path("prod/init.json")
+		spec = json.loads(file.read_text())
+		spec["nodes"] = [node for node in spec["nodes"] if node["name"] != sys.argv[1]]
+		file.write_text(json.dumps(spec))
+	END
 }
 
 # install_service installs the unit and its configuration, as docs/operate/systemd.md does. It also stands in
@@ -54,7 +84,12 @@ mount_disk() {
 
 # greet VALUE writes the key that the verifications read.
 greet() {
-	redis-cli $ADMIN -e -h fox1 SET greeting "$1"
+	foxtail cli -e -h fox1 SET greeting "$1"
+}
+
+# is_archived VALUE succeeds once the archive has that greeting.
+is_archived() {
+	foxtail log /backup/fox --keys greeting | grep "$1"
 }
 
 # crash kills the node, and keeps systemd from restarting it.
@@ -87,7 +122,7 @@ restore_disk() {
 # corrupt_log changes a byte in the middle of the node's log, and starts the node again.
 corrupt_log() {
 	for value in 'corrupt me 1' 'corrupt me 2' 'corrupt me 3' hello; do
-		redis-cli $ADMIN -e SET greeting "$value" || return
+		foxtail cli -e SET greeting "$value" || return
 	done
 	systemctl stop foxtail &&
 		grep -rl 'corrupt me 1' /var/lib/foxtail | xargs sed -i 's/corrupt me 1/corrupt me 9/' &&
@@ -96,8 +131,8 @@ corrupt_log() {
 
 # turn_default_off and use_join_user follow the hardening checklist of version 0.7.0.
 turn_default_off() {
-	redis-cli $ADMIN -e -h fox1 ACL SETUSER node on '>join-secret' '+foxtail|found' '+foxtail|join' +ping &&
-		redis-cli $ADMIN -e -h fox1 ACL SETUSER default off resetpass +@all
+	foxtail cli -e -h fox1 ACL SETUSER node on '>join-secret' '+foxtail|found' '+foxtail|join' +ping &&
+		foxtail cli -e -h fox1 ACL SETUSER default off resetpass +@all
 }
 
 use_join_user() {
@@ -110,19 +145,16 @@ change_address() {
 	ip address delete "$1/24" dev eth0 && ip address add "$2/24" dev eth0
 }
 
-# start_without_tls starts a node without the TLS lines of its configuration, and add_tls_lines appends them again.
+# start_without_tls starts a node of a cluster that has only requirepass.
 start_without_tls() {
-	sed -i -E -e '/^(port 0|tls-)/w /root/tls-lines' -e '//d' /etc/foxtail.conf &&
+	printf '%s\n' "node-name $(hostname -s)" 'bind 0.0.0.0' 'requirepass node-secret' \
+		'join fox1:6379,fox2:6379,fox3:6379' >/etc/foxtail.conf &&
 		systemctl enable --now foxtail
-}
-
-add_tls_lines() {
-	cat /root/tls-lines >>/etc/foxtail.conf
 }
 
 # keep_session opens a connection of the user default at fox1 that stays open after the user has lost its permissions.
 keep_session() {
-	REDISCLI_AUTH=node-secret redis-cli $TLS -h fox1 MONITOR >/lab/session &
+	REDISCLI_AUTH=node-secret foxtail cli -h fox1 --user default MONITOR >/lab/session &
 	await grep OK /lab/session
 }
 
@@ -168,23 +200,23 @@ run_sidekiq_job() {
 # outgrow_one_shard spreads more data over two shards than maxmemory admits on one, and sets AT to the time of that
 # state. It then deletes the data, and waits until the archive covers AT.
 outgrow_one_shard() {
-	redis-cli $ADMIN -e FOXTAIL BALANCE CUT && await has_no_moves || return
+	foxtail cli -e FOXTAIL BALANCE CUT && await has_no_moves || return
 	# These commands are refused if the data is on that shard already.
-	printf 'FOXTAIL MOVE %s\n' 'SLOTS 0-8191 TO 1' 'SLOTS 8192-16383 TO 2' 'DB 3 TO 2' | redis-cli $ADMIN
+	printf 'FOXTAIL MOVE %s\n' 'SLOTS 0-8191 TO 1' 'SLOTS 8192-16383 TO 2' 'DB 3 TO 2' | foxtail cli
 	await has_no_moves &&
-		redis-cli $ADMIN -e CONFIG SET maxmemory 8mb &&
-		printf 'SETRANGE key:%s 100000 x\n' {1..100} | redis-cli $ADMIN >/dev/null &&
+		foxtail cli -e CONFIG SET maxmemory 8mb &&
+		printf 'SETRANGE key:%s 100000 x\n' {1..100} | foxtail cli >/dev/null &&
 		AT=$(date '+%F %T.%3N') &&
-		redis-cli $ADMIN -e FLUSHALL &&
+		foxtail cli -e FLUSHALL &&
 		await foxtail restore /backup/fox --at "$AT" --dir unused --dry-run
 }
 
 has_two_shards() {
-	foxtail status $ADMIN | grep 'shard 1.*3 of 3 up.*shard 2.*3 of 3 up'
+	foxtail status | grep 'shard 1.*3 of 3 up.*shard 2.*3 of 3 up'
 }
 
 has_no_moves() {
-	! redis-cli $ADMIN FOXTAIL SHARDS | grep -q 'from shard'
+	! foxtail cli FOXTAIL SHARDS | grep -q 'from shard'
 }
 
 # await COMMAND... repeats a command until it succeeds, for 30 seconds at most.
@@ -198,7 +230,7 @@ await() {
 
 # await_cluster waits until the cluster of docs/operate/production.md is healthy.
 await_cluster() {
-	await foxtail status $ADMIN fox1
+	await foxtail status fox1
 }
 
 # After an omitted step, a node may never become ready. The operator then interrupts systemctl, and reads on.
@@ -209,6 +241,9 @@ systemctl() {
 		command systemctl "$@"
 	fi
 }
+
+mkfifo "/lab/homes/$(hostname -s).ssh"
+(serve_ssh <>"/lab/homes/$(hostname -s).ssh" &>/dev/null &)
 
 while read -r _; do
 	lab_status=0
