@@ -2,9 +2,13 @@ package access
 
 import (
 	"context"
+	"encoding/json/v2"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/laurocaetano/foxtail/resp/internal/address"
 )
@@ -44,38 +48,53 @@ func splitAddresses(list string) (addresses []string) {
 	return addresses
 }
 
-// AskAll calls ask for all nodes at once. As soon as ask reports a result as good enough, AskAll cancels the other
-// calls and returns only that result, so a frozen node delays nobody. Otherwise it returns all results, in order.
-func AskAll[T any](ctx context.Context, nodes []*Node, ask func(context.Context, *Node) (result T, isEnough bool)) []T {
+// grace is how long AskAll waits for the other nodes once it has a good result. The quickest node may belong to another
+// cluster, which only the other results reveal. A node also logs a warning if its TLS handshake is cut off.
+const grace = 500 * time.Millisecond
+
+// AskAll calls ask for all nodes at once, and returns the results in the order of the nodes. Once ask has reported a
+// result as good, AskAll omits and cancels the calls that outlast the grace period, so a frozen node delays little.
+func AskAll[T any](ctx context.Context, nodes []*Node, ask func(context.Context, *Node) (result T, isGood bool)) []T {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	type answer struct {
-		index    int
-		result   T
-		isEnough bool
+		index  int
+		result T
+		isGood bool
 	}
 	answers := make(chan answer, len(nodes)) // the buffer lets the canceled calls end
 	for i, node := range nodes {
 		go func() {
-			result, isEnough := ask(ctx, node)
-			answers <- answer{i, result, isEnough}
+			result, isGood := ask(ctx, node)
+			answers <- answer{i, result, isGood}
 		}()
 	}
 
-	results := make([]T, len(nodes))
-	for range nodes {
-		a := <-answers
-		if a.isEnough {
-			return []T{a.result}
+	byIndex := map[int]T{}
+	var graceEnd <-chan time.Time
+	for isLate := false; !isLate && len(byIndex) < len(nodes); {
+		select {
+		case a := <-answers:
+			byIndex[a.index] = a.result
+			if a.isGood && graceEnd == nil {
+				graceEnd = time.After(grace)
+			}
+		case <-graceEnd:
+			isLate = true
 		}
-		results[a.index] = a.result
+	}
+
+	var results []T
+	for _, i := range slices.Sorted(maps.Keys(byIndex)) {
+		results = append(results, byIndex[i])
 	}
 	return results
 }
 
 // Choose returns the node that a command reads from: the first node that check reports to have a leader, or else the
-// first node for which check returns no error. The order matters because an isolated node answers too. A single node
-// is returned without a check.
+// first node for which check returns no error. The order matters because an isolated node answers too. Choose refuses
+// nodes of different clusters, because it cannot know whose data the user wants. A single node is returned without a
+// check.
 func Choose(
 	ctx context.Context, nodes []*Node, check func(context.Context, *Node) (hasLeader bool, err error),
 ) (*Node, error) {
@@ -84,18 +103,59 @@ func Choose(
 	}
 
 	type candidate struct {
-		node *Node
-		err  error
+		node      *Node
+		hasLeader bool
+		cluster   string
+		err       error
 	}
-	var failures error
-	for _, c := range AskAll(ctx, nodes, func(ctx context.Context, node *Node) (candidate, bool) {
-		hasLeader, err := check(ctx, node)
-		return candidate{node, err}, hasLeader && err == nil
-	}) {
+	candidates := AskAll(ctx, nodes, func(ctx context.Context, node *Node) (candidate, bool) {
+		c := candidate{node: node}
+		c.hasLeader, c.err = check(ctx, node)
 		if c.err == nil {
-			return c.node, nil
+			c.cluster, c.err = node.clusterID(ctx)
 		}
-		failures = errors.Join(failures, c.err)
+		return c, c.hasLeader && c.err == nil
+	})
+
+	var chosen, member candidate
+	var failures error
+	for _, c := range candidates {
+		if c.err != nil {
+			failures = errors.Join(failures, c.err)
+			continue
+		}
+		if member.cluster == "" {
+			member = c
+		} else if c.cluster != "" && c.cluster != member.cluster {
+			return nil, fmt.Errorf("%s and %s belong to different clusters; give the addresses of one cluster",
+				member.node.Addr, c.node.Addr)
+		}
+		if chosen.node == nil || c.hasLeader && !chosen.hasLeader {
+			chosen = c
+		}
 	}
-	return nil, fmt.Errorf("none of the %d addresses can be used:\n%w", len(nodes), failures)
+	if chosen.node == nil {
+		return nil, fmt.Errorf("none of the %d addresses can be used:\n%w", len(nodes), failures)
+	}
+	return chosen.node, nil
+}
+
+// clusterID returns the ID of the node's cluster, from a request that needs no permission. The ID is empty for a node
+// that is in no cluster, and for a server that refuses the request, such as Redis.
+func (n *Node) clusterID(ctx context.Context) (string, error) {
+	v, err := n.Ask(ctx, "FOXTAIL", "WHO")
+	if v.IsError() {
+		return "", nil
+	}
+	if err != nil {
+		return "", err
+	}
+
+	var who struct {
+		ClusterID string `json:"cluster_id"`
+	}
+	if err := json.Unmarshal([]byte(v.Str), &who); err != nil {
+		return "", fmt.Errorf("%s: decode the reply to FOXTAIL WHO: %w", n.Addr, err)
+	}
+	return who.ClusterID, nil
 }

@@ -1,10 +1,17 @@
 package access
 
 import (
+	"bufio"
 	"context"
 	"errors"
+	"fmt"
+	"net"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/laurocaetano/foxtail/resp/client"
 )
 
 func TestCommasInPasswordsSeparateNoAddresses(t *testing.T) {
@@ -29,27 +36,62 @@ func TestCommasInPasswordsSeparateNoAddresses(t *testing.T) {
 	}
 }
 
-func TestChoosePrefersANodeWithALeader(t *testing.T) {
-	check := func(ctx context.Context, n *Node) (bool, error) {
-		switch n.Addr {
-		case "frozen":
-			<-ctx.Done()
-			return false, ctx.Err()
-		case "dead":
+// nodeOf starts a stub node that names its cluster in the reply to every request.
+func nodeOf(t *testing.T, cluster string) *Node {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { l.Close() })
+	go func() {
+		for c, err := l.Accept(); err == nil; c, err = l.Accept() {
+			if _, err := client.ReadReply(bufio.NewReader(c), 0); err == nil {
+				fmt.Fprintf(c, "+{\"cluster_id\":%q}\r\n", cluster)
+			}
+			c.Close()
+		}
+	}()
+	return &Node{Addr: l.Addr().String()}
+}
+
+func TestChoosePrefersANodeWithALeaderAndRefusesTwoClusters(t *testing.T) {
+	named := map[string]*Node{
+		"dead": {}, "empty": nodeOf(t, ""), "isolated": nodeOf(t, "a"), "led": nodeOf(t, "a"), "other": nodeOf(t, "b"),
+	}
+	check := func(_ context.Context, n *Node) (bool, error) {
+		if n == named["dead"] {
 			return false, errors.New("refused")
 		}
-		return n.Addr == "led", nil
+		return n == named["led"] || n == named["other"], nil
 	}
 	for list, want := range map[string]string{
-		"frozen dead isolated led": "led", "dead isolated": "isolated", "dead dead": "",
+		"dead empty isolated led": "led", "dead isolated": "isolated", "dead dead": "",
+		"led empty other": "", "other isolated": "",
 	} {
 		var nodes []*Node
-		for addr := range strings.FieldsSeq(list) {
-			nodes = append(nodes, &Node{Addr: addr})
+		for name := range strings.FieldsSeq(list) {
+			nodes = append(nodes, named[name])
 		}
-		got, err := Choose(t.Context(), nodes, check)
-		if (err != nil) != (want == "") || err == nil && got.Addr != want {
+		if got, err := Choose(t.Context(), nodes, check); got != named[want] || (err != nil) != (want == "") {
 			t.Errorf("%s: got %v, %v, want %q", list, got, err, want)
 		}
 	}
+}
+
+func TestAskAllAwaitsASlowerNodeButNoFrozenOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		delays := map[string]time.Duration{"frozen": time.Hour, "slower": 200 * time.Millisecond}
+		began := time.Now()
+		got := AskAll(t.Context(), []*Node{{Addr: "frozen"}, {Addr: "slower"}, {Addr: "quick"}},
+			func(ctx context.Context, n *Node) (string, bool) {
+				select {
+				case <-time.After(delays[n.Addr]):
+				case <-ctx.Done():
+				}
+				return n.Addr, true
+			})
+		if took := time.Since(began); strings.Join(got, " ") != "slower quick" || took >= time.Second {
+			t.Errorf("got %q after %v, want slower and quick within a second", got, took)
+		}
+	})
 }

@@ -1,7 +1,6 @@
 package status
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -26,6 +25,8 @@ type result struct {
 	asked  *access.Node // nil if no node has given a status
 	report health.Report
 	nodes  []health.Node
+
+	strangers []string // the given addresses at which members of other clusters have replied
 }
 
 // exitCode returns the exit code for the result.
@@ -39,23 +40,6 @@ func (r *result) exitCode() int {
 // has reports whether the result has a finding of the given kind.
 func (r *result) has(kind string) bool {
 	return slices.ContainsFunc(r.report.Troubles, func(t health.Trouble) bool { return t.Kind == kind })
-}
-
-// hasLeader reports whether the asked node reaches a leader and its quorum, so that no node would know more.
-func (r *result) hasLeader() bool {
-	isLeader := func(n health.Node) bool { return n.State == health.Up && n.Role == "leader" }
-	return slices.ContainsFunc(r.nodes, isLeader) && !r.has("no-majority")
-}
-
-// knowledge ranks the results of nodes without a leader. A member knows more than an empty node, and the more nodes
-// have replied to a member, the more that member knows.
-func (r *result) knowledge() (rank int) {
-	for _, n := range r.nodes {
-		if n.State == health.Up && n.Address != "" {
-			rank++
-		}
-	}
-	return rank
 }
 
 // output prints results.
@@ -89,7 +73,9 @@ func (a asker) show(ctx context.Context, out output) int {
 	if r.asked != nil && ctx.Err() == nil {
 		probing, cancel := context.WithTimeout(ctx, probeTime)
 		defer cancel()
-		if r = a.ask(probing, r.asked, "RAFT", "STATUS", "PROBE"); r.asked == nil { // The probe has timed out.
+		if probed := a.ask(probing, r.asked, "RAFT", "STATUS", "PROBE"); probed.asked != nil {
+			r = probed.withStrangers(r.strangers)
+		} else { // The probe has timed out.
 			r = a.askAll(ctx)
 		}
 	}
@@ -131,7 +117,7 @@ func (a asker) askAll(ctx context.Context) result {
 	if len(answered) == 0 {
 		return result{report: mergeUnanswered(results)}
 	}
-	return slices.MaxFunc(answered, func(a, b result) int { return cmp.Compare(a.knowledge(), b.knowledge()) })
+	return choose(answered)
 }
 
 // ask sends a form of RAFT STATUS to one node.

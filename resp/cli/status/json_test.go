@@ -60,6 +60,20 @@ func TestMemberIsPreferredToAnEmptyNode(t *testing.T) {
 	}
 }
 
+func TestNodeOfAnotherClusterIsReportedAndNotPreferred(t *testing.T) {
+	stranger := replying(t, members(serves+"id dd address 10.0.0.3:6379 number 1 state up voter 1 role leader"))
+	healthy := replying(t, members(first, second, third))
+	survivor := replying(t, members(strings.ReplaceAll(first, " ok", " no-leader"),
+		strings.Replace(second, "state up", "state down", 1), gone))
+	for member, want := range map[string]int{healthy: exitWarning, survivor: exitFailure} {
+		got, code := askJSON(t, stranger, member)
+		if code != want || !strings.Contains(got, `"asked":"`+member+`"`) ||
+			strings.Count(got, `"kind":"different-clusters"`) != 1 {
+			t.Errorf("exit code %d, want %d, the status of %s and the other cluster: %s", code, want, member, got)
+		}
+	}
+}
+
 func TestJSONTellsARefusedLoginFromAnOutage(t *testing.T) {
 	for reply, want := range map[string]int{
 		"WRONGPASS \xff": exitLogin, "NOAUTH x": exitLogin, "NOPERM x": exitLogin, "DENIED x": exitLogin,
