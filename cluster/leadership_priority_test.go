@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/nodestatus"
 	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 )
 
@@ -210,7 +211,7 @@ func TestUnhealthyNodeIsNotPreferred(t *testing.T) {
 	}
 	for name, set := range map[string]func(d *testNode, on bool){
 		"stopping":    func(d *testNode, on bool) { d.n.readiness.isPreparingStop = on },
-		"unavailable": func(d *testNode, on bool) { d.n.Serving().Announce(ServingState{Unavailable: on}) },
+		"unavailable": func(d *testNode, on bool) { d.n.Serving().Announce(nodestatus.Serving{Unavailable: on}) },
 		"applies slowly": func(d *testNode, on bool) {
 			d.n.cfg.Behind = func(uint32) (bool, bool) { return on, on }
 		},

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/nodestatus"
 )
 
 func withLeavingLevel(cfg *Config) { cfg.Level = leavingLevel }
@@ -92,7 +94,7 @@ func TestStatusDescribesAReplacedMemberWhileItVotes(t *testing.T) {
 		c.join(3, 1)
 		d.paused = true
 		c.run(time.Second)
-		isOld := func(m MemberStatus) bool { return m.ID == id && m.Addr == d.addr && m.Replaced }
+		isOld := func(m nodestatus.Member) bool { return m.ID == id && m.Addr == d.addr && m.Replaced }
 		if got := c.node(1).n.Status().Leaving; len(got) != 1 || !slices.ContainsFunc(got, isOld) {
 			t.Errorf("level %d: the leaving members are %+v, want the replaced node with its ID and address", level, got)
 		}

@@ -1,13 +1,15 @@
 package cluster
 
+import "github.com/laurocaetano/foxtail/cluster/nodestatus"
+
 // peerNews holds a peer's latest reports on its lifecycle and its roles, most of which arrive in its status messages
 // (type news).
 type peerNews struct {
 	phase         phase // the lifecycle phase that the peer reports
 	leads         bool  // the peer reports that it leads its data group
 	learnerGroups []uint32
-	serving       ServingState    // the peer's report of whether it can serve clients
-	archive       ArchiveProgress // the archiving progress that the peer reports for its shard
+	serving       nodestatus.Serving // the peer's report of whether it can serve clients
+	archive       ArchiveProgress    // the archiving progress that the peer reports for its shard
 
 	durability  durability // how the peer stores its log
 	shardVoters int        // the number of voters of the shard that the peer leads; 0: it does not lead, or does not say

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/nodestatus"
 	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
@@ -171,7 +172,7 @@ func TestSnapshotOverItsBudgetPausesOnlyAnUnavailableFollower(t *testing.T) {
 		l, f := c.node(1), c.node(2)
 		c.commitCopies(1, "first")
 		c.awaitQuorumWithout(f)
-		f.n.Serving().Announce(ServingState{Unavailable: isUnavailable})
+		f.n.Serving().Announce(nodestatus.Serving{Unavailable: isUnavailable})
 		f.isBackgroundStalled = true
 		f.n.Snapshot(1, func(error) {})
 

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/cluster/nodestatus"
 )
 
 // newClusterModeHarness returns a harness for cluster-mode clients. The node is a follower of node 1, until a test
@@ -14,7 +16,7 @@ func newClusterModeHarness(t *testing.T) *harness {
 	h.rep.isFollower = true
 	leader, here := strings.Repeat("a", 40), strings.Repeat("b", 40)
 	h.rep.status = Status{NodeID: here, ClusterID: strings.Repeat("c", 40), Number: 2,
-		Groups: []GroupStatus{{Group: 1, Leader: 1, Term: 7, Commit: 50, Members: []MemberStatus{
+		Groups: []nodestatus.Group{{Group: 1, Leader: 1, Term: 7, Commit: 50, Members: []nodestatus.Member{
 			{ID: here, Number: 2, Host: "10.0.0.2", Port: 6379, BusPort: 16379, Active: true},
 			{ID: leader, Number: 1, Host: "10.0.0.1", Port: 6379, BusPort: 16379, ClusterPort: 7000,
 				Active: true, Serves: true},
@@ -112,9 +114,9 @@ func TestShardOfDatabase0OwnsAllSlots(t *testing.T) {
 	h := newClusterModeHarness(t)
 	id := func(digit string) string { return strings.Repeat(digit, 40) }
 	here := h.rep.status.Groups[0].Members
-	h.rep.status.Groups = append(h.rep.status.Groups, GroupStatus{Group: 0, Term: 5})
+	h.rep.status.Groups = append(h.rep.status.Groups, nodestatus.Group{Group: 0, Term: 5})
 	h.rep.placement.Own = 2
-	h.srv.topology.shards = fixedShards{&stubShards{}, []Shard{{Number: 1, Members: []MemberStatus{
+	h.srv.topology.shards = fixedShards{&stubShards{}, []Shard{{Number: 1, Members: []nodestatus.Member{
 		{ID: id("1"), Number: 11, Host: "10.0.1.1", ClusterPort: 7000, BusPort: 16379, Active: true, Serves: true},
 		{ID: id("2"), Number: 12, Host: "10.0.1.2", ClusterPort: 7000, BusPort: 16379, Active: true,
 			Serves: true, Leads: true},
@@ -224,7 +226,7 @@ func TestAdvertisedPortMatchesClientTLSMode(t *testing.T) {
 		h.listenerMode = test.face
 		h.rep.isFollower = true
 		h.rep.status = Status{NodeID: strings.Repeat("b", 40), Number: 2,
-			Groups: []GroupStatus{{Group: 1, Leader: 1, Members: []MemberStatus{
+			Groups: []nodestatus.Group{{Group: 1, Leader: 1, Members: []nodestatus.Member{
 				{ID: strings.Repeat("a", 40), Number: 1, Host: "10.0.0.1", Port: test.leader,
 					ClusterPort: test.leader, Active: true},
 				// This node has no port for cluster-mode clients.
@@ -263,8 +265,11 @@ func TestAnnouncedPortsApplyToBothTLSModes(t *testing.T) {
 			"--cluster-announce-port", "30002", "--cluster-announce-tls-port", "31002", "--tls-cluster", test.peersTLS)
 		h.listenerMode = test.mode
 		h.rep.isFollower = true
-		leader := MemberStatus{Number: 1, Host: "10.0.0.1", Port: test.leader, ClusterPort: test.leader, Active: true}
-		h.rep.status = Status{Number: 2, Groups: []GroupStatus{{Group: 1, Leader: 1, Members: []MemberStatus{leader}}}}
+		leader := nodestatus.Member{
+			Number: 1, Host: "10.0.0.1", Port: test.leader, ClusterPort: test.leader, Active: true,
+		}
+		h.rep.status = Status{Number: 2,
+			Groups: []nodestatus.Group{{Group: 1, Leader: 1, Members: []nodestatus.Member{leader}}}}
 		c := h.dial()
 		c.sock.local = test.local
 		if got := c.do(strings.Fields(test.ask)...); !strings.HasSuffix(got, test.want) {

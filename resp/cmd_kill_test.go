@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/nodestatus"
 	"github.com/laurocaetano/foxtail/engine"
 )
 
@@ -61,7 +62,7 @@ func newLeaderAndFollower(t *testing.T) (l *linkedNodes, leader, follower *harne
 	l = newLinkedNodes(t, 2)
 	leader, follower = l.nodes[0], l.nodes[1]
 	follower.rep.isFollower = true
-	follower.rep.status.Groups = []GroupStatus{{Group: 1, Role: "follower", Leader: 1}}
+	follower.rep.status.Groups = []nodestatus.Group{{Group: 1, Role: "follower", Leader: 1}}
 	return l, leader, follower
 }
 

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/nodestatus"
 	"github.com/laurocaetano/foxtail/engine"
 )
 
@@ -14,14 +15,14 @@ func (s leavingShards) All() []Shard {
 	list := s.Shards.All()
 	last := &list[len(list)-1]
 	last.Members[0].Active, last.Members[0].Serves = false, false
-	last.Leaving = []MemberStatus{{ID: "old", Number: 9, Active: true, Serves: true, Former: true, Replaced: true}}
+	last.Leaving = []nodestatus.Member{{ID: "old", Number: 9, Active: true, Serves: true, Former: true, Replaced: true}}
 	return list
 }
 
 func TestStatusIncludesALeavingMemberOfAnotherShard(t *testing.T) {
 	h := newShardedNodes(t, 2).nodes[0]
 	h.srv.topology.shards = leavingShards{h.srv.topology.shards}
-	h.rep.status.Groups = []GroupStatus{{Group: 1, Members: []MemberStatus{{ID: "own", Number: 1}}}}
+	h.rep.status.Groups = []nodestatus.Group{{Group: 1, Members: []nodestatus.Member{{ID: "own", Number: 1}}}}
 
 	members := h.srv.ClusterStatus(nil)
 	last := members[len(members)-1]

@@ -3,13 +3,15 @@ package resp
 import (
 	"strings"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/cluster/nodestatus"
 )
 
 // The expected replies have the format of Redis Sentinel 7.0.
 func TestSentinelRepliesMatchRedisFormat(t *testing.T) {
 	h := newHarness(t, "--bind", "10.0.0.2", "--sentinel-port", "26380", "--sentinel-master-name", "shop")
 	a, b := strings.Repeat("a", 40), strings.Repeat("b", 40)
-	h.rep.status = Status{NodeID: b, Number: 2, Groups: []GroupStatus{{Group: 1, Leader: 1, Members: []MemberStatus{
+	h.rep.status = Status{NodeID: b, Number: 2, Groups: []nodestatus.Group{{Group: 1, Leader: 1, Members: []nodestatus.Member{
 		{ID: b, Number: 2, Host: "10.0.0.2", Port: 6379, Active: true},
 		{ID: a, Number: 1, Host: "10.0.0.1", Port: 6379, SentinelPort: 26379, Active: true},
 		{ID: strings.Repeat("c", 40), Number: 3, Host: "10.0.0.3", Port: 6379},
@@ -60,7 +62,7 @@ func TestSentinelRepliesMatchRedisFormat(t *testing.T) {
 // temporarily down.
 func TestSentinelListsSentinelsThatAreDownLast(t *testing.T) {
 	h := newHarness(t, "--bind", "10.0.0.2", "--sentinel-port", "26379")
-	h.rep.status = Status{NodeID: "b", Number: 2, Groups: []GroupStatus{{Group: 1, Leader: 2, Members: []MemberStatus{
+	h.rep.status = Status{NodeID: "b", Number: 2, Groups: []nodestatus.Group{{Group: 1, Leader: 2, Members: []nodestatus.Member{
 		{ID: "a", Number: 1, Host: "10.0.0.1", Port: 6379, SentinelPort: 26379},
 		{ID: "b", Number: 2, Host: "10.0.0.2", Port: 6379, SentinelPort: 26379, Active: true},
 		{ID: "c", Number: 3, Host: "10.0.0.3", Port: 6379, SentinelPort: 26379, Active: true},
@@ -97,12 +99,12 @@ func TestRoleAgreesWithSentinel(t *testing.T) {
 	} {
 		h := newHarness(t, "--bind", "10.0.0.2")
 		a, b := strings.Repeat("a", 40), strings.Repeat("b", 40)
-		members := []MemberStatus{
+		members := []nodestatus.Member{
 			{ID: b, Number: 2, Host: "10.0.0.2", Port: 6379, Active: true},
 			{ID: a, Number: 1, Host: "10.0.0.1", Port: 6379, SentinelPort: test.sentinelPort, Active: true},
 		}
 		h.rep.status = Status{NodeID: b, Number: 2,
-			Groups: []GroupStatus{{Group: 1, Leader: test.leader, Members: members}}}
+			Groups: []nodestatus.Group{{Group: 1, Leader: test.leader, Members: members}}}
 		h.rep.isFollower = test.leader != 2
 		c := h.dial()
 		if got := strings.ReplaceAll(c.do("ROLE"), "\r\n", " "); !strings.HasPrefix(got, test.want) {

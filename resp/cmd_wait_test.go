@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/nodestatus"
 	"github.com/laurocaetano/foxtail/engine"
 )
 
@@ -24,7 +25,7 @@ func addTwoVoters(h *harness) (told *[][]byte) {
 	g := &h.rep.status.Groups[0]
 	g.Last, g.LastTerm, g.Durable = 1000, 3, 1000
 	for n := uint64(2); n <= 3; n++ {
-		g.Members = append(g.Members, MemberStatus{Number: n, Voter: true})
+		g.Members = append(g.Members, nodestatus.Member{Number: n, Voter: true})
 	}
 	h.rep.status.SyncsAlways = true
 	told = &[][]byte{}

@@ -3,6 +3,8 @@ package resp
 import (
 	"strings"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/cluster/nodestatus"
 )
 
 func TestPageLearnsWhichNodesHaveMissedItsCommands(t *testing.T) {
@@ -41,12 +43,12 @@ func expectCoverage(t *testing.T, page *testConn, want string) {
 
 func TestOnlyALeaderThatServesReadsCountsTheKeysOfItsShard(t *testing.T) {
 	h := newHarness(t)
-	leaders := []*MemberStatus{
+	leaders := []*nodestatus.Member{
 		1: {Number: 91, Serves: true},
 		2: nil,
-		3: {Number: 93, Serving: ServingState{Unavailable: true, Reads: string(causeLoading)}},
+		3: {Number: 93, Serving: nodestatus.Serving{Unavailable: true, Reads: string(causeLoading)}},
 		4: {Number: 94}, // It has not caught up yet.
-		5: {Number: 95, Serving: ServingState{Unavailable: true, Writes: string(causeDiskFull)}},
+		5: {Number: 95, Serving: nodestatus.Serving{Unavailable: true, Writes: string(causeDiskFull)}},
 	}
 	source := &infoSource{Server: h.srv}
 	for number := 1; number < len(leaders); number++ {

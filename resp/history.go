@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/nodestatus"
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/internal/flow"
 	"github.com/laurocaetano/foxtail/resp/internal/history"
@@ -87,7 +88,7 @@ func (o *statusSampler) otherShards() []Shard {
 	return o.topology.otherShards()
 }
 
-func historyMembers(list []MemberStatus) []history.Member {
+func historyMembers(list []nodestatus.Member) []history.Member {
 	members := make([]history.Member, len(list))
 	for i, m := range list {
 		members[i] = history.Member{ID: m.ID, Number: m.Number, IsActive: m.Active, Name: m.Name, Address: m.Client()}
@@ -114,7 +115,7 @@ func (o *statusSampler) measure() (history.Counters, stats.Sample) {
 	}
 	for _, shard := range o.otherShards() {
 		sample.Shards++
-		if slices.ContainsFunc(shard.Members, func(m MemberStatus) bool { return m.Active }) {
+		if slices.ContainsFunc(shard.Members, func(m nodestatus.Member) bool { return m.Active }) {
 			sample.ShardsReached++
 		}
 	}

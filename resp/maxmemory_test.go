@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/nodestatus"
 	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/internal/memory"
@@ -65,7 +66,8 @@ func TestEvictionBeginsOneByteAboveMaxmemory(t *testing.T) {
 func TestSmallestContainerSetsDefaultMemoryLimit(t *testing.T) {
 	h := newHarness(t)
 	members := &h.rep.status.Groups[0].Members
-	*members = append(*members, MemberStatus{Number: 2, Memory: 2 << 30}, MemberStatus{Number: 3, Memory: 40 << 10})
+	*members = append(*members,
+		nodestatus.Member{Number: 2, Memory: 2 << 30}, nodestatus.Member{Number: 3, Memory: 40 << 10})
 	h.now.Mono += 2 * time.Second
 	h.srv.Flush(h.now)
 	if h.srv.lim.maxMemory != 10<<10 {
@@ -89,7 +91,7 @@ func TestContainerLimitsTheFirstWritesAfterLoading(t *testing.T) {
 	h.srv.SetLoading(true)
 	h.srv.Flush(h.now)
 	members := &h.rep.status.Groups[0].Members
-	*members = append(*members, MemberStatus{Number: 2, Memory: 40 << 10})
+	*members = append(*members, nodestatus.Member{Number: 2, Memory: 40 << 10})
 	h.srv.SetLoading(false)
 
 	c := h.dial()

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/nodestatus"
 	"github.com/laurocaetano/foxtail/resp/health"
 )
 
@@ -46,7 +47,7 @@ func TestLeaderDetectsStalledFollower(t *testing.T) {
 
 func TestGroupRecordsWhenItLostItsLeader(t *testing.T) {
 	h := memberProgress{}
-	st := Status{Groups: []GroupStatus{{Group: 1}}}
+	st := Status{Groups: []nodestatus.Group{{Group: 1}}}
 	h.observe(&st, time.Second)
 	h.observe(&st, 9*time.Second)
 	if since := h.leaderlessSince[1]; since != time.Second {
@@ -63,7 +64,7 @@ func TestGroupRecordsWhenItLostItsLeader(t *testing.T) {
 func TestSteadyLagIsAlwaysReported(t *testing.T) {
 	for lag, least := range map[int64]int64{9: 8, 300: 100} { // A lag of minutes is measured less precisely.
 		h := memberProgress{}
-		st := Status{Groups: []GroupStatus{{Group: 1, Role: "leader", Members: []MemberStatus{{Number: 2}}}}}
+		st := Status{Groups: []nodestatus.Group{{Group: 1, Role: "leader", Members: []nodestatus.Member{{Number: 2}}}}}
 		g := &st.Groups[0]
 		for second := range int64(1000) {
 			now := time.Duration(second) * time.Second
@@ -77,11 +78,11 @@ func TestSteadyLagIsAlwaysReported(t *testing.T) {
 }
 
 func TestStatusOfASilentMemberHasItsLastAnnouncement(t *testing.T) {
-	for want, announced := range map[string]ServingState{
+	for want, announced := range map[string]nodestatus.Serving{
 		"behind": {Reads: "behind", Writes: "behind", Unavailable: true},
 		"":       {Writes: "memory-full"},
 	} {
-		fields := mergeStatus(&GroupStatus{}, &MemberStatus{ID: "id2", Active: true, Serving: announced}, nil)
+		fields := mergeStatus(&nodestatus.Group{}, &nodestatus.Member{ID: "id2", Active: true, Serving: announced}, nil)
 		if got := valueOf(fields, "unavailable"); got != want {
 			t.Errorf("after %+v, the member is unavailable for %q, want %q", announced, got, want)
 		}

@@ -5,12 +5,14 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/nodestatus"
 )
 
 // votersAndLearner returns the members of a shard with the given number of voters, and one learner.
-func votersAndLearner(voters int) (members []MemberStatus) {
+func votersAndLearner(voters int) (members []nodestatus.Member) {
 	for i := range voters + 1 {
-		members = append(members, MemberStatus{Number: uint64(i + 1), Voter: i < voters, Active: true})
+		members = append(members, nodestatus.Member{Number: uint64(i + 1), Voter: i < voters, Active: true})
 	}
 	return members
 }

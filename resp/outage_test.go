@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/nodestatus"
 	"github.com/laurocaetano/foxtail/engine"
 )
 
@@ -431,7 +432,7 @@ func TestBrokenSessionDisconnectsBlockedClientOnlyIfTheRemoteShardServes(t *test
 		s := newShardPair(t)
 		c := s.local.dial()
 		s.expect(c, "+OK\r\n", "SELECT 3", "BRPOP q 0")
-		other := Shard{Number: 2, Members: []MemberStatus{{Number: 5, Active: serves, Serves: serves}}}
+		other := Shard{Number: 2, Members: []nodestatus.Member{{Number: 5, Active: serves, Serves: serves}}}
 		s.local.srv.topology.shards = listedShards{all: []Shard{other}}
 		s.pipes[0].owner.Closed()
 		s.local.srv.topology.shards = nil
@@ -446,8 +447,9 @@ func TestBrokenSessionDisconnectsBlockedClientIfTheRemoteShardOnlyLacksADatabase
 		s := newShardPair(t)
 		c := s.local.dial()
 		s.expect(c, "+OK\r\n", "SELECT 3", "BRPOP q 0")
-		member := MemberStatus{Number: 5, Active: true, Serving: ServingState{Reads: string(why), Writes: string(why)}}
-		s.local.srv.topology.shards = listedShards{all: []Shard{{Number: 2, Members: []MemberStatus{member}}}}
+		member := nodestatus.Member{Number: 5, Active: true,
+			Serving: nodestatus.Serving{Reads: string(why), Writes: string(why)}}
+		s.local.srv.topology.shards = listedShards{all: []Shard{{Number: 2, Members: []nodestatus.Member{member}}}}
 		s.pipes[0].owner.Closed()
 		s.local.srv.topology.shards = nil
 		s.runTurns(c)
@@ -460,7 +462,7 @@ func TestRefusalOfAnotherNodeDisconnectsBlockedClientOnlyIfTheRemoteShardServes(
 		s := newShardPair(t)
 		c := s.local.dial()
 		s.expect(c, "+OK\r\n", "SELECT 3", "BRPOP q 0")
-		other := Shard{Number: 2, Members: []MemberStatus{{Number: 5, Active: serves, Serves: serves}}}
+		other := Shard{Number: 2, Members: []nodestatus.Member{{Number: 5, Active: serves, Serves: serves}}}
 		s.local.srv.topology.shards = listedShards{all: []Shard{other}}
 		s.pipes[0].in = append(s.pipes[0].in, "-"+errMasterDown+"\r\n"...)
 		s.pipes[0].owner.Readable()

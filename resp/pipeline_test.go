@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/cluster/nodestatus"
 )
 
 // sendPipeline sends commands, which are separated by |.
@@ -170,7 +172,7 @@ func TestPipelinedWaitCountsAcksForItsOwnEntry(t *testing.T) {
 	c := h.dial()
 	c.do("SET", "a", "1")
 	g := &h.rep.status.Groups[0]
-	g.Members = append(g.Members, MemberStatus{Number: 2, Voter: true}, MemberStatus{Number: 3, Voter: true})
+	g.Members = append(g.Members, nodestatus.Member{Number: 2, Voter: true}, nodestatus.Member{Number: 3, Voter: true})
 	for _, m := range g.Members[1:] {
 		h.srv.acks.logEnds[m.Number] = logPosition{index: h.rep.index, term: g.LastTerm}
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/nodestatus"
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/balance"
 )
@@ -157,7 +158,7 @@ func TestCrossSlotUseIsRecordedBeforePartitioning(t *testing.T) {
 func TestClusterSlotsMapToShardLeaders(t *testing.T) {
 	h := newClusterModeHarness(t)
 	id := func(digit string) string { return strings.Repeat(digit, 40) }
-	h.rep.status.Groups = append(h.rep.status.Groups, GroupStatus{Group: 0, Term: 5})
+	h.rep.status.Groups = append(h.rep.status.Groups, nodestatus.Group{Group: 0, Term: 5})
 	h.rep.placement = &Placement{Own: 2, Shards: true, Cut: true}
 	for i := range h.rep.placement.Of {
 		h.rep.placement.Of[i] = 1 + uint32(i%2)
@@ -168,7 +169,7 @@ func TestClusterSlotsMapToShardLeaders(t *testing.T) {
 	for part := engine.PartsFrom; part < engine.PartsFrom+10; part++ {
 		h.rep.placement.Of[part] = 2
 	}
-	h.srv.topology.shards = fixedShards{&stubShards{}, []Shard{{Number: 1, Members: []MemberStatus{
+	h.srv.topology.shards = fixedShards{&stubShards{}, []Shard{{Number: 1, Members: []nodestatus.Member{
 		{ID: id("1"), Number: 11, Host: "10.0.1.1", ClusterPort: 7000, BusPort: 16379, Active: true, Serves: true,
 			Leads: true},
 	}}, {Number: 2, Members: h.rep.status.Groups[0].Members}}}

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/nodestatus"
 	"github.com/laurocaetano/foxtail/engine"
 )
 
@@ -13,7 +14,7 @@ func (s *stubSocket) HasPeerClosed() bool { return s.eof }
 func newNodeWithPeer(t *testing.T) *observedNode {
 	n := newServingNode(t)
 	group := &n.rep.status.Groups[0]
-	group.Members = append(group.Members, MemberStatus{Number: 2, Voter: true})
+	group.Members = append(group.Members, nodestatus.Member{Number: 2, Voter: true})
 	return n
 }
 

@@ -7,19 +7,20 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/nodestatus"
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
 // sentinelListener is a client that subscribes to all Sentinel events at the second of three nodes.
 type sentinelListener struct {
 	*testConn
-	group *GroupStatus
+	group *nodestatus.Group
 }
 
 func listenToSentinel(t *testing.T, leader uint64) sentinelListener {
 	h := newHarness(t, "--bind", "10.0.0.2", "--sentinel-port", "26379", "--sentinel-master-name", "shop")
 	h.rep.status = Status{NodeID: "b", Number: 2,
-		Groups: []GroupStatus{{Group: 1, Leader: leader, Members: []MemberStatus{
+		Groups: []nodestatus.Group{{Group: 1, Leader: leader, Members: []nodestatus.Member{
 			{ID: "a", Number: 1, Host: "10.0.0.1", Port: 6379, Active: true},
 			{ID: "b", Number: 2, Host: "10.0.0.2", Port: 6379, Active: true},
 			{ID: "c", Number: 3, Host: "10.0.0.3", Port: 6379, SentinelPort: 26379, Active: true},

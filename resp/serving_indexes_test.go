@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/nodestatus"
 	"github.com/laurocaetano/foxtail/engine"
 )
 
@@ -51,7 +52,7 @@ func TestStartingFollowerIsReadyOnlyWithItsIndexes(t *testing.T) {
 			n.rep.isResponsive = true
 			n.advance(10 * time.Second)
 			n.expectState("-LOADING", "ok", "ok")
-			if n.rep.announced != (ServingState{}) || valueOf(n.srv.NodeStatus(), "awaits_indexes") != "1" {
+			if n.rep.announced != (nodestatus.Serving{}) || valueOf(n.srv.NodeStatus(), "awaits_indexes") != "1" {
 				t.Errorf("the node announces %+v, and reports %q", n.rep.announced, n.srv.NodeStatus())
 			}
 

@@ -3,6 +3,7 @@ package resp
 import (
 	"slices"
 
+	"github.com/laurocaetano/foxtail/cluster/nodestatus"
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/engine/lua"
 	"github.com/laurocaetano/foxtail/resp/internal/flow"
@@ -46,7 +47,7 @@ func (s *Server) answersScriptLoadLocally(cmd *command, args [][]byte) bool {
 
 	isFirstShardUp := slices.ContainsFunc(s.topology.allShards(), func(shard Shard) bool {
 		return shard.Number == firstShard &&
-			slices.ContainsFunc(shard.Members, func(m MemberStatus) bool { return m.IsAvailable() })
+			slices.ContainsFunc(shard.Members, func(m nodestatus.Member) bool { return m.IsAvailable() })
 	})
 	if isFirstShardUp {
 		return false

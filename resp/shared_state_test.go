@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/nodestatus"
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/balance"
 	"github.com/laurocaetano/foxtail/resp/internal/flow"
@@ -21,7 +22,7 @@ type stubShards struct {
 	moves []balance.Move
 	lost  []uint32
 
-	followers []MemberStatus // additional members of the last shard
+	followers []nodestatus.Member // additional members of the last shard
 }
 
 // setPlacement records in the placement of every node that a database is on the given shard.
@@ -53,7 +54,7 @@ func (s *stubShards) Cut(done func(error)) {
 
 func (s *stubShards) All() (list []Shard) {
 	for i := range s.nodes {
-		list = append(list, Shard{Number: uint32(i + 1), Voters: 1, Members: []MemberStatus{{Number: uint64(i + 1),
+		list = append(list, Shard{Number: uint32(i + 1), Voters: 1, Members: []nodestatus.Member{{Number: uint64(i + 1),
 			Host: "fox" + strconv.Itoa(i+1), Port: 6379, Active: true, Serves: true}}})
 	}
 	last := &list[len(list)-1]
@@ -201,7 +202,7 @@ func TestSharedChangeWaitsForARestartedFollower(t *testing.T) {
 	client := l.nodes[0].dial()
 	const number = 3
 	shards := home.topology.shards.(*stubShards)
-	shards.followers = []MemberStatus{{Number: number, Active: true}}
+	shards.followers = []nodestatus.Member{{Number: number, Active: true}}
 	catchUp := func() {
 		home.sharedState.announcements[number] = announcedState{shard: 2, version: home.engine().SharedVersion(true)}
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/nodestatus"
 	"github.com/laurocaetano/foxtail/resp/config"
 	"github.com/laurocaetano/foxtail/resp/internal/flow"
 )
@@ -198,7 +199,7 @@ func TestShutdownEndsBlockedCallsAndSubscriptions(t *testing.T) {
 func TestShutdownSendsMovingNotification(t *testing.T) {
 	h := newHarness(t)
 	h.rep.status.Number = 1
-	h.rep.status.Groups = []GroupStatus{{Group: 1, Members: []MemberStatus{
+	h.rep.status.Groups = []nodestatus.Group{{Group: 1, Members: []nodestatus.Member{
 		{Number: 1, Host: "10.0.0.1", Port: 6379, Serves: true, Since: 9},
 		{Number: 2, Host: "10.0.0.2", Port: 6379, Serves: true, Since: 5},
 		{Number: 3, Host: "10.0.0.3", Port: 6379, Serves: true, Since: 7},
@@ -260,7 +261,7 @@ func TestMovingEndpointChoosesWhoIsRedirected(t *testing.T) {
 	} {
 		h := newHarness(t)
 		h.rep.status.Number = 1
-		h.rep.status.Groups = []GroupStatus{{Group: 1, Members: []MemberStatus{
+		h.rep.status.Groups = []nodestatus.Group{{Group: 1, Members: []nodestatus.Member{
 			{Number: 1, Serves: true}, {Number: 2, Host: "fox-2.fox-nodes", Port: 6379, Serves: true},
 		}}}
 		c := h.dial()
@@ -282,7 +283,7 @@ func TestMovingEndpointChoosesWhoIsRedirected(t *testing.T) {
 func TestSingleNodeShutdownDrainsOnlyActiveClients(t *testing.T) {
 	h := newHarness(t)
 	h.rep.status.Number = 1
-	h.rep.status.Groups = []GroupStatus{{Group: 1, Members: []MemberStatus{{Number: 1, Serves: true}}}}
+	h.rep.status.Groups = []nodestatus.Group{{Group: 1, Members: []nodestatus.Member{{Number: 1, Serves: true}}}}
 	idle, busy, told := h.dial(), h.dial(), h.dial()
 	told.do("HELLO", "3")
 	told.expect("+OK\r\n", "CLIENT", "MAINT_NOTIFICATIONS", "ON", "moving-endpoint-type", "none")

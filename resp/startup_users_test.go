@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/nodestatus"
 	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/config"
@@ -59,7 +60,7 @@ func (c *passwordCluster) server(node int, flags ...string) *harness {
 	h.setLevel(c.state.Level())
 	group := h.rep.status.dataGroup()
 	for len(group.Members) < c.members {
-		group.Members = append(group.Members, MemberStatus{Number: uint64(len(group.Members) + 1), Voter: true})
+		group.Members = append(group.Members, nodestatus.Member{Number: uint64(len(group.Members) + 1), Voter: true})
 	}
 	return h
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/nodestatus"
 	"github.com/laurocaetano/foxtail/resp/client"
 	"github.com/laurocaetano/foxtail/resp/health"
 )
@@ -24,7 +25,7 @@ func (l *linkedNodes) setMembers(leader uint64, lastDown bool) {
 			g.Role = "leader"
 		}
 		for j := range l.nodes {
-			g.Members = append(g.Members, MemberStatus{
+			g.Members = append(g.Members, nodestatus.Member{
 				ID: fmt.Sprint("id", j+1), Number: uint64(j + 1), Host: fmt.Sprint("10.0.0.", j+1), Port: 6379,
 				Voter: true, Active: !lastDown || j < len(l.nodes)-1, Lag: uint64(10 * j),
 			})
@@ -232,8 +233,8 @@ func TestWaitTimeIncludesCommitAndClientPause(t *testing.T) {
 
 // A vote in the metadata group gives a shard no fault tolerance, so the status must not announce a stand-in for it.
 func TestOnlyAStandInOfTheShardIsReported(t *testing.T) {
-	standIn, plain := []MemberStatus{{Number: 1, StandsInFor: "absent"}}, []MemberStatus{{Number: 1}}
-	for want, groups := range map[string][]GroupStatus{
+	standIn, plain := []nodestatus.Member{{Number: 1, StandsInFor: "absent"}}, []nodestatus.Member{{Number: 1}}
+	for want, groups := range map[string][]nodestatus.Group{
 		"":                     {{Group: 0, Members: standIn}, {Group: 2, Members: plain}},
 		"stands_in_for absent": {{Group: 0, Members: plain}, {Group: 2, Members: standIn}},
 	} {

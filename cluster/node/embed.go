@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster"
+	"github.com/laurocaetano/foxtail/cluster/nodestatus"
 	"github.com/laurocaetano/foxtail/cluster/wal"
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp"
@@ -237,10 +238,10 @@ func (e *Embedded) AwaitReady(ctx context.Context, addrs []string) error {
 
 // isChangingVoters reports whether a change of a group's voters is under way or due. A promotion is not due while a
 // desired voter is absent, because the promotion can then wait indefinitely for an odd number of voters.
-func isChangingVoters(g cluster.GroupStatus) bool {
-	leaves := func(m cluster.ReplicaStatus) bool { return m.Leaves }
-	joins := func(m cluster.ReplicaStatus) bool { return m.Joins }
-	isAwaited := func(m cluster.ReplicaStatus) bool { return m.Joins && !m.Active }
+func isChangingVoters(g nodestatus.Group) bool {
+	leaves := func(m nodestatus.Member) bool { return m.Leaves }
+	joins := func(m nodestatus.Member) bool { return m.Joins }
+	isAwaited := func(m nodestatus.Member) bool { return m.Joins && !m.Active }
 	isPromotionDue := slices.ContainsFunc(g.Members, joins) && !slices.ContainsFunc(g.Members, isAwaited)
 	return isPromotionDue || slices.ContainsFunc(g.Members, leaves)
 }

@@ -3,23 +3,23 @@ package node
 import (
 	"testing"
 
-	"github.com/laurocaetano/foxtail/cluster"
+	"github.com/laurocaetano/foxtail/cluster/nodestatus"
 )
 
 func TestEmbeddedNodeAwaitsNoPromotionThatNeedsADeadMember(t *testing.T) {
-	voter := cluster.ReplicaStatus{Voter: true, Active: true}
-	joining := cluster.ReplicaStatus{Joins: true, Active: true}
-	dead := cluster.ReplicaStatus{Joins: true}
-	leaving := cluster.ReplicaStatus{Leaves: true}
+	voter := nodestatus.Member{Voter: true, Active: true}
+	joining := nodestatus.Member{Joins: true, Active: true}
+	dead := nodestatus.Member{Joins: true}
+	leaving := nodestatus.Member{Leaves: true}
 	for name, test := range map[string]struct {
-		members    []cluster.ReplicaStatus
+		members    []nodestatus.Member
 		isChanging bool
 	}{
-		"two promotions are due":      {[]cluster.ReplicaStatus{voter, joining, joining}, true},
-		"a promotion awaits a member": {[]cluster.ReplicaStatus{voter, joining, dead}, false},
-		"a loan is under way":         {[]cluster.ReplicaStatus{voter, leaving, dead}, true},
+		"two promotions are due":      {[]nodestatus.Member{voter, joining, joining}, true},
+		"a promotion awaits a member": {[]nodestatus.Member{voter, joining, dead}, false},
+		"a loan is under way":         {[]nodestatus.Member{voter, leaving, dead}, true},
 	} {
-		if got := isChangingVoters(cluster.GroupStatus{Members: test.members}); got != test.isChanging {
+		if got := isChangingVoters(nodestatus.Group{Members: test.members}); got != test.isChanging {
 			t.Errorf("%s: got %v, want %v", name, got, test.isChanging)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/laurocaetano/foxtail/cluster/node/internal/progress"
+	"github.com/laurocaetano/foxtail/cluster/nodestatus"
 	"github.com/laurocaetano/foxtail/cluster/wal"
 	"github.com/laurocaetano/foxtail/resp"
 )
@@ -23,14 +24,14 @@ func TestCatchUpWorkNamesTheCurrentStep(t *testing.T) {
 	}
 
 	l.machine.queuedWork = make([]backlogItem, 3)
-	replica{l.Core}.Announce(resp.ServingState{Unavailable: true})
+	replica{l.Core}.Announce(nodestatus.Serving{Unavailable: true})
 	l.machine.loading.Step("loading a snapshot")(1, 4)
 	expect(resp.Work{What: "loading a snapshot", Unit: "bytes", Done: 1, Total: 4})
 
 	l.machine.loading.End()
 	expect(resp.Work{What: "replaying the log", Unit: "entries", Left: 3})
 
-	replica{l.Core}.Announce(resp.ServingState{})
+	replica{l.Core}.Announce(nodestatus.Serving{})
 	expect()
 }
 

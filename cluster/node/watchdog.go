@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster"
+	"github.com/laurocaetano/foxtail/cluster/nodestatus"
 	"github.com/laurocaetano/foxtail/resp/config"
 	"github.com/laurocaetano/foxtail/resp/launch"
 )
@@ -105,7 +106,7 @@ func (w *watchdog) stop() {
 }
 
 // noteLogEnd records the last index of the shard's log, before that log is replayed at startup.
-func (w *watchdog) noteLogEnd(groups []cluster.GroupStatus) {
+func (w *watchdog) noteLogEnd(groups []nodestatus.Group) {
 	for _, g := range groups {
 		if g.Group != 0 {
 			w.logEnd = g.Last

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/laurocaetano/foxtail/cluster"
+	"github.com/laurocaetano/foxtail/cluster/nodestatus"
 	"github.com/laurocaetano/foxtail/cluster/verify/internal/audit"
 )
 
@@ -282,16 +282,16 @@ func (f *faults) mayLose(p *proc) bool {
 		if p.isNeededOutgoingVoter(g) {
 			return false
 		}
-		isOwnVote := func(m cluster.ReplicaStatus) bool { return m.Number == p.stats.Number && m.Voter }
+		isOwnVote := func(m nodestatus.Member) bool { return m.Number == p.stats.Number && m.Voter }
 		votes = votes || slices.ContainsFunc(g.Members, isOwnVote)
 	}
 	return !votes || len(f.w.votersOf(p.group())) >= 3
 }
 
 // isNeededOutgoingVoter reports whether g is in a joint configuration whose outgoing voters have no majority without p.
-func (p *proc) isNeededOutgoingVoter(g cluster.GroupStatus) bool {
-	outgoing := slices.DeleteFunc(slices.Clone(g.Members), func(m cluster.ReplicaStatus) bool { return !m.Leaves })
-	isOwn := func(m cluster.ReplicaStatus) bool { return m.Number == p.stats.Number }
+func (p *proc) isNeededOutgoingVoter(g nodestatus.Group) bool {
+	outgoing := slices.DeleteFunc(slices.Clone(g.Members), func(m nodestatus.Member) bool { return !m.Leaves })
+	isOwn := func(m nodestatus.Member) bool { return m.Number == p.stats.Number }
 	return len(outgoing) <= 2 && slices.ContainsFunc(outgoing, isOwn)
 }
 

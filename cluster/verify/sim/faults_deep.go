@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster"
+	"github.com/laurocaetano/foxtail/cluster/nodestatus"
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
@@ -211,9 +212,9 @@ func (f *faults) toleratesLoss() bool {
 		living = append(living, p.stats.Number)
 	}
 
-	isUnsure := func(m cluster.ReplicaStatus) bool { return m.Leaves || !slices.Contains(living, m.Number) }
+	isUnsure := func(m nodestatus.Member) bool { return m.Leaves || !slices.Contains(living, m.Number) }
 	for _, p := range f.others() {
-		isDemoted := func(m cluster.MemberStatus) bool { return m.NonVoter }
+		isDemoted := func(m nodestatus.Member) bool { return m.NonVoter }
 		if len(p.stats.Leaving) > 0 || len(p.node.Lost) > 0 || slices.ContainsFunc(p.stats.Members, isDemoted) {
 			return false
 		}

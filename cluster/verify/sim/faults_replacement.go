@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/laurocaetano/foxtail/cluster"
+	"github.com/laurocaetano/foxtail/cluster/nodestatus"
 )
 
 // In half of the runs, leaders lend the votes of absent voters (cluster/member_stand_in.go). Most of these runs begin
@@ -144,9 +144,9 @@ func (w *world) retiredMemberVotes() bool { return w.hasGroupWithoutLeaderOr(w.l
 
 // hasGroupWithoutLeaderOr reports whether some group has no leader, or its leader's view fulfils the condition.
 // Unlike world.leader, it counts a leaving member, which can lead group 0 until the dead members are removed.
-func (w *world) hasGroupWithoutLeaderOr(condition func(*cluster.GroupStatus) bool) bool {
+func (w *world) hasGroupWithoutLeaderOr(condition func(*nodestatus.Group) bool) bool {
 	for id := range w.groups + 1 {
-		var newest *cluster.GroupStatus
+		var newest *nodestatus.Group
 		for _, p := range w.procs {
 			leads := p.node != nil && p.has(id) && p.of(id).Role == "leader"
 			if leads && (newest == nil || p.of(id).Term > newest.Term) {
@@ -160,17 +160,17 @@ func (w *world) hasGroupWithoutLeaderOr(condition func(*cluster.GroupStatus) boo
 	return false
 }
 
-func (w *world) listsRetiredVoter(g *cluster.GroupStatus) bool {
-	votes := func(m cluster.ReplicaStatus) bool { return (m.Voter || m.Leaves) && w.isRetired(m.ID) }
+func (w *world) listsRetiredVoter(g *nodestatus.Group) bool {
+	votes := func(m nodestatus.Member) bool { return (m.Voter || m.Leaves) && w.isRetired(m.ID) }
 	return slices.ContainsFunc(g.Members, votes)
 }
 
 // listsRetiredVoterNeedlessly reports whether a dead member votes in a group without the one accepted reason: the
 // removal of a running node of the group has left no other node that could take the vote.
-func (w *world) listsRetiredVoterNeedlessly(g *cluster.GroupStatus) bool {
+func (w *world) listsRetiredVoterNeedlessly(g *nodestatus.Group) bool {
 	isLeaving := func(p *proc) bool { return p.has(g.Group) && p.isLeavingMember() }
 	couldTakeVote := func(p *proc) bool {
-		isOwnVote := func(m cluster.ReplicaStatus) bool { return m.ID == p.stats.NodeID && m.Voter }
+		isOwnVote := func(m nodestatus.Member) bool { return m.ID == p.stats.NodeID && m.Voter }
 		return p.has(g.Group) && p.member() && !p.isLeavingMember() && !slices.ContainsFunc(g.Members, isOwnVote)
 	}
 	lacksStandIn := slices.ContainsFunc(w.procs, isLeaving) && !slices.ContainsFunc(w.procs, couldTakeVote)

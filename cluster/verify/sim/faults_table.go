@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/laurocaetano/foxtail/cluster"
+	"github.com/laurocaetano/foxtail/cluster/nodestatus"
 	"github.com/laurocaetano/foxtail/cluster/verify/internal/audit"
 )
 
@@ -249,11 +249,11 @@ func (p *proc) hasNoSuccessor() bool {
 	}
 
 	p.look()
-	isOwnVote := func(m cluster.ReplicaStatus) bool { return m.Voter && m.Number == p.stats.Number }
-	isLostVote := func(m cluster.ReplicaStatus) bool {
+	isOwnVote := func(m nodestatus.Member) bool { return m.Voter && m.Number == p.stats.Number }
+	isLostVote := func(m nodestatus.Member) bool {
 		return m.Voter && !slices.ContainsFunc(p.w.procs, func(o *proc) bool { return o.stats.Number == m.Number })
 	}
-	return slices.ContainsFunc(p.stats.Groups, func(g cluster.GroupStatus) bool {
+	return slices.ContainsFunc(p.stats.Groups, func(g nodestatus.Group) bool {
 		return slices.ContainsFunc(g.Members, isOwnVote) && slices.ContainsFunc(g.Members, isLostVote)
 	})
 }
@@ -262,9 +262,9 @@ func (p *proc) hasNoSuccessor() bool {
 // p cannot reach. Such a node does not wait if it is cut off from the other voter, and its end is then beyond the
 // cluster's fault tolerance.
 func (p *proc) hasIrreplaceableVote() bool {
-	needsVote := func(g cluster.GroupStatus) bool {
-		voters := slices.DeleteFunc(slices.Clone(g.Members), func(m cluster.ReplicaStatus) bool { return !m.Voter })
-		isOwn := func(m cluster.ReplicaStatus) bool { return m.Number == p.stats.Number }
+	needsVote := func(g nodestatus.Group) bool {
+		voters := slices.DeleteFunc(slices.Clone(g.Members), func(m nodestatus.Member) bool { return !m.Voter })
+		isOwn := func(m nodestatus.Member) bool { return m.Number == p.stats.Number }
 		return len(voters) <= 2 && slices.ContainsFunc(voters, isOwn) || p.isNeededOutgoingVoter(g)
 	}
 	return p.isInMemory() && slices.ContainsFunc(p.w.faults.others(), func(o *proc) bool {

@@ -8,7 +8,7 @@ import (
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
-	"github.com/laurocaetano/foxtail/cluster"
+	"github.com/laurocaetano/foxtail/cluster/nodestatus"
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
@@ -28,7 +28,7 @@ func newMemberChecker(w *world) *memberChecker {
 
 // check fails the run if a group has other members at this node than it had at another node after the same
 // entry, or if a term of group 0 has two leaders.
-func (c *memberChecker) check(p *proc, g *cluster.GroupStatus) {
+func (c *memberChecker) check(p *proc, g *nodestatus.Group) {
 	w := c.w
 	if g.Group == 0 && g.Role == "leader" {
 		if was := c.leaders[g.Term]; was != 0 && was != p.stats.Number {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster"
+	"github.com/laurocaetano/foxtail/cluster/nodestatus"
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
@@ -103,17 +104,17 @@ func (p *proc) isAwaitedLearner(shard []*proc) bool {
 		return false
 	}
 
-	needsLogOfLearner := func(view *cluster.GroupStatus, isVoter func(cluster.ReplicaStatus) bool) bool {
-		votes := slices.DeleteFunc(slices.Clone(view.Members), func(m cluster.ReplicaStatus) bool { return !isVoter(m) })
+	needsLogOfLearner := func(view *nodestatus.Group, isVoter func(nodestatus.Member) bool) bool {
+		votes := slices.DeleteFunc(slices.Clone(view.Members), func(m nodestatus.Member) bool { return !isVoter(m) })
 		voters := slices.DeleteFunc(slices.Clone(shard), func(o *proc) bool {
-			return !slices.ContainsFunc(votes, func(m cluster.ReplicaStatus) bool { return m.Number == o.stats.Number })
+			return !slices.ContainsFunc(votes, func(m nodestatus.Member) bool { return m.Number == o.stats.Number })
 		})
 		intact := slices.DeleteFunc(slices.Clone(voters), func(o *proc) bool { return o.of(own.Group).MayLack })
 		half := len(votes) / 2
 		return slices.Contains(intact, p) && len(voters)-len(intact) <= half && len(intact)-1 <= half
 	}
-	isNewVoter := func(m cluster.ReplicaStatus) bool { return m.Voter }
-	isOldVoter := func(m cluster.ReplicaStatus) bool { return m.Leaves }
+	isNewVoter := func(m nodestatus.Member) bool { return m.Voter }
+	isOldVoter := func(m nodestatus.Member) bool { return m.Leaves }
 	return slices.ContainsFunc(shard, func(viewer *proc) bool {
 		view := viewer.of(own.Group)
 		return view.MayLack && (needsLogOfLearner(view, isNewVoter) || needsLogOfLearner(view, isOldVoter))
@@ -176,7 +177,7 @@ func (p *proc) isForgotten() bool {
 
 // knowsMember reports whether the node's metadata lists the given node as a member, or as a leaving member.
 func (p *proc) knowsMember(nodeID string) bool {
-	hasID := func(m cluster.MemberStatus) bool { return m.ID == nodeID }
+	hasID := func(m nodestatus.Member) bool { return m.ID == nodeID }
 	return slices.ContainsFunc(p.stats.Members, hasID) || slices.ContainsFunc(p.stats.Leaving, hasID)
 }
 

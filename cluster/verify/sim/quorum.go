@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/laurocaetano/foxtail/cluster"
+	"github.com/laurocaetano/foxtail/cluster/nodestatus"
 )
 
 // quorum is the set of nodes that the liveness phase heals. The set has a majority of the voters of every group. It
@@ -81,7 +81,7 @@ func (q *quorum) heal() {
 // in the view of each healed node, and in the latest view.
 func (q *quorum) missing() []uint64 {
 	for group := range q.w.groups + 1 {
-		latest := &cluster.GroupStatus{}
+		latest := &nodestatus.Group{}
 		for _, p := range q.w.faults.others() {
 			if g := p.of(group); g.Applied >= latest.Applied {
 				latest = g
@@ -100,7 +100,7 @@ func (q *quorum) missing() []uint64 {
 
 // missingIn returns the voters of g that are not healed and sound, or nil if the other voters are a majority. During a
 // joint configuration, the old and the new voters each need a majority.
-func (q *quorum) missingIn(g *cluster.GroupStatus) []uint64 {
+func (q *quorum) missingIn(g *nodestatus.Group) []uint64 {
 	for _, isOld := range []bool{false, true} {
 		var present, absent []uint64
 		for _, m := range g.Members {
@@ -202,7 +202,7 @@ func (p *proc) isRetiredFromService() bool {
 
 // isLeavingMember reports whether the node runs, and knows that its removal has begun.
 func (p *proc) isLeavingMember() bool {
-	isSelf := func(m cluster.MemberStatus) bool { return m.Number == p.stats.Number }
+	isSelf := func(m nodestatus.Member) bool { return m.Number == p.stats.Number }
 	return p.node != nil && slices.ContainsFunc(p.stats.Leaving, isSelf)
 }
 

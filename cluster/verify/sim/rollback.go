@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster"
+	"github.com/laurocaetano/foxtail/cluster/nodestatus"
 )
 
 // diskRollback records a period in which a disk lacks entries that it once had. The cause is a power failure with
@@ -74,13 +75,13 @@ func (p *proc) losesPower() {
 }
 
 // noteVoters tells a data group's checker how many voters the group has, if g is the status of the group's leader.
-func (w *world) noteVoters(g *cluster.GroupStatus) {
+func (w *world) noteVoters(g *nodestatus.Group) {
 	if g.Role == "leader" && g.Group > 0 {
 		w.checkers[g.Group-1].voters = votersIn(g)
 	}
 }
 
-func votersIn(g *cluster.GroupStatus) (n int) {
+func votersIn(g *nodestatus.Group) (n int) {
 	for _, m := range g.Members {
 		if m.Voter {
 			n++

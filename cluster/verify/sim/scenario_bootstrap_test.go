@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster"
+	"github.com/laurocaetano/foxtail/cluster/nodestatus"
 	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 	"github.com/laurocaetano/foxtail/cluster/verify/history"
 	respclient "github.com/laurocaetano/foxtail/resp/client"
@@ -124,7 +125,7 @@ func TestBootstrapWaitOutlastsTheJointConfiguration(t *testing.T) {
 		c.until("the wait ends", formLimit, c.nodes[0].takesWrites)
 
 		for _, g := range c.nodes[0].node.Status().Groups {
-			if slices.ContainsFunc(g.Members, func(m cluster.ReplicaStatus) bool { return m.Leaves }) {
+			if slices.ContainsFunc(g.Members, func(m nodestatus.Member) bool { return m.Leaves }) {
 				c.failf("C37: the wait has ended while group %d still needs the founder", g.Group)
 			}
 		}

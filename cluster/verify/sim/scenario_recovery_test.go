@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster"
+	"github.com/laurocaetano/foxtail/cluster/nodestatus"
 	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 	"github.com/laurocaetano/foxtail/cluster/verify/history"
 	"github.com/laurocaetano/foxtail/engine"
@@ -119,7 +120,7 @@ func (l shardLoss) missMoves(s scenario, survivor *proc) {
 
 	// An open link would deliver the entries of the moves when the network heals.
 	isLinked := func(p *proc) bool {
-		return slices.ContainsFunc(p.node.Status().Members, func(m cluster.MemberStatus) bool {
+		return slices.ContainsFunc(p.node.Status().Members, func(m nodestatus.Member) bool {
 			return m.Number == survivor.node.Number && m.Active
 		})
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster"
+	"github.com/laurocaetano/foxtail/cluster/nodestatus"
 	"github.com/laurocaetano/foxtail/engine"
 )
 
@@ -71,15 +72,15 @@ func (p *proc) group() uint32 { return max(p.shard, sessionsGroup) }
 func (p *proc) has(group uint32) bool { return group == 0 || !p.w.shards || group == p.group() }
 
 // of returns the node's cached status of a group, or an empty status if the node does not host the group.
-func (p *proc) of(group uint32) *cluster.GroupStatus { return statusOf(&p.stats, group) }
+func (p *proc) of(group uint32) *nodestatus.Group { return statusOf(&p.stats, group) }
 
-func statusOf(s *cluster.Status, group uint32) *cluster.GroupStatus {
+func statusOf(s *cluster.Status, group uint32) *nodestatus.Group {
 	for i := range s.Groups {
 		if s.Groups[i].Group == group {
 			return &s.Groups[i]
 		}
 	}
-	return &cluster.GroupStatus{}
+	return &nodestatus.Group{}
 }
 
 // created returns how many data groups a cluster is created with.
