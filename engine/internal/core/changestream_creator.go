@@ -84,9 +84,10 @@ var (
 	keyReadingCommands = []string{"foxtail|changes", "get", "xread", "xreadgroup", "xrange"}
 	// streamExposingCommands holds the commands that return the entries of a stream, or bring them to another key.
 	streamExposingCommands = []string{
-		"xread", "xreadgroup", "xrange", "xrevrange", "xclaim", "xautoclaim", "xinfo|stream",
-		"dump", "copy", "move", "rename", "renamenx",
+		"xread", "xreadgroup", "xrange", "xrevrange", "xinfo|stream", "dump", "copy", "move", "rename", "renamenx",
 	}
+	// streamClaimingCommands holds the commands that return entries to a user with write access alone.
+	streamClaimingCommands = []string{"xclaim", "xautoclaim"}
 )
 
 // exceedsAccess reports whether the change stream def of database db shows the user values that the user may not read.
@@ -97,8 +98,10 @@ func (u *ACLUser) exceedsAccess(db int, def changeStream) bool {
 // readsStream reports whether one selector of the user may read the entries of the stream at key in database db.
 func (u *ACLUser) readsStream(db int, key []byte) bool {
 	return slices.ContainsFunc(u.Selectors, func(s ACLSelector) bool {
-		hasKey := s.AllKeys || rights.AllowsKey(&s, key, true, false)
-		return hasKey && selectorAllowsAny(&s, db, streamExposingCommands, key)
+		mayRead := s.AllKeys || rights.AllowsKey(&s, key, true, false)
+		mayWrite := s.AllKeys || rights.AllowsKey(&s, key, false, true)
+		return mayRead && selectorAllowsAny(&s, db, streamExposingCommands, key) ||
+			mayWrite && selectorAllowsAny(&s, db, streamClaimingCommands, key)
 	})
 }
 
