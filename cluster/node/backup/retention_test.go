@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster/wal"
+	"github.com/laurocaetano/foxtail/engine"
 )
 
 // The node's clock is in the past, so every snapshot is older than the retention period.
@@ -130,4 +131,30 @@ func TestPruningByACopyKeepsTheLatestStateOfTheOriginal(t *testing.T) {
 	expectRefusal(t, to, history, "the backup begins after")
 	pruneAfter(100 * day)
 	expectVerdict(t, to, CheckOptions{}, good, "")
+}
+
+// The backup of the receiving shard ends during a move, and that of the source ends with a snapshot after the move. The
+// restore then takes the database from the source's earlier files.
+func TestPruningKeepsADatabaseThatWasMovingAtTheEndOfAFormerCluster(t *testing.T) {
+	type batch = engine.BatchWriter
+	s, to := newTwoShards(t), dirStore{t.TempDir()}
+	source, receiver := s.shards[0], s.shards[1]
+	s.step(0, func(b *batch, _ uint64) { setIn(b, 0, "a") })
+	copyAll(t, &copier{node: source, to: to})
+	s.step(1, func(b *batch, _ uint64) { b.Receive(1, 0) })
+	copyAll(t, &copier{node: receiver, to: to})
+	s.step(0, func(b *batch, _ uint64) { b.Leave(1, 0) })
+	s.step(0, func(b *batch, _ uint64) { b.Forget(1, 0) })
+	if h := copyAll(t, &copier{node: source, to: to, keep: time.Hour}); len(h.snapshots) != 2 {
+		t.Fatalf("the source has the snapshots %v, want two", h.snapshots)
+	}
+
+	successor := restoredAt(t, to, selection{}, source.now.UnixMs+hourMs)
+	successor.now.UnixMs += 9 * day.Milliseconds()
+	_, now := successor.write("SET", "b", "1")
+	copyAll(t, &copier{node: successor, to: to})
+	if _, err := prune(t.Context(), to, successor.n.ClusterID, time.UnixMilli(now)); err != nil {
+		t.Fatal(err)
+	}
+	expectKeys(t, to, selection{cluster: source.n.ClusterID}, "a")
 }
