@@ -25,7 +25,7 @@ type testKey struct{ line, id string }
 
 func newTestKey(t *testing.T) testKey {
 	t.Helper()
-	identity, err := age.GenerateX25519Identity()
+	identity, err := age.GenerateHybridIdentity()
 	if err != nil {
 		t.Fatal(err)
 	}

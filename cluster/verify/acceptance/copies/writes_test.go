@@ -270,6 +270,9 @@ func TestElementWithVersionDependentEncodingReplicatesToRedis(t *testing.T) {
 	ask(t, primary, "XADD", "stream", "1-1", text, text, "long", strings.Repeat("y", 2097146), "g", "last")
 	ask(t, primary, "RPUSH", "list", "a", "b", "c")
 	ask(t, primary, "LSET", "list", "1", text)
+	if knowsCommand(t, replica, "xnack") { // The handshake of Redis 8.8 proves only Redis 8.0.
+		do(t, n, "CONFIG", "SET", "repl-redis-version", "8.8")
+	}
 	replicaOf(t, redis, n.Addr())
 	waitForMark(t, primary, replica, "first")
 	for _, key := range []string{"list", "stream"} {

@@ -25,7 +25,13 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-func classicKey() *Key { return must(newKey(must(age.GenerateX25519Identity()))) }
+// classicIdentity returns an identity of the kind that is not post-quantum.
+func classicIdentity() *age.X25519Identity {
+	//lint:ignore SA1019 Users have such keys, and their short header lets a test change every byte.
+	return must(age.GenerateX25519Identity())
+}
+
+func classicKey() *Key { return must(newKey(classicIdentity())) }
 
 func randomBytes(size int) []byte {
 	b := make([]byte, size)
@@ -136,7 +142,7 @@ func TestFileIsNotFinishedAfterItsSourceHasFailed(t *testing.T) {
 }
 
 func TestKeyFilesAsUsersSaveThem(t *testing.T) {
-	first, second := must(age.GenerateHybridIdentity()), must(age.GenerateX25519Identity())
+	first, second := must(age.GenerateHybridIdentity()), classicIdentity()
 	read := func(text string) ([]*Key, error) {
 		path := filepath.Join(t.TempDir(), "backup.key")
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
