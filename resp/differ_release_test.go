@@ -121,9 +121,9 @@ func appliedAt(node *oracle) uint64 {
 	return index
 }
 
-// needsLog matches the read commands that depend on the clock or on random numbers. Their replies can be reproduced
-// only if the commands run through the log.
-var needsLog = regexp.MustCompile(`rand|ttl$|^(xinfo|xpending|getmeta|object\|idletime)`)
+// needsLog matches the read commands that depend on the clock or on random numbers, and the scripts that a node may
+// run as reads. Their replies can be reproduced only if the commands run through the log.
+var needsLog = regexp.MustCompile(`rand|ttl$|^eval(sha)?$|^(xinfo|xpending|getmeta|object\|idletime)`)
 
 // recordSession sends random commands to a node, and returns the commands with their replies.
 func recordSession(node *oracle, seed uint64, proto, length int) (record []recordedCommand) {

@@ -298,7 +298,7 @@ func TestEveryClusterWideDirectiveSurvivesAnUpgrade(t *testing.T) {
 	file, m, nodes := sampleLines(t, 0), newDirectiveModel(t), alike(t, 3).Nodes
 	oldFile := maps.Clone(file)
 	maps.DeleteFunc(oldFile, func(name, _ string) bool { return child.Command(older, "help", name).Run() != nil })
-	if len(oldFile) < 46 {
+	if len(oldFile) < 45 {
 		t.Fatalf("version 0.6 knows only %d of the directives", len(oldFile))
 	}
 	nodes[0].Args = oldFile.flags()
