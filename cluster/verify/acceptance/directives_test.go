@@ -173,7 +173,8 @@ func (m *directiveModel) compare(n *harness.Node, want directiveLines) error {
 		if err != nil || len(reply.Elems) != 2 || reply.Elems[1].Str != want[name] {
 			return fmt.Errorf("%s is %v (%v), want %q", name, reply.Elems, err, want[name])
 		}
-		if own[name] != want[name] {
+		isLoginOfMigration := name == "masteruser" && own[name] == "" // Such a value belongs in no file.
+		if own[name] != want[name] && !isLoginOfMigration {
 			wantReported = append(wantReported, name)
 		}
 	}
