@@ -165,3 +165,32 @@ func TestDemotedLeaderStaysUntilTheOtherVoterKnowsOfTheDemotion(t *testing.T) {
 	c.kill(1)
 	c.until("node 2 leads", 5*time.Second, c.node(2).leadsAll)
 }
+
+// Both voters are stopped while the leader demotes itself. Node 2 can pass its vote on to the learner only after an
+// election, for which node 2 must know that the demotion is committed.
+func TestDemotedLeaderStaysForAStoppingVoterWhileALearnerKeepsRunning(t *testing.T) {
+	c := newLendingCluster(t, 3, func(_ int, cfg *Config) { cfg.InMemory = true })
+	leader, voter, learner := c.node(1), c.node(2), c.node(3)
+	leader.n.Demote(learner.n.NodeID, func(error) {})
+	c.awaitVoters(5*time.Second, 1, 2)
+	c.run(time.Second)
+
+	c.net.delayFrom = map[string]time.Duration{leader.addr.Bus(): 10 * time.Millisecond}
+	for _, d := range []*testNode{leader, voter} {
+		d.n.PrepareStop()
+		d.needsTurn = true
+	}
+	for _, g := range leader.n.groups.all {
+		g.reconciler.proposeConfChange(singleConfChange(pb.ConfChangeAddLearnerNode, 1))
+	}
+	c.until("the demotion", time.Second, func() bool { return !slices.ContainsFunc(leader.n.groups.all, (*group).isVoter) })
+
+	c.until("node 1 may stop", 5*time.Second, leader.n.MayStop)
+	c.kill(1)
+	c.until("node 2 may stop", 5*time.Second, voter.n.MayStop)
+	c.kill(2)
+	c.until("node 3 leads", 5*time.Second, learner.leadsAll)
+	if !learner.acknowledgesWrite() {
+		t.Fatalf("the quorum has ended with the two voters\n%s", c)
+	}
+}
