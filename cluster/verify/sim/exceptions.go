@@ -63,7 +63,7 @@ type exceptionRule struct {
 
 var exceptionRules = [exceptionCount]exceptionRule{
 	recoveryOnLearner: {"recovery-on-learner", "C9", 1,
-		"If the only copy is on a voter that has just become a learner, recover the quorum there"},
+		"If the only copies are on voters that have just become learners, recover the quorum on the learner"},
 	metadataRecovery: {"metadata-recovery", "C9", 1,
 		"If the other nodes form no quorum, the late node cannot rejoin, so recover from lost quorum"},
 	forgottenNodeEmptied: {"forgotten-node-emptied", "C9", 3,

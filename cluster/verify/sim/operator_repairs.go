@@ -14,7 +14,7 @@ import (
 // therefore an exception (exceptions.go).
 
 // recoverOnDemotedVoter ends the one wait that outlasts all faults, as the log advises, and reports whether there was
-// such a wait: a voter may have lost entries that only another voter has, which is a learner in its own view.
+// such a wait: a voter may have lost entries, and all voters that have them are learners in their own view.
 func (w *world) recoverOnDemotedVoter() bool {
 	if w.allMembersTakeWrites() {
 		return false
@@ -90,17 +90,20 @@ func (w *world) recoverMetadataAfterRestoredDisks() {
 
 // isAwaitedLearner reports whether p is a learner with the newest log of its shard, and a node that has lost entries
 // must wait for p. That is so if the voters in that node's view include p, if at most half of them have lost entries,
-// and if the intact voters without p are no quorum. In a joint configuration, the old voters can cause the wait too.
+// and if the intact voters that could vote for some candidate are no quorum. In a joint configuration, the old voters
+// can cause the wait too.
 func (p *proc) isAwaitedLearner(shard []*proc) bool {
 	own := p.of(p.group())
-	ownEnd := wal.End{Term: own.LastTerm, Index: own.Last}
-	// Another learner with the same log does not end the wait, because that learner cannot lead either.
-	isBetter := func(o *proc) bool {
-		g := o.of(own.Group)
-		end := wal.End{Term: g.LastTerm, Index: g.Last}
-		return ownEnd.Less(end) || end == ownEnd && g.Role != "learner"
+	endOf := func(o *proc) wal.End { return wal.End{Term: o.of(own.Group).LastTerm, Index: o.of(own.Group).Last} }
+	// A learner cannot lead, and refuses its vote to a candidate with an older log. One change of voters can leave
+	// several learners in that state.
+	refusesAllCandidates := func(o *proc) bool {
+		return !slices.ContainsFunc(shard, func(candidate *proc) bool {
+			return candidate.of(own.Group).Role != "learner" && !endOf(candidate).Less(endOf(o))
+		})
 	}
-	if own.Role != "learner" || slices.ContainsFunc(shard, isBetter) {
+	hasNewerLog := func(o *proc) bool { return endOf(p).Less(endOf(o)) }
+	if !refusesAllCandidates(p) || slices.ContainsFunc(shard, hasNewerLog) {
 		return false
 	}
 
@@ -110,8 +113,9 @@ func (p *proc) isAwaitedLearner(shard []*proc) bool {
 			return !slices.ContainsFunc(votes, func(m nodestatus.Member) bool { return m.Number == o.stats.Number })
 		})
 		intact := slices.DeleteFunc(slices.Clone(voters), func(o *proc) bool { return o.of(own.Group).MayLack })
+		willing := slices.DeleteFunc(slices.Clone(intact), refusesAllCandidates)
 		half := len(votes) / 2
-		return slices.Contains(intact, p) && len(voters)-len(intact) <= half && len(intact)-1 <= half
+		return slices.Contains(intact, p) && len(voters)-len(intact) <= half && len(willing) <= half
 	}
 	isNewVoter := func(m nodestatus.Member) bool { return m.Voter }
 	isOldVoter := func(m nodestatus.Member) bool { return m.Leaves }
