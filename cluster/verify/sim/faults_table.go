@@ -224,13 +224,20 @@ func shutDown(f *faults, r *rand.Rand) bool {
 func (f *faults) replace(p *proc, d time.Duration) {
 	p.after(d, func() {
 		// A node that has handed over its vote is never settled, so the node's own verdict counts too.
-		if !f.mayDie(p) && (f.w.deep == nil || !p.mayEnd()) {
+		if p.staysForReceipts() || !f.mayDie(p) && (f.w.deep == nil || !p.mayEnd()) {
 			f.replace(p, 100*time.Millisecond)
 			return
 		}
 		p.crash(false)
 		p.restartAfter(between(p.rand, 0, time.Second))
 	})
+}
+
+// staysForReceipts reports whether a stopping process must first record the delivery of its pops, as a graceful
+// shutdown does. A kill before that repeats a job, so it is a fault, and must not happen in the calm phase. The wait
+// ends at the latest when the last pop is too old for a receipt.
+func (p *proc) staysForReceipts() bool {
+	return p.w.calm != 0 && p.core != nil && p.core.Server().OwesReceipts() && p.core.Server().HasRecentPops()
 }
 
 // mayEnd reports whether the process of a node that has prepared to stop may end now.

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/laurocaetano/foxtail/cluster/verify/history"
 	"github.com/laurocaetano/foxtail/engine"
@@ -40,4 +41,32 @@ func TestBlockedReadersGetAllEntriesOfALargeStream(t *testing.T) {
 			}
 		}
 	})
+}
+
+// A restart that has begun among the faults may end in the calm phase, in which no job may repeat. Before that phase,
+// the same restart kills the node between its reply to a pop and the receipt, so the job returns to its queue.
+func TestRestartAwaitsReceiptsOnlyInTheCalmPhase(t *testing.T) {
+	for _, test := range []struct {
+		isCalm bool
+		queued string
+	}{{false, "1"}, {true, "0"}} {
+		play(t, layout{mode: Always, nodes: 3}, func(s scenario) {
+			leader, stopping, _ := s.voters(1)
+			if test.isCalm {
+				s.calm = s.now
+			}
+			c := s.connect(leader)
+			c.expect("1", "RPUSH", "queue", "job")
+			s.connect(stopping).send([]string{"BLPOP", "queue", "0"})
+			s.until("the node owes a receipt", giveUpAfter, stopping.core.Server().OwesReceipts)
+
+			generation := stopping.generation
+			s.faults.replace(stopping, 0)
+			s.runFor(engine.ReceiptTimeoutMs*time.Millisecond + time.Second)
+			if stopping.generation == generation {
+				s.failf("node %d has not restarted", stopping.i)
+			}
+			c.expect(test.queued, "LLEN", "queue")
+		})
+	}
 }
