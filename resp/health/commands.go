@@ -234,7 +234,7 @@ type Reader struct {
 	Profile Profile
 }
 
-// Profile describes what a profile supplies, and a command therefore need not repeat.
+// Profile describes the connection settings in a profile file, which suggested commands can therefore omit.
 type Profile struct {
 	Path, User          string
 	HasPassword, HasTLS bool

@@ -61,7 +61,7 @@ func (r Record) Save(dir string) error {
 }
 
 // readRecord returns the record in the data directory. isCopy is true if a copy has renewed the modification time of
-// the record, and therefore those of the other files too.
+// the record. The modification times of the other files then prove nothing either.
 //
 // A record that is missing, unreadable, corrupted or of another version lists nothing. That is safe, because every file
 // of Redis then counts as changed.

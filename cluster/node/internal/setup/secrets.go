@@ -19,7 +19,7 @@ const (
 	prometheusPasswordFile = secretsDir + "/prometheus.password"
 )
 
-// secretStore reads the files that are never overwritten, and generates the missing ones in memory.
+// secretStore reads the secrets of a directory, which init never overwrites, and generates missing secrets in memory.
 type secretStore struct {
 	dir       directory
 	mayCreate bool   // no cluster can depend on the secrets yet

@@ -42,7 +42,7 @@ type userSetup struct {
 	roots                   *x509.CertPool
 	node, admin, prometheus account
 
-	changes map[string]outcome // what any attempt has done to a user
+	changes map[string]outcome // the outcome for each user name, over all attempts
 }
 
 // createUsers waits for the cluster of a directory, and sets up its users.
