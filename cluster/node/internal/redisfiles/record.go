@@ -1,6 +1,7 @@
 package redisfiles
 
 import (
+	"context"
 	"fmt"
 	"hash/crc32"
 	"os"
@@ -14,6 +15,9 @@ import (
 
 // RecordName is the name of the file of a Record in the data directory.
 const RecordName = "redis-files"
+
+// saveRetryPeriod is the time between two attempts to save a Record.
+const saveRetryPeriod = time.Second
 
 // The file of a Record has a line with the version and the checksum of the rest, a line with the Unix time of the
 // saving, and one line for each entry.
@@ -60,6 +64,21 @@ func (r Record) Save(dir string) error {
 		return err
 	}
 	return os.Chtimes(path, savedAt, savedAt)
+}
+
+// SaveWhenPossible repeats Save until it succeeds or ctx ends. A node that has started with a full disk would otherwise
+// accept writes later, and leave a directory without a current record.
+func (r Record) SaveWhenPossible(ctx context.Context, dir string) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(saveRetryPeriod):
+		}
+		if r.Save(dir) == nil { // The caller has reported the first failure.
+			return
+		}
+	}
 }
 
 // recordState says what the file of a Record shows about the modification times in its directory.
