@@ -240,11 +240,12 @@ func TestFenceOfAnotherRunIsReportedAndKept(t *testing.T) {
 
 func TestBlockedClientsAreNamed(t *testing.T) {
 	r := newRig(t)
+	e := r.startFollowing()
 	if _, err := r.redis.connect(0).Write(client.AppendCommand(nil, "BLPOP", "jobs", "0")); err != nil {
 		t.Fatal(err)
 	}
 	await(t, "the blocked client", func() bool { return r.redis.info("blocked_clients") == "1" })
-	r.start("--cutover").wantExit(exitDone, "blocked at Redis (1)")
+	e.confirm().wantExit(exitDone, "blocked at Redis (1)")
 }
 
 func TestWritersStoppedAbandonsAfterAWriteAndNeedsNoCONFIG(t *testing.T) {

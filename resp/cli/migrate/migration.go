@@ -187,6 +187,7 @@ func (m *migration) follow(ctx context.Context) (verdict, error) {
 		err = m.cutOver(ctx, b)
 		if err == nil {
 			m.warnOfBlockedClients()
+			m.adviseShutdown()
 			return published(b, m.staging.layout.destinations()), nil
 		}
 		if _, isAbandoned := errors.AsType[abandonedError](err); !isAbandoned || ctx.Err() != nil {
@@ -300,5 +301,14 @@ func (m *migration) warnOfBlockedClients() {
 	}
 	if blocked > 0 {
 		m.console.say("restart the clients that are blocked at Redis (%d), because they get no error", blocked)
+	}
+}
+
+// adviseShutdown tells the user that the fence is temporary. The run does not save the fence with CONFIG REWRITE,
+// because that command rewrites a file that the user or a deployment tool owns, and many servers have no such file.
+func (m *migration) adviseShutdown() {
+	if !m.options.areWritersStopped {
+		m.console.say("shut Redis and its replicas down once your application has moved, " +
+			"because a restart lifts the fence")
 	}
 }

@@ -36,6 +36,7 @@ func TestChangesDuringTheRunArePublished(t *testing.T) {
 	r.redis.do("DEL doomed", "PERSIST session", "@1 MOVE greeting 5", "XREADGROUP GROUP workers w STREAMS jobs >",
 		"XGROUP CREATE empty workers $ MKSTREAM", "XGROUP CREATECONSUMER empty workers w")
 	e.confirm().wantExit(exitDone, "To undo the fence, send "+r.redis.addr+" CONFIG SET min-replicas-to-write 0\n",
+		"shut Redis and its replicas down",
 		"done: Redis refuses writes; point your application at the databases 0, 1, 5\n")
 
 	r.fox.wantKeyspace(map[int]int{0: 4, 5: 1})

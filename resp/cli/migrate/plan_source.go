@@ -250,25 +250,61 @@ func (p *plan) sourceDatabases() ([]int, error) {
 	return dbs, nil
 }
 
-// findDefaultClients warns of the applications that log in as default, because that user is never copied.
-func (p *plan) findDefaultClients(context.Context) error {
-	count := 0
-	for _, primary := range p.source.primaries {
-		replies, err := askAll(primary.Conn, []string{"CLIENT", "ID"}, []string{"CLIENT", "LIST", "TYPE", "normal"})
+// countApplications returns how many connections of applications to the primaries match.
+func (s *source) countApplications(matches func(client map[string]string) bool) (count int, err error) {
+	for _, p := range s.primaries {
+		replies, err := askAll(p.Conn, []string{"CLIENT", "ID"}, []string{"CLIENT", "LIST", "TYPE", "normal"})
 		if err != nil {
-			return err
+			return 0, err
 		}
 		for _, client := range parseClients(replies[1]) {
 			isOfMigration := client["id"] == strconv.FormatInt(replies[0].Int, 10) || !isApplication(client)
-			if client["user"] == "default" && !isOfMigration && !isSentinel(client) {
+			if matches(client) && !isOfMigration && !isSentinel(client) {
 				count++
 			}
 		}
+	}
+	return count, nil
+}
+
+// findDefaultClients warns of the applications that log in as default, because that user is never copied.
+func (p *plan) findDefaultClients(context.Context) error {
+	count, err := p.source.countApplications(func(client map[string]string) bool { return client["user"] == "default" })
+	if err != nil {
+		return err
 	}
 	if count > 0 {
 		p.Note(fmt.Sprintf("clients log in as default (connections: %d), which is never copied: "+
 			"if the cluster needs a login, give their applications a named user", count))
 	}
+	return nil
+}
+
+// workerCommands are the commands with which job workers wait for a job.
+var workerCommands = []string{
+	"blpop", "brpop", "blmpop", "blmove", "brpoplpush", "bzpopmin", "bzpopmax", "bzmpop", "xreadgroup",
+}
+
+// checkWorkers looks for job workers, because the fence refuses the writes with which a worker records a running job.
+// It refuses --cutover, which leaves the user no moment to stop the workers. A connection counts by its last command,
+// because the workers that are at risk are running a job, and so are not blocked.
+func (p *plan) checkWorkers(context.Context) error {
+	if p.options.areWritersStopped { // The cutover then waits until no worker writes.
+		return nil
+	}
+	isWorker := func(client map[string]string) bool { return slices.Contains(workerCommands, client["cmd"]) }
+	count, err := p.source.countApplications(isWorker)
+	if err != nil || count == 0 {
+		return err
+	}
+
+	finding := fmt.Sprintf("job workers use the source (connections: %d), and the fence could make them lose or "+
+		"repeat a job", count)
+	if p.options.cutsOver {
+		return finalErrorf("%s: stop the workers gracefully now, or omit --cutover and stop them at the prompt",
+			finding)
+	}
+	p.Note(finding + ": stop the workers gracefully before you confirm the cutover")
 	return nil
 }
 

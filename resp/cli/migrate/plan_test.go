@@ -4,7 +4,9 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/crc64"
+	"io"
 	"math"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -306,6 +308,33 @@ func TestPlanCountsOnlyApplicationsAsClientsOfDefault(t *testing.T) {
 	}
 	r.redis.connect(0)
 	r.start("--dry-run").wantExit(exitDone, "log in as default (connections: 1)")
+}
+
+func TestRunningWorkersPreventAnUnattendedCutover(t *testing.T) {
+	t.Parallel()
+	r := newRigOf(t, foxtailtest.Start(t))
+	r.redis.do("RPUSH jobs first")
+	idle, busy, listener := r.redis.connect(0), r.redis.connect(0), r.redis.connect(0)
+	for conn, line := range map[net.Conn]string{
+		idle: "BRPOP other 0", busy: "BRPOP jobs 0", listener: "XREAD BLOCK 0 STREAMS news $",
+	} {
+		if _, err := io.WriteString(conn, line+"\r\n"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	await(t, "the clients", func() bool {
+		return r.redis.info("blocked_clients") == "2" && r.redis.do("LLEN jobs").Int == 0
+	})
+
+	const finding = "job workers use the source (connections: 2)"
+	r.start("--dry-run").wantExit(exitDone, finding, "before you confirm the cutover")
+	r.start("--cutover").wantExit(exitUnpublished, finding, "omit --cutover")
+	r.wantUntouched()
+
+	idle.Close()
+	busy.Close()
+	await(t, "the workers to leave", func() bool { return !strings.Contains(r.redis.do("CLIENT LIST").Str, "brpop") })
+	r.start("--cutover").wantExit(exitDone)
 }
 
 func TestStagingAvoidsDatabasesThatApplicationsHaveChosen(t *testing.T) {
