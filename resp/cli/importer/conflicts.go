@@ -13,7 +13,8 @@ import (
 // the import. Only the user knows which side is current, so an import must not succeed with a conflict unless a flag
 // decides. Equal and missing data is no conflict, so that an incomplete import can be repeated.
 
-const conflictAdvice = "If the source is current, --replace overwrites the cluster's data. " +
+const conflictAdvice = "If the source is current, --replace overwrites the cluster's data, " +
+	"but does not delete the keys that the source has deleted since an earlier import. " +
 	"If the cluster is current, --allow-partial keeps its data"
 
 // hasConflictFlag reports whether a flag says what happens to existing data.
