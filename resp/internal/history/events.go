@@ -121,8 +121,8 @@ func (h *Recorder) observePeers(o *Observation, nowMs int64) {
 		case !m.IsActive:
 			h.addEvent(nowMs, eventDown, &m, "")
 		case peer.wasActive || h.hasSeenPredecessorOf(&m):
-			// Any other first connection is no event: one of the two nodes is new, and the peer was not down.
 			h.addEvent(nowMs, eventBack, &m, "")
+		default: // Any other first connection is no event: one of the two nodes is new, and the peer was not down.
 		}
 
 		if isKnown && m.IsActive != peer.member.IsActive {
