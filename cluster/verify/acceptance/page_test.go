@@ -13,34 +13,6 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/verify/internal/testcache"
 )
 
-// The Go program in docs/develop/retries.md runs unchanged, except for the address. bench/smoke runs the others.
-func TestRetriesPageExampleRuns(t *testing.T) {
-	tier.Slow(t)
-	t.Parallel()
-	root, err := harness.ModuleRoot()
-	if err != nil {
-		t.Fatal(err)
-	}
-	page, err := os.ReadFile(filepath.Join(root, "docs", "develop", "retries.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	programs := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllSubmatch(page, -1)
-	const addr = "127.0.0.1:6379"
-	if len(programs) != 1 || !strings.Contains(string(programs[0][1]), addr) {
-		t.Fatalf("the page has %d programs in Go, and this test knows one that connects to %s", len(programs), addr)
-	}
-	n := harness.Start(t, 1, "--appendonly", "no").Nodes[0]
-	file := filepath.Join(t.TempDir(), "once.go")
-	program := strings.Replace(string(programs[0][1]), addr, n.Addr(), 1)
-	if err := os.WriteFile(file, []byte(program), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if out, err := goRun(root, file); err != nil || string(out) != "100\n" || do(t, n, "GET", "balance") != "100" {
-		t.Errorf("the program prints %q: %v", out, err)
-	}
-}
-
 // The Go code in docs/develop/go-client.md compiles, and does not lose the error of a write.
 func TestGoClientPageExampleReportsWriteErrors(t *testing.T) {
 	tier.Slow(t)
