@@ -250,32 +250,32 @@ func (p *plan) sourceDatabases() ([]int, error) {
 	return dbs, nil
 }
 
-// countApplications returns how many connections of applications to the primaries match.
-func (s *source) countApplications(matches func(client map[string]string) bool) (count int, err error) {
+// findApplications returns the client addresses of the matching connections of applications to the primaries.
+func (s *source) findApplications(matches func(client map[string]string) bool) (addresses []string, err error) {
 	for _, p := range s.primaries {
 		replies, err := askAll(p.Conn, []string{"CLIENT", "ID"}, []string{"CLIENT", "LIST", "TYPE", "normal"})
 		if err != nil {
-			return 0, err
+			return nil, err
 		}
 		for _, client := range parseClients(replies[1]) {
 			isOfMigration := client["id"] == strconv.FormatInt(replies[0].Int, 10) || !isApplication(client)
 			if matches(client) && !isOfMigration && !isSentinel(client) {
-				count++
+				addresses = append(addresses, client["addr"])
 			}
 		}
 	}
-	return count, nil
+	return addresses, nil
 }
 
 // findDefaultClients warns of the applications that log in as default, because that user is never copied.
 func (p *plan) findDefaultClients(context.Context) error {
-	count, err := p.source.countApplications(func(client map[string]string) bool { return client["user"] == "default" })
+	found, err := p.source.findApplications(func(client map[string]string) bool { return client["user"] == "default" })
 	if err != nil {
 		return err
 	}
-	if count > 0 {
+	if len(found) > 0 {
 		p.Note(fmt.Sprintf("clients log in as default (connections: %d), which is never copied: "+
-			"if the cluster needs a login, give their applications a named user", count))
+			"if the cluster needs a login, give their applications a named user", len(found)))
 	}
 	return nil
 }
@@ -293,16 +293,17 @@ func (p *plan) checkWorkers(context.Context) error {
 		return nil
 	}
 	isWorker := func(client map[string]string) bool { return slices.Contains(workerCommands, client["cmd"]) }
-	count, err := p.source.countApplications(isWorker)
-	if err != nil || count == 0 {
+	workers, err := p.source.findApplications(isWorker)
+	if err != nil || len(workers) == 0 {
 		return err
 	}
 
-	finding := fmt.Sprintf("job workers use the source (connections: %d), and the fence could make them lose or "+
-		"repeat a job", count)
+	finding := fmt.Sprintf("job workers use the source (connections: %d, such as %s), and the fence could make them "+
+		"lose or repeat a job", len(workers), workers[0])
 	if p.options.cutsOver {
-		return finalErrorf("%s: stop the workers gracefully now, or omit --cutover and stop them at the prompt",
-			finding)
+		return finalErrorf("%s: stop the workers gracefully now, or omit --cutover and stop them at the prompt. "+
+			"A connection counts if its last command in CLIENT LIST waits for jobs, so close an unused connection of "+
+			"a pool with CLIENT KILL %s", finding, workers[0])
 	}
 	p.Note(finding + ": stop the workers gracefully before you confirm the cutover")
 	return nil

@@ -326,14 +326,17 @@ func TestRunningWorkersPreventAnUnattendedCutover(t *testing.T) {
 		return r.redis.info("blocked_clients") == "2" && r.redis.do("LLEN jobs").Int == 0
 	})
 
-	const finding = "job workers use the source (connections: 2)"
+	const finding = "job workers use the source (connections: 2, such as 127.0.0.1:"
 	r.start("--dry-run").wantExit(exitDone, finding, "before you confirm the cutover")
 	r.start("--cutover").wantExit(exitUnpublished, finding, "omit --cutover")
 	r.wantUntouched()
 
 	idle.Close()
-	busy.Close()
-	await(t, "the workers to leave", func() bool { return !strings.Contains(r.redis.do("CLIENT LIST").Str, "brpop") })
+	await(t, "the idle worker to leave", func() bool { return r.redis.info("blocked_clients") == "1" })
+	// The other connection now looks like one that a pool keeps after a pop.
+	kill := "CLIENT KILL " + busy.LocalAddr().String()
+	r.start("--cutover").wantExit(exitUnpublished, kill)
+	r.redis.do(kill)
 	r.start("--cutover").wantExit(exitDone)
 }
 
