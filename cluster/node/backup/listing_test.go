@@ -5,8 +5,11 @@ import (
 	"io/fs"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
+
+	"github.com/laurocaetano/foxtail/engine"
 )
 
 func isLogName(s Stored) bool { return strings.HasPrefix(s.Name, logPrefix) }
@@ -97,6 +100,32 @@ func TestRestoreKeepsItsPlannedEndAfterAnotherListing(t *testing.T) {
 			expectKeys(t, changing, selection{}, "last n")
 		}
 	}
+}
+
+// After the listing, a database leaves its shard, and the archive merges the listed files with those of the departure.
+func TestRunningArchiveIsGoodAlthoughAMergedFileHasALaterMove(t *testing.T) {
+	type batch = engine.BatchWriter
+	s, to := newTwoShards(t), newMemoryStore()
+	a := newArchiveIn(t, s.shards[0], to)
+	a.count(s.shards[0], 1)
+	s.step(0, func(b *batch, _ uint64) { setIn(b, 3, "moving") })
+	a.steps()
+	s.step(1, func(b *batch, _ uint64) { b.Receive(1, 3) })
+	copyAll(t, &copier{node: s.shards[1], to: to})
+
+	moveAndMerge := sync.OnceFunc(func() {
+		s.step(0, func(b *batch, _ uint64) { b.Leave(1, 3) })
+		s.step(0, func(b *batch, _ uint64) { b.Forget(1, 3) })
+		a.steps()
+		if _, err := a.combine(t.Context(), a.parts); err != nil {
+			t.Fatal(err)
+		}
+	})
+	changing := hookedStore{Store: to, onList: func(all []Stored) []Stored {
+		moveAndMerge()
+		return all
+	}}
+	expectVerdict(t, changing, CheckOptions{}, good, "2 keys at the end")
 }
 
 func TestBackupReplacesAListedFileThatIsLost(t *testing.T) {
