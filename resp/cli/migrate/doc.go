@@ -72,7 +72,7 @@
 //	command.go      the command line
 //	console.go      output and the prompt
 //	verdict.go      exit codes, and the last sentence
-//	plan.go         the plan; plan_source.go and plan_target.go have its checks
+//	plan.go         the plan; plan_source.go, plan_workers.go and plan_target.go have its checks
 //	sentinel.go     the check for a primary that Sentinel has replaced
 //	users.go        comparing and copying ACL users
 //	settings.go     the commands that carry settings over

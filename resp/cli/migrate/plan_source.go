@@ -280,35 +280,6 @@ func (p *plan) findDefaultClients(context.Context) error {
 	return nil
 }
 
-// workerCommands are the commands with which job workers wait for a job.
-var workerCommands = []string{
-	"blpop", "brpop", "blmpop", "blmove", "brpoplpush", "bzpopmin", "bzpopmax", "bzmpop", "xreadgroup",
-}
-
-// checkWorkers looks for job workers, because the fence refuses the writes with which a worker records a running job.
-// It refuses --cutover, which leaves the user no moment to stop the workers. A connection counts by its last command,
-// because the workers that are at risk are running a job, and so are not blocked.
-func (p *plan) checkWorkers(context.Context) error {
-	if p.options.areWritersStopped { // The cutover then waits until no worker writes.
-		return nil
-	}
-	isWorker := func(client map[string]string) bool { return slices.Contains(workerCommands, client["cmd"]) }
-	workers, err := p.source.findApplications(isWorker)
-	if err != nil || len(workers) == 0 {
-		return err
-	}
-
-	finding := fmt.Sprintf("job workers use the source (connections: %d, such as %s), and the fence could make them "+
-		"lose or repeat a job", len(workers), workers[0])
-	if p.options.cutsOver {
-		return finalErrorf("%s: stop the workers gracefully now, or omit --cutover and stop them at the prompt. "+
-			"A connection counts if its last command in CLIENT LIST waits for jobs, so close an unused connection of "+
-			"a pool with CLIENT KILL %s", finding, workers[0])
-	}
-	p.Note(finding + ": stop the workers gracefully before you confirm the cutover")
-	return nil
-}
-
 // surveyKeys looks for keys that the cluster cannot load. It is the last step, because it takes the longest.
 func (p *plan) surveyKeys(ctx context.Context) error {
 	for _, primary := range p.source.primaries {

@@ -340,6 +340,22 @@ func TestRunningWorkersPreventAnUnattendedCutover(t *testing.T) {
 	r.start("--cutover").wantExit(exitDone)
 }
 
+func TestWorkerWhoseLastCommandIsNoPopPreventsAnUnattendedCutover(t *testing.T) {
+	tier.Medium(t)
+	t.Parallel()
+	r := newRigOf(t, foxtailtest.Start(t))
+	work := func() { r.redis.do("RPUSH jobs job", "BRPOP jobs 0", "SADD finished job") }
+	work()
+	r.from = startProxy(t, r.from, func(req *request) {
+		if req.is("INFO", "commandstats") {
+			work()
+		}
+	})
+
+	r.start("--cutover").wantExit(exitUnpublished, "requests for a job within 500ms: 1", "omit --cutover")
+	r.wantUntouched()
+}
+
 func TestStagingAvoidsDatabasesThatApplicationsHaveChosen(t *testing.T) {
 	r := newRig(t)
 	r.fox.connect(15)

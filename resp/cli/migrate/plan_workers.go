@@ -1,0 +1,83 @@
+package migrate
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// workerCommands are the commands with which job workers wait for a job.
+var workerCommands = []string{
+	"blpop", "brpop", "blmpop", "blmove", "brpoplpush", "bzpopmin", "bzpopmax", "bzmpop", "xreadgroup",
+}
+
+// workerWatch is how long the plan counts the calls of workerCommands. Redis closes no connection that is idle for so
+// short a time.
+const workerWatch = 500 * time.Millisecond
+
+// checkWorkers looks for job workers, because the fence refuses the writes with which a worker records a running job.
+// It refuses --cutover, which leaves the user no moment to stop the workers.
+func (p *plan) checkWorkers(ctx context.Context) error {
+	if p.options.areWritersStopped { // The cutover then waits until no worker writes.
+		return nil
+	}
+	// A connection counts by its last command, because a worker that is running a job is not blocked.
+	isWorker := func(client map[string]string) bool { return slices.Contains(workerCommands, client["cmd"]) }
+	workers, err := p.source.findApplications(isWorker)
+	if err != nil {
+		return err
+	}
+	if len(workers) > 0 {
+		return p.reportWorkers(fmt.Sprintf("connections: %d, such as %s", len(workers), workers[0]),
+			". A connection counts if its last command in CLIENT LIST waits for jobs, so close an unused connection "+
+				"of a pool with CLIENT KILL "+workers[0])
+	}
+
+	// A busy worker may have sent another command since its last pop.
+	calls, err := p.source.watchWorkerCalls(ctx)
+	if err != nil || calls == 0 {
+		return err
+	}
+	return p.reportWorkers(fmt.Sprintf("requests for a job within %v: %d", workerWatch, calls), "")
+}
+
+// reportWorkers refuses --cutover, and otherwise adds a note. The hint ends the refusal.
+func (p *plan) reportWorkers(evidence, hint string) error {
+	finding := fmt.Sprintf("job workers use the source (%s), and the fence could make them lose or repeat a job",
+		evidence)
+	if p.options.cutsOver {
+		return finalErrorf("%s: stop the workers gracefully now, or omit --cutover and stop them at the prompt%s",
+			finding, hint)
+	}
+	p.Note(finding + ": stop the workers gracefully before you confirm the cutover")
+	return nil
+}
+
+// watchWorkerCalls returns how often the primaries run workerCommands within workerWatch. It does not wait if they have
+// never run such a command.
+func (s *source) watchWorkerCalls(ctx context.Context) (int, error) {
+	before, err := s.countWorkerCalls()
+	if err != nil || before == 0 {
+		return 0, err
+	}
+	if err := sleep(ctx, workerWatch); err != nil {
+		return 0, err
+	}
+	after, err := s.countWorkerCalls()
+	return max(after-before, 0), err // CONFIG RESETSTAT lowers the count.
+}
+
+// countWorkerCalls returns the calls of workerCommands in the statistics of all primaries.
+func (s *source) countWorkerCalls() (sum int, err error) {
+	for _, p := range s.primaries {
+		calls, err := askCommandCalls(p.Conn)
+		if err != nil {
+			return 0, err
+		}
+		for _, name := range workerCommands {
+			sum += calls[name]
+		}
+	}
+	return sum, nil
+}
