@@ -41,8 +41,8 @@ func TestBusyLeaderKeepsTheLeadership(t *testing.T) {
 	}
 }
 
-// A follower has the whole log, but needs many seconds to apply it. Only the leader proposes the expiry of keys, so
-// that follower must not lead, or no key would expire until it had caught up.
+// A follower has the whole log, but needs many seconds to apply it. Only the leader proposes the expiry of keys that
+// no client reads, so that follower must not lead, or no such key would expire until the follower had caught up.
 func TestKeysExpireWhileANodeStillAppliesOldEntries(t *testing.T) {
 	for name, replaceLeader := range map[string]func(s scenario, leader, behind *proc){
 		"it is elected": func(s scenario, leader, behind *proc) {
@@ -67,6 +67,10 @@ func TestKeysExpireWhileANodeStillAppliesOldEntries(t *testing.T) {
 				replaceLeader(s, leader, behind)
 				c.expect(history.OK, "SET", "token", "x", "PX", "200")
 				s.runFor(time.Second)
+				// This check precedes the read, because a read of an overdue key proposes the missing entry.
+				if left, _ := level.core.State().Timers().Backlog(); left > 0 {
+					s.failf("C30: a key that no client reads has not expired")
+				}
 				if got := c.do("EXISTS", "token"); got != "0" {
 					s.failf("C30: EXISTS replies %s for a key that has expired", got)
 				}
