@@ -150,6 +150,8 @@ var inEngine = []row{
 	}, test(core, "TestKilledScriptLeavesNoTraceInTheEstimate", "depends on the time of the verdict")},
 	{"outdated-index-size-counts", []change{
 		{core, "sizeEstimate.adopt", `report.measuredAt.epoch == s.currentMark.epoch`, `true`},
+		// A node evaluates no precondition, so the test must see the wrong reply that a client would get.
+		{core, "sizeEstimate.grownSince", `mark.epoch == s.currentMark.epoch`, `true`},
 	}, slowTest(core, "TestLimitHoldsAfterIndexesGrow", "above the limit, a write gets")},
 
 	// Deliberate bugs in the ONCE command.

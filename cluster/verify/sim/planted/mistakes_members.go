@@ -9,7 +9,7 @@ var inMembers = []row{
 		{"cluster", "election.mustIgnore", `g.n.meta.hasFinishedLeaving(`, `g.n.meta.isFormer(`},
 	}, scenario("TestLeavingVoterCompletesAQuorum", "C28: ")},
 	{"members-status-forgets-the-replaced", []change{
-		{"cluster", "Node.leavingStatus", `&& !isListed`, `&& !isListed && false`},
+		{"cluster", "Node.replicaStatus", `n.meta.isFormer(number)`, `false`},
 	}, scenario("TestStatusDuringAReplacement", "C33: ")},
 	{"loan-is-never-due", []change{
 		{"cluster", "reconciler.lendOverdueVote", `!g.lendsVotes()`, `true`},

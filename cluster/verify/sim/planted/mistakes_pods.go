@@ -5,6 +5,7 @@ package planted
 var inPods = []row{
 	{"pods-name-is-no-identity", []change{
 		{"cluster", "meta.memberReplacedBy", `r != nil`, `false`},
+		{"cluster", "meta.memberReplacedBy", `(name, a)`, `(name, a) && (name == "" || r.Name == "")`},
 	}, test("cluster", "TestNameIdentifiesAMember", "the same name at another address")},
 	{"pods-running-member-is-replaced", []change{
 		{"cluster", "roster.checkReplacement", `old == nil ||`, `true ||`},
