@@ -76,12 +76,13 @@ func applicationWrite(r *rand.Rand, n int) []string {
 	return writes[r.IntN(len(writes))]
 }
 
-// streamWorker adds an entry to a stream, and leaves the entry pending.
+// streamWorker adds an entry to a stream, and leaves the entry pending. Like XREADGROUP, XCLAIM changes the consumer
+// group without an invalidation, but --cutover does not refuse to run beside it.
 const streamWorker = `if redis.call('EXISTS', KEYS[1]) == 0 then
 	redis.call('XGROUP', 'CREATE', KEYS[1], 'workers', '0', 'MKSTREAM')
 end
-redis.call('XADD', KEYS[1], '*', 'job', ARGV[1])
-return redis.call('XREADGROUP', 'GROUP', 'workers', 'worker', 'STREAMS', KEYS[1], '>')`
+local id = redis.call('XADD', KEYS[1], '*', 'job', ARGV[1])
+return redis.call('XCLAIM', KEYS[1], 'workers', 'worker', 0, id, 'FORCE', 'LASTID', id)`
 
 // write sends a command, and records its outcome. A refusal by the fence is no error.
 func (a *application) write(c redirectedClient, command ...string) error {
