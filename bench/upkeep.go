@@ -16,7 +16,7 @@ import (
 type upkeep struct {
 	*bench
 	total  int           // the number of keys
-	window time.Duration // how long the latency is measured
+	window time.Duration // how long the latency is measured under eviction
 }
 
 // unreachedLimit is a maxmemory that evicts nothing, but makes the servers track the use of keys from the start.
@@ -91,8 +91,9 @@ func (u upkeep) compareRemoval(ctx context.Context, all []contender, situation r
 	for _, who := range all {
 		median := func(metric string) float64 { return report.Median(out.of(who, metric)) }
 		tail := median("p99.9")
-		text := fmt.Sprintf("p99.9 %s, p50 %s, max %s ms, %.0f keys removed", report.Figure(tail),
-			report.Figure(median("p50")), report.Figure(median("max")), median("removed"))
+		text := fmt.Sprintf("p99.9 %s, p50 %s, max %s ms, %.0f keys removed in %s s", report.Figure(tail),
+			report.Figure(median("p50")), report.Figure(median("max")), median("removed"),
+			report.Figure(median("duration")))
 		if who.name == redis {
 			row.Theirs = redis + " " + text
 			row.Goal.Goal = max(row.Goal.Goal, 2*tail)
@@ -116,7 +117,8 @@ func (situation removal) sample(ctx context.Context, who contender) ([]metric, e
 	if removed == 0 {
 		return nil, errors.New("no key was removed")
 	}
-	return append(latencyMetrics("", r), metric{"removed", "keys", removed}), nil
+	return append(latencyMetrics("", r),
+		metric{"removed", "keys", removed}, metric{"duration", "s", r.Elapsed.Seconds()}), nil
 }
 
 // rest waits until the servers, which share the cores, have finished the work that follows many new keys.
@@ -156,8 +158,9 @@ func (u upkeep) loadKeys(ctx context.Context, who contender) error {
 	})
 }
 
-func (u upkeep) readLatency(ctx context.Context, addr string) (load.Result, error) {
-	return load.Open{Addr: addr, Clients: 4, Rate: victimRate, Command: load.Get(u.total), For: u.window}.Run(ctx)
+// reads returns the load whose latency is measured.
+func (u upkeep) reads(addr string) load.Open {
+	return load.Open{Addr: addr, Clients: 4, Rate: victimRate, Command: load.Get(u.total), For: u.window}
 }
 
 // duringEviction lowers maxmemory to the memory in use, and measures while 20,000 new keys arrive per second.
@@ -180,38 +183,6 @@ func (u upkeep) duringEviction(ctx context.Context, who contender) (load.Result,
 		_, err := load.Open{Addr: addr, Clients: 4, Rate: 2000, Command: tenNewKeys, For: u.window}.Run(ctx)
 		written <- err
 	}()
-	r, err := u.readLatency(ctx, addr)
+	r, err := u.reads(addr).Run(ctx)
 	return r, errors.Join(err, <-written, setLimit(unreachedLimit))
-}
-
-// duringExpiry lets a tenth of the keys expire in the same millisecond, and measures from just before that time.
-func (u upkeep) duringExpiry(ctx context.Context, who contender) (load.Result, error) {
-	addr := who.addr
-	expireAt := func(due time.Time) error {
-		set := load.NewRequest("SET", load.Key, smallValue, "PXAT", strconv.FormatInt(due.UnixMilli(), 10))
-		return load.Each(ctx, addr, u.total/10, func(buf []byte, i int) []byte {
-			return set.Append(buf, func() int { return 10 * i })
-		})
-	}
-	// The deadline must lie after the last request that sets the deadline. A first pass shows how long a pass takes.
-	began := time.Now()
-	if err := expireAt(began.Add(time.Hour)); err != nil {
-		return load.Result{}, err
-	}
-	pass := time.Since(began)
-	if err := u.rest(ctx, who); err != nil { // The first pass has added the keys that earlier samples removed.
-		return load.Result{}, err
-	}
-
-	start := time.Now().Add(2*pass + 2*time.Second)
-	if err := expireAt(start.Add(100 * time.Millisecond)); err != nil {
-		return load.Result{}, err
-	}
-	if time.Now().After(start) {
-		return load.Result{}, errors.New("the deadline passed before all keys had it")
-	}
-	if err := pause(ctx, time.Until(start)); err != nil {
-		return load.Result{}, err
-	}
-	return u.readLatency(ctx, addr)
 }

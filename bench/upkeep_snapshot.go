@@ -58,7 +58,8 @@ func latencyMetrics(prefix string, r load.Result) []metric {
 
 // duringSnapshot starts a snapshot together with the load.
 func (u upkeep) duringSnapshot(ctx context.Context, addr string) (reads, writes load.Result, err error) {
-	getter := load.Open{Addr: addr, Clients: 4, Rate: victimRate, Command: load.Get(u.total), For: 2 * u.window}
+	getter := u.reads(addr)
+	getter.For = 2 * u.window
 	setter := getter
 	setter.Rate = snapshotWriteRate
 	setter.Command = load.Set(u.total, 64)

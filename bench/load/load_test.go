@@ -169,6 +169,23 @@ func TestOpenLoopAvoidsCoordinatedOmission(t *testing.T) {
 	}
 }
 
+func TestOpenLoopStopsEarlyAndAwaitsItsReplies(t *testing.T) {
+	addr, _ := answering(t, "+OK\r\n", nothing)
+	stop := make(chan struct{})
+	sent := 0
+	get := func(buf []byte, rnd *rand.Rand) []byte {
+		sent++
+		if sent == 5 {
+			close(stop)
+		}
+		return Get(10)(buf, rnd)
+	}
+	r, err := Open{Addr: addr, Clients: 2, Rate: 1000, Command: get, For: time.Second, Until: stop}.Run(t.Context())
+	if err != nil || r.Ops != 5 || r.Latency.TotalCount() != 5 {
+		t.Errorf("got %d replies and %v, want 5", r.Ops, err)
+	}
+}
+
 func TestOpenLoopSenderHasItsOwnProcessor(t *testing.T) {
 	addr, _ := answering(t, "+OK\r\n", func() {})
 	before, during := runtime.GOMAXPROCS(0), 0

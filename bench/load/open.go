@@ -26,6 +26,9 @@ type Open struct {
 	For     time.Duration
 	Skip    time.Duration // initial warm-up period, whose latencies are not recorded
 
+	// Until ends the load before For has passed, once the channel is closed. Until may be nil.
+	Until <-chan struct{}
+
 	// IsRandom spaces the requests as independent users do (a Poisson process), instead of evenly.
 	IsRandom bool
 }
@@ -38,7 +41,7 @@ const (
 )
 
 // Run sends requests at the fixed rate and returns their latencies. The result's Elapsed is the scheduled duration,
-// l.For.
+// l.For, even if l.Until ends the load earlier.
 func (l Open) Run(ctx context.Context) (Result, error) {
 	sum := Result{Elapsed: l.For}
 	conns, err := dialDB(ctx, l.Clients, l.DB, l.Addr)
@@ -101,7 +104,7 @@ func (l Open) send(lines []*line, began time.Time) (sent int, err error) {
 	var buf []byte
 	for steps := 0.0; ; steps += l.gap(rnd) {
 		due := time.Duration(steps * step)
-		if due >= l.For {
+		if due >= l.For || l.isStopped() {
 			return sent, nil
 		}
 		precise.SleepUntil(began.Add(due))
@@ -112,6 +115,15 @@ func (l Open) send(lines []*line, began time.Time) (sent int, err error) {
 			return sent, err
 		}
 		sent++
+	}
+}
+
+func (l Open) isStopped() bool {
+	select {
+	case <-l.Until:
+		return true
+	default:
+		return false
 	}
 }
 
