@@ -217,7 +217,7 @@ func (r *largeRun) loadSmallKeys(ctx context.Context) error {
 func (r *largeRun) finishLoad(ctx context.Context) error {
 	m := r.running[0]
 	bytes, errBytes := countedMemory(ctx, &m.Server)
-	keys, errKeys := m.keyCount(ctx)
+	keys, errKeys := keyCount(ctx, m.Addr)
 	if err := errors.Join(errBytes, errKeys); err != nil {
 		return err
 	}

@@ -11,7 +11,6 @@ import (
 
 	"github.com/laurocaetano/foxtail/bench/internal/applications"
 	"github.com/laurocaetano/foxtail/bench/report"
-	"github.com/laurocaetano/foxtail/resp/client"
 )
 
 // copyTimes measures the operations that copy all data of durable nodes, without any other load.
@@ -76,7 +75,7 @@ func (t *copyTimes) load(ctx context.Context, data applications.DataSet) error {
 		t.bytes, err = countedMemory(ctx, &m.Server)
 	}
 	if err == nil {
-		t.keys, err = m.keyCount(ctx)
+		t.keys, err = keyCount(ctx, m.Addr)
 	}
 	if err == nil {
 		_, err = m.Ask(ctx, "RAFT", "SNAPSHOT", "NOW")
@@ -98,7 +97,7 @@ func (t *copyTimes) time(ctx context.Context, name string, run func(context.Cont
 		return err
 	}
 	for _, m := range t.running {
-		keys, err := m.keyCount(ctx)
+		keys, err := keyCount(ctx, m.Addr)
 		if err != nil {
 			return fmt.Errorf("%s: %w", m.name, err)
 		}
@@ -177,9 +176,4 @@ func (t *copyTimes) importRDB(ctx context.Context) error {
 		return err
 	}
 	return errors.Join(t.awaitApplied(ctx, t.running[1], leader), t.awaitApplied(ctx, t.running[2], leader))
-}
-
-func (m *member) keyCount(ctx context.Context) (int64, error) {
-	reply, err := client.Ask(ctx, m.Addr, nil, []string{"DBSIZE"})
-	return reply.Int, err
 }

@@ -223,22 +223,19 @@ func (m *migration) compare(ctx context.Context) error {
 
 // compareKeys fails if Redis and the cluster have different keys or values. REQUIRES: no client writes.
 func (m *migration) compareKeys(ctx context.Context) error {
-	sizes := [2]string{}
-	for i, s := range []*server.Server{m.redis, m.nodes[1]} {
-		info, err := s.Ask(ctx, "INFO", "keyspace")
-		if err != nil {
-			return err
-		}
-		// Only the key count is compared, which is the first field of "db0:keys=N,expires=...".
-		sizes[i], _, _ = strings.Cut(info[strings.Index(info, "db0:"):], ",")
+	// Unlike INFO, DBSIZE is linearizable, so a follower counts the latest writes too.
+	theirs, errTheirs := keyCount(ctx, m.redis.Addr)
+	ours, errOurs := keyCount(ctx, m.nodes[1].Addr)
+	if err := errors.Join(errTheirs, errOurs); err != nil {
+		return err
 	}
 
 	out, err := exec.CommandContext(ctx, m.fleet.Foxtail,
 		"import", "redis://"+m.redis.Addr, "--verify", "--to", m.nodes[1].Addr).CombinedOutput()
-	if err != nil || sizes[0] != sizes[1] {
-		return fmt.Errorf("the data differs: %s and %s, %w\n%s", sizes[0], sizes[1], err, out)
+	if err != nil || theirs != ours {
+		return fmt.Errorf("the data differs: %d and %d keys, %w\n%s", theirs, ours, err, out)
 	}
-	m.say("    %s; %s", sizes[0], strings.TrimSpace(string(out)))
+	m.say("    %d keys; %s", ours, strings.TrimSpace(string(out)))
 	return nil
 }
 

@@ -89,14 +89,18 @@ func (m *migration) timeMigrate(ctx context.Context) error {
 	return m.verifyMigration(ctx)
 }
 
-// verifyMigration fails if the cluster differs from the fenced Redis. REQUIRES: the clients are paused.
+// verifyMigration reports the duration of the comparison, and fails if the cluster differs from the fenced Redis.
+// REQUIRES: the clients are paused.
 func (m *migration) verifyMigration(ctx context.Context) error {
 	if _, err := m.nodes[0].Ask(ctx, "DEL", firstWriteKey); err != nil {
 		return err
 	}
+	began := time.Now()
 	if err := m.compareKeys(ctx); err != nil {
 		return err
 	}
+	m.reportFigure("import --verify", metric{"duration", "s", time.Since(began).Seconds()}, report.Goal{})
+
 	m.load.use(m.nodes...)
 	return m.reportLostWrites(ctx)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"net"
 	"slices"
@@ -220,15 +221,20 @@ func sharedWrite(rnd *rand.Rand, value string) []byte {
 func (l *migrationLoad) check(ctx context.Context) (lost int, err error) {
 	addr := (*l.servers.Load())[0]
 	for _, w := range l.writers {
-		for key, want := range w.values {
-			got, err := client.Ask(ctx, addr, nil, []string{"GET", key})
-			for err != nil && ctx.Err() == nil { // there may be no leader for a moment
-				got, err = client.Ask(ctx, addr, nil, []string{"GET", key})
-			}
-			if err != nil {
-				return lost, err
-			}
-			if got.Str != want {
+		keys := slices.Collect(maps.Keys(w.values))
+		if len(keys) == 0 {
+			continue
+		}
+		request := append([]string{"MGET"}, keys...)
+		got, err := client.Ask(ctx, addr, nil, request)
+		for err != nil && ctx.Err() == nil { // there may be no leader for a moment
+			got, err = client.Ask(ctx, addr, nil, request)
+		}
+		if err != nil {
+			return lost, err
+		}
+		for i, key := range keys {
+			if got.Elems[i].Str != w.values[key] {
 				lost++
 			}
 		}

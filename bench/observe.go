@@ -65,6 +65,12 @@ func infoSum(ctx context.Context, field string, addrs ...string) (sum float64, e
 	return sum, nil
 }
 
+// keyCount returns the number of keys in database 0 of the server at addr.
+func keyCount(ctx context.Context, addr string) (int64, error) {
+	reply, err := client.Ask(ctx, addr, nil, []string{"DBSIZE"})
+	return reply.Int, err
+}
+
 // growth returns the increase of infoSum while the function during runs.
 func growth(ctx context.Context, field string, addrs []string, during func() error) (float64, error) {
 	before, err := infoSum(ctx, field, addrs...)
