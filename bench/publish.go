@@ -38,7 +38,7 @@ type step struct {
 // importance, because the run has a time limit, and a slow machine may exceed that limit before the end of the list.
 var published = []step{
 	{name: "replicated", rounds: 5, reading: 2 * time.Second, needs: etcd, limit: 10 * time.Minute},
-	{name: "applications", rounds: 3, reading: 2 * time.Second, rows: publishedWorkloads, limit: 11 * time.Minute},
+	{name: "applications", rounds: 3, reading: 2 * time.Second, rows: publishedWorkloads, limit: 13 * time.Minute},
 	{name: "per-gigabyte", limit: 4 * time.Minute},
 	{name: "migrate", limit: 6 * time.Minute},
 	{name: "failover", full: true, limit: 150 * time.Second},
@@ -52,9 +52,9 @@ var published = []step{
 // publishedWorkloads is a selection, so that each workload can run for longer. Every kind of application has a row, and
 // the workloads in which Foxtail has compared worst must stay.
 var publishedWorkloads = []string{
-	"list queue", "reliable queue", "Lua queue", "string sessions", "hash sessions", "batched cache reads",
-	"pipelined SET with TTL", "page cache", "fixed-window limiter", "leaderboard", "cache with eviction",
-	"full cache of hashes",
+	"list queue", "idle workers", "reliable queue", "Lua queue", "string sessions", "hash sessions",
+	"batched cache reads", "pipelined SET with TTL", "page cache", "fixed-window limiter", "leaderboard",
+	"cache with eviction", "full cache of hashes",
 }
 
 // publishedSizes has every type, and the sizes at which Foxtail has compared worst.
