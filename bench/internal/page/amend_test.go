@@ -37,7 +37,7 @@ func TestAmendReplacesOnlyTheRepeatedBenchmarks(t *testing.T) {
 
 	all := files[pagePath] + files[readmePath] + string(table)
 	for text, want := range map[string]bool{
-		"| SET | leader | 4.00 | 5.00 | 1.25 |":     true,
+		"| SET | leader | 4.00 | 5.00 |":            true,
 		"| Foxtail, at the leader | 500 |":          true,
 		"on 2030-01-02 with Foxtail 1.2.3: `zones`": true,
 		"kept row":     true,

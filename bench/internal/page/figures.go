@@ -69,9 +69,6 @@ func (f figure) Whole() string {
 // Times returns f multiplied by n.
 func (f figure) Times(n int) figure { return f * figure(n) }
 
-// Over returns f divided by divisor.
-func (f figure) Over(divisor figure) figure { return f / divisor }
-
 // group holds the samples of one benchmark, in the order in which they were taken.
 type group []report.Sample
 

@@ -22,6 +22,9 @@ func TestPartialRunShowsItsFiguresAndNamesTheFailure(t *testing.T) {
 	add("applications", "one node: pub/sub", "Foxtail", "CPU ratio", 0.5)
 	add("collections", "set, 200", "Foxtail", "resident", 3000)
 	add("collections", "set, 200", "redis", "resident", 2000)
+	add("upkeep", "mass expiry", "Foxtail", "removed", 297_000)
+	add("upkeep", "mass expiry", "Foxtail", "duration", 1.5)
+	add("migrate", "import --verify", "Foxtail", "duration", 12)
 	run := Run{Benchmarks: []Benchmark{{Name: "replicated"}, {Name: "floor"}, {Name: "idle"}}}
 	run.Finish("replicated", []report.Row{{}})
 	run.Finish("floor", []report.Row{{}, {Err: errors.New("broken")}})
@@ -36,6 +39,7 @@ func TestPartialRunShowsItsFiguresAndNamesTheFailure(t *testing.T) {
 		pagePath: {
 			headline, "releases the lock | 8.00 |", "| **2.00** | **not measured** |",
 			"| set | 200 | 3,000 | 2,000 | not measured | 1.50 |", ": `floor`, `idle`.",
+			"| 297,000 in 1.50 s; ", "`foxtail import --verify` takes 12.0 s",
 		},
 		readmePath: {headline, "first\n## Performance\n\nThe table", ".\n\n## Last\n"},
 	} {
