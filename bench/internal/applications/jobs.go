@@ -67,8 +67,11 @@ func workOnJob(c *drive.Client, worker *drive.Conn, results int) {
 // connectIdleWorkers blocks eight workers on a queue that only this client fills.
 func connectIdleWorkers(c *drive.Client) {
 	for range 8 {
-		addIdleWorker(c, c.Dial())
-		c.Do("PING") // The round trip makes the workers block in the order of c.Others, in which they get their jobs.
+		// The workers must block in the order of c.Others, in which they get their jobs. After this round trip, the
+		// server has accepted the new connection, and has read the previous worker's call.
+		worker := c.Dial()
+		worker.Do("PING")
+		addIdleWorker(c, worker)
 	}
 }
 
