@@ -70,15 +70,6 @@ func (h *history) lastMark() (mark file, ok bool) {
 	return mark, ok
 }
 
-// endsInSamePass reports whether the backups of two shards end with the same pass of copyShards, which gives all its
-// marker files the same time.
-func (h *history) endsInSamePass(other *history) bool {
-	own, hasOwn := h.lastMark()
-	others, hasOthers := other.lastMark()
-	areAtEnds := hasOwn && own.last == h.restorableEnd() && hasOthers && others.last == other.restorableEnd()
-	return areAtEnds && own.toMs == others.toMs
-}
-
 // marksOf returns the marker files at or after the snapshot that starts s. A new marker file replaces only these.
 // Earlier ones must stay, because they prove until when the backup was complete before a gap in its log.
 func (h *history) marksOf(s span) []file {
