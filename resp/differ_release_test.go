@@ -61,7 +61,7 @@ func TestDifferFoxtail(t *testing.T) {
 
 // buildLastRelease builds the program of the last release from git's history, and returns its path.
 func buildLastRelease(t *testing.T) string {
-	const commit = "1bc3e8bb"
+	const commit = "0fcdb6377"
 	dir := t.TempDir()
 	for _, args := range [][]string{
 		{"git", "-C", "..", "archive", "-o", dir + "/source.tar", commit},

@@ -69,7 +69,7 @@ service:
   annotations: {}
 
 # Further directives, such as {maxmemory-policy: allkeys-lru}.
-# Set feature-level-max together with a new image.tag, to the minor number of the old version, such as 14 for 0.14.0.
+# Set feature-level-max together with a new image.tag, to the minor number of the old version, such as 15 for 0.15.0.
 # "helm rollback" then works until you release the level with the value 0.
 config: {}
 

@@ -30,14 +30,20 @@ var releases = []release{
 	{"3224819a", 5, 0, true}, {"3f2646fb", 6, 0, true}, {"a4afa512", 7, 0, true}, {"9b1f3eca", 7, 1, true},
 	{"c4e8fe56", 8, 0, true}, {"d3ba2f8b", 9, 0, true}, {"933555aa", 9, 1, true}, {"4d78152a", 10, 0, true},
 	{"00f8392a", 11, 0, true}, {"368ef175", 11, 1, true}, {"4532140f", 12, 0, true}, {"63dd30bf", 13, 0, true},
-	{"1bc3e8bb", 14, 0, true},
+	{"1bc3e8bb", 14, 0, true}, {"0fcdb6377", 15, 0, true},
 }
 
 func (r release) version() string { return fmt.Sprintf("0.%d.%d", r.level, r.patch) }
 
-// For each release, testdata/released has the data directory of a node that was killed, and a backup of that node. The
-// release had run the scripts writeN.txt for all levels up to its own. The current version must open the data, and give
-// the replies that the release gave after a restart, which are in readN.txt.
+// encrypts reports whether the release can encrypt a backup.
+func (r release) encrypts() bool { return r.level >= 15 }
+
+// releasedKeyFile has the key of the encrypted backups in testdata/released.
+const releasedKeyFile = "testdata/released/backup-key.txt"
+
+// For each release, testdata/released has the data directory of a node that was killed, and a plain and an encrypted
+// backup of that node. The release had run the scripts writeN.txt for all levels up to its own. The current version
+// must open the data, and give the replies that the release gave after a restart, which are in readN.txt.
 func TestReleasedData(t *testing.T) {
 	t.Parallel()
 	for _, r := range releases {
@@ -54,14 +60,23 @@ func TestReleasedData(t *testing.T) {
 			r.check(t, n)
 		})
 		if r.backups {
-			t.Run("a backup of "+r.version(), func(t *testing.T) {
-				n, backup := harness.NewNode(t, "today's version"), t.TempDir()
-				unpack(t, r.file("backup", "tar.gz"), backup)
-				command(t, n.Exe, "restore", backup, "--dir", n.Dir)
-				r.check(t, n)
+			t.Run("a backup of "+r.version(), func(t *testing.T) { r.checkBackup(t, "backup") })
+		}
+		if r.encrypts() {
+			t.Run("an encrypted backup of "+r.version(), func(t *testing.T) {
+				r.checkBackup(t, "encrypted", "--backup-key", releasedKeyFile)
 			})
 		}
 	}
+}
+
+// checkBackup restores the release's backup with the given name and flags, and checks the restored data.
+func (r release) checkBackup(t *testing.T, name string, flags ...string) {
+	t.Helper()
+	n, backup := harness.NewNode(t, "today's version"), t.TempDir()
+	unpack(t, r.file(name, "tar.gz"), backup)
+	command(t, n.Exe, append([]string{"restore", backup, "--dir", n.Dir}, flags...)...)
+	r.check(t, n)
 }
 
 // check starts a node on the data of the release, and compares its replies with the recorded ones. It does so twice,
@@ -127,7 +142,7 @@ func play(t *testing.T, n *harness.Node, f *transcript.File, record map[int]stri
 	return rep.Mismatches
 }
 
-// make builds the release, and uses it to regenerate its data directory, backup and replies in testdata/released.
+// make builds the release, and uses it to regenerate its data directory, backups and replies in testdata/released.
 func (r release) make(t *testing.T) {
 	t.Helper()
 	n := harness.NewNode(t, "released version")
@@ -155,9 +170,10 @@ func (r release) make(t *testing.T) {
 		do(t, n, "SET", "session", session)
 	}
 	if r.backups {
-		dir := t.TempDir()
-		command(t, n.Exe, "backup", "--from", n.Addr(), dir)
-		command(t, "tar", "-czf", r.file("backup", "tar.gz"), "-C", dir, ".")
+		r.makeBackup(t, n, "backup")
+	}
+	if r.encrypts() {
+		r.makeBackup(t, n, "encrypted", "--backup-key", releasedKeyFile)
 	}
 	n.Kill()
 	command(t, "tar", "-czf", r.file("data", "tar.gz"), "-C", n.Dir, ".")
@@ -168,6 +184,14 @@ func (r release) make(t *testing.T) {
 	if err := os.WriteFile(f.Name, f.Rewrite(replies), 0o644); err != nil {
 		t.Fatal(err)
 	}
+}
+
+// makeBackup lets the release back up its node with the given flags, and stores the backup under the given name.
+func (r release) makeBackup(t *testing.T, n *harness.Node, name string, flags ...string) {
+	t.Helper()
+	dir := t.TempDir()
+	command(t, n.Exe, append([]string{"backup", "--from", n.Addr(), dir}, flags...)...)
+	command(t, "tar", "-czf", r.file(name, "tar.gz"), "-C", dir, ".")
 }
 
 // killScripts leaves two killed scripts in the log. The first one is rolled back completely. The second one has

@@ -19,7 +19,7 @@ import (
 )
 
 // TestKubernetes and TestDocker upgrade from this release.
-const oldVersion, oldCommit = "0.14.0", "1bc3e8bb"
+const oldVersion, oldCommit = "0.15.0", "0fcdb6377"
 
 // TestKubernetes runs the procedures of docs/operate/kubernetes.md. Each scenario installs its own Helm release, and
 // can run alone: -run TestKubernetes/scale-durable.
