@@ -17,8 +17,6 @@ type linkError nodestatus.Trouble
 
 func (e *linkError) Error() string { return e.Text }
 
-// The status of version 0.14.0 searches the texts of this file, so they must not change while that version is
-// supported.
 var (
 	errStarting = &linkError{nodestatus.HangsUp,
 		"it hangs up at once: it is starting, can't join, or has other settings for encryption"}

@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster/nodestatus"
-	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
 )
 
 // withLogBuffers returns a Config option that writes each node's log messages to logs[host].
@@ -115,42 +114,34 @@ func TestExcludedNodeReportsRemedy(t *testing.T) {
 }
 
 func TestPeerConnectionErrorsAreClassified(t *testing.T) {
+	dial := func(err error) error { return &net.OpError{Op: "dial", Err: err} }
+	expired := x509.CertificateInvalidError{Reason: x509.Expired, Detail: "at 12:01"}
 	for _, x := range []struct {
-		err    error
-		want   string
-		passes bool
+		err         error
+		cause       nodestatus.PeerCause
+		text        string
+		isTransient bool
 	}{
-		{&net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}, "connection refused", true},
-		{&net.OpError{Op: "dial", Err: &net.DNSError{Name: "fox.example", Err: "no such host"}}, "fox.example", false},
-		{fmt.Errorf("tls: %w", x509.CertificateInvalidError{Reason: x509.Expired, Detail: "at 12:01"}), "has expired",
-			false},
-		{fmt.Errorf("tls: %w", x509.UnknownAuthorityError{}), "authority", false},
-		{&net.OpError{Op: "dial", Err: &net.DNSError{Name: "x", IsTimeout: true}}, "can't be resolved", false},
-		{fmt.Errorf("dial: %w", syscall.ETIMEDOUT), "timed out", false},
-		{&net.OpError{Op: "dial", Err: syscall.EHOSTUNREACH}, "no route", false},
-		{&net.OpError{Op: "dial", Err: syscall.ENETUNREACH}, "no route", false},
-		{&net.OpError{Op: "remote error", Err: tls.AlertError(42)}, "does not accept the certificate", false},
-		{tls.RecordHeaderError{}, "does not speak TLS", false},
-		{&net.OpError{Op: "read", Err: syscall.ECONNRESET}, "hangs up", false},
+		{dial(syscall.ECONNREFUSED), nodestatus.PortClosed, "connection refused", true},
+		{dial(&net.DNSError{Name: "fox.example", Err: "no such host"}), nodestatus.Unresolved, "fox.example", false},
+		{fmt.Errorf("tls: %w", expired), nodestatus.BadCertificate, "has expired", false},
+		{fmt.Errorf("tls: %w", x509.UnknownAuthorityError{}), nodestatus.BadCertificate, "authority", false},
+		{dial(&net.DNSError{Name: "x", IsTimeout: true}), nodestatus.Unresolved, "can't be resolved", false},
+		{fmt.Errorf("dial: %w", syscall.ETIMEDOUT), nodestatus.TimedOut, "timed out", false},
+		{dial(syscall.EHOSTUNREACH), nodestatus.NoRoute, "no route", false},
+		{dial(syscall.ENETUNREACH), nodestatus.NoRoute, "no route", false},
+		{&net.OpError{Op: "remote error", Err: tls.AlertError(42)}, nodestatus.BadCertificate,
+			"does not accept the certificate", false},
+		{tls.RecordHeaderError{}, nodestatus.NoTLS, "does not speak TLS", false},
+		{&net.OpError{Op: "read", Err: syscall.ECONNRESET}, nodestatus.HangsUp, "hangs up", false},
+		{errStarting, nodestatus.HangsUp, "hangs up", true},
+		{errUnproven, nodestatus.Unproven, "is a member", true},
+		{fmt.Errorf("%w as n1", errSecondProcess), nodestatus.SecondProcess, "the same member as n1", false},
 	} {
-		if got := describeConnError(x.err).Text; !strings.Contains(got, x.want) || isTransient(x.err) != x.passes {
-			t.Errorf("%v: %q, passes %v", x.err, got, isTransient(x.err))
+		got := describeConnError(x.err)
+		if got.Cause != x.cause || !strings.Contains(got.Text, x.text) || isTransient(x.err) != x.isTransient {
+			t.Errorf("%v: got %+v, and isTransient is %v", x.err, got, isTransient(x.err))
 		}
-		checkCauseOfText(t, x.err)
-	}
-	for _, err := range []error{errStarting, errEmpty, errSilent, errUnproven, errSecondProcess, errOtherCluster} {
-		checkCauseOfText(t, err)
-	}
-}
-
-// checkCauseOfText fails unless the status of the previous release finds the cause of an error in its description.
-func checkCauseOfText(t *testing.T, err error) {
-	t.Helper()
-	trouble := describeConnError(err)
-	fields := map[string]string{field.PeerTrouble: trouble.Text}
-	nodestatus.AddMissingCauses(fields)
-	if got := fields[field.PeerCause]; got != string(trouble.Cause) || trouble.Cause == nodestatus.OtherPeerCause {
-		t.Errorf("%v: the text shows the cause %s, and the code is %s", err, got, trouble.Cause)
 	}
 }
 

@@ -1,7 +1,6 @@
 package resp
 
 import (
-	"slices"
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster/nodestatus"
@@ -110,16 +109,10 @@ func (o *statusSampler) measure() (history.Counters, stats.Sample) {
 
 	sample := stats.Sample{Clients: uint32(len(o.clients.byID)), Memory: uint64(o.engine().MemoryUsed()),
 		Nodes: uint32(len(o.peers.remoteNodes.Nodes()) + 1), Waits: o.meter.replyLatencies.Take(),
-		Shards: 1, ShardsReached: 1}
+		Shards: uint32(len(o.otherShards()) + 1)}
 	// The sample names its shard only if the node has caught up, because its data is incomplete until then.
 	if o.wasReady && !o.gate.Has(flow.Loading) {
 		sample.Shard = o.topology.ownShard()
-	}
-	for _, shard := range o.otherShards() {
-		sample.Shards++
-		if slices.ContainsFunc(shard.Members, func(m nodestatus.Member) bool { return m.Active }) {
-			sample.ShardsReached++
-		}
 	}
 	return counters, sample
 }

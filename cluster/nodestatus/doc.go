@@ -6,8 +6,7 @@
 // Each error text that can affect the advice has a cause code beside it. Texts are for people, and may change freely.
 // The codes travel between versions, so they never change, and readers must expect codes that they do not know.
 //
-//	node.go              a node, its Raft groups, the members and the shards
-//	serving.go           whether a node serves, and the progress of its replication
-//	causes.go            the cause codes
-//	previous_release.go  the cause codes for nodes of the previous release, which report only texts
+//	node.go     a node, its Raft groups, the members and the shards
+//	serving.go  whether a node serves, and the progress of its replication
+//	causes.go   the cause codes
 package nodestatus

@@ -26,16 +26,20 @@ const (
 	pod     = `launch={"by":"kubernetes","name":"fox-0","control":"control","awaits_refill":true} `
 )
 
+// because returns the status of a node that is down, with the cause code and the text of its connection error.
+func because(cause, text string) string {
+	return down + "trouble_cause=" + cause + " trouble=" + strings.ReplaceAll(text, " ", "~")
+}
+
 func TestFindingsExplainWhyNodeIsAbsent(t *testing.T) {
-	because := func(why string) string { return down + "trouble=" + strings.ReplaceAll(why, " ", "~") }
-	unknown := because("the name certificate.example can't be resolved")
-	plaintext := because("it does not speak TLS")
-	recovered := because("it belongs to another cluster")
+	unknown := because("unresolved", "the name certificate.example can't be resolved")
+	plaintext := because("no-tls", "it does not speak TLS")
+	recovered := because("other-cluster", "it belongs to another cluster")
 	for _, c := range []struct {
 		lines      []string
 		has, lacks string // expected and forbidden substrings, separated by |
 	}{
-		{[]string{up + service, up, because("connection refused")},
+		{[]string{up + service, up, because("port-closed", "connection refused")},
 			"fox3 is down|fox3 is not running|systemctl start foxtail|directive join fox1.example.org:6379,fox2|REMOVE",
 			"unreachable"},
 		{[]string{up + service, recovered, down},
@@ -45,7 +49,8 @@ func TestFindingsExplainWhyNodeIsAbsent(t *testing.T) {
 			"stop fox3, move the files out of its data directory", "stop fox1|delete"},
 		{[]string{up + service, up, up, recovered, down},
 			"systemctl start foxtail|stop fox4, move", "keep fox5 stopped"},
-		{[]string{up + "loading=1 " + fails("loading", "loading") + " join_trouble=join~leads~to~another~cluster~at~b:1,~c:1"},
+		{[]string{up + "loading=1 " + fails("loading", "loading") +
+			" join_trouble=x join_cause=conflict join_addresses=b:1~c:1"},
 			"choose one to keep|foxtail status b:1|stop fox1.example.org, move the files|remove b:1 and c:1 from its join", "delete"},
 		{[]string{up + "aof_enabled=0", down, down}, "force a new quorum with the data of fox1", "this node"},
 		{[]string{up + service, up, down + byHand}, "/bin/f --port 7", "systemctl"},
@@ -56,25 +61,29 @@ func TestFindingsExplainWhyNodeIsAbsent(t *testing.T) {
 		{[]string{up, up, docker + unknown}, "docker start c0ffee", "systemctl"},
 		{[]string{up + service, up, unknown},
 			"but fox3 is unreachable|because the name|getent hosts fox3.example.org", "is down|systemctl start"},
-		{[]string{up + service, up, because("there is no route to its address")},
+		{[]string{up + service, up, because("no-route", "there is no route to its address")},
 			"because there is no route|ping -c 3 fox3.example.org|systemctl status", "is down|systemctl start"},
-		{[]string{up + service, up, because("timed out")}, "because connections to it time out", "systemctl start"},
-		{[]string{up + service, up, because("its certificate has expired")}, "openssl|journalctl", "REMOVE|start"},
+		{[]string{up + service, up, because("timed-out", "timed out")},
+			"because connections to it time out", "systemctl start"},
+		{[]string{up + service, up, because("certificate", "its certificate has expired")},
+			"openssl|journalctl", "REMOVE|start"},
 		{[]string{up + service, up, plaintext}, "tls-cluster", "REMOVE"},
-		{[]string{up + service, up, because("something new")}, "because something new", "systemctl start"},
+		{[]string{up + service, up, because("other", "something new")}, "because something new", "systemctl start"},
 		{[]string{up + service, plaintext, plaintext}, "reachable from here|systemctl restart foxtail",
 			"recover|RECOVER"},
 		{[]string{up + "aof_enabled=0", plaintext, down}, "fox2 is unreachable", "redis-cli"},
-		{[]string{up + byHand, because("timed out"), down}, "keep those machines powered off|/bin/f recover /d",
-			"DIR"},
+		{[]string{up + byHand, because("timed-out", "timed out"), down},
+			"keep those machines powered off|/bin/f recover /d", "DIR"},
 		{[]string{up + service, down, down},
 			"Start fox2 and fox3 on their machines|start that node first", "unreachable"},
 		{[]string{up + "shard=1 aof_enabled=0", down + "shard=2"}, "Keep the data of the missing nodes",
 			"writes are safe"},
-		{[]string{up, up, because("it does not reply")}, "its process may hang", "is down"},
-		{[]string{up, up, up, down, because("timed out")}, "fox4 is down, and fox5 is unreachable", "systemctl"},
+		{[]string{up, up, because("no-reply", "it does not reply")}, "its process may hang", "is down"},
+		{[]string{up, up, up, down, because("timed-out", "timed out")},
+			"fox4 is down, and fox5 is unreachable", "systemctl"},
 		{[]string{up, up + byHand + "data_dir_trouble=gone", up}, "fox2.example.org SHUTDOWN|Then start", "systemctl"},
-		{[]string{"state=up voter=0 join_trouble=a:1:~WRONGPASS"}, "it has a different password", "systemctl"},
+		{[]string{"state=up voter=0 join_trouble=a:1:~WRONGPASS join_cause=wrong-password"},
+			"it has a different password", "systemctl"},
 	} {
 		got := said(t, Reader{}, c.lines...)
 		for part := range strings.SplitSeq(c.has, "|") {

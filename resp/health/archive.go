@@ -9,8 +9,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/launch"
 )
 
-// archiveMissing finds leaders and voters without the archive that other nodes have, in any shard. Nodes of older
-// versions do not report the directive, so they are not judged.
+// archiveMissing finds leaders and voters without the archive that other nodes have, in any shard. A node that
+// has not replied is not judged.
 func archiveMissing(v *view) (found []finding) {
 	destination, by := v.firstReported(field.Archive)
 	if by == nil {

@@ -9,8 +9,8 @@ import (
 func TestBootstrappingClusterReportsOnlyTheRootCause(t *testing.T) {
 	founder := up + "waiting_founder=fox1:6379 loading=1 " + fails("loading", "loading")
 	learner := founder + "voter=0 joins=1 "
-	const stopped = down + "trouble=connection~refused "
-	const firewalled = down + "voter=0 never_reached=fox3:16379 trouble=timed~out"
+	const stopped = down + "trouble=connection~refused trouble_cause=port-closed "
+	const firewalled = down + "voter=0 never_reached=fox3:16379 trouble=timed~out trouble_cause=timed-out"
 
 	for name, c := range map[string]struct {
 		nodes   []string

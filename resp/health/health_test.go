@@ -186,9 +186,11 @@ func TestFindingsHaveExpectedTextAndSteps(t *testing.T) {
 			"entries 310 to 457|foxtail log /data/history-1"},
 		"on no shard": {lines(up+"shard=1", up+"shard=2 databases_unserved=database~3"), Failure,
 			"Reads and writes fail for some databases on fox2", "Database 3 is on no shard|FOXTAIL SHARDS"},
-		"slots on no shard": {lines(up+"shard=1 databases_unserved=slots~0-511 partitioned=1", up+"shard=2"), Failure,
+		"slots on no shard": {
+			lines(up+"shard=1 databases_unserved=slots~0-511 slots_unserved=1 partitioned=1", up+"shard=2"), Failure,
 			"Reads and writes fail for some databases on fox1", "Slots 0-511 are on no shard|FOXTAIL SHARDS"},
-		"missed partitioning": {lines(up+"shard=1 databases_unserved=slots~0-511 partitioned=0", up+"shard=2"), Failure,
+		"missed partitioning": {
+			lines(up+"shard=1 databases_unserved=slots~0-511 slots_unserved=1 partitioned=0", up+"shard=2"), Failure,
 			"Reads and writes fail for some databases on fox1", "Slots 0-511 are on no shard|FOXTAIL BALANCE CUT"},
 		"on no shard, twice": {
 			lines(up+"shard=1 databases_unserved=database~7", up+"shard=2 databases_unserved=database~3"), Failure,
@@ -302,8 +304,8 @@ func TestMissingNodeAdviceExplainsDataRisk(t *testing.T) {
 	for want, lines := range map[string][]string{
 		"the only copies of acknowledged writes":  {leaderless, down, down},
 		"no remaining node has received are lost": {leaderless + "aof_enabled=0", down, down},
-		"in memory only: do not stop fox1.":       {leaderless + "aof_enabled=0", down, down + "trouble=timed~out"},
-		"because it does not speak TLS.":          {up, up, down + "trouble=it~does~not~speak~TLS"},
+		"in memory only: do not stop fox1.":       {leaderless + "aof_enabled=0", down, because("timed-out", "x")},
+		"because it does not speak TLS.":          {up, up, because("no-tls", "it does not speak TLS")},
 	} {
 		nodes, err := Read(reply(strings.Join(lines, "\n")))
 		if err != nil {

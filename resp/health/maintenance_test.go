@@ -12,8 +12,8 @@ func TestMaintenanceFindings(t *testing.T) {
 		has, lacks = up + "archive_enabled=1 archive=s3://b/fox ", up + "archive_enabled=0 "
 		keyed      = has + "archive_key=1a"
 		caDue      = up + "tls_ca_cert_due=/ca.crt tls_ca_cert_expires_in_seconds="
-		unreached  = down + "voter=0 role=learner never_reached=fox2:16379 trouble="
-		stuck      = up + "stuck_seconds=9 stuck_failures=3 stuck_reason=SET~failed~for~big:~OOM~x "
+		unreached  = down + "voter=0 role=learner never_reached=fox2:16379 "
+		stuck      = up + "stuck_seconds=9 stuck_failures=3 stuck_reason=SET~failed~for~big:~OOM~x stuck_cause=memory "
 		primary    = "master_host=redis1 master_port=6379 master_link_status=down "
 	)
 	for name, c := range map[string]struct {
@@ -29,7 +29,7 @@ func TestMaintenanceFindings(t *testing.T) {
 			"server certificate of fox3 has expired|/a.crt|CA certificate of fox1 and fox2 expires in 3 days|/ca.crt"},
 
 		"no archive":        {[]string{lacks, lacks, lacks}, "", ""},
-		"older version":     {[]string{has, up, up}, "", ""},
+		"no report":         {[]string{has, up, up}, "", ""},
 		"learner lacks it":  {[]string{has, lacks + "voter=0 role=learner"}, "", ""},
 		"follower lacks it": {[]string{has, lacks, has}, "archive-missing", "configured on fox2|s3://b/fox"},
 		"leader lacks it": {[]string{lacks, has, lacks + "role=leader"}, "archive-missing",
@@ -44,9 +44,10 @@ func TestMaintenanceFindings(t *testing.T) {
 		"archive hangs":  {[]string{has + "archive_lag_seconds=600"}, "archive-behind", "10 minutes behind"},
 		"archive fails":  {[]string{has + "archive_lag_seconds=600 archive_last_error=x"}, "archive-failed", ""},
 
-		"firewall": {[]string{up, unreached + "connection~refused"}, "never-reached",
+		"firewall": {[]string{up, unreached + "trouble=connection~refused trouble_cause=port-closed"}, "never-reached",
 			"fox2 has joined, but was never reachable|Open fox2:16379 in the firewall|REMOVE id2"},
-		"other CA": {[]string{up, unreached + "its~certificate~is~not~signed"}, "never-reached", "one CA"},
+		"other CA": {[]string{up, unreached + "trouble=its~certificate~is~not~signed trouble_cause=certificate"},
+			"never-reached", "one CA"},
 
 		"move": {[]string{up + "shard=1", stuck + "shard=2 stuck_move=slots~0-255 stuck_move_from=1"}, "move-stuck",
 			"slots 0-255 from shard 1 is stuck|3 attempts|failed for big|CONFIG SET maxmemory|MOVE SLOTS 0-255 TO 1"},

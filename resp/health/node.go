@@ -8,7 +8,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/laurocaetano/foxtail/cluster/nodestatus"
 	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
 	"github.com/laurocaetano/foxtail/resp/client"
 )
@@ -68,7 +67,6 @@ func Read(v client.Value) ([]Node, error) {
 		for i := 0; i+1 < len(m.Elems); i += 2 {
 			f[m.Elems[i].Str] = m.Elems[i+1].Str
 		}
-		nodestatus.AddMissingCauses(f)
 
 		n := Node{
 			ID: f[field.ID], Address: f[field.Address], Role: f[field.Role], State: State(f[field.State]),

@@ -6,20 +6,16 @@ import (
 )
 
 func TestEmptyNodeProtectsTheOnlyCopy(t *testing.T) {
-	empty := "state=up voter=0 loading=1 " + fails("loading", "loading")
-	for _, trouble := range []string{
-		" join_trouble=x join_cause=no-quorum join_addresses=a:1",
-		" join_trouble=a:1:~ERR~no~leader;~b:1:~dial~tcp:~connection~refused", // from a node of 0.14.0
+	empty := "state=up voter=0 loading=1 join_trouble=x join_cause=no-quorum join_addresses=a:1 " +
+		fails("loading", "loading")
+	for mode, want := range map[string]string{
+		" aof_enabled=0": "a:1 has the only copy of the data, in memory: do not stop a:1.",
+		" aof_enabled=1": "Keep the data of a:1, which may be the only copy.",
 	} {
-		for mode, want := range map[string]string{
-			" aof_enabled=0": "a:1 has the only copy of the data, in memory: do not stop a:1.",
-			" aof_enabled=1": "Keep the data of a:1, which may be the only copy.",
-		} {
-			got := said(t, Reader{}, empty+mode+trouble)
-			if !strings.HasPrefix(got, "The quorum is lost") || !strings.Contains(got, want) ||
-				!strings.Contains(got, "foxtail status a:1") {
-				t.Errorf("%s: got %s, want %q", trouble, got, want)
-			}
+		got := said(t, Reader{}, empty+mode)
+		if !strings.HasPrefix(got, "The quorum is lost") || !strings.Contains(got, want) ||
+			!strings.Contains(got, "foxtail status a:1") {
+			t.Errorf("%s: got %s, want %q", mode, got, want)
 		}
 	}
 }

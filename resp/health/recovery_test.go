@@ -34,7 +34,7 @@ func TestLossesAndConflictsAreReported(t *testing.T) {
 // A recovered node that stands by dials nobody. The operator must not be told to repair or remove the running members,
 // or to acknowledge a loss before the choice.
 func TestContestedRecoveryIsTheOnlyFinding(t *testing.T) {
-	const undialled = down + "voter=0 trouble=this~node~dials~no~member\n"
+	const undialled = down + "voter=0 trouble=this~node~dials~no~member trouble_cause=other\n"
 	nodes, err := Read(reply(undialled + undialled + leaderless +
 		"recovery_contested=fox1.example.org:6379 losses=recovery:1:1700000000000"))
 	if err != nil {

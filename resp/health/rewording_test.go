@@ -17,7 +17,7 @@ var errorTexts = []string{
 	field.MasterLinkError, field.TLSCertRefusal,
 }
 
-// misleadingTexts have the words by which the errors of version 0.14.0 are recognized.
+// misleadingTexts have the typical words of errors with various causes.
 var misleadingTexts = []string{
 	"something else", "connection refused", "it belongs to another cluster", "it has restarted without its data",
 	"certificate", "it does not speak TLS", "it does not reply", "timed out", "the name x can't be resolved",

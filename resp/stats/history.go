@@ -13,9 +13,8 @@ type Sample struct {
 	Memory   uint64 // bytes of data, as compared with maxmemory
 	Waits    WaitCounts
 
-	Shard         uint32 // the shard whose data Memory measures; 0 while the node has not got that data
-	Shards        uint32 // the number of shards in the cluster
-	ShardsReached uint32 // the shards of which this node had a running member, including its own shard
+	Shard  uint32 // the shard whose data Memory measures; 0 while the node has not got that data
+	Shards uint32 // the number of shards in the cluster
 }
 
 const (

@@ -19,6 +19,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/cluster/node"
 	"github.com/laurocaetano/foxtail/cluster/node/web"
+	"github.com/laurocaetano/foxtail/cluster/nodestatus"
 	"github.com/laurocaetano/foxtail/resp/client"
 	started "github.com/laurocaetano/foxtail/resp/launch"
 )
@@ -32,7 +33,7 @@ type scene struct {
 	shards  int    // the number of shards, which have three nodes each
 	age     int64  // in seconds
 	started started.Launch
-	absent  map[int]string // the reason why a node is unreachable, by node number
+	absent  troubles // the reason why a node is unreachable, by node number
 	client  string
 }
 
@@ -75,6 +76,10 @@ func valueOf(elems ...any) (v client.Value) {
 }
 
 // status returns the scene's reply to RAFT STATUS, in which the second node of each shard is the leader.
+type troubles map[int]nodestatus.Trouble
+
+var portClosed = nodestatus.Trouble{Cause: nodestatus.PortClosed, Text: "connection refused"}
+
 func (s scene) status() (v client.Value) {
 	for i := 1; i <= 3*s.shards; i++ {
 		shard, leader, role := (i+2)/3, (i+2)/3*3-1, "follower"
@@ -86,9 +91,9 @@ func (s scene) status() (v client.Value) {
 		if s.shards > 1 {
 			f = append(f, "shard", shard, "slots", fmt.Sprintf("%d-%d", (shard-1)*5461, shard*5461-1))
 		}
-		if why := s.absent[i]; why != "" {
-			v.Elems = append(v.Elems, valueOf(append(f, "state", "down", "role", role, "trouble", why,
-				"down_seconds", 720, "lag", 1204118)...))
+		if why, isAbsent := s.absent[i]; isAbsent {
+			v.Elems = append(v.Elems, valueOf(append(f, "state", "down", "role", role, "trouble", why.Text,
+				"trouble_cause", string(why.Cause), "down_seconds", 720, "lag", 1204118)...))
 			continue
 		}
 		if i == leader {
@@ -157,18 +162,19 @@ func TestConsoleLayoutHasNoClippedOrOverlappingText(t *testing.T) {
 	t.Parallel()
 	b := newTab(t)
 	const (
-		month   = 30 * 86400
-		refused = "connection refused"
-		long    = "foxtail-sessions-production-%d.foxtail-nodes.zone-%[1]d.svc.cluster.local"
-		foreign = "its certificate is not signed by an authority that this node knows"
+		month = 30 * 86400
+		long  = "foxtail-sessions-production-%d.foxtail-nodes.zone-%[1]d.svc.cluster.local"
 	)
+	timedOut := nodestatus.Trouble{Cause: nodestatus.TimedOut, Text: "timed out"}
+	foreign := nodestatus.Trouble{Cause: nodestatus.BadCertificate,
+		Text: "its certificate is not signed by an authority that this node knows"}
 	service := started.Launch{By: started.Systemd, Name: "foxtail"}
 	byHand := started.Launch{By: started.Hand, Program: "/opt/" + strings.Repeat("foxtail", 20), Dir: "/data"}
 	for _, s := range []scene{
 		{"young", "10.0.0.%d", 1, 45, byHand, nil, "shop"},
-		{"manual", "fox%d.example.org", 1, month, service, map[int]string{3: refused}, "shop"},
+		{"manual", "fox%d.example.org", 1, month, service, troubles{3: portClosed}, "shop"},
 		{"shards", "fox%d.example.org", 3, 400, service, nil, "shop"},
-		{"long", long, 3, month, byHand, map[int]string{3: foreign, 4: refused, 6: "timed out"},
+		{"long", long, 3, month, byHand, troubles{3: foreign, 4: portClosed, 6: timedOut},
 			strings.Repeat("checkout_worker_", 8)},
 	} {
 		server := httptest.NewServer(web.NewServer(s, slog.New(slog.DiscardHandler), nil).Handler)

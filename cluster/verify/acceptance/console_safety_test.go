@@ -249,7 +249,7 @@ func openScene(t *testing.T, s scene) *tab {
 
 func TestCopiedCommandKeepsConsecutiveSpaces(t *testing.T) {
 	t.Parallel()
-	b := openScene(t, scene{host: "10.0.0.%d", shards: 1, age: 400, absent: map[int]string{3: "connection refused"},
+	b := openScene(t, scene{host: "10.0.0.%d", shards: 1, age: 400, absent: troubles{3: portClosed},
 		started: started.Launch{By: started.Hand, Program: "'/opt/my  tools/foxtail'", Dir: "/data"}})
 	b.press("copy")
 	copied, want := b.text(`getSelection().toString()`), b.text(`cluster.report.troubles[0].steps[0].command`)

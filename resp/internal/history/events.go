@@ -14,17 +14,15 @@ type event struct {
 	node   string // the ID of the node that the event concerns
 	detail string // the size of a snapshot in bytes, or the term of a leader; empty for other kinds
 
-	// The name and the address outlast the ID, which an in-memory node loses at each restart. Version 0.14 sends neither.
+	// The name and the address outlast the ID, which an in-memory node loses at each restart.
 	name, address string
 }
 
 // fields returns pointers to the event's fields, in the order in which package peerrecord encodes them for other
-// nodes. The first fieldsMin of them are in every record.
+// nodes.
 func (e *event) fields() []any {
 	return []any{&e.unixMs, &e.kind, &e.node, &e.detail, &e.name, &e.address}
 }
-
-const fieldsMin = 4
 
 // The kinds of events, as RAFT HISTORY names them.
 const (

@@ -32,7 +32,7 @@ func (h *Recorder) Encode(sinceSec int64) (texts []string) {
 			b = binary.AppendUvarint(b, uint64(n))
 		}
 		b = binary.AppendUvarint(b, x.Memory)
-		for _, n := range []uint32{x.Nodes, x.Shard, x.Shards, x.ShardsReached} {
+		for _, n := range []uint32{x.Nodes, x.Shard, x.Shards} {
 			b = binary.AppendUvarint(b, uint64(n))
 		}
 		texts = append(texts, string(b))
@@ -80,18 +80,13 @@ type slotSum struct {
 	// A node loses its samples when it stops, so fewer nodes may report a period than ran during that period.
 	reported, running uint64
 
-	measuredShards        []uint64 // the shards whose data the samples have measured
-	shards, shardsReached uint64   // the highest values that any node reports
-	hasUnknownShard       bool     // a sample is of version 0.14, which does not name its shard
+	measuredShards []uint64 // the shards whose data the samples have measured
+	shards         uint64   // the highest number of shards that any node reports
 }
 
 // missingShards returns the number of shards whose data no sample of the period has measured.
 func (s *slotSum) missingShards() uint64 {
-	present := uint64(len(s.measuredShards))
-	if s.hasUnknownShard {
-		present = s.shardsReached
-	}
-	return s.shards - min(present, s.shards)
+	return s.shards - min(uint64(len(s.measuredShards)), s.shards)
 }
 
 func (m *merged) add(part []string) {
@@ -110,9 +105,7 @@ func (m *merged) add(part []string) {
 // addEvent adds one node's event, in the format of Recorder.Encode. It ignores a truncated event.
 func (m *merged) addEvent(text string) {
 	var x event
-	isValid := peerrecord.Decode(text, x.fields()) || peerrecord.Decode(text, x.fields()[:fieldsMin])
-	// An in-memory node of version 0.14 reports a snapshot without a size for each copy that it sends to another node.
-	if isValid && (x.kind != eventSnapshot || x.detail != "") {
+	if peerrecord.Decode(text, x.fields()) {
 		m.events = append(m.events, observedEvent{x, m.parts})
 	}
 }
@@ -129,14 +122,10 @@ func (m *merged) addSample(text string) {
 	period := uint32(r.Uvarint())
 	requests, writes, errors := r.Uvarint(), r.Uvarint(), r.Uvarint()
 	evicted, clients, memory := r.Uvarint(), r.Uvarint(), r.Uvarint()
+	nodes, shard, shards := r.Uvarint(), r.Uvarint(), r.Uvarint()
 	if r.Failed {
 		return
 	}
-
-	// The sample of an older version ends early, and each missing number is read as 0.
-	nodes := r.Uvarint()
-	lacksShard := r.Left() == 0
-	shard, shards, shardsReached := r.Uvarint(), r.Uvarint(), r.Uvarint()
 
 	slot := m.slots[period]
 	if slot == nil {
@@ -154,12 +143,10 @@ func (m *merged) addSample(text string) {
 	slot.reported++
 	slot.running = max(slot.running, slot.reported, nodes)
 
-	slot.hasUnknownShard = slot.hasUnknownShard || lacksShard
 	if hasMeasuredData := shard != 0; hasMeasuredData && !slices.Contains(slot.measuredShards, shard) {
 		slot.measuredShards = append(slot.measuredShards, shard)
 	}
 	slot.shards = max(slot.shards, shards)
-	slot.shardsReached = max(slot.shardsReached, shardsReached)
 }
 
 // reply writes the reply of RAFT HISTORY: the load samples up to and including the period numbered newest, and then
@@ -206,20 +193,10 @@ func (m *merged) reply(r engine.Reply, newest uint32) {
 // two events that the same node has observed are never the same.
 func (m *merged) distinctEvents() (distinct []event) {
 	slices.SortStableFunc(m.events, func(a, b observedEvent) int { return cmp.Compare(a.unixMs, b.unixMs) })
-	// Events of version 0.14 lack the name and address, and take them from another event with the same node ID.
-	named := map[string]event{}
-	for _, x := range m.events {
-		if x.address != "" {
-			named[x.node] = x.event
-		}
-	}
 
 	var observers [][]int // for each element of distinct, the nodes that have reported it
 next:
 	for _, x := range m.events {
-		if x.address == "" {
-			x.name, x.address = named[x.node].name, named[x.node].address
-		}
 		for i, earlier := range distinct {
 			if x.repeats(earlier) && !slices.Contains(observers[i], x.observer) {
 				observers[i] = append(observers[i], x.observer)

@@ -99,28 +99,25 @@ func TestSamplesCountTheMissingNodes(t *testing.T) {
 
 func TestSamplesCountTheMissingShards(t *testing.T) {
 	// sample returns a node's sample in a cluster of three shards.
-	sample := func(shard, reached uint32) string {
+	sample := func(shard uint32) string {
 		o := newObserver()
 		o.Measure = func() (Counters, stats.Sample) {
-			return Counters{}, stats.Sample{Shard: shard, Shards: 3, ShardsReached: reached}
+			return Counters{}, stats.Sample{Shard: shard, Shards: 3}
 		}
 		o.now = stats.SamplePeriod * time.Second
 		o.TakeSample()
 		return o.Encode(0)[0]
 	}
-	old := strings.TrimSuffix(sample(1, 3), "\x01\x03\x03") // Version 0.14 ends its samples before these numbers.
 
 	for name, c := range map[string]struct {
 		samples []string
 		want    uint64
 	}{
-		"all shards":                    {[]string{sample(1, 3), sample(2, 3), sample(3, 3)}, 0},
-		"a shard is down":               {[]string{sample(1, 2), sample(1, 2), sample(3, 2)}, 1},
-		"two shards have stopped":       {[]string{sample(1, 3)}, 2},
-		"a shard loads its data":        {[]string{sample(1, 3), sample(0, 3), sample(3, 3)}, 1},
-		"a partition has healed":        {[]string{sample(1, 1), sample(2, 2), sample(3, 2)}, 0},
-		"old nodes of other shards":     {[]string{sample(1, 3), old, old}, 0},
-		"old nodes and a missing shard": {[]string{sample(1, 2), old, old}, 1},
+		"all shards":                    {[]string{sample(1), sample(2), sample(3)}, 0},
+		"a shard is down":               {[]string{sample(1), sample(1), sample(3)}, 1},
+		"two shards have stopped":       {[]string{sample(1)}, 2},
+		"a shard loads its data":        {[]string{sample(1), sample(0), sample(3)}, 1},
+		"a sample has a further number": {[]string{sample(1), sample(2), sample(3) + "\x03"}, 0},
 	} {
 		m := merge()
 		m.add(c.samples)
