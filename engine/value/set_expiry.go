@@ -11,6 +11,15 @@ func (s *Set) Hide(nowMs int64) {
 	}
 }
 
+// HasDeadlines reports whether some member has an expiry time. Hidden members do not count.
+func (s *Set) HasDeadlines() bool {
+	if s.timed == nil {
+		return false
+	}
+	_, d := s.timed.view(new(fieldDeadlines))
+	return d.len() > s.timed.due
+}
+
 // Deadline returns a member's expiry time in Unix milliseconds, or 0 if it has none.
 func (s *Set) Deadline(member []byte) int64 {
 	return s.timed.deadline(s.blob, s.table, member, &s.deadlineSearch)

@@ -2,6 +2,7 @@ package core
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -37,6 +38,24 @@ func (m *membersModel) put(key, member string, ms int64) {
 	m.sets[key][member] = ms
 }
 
+// storedMembers returns the members, with their expiry times, that a command such as SUNIONSTORE stores for two sets.
+func storedMembers(command string, first, second map[string]int64) map[string]int64 {
+	result := map[string]int64{}
+	if command == "SUNIONSTORE" {
+		maps.Copy(result, second)
+	}
+	for member, ms := range first {
+		otherMs, isCommon := second[member]
+		switch {
+		case command == "SUNIONSTORE", command == "SDIFFSTORE" && !isCommon:
+			result[member] = max(ms, otherMs)
+		case command == "SINTERSTORE" && isCommon:
+			result[member] = cmp.Or(min(ms, otherMs), ms, otherMs)
+		}
+	}
+	return result
+}
+
 // step runs a random command on the model, and returns the command and its expected reply. The sets are small or large,
 // and have integer or string members.
 func (m *membersModel) step(r *rand.Rand) (line, reply string) {
@@ -50,12 +69,11 @@ func (m *membersModel) step(r *rand.Rand) (line, reply string) {
 	case kind == 0 && s != nil:
 		m.sets[other] = maps.Clone(s)
 		return fmt.Sprintf("COPY %s %s REPLACE", key, other), ":1"
-	case kind == 1:
-		delete(m.sets, other)
-		for member := range s {
-			m.put(other, member, 0)
-		}
-		return fmt.Sprintf("SUNIONSTORE %s %s", other, key), fmt.Sprint(":", len(s))
+	case kind <= 4:
+		command := []string{"SUNIONSTORE", "SUNIONSTORE", "SINTERSTORE", "SDIFFSTORE"}[r.IntN(4)]
+		to, second := fmt.Sprint("s", r.IntN(4)), fmt.Sprint("s", r.IntN(4))
+		m.sets[to] = storedMembers(command, s, m.sets[second])
+		return fmt.Sprintf("%s %s %s %s", command, to, key, second), fmt.Sprint(":", len(m.sets[to]))
 	case kind < 80:
 		m.put(key, member, ms)
 		return fmt.Sprintf("SADD %s %s", key, member), is[!has]

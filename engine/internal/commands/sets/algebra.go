@@ -9,7 +9,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// Intersections, unions and differences of sets. The members of a stored result have no deadlines.
+// Intersections, unions and differences of sets. inherit.go gives a stored result its expiry times.
 
 var _ = core.Register("sinter", -2, core.ReadOnly|core.CatSet, cmdSinter, core.KeysFrom(1, core.KeyRO|core.KeyAccess)).
 	WalksKeys(1)
@@ -66,13 +66,6 @@ func eachInResult(op elements.SetOperation, c *core.Call, sets []value.Set, f fu
 // bounds memory, since a command may name the same key many times.
 const indexedSetsMax = 64
 
-// readSets looks up the input sets of op and checks the estimated work against the command's budget. If it returns
-// false, the handler must return.
-func readSets(c *core.Call, op elements.SetOperation, keys [][]byte) ([]value.Set, bool) {
-	sets, price, ok := lookUpSets(c, op, keys)
-	return sets, ok && c.Affords(price)
-}
-
 // lookUpSets returns the input sets of op and the estimated work. If ok is false, it has replied with an error.
 func lookUpSets(c *core.Call, op elements.SetOperation, keys [][]byte) (sets []value.Set, price int, ok bool) {
 	sets = make([]value.Set, len(keys))
@@ -90,8 +83,8 @@ func lookUpSets(c *core.Call, op elements.SetOperation, keys [][]byte) (sets []v
 }
 
 func setOperation(c *core.Call, op elements.SetOperation, keys [][]byte) {
-	sets, ok := readSets(c, op, keys)
-	if !ok {
+	sets, price, ok := lookUpSets(c, op, keys)
+	if !ok || !c.Affords(price) {
 		return
 	}
 
@@ -127,9 +120,13 @@ func setOperation(c *core.Call, op elements.SetOperation, keys [][]byte) {
 // setStore runs SINTERSTORE, SUNIONSTORE or SDIFFSTORE. It stores the result of op at argument 1, sends the keyspace
 // event, and replies with the number of members.
 func setStore(c *core.Call, op elements.SetOperation, event string) {
-	key := c.Args[1]
-	sets, ok := readSets(c, op, c.Args[2:])
+	key, sourceKeys := c.Args[1], c.Args[2:]
+	sets, price, ok := lookUpSets(c, op, sourceKeys)
 	if !ok {
+		return
+	}
+	deadlines := newInheritance(c, op, sets)
+	if !c.Affords(price + deadlines.price(sourceKeys)) {
 		return
 	}
 
@@ -137,12 +134,14 @@ func setStore(c *core.Call, op elements.SetOperation, event string) {
 	const memberOverhead = 16
 	size := elements.NewResultSize(c)
 	eachInResult(op, c, sets, func(m value.Element) bool {
-		if !size.Add(m.Len() + memberOverhead) {
+		deadline := deadlines.of(m)
+		if !size.Add(m.Len() + memberOverhead + deadline.bytes()) {
 			return false
 		}
 		// A result that needs eviction is only measured, so that its total size is known before any key is evicted.
 		if !size.OnlyMeasures {
 			result.AddNew(m)
+			deadline.storeIn(&result)
 		}
 		return true
 	})

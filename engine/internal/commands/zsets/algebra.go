@@ -319,7 +319,7 @@ func (o *zopOptions) replyMember(c *core.Call, member string, score float64, nes
 
 func zopStore(c *core.Call, op zsetOp, diff bool, event string) {
 	o, ok := parseZop(c, 2, diff, true)
-	if !ok || !op.affords(c, o.sources) {
+	if !ok || !checkLastingMembers(c, o.sources) || !op.affords(c, o.sources) {
 		return
 	}
 	o.size = elements.NewResultSize(c)
@@ -327,6 +327,21 @@ func zopStore(c *core.Call, op zsetOp, diff bool, event string) {
 	if o.size.Fits() {
 		Store(c, c.Args[1], members, event, false)
 	}
+}
+
+// checkLastingMembers refuses a source set with expiring members, as Redis does, because the members of a stored sorted
+// set would never expire. If it returns false, it has replied with an error.
+func checkLastingMembers(c *core.Call, sources []zsource) bool {
+	if c.Level() < feature.SortedStoresRefuseTTLs || c.IsFromPrimary() {
+		return true
+	}
+	for i := range sources {
+		if sources[i].isSet && sources[i].set.HasDeadlines() {
+			c.Err("ERR operation not supported on a set with member expirations")
+			return false
+		}
+	}
+	return true
 }
 
 // sortBySize sorts the sources by size, the smallest first. Scores are added up in
