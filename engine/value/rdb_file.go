@@ -1,6 +1,7 @@
 package value
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/binary"
 	"errors"
@@ -102,9 +103,21 @@ func IsRDBFile(data []byte) bool {
 	return len(data) >= rdbHeader && (string(data[:5]) == "REDIS" || string(data[:6]) == "VALKEY")
 }
 
+// ErrCompressedRDB reports an RDB file that Valkey has compressed as a whole.
+var ErrCompressedRDB = errors.New("the file is compressed as a whole (rdbcompression lz4 or zstd), which Foxtail " +
+	"cannot read: load the file in Valkey, and send CONFIG SET rdbcompression yes, and then SAVE, or BGREWRITEAOF " +
+	"for an append-only file")
+
+// IsCompressedRDB reports whether data begins with the envelope in which Valkey stores a compressed RDB file, or the
+// compressed preamble of an AOF.
+func IsCompressedRDB(data []byte) bool { return bytes.HasPrefix(data, []byte("VCS")) }
+
 // NewRDBFile checks the header of an RDB file and returns a reader for it. The checksum is verified later, when Next
 // reaches the end.
 func NewRDBFile(data []byte) (*RDBFile, error) {
+	if IsCompressedRDB(data) {
+		return nil, ErrCompressedRDB
+	}
 	if !IsRDBFile(data) {
 		return nil, errors.New("the file is not an RDB file")
 	}

@@ -2,6 +2,7 @@ package value
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -115,5 +116,13 @@ func TestReadAheadIsBounded(t *testing.T) {
 	})
 	if err != nil || seen != n {
 		t.Errorf("%d records, %v", seen, err)
+	}
+}
+
+func TestCompressedRDBFileIsNamed(t *testing.T) {
+	for _, codec := range []string{"\x01", "\x02"} { // LZ4 and zstd
+		if _, err := NewRDBFile([]byte("VCS\x01" + codec + "\x00\x01frame")); !errors.Is(err, ErrCompressedRDB) {
+			t.Errorf("codec %q: got %v, want ErrCompressedRDB", codec, err)
+		}
 	}
 }

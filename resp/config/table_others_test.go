@@ -16,6 +16,8 @@ func TestTuningOfNewerServersIsAccepted(t *testing.T) {
 		"forkless-infrastructure-enabled yes", "forkless-policy require-fork", "cluster-replica-priority 3",
 		"maxmemory-scripts 5%", "hotkeys-top-k 10", "hotkeys-sampling-percentage 100", "hotkeys-window-seconds 1",
 		"priority-preemptive-poll-interval-us 2000", `priority-subnets ""`, "maxclients-reserved 128",
+		"rdbcompression lzf", "rdbcompression lz4", "rdbcompression zstd", "repl-compression lz4",
+		"cluster-replica-no-failover if-empty",
 	}
 	c, err := Load([]string{write(t, "redis.conf", strings.Join(lines, "\n"))}, nil)
 	if err != nil {

@@ -176,6 +176,26 @@ func TestStandInWithoutSavePointsNoticesAReplacedRDBFile(t *testing.T) {
 	}
 }
 
+func TestNodeNeverStartsEmptyBesideACompressedFile(t *testing.T) {
+	t.Parallel()
+	for name, args := range map[string][]string{
+		"dump.rdb":       {"--appendonly", "no"},
+		"appendonly.aof": {"--appendonly", "yes", "--import-skip-unknown", "yes"},
+	} {
+		n := harness.NewNode(t, "beside "+name, args...)
+		path := putDataFile(t, n, name, "VCS\x01\x01\x00\x01frame")
+		for range 2 { // The first attempt must leave nothing that lets the second one start.
+			n.Launch()
+			if err := n.WaitExit(); err == nil {
+				t.Fatalf("%s: the node ends without an error", name)
+			}
+		}
+		if log := n.Log(); !strings.Contains(log, path) || !strings.Contains(log, "compressed as a whole") {
+			t.Errorf("the log names neither the file nor its compression: %s", log)
+		}
+	}
+}
+
 func TestForeignRDBFileWarningDependsOnRecordedSave(t *testing.T) {
 	t.Parallel()
 	n := harness.NewNode(t, "single", "--save", "", "--appendonly", "yes")

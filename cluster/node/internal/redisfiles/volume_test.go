@@ -12,9 +12,10 @@ import (
 )
 
 const (
-	rdbEnd       = "\xff\x00\x00\x00\x00\x00\x00\x00\x00"
-	rdbOfRedis   = "REDIS0009\xfa\x08used-mem\x041000" + rdbEnd
-	rdbOfFoxtail = "REDIS0010" + rdbEnd
+	rdbEnd        = "\xff\x00\x00\x00\x00\x00\x00\x00\x00"
+	rdbOfRedis    = "REDIS0009\xfa\x08used-mem\x041000" + rdbEnd
+	rdbOfFoxtail  = "REDIS0010" + rdbEnd
+	compressedRDB = "VCS\x01\x01\x00\x01frame"
 
 	logName  = "wal-1"
 	incrName = "appendonlydir/appendonly.aof.1.incr.aof"
