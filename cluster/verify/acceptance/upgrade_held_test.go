@@ -10,7 +10,6 @@ import (
 
 	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/harness"
 	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
-	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/health"
 )
 
@@ -19,12 +18,7 @@ import (
 // restores the backup.
 func TestHeldLevelPermitsALateRollback(t *testing.T) {
 	tier.Slow(t)
-	var previous release
-	for _, r := range releases {
-		if r.level == engine.Level-1 {
-			previous = r
-		}
-	}
+	previous := previousRelease()
 	older := build(t, previous.commit)
 	for shards := 1; shards <= 2; shards++ {
 		t.Run(fmt.Sprint(shards, " shards"), func(t *testing.T) {

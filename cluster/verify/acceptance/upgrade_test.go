@@ -21,6 +21,16 @@ func (r release) canRunBesideCurrent() bool { return r.level >= engine.Level-1 }
 // lastRelease returns the newest released version.
 func lastRelease() release { return releases[len(releases)-1] }
 
+// previousRelease returns the newest release of the previous feature level.
+func previousRelease() (previous release) {
+	for _, r := range releases {
+		if r.level == engine.Level-1 {
+			previous = r
+		}
+	}
+	return previous
+}
+
 // Nodes are upgraded one at a time while the others serve. A node can be rolled back until the feature level rises,
 // which happens after the last upgrade. A release of the current level always remains usable.
 func TestRollingUpgradeAllowsRollbackUntilLastNode(t *testing.T) {
