@@ -60,7 +60,8 @@ func TestUpgradeAndRollbackKeepReplicatingFromRedis(t *testing.T) {
 	restartAll(newer)
 
 	do(t, first, "REPLICAOF", "NO", "ONE")
-	if got, want := do(t, first, "INCR", "writes"), strconv.Itoa(source.writes+1); got != want {
+	do(t, first, "INCR", "writes")
+	if got, want := do(t, first, "GET", "writes"), strconv.Itoa(source.writes+1); got != want {
 		t.Errorf("the counter is %s after the cutover, want %s", got, want)
 	}
 	if info := source.do("INFO", "stats").Str; !strings.Contains(info, "sync_full:1\r\n") {
