@@ -429,7 +429,8 @@ func TestFeedReportsRequiredRedisVersion(t *testing.T) {
 		{"XACKDEL q g DELREF IDS 1 1", "7.0"}, {"XNACK q g FAIL IDS 1 3", "8.8"}, {"COPY q q DB 1", "8.8"},
 		{"XCFGSET q IDMP-MAXSIZE 5", "8.6"}, {"XADD q IDMPAUTO p * f v", "8.6"}, {"HSET h f v", "7.0"},
 		{"HEXPIRE h 100 FIELDS 1 f", "7.4"}, {"SADDEX s EX 100 MEMBERS 1 m", "8.12"}, {"SET a 1", "7.0"},
-		{"BITOP ONE b a a", "8.6"}, {"ZUNIONSTORE z 1 s AGGREGATE COUNT", "8.8"}, {"BLESS SET a NO-EVICT", "7.0"},
+		{"BITOP ONE b a a", "8.6"}, {"SADD plain m", "7.0"}, {"ZUNIONSTORE z 1 plain AGGREGATE COUNT", "8.8"},
+		{"BLESS SET a NO-EVICT", "7.0"},
 		{"MOVE a 1", "8.12"},
 	} {
 		offset := e.FeedLog().Last()
