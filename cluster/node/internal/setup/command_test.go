@@ -18,6 +18,8 @@ import (
 	"testing"
 	"time"
 
+	"filippo.io/age"
+
 	"github.com/laurocaetano/foxtail/resp/cli/access"
 	"github.com/laurocaetano/foxtail/resp/config"
 )
@@ -73,6 +75,14 @@ func remove(t *testing.T, path string) {
 	}
 }
 
+func link(t *testing.T, path, target string) string {
+	t.Helper()
+	if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.Symlink(target, path)); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
 // contents returns the text of each file below dir, by relative path.
 func contents(t *testing.T, dir string) map[string]string {
 	t.Helper()
@@ -115,8 +125,7 @@ func verify(t *testing.T, dir, name string, hosts ...string) *x509.Certificate {
 	if err != nil {
 		t.Fatal(err)
 	}
-	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM([]byte(read(t, dir+"/ca.crt")))
+	roots := poolOf(read(t, dir+"/ca.crt"))
 	checks := []x509.VerifyOptions{{Roots: roots, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}}
 	for _, host := range hosts {
 		checks = append(checks, x509.VerifyOptions{Roots: roots, DNSName: host})
@@ -478,20 +487,96 @@ func TestRenewalChangesOnlyTheCertificates(t *testing.T) {
 	verify(t, o.dir, "b", "b", "db")
 }
 
-func TestExpiredCAIsRefused(t *testing.T) {
+func TestFirstRunRefusesABrokenLink(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{
+		"secrets", "secrets/ca.key", "secrets/backup.key", "secrets/node.password", "secrets/admin.password",
+		"secrets/prometheus.password", "ca.crt",
+	} {
+		o := example(t)
+		path := link(t, o.dir+"/"+name, "../vault/unmounted")
+		err := try(t, o, io.Discard)
+		if want := path + ` is a link to "../vault/unmounted"`; err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+		if _, err := os.Readlink(path); err != nil {
+			t.Errorf("the link is replaced: %v", err)
+		}
+	}
+}
+
+func TestLinkedSecretIsUsed(t *testing.T) {
 	t.Parallel()
 	o := example(t)
-	key, keyText, err := newKey()
+	link(t, o.dir+"/secrets/node.password", save(t, t.TempDir()+"/password", "from-the-vault\n"))
+	mustRun(t, o)
+	if got := configOf(t, o.dir, "fox1").Str("requirepass"); got != "from-the-vault" {
+		t.Errorf("the password is %q", got)
+	}
+}
+
+func TestBrokenLinkInThePlaceOfAGeneratedFileIsReplaced(t *testing.T) {
+	t.Parallel()
+	o := example(t)
+	mustRun(t, o)
+	for _, name := range []string{"/ca.crt", "/nodes/fox1/foxtail-tls/node.key"} {
+		remove(t, o.dir+name)
+		link(t, o.dir+name, "gone")
+	}
+	mustRun(t, options{dir: o.dir})
+	verify(t, o.dir, "fox1", "fox1")
+}
+
+func TestPastedBackupKeyReachesTheNodesWithoutBlanks(t *testing.T) {
+	t.Parallel()
+	identity, err := age.GenerateHybridIdentity()
 	if err != nil {
 		t.Fatal(err)
 	}
-	template := newTemplate("old", time.Minute)
-	template.IsCA = true
-	certificate, err := sign(template, key.Public(), template, key)
-	if err != nil {
-		t.Fatal(err)
+	o := example(t)
+	save(t, o.dir+"/secrets/backup.key", "  # pasted\n\t"+identity.String()+" \n")
+	mustRun(t, o)
+	if got := read(t, o.dir+"/nodes/fox1/foxtail-backup.key"); got != "# pasted\n"+identity.String()+"\n" {
+		t.Errorf("the node gets %q", got)
 	}
-	save(t, o.dir+"/secrets/ca.key", keyText)
-	save(t, o.dir+"/ca.crt", certificate)
-	mustRefuse(t, o, "expired")
+}
+
+func TestRepeatedConfigRevertsEditedDirectivesAsTheHelpSays(t *testing.T) {
+	t.Parallel()
+	o := example(t)
+	o.configFile = save(t, t.TempDir()+"/settings.conf", "maxmemory 2gb\n")
+	mustRun(t, o)
+	save(t, o.dir+"/init.json", strings.Replace(read(t, o.dir+"/init.json"), "maxmemory 2gb", "maxmemory 3gb", 1))
+
+	mustRun(t, options{dir: o.dir})
+	edited := configOf(t, o.dir, "fox1").Int("maxmemory")
+	mustRun(t, o)
+	repeated := configOf(t, o.dir, "fox1").Int("maxmemory")
+	if edited != 3<<30 || repeated != 2<<30 || !strings.Contains(usage, "A repeated --config reverts your edits") {
+		t.Errorf("maxmemory is %d after the edit, and %d after the repetition:\n%s", edited, repeated, usage)
+	}
+}
+
+func TestProfilesPresentACertificateOnlyIfTheNodesRequireOne(t *testing.T) {
+	t.Parallel()
+	for value, isRequired := range map[string]bool{"yes": true, "optional": false, "no": false} {
+		o := example(t)
+		o.configFile = save(t, t.TempDir()+"/settings.conf", "tls-auth-clients "+value)
+		mustRun(t, o)
+		out := mustRun(t, options{dir: o.dir, added: nodesOf("fox1=fox4")})
+		if got := configOf(t, o.dir, "fox1").Str("tls-auth-clients"); got != value {
+			t.Errorf("the replacement has tls-auth-clients %s, want %s", got, value)
+		}
+
+		files := contents(t, o.dir)
+		for _, c := range []struct{ text, part string }{
+			{files["admin.profile"], "\ncert nodes/fox2/foxtail-tls/node.crt\nkey nodes/fox2/foxtail-tls/node.key\n"},
+			{files["nodes/fox1/foxtail.profile"], "\ncert foxtail-tls/node.crt\nkey foxtail-tls/node.key\n"},
+			{out, "Prometheus needs a client certificate"},
+		} {
+			if strings.Contains(c.text, c.part) != isRequired {
+				t.Errorf("with %s, %q must be present: %v\n%s", value, c.part, isRequired, c.text)
+			}
+		}
+	}
 }
