@@ -2,6 +2,7 @@ package health
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 
@@ -93,8 +94,41 @@ func archiveKeyDiffers(v *view) []finding {
 		Detail: strings.Join(keys, ", ") + ". One destination has one key, so archiving stops when a node with " +
 			"another key is elected.",
 		Steps: []Step{step(FixConfig, "Give every node the archive-key-file with the key whose ID is in the names "+
-			"of the archive's files, and restart one changed node at a time", "", differing...)},
+			"of the archive's files, keep a copy of each replaced file, and restart one changed node at a time",
+			"", differing...)},
 	}}
+}
+
+// archiveKeyGone finds nodes whose key file no longer has the key that they use, with one finding for each key. No step
+// restarts a node or replaces a file, because the node's memory and the file may each hold the last copy of a key.
+func archiveKeyGone(v *view) (found []finding) {
+	nodesByKey := map[string][]*Node{}
+	for _, n := range v.where(func(n *Node) bool { return n.Fields[field.ArchiveKeyError] != "" }) {
+		key := n.Fields[field.ArchiveKey]
+		nodesByKey[key] = append(nodesByKey[key], n)
+	}
+
+	for _, key := range slices.Sorted(maps.Keys(nodesByKey)) {
+		nodes := nodesByKey[key]
+		first := nodes[0]
+		found = append(found, finding{
+			Kind: "archive-key-gone", Nodes: ids(nodes),
+			Headline: "The archive's key is no longer in the key file of " + names(nodes),
+			Detail: "The archive is encrypted with the key " + key + ", which a restart would remove from the " +
+				"memory, so do not restart " + names(nodes) + " yet. The reason at " + first.Name + ": " +
+				first.Fields[field.ArchiveKeyError] + ".",
+			Steps: []Step{
+				step(FixConfig, "Add the key as the first line of the archive-key-file, keep the other lines, and let "+
+					"the node read the file. Look for the key in your copy of the secrets, on the other nodes, and "+
+					"beside the file, with a suffix such as .~1~. On a node, this command tests a FILE",
+					"foxtail check --backup-key FILE "+launch.Quote(first.Fields[field.Archive]), nodes...),
+				step(Backup, "If no copy of the key exists, nobody can restore the archive. Take a backup with a new "+
+					"key in FILE now, and then give all nodes that key and a new destination",
+					"foxtail backup --from "+launch.Quote(first.Address)+" --backup-key FILE DIR"),
+			},
+		})
+	}
+	return found
 }
 
 // archiveLagSecondsMax is the lag in seconds from which an archive without an error is reported. A first snapshot takes

@@ -44,6 +44,13 @@ func TestMaintenanceFindings(t *testing.T) {
 		"archive hangs":  {[]string{has + "archive_lag_seconds=600"}, "archive-behind", "10 minutes behind"},
 		"archive fails":  {[]string{has + "archive_lag_seconds=600 archive_last_error=x"}, "archive-failed", ""},
 
+		"key file is overwritten": {[]string{keyed, keyed + " archive_key_error=/k~has~only~other~keys", keyed},
+			"archive-key-gone", "key file of fox2|key 1a|do not restart fox2 yet|/k has only other keys|" +
+				"keep the other lines|check --backup-key FILE s3://b/fox|foxtail backup --from"},
+		"two keys are gone": {[]string{keyed + " archive_key_error=x", keyed + " archive_key_error=y",
+			has + "archive=s3://b/new archive_key=2b archive_key_error=z"}, "archive-key-gone archive-key-gone",
+			"key 1a|restart fox1 and fox2 yet|key 2b|FILE s3://b/new"},
+
 		"firewall": {[]string{up, unreached + "connection~refused"}, "never-reached",
 			"fox2 has joined, but was never reachable|Open fox2:16379 in the firewall|REMOVE id2"},
 		"other CA": {[]string{up, unreached + "its~certificate~is~not~signed"}, "never-reached", "one CA"},

@@ -14,7 +14,7 @@ import (
 // errorTexts are the fields whose values are messages for people.
 var errorTexts = []string{
 	field.PeerTrouble, field.JoinTrouble, field.StuckReason, field.DataDirTrouble, field.ArchiveLastError,
-	field.MasterLinkError, field.TLSCertRefusal,
+	field.MasterLinkError, field.TLSCertRefusal, field.ArchiveKeyError,
 }
 
 // misleadingTexts have the words by which the errors of version 0.14.0 are recognized.

@@ -54,6 +54,7 @@
 //	store.go          stores in directories
 //	store_s3.go       stores in S3 buckets, through internal/s3
 //	store_keyed.go    the files of one key in a store, through internal/seal
+//	key_watch.go      whether a node's key file still has the key of its archive
 //	remote.go         a node at the other end of a connection
 //
 // # Invariants

@@ -1,7 +1,9 @@
 package backup
 
 import (
+	"context"
 	"errors"
+	"io"
 	"io/fs"
 	"slices"
 	"strings"
@@ -69,6 +71,71 @@ func TestMarkersCountIfOnlyTheSecondListingHasThem(t *testing.T) {
 	to.remove(h.newest)
 	listings = 0
 	expectVerdict(t, late, CheckOptions{}, incomplete, "a file is lost")
+}
+
+// slowBucket is a store that lists as MinIO does: it reads all names, and then omits the files that were deleted
+// meanwhile.
+type slowBucket struct {
+	dirStore
+	duringList func()
+}
+
+func (s *slowBucket) List(ctx context.Context) ([]Stored, error) {
+	before, beforeErr := s.dirStore.List(ctx)
+	s.duringList()
+	after, afterErr := s.dirStore.List(ctx)
+	isDeleted := func(f Stored) bool { return !slices.Contains(after, f) }
+	return slices.DeleteFunc(before, isDeleted), errors.Join(beforeErr, afterErr)
+}
+
+func (s *slowBucket) Relist(ctx context.Context, prefix string) ([]Stored, error) {
+	all, err := s.dirStore.List(ctx)
+	return slices.DeleteFunc(all, func(f Stored) bool { return !strings.HasPrefix(f.Name, prefix) }), err
+}
+
+// The newest log files are merged during the listing, and the marker file is too old to reveal their absence.
+func TestRestoreHasTheWritesThatAMergeHidesFromTheListing(t *testing.T) {
+	for _, c := range []struct {
+		name        string
+		keys        []testKey
+		hasSnapshot bool // a snapshot lies between the merged files
+	}{
+		{name: "plain"},
+		{name: "encrypted", keys: []testKey{newTestKey(t)}},
+		{name: "snapshot", hasSnapshot: true},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			d, place := newTestNode(t, 1, nil), withKeys(t, t.TempDir(), c.keys...)
+			a := newArchiveIn(t, d, writerOf(t, place))
+			a.count(d, 2)
+			a.parts = nil
+			a.nextMarkAt = time.Now().Add(markPause - time.Second)
+			d.write("SET", "first", "1")
+			a.steps()
+			if c.hasSnapshot {
+				a.renewSnapshot()
+			}
+			d.write("SET", "second", "1")
+			a.steps()
+
+			from := readerOf(t, place, io.Discard)
+			from.raw = &slowBucket{dirStore{place.Name}, sync.OnceFunc(func() {
+				if _, err := a.combine(t.Context(), a.parts); err != nil {
+					t.Fatal(err)
+				}
+			})}
+			expectKeys(t, from, selection{}, "first n second")
+		})
+	}
+}
+
+func TestFilesThatAreListedAgainCountOnce(t *testing.T) {
+	d, to := newTestNode(t, 1, nil), dirStore{t.TempDir()}
+	newArchiveIn(t, d, to).count(d, 2)
+	list, err := listSettled(t.Context(), &slowBucket{to, func() {}})
+	if err != nil || len(list) != 1 || len(list[0].marks) != 1 {
+		t.Errorf("got %+v, %v; want one shard with one marker file", list, err)
+	}
 }
 
 // The first planned file is merged, and the next listing ends before the last planned file.

@@ -31,6 +31,7 @@ func TestDryRunPrintsThePlanAndCreatesNothing(t *testing.T) {
 	for _, want := range []string{
 		"source: " + to.dir, "covers: from " + showTime(first), "to " + showTime(last+500), "as of " + showTime(last),
 		"database 0: 1 keys", "expired: 1 more", `indexes: "people" in database 0`, "functions: tools", dryRunEnd,
+		"repeat any later revocation of a password or permission before clients can connect",
 	} {
 		if !strings.Contains(plan, want) {
 			t.Errorf("the plan lacks %q:\n%s", want, out.String())

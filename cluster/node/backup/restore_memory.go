@@ -32,6 +32,7 @@ func Load(
 	if err != nil {
 		return nil, nil, err
 	}
+	p.note(restoredUsers)
 	p.print("read %s", summary)
 	end, unixMs := replay.End()
 	return data.engine, &cluster.InitialState{Index: end.Index, UnixMs: unixMs}, nil

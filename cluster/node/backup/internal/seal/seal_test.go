@@ -151,9 +151,12 @@ func TestKeyFilesAsUsersSaveThem(t *testing.T) {
 		return ReadKeys(path)
 	}
 
-	keys, err := read(fmt.Sprintf("\ufeff# new\r\n%s\r\n\r\n%s", first, second))
-	if err != nil || len(keys) != 2 || keys[0].ID != must(newKey(first)).ID || keys[1].ID != must(newKey(second)).ID {
-		t.Errorf("%d keys: %v", len(keys), err)
+	firstID, secondID := must(newKey(first)).ID, must(newKey(second)).ID
+	for _, format := range []string{"\ufeff# new\r\n%s\r\n\r\n%s", "  # pasted\n  %s \n \n\t%s\u00a0"} {
+		keys, err := read(fmt.Sprintf(format, first, second))
+		if err != nil || len(keys) != 2 || keys[0].ID != firstID || keys[1].ID != secondID {
+			t.Errorf("%q gives %d keys: %v", format, len(keys), err)
+		}
 	}
 
 	secret := second.String()
