@@ -128,6 +128,34 @@ func TestNodesSendTheIntermediateCertificates(t *testing.T) {
 	}
 }
 
+func TestNodesSendTheRenewalOfAnIntermediateCertificate(t *testing.T) {
+	t.Parallel()
+	root := newTestCA(t, caTemplate("root", caLifetime), nil)
+	team := newTestCA(t, caTemplate("team", 30*day), root)
+	renewed := team.reissued(t, caTemplate("team", caLifetime), root)
+	later := caTemplate("team", caLifetime)
+	later.NotBefore = time.Now().Add(day)
+	notYetValid := team.reissued(t, later, root)
+
+	for name, c := range map[string]struct{ bundle, want string }{
+		"replaced":      {renewed.text, renewed.text},
+		"appended":      {team.text + renewed.text, renewed.text},
+		"not yet valid": {team.text + notYetValid.text, team.text},
+	} {
+		o := team.supply(t, "")
+		o.nodes = nodesOf("fox1")
+		mustRun(t, o)
+		save(t, o.dir+"/ca.crt", c.bundle)
+
+		for _, run := range []options{{dir: o.dir}, {dir: o.dir, renews: true}} {
+			mustRun(t, run)
+			if !strings.HasSuffix(read(t, o.dir+"/nodes/fox1/foxtail-tls/node.crt"), c.want) {
+				t.Errorf("%s: after %+v, the node sends another version of the intermediate certificate", name, run)
+			}
+		}
+	}
+}
+
 func TestCAsThatHaveSignedEachOtherStillIssue(t *testing.T) {
 	t.Parallel()
 	first := newTestCA(t, caTemplate("first", caLifetime), nil)
