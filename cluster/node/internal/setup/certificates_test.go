@@ -86,7 +86,7 @@ func TestPrivateKeyInTheFileOfTheCAIsRefused(t *testing.T) {
 		ca.keyText, "  " + ca.keyText, strings.ReplaceAll(ca.keyText, "PRIVATE KEY", "ENCRYPTED PRIVATE KEY"),
 	} {
 		o := ca.supply(t, key)
-		mustRefuse(t, o, o.dir+"/ca.crt has a private key")
+		mustRefuse(t, o, o.dir+"/ca.crt has a private key, but all machines get that file: keep the key in another")
 	}
 
 	o := ca.supply(t, "")
