@@ -174,7 +174,7 @@ func TestEachRunNamesTheFaultsOfItsCA(t *testing.T) {
 	brief := newTestCA(t, caTemplate("brief", 30*day), nil)
 	below := func(issuer *testCA) *testCA { return newTestCA(t, caTemplate("team", caLifetime), issuer) }
 
-	lacksRoot := "Append the root certificate"
+	lacksRoot := "Append the root certificate to /etc/haproxy/ca.crt, restart HAProxy"
 	lacksUsage := `refuse the CA "CN=plain", because its certificate has no keyUsage`
 	expires := `"CN=brief" before it expires on ` + brief.certificate.NotAfter.Format(time.DateOnly)
 	for _, c := range []struct {

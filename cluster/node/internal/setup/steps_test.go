@@ -40,7 +40,7 @@ func TestStepsNameAnArchiveThatTheServiceCannotUse(t *testing.T) {
 		"s3://tmp/fox": false, "": false,
 	} {
 		text := startStep("prod", &spec{Archive: archive}, nil).text
-		if strings.Contains(text, "systemd unit cannot use that place") != isClosed {
+		if strings.Contains(text, "cannot use that place. Unless you have changed the unit") != isClosed {
 			t.Errorf("the step for %q is: %s", archive, text)
 		}
 	}
