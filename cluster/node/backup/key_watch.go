@@ -13,18 +13,21 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/backup/internal/seal"
 )
 
-// keyCheckPause is the interval between two readings of the key file.
-const keyCheckPause = 2 * time.Second
+const (
+	keyCheckPause  = 2 * time.Second  // the interval between two readings of the key file
+	keyReadTimeout = 30 * time.Second // a reading that takes longer counts as failed until it ends
+)
 
 // keyWatch notices that a key file no longer has the key that a node has loaded from it. The node's memory may then
 // hold the last copy of the key, although the archive looks healthy.
 type keyWatch struct {
-	path    string
-	id      string                 // the ID of the key in use
-	trouble atomic.Pointer[string] // why the file does not yield the key, or nil
+	path     string
+	id       string // the ID of the key in use
+	readKeys func(path string) ([]*seal.Key, error)
+	trouble  atomic.Pointer[string] // why the file does not yield the key, or nil
 }
 
-// run checks the file until ctx ends, and logs each change of the result.
+// run checks the file until ctx ends.
 func (w *keyWatch) run(ctx context.Context, log *slog.Logger) {
 	ticker := time.NewTicker(keyCheckPause)
 	defer ticker.Stop()
@@ -35,24 +38,31 @@ func (w *keyWatch) run(ctx context.Context, log *slog.Logger) {
 		case <-ticker.C:
 		}
 
+		timeout := time.AfterFunc(keyReadTimeout, func() { w.report(log, w.path+" does not respond") })
 		trouble := w.check()
-		if trouble == w.currentTrouble() {
-			continue
-		}
-		w.trouble.Store(&trouble)
-		if trouble == "" {
-			log.Info("archive-key-file has the archive's key again", "key", w.id)
-		} else {
-			log.Error("archive-key-file no longer has the archive's key; add the key to the file before the node "+
-				"restarts", "key", w.id, "because", trouble)
-		}
+		timeout.Stop()
+		w.report(log, trouble)
+	}
+}
+
+// report records the result of a check, and logs a change.
+func (w *keyWatch) report(log *slog.Logger, trouble string) {
+	if trouble == w.currentTrouble() {
+		return
+	}
+	w.trouble.Store(&trouble)
+	if trouble == "" {
+		log.Info("archive-key-file has the archive's key again", "key", w.id)
+	} else {
+		log.Error("archive-key-file no longer has the archive's key; add the key to the file before the node restarts",
+			"key", w.id, "because", trouble)
 	}
 }
 
 // check returns why the file does not yield the key, or "". Any line may have the key, because a rotation puts the next
 // key first before the node restarts. The result never quotes the file, because clients can read the status.
 func (w *keyWatch) check() string {
-	keys, err := seal.ReadKeys(w.path)
+	keys, err := w.readKeys(w.path)
 	if pathErr, isUnreadable := errors.AsType[*fs.PathError](err); isUnreadable {
 		return fmt.Sprintf("%s cannot be read: %v", w.path, pathErr.Err)
 	}

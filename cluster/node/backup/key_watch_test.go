@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/node/backup/internal/seal"
 )
 
 // The node is a follower, because each node must find its key at the next start.
@@ -53,5 +55,31 @@ func TestArchiveReportsAKeyFileThatLacksItsKey(t *testing.T) {
 		if got := strings.Count(log.String(), "no longer has the archive's key"); got != 4 {
 			t.Errorf("the log has %d errors, want one for each change:\n%s", got, &log)
 		}
+	})
+}
+
+// The file is on a file server that is down, so the node could not start again.
+func TestKeyFileThatHangsIsReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		responds := make(chan struct{})
+		w := &keyWatch{path: "/k", id: "1a", readKeys: func(string) ([]*seal.Key, error) {
+			<-responds
+			return []*seal.Key{{ID: "1a"}}, nil
+		}}
+		go w.run(t.Context(), slog.New(slog.DiscardHandler))
+		expectAfter := func(pause time.Duration, want string) {
+			t.Helper()
+			time.Sleep(pause)
+			synctest.Wait()
+			if got := w.currentTrouble(); got != want {
+				t.Errorf("got %q, want %q", got, want)
+			}
+		}
+
+		expectAfter(keyReadTimeout, "")
+		expectAfter(keyCheckPause, "/k does not respond")
+		close(responds)
+		expectAfter(0, "")
+		expectAfter(2*keyReadTimeout, "")
 	})
 }
