@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/wal"
+
 	"github.com/laurocaetano/foxtail/engine"
 )
 
@@ -135,6 +137,21 @@ func TestFilesThatAreListedAgainCountOnce(t *testing.T) {
 	list, err := listSettled(t.Context(), &slowBucket{to, func() {}})
 	if err != nil || len(list) != 1 || len(list[0].marks) != 1 {
 		t.Errorf("got %+v, %v; want one shard with one marker file", list, err)
+	}
+}
+
+func TestMarkersThatAnObjectLockKeepsAreListedOnce(t *testing.T) {
+	snapshot := file{cluster: "c", last: wal.End{Index: 1, Term: 1}}
+	isOfMarks := func(prefix string) bool { return strings.HasPrefix(prefix, markPrefix) }
+	for marks, isListedAgain := range map[int]bool{0: true, 2: true, 8640: false} {
+		stored := []Stored{{Name: snapshot.name()}}
+		for i := range marks {
+			mark := newMark("c", snapshot.last, time.UnixMilli(0).Add(time.Duration(i)*markPause), "fox1:6379")
+			stored = append(stored, Stored{Name: mark.name()})
+		}
+		if got := histories(stored)[0].endPrefixes(); slices.ContainsFunc(got, isOfMarks) != isListedAgain {
+			t.Errorf("with %d marker files, these prefixes are listed again: %q", marks, got)
+		}
 	}
 }
 
