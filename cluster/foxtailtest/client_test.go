@@ -375,6 +375,26 @@ func TestChangesReportWhatIsMissing(t *testing.T) {
 	})
 }
 
+func TestChangesOfARevokedStreamEndAfterItsLastEntry(t *testing.T) {
+	withAndWithoutOnce(t, func(t *testing.T, f *fixture) {
+		f.do("ACL", "SETUSER", "mirror", "on", ">word", "~changes", "~k*", "+@all")
+		mirror := dial(t, f.server.Addr(), client.Options{Username: "mirror", Password: "word", Once: f.once})
+		start, err := mirror.Do(t.Context(), "FOXTAIL", "CHANGES", "changes", "MATCH", "k*")
+		if err != nil {
+			t.Fatal(err)
+		}
+		f.do("SET", "k1", "recorded")
+		f.do("ACL", "SETUSER", "mirror", "resetkeys", "~changes")
+		f.do("SET", "k2", "hidden")
+
+		got, err := collect(mirror.Changes(t.Context(), "changes", start.Str), 2)
+		wantError(t, err, client.ErrTrimmed)
+		if len(got) != 1 || got[0].Key != "k1" {
+			t.Errorf("got %v, want only the change of k1", got)
+		}
+	})
+}
+
 //ci:race
 func TestChangesNoticeADeletedStream(t *testing.T) {
 	tier.Medium(t)
