@@ -42,7 +42,7 @@
 //	brake.go            findings on slowed writes, and on members that cannot catch up
 //	busy.go             findings on long commands, pauses, starts and shutdowns
 //	long_work.go        notices on the progress of long work, and followers that wait for their search indexes
-//	replica.go          findings on REPLICAOF
+//	replica.go          findings on REPLICAOF, and on refused Redis replicas
 //	cluster.go          findings on shards, lost history and upgrades
 //
 // These files have the findings on one topic each: archive.go, certificate.go, copy_progress.go (moves and REPLICAOF),

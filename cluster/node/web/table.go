@@ -192,6 +192,8 @@ var table = []row{
 
 	{field: "connected_slaves", name: "redis_connected_slaves", kind: gauge,
 		help: "Redis replicas of this node. foxtail_raft_peers counts the other Foxtail nodes."},
+	{field: "replica_refusals", name: "foxtail_replica_refusals_total", kind: counter,
+		help: "Full synchronizations refused because a Redis replica may be unable to load the data."},
 	{field: "master_repl_offset", name: "redis_master_repl_offset", kind: gauge,
 		help: "Offset of the replication stream; without a stream, the index of the last committed entry."},
 	{field: "second_repl_offset", name: "redis_second_repl_offset", kind: gauge, help: "Always -1."},

@@ -135,6 +135,8 @@ var days = []struct {
 	{"a replica gets its copy", series{`@a redis_connected_slave_lag_seconds{slave_state="send_bulk"}`: "0+60x20"}, ""},
 	{"a replica is silent", series{`@a redis_connected_slave_lag_seconds{slave_state="online"}`: "0+60x20"},
 		"ReplicaIsSilent@a"},
+	{"a replica is refused for a minute", series{"@a foxtail_replica_refusals_total": "0x9 120x170"}, ""},
+	{"a replica is refused for good", series{"@a foxtail_replica_refusals_total": "0+120x180"}, "ReplicaIsRefused@a"},
 	{"an archive begins", series{"@a foxtail_archive_lag_seconds": "0+60x4 0x175"}, ""},
 	{"an archive gets nothing, at one leader after the other", series{
 		"@a foxtail_archive_lag_seconds": "0+60x4 stale", "@b foxtail_archive_lag_seconds": "_x5 300+60x3 stale",

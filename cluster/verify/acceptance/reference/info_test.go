@@ -37,6 +37,8 @@ var infoFields = []struct{ section, name, text string }{
 	{"replication", "master_link_error", "Reason why replication from the Redis primary has stopped."},
 	{"replication", "master_upstream", "Address of the primary of the `REPLICAOF` source, if that source is a replica."},
 	{"replication", "master_failed_over", "1 if `master_upstream` has changed since the migration began."},
+	{"replication", "replica_refusals",
+		"Full synchronizations refused because a Redis replica may be unable to load the data."},
 	{"latencystats", "reply_times_usec", "Histogram of the time from the arrival of a command to its reply: " +
 		"the count, the sum, and the number of replies within each bound, in microseconds."},
 	{"cluster", "cluster_slots",
