@@ -57,6 +57,7 @@ func (c *passwordCluster) server(node int, flags ...string) *harness {
 	h.rep.eng, h.rep.index = c.state, c.state.Applied()
 	h.rep.status.NodeID = fmt.Sprintf("%020d%020d", c.restoreCount, node)
 	h.rep.status.Number = uint64(node + 1)
+	h.rep.settingsKey[0] = byte(c.restoreCount)
 	h.setLevel(c.state.Level())
 	group := h.rep.status.dataGroup()
 	for len(group.Members) < c.members {
