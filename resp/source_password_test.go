@@ -68,6 +68,19 @@ func TestMasterauthIsEncryptedWhenTheLevelRises(t *testing.T) {
 	}
 }
 
+func TestHistoryGetsNoHashOfMasterauth(t *testing.T) {
+	c := newFileCluster(t)
+	c.do("level 15; 0; CONFIG SET masterauth first; CONFIG SET masterauth second")
+	c.do("level 16; CONFIG SET masterauth third; CONFIG SET masterauth fourth")
+
+	// The log of level 15 must give the same history as in the previous version.
+	for password, want := range map[string]bool{"first": true, "second": false, "third": false} {
+		if got := c.state.IsStaleLine("masterauth", password, 0); got != want {
+			t.Errorf("the history has a hash of the %s password: %v, want %v", password, got, want)
+		}
+	}
+}
+
 func TestLateEncryptionUndoesNoChangeOfMasterauth(t *testing.T) {
 	c := newFileCluster(t)
 	c.do("level 15; 0; CONFIG SET masterauth former")
