@@ -15,8 +15,10 @@ import (
 // node therefore reports the refusal in its log, in RAFT STATUS and in INFO.
 
 const (
-	// refusalLogPeriod is the minimum interval between log messages about refused full synchronizations. A refused
-	// replica retries at once.
+	// refusalPause is how long a refused connection waits for its next attempt. Redis follows a refused PSYNC with
+	// SYNC, and then reconnects at once. Each attempt scans a snapshot.
+	refusalPause = time.Second
+	// refusalLogPeriod is the minimum interval between log messages about refused full synchronizations.
 	refusalLogPeriod = time.Minute
 	// refusalShownFor is how long RAFT STATUS shows a refusal.
 	refusalShownFor = 10 * time.Second

@@ -9,21 +9,28 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
+// newRefusingNode returns a node that has run the write. finishJob completes the node's next background job.
+func newRefusingNode(t *testing.T, write string) (h *harness, finishJob func()) {
+	h = newHarness(t)
+	h.rep.status.Level = engine.Level
+	posts := make(chan func(), 16)
+	h.srv.background = func(work, done func()) {
+		go func() {
+			work()
+			posts <- done
+		}()
+	}
+	h.dial().do(strings.Fields(write)...)
+	return h, func() { (<-posts)() }
+}
+
 func TestStatusShowsARecentRefusalOfAReplica(t *testing.T) {
 	for write, want := range map[string]string{
 		"XADD private * body " + strings.Repeat("x", 16378): "repl-redis-version=8.8",
 		"XADD private IDMP shop 1 * f v":                    "repl-redis-version=8.6",
 		"JSON.SET private $ 1":                              "repl-json=yes",
 	} {
-		h := newHarness(t)
-		h.rep.status.Level = engine.Level
-		posts := make(chan func(), 16)
-		h.srv.background = func(work, done func()) {
-			go func() {
-				work()
-				posts <- done
-			}()
-		}
+		h, finishJob := newRefusingNode(t, write)
 		expectShown := func(want string) {
 			t.Helper()
 			if got := valueOf(h.srv.NodeStatus(), field.ReplicaRefused); got != want {
@@ -32,13 +39,12 @@ func TestStatusShowsARecentRefusalOfAReplica(t *testing.T) {
 		}
 
 		replica, client := h.dial(), h.dial()
-		client.do(strings.Fields(write)...)
 		expectShown("")
 
 		replica.expect("+OK\r\n", "REPLCONF", "capa", "eof", "capa", "rdb-channel-repl")
 		got := replica.do("PSYNC", "?", "-1")
 		for got == "" {
-			(<-posts)()
+			finishJob()
 			h.runUntilIdle(replica)
 			got = replica.takeOutput()
 		}
@@ -56,4 +62,37 @@ func TestStatusShowsARecentRefusalOfAReplica(t *testing.T) {
 			t.Errorf("%.30s: INFO has %s", write, info)
 		}
 	}
+}
+
+func TestOnlyARefusedReplicaPausesBeforeItsNextAttempt(t *testing.T) {
+	h, finishJob := newRefusingNode(t, "JSON.SET k $ 1")
+	refused, other := h.dial(), h.dial()
+	expectRefusal := func(what string) {
+		t.Helper()
+		if refused.replicaStream.state != replicaSyncs {
+			t.Fatalf("%s has started no scan", what)
+		}
+		finishJob()
+		h.runUntilIdle(refused)
+		if got := refused.takeOutput(); !strings.HasPrefix(got, `-ERR key "k"`) {
+			t.Fatalf("%s gets %q", what, got)
+		}
+	}
+
+	refused.expect("", "PSYNC", "?", "-1")
+	expectRefusal("PSYNC")
+	refused.expect("", "SYNC")
+	if state := refused.replicaStream.state; state != replicaWaits {
+		t.Fatalf("right after a refusal, the replica is in the state %d", state)
+	}
+
+	other.expect("", "PSYNC", "?", "-1")
+	if state := other.replicaStream.state; state != replicaSyncs {
+		t.Fatalf("another replica is in the state %d", state)
+	}
+	finishJob()
+
+	h.now.Mono += refusalPause
+	h.turn()
+	expectRefusal("SYNC after the pause")
 }
