@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"errors"
 	"slices"
 	"testing"
 	"time"
@@ -187,4 +188,25 @@ func TestDeadVoterIsReplacedBesideAFullDisk(t *testing.T) {
 	if !c.node(1).acknowledgesWrite() {
 		t.Fatalf("nodes 1 and 4 are healthy, and accept no write\n%s", c)
 	}
+}
+
+// A voter is not demoted if the remaining quorum would need a node that has just died, although Raft considers that
+// node active until the next election timeout.
+func TestDemotionWaitsWhileAnotherVoterIsDead(t *testing.T) {
+	c := newTestCluster(t, 144, 3, nil)
+	lead := c.leader()
+	dead, demoted := c.node(lead.i%3+1), c.node((lead.i+1)%3+1)
+	c.kill(dead.i)
+	done := false
+	c.run(2 * time.Millisecond)
+	lead.n.Demote(demoted.n.NodeID, func(err error) { done = errors.Is(err, ErrStillVotes) })
+	lead.needsTurn = true
+	c.until("the demotion times out", 5*time.Second, func() bool { return done })
+	c.run(time.Second)
+	if voters := lead.n.groups.byID(1).conf.GetVoters(); len(voters) != 3 {
+		t.Fatalf("voters %v, of which one is dead\n%s", voters, c)
+	}
+	c.restart(dead.i)
+	c.until("the vote is taken away", 5*time.Second,
+		func() bool { return len(c.leader().n.groups.byID(1).conf.GetVoters()) == 2 })
 }

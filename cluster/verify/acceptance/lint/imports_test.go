@@ -26,6 +26,9 @@ var importRules = []struct {
 	// Applications import the Go client, so it must not pull in the server.
 	{"resp/client", []string{"/engine", "/cluster", "/resp/wire", "/resp/config", "/resp/reactor", "tidwall/"}, nil},
 	{"cluster", []string{"/engine", "/resp", "/bench", "/cluster/verify", "tidwall/", "porcupine/"}, nil},
+	// The metadata depends on the log alone.
+	{"cluster/internal/metadata", []string{"/engine", "/resp", "/bench", "/cluster/verify", "/cluster/wal",
+		"go.etcd.io/"}, []string{"time", "os", "net"}},
 	// Package node combines engine, resp and cluster, and holds only the program.
 	{"cluster/node", []string{"/bench", "/cluster/verify", "porcupine/"}, nil},
 	{"cluster/verify", []string{"/bench"}, nil},
