@@ -195,6 +195,11 @@ func (ls *leadership) watchCandidates(g *group, succ *succession) {
 	now := ls.proc.ticks
 	isPreferred := func(v uint64) bool { return ls.priorityOf(v) > ls.priority && slices.Contains(voters, v) }
 	maps.DeleteFunc(succ.candidates, func(v uint64, _ *candidate) bool { return !isPreferred(v) })
+	if !slices.ContainsFunc(voters, isPreferred) {
+		return
+	}
+
+	view := g.votersView()
 	for _, v := range voters {
 		if !isPreferred(v) {
 			continue
@@ -208,7 +213,7 @@ func (ls *leadership) watchCandidates(g *group, succ *succession) {
 		logLag := &succ.candidates[v].logLag
 		pr := g.rawNode.Status().Progress[v]
 		own := ls.ownHandicaps(g, succ)
-		if !ls.mayTakeOver(v, pr) || ls.peerHandicaps(g, succ, ls.peers.byNumber[v], pr.Match, own) > own ||
+		if !ls.mayTakeOver(v, pr) || ls.peerHandicaps(g, succ, view, ls.peers.byNumber[v], pr.Match, own) > own ||
 			logLag.measure(pr.Match >= logLag.goalIndex, g.commit, now) > ls.electionTimeoutsToTicks(1) {
 			delete(succ.candidates, v)
 		}

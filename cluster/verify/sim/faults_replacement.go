@@ -9,7 +9,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/nodestatus"
 )
 
-// In half of the runs, leaders lend the votes of absent voters (cluster/member_stand_in.go). Most of these runs begin
+// In half of the runs, leaders lend the votes of absent voters (cluster/internal/voters). Most of these runs begin
 // with a learner, so that any fault can cause a loan. Machines are also replaced under new names, as an auto-scaling
 // group does. Nobody removes the dead members until the cluster has shown that it makes progress with them (C38).
 

@@ -29,6 +29,9 @@ var importRules = []struct {
 	// The metadata depends on the log alone.
 	{"cluster/internal/metadata", []string{"/engine", "/resp", "/bench", "/cluster/verify", "/cluster/wal",
 		"go.etcd.io/"}, []string{"time", "os", "net"}},
+	// The rules about votes depend on a view alone.
+	{"cluster/internal/voters", []string{"/engine", "/resp", "/bench", "/cluster/verify", "/cluster/wal",
+		"go.etcd.io/"}, []string{"os", "net"}},
 	// Package node combines engine, resp and cluster, and holds only the program.
 	{"cluster/node", []string{"/bench", "/cluster/verify", "porcupine/"}, nil},
 	{"cluster/verify", []string{"/bench"}, nil},

@@ -4,6 +4,7 @@ import (
 	"go/ast"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -25,7 +26,8 @@ func TestInvariantsOfClusterAreListed(t *testing.T) {
 				functions[f.Name.Name] = true
 			}
 		}
-		if filepath.Dir(path) != "cluster" || strings.HasSuffix(path, "_test.go") {
+		if !slices.Contains([]string{"cluster", "cluster/internal/voters"}, filepath.Dir(path)) ||
+			strings.HasSuffix(path, "_test.go") {
 			continue
 		}
 		for _, group := range file.Comments {
