@@ -65,7 +65,6 @@ func (g *group) observePeer(p *peer) voters.Member {
 		IsStopping:      p.news.phase >= phaseStopping,
 		HandsOverVote:   n.readiness.isHandingOverVote(p.number),
 		MayStop:         n.stopPermission.isPermitted(p.number),
-		ReportsMayStop:  p.news.stopIntent.Permitted,
 		NeverVotesAgain: n.peers.neverVotesAgain(p.number),
 	}
 }

@@ -72,7 +72,6 @@ func (n node) observe(number uint64) Member {
 		IsStopping:      n.is(stopping, handingOver),
 		HandsOverVote:   n.is(handingOver),
 		MayStop:         n.is(permitted),
-		ReportsMayStop:  n.is(permitted),
 		NeverVotesAgain: n.wish == replaced && !isUp,
 	}
 	if n.mode == inMemory {
