@@ -151,6 +151,19 @@ func (ls *leadership) roundTripBetween(from, to uint64) (delayRange, bool) {
 	return delayRange{longest: endlessDelay}, false
 }
 
+// isMissedByLeader reports whether the leader of g says that it does not reach another member, although this node has
+// reached that member for pingWindowTicks. That time spares a member that has just started. A report that lacks this
+// node too does not count, because it may only be late.
+func (ls *leadership) isMissedByLeader(g *group, member uint64) bool {
+	if member == ls.id.Number || member == g.lead {
+		return false
+	}
+
+	trip, _ := ls.roundTripBetween(ls.id.Number, member)
+	isReachedSteadily := trip.longest < endlessDelay
+	return isReachedSteadily && ls.isConnected(g.lead, ls.id.Number) && !ls.isConnected(g.lead, member)
+}
+
 // quorumDelay returns how long a voter has recently needed for a round trip to the nearest quorum. The slower direction
 // between two nodes counts, because entries travel in one direction and forwarded writes in the other direction.
 func (ls *leadership) quorumDelay(g *group, number uint64) delayRange {
