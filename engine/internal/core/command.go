@@ -354,6 +354,9 @@ const (
 	// Inspects marks a command, such as TTL, that describes a key without counting as a use of the key. Cleanup jobs
 	// send such commands before they ask for the idle time.
 	Inspects
+	// MovesElements marks a command, such as LMOVE, that only moves elements from one key to another. Workers take jobs
+	// with such commands, so the limit of a database never refuses them (D4 in db_limits.go).
+	MovesElements
 )
 
 // With adds traits to the command, and returns c.

@@ -38,7 +38,7 @@
 //	dataset          dataset.go           the keys, and which databases and slot ranges are on this shard
 //	events           event.go             delivers key changes to the listener, replicas, change streams and indexes
 //	expiry           expire*.go           removes expired keys and elements, and schedules the entries for that
-//	evictor          evict.go             evicts keys when memory is full; package eviction chooses them
+//	evictor          evict*.go            evicts keys when memory is full; package eviction chooses them
 //	blockedCalls     blocked*.go          commands that wait for data, such as BLPOP
 //	poppedCopies     popped.go            keeps what blocking pops have taken until their replies are sent
 //	changeStreams    changestream.go      change data capture: appends key changes to streams
@@ -84,7 +84,7 @@
 // again without these checks. A directive that such a rule reads is listed in EngineSettings (settings.go).
 //
 // A new eviction policy is an Order in package eviction (choose.go), which evict.go applies and package engine exports.
-// Its name is in resp/config/check.go and in resp/internal/memory/limit.go.
+// Its name is in resp/config/check.go and in eviction.ParsePolicy. db_limits.go has the rules of single databases.
 //
 // A feature with state beside the keys is a new component: a field of Engine, a line in connectComponents, and a block
 // of the snapshot (Engine.Snapshot, Snapshot.WriteTo, Restore). If that state belongs to a database, the component

@@ -16,7 +16,7 @@ import (
 var _ = core.Register("zmove", -4, core.Write|core.DenyOOM|core.CatSortedSet, cmdZmove,
 	core.KeyAt(1, core.KeyRW|core.KeyAccess|core.KeyDelete), core.KeyAt(2, core.KeyRW|core.KeyUpdate)).
 	SinceLevel(feature.Zmove).
-	Multiplies(elements.MovesMany)
+	Multiplies(elements.MovesMany).With(core.MovesElements)
 
 func cmdZmove(c *core.Call) {
 	z, ok := zrange{by: byScore}, false
@@ -37,7 +37,7 @@ func cmdZmove(c *core.Call) {
 var _ = core.Register("bzmove", -5, core.Write|core.DenyOOM|core.Blocking|core.CatSortedSet, cmdBzmove,
 	core.KeyAt(1, core.KeyRW|core.KeyAccess|core.KeyDelete), core.KeyAt(2, core.KeyRW|core.KeyUpdate)).
 	SinceLevel(feature.Zmove).
-	Multiplies(elements.MovesMany)
+	Multiplies(elements.MovesMany).With(core.MovesElements)
 
 func cmdBzmove(c *core.Call) {
 	z, ok := argZmoveEnd(c, 5)
@@ -107,7 +107,7 @@ func zmove(c *core.Call, z zrange) (replied bool) {
 
 var _ = core.Register("zmovemember", -6, core.Write|core.DenyOOM|core.CatSortedSet, cmdZmovemember,
 	core.KeyAt(1, core.KeyRW|core.KeyAccess|core.KeyDelete), core.KeyAt(2, core.KeyRW|core.KeyUpdate)).
-	SinceLevel(feature.Zmove)
+	SinceLevel(feature.Zmove).With(core.MovesElements)
 
 // cmdZmovemember handles ZMOVEMEMBER source destination [NX | XX] MEMBERS nummembers member...
 func cmdZmovemember(c *core.Call) {
