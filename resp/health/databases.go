@@ -1,0 +1,114 @@
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
+	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/launch"
+)
+
+// This file has the findings on the limits of databases.
+
+// database is the part of a database that one node stores. A limit applies in each shard, so the findings never add up
+// the parts.
+type database struct {
+	number            int
+	bytes, limitBytes int64
+	unevictableBytes  int64 // 0 without a rule
+	policy            string
+	hasRule, isFull   bool
+}
+
+// databases returns the databases that a node has reported, ordered by number.
+func (n *Node) databases() (list []database) {
+	for number := range engine.PartsFrom {
+		text, isReported := n.Fields[field.DatabasePrefix+strconv.Itoa(number)]
+		if !isReported {
+			continue
+		}
+		f := parseFigures(text)
+		list = append(list, database{number: number, bytes: f.number("bytes"), limitBytes: f.number("maxmemory"),
+			unevictableBytes: f.number("unevictable"), policy: f["policy"],
+			hasRule: f["rule"] == "1", isFull: f["full"] == "1"})
+	}
+	return list
+}
+
+// databasesOf returns the reports of all the nodes, so a database usually occurs several times.
+func databasesOf(nodes []Node) (list []database) {
+	for i := range nodes {
+		list = append(list, nodes[i].databases()...)
+	}
+	return list
+}
+
+// largestDatabase returns the database with the most bytes, or an empty database 0 if no node has reported any.
+func (v *view) largestDatabase() database {
+	return slices.MaxFunc(append([]database{{}}, databasesOf(v.nodes)...), func(a, b database) int {
+		return cmp.Compare(a.bytes, b.bytes)
+	})
+}
+
+// hasSeveralApplications reports whether any shard has a database with a rule, or data beside the largest database.
+func (v *view) hasSeveralApplications() bool {
+	largest := v.largestDatabase().number
+	return slices.ContainsFunc(databasesOf(v.cluster), func(db database) bool {
+		return db.hasRule || db.bytes > 0 && db.number != largest
+	})
+}
+
+// fullestDatabases returns each database that has a limit, as reported by the node at which the database is fullest.
+func (v *view) fullestDatabases() []database {
+	list := slices.DeleteFunc(databasesOf(v.nodes), func(db database) bool { return db.limitBytes == 0 })
+	slices.SortStableFunc(list, func(a, b database) int {
+		return cmp.Or(cmp.Compare(a.number, b.number), cmp.Compare(b.unevictableBytes, a.unevictableBytes))
+	})
+	return slices.CompactFunc(list, func(a, b database) bool { return a.number == b.number })
+}
+
+// databaseFull finds the databases whose unevictable keys exceed their own limit.
+func databaseFull(v *view) (found []finding) {
+	for _, db := range v.fullestDatabases() {
+		if db.isFull {
+			found = append(found, v.limitFinding(db, "database-full", fmt.Sprintf("Database %d is full", db.number)))
+		}
+	}
+	return found
+}
+
+// databaseNearlyFull finds the databases whose unevictable keys are near their own limit. A cache at its limit is no
+// finding, because its keys can be evicted.
+func databaseNearlyFull(v *view) (found []finding) {
+	for _, db := range v.fullestDatabases() {
+		if !db.isFull && isNearLimit(db.unevictableBytes, db.limitBytes) {
+			percent := db.unevictableBytes * 100 / db.limitBytes
+			headline := fmt.Sprintf("Database %d is at %d %% of its limit", db.number, percent)
+			found = append(found, v.limitFinding(db, "database-nearly-full", headline))
+		}
+	}
+	return found
+}
+
+// limitFinding returns a finding on a database that is at or near its limit. The steps keep the database's policy.
+func (v *view) limitFinding(db database, kind, headline string) finding {
+	raisedMB := (min(max(db.bytes, db.limitBytes), sizeMax)*3/2 + megabyte - 1) / megabyte
+	return finding{
+		Kind: kind, Headline: headline,
+		Detail: fmt.Sprintf("The keys that the policy %s cannot evict take %s, and %s is %s.", db.policy,
+			Bytes(db.unevictableBytes), engine.DBLimitName(db.number), Bytes(db.limitBytes)),
+		Steps: []Step{
+			step(FixConfig, "If maxmemory leaves enough room, raise the limit of the database",
+				v.setRule(db.number, fmt.Sprintf("%dmb", raisedMB), db.policy)),
+			v.findLargestKeys(db.number),
+		},
+	}
+}
+
+// setRule returns the command that gives a database a limit and a policy.
+func (v *view) setRule(db int, size, policy string) string {
+	return cli(v.host, "CONFIG SET "+engine.DBLimitName(db)+" "+launch.Quote(size+" "+policy))
+}
