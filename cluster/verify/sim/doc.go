@@ -41,8 +41,9 @@
 // in production (session.go). They send pipelines in pieces of random sizes, do not always wait for replies, block,
 // WATCH over several turns, and disconnect. Applying an entry is suspended at random. A script counts as long after 60
 // steps, and then needs a verdict, which is a log entry that keeps or kills it. In some runs, clients keep changing
-// the cluster's maxmemory, so that writes are refused and keys are evicted. Clients of the other groups, and of group
-// 1 in the remaining runs, call cluster.Node directly.
+// the cluster's maxmemory, so that writes are refused and keys are evicted. In most of those runs, databases also have
+// their own limits and policies (applications.go). Clients of the other groups, and of group 1 in the remaining runs,
+// call cluster.Node directly.
 //
 // In some runs the cluster first replicates from Redis (source.go), until REPLICAOF NO ONE. The connections to that
 // primary break, and the primary restarts with another history.
@@ -208,6 +209,8 @@
 //	C47 No read returns data whose deadline had passed long before the read was sent, also after restarts and pauses.
 //	    The margin grows with the errors of the clocks. Reads beside a full or stalled disk are not judged
 //	    (workload_expiry.go).
+//	C48 No entry evicts a key of a database whose rule is noeviction, while rules change, databases move and nodes take
+//	    snapshots. A database's limit refuses no command that moves a job (applications.go).
 //
 // # Exceptions
 //

@@ -57,6 +57,7 @@ func (w *world) addFlushes() {
 
 	w.lockers = &lockers{w: w}
 	w.vectors = nil
+	w.applications = nil
 	w.popDelivery = ""
 	w.actors = append(slices.DeleteFunc(w.actors, func(a actor) bool {
 		switch a.(type) {

@@ -40,6 +40,7 @@ var huntedKinds = map[string]runKind{
 	"locks":    {Run, func(w *world) bool { return len(w.lockers.all) > 0 }},
 	"users":    {Run, hasActor[*users]},
 	"expiring": {Run, hasActor[*expiringData]},
+	"rules":    {Run, hasActor[*applications]},
 	"pubsub":   {Run, hasActor[*audience]},
 	"caches":   {Run, func(w *world) bool { return hasActor[*caches](w) && !w.shards }},
 	"late":     {Run, func(w *world) bool { return hasActor[*caches](w) && w.shards }},

@@ -31,6 +31,8 @@ type machine struct {
 
 	begun *begunEntry // nil once the checker has the ownership around that entry
 
+	rules *ruleState // the databases' rules after the last entry that was checked; nil after a restore
+
 	cannotWait   uint64 // index of the last entry predicted not to wait for a keep-or-kill decision
 	checkpointed uint64 // applied index of the most recently written checkpoint
 }
@@ -131,6 +133,7 @@ func (m *machine) Apply(run []cluster.Entry) error {
 				m.p.w.consumer.note(m)
 			}
 			m.p.w.lockers.look(m)
+			m.checkEvictions()
 		}
 		if e.Index%hashEvery == 0 && (m.behind == nil || !m.p.core.IsBehind()) {
 			m.checker.state(m.p, e.Index, m.hash(), "applied")
@@ -204,6 +207,7 @@ func (m *machine) Restore(r io.Reader) (commit func(), err error) {
 		was := m.state().Applied()
 		take()
 		m.begun = nil
+		m.rules = nil
 		now := m.state().Applied()
 		m.given = now
 		m.p.w.stats.Restores++

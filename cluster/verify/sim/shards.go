@@ -127,6 +127,9 @@ func (w *world) startMoves() {
 				part = engine.PartOf(0)
 			}
 			via.post(func() { w.change(via, partitions, part) })
+			if w.applications != nil {
+				w.applications.mayMoveDatabase(via)
+			}
 		}
 		w.after(between(r, 20*time.Millisecond, pick(r, 300*time.Millisecond, 3*time.Second)), next)
 	}
@@ -145,6 +148,11 @@ func (w *world) change(via *proc, partitions bool, part int) {
 	if isPartitioned {
 		db = part
 	}
+	w.moveToOtherShard(via, db)
+}
+
+// moveToOtherShard asks a node to move a database or a part of database 0 to the shard that does not have it.
+func (w *world) moveToOtherShard(via *proc, db int) {
 	// Subtracting the current shard from the sum of both shard numbers yields the other shard.
 	to := uint32(sessionsGroup + otherShard - via.node.Places().ShardOf(db))
 	via.node.Places().WantMove(db, to, func(m cluster.Move, err error) {

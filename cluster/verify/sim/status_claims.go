@@ -67,6 +67,8 @@ func (w *world) isExplained(t health.Trouble) bool {
 		return w.isSetByClients(t)
 	case "memory-full":
 		return w.evicts
+	case "memory-nearly-full", "database-full", "database-nearly-full":
+		return w.applications != nil
 	case "machine-full", "set-aside", "time-ahead":
 		return true
 	}
@@ -77,6 +79,10 @@ func (w *world) isExplained(t health.Trouble) bool {
 func (w *world) isSetByClients(t health.Trouble) bool {
 	isAbout := func(name string) bool { return strings.HasPrefix(t.Headline, "The "+name+" of ") }
 	if w.evicts && (isAbout("maxmemory") || isAbout("maxmemory-policy")) {
+		return true
+	}
+	isAboutRule := func(db int) bool { return isAbout(engine.DBLimitName(db)) }
+	if w.applications != nil && slices.ContainsFunc(ruledDBs, isAboutRule) {
 		return true
 	}
 	return w.popDelivery != "" && isAbout("pop-delivery")

@@ -157,6 +157,8 @@ type world struct {
 	hung       time.Duration // end of the fault hangAndCut, which hangs fsync and then cuts the power
 	outside    *proc         // the machine of the RESP clients, which runs no node
 
+	applications *applications // the workload of databases with rules, or nil
+
 	awaitsShard bool // the second shard is yet to be added under load (shard_growth.go)
 	flushes     bool // a client keeps flushing the databases (flushes.go)
 	handovers   handovers

@@ -87,6 +87,7 @@ var hunts = []hunt{
 	{"C44", "forwarded-call-forgets-its-position", "C44: ", flags{"-runs=growth", "-nodes=1", "-faulty=3s"}},
 	{"C45", "flush-reply-survives-a-move", "C45: ", flags{"-runs=flushes", "-nodes=1", "-faulty=3s"}},
 	{"C47", "late-expiry-is-readable", "C47: ", flags{"-runs=expiring", "-nodes=1", "-only=pause a process"}},
+	{"C48", "evicts-from-noeviction-database", "C48: .* evicted", flags{"-runs=rules", "-nodes=1", "-faulty=3s"}},
 }
 
 //ci:all

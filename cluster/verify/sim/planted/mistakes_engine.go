@@ -97,6 +97,10 @@ var inEngine = []row{
 	{"tokens-stay-at-shard", []change{
 		{core, "locks.pack", `if l.lastToken == 0 {`, `if true {`},
 	}, test(core, "TestLocksMoveWithTheirDatabase", `token \d+ after \d+`)},
+	{"evicts-from-noeviction-database", []change{
+		{core, "evictor.Permitted", `ev.groupOf(db) != p.Group`, `ev.groupOf(db) != p.Group && p.Group != sharedGroup`},
+		{core, "dbRule.forbidsEvicting", `p != nil &&`, `false &&`},
+	}, test(core, "TestLargestGroupGivesWayInAFullShard", "the queue has")},
 	{"evicts-locks", []change{
 		{core, "locks.isHeldLock", `if !l.issued.WasUsed() || l.issued.Len() == 0 {`, `if true {`},
 	}, test(core, "TestEvictionSparesLocks", "leaves :0")},
