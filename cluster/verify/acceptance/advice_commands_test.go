@@ -368,6 +368,13 @@ var adviceCases = []struct {
 		o.follow(health.FixConfig, "enable eviction")
 		o.expectEnd()
 	}},
+	{"full database", []health.Action{health.FixConfig, health.Inspect}, func(t *testing.T, o *obedientOperator) {
+		o.startCluster(1, "--db0-maxmemory", "1mb noeviction")
+		do(t, o.asked, "SETRANGE", "large", "2000000", "x")
+		o.follow(health.Inspect, "largest keys")
+		o.follow(health.FixConfig, "raise the limit of the database")
+		o.expectEnd()
+	}},
 	{"failed RDB file", []health.Action{health.Snapshot}, func(t *testing.T, o *obedientOperator) {
 		obstacle := filepath.Join(o.startCluster(1).Nodes[0].Dir, "dump.rdb")
 		if err := os.Mkdir(obstacle, 0o700); err != nil {

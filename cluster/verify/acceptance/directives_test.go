@@ -12,6 +12,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/child"
 	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/harness"
 	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
+	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/config"
 	"github.com/laurocaetano/foxtail/resp/health"
 )
@@ -40,6 +41,9 @@ func sampleLines(t *testing.T, n int) directiveLines {
 	var pairs []config.Pair
 	for _, d := range config.Table() {
 		values := sampleTexts[d.Name]
+		if _, isRule := engine.DBOfLimitName(d.Name); isRule {
+			values = []string{"1gb noeviction", "2gb allkeys-lru", "0 volatile-ttl"}
+		}
 		switch {
 		case d.Is&config.Shared == 0 || d.Name == "masterauth":
 			continue
@@ -173,8 +177,10 @@ func (m *directiveModel) compare(n *harness.Node, want directiveLines) error {
 		if err != nil || len(reply.Elems) != 2 || reply.Elems[1].Str != want[name] {
 			return fmt.Errorf("%s is %v (%v), want %q", name, reply.Elems, err, want[name])
 		}
-		isLoginOfMigration := name == "masteruser" && own[name] == "" // Such a value belongs in no file.
-		if own[name] != want[name] && !isLoginOfMigration {
+		// The login of a migration belongs in no file, and only in-memory nodes need a line for a database's rule.
+		_, isRule := engine.DBOfLimitName(name)
+		needsNoLine := name == "masteruser" || isRule && !slices.Contains(n.Args, "--appendonly")
+		if own[name] != want[name] && (own[name] != "" || !needsNoLine) {
 			wantReported = append(wantReported, name)
 		}
 	}
