@@ -13,19 +13,23 @@ import (
 // Each of two shards has six keys of 10 KiB.
 func TestMovesCheckForRoomUnderEviction(t *testing.T) {
 	const (
-		refusal = `^ERR shard 1 would get \d+ bytes of keys without a TTL`
-		warning = `^database 2 from shard 2 to 1 warning: shard 1 will evict about 2\d{4} bytes`
+		refusal      = `^ERR shard 1 would get \d+ bytes of keys without a TTL`
+		queueRefusal = `^ERR shard 1 would get \d+ bytes of keys that cannot be evicted`
+		warning      = `^database 2 from shard 2 to 1 warning: shard 1 will evict about 2\d{4} bytes`
 	)
 	for name, test := range map[string]struct {
 		isVolatile       bool
 		withTTL, limitKB int
 		drain, move      string
+		rule             string // of the database that moves
 	}{
-		"no TTLs":      {true, 0, 100, refusal, refusal},
-		"too few TTLs": {true, 1, 90, refusal, refusal},
-		"enough TTLs":  {true, 2, 100, warning, "^OK$"},
-		"all keys":     {false, 0, 100, warning, "^OK$"},
-		"room":         {true, 0, 160, "^database 2 from shard 2 to 1$", "^OK$"},
+		"no TTLs":      {true, 0, 100, refusal, refusal, ""},
+		"too few TTLs": {true, 1, 90, refusal, refusal, ""},
+		"enough TTLs":  {true, 2, 100, warning, "^OK$", ""},
+		"all keys":     {false, 0, 100, warning, "^OK$", ""},
+		"room":         {true, 0, 160, "^database 2 from shard 2 to 1$", "^OK$", ""},
+		"cache":        {true, 0, 100, warning, "^OK$", "0 allkeys-lru"},
+		"queue":        {false, 0, 50, queueRefusal, queueRefusal, "0 noeviction"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := newShardedNodes(t, 2)
@@ -42,6 +46,8 @@ func TestMovesCheckForRoomUnderEviction(t *testing.T) {
 			}
 
 			home := l.nodes[0]
+			home.dial().do("CONFIG", "SET", "db2-maxmemory", test.rule)
+			l.settle(time.Second)
 			shards := home.srv.topology.shards.(*stubShards)
 			for db := range home.rep.placement.Of {
 				shards.setPlacement(db, 1)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/laurocaetano/foxtail/cluster/nodestatus"
 	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/launch"
@@ -16,24 +17,16 @@ import (
 // database is the part of a database that one node stores. A limit applies in each shard, so the findings never add up
 // the parts.
 type database struct {
-	number            int
-	bytes, limitBytes int64
-	unevictableBytes  int64 // 0 without a rule
-	policy            string
-	hasRule, isFull   bool
+	number int
+	nodestatus.DatabaseUsage
 }
 
 // databases returns the databases that a node has reported, ordered by number.
 func (n *Node) databases() (list []database) {
 	for number := range engine.PartsFrom {
-		text, isReported := n.Fields[field.DatabasePrefix+strconv.Itoa(number)]
-		if !isReported {
-			continue
+		if text, isReported := n.Fields[field.DatabasePrefix+strconv.Itoa(number)]; isReported {
+			list = append(list, database{number, nodestatus.ParseDatabaseUsage(text)})
 		}
-		f := parseFigures(text)
-		list = append(list, database{number: number, bytes: f.number("bytes"), limitBytes: f.number("maxmemory"),
-			unevictableBytes: f.number("unevictable"), policy: f["policy"],
-			hasRule: f["rule"] == "1", isFull: f["full"] == "1"})
 	}
 	return list
 }
@@ -49,7 +42,7 @@ func databasesOf(nodes []Node) (list []database) {
 // largestDatabase returns the database with the most bytes, or an empty database 0 if no node has reported any.
 func (v *view) largestDatabase() database {
 	return slices.MaxFunc(append([]database{{}}, databasesOf(v.nodes)...), func(a, b database) int {
-		return cmp.Compare(a.bytes, b.bytes)
+		return cmp.Compare(a.Bytes, b.Bytes)
 	})
 }
 
@@ -57,15 +50,15 @@ func (v *view) largestDatabase() database {
 func (v *view) hasSeveralApplications() bool {
 	largest := v.largestDatabase().number
 	return slices.ContainsFunc(databasesOf(v.cluster), func(db database) bool {
-		return db.hasRule || db.bytes > 0 && db.number != largest
+		return db.HasRule || db.Bytes > 0 && db.number != largest
 	})
 }
 
 // fullestDatabases returns each database that has a limit, as reported by the node at which the database is fullest.
 func (v *view) fullestDatabases() []database {
-	list := slices.DeleteFunc(databasesOf(v.nodes), func(db database) bool { return db.limitBytes == 0 })
+	list := slices.DeleteFunc(databasesOf(v.nodes), func(db database) bool { return db.Maxmemory == 0 })
 	slices.SortStableFunc(list, func(a, b database) int {
-		return cmp.Or(cmp.Compare(a.number, b.number), cmp.Compare(b.unevictableBytes, a.unevictableBytes))
+		return cmp.Or(cmp.Compare(a.number, b.number), cmp.Compare(b.Unevictable, a.Unevictable))
 	})
 	return slices.CompactFunc(list, func(a, b database) bool { return a.number == b.number })
 }
@@ -73,7 +66,7 @@ func (v *view) fullestDatabases() []database {
 // databaseFull finds the databases whose unevictable keys exceed their own limit.
 func databaseFull(v *view) (found []finding) {
 	for _, db := range v.fullestDatabases() {
-		if db.isFull {
+		if db.IsFull {
 			found = append(found, v.limitFinding(db, "database-full", fmt.Sprintf("Database %d is full", db.number)))
 		}
 	}
@@ -84,8 +77,8 @@ func databaseFull(v *view) (found []finding) {
 // finding, because its keys can be evicted.
 func databaseNearlyFull(v *view) (found []finding) {
 	for _, db := range v.fullestDatabases() {
-		if !db.isFull && isNearLimit(db.unevictableBytes, db.limitBytes) {
-			percent := db.unevictableBytes * 100 / db.limitBytes
+		if !db.IsFull && isNearLimit(db.Unevictable, db.Maxmemory) {
+			percent := db.Unevictable * 100 / db.Maxmemory
 			headline := fmt.Sprintf("Database %d is at %d %% of its limit", db.number, percent)
 			found = append(found, v.limitFinding(db, "database-nearly-full", headline))
 		}
@@ -95,14 +88,14 @@ func databaseNearlyFull(v *view) (found []finding) {
 
 // limitFinding returns a finding on a database that is at or near its limit. The steps keep the database's policy.
 func (v *view) limitFinding(db database, kind, headline string) finding {
-	raisedMB := (min(max(db.bytes, db.limitBytes), sizeMax)*3/2 + megabyte - 1) / megabyte
+	raisedMB := (min(max(db.Bytes, db.Maxmemory), sizeMax)*3/2 + megabyte - 1) / megabyte
 	return finding{
 		Kind: kind, Headline: headline,
-		Detail: fmt.Sprintf("The keys that the policy %s cannot evict take %s, and %s is %s.", db.policy,
-			Bytes(db.unevictableBytes), engine.DBLimitName(db.number), Bytes(db.limitBytes)),
+		Detail: fmt.Sprintf("The keys that the policy %s cannot evict take %s, and %s is %s.", db.Policy,
+			Bytes(db.Unevictable), engine.DBLimitName(db.number), Bytes(db.Maxmemory)),
 		Steps: []Step{
 			step(FixConfig, "If maxmemory leaves enough room, raise the limit of the database",
-				v.setRule(db.number, fmt.Sprintf("%dmb", raisedMB), db.policy)),
+				v.setRule(db.number, fmt.Sprintf("%dmb", raisedMB), db.Policy)),
 			v.findLargestKeys(db.number),
 		},
 	}

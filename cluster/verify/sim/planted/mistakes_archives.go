@@ -15,7 +15,7 @@ var inArchives = []row{
 		{"cluster", "Node.EntriesAfter", `hasOtherTerm && at.Index <= g.applied`, `false`},
 	}, test("cluster", "TestBackupRetentionExpiresAndReportsMissingEntries", "an entry of another term")},
 	{"archive-misses-vanished-marker", []change{
-		{backupDir, "listWithMarks", `append(stored, marks...)`, `append(stored, marks[:0]...)`},
+		{backupDir, "listWithEnds", `append(stored, omitted...)`, `append(stored, omitted[:0]...)`},
 	}, test(backupDir, "TestRestoreNoticesFilesThatVanishFromAListing", `want "last n"`)},
 	{"archive-takes-error-for-page", []change{
 		{backupDir + "/internal/s3", "pageCheck.RoundTrip", `if !isPage(body)`, `if false`},
