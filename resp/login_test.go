@@ -183,3 +183,106 @@ func TestTransactionInADeniedDatabaseWaitsForTheCurrentUsers(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestPasswordCanNameTheUser(t *testing.T) {
+	const wrong, needless = "-WRONGPASS", "-ERR AUTH"
+	for _, test := range []struct{ requirepass, login, want string }{
+		{"node", "AUTH app:se:cret", "app"},
+		{"node", "AUTH default app:se:cret", "app"},
+		{"node", "HELLO 3 AUTH default app:se:cret", "app"},
+		{"node", "AUTH default:node", "default"},
+		{"node", "AUTH app app:se:cret", wrong},
+		{"node", "AUTH app:wrong", wrong},
+		{"node", "AUTH open:anything", wrong},
+		{"node", "AUTH disabled:secret", wrong},
+		{"node", "AUTH :node", wrong},
+		{"app:se:cret", "AUTH app:se:cret", "default"},
+		{"app:other", "AUTH app:other", "default"},
+		{"", "AUTH app:se:cret", "app"},
+		{"", "AUTH app:revoked", wrong},
+		{"", "AUTH app:", wrong},
+		{"", "HELLO 2 AUTH default app:revoked", wrong},
+		{"", "AUTH default disabled:secret", wrong},
+		{"", "AUTH default locked:revoked", wrong},
+		{"", "AUTH default open:anything", "default"},
+		{"", "AUTH default some:text", "default"},
+		{"", "AUTH default app", "default"},
+		{"", "AUTH some:text", needless},
+	} {
+		h := newHarness(t, "--requirepass", test.requirepass)
+		(&shardPair{t: t}).apply(h, func(b *engine.BatchWriter) {
+			b.SetUser("app", nil, []string{"on", hashRule("se:cret"), "+@all"})
+			b.SetUser("open", nil, []string{"on", "nopass", "+@all"})
+			b.SetUser("disabled", nil, []string{"off", hashRule("secret"), "+@all"})
+			b.SetUser("locked", nil, []string{"on", "+@all"})
+		})
+		c := h.dial()
+		got := c.do(strings.Fields(test.login)...)
+		if !strings.HasPrefix(got, "-") {
+			got = c.userName
+		}
+		if !strings.HasPrefix(got, test.want) {
+			t.Errorf("%s with requirepass %q: got %q, want %s", test.login, test.requirepass, got, test.want)
+		}
+	}
+}
+
+func TestPasswordWithAUserStaysOutOfAllLogs(t *testing.T) {
+	h := newHarness(t, "--requirepass", "node", "--slowlog-log-slower-than", "0")
+	h.srv.clock = func() time.Duration { return h.now.Mono }
+	admin, monitor, c := h.dial(), h.dial(), h.dial()
+	admin.do("AUTH", "node")
+	admin.do("ACL", "SETUSER", "app", "on", ">hidden", "+@all")
+	monitor.do("AUTH", "node")
+	monitor.do("MONITOR")
+	for _, text := range []string{"app:hidden", "app:hidden2", "hidden:hidden"} {
+		c.do("AUTH", text)
+		c.do("HELLO", "2", "AUTH", "default", text)
+	}
+
+	h.turn(monitor)
+	denials := admin.do("ACL", "LOG")
+	for _, log := range []string{denials, admin.do("SLOWLOG", "GET", "-1"), monitor.takeOutput()} {
+		if strings.Contains(log, "hidden") || !strings.Contains(log, "AUTH") {
+			t.Errorf("a log has a password, or no login: %q", log)
+		}
+	}
+	if !strings.HasPrefix(denials, "*1\r\n") || !strings.Contains(denials, "username\r\n$7\r\ndefault\r\n") {
+		t.Errorf("the failures are not logged for default: %q", denials)
+	}
+}
+
+func TestHTTPCredentialsAreNotSplit(t *testing.T) {
+	h := newHarness(t, "--requirepass", "node")
+	(&shardPair{t: t}).apply(h, setAppUser("on", hashRule("p"), "~*", "+@all"))
+	h.dialHTTP().expect("401 ...", "GET /get/k", "", "Authorization: Bearer app:p")
+	h.dialPage().expect("-"+string(errWrongPass)+"\r\n", "AUTH", "default", "app:p")
+}
+
+// The node may have missed the creation of the user. Its session would later be confirmed as one of default.
+func TestNodeWithoutAQuorumTakesNoPasswordWithAUserForDefault(t *testing.T) {
+	n := newServingNode(t, "--close-clients-when-unavailable", "no")
+	n.cutOff()
+	n.advance(3 * time.Second)
+	for line, want := range map[string]string{"AUTH default new:secret": "-MASTERDOWN", "AUTH default any": "+OK"} {
+		if got := n.doWithFailingReads(n.client(Standalone), line); !strings.HasPrefix(got, want) {
+			t.Errorf("%s: got %q, want %s", line, got, want)
+		}
+	}
+}
+
+func TestOtherShardChecksAnUnconfirmedPasswordWithAUser(t *testing.T) {
+	s := newShardPair(t)
+	s.setPlacement(0, 2)
+	for _, h := range []*harness{s.local, s.remote} {
+		s.apply(h, setAppUser("on", hashRule("old"), hashRule("kept"), "~*", "+@all"))
+	}
+	s.runTurns()
+	s.local.rep.completesAtOnce, s.local.withholdsProofs = false, true
+	s.local.setCutOff(true)
+	s.apply(s.remote, setAppUser("resetpass", hashRule("kept")))
+	s.runTurns()
+
+	s.expect(s.local.dial(), "+OK\r\n-"+string(errNoAuth)+"\r\n", "AUTH app:old", "INCR n")
+	s.expect(s.local.dial(), "+OK\r\n:1\r\n", "AUTH app:kept", "INCR n")
+}

@@ -33,9 +33,9 @@ func (l *linkedNodes) setMembers(leader uint64, lastDown bool) {
 	}
 }
 
-func (l *linkedNodes) status(c *testConn) []health.Node {
+func (l *linkedNodes) status(c *testConn, options ...string) []health.Node {
 	c.h.t.Helper()
-	text := c.do("RAFT", "STATUS")
+	text := c.do(append([]string{"RAFT", "STATUS"}, options...)...)
 	l.deliver()
 	if text == "" { // The reply had to wait for the other nodes.
 		text = c.takeOutput()

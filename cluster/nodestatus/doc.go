@@ -8,6 +8,7 @@
 //
 //	node.go              a node, its Raft groups, the members and the shards
 //	serving.go           whether a node serves, and the progress of its replication
+//	usage.go             the figures of databases and users
 //	causes.go            the cause codes
 //	previous_release.go  the cause codes for nodes of the previous release, which report only texts
 package nodestatus

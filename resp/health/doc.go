@@ -30,6 +30,7 @@
 //	verdict.go          the statement about reads and writes, and the levels
 //	finding.go          findings, steps, actions, and their order
 //	fault_tolerance.go  fault tolerance, from what the leaders have seen
+//	usage.go            the figures of databases and users
 //	durability.go       the durability of an acknowledged write
 //	commands.go         steps and commands that fit the installation and the reader
 //	quorum.go           findings on groups without a leader, and when to advise a recovery

@@ -18,7 +18,7 @@ var (
 
 	// The scripts share one scope. main.js starts the page, and therefore comes last.
 	consoleScript = "'use strict';\n" + joinSources("js/dom.js", "js/format.js", "js/state.js", "js/verdict.js",
-		"js/nodes.js", "js/chart.js", "js/history.js", "js/details.js", "js/actions.js", "js/main.js")
+		"js/nodes.js", "js/chart.js", "js/history.js", "js/details.js", "js/usage.js", "js/actions.js", "js/main.js")
 
 	// consolePage contains its style and its script, so that a browser never mixes the files of two versions.
 	consolePage = []byte(strings.NewReplacer(

@@ -16,7 +16,7 @@ func TestAlertsAndDashboardUseOnlyExistingMetrics(t *testing.T) {
 		}
 		return string(text)
 	}
-	source := read("table.go") + read("metrics.go") + read("web.go")
+	source := read("table.go") + read("metrics.go") + read("usage.go") + read("web.go")
 	for _, path := range []string{"../../deploy/alerts.yaml", "../../deploy/dashboard.json"} {
 		names := regexp.MustCompile(`\b(foxtail|redis)_\w+`).FindAllString(read(path), -1)
 		if len(names) < 10 {

@@ -19,6 +19,7 @@ type details struct {
 	SlowThreshold *int64       `json:"slower"` // value of slowlog-log-slower-than, in microseconds
 	Clients       []clientsOf  `json:"clients"`
 	Databases     []databaseOf `json:"databases"`
+	Usage         *usage       `json:"usage"`
 
 	// Clients has only the largest groups. These two fields count all groups and all their connections.
 	ClientGroups int `json:"clientGroups"`
@@ -65,8 +66,8 @@ type databaseOf struct {
 	IsIncomplete bool `json:"isIncomplete,omitempty"` // an uncounted shard has a part of the database
 }
 
-// readDetails fetches the slow log, the clients and the databases of the given nodes. A part whose command is refused
-// stays empty.
+// readDetails fetches the slow log, the clients, the databases and the usage of the given nodes. A part whose command
+// is refused stays empty.
 func (c *console) readDetails(r *http.Request, l *login, nodes []health.Node) (*details, error) {
 	connections := int64(0)
 	for i := range nodes {
@@ -104,7 +105,9 @@ func (c *console) readDetails(r *http.Request, l *login, nodes []health.Node) (*
 	}
 	d.UncountedShards = gaps.uncountedShards
 	d.Unheard = unheardNodes(nodes, gaps)
-	return d, nil
+
+	d.Usage, err = c.readUsage(r, l, nodes)
+	return d, err
 }
 
 // setClients keeps the first clientGroupsMax groups, and counts all groups and their connections.
@@ -119,8 +122,7 @@ func (d *details) setClients(groups []clientsOf) {
 // unheardNodes returns the names of the nodes whose slow commands and clients are missing from the replies.
 func unheardNodes(nodes []health.Node, gaps coverage) (names []string) {
 	for _, n := range nodes {
-		hasLeft := n.State == health.Down && n.Fields["former"] != ""
-		isAbsent := n.State != health.Up && !hasLeft
+		isAbsent := n.State != health.Up && !n.HasLeft()
 		if isAbsent || slices.Contains(gaps.unansweredNodes, n.Fields["number"]) {
 			names = append(names, n.Name)
 		}

@@ -7,6 +7,7 @@
 //	web.go           paths, limits and credentials
 //	console.go       the data and the actions of the console
 //	details.go       the console's tables of slow commands, clients and keys
+//	usage.go         the figures of databases and users, for the console and as metrics
 //	coverage.go      which nodes and shards are missing from the replies
 //	actions.go       which actions suit a member, and the state on which each depends
 //	console_page.go  joining console.html, console.css and the scripts in js/ into the console's page

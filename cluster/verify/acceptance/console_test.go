@@ -187,7 +187,7 @@ func TestConsoleShowsOnlyWhatItsUserMayRead(t *testing.T) {
 	n.setRules(watcherRules)
 	b.do(chromedp.Navigate("http://" + n.httpAddr))
 	b.logIn("ann", "secret")
-	b.until(sections + ` === 'nodes history keys'`)
+	b.until(sections + ` === 'nodes history databases users keys'`)
 	n.expectErrors("watching the console")
 
 	b.until(`!document.querySelector('#nodes button')`)
@@ -205,7 +205,7 @@ func TestConsoleShowsOnlyWhatItsUserMayRead(t *testing.T) {
 	n.setRules("+raft|status +slowlog|get +client|list")
 	b.press("logout")
 	b.logIn("ann", "secret")
-	b.until(sections + ` === 'nodes slow clients'`)
+	b.until(sections + ` === 'nodes databases users slow clients'`)
 	b.until(`document.querySelector('#from').innerText === 'seen from ` + n.httpAddr + ` by ann'`)
 	b.until(`document.querySelector('#slow h2').innerText.trim() === 'Slow commands'`)
 	b.hasNoErrors()

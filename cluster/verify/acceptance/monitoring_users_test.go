@@ -138,3 +138,21 @@ func TestStatusSuggestsAnotherUserToAWatcher(t *testing.T) {
 	statusSays(t, 2, `redis-cli --user "\$\{ADMIN_USER:\?\}" --askpass .*CONFIG SET`, "secret", "--user", "ann",
 		c.Nodes[0].Addr())
 }
+
+func TestMetricsHaveTheUsageThatTheirUserMaySee(t *testing.T) {
+	t.Parallel()
+	n := startMonitoredNode(t)
+	n.do("SET k v")
+	n.do("GET k")
+	metrics := "ann:secret@" + n.httpAddr + "/metrics"
+
+	n.setRules(prometheusRules)
+	n.expectPage(metrics, 200, `foxtail_database_hits_total{db="0"} 1`)
+	if page("http://"+metrics, nil, 200, "foxtail_user_") == nil {
+		t.Error("a user with only INFO sees the figures of other users")
+	}
+
+	n.setRules(prometheusRules + " +raft|status")
+	n.expectPage(metrics, 200, `foxtail_user_commands_total{user="default"} `)
+	n.expectErrors("scrapes with and without the figures of users")
+}

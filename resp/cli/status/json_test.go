@@ -13,7 +13,7 @@ import (
 // askJSON returns the output of --json for some addresses, and the exit code.
 func askJSON(t *testing.T, addresses ...string) (text string, code int) {
 	t.Helper()
-	var a asker
+	a := asker{wantsUsage: true}
 	for _, addr := range addresses {
 		a.nodes = append(a.nodes, &access.Node{Addr: addr})
 	}
@@ -82,7 +82,7 @@ func TestJSONTellsARefusedLoginFromAnOutage(t *testing.T) {
 		got, code := askJSON(t, closedPort, replying(t, "-"+reply+"\r\n"))
 		isNamed := strings.Contains(got, `"kind":"login-refused"`)
 		if code != want || isNamed != (want == exitLogin) || !strings.Contains(got, `"kind":"no-reply"`) ||
-			!strings.HasPrefix(got, `{"asked":null,`) || !strings.HasSuffix(got, `"nodes":[]}`+"\n") {
+			!strings.HasPrefix(got, `{"asked":null,`) || !strings.HasSuffix(got, `"nodes":[],"usage":null}`+"\n") {
 			t.Errorf("%s: exit code %d, want %d: %s", reply, code, want, got)
 		}
 	}
@@ -120,9 +120,14 @@ func TestJSONKeysAreStableAndDocumented(t *testing.T) {
 		report.outages[].writes
 		report.troubles[].detail report.troubles[].headline report.troubles[].kind report.troubles[].level
 		report.troubles[].nodes report.troubles[].seconds report.troubles[].steps[].action
-		report.troubles[].steps[].command report.troubles[].steps[].nodes report.troubles[].steps[].text`)
+		report.troubles[].steps[].command report.troubles[].steps[].nodes report.troubles[].steps[].text
+		usage.databases[].bytes usage.databases[].db usage.databases[].evicted usage.databases[].full
+		usage.databases[].hits usage.databases[].keys usage.databases[].maxmemoryBytes usage.databases[].misses
+		usage.databases[].policy usage.historySeconds usage.uncounted usage.uncountedShards
+		usage.users[].bytesIn usage.users[].bytesOut usage.users[].commands usage.users[].connections
+		usage.users[].name usage.users[].passwords[].connections usage.users[].passwords[].lastLoginMs`)
 
-	text, _ := askJSON(t, replying(t, members(first, second+" serving_writes paused", gone)))
+	text, _ := askJSON(t, replying(t, members(first+usageAt(0), second+" serving_writes paused", gone)))
 	var value any
 	if err := json.Unmarshal([]byte(text), &value); err != nil {
 		t.Fatal(err)

@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
 	"github.com/laurocaetano/foxtail/resp/health"
@@ -21,8 +20,9 @@ type terminal struct {
 	isInPlace bool // on a styled terminal, each result replaces the previous one
 }
 
-func (t terminal) print(r *result) error {
-	text := t.screen(&r.report, r.nodes)
+func (t terminal) print(r *result) error { return t.draw(t.screen(&r.report, r.nodes)) }
+
+func (t terminal) draw(text string) error {
 	if t.styled && t.isInPlace {
 		// The ANSI codes move the cursor home (H), and erase the rest of each line (K) and of the screen (J).
 		text = "\x1b[H" + strings.ReplaceAll(text, "\n", "\x1b[K\n") + "\x1b[J"
@@ -190,9 +190,10 @@ func duration(d time.Duration) string {
 // nodes formats the table of nodes, with one row per node. The first two columns are left-aligned, and the others
 // right-aligned.
 func (t terminal) nodes(nodes []health.Node) string {
-	lines := make([]strings.Builder, len(nodes)+1)
 	hasPriority := slices.ContainsFunc(nodes, func(n health.Node) bool { return n.Int(field.LeaderPriority) > 0 })
 	hasStandIn := slices.ContainsFunc(nodes, func(n health.Node) bool { return n.StandsInFor != "" })
+	var shown []tableColumn
+	rows := make([][]cell, len(nodes))
 	for i, c := range columns {
 		if c.head == headShard && nodes[0].Fields[field.Shard] == "" {
 			continue
@@ -201,38 +202,15 @@ func (t terminal) nodes(nodes []health.Node) string {
 			continue
 		}
 
-		cells, width := []string{c.head}, utf8.RuneCountInString(c.head)
+		shown = append(shown, tableColumn{head: c.head, isLeft: i < 2})
 		for j := range nodes {
-			text := launch.Printable(c.text(&nodes[j]))
-			if text == "" {
-				text = "–"
-			}
-			cells, width = append(cells, text), max(width, utf8.RuneCountInString(text))
-		}
-
-		for j, text := range cells {
-			space := strings.Repeat(" ", width-utf8.RuneCountInString(text))
-			if i < 2 {
-				text += space
-			} else {
-				text = space + text
-			}
-			// Row 0 is the heading. A node that is not up has its second column in red (ANSI style 31).
-			if j > 0 && i == 1 && nodes[j-1].State != health.Up {
-				text = t.style("31", text)
-			}
-			lines[j].WriteString(text + "  ")
+			rows[j] = append(rows[j], cellsOf(c.text(&nodes[j]))...)
 		}
 	}
 
-	var b strings.Builder
-	for j := range lines {
-		line := strings.TrimRight(lines[j].String(), " ")
-		if j == 0 {
-			// The ANSI style 2 is faint.
-			line = t.style("2", line)
-		}
-		b.WriteString(line + "\n")
+	const roleAt = 1
+	for j := range nodes {
+		rows[j][roleAt].isAlarming = nodes[j].State != health.Up
 	}
-	return b.String()
+	return t.table(shown, rows)
 }

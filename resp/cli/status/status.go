@@ -45,6 +45,8 @@ func Command(args []string) int {
 	ready := flags.Bool("ready", false, "only check whether this node is ready for clients (exit code 0, 2 or 3).\n"+
 		"Without an address, the node is found by FOXTAIL_HTTP_PORT, or else by FOXTAIL_PORT and related variables")
 	asJSON := flags.Bool("json", false, "print the status as one line of JSON, or one line per second with --watch")
+	showsUsage := flags.Bool("usage", false, "show the memory of each database, and the load and the passwords of each "+
+		"user.\nThe JSON always has these figures")
 	reach.Add(flags)
 	// --ready without an address checks this machine's node, so a profile from the environment must not redirect it.
 	reach.IgnoreProfileVariable(func(words []string) bool { return *ready && len(words) == 0 })
@@ -66,14 +68,20 @@ func Command(args []string) int {
 		return readyHere(ctx)
 	}
 	if *ready {
-		access.WarnOfUnused(flags, "with --ready", "watch", "json")
+		access.WarnOfUnused(flags, "with --ready", "watch", "json", "usage")
 		return askReady(ctx, nodes[0])
 	}
 
-	a := asker{nodes: nodes, reader: readerOf(flags, &reach)}
-	var out output = terminal{Writer: os.Stdout, styled: isTerminal(os.Stdout), isInPlace: *watch}
-	if *asJSON {
+	a := asker{nodes: nodes, reader: readerOf(flags, &reach), wantsUsage: *showsUsage || *asJSON}
+	screen := terminal{Writer: os.Stdout, styled: isTerminal(os.Stdout), isInPlace: *watch}
+	var out output = screen
+	switch {
+	case *asJSON:
 		out = jsonLines{os.Stdout}
+	case *showsUsage && *watch:
+		out = &usageTables{terminal: screen}
+	case *showsUsage:
+		return a.showUsage(ctx, screen)
 	}
 	if *watch {
 		return a.watch(ctx, out, time.Second)

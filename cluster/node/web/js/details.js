@@ -8,6 +8,7 @@ function detailsSections() {
 	const { slow, slower, clients, hasTooManyClients, databases } = details;
 	const clientsPart = hasTooManyClients ? unlistedClientsSection() : clients && clientsSection(details);
 	return [
+		usageSections(),
 		slow && slowCommandsSection(slow, slower),
 		html('div', { class: 'two' }, clientsPart, databases && keysSection(databases)),
 	];

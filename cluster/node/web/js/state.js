@@ -13,6 +13,7 @@ const SAME_EVENT_WITHIN_MS = 10000;
 let cluster = null; // the latest console.json (state in console.go), or null if the page cannot show the cluster
 let obstacle = null; // the reason why cluster is null: {headline, detail, button, stopsPolls}
 let details = {}; // the latest console.json that had the slow commands, the clients and the databases
+let earlierDetails = {}; // the details before those, for the rates of the usage
 let samples = []; // the figures of the last hour, oldest first
 let events = []; // the failures, elections and snapshots of the last hour
 let completeUntil = 0; // the time of the newest sample that all nodes have reported
@@ -75,7 +76,7 @@ async function poll() {
 // haveDetailsExpired reports whether the details lack a part that may be available now, or are older than the latest
 // change of the nodes.
 function haveDetailsExpired() {
-	if (!cluster || !details.nodes) return true;
+	if (!cluster || !details.nodes || !earlierDetails.nodes) return true;
 
 	const stateOf = ({ id, state, fields }) => [id, state, fields.serving_reads, fields.keys > 0];
 	const statesOf = ({ nodes }) => nodes.map(stateOf).join();
@@ -137,7 +138,7 @@ function noteCluster(reply, hasDetails) {
 
 	cluster = reply;
 	obstacle = null;
-	if (hasDetails) details = reply;
+	if (hasDetails) [earlierDetails, details] = [details, reply];
 	csrfToken = reply.token;
 	lastReplyMs = Date.now();
 	hasPollFailed = false;

@@ -116,6 +116,25 @@ var days = []struct {
 		`@abc redis_instance_info{maxmemory_policy="allkeys-lru"}`: "1x180",
 	}, ""},
 	{"memory is nearly full", series{"@a redis_memory_max_bytes": "1.1e9x180"}, "MemoryIsNearlyFull@a"},
+	{"a cache with its own policy fills the shard", series{
+		"@abc redis_memory_max_bytes": "1e9x180", `@abc foxtail_database_bytes{db="1"}`: "9e8x180",
+		`@abc foxtail_database_unevictable_bytes{db="1"}`: "0x180",
+		`@abc foxtail_database_maxmemory_bytes{db="1"}`:   "9e8x180",
+	}, ""},
+	{"other keys have displaced that cache", series{
+		"@a redis_memory_max_bytes": "1e9x180", `@a foxtail_database_bytes{db="1"}`: "1e7x180",
+		`@a foxtail_database_unevictable_bytes{db="1"}`: "0x180", `@a foxtail_database_bytes{db="2"}`: "9e8x180",
+	}, "MemoryIsNearlyFull@a"},
+	{"a queue without a limit fills a shard that evicts", series{
+		"@a redis_memory_max_bytes": "1e9x180", `@abc redis_instance_info{maxmemory_policy="noeviction"}`: "_",
+		`@a foxtail_database_bytes{db="2"}`: "95e7x180", `@a foxtail_database_unevictable_bytes{db="2"}`: "95e7x180",
+		`@a foxtail_database_maxmemory_bytes{db="2"}`: "0x180",
+	}, "MemoryIsNearlyFull@a"},
+	{"a queue is near its own limit", series{
+		`@abc foxtail_database_unevictable_bytes{db="2"}`: "95e6x180", `@abc foxtail_database_full{db="2"}`: "0x180",
+		`@abc foxtail_database_maxmemory_bytes{db="2"}`: "1e8x180",
+	}, "DatabaseIsNearlyFull"},
+	{"a queue is full for a moment", series{`@abc foxtail_database_full{db="2"}`: "0x9 1 0x169"}, "DatabaseIsFull"},
 	{"a single burst is refused", series{`@ab redis_errors_total{err="OOM"}`: "0x9 500x170"}, "RefusesWrites"},
 	{"writes were refused long ago", series{`@a redis_errors_total{err="OOM"}`: "500x90 0x89"}, ""},
 	{"many clients for a moment", series{"@a redis_connected_clients": "9x9 9500x1 9x168"}, ""},
