@@ -210,6 +210,19 @@ func TestUsageOfAllNodesReachesOnlyAValidLogin(t *testing.T) {
 	}
 }
 
+func TestNodeWithManyUsersGetsMoreTimeForItsUsage(t *testing.T) {
+	l := newLinkedNodes(t, 2)
+	l.setMembers(2, false)
+	c := l.nodes[0].dial()
+	c.expectPending("RAFT", "STATUS", "USAGE")
+	l.nodes[0].now.Mono += 2 * peerReplyTimeout
+	l.nodes[0].turn(c)
+	l.deliver()
+	if got := c.takeOutput(); strings.Count(got, "usage_users") != 2 {
+		t.Errorf("got %q", got)
+	}
+}
+
 func TestClientInfoHasTheTotalsOfItsConnection(t *testing.T) {
 	c := newHarness(t).dial()
 	c.do("PING")

@@ -15,7 +15,7 @@ import (
 )
 
 // ratePeriod is the time between the two reports from which --usage computes its rates.
-const ratePeriod = 400 * time.Millisecond
+const ratePeriod = 300 * time.Millisecond
 
 // usageSample is the usage of a cluster at one time.
 type usageSample struct {
