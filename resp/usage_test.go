@@ -43,7 +43,8 @@ func TestTrafficCountsForTheUserThatCausedIt(t *testing.T) {
 	c := h.dial()
 	c.sock.in = []byte(ping + login + ping + ping)
 	h.runUntilIdle(c)
-	if got := h.usageOf("app"); got.Connections != 1 || got.Commands != 3 || got.BytesIn != int64(len(login+ping+ping)) {
+	if got := h.usageOf("app"); got.Connections != 1 || got.Commands != 3 ||
+		got.BytesIn != int64(len(login+ping+ping)) {
 		t.Errorf("after a pipeline with a login, app has %v", got)
 	}
 	if got := h.usageOf("default"); got.Connections != 1 || got.Commands != before.Commands+1 {

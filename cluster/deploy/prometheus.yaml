@@ -8,7 +8,7 @@ scrape_configs:
     # For nodes without TLS, delete the next two lines. For mutual TLS, add cert_file and key_file.
     scheme: https
     tls_config: {ca_file: foxtail-ca.crt}
-    # The user needs only one command: ACL SETUSER prometheus on >SECRET +info
+    # The user needs only two commands: ACL SETUSER prometheus on >SECRET +info +raft|status
     basic_auth:
       username: prometheus
       password_file: foxtail-password

@@ -93,7 +93,8 @@ func (e emitter) databaseUsage(db string, d nodestatus.DatabaseUsage) {
 
 func (e emitter) userUsage(user string, u nodestatus.UserUsage) {
 	e.emit("foxtail_user_connections", "Connections of a user to this node. After the first 100 users, the others "+
-		"share the label \"other users\". Needs the permission +raft|status.", gauge, float64(u.Connections), "user", user)
+		"share the label \"other users\". Needs the permission +raft|status.", gauge,
+		float64(u.Connections), "user", user)
 	e.emit("foxtail_user_commands_total", "Commands of a user at this node, with the same labels and permission as "+
 		"foxtail_user_connections.", counter, float64(u.Commands), "user", user)
 }

@@ -45,8 +45,8 @@ func Command(args []string) int {
 	ready := flags.Bool("ready", false, "only check whether this node is ready for clients (exit code 0, 2 or 3).\n"+
 		"Without an address, the node is found by FOXTAIL_HTTP_PORT, or else by FOXTAIL_PORT and related variables")
 	asJSON := flags.Bool("json", false, "print the status as one line of JSON, or one line per second with --watch")
-	showsUsage := flags.Bool("usage", false, "show the memory of each database, and the load and the passwords of each "+
-		"user.\nThe JSON always has these figures")
+	showsUsage := flags.Bool("usage", false, "show the memory of each database, and the load and the passwords of "+
+		"each user.\nThe JSON always has these figures")
 	reach.Add(flags)
 	// --ready without an address checks this machine's node, so a profile from the environment must not redirect it.
 	reach.IgnoreProfileVariable(func(words []string) bool { return *ready && len(words) == 0 })

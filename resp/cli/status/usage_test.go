@@ -14,8 +14,8 @@ import (
 // usageAt returns the fields of a node's usage, whose counters grow with the seconds.
 func usageAt(seconds int) string {
 	return fmt.Sprintf(" usage_users 1 database_1 keys=480210,bytes=2048,maxmemory=4096,policy=allkeys-lru,hits=93,"+
-		"misses=7,evicted=%d usage_of:shop connections=24,commands=%d,bytes_in=%d,bytes_out=9,password=0:0,password=24:1",
-		210*seconds, 1830*seconds, 3072*seconds)
+		"misses=7,evicted=%d usage_of:shop connections=24,commands=%d,bytes_in=%d,bytes_out=9,"+
+		"password=0:0,password=24:1", 210*seconds, 1830*seconds, 3072*seconds)
 }
 
 func TestUsageTablesHaveRatesFromTwoSamples(t *testing.T) {
@@ -27,8 +27,8 @@ func TestUsageTablesHaveRatesFromTwoSamples(t *testing.T) {
 			},
 			Users: []health.UserUsage{
 				{Name: "a\x1b[2J", Commands: 1e6},
-				{Name: "shop", Connections: 24, Commands: 1830 * seconds, BytesIn: 3072 * seconds, BytesOut: 99 - seconds,
-					Passwords: []health.PasswordUsage{{}, {Connections: 24}}},
+				{Name: "shop", Connections: 24, Commands: 1830 * seconds, BytesIn: 3072 * seconds,
+					BytesOut: 99 - seconds, Passwords: []health.PasswordUsage{{}, {Connections: 24}}},
 			},
 			Uncounted: uncounted, HistorySeconds: 60 * seconds,
 		}}}

@@ -41,6 +41,9 @@ var infoFields = []struct{ section, name, text string }{
 		"the count, the sum, and the number of replies within each bound, in microseconds."},
 	{"cluster", "cluster_slots",
 		"Hash slots of database 0 that the shard of this node owns, if database 0 is partitioned."},
+	{"databases", "database_N", "A database on this node's shard: `keys`, `bytes`, its own limit `maxmemory`, the " +
+		"`policy` that applies, `full` (1 if it refuses writes), `hits` and `misses` of this node's clients, " +
+		"`evicted` keys, `rule` (1 if `dbN-maxmemory` is set), and the `unevictable` bytes under that rule."},
 	{"tls", "tls_server_cert_expires_in_seconds",
 		"Seconds until a certificate in `tls-cert-file` expires, or 0 if one has expired."},
 	{"tls", "tls_server_cert_serial", "Serial number of that certificate, in hexadecimal."},
