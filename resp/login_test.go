@@ -227,6 +227,22 @@ func TestPasswordCanNameTheUser(t *testing.T) {
 	}
 }
 
+func TestRevokedPasswordWithAUserIsNotTakenForDefault(t *testing.T) {
+	for _, revocation := range []string{"ACL DELUSER app", "ACL SETUSER app nopass", "ACL SETUSER app off nopass"} {
+		h := newHarness(t)
+		admin := h.dial()
+		admin.expect("+OK\r\n", "ACL", "SETUSER", "app", "on", ">secret", "+get")
+		admin.do(strings.Fields(revocation)...)
+
+		for _, login := range []string{"AUTH app:secret", "HELLO 3 AUTH default app:secret"} {
+			if got := h.dial().do(strings.Fields(login)...); !strings.HasPrefix(got, "-WRONGPASS") {
+				t.Errorf("%s after %s: got %q", login, revocation, got)
+			}
+		}
+		h.dial().expect("+OK\r\n", "AUTH", "default", "app:needless")
+	}
+}
+
 func TestPasswordWithAUserStaysOutOfAllLogs(t *testing.T) {
 	h := newHarness(t, "--requirepass", "node", "--slowlog-log-slower-than", "0")
 	h.srv.clock = func() time.Duration { return h.now.Mono }
