@@ -193,21 +193,49 @@ func TestUsageOfAllNodesReachesOnlyAValidLogin(t *testing.T) {
 	late, current := l.nodes[0], l.nodes[1]
 	log := &shardPair{t: t}
 	for _, h := range l.nodes {
-		log.apply(h, setAppUser("on", hashRule("old"), hashRule("kept"), "+@all"))
+		log.apply(h, setAppUser("on", hashRule("kept"), "+@all"))
 	}
 	l.deliver()
 	current.dial().expect("+OK\r\n", "AUTH", "app", "kept")
-	log.apply(current, setAppUser("resetpass", hashRule("kept")))
 	late.rep.completesAtOnce, late.withholdsProofs = false, true
 	late.setCutOff(true)
 	l.deliver()
 
-	for password, wantUncounted := range map[string]int{"kept": 0, "old": 1} {
+	for rule, wantUncounted := range map[string]int{"on": 0, "off": 1} {
+		log.apply(current, setAppUser(rule))
 		c := late.dial()
-		c.expect("+OK\r\n", "AUTH", "app", password)
+		c.expect("+OK\r\n", "AUTH", "app", "kept")
 		if got := health.UsageOf(l.status(c, "USAGE")); len(got.Uncounted) != wantUncounted {
-			t.Errorf("with the password %s: got %+v", password, got)
+			t.Errorf("with a user that is %s: got %+v", rule, got)
 		}
+	}
+}
+
+func TestNodeThatNumbersThePasswordsDifferentlyIsNotCounted(t *testing.T) {
+	l := newLinkedNodes(t, 2)
+	l.setMembers(2, false)
+	current, late := l.nodes[0], l.nodes[1]
+	log := &shardPair{t: t}
+	for _, h := range l.nodes {
+		log.apply(h, setAppUser("on", hashRule("first"), hashRule("second"), "+@all"))
+	}
+	l.deliver()
+	late.dial().expect("+OK\r\n", "AUTH", "app", "second")
+	admin := current.dial()
+
+	rotate := setAppUser("resetpass", hashRule("second"), hashRule("third"))
+	log.apply(current, rotate)
+	if got := health.UsageOf(l.status(admin, "USAGE")); len(got.Uncounted) != 1 || got.Users[0].Name == "app" {
+		t.Errorf("before the second node has applied the change: got %+v", got)
+	}
+
+	log.apply(late, rotate)
+	nodes := l.status(admin, "USAGE")
+	if got := health.UsageOf(nodes); len(got.Uncounted) != 0 || got.Users[0].Passwords[0].Connections != 1 {
+		t.Errorf("after the second node has applied the change: got %+v", got)
+	}
+	if text := fmt.Sprint(nodes); strings.Contains(text, late.srv.accounts.passwordsDigest()) {
+		t.Errorf("a client gets the digest: %s", text)
 	}
 }
 
