@@ -103,13 +103,16 @@ func TestPasswordsAreReportedByTheirPresentPosition(t *testing.T) {
 	held := nodestatus.PasswordUsage{Connections: 1, LastLoginMs: h.now.UnixMs}
 	h.dial().do("AUTH", "app", "old")
 	h.now.UnixMs += 5000
-	left := nodestatus.PasswordUsage{LastLoginMs: h.now.UnixMs}
+	page := nodestatus.PasswordUsage{LastLoginMs: h.now.UnixMs}
+	h.dialPage().do("AUTH", "app", "page")
 	c := h.dial()
 	c.do("AUTH", "app:new")
+	h.now.UnixMs += 7000
+	h.turn(c)
 	c.Closed()
-	h.dialPage().do("AUTH", "app", "page")
+	left := nodestatus.PasswordUsage{LastLoginMs: page.LastLoginMs, LastLogoutMs: h.now.UnixMs}
 	h.dial().do("AUTH", "app", "wrong")
-	expect(1, held, left, left, nodestatus.PasswordUsage{})
+	expect(1, held, left, page, nodestatus.PasswordUsage{})
 
 	admin.do("ACL", "SETUSER", "app", "<old", "<page", "<unused")
 	expect(1, left)

@@ -63,8 +63,9 @@ type UserUsage struct {
 
 // PasswordUsage says whether clients still use a password.
 type PasswordUsage struct {
-	Connections int64
-	LastLoginMs int64 // Unix time, or 0 if nobody has logged in
+	Connections  int64
+	LastLoginMs  int64 // Unix time, or 0 if nobody has logged in
+	LastLogoutMs int64 // Unix time at which a connection has last closed or changed its login, or 0
 }
 
 // String returns the value of the user's field in RAFT STATUS USAGE. It avoids package fmt, because the event loop may
@@ -77,6 +78,7 @@ func (u UserUsage) String() string {
 	for _, p := range u.Passwords {
 		b = appendFigure(b, ",password=", p.Connections)
 		b = appendFigure(b, ":", p.LastLoginMs)
+		b = appendFigure(b, ":", p.LastLogoutMs)
 	}
 	return string(b)
 }
@@ -94,8 +96,10 @@ func ParseUserUsage(text string) (u UserUsage) {
 		case "bytes_out":
 			u.BytesOut = parseFigure(value)
 		case "password":
-			connections, lastLoginMs, _ := strings.Cut(value, ":")
-			u.Passwords = append(u.Passwords, PasswordUsage{parseFigure(connections), parseFigure(lastLoginMs)})
+			connections, times, _ := strings.Cut(value, ":")
+			login, logout, _ := strings.Cut(times, ":")
+			p := PasswordUsage{parseFigure(connections), parseFigure(login), parseFigure(logout)}
+			u.Passwords = append(u.Passwords, p)
 		}
 	}
 	return u

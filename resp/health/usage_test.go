@@ -24,12 +24,12 @@ func TestUsageCountsKeysOncePerShardAndClientsOfAllNodes(t *testing.T) {
 	got := UsageOf([]Node{
 		usageNode("behind", Up, "shard 1 raft_applied_index 8 usage_users 1 "+
 			"database_0 keys=99,bytes=990,maxmemory=50,policy=noeviction,full=1,hits=1,misses=2,evicted=7 "+
-			"usage_of:shop connections=1,commands=10,bytes_in=100,bytes_out=1000,password=1:5,password=0:0"),
+			"usage_of:shop connections=1,commands=10,bytes_in=100,bytes_out=1000,password=1:5:12,password=0:0"),
 		usageNode("restarted", Up, "shard 1 raft_applied_index 9 uptime_in_seconds 60 "+
 			"database_0 keys=3,bytes=30,maxmemory=50,policy=noeviction,hits=10,misses=20,evicted=1"),
 		usageNode("other", Up, "shard 2 usage_users 2 database_0 keys=4,bytes=40,maxmemory=50,policy=noeviction "+
 			"database_10 keys=1,policy=allkeys-lru database_2 keys=1,full=1 usage_of:ann commands=1 "+
-			"usage_of:shop connections=2,commands=20,bytes_in=200,bytes_out=2000,password=0:9,password=2:7"),
+			"usage_of:shop connections=2,commands=20,bytes_in=200,bytes_out=2000,password=0:9:10,password=2:7"),
 		usageNode("former", Down, "shard 2 former replaced"),
 	})
 	want := Usage{
@@ -38,7 +38,7 @@ func TestUsageCountsKeysOncePerShardAndClientsOfAllNodes(t *testing.T) {
 			{DB: 2, Keys: 1, Full: true}, {DB: 10, Keys: 1, Policy: "allkeys-lru"},
 		},
 		Users: []UserUsage{
-			{Name: "ann", Commands: 1}, {"shop", 3, 30, 300, 3000, []PasswordUsage{{1, 9}, {2, 7}}},
+			{Name: "ann", Commands: 1}, {"shop", 3, 30, 300, 3000, []PasswordUsage{{1, 9, 12}, {2, 7, 0}}},
 		},
 		HistorySeconds: 60,
 	}
@@ -74,11 +74,13 @@ func TestUsageNamesWhatItCannotCount(t *testing.T) {
 
 func TestPasswordsTextSaysWhichAreInUse(t *testing.T) {
 	now := time.UnixMilli(1_700_000_000_000)
+	ago := func(d time.Duration) int64 { return now.Add(-d).UnixMilli() }
 	u := UserUsage{Connections: 25, Passwords: []PasswordUsage{
-		{0, now.Add(-3 * time.Hour).UnixMilli()}, {24, 1}, {}, {0, now.Add(time.Minute).UnixMilli()},
+		{0, ago(3 * time.Hour), ago(3*time.Hour - time.Second)}, {24, 1, 0}, {}, {0, ago(-time.Minute), 0},
+		{0, ago(1000 * time.Hour), ago(5 * time.Second)},
 	}}
 	const want = "1: last login 3 hours ago; 2: 24 clients; 3: no login; 4: last login 0 seconds ago; " +
-		"none of these: 1 client"
+		"5: last client left 5 seconds ago; none of these: 1 client"
 	if got := u.PasswordsText(now); got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}

@@ -125,7 +125,8 @@ func TestJSONKeysAreStableAndDocumented(t *testing.T) {
 		usage.databases[].hits usage.databases[].keys usage.databases[].maxmemoryBytes usage.databases[].misses
 		usage.databases[].policy usage.historySeconds usage.uncounted usage.uncountedShards
 		usage.users[].bytesIn usage.users[].bytesOut usage.users[].commands usage.users[].connections
-		usage.users[].name usage.users[].passwords[].connections usage.users[].passwords[].lastLoginMs`)
+		usage.users[].name usage.users[].passwords[].connections usage.users[].passwords[].lastLoginMs
+		usage.users[].passwords[].lastLogoutMs`)
 
 	text, _ := askJSON(t, replying(t, members(first+usageAt(0), second+" serving_writes paused", gone)))
 	var value any
