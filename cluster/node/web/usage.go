@@ -11,6 +11,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/nodestatus"
 	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
 	"github.com/laurocaetano/foxtail/resp/health"
+	"github.com/laurocaetano/foxtail/resp/launch"
 )
 
 // usersMax is the largest number of users at one node for which the console lists users.
@@ -67,7 +68,8 @@ func (e emitter) usage(name, text string) {
 		}
 	} else if digits, isUser := strings.CutPrefix(name, field.HexUserPrefix); isUser {
 		if user, err := hex.DecodeString(digits); err == nil {
-			e.userUsage(string(user), nodestatus.ParseUserUsage(text))
+			// A label must be UTF-8. Escapes keep two names apart that differ only in invalid bytes.
+			e.userUsage(launch.Printable(string(user)), nodestatus.ParseUserUsage(text))
 		}
 	}
 }

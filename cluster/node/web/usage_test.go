@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/prometheus/client_golang/prometheus"
 )
 
 func TestConsoleAsksForUsersOnlyWithItsDetailsAndWhileTheyAreFew(t *testing.T) {
@@ -30,5 +32,30 @@ func TestConsoleAsksForUsersOnlyWithItsDetailsAndWhileTheyAreFew(t *testing.T) {
 		if slices.Contains(n.ran, "RAFT STATUS USAGE") != test.wantsUsers || !strings.Contains(string(got), test.want) {
 			t.Errorf("%s with %d users: ran %q, and got %s", test.path, test.users, n.ran, got)
 		}
+	}
+}
+
+func TestUsersWhoseNamesAreNotUTF8HaveTheirOwnLabels(t *testing.T) {
+	c := make(collector, len(questions))
+	for _, name := range []string{"a?", "a\xfe", "a\xff"} {
+		c[0].Str += fmt.Sprintf("usage_of_%x:connections=1\r\n", name)
+	}
+	r := prometheus.NewRegistry()
+	r.MustRegister(c)
+	families, err := r.Gather()
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	var labels []string
+	for _, family := range families {
+		for _, m := range family.GetMetric() {
+			if family.GetName() == "foxtail_user_connections" {
+				labels = append(labels, m.GetLabel()[0].GetValue())
+			}
+		}
+	}
+	if want := []string{"a?", `a\xfe`, `a\xff`}; !slices.Equal(labels, want) {
+		t.Errorf("got %q, want %q", labels, want)
 	}
 }
