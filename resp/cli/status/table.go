@@ -8,6 +8,9 @@ import (
 	"github.com/laurocaetano/foxtail/resp/launch"
 )
 
+// alignedRunesMax is the length of the longest text that widens its column. A longer text shifts only its own row.
+const alignedRunesMax = 80
+
 // tableColumn is the heading and the alignment of a column.
 type tableColumn struct {
 	head   string
@@ -35,7 +38,9 @@ func (t terminal) table(columns []tableColumn, rows [][]cell) string {
 	for i, c := range columns {
 		width := utf8.RuneCountInString(c.head)
 		for _, row := range rows {
-			width = max(width, utf8.RuneCountInString(row[i].text))
+			if n := utf8.RuneCountInString(row[i].text); n <= alignedRunesMax {
+				width = max(width, n)
+			}
 		}
 		heads = append(heads, cell{text: c.head})
 		widths = append(widths, width)
@@ -44,7 +49,7 @@ func (t terminal) table(columns []tableColumn, rows [][]cell) string {
 	line := func(cells []cell) string {
 		var b strings.Builder
 		for i, c := range cells {
-			text, space := c.text, strings.Repeat(" ", widths[i]-utf8.RuneCountInString(c.text))
+			text, space := c.text, strings.Repeat(" ", max(widths[i]-utf8.RuneCountInString(c.text), 0))
 			if c.isAlarming {
 				text = t.style("31", text) // The ANSI style 31 is red.
 			}

@@ -100,3 +100,12 @@ func TestUsageFromThePreviousReleaseNamesTheUncountedNodes(t *testing.T) {
 		}
 	}
 }
+
+func TestVeryLongNameWidensOnlyItsOwnRow(t *testing.T) {
+	long := strings.Repeat("x", 1000)
+	got := terminal{}.table([]tableColumn{{head: "USER", isLeft: true}, {head: "N"}},
+		[][]cell{cellsOf("worker", "1"), cellsOf(long, "2")})
+	if want := "USER    N\nworker  1\n" + long + "  2\n"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
