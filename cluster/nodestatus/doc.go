@@ -8,5 +8,6 @@
 //
 //	node.go     a node, its Raft groups, the members and the shards
 //	serving.go  whether a node serves, and the progress of its replication
+//	usage.go    the figures of databases and users
 //	causes.go   the cause codes
 package nodestatus
