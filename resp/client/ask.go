@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"net"
+	"path/filepath"
 	"time"
 
 	"github.com/laurocaetano/foxtail/resp/internal/hostnames"
@@ -13,7 +14,7 @@ import (
 
 // Ask sends commands over a temporary connection and returns the reply to the last command. It uses TLS if secure is
 // not nil. The first error reply stops the sequence and is returned as an error. If ctx has no deadline, Ask times out
-// after 3 s.
+// after 3 s. addr is HOST:PORT, or the absolute path of a Unix socket.
 func Ask(ctx context.Context, addr string, secure *tls.Config, commands ...[]string) (v Value, err error) {
 	c, _, v, err := Open(ctx, addr, secure, commands...)
 	if err != nil {
@@ -84,7 +85,11 @@ func Listen(ctx context.Context, addr string, secure *tls.Config, n int) (replie
 }
 
 func dial(ctx context.Context, addr string, secure *tls.Config) (net.Conn, error) {
-	c, err := hostnames.Dial(ctx, new(net.Dialer), "tcp", addr)
+	network := "tcp"
+	if filepath.IsAbs(addr) {
+		network = "unix"
+	}
+	c, err := hostnames.Dial(ctx, new(net.Dialer), network, addr)
 	if err == nil && secure != nil {
 		c = tls.Client(c, secure)
 	}

@@ -35,6 +35,15 @@ func TestURLsSetTheOptions(t *testing.T) {
 	}
 }
 
+func TestSingleWordInAURLIsThePasswordUnlessTheOptionsHaveOne(t *testing.T) {
+	for password, want := range map[string]string{"": ":word", "option": "word:option"} {
+		o := Options{Password: password}
+		if _, err := o.takeURLs([]string{"redis://word@a"}); err != nil || o.Username+":"+o.Password != want {
+			t.Errorf("got the login %s:%s and %v, want %s", o.Username, o.Password, err, want)
+		}
+	}
+}
+
 func TestRefusedLoginIsNotRetried(t *testing.T) {
 	for _, once := range []bool{false, true} {
 		var isChanged atomic.Bool

@@ -150,3 +150,13 @@ func TestClosedConnectionErrorMentionsThePeerPort(t *testing.T) {
 		}
 	}
 }
+
+func TestSingleWordInAURLIsThePassword(t *testing.T) {
+	t.Setenv("REDISCLI_AUTH", "")
+	for user, want := range map[string]string{"": "[[AUTH word]]", "flag": "[[AUTH flag word]]"} {
+		flags := Flags{user: user}
+		if n, err := flags.Node("redis://word@fox"); err != nil || fmt.Sprint(n.login) != want {
+			t.Errorf("got %+v, %v; want %s", n, err, want)
+		}
+	}
+}

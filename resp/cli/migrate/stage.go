@@ -28,6 +28,7 @@ type stage struct {
 	lastSent int            // the highest batch number, which may not have been applied
 	request  transfer.Commands
 
+	evictions evictionWatch
 	flushedAt time.Time   // when the reading goroutine last passed a batch on
 	isShared  atomic.Bool // another client has written to the database, which therefore must not be flushed
 }

@@ -16,7 +16,13 @@ type target struct {
 	*link
 	run       string // the ID of this run
 	databases int    // the value of the directive databases
+	level     int    // the feature level when the run began
 }
+
+// applicationsLevel is the feature level that has rules for databases, INFO databases, and AUTH user:password.
+const applicationsLevel = 16
+
+func (t *target) servesManyApplications() bool { return t.level >= applicationsLevel }
 
 // openTarget connects to one of the nodes. Unlike later requests, it fails at once, because a failure is probably a
 // mistake in the command line.
@@ -39,6 +45,7 @@ func openTarget(ctx context.Context, nodes []*access.Node, con *console) (*targe
 		if !info.IsFoxtail() {
 			return fmt.Errorf("%s is not a Foxtail node: give the source first, and the cluster in --to", chosen.Addr)
 		}
+		t.level = transfer.Number(info.Field("raft_level"))
 		databases, err := askConfig(conn, "databases")
 		t.databases = transfer.Number(databases)
 		return err

@@ -4,6 +4,8 @@
 //	HOST:PORT
 //	redis://[[USER]:PASSWORD@]HOST[:PORT][/DATABASE]    rediss:// for TLS
 //
+// ParseSource also accepts a Unix socket.
+//
 // The text may contain a password, so no error of this package quotes it, and an Address prints only as HOST:PORT.
 package address
 
@@ -21,6 +23,7 @@ import (
 // Address is a parsed server address, with the TLS mode, credentials and database that a URL may specify.
 type Address struct {
 	Host, Port string
+	Socket     string // the absolute path of a Unix socket, instead of a host and a port
 	TLS        bool
 
 	User, Password string
@@ -30,8 +33,23 @@ type Address struct {
 	HasDatabase bool
 }
 
-// String returns HOST:PORT, for connecting and for messages.
-func (a Address) String() string { return net.JoinHostPort(a.Host, a.Port) }
+// String returns HOST:PORT or the path of the socket, for connecting and for messages.
+func (a Address) String() string { return cmp.Or(a.Socket, net.JoinHostPort(a.Host, a.Port)) }
+
+// WithPassword completes a login without a colon. password comes from outside the address, such as from a file, and is
+// "" if there is none. In that case, a single word before the @ is the password, as in redis-cli. Otherwise that word
+// names the user, so that a user's password can stay out of the command line.
+func (a Address) WithPassword(password string) Address {
+	if a.HasPassword {
+		return a
+	}
+	a.Password = password
+	if password == "" {
+		a.User, a.Password = "", a.User
+	}
+	a.HasPassword = a.Password != ""
+	return a
+}
 
 const defaultPort = "6379"
 
@@ -59,8 +77,7 @@ func Parse(text string) (a Address, err error) {
 	}
 
 	if at := strings.LastIndexByte(text, '@'); at >= 0 {
-		a.User, a.Password, a.HasPassword = strings.Cut(text[:at], ":")
-		a.User, a.Password = unescape(a.User), unescape(a.Password)
+		a.setLogin(text[:at])
 		text = text[at+1:]
 	}
 
@@ -84,6 +101,11 @@ func unescape(text string) string {
 		return decoded
 	}
 	return text
+}
+
+func (a *Address) setLogin(text string) {
+	user, password, hasPassword := strings.Cut(text, ":")
+	a.User, a.Password, a.HasPassword = unescape(user), unescape(password), hasPassword
 }
 
 func (a *Address) setHost(text string) error {
@@ -127,6 +149,9 @@ func (a Address) URL() *url.URL {
 	u := &url.URL{Scheme: "redis", Host: a.String()}
 	if a.TLS {
 		u.Scheme = "rediss"
+	}
+	if a.Socket != "" {
+		u = &url.URL{Scheme: "unix", Path: a.Socket}
 	}
 	if a.HasPassword {
 		u.User = url.UserPassword(a.User, a.Password)

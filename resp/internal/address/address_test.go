@@ -48,3 +48,42 @@ func TestPasswordIsNeverPrinted(t *testing.T) {
 		t.Errorf("the address prints as %q, %v", got, err)
 	}
 }
+
+func TestSingleWordIsThePasswordUnlessThereIsAnother(t *testing.T) {
+	for _, test := range []struct{ text, other, want string }{
+		{"redis://se%2Fcret@fox", "", ":se/cret"},
+		{"redis://reader@fox", "file", "reader:file"},
+		{"redis://reader:@fox", "file", "reader:"},
+		{"redis://:own@fox", "file", ":own"},
+		{"redis://fox", "file", ":file"},
+		{"redis://fox", "", ""},
+	} {
+		a, err := Parse(test.text)
+		got := ""
+		if a = a.WithPassword(test.other); a.HasPassword {
+			got = a.User + ":" + a.Password
+		}
+		if got != test.want || err != nil {
+			t.Errorf("%s with %q: got the login %q and %v, want %q", test.text, test.other, got, err, test.want)
+		}
+	}
+}
+
+func TestSourceMayBeAUnixSocket(t *testing.T) {
+	for text, want := range map[string]Address{
+		"fox:1":                          {Host: "fox", Port: "1"},
+		"/run/redis@a/r.sock":            {Socket: "/run/redis@a/r.sock"},
+		"unix:///run/redis@a/r%20.sock":  {Socket: "/run/redis@a/r .sock"},
+		"unix:///r.sock?db=2":            {Socket: "/r.sock", Database: 2, HasDatabase: true},
+		"unix://me:a/b@?@/redis@a/.sock": {Socket: "/redis@a/.sock", User: "me", Password: "a/b@?", HasPassword: true},
+	} {
+		if got, err := ParseSource(text); got != want || err != nil {
+			t.Errorf("%s: got %#v, %v; want %#v", text, got, err, want)
+		}
+	}
+	for _, text := range []string{"unix://", "unix://:sesame@r.sock", "unix://:sesame@/r.sock?db=x"} {
+		if a, err := ParseSource(text); err == nil || strings.Contains(err.Error(), "sesame") {
+			t.Errorf("%s: got %v, %v; want an error without the password", text, a, err)
+		}
+	}
+}
