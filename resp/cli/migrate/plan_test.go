@@ -206,6 +206,54 @@ func TestRefusalChangesNeitherSide(t *testing.T) {
 			},
 			want: "would fill over 90 % of its maxmemory",
 		},
+		"small keys that do not fit": {
+			arrange: func(r *rig) {
+				r.redis.fill(0, "n:", 50_000)
+				r.fox.do("CONFIG SET maxmemory-policy allkeys-lru maxmemory 2000000")
+			},
+			want: "would fill over 90 % of its maxmemory",
+		},
+		"rule that evicts more than the source": {
+			arrange: func(r *rig) {
+				r.redis.do("CONFIG SET maxmemory 20mb maxmemory-policy volatile-lru")
+				r.fox.setRule(0, "1gb allkeys-lru")
+			},
+			want: `db0-maxmemory is "1073741824 allkeys-lru", so the cluster could evict keys that the source keeps`,
+		},
+		"rule that the copy exceeds": {
+			arrange: func(r *rig) {
+				r.redis.fill(0, "n:", 50_000)
+				r.fox.setRule(0, "1mb noeviction")
+			},
+			want: "give db0-maxmemory a higher limit",
+		},
+		"rule without the permission to set it": {
+			arrange: func(r *rig) {
+				r.redis.do("CONFIG SET maxmemory 20mb")
+				r.fox.do("ACL SETUSER default -config|set")
+				r.intoDatabase(3)
+			},
+			want: "grant +config|set",
+		},
+		"replica of another Redis": {
+			arrange: func(r *rig) {
+				foreign := startRedis(r.t).startReplica()
+				r.redis.startReplica("replica-announce-port " + foreign.port())
+			},
+			want: "the server at that address replicates another Redis",
+		},
+		"denied synonyms": {
+			arrange: func(r *rig) {
+				r.fakeIndex(func() string { return "title" })
+				r.rewrite("return redis.error_reply('NOPERM no synonyms')", "FT.SYNDUMP")
+			},
+			want: "the source refuses FT.SYNDUMP",
+		},
+		"denial of an unknown category": {
+			arrange: func(r *rig) { r.rewrite("return {'user shop on nopass +@all -@graph'}", "ACL", "LIST") },
+			flags:   "--copy-users",
+			want:    `user "shop" has a rule that Foxtail lacks (-@graph)`,
+		},
 		"different clocks": {
 			arrange: func(r *rig) { r.cluster.FastForward(time.Hour) },
 			want:    "synchronize the clocks",
@@ -307,7 +355,7 @@ func TestPlanCountsOnlyApplicationsAsClientsOfDefault(t *testing.T) {
 		t.Errorf("the plan counts its own connections:\n%s", printed)
 	}
 	r.redis.connect(0)
-	r.start("--dry-run").wantExit(exitDone, "log in as default (connections: 1)")
+	r.start("--dry-run").wantExit(exitDone, "log in as default (connections: 1)", "AUTH user:password")
 }
 
 func TestRunningWorkersPreventAnUnattendedCutover(t *testing.T) {
@@ -382,4 +430,60 @@ func TestUsersAreCopiedForTheDestinationExceptDefaultAndTheNodesUser(t *testing.
 		t.Errorf("the rules are %s", rules)
 	}
 	r.fox.want("AUTH shop shop-secret", "OK")
+}
+
+func TestPlanNamesSubscribersButNotItsOwnTracking(t *testing.T) {
+	r := newRig(t)
+	if printed := r.start("--dry-run").wantExit(exitDone); strings.Contains(printed, "subscribe") {
+		t.Errorf("the plan counts its own connections:\n%s", printed)
+	}
+	if _, err := io.WriteString(r.redis.connect(0), "SUBSCRIBE news\r\n"); err != nil {
+		t.Fatal(err)
+	}
+	await(t, "the subscriber", func() bool { return len(r.redis.do("PUBSUB CHANNELS news").Elems) == 1 })
+	r.start("--dry-run").wantExit(exitDone, "clients subscribe to channels (connections: 1)")
+}
+
+func TestCopyOfUsersSkipsTheOwnUserRolesAndUnknownCommands(t *testing.T) {
+	r := newRig(t)
+	r.fox.do("ACL SETUSER admin on >cluster-secret ~* &* +@all")
+	r.to = "redis://admin:cluster-secret@" + r.to
+	r.rewrite("return {'role reader ~* +get', 'user admin on nopass ~* +@all', "+
+		"'user shop on nopass ~a\u00a0b +@all -graph.query -replconf'}", "ACL", "LIST")
+
+	r.start("--cutover", "--copy-users").wantExit(exitDone, `user "admin" is not copied`, "left out: -graph.query\n")
+
+	users, _ := parseUsers(r.fox.do("ACL LIST"))
+	if rules := users["shop"].Describe(); !strings.Contains(rules, " ~a\u00a0b ") || !strings.HasSuffix(rules, " -replconf") {
+		t.Errorf("the rules are %s", rules)
+	}
+	if users["admin"].NoPass || len(users) != 3 {
+		t.Errorf("the cluster has the users %v", r.fox.do("ACL LIST"))
+	}
+}
+
+// The first run shows what the copy takes. The plan must then accept 80 % of maxmemory, and refuse all of it.
+func TestEstimateOfMemoryFollowsTheRealKeys(t *testing.T) {
+	for name, loop := range map[string]string{
+		"strings":  "for i = 1, 40000 do redis.call('SET', 'n:' .. i, string.rep('x', 20)) end",
+		"sessions": "for i = 1, 40000 do redis.call('SET', 'n:' .. i, i, 'EX', 1000) end",
+		"hashes":   "for i = 1, 30000 do redis.call('HSET', 'n:' .. i, 'name', i, 'city', 'Porto') end",
+		"one large key among small ones": "for i = 1, 20000 do redis.call('SET', 'n:' .. i, i) end " +
+			"redis.call('SET', 'large', string.rep('x', 4e6))",
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t)
+			if reply := r.redis.in(0, "EVAL", loop, "0"); reply.IsError() {
+				t.Fatal(reply.Str)
+			}
+			r.start("--cutover").wantExit(exitDone)
+			needed := transfer.Number(r.fox.info("used_memory"))
+			r.redis.do("CONFIG SET min-replicas-to-write 0")
+
+			r.fox.do("FLUSHALL", fmt.Sprint("CONFIG SET maxmemory ", needed/4*5))
+			r.start("--dry-run").wantExit(exitDone)
+			r.fox.do(fmt.Sprint("CONFIG SET maxmemory ", needed))
+			r.start("--dry-run").wantExit(exitUnpublished, "raise maxmemory")
+		})
+	}
 }

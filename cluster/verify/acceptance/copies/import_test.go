@@ -138,7 +138,7 @@ func TestImportReproducesRedisRDBAndAOF(t *testing.T) {
 	run("redis://"+from, "keys: 1003 (")
 	compare()
 	// Replace the keys to get exact expiry times, which the file has but a running Redis before 7.0 cannot report.
-	run("dump.rdb", "keys: 1001 (", "--replace")
+	run("dump.rdb", "keys: 1001 (", "--replace", "--allow-partial")
 	ask(n.Addr(), "RPUSH", "l7", "more")
 	run("dump.rdb", "key \"l7\" in database 0 has a different value", "--verify")
 

@@ -3,6 +3,7 @@ package copies
 import (
 	"io"
 	"os"
+	"os/exec"
 	"strings"
 	"sync"
 	"testing"
@@ -29,7 +30,12 @@ type runningTool struct {
 // startTool starts a foxtail command whose standard streams are the file streams, and collects its output from screen.
 func startTool(t *testing.T, streams, screen *os.File, args ...string) *runningTool {
 	t.Helper()
-	cmd := child.Command(harness.Binary(t), args...)
+	return startProcess(t, streams, screen, child.Command(harness.Binary(t), args...))
+}
+
+// startProcess is like startTool for any program.
+func startProcess(t *testing.T, streams, screen *os.File, cmd *exec.Cmd) *runningTool {
+	t.Helper()
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = streams, streams, streams
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
@@ -47,7 +53,7 @@ func startTool(t *testing.T, streams, screen *os.File, args ...string) *runningT
 		cmd.Process.Kill() // The process has usually ended.
 		<-tool.exited
 		if t.Failed() {
-			t.Logf("foxtail %s has printed:\n%s", strings.Join(args, " "), tool.output())
+			t.Logf("%s has printed:\n%s", cmd, tool.output())
 		}
 	})
 	return tool
@@ -56,12 +62,17 @@ func startTool(t *testing.T, streams, screen *os.File, args ...string) *runningT
 // startToolInScript starts a foxtail command without a terminal.
 func startToolInScript(t *testing.T, args ...string) *runningTool {
 	t.Helper()
+	return startInScript(t, child.Command(harness.Binary(t), args...))
+}
+
+func startInScript(t *testing.T, cmd *exec.Cmd) *runningTool {
+	t.Helper()
 	screen, streams, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { screen.Close() })
-	return startTool(t, streams, screen, args...)
+	return startProcess(t, streams, screen, cmd)
 }
 
 // Write implements io.Writer.

@@ -20,7 +20,7 @@ const (
 func (p *Primary) EstimateFootprint(db, roughBytes int) (int, error) {
 	s := sample{step: max(roughBytes/samplePoints, 1), keys: map[string]sampledKey{}}
 	err := p.Scan(db, func(keys [][]byte) error {
-		sizes, err := p.Sizes(db, keys)
+		_, sizes, err := p.askRoomAndSizes(db, keys)
 		if err != nil {
 			return err
 		}

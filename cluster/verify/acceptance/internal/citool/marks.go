@@ -13,7 +13,7 @@ import (
 	"syscall"
 )
 
-var knownMarks = []string{"all", "arm", "docker", "kubernetes", "quiet", "race", "redis8", "valkey"}
+var knownMarks = []string{"all", "arm", "docker", "kubernetes", "quiet", "race", "redis6", "redis8", "valkey"}
 
 // readTests returns the marks of each test and fuzz test in a directory, including those with the tag integration.
 func readTests(dir string) (map[string][]string, error) {
