@@ -454,7 +454,8 @@ func TestCopyOfUsersSkipsTheOwnUserRolesAndUnknownCommands(t *testing.T) {
 	r.start("--cutover", "--copy-users").wantExit(exitDone, `user "admin" is not copied`, "left out: -graph.query\n")
 
 	users, _ := parseUsers(r.fox.do("ACL LIST"))
-	if rules := users["shop"].Describe(); !strings.Contains(rules, " ~a\u00a0b ") || !strings.HasSuffix(rules, " -replconf") {
+	rules := users["shop"].Describe()
+	if !strings.Contains(rules, " ~a\u00a0b ") || !strings.HasSuffix(rules, " -replconf") {
 		t.Errorf("the rules are %s", rules)
 	}
 	if users["admin"].NoPass || len(users) != 3 {

@@ -73,8 +73,8 @@ func (r *tightRedis) figure(name string) int {
 	return n
 }
 
-// run runs a foxtail command, and changes keys in a random order meanwhile, without making them grow. It reports whether
-// the command has succeeded. The only permitted failure is the refusal of a key that nearly fills the free memory.
+// run runs a foxtail command, and reports whether the command has succeeded. Meanwhile, keys change in a random order,
+// without growing. The only permitted failure is the refusal of a key that nearly fills the free memory.
 func (r *tightRedis) run(args ...string) (hasSucceeded bool) {
 	tool := startToolInScript(r.T, args...)
 	r.writeUntil(tool.exited)
@@ -132,15 +132,14 @@ func TestCopyNeverMakesRedisEvictKeysOrRefuseWrites(t *testing.T) {
 
 	for seed := first; seed < first+uint64(seeds); seed++ {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			source, target := startTightRedis(t, seed), startInMemory(t).Addr()
+			source := startTightRedis(t, seed)
 			keys := valueOf(t, source.conn, "DBSIZE").Int
-			for db, command := range [][]string{{"import"}, {"migrate", "--cutover", "--max-pause", "1m"}} {
-				// The rule keeps the outcome independent of how much memory the keys take in the cluster.
-				ask(t, dial(t, target), "CONFIG", "SET", fmt.Sprintf("db%d-maxmemory", db), "0 noeviction")
-				if !source.run(append(command, source.addr, "--to", fmt.Sprintf("redis://%s/%d", target, db))...) {
+			for _, command := range [][]string{{"import"}, {"migrate", "--cutover", "--max-pause", "1m"}} {
+				target := startInMemory(t).Addr()
+				if !source.run(append(command, source.addr, "--to", target)...) {
 					continue
 				}
-				if copied := valueOf(t, dialDatabaseAt(t, target, db), "DBSIZE").Int; copied != keys {
+				if copied := mustAsk(t, target, "DBSIZE").Int; copied != keys {
 					t.Errorf("%s has copied %d of %d keys", command[0], copied, keys)
 				}
 			}
