@@ -35,7 +35,7 @@ func TestImportTrustsSourceAndClusterSeparately(t *testing.T) {
 		{[]string{"--cacert", own.file, "--source-cacert", public.file}, 0, "keys: 1"},
 		{[]string{"--cacert", own.file, "--source-cacert", public.file, "--verify"}, 0, "the same: 1; different: 0"},
 		{[]string{"--cacert", own.file, "--source-cacert", "import_tls_test.go"}, 1, "has no certificate"},
-		{[]string{"--cacert", own.file, "--source-insecure"}, 0, ""},
+		{[]string{"--cacert", own.file, "--source-insecure", "--allow-partial"}, 0, "already exist"},
 		{[]string{"--cacert", public.file, "--source-cacert", own.file}, 1, "--source-insecure"},
 		{[]string{"--cacert", public.file, "--source-insecure"}, 1, "unknown authority"},
 	} {
