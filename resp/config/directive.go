@@ -76,6 +76,9 @@ func (d *Directive) parse(v string) (string, error) {
 		}
 		return strconv.FormatInt(n, 8), d.between(n)
 	case Bytes:
+		if isOff := v == "-1" && d.Min < 0; isOff {
+			return v, nil
+		}
 		n, err := parseBytes(v)
 		if err != nil {
 			return "", err

@@ -17,7 +17,7 @@ func TestTuningOfNewerServersIsAccepted(t *testing.T) {
 		"maxmemory-scripts 5%", "hotkeys-top-k 10", "hotkeys-sampling-percentage 100", "hotkeys-window-seconds 1",
 		"priority-preemptive-poll-interval-us 2000", `priority-subnets ""`, "maxclients-reserved 128",
 		"rdbcompression lzf", "rdbcompression lz4", "rdbcompression zstd", "repl-compression lz4",
-		"cluster-replica-no-failover if-empty",
+		"cluster-replica-no-failover if-empty", "commandlog-request-larger-than 2mb", "commandlog-reply-larger-than -1",
 	}
 	c, err := Load([]string{write(t, "redis.conf", strings.Join(lines, "\n"))}, nil)
 	if err != nil {
