@@ -83,7 +83,7 @@ func TestConfigRewriteAddsNoDirective(t *testing.T) {
 	c := newHarness(t, file).dial()
 	c.expect("+OK\r\n", "CONFIG", "SET", "oom-score-adj-values", "0\npidfile x", "shutdown-on-sigint", "a\"\rpidfile y")
 	c.expect("+OK\r\n", "CONFIG", "REWRITE")
-	if cfg, err := config.Load([]string{file}, nil); err != nil || cfg.Given("pidfile") {
+	if cfg, err := config.Load([]string{file}, nil); err != nil || cfg.Given(config.Pidfile) {
 		t.Errorf("the rewritten file sets pidfile, or fails to load: %v", err)
 	}
 }
@@ -108,13 +108,13 @@ func TestClientsNodeAdoptsAForwardedPassword(t *testing.T) {
 	s.expect(c, "", "CONFIG SET requirepass lost")
 	s.local.rep.failOldest(ErrUncertain)
 	s.expect(c, uncertainLine)
-	if got := s.remote.cfg.Str("requirepass"); got != "" {
+	if got := s.remote.cfg.Str(config.Requirepass); got != "" {
 		t.Errorf("after an error, requirepass is %q", got)
 	}
 
 	s.local.rep.completesAtOnce = true
 	s.expect(c, "+OK\r\n", "CONFIG SET requirepass new")
-	if got := s.remote.cfg.Str("requirepass"); got != "new" {
+	if got := s.remote.cfg.Str(config.Requirepass); got != "new" {
 		t.Errorf("requirepass is %q, want new", got)
 	}
 }

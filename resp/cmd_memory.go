@@ -2,6 +2,7 @@ package resp
 
 import (
 	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/config"
 	"github.com/laurocaetano/foxtail/resp/internal/memory"
 )
 
@@ -32,6 +33,6 @@ func (x *maxMemory) report() *memory.Report {
 	used := x.used()
 	x.peak = max(x.peak, used)
 	return &memory.Report{Process: x.process.Sample(x.now.Mono), Engine: x.engine(), Used: uint64(used),
-		Peak: uint64(x.peak), Limit: uint64(x.lim.maxMemory), Policy: x.cfg.Str("maxmemory-policy"),
+		Peak: uint64(x.peak), Limit: uint64(x.lim.maxMemory), Policy: x.cfg.Str(config.MaxmemoryPolicy),
 		Clients: len(x.clients.byID), ClientBytes: x.clients.memory()}
 }

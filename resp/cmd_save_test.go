@@ -50,7 +50,7 @@ func TestRDBFileCountsAsReplacedOnlyIfRedisWroteIt(t *testing.T) {
 		t.Fatalf("there are no files of Redis: %v", err)
 	}
 	h := newHarness(t, "--save", "3600 1")
-	dir := h.cfg.Str("dir")
+	dir := h.cfg.Str(config.Dir)
 	if IsRDBReplacedByRedis(dir, ofRedis[0]) {
 		t.Error("a file is a replacement before the first save")
 	}
@@ -140,7 +140,7 @@ func TestSavePointsWriteRDBFile(t *testing.T) {
 	step(time.Hour, "fourth", false, "")
 	c.expect("+OK\r\n", "CONFIG", "SET", "save", "1 1")
 	step(0, "fourth", true, "")
-	if files, _ := filepath.Glob(filepath.Join(h.cfg.Str("dir"), "*")); len(files) != 2 {
+	if files, _ := filepath.Glob(filepath.Join(h.cfg.Str(config.Dir), "*")); len(files) != 2 {
 		t.Errorf("there are %q", files)
 	}
 }

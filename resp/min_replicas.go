@@ -10,7 +10,6 @@ import (
 )
 
 const (
-	minReplicasName = "min-replicas-to-write"
 	// minReplicasGrace is how long the cluster may be too small before the node warns. A new cluster starts with one
 	// voter, and promotes the other nodes within seconds.
 	minReplicasGrace = 30 * time.Second
@@ -45,7 +44,7 @@ func (m *minReplicas) replicasInQuorum(st *Status) int64 {
 // REQUIRES: the pairs are canonical, as Config.Split returns them.
 func (m *minReplicas) check(pairs []config.Pair) error {
 	for _, p := range pairs {
-		if p.Name != minReplicasName {
+		if p.Name != config.MinReplicasToWrite.Name() {
 			continue
 		}
 		st := m.replica.Status()
@@ -60,13 +59,13 @@ func (m *minReplicas) check(pairs []config.Pair) error {
 
 // observe warns once when the node has served for minReplicasGrace with a quorum that is too small.
 func (m *minReplicas) observe(st *Status) {
-	switch wanted := m.cfg.Int(minReplicasName); {
+	switch wanted := m.cfg.Int(config.MinReplicasToWrite); {
 	case wanted == 0 || !st.Ready || wanted <= m.replicasInQuorum(st):
 		m.satisfiedAt = m.now.Mono
 		m.hasWarned = false
 	case !m.hasWarned && m.now.Mono-m.satisfiedAt >= minReplicasGrace:
 		m.hasWarned = true
-		m.log.Warn(minReplicasName+" is not enforced, because the quorum has fewer replicas: "+
+		m.log.Warn("min-replicas-to-write is not enforced, because the quorum has fewer replicas: "+
 			"add voters, or lower the value", "value", wanted, "replicas_in_quorum", m.replicasInQuorum(st))
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster/nodestatus"
+	"github.com/laurocaetano/foxtail/resp/config"
 )
 
 // votersAndLearner returns the members of a shard with the given number of voters, and one learner.
@@ -36,7 +37,7 @@ func TestMinReplicasIsAcceptedUpToTheQuorum(t *testing.T) {
 			if !strings.HasPrefix(got, "-ERR CONFIG SET failed") || !strings.Contains(got, limit) {
 				t.Errorf("one replica more: got %q, want an error that names the limit", got)
 			}
-			value, timeout := h.cfg.Int(minReplicasName), h.cfg.Int("timeout")
+			value, timeout := h.cfg.Int(config.MinReplicasToWrite), h.cfg.Int(config.Timeout)
 			if value != int64(tc.most) || timeout != 0 {
 				t.Errorf("the refused command has left the value %d and the timeout %d", value, timeout)
 			}

@@ -53,7 +53,7 @@ func (s *Server) checkHiddenCommands(names string) error {
 	for name := range strings.FieldsSeq(names) {
 		if s.table.find([]byte(name)) == nil {
 			return fmt.Errorf("%s: there is no command '%.64s': give the original names, without subcommands",
-				config.ScriptHiddenCommands, name)
+				config.ScriptHiddenCommands.Name(), name)
 		}
 	}
 	return nil

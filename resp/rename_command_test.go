@@ -106,7 +106,7 @@ func TestRenamesOfTheConfigurationHideCommandsFromScripts(t *testing.T) {
 			}
 
 			settings, _ := c.state.Settings()
-			if got := settings[config.ScriptHiddenCommands]; got != test.want {
+			if got := settings[config.ScriptHiddenCommands.Name()]; got != test.want {
 				t.Errorf("the hidden commands are %q, want %q", got, test.want)
 			}
 			if got := c.nodesWithField("directives_differ"); got != test.differing {

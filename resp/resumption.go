@@ -3,6 +3,7 @@ package resp
 import (
 	"time"
 
+	"github.com/laurocaetano/foxtail/resp/config"
 	"github.com/laurocaetano/foxtail/resp/internal/flow"
 	"github.com/laurocaetano/foxtail/resp/reactor"
 	"github.com/laurocaetano/foxtail/resp/rest"
@@ -37,7 +38,7 @@ const backlogSilence = 50 * time.Millisecond
 // init starts the timing by which the server detects that its process was suspended, as by SIGSTOP.
 func (r *resumption) init(e *env, clients *clients, interrupts *interrupts) {
 	*r = resumption{env: e, clients: clients, interrupts: interrupts, awakeAt: e.now.Mono, dueAt: e.now.Mono}
-	r.electionTimeout = durationOf(e.cfg.Int("cluster-node-timeout"), time.Millisecond)
+	r.electionTimeout = durationOf(e.cfg.Int(config.ClusterNodeTimeout), time.Millisecond)
 }
 
 // NoteAwake lets the server detect, in the middle of an event loop iteration, that the process was suspended, as by

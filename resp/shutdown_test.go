@@ -74,7 +74,7 @@ func TestShutdownInMemorySaves(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.expect("", "SHUTDOWN", "SAVE")
-	if _, err := os.Stat(filepath.Join(h.cfg.Str("dir"), "dump.rdb")); err != nil ||
+	if _, err := os.Stat(filepath.Join(h.cfg.Str(config.Dir), "dump.rdb")); err != nil ||
 		!slices.Equal(h.rep.operator.calls, []string{"shutdown false"}) {
 		t.Errorf("%v, calls %q", err, h.rep.operator.calls)
 	}

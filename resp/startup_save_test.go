@@ -4,6 +4,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/resp/config"
 )
 
 // dialWithoutQuorum logs in at a node that cannot make a linearizable read, from the node's own machine.
@@ -63,7 +65,7 @@ func TestRewriteKeepsClusterWideLinesUntilTheNodeHasCaughtUp(t *testing.T) {
 	c.start(1, []string{"requirepass=a", "maxmemory=2"})
 	h := c.running[1]
 	conn := h.dialWithoutQuorum("a")
-	if got := h.cfg.Str("maxmemory"); got != "1" {
+	if got := h.cfg.Str(config.Maxmemory); got != "1" {
 		t.Fatalf("before the edit is applied, maxmemory is %s, want the value of the log", got)
 	}
 

@@ -21,12 +21,12 @@ import (
 const archiveStopTimeout = 2 * time.Second
 
 func archiveLocation(cfg *config.Config) backup.Location {
-	return backup.Location{Name: cfg.Str("archive"), KeyFile: cfg.Str("archive-key-file")}
+	return backup.Location{Name: cfg.Str(config.Archive), KeyFile: cfg.Str(config.ArchiveKeyFile)}
 }
 
 // checkArchiveKey checks archive-key-file, also without an archive, because foxtail control restore uses the key too.
 func checkArchiveKey(cfg *config.Config) error {
-	if err := backup.CheckKeyFile(cfg.Str("archive-key-file")); err != nil {
+	if err := backup.CheckKeyFile(cfg.Str(config.ArchiveKeyFile)); err != nil {
 		return fmt.Errorf("archive-key-file: %w", err)
 	}
 	return nil
@@ -43,7 +43,7 @@ func (db *Node) startArchive() (stop func(), err error) {
 		return func() {}, nil
 	}
 
-	a, err := backup.NewArchive(archiveSource{db}, dest, db.cfg.Str("archive-keep"), archiveSource{db}.leads, db.log)
+	a, err := backup.NewArchive(archiveSource{db}, dest, db.cfg.Str(config.ArchiveKeep), archiveSource{db}.leads, db.log)
 	if err != nil {
 		return nil, fmt.Errorf("archive: %w", err)
 	}

@@ -17,7 +17,7 @@ import (
 // ownsBusPort reports whether the node announces a bus port on which it listens at all addresses. Another node on this
 // machine cannot have that port, so the port identifies the node's files in a shared data directory.
 func ownsBusPort(cfg *config.Config) bool {
-	isSpecific := func(b config.Bind) bool { return b.Host != "" && !net.ParseIP(b.Host).IsUnspecified() }
+	isSpecific := func(b config.BindAddress) bool { return b.Host != "" && !net.ParseIP(b.Host).IsUnspecified() }
 	return !slices.ContainsFunc(cfg.Binds(), isSpecific) && cfg.Announce().BusPort == cfg.BusPort()
 }
 

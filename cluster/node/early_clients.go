@@ -3,6 +3,7 @@ package node
 import (
 	"time"
 
+	"github.com/laurocaetano/foxtail/resp/config"
 	"github.com/laurocaetano/foxtail/resp/reactor"
 	"github.com/laurocaetano/foxtail/resp/turn"
 )
@@ -24,7 +25,7 @@ type earlyClients struct {
 // begin starts to hold connections, unless the node depends on other nodes or on an operator. Nodes find each other
 // through their client ports, and so must answer at once.
 func (e *earlyClients) begin(db *Node) {
-	if joinsOthers(db.cfg) || db.cfg.Bool("await-restore") {
+	if joinsOthers(db.cfg) || db.cfg.Bool(config.AwaitRestore) {
 		return
 	}
 
@@ -35,7 +36,7 @@ func (e *earlyClients) begin(db *Node) {
 // hold takes over a new connection, and reports whether it has done so.
 func (e *earlyClients) hold(listener *reactor.Listener, c *reactor.Conn) bool {
 	// Beyond maxclients, connections would take the file descriptors that the log needs.
-	if e.isHolding && int64(len(e.held)) >= e.db.cfg.Int("maxclients") {
+	if e.isHolding && int64(len(e.held)) >= e.db.cfg.Int(config.Maxclients) {
 		e.release()
 	}
 	if !e.isHolding {

@@ -58,7 +58,7 @@ var errKilled = errors.New("the node was killed")
 // Embed starts a node inside the calling process, and returns once the node listens on its ports. The node takes
 // ownership of cfg.
 func Embed(cfg *config.Config, host Host) (*Embedded, error) {
-	if cfg.Bool("daemonize") {
+	if cfg.Bool(config.Daemonize) {
 		return nil, errors.New("an embedded node always runs in the foreground: remove daemonize")
 	}
 

@@ -7,6 +7,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster"
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp"
+	"github.com/laurocaetano/foxtail/resp/config"
 	"github.com/laurocaetano/foxtail/resp/gcpace"
 )
 
@@ -23,7 +24,7 @@ const (
 // dataLimit returns maxmemory or, if that is not set, the limit that the server has derived from the memory limits of
 // the nodes' containers. It returns 0 if there is no limit.
 func (m *machine) dataLimit() int64 {
-	return cmp.Or(m.core.cfg.Int("maxmemory"), int64(m.core.server.MemoryLimit().Bytes))
+	return cmp.Or(m.core.cfg.Int(config.Maxmemory), int64(m.core.server.MemoryLimit().Bytes))
 }
 
 // memoryBudget implements cluster.Config.Spare by computing how much memory the node may use in addition to its data.
@@ -64,7 +65,7 @@ func (m *machine) HasRoomFor(snapshotBytes int64) bool {
 	spare := m.memoryBudget()
 	needed := max(2*snapshotBytes, int64(m.engine.MemoryUsed()))
 	if spare.Unlimited {
-		return !m.core.cfg.Bool("appendonly")
+		return !m.core.cfg.Bool(config.Appendonly)
 	}
 	return needed <= spare.Free+spare.Reserve/2 // the log has the other half
 }

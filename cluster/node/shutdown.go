@@ -5,6 +5,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/laurocaetano/foxtail/resp/config"
 	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
@@ -37,7 +38,7 @@ func (db *Node) stop(why string, skipsQuorumWait bool) {
 // for the quorum's safety during at most three quarters of shutdown-timeout.
 func (db *Node) prepareStop(why string) {
 	db.log.Info("stopping", "because", why)
-	timeout := time.Duration(db.cfg.Int("shutdown-timeout")) * time.Second
+	timeout := time.Duration(db.cfg.Int(config.ShutdownTimeout)) * time.Second
 	now := db.now().Mono
 	db.logStopDelayAt = now + shutdownNoticeDelay
 	db.quorumWaitDeadline = now + timeout*3/4

@@ -24,9 +24,7 @@ type security struct {
 func (s *security) configure(cfg *config.Config, log *slog.Logger) error {
 	s.cfg = cfg
 	s.peersUseTLS = cfg.PeersUseTLS()
-	for _, name := range config.TLSDirectives {
-		cfg.OnChange(name, func(string) error { return s.read(log) })
-	}
+	cfg.OnTLSChange(func(string) error { return s.read(log) })
 	return s.read(log)
 }
 

@@ -55,13 +55,13 @@ func requestUserReset(dir string, confirm func(question string) bool) error {
 // data directory. If so, it returns the function that deletes the file, which the node calls when the reset is applied.
 // The function is nil without such a file, and on an in-memory node.
 func pendingUserReset(cfg *config.Config, log *slog.Logger) (removeRequest func(), err error) {
-	path := filepath.Join(cfg.Str("dir"), userResetFile)
-	if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) || !cfg.Bool("appendonly") {
+	path := filepath.Join(cfg.Str(config.Dir), userResetFile)
+	if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) || !cfg.Bool(config.Appendonly) {
 		return nil, nil
 	} else if err != nil {
 		return nil, fmt.Errorf("data directory: %w", err)
 	}
-	if !cfg.Given("requirepass") {
+	if !cfg.Given(config.Requirepass) {
 		return nil, fmt.Errorf("the user default is to be reset, but the node has no requirepass: set requirepass "+
 			"to the new password, or cancel the reset by deleting %s", path)
 	}

@@ -78,21 +78,21 @@ func startWatchdog(log *slog.Logger, dir string, marker entryMarker) *watchdog {
 func startNodeWatchdog(cfg *config.Config, log *slog.Logger) *watchdog {
 	dir := ""
 	marker := entryMarker{}
-	if cfg.Bool("appendonly") {
-		dir = cfg.Str("dir")
+	if cfg.Bool(config.Appendonly) {
+		dir = cfg.Str(config.Dir)
 		marker = newEntryMarker(dir, log)
 	}
 	w := startWatchdog(log, dir, marker)
 	configure := func(string) error {
 		threshold := reportDefault
-		if ms := cfg.Int("busy-reply-threshold"); ms > 0 {
+		if ms := cfg.Int(config.BusyReplyThreshold); ms > 0 {
 			threshold = max(time.Duration(min(ms, reportPauseMax.Milliseconds()))*time.Millisecond, reportMin)
 		}
 		w.threshold.Store(int64(threshold))
 		return nil
 	}
 	_ = configure("") // it has no error
-	cfg.OnChange("busy-reply-threshold", configure)
+	cfg.OnChange(config.BusyReplyThreshold, configure)
 	return w
 }
 

@@ -21,7 +21,7 @@ func TestDefaultsOfDeploymentRankBelowTheFile(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		got := c.Str("bind") + ", " + c.Str("protected-mode") + ", " + c.Str("http-bind")
+		got := c.Str(Bind) + ", " + c.Str(ProtectedMode) + ", " + c.Str(HTTPBind)
 		if got != want || c.unknownEnv != nil {
 			t.Errorf("%q: got %q and the unknown variables %q, want %q", given, got, c.unknownEnv, want)
 		}
@@ -44,7 +44,7 @@ func TestOpenImageTakesThePasswordOfOtherImages(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := c.Str("requirepass"); got != want || want != "" && !c.Given("requirepass") {
+		if got := c.Str(Requirepass); got != want || want != "" && !c.Given(Requirepass) {
 			t.Errorf("%q: requirepass is %q, want %q", given, got, want)
 		}
 	}
@@ -66,7 +66,7 @@ func TestOpenImageTakesThePasswordFileOfOtherImages(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := c.Str("requirepass"); got != want {
+		if got := c.Str(Requirepass); got != want {
 			t.Errorf("%q: requirepass is %q, want %q", given, got, want)
 		}
 	}
@@ -114,7 +114,7 @@ func TestDirOfTheFileCountsUnlessTheDefaultHoldsData(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			got := filepath.Clean(c.Str("dir"))
+			got := filepath.Clean(c.Str(Dir))
 			if got != filepath.Join(root, test.want) || strings.Contains(log, "WARN") != test.warns {
 				t.Errorf("%+v with %s: dir is %s\n%s", test, given.env, got, log)
 			}
@@ -138,8 +138,8 @@ func TestOwnFlagOverridesDirOfTheFile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if c.Str("dir") != "/b" || !strings.Contains(log, `WARN msg="dir is overridden"`) {
-		t.Errorf("dir is %s, want /b and a warning:\n%s", c.Str("dir"), log)
+	if c.Str(Dir) != "/b" || !strings.Contains(log, `WARN msg="dir is overridden"`) {
+		t.Errorf("dir is %s, want /b and a warning:\n%s", c.Str(Dir), log)
 	}
 }
 
@@ -162,7 +162,7 @@ func TestOpenConsoleBesideALocalBindIsAWarning(t *testing.T) {
 		if got := strings.Contains(log, `WARN msg="bind does not apply`); got != want {
 			t.Errorf("%q: the log has the warning: %v, want %v\n%s", given, got, want, log)
 		}
-		if got := c.Str("http-bind"); want && got != "*" {
+		if got := c.Str(HTTPBind); want && got != "*" {
 			t.Errorf("%q: http-bind has changed to %q", given, got)
 		}
 	}

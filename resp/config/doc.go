@@ -15,6 +15,8 @@
 // behaves differently from Redis, it logs a warning (warnings.go). persistence.go defines what appendonly and save
 // mean, and users.go how user lines relate to requirepass.
 //
+// Code names a directive by its typed Handle, as in cfg.Int(config.Port).
+//
 // A Config belongs to one goroutine, and knows nothing of sockets or sessions. Code that must react to a change
 // registers with OnChange.
 package config

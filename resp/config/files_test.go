@@ -34,8 +34,8 @@ func TestSecretsAreReadFromFiles(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%q: %v", environ, err)
 		}
-		if c.Str(directive) != secret || !c.Given(directive) {
-			t.Errorf("%q: %s is %q, given: %t", environ, directive, c.Str(directive), c.Given(directive))
+		if c.Lookup(directive) != secret || !c.given[directive] {
+			t.Errorf("%q: %s is %q, given: %t", environ, directive, c.Lookup(directive), c.given[directive])
 		}
 	}
 }

@@ -19,10 +19,10 @@ func TestConfigurationOnStandardInput(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if c.Str("requirepass") != "sesame" || c.Int("port") != 7001 || string(c.Input()) != text {
-			t.Errorf("%s: got password %q, port %d and input %q", args, c.Str("requirepass"), c.Int("port"), c.Input())
+		if c.Str(Requirepass) != "sesame" || c.Int(Port) != 7001 || string(c.Input()) != text {
+			t.Errorf("%s: got password %q, port %d and input %q", args, c.Str(Requirepass), c.Int(Port), c.Input())
 		}
-		if got := c.Str("save"); got != defaultSave {
+		if got := c.Str(Save); got != defaultSave {
 			t.Errorf("%s: save is %q, want the save points of a file", args, got)
 		}
 		if err := c.Rewrite(); err == nil || !strings.Contains(err.Error(), "without a config file") {

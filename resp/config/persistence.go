@@ -19,36 +19,36 @@ const defaultSave = "3600 1 300 100 60 10000"
 // them, and so has "appendonly no" that was written for Redis. As a flag or an environment variable of the program
 // foxtail, "appendonly no" asks for memory only.
 func (l *loader) hasDefaultSave() bool {
-	if l.Bool("appendonly") {
+	if l.Bool(Appendonly) {
 		return l.file != "" || l.input != nil
 	}
-	return l.from["appendonly"] == fromFile || l.isForRedis || HasServerName()
+	return l.from[Appendonly.name] == fromFile || l.isForRedis || HasServerName()
 }
 
 // choosePersistence gives appendonly, appendfsync and save the values that are in effect. CONFIG GET shows these.
 func (l *loader) choosePersistence() {
-	if !l.given["save"] && l.hasDefaultSave() {
-		l.values["save"] = defaultSave
+	if !l.Given(Save) && l.hasDefaultSave() {
+		l.values[Save.name] = defaultSave
 	}
-	if l.Str("save") == "" {
+	if l.Str(Save) == "" {
 		return
 	}
 
 	l.logInfo("an RDB file is written at save points and at shutdown; save \"\" disables the file",
-		"save", l.Str("save"), "file", l.RDBFile())
-	if l.Bool("appendonly") {
+		"save", l.Str(Save), "file", l.RDBFile())
+	if l.Bool(Appendonly) {
 		return
 	}
 
 	// With save points the user expects persistence, so the log on disk is enabled despite appendonly no.
-	l.values["appendonly"] = "yes"
+	l.values[Appendonly.name] = "yes"
 	l.logStandsIn = true
 	// Redis ignores appendfsync with appendonly no, so only a value from a variable or a flag is kept.
-	if isFromDefaultOrFile := l.from["appendfsync"] <= fromFile; isFromDefaultOrFile {
-		l.values["appendfsync"] = "no"
+	if isFromDefaultOrFile := l.from[Appendfsync.name] <= fromFile; isFromDefaultOrFile {
+		l.values[Appendfsync.name] = "no"
 	}
 	l.logInfo("appendonly no with save points keeps the data in a log on disk; add save \"\" to run in memory only",
-		"appendfsync", l.Str("appendfsync"))
+		"appendfsync", l.Str(Appendfsync))
 }
 
 // LogStandsIn reports whether the node keeps its Raft log on disk although its configuration asks only for RDB
@@ -62,12 +62,12 @@ func (c *Config) RedisIgnoresAOF() bool {
 	if c.logStandsIn {
 		return true
 	}
-	asksForAOF := c.Given("appendonly") && c.Bool("appendonly")
+	asksForAOF := c.Given(Appendonly) && c.Bool(Appendonly)
 	return !asksForAOF && (c.file != "" || c.input != nil || HasServerName() || beginsWithServerName(c.args))
 }
 
 // RDBFile is the path of the file that SAVE writes.
-func (c *Config) RDBFile() string { return filepath.Join(c.Str("dir"), c.Str("dbfilename")) }
+func (c *Config) RDBFile() string { return filepath.Join(c.Str(Dir), c.Str(Dbfilename)) }
 
 // SavePoint triggers an RDB save when the time After has passed since the last save, and the number of changes has
 // reached Changes.
@@ -78,7 +78,7 @@ type SavePoint struct {
 
 // SavePoints returns the save points of the save directive.
 func (c *Config) SavePoints() (points []SavePoint) {
-	for pair := range slices.Chunk(c.Words("save"), 2) {
+	for pair := range slices.Chunk(c.Words(Save), 2) {
 		seconds, _ := strconv.ParseInt(pair[0], 10, 64) // checkSave has read both
 		changes, _ := strconv.ParseInt(pair[1], 10, 64)
 		points = append(points, SavePoint{time.Duration(min(seconds, math.MaxInt32)) * time.Second, uint64(changes)})

@@ -86,8 +86,9 @@ func TestRewrittenFileGivesTheSameConfiguration(t *testing.T) {
 			}
 
 			for _, d := range table {
-				hasSameWords := d.Kind == Words && slices.Equal(again.Words(d.Name), c.Words(d.Name))
-				if got, want := again.Str(d.Name), c.Str(d.Name); got != want && !hasSameWords {
+				h := Handle[[]string]{d.Name}
+				hasSameWords := d.Kind == Words && slices.Equal(again.Words(h), c.Words(h))
+				if got, want := again.Str(h), c.Str(h); got != want && !hasSameWords {
 					t.Fatalf("seed %d: %s is %q, want %q", seed, d.Name, got, want)
 				}
 			}

@@ -5,10 +5,9 @@ import (
 	"strings"
 )
 
-// ScriptHiddenCommands names the directive that hides commands from scripts. rename-command applies to one node, but
-// scripts run on all nodes, so they need a cluster-wide list. That list has only the original names, because the new
-// names are secrets that must not enter the log.
-const ScriptHiddenCommands = "script-hidden-commands"
+// rename-command applies to one node, but scripts run on all nodes, so they need the cluster-wide list
+// script-hidden-commands. That list has only the original names, because the new names are secrets that must not enter
+// the log.
 
 // checkCommandNames returns a list of commands in its canonical form, so that the nodes' values are equal regardless of
 // order and case. The server checks that the commands exist.
@@ -21,7 +20,7 @@ func sortedNames(list string) string {
 // renamedCommands returns the original names in rename-command as a value of script-hidden-commands.
 func (c *Config) renamedCommands() string {
 	var names []string
-	for pair := range slices.Chunk(c.Words("rename-command"), 2) {
+	for pair := range slices.Chunk(c.Words(RenameCommand), 2) {
 		names = append(names, pair[0])
 	}
 	return sortedNames(strings.Join(names, " "))
@@ -29,15 +28,15 @@ func (c *Config) renamedCommands() string {
 
 // hideRenamedCommands derives script-hidden-commands from rename-command, unless the configuration gives a value.
 func (l *loader) hideRenamedCommands() {
-	l.derivesHiddenCommands = !l.given[ScriptHiddenCommands]
+	l.derivesHiddenCommands = !l.Given(ScriptHiddenCommands)
 	if names := l.renamedCommands(); names != "" && l.derivesHiddenCommands {
-		l.values[ScriptHiddenCommands] = names
-		l.given[ScriptHiddenCommands] = true
+		l.values[ScriptHiddenCommands.name] = names
+		l.given[ScriptHiddenCommands.name] = true
 	}
 }
 
 // isDerived reports whether the next start gives a directive its current value without a line. CONFIG REWRITE must add
 // no such line, because later renames would then stay open to scripts.
 func (c *Config) isDerived(name string) bool {
-	return name == ScriptHiddenCommands && c.derivesHiddenCommands && c.values[name] == c.renamedCommands()
+	return name == ScriptHiddenCommands.name && c.derivesHiddenCommands && c.values[name] == c.renamedCommands()
 }

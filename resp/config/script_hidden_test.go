@@ -35,7 +35,7 @@ func TestRewriteAddsNoLineForDerivedHiddenCommands(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := c.Set([]Pair{{ScriptHiddenCommands, value}}); err != nil {
+		if err := c.Set([]Pair{{ScriptHiddenCommands.name, value}}); err != nil {
 			t.Fatal(err)
 		}
 		if err := c.Rewrite(); err != nil {

@@ -19,16 +19,16 @@ func checkNodeName(v string) (string, error) {
 
 // checkSeed checks the directives that cluster-seed needs or replaces.
 func (c *Config) checkSeed() error {
-	hasSeed := c.Str("cluster-seed") != ""
+	hasSeed := c.Str(ClusterSeed) != ""
 	switch {
-	case hasSeed != (c.Str("cluster-size-file") != ""):
+	case hasSeed != (c.Str(ClusterSizeFile) != ""):
 		return errors.New("set both cluster-seed and cluster-size-file, or neither")
 	case !hasSeed:
-	case !numberedName.MatchString(c.Str("node-name")):
+	case !numberedName.MatchString(c.Str(NodeName)):
 		return errors.New("cluster-seed needs a node-name that ends with an ordinal, such as fox-0")
-	case c.Str("join") != "" || c.Str("cluster-announce-ip") != "":
+	case c.Str(Join) != "" || c.Str(ClusterAnnounceIP) != "":
 		return errors.New("cluster-seed determines the addresses of all nodes: remove join and cluster-announce-ip")
-	case c.Int("shard") > 1:
+	case c.Int(Shard) > 1:
 		return errors.New("cluster-seed is for the nodes of shard 1: use join for other shards")
 	}
 	return nil

@@ -12,7 +12,7 @@ func TestFixedDirectivesTakeOnlyTheirDefault(t *testing.T) {
 			other = "no"
 		}
 		c, err := Load([]string{"--" + d.Name, other}, nil)
-		if err != nil || c.Str(d.Name) != d.Default || len(c.remarks) != 1 {
+		if err != nil || c.Lookup(d.Name) != d.Default || len(c.remarks) != 1 {
 			t.Fatalf("%s %s must start with a warning and the default: %v", d.Name, other, err)
 		}
 		if d.is(Immutable) {

@@ -21,7 +21,7 @@ func TestTuningOfNewerServersIsAccepted(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if c.Bool("bitmap-default-roaring") || c.Bool("stream-stats") {
+	if c.Lookup("bitmap-default-roaring") != "no" || c.Lookup("stream-stats") != "no" {
 		t.Error("CONFIG GET would show a behaviour that the node lacks")
 	}
 }

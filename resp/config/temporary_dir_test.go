@@ -46,8 +46,8 @@ func TestTemporaryDirIsIgnoredUnlessItHoldsTheLog(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if c.Str("dir") != want || !strings.Contains(log, "not persistent") {
-			t.Errorf("dir is %s, want %s and a warning:\n%s", c.Str("dir"), want, log)
+		if c.Str(Dir) != want || !strings.Contains(log, "not persistent") {
+			t.Errorf("dir is %s, want %s and a warning:\n%s", c.Str(Dir), want, log)
 		}
 	}
 	expect("/no/state")

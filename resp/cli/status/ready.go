@@ -42,7 +42,7 @@ func readyHere(ctx context.Context) int {
 // askHere checks whether the local node is ready. It prefers /readyz, which needs neither a login nor the client port,
 // and falls back to PING.
 func askHere(ctx context.Context, cfg *config.Config) error {
-	port := cfg.Int("http-port")
+	port := cfg.Int(config.HTTPPort)
 	if port == 0 {
 		return ping(ctx, cfg)
 	}
@@ -58,7 +58,7 @@ func askHere(ctx context.Context, cfg *config.Config) error {
 }
 
 // localAddress returns where this machine reaches a port that is bound to these addresses.
-func localAddress(binds []config.Bind, port int64) string {
+func localAddress(binds []config.BindAddress, port int64) string {
 	host := binds[0].Host
 	if host == "" || net.ParseIP(host).IsUnspecified() {
 		host = map[string]string{"tcp4": "127.0.0.1", "tcp6": "::1"}[binds[0].Network]
@@ -94,22 +94,22 @@ func askReadyz(ctx context.Context, addr string) error {
 
 // ping sends PING to the local node's client port, with the node's own password and certificate.
 func ping(ctx context.Context, cfg *config.Config) error {
-	port, secure := cfg.Int("port"), (*tls.Config)(nil)
-	if port == 0 && cfg.Int("tls-port") != 0 {
+	port, secure := cfg.Int(config.Port), (*tls.Config)(nil)
+	if port == 0 && cfg.Int(config.TLSPort) != 0 {
 		own, err := cfg.TLS()
 		if err != nil {
 			return err
 		}
-		port, secure = cfg.Int("tls-port"), own.Dial
+		port, secure = cfg.Int(config.TLSPort), own.Dial
 		if own.Clients.ClientCAs == nil { // no CA is configured
 			secure.VerifyConnection = nil
 		}
 	}
 	commands := [][]string{{"PING"}}
-	if password := cmp.Or(os.Getenv("REDISCLI_AUTH"), cfg.Str("requirepass")); password != "" {
+	if password := cmp.Or(os.Getenv("REDISCLI_AUTH"), cfg.Str(config.Requirepass)); password != "" {
 		commands = [][]string{{"AUTH", password}, {"PING"}}
-	} else if password := cfg.Str("join-password"); password != "" {
-		commands = [][]string{{"AUTH", cmp.Or(cfg.Str("join-user"), "default"), password}, {"PING"}}
+	} else if password := cfg.Str(config.JoinPassword); password != "" {
+		commands = [][]string{{"AUTH", cmp.Or(cfg.Str(config.JoinUser), "default"), password}, {"PING"}}
 	}
 	addr := localAddress(cfg.Binds(), port)
 	if _, err := client.Ask(ctx, addr, secure, commands...); err != nil {

@@ -70,7 +70,7 @@ func New(env Env, tasks *turn.List) *Saver {
 	s := &Saver{Env: env, points: env.Config.SavePoints()}
 	s.savedAt, s.lastMs = env.Now()
 	s.bell = tasks.Add(s.turn)
-	env.Config.OnChange("save", func(string) error {
+	env.Config.OnChange(config.Save, func(string) error {
 		s.points = env.Config.SavePoints()
 		s.bell.Ring()
 		return nil
@@ -126,5 +126,5 @@ func (s *Saver) noteOutcome(mark dataMark, err error) {
 	}
 	s.saved, s.savedAt, s.lastMs = mark, now, unixMs
 	s.hasFile = true
-	s.Log.Info("saved", "dir", s.Config.Str("dir"), "file", s.Config.Str("dbfilename"))
+	s.Log.Info("saved", "dir", s.Config.Str(config.Dir), "file", s.Config.Str(config.Dbfilename))
 }

@@ -20,10 +20,10 @@ const workingDir = "."
 // searchedDirs returns the directories in which Redis or the node's SAVE would have left files, in the order in which
 // a new cluster searches them.
 func searchedDirs(cfg *config.Config) []string {
-	if cfg.Given("dir") {
-		return []string{cfg.Str("dir")}
+	if cfg.Given(config.Dir) {
+		return []string{cfg.Str(config.Dir)}
 	}
-	return []string{workingDir, cfg.Str("dir")}
+	return []string{workingDir, cfg.Str(config.Dir)}
 }
 
 // Newest returns the path of the newest RDB or AOF data that Redis, or Foxtail's SAVE, has left in the places where
@@ -36,9 +36,9 @@ func Newest(cfg *config.Config) (path string, err error) {
 // newestAndRDB is like Newest, but also returns the path that the RDB file has in the same directory.
 func newestAndRDB(cfg *config.Config) (newest, rdb string, err error) {
 	for _, dir := range searchedDirs(cfg) {
-		pathFor := func(directive string) string { return filepath.Join(dir, cfg.Str(directive)) }
-		rdb = pathFor("dbfilename")
-		newest, err = importer.Newest(rdb, pathFor("appenddirname"), pathFor("appendfilename"))
+		pathFor := func(directive config.Handle[string]) string { return filepath.Join(dir, cfg.Str(directive)) }
+		rdb = pathFor(config.Dbfilename)
+		newest, err = importer.Newest(rdb, pathFor(config.Appenddirname), pathFor(config.Appendfilename))
 		if newest != "" || err != nil {
 			break
 		}
@@ -73,8 +73,8 @@ func ChooseImport(cfg *config.Config) (path string, err error) {
 // checkRedisCluster fails if dir belongs to a node of a Redis Cluster in which another node has hash slots. This node
 // would serve all slots with a part of the keys, or with a second copy of them.
 func checkRedisCluster(cfg *config.Config, dir string) error {
-	path := cfg.Str("cluster-config-file")
-	if !cfg.Bool("cluster-enabled") || path == "" {
+	path := cfg.Str(config.ClusterConfigFile)
+	if !cfg.Bool(config.ClusterEnabled) || path == "" {
 		return nil
 	}
 	if !filepath.IsAbs(path) {

@@ -29,9 +29,9 @@ type diskNeeds struct {
 
 func diskNeedsOf(cfg *config.Config) diskNeeds {
 	return diskNeeds{
-		isDurable:   cfg.Bool("appendonly"),
-		logBytesMin: cfg.Int("auto-aof-rewrite-min-size"),
-		quotaBytes:  cfg.Int("dir-quota"),
+		isDurable:   cfg.Bool(config.Appendonly),
+		logBytesMin: cfg.Int(config.AutoAOFRewriteMinSize),
+		quotaBytes:  cfg.Int(config.DirQuota),
 	}
 }
 

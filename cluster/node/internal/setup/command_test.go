@@ -168,7 +168,7 @@ func TestNewDirectoryHasItsLayoutAndPrintsNoSecret(t *testing.T) {
 		"requirepass": strings.TrimSpace(files["secrets/node.password"]), "bind": "* -::*",
 		"archive-key-file": "/etc/foxtail-backup.key",
 	} {
-		if got := cfg.Str(name); got != want {
+		if got := cfg.Lookup(name); got != want {
 			t.Errorf("%s: got %q, want %q", name, got, want)
 		}
 	}
@@ -377,8 +377,9 @@ func TestSuppliedSecretsAndOddValuesStayText(t *testing.T) {
 	before := contents(t, o.dir)
 
 	mustRun(t, o)
-	if cfg := configOf(t, o.dir, "fox1"); cfg.Str("requirepass") != password || cfg.Str("archive") != o.archive {
-		t.Errorf("got the password %q and the archive %q", cfg.Str("requirepass"), cfg.Str("archive"))
+	if cfg := configOf(t, o.dir, "fox1"); cfg.Str(config.Requirepass) != password ||
+		cfg.Str(config.Archive) != o.archive {
+		t.Errorf("got the password %q and the archive %q", cfg.Str(config.Requirepass), cfg.Str(config.Archive))
 	}
 	if got := verify(t, o.dir, "fox1", "fox1").SignatureAlgorithm; got != x509.SHA256WithRSA {
 		t.Errorf("the certificate is signed with %v", got)
@@ -428,8 +429,9 @@ func TestChangedInputsUpdateOnlyTheFilesThatUseThem(t *testing.T) {
 	save(t, o.dir+"/secrets/node.password", "new")
 	out := mustRun(t, o)
 	cfg := configOf(t, o.dir, "fox1")
-	if cfg.Int("maxmemory") != 9<<30 || cfg.Str("requirepass") != "new" || cfg.Str("join") != "fox1:7000" ||
-		cfg.Given("archive") || strings.Count(out, "updated ") != 2 {
+	if cfg.Int(config.Maxmemory) != 9<<30 || cfg.Str(config.Requirepass) != "new" ||
+		cfg.Str(config.Join) != "fox1:7000" ||
+		cfg.Given(config.Archive) || strings.Count(out, "updated ") != 2 {
 		t.Errorf("got\n%s\n%s", read(t, o.dir+"/nodes/fox1/foxtail.conf"), out)
 	}
 }
@@ -447,8 +449,9 @@ func TestAddedNodeComesLastInJoin(t *testing.T) {
 		out := mustRun(t, options{dir: o.dir, added: []node{n}})
 		verify(t, o.dir, n.Name, n.Host)
 		for _, name := range []string{n.Name, "fox2"} {
-			if cfg := configOf(t, o.dir, name); cfg.Str("join") != c.join || cfg.Str("node-name") != name {
-				t.Errorf("%s has the name %s and join %s, want %s", name, cfg.Str("node-name"), cfg.Str("join"), c.join)
+			if cfg := configOf(t, o.dir, name); cfg.Str(config.Join) != c.join || cfg.Str(config.NodeName) != name {
+				t.Errorf("%s has the name %s and join %s, want %s",
+					name, cfg.Str(config.NodeName), cfg.Str(config.Join), c.join)
 			}
 		}
 		if !strings.Contains(read(t, o.dir+"/admin.profile"), "addresses "+c.join+"\n") ||

@@ -14,7 +14,7 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "rewrite the generated pages in docs/reference")
+var update = flag.Bool("update", false, "rewrite the generated pages in docs/reference, and the handles")
 
 // root is the directory of the module.
 const root = "../../../.."
@@ -52,10 +52,15 @@ func (p *page) table(header []string, rows [][]string) {
 	p.WriteString("\n")
 }
 
-// check compares the page with the committed file, or rewrites the file with -update.
 func (p *page) check(t *testing.T, name string) {
 	t.Helper()
-	path, want := filepath.Join(root, "docs", "reference", name), strings.TrimSpace(p.String())+"\n"
+	checkGenerated(t, "docs/reference/"+name, strings.TrimSpace(p.String())+"\n")
+}
+
+// checkGenerated compares a generated text with the committed file, or rewrites the file with -update.
+func checkGenerated(t *testing.T, name, want string) {
+	t.Helper()
+	path := filepath.Join(root, name)
 	if *update {
 		if err := os.WriteFile(path, []byte(want), 0o644); err != nil {
 			t.Fatal(err)
@@ -66,7 +71,7 @@ func (p *page) check(t *testing.T, name string) {
 		t.Fatal(err)
 	}
 	if string(got) != want {
-		t.Errorf("docs/reference/%s is out of date. Run: %s", name, updateCommand)
+		t.Errorf("%s is out of date. Run: %s", name, updateCommand)
 	}
 }
 
