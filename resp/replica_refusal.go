@@ -39,8 +39,8 @@ func checkCopyModules(state *engine.Snapshot, lacked []engine.Module) *syncRefus
 		if key, db, found := state.KeyOfModule(m); found {
 			module := replicaModules[m]
 			reason := fmt.Sprintf("key %.64q in database %d is %s, and this replica may not know %s, "+
-				"CONFIG SET %s yes at its master", key, db, module.value, module.advice, module.directive)
-			return &syncRefusal{reason, config.Pair{Name: module.directive, Value: "yes"}}
+				"CONFIG SET %s yes at its master", key, db, module.value, module.advice, module.directive.Name())
+			return &syncRefusal{reason, config.Pair{Name: module.directive.Name(), Value: "yes"}}
 		}
 	}
 	return nil

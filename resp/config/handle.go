@@ -1,7 +1,6 @@
 package config
 
 import (
-	"fmt"
 	"strconv"
 	"strings"
 )
@@ -12,11 +11,6 @@ type Handle[T any] struct{ name string }
 
 // Name returns the directive's name as users write it.
 func (h Handle[T]) Name() string { return h.name }
-
-// DBMaxmemory returns the handle of a database's limit and policy.
-//
-// REQUIRES: db is between 0 and 15.
-func DBMaxmemory(db int) Handle[[]string] { return Handle[[]string]{fmt.Sprintf("db%d-maxmemory", db)} }
 
 // Str returns a directive's value as CONFIG GET shows it.
 func (c *Config) Str[T any](h Handle[T]) string { return c.values[h.name] }

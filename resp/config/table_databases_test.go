@@ -16,7 +16,7 @@ func TestInvalidRuleOfADatabaseChangesNothing(t *testing.T) {
 			t.Errorf("%q is accepted", value)
 		}
 	}
-	if second, third := c.Str("db2-maxmemory"), c.Str("db3-maxmemory"); second != "1048576 allkeys-lru" || third != "" {
+	if second, third := c.Str(DBMaxmemory(2)), c.Str(DBMaxmemory(3)); second != "1048576 allkeys-lru" || third != "" {
 		t.Errorf("the rules are %q and %q", second, third)
 	}
 

@@ -513,7 +513,7 @@ func TestLinkedSecretIsUsed(t *testing.T) {
 	o := example(t)
 	link(t, o.dir+"/secrets/node.password", save(t, t.TempDir()+"/password", "from-the-vault\n"))
 	mustRun(t, o)
-	if got := configOf(t, o.dir, "fox1").Str("requirepass"); got != "from-the-vault" {
+	if got := configOf(t, o.dir, "fox1").Str(config.Requirepass); got != "from-the-vault" {
 		t.Errorf("the password is %q", got)
 	}
 }
@@ -552,9 +552,9 @@ func TestRepeatedConfigRevertsEditedDirectivesAsTheHelpSays(t *testing.T) {
 	save(t, o.dir+"/init.json", strings.Replace(read(t, o.dir+"/init.json"), "maxmemory 2gb", "maxmemory 3gb", 1))
 
 	mustRun(t, options{dir: o.dir})
-	edited := configOf(t, o.dir, "fox1").Int("maxmemory")
+	edited := configOf(t, o.dir, "fox1").Int(config.Maxmemory)
 	mustRun(t, o)
-	repeated := configOf(t, o.dir, "fox1").Int("maxmemory")
+	repeated := configOf(t, o.dir, "fox1").Int(config.Maxmemory)
 	if edited != 3<<30 || repeated != 2<<30 || !strings.Contains(usage, "A repeated --config reverts your edits") {
 		t.Errorf("maxmemory is %d after the edit, and %d after the repetition:\n%s", edited, repeated, usage)
 	}
@@ -567,7 +567,7 @@ func TestProfilesPresentACertificateOnlyIfTheNodesRequireOne(t *testing.T) {
 		o.configFile = save(t, t.TempDir()+"/settings.conf", "tls-auth-clients "+value)
 		mustRun(t, o)
 		out := mustRun(t, options{dir: o.dir, added: nodesOf("fox1=fox4")})
-		if got := configOf(t, o.dir, "fox1").Str("tls-auth-clients"); got != value {
+		if got := configOf(t, o.dir, "fox1").Str(config.TLSAuthClients); got != value {
 			t.Errorf("the replacement has tls-auth-clients %s, want %s", got, value)
 		}
 

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/laurocaetano/foxtail/resp/config"
 )
 
 // Each directory in testdata is the unedited result of the released version in its name. Its secrets protect nothing.
@@ -57,7 +59,7 @@ func TestDirectoryOfAReleaseGetsAnotherNode(t *testing.T) {
 			}
 		}
 		backupKey := read(t, dir+"/nodes/fox4/foxtail-backup.key")
-		if cfg.Int("maxmemory") != 8<<30 || backupKey != before["secrets/backup.key"] {
+		if cfg.Int(config.Maxmemory) != 8<<30 || backupKey != before["secrets/backup.key"] {
 			t.Error("the new node lacks the cluster's directives or its backup key")
 		}
 
