@@ -3,9 +3,9 @@ package node
 import (
 	"io"
 
-	"github.com/laurocaetano/foxtail/cluster/node/internal/progress"
 	"github.com/laurocaetano/foxtail/cluster/wal"
 	"github.com/laurocaetano/foxtail/resp"
+	"github.com/laurocaetano/foxtail/resp/cli/progress"
 )
 
 // longWork implements resp.Options.LongWork by returning the progress of the work by which the node gets its data:

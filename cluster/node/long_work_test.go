@@ -8,10 +8,10 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/laurocaetano/foxtail/cluster/node/internal/progress"
 	"github.com/laurocaetano/foxtail/cluster/nodestatus"
 	"github.com/laurocaetano/foxtail/cluster/wal"
 	"github.com/laurocaetano/foxtail/resp"
+	"github.com/laurocaetano/foxtail/resp/cli/progress"
 )
 
 func TestCatchUpWorkNamesTheCurrentStep(t *testing.T) {

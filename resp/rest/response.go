@@ -3,6 +3,8 @@ package rest
 import (
 	"strconv"
 	"strings"
+
+	"github.com/laurocaetano/foxtail/resp/internal/errcode"
 )
 
 const (
@@ -40,14 +42,14 @@ func statusOf(f fault) int {
 		return 501
 	}
 
-	switch code, _, _ := strings.Cut(string(f), " "); code {
-	case "NOAUTH", "WRONGPASS":
+	switch code, _, _ := strings.Cut(string(f), " "); {
+	case code == "NOAUTH", code == "WRONGPASS":
 		return 401
-	case "NOPERM", "DENIED":
+	case code == "NOPERM", code == "DENIED":
 		return 403
-	case "MASTERDOWN", "LOADING", "CLUSTERDOWN", "OOM", "NOSPACE", "BUSY", "TRYAGAIN", "READONLY":
+	case errcode.Has(code, errcode.Refused):
 		return 503
-	case "UNCERTAIN":
+	case errcode.Has(code, errcode.Uncertain):
 		return 504
 	}
 

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/laurocaetano/foxtail/cluster/node/internal/progress"
 	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/cli/progress"
 )
 
 // A replay of the log can build a state whose snapshot does not load, if the engine has accepted a value that its

@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/laurocaetano/foxtail/cluster/node/internal/progress"
 	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/cli/progress"
 	"github.com/laurocaetano/foxtail/resp/health"
 	"github.com/laurocaetano/foxtail/resp/launch"
 )

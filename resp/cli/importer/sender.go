@@ -12,6 +12,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 	"github.com/laurocaetano/foxtail/resp/cli/access"
 	"github.com/laurocaetano/foxtail/resp/cli/internal/transfer"
+	"github.com/laurocaetano/foxtail/resp/cli/progress"
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
@@ -22,7 +23,7 @@ type sender struct {
 	ctx      context.Context
 	existing transfer.Existing
 	pacer    *transfer.Pacer
-	line     *transfer.Progress
+	line     *progress.Line
 
 	stream *transfer.Conn // carries the pipelined commands
 	db     int            // the database that stream has selected
@@ -83,7 +84,7 @@ func newSender(ctx context.Context, node *access.Node, o *options) (*sender, err
 	// sender and each connection count in their own copy of the empty report, and end adds the counts up.
 	empty := report{allowsPartial: o.allowsPartial, log: say}
 	s := &sender{
-		report: empty, ctx: ctx, existing: o.existing(), pacer: transfer.NewPacer(o.rate), line: transfer.NewProgress(),
+		report: empty, ctx: ctx, existing: o.existing(), pacer: transfer.NewPacer(o.rate), line: progress.NewLine(),
 		stream: stream, direct: direct, due: make(chan []label, dueMax), ended: make(chan error, 1),
 		streamReplies: replyCounts{empty}, directReplies: replyCounts{empty},
 	}

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/laurocaetano/foxtail/resp/cli/internal/transfer"
+	"github.com/laurocaetano/foxtail/resp/cli/progress"
 	"github.com/laurocaetano/foxtail/resp/launch"
 )
 
@@ -19,7 +19,7 @@ const logPeriod = 5 * time.Second
 type console struct {
 	in            io.Reader
 	out, errOut   io.Writer
-	progress      *transfer.Progress
+	progress      *progress.Line
 	isInteractive bool // in is a terminal
 	hasTerminal   bool // the output goes to a terminal, where the progress line is redrawn
 

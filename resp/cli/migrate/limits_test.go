@@ -116,7 +116,7 @@ func TestEveryDatabaseOfTheSourceGetsTheWholeLimit(t *testing.T) {
 	r := newRig(t, cacheConfig...)
 	r.redis.do("@2 SET a 1")
 	r.fox.do("@1 SET other 1", "CONFIG SET maxmemory 30mb")
-	r.start("--dry-run").wantExit(exitDone, `db2-maxmemory becomes "`+cacheRule+`"`, "add up to 41.9 MB")
+	r.start("--dry-run").wantExit(exitDone, `db2-maxmemory becomes "`+cacheRule+`"`, "add up to 40 MB")
 	r.fox.wantRules(nil)
 
 	e := r.startFollowing()

@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/laurocaetano/foxtail/resp/cli/access"
 	"github.com/laurocaetano/foxtail/resp/cli/internal/transfer"
 	"github.com/laurocaetano/foxtail/resp/client"
+	"github.com/laurocaetano/foxtail/resp/internal/errcode"
 )
 
 // retryDelay is the time between two attempts to reach a server.
@@ -35,8 +35,8 @@ func finalErrorf(format string, args ...any) error { return finalError{fmt.Error
 // errAborted reports a null reply to EXEC. Besides a changed marker, a change of the leader causes that reply.
 var errAborted = errors.New("the transaction was aborted")
 
-// temporaryCodes are the error replies with which the cluster reports an outage.
-var temporaryCodes = []string{"UNCERTAIN", "MASTERDOWN", "CLUSTERDOWN", "LOADING", "TRYAGAIN", "BUSY"}
+// outageCauses are the causes of the error replies with which the cluster reports an outage.
+const outageCauses = errcode.Unavailable | errcode.Busy | errcode.Moving | errcode.Uncertain
 
 // codeOf returns the first word of the error reply that err wraps, or "" if err wraps none.
 func codeOf(err error) string {
@@ -47,7 +47,7 @@ func codeOf(err error) string {
 func isTemporary(err error) bool {
 	_, isFinal := errors.AsType[finalError](err)
 	code := codeOf(err)
-	return !isFinal && (code == "" || slices.Contains(temporaryCodes, code))
+	return !isFinal && (code == "" || errcode.Has(code, outageCauses))
 }
 
 // retry calls attempt until it succeeds, fails for good, or has failed for the time of --timeout. Each retry gets a new

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/laurocaetano/foxtail/resp/cli/internal/transfer"
+	"github.com/laurocaetano/foxtail/resp/health"
 )
 
 const (
@@ -106,7 +107,7 @@ func (p *plan) checkShardFits(shard transfer.Info, size copySize) error {
 		return nil
 	}
 	return finalErrorf("the cluster needs %s already, and about %s more would fill over %d %% of its maxmemory of %s: "+
-		"raise maxmemory", megabytes(used), megabytes(data+overhead), memoryPercentMax, megabytes(limit))
+		"raise maxmemory", health.Bytes(used), health.Bytes(data+overhead), memoryPercentMax, health.Bytes(limit))
 }
 
 // shareToAdd returns the share of the copy that needs more memory. The abandoned copy of an earlier run is flushed

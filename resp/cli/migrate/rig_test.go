@@ -19,6 +19,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/harness"
 	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 	"github.com/laurocaetano/foxtail/resp/cli/internal/transfer"
+	"github.com/laurocaetano/foxtail/resp/cli/progress"
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
@@ -255,7 +256,7 @@ func (r *rig) prepare(flags ...string) *execution {
 	ctx, interrupt := context.WithCancel(r.t.Context())
 	in, keyboard := io.Pipe()
 	e := &execution{t: r.t, keyboard: keyboard, interrupt: interrupt, ended: make(chan struct{})}
-	e.console = &console{in: in, out: &e.output, errOut: &e.output, progress: &transfer.Progress{}, isInteractive: true}
+	e.console = &console{in: in, out: &e.output, errOut: &e.output, progress: &progress.Line{}, isInteractive: true}
 	e.start = func() {
 		args := slices.Concat([]string{r.from, "--to", r.to, "--timeout", "1m", "--max-pause", "1m"}, flags)
 		go func() {

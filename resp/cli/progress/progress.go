@@ -4,7 +4,7 @@
 //
 // The line travels in the command's context, because nodes run the same steps without a terminal. All functions do
 // nothing for a context without a line. Steps do not nest, and the end of a step erases the line, so a command prints
-// its results between steps, or through Writer.
+// its results between steps, or through Writer. A command that composes its own text uses a Line directly.
 package progress
 
 import (
@@ -12,59 +12,56 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"os"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/laurocaetano/foxtail/resp/health"
-	"golang.org/x/term"
 )
 
-const (
-	redrawPause = 200 * time.Millisecond
-	erase       = "\r\x1b[K"
-)
-
-// line is the last line of a terminal.
-type line struct {
-	terminal io.Writer
-	drawing  sync.Mutex
-	done     atomic.Int64 // the work that the current step has done
+// steps is the state of a command's steps.
+type steps struct {
+	line *Line
+	done atomic.Int64 // the work that the current step has done
 }
 
 type contextKey struct{}
 
 // OnTerminal returns a context whose steps appear on the standard error if that is a terminal, and ctx otherwise.
 func OnTerminal(ctx context.Context) context.Context {
-	if !term.IsTerminal(int(os.Stderr.Fd())) {
+	terminal := NewLine().terminal
+	if terminal == nil {
 		return ctx
 	}
-	return On(ctx, os.Stderr)
+	return On(ctx, terminal)
 }
 
 // On returns a context whose steps appear on the given terminal.
 func On(ctx context.Context, terminal io.Writer) context.Context {
-	return context.WithValue(ctx, contextKey{}, &line{terminal: terminal})
+	return context.WithValue(ctx, contextKey{}, &steps{line: &Line{terminal: terminal}})
 }
 
-func lineOf(ctx context.Context) *line {
-	l, _ := ctx.Value(contextKey{}).(*line)
-	return l
+// IsShown reports whether the steps of a context appear on a terminal.
+func IsShown(ctx context.Context) bool { return stepsOf(ctx) != nil }
+
+func stepsOf(ctx context.Context) *steps {
+	s, _ := ctx.Value(contextKey{}).(*steps)
+	return s
 }
 
 // Step shows a step until end is called. total is the step's work, in the unit of Add. If total is 0, the unit is
 // bytes, and the line shows their number instead of a percentage.
 func Step(ctx context.Context, name string, total int64) (end func()) {
-	l := lineOf(ctx)
-	if l == nil {
+	s := stepsOf(ctx)
+	if s == nil {
 		return func() {}
 	}
 
-	l.done.Store(0)
+	s.done.Store(0)
 	began := time.Now()
 	redraw := func() {
-		l.draw(fmt.Sprintf("%s: %s%v", name, amount(l.done.Load(), total), time.Since(began).Truncate(time.Second)))
+		took := time.Since(began).Truncate(time.Second)
+		s.line.Show(fmt.Sprintf("%s: %s%v", name, amount(s.done.Load(), total), took))
 	}
 
 	ended := make(chan struct{})
@@ -84,7 +81,7 @@ func Step(ctx context.Context, name string, total int64) (end func()) {
 		close(ended)
 		redrawing.Wait()
 		redraw()
-		l.draw("")
+		s.line.Clear()
 	}
 }
 
@@ -98,37 +95,33 @@ func amount(done, total int64) string {
 	return ""
 }
 
-func (l *line) draw(text string) {
-	l.drawing.Lock()
-	defer l.drawing.Unlock()
-	fmt.Fprint(l.terminal, erase+text)
-}
-
 // Add counts work of the current step.
 func Add(ctx context.Context, work int) {
-	if l := lineOf(ctx); l != nil {
-		l.done.Add(int64(work))
+	if s := stepsOf(ctx); s != nil {
+		s.done.Add(int64(work))
 	}
 }
 
 // Writer returns a writer for printing to out during a step. The writer holds back a line until its newline arrives,
 // because the next redraw would erase an incomplete line.
 func Writer(ctx context.Context, out io.Writer) io.Writer {
-	if l := lineOf(ctx); l != nil {
-		return &writer{line: l, out: out}
+	if s := stepsOf(ctx); s != nil {
+		return &writer{line: s.line, out: out}
 	}
 	return out
 }
 
 type writer struct {
-	line *line
+	line *Line
 	out  io.Writer
+
+	mu   sync.Mutex
 	held []byte
 }
 
 func (w *writer) Write(p []byte) (int, error) {
-	w.line.drawing.Lock()
-	defer w.line.drawing.Unlock()
+	w.mu.Lock()
+	defer w.mu.Unlock()
 
 	text := append(w.held, p...)
 	end := bytes.LastIndexByte(text, '\n') + 1
@@ -136,8 +129,5 @@ func (w *writer) Write(p []byte) (int, error) {
 	if end == 0 {
 		return len(p), nil
 	}
-
-	fmt.Fprint(w.line.terminal, erase)
-	_, err := w.out.Write(text[:end])
-	return len(p), err
+	return len(p), w.line.printAbove(w.out, text[:end])
 }
