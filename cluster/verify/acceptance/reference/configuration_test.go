@@ -71,6 +71,7 @@ func TestConfigurationPage(t *testing.T) {
 var onlyReported = map[string][]string{
 	// A field of a SENTINEL reply has the same name as this directive.
 	"resp/cmd_sentinel.go":        {"slave-priority"},
+	"resp/cmd_info.go":            {"hz"},
 	"cluster/node/web/table.go":   {"hz"},
 	"cluster/node/web/metrics.go": {"io-threads"},
 	// INFO shows hz, and the file that cluster-config-file names reveals the directory of a Redis Cluster's node.
