@@ -49,8 +49,10 @@ var errorSections = []struct {
 	}},
 	{"Errors that need an operator", []errorPrefix{
 		{"OOM", "The data has reached `maxmemory` or the limit derived from container memory, " +
-			"and no key can be evicted. Or the result or the search index would not fit.", "No",
-			"Yes, after you delete keys or raise `maxmemory`."},
+			"and no key can be evicted. Or the database has reached " +
+			"[its own limit](../develop/cache.md#limits-of-databases), whose directive the message names. " +
+			"Or the result or the search index would not fit.", "No",
+			"Yes, after you delete keys or raise the limit."},
 		{"NOSPACE", "The disk is full, `dir-quota` is reached, or the data directory is gone. " +
 			"Reads work until the node falls behind.", "No",
 			"Yes, after you free disk space. `foxtail status` names the node."},
@@ -95,7 +97,8 @@ var errorSections = []struct {
 			"attempt may have been",
 			"In a new session (`ONCE NEW`), but only if no earlier attempt has an unknown outcome."},
 		{"NOONCE", "The command cannot run inside `ONCE`.", "No", "Yes, without `ONCE`."},
-		{"TRIMMED", "The change stream no longer has all changes after the given ID.", "No",
+		{"TRIMMED", "The change stream no longer has all changes after the given ID, " +
+			"or its recording has ended at that ID.", "No",
 			"No. Copy the keys again, and continue at the ID that `FOXTAIL CHANGES` returns."},
 		{"COMPACTED", "`RAFT BACKUP LOG` asked for entries that were compacted.", "Not a write",
 			"No. `foxtail backup` reads a snapshot instead."},
