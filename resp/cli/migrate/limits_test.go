@@ -187,6 +187,23 @@ func TestCacheThatFillsTheClusterGivesWayToTheCopy(t *testing.T) {
 	r.fox.want("DBSIZE", "201")
 }
 
+func TestCacheMakesNoRoomIfOtherKeysCouldBeEvicted(t *testing.T) {
+	for directive, value := range map[string]string{
+		"maxmemory-policy": "allkeys-lru",
+		"db2-maxmemory":    "0 volatile-lru",
+	} {
+		t.Run(directive, func(t *testing.T) {
+			r := newRig(t)
+			r.redis.addPages(0, "job", 200)
+			r.fox.setRule(1, "0 allkeys-lru")
+			r.fox.addPages(1, "page", 400)
+			r.fox.addPages(2, "session", 500)
+			r.fox.in(0, "CONFIG", "SET", directive, value, "maxmemory", "10mb")
+			r.start("--dry-run").wantExit(exitUnpublished, "raise maxmemory")
+		})
+	}
+}
+
 func TestClusterOfAnOlderLevelGetsNoRuleAndAllowsNoEviction(t *testing.T) {
 	tier.Medium(t)
 	t.Parallel()

@@ -94,11 +94,7 @@ func (p *plan) measure(ctx context.Context, roughBytes int) (copySize, error) {
 // databases.
 func (p *plan) checkShardFits(shard transfer.Info, size copySize) error {
 	used, limit := transfer.Number(shard.Field("used_memory")), transfer.Number(shard.Field("maxmemory"))
-	for db, r := range p.rules.byDB {
-		if r.scope() == evictsAllKeys { // A database that its own rule declares a cache gives way to the copy.
-			used -= usageOf(shard, db).bytes
-		}
-	}
+	used -= p.rules.bytesThatGiveWay(shard)
 
 	share := p.shareToAdd()
 	data, overhead := int(float64(size.data)*share), int(float64(size.overhead)*share)
@@ -107,6 +103,23 @@ func (p *plan) checkShardFits(shard transfer.Info, size copySize) error {
 	}
 	return finalErrorf("the cluster needs %s already, and about %s more would fill over %d %% of its maxmemory of %s: "+
 		"raise maxmemory", megabytes(used), megabytes(data+overhead), memoryPercentMax, megabytes(limit))
+}
+
+// bytesThatGiveWay returns the size of the databases that their own rules declare caches. A full shard evicts from its
+// largest evictable group, so the result is 0 if any other keys could be evicted in place of those caches.
+func (c clusterRules) bytesThatGiveWay(shard transfer.Info) (sum int) {
+	if c.shared.scope() != evictsNothing {
+		return 0
+	}
+	for db, r := range c.byDB {
+		switch bytes := usageOf(shard, db).bytes; {
+		case r.scope() == evictsAllKeys:
+			sum += bytes
+		case r.scope() == evictsExpiringKeys && bytes > 0:
+			return 0
+		}
+	}
+	return sum
 }
 
 // shareToAdd returns the share of the copy that needs more memory. The abandoned copy of an earlier run is flushed
