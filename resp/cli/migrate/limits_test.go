@@ -112,6 +112,12 @@ func TestOnlyASharedClusterGetsTheLimitOfTheSource(t *testing.T) {
 	}
 }
 
+func TestPlanAdvisesThePolicyOfASourceThatHidesItsSettings(t *testing.T) {
+	r := newRig(t, cacheConfig...)
+	r.redis.do("ACL SETUSER default -config")
+	r.start("--dry-run", "--writers-stopped").wantExit(exitDone, "CONFIG SET maxmemory-policy allkeys-lfu")
+}
+
 func TestEveryDatabaseOfTheSourceGetsTheWholeLimit(t *testing.T) {
 	r := newRig(t, cacheConfig...)
 	r.redis.do("@2 SET a 1")
