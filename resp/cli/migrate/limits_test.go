@@ -112,6 +112,12 @@ func TestOnlyASharedClusterGetsTheLimitOfTheSource(t *testing.T) {
 	}
 }
 
+func TestPlanAdvisesThePolicyOfASourceThatHidesItsSettings(t *testing.T) {
+	r := newRig(t, cacheConfig...)
+	r.redis.do("ACL SETUSER default -config")
+	r.start("--dry-run", "--writers-stopped").wantExit(exitDone, "CONFIG SET maxmemory-policy allkeys-lfu")
+}
+
 func TestEveryDatabaseOfTheSourceGetsTheWholeLimit(t *testing.T) {
 	r := newRig(t, cacheConfig...)
 	r.redis.do("@2 SET a 1")
@@ -185,6 +191,23 @@ func TestCacheThatFillsTheClusterGivesWayToTheCopy(t *testing.T) {
 	await(t, "an eviction", func() bool { return transfer.Number(r.fox.info("evicted_keys")) > 0 })
 	e.confirm().wantExit(exitDone)
 	r.fox.want("DBSIZE", "201")
+}
+
+func TestCacheMakesNoRoomIfOtherKeysCouldBeEvicted(t *testing.T) {
+	for directive, value := range map[string]string{
+		"maxmemory-policy": "allkeys-lru",
+		"db2-maxmemory":    "0 volatile-lru",
+	} {
+		t.Run(directive, func(t *testing.T) {
+			r := newRig(t)
+			r.redis.addPages(0, "job", 200)
+			r.fox.setRule(1, "0 allkeys-lru")
+			r.fox.addPages(1, "page", 400)
+			r.fox.addPages(2, "session", 500)
+			r.fox.in(0, "CONFIG", "SET", directive, value, "maxmemory", "10mb")
+			r.start("--dry-run").wantExit(exitUnpublished, "raise maxmemory")
+		})
+	}
 }
 
 func TestClusterOfAnOlderLevelGetsNoRuleAndAllowsNoEviction(t *testing.T) {
