@@ -195,7 +195,11 @@ func (b *browser) offer(action, id string) string {
 	return fmt.Sprintf("/console/%s node=%s&seen=%s&downSeconds=60", action, id, seen)
 }
 
-const leads, isDown = "role leader", "state down down_seconds 60"
+const (
+	leads    = "role leader"
+	isDown   = "state down down_seconds 60"
+	timesOut = " trouble timeout trouble_cause timed-out"
+)
 
 func TestActionIsRefusedIfTheStateHasChanged(t *testing.T) {
 	for name, c := range map[string]struct {
@@ -205,7 +209,7 @@ func TestActionIsRefusedIfTheStateHasChanged(t *testing.T) {
 		"the node is back":            {"remove", "n3", []string{leads, "", ""}},
 		"the node is connecting":      {"remove", "n3", []string{leads, "", "state silent"}},
 		"the node was back meanwhile": {"remove", "n3", []string{leads, "", "state down down_seconds 2"}},
-		"the node may run":            {"remove", "n3", []string{leads, "", isDown + " trouble timeout"}},
+		"the node may run":            {"remove", "n3", []string{leads, "", isDown + timesOut}},
 		"the quorum is lost":          {"remove", "n3", []string{leads, isDown, isDown}},
 		"a member was added":          {"remove", "n3", []string{leads, "", isDown, ""}},
 		"the node was removed":        {"remove", "n3", []string{leads, ""}},

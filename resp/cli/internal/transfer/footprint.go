@@ -77,7 +77,8 @@ func (p *Primary) measureRatio(db int, sampled map[string]sampledKey) (float64, 
 			if err != nil {
 				return err
 			}
-			if key := sampled[string(batch[i].Key)]; bytes > 0 {
+			if bytes > 0 {
+				key := sampled[string(batch[i].Key)]
 				sum += float64(key.points) * float64(bytes) / float64(key.bytes)
 				points += float64(key.points)
 			}
