@@ -9,6 +9,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/nodestatus"
 	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
 	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/config"
 	"github.com/laurocaetano/foxtail/resp/launch"
 )
 
@@ -97,6 +98,27 @@ func (v *view) limitFinding(db database, kind, headline string) finding {
 			step(FixConfig, "If maxmemory leaves enough room, raise the limit of the database",
 				v.setRule(db.number, fmt.Sprintf("%dmb", raisedMB), db.Policy)),
 			v.findLargestKeys(db.number),
+		},
+	}
+}
+
+// awaitsLevel reports whether a difference of node n is a rule that the feature level keeps out of force.
+func awaitsLevel(d config.Difference, n *Node) bool {
+	_, isRule := engine.DBOfLimitName(d.Name)
+	level := n.Int(field.RaftLevel)
+	return isRule && level > 0 && level < engine.DBLimitsLevel
+}
+
+// waitingRule returns the finding for a rule that the files of the nodes have added during an upgrade. The finding has
+// no command, because CONFIG SET refuses the rule at this level.
+func waitingRule(d config.Difference, nodes []*Node) finding {
+	return finding{
+		Kind: "directive-differs", Nodes: ids(nodes),
+		Headline: "The " + d.Name + " of " + names(nodes) + " is not in force yet",
+		Detail: fmt.Sprintf("The rule needs feature level %d. Until then, the database has no limit of its own, and "+
+			"maxmemory-policy applies to its keys.", engine.DBLimitsLevel),
+		Steps: []Step{
+			step(FixConfig, "Before you rely on the rule, upgrade all nodes and remove feature-level-max", ""),
 		},
 	}
 }

@@ -20,6 +20,7 @@ func TestFindingsOnTheRulesOfDatabases(t *testing.T) {
 	full := up + "memory_full=1 " + fails("ok", "memory-full") + used(100)
 	const evicting = "maxmemory_policy=allkeys-lru "
 	const differs = `directives_differ=[["db1-maxmemory","10485760~allkeys-lru","10485760~noeviction"]] `
+	const unset = `directives_differ=[["db1-maxmemory","0~noeviction",""]] `
 
 	for name, c := range map[string]struct {
 		lines      []string
@@ -46,6 +47,8 @@ func TestFindingsOnTheRulesOfDatabases(t *testing.T) {
 			"db1-maxmemory '0 allkeys-lru'", "SET maxmemory-policy"},
 		"file that fits": {[]string{up + differs + used(5) + ruled(1, 5, 5, 10, "noeviction")},
 			"SET db1-maxmemory '10485760 allkeys-lru'", "would now evict"},
+		"file during an upgrade": {[]string{up + "raft_level=15 " + unset}, "not in force yet|level 16", "CONFIG SET"},
+		"file after an upgrade":  {[]string{up + "raft_level=16 " + unset}, "SET db1-maxmemory '0 noeviction'", "yet"},
 		"file after a restore, above the rule": {[]string{up + differs + used(30) + ruled(1, 30, 30, 10, "noeviction")},
 			"would now evict", "SET db1-maxmemory '10485760 allkeys-lru'"},
 		"file after a restore, above maxmemory": {[]string{up + differs + used(150) + ruled(1, 5, 5, 10, "noeviction")},

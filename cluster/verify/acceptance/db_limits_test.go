@@ -33,6 +33,27 @@ func TestHeldLevelRefusesTheRuleOfADatabase(t *testing.T) {
 	}
 }
 
+func TestStatusReportsARuleThatWaitsForItsLevel(t *testing.T) {
+	tier.Slow(t)
+	t.Parallel()
+	c := harness.Start(t, 2, "--feature-level-max", "15")
+	edited, holding := c.Nodes[0], c.Nodes[1]
+	edited.Kill()
+	edited.Args = append(edited.Args, "--feature-level-max", "0", "--db2-maxmemory", "1mb noeviction")
+	edited.Start()
+	awaitStatus(t, edited, "is not in force yet", true)
+
+	do(t, holding, "CONFIG", "SET", "feature-level-max", "0")
+	awaitStatus(t, edited, "db2-maxmemory", false)
+	edited.WaitFor("the rule", func() error {
+		reply, err := harness.Ask(edited.Addr(), "INFO", "databases")
+		if err == nil && !strings.Contains(reply.Str, "maxmemory=1048576,") {
+			err = fmt.Errorf("INFO has %s", reply.Str)
+		}
+		return err
+	})
+}
+
 const sidekiqProgram = "/usr/bin/sidekiq"
 
 // sidekiqApp runs the processes of testdata/sidekiq_queue.rb in a directory of their own.
