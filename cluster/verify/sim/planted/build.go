@@ -1,6 +1,7 @@
 package planted
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
@@ -123,12 +124,18 @@ func (c change) plant(dir, mistake string, bodies, changed map[string]string) er
 		return err
 	}
 	for _, path := range paths {
+		if strings.HasSuffix(path, "_test.go") {
+			continue
+		}
 		source, err := os.ReadFile(path)
 		if err != nil {
 			return err
 		}
+		if !bytes.Contains(source, []byte(" "+name+"(")) { // This search is much faster than the pattern.
+			continue
+		}
 		found := function.FindStringSubmatch(string(source))
-		if found == nil || strings.HasSuffix(path, "_test.go") {
+		if found == nil {
 			continue
 		}
 
