@@ -3,7 +3,6 @@ package lint
 import (
 	"go/ast"
 	"go/token"
-	"go/types"
 	"slices"
 	"testing"
 )
@@ -36,9 +35,9 @@ func computes(s ast.Stmt, condition ast.Expr) bool {
 }
 
 func reads(condition, value ast.Expr) bool {
-	text := types.ExprString(value)
+	text := textOf(value)
 	for n := range ast.Preorder(condition) {
-		if e, ok := n.(ast.Expr); ok && types.ExprString(e) == text {
+		if e, ok := n.(ast.Expr); ok && textOf(e) == text {
 			return true
 		}
 	}
