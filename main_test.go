@@ -206,7 +206,7 @@ func TestSessionsOnThreeNodes(t *testing.T) {
 					sum += int(r)
 				}
 				return nodes[sum%len(nodes)]
-			}), every, nil)
+			}), tier.Sample(quick, every), nil)
 		})
 	}
 }

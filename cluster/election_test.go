@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 )
 
 type longTimeoutRegister struct{ StateMachine }
@@ -42,6 +44,7 @@ func TestExtraTimeoutCoversLongTurns(t *testing.T) {
 
 // A follower that was partitioned for a long time must return without causing a new term or a new leader.
 func TestReturningNodeCausesNoElection(t *testing.T) {
+	tier.Medium(t)
 	c := newTestCluster(t, 132, 3, nil)
 	c.writeFor(time.Second)
 	leader := c.leader()

@@ -149,6 +149,7 @@ func TestEqualPrioritiesCauseNoLeadershipTransfer(t *testing.T) {
 // The wait until the preferred node regains the leadership doubles with each of its failures after the first, also if
 // the node returns as a new member.
 func TestPreferredLeaderReturnsWithBackoff(t *testing.T) {
+	tier.Medium(t)
 	for _, inMemory := range []bool{false, true} {
 		c := newPriorityCluster(t, 703, 3, func(cfg *Config) { cfg.InMemory = inMemory })
 		c.setPriority(2, 1)

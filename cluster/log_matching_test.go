@@ -9,6 +9,7 @@ import (
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
@@ -87,6 +88,7 @@ func TestNodeWithDivergentLogDoesNotCountForQuorum(t *testing.T) {
 // All nodes start together from disk copies of different times. The new leader must have every entry of the newest
 // copy.
 func TestRestartFromDiskCopiesKeepsNewestLog(t *testing.T) {
+	tier.Medium(t)
 	for seed := range repeatCount(3, 10) {
 		c := newTestCluster(t, 520+seed, 3, nil)
 		order := c.rand.Perm(3)

@@ -11,6 +11,7 @@ import (
 )
 
 func TestMetadataGroupSurvivesAZone(t *testing.T) {
+	tier.Medium(t)
 	for name, start := range map[string]struct {
 		level    int
 		hasZones bool
@@ -68,6 +69,7 @@ func TestMetadataGroupSurvivesAZone(t *testing.T) {
 // An older version placed the voters of the metadata group without regard to shards. After the upgrade, the votes are
 // spread over the shards, so the metadata stays writable without the first shard.
 func TestMetadataVotersAreRelocatedAfterUpgrade(t *testing.T) {
+	tier.Medium(t)
 	level := metadata.ShardLevel
 	c := newTestCluster(t, 11, 3, func(cfg *Config) {
 		cfg.Level = level

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster/nodestatus"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 )
 
 // withLogBuffers returns a Config option that writes each node's log messages to logs[host].
@@ -54,6 +55,7 @@ func (c *testCluster) requireNoProblemLogged(logs map[string]*bytes.Buffer, d ti
 }
 
 func TestLogWarnsOfFaultsButNotRollingRestarts(t *testing.T) {
+	tier.Medium(t)
 	logs := map[string]*bytes.Buffer{}
 	c := newTestCluster(t, 301, 3, withLogBuffers(logs))
 	c.requireNoProblemLogged(logs, 5*time.Second)

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
@@ -101,6 +102,7 @@ func endScript(t *testing.T, c *testCluster, at *testNode) {
 // The leader dies while a long script runs. The script ends only when its verdict is committed, which needs a lagging
 // follower. The other follower must therefore send a snapshot while it is still in the script.
 func TestQuorumGetsASnapshotDuringALongScript(t *testing.T) {
+	tier.Medium(t)
 	for name, during := range map[string]func(c *testCluster, l *testNode){
 		"alone":        func(_ *testCluster, l *testNode) { l.propose("script") },
 		"in fragments": func(_ *testCluster, l *testNode) { l.propose("script" + strings.Repeat("x", 40<<10)) },

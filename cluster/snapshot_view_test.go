@@ -193,6 +193,7 @@ func TestSnapshotOverItsBudgetPausesOnlyAnUnavailableFollower(t *testing.T) {
 
 // Backpressure cannot slow the replay of the log, so a snapshot during the replay would retain the whole old state.
 func TestRestartTakesItsSnapshotAfterTheReplay(t *testing.T) {
+	tier.Medium(t)
 	snapshotBytes := int64(1 << 30)
 	c := newTestCluster(t, 74, 1, func(cfg *Config) {
 		withFullCache(false)(cfg)

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 )
 
 func newConsistencyCheckCluster(t *testing.T, seed uint64, size int) *testCluster {
@@ -220,6 +222,7 @@ func TestDivergenceBetweenTwoVotersStopsService(t *testing.T) {
 }
 
 func TestConsistencyCheckAbortsInsteadOfHoldingWrites(t *testing.T) {
+	tier.Medium(t)
 	c := newTestCluster(t, 105, 3, func(cfg *Config) {
 		withFullCache(true)(cfg)
 		cfg.StateCheck = 500 * time.Millisecond

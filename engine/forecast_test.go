@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 	"github.com/laurocaetano/foxtail/engine"
 )
 
@@ -56,6 +57,7 @@ func TestForecast(t *testing.T) {
 // A command for which Forecast predicts no wait must never ask for a verdict (the decision to keep or kill long work).
 // With a budget of 1 and large values, any command that charges for its work would ask.
 func TestForecastOfUnpricedCommands(t *testing.T) {
+	tier.Medium(t)
 	var pairs strings.Builder
 	for i := range 1100 {
 		fmt.Fprint(&pairs, " ", i, " ", i)

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
@@ -172,6 +173,7 @@ func (c cursorClient) readAll(page client.Value) (rows []client.Value) {
 }
 
 func TestCursorPagesAddUpToTheWholeResult(t *testing.T) {
+	tier.Medium(t)
 	c := newCursorClient(newHarness(t))
 	c.h.srv.cursors.Room = func() int { return 1 << 20 } // too little memory to prefetch all rows
 	for i, query := range []string{
@@ -207,6 +209,7 @@ func TestCursorPagesAddUpToTheWholeResult(t *testing.T) {
 }
 
 func TestTotalOfFirstPageExcludesRowsThatALateFilterDrops(t *testing.T) {
+	tier.Medium(t)
 	c := newCursorClient(newHarness(t))
 	for steps, want := range map[string]int64{
 		"SORTBY 1 @n MAX 3000 FILTER @n<400":                     1200,
@@ -289,6 +292,7 @@ func TestCursorThatRetainsTooMuchEndsWithAnError(t *testing.T) {
 }
 
 func TestCursorOfASmallResultKeepsNoView(t *testing.T) {
+	tier.Medium(t)
 	const sorted = "* LOAD 2 n t SORTBY 2 @n ASC MAX 3000"
 	for _, test := range []struct {
 		query, write string

@@ -90,6 +90,7 @@ func runRequests(t *testing.T, session string, requests [][]string, depth int) [
 // Pipelined ONCE requests take the fast path for a series only while their session and command stay the same. Pipelined
 // transactions reuse each other's memory only after their replies. Both must give the same results as single requests.
 func TestPipelineOfOnceAndTransactions(t *testing.T) {
+	tier.Medium(t)
 	h, _ := newBackgroundHarness(t)
 	id := h.dial().newSession()
 	var requests [][]string

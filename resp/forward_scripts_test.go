@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 	"github.com/laurocaetano/foxtail/engine"
 )
 
@@ -15,6 +16,7 @@ const noScriptLine = "-NOSCRIPT No matching script. Please use EVAL.\r\n"
 
 // The key "b" is on the client's shard, and "a" is on the other shard.
 func TestEvalshaFindsAScriptOfEvalOnAnotherShard(t *testing.T) {
+	tier.Medium(t)
 	sha := shaOf(t, countScript)
 	for first, second := range map[string]string{"{a}n": "{b}n", "{b}n": "{a}n"} {
 		eval, evalsha := "EVAL "+countScript+" 1 "+first, "EVALSHA "+sha+" 1 "+second

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 	"github.com/laurocaetano/foxtail/resp/internal/flow"
 	"github.com/laurocaetano/foxtail/resp/rest"
 )
@@ -367,6 +368,7 @@ func TestMalformedRequestsEndTheConnection(t *testing.T) {
 
 // The responses are the same however the requests are split into packets, and however slowly the client reads.
 func TestHTTPResponsesAreIndependentOfFragmentation(t *testing.T) {
+	tier.Medium(t)
 	random := rand.New(rand.NewPCG(1, 2))
 	text := strings.Repeat("fox 🦊 \"\n\x01", 60_000)
 	quoted, _ := json.Marshal(text)

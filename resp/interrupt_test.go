@@ -391,6 +391,7 @@ func (c waitCase) checkData(w *waitFixture, reply string) {
 // A client sends a file of commands and half-closes the connection, as nc does. All commands must be applied, however
 // long flow control holds one of them.
 func TestBulkLoadSurvivesEveryWaitForFlowControl(t *testing.T) {
+	tier.Medium(t)
 	const writes = 20_000
 	for _, wait := range []flow.Wait{flow.Order, flow.LongEntry, flow.Contention, flow.Memory, flow.Upload, flow.Turn,
 		flow.Ticket, flow.Entry, flow.RemoteWrite} {
@@ -635,6 +636,7 @@ func TestRequestsBehindAnAbandonedCallAtAnotherShardNeverRun(t *testing.T) {
 // A large write that is held by CLIENT PAUSE keeps its memory, so the server must not receive a second large request
 // meanwhile.
 func TestPausedUploadKeepsItsMemoryReservation(t *testing.T) {
+	tier.Medium(t)
 	const size = 17 << 20 // Two requests of this size exceed the free memory.
 	h := newHarness(t, "--maxmemory", "1mb")
 	admin, first, second := h.dial(), h.dial(), h.dial()

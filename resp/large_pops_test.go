@@ -3,12 +3,15 @@ package resp
 import (
 	"strings"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 )
 
 const largeJobBytes = 1 << 20
 
 // The worker reads nothing until the kept copy is gone and another job has been popped, so its reply outlives the copy.
 func TestReplyOfALargePopSharesTheKeptCopy(t *testing.T) {
+	tier.Medium(t)
 	for pop, push := range map[string]string{
 		"BLPOP q 0": "RPUSH q", "BRPOP q 0": "RPUSH q", "BLMPOP 0 1 q LEFT COUNT 2": "RPUSH q",
 		"BZPOPMIN q 0": "ZADD q 7", "BZPOPMAX q 0": "ZADD q 7", "BZMPOP 0 1 q MIN COUNT 2": "ZADD q 7",

@@ -190,6 +190,7 @@ func TestSortedSetOperationOnAViewDoesNotCopyTheMembersOfASet(t *testing.T) {
 }
 
 func TestFullCacheAnswersALargeSortWithoutStore(t *testing.T) {
+	tier.Medium(t)
 	h := newHarness(t, "--maxmemory-policy", "allkeys-lru")
 	c := h.dial()
 	jobs := &backgroundJobs{}

@@ -43,6 +43,7 @@ func (c *testConn) sendTransactionWithLostReply() {
 }
 
 func TestTransactionWithLostReplyPublishesAndSelects(t *testing.T) {
+	tier.Medium(t)
 	h := newHarness(t, "--maxmemory", "2gb")
 	c, sub := h.dial(), h.dial()
 	sub.do("SUBSCRIBE", "news")

@@ -15,6 +15,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/child"
 	nodes "github.com/laurocaetano/foxtail/cluster/verify/acceptance/harness"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/engine/transcript"
 )
@@ -234,6 +235,7 @@ func TestSessionCommandErrorsMatchRedis(t *testing.T) {
 // This test checks the expected replies in testdata/*.txt against redis-server, if it is installed. The acceptance
 // tests run the same scripts against Foxtail nodes.
 func TestSessionScriptsOnRedis(t *testing.T) {
+	tier.Medium(t)
 	paths, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(paths) == 0 {
 		t.Fatalf("no session scripts: %v", err)

@@ -89,6 +89,7 @@ func TestOversizedTransactionIsFreed(t *testing.T) {
 
 // With maxmemory 16mb, the ceiling is 50 MB, of which the data leaves 35 MB.
 func TestRequestIsRefusedIfTheDataLeavesNoRoomForIt(t *testing.T) {
+	tier.Medium(t)
 	for _, policy := range []string{"noeviction", "allkeys-lru"} {
 		c := newHarness(t, "--maxmemory", "16mb", "--maxmemory-policy", policy).dial()
 		c.expect(":15728640\r\n", "SETRANGE", "data", "15728639", "x")
@@ -119,6 +120,7 @@ func TestRequestIsRefusedIfTheDataLeavesNoRoomForIt(t *testing.T) {
 
 // With maxmemory 1mb, one value of 30 MB fits. As 3,000 arguments, the same bytes would be copied twice.
 func TestCopiesOfManyArgumentsCountTowardTheLimit(t *testing.T) {
+	tier.Medium(t)
 	c := newHarness(t, "--maxmemory", "1mb").dial()
 	if got, _ := sendLarge(c, "EXISTS", 30); got != ":0\r\n" {
 		t.Errorf("one argument gets %q", got)
@@ -208,6 +210,7 @@ func TestOnceCallForAnotherShardIsJudgedByThatShard(t *testing.T) {
 }
 
 func TestLargeValueIsRefusedUnlessAKeyCanBeEvicted(t *testing.T) {
+	tier.Medium(t)
 	c := newFullNode(t, "volatile-lru")
 	if got, _ := sendLarge(c, "SET", 40); got != oversizedReply {
 		t.Errorf("without a TTL, SET gets %q", got)

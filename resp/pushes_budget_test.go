@@ -3,11 +3,14 @@ package resp
 import (
 	"strings"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 )
 
 // The link and the relay's backlog together hold 32 MiB. If one event loop iteration sends more, the other node sees a
 // gap, and disconnects all its subscribers.
 func TestFloodDisconnectsOnlyItsOwnSubscribersOnOtherNodes(t *testing.T) {
+	tier.Medium(t)
 	for _, size := range []int{1 << 20, 100} {
 		h, other := newHarness(t), newHarness(t)
 		other.rep.status.Number = 2

@@ -29,6 +29,7 @@ func TestExpensivePatternDisconnectsSubscriber(t *testing.T) {
 }
 
 func TestManyPatternsAndNotifications(t *testing.T) {
+	tier.Medium(t)
 	const n = 3000
 	h := newHarness(t)
 	costly, prefixed, writer := h.dial(), h.dial(), h.dial()
@@ -49,6 +50,7 @@ func TestManyPatternsAndNotifications(t *testing.T) {
 }
 
 func TestPendingPushesAreBounded(t *testing.T) {
+	tier.Medium(t)
 	for _, undone := range []bool{false, true} {
 		h := newHarness(t)
 		flooded, quiet, caching := h.dial(), h.dial(), h.dial()

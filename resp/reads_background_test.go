@@ -100,6 +100,7 @@ func TestAbandonedBackgroundReadUsesNoReader(t *testing.T) {
 
 // Whether MGET runs in the background depends on the size of the values, not only on the number of keys.
 func TestMgetWithLargeValuesRunsInBackground(t *testing.T) {
+	tier.Medium(t)
 	h, b := newBackgroundHarness(t)
 	c := h.dial()
 	c.expect("+OK\r\n", "SET", "big", strings.Repeat("x", 60_000))
@@ -202,6 +203,7 @@ func wantNoJobs(t *testing.T, h *harness) {
 
 // A pipeline replies the same with and without background reads, although its writes do not wait for them.
 func TestBackgroundReadsDoNotChangePipelineReplies(t *testing.T) {
+	tier.Medium(t)
 	for _, kind := range []struct{ add, read string }{
 		{"SADD k %d", "SMEMBERS k"}, {"RPUSH k %d", "LRANGE k 0 -1"}, {"HSET k %d v", "HGETALL k"},
 		{"ZADD k 1 %d", "ZRANGE k 0 -1"}, {"XADD k %d-1 f v", "XRANGE k - +"},
@@ -582,6 +584,7 @@ func TestRunawayReplyIsRefusedBeforeItsFirstByte(t *testing.T) {
 }
 
 func TestLargeReplyOfAnotherShardIsRelayed(t *testing.T) {
+	tier.Medium(t)
 	for _, breaks := range []bool{false, true} {
 		s := newShardPair(t)
 		c := s.local.dial()

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 	"github.com/laurocaetano/foxtail/engine"
 )
 
@@ -44,6 +45,7 @@ func (c *testConn) finishTriedScript() string {
 }
 
 func TestTriedScriptEntersTheLogOnlyIfNecessary(t *testing.T) {
+	tier.Medium(t)
 	for _, tt := range []struct {
 		body, reply string
 		entries     int

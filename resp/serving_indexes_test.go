@@ -78,6 +78,7 @@ func TestStartingFollowerIsReadyOnlyWithItsIndexes(t *testing.T) {
 }
 
 func TestFormerLeaderAwaitsItsIndexesOnlyBesideABetterLeader(t *testing.T) {
+	tier.Medium(t)
 	for isFirstLeader, want := range map[bool]string{false: "-LOADING", true: "+PONG"} {
 		n := newObservedNode(t)
 		n.applyForeign("EVAL", "for i = 1, 5000 do redis.call('hset', i, 't', 'word') end", "0")

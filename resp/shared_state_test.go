@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster/nodestatus"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/balance"
 	"github.com/laurocaetano/foxtail/resp/internal/flow"
@@ -294,6 +295,7 @@ func TestSharedStateUpdateArrivesDuringLongScript(t *testing.T) {
 // Messages are lost at random, and nodes are temporarily unreachable. Every change that got OK must be present at all
 // nodes, and in the end all nodes must have the same users.
 func TestSharedStateConvergesDespiteMessageLoss(t *testing.T) {
+	tier.Medium(t)
 	seed := rand.Uint64()
 	r := rand.New(rand.NewPCG(seed, 1))
 	l := newShardedNodes(t, 4)

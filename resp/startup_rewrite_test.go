@@ -4,9 +4,12 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 )
 
 func TestRewriteNamesTheLoginsThatARestartWouldRevive(t *testing.T) {
+	tier.Medium(t)
 	const inMemory = "appendonly no\nsave \"\"\n"
 	const app = inMemory + "user app on >p +get"
 	const password = inMemory + "requirepass a"

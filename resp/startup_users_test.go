@@ -340,7 +340,7 @@ func (m *passwordModel) start(now, node int, line string) {
 // as the model.
 func TestPasswordsAgreeWithModel(t *testing.T) {
 	passwords := []string{noPassword, "a", "b", "c", "d"}
-	for seed := range tier.Sample[uint64](3, 12) {
+	for seed := range tier.Sample[uint64](1, 12) {
 		r := rand.New(rand.NewPCG(seed, 59))
 		c := newPasswordCluster(t)
 		m := &passwordModel{valid: []string{noPassword}, removedAt: map[string]int{}, revoked: map[string]bool{}}

@@ -35,6 +35,7 @@ func chunkedRequest(line string, chunks int, chunk string) string {
 }
 
 func TestEveryLargeRequestWaitsForTheBudget(t *testing.T) {
+	tier.Medium(t)
 	const pieces = 100
 	piece := strings.Repeat("x", 30_000)
 	value := strings.Repeat(piece, pieces)
@@ -113,6 +114,7 @@ func TestOversizedHTTPBodyIsRefused(t *testing.T) {
 }
 
 func TestManyArgumentsAreAnnouncedAndSplitInTheBackground(t *testing.T) {
+	tier.Medium(t)
 	h := newHarness(t)
 	c := h.dial()
 	large := strings.Repeat("k", 300_000)

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/internal/memory"
 )
@@ -341,6 +342,7 @@ func TestWriteWhoseRoomIsTakenManyTimesStillRuns(t *testing.T) {
 // A result of about 2 MB outgrows the free memory of 1 MB while it is built. The cache must evict keys if and only if
 // the whole result fits within maxmemory together with the keys that have no TTL.
 func TestCacheEvictsOnlyIfTheWholeResultFits(t *testing.T) {
+	tier.Medium(t)
 	for _, tt := range []struct{ name, add, write, count string }{
 		{"union", "'sadd','a',m", "SUNIONSTORE to a a", "SCARD"},
 		{"sorted union", "'zadd','a',i,m", "ZUNIONSTORE to 4 a a a a", "ZCARD"},
@@ -426,7 +428,7 @@ func (a *appender) check(t *testing.T) {
 
 // Nothing is evicted, so each large write is postponed as often as possible.
 func TestPipelinesKeepTheirOrderWhenPostponedBatchesFail(t *testing.T) {
-	for seed := range uint64(20) {
+	for seed := range tier.Sample[uint64](5, 20) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { checkPostponedOrder(t, rand.New(rand.NewPCG(seed, 0))) })
 	}
 }
@@ -476,6 +478,7 @@ func checkPostponedOrder(t *testing.T, rng *rand.Rand) {
 const luaTakeFunction = "local function take(key, mb) return redis.call('bf.reserve', key, 0.01, mb * 755000) end "
 
 func TestScriptWithSeveralLargeWritesRunsOrEvictsNothing(t *testing.T) {
+	tier.Medium(t)
 	for _, tt := range []struct {
 		name, script string
 		fits         bool

@@ -15,6 +15,7 @@ import (
 	"testing/iotest"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
@@ -144,6 +145,7 @@ func TestErrorRepliesFailAResult(t *testing.T) {
 // The server stalls once for 200 ms, which delays 200 requests at a rate of 1,000 per second. A closed loop would
 // record only one slow request, but an open loop must record all of them.
 func TestOpenLoopAvoidsCoordinatedOmission(t *testing.T) {
+	tier.Medium(t)
 	var once sync.Once
 	began := time.Now()
 	addr, _ := answering(t, "+OK\r\n", func() {

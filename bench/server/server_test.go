@@ -38,6 +38,7 @@ func started(t *testing.T, program string, args ...string) (*Fleet, *Process) {
 }
 
 func TestCPUTimeDistinguishesBusyAndIdleProcesses(t *testing.T) {
+	tier.Medium(t)
 	_, busy := started(t, "/bin/sh", "-c", "while :; do :; done")
 	_, idle := started(t, "/bin/sleep", "1000")
 	meter := Watch(nil)
@@ -68,6 +69,7 @@ func TestCPUTimeDistinguishesBusyAndIdleProcesses(t *testing.T) {
 
 // A process that never sleeps must be reported as fully busy, even if other processes compete with it for the cores.
 func TestTheBusiestServerIsFound(t *testing.T) {
+	tier.Medium(t)
 	_, busy := started(t, "/bin/sh", "-c", "while :; do :; done")
 	_, idle := started(t, "/bin/sleep", "1000")
 	used := func(processes ...*Process) (u Use) {

@@ -112,6 +112,7 @@ func (f *flips) flip(t *testing.T, m *MemFS, name string, first, end, step int64
 // exception is the last append if Mark was not called after it, because a flip there looks like a torn write. To save
 // time, most flips are checked by replaying only their segment, and a sample by replaying the whole log.
 func TestByteFlipsInLargeLogAreDetectedOrHarmless(t *testing.T) {
+	tier.Medium(t)
 	for _, mark := range []bool{true, false} {
 		m, names, used, last := bigLog(t, mark)
 		var mu sync.Mutex
@@ -165,6 +166,7 @@ func inParallel(f func(worker, workers int64)) {
 // The bytes of a 1 MiB snapshot are flipped in turn. A reader may return a correct prefix of the data, and must then
 // report the corruption.
 func TestByteFlipsInLargeSnapshotAreDetected(t *testing.T) {
+	tier.Medium(t)
 	m := NewMemFS()
 	st, _, err := OpenSnaps(m, "s", counter())
 	must(t, err)

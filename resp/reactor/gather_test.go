@@ -7,11 +7,14 @@ import (
 	"net"
 	"testing"
 	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 )
 
 // All bytes that partial writes have accepted must arrive in order, even if the peers start to read only after Close or
 // CloseWrite.
 func TestShortWritesToSlowReaders(t *testing.T) {
+	tier.Medium(t)
 	each(t, func(t *testing.T, r *Reactor) {
 		l := listen(t, r, "tcp", "127.0.0.1:0")
 		const peers = 4

@@ -11,6 +11,7 @@ import (
 	"github.com/laurocaetano/foxtail/bench/server"
 	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/harness"
 	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/testmain"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
@@ -111,6 +112,7 @@ func TestEveryRowRuns(t *testing.T) {
 }
 
 func TestRowsWithoutDataOrWithErrorsFail(t *testing.T) {
+	tier.Medium(t)
 	r := startNode(t)
 	for send, want := range map[string]string{"LPOP k%k": "LPOP found no data", "INCR k%k": "WRONGTYPE"} {
 		w := workload{row{send: send, setup: listFill}, size{n: 2, keys: connections}}

@@ -19,6 +19,7 @@ import (
 //
 //ci:race
 func TestFirstWriteSurvivesLossOfBootstrapNode(t *testing.T) {
+	tier.Medium(t)
 	t.Parallel()
 	for _, appendonly := range []string{"yes", "no"} {
 		for asked := range rounds(1, 3, 3) {
@@ -53,6 +54,7 @@ func TestFirstWriteSurvivesLossOfBootstrapNode(t *testing.T) {
 // The third node's --join names only the second node, which is itself a learner that waits for the bootstrap to finish.
 // The same situation arises when in-memory nodes restart with their addresses swapped.
 func TestThirdNodeJoinsThroughAWaitingLearner(t *testing.T) {
+	tier.Medium(t)
 	t.Parallel()
 	c := alike(t, 3, "--appendonly", "no")
 	c.Nodes[2].Join = c.Nodes[1].Addr()

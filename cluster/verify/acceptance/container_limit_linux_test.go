@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/harness"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 )
 
 // writeCgroupLimit fills dir like /sys/fs/cgroup of a container with a memory limit, for both versions of cgroups.
@@ -37,6 +38,7 @@ func writeCgroupLimit(t *testing.T, dir string, bytes int) {
 
 // The node sees a directory of the test as its cgroup, so nothing enforces the limit.
 func TestSingleNodeKnowsItsContainerLimitAtTheFirstWrite(t *testing.T) {
+	tier.Medium(t)
 	t.Parallel()
 	cgroup := t.TempDir()
 	inContainer := []string{"unshare", "-rm", "sh", "-c", `mount --bind "$0" /sys/fs/cgroup && exec "$@"`, cgroup}

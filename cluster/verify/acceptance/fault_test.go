@@ -132,6 +132,7 @@ func TestSigtermTransfersLeadership(t *testing.T) {
 //
 //ci:race
 func TestFollowerCatchesUp(t *testing.T) {
+	tier.Medium(t)
 	t.Parallel()
 	c := harness.Start(t, 3)
 	lagging := c.Followers()[0]

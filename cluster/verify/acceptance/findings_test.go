@@ -29,6 +29,7 @@ func TestStatusNamesAMemberThatWasNeverReachable(t *testing.T) {
 }
 
 func TestStatusNamesAnExpiredCertificate(t *testing.T) {
+	tier.Medium(t)
 	t.Parallel()
 	ca := newAuthority(t)
 	cert, key := ca.issue("node")

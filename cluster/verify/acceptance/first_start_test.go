@@ -9,6 +9,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/child"
 	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/harness"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 )
 
 func TestMistypedSubcommandsAndHelpTopicsGetASuggestion(t *testing.T) {
@@ -31,6 +32,7 @@ func TestMistypedSubcommandsAndHelpTopicsGetASuggestion(t *testing.T) {
 // Many systems allow fewer open files than the default maxclients needs. The node must warn about that limit only if
 // the user has set maxclients.
 func TestFirstStartWarnsOnlyAboutAChosenMaxclients(t *testing.T) {
+	tier.Medium(t)
 	t.Parallel()
 	for flags, want := range map[string]int{"": 0, "--maxclients 5000": 1} {
 		node := child.Command("sh", "-c", fmt.Sprintf(`ulimit -n 1024 && exec "$0" --port %d --cluster-port %d %s 2>&1`,

@@ -68,6 +68,7 @@ func wantValue(t *testing.T, n *harness.Node, want string) {
 // Three nodes that each have their own cluster are restarted with a common --join list. They stop serving when they
 // find each other. The operator keeps the second node's data by wiping the other two nodes.
 func TestNodesThatWereStartedWithoutJoinWaitForAChoice(t *testing.T) {
+	tier.Medium(t)
 	t.Parallel()
 	c := separateClusters(t, 3)
 	first, second, third := c.Nodes[0], c.Nodes[1], c.Nodes[2]

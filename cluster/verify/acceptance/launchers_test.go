@@ -362,6 +362,7 @@ func TestOnlyTheFirstStartLogsAnEmptyCluster(t *testing.T) {
 }
 
 func TestIgnoredRedisImageVariablesWarnOnlyWithoutPassword(t *testing.T) {
+	tier.Medium(t)
 	t.Parallel()
 	n := harness.NewNode(t, "single")
 	changeCommand(n, func(cmd *exec.Cmd) {

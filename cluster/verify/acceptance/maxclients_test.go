@@ -6,9 +6,11 @@ import (
 	"testing"
 
 	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/harness"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 )
 
 func TestOnlyThePagesAreExemptFromMaxclients(t *testing.T) {
+	tier.Medium(t)
 	t.Parallel()
 	web, api := fmt.Sprint(harness.FreePort(t)), fmt.Sprint(harness.FreePort(t))
 	n := harness.Start(t, 1, "--http-port", web, "--rest-port", api, "--appendonly", "no").Nodes[0]

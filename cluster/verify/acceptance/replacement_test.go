@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/harness"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 	"github.com/laurocaetano/foxtail/cluster/wal"
 	"github.com/laurocaetano/foxtail/resp/client"
 )
@@ -197,6 +198,7 @@ func TestNodeNeverStartsEmptyBesideACompressedFile(t *testing.T) {
 }
 
 func TestForeignRDBFileWarningDependsOnRecordedSave(t *testing.T) {
+	tier.Medium(t)
 	t.Parallel()
 	n := harness.NewNode(t, "single", "--save", "", "--appendonly", "yes")
 	n.Start()
@@ -231,6 +233,7 @@ func TestForeignRDBFileWarningDependsOnRecordedSave(t *testing.T) {
 }
 
 func TestNodeNoticesALaterRunOfRedisByTheContentsOfItsFiles(t *testing.T) {
+	tier.Medium(t)
 	t.Parallel()
 	n := harness.NewNode(t, "single")
 	putNewerFile := func(content string) string {
@@ -264,6 +267,7 @@ func TestNodeNoticesALaterRunOfRedisByTheContentsOfItsFiles(t *testing.T) {
 }
 
 func TestReplacedRDBFileStopsOnlyAStandInForRedis(t *testing.T) {
+	tier.Medium(t)
 	t.Parallel()
 	n := harness.NewNode(t, "single", "--save", "3600 1")
 	standIn := filepath.Join(t.TempDir(), "redis-server")

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/harness"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 )
 
 // reissue replaces a certificate file with a changed certificate for the same key.
@@ -51,6 +52,7 @@ func awaitLoggedRemedy(t *testing.T, n *harness.Node) {
 }
 
 func TestCertificateThatPeersWouldRefuseIsReported(t *testing.T) {
+	tier.Medium(t)
 	t.Parallel()
 	ca := newAuthority(t)
 	c, _ := startTLS(t, ca)
@@ -86,6 +88,7 @@ func TestCertificateThatPeersWouldRefuseIsReported(t *testing.T) {
 }
 
 func TestSingleNodeStaysHealthyWithACertificateForServersOnly(t *testing.T) {
+	tier.Medium(t)
 	t.Parallel()
 	ca := newAuthority(t)
 	cert, key := ca.issue("node")

@@ -6,11 +6,13 @@ import (
 	"testing"
 
 	"github.com/laurocaetano/foxtail/cluster"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 	"github.com/laurocaetano/foxtail/cluster/verify/history"
 )
 
 // A long script holds up the entries after it at all nodes, which then apply those entries from their backlogs.
 func TestCheckerKnowsTheOwnerAtEntriesOfABacklog(t *testing.T) {
+	tier.Medium(t)
 	play(t, twoShards, func(s scenario) {
 		c := s.connect(s.leader(1))
 		for _, to := range []uint32{otherShard, sessionsGroup} {

@@ -12,6 +12,7 @@ import (
 // n. The entry can end only when the cluster commits a verdict (keep or kill), which needs the lagging follower, and
 // that follower first needs a snapshot. It must end up with each change applied exactly once.
 func TestSnapshotDuringEachKindOfOpenEntry(t *testing.T) {
+	tier.Medium(t)
 	const script = "redis.call('incrby', 'n', ARGV[1]) for i = 1, 100 * ARGV[1] do end"
 	incr, eval, sort := []string{"INCR", "n"}, []string{"EVAL", script, "0", "1"}, strings.Fields("SORT l STORE m")
 	for name, commands := range map[string][][]string{

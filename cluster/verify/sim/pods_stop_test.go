@@ -96,7 +96,8 @@ func (x *podRun) loseQuorum() *pod {
 // The preStop hook must keep a rollout from deleting the only copy of the data, both before a recovery and just after
 // it. Pods that were removed before the recovery must be able to join again with their old volumes.
 func TestHookKeepsTheSurvivingPod(t *testing.T) {
-	testPods(t, tier.Sample(1, 4), func(x *podRun) {
+	tier.Medium(t)
+	testPods(t, 4, func(x *podRun) {
 		x.scale(5)
 		x.shrink(3)
 		survivor := x.loseQuorum()

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 	"github.com/laurocaetano/foxtail/cluster/verify/history"
 	"github.com/laurocaetano/foxtail/engine"
 	respclient "github.com/laurocaetano/foxtail/resp/client"
@@ -15,6 +16,7 @@ import (
 // Above engine.ShortRead entries, a node builds the reply to a blocked call in a separate buffer, so that Apply can
 // yield. The streams of the random runs stay below that size. Only one node has the client of each call.
 func TestBlockedReadersGetAllEntriesOfALargeStream(t *testing.T) {
+	tier.Medium(t)
 	const entries = engine.ShortRead + 1
 	play(t, layout{mode: Always, nodes: 3}, func(s scenario) {
 		leader, follower, other := s.voters(1)

@@ -232,6 +232,7 @@ func playSharedJoin(t *testing.T, mode Mode, script func(c *newCluster, second [
 }
 
 func TestOtherShardsDoNotReplaceTheFirstVoters(t *testing.T) {
+	tier.Medium(t)
 	playSharedJoin(t, Always, func(c *newCluster, second []*proc) {
 		for _, p := range slices.Concat(second, c.nodes[:2]) {
 			p.start("join")

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 	"github.com/laurocaetano/foxtail/cluster/verify/history"
 )
 
@@ -57,6 +58,7 @@ func (s scenario) requireTransferSum(want int, nodes ...*proc) {
 // Each node acts on the kills by itself, as when the leader does not answer. Some scripts become long before their
 // first write, and others after it.
 func TestUnforcedKillsLeaveNoScriptHalfDone(t *testing.T) {
+	tier.Medium(t)
 	early, late := []string{"EVAL", transfer, "0", "300000", "0"}, []string{"EVAL", transfer, "0", "0", "300000"}
 	for seedOffset := range 3 {
 		playWithShortTransfers(t, seedOffset, func(s scenario) {

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 	"github.com/laurocaetano/foxtail/cluster/verify/history"
 )
 
@@ -26,6 +27,7 @@ func TestStalledLeaderThatMissesAVoterGivesWay(t *testing.T) {
 // iteration of the leader's event loop. At 300 ms, pings take as long as on a slow network, and the leader must still
 // not change.
 func TestBusyLeaderKeepsTheLeadership(t *testing.T) {
+	tier.Medium(t)
 	for _, turnDelay := range []time.Duration{0, 110 * time.Millisecond, 300 * time.Millisecond} {
 		play(t, layout{mode: Always, nodes: 3}, func(s scenario) {
 			// The load begins a second after the event loop slows down. If both began together, the delays would add up
@@ -85,6 +87,7 @@ func TestKeysExpireWhileANodeStillAppliesOldEntries(t *testing.T) {
 // The leader's links are slow, and it cannot reach one voter of the healthy quorum. Every other node is also cut off
 // from some voter, so only the measured delays show that another node should lead.
 func TestSlowLeaderThatMissesAVoterGivesWay(t *testing.T) {
+	tier.Medium(t)
 	play(t, layout{mode: Always, nodes: 5}, func(s scenario) {
 		leader, followers := s.leader(1), s.nodesOf(1, "follower")
 		s.faults.cutPaths(followers[0], true, true, followers[1:]...)
@@ -110,6 +113,7 @@ func TestSlowLeaderGivesWayToAWrongClock(t *testing.T) {
 // catches up much later than the earlier pings suggest. The leader must not abort the transfer, because new writes
 // would only lengthen the queue.
 func TestHandoverOutlastsTheQueueOfANarrowLink(t *testing.T) {
+	tier.Medium(t)
 	for burstAt := time.Second; burstAt <= 2*time.Second; burstAt += 250 * time.Millisecond {
 		play(t, layout{mode: Memory, nodes: 3}, func(s scenario) {
 			leader := s.leader(1)
@@ -139,6 +143,7 @@ func TestSlowLeaderTriesAnotherSuccessorAfterARefusal(t *testing.T) {
 // healthy quorum, so the simulator's liveness check must demand service from that quorum, and not from the voter behind
 // the low-bandwidth link.
 func TestLeaderWithOneNarrowAndOneDelayedLinkServesItsQuorum(t *testing.T) {
+	tier.Medium(t)
 	play(t, layout{mode: EverySec, nodes: 5}, func(s scenario) {
 		leader, followers := s.leader(1), s.nodesOf(1, "follower")
 		followers[0].crash(false)
@@ -171,6 +176,7 @@ func TestLeaderThatMissesANewMemberGivesWay(t *testing.T) {
 // A follower falls behind on a link with very low bandwidth, which then rises enough for the load. The data that is
 // queued on that link must drain at the new rate.
 func TestFollowerCatchesUpWhenItsLinkWidens(t *testing.T) {
+	tier.Medium(t)
 	play(t, layout{mode: EverySec, nodes: 3, isLarge: true}, func(s scenario) {
 		leader, current, lagging := s.voters(1)
 		s.faults.slowLinks(lagging, 0, 8<<10)

@@ -47,7 +47,8 @@ var faultsDuringEviction = []struct {
 // Two clients at each node send numbered writes without waiting for replies. Several batches of a connection are
 // therefore in flight when a large write, of that connection or another one, is postponed until keys are evicted.
 func TestPostponedWritesTakeEffectOnceAndInOrder(t *testing.T) {
-	for i := range tier.Size(tier.Sample(1, 2), 12, 200) {
+	tier.Medium(t)
+	for i := range tier.Size(2, 12, 200) {
 		l := layout{mode: []Mode{Always, Memory, EverySec, No}[i%4], nodes: 3, seedOffset: i}
 		t.Run(fmt.Sprint(l.mode, "-", i), func(t *testing.T) {
 			play(t, l, func(s scenario) {

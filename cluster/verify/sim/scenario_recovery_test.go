@@ -216,6 +216,7 @@ func playOldCopyLoss(t *testing.T, script func(s scenario)) {
 }
 
 func TestSurvivorWithAnOldCopyVotesForTheMetadata(t *testing.T) {
+	tier.Medium(t)
 	playOldCopyLoss(t, func(s scenario) {
 		l := s.strikeWithOldCopy(func(l oldCopyLoss) *proc { return l.survivor })
 		if err := l.survivor.tryRecovery(cluster.OpenSurvivor); err != nil {

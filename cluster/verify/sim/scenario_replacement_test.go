@@ -25,6 +25,7 @@ const defaultVoteTimeout = 10 * time.Second
 // dead members hold all five desired votes. In memory, the handover of a stopping voter then races with the loan, so
 // that mode runs with several seeds.
 func TestMachinesAreReplacedUnderNewNames(t *testing.T) {
+	tier.Medium(t)
 	rollouts := []rollout{
 		{layout: layout{mode: Memory}, isNewFirst: true},
 		{layout: layout{mode: Always}, hasZones: true},
@@ -39,7 +40,7 @@ func TestMachinesAreReplacedUnderNewNames(t *testing.T) {
 		rollouts = append(rollouts, rollout{layout: layout{mode: Memory, seedOffset: offset + 1}, isNewFirst: offset%2 == 0})
 	}
 
-	for _, r := range rollouts[:tier.Size(tier.Sample(1, 2), len(rollouts), len(rollouts))] {
+	for _, r := range rollouts[:tier.Size(2, len(rollouts), len(rollouts))] {
 		r.nodes = 3
 		name := fmt.Sprintf("%v,shards=%v,new-first=%v,kills=%v,%d", r.mode, r.shards, r.isNewFirst, r.kills, r.seedOffset)
 		t.Run(name, func(t *testing.T) {

@@ -57,6 +57,7 @@ func TestMoveEndsWhileTwoLeadersAreCutApart(t *testing.T) {
 // A client's requests are forwarded to the leader of another shard. When that node loses the leadership and its links
 // become slow, the forwarding must switch to the new leader.
 func TestForwardedSessionFollowsTheLeader(t *testing.T) {
+	tier.Medium(t)
 	play(t, twoShards, func(s scenario) {
 		former, next, _ := s.voters(otherShard)
 		c := s.connect(s.leader(1))
@@ -97,6 +98,7 @@ func TestForwardedSessionFollowsTheLeader(t *testing.T) {
 // A node with a full disk falls behind and cannot serve. It must close the client sessions that nodes of other shards
 // have forwarded to it, so that those sessions continue at another node.
 func TestForwardedSessionLeavesAFullNode(t *testing.T) {
+	tier.Medium(t)
 	play(t, twoShards, func(s scenario) {
 		full, next, _ := s.voters(otherShard)
 		c := s.connect(s.leader(1))
@@ -115,6 +117,7 @@ func TestForwardedSessionLeavesAFullNode(t *testing.T) {
 // A node that is cut off from its own shard has missed a change of a user's permissions. When the node forwards a
 // transaction to the other shard, the current permissions must decide, and not the node's outdated copy.
 func TestOutdatedNodeDeniesNoForwardedTransaction(t *testing.T) {
+	tier.Medium(t)
 	play(t, twoShards, func(s scenario) {
 		leader, other, outdated := s.voters(otherShard)
 		admin := s.connect(s.leader(1))
@@ -138,6 +141,7 @@ func TestOutdatedNodeDeniesNoForwardedTransaction(t *testing.T) {
 // The leader of a shard has good links to its followers, so it remains the leader. A node of another shard, whose link
 // to that leader has become slow, must forward its clients' requests through a follower.
 func TestForwardedSessionAvoidsACongestedLeader(t *testing.T) {
+	tier.Medium(t)
 	play(t, twoShards, func(s scenario) {
 		_, from, _ := s.voters(1)
 		c := s.connect(from)
@@ -240,6 +244,7 @@ func TestWholeDatabaseIsReadAndCopiedWhilePartsMove(t *testing.T) {
 }
 
 func TestShardServesWhenItsDisksReturn(t *testing.T) {
+	tier.Medium(t)
 	for name, meanwhile := range map[string]absence{"start-empty": startEmpty, "remove-nodes": removeNodes} {
 		t.Run(name, func(t *testing.T) {
 			if name != "start-empty" {
@@ -257,6 +262,7 @@ func TestShardServesWhenItsDisksReturn(t *testing.T) {
 // A SCAN cursor is a position in hash order, so a new shard must adopt the hash seed of the first shard before any key
 // arrives. The seed comes with the users and settings, which race with a pending move here.
 func TestScanContinuesAfterAMoveToAStartingShard(t *testing.T) {
+	tier.Medium(t)
 	w := newScenarioWorld(layout{mode: Always, nodes: 1, shards: true, seedOffset: 9})
 	w.awaitsShard = true
 	r := w.perform(func() {

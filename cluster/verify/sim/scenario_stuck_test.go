@@ -107,6 +107,7 @@ func TestSurvivorOfAnUnfinishedSnapshotHasItsKeys(t *testing.T) {
 // replies refer to. The leader can no longer compare those entries with its own, and must stop suspecting a divergent
 // log once the follower has caught up.
 func TestLateReplyIsNotTreatedAsLogDivergence(t *testing.T) {
+	tier.Medium(t)
 	play(t, layout{mode: Always, nodes: 3}, func(s scenario) {
 		_, next, stalled := s.voters(1)
 		s.faults.stallUntilRepaired(stalled)
@@ -195,6 +196,7 @@ func TestOldEntryMayPrecedeTheMarkerOfALoss(t *testing.T) {
 
 // The disk of a new node fills before the node is admitted. The node stops, and joins once it has room.
 func TestNewNodeWithAFullDiskJoinsLater(t *testing.T) {
+	tier.Medium(t)
 	play(t, layout{mode: Always, nodes: 4}, func(s scenario) {
 		p := s.nodesOf(1, "learner")[0]
 		p.crash(false)
@@ -211,6 +213,7 @@ func TestNewNodeWithAFullDiskJoinsLater(t *testing.T) {
 // A follower's disk has room for the log, but not for the snapshot that the follower needs. The first advice of the
 // status must be to free disk space.
 func TestStatusNamesADiskWithoutRoomForASnapshot(t *testing.T) {
+	tier.Medium(t)
 	play(t, layout{mode: Always, nodes: 3}, func(s scenario) {
 		leader, lagging, _ := s.voters(1)
 		lagging.crash(false)
@@ -238,6 +241,7 @@ func TestStatusNamesADiskWithoutRoomForASnapshot(t *testing.T) {
 // A new node replies -LOADING until it has stored a snapshot. If its disk fails before that, waiting does not help, so
 // the status must first advise the operator to repair the disk.
 func TestStatusNamesTheFailedDiskOfAStartingNode(t *testing.T) {
+	tier.Medium(t)
 	for name, failDisk := range map[string]func(*faults, *proc){
 		"stalled": func(f *faults, p *proc) { f.stallUntilRepaired(p) },
 		"full":    func(f *faults, p *proc) { f.fill(p, 0, 0) },

@@ -61,6 +61,7 @@ func requireQuickFirstReads(t *testing.T, limit time.Duration, pipeline ...[]str
 }
 
 func TestReadsDoNotWaitForSyncsOfOtherClients(t *testing.T) {
+	tier.Medium(t)
 	// An fsync takes one to two times syncCost. That is long beside the simulator's delays of background work, but
 	// too short for the disk to count as slow.
 	const syncCost = 10 * time.Millisecond

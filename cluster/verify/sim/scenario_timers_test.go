@@ -86,6 +86,7 @@ func TestTimersOfKeysShareEntries(t *testing.T) {
 // During a rolling upgrade, the leader must not delay expirations to batch them, because a node of an older version
 // would serve the expired keys in the meantime.
 func TestTimersAreNotHeldDuringAnUpgrade(t *testing.T) {
+	tier.Medium(t)
 	playTimers(t, 5, 1500*time.Millisecond, func(s scenario) {
 		if n := s.entriesInASecond(); n < uint64(time.Second/commitTime) {
 			s.failf("C30: only %d entries in a second at an older level", n)
@@ -176,6 +177,7 @@ func TestTimersInvalidateCachesOnTime(t *testing.T) {
 }
 
 func TestTimersInvalidateCachesAheadOfABacklog(t *testing.T) {
+	tier.Medium(t)
 	playTimers(t, engine.Level, 0, func(s scenario) {
 		writer := s.connect(s.leader(1))
 		// The cached keys are in a later database than the other keys, so they are removed last.
@@ -229,6 +231,7 @@ func TestTimeoutsAreLateByAtMostATenthOfTheirLength(t *testing.T) {
 }
 
 func TestTimersRemoveMassExpiryInSteps(t *testing.T) {
+	tier.Medium(t)
 	playTimers(t, engine.Level, 0, func(s scenario) {
 		c := s.connect(s.leader(1))
 		c.expect(history.OK, "SELECT", "1")

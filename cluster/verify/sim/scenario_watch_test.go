@@ -3,6 +3,7 @@ package sim
 import (
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 	"github.com/laurocaetano/foxtail/cluster/verify/history"
 )
 
@@ -39,6 +40,7 @@ func TestWatchAtDeposedLeaderBeginsEarly(t *testing.T) {
 
 // However a transaction ends, its watches on another shard must end too, or they would abort the next transaction.
 func TestEveryEndOfATransactionEndsItsRemoteWatches(t *testing.T) {
+	tier.Medium(t)
 	play(t, twoShards, func(s scenario) {
 		c, admin := s.connect(s.leader(otherShard)), s.connect(s.leader(otherShard))
 		fails := func(args ...string) {

@@ -14,6 +14,7 @@ import (
 // Each node restarts from a snapshot, and therefore applies the later writes before it has rebuilt its search index.
 // The node must still reach the same state as the others, also in the last round, where the writes hit maxmemory.
 func TestNodeWithUnbuiltIndexesReachesTheSameState(t *testing.T) {
+	tier.Medium(t)
 	for i := range tier.Size(1, 4, 40) {
 		w := newScenarioWorld(layout{mode: Always, nodes: 3, seedOffset: i})
 		w.cfg.snapshotBytes = 4 << 20 // Only the script takes snapshots.

@@ -186,16 +186,17 @@ func report(t *testing.T, opt Options, r Result) {
 // The slow tier repeats each seed several times, because a dependence on map order is easy to miss: Go iterates over a
 // map of two elements in the same order most of the time.
 func TestSameSeedSameRun(t *testing.T) {
+	tier.Medium(t)
 	was := debug.SetGCPercent(400)
 	t.Cleanup(func() { debug.SetGCPercent(was) })
 	for _, opt := range []Options{
-		{Seed: 102, Faulty: tier.Sample(2*time.Second, 4*time.Second)},
+		{Seed: 102, Faulty: 4 * time.Second},
 		{Seed: 103, Faulty: 4 * time.Second},
 		{Seed: 104, Faulty: timePerAudit, Nodes: 3, Audit: true},
 		{Seed: 400004, Mode: Always}, // in this seed, databases move between shards
 		{Seed: 105, Deep: true},
 		{Seed: 90000812, Deep: true}, // in this seed, nodes are often closed instead of killed
-	}[:tier.Size(tier.Sample(1, 2), 6, 6)] {
+	}[:tier.Size(2, 6, 6)] {
 		t.Run(strconv.FormatUint(opt.Seed, 10), func(t *testing.T) {
 			t.Parallel()
 			first := Run(opt)

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 	"github.com/laurocaetano/foxtail/engine/internal/feature"
 )
 
@@ -80,6 +81,7 @@ func (g *sortedDocuments) aggregation() (head, tail string) {
 
 // A FILTER before SORTBY makes the aggregation load the value from every match.
 func TestAggregationOfTopJSONHitsEqualsThatOfAllMatches(t *testing.T) {
+	tier.Medium(t)
 	t.Parallel()
 	r := testRand(t)
 	for range iterations(8, 200) {

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 	"github.com/laurocaetano/foxtail/engine/internal/feature"
 	"github.com/laurocaetano/foxtail/engine/internal/requirepass"
 )
@@ -184,6 +185,7 @@ func TestRepeatedPairOutlivesItsFirstOccurrence(t *testing.T) {
 
 // A start looks up the password of each edited user on the event loop.
 func TestLookupAmongManyRevokedPasswordsIsQuick(t *testing.T) {
+	tier.Medium(t)
 	const count = 300_000
 	var p recentPairs
 	for i := range count {

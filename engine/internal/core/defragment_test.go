@@ -91,6 +91,7 @@ func TestDefragmentChargesLaterCallsForALargeValue(t *testing.T) {
 // Copied values share memory, and a snapshot leaves behind dead records that point to the objects of live records.
 // Defragmentation must not corrupt any of those values.
 func TestDefragmentKeepsCopiedAndRenamedValuesApart(t *testing.T) {
+	tier.Medium(t)
 	forms := [][]string{
 		{"HSET K I V", "HSET K I V", "HDEL K I"},
 		{"HSETEX K EX 9999 FIELDS 1 I V", "HSET K I V", "HDEL K I"},
@@ -112,7 +113,7 @@ func TestDefragmentKeepsCopiedAndRenamedValuesApart(t *testing.T) {
 				t.Fatalf("%.60s: got %.60q, want %.60q", line, got, want)
 			}
 		}
-		for range tier.Sample(15, 60) {
+		for range 60 {
 			frozen := moved.e.Snapshot()
 			both([]string{"RENAME K L", "COPY K L", "DEL K"}[r.IntN(3)])
 			frozen.Release()

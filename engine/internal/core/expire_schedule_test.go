@@ -95,6 +95,7 @@ func TestExpiryBacklogDoesNotAffectWrites(t *testing.T) {
 }
 
 func TestExpiryBacklogAbortsAWatchingTransactionOnlyOnce(t *testing.T) {
+	tier.Medium(t)
 	for _, setup := range []string{"SET k v PX 20", "HSET k f v g w;HPEXPIRE k 20 FIELDS 1 f"} {
 		// In database 0, the removal of another key with a similar hash could abort the retry.
 		n := newNodeWithExpiryBacklog(t, 4*expiredPerEntry, setup+";MOVE k 1")
@@ -106,6 +107,7 @@ func TestExpiryBacklogAbortsAWatchingTransactionOnlyOnce(t *testing.T) {
 }
 
 func TestExpiryBacklogIsEvictedBeforeLiveKeys(t *testing.T) {
+	tier.Medium(t)
 	n := newNodeWithExpiryBacklog(t, 8*expiredPerEntry, "MSET a 1 b 1 c 1 d 1 e 1 f 1 g 1 h 1 i 1 j 1 k 1 l 1")
 	before := n.e.MemoryUsed()
 	n.e.Evict(&n.batch, Eviction{By: EvictRandom}, before/4, 1, n.nowMs)
@@ -124,6 +126,7 @@ func TestExpiryBacklogDoesNotHideLiveKeysFromRandomkey(t *testing.T) {
 }
 
 func TestRandomkeyInTheLogFindsALiveKeyAmongExpiredKeys(t *testing.T) {
+	tier.Medium(t)
 	n := newNodeWithExpiryBacklog(t, 20*expiredPerEntry, "SET k v")
 	n.e.OnLong(0, func(LongScript, bool) Verdict { return Keep })
 	for range 3 {

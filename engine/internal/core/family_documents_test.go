@@ -238,6 +238,7 @@ func TestJSONReadOnAViewRespectsTheMemoryLimit(t *testing.T) {
 // A document stored with the option FPHA (packed float arrays) must behave like a plain document with the same rounded
 // numbers, in all commands and indexes and after a restart.
 func TestFloatArraysBehaveLikeRoundedPlainArrays(t *testing.T) {
+	tier.Medium(t)
 	r := testRand(t)
 	for _, as := range []string{"FP16", "BF16", "FP32", "FP64"} {
 		for _, count := range []int{3, 1500} {

@@ -4,11 +4,14 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 )
 
 // The cost of a polygon search is the number of members times the number of vertices. A large search must run in the
 // background, and an excessive one must be stopped.
 func TestLargePolygonSearchIsBoundedBackgroundWork(t *testing.T) {
+	tier.Medium(t)
 	n := newNode(t)
 	var add strings.Builder
 	for i := range 50_000 {

@@ -426,6 +426,7 @@ func TestArithmeticFiltersArePricedByTheirTime(t *testing.T) {
 // Redis flags these commands as fast, so the engine normally does not meter them. With large vectors or attributes they
 // must be metered, so that they can be killed.
 func TestExpensiveVectorReadsCanBeKilled(t *testing.T) {
+	tier.Medium(t)
 	n := newVerdictNode(t, 0, constantVerdict(Kill))
 	for i := range 500 {
 		n.batch.Command(0, args(fmt.Sprintf("VADD v FP32 %s e%d", strings.Repeat("abcd", 4096), i)))
@@ -484,6 +485,7 @@ func TestExpandingPayloadIsRefusedBeforeAllocation(t *testing.T) {
 // For each type, DUMP and RESTORE must yield in proportion to the value's size, and a killed RESTORE must change
 // nothing.
 func TestDumpAndRestoreAreMetered(t *testing.T) {
+	tier.Medium(t)
 	const items = 3000
 	text := strings.Repeat("0123456789", 8)
 	for _, form := range []string{

@@ -174,6 +174,7 @@ func TestEntriesOfLevel4NeedNoVerdictOnCommands(t *testing.T) {
 // While a command can still be killed, its reply is buffered. If the reply outgrows that buffer, the command waits for
 // its verdict, and a kept command then sends the complete reply.
 func TestLargeReplyWaitsForVerdictAndIsComplete(t *testing.T) {
+	tier.Medium(t)
 	t.Parallel()
 	for verdict, want := range map[Verdict]int{Keep: 3000, Kill: 0} {
 		n := newVerdictNode(t, 1<<30, constantVerdict(verdict))
@@ -354,6 +355,7 @@ func TestWriteYieldsWhileItRemovesExpiredFields(t *testing.T) {
 }
 
 func TestTransactionOfSlowFloatsCanBeKilled(t *testing.T) {
+	tier.Medium(t)
 	t.Parallel()
 	for _, line := range []string{"INCRBYFLOAT a 1e-4900", "HINCRBYFLOAT h f 1e-4900"} {
 		n := newVerdictNode(t, 0, constantVerdict(KillRest))

@@ -78,6 +78,7 @@ func TestRestoreAssemblesChunkedPayload(t *testing.T) {
 // While the last chunk builds the value, the engine must free the payload step by step, so that it never holds both in
 // full.
 func TestLastRestoreChunkFreesPayload(t *testing.T) {
+	tier.Medium(t)
 	commands := restoreChunksOf(payloadForReplicas(keysOfEachType[1].build(t).recordOf("k")), largeKeyBytes()/16)
 	n := newNode(t)
 	n.wantOK(commands[:len(commands)-1]...)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/engine/internal/core"
 	"github.com/laurocaetano/foxtail/engine/transcript"
@@ -403,6 +404,7 @@ func TestIndexDefinitionUpdatesBetweenShardsAreSmall(t *testing.T) {
 
 // The matching documents are too large to keep in memory between the hops, so each shard loads most of them twice.
 func TestLargeSearchOverShardsRespectsFreeMemory(t *testing.T) {
+	tier.Medium(t)
 	s := newShardedSearch(t)
 	a, b, body := s.shardEngines[0], s.shardEngines[1], strings.Repeat("x", 1<<20)
 	s.apply(a, (*engine.BatchWriter).Cut)

@@ -174,8 +174,9 @@ func TestBackupUnderLoad(t *testing.T) {
 
 //ci:race
 func TestInMemoryClusterBackupRestoresToDisk(t *testing.T) {
+	tier.Medium(t)
 	t.Parallel()
-	for _, size := range tier.Sample([]int{1}, []int{1, 3}) {
+	for _, size := range []int{1, 3} {
 		c, dest := harness.Start(t, size, "--appendonly", "no"), filepath.Join(t.TempDir(), "backup")
 		for i := range 3 {
 			do(t, c.Nodes[0], "SET", fmt.Sprint(i), "1")

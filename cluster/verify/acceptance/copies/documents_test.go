@@ -153,6 +153,7 @@ func TestDroppedIndexIsRestoredFromBackup(t *testing.T) {
 // Replication to a Redis without the JSON module stops at the first JSON document. The replica must keep its data, and
 // its log must give the reason.
 func TestReplicaWithoutJSONModuleKeepsItsData(t *testing.T) {
+	tier.Medium(t)
 	t.Parallel()
 	// Without an AOF, no child process writes into the directory after Redis exits.
 	addr, dir := redisServer(t, "--logfile", "log", "--appendonly", "no")

@@ -51,6 +51,7 @@ func TestRestoreIntoAnotherDatabaseNamesTheIndexesOfTheFlushedOne(t *testing.T) 
 
 // The user may not run EXISTS, so the restore meets the key only when it writes, as if a client had just created it.
 func TestRestoreSparesAKeyThatTheComparisonHasMissed(t *testing.T) {
+	tier.Medium(t)
 	t.Parallel()
 	n := startOne(t)
 	doAll(t, n, "ACL SETUSER blind on nopass ~* +@all -exists", "SET jobs old", "BLESS SET jobs NO-EVICT",

@@ -162,6 +162,7 @@ func TestAllShardsOfARunningClusterAreRestored(t *testing.T) {
 }
 
 func TestRestoreChangesOnlyTheSelectedKeys(t *testing.T) {
+	tier.Medium(t)
 	t.Parallel()
 	n := startOne(t)
 	url := "redis://" + n.Addr()
@@ -233,6 +234,7 @@ func TestURLInThePlaceOfAPathIsNotPrinted(t *testing.T) {
 // A cluster that was restored to an early entry reuses log indexes that also exist in the backup of its predecessor.
 // With --from, an index in --at must refer to the log of the running cluster.
 func TestRestoreAtIndexUsesLogOfRunningCluster(t *testing.T) {
+	tier.Medium(t)
 	t.Parallel()
 	applied := func(n *harness.Node) string { return field(do(t, n, "INFO", "raft"), "raft_applied_index") }
 	old, dest := startOne(t), filepath.Join(t.TempDir(), "backup")
@@ -257,6 +259,7 @@ func TestRestoreAtIndexUsesLogOfRunningCluster(t *testing.T) {
 // The backup covers the requested time, but is not from the cluster that --from names. The restore must refuse to guess
 // which cluster is meant.
 func TestBackupOfAnotherClusterDoesNotReplaceTheRunningOne(t *testing.T) {
+	tier.Medium(t)
 	t.Parallel()
 	other, n, dest := startOne(t), startOne(t), filepath.Join(t.TempDir(), "backup")
 	doAll(t, other, "SET k other")

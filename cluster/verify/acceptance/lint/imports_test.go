@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 )
 
 // importRules enforces the layering of the packages. A rule applies to the packages in and below the directory below.
@@ -84,6 +86,7 @@ func TestImportsFollowLayeringRules(t *testing.T) {
 var slowToCompile = []string{"github.com/redis/", "github.com/chromedp/"}
 
 func TestDefaultTestsAvoidSlowModules(t *testing.T) {
+	tier.Medium(t)
 	goFiles(t) // Read all sources, so that a change to any of them invalidates the cached test result.
 	const form = `{{.ImportPath}} {{join .Imports " "}} {{join .TestImports " "}} {{join .XTestImports " "}}`
 	out, err := exec.Command("go", "list", "-tags=", "-f", form, "./...").Output()

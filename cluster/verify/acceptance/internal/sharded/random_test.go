@@ -50,8 +50,8 @@ func TestRandomScripts(t *testing.T) {
 	for _, l := range layouts {
 		for _, m := range []motion{still, moving, growing} {
 			t.Run(l.name+"/"+string(m), func(t *testing.T) {
-				// The default tier covers each layout and each motion once.
-				if *seedCount == 0 && l.isPartitioned != (m == moving) {
+				// The default tier covers each layout once, and leaves data that is still to TestSessionScripts.
+				if *seedCount == 0 && (m == still || l.isPartitioned != (m == moving)) {
 					tier.Medium(t)
 				}
 				t.Parallel()

@@ -26,9 +26,9 @@ type sessionMode struct {
 }
 
 var sessionModes = []sessionMode{
-	{name: "singly", proto: 3, stride: 7},
+	{name: "singly", proto: 3},
 	{name: "pipelined", proto: 2, isPipelined: true, stride: 3},
-	{name: "moving", proto: 2, isMoving: true, stride: 8},
+	{name: "moving", proto: 2, isMoving: true, stride: 16},
 	{name: "moving and pipelined", proto: 3, isPipelined: true, isMoving: true},
 }
 
