@@ -4,6 +4,7 @@ import (
 	"flag"
 	"fmt"
 	"go/ast"
+	"go/types"
 	"os"
 	"path/filepath"
 	"slices"
@@ -92,7 +93,7 @@ func exportedNames(prefix string, names []*ast.Ident, typ ast.Expr) (list []stri
 		if name.IsExported() && typ == nil {
 			list = append(list, prefix+name.Name)
 		} else if name.IsExported() {
-			list = append(list, prefix+name.Name+" "+textOf(typ))
+			list = append(list, prefix+name.Name+" "+types.ExprString(typ))
 		}
 	}
 	return list
@@ -105,7 +106,7 @@ func typesOf(fields *ast.FieldList) string {
 	}
 	var list []string
 	for _, field := range fields.List {
-		list = append(list, slices.Repeat([]string{textOf(field.Type)}, max(len(field.Names), 1))...)
+		list = append(list, slices.Repeat([]string{types.ExprString(field.Type)}, max(len(field.Names), 1))...)
 	}
 	return strings.Join(list, ", ")
 }

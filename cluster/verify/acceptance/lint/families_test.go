@@ -2,6 +2,7 @@ package lint
 
 import (
 	"go/ast"
+	"go/types"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -68,7 +69,7 @@ func TestFamiliesImportOnlyListedPackages(t *testing.T) {
 func TestFamilyBoundaryIsDocumented(t *testing.T) {
 	_, files := goFiles(t)
 	listed := regexp.MustCompile(`[\w.]*\w`).FindAllString(files[filepath.Join(familiesDir, "doc.go")].Doc.Text(), -1)
-	isCall := func(f *ast.Field) bool { return strings.TrimPrefix(textOf(f.Type), "*") == "Call" }
+	isCall := func(f *ast.Field) bool { return strings.TrimPrefix(types.ExprString(f.Type), "*") == "Call" }
 	checked := 0
 	for path, f := range files {
 		if filepath.ToSlash(filepath.Dir(path)) != "engine/internal/core" || strings.HasSuffix(path, "_test.go") {

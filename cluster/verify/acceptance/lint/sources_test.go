@@ -3,7 +3,6 @@ package lint
 import (
 	"go/ast"
 	"go/parser"
-	"go/printer"
 	"go/token"
 	"io/fs"
 	"os/exec"
@@ -45,16 +44,6 @@ var parseAll = sync.OnceValues(func() (map[string]*ast.File, error) {
 	})
 	return files, err
 })
-
-// textOf returns the source text of an expression. It replaces types.ExprString in the default tier, because nothing
-// else in that tier needs the package go/types, which takes seconds to compile.
-func textOf(e ast.Expr) string {
-	var text strings.Builder
-	if err := printer.Fprint(&text, token.NewFileSet(), e); err != nil {
-		panic(err) // The printer knows every expression, and a strings.Builder never fails.
-	}
-	return text.String()
-}
 
 func TestSourcesAreFormatted(t *testing.T) {
 	goFiles(t) // Read all sources, so that a change to any of them invalidates the cached test result.

@@ -3,6 +3,7 @@ package lint
 import (
 	"go/ast"
 	"go/token"
+	"go/types"
 	"slices"
 	"testing"
 )
@@ -35,9 +36,9 @@ func computes(s ast.Stmt, condition ast.Expr) bool {
 }
 
 func reads(condition, value ast.Expr) bool {
-	text := textOf(value)
+	text := types.ExprString(value)
 	for n := range ast.Preorder(condition) {
-		if e, ok := n.(ast.Expr); ok && textOf(e) == text {
+		if e, ok := n.(ast.Expr); ok && types.ExprString(e) == text {
 			return true
 		}
 	}
