@@ -20,7 +20,7 @@ func (m *State) init(op Op) (uint64, error) {
 	m.MaxVoters = op.MaxVoters
 	m.Known = FirstLevel
 	m.NextNumber = 2
-	m.Nodes = []NodeRecord{{Number: 1, ID: op.NodeID, Addr: op.Addr, Key: op.Key, Level: op.Level}}
+	m.Nodes = []NodeRecord{{Number: 1, ID: op.NodeID, Addr: op.Addr, Key: op.Key, Level: op.Level, Site: op.Site}}
 
 	// Group 0 holds the metadata, and the out-of-range value Slots says that it has no hash slots. The data groups
 	// divide the slots evenly.
@@ -90,7 +90,7 @@ func (m *State) admit(op Op) (uint64, error) {
 
 	m.Nodes = append(m.Nodes, NodeRecord{
 		Number: number, ID: op.NodeID, Addr: op.Addr, NonVoter: nonVoter, Key: op.Key, Level: op.Level, Shard: op.Shard,
-		Zone: op.Zone, Name: op.Name,
+		Zone: op.Zone, Site: op.Site, Name: op.Name,
 	})
 	m.fillWantedVoters()
 	return number, nil
@@ -121,14 +121,7 @@ func (m *State) changeMember(op Op) (uint64, error) {
 	case op.Kind == "filling":
 		m.forgetEmptyReplica(r)
 	case op.Kind == "voter" && !op.NonVoter:
-		r.NonVoter = false
-		for i := range m.Groups {
-			if g := &m.Groups[i]; g.Includes(r) && !slices.Contains(g.Voters, number) {
-				g.Voters = append(g.Voters, number)
-				slices.Sort(g.Voters)
-			}
-		}
-		m.fillWantedVoters() // another node may get a vote now, too, with the number still odd
+		return number, m.promote(r)
 	case m.IsLastVoter(number) && (op.Kind != "remove" || !m.mayEndShard(r)):
 		return 0, fmt.Errorf("%w: the node is the last voter", ErrRefused)
 	case op.Kind == "voter":
@@ -146,6 +139,23 @@ func (m *State) changeMember(op Op) (uint64, error) {
 	return number, nil
 }
 
+// promote lifts the demotion of member r, and makes r a desired voter wherever r is no standby (invariant S1).
+func (m *State) promote(r *NodeRecord) error {
+	if !r.NonVoter && m.IsStandby(max(r.Shard, FirstShard), r.Number) {
+		return fmt.Errorf("%w: the node is a standby: RAFT SWITCHOVER %s moves all votes to its site", ErrRefused, r.Site)
+	}
+
+	r.NonVoter = false
+	for i := range m.Groups {
+		if g := &m.Groups[i]; slices.Contains(m.eligible(g), r) && !slices.Contains(g.Voters, r.Number) {
+			g.Voters = append(g.Voters, r.Number)
+			slices.Sort(g.Voters)
+		}
+	}
+	m.fillWantedVoters() // Another node may get a vote now too, so that the number stays odd.
+	return nil
+}
+
 // updateRecord copies the attributes that a member has reported into its record. A public key never changes once it is
 // set.
 func (m *State) updateRecord(r *NodeRecord, op Op) {
@@ -154,6 +164,9 @@ func (m *State) updateRecord(r *NodeRecord, op Op) {
 	r.Level = op.Level
 	r.Memory = op.Memory
 	r.Zone = op.Zone
+	if IsKey(op.Key) { // An operator's request has no key, and does not know the site.
+		m.updateSite(r, op.Site, !IsKey(r.Key))
+	}
 	if !IsKey(r.Key) && IsKey(op.Key) {
 		r.Key = op.Key
 	}

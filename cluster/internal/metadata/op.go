@@ -24,6 +24,7 @@ type Op struct {
 	Above     uint64          `json:"above,omitempty"`    // a new member's number is higher than this one
 	Shard     uint32          `json:"shard,omitempty"`
 	Zone      string          `json:"zone,omitempty"`
+	Site      Site            `json:"site,omitempty"`
 	Name      string          `json:"name,omitempty"`
 	Size      int             `json:"size,omitempty"`
 	DB        int             `json:"db,omitempty"`
@@ -105,6 +106,8 @@ func (m *State) apply(op Op) (number uint64, err error) {
 		return m.admit(op)
 	case "addr", "voter", "remove", "found", "empty", "filling":
 		return m.changeMember(op)
+	case "switchover":
+		return 0, m.switchOver(op.Site)
 	case "left":
 		m.endLeaving(op.NodeID)
 		return 0, nil

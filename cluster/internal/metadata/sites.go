@@ -1,0 +1,162 @@
+package metadata
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/laurocaetano/foxtail/cluster/nodestatus"
+)
+
+// SitesLevel is the first feature level with Op.Site, the kind "switchover", and a survivor in the kind "epoch".
+const SitesLevel = 16
+
+// ErrNoSites refuses an operation on sites below SitesLevel.
+var ErrNoSites = fmt.Errorf("%w: sites need feature level %d: upgrade all members, and remove feature-level-max",
+	ErrRefused, SitesLevel)
+
+// Site identifies a site in records and operations. The main site is the empty value, so the log of a cluster without
+// sites never mentions one.
+type Site string
+
+// MainSite is the site of a node whose configuration names none.
+const MainSite Site = ""
+
+// SiteNamed returns the site with the given name. An empty name means the main site.
+func SiteNamed(name string) Site {
+	if name == nodestatus.MainSite {
+		return MainSite
+	}
+	return Site(name)
+}
+
+// String returns the name of the site.
+func (s Site) String() string { return cmp.Or(string(s), nodestatus.MainSite) }
+
+// HasSites reports whether any member, or leaving member, is outside the main site.
+func (m *State) HasSites() bool {
+	return slices.ContainsFunc(m.Nodes, func(r NodeRecord) bool { return r.Site != MainSite }) ||
+		slices.ContainsFunc(m.Leaving, func(r LeavingRecord) bool { return r.Site != MainSite })
+}
+
+// IsInSite reports whether a member, or a leaving member, belongs to the site.
+func (m *State) IsInSite(number uint64, site Site) bool {
+	r := m.MemberOrLeaving(number)
+	return r != nil && r.Site == site
+}
+
+// ActiveSite returns the site that has most of a group's desired voters. Those voters are in several sites only after
+// an operator has changed the site of a node. A shard without voters begins at the site of the metadata group.
+func (m *State) ActiveSite(group uint32) (active Site) {
+	if !m.HasSites() {
+		return MainSite
+	}
+	voters := m.WantedVoters(group)
+	if len(voters) == 0 {
+		voters = m.WantedVoters(Group)
+	}
+
+	most := 0
+	for _, r := range m.Nodes {
+		votes := 0
+		for _, voter := range voters {
+			if m.IsInSite(voter, r.Site) {
+				votes++
+			}
+		}
+		if votes > most {
+			active, most = r.Site, votes
+		}
+	}
+	return active
+}
+
+// IsStandby reports whether a member, or a leaving member, is outside the active site of a group.
+func (m *State) IsStandby(group uint32, number uint64) bool {
+	r := m.MemberOrLeaving(number)
+	return r != nil && r.Site != m.ActiveSite(group)
+}
+
+// eligibleIn returns the members of group g at a site that no operator has demoted.
+func (m *State) eligibleIn(g *GroupRecord, site Site) (eligible []*NodeRecord) {
+	for i := range m.Nodes {
+		if r := &m.Nodes[i]; !r.NonVoter && g.Includes(r) && r.Site == site {
+			eligible = append(eligible, r)
+		}
+	}
+	return eligible
+}
+
+// eligible returns the members that may be chosen as desired voters of group g (invariant S1).
+func (m *State) eligible(g *GroupRecord) []*NodeRecord { return m.eligibleIn(g, m.ActiveSite(g.ID)) }
+
+// switchOver makes a site the active site of all groups. If the site lacks a shard, nothing changes.
+func (m *State) switchOver(site Site) error {
+	if !slices.ContainsFunc(m.Nodes, func(r NodeRecord) bool { return r.Site == site }) {
+		return fmt.Errorf("%w: no member has the site %s: foxtail status shows the sites", ErrRefused, site)
+	}
+	for i := range m.Groups {
+		if g := &m.Groups[i]; len(m.eligibleIn(g, site)) == 0 {
+			return fmt.Errorf("%w: the site %s has no member of shard %d that may vote: add a node, "+
+				"or lift a demotion with RAFT SERVER PROMOTE", ErrRefused, site, max(g.ID, FirstShard))
+		}
+	}
+
+	for i := range m.Groups {
+		g := &m.Groups[i]
+		m.moveVotes(g, m.eligibleIn(g, site)[0])
+	}
+	m.fillWantedVoters()
+	return nil
+}
+
+// PlanSwitchover returns the groups as a switchover to the site would leave them, or the refusal of that switchover.
+func (m *State) PlanSwitchover(site Site) ([]GroupRecord, error) {
+	if m.Level < SitesLevel {
+		return nil, ErrNoSites
+	}
+	plan := *m
+	plan.Groups = slices.Clone(m.Groups)
+	for i := range plan.Groups {
+		plan.Groups[i].Voters = slices.Clone(plan.Groups[i].Voters)
+	}
+	err := plan.switchOver(site)
+	return plan.Groups, err
+}
+
+// moveVotes keeps only those desired voters of g that are at the site of r. If there is none, r becomes the first.
+func (m *State) moveVotes(g *GroupRecord, r *NodeRecord) {
+	g.Voters = slices.DeleteFunc(g.Voters, func(voter uint64) bool { return !m.IsInSite(voter, r.Site) })
+	if len(g.Voters) == 0 {
+		g.Voters = []uint64{r.Number}
+	}
+}
+
+// followSurvivor moves a shard that was recovered apart from the metadata to the site of its survivor (invariant S2).
+func (m *State) followSurvivor(g *GroupRecord, nodeID string) {
+	if r := m.ByID(nodeID); r != nil && m.IsStandby(g.ID, r.Number) {
+		r.NonVoter = false
+		m.moveVotes(g, r)
+		m.fillWantedVoters()
+	}
+}
+
+// updateSite records the site that a member has reported. The member keeps its votes, so that an operator can rename a
+// site. The exception is the first report of a member that an operator has admitted, because its votes were assigned
+// while its site was unknown.
+func (m *State) updateSite(r *NodeRecord, site Site, isFirstReport bool) {
+	if r.Site == site {
+		return
+	}
+	if isFirstReport && !m.IsLastVoter(r.Number) {
+		m.removeWantedVotes(r.Number)
+	}
+	r.Site = site
+	m.fillWantedVoters()
+}
+
+// MayFound reports whether the site of a member lets it bootstrap shard g. A new shard begins at the active site. A
+// shard that has lost its data begins wherever a member runs.
+func (m *State) MayFound(g *GroupRecord, number uint64) bool {
+	return g.Epoch != Epoch{} || !m.IsStandby(g.ID, number)
+}
