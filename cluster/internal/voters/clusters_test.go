@@ -25,6 +25,7 @@ const (
 	demoted  wish = "demoted"
 	removed  wish = "removed"
 	replaced wish = "replaced"
+	standby  wish = "standby" // the node is at another site than the wanted nodes
 )
 
 // A condition is a state in which the leader can observe a node.
@@ -108,6 +109,9 @@ func (c cluster) view() *View {
 		}
 
 		record := metadata.NodeRecord{Number: number, NonVoter: n.wish == demoted, Zone: n.zone}
+		if n.wish == standby {
+			record.Site = "west"
+		}
 		if n.wish == removed || n.wish == replaced {
 			leaving := metadata.LeavingRecord{NodeRecord: record, IsReplaced: n.wish == replaced}
 			meta.Leaving = append(meta.Leaving, leaving)
@@ -143,6 +147,12 @@ func (c cluster) count(matches func(node) bool) (count int) {
 }
 
 func (c cluster) voterCount() int { return c.count(func(n node) bool { return n.role == voter }) }
+
+// lacksActiveSite reports whether a standby has no wanted node beside it, which the metadata never allows.
+func (c cluster) lacksActiveSite() bool {
+	has := func(w wish) bool { return slices.ContainsFunc(c, func(n node) bool { return n.wish == w }) }
+	return has(standby) && !has(wanted)
+}
 
 // hasMajority reports whether more than half of the voters match.
 func (c cluster) hasMajority(matches func(node) bool) bool {

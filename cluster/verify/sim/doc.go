@@ -16,6 +16,7 @@
 //	go test ./cluster/verify/sim -run TestSeeds -seeds 1 -seed 5078 -shrink 100
 //	go test ./cluster/verify/sim -run TestSeeds -seeds 100 -only "kill scripts"
 //	go test ./cluster/verify/sim -run TestRecoveries -recoveries 1000
+//	go test ./cluster/verify/sim -run 'TestSites$' -sites 1000 -seed 5000
 //
 // Only tests and foxtail torture use the package; no code that serves clients imports it. A run uses coroutines, but
 // no concurrent goroutines. Most of its time is spent in the nodes' own code.
@@ -211,6 +212,10 @@
 //	    (workload_expiry.go).
 //	C48 No entry evicts a key of a database whose rule is noeviction, while rules change, databases move and nodes take
 //	    snapshots. A database's limit refuses no command that moves a job (applications.go).
+//	C49 A site gains no vote without a switchover or a recovery (sites_test.go).
+//	C50 After a switchover is confirmed, the loss of the old site stops nothing and loses nothing.
+//	C51 A switchover ends after any faults, and under full load, and the voters are then at one site.
+//	C52 A slow or silent standby delays no write, even if a switchover to it was requested.
 //
 // # Exceptions
 //

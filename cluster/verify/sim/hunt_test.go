@@ -54,6 +54,7 @@ var huntedKinds = map[string]runKind{
 	"copies": {Run, func(w *world) bool { return w.deep.restoresSoleVoter }},
 	"pods":   {run: func(opt Options) Result { return runPods(opt.Seed, (*podRun).operate) }},
 	"stops":  {run: func(opt Options) Result { return runStops(opt.Seed) }},
+	"sites":  {run: func(opt Options) Result { return runSites(opt.Seed) }},
 	"recoveries": {run: func(opt Options) Result {
 		_, result := runRecovery(opt.Seed, (*recoveryRun).run)
 		return result

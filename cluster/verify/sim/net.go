@@ -36,6 +36,8 @@ type path struct {
 	bytesPerS int64 // bandwidth limit; 0 means unlimited
 	segments  bool  // writes are split into small packets, so a large frame arrives gradually
 
+	distance time.Duration // the constant delay between two sites, which is no fault
+
 	closedAt time.Duration // when the sending machine last closed a connection to the other node
 }
 
@@ -119,7 +121,7 @@ func (n *network) delay(from, to *proc) time.Duration {
 	if slow := n.path(from, to).slow; slow > 0 {
 		d += time.Duration(n.rand.Int64N(int64(slow)))
 	}
-	return d
+	return d + n.path(from, to).distance
 }
 
 // stall holds back all packets from one machine to another. Stalls nest: each needs its own call of heal.

@@ -221,7 +221,7 @@ func (w *world) groupSettled(l *proc, id uint32, ids []string) bool {
 		}
 		members = append(members, m.ID)
 		nonVoter[m.Number] = m.NonVoter
-		if !m.NonVoter {
+		if !m.NonVoter && !m.IsStandby {
 			want++
 		}
 	}

@@ -21,6 +21,7 @@ func describe(rows []row) (mistakes []Mistake) {
 // rows defines the mistakes, with one file for each package or topic.
 var rows = slices.Concat(inCluster, inNode, inEngine, inVectors, inResp, inStatus, inPreference, inUsers, inVotes,
 	inPods, inRecovery, inLiveness, inPostponing, inStopPermission, inMembers, inQueues, inFlow, inBootstrap,
+	inSites,
 	inConsensus, inCaches, inShards, inArchives, inExpiry)
 
 type row struct {

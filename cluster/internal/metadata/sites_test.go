@@ -1,0 +1,109 @@
+package metadata
+
+import (
+	"crypto/ed25519"
+	"errors"
+	"slices"
+	"strconv"
+	"testing"
+
+	"github.com/laurocaetano/foxtail/cluster/nodestatus"
+)
+
+// opOfNode returns an operation with the attributes that a node reports.
+func opOfNode(kind string, number int, site Site, shard uint32) Op {
+	id := strconv.Itoa(number)
+	return Op{
+		Kind: kind, NodeID: id, Addr: nodestatus.Addr{Host: "h" + id, BusPort: 1}, Level: SitesLevel, Site: site,
+		Shard: shard, Key: make([]byte, ed25519.PublicKeySize), ClusterID: "c", MaxVoters: 5, Groups: 1,
+	}
+}
+
+// refusalOf applies an operation, and returns its refusal, or nil.
+func refusalOf(t *testing.T, m *State, op Op) error {
+	t.Helper()
+	result, err := m.ApplyEntry(EncodeOp(op), 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return result.Refusal
+}
+
+func mustApply(t *testing.T, m *State, ops ...Op) {
+	t.Helper()
+	for _, op := range ops {
+		if err := refusalOf(t, m, op); err != nil {
+			t.Fatalf("%+v: %v", op, err)
+		}
+	}
+}
+
+// metaWithSites returns the metadata of one shard, in which the node with the number i has the site sites[i-1].
+func metaWithSites(t *testing.T, sites ...Site) *State {
+	m := New(SitesLevel, new(uint64))
+	mustApply(t, m, opOfNode("init", 1, sites[0], 0), Op{Kind: "level", Level: SitesLevel})
+	for i, site := range sites[1:] {
+		mustApply(t, m, opOfNode("admit", i+2, site, 0))
+	}
+	return m
+}
+
+func requireWanted(t *testing.T, m *State, want ...uint64) {
+	t.Helper()
+	for _, g := range m.Groups {
+		if !slices.Equal(g.Voters, want) {
+			t.Fatalf("the desired voters of group %d are %v, want %v", g.ID, g.Voters, want)
+		}
+	}
+}
+
+// An operator's request lacks the site, whether the node is new or is a standby already.
+func TestStandbyThatAnOperatorAdmitsKeepsNoVote(t *testing.T) {
+	m := metaWithSites(t, MainSite, MainSite)
+	byOperator := opOfNode("admit", 3, MainSite, 0)
+	byOperator.Key = nil
+	mustApply(t, m, byOperator, opOfNode("admit", 3, "west", 0))
+	if got := m.WantedVoters(FirstShard); slices.Contains(got, 3) {
+		t.Fatalf("the desired voters are %v", got)
+	}
+
+	mustApply(t, m, byOperator)
+	if !m.IsStandby(FirstShard, 3) {
+		t.Error("the repeated request has erased the site")
+	}
+}
+
+func TestPromotionOnlyLiftsTheDemotionOfAStandby(t *testing.T) {
+	m := metaWithSites(t, MainSite, "west")
+	mustApply(t, m, Op{Kind: "voter", NodeID: "2", NonVoter: true})
+	if err := refusalOf(t, m, Op{Kind: "switchover", Site: "west"}); !errors.Is(err, ErrRefused) {
+		t.Errorf("a switchover to a demoted node ends with %v", err)
+	}
+
+	mustApply(t, m, Op{Kind: "voter", NodeID: "2"})
+	requireWanted(t, m, 1)
+	mustApply(t, m, Op{Kind: "switchover", Site: "west"})
+	requireWanted(t, m, 2)
+}
+
+func TestPlanOfASwitchoverChangesNothing(t *testing.T) {
+	m := metaWithSites(t, MainSite, MainSite, MainSite, "west", "west", "west", "west")
+	plan, err := m.PlanSwitchover("west")
+	if err != nil || !slices.Equal(plan[FirstShard].Voters, []uint64{4, 5, 6}) {
+		t.Errorf("the plan is %+v, %v", plan, err)
+	}
+	requireWanted(t, m, 1, 2, 3)
+}
+
+func TestNewShardBeginsAtTheActiveSite(t *testing.T) {
+	m := metaWithSites(t, MainSite, "west")
+	if err := refusalOf(t, m, opOfNode("admit", 3, "west", 2)); !errors.Is(err, ErrRefused) {
+		t.Errorf("a standby adds a shard with %v", err)
+	}
+
+	mustApply(t, m, opOfNode("admit", 3, MainSite, 2), opOfNode("admit", 4, "west", 2))
+	if err := refusalOf(t, m, Op{Kind: "found", NodeID: "4"}); !errors.Is(err, ErrRefused) {
+		t.Errorf("a standby bootstraps the shard with %v", err)
+	}
+	mustApply(t, m, Op{Kind: "found", NodeID: "3"})
+}

@@ -1,0 +1,150 @@
+package sim
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
+	"github.com/laurocaetano/foxtail/cluster/verify/history"
+	respclient "github.com/laurocaetano/foxtail/resp/client"
+)
+
+// playWithSites is like playIn, with the first three machines at the main site, and the others at the site west.
+func playWithSites(t *testing.T, w *world, script func(s scenario, x *twoSites)) {
+	t.Helper()
+	tier.Medium(t)
+	x := newTwoSites(w, w.procs[3:]...)
+	playIn(t, w, func(s scenario) {
+		s.runFor(time.Second) // The nodes tell each other that they serve.
+		script(s, x)
+	})
+}
+
+// timeWrites starts clients that write at a node without a pause, and fails the scenario at the first error reply. The
+// result holds the longest time that a write has taken.
+func (s scenario) timeWrites(p *proc, clients int) (slowest *time.Duration) {
+	slowest = new(time.Duration)
+	var all []*scriptedClient
+	for range clients {
+		all = append(all, s.connect(p))
+	}
+	for _, c := range all {
+		var sentAt time.Duration
+		write := func() { sentAt = s.now; c.send([]string{"SET", "key", "value"}) }
+		c.onDrop = func() { s.failf("node %d has closed a connection", p.i) }
+		c.onReply = func(v respclient.Value) {
+			if v.IsError() {
+				s.failf("a write at node %d fails with %s", p.i, history.ReplyText(v))
+			}
+			*slowest = max(*slowest, s.now-sentAt)
+			write()
+		}
+		write()
+	}
+	return slowest
+}
+
+func TestStandbyStandsInForNoVoter(t *testing.T) {
+	w := newScenarioWorld(layout{mode: Always, nodes: 4})
+	w.cfg.voteTimeout = time.Second
+	playWithSites(t, w, func(s scenario, _ *twoSites) {
+		_, follower, _ := s.voters(1)
+		follower.crash(false)
+		s.runFor(4 * time.Second)
+	})
+}
+
+func TestLossOfTheStandbyDelaysNoWrite(t *testing.T) {
+	playWithSites(t, newScenarioWorld(layout{mode: Always, nodes: 6}), func(s scenario, x *twoSites) {
+		slowest := s.timeWrites(s.leader(1), 1)
+		s.runFor(time.Second)
+		x.stallLink(0)
+		s.runFor(4 * time.Second)
+		if *slowest >= siteRoundTrip {
+			s.failf("C52: a write has taken %v", *slowest)
+		}
+	})
+}
+
+// TestSlowMemberCostsAtMostHalfOfTheWriteRate shows that the leader throttles writes for such a learner at its site.
+func TestSlowStandbyThrottlesNoWrite(t *testing.T) {
+	playWithSites(t, newScenarioWorld(layout{mode: Memory, nodes: 4, isLarge: true}), func(s scenario, x *twoSites) {
+		s.faults.slowLinks(x.at(westSite)[0], 0, 250_000)
+		s.startWriters(strings.Repeat("x", 112<<10), x.at(mainSite)...)(4 * time.Second)
+		for cause, held := range s.leader(1).of(1).BrakeTimes {
+			if held > 0 && cause == "catch-up" {
+				s.failf("C52: the leader has held writes for %v, so that the standby catches up", held)
+			}
+		}
+	})
+}
+
+// The standby trails the leader by more entries than a learner at the leader's site may lack when it gets its vote.
+func TestSwitchoverEndsUnderFullLoad(t *testing.T) {
+	const lagMin = 1100
+	w := newScenarioWorld(layout{mode: Memory, nodes: 6})
+	w.cfg.netDelay, w.cfg.neverPauses = 20*time.Microsecond, true
+	w.cfg.snapshotBytes, w.cfg.sendBuffer, w.cfg.partBytes = 64<<20, 4<<20, 1<<20
+	playWithSites(t, w, func(s scenario, x *twoSites) {
+		leader := s.leader(1)
+		var slowest []*time.Duration
+		for _, p := range x.at(mainSite) {
+			slowest = append(slowest, s.timeWrites(p, 3))
+		}
+		s.runFor(400 * time.Millisecond)
+		if lag := leader.of(1).Member(x.at(westSite)[0].stats.Number).Lag; lag < lagMin {
+			s.failf("the standby lacks only %d entries: nothing was tested", lag)
+		}
+
+		began, asked := s.now, x.askSwitchover(leader, westSite)
+		s.until("a reply to the switchover", healLimit, func() bool { return asked.hasArrived })
+		if asked.err != nil {
+			s.failf("C51: under load, the switchover ends with %v\n%s", asked.err, s.describe())
+		}
+		longest := *slices.MaxFunc(slowest, func(a, b *time.Duration) int { return int(*a - *b) })
+		t.Logf("the switchover has taken %v, and the slowest write %v", s.now-began, longest)
+		if longest > time.Second {
+			s.failf("C51: the switchover has delayed a write for %v", longest)
+		}
+	})
+}
+
+// A new voter dies while the old leader still votes. That leader must not keep its vote as a stand-in.
+func TestSwitchoverEndsWithoutOneNewVoter(t *testing.T) {
+	playWithSites(t, newScenarioWorld(layout{mode: Always, nodes: 6}), func(s scenario, x *twoSites) {
+		west := x.at(westSite)
+		x.askSwitchover(west[0], westSite)
+		s.until("the new site votes in both groups", healLimit, func() bool {
+			west[2].look()
+			return west[2].of(0).Role != "learner" && west[2].of(1).Role != "learner"
+		})
+		west[2].crash(false)
+		x.switchOver(west[0], westSite)
+	})
+}
+
+func TestFailedSiteReturnsAsTheStandby(t *testing.T) {
+	w := newScenarioWorld(layout{mode: Always, nodes: 6})
+	w.disaster = true
+	playWithSites(t, w, func(s scenario, x *twoSites) {
+		survivor := x.at(westSite)[0]
+		s.connect(s.leader(1)).expect(history.OK, "SET", "key", "value")
+		s.runFor(time.Second) // The write reaches the standby.
+		s.faults.strikeAll(append(x.at(mainSite), survivor))
+		s.runFor(2 * time.Second)
+
+		x.voteless = mainSite
+		survivor.recover()
+		for _, p := range append([]*proc{survivor}, x.at(mainSite)...) {
+			p.start("join")
+			s.runFor(2 * time.Second)
+		}
+		s.until("all are members", settleLimit, s.settled)
+		s.runFor(time.Second)
+
+		x.switchOver(survivor, mainSite)
+		s.connect(x.at(mainSite)[0]).expect("1", "EXISTS", "key")
+	})
+}
