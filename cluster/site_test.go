@@ -161,7 +161,7 @@ func TestRenamingASiteKeepsItsVoters(t *testing.T) {
 		sites[i-1] = "east"
 		c.kill(i)
 		c.restart(i)
-		c.until("the node serves", 5*time.Second, c.node(i).n.MayServe)
+		c.awaitVoters(time.Second, 1, 2, 3) // The node replays its log.
 		c.requireVotersStay(2*time.Second, 1, 2, 3)
 	}
 	if got := c.node(4).n.Status().Groups[1].ActiveSite; got != "east" {

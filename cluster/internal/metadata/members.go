@@ -60,6 +60,9 @@ func (m *State) admit(op Op) (uint64, error) {
 	if m.Level >= replacesLevel && replaced != op.Replaces {
 		return 0, fmt.Errorf("%w: another node was admitted at %s in the meantime", ErrRefused, op.Addr.Bus())
 	}
+	if err := m.checkSiteOfSuccessor(replaced, op); err != nil {
+		return 0, err
+	}
 	if err := m.admitToShard(op); err != nil {
 		return 0, err
 	}
@@ -142,7 +145,8 @@ func (m *State) changeMember(op Op) (uint64, error) {
 // promote lifts the demotion of member r, and makes r a desired voter wherever r is no standby (invariant S1).
 func (m *State) promote(r *NodeRecord) error {
 	if !r.NonVoter && m.IsStandby(max(r.Shard, FirstShard), r.Number) {
-		return fmt.Errorf("%w: the node is a standby: RAFT SWITCHOVER %s moves all votes to its site", ErrRefused, r.Site)
+		return fmt.Errorf("%w: the node is a standby: RAFT SWITCHOVER %s moves all votes to its site",
+			ErrRefused, r.Site)
 	}
 
 	r.NonVoter = false

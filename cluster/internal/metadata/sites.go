@@ -92,7 +92,7 @@ func (m *State) eligible(g *GroupRecord) []*NodeRecord { return m.eligibleIn(g, 
 
 // switchOver makes a site the active site of all groups. If the site lacks a shard, nothing changes.
 func (m *State) switchOver(site Site) error {
-	if !slices.ContainsFunc(m.Nodes, func(r NodeRecord) bool { return r.Site == site }) {
+	if !m.hasSite(site) {
 		return fmt.Errorf("%w: no member has the site %s: foxtail status shows the sites", ErrRefused, site)
 	}
 	for i := range m.Groups {
@@ -153,6 +153,25 @@ func (m *State) updateSite(r *NodeRecord, site Site, isFirstReport bool) {
 	}
 	r.Site = site
 	m.fillWantedVoters()
+}
+
+// checkSiteOfSuccessor refuses a new node that would inherit the vote of the replaced member, and take that vote to a
+// standby site. A site that is new, or has votes, is accepted, because that is how in-memory nodes rename their site.
+func (m *State) checkSiteOfSuccessor(replaced uint64, op Op) error {
+	voters := m.WantedVoters(max(op.Shard, FirstShard))
+	if !IsKey(op.Key) || !slices.Contains(voters, replaced) || !m.hasSite(op.Site) {
+		return nil
+	}
+	if slices.ContainsFunc(voters, func(voter uint64) bool { return m.IsInSite(voter, op.Site) }) {
+		return nil
+	}
+	return fmt.Errorf("%w: this node has the standby site %s, but would replace a voter of the site %s: correct the "+
+		"directive site, or remove that member with RAFT SERVER REMOVE", ErrRefused, op.Site, m.ByNumber(replaced).Site)
+}
+
+// hasSite reports whether any member belongs to the site.
+func (m *State) hasSite(site Site) bool {
+	return slices.ContainsFunc(m.Nodes, func(r NodeRecord) bool { return r.Site == site })
 }
 
 // MayFound reports whether the site of a member lets it bootstrap shard g. A new shard begins at the active site. A

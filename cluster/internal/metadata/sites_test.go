@@ -107,3 +107,16 @@ func TestNewShardBeginsAtTheActiveSite(t *testing.T) {
 	}
 	mustApply(t, m, Op{Kind: "found", NodeID: "3"})
 }
+
+func TestSuccessorTakesNoVoteToTheStandby(t *testing.T) {
+	m := metaWithSites(t, "west", "west", "west", MainSite)
+	successor := opOfNode("admit", 2, MainSite, 0)
+	successor.NodeID, successor.Replaces = "5", 2
+	if err := refusalOf(t, m, successor); !errors.Is(err, ErrRefused) {
+		t.Errorf("a rebuilt voter without its site is admitted with %v", err)
+	}
+
+	successor.Site = "renamed"
+	mustApply(t, m, successor)
+	requireWanted(t, m, 1, 3, 5)
+}

@@ -68,6 +68,19 @@ func TestLossOfTheStandbyDelaysNoWrite(t *testing.T) {
 	})
 }
 
+func TestSwitchoverToASilentSiteDelaysNoWrite(t *testing.T) {
+	playWithSites(t, newScenarioWorld(layout{mode: Always, nodes: 6}), func(s scenario, x *twoSites) {
+		c := s.connect(s.leader(1))
+		x.stallLink(0)
+		s.runFor(siteRoundTrip)
+		x.askSwitchover(s.leader(1), westSite)
+		s.runFor(time.Second)
+		if got := c.do("SET", "key", "value"); got != history.OK {
+			s.failf("C52: the main site replies %q", got)
+		}
+	})
+}
+
 // TestSlowMemberCostsAtMostHalfOfTheWriteRate shows that the leader throttles writes for such a learner at its site.
 func TestSlowStandbyThrottlesNoWrite(t *testing.T) {
 	playWithSites(t, newScenarioWorld(layout{mode: Memory, nodes: 4, isLarge: true}), func(s scenario, x *twoSites) {

@@ -123,6 +123,9 @@ func (x *twoSites) switchOver(via *proc, site string) {
 		r := x.askSwitchover(via, site)
 		x.until("a reply to the switchover", healLimit, func() bool { return r.hasArrived })
 		if r.err == nil {
+			for _, p := range x.load.procs() { // The last sample of a status may precede the change of the voters.
+				p.look()
+			}
 			return
 		}
 		if x.now > end {
@@ -191,12 +194,13 @@ func (x *twoSites) run(r *rand.Rand) {
 	x.load.start()
 	x.faults.start()
 	x.runFor(3 * time.Second)
-	x.deep.kinds = append(x.deep.kinds, fault{"switch over", 12, x.switchOverAtRandom}, fault{"cut the link", 3, x.cutLink})
+	x.deep.kinds = append(x.deep.kinds,
+		fault{"switch over", 12, x.switchOverAtRandom}, fault{"cut the link", 3, x.cutLink})
 	x.runFor(6 * time.Second)
 
 	x.faults.stop()
 	x.until("C51: the voters are at one site after the faults", settleLimit, func() bool {
-		return x.settled() && x.hasVote(mainSite) != x.hasVote(westSite) && !x.faults.isChanging()
+		return x.settledInAPause() && x.hasVote(mainSite) != x.hasVote(westSite) && !x.faults.isChanging()
 	})
 	active := x.leader(1).of(1).ActiveSite
 	x.loseStandbyDuringSwitchover(r, active)
@@ -217,6 +221,15 @@ func (x *twoSites) endStartups() {
 		}
 	}
 	x.after(lookEvery, x.endStartups)
+}
+
+// settledInAPause is like settled, but also holds the clients back, because a distant site always trails a busy leader.
+func (x *twoSites) settledInAPause() bool {
+	const pause = 5 * siteRoundTrip
+	if x.now > x.load.hush+pause {
+		x.load.hush = x.now + pause
+	}
+	return x.settled()
 }
 
 func (x *twoSites) switchOverAtRandom(f *faults, r *rand.Rand) bool {
@@ -259,7 +272,7 @@ func (x *twoSites) loseStandbyDuringSwitchover(r *rand.Rand, active string) {
 	x.switchOver(via, active)
 	x.voteless = otherSite(active)
 	x.faults.endAll()
-	x.until("the standby catches up", settleLimit, x.settled)
+	x.until("the standby catches up", settleLimit, x.settledInAPause)
 }
 
 // loseSiteAfterSwitchover cuts the power of the old site at the moment at which a switchover is confirmed.

@@ -88,6 +88,7 @@ var hunts = []hunt{
 	{"C45", "flush-reply-survives-a-move", "C45: ", flags{"-runs=flushes", "-nodes=1", "-faulty=3s"}},
 	{"C47", "late-expiry-is-readable", "C47: ", flags{"-runs=expiring", "-nodes=1", "-only=pause a process"}},
 	{"C48", "evicts-from-noeviction-database", "C48: .* evicted", flags{"-runs=rules", "-nodes=1", "-faulty=3s"}},
+	{"C52", "site-switchover-trusts-a-silent-site", "C52: ", flags{"-runs=sites"}},
 }
 
 //ci:all

@@ -10,7 +10,7 @@ var inSites = []row{
 	}, scenario("TestStandbyStandsInForNoVoter", "C49: ")},
 	{"site-switchover-trusts-a-silent-site", []change{
 		{"cluster/internal/voters", "View.approachTarget", `|| v.isStandby(v.Self)`, ``},
-	}, slowTest(simulator, "TestSites", "C52: ")},
+	}, scenario("TestSwitchoverToASilentSiteDelaysNoWrite", "C52: ")},
 	{"site-old-voter-stands-in", []change{
 		{"cluster/internal/voters", "View.HoldsLentVote", `v.isStandby(number)`, `false`},
 	}, scenario("TestSwitchoverEndsWithoutOneNewVoter", "C51: ")},
