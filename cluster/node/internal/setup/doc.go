@@ -12,6 +12,7 @@
 //	command.go       the command line
 //	spec.go          the specification, and how --add and a repeated command change it
 //	names.go         the syntax of nodes, hosts, archives and the directory
+//	sites.go         the sites of the nodes
 //	directives.go    a node's configuration, with the directives of --config
 //	secrets.go       the passwords and the backup key
 //	certificates.go  the CA and the certificates of the nodes

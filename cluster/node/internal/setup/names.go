@@ -19,6 +19,8 @@ import (
 type node struct {
 	Name string `json:"name"`
 	Host string `json:"host"` // a DNS name or an IP address
+	// Site is omitted for the default site, so that a file without sites stays readable for older versions.
+	Site string `json:"site,omitempty"`
 }
 
 // parseNode splits NAME or NAME=HOST, and leaves the validation to checkNodes.
@@ -88,7 +90,14 @@ func checkNodes(nodes []node) error {
 				"if the host differs from the name", n, n.Host)
 		}
 
+		if err := checkSite(n.site()); err != nil {
+			return fmt.Errorf("node %q: %w", n, err)
+		}
+
 		for _, other := range nodes[:i] {
+			if other.site() != n.site() && strings.EqualFold(other.site(), n.site()) { // Each site has a file.
+				return fmt.Errorf("the sites %s and %s differ only in case", other.site(), n.site())
+			}
 			if other.hasName(n.Name) {
 				return fmt.Errorf("the nodes %s and %s have the same name", other, n)
 			}
