@@ -84,13 +84,3 @@ func (l *StoppedLog) Read(next uint64, each func(e *pb.Entry) error) error {
 	}
 	return nil
 }
-
-// ReadLog calls the function each for every entry, committed or not, of the data group's log in a stopped node's
-// directory.
-func ReadLog(fsys wal.FS, dir string, each func(e *pb.Entry) error) error {
-	l, err := OpenStoppedLog(fsys, dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(l.Read(l.First, each), l.Close())
-}

@@ -72,6 +72,14 @@ func (s *forcedRecovery) applyRestOfLog(g *group) error {
 	return g.applyUpTo(g.lastWrittenIndex(), dropConfChanges)
 }
 
+// lastKept returns the index of the last entry of a group that the recovered state includes.
+func (s *forcedRecovery) lastKept(g *group) uint64 {
+	if s.truncates(g.id) {
+		return s.truncation.Before - 1
+	}
+	return g.applied
+}
+
 // divertedMachine wraps a state machine, and passes entries to a function instead of applying them.
 type divertedMachine struct {
 	StateMachine

@@ -28,6 +28,7 @@ type DivergedError struct {
 	Replaced bool   `json:"replaced,omitempty"`
 	First    uint64 `json:"first,omitempty"`
 	Last     uint64 `json:"last,omitempty"`
+	Kept     uint64 `json:"kept,omitempty"` // see nodestatus.QuarantinedLog
 
 	// Obsolete, with Replaced, says that the node was removed, and has nothing that the cluster lacks
 	// (discovery_seed.go).
@@ -77,7 +78,7 @@ func (st *store) quarantineLog() error {
 	// The record is saved with Moving set to true, which makes st.open below move the files.
 	*st.quarantinedLogs = append(*st.quarantinedLogs,
 		nodestatus.QuarantinedLog{Dir: backupDir, Group: diverged.Group, First: diverged.First, Last: diverged.Last,
-			Moving: true, Obsolete: diverged.Obsolete})
+			Kept: diverged.Kept, Moving: true, Obsolete: diverged.Obsolete})
 	err := errors.Join(st.saveMembers(), st.log.Close(), st.saveQuarantinedLogs())
 	*st.id = identity{}
 	if err == nil {

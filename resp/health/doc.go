@@ -43,8 +43,9 @@
 //	brake.go            findings on slowed writes, and on members that cannot catch up
 //	busy.go             findings on long commands, pauses, starts and shutdowns
 //	long_work.go        notices on the progress of long work, and followers that wait for their search indexes
+//	sites.go            findings on the standby, and on switchovers
 //	replica.go          findings on REPLICAOF, and on refused Redis replicas
-//	cluster.go          findings on shards, lost history and upgrades
+//	cluster.go          findings on shards and upgrades
 //
 // These files have the findings on one topic each: archive.go, certificate.go, copy_progress.go (moves and REPLICAOF),
 // old_directories.go (replaced members that run again), unreachable.go (members that were never reachable) and

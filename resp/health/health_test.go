@@ -181,9 +181,13 @@ func TestFindingsHaveExpectedTextAndSteps(t *testing.T) {
 		"demoted source lost": {
 			all(readOnly + source + "down master_link_error=refused master_upstream=redis2:1 master_failed_over=1"),
 			Failure, "Writes fail on all nodes", "has become a replica of redis2:1|REPLICAOF redis2 1"},
-		"set aside": {first("aside_dir=/data/history-1 aside_first=310 aside_last=457"), Warning,
+		"set aside": {first("aside_dir=/data/history-1 aside_kept=309 aside_last=457"), Warning,
 			but + "acknowledged writes that only fox1 had may be lost",
-			"entries 310 to 457|foxtail log /data/history-1"},
+			"entries 310 to 457|foxtail log /data/history-1 --after 309"},
+		"set aside, not compared": {first("aside_dir=/data/history-1 aside_first=310 aside_last=457"), Warning,
+			but + "acknowledged writes that only fox1 had may be lost", "includes commands that the cluster has"},
+		"set aside, nothing lost": {first("aside_dir=/data/history-1 aside_kept=457 aside_last=457"), Warning,
+			but + "fox1 keeps its files from before a recovery", "has all acknowledged writes|rm -r /data/history-1"},
 		"on no shard": {lines(up+"shard=1", up+"shard=2 databases_unserved=database~3"), Failure,
 			"Reads and writes fail for some databases on fox2", "Database 3 is on no shard|FOXTAIL SHARDS"},
 		"slots on no shard": {

@@ -66,7 +66,7 @@ func (v *view) isCutFromLeader(n *Node) bool {
 	if leader == nil || leader == n {
 		return false
 	}
-	if leader.State == Down || n.State == Down {
+	if leader.State == Down || n.State == Down || v.isRival(n) || v.isRival(leader) {
 		return false
 	}
 
@@ -116,7 +116,7 @@ func cutOff(v *view) (found []finding) {
 			a, b := &v.nodes[j], &v.nodes[i]
 			areUp := a.State == Up && b.State == Up
 			areCutOff := areUp && (lacksPeer(a, b) || lacksPeer(b, a))
-			if !areCutOff || a == leader || b == leader {
+			if !areCutOff || a == leader || b == leader || v.isRival(a) != v.isRival(b) {
 				continue
 			}
 
@@ -193,7 +193,7 @@ func silent(v *view) []finding {
 	voters := v.votersWithFault(isSilent)
 	nodes := v.where(func(n *Node) bool {
 		isUnavailable := n.announced() != "" && n.announced() != Behind
-		return (isUnavailable || slices.Contains(voters, n)) && !v.isCutFromLeader(n)
+		return (isUnavailable || slices.Contains(voters, n)) && !v.isCutFromLeader(n) && !v.isRival(n)
 	})
 	// If a node lacks a quorum, or the whole shard has not replied, every node without a status is a suspect.
 	if stuck, _ := v.nodesFailingWith(NoQuorum); len(stuck) > 0 || v.hasNoReplies() {

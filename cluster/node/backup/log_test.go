@@ -47,3 +47,25 @@ func TestLogTellsChangesOfPasswordsApartAndShowsNoPassword(t *testing.T) {
 		t.Errorf("foxtail log prints\n%q, want\n%q", got, want)
 	}
 }
+
+func TestLogListsOnlyTheEntriesAfterAnIndex(t *testing.T) {
+	var run []cluster.Entry
+	for i, key := range []string{"kept", "lost"} {
+		var batch engine.BatchWriter
+		batch.Command(0, bytes.Fields([]byte("INCR "+key)))
+		run = append(run, cluster.Entry{Index: uint64(8 + i), Data: batch.Bytes()})
+	}
+	var out strings.Builder
+	p := printer{out: &out, after: 8}
+	p.cut(7, 0, 100)
+	if err := p.Apply(run); err != nil || !slices.Equal(listedCommands(out.String()), []string{`INCR "lost"`}) {
+		t.Errorf("foxtail log prints %q, %v, want only the lost write", out.String(), err)
+	}
+
+	if err := p.checkStart(9); err != nil {
+		t.Errorf("a log with all wanted entries gives %v", err)
+	}
+	if err := p.checkStart(12); err == nil || !strings.Contains(err.Error(), "entries 9 to 11") {
+		t.Errorf("a compacted log gives %v, want an error with the missing entries", err)
+	}
+}
