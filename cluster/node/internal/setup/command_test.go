@@ -271,7 +271,7 @@ func TestBadArgumentsWriteNothing(t *testing.T) {
 		{options{nodes: nodesOf("a,b")}, "A name starts with"},
 		{options{nodes: nodesOf("=a")}, "A name starts with"},
 		{options{nodes: nodesOf("a$(id)")}, "A name starts with"},
-		{options{nodes: []node{{"a", "b\nuser x"}}}, "neither a DNS name"},
+		{options{nodes: []node{{Name: "a", Host: "b\nuser x"}}}, "neither a DNS name"},
 		{options{nodes: nodesOf("a=-oProxyCommand")}, "neither a DNS name"},
 		{options{nodes: nodesOf("a=")}, "neither a DNS name"},
 		{options{nodes: nodesOf("10.0.0.999")}, "neither a DNS name"},
@@ -464,7 +464,7 @@ func TestAddedNodeComesLastInJoin(t *testing.T) {
 			}
 		}
 		if !strings.Contains(read(t, o.dir+"/admin.profile"), "addresses "+c.join+"\n") ||
-			!strings.Contains(out, "ssh root@"+n.Host+" ") || strings.Contains(out, "root@fox2") {
+			!strings.Contains(out, "ssh root@"+n.Host+" 'tar") || strings.Contains(out, "root@fox2 'tar") {
 			t.Errorf("the profile or the steps do not fit %s:\n%s", n, out)
 		}
 	}

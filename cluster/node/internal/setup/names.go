@@ -19,7 +19,7 @@ import (
 type node struct {
 	Name string `json:"name"`
 	Host string `json:"host"` // a DNS name or an IP address
-	// Site is omitted for the default site, so that a file without sites stays readable for older versions.
+	// Site is omitted for the main site, so that a file without sites stays readable for older versions.
 	Site string `json:"site,omitempty"`
 }
 
@@ -95,9 +95,6 @@ func checkNodes(nodes []node) error {
 		}
 
 		for _, other := range nodes[:i] {
-			if other.site() != n.site() && strings.EqualFold(other.site(), n.site()) { // Each site has a file.
-				return fmt.Errorf("the sites %s and %s differ only in case", other.site(), n.site())
-			}
 			if other.hasName(n.Name) {
 				return fmt.Errorf("the nodes %s and %s have the same name", other, n)
 			}

@@ -54,7 +54,7 @@ func TestDirectoryOfAReleaseGetsAnotherNode(t *testing.T) {
 			"join": "fox1:6379,10.0.0.2:6379,fox3:6379,fox4:6379", "archive": "/backup/fox",
 			"requirepass": strings.TrimSpace(before["secrets/node.password"]),
 		} {
-			if got := cfg.Str(name); got != want {
+			if got := cfg.Lookup(name); got != want {
 				t.Errorf("%s: got %q, want %q", name, got, want)
 			}
 		}

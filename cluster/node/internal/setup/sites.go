@@ -3,26 +3,23 @@ package setup
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
+
+	"github.com/laurocaetano/foxtail/cluster/nodestatus"
 )
 
-// defaultSite is the default of the directive site.
-const defaultSite = "main"
-
-var siteName = regexp.MustCompile(`^[A-Za-z0-9][\w.-]{0,63}$`)
-
+// checkSite returns an error unless a node's site is in the form that withSites stores.
 func checkSite(name string) error {
-	if !siteName.MatchString(name) {
-		return fmt.Errorf("the site %q must start with a letter or a digit, and have at most 64 letters, digits, "+
-			"dots, hyphens and underscores", name)
+	parsed, err := nodestatus.ParseSite(name)
+	if err == nil && parsed != name {
+		return fmt.Errorf("write the site %s in lower case", name)
 	}
-	return nil
+	return err
 }
 
-func (n node) site() string { return cmp.Or(n.Site, defaultSite) }
+func (n node) site() string { return cmp.Or(n.Site, nodestatus.MainSite) }
 
-func (n node) isAtDefaultSite() bool { return n.site() == defaultSite }
+func (n node) isAtMainSite() bool { return n.site() == nodestatus.MainSite }
 
 // sitesOf returns the names of the sites of the nodes, in the order of their first nodes.
 func sitesOf(nodes []node) (sites []string) {
@@ -35,6 +32,8 @@ func sitesOf(nodes []node) (sites []string) {
 }
 
 func (s *spec) sites() []string { return sitesOf(s.Nodes) }
+
+func (s *spec) hasSites() bool { return len(s.nodesAt(nodestatus.MainSite)) < len(s.Nodes) }
 
 func (s *spec) nodesAt(site string) []node {
 	return slices.DeleteFunc(slices.Clone(s.Nodes), func(n node) bool { return n.site() != site })
@@ -53,7 +52,7 @@ func (s *spec) withSites(added []node, site string) ([]node, error) {
 				"%s another name", n.Name, s.Nodes[at].site(), site)
 		case at >= 0:
 			n.Site = s.Nodes[at].Site
-		case site != defaultSite:
+		case site != nodestatus.MainSite:
 			n.Site = site
 		}
 	}
@@ -62,8 +61,17 @@ func (s *spec) withSites(added []node, site string) ([]node, error) {
 
 // haproxyFileOf returns the name of the HAProxy configuration for the applications at a site.
 func haproxyFileOf(site string) string {
-	if site == defaultSite {
+	if site == nodestatus.MainSite {
 		return haproxyFile
 	}
 	return "haproxy-" + site + ".cfg"
+}
+
+// siteLines returns the directive site of a node, if the cluster has sites. The main site is named too, because a node
+// with that directive bootstraps only when all nodes in join have replied, including a standby that is cut off.
+func (s *spec) siteLines(n node) []string {
+	if !s.hasSites() {
+		return nil
+	}
+	return []string{"site " + n.site()}
 }

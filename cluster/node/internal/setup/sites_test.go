@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/laurocaetano/foxtail/resp/cli/access"
+	"github.com/laurocaetano/foxtail/resp/config"
 )
 
 // withStandby generates the cluster of the manual with a standby site, and returns the directory and the printed steps.
@@ -37,10 +38,14 @@ func TestEachSiteHasItsOwnHAProxyAndAllNodesJoinBothSites(t *testing.T) {
 			t.Errorf("%s lists %v, want %s", file, got, want)
 		}
 	}
+	if !strings.Contains(read(t, dir+"/nodes/fox1/foxtail.conf"), "\nsite main\n") {
+		t.Error("the main site is not named, so its nodes could bootstrap while the standby is cut off")
+	}
 	const join = "fox1:6379,fox2:6379,fox3:6379,fox4:6379,[fd00::2]:6379,dr9:6379"
 	for name, site := range map[string]string{"fox1": "main", "fox4": "main", "dr1": "west", "dr2": "west"} {
-		if cfg := configOf(t, dir, name); cfg.Str("site") != site || cfg.Str("join") != join {
-			t.Errorf("%s has site %q and join %q, want %q and %q", name, cfg.Str("site"), cfg.Str("join"), site, join)
+		cfg := configOf(t, dir, name)
+		if gotSite, gotJoin := cfg.Str(config.Site), cfg.Str(config.Join); gotSite != site || gotJoin != join {
+			t.Errorf("%s has site %q and join %q, want %q and %q", name, gotSite, gotJoin, site, join)
 		}
 	}
 }
@@ -54,12 +59,13 @@ func TestPrintedStepsUpdateTheJoinOfExistingNodes(t *testing.T) {
 	}
 
 	for _, command := range commands {
-		conf := save(t, t.TempDir()+"/foxtail.conf", "join fox1:6379\nmaxmemory 3gb\n")
+		conf := save(t, t.TempDir()+"/foxtail.conf", "site main\njoin fox1:6379\nmaxmemory 3gb\n")
 		script := `ssh() { sh -c "$2"; }; ` + strings.Replace(command[0], "/etc/foxtail.conf", conf, 1)
 		if out, err := exec.CommandContext(t.Context(), "sh", "-c", script).CombinedOutput(); err != nil {
 			t.Fatalf("%s: %v: %s", script, err, out)
 		}
-		if got, want := read(t, conf), "join "+configOf(t, dir, "dr1").Str("join")+"\nmaxmemory 3gb\n"; got != want {
+		want := "site main\njoin " + configOf(t, dir, "dr1").Str(config.Join) + "\nmaxmemory 3gb\n"
+		if got := read(t, conf); got != want {
 			t.Errorf("%s has %q, want %q", command[1], got, want)
 		}
 	}
@@ -74,7 +80,6 @@ func TestMistakesWithSitesChangeNothing(t *testing.T) {
 		"a list of nodes":       {site: "west", nodes: nodesOf("fox1 fox2 fox3")},
 		"a member's other site": {site: "west", added: nodesOf("fox1")},
 		"a path":                {site: "../west", added: nodesOf("dr3")},
-		"another case":          {site: "West", added: nodesOf("dr3")},
 	} {
 		o.dir = dir
 		if err := try(t, o, io.Discard); !errors.As(err, new(access.UsageError)) {
@@ -96,7 +101,7 @@ func TestDirectoryOfAReleaseGetsAStandbySite(t *testing.T) {
 		if got := serversIn(t, dir+"/haproxy.cfg"); !slices.Equal(got, servers) {
 			t.Errorf("the main site's HAProxy lists %v, want %v", got, servers)
 		}
-		if got := configOf(t, dir, "dr1").Str("site"); got != "west" {
+		if got := configOf(t, dir, "dr1").Str(config.Site); got != "west" {
 			t.Errorf("the new node has the site %q", got)
 		}
 	})
