@@ -10,7 +10,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/internal/metadata"
 )
 
-// writesAfter stops a node, and returns the writes in its log after an index.
+// writesAfter stops a node, and returns the writes in its log after an index, or all of them for the index 0.
 func (d *testNode) writesAfter(index uint64) (writes []string) {
 	d.c.t.Helper()
 	d.c.kill(d.i)
@@ -19,11 +19,11 @@ func (d *testNode) writesAfter(index uint64) (writes []string) {
 		d.c.t.Fatal(err)
 	}
 	defer log.Close()
-	if log.First > index+1 {
+	if index > 0 && log.First > index+1 {
 		d.c.t.Fatalf("the log of node %d begins at %d, so it lacks entries after %d", d.i, log.First, index)
 	}
 
-	err = log.Read(index+1, func(e *pb.Entry) error {
+	err = log.Read(max(index+1, log.First), func(e *pb.Entry) error {
 		data, err := WholeBatch(e)
 		if len(data) > 0 {
 			writes = append(writes, string(data))
@@ -46,7 +46,7 @@ func (d *testNode) expectLostWrites(want ...string) {
 	if d.n.Quarantined != nil {
 		kept = d.n.Quarantined.Kept
 	}
-	if got := d.writesAfter(kept); !slices.Equal(got, want) {
+	if got := d.writesAfter(kept); kept == 0 || !slices.Equal(got, want) {
 		d.c.t.Errorf("node %d reports the loss of %q after entry %d, want %q", d.i, got, kept, want)
 	}
 }

@@ -58,7 +58,8 @@ func TestLogListsOnlyTheEntriesAfterAnIndex(t *testing.T) {
 	var out strings.Builder
 	p := printer{out: &out, after: 8}
 	p.cut(7, 0, 100)
-	if err := p.Apply(run); err != nil || !slices.Equal(listedCommands(out.String()), []string{`INCR "lost"`}) {
+	if err := p.Apply(run); err != nil || strings.Count(out.String(), "\n") != 1 ||
+		!strings.Contains(out.String(), `9 - INCR "lost"`) {
 		t.Errorf("foxtail log prints %q, %v, want only the lost write", out.String(), err)
 	}
 
