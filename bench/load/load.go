@@ -19,9 +19,11 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 )
 
-// Result holds the request count, duration and latencies of a workload run. A run fails at the first error reply.
+// Result holds the request count, duration and latencies of a workload run. A run fails at the first error reply,
+// unless it counts those replies.
 type Result struct {
 	Ops     int64
+	Failed  int64 // the error replies among Ops (Open.CountsErrors)
 	Elapsed time.Duration
 	Latency *hdrhistogram.Histogram // in nanoseconds; nil from redis-benchmark
 }
@@ -50,6 +52,7 @@ func (r *Result) record(d time.Duration) {
 // unchanged.
 func (r *Result) Add(o Result) {
 	r.Ops += o.Ops
+	r.Failed += o.Failed
 	if r.Latency == nil {
 		r.Latency = newHistogram()
 	}

@@ -2,6 +2,7 @@ package load
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/bench/internal/precise"
+	"github.com/laurocaetano/foxtail/resp/client"
 )
 
 // Open is an open loop: requests leave on a fixed schedule, spread over the
@@ -31,6 +33,9 @@ type Open struct {
 
 	// IsRandom spaces the requests as independent users do (a Poisson process), instead of evenly.
 	IsRandom bool
+
+	TLS          *tls.Config // nil for plain TCP
+	CountsErrors bool        // an error reply counts in Result.Failed, instead of failing the run
 }
 
 const (
@@ -44,7 +49,7 @@ const (
 // l.For, even if l.Until ends the load earlier.
 func (l Open) Run(ctx context.Context) (Result, error) {
 	sum := Result{Elapsed: l.For}
-	conns, err := dialDB(ctx, l.Clients, l.DB, l.Addr)
+	conns, err := Closed{Addr: l.Addr, DB: l.DB, Clients: l.Clients, TLS: l.TLS}.dial(ctx)
 	if err != nil {
 		return sum, err
 	}
@@ -59,7 +64,7 @@ func (l Open) Run(ctx context.Context) (Result, error) {
 	var wg sync.WaitGroup
 	for i, c := range conns {
 		lines[i] = &line{Conn: c, due: make(chan time.Duration, pendingMax), Result: Result{Latency: newHistogram()}}
-		wg.Go(func() { lines[i].receive(began, l.Skip) })
+		wg.Go(func() { lines[i].receive(began, l) })
 	}
 
 	sent, err := l.send(lines, began)
@@ -145,17 +150,21 @@ type line struct {
 
 // receive reads the connection's replies and records their latencies. After an error it keeps draining l.due, so that
 // the sender does not block.
-func (l *line) receive(began time.Time, skip time.Duration) {
+func (l *line) receive(began time.Time, load Open) {
 	replies := NewReader(l)
 	for due := range l.due {
 		if l.err != nil {
 			continue
 		}
-		if l.err = replies.Skip(); l.err != nil {
+		err := replies.Skip()
+		if _, isReply := errors.AsType[client.ReplyError](err); isReply && load.CountsErrors {
+			l.Failed++
+		} else if err != nil {
+			l.err = err
 			continue
 		}
 		l.Ops++
-		if due >= skip {
+		if due >= load.Skip {
 			l.record(time.Since(began) - due)
 		}
 	}
