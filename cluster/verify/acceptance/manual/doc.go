@@ -24,8 +24,9 @@
 //
 // The sh and console blocks of a page run in order, as root, in one bash per machine, so variables and the working
 // directory persist. Each page gets new machines (package machine) with a real systemd, on a network of their own that
-// has no route to the outside: admin (10.0.0.100, the default), fox1 to fox6 (10.0.0.1 to 10.0.0.6), and redis1
-// (10.0.0.11). A machine has the host's /usr, Go, foxtail in /usr/local/bin, and a /backup that all machines share.
+// has no route to the outside: admin (10.0.0.100, the default), fox1 to fox6 (10.0.0.1 to 10.0.0.6), redis1
+// (10.0.0.11), and dr1 to dr3 (10.0.0.21 to 10.0.0.23). A machine has the host's /usr, Go, foxtail in /usr/local/bin,
+// and a /backup that all machines share.
 // A shell starts in /root, and $REPO is a writable view of this source tree. testdata/shell.sh has the functions that
 // setup instructions can call, and the stand-ins for the commands that need a server: git clone, scp and ssh. For ssh,
 // the hosts app1 and monitor are the machine admin.

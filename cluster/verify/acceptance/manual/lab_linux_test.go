@@ -18,6 +18,7 @@ var addresses = map[string]string{
 	"admin": "10.0.0.100", "redis1": "10.0.0.11",
 	"fox1": "10.0.0.1", "fox2": "10.0.0.2", "fox3": "10.0.0.3",
 	"fox4": "10.0.0.4", "fox5": "10.0.0.5", "fox6": "10.0.0.6",
+	"dr1": "10.0.0.21", "dr2": "10.0.0.22", "dr3": "10.0.0.23",
 }
 
 // lab is a set of simulated machines, connected by a network bridge, on which the code blocks of one page of the manual
