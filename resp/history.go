@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"slices"
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster/nodestatus"
@@ -26,6 +27,7 @@ type statusSampler struct {
 
 	history     *history.Recorder
 	progress    memberProgress
+	standbys    standbyLags
 	minReplicas minReplicas
 }
 
@@ -55,6 +57,7 @@ func (o *statusSampler) observe(now time.Duration) turn.Wake {
 	o.wasReady = o.wasReady || st.Ready
 	o.recordEvents(&st)
 	o.progress.observe(&st, o.now.Mono)
+	o.standbys.observe(st.dataGroup(), o.now.Mono)
 	o.minReplicas.observe(&st)
 	return turn.After(now + time.Second)
 }
@@ -130,8 +133,8 @@ func (o *statusSampler) snapshotBytes() (size int64, ok bool) {
 // statusFields returns the fields of RAFT STATUS that depend on earlier observations.
 func (o *statusSampler) statusFields(st *Status) []string {
 	o.recordEvents(st) // Otherwise a duration could belong to the state of a second ago.
-	return append(o.history.DurationFields(historyMembers(st.dataGroup().Members), peerDownPrefix),
-		o.progress.groupFields(o.now, st)...)
+	return slices.Concat(o.history.DurationFields(historyMembers(st.dataGroup().Members), peerDownPrefix),
+		o.progress.groupFields(o.now, st), o.standbys.statusFields(st.dataGroup(), o.now.Mono))
 }
 
 var _ = sessionCommand("raft|history", -2, admin|engine.NoMulti, cmdRaftHistory).onAllNodes(answerRaftHistory)

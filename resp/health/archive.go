@@ -10,8 +10,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/launch"
 )
 
-// archiveMissing finds leaders and voters without the archive that other nodes have, in any shard. A node that
-// has not replied is not judged.
+// archiveMissing finds leaders, voters and standbys without the archive that other nodes have, in any shard. A node
+// that has not replied is not judged.
 func archiveMissing(v *view) (found []finding) {
 	destination, by := v.firstReported(field.Archive)
 	if by == nil {
@@ -24,7 +24,7 @@ func archiveMissing(v *view) (found []finding) {
 				return false
 			}
 			// A joining node counts too, because the node is going to be promoted to voter.
-			return n.Voter || n.Role == "leader" || n.Fields[field.Joins] == "1"
+			return n.Voter || n.Role == "leader" || n.Fields[field.Joins] == "1" || n.IsStandby()
 		})
 		if len(lacking) == 0 {
 			continue
@@ -34,6 +34,9 @@ func archiveMissing(v *view) (found []finding) {
 			Kind: "archive-missing", Nodes: ids(lacking),
 			Headline: "The archive is not configured on " + names(lacking),
 			Detail:   "Only the leader archives, so archiving stops when a node without the archive is elected.",
+		}
+		if !slices.ContainsFunc(lacking, func(n *Node) bool { return !n.IsStandby() }) {
+			f.Detail = "Only the leader archives, so archiving would stop at a switchover or a failover."
 		}
 
 		// A leader without the archive is the urgent case, and moves to the front of the list.

@@ -79,8 +79,17 @@ func (v *view) joinList(own string) string {
 	return strings.Join(addresses[:min(len(addresses), joinListMax)], ",")
 }
 
-// addNode returns the step that starts an additional node in the shard of v. The flags are words for a shell.
+// addNode returns the step that starts an additional node in the shard of v, at the active site. The flags are words
+// for a shell.
 func (v *view) addNode(text string, flags ...string) Step {
+	if active := v.activeSites(); len(active) > 0 {
+		flags = append(flags, siteFlag(active[0])...)
+	}
+	return v.startEmptyNode(text, flags)
+}
+
+// startEmptyNode returns the step that starts an empty node with the given flags in the shard of v.
+func (v *view) startEmptyNode(text string, flags []string) Step {
 	l := v.launchOf(&v.nodes[0])
 	if l.HasSeed {
 		return step(AddNode, text+": raise the number in cluster-size-file, and start the next node", "")
@@ -118,7 +127,7 @@ func (v *view) replaceLost(when string, n *Node) Step {
 	if name != "" {
 		flags = []string{"--node-name", launch.Quote(name)}
 	}
-	add := v.addNode(text, flags...)
+	add := v.startEmptyNode(text, append(flags, siteFlag(n.Site())...))
 	add.Nodes = []string{n.ID}
 	return add
 }

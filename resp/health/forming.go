@@ -40,7 +40,9 @@ func forming(v *view) []finding {
 
 // completeCluster returns the ways to end the wait of a running founder, beginning with the way to three voters.
 func (v *view) completeCluster(founder *Node) (steps []Step) {
-	others := v.where(func(n *Node) bool { return n != founder && n.Int(field.Shard) == founder.Int(field.Shard) })
+	others := v.where(func(n *Node) bool {
+		return n != founder && n.Int(field.Shard) == founder.Int(field.Shard) && !n.IsStandby()
+	})
 	down := slices.DeleteFunc(slices.Clone(others), func(n *Node) bool { return n.State != Down })
 	const withTwo = "To continue with two voters, which tolerate no failure, "
 

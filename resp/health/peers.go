@@ -251,7 +251,7 @@ func twoVotes(v *view) []finding {
 		Detail: "A quorum needs both of them. Three voters would tolerate one failure.",
 		Steps:  []Step{v.addNode("Add a third node on another machine")},
 	}
-	if learners := v.where(func(n *Node) bool { return !n.Voter && n.State != Down }); len(learners) > 0 {
+	if learners := v.where((*Node).isLocalLearner); len(learners) > 0 {
 		n := learners[0]
 		f.Steps = []Step{step(PromoteNode, "Promote "+n.Name, cli(v.host, "RAFT SERVER PROMOTE "+n.ID), n)}
 		if n.Fields[field.Joins] == "1" {
@@ -275,7 +275,9 @@ func joining(v *view) []finding {
 		Detail: "A new node is promoted to voter when it has caught up.", Nodes: ids(nodes),
 		Steps: []Step{v.waitStep("Wait for the promotion", nodes...)},
 	}
-	missing := v.where(func(n *Node) bool { return !n.Voter && n.State == Down && !n.isNeverReached() })
+	missing := v.where(func(n *Node) bool {
+		return !n.Voter && n.State == Down && !n.isNeverReached() && !n.IsStandby()
+	})
 	areAllVotersUp := v.votersUp == v.voters
 	wouldBeEven := (v.voters+len(nodes))%2 == 0
 	if len(missing) > 0 && areAllVotersUp && wouldBeEven { // as after a recovery

@@ -18,6 +18,8 @@ func TestLossesAndConflictsAreReported(t *testing.T) {
 		{[]string{up + "recovery_rivals=fox2.example.org:6379", down, up + "recovery_declined=1 raft_applied_index=9"},
 			"choose one side|fox2 and fox3 have acknowledged|recovered data, stop fox2 and fox3.|data of the old members, " +
 				"stop the nodes that have the recovered data until fox3|foxtail recover DIR"},
+		{[]string{up, up + "recovery_declined=1 fork_own=40 fork_other=41"},
+			"foxtail log DIR --after 40|foxtail log --from HOST:PORT --after 41"},
 		{[]string{up, up, up + "recovery_contested=fox1.example.org:6379"},
 			"fox3 was recovered beside a running quorum|data of the quorum, stop fox3.|--join fox1.example.org:6379|" +
 				"stop the other nodes of its shard until fox3 is recovered again"},
@@ -28,6 +30,14 @@ func TestLossesAndConflictsAreReported(t *testing.T) {
 				t.Errorf("%q is not in: %s", part, text)
 			}
 		}
+	}
+}
+
+func TestConflictIsNotReportedAsABrokenNetwork(t *testing.T) {
+	rival := leaderless + "voter=0 recovery_declined=1 unreached=fox1.example.org:6379,fox2.example.org:6379"
+	r, _ := judgeLines(t, up, up, up, rival)
+	if len(r.Troubles) != 1 || r.Troubles[0].Kind != "recovery-conflict" {
+		t.Errorf("the findings are %+v, want only the conflict", r.Troubles)
 	}
 }
 

@@ -114,6 +114,7 @@ func Judge(nodes []Node) Report {
 	if r.Level == Well {
 		r.Detail = strings.TrimSpace(r.Detail + " " + cmp.Or(whyUnknown, durabilityByShard(views)))
 	}
+	r.Detail = strings.TrimSpace(r.Detail + " " + all.standbyText())
 	r.Detail = strings.TrimSpace(r.Detail + " " + lastBackup(&all))
 
 	// IsPassing means that the state is transient, so that a later report will be more conclusive. countVotes has

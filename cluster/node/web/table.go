@@ -224,6 +224,8 @@ var table = []row{
 		help: "Full synchronizations from the Redis primary that REPLICAOF names."},
 	{field: "source_sync_partial", name: "foxtail_source_resumes_total", kind: counter,
 		help: "Partial resynchronizations from the Redis primary that REPLICAOF names."},
+	{field: "raft_standby_lag_seconds", name: "foxtail_standby_lag_seconds", kind: gauge,
+		help: "Age of the oldest write that all nodes of a standby site lack. Only the leader reports the age."},
 	{field: "archive_lag_seconds", name: "foxtail_archive_lag_seconds", kind: gauge,
 		help: "Time for which the archive has lacked committed writes. Only the leader archives."},
 	{field: "archive_failing", name: "foxtail_archive_failing", kind: gauge,

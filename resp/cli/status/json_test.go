@@ -115,6 +115,7 @@ func TestJSONKeysAreStableAndDocumented(t *testing.T) {
 		nodes[].address nodes[].clients nodes[].dataBytes nodes[].diskFreeBytes nodes[].fsyncMeanUsec nodes[].id
 		nodes[].keys nodes[].lag nodes[].maxmemoryBytes nodes[].name nodes[].opsPerSecond nodes[].processBytes
 		nodes[].role nodes[].shard nodes[].state nodes[].uptimeSeconds nodes[].version nodes[].voter
+		nodes[].demoted nodes[].site nodes[].standby
 		report.detail report.headline report.level report.mayFail
 		report.outages[].nodes report.outages[].reads report.outages[].seconds report.outages[].shard
 		report.outages[].writes
@@ -128,7 +129,9 @@ func TestJSONKeysAreStableAndDocumented(t *testing.T) {
 		usage.users[].name usage.users[].passwords[].connections usage.users[].passwords[].lastLoginMs
 		usage.users[].passwords[].lastLogoutMs`)
 
-	text, _ := askJSON(t, replying(t, members(first+usageAt(0), second+" serving_writes paused", gone)))
+	text, _ := askJSON(t, replying(t, members(first+usageAt(0), second+" serving_writes paused",
+		gone+" site west standby 1 demoted 1")))
+	slices.Sort(want)
 	var value any
 	if err := json.Unmarshal([]byte(text), &value); err != nil {
 		t.Fatal(err)

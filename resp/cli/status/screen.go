@@ -101,6 +101,7 @@ const (
 	headShard    = "SHARD"    // a column that only a cluster of several shards has
 	headPriority = "PRIORITY" // a column that is shown only if some node has a leader-priority
 
+	headSite    = "SITE"          // a column that only a cluster with sites has
 	headStandIn = "STANDS IN FOR" // a column that is shown only while some node has the vote of an absent member
 )
 
@@ -113,6 +114,7 @@ type column struct {
 var columns = []column{
 	{"NODE", func(n *health.Node) string { return n.Name }},
 	{"ROLE", role},
+	{headSite, site},
 	{headStandIn, func(n *health.Node) string { return n.StandsInFor }},
 	{headShard, figure(field.Shard, decimal)},
 	{headPriority, figure(field.LeaderPriority, decimal)},
@@ -138,7 +140,17 @@ func role(n *health.Node) string {
 	if n.State != health.Up {
 		return state(n)
 	}
+	if n.IsDemoted() {
+		return n.Role + " (demoted)"
+	}
 	return n.Role
+}
+
+func site(n *health.Node) string {
+	if n.IsStandby() {
+		return n.Site() + " (standby)"
+	}
+	return n.Site()
 }
 
 // state returns up, silent, down, or unreachable for a node that is down but may still run.
@@ -187,22 +199,23 @@ func duration(d time.Duration) string {
 	return fmt.Sprintf("%d s", d/time.Second)
 }
 
-// nodes formats the table of nodes, with one row per node. The first two columns are left-aligned, and the others
-// right-aligned.
+// nodes formats the table of nodes, with one row per node. The name, the role and the site are left-aligned, and the
+// other columns right-aligned.
 func (t terminal) nodes(nodes []health.Node) string {
 	hasPriority := slices.ContainsFunc(nodes, func(n health.Node) bool { return n.Int(field.LeaderPriority) > 0 })
 	hasStandIn := slices.ContainsFunc(nodes, func(n health.Node) bool { return n.StandsInFor != "" })
+	hasSites := slices.ContainsFunc(nodes, func(n health.Node) bool { return n.Site() != "" })
 	var shown []tableColumn
 	rows := make([][]cell, len(nodes))
 	for i, c := range columns {
-		if c.head == headShard && nodes[0].Fields[field.Shard] == "" {
+		if c.head == headShard && nodes[0].Fields[field.Shard] == "" || c.head == headSite && !hasSites {
 			continue
 		}
 		if c.head == headPriority && !hasPriority || c.head == headStandIn && !hasStandIn {
 			continue
 		}
 
-		shown = append(shown, tableColumn{head: c.head, isLeft: i < 2})
+		shown = append(shown, tableColumn{head: c.head, isLeft: i < 3})
 		for j := range nodes {
 			rows[j] = append(rows[j], cellsOf(c.text(&nodes[j]))...)
 		}

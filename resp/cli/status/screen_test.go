@@ -19,3 +19,23 @@ func TestColumnOfStandInsAppearsOnlyDuringALoan(t *testing.T) {
 		t.Errorf("during a loan, the table is %q", table)
 	}
 }
+
+func TestTableShowsSitesAndDemotions(t *testing.T) {
+	nodes := []health.Node{
+		{Name: "fox1", State: health.Up, Role: "learner", Fields: map[string]string{"demoted": "1"}},
+		{Name: "dr1", State: health.Down, Absence: health.Ended},
+	}
+	if table := (terminal{}).nodes(nodes); strings.Contains(table, headSite) {
+		t.Errorf("without sites, the table is:\n%s", table)
+	}
+
+	nodes[0].Fields["site"] = "main"
+	nodes[1].Fields = map[string]string{"site": "west", "standby": "1"}
+	table := strings.Join(strings.Fields((terminal{}).nodes(nodes)), " ")
+	if !strings.Contains(table, "fox1 learner (demoted) main") || !strings.Contains(table, "dr1 down west (standby)") {
+		t.Errorf("with sites, the table is %q", table)
+	}
+	if got := describeNode(&nodes[1]); got.Site != "west" || !got.IsStandby || !describeNode(&nodes[0]).IsDemoted {
+		t.Errorf("the JSON lacks the site or the demotion: %+v", got)
+	}
+}

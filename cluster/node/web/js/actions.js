@@ -155,7 +155,8 @@ function removalAdvice(node) {
 	const members = cluster.nodes.filter(member => member.fields.shard === node.fields.shard);
 	if (!node.voter || members.filter(member => member.voter).length > 3) return null;
 
-	const mayVote = ({ voter, state, fields }) => !voter && state !== 'down' && !fields.demoted && !fields.former;
+	const mayVote = ({ voter, state, fields }) =>
+		!voter && state !== 'down' && !fields.demoted && !fields.former && fields.standby !== '1';
 	const learner = members.find(mayVote);
 	if (learner) return html('p', {}, `${learner.name} has joined, and gets the vote once it has caught up.`);
 

@@ -13,6 +13,9 @@ const FAULT_TEXTS = {
 const hasFullDisk = node => node.fields.aof_last_write_status === 'err';
 const absenceOf = node => (isUnreachable(node) ? 'unreachable' : 'down');
 const shardRemark = node => node?.fields.shard && remark('· shard ' + node.fields.shard);
+const demotionRemark = ({ fields }) => fields.demoted && remark('· demoted');
+const siteRemark = ({ fields }) =>
+	fields.site && remark(`· ${fields.standby === '1' ? 'standby at' : 'site'} ${fields.site}`);
 
 // faultOf says why a running node does not count for the quorum. The result is undefined for a healthy node.
 function faultOf(node) {
@@ -71,11 +74,12 @@ function sizeColumn(heading, field) {
 
 function nodeRow(node, columns) {
 	const standIn = node.standsInFor && remark('· stands in for ' + node.standsInFor);
+	const remarks = [standIn, demotionRemark(node), siteRemark(node), shardRemark(node)];
 	return html(
 		'tr',
 		{ class: node.state === 'up' ? '' : 'off', 'data-key': node.id },
 		html('td', { class: 'left name' }, node.name),
-		html('td', { class: 'left role' }, roleLabel(node), standIn, shardRemark(node)),
+		html('td', { class: 'left role' }, roleLabel(node), remarks),
 		columns.map(column => html('td', { 'data-head': column.heading }, column.textOf(node))),
 		html('td', { class: 'act' }, nodeButtons(node)),
 	);

@@ -156,6 +156,8 @@ var days = []struct {
 		"ReplicaIsSilent@a"},
 	{"a replica is refused for a minute", series{"@a foxtail_replica_refusals_total": "0x9 120x170"}, ""},
 	{"a replica is refused for good", series{"@a foxtail_replica_refusals_total": "0+120x180"}, "ReplicaIsRefused@a"},
+	{"the standby is cut off for a minute", series{"@a foxtail_standby_lag_seconds": "0x9 60 0x169"}, ""},
+	{"the standby is cut off for good", series{"@a foxtail_standby_lag_seconds": "0+60x180"}, "StandbyIsBehind"},
 	{"an archive begins", series{"@a foxtail_archive_lag_seconds": "0+60x4 0x175"}, ""},
 	{"an archive gets nothing, at one leader after the other", series{
 		"@a foxtail_archive_lag_seconds": "0+60x4 stale", "@b foxtail_archive_lag_seconds": "_x5 300+60x3 stale",

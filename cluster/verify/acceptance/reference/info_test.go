@@ -73,6 +73,8 @@ var infoFields = []struct{ section, name, text string }{
 	{"raft", "raft_unacknowledged_losses", "Losses of data that no operator has acknowledged with RAFT ACKNOWLEDGE."},
 	{"raft", "raft_peers", "Other members of the shard."},
 	{"raft", "raft_voters", "Voting members of the shard."},
+	{"raft", "raft_standby_lag_seconds", "Seconds of writes that a failover to the standby site would lose. " +
+		"Only a leader with a standby has this field."},
 	{"raft", "raft_fsyncs", "Calls of fsync on the log."},
 	{"raft", "raft_fsync_usec", "Total duration of those calls, in microseconds."},
 	{"raft", "raft_fsync_mean_usec", "Recent mean duration of an fsync, in microseconds."},
