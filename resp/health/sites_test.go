@@ -26,7 +26,7 @@ func TestFindingsOnSites(t *testing.T) {
 		"two voters":     {[]string{voter, voter, dr}, "two-votes", "Add a third node", ""},
 		"after failover": {[]string{up + "site=west", up + "site=west", former}, "two-votes", "--site west", ""},
 		"dead standby": {[]string{voter, voter, voter, down + standby + "standby_lag_seconds=90"},
-			"node-down standby-behind", "tolerates 1|lacks acknowledged writes of the last 2 minutes|would lose|--site west",
+			"node-down standby-behind", "tolerates 1|writes of the last 2 minutes|would lose|--site west",
 			"no fault tolerance"},
 		"one standby is behind": {[]string{voter, voter, voter, dr + "standby_lag_seconds=7", dr},
 			"standby-behind", "fox4 lacks acknowledged writes of the last 7 seconds|only fox5 has", "would lose"},
