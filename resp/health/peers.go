@@ -66,7 +66,7 @@ func (v *view) isCutFromLeader(n *Node) bool {
 	if leader == nil || leader == n {
 		return false
 	}
-	if leader.State == Down || n.State == Down {
+	if leader.State == Down || n.State == Down || v.isRival(n) || v.isRival(leader) {
 		return false
 	}
 
@@ -116,7 +116,7 @@ func cutOff(v *view) (found []finding) {
 			a, b := &v.nodes[j], &v.nodes[i]
 			areUp := a.State == Up && b.State == Up
 			areCutOff := areUp && (lacksPeer(a, b) || lacksPeer(b, a))
-			if !areCutOff || a == leader || b == leader {
+			if !areCutOff || a == leader || b == leader || v.isRival(a) != v.isRival(b) {
 				continue
 			}
 
@@ -193,7 +193,7 @@ func silent(v *view) []finding {
 	voters := v.votersWithFault(isSilent)
 	nodes := v.where(func(n *Node) bool {
 		isUnavailable := n.announced() != "" && n.announced() != Behind
-		return (isUnavailable || slices.Contains(voters, n)) && !v.isCutFromLeader(n)
+		return (isUnavailable || slices.Contains(voters, n)) && !v.isCutFromLeader(n) && !v.isRival(n)
 	})
 	// If a node lacks a quorum, or the whole shard has not replied, every node without a status is a suspect.
 	if stuck, _ := v.nodesFailingWith(NoQuorum); len(stuck) > 0 || v.hasNoReplies() {
@@ -251,7 +251,7 @@ func twoVotes(v *view) []finding {
 		Detail: "A quorum needs both of them. Three voters would tolerate one failure.",
 		Steps:  []Step{v.addNode("Add a third node on another machine")},
 	}
-	if learners := v.where(func(n *Node) bool { return !n.Voter && n.State != Down }); len(learners) > 0 {
+	if learners := v.where((*Node).isLocalLearner); len(learners) > 0 {
 		n := learners[0]
 		f.Steps = []Step{step(PromoteNode, "Promote "+n.Name, cli(v.host, "RAFT SERVER PROMOTE "+n.ID), n)}
 		if n.Fields[field.Joins] == "1" {
@@ -275,7 +275,9 @@ func joining(v *view) []finding {
 		Detail: "A new node is promoted to voter when it has caught up.", Nodes: ids(nodes),
 		Steps: []Step{v.waitStep("Wait for the promotion", nodes...)},
 	}
-	missing := v.where(func(n *Node) bool { return !n.Voter && n.State == Down && !n.isNeverReached() })
+	missing := v.where(func(n *Node) bool {
+		return !n.Voter && n.State == Down && !n.isNeverReached() && !n.IsStandby()
+	})
 	areAllVotersUp := v.votersUp == v.voters
 	wouldBeEven := (v.voters+len(nodes))%2 == 0
 	if len(missing) > 0 && areAllVotersUp && wouldBeEven { // as after a recovery

@@ -19,6 +19,8 @@ import (
 type node struct {
 	Name string `json:"name"`
 	Host string `json:"host"` // a DNS name or an IP address
+	// Site is omitted for the main site, so that a file without sites stays readable for older versions.
+	Site string `json:"site,omitempty"`
 }
 
 // parseNode splits NAME or NAME=HOST, and leaves the validation to checkNodes.
@@ -86,6 +88,10 @@ func checkNodes(nodes []node) error {
 		if !isHost(n.Host) {
 			return fmt.Errorf("node %q: %q is neither a DNS name nor the IP address of a machine. Give NAME=HOST "+
 				"if the host differs from the name", n, n.Host)
+		}
+
+		if err := checkSite(n.site()); err != nil {
+			return fmt.Errorf("node %q: %w", n, err)
 		}
 
 		for _, other := range nodes[:i] {
