@@ -141,7 +141,7 @@ const catchUpSeconds = 10
 func behind(v *view) []finding {
 	lagging := v.votersWithFault(isBehind)
 	nodes := v.where(func(n *Node) bool {
-		return slices.Contains(lagging, n) || n.observes(Behind) || n.announced() == Behind
+		return slices.Contains(lagging, n) || n.observes(Behind) || n.announcedCause() == Behind
 	})
 	if len(nodes) == 0 {
 		return nil
@@ -184,21 +184,29 @@ func behind(v *view) []finding {
 	}}
 }
 
-// announced returns why a node that gave no status is unavailable, according to its last message to the node that was
-// asked. The result is empty for all other nodes.
-func (n *Node) announced() Cause { return Cause(n.Fields[field.Unavailable]) }
+// announcedCause returns why a node that gave no status is unavailable, according to its last message to the node that
+// was asked. The result is empty for all other nodes.
+func (n *Node) announcedCause() Cause { return Cause(n.Fields[field.Unavailable]) }
 
 // silent finds nodes that give no status, and that do not reply to the leader either or are known to be unavailable.
 func silent(v *view) []finding {
-	voters := v.votersWithFault(isSilent)
-	nodes := v.where(func(n *Node) bool {
-		isUnavailable := n.announced() != "" && n.announced() != Behind
-		return (isUnavailable || slices.Contains(voters, n)) && !v.isCutFromLeader(n) && !v.isRival(n)
-	})
+	silentVoters := v.votersWithFault(isSilent)
 	// If a node lacks a quorum, or the whole shard has not replied, every node without a status is a suspect.
-	if stuck, _ := v.nodesFailingWith(NoQuorum); len(stuck) > 0 || v.hasNoReplies() {
-		nodes = v.where(func(n *Node) bool { return slices.Contains(nodes, n) || n.State == Silent })
-	}
+	withoutQuorum, _ := v.nodesFailingWith(NoQuorum)
+	suspectsAll := len(withoutQuorum) > 0 || v.hasNoReplies()
+
+	nodes := v.where(func(n *Node) bool {
+		if suspectsAll && n.State == Silent {
+			return true
+		}
+		// Other findings explain a broken link to the leader, and a rival, which has declined a recovery.
+		if v.isCutFromLeader(n) || v.isRival(n) {
+			return false
+		}
+		cause := n.announcedCause()
+		isUnavailable := cause != "" && cause != Behind
+		return isUnavailable || slices.Contains(silentVoters, n)
+	})
 	if len(nodes) == 0 {
 		return nil
 	}

@@ -88,47 +88,66 @@ func (v *view) hasShards() bool {
 
 // Judge returns the health report of a cluster, from the nodes that Read has returned.
 func Judge(nodes []Node) Report {
-	r := Report{Troubles: []Trouble{}}
 	groups := groupsOf(nodes)
-	views, all := shardViews(nodes, groups), newView(nodes, groups)
-	var found []finding
+	shards, all := shardViews(nodes, groups), newView(nodes, groups)
+	found := runAllFinders(shards, &all)
+
+	r := Report{Troubles: []Trouble{}}
+	whyToleranceUnknown := r.countVotes(shards, &all)
+	service := observe(nodes, shards)
+	r.verdict(&service, sortByUrgency(&all, found, service.primaryOutages()))
+
+	if r.Level == Well {
+		r.addDetail(cmp.Or(whyToleranceUnknown, durabilityByShard(shards)))
+	}
+	r.addDetail(all.standbyText())
+	r.addDetail(lastBackup(&all))
+
+	r.IsPassing = r.isTransient(&service, found)
+	return r
+}
+
+// runAllFinders returns the findings of each shard, and those of the whole cluster, which all covers.
+func runAllFinders(shards []view, all *view) (found []finding) {
 	for _, finder := range finders {
-		for i := range views {
-			found = append(found, runFinder(&views[i], finder, views[i].shard)...)
+		for i := range shards {
+			found = append(found, runFinder(&shards[i], finder, shards[i].shard)...)
 		}
 	}
 	for _, finder := range clusterFinders {
-		found = append(found, runFinder(&all, finder, "")...)
+		found = append(found, runFinder(all, finder, "")...)
 	}
+
 	// Each of these two findings replaces all others, whose advice would be wrong in that state.
-	if missing := founderMissing(&all); missing != nil {
+	if missing := founderMissing(all); missing != nil {
 		found = missing
 	}
-	if contested := contestedRecovery(&all); contested != nil {
+	if contested := contestedRecovery(all); contested != nil {
 		found = contested
 	}
+	return found
+}
 
-	whyUnknown := r.countVotes(views, &all)
-	s := observe(nodes, views)
-	r.verdict(&s, sortByUrgency(&all, found, s.primaryOutages()))
-	if r.Level == Well {
-		r.Detail = strings.TrimSpace(r.Detail + " " + cmp.Or(whyUnknown, durabilityByShard(views)))
-	}
-	r.Detail = strings.TrimSpace(r.Detail + " " + all.standbyText())
-	r.Detail = strings.TrimSpace(r.Detail + " " + lastBackup(&all))
+// addDetail appends sentences, which may be empty, to the report's detail.
+func (r *Report) addDetail(text string) { r.Detail = strings.TrimSpace(r.Detail + " " + text) }
 
-	// IsPassing means that the state is transient, so that a later report will be more conclusive. countVotes has
-	// already set IsPassing if the fault tolerance is unknown.
+// isTransient reports whether a later report will be more conclusive. REQUIRES: countVotes and verdict have run.
+func (r *Report) isTransient(s *serving, found []finding) bool {
 	isStarting := slices.ContainsFunc(s.outages, func(o Outage) bool { return o.Reads == Loading })
+	if isStarting || len(s.unsure) > 0 {
+		return true
+	}
+	if r.Level == Failure {
+		return false
+	}
+
 	// A node may be silent for a moment. Once the leader has confirmed the silence, waiting would show nothing new.
-	mayStillReply := slices.ContainsFunc(s.silent, func(n *Node) bool {
-		return !slices.ContainsFunc(found, func(f finding) bool {
-			return f.Kind == "silent" && slices.Contains(f.Nodes, n.ID)
-		})
-	})
-	isInconclusive := r.Level != Failure && (r.IsPassing || mayStillReply)
-	r.IsPassing = isStarting || len(s.unsure) > 0 || isInconclusive
-	return r
+	mayStillReply := func(n *Node) bool {
+		confirmsSilence := func(f finding) bool { return f.Kind == "silent" && slices.Contains(f.Nodes, n.ID) }
+		return !slices.ContainsFunc(found, confirmsSilence)
+	}
+	isToleranceUnknown := r.IsPassing // countVotes has set the field in that case.
+	return isToleranceUnknown || slices.ContainsFunc(s.silent, mayStillReply)
 }
 
 // countVotes sets the fields on fault tolerance. If that is not known, countVotes returns the reason, and marks the
