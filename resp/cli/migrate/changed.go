@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
+
+	"github.com/laurocaetano/foxtail/resp/health"
 )
 
 const (
@@ -14,8 +16,8 @@ const (
 )
 
 var errOutrun = fmt.Errorf("writes outrun the copy, and the names of the waiting keys have reached "+
-	"the limit of %d MB: migrate when Redis has fewer writes, raise --rate, or use REPLICAOF; "+
-	"each stream counts as a waiting key", nameBytesMax>>20)
+	"the limit of %s: migrate when Redis has fewer writes, raise --rate, or use REPLICAOF; "+
+	"each stream counts as a waiting key", health.Bytes(nameBytesMax))
 
 // nameBudget counts the memory for the names of keys, over all primaries.
 type nameBudget struct{ bytes atomic.Int64 }
