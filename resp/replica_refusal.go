@@ -57,7 +57,7 @@ func checkCopyVersion(state *engine.Snapshot, target value.RDBTarget, proven uin
 	needed := engine.RedisName(version)
 	reason := fmt.Sprintf("key %.64q in database %d needs Redis %s, which this replica does not seem to be. "+
 		"If all replicas are that new, CONFIG SET repl-redis-version %[3]s at their master", key, db, needed)
-	return &syncRefusal{reason, config.Pair{Name: "repl-redis-version", Value: needed}}
+	return &syncRefusal{reason, config.Pair{Name: config.ReplRedisVersion.Name(), Value: needed}}
 }
 
 // replicaRefusals records the full synchronizations that this node has refused.

@@ -20,7 +20,7 @@ type assignment struct {
 type assignments map[string][]assignment
 
 // wordsPerPart lists the directives with independent parts. The first word of a part names its command or client class.
-var wordsPerPart = map[string]int{"rename-command": 2, "client-output-buffer-limit": 4}
+var wordsPerPart = map[string]int{RenameCommand.name: 2, ClientOutputBufferLimit.name: 4}
 
 // add records an assignment of a directive. words are the arguments as the user has written them.
 func (all assignments) add(name string, words []string, a assignment) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/cli/progress"
+	"github.com/laurocaetano/foxtail/resp/config"
 	"github.com/laurocaetano/foxtail/resp/health"
 	"github.com/laurocaetano/foxtail/resp/launch"
 )
@@ -33,7 +34,7 @@ func (p *plan) stopEviction(ctx context.Context) {
 
 	reason := "database 0 of all shards exceeds " + engine.DBLimitName(0) + ", which has applied in each shard"
 	if stopped.MayExceedShard {
-		reason = describeShardExcess(settings["maxmemory"])
+		reason = describeShardExcess(settings[config.Maxmemory.Name()])
 	}
 	p.row("eviction", "the new cluster starts with %s, because\n%s.\n"+
 		"Above the limit, writes get -OOM. First raise the limit or move data to new shards, and only then\n"+

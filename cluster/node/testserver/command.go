@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/resp/cli/access"
+	"github.com/laurocaetano/foxtail/resp/config"
 )
 
 const usage = `foxtail testserver [--nodes N] [--directive value ...] runs a node, or a cluster, for your tests.
@@ -115,7 +116,10 @@ func (s *Server) addresses() string {
 		return strings.Join(all, ",") + "\n"
 	}
 	text := list((*Node).Addr)
-	for _, name := range []string{"tls-port", "cluster-client-port", "sentinel-port", "http-port", "rest-port"} {
+	for _, directive := range []config.Handle[int64]{
+		config.TLSPort, config.ClusterClientPort, config.SentinelPort, config.HTTPPort, config.RESTPort,
+	} {
+		name := directive.Name()
 		if s.nodes[0].AddrOf(name) != "" {
 			text += name + " " + list(func(n *Node) string { return n.AddrOf(name) })
 		}

@@ -35,10 +35,10 @@ func (n *Node) String() string { return "node " + strconv.Itoa(n.number) }
 
 // Addr returns the node's client address as HOST:PORT. It uses the TLS port only if the plain port is disabled.
 func (n *Node) Addr() string {
-	if addr := n.AddrOf("port"); addr != "" {
+	if addr := n.AddrOf(config.Port.Name()); addr != "" {
 		return addr
 	}
-	return n.AddrOf("tls-port")
+	return n.AddrOf(config.TLSPort.Name())
 }
 
 // AddrOf returns the HOST:PORT for a port directive such as "sentinel-port", or "" if that port is not enabled.

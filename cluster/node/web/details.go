@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/laurocaetano/foxtail/resp/client"
+	"github.com/laurocaetano/foxtail/resp/config"
 	"github.com/laurocaetano/foxtail/resp/health"
 )
 
@@ -75,7 +76,7 @@ func (c *console) readDetails(r *http.Request, l *login, nodes []health.Node) (*
 	}
 	d := &details{HasTooManyClients: connections > clientsMax}
 
-	commands := [][]string{{"SLOWLOG", "GET", "8"}, {"CONFIG", "GET", "slowlog-log-slower-than"}}
+	commands := [][]string{{"SLOWLOG", "GET", "8"}, {"CONFIG", "GET", config.SlowlogLogSlowerThan.Name()}}
 	if !d.HasTooManyClients {
 		commands = append(commands, []string{"CLIENT", "LIST"})
 	}

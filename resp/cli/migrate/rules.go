@@ -72,12 +72,12 @@ type clusterRules struct {
 }
 
 func (t *target) readRules(ctx context.Context) (clusterRules, error) {
-	replies, err := t.ask(ctx, []string{"CONFIG", "GET", "db*-maxmemory", "maxmemory-policy"})
+	replies, err := t.ask(ctx, []string{"CONFIG", "GET", "db*-maxmemory", policySetting})
 	if err != nil {
 		return clusterRules{}, err
 	}
 
-	rules := clusterRules{byDB: map[int]rule{}, shared: rule{policy: replies[0].Field("maxmemory-policy").Str}}
+	rules := clusterRules{byDB: map[int]rule{}, shared: rule{policy: replies[0].Field(policySetting).Str}}
 	for db := range t.databases {
 		if r := parseRule(replies[0].Field(engine.DBLimitName(db)).Str); r.isSet() {
 			rules.byDB[db] = r

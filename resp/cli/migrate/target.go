@@ -9,6 +9,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/resp/cli/access"
 	"github.com/laurocaetano/foxtail/resp/cli/internal/transfer"
+	"github.com/laurocaetano/foxtail/resp/config"
 )
 
 // target is the cluster that receives the data, with the connection for everything but batches.
@@ -46,7 +47,7 @@ func openTarget(ctx context.Context, nodes []*access.Node, con *console) (*targe
 			return fmt.Errorf("%s is not a Foxtail node: give the source first, and the cluster in --to", chosen.Addr)
 		}
 		t.level = transfer.Number(info.Field("raft_level"))
-		databases, err := askConfig(conn, "databases")
+		databases, err := askConfig(conn, config.Databases.Name())
 		t.databases = transfer.Number(databases)
 		return err
 	})

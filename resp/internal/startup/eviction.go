@@ -8,16 +8,18 @@ import (
 	"strings"
 
 	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/config"
 )
 
 // One node's maxmemory and policy must not begin to evict the keys of a cluster that is open, that is, new or being
 // upgraded. No node evicts by its own values until a survey has shown what the other members have.
 
-const (
-	bytesDirective  = "maxmemory"
-	policyDirective = "maxmemory-policy"
-	noEviction      = "noeviction"
+var (
+	bytesDirective  = config.Maxmemory.Name()
+	policyDirective = config.MaxmemoryPolicy.Name()
 )
+
+const noEviction = "noeviction"
 
 // IsLimit reports whether a directive is maxmemory or its policy.
 func IsLimit(name string) bool { return name == bytesDirective || name == policyDirective }
