@@ -22,13 +22,15 @@ type termEnd struct {
 	term, index uint64
 }
 
+func (e termEnd) isOfEpoch(o termEnd) bool { return e.epoch == o.epoch }
+func (e termEnd) isOfTerm(o termEnd) bool  { return e.isOfEpoch(o) && e.term == o.term }
+
 // ancestry lists the last terms of a log, and of the logs from which recoveries have derived it, oldest first.
 type ancestry []termEnd
 
 const (
-	// The limits keep an epoch's name short, because each handshake carries the name.
-	ancestryTermsPerEpochMax = 4
-	ancestryTermsMax         = 12
+	// ancestryTermsMax keeps an epoch's name short, because each handshake carries the name.
+	ancestryTermsMax = 12
 
 	// ancestryMark separates the ancestry from the recovery point, after which older versions stop reading.
 	ancestryMark  = " after"
@@ -71,7 +73,7 @@ func (es *epochs) ancestry(g *group, last uint64) ancestry {
 	}
 
 	var own ancestry
-	for last >= max(compacted, 1) && len(own) < ancestryTermsPerEpochMax {
+	for last >= max(compacted, 1) {
 		term := termAt(last)
 		if term == 0 {
 			break
@@ -84,29 +86,23 @@ func (es *epochs) ancestry(g *group, last uint64) ancestry {
 	return append(ancestryOf(epoch), own...)
 }
 
-// lastCommon returns the index up to which neither log has an acknowledged write that the other lacks, or 0 if the
-// ancestries do not show that.
+// lastCommon returns the index of the last entry that both logs have, or 0 if the ancestries do not prove where that
+// entry is. Only a common term is proof: a forgotten term may have ended in entries that were never committed, or that
+// were lost when the other nodes' disks were restored.
 func (a ancestry) lastCommon(other ancestry) uint64 {
-	return max(a.lastCoveredBy(other), other.lastCoveredBy(a))
-}
-
-// lastCoveredBy returns the index up to which the other log has all committed entries of a, or 0.
-func (a ancestry) lastCoveredBy(other ancestry) (index uint64) {
-	for _, end := range a {
-		i := slices.IndexFunc(other, func(o termEnd) bool { return o.epoch == end.epoch && o.term == end.term })
-		if i >= 0 { // One leader has written all entries of a term, so both logs are equal up to the earlier end.
-			index = max(index, min(end.index, other[i].index))
-			continue
+	for i, end := range slices.Backward(a) {
+		if j := slices.IndexFunc(other, end.isOfTerm); j >= 0 {
+			// One leader has written all entries of a term, so both logs are equal up to the earlier end.
+			return min(end.index, other[j].index)
 		}
 
-		// The other log may have forgotten the term. Within one epoch, each leader has all committed entries of the
-		// earlier terms.
-		oldest := slices.IndexFunc(other, func(o termEnd) bool { return o.epoch == end.epoch })
-		if oldest >= 0 && end.term < other[oldest].term && end.index < other[oldest].index {
-			index = max(index, end.index)
+		// If both logs have reached this epoch, they have departed in one of its forgotten terms.
+		isOldestOfEpoch := i == 0 || !end.isOfEpoch(a[i-1])
+		if isOldestOfEpoch && slices.ContainsFunc(other, end.isOfEpoch) {
+			break
 		}
 	}
-	return index
+	return 0
 }
 
 // fork compares this node's log of a group with the log that was recovered in epoch e.

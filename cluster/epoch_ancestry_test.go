@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -60,26 +61,35 @@ func (c *testCluster) mustRecover(i int) {
 
 // The survivor's last entries were never committed, and the other nodes have acknowledged writes at their indexes.
 func TestLostWritesBeginBeforeTheEndOfASurvivorWithAReplacedTail(t *testing.T) {
-	c := newTestCluster(t, 420, 3, withEpochs)
-	c.commit("kept")
-	survivor := c.leader()
-	old := c.node(survivor.i%3 + 1)
-	c.isolate(c.net.partition, survivor.i)
-	for range 5 {
-		survivor.propose("uncommitted")
-		c.step()
-	}
-	c.run(50 * time.Millisecond)
-	c.kill(survivor.i)
-	c.commit("lost")
-	for i := range c.nodes {
-		c.kill(i + 1)
-	}
+	for _, terms := range []int{1, ancestryTermsMax + 1} {
+		c := newTestCluster(t, 420, 3, withEpochs)
+		c.commit("kept")
+		survivor := c.leader()
+		old := c.node(survivor.i%3 + 1)
+		c.isolate(c.net.partition, survivor.i)
+		for range 5 {
+			survivor.propose("uncommitted")
+			c.step()
+		}
+		c.run(50 * time.Millisecond)
+		c.kill(survivor.i)
+		var lost []string
+		for term := range terms {
+			lost = append(lost, fmt.Sprint("lost ", term))
+			c.commit(lost[term])
+			leader := c.leader().i
+			c.kill(leader)
+			c.restart(leader)
+		}
+		for i := range c.nodes {
+			c.kill(i + 1)
+		}
 
-	c.isolate(c.net.heal, survivor.i)
-	c.mustRecover(survivor.i)
-	c.restart(old.i)
-	old.expectLostWrites("lost")
+		c.isolate(c.net.heal, survivor.i)
+		c.mustRecover(survivor.i)
+		c.restart(old.i)
+		old.expectLostWrites(lost...)
+	}
 }
 
 func TestLostWritesIncludeThoseOfAMissedRecovery(t *testing.T) {
@@ -145,7 +155,8 @@ func TestAncestriesShowWhereTwoLogsDepart(t *testing.T) {
 	}{
 		"one term":                   {ancestry{{0, 2, 90}}, ancestry{{0, 2, 100}}, 90},
 		"different last terms":       {ancestry{{0, 2, 90}, {0, 3, 99}}, ancestry{{0, 2, 95}}, 90},
-		"long absent, and compacted": {ancestry{{0, 2, 50}}, ancestry{{0, 8, 900}, {0, 9, 950}}, 50},
+		"a forgotten term":           {ancestry{{0, 2, 50}}, ancestry{{0, 8, 900}, {0, 9, 950}}, 0},
+		"forgotten in a later epoch": {ancestry{{0, 2, 50}, {7, 5, 990}}, ancestry{{0, 2, 50}, {7, 8, 900}}, 0},
 		"a later epoch is no proof":  {ancestry{{0, 2, 50}, {7, 5, 60}}, ancestry{{0, 2, 55}, {8, 9, 950}}, 50},
 		"restored from an old copy":  {ancestry{{0, 2, 990}}, ancestry{{0, 8, 900}}, 0},
 		"an epoch of older versions": {ancestry{{0, 2, 50}}, nil, 0},
