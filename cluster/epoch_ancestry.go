@@ -29,19 +29,22 @@ func (e termEnd) isOfTerm(o termEnd) bool  { return e.isOfEpoch(o) && e.term == 
 type ancestry []termEnd
 
 const (
-	// ancestryTermsMax keeps an epoch's name short, because each handshake carries the name.
-	ancestryTermsMax = 12
+	// The limits keep the names of epochs short. A handshake carries the names of all groups, and a peer refuses one
+	// that exceeds helloBytesMax.
+	ancestryTermsMax            = 12
+	ancestryTermsOfAllGroupsMax = 96
 
 	// ancestryMark separates the ancestry from the recovery point, after which older versions stop reading.
 	ancestryMark  = " after"
 	termEndFormat = "%x:%d:%d"
 )
 
-// encode returns the suffix for the name of an epoch.
-func (a ancestry) encode() string {
+// encode returns the suffix for the name of an epoch, in a cluster with the given number of groups.
+func (a ancestry) encode(groups int) string {
+	terms := min(len(a), ancestryTermsMax, ancestryTermsOfAllGroupsMax/max(groups, 1))
 	var b strings.Builder
 	b.WriteString(ancestryMark)
-	for _, end := range a[max(len(a)-ancestryTermsMax, 0):] {
+	for _, end := range a[len(a)-terms:] {
 		fmt.Fprintf(&b, " "+termEndFormat, end.epoch, end.term, end.index)
 	}
 	return b.String()

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"encoding/json"
 	"fmt"
 	"slices"
 	"testing"
@@ -161,9 +162,25 @@ func TestAncestriesShowWhereTwoLogsDepart(t *testing.T) {
 		"restored from an old copy":  {ancestry{{0, 2, 990}}, ancestry{{0, 8, 900}}, 0},
 		"an epoch of older versions": {ancestry{{0, 2, 50}}, nil, 0},
 	} {
-		stored := ancestryOf(metadata.Epoch{Name: "1 2 3 - 4" + c.b.encode()})
+		stored := ancestryOf(metadata.Epoch{Name: "1 2 3 - 4" + c.b.encode(2)})
 		if got, reverse := c.a.lastCommon(stored), stored.lastCommon(c.a); got != c.want || reverse != c.want {
 			t.Errorf("%s: got %d and %d, want %d", name, got, reverse, c.want)
+		}
+	}
+}
+
+// After the failover of a site, every shard has an epoch, and a node that joins announces all of them.
+func TestEpochsOfManyShardsFitIntoAHandshake(t *testing.T) {
+	const nowMs, index uint64 = 1 << 41, 1 << 36
+	name := fmt.Sprintf(recoveryPointFormat, nowMs, nowMs, index, noBackupID, "0123456789abcdef")
+	long := slices.Repeat(ancestry{{1 << 31, nowMs, index}}, 100)
+	for groups := range 100 {
+		epochs := map[uint32]metadata.Epoch{}
+		for group := range groups {
+			epochs[uint32(group)] = metadata.Epoch{Number: nowMs / 1000, Name: name + long.encode(groups)}
+		}
+		if text, err := json.Marshal(epochs); err != nil || len(text) > helloBytesMax*7/8 {
+			t.Fatalf("the epochs of %d groups take %d bytes: %v", groups, len(text), err)
 		}
 	}
 }
