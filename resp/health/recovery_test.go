@@ -19,7 +19,7 @@ func TestLossesAndConflictsAreReported(t *testing.T) {
 			"choose one side|fox2 and fox3 have acknowledged|recovered data, stop fox2 and fox3.|data of the old members, " +
 				"stop the nodes that have the recovered data until fox3|foxtail recover DIR"},
 		{[]string{up, up + "recovery_declined=1 fork_own=40 fork_other=41"},
-			"foxtail log DIR --after 40|foxtail log --from HOST:PORT --after 41"},
+			"foxtail log DIR --after 40|node that was recovered|foxtail log --from HOST:PORT --after 41"},
 		{[]string{up, up, up + "recovery_contested=fox1.example.org:6379"},
 			"fox3 was recovered beside a running quorum|data of the quorum, stop fox3.|--join fox1.example.org:6379|" +
 				"stop the other nodes of its shard until fox3 is recovered again"},
