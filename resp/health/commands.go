@@ -119,8 +119,11 @@ func (v *view) replaceLost(when string, n *Node) Step {
 		return step(AddNode, text+". On another machine, adapt the addresses and paths",
 			l.WithFlag("join", join).Start(), n)
 	case l.By != launch.Hand && l.By != "": // The configuration of a service or a container is not known here.
-		return step(AddNode, text+". Its configuration must have the directive join "+join+
-			", or the node bootstraps a second cluster", "", n)
+		text += ". Its configuration must have the directive join " + join + ", or the node bootstraps a second cluster"
+		if n.Site() != "" {
+			text += ". The node also needs the directive site " + n.Site()
+		}
+		return step(AddNode, text, "", n)
 	}
 
 	var flags []string
