@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"encoding/json"
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -60,26 +62,35 @@ func (c *testCluster) mustRecover(i int) {
 
 // The survivor's last entries were never committed, and the other nodes have acknowledged writes at their indexes.
 func TestLostWritesBeginBeforeTheEndOfASurvivorWithAReplacedTail(t *testing.T) {
-	c := newTestCluster(t, 420, 3, withEpochs)
-	c.commit("kept")
-	survivor := c.leader()
-	old := c.node(survivor.i%3 + 1)
-	c.isolate(c.net.partition, survivor.i)
-	for range 5 {
-		survivor.propose("uncommitted")
-		c.step()
-	}
-	c.run(50 * time.Millisecond)
-	c.kill(survivor.i)
-	c.commit("lost")
-	for i := range c.nodes {
-		c.kill(i + 1)
-	}
+	for _, terms := range []int{1, ancestryTermsMax + 1} {
+		c := newTestCluster(t, 420, 3, withEpochs)
+		c.commit("kept")
+		survivor := c.leader()
+		old := c.node(survivor.i%3 + 1)
+		c.isolate(c.net.partition, survivor.i)
+		for range 5 {
+			survivor.propose("uncommitted")
+			c.step()
+		}
+		c.run(50 * time.Millisecond)
+		c.kill(survivor.i)
+		var lost []string
+		for term := range terms {
+			lost = append(lost, fmt.Sprint("lost ", term))
+			c.commit(lost[term])
+			leader := c.leader().i
+			c.kill(leader)
+			c.restart(leader)
+		}
+		for i := range c.nodes {
+			c.kill(i + 1)
+		}
 
-	c.isolate(c.net.heal, survivor.i)
-	c.mustRecover(survivor.i)
-	c.restart(old.i)
-	old.expectLostWrites("lost")
+		c.isolate(c.net.heal, survivor.i)
+		c.mustRecover(survivor.i)
+		c.restart(old.i)
+		old.expectLostWrites(lost...)
+	}
 }
 
 func TestLostWritesIncludeThoseOfAMissedRecovery(t *testing.T) {
@@ -145,14 +156,31 @@ func TestAncestriesShowWhereTwoLogsDepart(t *testing.T) {
 	}{
 		"one term":                   {ancestry{{0, 2, 90}}, ancestry{{0, 2, 100}}, 90},
 		"different last terms":       {ancestry{{0, 2, 90}, {0, 3, 99}}, ancestry{{0, 2, 95}}, 90},
-		"long absent, and compacted": {ancestry{{0, 2, 50}}, ancestry{{0, 8, 900}, {0, 9, 950}}, 50},
+		"a forgotten term":           {ancestry{{0, 2, 50}}, ancestry{{0, 8, 900}, {0, 9, 950}}, 0},
+		"forgotten in a later epoch": {ancestry{{0, 2, 50}, {7, 5, 990}}, ancestry{{0, 2, 50}, {7, 8, 900}}, 0},
 		"a later epoch is no proof":  {ancestry{{0, 2, 50}, {7, 5, 60}}, ancestry{{0, 2, 55}, {8, 9, 950}}, 50},
 		"restored from an old copy":  {ancestry{{0, 2, 990}}, ancestry{{0, 8, 900}}, 0},
 		"an epoch of older versions": {ancestry{{0, 2, 50}}, nil, 0},
 	} {
-		stored := ancestryOf(metadata.Epoch{Name: "1 2 3 - 4" + c.b.encode()})
+		stored := ancestryOf(metadata.Epoch{Name: "1 2 3 - 4" + c.b.encode(2)})
 		if got, reverse := c.a.lastCommon(stored), stored.lastCommon(c.a); got != c.want || reverse != c.want {
 			t.Errorf("%s: got %d and %d, want %d", name, got, reverse, c.want)
+		}
+	}
+}
+
+// After the failover of a site, every shard has an epoch, and a node that joins announces all of them.
+func TestEpochsOfManyShardsFitIntoAHandshake(t *testing.T) {
+	const nowMs, index uint64 = 1 << 41, 1 << 36
+	name := fmt.Sprintf(recoveryPointFormat, nowMs, nowMs, index, noBackupID, "0123456789abcdef")
+	long := slices.Repeat(ancestry{{1 << 31, nowMs, index}}, 100)
+	for groups := range 100 {
+		epochs := map[uint32]metadata.Epoch{}
+		for group := range groups {
+			epochs[uint32(group)] = metadata.Epoch{Number: nowMs / 1000, Name: name + long.encode(groups)}
+		}
+		if text, err := json.Marshal(epochs); err != nil || len(text) > helloBytesMax*7/8 {
+			t.Fatalf("the epochs of %d groups take %d bytes: %v", groups, len(text), err)
 		}
 	}
 }
