@@ -169,7 +169,6 @@ func TestRenamingASiteKeepsItsVoters(t *testing.T) {
 	}
 }
 
-// The old voter returns empty before the metadata can record the recovery, and must not get its vote back.
 func TestRecoveredShardMovesToTheSiteOfItsSurvivor(t *testing.T) {
 	c := newClusterWithSites(t, "", "/2", "west", "west/2")
 	c.writeTo(2, "write", 2)
@@ -269,5 +268,26 @@ func TestNoClusterBeginsWithDoubtfulSites(t *testing.T) {
 				t.Errorf("with the sites %q, node %d says %q, want %q", test.sites, d.i, got, test.want)
 			}
 		}
+	}
+}
+
+// The old voter has returned empty. The survivor cannot report its recovery, so the metadata still wants that voter.
+func TestRecoveredShardReturnsNoVoteToTheFailedSite(t *testing.T) {
+	c := newClusterWithSites(t, "", "/2", "west/2")
+	c.writeTo(2, "write", 2)
+	c.rejoinEmpty(1, 2)
+	c.run(time.Second)
+	if err := c.node(3).recoverAndRestart(); err != nil {
+		t.Fatal(err)
+	}
+	c.net.partition(c.node(3).addr.Bus(), c.node(1).addr.Bus())
+
+	c.until("the empty node has the data", 20*time.Second, func() bool { return len(c.node(2).sm.entries) > 0 })
+	c.run(2 * time.Second)
+	if c.node(2).n.groups.byID(2).isVoter() {
+		t.Errorf("the failed site has its vote back\n%s", c)
+	}
+	if c.node(3).n.meta.ActiveSite(2) != metadata.MainSite {
+		t.Error("the metadata has learned of the recovery: nothing was tested")
 	}
 }

@@ -20,6 +20,9 @@ var inSites = []row{
 	{"site-recovered-shard-names-no-survivor", []change{
 		{"cluster/internal/metadata", "State.noteEpoch", `m.followSurvivor(g, op.NodeID)`, ``},
 	}, test("cluster", "TestRecoveredShardMovesToTheSiteOfItsSurvivor", "in vain: the site west is active")},
+	{"site-recovered-shard-returns-its-votes", []change{
+		{"cluster", "reconciler.reconcile", `!g.awaitsSurvivorSite()`, `true`},
+	}, test("cluster", "TestRecoveredShardReturnsNoVoteToTheFailedSite", "the failed site has its vote back")},
 	{"site-standby-throttles-writes", []change{
 		{"cluster", "backpressure.throttleModeFor", `b.g.n.meta.IsStandby(b.g.id, request.member)`, `false`},
 	}, scenario("TestSlowStandbyThrottlesNoWrite", "C52: ")},
