@@ -291,3 +291,15 @@ func TestRecoveredShardReturnsNoVoteToTheFailedSite(t *testing.T) {
 		t.Error("the metadata has learned of the recovery: nothing was tested")
 	}
 }
+
+// The node that is asked has no link to the old voter of the other shard, whose demotion takes long.
+func TestSwitchoverWaitsForTheUnseenVoterOfAnotherShard(t *testing.T) {
+	c := newClusterWithSites(t, "", "/2", "west", "west/2")
+	c.net.partition(c.node(2).addr.Bus(), c.node(3).addr.Bus())
+	c.until("the link is gone", 20*time.Second, func() bool { return !c.node(3).n.peers.isSelfOrUp(2) })
+	c.net.delayFrom = map[string]time.Duration{c.node(2).addr.Bus(): 150 * time.Millisecond}
+
+	c.mustSwitchOver(3, "west")
+	c.killEach(1, 2)
+	c.writeTo(2, "write", 4)
+}
