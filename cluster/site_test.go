@@ -303,3 +303,15 @@ func TestSwitchoverWaitsForTheUnseenVoterOfAnotherShard(t *testing.T) {
 	c.killEach(1, 2)
 	c.writeTo(2, "write", 4)
 }
+
+func TestStandbyDoesNotCountForAMove(t *testing.T) {
+	c := newClusterWithSites(t, "", "", "", "/2", "west/2", "west/2")
+	c.writeTo(2, "write", 4)
+	move := metadata.Move{From: 1, To: 2}
+	if got := c.node(1).n.Awaits(move); !strings.Contains(got, "it has 1 and needs 3") {
+		t.Errorf("a move from three voters to one voter says %q", got)
+	}
+	if c.node(4).n.EnoughHave(move, 1) {
+		t.Error("three voters may delete a database that a single voter has")
+	}
+}

@@ -77,6 +77,12 @@ func (m *State) IsStandby(group uint32, number uint64) bool {
 	return r != nil && r.Site != m.ActiveSite(group)
 }
 
+// IsIdleStandby reports whether a member is a standby of a group, and no desired voter. A standby is a desired voter
+// only after an operator has changed its site.
+func (m *State) IsIdleStandby(group uint32, number uint64) bool {
+	return m.IsStandby(group, number) && !slices.Contains(m.WantedVoters(group), number)
+}
+
 // eligibleIn returns the members of group g at a site that no operator has demoted.
 func (m *State) eligibleIn(g *GroupRecord, site Site) (eligible []*NodeRecord) {
 	for i := range m.Nodes {
