@@ -315,3 +315,14 @@ func TestStandbyDoesNotCountForAMove(t *testing.T) {
 		t.Error("three voters may delete a database that a single voter has")
 	}
 }
+
+func TestMainSiteStopsWithoutWaitingForTheStandby(t *testing.T) {
+	c := newClusterWithSites(t, "", "", "", "west")
+	c.node(4).paused = true
+	for _, d := range c.nodes[:3] {
+		d.n.PrepareStop()
+	}
+	for _, d := range c.nodes[:3] {
+		c.until(fmt.Sprintf("node %d may stop", d.i), time.Second, d.n.MayStop)
+	}
+}
