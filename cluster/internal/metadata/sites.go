@@ -93,8 +93,18 @@ func (m *State) eligibleIn(g *GroupRecord, site Site) (eligible []*NodeRecord) {
 	return eligible
 }
 
-// eligible returns the members that may be chosen as desired voters of group g (invariant S1).
-func (m *State) eligible(g *GroupRecord) []*NodeRecord { return m.eligibleIn(g, m.ActiveSite(g.ID)) }
+// eligible returns the members that may be desired voters of group g (invariant S1). A desired voter stays eligible
+// when its site changes, or else the metadata group would lose voters while an operator renames the active site.
+func (m *State) eligible(g *GroupRecord) (eligible []*NodeRecord) {
+	active := m.ActiveSite(g.ID)
+	for i := range m.Nodes {
+		r := &m.Nodes[i]
+		if !r.NonVoter && g.Includes(r) && (r.Site == active || slices.Contains(g.Voters, r.Number)) {
+			eligible = append(eligible, r)
+		}
+	}
+	return eligible
+}
 
 // switchOver makes a site the active site of all groups. If the site lacks a shard, nothing changes.
 func (m *State) switchOver(site Site) error {

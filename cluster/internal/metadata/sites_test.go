@@ -120,3 +120,22 @@ func TestSuccessorTakesNoVoteToTheStandby(t *testing.T) {
 	mustApply(t, m, successor)
 	requireWanted(t, m, 1, 3, 5)
 }
+
+// metaWithTwoShards returns metadata in which the nodes 1 to 3 have the first shard, and the nodes 4 to 6 the second.
+func metaWithTwoShards(t *testing.T) *State {
+	m := metaWithSites(t, MainSite, MainSite, MainSite)
+	mustApply(t, m, opOfNode("admit", 4, MainSite, 2), opOfNode("admit", 5, MainSite, 2),
+		opOfNode("admit", 6, MainSite, 2))
+	return m
+}
+
+func TestRenamingASiteKeepsTheVotersOfTheMetadata(t *testing.T) {
+	m := metaWithTwoShards(t)
+	want := len(m.WantedVoters(Group))
+	for _, number := range []int{1, 4, 2, 5, 3, 6} {
+		mustApply(t, m, opOfNode("addr", number, "east", 0))
+		if got := m.WantedVoters(Group); len(got) != want {
+			t.Fatalf("after the restart of node %d, the desired voters are %v, want %d voters", number, got, want)
+		}
+	}
+}
