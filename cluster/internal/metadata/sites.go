@@ -178,7 +178,8 @@ func (m *State) checkSiteOfSuccessor(replaced uint64, op Op) error {
 	if !IsKey(op.Key) || !slices.Contains(voters, replaced) || !m.hasSite(op.Site) {
 		return nil
 	}
-	if slices.ContainsFunc(voters, func(voter uint64) bool { return m.IsInSite(voter, op.Site) }) {
+	isInNewSite := func(voter uint64) bool { return m.IsInSite(voter, op.Site) }
+	if slices.ContainsFunc(m.Groups, func(g GroupRecord) bool { return slices.ContainsFunc(g.Voters, isInNewSite) }) {
 		return nil
 	}
 	return fmt.Errorf("%w: this node has the standby site %s, but would replace a voter of the site %s: correct the "+

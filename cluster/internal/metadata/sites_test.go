@@ -139,3 +139,16 @@ func TestRenamingASiteKeepsTheVotersOfTheMetadata(t *testing.T) {
 		}
 	}
 }
+
+// An in-memory node returns from each restart as a successor.
+func TestSuccessorsRenameTheSiteOfTwoShards(t *testing.T) {
+	m := metaWithTwoShards(t)
+	for old := 1; old <= 6; old++ {
+		successor := opOfNode("admit", old, "east", m.ByNumber(uint64(old)).Shard)
+		successor.NodeID, successor.Replaces = "successor"+successor.NodeID, uint64(old)
+		mustApply(t, m, successor)
+	}
+	if got := m.WantedVoters(2); !slices.Equal(got, []uint64{10, 11, 12}) {
+		t.Errorf("the desired voters of the second shard are %v", got)
+	}
+}
