@@ -76,9 +76,12 @@ func (m *State) admit(op Op) (uint64, error) {
 		m.Groups[i].Empty = nil
 	}
 
-	nonVoter := op.NonVoter
+	nonVoter, site := op.NonVoter, op.Site
 	if r := m.ByNumber(replaced); r != nil {
 		nonVoter = nonVoter || r.NonVoter
+		if !IsKey(op.Key) { // An operator's request does not know the site, and the votes must not move (invariant S2).
+			site = r.Site
+		}
 		for i := range m.Groups {
 			if j := slices.Index(m.Groups[i].Voters, r.Number); j >= 0 {
 				m.Groups[i].Voters[j] = number
@@ -93,7 +96,7 @@ func (m *State) admit(op Op) (uint64, error) {
 
 	m.Nodes = append(m.Nodes, NodeRecord{
 		Number: number, ID: op.NodeID, Addr: op.Addr, NonVoter: nonVoter, Key: op.Key, Level: op.Level, Shard: op.Shard,
-		Zone: op.Zone, Site: op.Site, Name: op.Name,
+		Zone: op.Zone, Site: site, Name: op.Name,
 	})
 	m.fillWantedVoters()
 	return number, nil

@@ -152,3 +152,14 @@ func TestSuccessorsRenameTheSiteOfTwoShards(t *testing.T) {
 		t.Errorf("the desired voters of the second shard are %v", got)
 	}
 }
+
+// An operator's request lacks the site, so the new member would otherwise count for the main site.
+func TestSuccessorsThatAnOperatorAdmitsKeepTheActiveSite(t *testing.T) {
+	m := metaWithSites(t, "west", "west", "west", MainSite, MainSite, MainSite)
+	for _, old := range []int{2, 3} {
+		successor := opOfNode("admit", old, MainSite, 0)
+		successor.NodeID, successor.Replaces, successor.Key = "successor"+successor.NodeID, uint64(old), nil
+		mustApply(t, m, successor)
+	}
+	requireWanted(t, m, 1, 7, 8)
+}
