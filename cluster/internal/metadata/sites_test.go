@@ -163,3 +163,14 @@ func TestSuccessorsThatAnOperatorAdmitsKeepTheActiveSite(t *testing.T) {
 	}
 	requireWanted(t, m, 1, 7, 8)
 }
+
+func TestSmallerSizeLeavesTheActiveSiteAVoter(t *testing.T) {
+	m := metaWithSites(t, MainSite, MainSite, "west")
+	mustApply(t, m, Op{Kind: "voter", NodeID: "2"}, Op{Kind: "voter", NodeID: "1", NonVoter: true})
+	for _, number := range []int{2, 1} {
+		report := opOfNode("addr", number, MainSite, 0)
+		report.Name, report.Size = "fox-"+strconv.Itoa(number-1), 1
+		mustApply(t, m, report)
+	}
+	requireWanted(t, m, 2)
+}
