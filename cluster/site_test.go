@@ -326,3 +326,9 @@ func TestMainSiteStopsWithoutWaitingForTheStandby(t *testing.T) {
 		c.until(fmt.Sprintf("node %d may stop", d.i), time.Second, d.n.MayStop)
 	}
 }
+
+func TestSwitchoverIsRefusedIfTheAskedNodeDoesNotServe(t *testing.T) {
+	c := newClusterWithSites(t, "", "west")
+	c.node(2).n.Serving().Announce(nodestatus.Serving{Unavailable: true})
+	c.requireRefusal(c.switchOver(2, "west"), "n2:1 would get a vote")
+}
