@@ -20,7 +20,8 @@ import (
 
 var siteSeeds = flag.Int("sites", 0, "how many seeds TestSites runs, from -seed on; 0: the tier decides")
 
-// TestSites runs deep seeds with a distant site of one or three nodes (checks C49 to C52 in doc.go).
+// TestSites runs deep seeds with a distant site of one or three nodes for each shard (checks C49 to C52 in doc.go).
+// A third of the seeds has in-memory nodes, and a third moves databases between two shards.
 func TestSites(t *testing.T) {
 	tier.Medium(t)
 	defer debug.SetGCPercent(debug.SetGCPercent(400))
@@ -137,6 +138,9 @@ func (x *twoSites) switchOver(via *proc, site string) {
 // requireWrites fails the run unless each node of the site soon acknowledges a write of the main workload.
 func (x *twoSites) requireWrites(site, claim string) {
 	x.load.since, x.load.progress = x.now, map[*proc]bool{}
+	for _, p := range x.at(otherSite(site)) {
+		x.load.progress[p] = true // The clients would otherwise keep trying the silent nodes.
+	}
 	x.until(claim, healLimit, func() bool {
 		return !slices.ContainsFunc(x.at(site), func(p *proc) bool { return !x.load.progress[p] })
 	})
@@ -160,13 +164,16 @@ var siteFaults = []fault{
 // last with the loss of each site.
 func runSites(seed uint64) Result {
 	precondition.Enable()
-	w := &world{opt: Options{Seed: seed, Deep: true, Mode: Always, Nodes: 6}, mode: Always, lists: true}
+	w := &world{opt: Options{Seed: seed, Deep: true, Mode: Always, Nodes: 6}, lists: true}
 	if *follow {
 		w.opt.Trace, w.opt.Debug = os.Stdout, true
 	}
 	r := w.rng("sites", 0)
 	standbys := pick(r, 1, 3, 3)
 	w.size = 3 + standbys
+	layout := w.rng("layout of sites", 0)
+	w.mode = pick(layout, Always, Always, Memory)
+	hasTwoShards := layout.IntN(3) == 0
 	w.cfg = knobs{
 		partBytes: partBytes, graceBytes: 16 << 10, sendBuffer: 1 << 20, syncCost: time.Millisecond,
 		netDelay: pick(r, 50*time.Microsecond, 2*time.Millisecond), voteTimeout: pick(r, 0, time.Second, time.Second),
@@ -177,12 +184,20 @@ func runSites(seed uint64) Result {
 	d := w.deep
 	d.kinds, d.restoresSoleVoter, d.valueBytesMax = slices.Clone(siteFaults), false, 20
 	w.addMachines()
+	if hasTwoShards {
+		w.sessions = true
+		w.addShard()
+	}
 	w.load, w.faults = newLoad(w), newFaults(w)
 	w.lockers = &lockers{w: w, seen: make([]uint64, len(w.checkers))}
 
 	var west []*proc
-	for _, i := range r.Perm(w.size)[:standbys] {
-		west = append(west, w.procs[i])
+	if hasTwoShards { // The nodes start in order, and each shard must begin at the main site.
+		west = slices.Concat(w.procs[3:w.size], w.procs[len(w.procs)-standbys:])
+	} else {
+		for _, i := range r.Perm(w.size)[:standbys] {
+			west = append(west, w.procs[i])
+		}
 	}
 	x := newTwoSites(w, west...)
 	return w.perform(func() { x.run(r) })
@@ -192,6 +207,7 @@ func (x *twoSites) run(r *rand.Rand) {
 	x.endStartups()
 	x.form()
 	x.load.start()
+	x.startMoves()
 	x.faults.start()
 	x.runFor(3 * time.Second)
 	x.deep.kinds = append(x.deep.kinds,
@@ -200,13 +216,16 @@ func (x *twoSites) run(r *rand.Rand) {
 
 	x.faults.stop()
 	x.until("C51: the voters are at one site after the faults", settleLimit, func() bool {
-		return x.settledInAPause() && x.hasVote(mainSite) != x.hasVote(westSite) && !x.faults.isChanging()
+		isAnyStopping := slices.ContainsFunc(x.faults.others(), func(p *proc) bool { return p.leaving })
+		return x.settledInAPause() && x.hasVote(mainSite) != x.hasVote(westSite) && !x.faults.isChanging() &&
+			!isAnyStopping
 	})
 	active := x.leader(1).of(1).ActiveSite
 	x.loseStandbyDuringSwitchover(r, active)
 	x.loseSiteAfterSwitchover(r, active)
 
 	x.load.stop()
+	x.endMoves()
 	x.until("all members have caught up", settleLimit, x.settled)
 	x.load.lastReads()
 	x.until("replies to the last reads", readLimit, func() bool { return x.load.idle() && x.level() && x.replied() })
