@@ -3,7 +3,7 @@ package planted
 // inSites lists deliberate bugs in the rules that keep the votes at one site.
 var inSites = []row{
 	{"site-standby-is-assigned-a-vote", []change{
-		{"cluster/internal/metadata", "State.eligible", `r.Site == active`, `true`},
+		{"cluster/internal/metadata", "State.eligible", `r.Site == active`, `true || r.Site == active`},
 	}, scenario("TestLossOfTheStandbyDelaysNoWrite", "C49: ")},
 	{"site-standby-is-lent-a-vote", []change{
 		{"cluster/internal/voters", "View.mayPassVote", `v.isStandby(from) || v.isStandby(to)`, `false`},
