@@ -169,7 +169,6 @@ func TestRenamingASiteKeepsItsVoters(t *testing.T) {
 	}
 }
 
-// The old voter returns empty before the metadata can record the recovery, and must not get its vote back.
 func TestRecoveredShardMovesToTheSiteOfItsSurvivor(t *testing.T) {
 	c := newClusterWithSites(t, "", "/2", "west", "west/2")
 	c.writeTo(2, "write", 2)
@@ -270,4 +269,66 @@ func TestNoClusterBeginsWithDoubtfulSites(t *testing.T) {
 			}
 		}
 	}
+}
+
+// The old voter has returned empty. The survivor cannot report its recovery, so the metadata still wants that voter.
+func TestRecoveredShardReturnsNoVoteToTheFailedSite(t *testing.T) {
+	c := newClusterWithSites(t, "", "/2", "west/2")
+	c.writeTo(2, "write", 2)
+	c.rejoinEmpty(1, 2)
+	c.run(time.Second)
+	if err := c.node(3).recoverAndRestart(); err != nil {
+		t.Fatal(err)
+	}
+	c.net.partition(c.node(3).addr.Bus(), c.node(1).addr.Bus())
+
+	c.until("the empty node has the data", 20*time.Second, func() bool { return len(c.node(2).sm.entries) > 0 })
+	c.run(2 * time.Second)
+	if c.node(2).n.groups.byID(2).isVoter() {
+		t.Errorf("the failed site has its vote back\n%s", c)
+	}
+	if c.node(3).n.meta.ActiveSite(2) != metadata.MainSite {
+		t.Error("the metadata has learned of the recovery: nothing was tested")
+	}
+}
+
+// The node that is asked has no link to the old voter of the other shard, whose demotion takes long.
+func TestSwitchoverWaitsForTheUnseenVoterOfAnotherShard(t *testing.T) {
+	c := newClusterWithSites(t, "", "/2", "west", "west/2")
+	c.net.partition(c.node(2).addr.Bus(), c.node(3).addr.Bus())
+	c.until("the link is gone", 20*time.Second, func() bool { return !c.node(3).n.peers.isSelfOrUp(2) })
+	c.net.delayFrom = map[string]time.Duration{c.node(2).addr.Bus(): 150 * time.Millisecond}
+
+	c.mustSwitchOver(3, "west")
+	c.killEach(1, 2)
+	c.writeTo(2, "write", 4)
+}
+
+func TestStandbyDoesNotCountForAMove(t *testing.T) {
+	c := newClusterWithSites(t, "", "", "", "/2", "west/2", "west/2")
+	c.writeTo(2, "write", 4)
+	move := metadata.Move{From: 1, To: 2}
+	if got := c.node(1).n.Awaits(move); !strings.Contains(got, "it has 1 and needs 3") {
+		t.Errorf("a move from three voters to one voter says %q", got)
+	}
+	if c.node(4).n.EnoughHave(move, 1) {
+		t.Error("three voters may delete a database that a single voter has")
+	}
+}
+
+func TestMainSiteStopsWithoutWaitingForTheStandby(t *testing.T) {
+	c := newClusterWithSites(t, "", "", "", "west")
+	c.node(4).paused = true
+	for _, d := range c.nodes[:3] {
+		d.n.PrepareStop()
+	}
+	for _, d := range c.nodes[:3] {
+		c.until(fmt.Sprintf("node %d may stop", d.i), time.Second, d.n.MayStop)
+	}
+}
+
+func TestSwitchoverIsRefusedIfTheAskedNodeDoesNotServe(t *testing.T) {
+	c := newClusterWithSites(t, "", "west")
+	c.node(2).n.Serving().Announce(nodestatus.Serving{Unavailable: true})
+	c.requireRefusal(c.switchOver(2, "west"), "n2:1 would get a vote")
 }

@@ -77,6 +77,12 @@ func (m *State) IsStandby(group uint32, number uint64) bool {
 	return r != nil && r.Site != m.ActiveSite(group)
 }
 
+// IsIdleStandby reports whether a member is a standby of a group, and no desired voter. A standby is a desired voter
+// only after an operator has changed its site.
+func (m *State) IsIdleStandby(group uint32, number uint64) bool {
+	return m.IsStandby(group, number) && !slices.Contains(m.WantedVoters(group), number)
+}
+
 // eligibleIn returns the members of group g at a site that no operator has demoted.
 func (m *State) eligibleIn(g *GroupRecord, site Site) (eligible []*NodeRecord) {
 	for i := range m.Nodes {
@@ -87,8 +93,18 @@ func (m *State) eligibleIn(g *GroupRecord, site Site) (eligible []*NodeRecord) {
 	return eligible
 }
 
-// eligible returns the members that may be chosen as desired voters of group g (invariant S1).
-func (m *State) eligible(g *GroupRecord) []*NodeRecord { return m.eligibleIn(g, m.ActiveSite(g.ID)) }
+// eligible returns the members that may be desired voters of group g (invariant S1). A desired voter stays eligible
+// when its site changes, or else the metadata group would lose voters while an operator renames the active site.
+func (m *State) eligible(g *GroupRecord) (eligible []*NodeRecord) {
+	active := m.ActiveSite(g.ID)
+	for i := range m.Nodes {
+		r := &m.Nodes[i]
+		if !r.NonVoter && g.Includes(r) && (r.Site == active || slices.Contains(g.Voters, r.Number)) {
+			eligible = append(eligible, r)
+		}
+	}
+	return eligible
+}
 
 // switchOver makes a site the active site of all groups. If the site lacks a shard, nothing changes.
 func (m *State) switchOver(site Site) error {
@@ -162,7 +178,8 @@ func (m *State) checkSiteOfSuccessor(replaced uint64, op Op) error {
 	if !IsKey(op.Key) || !slices.Contains(voters, replaced) || !m.hasSite(op.Site) {
 		return nil
 	}
-	if slices.ContainsFunc(voters, func(voter uint64) bool { return m.IsInSite(voter, op.Site) }) {
+	isInNewSite := func(voter uint64) bool { return m.IsInSite(voter, op.Site) }
+	if slices.ContainsFunc(m.Groups, func(g GroupRecord) bool { return slices.ContainsFunc(g.Voters, isInNewSite) }) {
 		return nil
 	}
 	return fmt.Errorf("%w: this node has the standby site %s, but would replace a voter of the site %s: correct the "+

@@ -120,3 +120,57 @@ func TestSuccessorTakesNoVoteToTheStandby(t *testing.T) {
 	mustApply(t, m, successor)
 	requireWanted(t, m, 1, 3, 5)
 }
+
+// metaWithTwoShards returns metadata in which the nodes 1 to 3 have the first shard, and the nodes 4 to 6 the second.
+func metaWithTwoShards(t *testing.T) *State {
+	m := metaWithSites(t, MainSite, MainSite, MainSite)
+	mustApply(t, m, opOfNode("admit", 4, MainSite, 2), opOfNode("admit", 5, MainSite, 2),
+		opOfNode("admit", 6, MainSite, 2))
+	return m
+}
+
+func TestRenamingASiteKeepsTheVotersOfTheMetadata(t *testing.T) {
+	m := metaWithTwoShards(t)
+	want := len(m.WantedVoters(Group))
+	for _, number := range []int{1, 4, 2, 5, 3, 6} {
+		mustApply(t, m, opOfNode("addr", number, "east", 0))
+		if got := m.WantedVoters(Group); len(got) != want {
+			t.Fatalf("after the restart of node %d, the desired voters are %v, want %d voters", number, got, want)
+		}
+	}
+}
+
+// An in-memory node returns from each restart as a successor.
+func TestSuccessorsRenameTheSiteOfTwoShards(t *testing.T) {
+	m := metaWithTwoShards(t)
+	for old := 1; old <= 6; old++ {
+		successor := opOfNode("admit", old, "east", m.ByNumber(uint64(old)).Shard)
+		successor.NodeID, successor.Replaces = "successor"+successor.NodeID, uint64(old)
+		mustApply(t, m, successor)
+	}
+	if got := m.WantedVoters(2); !slices.Equal(got, []uint64{10, 11, 12}) {
+		t.Errorf("the desired voters of the second shard are %v", got)
+	}
+}
+
+// An operator's request lacks the site, so the new member would otherwise count for the main site.
+func TestSuccessorsThatAnOperatorAdmitsKeepTheActiveSite(t *testing.T) {
+	m := metaWithSites(t, "west", "west", "west", MainSite, MainSite, MainSite)
+	for _, old := range []int{2, 3} {
+		successor := opOfNode("admit", old, MainSite, 0)
+		successor.NodeID, successor.Replaces, successor.Key = "successor"+successor.NodeID, uint64(old), nil
+		mustApply(t, m, successor)
+	}
+	requireWanted(t, m, 1, 7, 8)
+}
+
+func TestSmallerSizeLeavesTheActiveSiteAVoter(t *testing.T) {
+	m := metaWithSites(t, MainSite, MainSite, "west")
+	mustApply(t, m, Op{Kind: "voter", NodeID: "2"}, Op{Kind: "voter", NodeID: "1", NonVoter: true})
+	for _, number := range []int{2, 1} {
+		report := opOfNode("addr", number, MainSite, 0)
+		report.Name, report.Size = "fox-"+strconv.Itoa(number-1), 1
+		mustApply(t, m, report)
+	}
+	requireWanted(t, m, 2)
+}

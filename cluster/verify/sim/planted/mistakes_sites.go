@@ -3,7 +3,7 @@ package planted
 // inSites lists deliberate bugs in the rules that keep the votes at one site.
 var inSites = []row{
 	{"site-standby-is-assigned-a-vote", []change{
-		{"cluster/internal/metadata", "State.eligibleIn", `r.Site == site`, `true`},
+		{"cluster/internal/metadata", "State.eligible", `r.Site == active`, `true || r.Site == active`},
 	}, scenario("TestLossOfTheStandbyDelaysNoWrite", "C49: ")},
 	{"site-standby-is-lent-a-vote", []change{
 		{"cluster/internal/voters", "View.mayPassVote", `v.isStandby(from) || v.isStandby(to)`, `false`},
@@ -20,6 +20,9 @@ var inSites = []row{
 	{"site-recovered-shard-names-no-survivor", []change{
 		{"cluster/internal/metadata", "State.noteEpoch", `m.followSurvivor(g, op.NodeID)`, ``},
 	}, test("cluster", "TestRecoveredShardMovesToTheSiteOfItsSurvivor", "in vain: the site west is active")},
+	{"site-recovered-shard-returns-its-votes", []change{
+		{"cluster", "reconciler.reconcile", `!g.awaitsSurvivorSite()`, `true`},
+	}, test("cluster", "TestRecoveredShardReturnsNoVoteToTheFailedSite", "the failed site has its vote back")},
 	{"site-standby-throttles-writes", []change{
 		{"cluster", "backpressure.throttleModeFor", `b.g.n.meta.IsStandby(b.g.id, request.member)`, `false`},
 	}, scenario("TestSlowStandbyThrottlesNoWrite", "C52: ")},
