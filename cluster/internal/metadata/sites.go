@@ -113,14 +113,17 @@ func (m *State) switchOver(site Site) error {
 	}
 	for i := range m.Groups {
 		if g := &m.Groups[i]; len(m.eligibleIn(g, site)) == 0 {
+			shard := max(g.ID, FirstShard) // Operators know the metadata group as a part of the first shard.
 			return fmt.Errorf("%w: the site %s has no member of shard %d that may vote: add a node, "+
-				"or lift a demotion with RAFT SERVER PROMOTE", ErrRefused, site, max(g.ID, FirstShard))
+				"or lift a demotion with RAFT SERVER PROMOTE", ErrRefused, site, shard)
 		}
 	}
 
+	// Each group needs only one desired voter at the site, because fillWantedVoters then adds the others.
 	for i := range m.Groups {
 		g := &m.Groups[i]
-		m.moveVotes(g, m.eligibleIn(g, site)[0])
+		firstVoter := m.eligibleIn(g, site)[0]
+		m.moveVotes(g, firstVoter)
 	}
 	m.fillWantedVoters()
 	return nil
