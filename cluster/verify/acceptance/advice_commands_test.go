@@ -437,6 +437,17 @@ var adviceCases = []struct {
 		o.follow(health.ResetTime, "")
 		o.expectEnd()
 	}},
+	{"single voter beside a larger site", []health.Action{"switch-site"}, func(t *testing.T, o *obedientOperator) {
+		c := o.startCluster(1)
+		for range 3 {
+			o.asked = c.Add("--site", "west")
+			o.expectData(o.asked)
+		}
+		o.follow("switch-site", "Move the votes to the site west")
+		c.WaitVoters(3)
+		o.expectData(o.asked)
+		o.expectEnd()
+	}},
 }
 
 // actionsNotRun gives, for each action without a case, the reason.
