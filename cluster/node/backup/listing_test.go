@@ -131,6 +131,122 @@ func TestRestoreHasTheWritesThatAMergeHidesFromTheListing(t *testing.T) {
 	}
 }
 
+// overtakenBucket is a slowBucket whose first listings are each overtaken by a merge. Such a listing has passed the
+// first file of the merge before the deletion, and so omits only the later files and the merged file.
+type overtakenBucket struct {
+	slowBucket
+	archive *testArchive
+	merges  int // the number of listings that a merge has yet to overtake
+}
+
+func (s *overtakenBucket) List(ctx context.Context) ([]Stored, error) {
+	var passed []Stored
+	s.duringList = func() {
+		if s.merges > 0 {
+			s.merges--
+			passed = append(passed, s.archive.mergeLastTwo())
+		}
+	}
+	remaining, err := s.slowBucket.List(ctx)
+	return append(remaining, passed...), err
+}
+
+// mergeLastTwo merges the last two log files, and returns the first of them.
+func (a *testArchive) mergeLastTwo() Stored {
+	a.t.Helper()
+	from := len(a.parts) - 2
+	first := a.parts[from]
+	merged, err := a.combine(a.t.Context(), a.parts[from:])
+	if err != nil {
+		a.t.Fatal(err)
+	}
+	a.parts = append(a.parts[:from], merged)
+	return Stored{first.name(), int64(len(first.data))}
+}
+
+// The listing ends with a file that is being merged, and the marker file is too old to reveal the later files.
+func TestRestoreHasTheWritesOfAMergeThatIsListedHalfway(t *testing.T) {
+	for _, c := range []struct {
+		name          string
+		snapshotAfter string // the last key of the newest snapshot
+		mergedBefore  int    // the merges before the first listing
+		mergedDuring  int    // the listings that a merge overtakes
+	}{
+		{name: "snapshot before the last listed file", snapshotAfter: "a", mergedDuring: 1},
+		{name: "snapshot at the last listed file", snapshotAfter: "b", mergedDuring: 1},
+		{name: "snapshot after the last listed file", snapshotAfter: "b", mergedBefore: 1, mergedDuring: 1},
+		{name: "two merge levels", snapshotAfter: "b", mergedDuring: 2},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			d, to := newTestNode(t, 1, nil), dirStore{t.TempDir()}
+			a := newArchiveIn(t, d, to)
+			a.count(d, 2)
+			for _, key := range []string{"a", "b", "c"} {
+				a.nextMarkAt = time.Now().Add(markPause - time.Second)
+				d.write("SET", key, "1")
+				a.steps()
+				if key == c.snapshotAfter {
+					a.renewSnapshot()
+				}
+			}
+
+			for range c.mergedBefore {
+				a.mergeLastTwo()
+			}
+			from := &overtakenBucket{dirStore: to, archive: a, merges: c.mergedDuring}
+			expectKeys(t, from, selection{}, "a b c n")
+		})
+	}
+}
+
+// Each listing of a busy archive ends with a file that is merged before the listing returns.
+func TestBusyArchiveIsListedAgainOnlyIfItsSnapshotIsLast(t *testing.T) {
+	for isSnapshotLast, want := range map[bool]int{false: 1, true: 2} {
+		d, to := newTestNode(t, 1, nil), newMemoryStore()
+		a := newArchiveIn(t, d, to)
+		a.count(d, 3)
+		if isSnapshotLast {
+			a.renewSnapshot()
+		}
+
+		listings := 0
+		busy := hookedStore{Store: to, onList: func(early []Stored) []Stored {
+			listings++
+			a.count(d, mergeParts)
+			return early
+		}}
+		if _, err := listSettled(t.Context(), busy); err != nil || listings != want {
+			t.Errorf("the snapshot is last: %v; got %d listings, %v; want %d", isSnapshotLast, listings, err, want)
+		}
+	}
+}
+
+// probedStore is a store whose probes all have the same result.
+type probedStore struct {
+	Store
+	probeErr error
+}
+
+func (s probedStore) Probe(context.Context, string) error { return s.probeErr }
+
+func TestUnreadableLogFileBeforeTheSnapshotCostsOneListing(t *testing.T) {
+	d, to := newTestNode(t, 1, nil), newMemoryStore()
+	a := newArchiveIn(t, d, to)
+	a.count(d, 2)
+	a.renewSnapshot()
+
+	for probeErr, want := range map[error]int{nil: 1, fs.ErrNotExist: 2, fs.ErrPermission: 2} {
+		listings := 0
+		counting := hookedStore{Store: to, onList: func(all []Stored) []Stored {
+			listings++
+			return all
+		}}
+		if _, err := listSettled(t.Context(), probedStore{counting, probeErr}); err != nil || listings != want {
+			t.Errorf("the probe ends with %v; got %d listings, %v; want %d", probeErr, listings, err, want)
+		}
+	}
+}
+
 func TestFilesThatAreListedAgainCountOnce(t *testing.T) {
 	d, to := newTestNode(t, 1, nil), dirStore{t.TempDir()}
 	newArchiveIn(t, d, to).count(d, 2)
