@@ -497,8 +497,8 @@ func (cell permissionCase) check(t *testing.T, dir string, cmd *command) {
 	case cell.state == "restarted" && (cmd.name == "quit" || cmd.name == "foxtail|who"):
 		// These commands need no login, but the lagging node closes the connection because of the login before them.
 		return
-	case cell.path == "cluster" && cmd.name == "move":
-		return // The cluster port refuses MOVE for every user, so permissions do not matter.
+	case cell.path == "cluster" && (cmd.name == "move" || cmd.name == "swapdb"):
+		return // The cluster port refuses these commands for every user, so permissions do not matter.
 	case cell.path == "once" && !cmd.mayRunOnce():
 		return
 	case cell.path == "once" && cmd.row.Has(engine.Relays):
@@ -524,6 +524,7 @@ func sampleRequest(cmd *command) []string {
 	if words, isSpecial := map[string]string{
 		"blpop": "BLPOP jobs 0", "config|set": "CONFIG SET maxmemory-samples 7", "acl|setuser": "ACL SETUSER new on",
 		"eval_ro": "EVAL_RO return(redis.call('get','k')) 0", "raft|snapshot": "RAFT SNAPSHOT NOW",
+		"script|load": "SCRIPT LOAD return(1)",
 	}[cmd.name]; isSpecial {
 		return strings.Fields(words)
 	}
