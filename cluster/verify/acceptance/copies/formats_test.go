@@ -14,6 +14,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/harness"
 	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
+	"github.com/laurocaetano/foxtail/resp/client"
 	"github.com/laurocaetano/foxtail/resp/wire"
 )
 
@@ -128,6 +129,16 @@ func ask(t *testing.T, c *harness.Conn, args ...string) string {
 		t.Fatal(args, v, err)
 	}
 	return v.Str
+}
+
+// replyOrError returns the reply to a command, which may be an error reply.
+func replyOrError(t *testing.T, c *harness.Conn, args ...string) client.Value {
+	t.Helper()
+	v, err := c.Do(args...)
+	if err != nil {
+		t.Fatalf("%.80q: %v", args, err)
+	}
+	return v
 }
 
 // waitForInfo waits until the reply to INFO contains all of the texts.

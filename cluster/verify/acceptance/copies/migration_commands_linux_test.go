@@ -198,13 +198,3 @@ func isolate(t *testing.T, from, to *harness.Conn, prefix string, args []string)
 	}
 	return w
 }
-
-// replyOrError returns the reply to a command, which may be an error reply.
-func replyOrError(t *testing.T, c *harness.Conn, args ...string) client.Value {
-	t.Helper()
-	v, err := c.Do(args...)
-	if err != nil {
-		t.Fatalf("%.80q: %v", args, err)
-	}
-	return v
-}
