@@ -107,7 +107,7 @@ func Judge(nodes []Node) Report {
 	return r
 }
 
-// runAllFinders returns the findings of each shard, and those of the whole cluster, which all covers.
+// runAllFinders returns the findings of each shard and of the whole cluster. The view all covers the whole cluster.
 func runAllFinders(shards []view, all *view) (found []finding) {
 	for _, finder := range finders {
 		for i := range shards {

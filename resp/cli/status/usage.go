@@ -163,7 +163,7 @@ func (t *usageTables) users(u *usageSample, p period) string {
 	return t.table(columns, rows)
 }
 
-// notesOn returns the lines that say what the tables lack.
+// notesOn returns the notes below the tables, which name the uncounted shards and nodes, and how old the history is.
 func notesOn(u *health.Usage) (lines string) {
 	for _, note := range []string{u.UncountedShardsText(), u.UncountedText(), u.HistoryText()} {
 		if note != "" {
