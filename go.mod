@@ -9,8 +9,8 @@ require (
 	github.com/RoaringBitmap/roaring/v2 v2.37.0 // search: sets of documents
 	github.com/anishathalye/porcupine v1.3.1 // the linearizability check of foxtail torture
 	github.com/blevesearch/snowballstem v0.9.0 // search: stems of words; another version may change results
-	github.com/chromedp/cdproto v0.162.8 // tests: the messages of the browser
-	github.com/chromedp/chromedp v0.25.0 // tests: a browser for the console
+	github.com/chromedp/cdproto v0.162.11 // tests: the messages of the browser
+	github.com/chromedp/chromedp v0.25.3 // tests: a browser for the console
 	github.com/cockroachdb/datadriven v1.0.3 // tests: the cluster's scripts
 	github.com/coreos/go-systemd/v22 v22.8.0 // tells systemd how the node is
 	github.com/google/renameio/v2 v2.0.2 // replaces files atomically
