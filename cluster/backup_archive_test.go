@@ -55,3 +55,58 @@ func TestArchiveLagSurvivesElectionsAndRestarts(t *testing.T) {
 	pass(3, func() { c.node(2).n.ArchiveTracker().Completed(nowMs) })
 	expect("while node 2 archives", 0, 2*time.Second, false)
 }
+
+// reportBackup tells the node that a backup, which began just now, is complete. It returns the time of the backup.
+func (d *testNode) reportBackup() (unixMs int64) {
+	unixMs = time.Hour.Milliseconds() + d.c.net.now.Milliseconds()
+	d.n.ArchiveTracker().BackedUp(unixMs, unixMs)
+	d.needsTurn = true
+	return unixMs
+}
+
+func TestFrequentBackupsShareOneFsync(t *testing.T) {
+	c := newTestCluster(t, 1, 3, nil)
+	for _, d := range c.nodes {
+		d.wallClockError = time.Hour
+	}
+	c.run(5 * time.Second)
+	syncsBefore := map[*testNode]int64{}
+	for _, d := range c.nodes {
+		syncsBefore[d] = d.fs.Syncs()
+	}
+
+	var lastMs int64
+	for range 20 {
+		lastMs = c.node(2).reportBackup()
+		c.run(250 * time.Millisecond)
+	}
+	c.run(2 * time.Second)
+	for _, d := range c.nodes {
+		if syncs := d.fs.Syncs() - syncsBefore[d]; syncs != 1 || d.n.BackupMs != lastMs {
+			t.Errorf("node %d has the time %d after %d fsyncs, want %d after 1", d.i, d.n.BackupMs, syncs, lastMs)
+		}
+	}
+}
+
+func TestSingleNodeSavesThePostponedTimeOfABackup(t *testing.T) {
+	for name, beforePowerLoss := range map[string]func(d *testNode){
+		"an idle period": func(d *testNode) { d.c.run(backupSaveDelayMax + time.Second) },
+		"a shutdown": func(d *testNode) {
+			if err := d.n.Close(); err != nil {
+				t.Fatal(err)
+			}
+		},
+	} {
+		c := newTestCluster(t, 1, 1, nil)
+		d := c.node(1)
+		d.reportBackup()
+		c.run(time.Second)
+		want := d.reportBackup()
+		beforePowerLoss(d)
+		c.losePower(1)
+		c.restart(1)
+		if d.n.BackupMs != want {
+			t.Errorf("after %s, the time of the last backup is %d, want %d", name, d.n.BackupMs, want)
+		}
+	}
+}
