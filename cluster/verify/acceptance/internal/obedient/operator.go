@@ -2,6 +2,7 @@
 package obedient
 
 import (
+	"bufio"
 	"errors"
 	"fmt"
 	"os"
@@ -109,14 +110,50 @@ func (o *Operator) StartElsewhere(s Step, env ...string) {
 
 // Perform carries out a step whose text describes manual work, such as repairing a network: it runs the step's
 // command, if there is one, and then calls work, which must do what the text says and nothing else.
+//
+// For a step that only advises to wait, work ends the obstacle with which the test has held the state.
 func (o *Operator) Perform(s Step, work func()) {
 	o.t.Helper()
-	if s.Command != "" {
+	switch {
+	case s.Command == "":
+	case s.Action == health.Wait:
+		o.watch(s)
+	default:
 		o.Run(s)
 	}
 	work()
 	o.followed = append(o.followed, Remedy{s.Kind, s.Action})
 }
+
+// watch runs a command that shows the status without end, until the command has shown the nodes once.
+func (o *Operator) watch(s Step) {
+	o.t.Helper()
+	cmd := o.shell(s, nil)
+	out, err := cmd.StdoutPipe()
+	if err == nil {
+		err = cmd.Start()
+	}
+	if err != nil {
+		o.t.Fatal(err)
+	}
+	timeout := time.AfterFunc(o.WaitMax, func() { out.Close() })
+	defer timeout.Stop()
+
+	hasShown := false
+	for lines := bufio.NewScanner(out); !hasShown && lines.Scan(); {
+		hasShown = tableHead.MatchString(lines.Text())
+	}
+	if err := cmd.Process.Kill(); err != nil {
+		o.t.Error(err)
+	}
+	_ = cmd.Wait() // Wait only reports the kill signal.
+	if !hasShown {
+		o.t.Fatalf("%s shows no status", s.Command)
+	}
+}
+
+// tableHead matches the first line of the status' table of nodes.
+var tableHead = regexp.MustCompile(`(?i)^\s*node\s.*\brole\b`)
 
 func (o *Operator) shell(s Step, env []string) *exec.Cmd {
 	o.t.Helper()

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os/exec"
 	"slices"
+	"time"
 
 	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/child"
 	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/harness"
@@ -62,10 +63,16 @@ func (o *Operator) Status() (Report, error) {
 	return status.Report, nil
 }
 
+// pollInterval is the time between two requests for the status, each of which starts a process.
+const pollInterval = 200 * time.Millisecond
+
 // Await polls the status until check accepts a report, and returns that report.
 func (o *Operator) Await(what string, check func(*Report) error) (report Report) {
 	o.t.Helper()
+	var askedAt time.Time
 	harness.Within(o.t, o.WaitMax, what, func() (err error) {
+		time.Sleep(pollInterval - time.Since(askedAt))
+		askedAt = time.Now()
 		if report, err = o.Status(); err != nil {
 			return err
 		}
