@@ -1,6 +1,7 @@
 package remedies
 
 import (
+	"crypto/rand"
 	"fmt"
 	"time"
 
@@ -75,6 +76,13 @@ func (c proxiedCluster) cutLink(a, b int) {
 	c.Set(b, a, network.Condition{Cut: true})
 }
 
+// breakLink is like cutLink, and also closes the connections between the nodes.
+func (c proxiedCluster) breakLink(a, b int) {
+	c.cutLink(a, b)
+	c.Break(a, b)
+	c.Break(b, a)
+}
+
 // slowLinksTo limits each connection to a node to about 300 KB/s, until Heal.
 func (c proxiedCluster) slowLinksTo(node int) {
 	for from := range c.Nodes {
@@ -94,4 +102,27 @@ func (c proxiedCluster) openPort(node int) {
 	if err := c.Accept(node); err != nil {
 		c.s.t.Fatal(err)
 	}
+}
+
+// writeBallast writes more data than a slow link carries within WaitMax, so that a copy lasts until Heal.
+func (c proxiedCluster) writeBallast() {
+	c.s.t.Helper()
+	for i := range 48 {
+		write := c.s.replies(c.Nodes[0], "OK", "SET", fmt.Sprint("ballast", i), incompressible)
+		within(c.s.t, c.s.WaitMax, "a large write", write)
+	}
+}
+
+// incompressible is a value of 256 KB.
+var incompressible = func() string {
+	b := make([]byte, 256<<10)
+	rand.Read(b)
+	return string(b)
+}()
+
+// restartNode launches a node after killNode.
+func (c proxiedCluster) restartNode(node int) {
+	c.s.t.Helper()
+	c.openPort(node)
+	c.Nodes[node].Launch()
 }

@@ -26,9 +26,9 @@ type scene struct {
 	hasEnded bool
 }
 
-// alwaysPossible are the findings that any case may have: a slow disk comes from the test's machine, and CONFIG SET
-// makes a directive differ from the configuration.
-var alwaysPossible = []string{"disk-slow", "directive-differs"}
+// alwaysPossible are the findings that any case may have: a slow disk comes from the test's machine, CONFIG SET
+// makes a directive differ from the configuration, and work in progress is a notice without steps.
+var alwaysPossible = []string{"disk-slow", "directive-differs", "in-progress"}
 
 func newScene(t *testing.T, c *remedyCase) *scene {
 	s := &scene{Operator: obedient.New(t), ask: harness.Ask, t: t, ofCase: c}
