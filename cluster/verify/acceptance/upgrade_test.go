@@ -3,8 +3,6 @@ package acceptance
 import (
 	"errors"
 	"fmt"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -174,24 +172,4 @@ func stopTogether(t *testing.T, nodes ...*harness.Node) {
 	}
 }
 
-// build compiles foxtail at a commit from the git history, and returns the path of the binary.
-func build(t *testing.T, commit string) string {
-	t.Helper()
-	root, err := harness.ModuleRoot()
-	if err != nil {
-		t.Fatal(err)
-	}
-	dir := t.TempDir()
-	tarball, exe := filepath.Join(dir, "source.tar"), filepath.Join(dir, "foxtail")
-	if out, err := exec.Command("git", "-C", root, "archive", "-o", tarball, commit).CombinedOutput(); err != nil {
-		t.Skipf("there is no history here to build %s: %v: %s", commit, err, out)
-	}
-	for _, cmd := range []*exec.Cmd{exec.Command("tar", "-xf", tarball),
-		exec.Command("go", "build", "-trimpath", "-o", exe, ".")} {
-		cmd.Dir = dir
-		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Fatalf("%v: %v\n%s", cmd, err, out)
-		}
-	}
-	return exe
-}
+var build = harness.BuildCommit

@@ -97,6 +97,33 @@ func buildBinary() error {
 	return fmt.Errorf("go run keeps no program: there is no %s", build.bin)
 }
 
+// BuildCommit compiles foxtail at a commit from the git history, and returns the path of the program. If the variable
+// TEST_BINARY_ followed by the commit has an absolute path, BuildCommit returns that path and builds nothing.
+func BuildCommit(t testing.TB, commit string) string {
+	t.Helper()
+	if exe := os.Getenv("TEST_BINARY_" + commit); exe != "" {
+		return exe
+	}
+
+	root, err := ModuleRoot()
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := t.TempDir()
+	tarball, exe := filepath.Join(dir, "source.tar"), filepath.Join(dir, "foxtail")
+	if out, err := exec.Command("git", "-C", root, "archive", "-o", tarball, commit).CombinedOutput(); err != nil {
+		t.Skipf("there is no history here to build %s: %v: %s", commit, err, out)
+	}
+	for _, cmd := range []*exec.Cmd{exec.Command("tar", "-xf", tarball),
+		exec.Command("go", "build", "-trimpath", "-o", exe, ".")} {
+		cmd.Dir = dir
+		if out, err := cmd.CombinedOutput(); err != nil {
+			t.Fatalf("%v: %v\n%s", cmd, err, out)
+		}
+	}
+	return exe
+}
+
 // ModuleRoot returns the directory of go.mod.
 func ModuleRoot() (string, error) {
 	out, err := exec.Command("go", "env", "GOMOD").Output()
