@@ -3,6 +3,7 @@ package backup
 import (
 	"bytes"
 	"crypto/sha1"
+	"flag"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/cluster"
 	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/cli/access"
 )
 
 func TestLogKeyFilterIncludesIndirectCommands(t *testing.T) {
@@ -98,6 +100,111 @@ func TestLogMarksScriptsThatMayHaveWrittenAKey(t *testing.T) {
 	}
 	if got := listedCommands(out.String()); !slices.Equal(got, want) {
 		t.Errorf("foxtail log prints\n%q, want\n%q", got, want)
+	}
+}
+
+func TestLogOfADatabaseHasEveryCommandThatCanChangeIt(t *testing.T) {
+	const stays, leaves = "redis.call('incr',ARGV[1])", "redis.call('select',2)redis.call('del',ARGV[1])"
+	for _, c := range []struct {
+		selected        int
+		line            string
+		want, wantOfKey relevance // for database 2, without and with the pattern "key"
+	}{
+		{2, "SET key 1", writer, writer},
+		{2, "SET other 1", writer, unrelated},
+		{1, "SET key 1", unrelated, unrelated},
+		{1, "ONCE s 1 SET key 1", unrelated, unrelated},
+		{2, "FLUSHDB", writer, writer},
+		{1, "FLUSHDB", unrelated, unrelated},
+		{1, "FLUSHALL", writer, writer},
+		{1, "ONCE s 1 FLUSHALL", writer, writer},
+		{0, "SWAPDB 1 2", writer, writer},
+		{0, "SWAPDB 2 1", writer, writer},
+		{2, "SWAPDB 0 1", unrelated, unrelated},
+		{1, "MOVE key 2", writer, writer},
+		{2, "MOVE key 1", writer, writer},
+		{1, "MOVE key 3", unrelated, unrelated},
+		{1, "ONCE s 1 COPY other key REPLACE db 2", writer, writer},
+		{1, "COPY key 2", unrelated, unrelated},
+		{2, "FT.DROPINDEX i DD", writer, writer},
+		{0, "FT._RELAYWRITE 16 state FT.DROPINDEX i DD", unrelated, unrelated},
+		{1, "FOXTAIL CHANGES key MATCH *", unrelated, unrelated},
+		{1, "FUNCTION FLUSH", writer, unrelated},
+		{0, "CONFIG SET maxmemory 1", writer, unrelated},
+		{2, "EVAL " + stays + " 0", writer, possibleWriter},
+		{1, "EVAL " + stays + " 1 key", unrelated, unrelated},
+		{1, "EVAL " + leaves + " 0", possibleWriter, possibleWriter},
+		{1, "EVALSHA unknown 1 key", possibleWriter, possibleWriter},
+		{1, "FCALL f 0", possibleWriter, possibleWriter},
+	} {
+		change := engine.Change{DB: c.selected, Args: bytes.Fields([]byte(c.line))}
+		f := logFilter{db: database{2, true}}
+		got := f.classify(&change)
+		f.patterns = patterns{[]byte("key")}
+		if gotOfKey := f.classify(&change); got != c.want || gotOfKey != c.wantOfKey {
+			t.Errorf("%s in database %d: got the relevances %d and %d, want %d and %d",
+				c.line, c.selected, got, gotOfKey, c.want, c.wantOfKey)
+		}
+	}
+}
+
+func TestOnlyScriptsWithLiteralCommandsAreProvedToStayInTheirDatabase(t *testing.T) {
+	for want, sources := range map[bool][]string{
+		true: {
+			`return redis.call('incr', ARGV[1] .. ':count')`,
+			`server.pcall("JSON.SET", KEYS[1] .. select(1, 'a'), '$', 1) redis.call('publish', KEYS[2], 1)`,
+			`redis.call('flushdb') redis.log(redis.LOG_NOTICE, 'x') return redis.status_reply('OK')`,
+		},
+		false: {
+			`redis.call('SELECT', 2)`, `redis.call('move', KEYS[1], 2)`, `redis.pcall("copy", 'a', 'b', 'db', 2)`,
+			`redis.call('swapdb', 1, 2)`, `redis.call('flushall')`, `redis.call 'flushall'`,
+			`redis.call('sel' .. 'ect', 2)`, `redis.call(ARGV[1], 2)`, `local call = redis.call; call('select', 2)`,
+			`redis.call('set', KEYS[1], redis.call('move', KEYS[1], 2))`, `loadstring(ARGV[1])()`,
+		},
+	} {
+		for _, source := range sources {
+			if got := staysInDatabase(source); got != want {
+				t.Errorf("%s: got %v, want %v", source, got, want)
+			}
+		}
+	}
+}
+
+func TestLogOfADatabaseUsesEarlierScriptsAndCountsSlotRangesAsDatabaseZero(t *testing.T) {
+	const source = "redis.call('del',ARGV[1])"
+	var earlier, batch engine.BatchWriter
+	earlier.Command(3, bytes.Fields([]byte("SCRIPT LOAD "+source)))
+	batch.Command(1, bytes.Fields(fmt.Appendf(nil, "EVALSHA %x 0 key", sha1.Sum([]byte(source)))))
+	batch.Command(engine.PartsFrom+5, bytes.Fields([]byte("DEL key")))
+
+	var out strings.Builder
+	p := printer{out: &out, after: 7, filter: logFilter{db: database{0, true}}}
+	if err := p.Apply([]cluster.Entry{{Index: 7, Data: earlier.Bytes()}, {Index: 8, Data: batch.Bytes()}}); err != nil {
+		t.Fatal(err)
+	}
+	if got, want := listedCommands(out.String()), []string{`DEL "key"`}; !slices.Equal(got, want) {
+		t.Errorf("foxtail log prints %q, want %q", got, want)
+	}
+}
+
+func TestLogRefusesAContradictoryOrImpossibleDatabase(t *testing.T) {
+	var connection access.Flags
+	connection.Add(flag.NewFlagSet("foxtail log", flag.ContinueOnError))
+	for _, c := range []struct {
+		ofFlag  database
+		address string
+		want    database // not set for a refusal
+	}{
+		{database{2, true}, "", database{2, true}},
+		{database{2, true}, "redis://localhost/2", database{2, true}},
+		{database{}, "redis://localhost/0", database{0, true}},
+		{database{2, true}, "redis://localhost/1", database{}},
+		{database{16, true}, "localhost", database{}},
+	} {
+		got, err := listedDatabase(c.ofFlag, &connection, c.address)
+		if (err == nil) != c.want.isSet || err == nil && got != c.want {
+			t.Errorf("%+v: got %+v, %v", c, got, err)
+		}
 	}
 }
 
