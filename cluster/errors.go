@@ -26,4 +26,7 @@ var (
 		"when it resumes; check the leader with foxtail status")
 	ErrBusy    = errors.New("another change is in progress; try again when it is complete")
 	ErrStopped = errors.New("the node is stopping")
+
+	errTargetHasNoVote = errors.New("the node has no vote in this shard: name a voter, and send the command to a " +
+		"node of that voter's shard")
 )

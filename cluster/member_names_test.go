@@ -5,6 +5,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/internal/metadata"
 )
 
 func memberNames(d *testNode) (names []string) {
@@ -42,6 +44,67 @@ func TestNameIdentifiesAMember(t *testing.T) {
 	c.node(2).fs = wipedDisk()
 	c.join(2, 1)
 	expect("another name at a reused address", "a", "b", "c", "d")
+}
+
+// newNamedCluster returns a cluster of the members a, b and c. A fourth node takes over the name c.
+func newNamedCluster(t *testing.T, level int) *testCluster {
+	names := map[string]string{"n1": "a", "n2": "b", "n3": "c", "n4": "c"}
+	c := newTestCluster(t, 1, 3, func(cfg *Config) { cfg.Level, cfg.Name = level, names[cfg.Announce.Host] })
+	c.run(2 * time.Second)
+	return c
+}
+
+func TestCommandsAcceptNames(t *testing.T) {
+	for _, level := range []int{metadata.FormerNamesLevel - 1, metadata.FormerNamesLevel} {
+		c := newNamedCluster(t, level)
+		expect := func(want error, command func(*Node, string, func(error)), name string) {
+			t.Helper()
+			var err error
+			c.callAndWait(1, func(n *Node, done func()) { command(n, name, func(e error) { err = e; done() }) })
+			if !errors.Is(err, want) {
+				t.Fatalf("level %d, name %s: got %v, want %v", level, name, err, want)
+			}
+		}
+		transfer := func(n *Node, name string, done func(error)) { n.Transfer(n.DataGroup(), name, done) }
+
+		expect(ErrUnknownNode, transfer, "d")
+		expect(ErrUnknownNode, (*Node).RemoveMember, "d")
+		expect(nil, transfer, "b")
+		expect(nil, (*Node).Demote, "c")
+		expect(errTargetHasNoVote, transfer, "c")
+		expect(nil, (*Node).Promote, "c")
+		expect(nil, (*Node).RemoveMember, "c")
+		if level == metadata.FormerNamesLevel {
+			expect(nil, (*Node).RemoveMember, "c")
+		}
+
+		c.kill(3)
+		c.join(c.addNode().i, 1)
+		c.run(3 * time.Second)
+		expect(metadata.ErrAmbiguousName, (*Node).RemoveMember, "c")
+		expect(metadata.ErrAmbiguousName, (*Node).Demote, "c")
+		expect(nil, (*Node).Promote, "c")
+		if got := memberNames(c.node(1)); !slices.Equal(got, []string{"a", "b", "c"}) {
+			t.Errorf("level %d: the members are %q", level, got)
+		}
+	}
+}
+
+// The reply OK would tell the operator that the successor may be stopped.
+func TestLaggingNodeDoesNotConfirmTheRemovalOfAReusedName(t *testing.T) {
+	c := newNamedCluster(t, metadata.FormerNamesLevel)
+	formerID := c.node(3).n.NodeID
+	c.kill(3)
+	c.join(c.addNode().i, 1)
+	c.until("the replacement votes", 5*time.Second, c.settled)
+
+	var err error
+	c.callAndWait(1, func(n *Node, done func()) {
+		n.roster.remove(formerID, "c", func(e error) { err = e; done() }) // A lagging node resolves c like this.
+	})
+	if !errors.Is(err, metadata.ErrAmbiguousName) {
+		t.Errorf("got %v, want the refusal of the name", err)
+	}
 }
 
 // Node names enter the metadata only when all nodes are upgraded, because older versions would apply an entry with a

@@ -45,7 +45,7 @@ Send commands with the login and the TLS settings of a profile:
   foxtail cli --profile FILE -h HOST ...     runs redis-cli; FOXTAILCLI_PROFILE selects the profile for all tools
 
 Manage members and shards with redis-cli on any node:
-  RAFT INFO, RAFT SERVER LIST, RAFT SERVER REMOVE ID, RAFT TRANSFER [ID], RAFT SNAPSHOT NOW
+  RAFT INFO, RAFT SERVER LIST, RAFT SERVER REMOVE NAME, RAFT TRANSFER [NAME], RAFT SNAPSHOT NOW
   RAFT STATUS, FOXTAIL SHARDS; RAFT HELP and FOXTAIL HELP list all subcommands
 
 Control the node on this machine:

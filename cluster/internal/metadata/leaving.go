@@ -20,6 +20,7 @@ func (m *State) beginLeaving(number uint64, isReplaced bool) {
 	r := *m.ByNumber(number)
 	m.Nodes = slices.DeleteFunc(m.Nodes, func(o NodeRecord) bool { return o.Number == number })
 	m.Leaving = append(m.Leaving, LeavingRecord{r, isReplaced})
+	m.noteFormerName(&r)
 	if m.Level < LeavingLevel {
 		m.endLeaving(r.ID)
 	}

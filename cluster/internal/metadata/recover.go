@@ -44,6 +44,7 @@ func (m *State) ResetForNewCluster(clusterID string, own NodeRecord) {
 	m.ClusterID = clusterID
 	m.NextNumber = own.Number + 1
 	m.Losses = nil
+	m.FormerNames = nil
 	m.Wanted.Prefix, m.Wanted.Size = "", 0
 	m.Nodes = []NodeRecord{own}
 	for i := range m.Groups {
