@@ -3,6 +3,7 @@ package resp
 import (
 	"bufio"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -60,12 +61,12 @@ func TestRaftStatusReportsHungAndDownNodes(t *testing.T) {
 	for i, n := range nodes {
 		role := []string{"follower", "leader", "follower"}[i]
 		if n.Address != fmt.Sprintf("10.0.0.%d:6379", i+1) || n.State != health.Up || n.Role != role || !n.Voter ||
-			n.Fields["foxtail_version"] != "0.0.0-test" || n.Fields["unreached"] != "" {
+			n.FoxtailVersion != "0.0.0-test" || len(n.Unreached) > 0 {
 			t.Errorf("node %d: %+v", i+1, n)
 		}
 	}
-	if len(nodes) != 3 || nodes[0].Lag != 0 || nodes[1].Lag != 0 || nodes[2].Lag != 20 || nodes[0].Int("keys") != 1 ||
-		nodes[0].Int("connected_clients") != 1 || nodes[1].Int("connected_clients") != 0 {
+	if len(nodes) != 3 || !nodes[0].Lag.Is(0) || !nodes[1].Lag.Is(0) || !nodes[2].Lag.Is(20) ||
+		nodes[0].Keys != 1 || nodes[0].ConnectedClients != 1 || nodes[1].ConnectedClients != 0 {
 		t.Errorf("got %+v", nodes)
 	}
 
@@ -82,8 +83,8 @@ func TestRaftStatusReportsHungAndDownNodes(t *testing.T) {
 	l.setMembers(2, true)
 	l.nodes[0].srv.Lost(3)
 	l.nodes[1].srv.Lost(3)
-	if nodes = l.status(c); nodes[2].State != health.Down || nodes[2].Lag != 20 ||
-		nodes[0].Fields["unreached"] != "10.0.0.3:6379" {
+	if nodes = l.status(c); nodes[2].State != health.Down || !nodes[2].Lag.Is(20) ||
+		!slices.Equal(nodes[0].Unreached, []string{"10.0.0.3:6379"}) {
 		t.Errorf("one node is down: %+v", nodes)
 	}
 
@@ -100,7 +101,7 @@ func TestRaftStatusWithoutCluster(t *testing.T) {
 	l.nodes[0].rep.status.Groups = nil
 	l.nodes[0].now.Mono += time.Second
 	if nodes := l.status(l.nodes[0].dial()); len(nodes) != 1 || nodes[0].State != health.Up ||
-		nodes[0].Fields["foxtail_version"] == "" {
+		nodes[0].FoxtailVersion == "" {
 		t.Errorf("got %+v", nodes)
 	}
 }
@@ -157,7 +158,7 @@ func TestRaftHistoryRecordsSamplesAndEvents(t *testing.T) {
 	l.nodes[0].srv.Lost(3)
 	l.nodes[1].srv.Lost(3)
 	l.advanceSeconds(20)
-	down := l.status(a)[2].Int("down_seconds")
+	down := l.status(a)[2].DownSeconds.Value
 	l.setMembers(1, false)
 	for _, h := range l.nodes {
 		h.rep.status.Groups[0].Term++
@@ -248,8 +249,8 @@ func TestRaftStatusOmitsALagThatTheLeaderDoesNotKnow(t *testing.T) {
 	l := newLinkedNodes(t, 3)
 	l.setMembers(2, true)
 	l.nodes[1].rep.status.Groups[0].Members[2].IsLagUnknown = true
-	if nodes := l.status(l.nodes[0].dial()); nodes[0].Lag != 0 || nodes[2].Lag != -1 {
-		t.Errorf("the lags are %d and %d, want 0 and -1", nodes[0].Lag, nodes[2].Lag)
+	if nodes := l.status(l.nodes[0].dial()); !nodes[0].Lag.Is(0) || nodes[2].Lag.IsSet {
+		t.Errorf("the lags are %#v and %#v, want 0 and none", nodes[0].Lag, nodes[2].Lag)
 	}
 }
 
@@ -260,8 +261,8 @@ func TestRaftStatusDoesNotCountTheConsoleAsAClient(t *testing.T) {
 	closed.ServePage()
 	console.ServePage()
 	closed.Closed()
-	if clients := l.status(console)[0].Fields["connected_clients"]; clients != "0" {
-		t.Errorf("the idle node has %s clients", clients)
+	if clients := l.status(console)[0].ConnectedClients; clients != 0 {
+		t.Errorf("the idle node has %d clients", clients)
 	}
 }
 

@@ -6,25 +6,26 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
 	"github.com/laurocaetano/foxtail/resp/launch"
 )
+
+func archiveOf(n *Node) string { return n.Archive }
 
 // archiveMissing finds leaders, voters and standbys without the archive that other nodes have, in any shard. A node
 // that has not replied is not judged.
 func archiveMissing(v *view) (found []finding) {
-	destination, by := v.firstReported(field.Archive)
+	destination, by := v.firstReported(archiveOf)
 	if by == nil {
 		return nil
 	}
 
 	for _, shard := range shardViews(v.nodes, v.groups) {
 		lacking := shard.where(func(n *Node) bool {
-			if n.Fields[field.ArchiveEnabled] != "0" {
+			if !n.ArchiveEnabled.Is(false) {
 				return false
 			}
 			// A joining node counts too, because the node is going to be promoted to voter.
-			return n.Voter || n.Role == "leader" || n.Fields[field.Joins] == "1" || n.IsStandby()
+			return n.Voter || n.Role == "leader" || n.Joins || n.IsStandby()
 		})
 		if len(lacking) == 0 {
 			continue
@@ -51,7 +52,7 @@ func archiveMissing(v *view) (found []finding) {
 			f.Headline += ", nor on " + names(lacking[1:])
 		}
 
-		shardDestination, _ := shard.firstReported(field.Archive)
+		shardDestination, _ := shard.firstReported(archiveOf)
 		if isOneOfSeveral := shard.shard != ""; isOneOfSeveral && shardDestination == "" {
 			f.Headline = "The archive is not configured on shard " + shard.shard
 			f.Detail = "A restore needs the archive of every shard."
@@ -76,11 +77,11 @@ func (v *view) addArchive(lacking []*Node, destination string) []Step {
 // archiveKeyDiffers finds nodes that would write to one destination with different keys. The destination decides which
 // of the keys is right, so the finding lists all of them.
 func archiveKeyDiffers(v *view) []finding {
-	archivers := v.where(func(n *Node) bool { return n.Fields[field.Archive] != "" })
+	archivers := v.where(func(n *Node) bool { return n.Archive != "" })
 	differing := slices.DeleteFunc(slices.Clone(archivers), func(n *Node) bool {
 		return !slices.ContainsFunc(archivers, func(other *Node) bool {
-			return other.Fields[field.Archive] == n.Fields[field.Archive] &&
-				other.Fields[field.ArchiveKey] != n.Fields[field.ArchiveKey]
+			return other.Archive == n.Archive &&
+				other.ArchiveKey != n.ArchiveKey
 		})
 	})
 	if len(differing) == 0 {
@@ -89,7 +90,7 @@ func archiveKeyDiffers(v *view) []finding {
 
 	var keys []string
 	for _, n := range differing {
-		keys = append(keys, n.Name+" has "+cmp.Or(n.Fields[field.ArchiveKey], "no key"))
+		keys = append(keys, n.Name+" has "+cmp.Or(n.ArchiveKey, "no key"))
 	}
 	return []finding{{
 		Kind: "archive-key-differs", Nodes: ids(differing),
@@ -106,8 +107,8 @@ func archiveKeyDiffers(v *view) []finding {
 // restarts a node or replaces a file, because the node's memory and the file may each hold the last copy of a key.
 func archiveKeyGone(v *view) (found []finding) {
 	nodesByKey := map[string][]*Node{}
-	for _, n := range v.where(func(n *Node) bool { return n.Fields[field.ArchiveKeyError] != "" }) {
-		key := n.Fields[field.ArchiveKey]
+	for _, n := range v.where(func(n *Node) bool { return n.ArchiveKeyError != "" }) {
+		key := n.ArchiveKey
 		nodesByKey[key] = append(nodesByKey[key], n)
 	}
 
@@ -119,12 +120,12 @@ func archiveKeyGone(v *view) (found []finding) {
 			Headline: "The archive's key is no longer in the key file of " + names(nodes),
 			Detail: "The archive is encrypted with the key " + key + ", which a restart would remove from the " +
 				"memory, so do not restart " + names(nodes) + " yet. The reason at " + first.Name + ": " +
-				first.Fields[field.ArchiveKeyError] + ".",
+				first.ArchiveKeyError + ".",
 			Steps: []Step{
 				step(FixConfig, "Add the key as the first line of the archive-key-file, keep the other lines, and let "+
 					"the node read the file. Look for the key in your copy of the secrets, on the other nodes, and "+
 					"beside the file, with a suffix such as .~1~. On a node, this command tests a FILE",
-					"foxtail check --backup-key FILE "+launch.Quote(first.Fields[field.Archive]), nodes...),
+					"foxtail check --backup-key FILE "+launch.Quote(first.Archive), nodes...),
 				step(Backup, "If no copy of the key exists, nobody can restore the archive. Take a backup with a new "+
 					"key in FILE now, and then give all nodes that key and a new destination",
 					"foxtail backup --from "+launch.Quote(first.Address)+" --backup-key FILE DIR"),
@@ -141,12 +142,12 @@ const archiveLagSecondsMax = 300
 // archiveBehind finds an archive that lags without an error, because its destination hangs or is too slow.
 func archiveBehind(v *view) (found []finding) {
 	for _, n := range v.where(func(n *Node) bool {
-		return n.Int(field.ArchiveLagSeconds) >= archiveLagSecondsMax && n.Fields[field.ArchiveLastError] == ""
+		return n.ArchiveLagSeconds.Value >= archiveLagSecondsMax && n.ArchiveLastError == ""
 	}) {
-		lag := n.Int(field.ArchiveLagSeconds)
+		lag := n.ArchiveLagSeconds.Value
 		found = append(found, finding{
 			Kind: "archive-behind", Headline: "The archive is " + timeText(lag*1000) + " behind", Seconds: lag,
-			Detail: "The destination " + n.Fields[field.Archive] + " is slow or hangs, or the snapshot is large.",
+			Detail: "The destination " + n.Archive + " is slow or hangs, or the snapshot is large.",
 			Nodes:  []string{n.ID},
 			Steps: []Step{
 				step(Backup, "Until the archive has caught up, take a backup elsewhere",
@@ -161,8 +162,8 @@ func archiveBehind(v *view) (found []finding) {
 // lastBackup returns a sentence with the age of the last backup, or nothing if no node knows of a backup.
 func lastBackup(v *view) string {
 	var ages []int64
-	for _, n := range v.where(func(n *Node) bool { return n.Fields[field.BackupAgeSeconds] != "" }) {
-		ages = append(ages, n.Int(field.BackupAgeSeconds))
+	for _, n := range v.where(func(n *Node) bool { return n.BackupAgeSeconds.IsSet }) {
+		ages = append(ages, n.BackupAgeSeconds.Value)
 	}
 	if len(ages) == 0 {
 		return ""

@@ -1,11 +1,6 @@
 package health
 
-import (
-	"slices"
-	"strings"
-
-	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
-)
+import "slices"
 
 // backpressureCauses describes the work for which a leader slows writes, by the value of raft_brake_cause.
 var backpressureCauses = map[string]string{
@@ -17,13 +12,13 @@ var backpressureCauses = map[string]string{
 
 // writesSlowed finds a leader that slows writes on purpose.
 func writesSlowed(v *view) (found []finding) {
-	appliesBackpressure := func(n *Node) bool { return backpressureCauses[n.Fields[field.RaftBrakeCause]] != "" }
+	appliesBackpressure := func(n *Node) bool { return backpressureCauses[n.RaftBrakeCause] != "" }
 	for _, leader := range v.where(appliesBackpressure) {
-		for _, n := range v.where(func(n *Node) bool { return n.ID == leader.Fields[field.RaftBrakeMember] }) {
+		for _, n := range v.where(func(n *Node) bool { return n.ID == leader.RaftBrakeMember }) {
 			found = append(found, finding{
 				Kind: "writes-slowed", Nodes: []string{n.ID},
 				Headline: "The leader applies backpressure while " + n.Name + " " +
-					backpressureCauses[leader.Fields[field.RaftBrakeCause]],
+					backpressureCauses[leader.RaftBrakeCause],
 				Detail: "Each write holds memory until that work ends, and too little memory is free below maxmemory " +
 					"for the present write rate.",
 				Steps: []Step{v.waitStep("Wait until the work has ended", n), v.raiseMemoryLimit()},
@@ -35,21 +30,16 @@ func writesSlowed(v *view) (found []finding) {
 
 // outpaced finds members that replicate the leader's log more slowly than clients write.
 func outpaced(v *view) []finding {
-	var outpacedIDs []string
-	for i := range v.nodes {
-		outpacedIDs = append(outpacedIDs, strings.FieldsFunc(v.nodes[i].Fields[field.RaftOutpaced], func(r rune) bool {
-			return r == ','
-		})...)
-	}
-
-	nodes := v.where(func(n *Node) bool { return slices.Contains(outpacedIDs, n.ID) })
+	nodes := v.where(func(n *Node) bool {
+		return v.first(func(leader *Node) bool { return slices.Contains(leader.RaftOutpaced, n.ID) }) != nil
+	})
 	if len(nodes) == 0 {
 		return nil
 	}
 
 	first := nodes[0]
 	steps := []Step{step(CheckNetwork, "Check the bandwidth, disk and CPU of "+first.Name+", or write less", "", first)}
-	isInMemoryWithLimit := func(n *Node) bool { return n.Int(field.Maxmemory) > 0 && n.Fields[field.AOFEnabled] == "0" }
+	isInMemoryWithLimit := func(n *Node) bool { return n.Maxmemory > 0 && n.AOFEnabled.Is(false) }
 	if len(v.where(isInMemoryWithLimit)) > 0 {
 		steps = append(steps, v.raiseMemoryLimit()) // an in-memory leader keeps the entries below its memory limit
 	}
@@ -65,7 +55,7 @@ func (v *view) whyOutpaced(n *Node) string {
 	// The leader lists each member for which it applies no backpressure as ID=REASON.
 	lacksBackpressureFor := func(reason string) bool {
 		return slices.ContainsFunc(v.nodes, func(leader Node) bool {
-			return strings.Contains(leader.Fields[field.RaftUnpaced], n.ID+"="+reason)
+			return slices.Contains(leader.RaftUnpaced, n.ID+"="+reason)
 		})
 	}
 	abandons := "The leader abandons its copies of the data for " + n.Name + " to stay within its memory. "
@@ -86,14 +76,15 @@ const checkOverdueSeconds = 24 * 60 * 60
 
 // checkOverdue finds nodes whose consistency checks keep giving way to clients.
 func checkOverdue(v *view) []finding {
-	nodes := v.where(func(n *Node) bool { return n.Int(field.RaftStateUnfinishedSeconds) >= checkOverdueSeconds })
+	unfinished := func(n *Node) figure { return n.RaftStateUnfinishedSeconds }
+	nodes := v.where(func(n *Node) bool { return unfinished(n).Value >= checkOverdueSeconds })
 	if len(nodes) == 0 {
 		return nil
 	}
 
 	return []finding{{
 		Kind: "check-overdue", Headline: "No consistency check has completed on " + names(nodes) + " for a day",
-		Seconds: minSeconds(nodes, field.RaftStateUnfinishedSeconds), Nodes: ids(nodes),
+		Seconds: minSeconds(nodes, unfinished), Nodes: ids(nodes),
 		Detail: "A divergence of the data would go unnoticed. A check needs a majority of the voters, and a node " +
 			"gives up its check if the node is busy, or if the values that clients replace take too much memory.",
 		Steps: []Step{

@@ -7,24 +7,25 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
 	"github.com/laurocaetano/foxtail/resp/launch"
 )
 
 // The commands of steps fit the installation: how each node was started, and how the reader logs in.
 
+func launchText(n *Node) string { return n.Launch }
+
 // launchOf returns how a node was started. If that is unknown, launchOf assumes that the node is deployed like the
 // other nodes. A command line without join gets that directive, because the node may have lost its directory, and would
 // then bootstrap a second cluster.
 func (v *view) launchOf(n *Node) launch.Launch {
-	if text := n.Fields[field.Launch]; text != "" {
+	if text := n.Launch; text != "" {
 		l := launch.Parse(text)
 		if join := v.joinList(n.Address); l.LacksJoin && join != "" {
 			return l.WithFlag("join", join)
 		}
 		return l
 	}
-	text, _ := v.firstReported(field.Launch)
+	text, _ := v.firstReported(launchText)
 	host, _, _ := net.SplitHostPort(n.Address)
 	return launch.Parse(text).Sibling(host)
 }
@@ -94,8 +95,8 @@ func (v *view) startEmptyNode(text string, flags []string) Step {
 	if l.HasSeed {
 		return step(AddNode, text+": raise the number in cluster-size-file, and start the next node", "")
 	}
-	if v.nodes[0].Int(field.Shard) > 1 {
-		flags = append(flags, "--shard", v.nodes[0].Fields[field.Shard])
+	if v.nodes[0].Shard > 1 {
+		flags = append(flags, "--shard", v.nodes[0].shardText())
 	}
 	words := slices.Concat([]string{"foxtail", "--join", launch.Quote(cmp.Or(v.joinList(""), v.host))}, flags)
 	return step(AddNode, text+". Add the directives of the other nodes, such as bind, requirepass and those for TLS",
@@ -105,7 +106,7 @@ func (v *view) startEmptyNode(text string, flags []string) Step {
 // replaceLost returns the step that starts an empty node in place of a lost member. The text begins with when. The step
 // reuses the member's command line if the member was started by hand, and has a generic one if nothing is known.
 func (v *view) replaceLost(when string, n *Node) Step {
-	l, name, join := v.launchOf(n), n.Fields[field.Name], cmp.Or(v.joinList(n.Address), v.host)
+	l, name, join := v.launchOf(n), n.NodeName, cmp.Or(v.joinList(n.Address), v.host)
 	text := when + "start an empty node, which replaces the member if it has the same address"
 	if name != "" {
 		text = when + "start an empty node with the node-name " + name + ", which replaces the member at any address"
@@ -120,8 +121,8 @@ func (v *view) replaceLost(when string, n *Node) Step {
 			l.WithFlag("join", join).Start(), n)
 	case l.By != launch.Hand && l.By != "": // The configuration of a service or a container is not known here.
 		text += ". Its configuration must have the directive join " + join + ", or the node bootstraps a second cluster"
-		if n.Site() != "" {
-			text += ". The node also needs the directive site " + n.Site()
+		if n.Site != "" {
+			text += ". The node also needs the directive site " + n.Site
 		}
 		return step(AddNode, text, "", n)
 	}
@@ -130,7 +131,7 @@ func (v *view) replaceLost(when string, n *Node) Step {
 	if name != "" {
 		flags = []string{"--node-name", launch.Quote(name)}
 	}
-	add := v.startEmptyNode(text, append(flags, siteFlag(n.Site())...))
+	add := v.startEmptyNode(text, append(flags, siteFlag(n.Site)...))
 	add.Nodes = []string{n.ID}
 	return add
 }
@@ -316,7 +317,7 @@ func (rd Reader) adapt(command string, nodes []Node) string {
 // login returns the flag --user for a suggested command, unless the profile or the default names the user, and the
 // source of the password. isWatching is true for a command that only shows the status.
 func (rd Reader) login(all *view, isWatching bool) (userFlags []string, passwordFile string, asksPassword bool) {
-	_, denier := all.firstReported(field.UserDenied)
+	denier := all.first(func(n *Node) bool { return len(n.UserDenied) > 0 })
 	if isAdministrator := denier == nil; !isAdministrator && !isWatching {
 		return []string{"--user", shellVariable("ADMIN_USER")}, "", true
 	}
@@ -328,7 +329,7 @@ func (rd Reader) login(all *view, isWatching bool) (userFlags []string, password
 
 // tlsFlags returns the TLS flags that a suggested command needs beside the profile, if the nodes use TLS.
 func (rd Reader) tlsFlags(all *view) (flags []string) {
-	if text, _ := all.firstReported(field.Launch); !launch.Parse(text).TLS {
+	if text, _ := all.firstReported(launchText); !launch.Parse(text).TLS {
 		return nil
 	}
 	if !rd.Profile.HasTLS {

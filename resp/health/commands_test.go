@@ -3,8 +3,6 @@ package health
 import (
 	"strings"
 	"testing"
-
-	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
 )
 
 // The suggested repair commands are those of the runbooks in docs/operate, if the node is configured for them.
@@ -98,7 +96,7 @@ func TestRemovedNodeReportsOnlyItsRemoval(t *testing.T) {
 
 func TestRemediesDoNotNameAUserWhoOnlyWatches(t *testing.T) {
 	rd := Reader{User: "ann", PasswordFile: "pw"}
-	nodes := []Node{{Fields: map[string]string{field.UserDenied: "raft|server"}}}
+	nodes := []Node{{UserDenied: []string{"raft|server"}}}
 	for command, want := range map[string]string{
 		"redis-cli SHUTDOWN":     `redis-cli --user "${ADMIN_USER:?}" --askpass SHUTDOWN`,
 		"foxtail backup DIR":     `foxtail backup --user "${ADMIN_USER:?}" DIR`,
@@ -130,7 +128,7 @@ func TestFormerMemberIsNamedLikeThePresentOnes(t *testing.T) {
 }
 
 func TestSuggestedCommandsUseTheProfile(t *testing.T) {
-	nodes := []Node{{State: Up, Fields: map[string]string{field.Launch: `{"by":"hand","tls":true}`}}}
+	nodes := []Node{{State: Up, Launch: `{"by":"hand","tls":true}`}}
 	profile := Profile{Path: "my profile", User: "admin", HasPassword: true, HasTLS: true}
 	admin := Reader{User: "admin", AskPassword: true, Profile: profile}
 	other := Reader{User: "default", PasswordFile: "pw", TLS: []string{"--cacert", "ca"}, Profile: profile}

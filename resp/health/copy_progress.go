@@ -6,13 +6,12 @@ import (
 	"strings"
 
 	"github.com/laurocaetano/foxtail/cluster/nodestatus"
-	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
 	"github.com/laurocaetano/foxtail/resp/launch"
 )
 
 // stuckPartitioning finds a change stream that keeps the partitioning of database 0 from beginning.
 func stuckPartitioning(v *view) []finding {
-	stream, n := v.firstReported(field.PartitioningAwaitsStream)
+	stream, n := v.firstReported(func(n *Node) string { return n.PartitioningAwaitsStream })
 	if n == nil {
 		return nil
 	}
@@ -36,25 +35,25 @@ func stuckPartitioning(v *view) []finding {
 
 // stuckCopy finds a move to this shard, or a REPLICAOF, that makes no progress.
 func stuckCopy(v *view) []finding {
-	reason, n := v.firstReported(field.StuckReason)
+	reason, n := v.firstReported(func(n *Node) string { return n.Stuck.Reason })
 	if n == nil {
 		return nil
 	}
 
-	f := finding{Seconds: n.Int(field.StuckSeconds), Nodes: []string{n.ID}, Detail: capitalized(reason) + "."}
-	if failures := n.Int(field.StuckFailures); failures > 0 {
+	f := finding{Seconds: n.Stuck.Seconds, Nodes: []string{n.ID}, Detail: capitalized(reason) + "."}
+	if failures := n.Stuck.Failures; failures > 0 {
 		f.Detail = fmt.Sprintf("%d attempts have failed. The last error: %s.", failures,
 			strings.TrimSuffix(reason, "."))
 	}
 
-	switch nodestatus.CopyCause(n.Fields[field.StuckCause]) {
+	switch n.Stuck.Cause {
 	case nodestatus.LacksMemory:
 		f.Steps = append(f.Steps, v.raiseMemoryLimit())
 	case nodestatus.LacksDisk:
 		f.Steps = append(f.Steps, step(FreeDisk, "Free disk space on "+n.Name, "df -h", n))
 	}
 
-	if move, from := n.Fields[field.StuckMove], n.Fields[field.StuckMoveFrom]; move != "" {
+	if move, from := n.Stuck.Move, fmt.Sprint(n.Stuck.FromShard); move != "" {
 		f.Kind, f.Headline = "move-stuck", "The move of "+move+" from shard "+from+" is stuck"
 		what := strings.NewReplacer("database", "DB", "slots", "SLOTS").Replace(move)
 		f.Steps = append(f.Steps,

@@ -3,11 +3,10 @@ package health
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
-	"strconv"
 
 	"github.com/laurocaetano/foxtail/cluster/nodestatus"
-	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/config"
 	"github.com/laurocaetano/foxtail/resp/launch"
@@ -24,10 +23,8 @@ type database struct {
 
 // databases returns the databases that a node has reported, ordered by number.
 func (n *Node) databases() (list []database) {
-	for number := range engine.PartsFrom {
-		if text, isReported := n.Fields[field.DatabasePrefix+strconv.Itoa(number)]; isReported {
-			list = append(list, database{number, nodestatus.ParseDatabaseUsage(text)})
-		}
+	for _, number := range slices.Sorted(maps.Keys(n.Databases)) {
+		list = append(list, database{number, n.Databases[number]})
 	}
 	return list
 }
@@ -68,7 +65,9 @@ func (v *view) fullestDatabases() []database {
 func databaseFull(v *view) (found []finding) {
 	for _, db := range v.fullestDatabases() {
 		if db.IsFull {
-			found = append(found, v.limitFinding(db, "database-full", fmt.Sprintf("Database %d is full", db.number)))
+			found = append(found, v.withLimitAdvice(db, finding{
+				Kind: "database-full", Headline: fmt.Sprintf("Database %d is full", db.number),
+			}))
 		}
 	}
 	return found
@@ -81,31 +80,29 @@ func databaseNearlyFull(v *view) (found []finding) {
 		if !db.IsFull && isNearLimit(db.Unevictable, db.Maxmemory) {
 			percent := db.Unevictable * 100 / db.Maxmemory
 			headline := fmt.Sprintf("Database %d is at %d %% of its limit", db.number, percent)
-			found = append(found, v.limitFinding(db, "database-nearly-full", headline))
+			found = append(found, v.withLimitAdvice(db, finding{Kind: "database-nearly-full", Headline: headline}))
 		}
 	}
 	return found
 }
 
-// limitFinding returns a finding on a database that is at or near its limit. The steps keep the database's policy.
-func (v *view) limitFinding(db database, kind, headline string) finding {
+// withLimitAdvice completes a finding on a database that is at or near its limit. The steps keep the database's policy.
+func (v *view) withLimitAdvice(db database, f finding) finding {
 	raisedMB := (min(max(db.Bytes, db.Maxmemory), sizeMax)*3/2 + megabyte - 1) / megabyte
-	return finding{
-		Kind: kind, Headline: headline,
-		Detail: fmt.Sprintf("The keys that the policy %s cannot evict take %s, and %s is %s.", db.Policy,
-			Bytes(db.Unevictable), engine.DBLimitName(db.number), Bytes(db.Maxmemory)),
-		Steps: []Step{
-			step(FixConfig, "If maxmemory leaves enough room, raise the limit of the database",
-				v.setRule(db.number, fmt.Sprintf("%dmb", raisedMB), db.Policy)),
-			v.findLargestKeys(db.number),
-		},
+	f.Detail = fmt.Sprintf("The keys that the policy %s cannot evict take %s, and %s is %s.", db.Policy,
+		Bytes(db.Unevictable), engine.DBLimitName(db.number), Bytes(db.Maxmemory))
+	f.Steps = []Step{
+		step(FixConfig, "If maxmemory leaves enough room, raise the limit of the database",
+			v.setRule(db.number, fmt.Sprintf("%dmb", raisedMB), db.Policy)),
+		v.findLargestKeys(db.number),
 	}
+	return f
 }
 
 // awaitsLevel reports whether a difference of node n is a rule that the feature level keeps out of force.
 func awaitsLevel(d config.Difference, n *Node) bool {
 	_, isRule := engine.DBOfLimitName(d.Name)
-	level := n.Int(field.RaftLevel)
+	level := n.RaftLevel
 	return isRule && level > 0 && level < engine.DBLimitsLevel
 }
 

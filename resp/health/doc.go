@@ -19,15 +19,15 @@
 // is made from the serving states that the nodes have observed. Findings give causes and steps. They have no level,
 // and never state an effect on clients, because a guess from one cause is wrong as soon as a second cause is present.
 //
-// A finding follows from typed fields and cause codes (package nodestatus), and never from the words of an error text.
+// A finding follows from typed fields and cause codes (package report), and never from the words of an error text.
 //
-// To add a finding, write a finder and list it in finding.go. If its steps can end an outage, also list its kind in
-// remedies there.
+// To add a finding, write a finder, and add a row for each of its kinds to table.go.
 //
-//	node.go             the members and their fields
+//	node.go             Read, and the members
 //	report.go           Judge, and the report
 //	serving.go          what the nodes have observed of reads and writes
 //	verdict.go          the statement about reads and writes, and the levels
+//	table.go            all kinds of findings, with their finders and runbooks
 //	finding.go          findings, steps, actions, and their order
 //	fault_tolerance.go  fault tolerance, from what the leaders have seen
 //	usage.go            the figures of databases and users

@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-
-	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
 )
 
 // durabilityByShard returns text that describes the durability of acknowledged writes, per shard if the shards differ.
@@ -15,14 +13,14 @@ func durabilityByShard(views []view) string {
 	for i := range views {
 		texts = append(texts, views[i].durability())
 		if views[i].voters == 1 {
-			single = append(single, views[i].nodes[0].Fields[field.Shard])
+			single = append(single, views[i].nodes[0].shardText())
 		}
 	}
 
 	text := texts[0]
 	if len(slices.Compact(slices.Clone(texts))) > 1 {
 		for i := range views {
-			texts[i] = "Shard " + views[i].nodes[0].Fields[field.Shard] + ": " + texts[i]
+			texts[i] = "Shard " + views[i].nodes[0].shardText() + ": " + texts[i]
 		}
 		text = strings.Join(texts, " ")
 	}
@@ -53,11 +51,11 @@ const (
 
 func (n *Node) mode() mode {
 	switch {
-	case n.Fields[field.AOFEnabled] == "0":
+	case n.AOFEnabled.Is(false):
 		return inMemory
-	case n.Fields[field.Appendfsync] == "no":
+	case n.Appendfsync == "no":
 		return syncsNever
-	case n.Fields[field.Appendfsync] == "everysec":
+	case n.Appendfsync == "everysec":
 		return syncsLater
 	}
 	return syncsAlways
@@ -100,7 +98,7 @@ func (v *view) durability() string {
 		return "Every acknowledged write is in the memory of a quorum."
 	}
 	return "Acknowledged writes reach the disks after a delay: appendfsync is " +
-		majority[0].Fields[field.Appendfsync] + "."
+		majority[0].Appendfsync + "."
 }
 
 // whyNotSynced lists the nodes that acknowledge writes before they are on disk, with the setting that causes this.

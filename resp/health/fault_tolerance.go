@@ -2,10 +2,8 @@ package health
 
 import (
 	"slices"
-	"strconv"
-	"strings"
 
-	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
+	"github.com/laurocaetano/foxtail/cluster/nodestatus/report"
 )
 
 // A node's failure is tolerated if every Raft group then still has a majority of voters with all acknowledged writes.
@@ -78,17 +76,17 @@ func (g *group) faultTolerance() int {
 func groupsOf(nodes []Node) (groups []*group) {
 	for i := range nodes {
 		n := &nodes[i]
-		for name, text := range n.Fields {
-			id, ok := strings.CutPrefix(name, field.GroupPrefix)
-			number, err := strconv.Atoi(id)
-			isOutdated := n.awaitsRecoveryChoice() || n.isRemoved() // Such a node no longer follows the group.
-			if !ok || err != nil || isOutdated {
-				continue
+		if n.awaitsRecoveryChoice() || n.isRemoved() { // Such a node no longer follows its groups.
+			continue
+		}
+		for number, reported := range n.Groups {
+			g := &group{
+				number: number, term: reported.Term, leader: reported.Leader, commit: reported.Commit,
+				leaderless: reported.LeaderlessSeconds.Value,
+				voters:     votersOf(reported.Voters), leaving: votersOf(reported.Leaving),
 			}
-
-			g := parseGroup(number, text)
 			// isKnown marks the leader's own report, which alone includes the replication progress.
-			g.isKnown = g.leader != 0 && g.leader == n.Int(field.Number)
+			g.isKnown = g.leader != 0 && g.leader == n.Number
 			at := slices.IndexFunc(groups, func(other *group) bool { return other.number == number })
 			switch {
 			case at < 0:
@@ -108,7 +106,7 @@ func groupsOf(nodes []Node) (groups []*group) {
 
 // dataGroupOf returns the group that replicates the shard of a node, or nil if no node reports that group's voters.
 func dataGroupOf(n *Node, groups []*group) *group {
-	shard := max(int(n.Int(field.Shard)), 1) // A cluster of one shard omits the field.
+	shard := max(int(n.Shard), 1) // A cluster of one shard omits the field.
 	i := slices.IndexFunc(groups, func(g *group) bool { return g.number == shard && len(g.voters) > 0 })
 	if i < 0 {
 		return nil
@@ -133,50 +131,16 @@ func (g *group) isNewer(other *group) bool {
 	return g.leaderless < other.leaderless
 }
 
-// parseGroup parses the status field of a Raft group, such as "term=3,leader=1,commit=120,voters=1:120:0+2:118:0".
-func parseGroup(number int, text string) *group {
-	g := &group{number: number}
-	for pair := range strings.SplitSeq(text, ",") {
-		name, value, _ := strings.Cut(pair, "=")
-		n, _ := strconv.ParseInt(value, 10, 64) // 0 if it is a list, or if a later version writes something else there
-		switch name {
-		case "term":
-			g.term = n
-		case "leader":
-			g.leader = n
-		case "commit":
-			g.commit = n
-		case "leaderless":
-			g.leaderless = n
-		case "voters":
-			g.voters = parseVoters(value)
-		case "leaving":
-			g.leaving = parseVoters(value)
-		}
-	}
-	return g
-}
-
-// parseVoters parses a list such as "1:120:0+2:12:40:silent". Each voter has a node number. A leader adds the match
-// index, the lag in seconds, "silent" if the voter does not reply, and "other" if its log had a different history.
-func parseVoters(text string) (voters []voter) {
-	for member := range strings.SplitSeq(text, "+") {
-		parts := strings.Split(member, ":")
-		v := voter{}
-		for i, to := range []*int64{&v.number, &v.match, &v.behind} {
-			if i < len(parts) {
-				*to, _ = strconv.ParseInt(parts[i], 10, 64)
-			}
-		}
-		if slices.Contains(parts, "silent") {
+// votersOf returns the voters of a report, with the faults that the leader has seen.
+func votersOf(reported []report.Voter) (voters []voter) {
+	for _, r := range reported {
+		v := voter{number: r.Number, match: r.Match, behind: r.BehindSeconds}
+		if r.HasDiverged {
+			v.fault = isOther
+		} else if r.IsSilent {
 			v.fault = isSilent
 		}
-		if slices.Contains(parts, "other") {
-			v.fault = isOther
-		}
-		if v.number != 0 {
-			voters = append(voters, v)
-		}
+		voters = append(voters, v)
 	}
 	return voters
 }
@@ -186,7 +150,7 @@ func (g *group) judgeVoters(nodes []Node) {
 	for _, voters := range [][]voter{g.voters, g.leaving} {
 		for i := range voters {
 			v := &voters[i]
-			at := slices.IndexFunc(nodes, func(n Node) bool { return n.Int(field.Number) == v.number })
+			at := slices.IndexFunc(nodes, func(n Node) bool { return n.Number == v.number })
 			switch {
 			case at < 0 || nodes[at].State == Down:
 				// A removed or replaced node remains a voter until the membership change has completed.
@@ -209,13 +173,13 @@ func (g *group) judgeVoters(nodes []Node) {
 // fault tolerance.
 func (n *Node) ownFault(group int) fault {
 	switch {
-	case n.Fields[field.DataDirTrouble] != "":
+	case n.DataDirTrouble != "":
 		return noFiles
 	case n.diskFull():
 		return noRoom
-	case n.Fields[field.Stopping] == "1":
+	case n.Stopping:
 		return leaves
-	case strings.Contains(n.Fields[field.GroupPrefix+strconv.Itoa(group)], ",lacks=1"):
+	case n.Groups[group].MayLack:
 		return mayLackEntries
 	}
 	return noFault
@@ -237,7 +201,7 @@ func (v *view) faultTolerance() int {
 func (v *view) whyToleranceUnknown() string {
 	up := v.where(func(n *Node) bool { return n.State == Up })
 	switch {
-	case v.voters == 0 && len(up) > 0 && up[0].Fields[field.Loading] == "1":
+	case v.voters == 0 && len(up) > 0 && up[0].Loading:
 		return "This node is starting."
 	case v.voters == 0:
 		return "This node is not in a cluster yet."
@@ -248,7 +212,7 @@ func (v *view) whyToleranceUnknown() string {
 	}
 
 	for _, g := range v.groups {
-		leader := v.where(func(n *Node) bool { return n.Int(field.Number) == g.leader })
+		leader := v.where(func(n *Node) bool { return n.Number == g.leader })
 		// g.isKnown means that the leader itself has reported the replication progress.
 		lacksLeaderReport := !g.isKnown && len(leader) == 1
 		switch {

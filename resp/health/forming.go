@@ -4,16 +4,15 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
 	"github.com/laurocaetano/foxtail/resp/launch"
 )
 
 // This file has the findings on a new cluster whose founder is still the only voter.
 
-func (n *Node) awaitsVoters() bool { return n.Fields[field.WaitingFounder] != "" }
+func (n *Node) awaitsVoters() bool { return n.WaitingFounder != "" }
 
 // isFounder reports whether the node has bootstrapped its cluster.
-func (n *Node) isFounder() bool { return n.Int(field.Number) == 1 }
+func (n *Node) isFounder() bool { return n.Number == 1 }
 
 // forming finds a new cluster that waits for its voters. Other findings name the obstacle, if there is one.
 func forming(v *view) []finding {
@@ -22,7 +21,7 @@ func forming(v *view) []finding {
 		return nil
 	}
 
-	founder := nodes[0].Fields[field.WaitingFounder]
+	founder := nodes[0].WaitingFounder
 	_, seconds := v.nodesFailingWith(Loading)
 	f := finding{
 		Kind: "forming", Headline: "The new cluster waits for its other nodes to become voters",
@@ -41,7 +40,7 @@ func forming(v *view) []finding {
 // completeCluster returns the ways to end the wait of a running founder, beginning with the way to three voters.
 func (v *view) completeCluster(founder *Node) (steps []Step) {
 	others := v.where(func(n *Node) bool {
-		return n != founder && n.Int(field.Shard) == founder.Int(field.Shard) && !n.IsStandby()
+		return n != founder && n.Shard == founder.Shard && !n.IsStandby()
 	})
 	down := slices.DeleteFunc(slices.Clone(others), func(n *Node) bool { return n.State != Down })
 	const withTwo = "To continue with two voters, which tolerate no failure, "
@@ -86,7 +85,7 @@ func founderMissing(v *view) []finding {
 	const startOver = "stop all nodes, move the files out of their data directories, and start the nodes again. " +
 		"Repeat any import or restore, ACL SETUSER and CONFIG SET"
 
-	if nodes := v.where(func(n *Node) bool { return n.Fields[field.FounderLost] != "" }); len(nodes) > 0 {
+	if nodes := v.where(func(n *Node) bool { return n.FounderLost }); len(nodes) > 0 {
 		return []finding{{
 			Kind: "founder-lost", Headline: "The only voter of the new cluster has lost its data",
 			Detail: "The other nodes that reply still wait for that node, so the cluster must be bootstrapped again.",

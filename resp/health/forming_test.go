@@ -41,7 +41,7 @@ func TestBootstrappingClusterReportsOnlyTheRootCause(t *testing.T) {
 
 		var kinds []string
 		for _, trouble := range r.Troubles {
-			kinds = append(kinds, trouble.Kind)
+			kinds = append(kinds, string(trouble.Kind))
 		}
 		var actions []Action
 		for _, s := range r.Troubles[0].Steps {

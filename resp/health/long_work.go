@@ -2,71 +2,44 @@ package health
 
 import (
 	"fmt"
-	"strconv"
-	"strings"
+	"maps"
+	"slices"
 
-	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
+	"github.com/laurocaetano/foxtail/cluster/nodestatus/report"
 )
 
 // inProgress returns a notice for each long step that a node is working on.
 func inProgress(v *view) (found []finding) {
 	for _, n := range v.where(func(n *Node) bool { return n.State == Up }) {
-		for i := 0; n.Fields[field.WorkPrefix+strconv.Itoa(i)] != ""; i++ {
-			w := parseWork(n.Fields[field.WorkPrefix+strconv.Itoa(i)])
+		for _, i := range slices.Sorted(maps.Keys(n.Work)) {
+			w := n.Work[i]
 			found = append(found, finding{
-				Kind: "in-progress", Headline: n.Name + " is " + w.what, Detail: w.progress(), Seconds: w.seconds,
-				Nodes: []string{n.ID}, Steps: []Step{},
+				Kind: "in-progress", Headline: n.Name + " is " + w.What, Detail: progressText(w), Seconds: w.Seconds,
+				Nodes: []string{n.ID},
 			})
 		}
 	}
 	return found
 }
 
-// work is one long step of a node.
-type work struct {
-	what, unit           string
-	done, total, seconds int64 // total is 0 if it is unknown
-}
-
-// parseWork parses a progress field such as "done=20,total=80,unit=entries,seconds=1,what=replaying the log". The last
-// value is free text.
-func parseWork(text string) (w work) {
-	text, w.what, _ = strings.Cut(text, ",what=")
-	for pair := range strings.SplitSeq(text, ",") {
-		name, value, _ := strings.Cut(pair, "=")
-		n, _ := strconv.ParseInt(value, 10, 64) // 0 for a text
-		switch name {
-		case "unit":
-			w.unit = value
-		case "done":
-			w.done = n
-		case "total":
-			w.total = n
-		case "seconds":
-			w.seconds = n
-		}
-	}
-	return w
-}
-
-// progress returns a text such as "25 % (1.0 GB of 4.0 GB) after 12 seconds."
-func (w work) progress() string {
-	after := " after " + timeText(max(w.seconds, 1)*1000) + "."
+// progressText returns a text such as "25 % (1.0 GB of 4.0 GB) after 12 seconds."
+func progressText(w report.Work) string {
+	after := " after " + timeText(max(w.Seconds, 1)*1000) + "."
 	switch {
-	case w.total == 0 && w.unit == "bytes":
-		return Bytes(w.done) + after
-	case w.total == 0:
-		return fmt.Sprint(w.done, " ", w.unit, after)
-	case w.unit == "bytes":
-		return fmt.Sprintf("%d %% (%s of %s)%s", 100*w.done/w.total, Bytes(w.done), Bytes(w.total), after)
+	case w.Total == 0 && w.Unit == "bytes":
+		return Bytes(w.Done) + after
+	case w.Total == 0:
+		return fmt.Sprint(w.Done, " ", w.Unit, after)
+	case w.Unit == "bytes":
+		return fmt.Sprintf("%d %% (%s of %s)%s", 100*w.Done/w.Total, Bytes(w.Done), Bytes(w.Total), after)
 	}
-	return fmt.Sprintf("%d %% (%d of %d %s)%s", 100*w.done/w.total, w.done, w.total, w.unit, after)
+	return fmt.Sprintf("%d %% (%d of %d %s)%s", 100*w.Done/w.Total, w.Done, w.Total, w.Unit, after)
 }
 
 // isReadingData reports whether a node is reading its files or receiving its first snapshot. Such a node can be a
 // member of a cluster without knowing the voters yet.
 func (n *Node) isReadingData() bool {
-	return n.Fields[field.Loading] == "1" && (n.ID == "" || n.Fields[field.WorkPrefix+"0"] != "")
+	return n.Loading && (n.ID == "" || len(n.Work) > 0)
 }
 
 // campaignsAfterReplay reports whether only the replay of its log keeps a voter from an election. A node that has
@@ -75,12 +48,12 @@ func (n *Node) campaignsAfterReplay() bool {
 	return n.Voter && n.isReplaying() && !n.observes(NoLeader)
 }
 
-func (n *Node) isReplaying() bool { return parseWork(n.Fields[field.WorkPrefix+"0"]).unit == "entries" }
+func (n *Node) isReplaying() bool { return n.Work[0].Unit == "entries" }
 
 // indexing finds the nodes that are not ready only for lack of their search indexes. The finding is a warning, because
 // a rolling restart can wait for the exit code of the status.
 func indexing(v *view) []finding {
-	nodes := v.where(func(n *Node) bool { return n.Fields[field.AwaitsIndexes] == "1" })
+	nodes := v.where(func(n *Node) bool { return n.AwaitsIndexes })
 	if len(nodes) == 0 {
 		return nil
 	}

@@ -24,7 +24,7 @@ func TestFollowerWithoutItsIndexesIsAWarning(t *testing.T) {
 
 func TestNodeThatReadsItsFilesMayBeInACluster(t *testing.T) {
 	for id, want := range map[string]string{"": "starting", "known": "not in a cluster yet"} {
-		node := Node{ID: id, Name: "this node", State: Up, Fields: map[string]string{"loading": "1"}}
+		node := Node{ID: id, Name: "this node", State: Up, Loading: true}
 		if got := Judge([]Node{node}).Votes; got != want {
 			t.Errorf("with the ID %q, the votes are %q, want %q", id, got, want)
 		}

@@ -68,7 +68,7 @@ func TestMaintenanceFindings(t *testing.T) {
 		r := judged(t, c.lines...)
 		var kinds []string
 		for _, trouble := range r.Troubles {
-			kinds = append(kinds, trouble.Kind)
+			kinds = append(kinds, string(trouble.Kind))
 		}
 		kinds = slices.DeleteFunc(kinds, func(kind string) bool { return kind == "replica-syncing" })
 		text := fmt.Sprint(r.Troubles)

@@ -8,52 +8,48 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
+	"github.com/laurocaetano/foxtail/cluster/nodestatus/report"
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
 // Node is a member of the cluster.
 type Node struct {
-	ID      string            `json:"id"`
-	Address string            `json:"address"` // the address for clients
-	Name    string            `json:"name"`    // node-name, or a shortened form of the address
-	Role    string            `json:"role"`    // leader, follower, candidate, learner
-	State   State             `json:"state"`
-	Absence Absence           `json:"absence,omitempty"` // set only if State is Down
-	Voter   bool              `json:"voter"`
-	Asked   bool              `json:"-"`      // the status was requested at this node; set by the caller of Judge
-	Lag     int64             `json:"lag"`    // entries behind the leader; -1: unknown
-	Fields  map[string]string `json:"fields"` // all fields of the node in RAFT STATUS
+	report.Member
+	Name    string  // node-name, or a shortened form of the address
+	Absence Absence // set only if State is Down
+	Asked   bool    // the status was requested at this node; set by the caller of Judge
 
-	// StandsInFor names the absent members whose votes this node has, as in "fox1". It is empty for most nodes.
-	StandsInFor string `json:"standsInFor,omitempty"`
+	// VotesOf names the absent members whose votes this node has, as in "fox1". It is empty for most nodes.
+	VotesOf string
 }
-
-// State says whether a node is reachable and has answered the status request.
-type State string
 
 // The states of RAFT STATUS.
 const (
-	Up     State = "up"
-	Silent State = "silent" // it is connected, but did not reply in time
-	Down   State = "down"
+	Up     = report.Up
+	Silent = report.Silent
+	Down   = report.Down
 )
 
-// Int returns a field that is a number, or 0 if there is none.
-func (n *Node) Int(name string) int64 {
-	v, err := strconv.ParseInt(n.Fields[name], 10, 64)
-	if err != nil {
-		return 0
+// figure is a number that not every node reports.
+type figure = report.Optional[int64]
+
+func downSeconds(n *Node) figure   { return n.DownSeconds }
+func leaderSeconds(n *Node) figure { return n.LeaderSeconds }
+
+// shardText returns the number of the node's shard, or "" in a cluster of one shard.
+func (n *Node) shardText() string {
+	if n.Shard == 0 {
+		return ""
 	}
-	return v
+	return strconv.FormatInt(n.Shard, 10)
 }
 
 func (n *Node) diskFull() bool {
-	return n.Fields[field.AOFLastWriteStatus] == "err" && n.Fields[field.DataDirTrouble] == ""
+	return n.AOFLastWriteStatus == report.Failed && n.DataDirTrouble == ""
 }
 
 // isRemoved reports whether the node has learned of its own removal. Such a node lists no other member.
-func (n *Node) isRemoved() bool { return n.Address == "" && n.Fields[field.RaftRole] == "removed" }
+func (n *Node) isRemoved() bool { return n.Address == "" && n.RaftRole == "removed" }
 
 // Read reads the reply to RAFT STATUS. The nodes are in the order of their addresses.
 func Read(v client.Value) ([]Node, error) {
@@ -63,22 +59,16 @@ func Read(v client.Value) ([]Node, error) {
 
 	nodes := make([]Node, 0, len(v.Elems))
 	for _, m := range v.Elems {
-		f := map[string]string{}
-		for i := 0; i+1 < len(m.Elems); i += 2 {
-			f[m.Elems[i].Str] = m.Elems[i+1].Str
+		fields := make([]string, len(m.Elems))
+		for i := range m.Elems {
+			fields[i] = m.Elems[i].Str
 		}
 
-		n := Node{
-			ID: f[field.ID], Address: f[field.Address], Role: f[field.Role], State: State(f[field.State]),
-			Voter: f[field.Voter] == "1", Lag: -1, Fields: f,
-		}
+		n := Node{Member: report.ParseMember(fields)}
 		if n.State == "" {
 			return nil, errors.New("this is no reply to RAFT STATUS")
 		}
 
-		if _, ok := f[field.Lag]; ok {
-			n.Lag = n.Int(field.Lag)
-		}
 		if n.State == Down {
 			n.Absence = n.repair().absence
 		}
@@ -102,7 +92,7 @@ func Read(v client.Value) ([]Node, error) {
 	for i := range nodes {
 		n := &nodes[i]
 		// A stand-in has the vote of an absent member for as long as that member is away.
-		n.StandsInFor = names(whole.where(n.standsInFor))
+		n.VotesOf = names(whole.where(n.standsInFor))
 		// The asked node may have missed a change of voters, and does not know the voters of other shards.
 		if g := dataGroupOf(n, whole.groups); g != nil {
 			n.Voter = g.voter(n).number != 0
@@ -113,7 +103,7 @@ func Read(v client.Value) ([]Node, error) {
 
 // standsInFor reports whether n has the vote of the absent member.
 func (n *Node) standsInFor(absent *Node) bool {
-	return absent.ID != "" && slices.Contains(strings.Split(n.Fields[field.StandsInFor], ","), absent.ID)
+	return absent.ID != "" && slices.Contains(n.StandsInFor, absent.ID)
 }
 
 // formerPrefix begins the name of a replaced member, which would otherwise have the name of its successor.
@@ -134,8 +124,8 @@ func setDisplayNames(nodes []Node) {
 		n := &nodes[i]
 		_, port, err := net.SplitHostPort(n.Address)
 		switch {
-		case n.Fields[field.Name] != "":
-			n.Name = n.Fields[field.Name]
+		case n.NodeName != "":
+			n.Name = n.NodeName
 		case err != nil:
 			n.Name = n.Address
 			if n.Name == "" {

@@ -3,8 +3,6 @@ package health
 import (
 	"slices"
 	"strings"
-
-	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
 )
 
 // A node that starts without its volume joins as a new member, and replaces the old member at its address. If all nodes
@@ -35,8 +33,8 @@ func (v *view) renameReturnedMembers() {
 
 // isLost reports whether the shard of v waits for an old directory, or for FOXTAIL ABANDON.
 func (v *view) isLost() bool {
-	shards, _ := (&view{nodes: v.cluster}).firstReported(field.ShardsLost)
-	return slices.Contains(strings.Fields(shards), v.shard)
+	by := (&view{nodes: v.cluster}).first((*Node).knowsLostShards)
+	return by != nil && v.shard != "" && slices.Contains(by.ShardsLost, v.nodes[0].Shard)
 }
 
 // oldDirectories finds replaced members that run again. They cannot become regular members, so their data must pass to

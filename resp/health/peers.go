@@ -4,11 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
-
-	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
 )
 
 // This file has the findings that follow from what the nodes have seen of each other.
@@ -36,7 +33,7 @@ func (v *view) faults() map[string]fault {
 // voter returns the node's replication state in the group, or the zero value if the node is not a voter.
 func (g *group) voter(n *Node) voter {
 	for _, one := range slices.Concat(g.voters, g.leaving) {
-		if one.number == n.Int(field.Number) {
+		if one.number == n.Number {
 			return one
 		}
 	}
@@ -49,7 +46,7 @@ func (v *view) leader() *Node {
 		return nil
 	}
 	number := v.groups[len(v.groups)-1].leader
-	if found := v.where(func(n *Node) bool { return number != 0 && n.Int(field.Number) == number }); len(found) > 0 {
+	if found := v.where(func(n *Node) bool { return number != 0 && n.Number == number }); len(found) > 0 {
 		return found[0]
 	}
 	return nil
@@ -57,7 +54,7 @@ func (v *view) leader() *Node {
 
 // lacksPeer reports whether a node has no peer connection to another.
 func lacksPeer(n, other *Node) bool {
-	return slices.Contains(strings.Split(n.Fields[field.Unreached], ","), other.Address)
+	return slices.Contains(n.Unreached, other.Address)
 }
 
 // isCutFromLeader reports whether a running node and the leader of its shard do not hear each other.
@@ -78,7 +75,7 @@ func (v *view) isCutFromLeader(n *Node) bool {
 		return true
 	}
 	// The connections are listed, but the node finds no leader, and a connection to the leader is reported to fail.
-	return n.observes(NoLeader) && leader.peerFailure() != ""
+	return n.observes(NoLeader) && leader.PeerCause != ""
 }
 
 // cutFromLeader finds running nodes that cannot communicate with the leader of their shard.
@@ -141,7 +138,7 @@ const catchUpSeconds = 10
 func behind(v *view) []finding {
 	lagging := v.votersWithFault(isBehind)
 	nodes := v.where(func(n *Node) bool {
-		return slices.Contains(lagging, n) || n.observes(Behind) || n.announcedCause() == Behind
+		return slices.Contains(lagging, n) || n.observes(Behind) || n.Unavailable == Behind
 	})
 	if len(nodes) == 0 {
 		return nil
@@ -160,7 +157,7 @@ func behind(v *view) []finding {
 			}
 		}
 
-		if missing = cmp.Or(missing, n.Lag); missing > 0 {
+		if missing = cmp.Or(missing, n.Lag.Value); missing > 0 {
 			lags = append(lags, n.Name+" lacks "+counted(int(missing), "committed entry", "committed entries")+".")
 		} else {
 			lags = append(lags, n.Name+" has not applied all committed entries.")
@@ -184,10 +181,6 @@ func behind(v *view) []finding {
 	}}
 }
 
-// announcedCause returns why a node that gave no status is unavailable, according to its last message to the node that
-// was asked. The result is empty for all other nodes.
-func (n *Node) announcedCause() Cause { return Cause(n.Fields[field.Unavailable]) }
-
 // silent finds nodes that give no status, and that do not reply to the leader either or are known to be unavailable.
 func silent(v *view) []finding {
 	silentVoters := v.votersWithFault(isSilent)
@@ -203,7 +196,7 @@ func silent(v *view) []finding {
 		if v.isCutFromLeader(n) || v.isRival(n) {
 			return false
 		}
-		cause := n.announcedCause()
+		cause := n.Unavailable
 		isUnavailable := cause != "" && cause != Behind
 		return isUnavailable || slices.Contains(silentVoters, n)
 	})
@@ -262,7 +255,7 @@ func twoVotes(v *view) []finding {
 	if learners := v.where((*Node).isLocalLearner); len(learners) > 0 {
 		n := learners[0]
 		f.Steps = []Step{step(PromoteNode, "Promote "+n.Name, cli(v.host, "RAFT SERVER PROMOTE "+n.ID), n)}
-		if n.Fields[field.Joins] == "1" {
+		if n.Joins {
 			f.Steps = []Step{v.waitStep("Wait until "+n.Name+" has caught up and is promoted", n)}
 		}
 	}
@@ -273,7 +266,7 @@ func twoVotes(v *view) []finding {
 func joining(v *view) []finding {
 	nodes := v.where(func(n *Node) bool {
 		isLearner := !n.Voter && n.State != Down
-		return isLearner && n.Fields[field.Joins] == "1" && !n.awaitsVoters()
+		return isLearner && n.Joins && !n.awaitsVoters()
 	})
 	if len(nodes) == 0 {
 		return nil
@@ -303,10 +296,9 @@ func wrongClocks(v *view) (found []finding) {
 		n := &v.nodes[i]
 		ahead := int64(0) // in milliseconds; negative if the clock is behind
 		for _, by := range v.where(func(n *Node) bool { return n.State == Up }) {
-			// The field has the form NUMBER:MS+NUMBER:MS, with a node number and the offset of that node's clock.
-			for pair := range strings.SplitSeq(by.Fields[field.ClocksWrongMs], "+") {
-				if number, ms, ok := strings.Cut(pair, ":"); ok && number == n.Fields[field.Number] {
-					ahead, _ = strconv.ParseInt(ms, 10, 64)
+			for _, offset := range by.ClocksWrong {
+				if offset.Number == n.Number {
+					ahead = offset.AheadMs
 				}
 			}
 		}
@@ -326,25 +318,25 @@ func wrongClocks(v *view) (found []finding) {
 }
 
 func clocksApart(v *view) []finding {
-	nodes := v.where(func(n *Node) bool { return n.Fields[field.ClocksApartMs] != "" })
+	nodes := v.where(func(n *Node) bool { return n.ClocksApartMs != 0 })
 	if len(nodes) == 0 {
 		return nil
 	}
 	return []finding{{
 		Kind:     "clocks-apart",
-		Headline: "The clocks of the two nodes differ by " + timeText(nodes[0].Int(field.ClocksApartMs)),
+		Headline: "The clocks of the two nodes differ by " + timeText(nodes[0].ClocksApartMs),
 		Detail:   "Keys may expire at the wrong time. Two nodes cannot tell which clock is wrong.", Nodes: ids(nodes),
 		Steps: []Step{step(FixClock, "On both nodes, check the clock and its synchronization", showClock, nodes...)},
 	}}
 }
 
 func timeAhead(v *view) []finding {
-	nodes := v.where(func(n *Node) bool { return n.Fields[field.DataTimeAheadMs] != "" })
+	nodes := v.where(func(n *Node) bool { return n.DataTimeAheadMs != 0 })
 	if len(nodes) == 0 {
 		return nil
 	}
 	return []finding{{
-		Kind: "time-ahead", Headline: "The cluster's time is " + offsetText(nodes[0].Int(field.DataTimeAheadMs)),
+		Kind: "time-ahead", Headline: "The cluster's time is " + offsetText(nodes[0].DataTimeAheadMs),
 		Detail: "A wrong clock has set that time. No key expires until the clocks have caught up.", Nodes: ids(nodes),
 		Steps: []Step{step(ResetTime, "Check the clocks first (date). If they are correct, reset the cluster's time",
 			cli(nodes[0].Address, "RAFT TIME RESET"))}, // The command concerns only the shard of that node.

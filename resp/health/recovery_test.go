@@ -3,6 +3,8 @@ package health
 import (
 	"strings"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/cluster/nodestatus/report"
 )
 
 func TestLossesAndConflictsAreReported(t *testing.T) {
@@ -58,11 +60,11 @@ func TestContestedRecoveryIsTheOnlyFinding(t *testing.T) {
 // The operator has stopped the recovered node in order to keep the old data, so the old members deliberately wait
 // without a leader. That must not be reported as a failed election.
 func TestMembersWaitingAfterARecoveryAreNotAFailedElection(t *testing.T) {
-	waiting := map[string]string{"recovery_declined": "1", "leader_seconds": "60"}
+	waiting := report.Own{Rival: report.Rival{HasDeclined: true}, LeaderSeconds: report.Some[int64](60)}
 	v := newView([]Node{
 		{Name: "fox1", State: Down, Voter: true},
-		{Name: "fox2", State: Up, Voter: true, Fields: waiting},
-		{Name: "fox3", State: Up, Voter: true, Fields: waiting},
+		{Name: "fox2", State: Up, Voter: true, Own: waiting},
+		{Name: "fox3", State: Up, Voter: true, Own: waiting},
 	}, nil)
 	if found := noLeader(&v); len(found) != 0 {
 		t.Errorf("the findings are %+v, want none", found)
@@ -73,7 +75,7 @@ func TestMembersWaitingAfterARecoveryAreNotAFailedElection(t *testing.T) {
 func TestPromotionWaitsForALostMember(t *testing.T) {
 	v := newView([]Node{
 		{Name: "fox1", State: Up, Voter: true},
-		{Name: "fox2", State: Up, Fields: map[string]string{"joins": "1"}},
+		{Name: "fox2", State: Up, Joins: true},
 		{Name: "fox3", State: Down},
 	}, nil)
 	if found := joining(&v); len(found) != 1 || !strings.Contains(found[0].Detail, "until fox3 is back") {

@@ -20,7 +20,7 @@ func TestRefusedReplicaIsAWarningThatNamesTheDirective(t *testing.T) {
 
 	full := up + "aof_last_write_status=err " + fails("ok", "disk-full")
 	for other, want := range map[string]string{down: "node-down", full: "disk-full"} {
-		if got := judged(t, up, refused, other).Troubles[0].Kind; got != want {
+		if got := judged(t, up, refused, other).Troubles[0].Kind; got != Kind(want) {
 			t.Errorf("the first finding is %s, want %s", got, want)
 		}
 	}

@@ -6,8 +6,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-
-	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
 )
 
 // Level is the severity of a problem or of a whole report.
@@ -58,13 +56,14 @@ type ShardVotes struct {
 
 // Trouble is one problem: a cause and its remedy. The effect on clients is in Report.Headline and Report.Detail.
 type Trouble struct {
-	Kind     string   `json:"kind"`  // a stable identifier for scripts, unlike the texts
+	Kind     Kind     `json:"kind"`  // a stable identifier for scripts, unlike the texts
 	Level    Level    `json:"level"` // Failure if the problem explains an outage; Well for a mere notice
 	Headline string   `json:"headline"`
 	Detail   string   `json:"detail"`
 	Seconds  int64    `json:"seconds"` // how long the problem has lasted; -1 if unknown
 	Nodes    []string `json:"nodes"`   // IDs of the affected nodes
 	Steps    []Step   `json:"steps"`
+	Runbook  string   `json:"runbook"` // the result of Kind.Runbook
 }
 
 // view is the input of a health check: the nodes and Raft groups of one shard or of the whole cluster.
@@ -83,7 +82,7 @@ func (v *view) lacksQuorum() bool { return v.voters > 0 && v.votersUp < v.quorum
 
 // hasShards reports whether the view has a node of another shard than the first.
 func (v *view) hasShards() bool {
-	return slices.ContainsFunc(v.nodes, func(n Node) bool { return n.Int(field.Shard) > 1 })
+	return slices.ContainsFunc(v.nodes, func(n Node) bool { return n.Shard > 1 })
 }
 
 // Judge returns the health report of a cluster, from the nodes that Read has returned.
@@ -105,27 +104,6 @@ func Judge(nodes []Node) Report {
 
 	r.IsPassing = r.isTransient(&service, found)
 	return r
-}
-
-// runAllFinders returns the findings of each shard and of the whole cluster. The view all covers the whole cluster.
-func runAllFinders(shards []view, all *view) (found []finding) {
-	for _, finder := range finders {
-		for i := range shards {
-			found = append(found, runFinder(&shards[i], finder, shards[i].shard)...)
-		}
-	}
-	for _, finder := range clusterFinders {
-		found = append(found, runFinder(all, finder, "")...)
-	}
-
-	// Each of these two findings replaces all others, whose advice would be wrong in that state.
-	if missing := founderMissing(all); missing != nil {
-		found = missing
-	}
-	if contested := contestedRecovery(all); contested != nil {
-		found = contested
-	}
-	return found
 }
 
 // addDetail appends sentences, which may be empty, to the report's detail.
@@ -158,7 +136,7 @@ func (r *Report) countVotes(views []view, all *view) (whyUnknown string) {
 		var votes []string
 		for i := range views {
 			v := &views[i]
-			votes = append(votes, "shard "+v.shard+slotsText(v.nodes[0].Fields[field.Slots])+": "+v.votesText())
+			votes = append(votes, "shard "+v.shard+slotsText(v.nodes[0].Slots)+": "+v.votesText())
 			r.Shards = append(r.Shards, ShardVotes{v.shard, votes[i], v.quorum})
 		}
 		// Several shards have no common quorum, so Needed is the number of all nodes. Shards has the real quorums.
@@ -179,8 +157,9 @@ func (r *Report) countVotes(views []view, all *view) (whyUnknown string) {
 }
 
 // slotsText says which hash slots a shard has; empty if database 0 is not partitioned.
-func slotsText(text string) string {
-	if ranges := strings.Split(text, ","); len(ranges) > 3 {
+func slotsText(ranges []string) string {
+	text := strings.Join(ranges, ",")
+	if len(ranges) > 3 {
 		text = fmt.Sprintf("%s and %d more ranges", ranges[0], len(ranges)-1)
 	}
 	if text == "" {
@@ -194,7 +173,7 @@ func slotsText(text string) string {
 func shardViews(nodes []Node, groups []*group) (views []view) {
 	parts := map[int64][]Node{}
 	for i := range nodes {
-		shard := nodes[i].Int(field.Shard)
+		shard := nodes[i].Shard
 		parts[shard] = append(parts[shard], nodes[i])
 	}
 	if len(parts) < 2 {
@@ -241,7 +220,7 @@ func newView(nodes []Node, groups []*group) view {
 // unlistedVoters returns how many voters of a leaderless shard the asked node does not list, because they have joined
 // while that node was away. Those voters count as down. If the shard has a leader, they may well run.
 func (v *view) unlistedVoters() int {
-	isOfOtherShard := func(n Node) bool { return n.Int(field.Shard) != v.nodes[0].Int(field.Shard) }
+	isOfOtherShard := func(n Node) bool { return n.Shard != v.nodes[0].Shard }
 	if len(v.nodes) == 0 || slices.ContainsFunc(v.nodes, isOfOtherShard) {
 		return 0
 	}
@@ -279,7 +258,7 @@ func (v *view) votesText() string {
 	up, what := v.votersUp, "up"
 	unwritable := v.where(func(n *Node) bool {
 		isRunningVoter := n.Voter && n.State != Down
-		return isRunningVoter && (n.diskFull() || n.Fields[field.DataDirTrouble] != "")
+		return isRunningVoter && (n.diskFull() || n.DataDirTrouble != "")
 	})
 	if len(unwritable) > 0 {
 		up, what = up-len(unwritable), "up with a writable disk"

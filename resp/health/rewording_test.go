@@ -6,15 +6,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
-	"github.com/laurocaetano/foxtail/resp/client"
 )
 
 // errorTexts are the fields whose values are messages for people.
 var errorTexts = []string{
-	field.PeerTrouble, field.JoinTrouble, field.StuckReason, field.DataDirTrouble, field.ArchiveLastError,
-	field.MasterLinkError, field.TLSCertRefusal, field.ArchiveKeyError,
+	"trouble", "join_trouble", "stuck_reason", "data_dir_trouble", "archive_last_error", "master_link_error",
+	"tls_cert_refusal", "archive_key_error",
 }
 
 // misleadingTexts have the typical words of errors with various causes.
@@ -29,23 +26,16 @@ var misleadingTexts = []string{
 // not empty replaces all error texts, and leaves the cause codes as they are.
 func adviceFor(t *testing.T, status, text string) string {
 	t.Helper()
-	nodes, err := Read(reply(status))
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	var reworded client.Value
-	for _, n := range nodes {
-		var member client.Value
-		for name, value := range n.Fields {
-			if value != "" && slices.Contains(errorTexts, name) {
-				value = cmp.Or(text, value)
+	reworded := reply(status)
+	for _, member := range reworded.Elems {
+		for pair := range slices.Chunk(member.Elems, 2) {
+			if pair[1].Str != "" && slices.Contains(errorTexts, pair[0].Str) {
+				pair[1].Str = cmp.Or(text, pair[1].Str)
 			}
-			member.Elems = append(member.Elems, client.Value{Str: name}, client.Value{Str: value})
 		}
-		reworded.Elems = append(reworded.Elems, member)
 	}
-	if nodes, err = Read(reworded); err != nil {
+	nodes, err := Read(reworded)
+	if err != nil {
 		t.Fatal(err)
 	}
 

@@ -2,15 +2,16 @@ package health
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
-	"strings"
+	"strconv"
 
-	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
+	"github.com/laurocaetano/foxtail/cluster/nodestatus/report"
 )
 
 // Cause is why reads or writes fail at a node, as that node has observed it. Later versions may add causes.
-type Cause string
+type Cause = report.Cause
 
 // The causes in the serving state of RAFT STATUS.
 const (
@@ -139,7 +140,7 @@ func (n *Node) outages(views []view) (found []Outage, isUnsure bool) {
 		v := &views[i]
 		o := n.outageFor(v)
 		if o.Reads == "" && o.Writes == "" {
-			isOwnShard := v.shard == "" || v.shard == n.Fields[field.Shard]
+			isOwnShard := v.shard == "" || v.shard == n.shardText()
 			lacksOwnQuorum := isOwnShard && v.lacksQuorum()
 			if !isUnsure {
 				isUnsure = lacksOwnQuorum || n.Asked && v.hasNoReplies()
@@ -149,7 +150,8 @@ func (n *Node) outages(views []view) (found []Outage, isUnsure bool) {
 		byShard[o.Shard] = o
 	}
 
-	for shard := range strings.FieldsSeq(n.Fields[field.ShardsLost]) {
+	for _, number := range n.ShardsLost {
+		shard := fmt.Sprint(number)
 		byShard[shard] = Outage{
 			Nodes: []string{n.ID}, Shard: shard, Reads: DataLost, Writes: DataLost, Seconds: unknownSeconds,
 		}
@@ -159,7 +161,7 @@ func (n *Node) outages(views []view) (found []Outage, isUnsure bool) {
 	}
 
 	hasUnplacedOutage := slices.ContainsFunc(found, func(o Outage) bool { return o.Reads == Unplaced })
-	if n.Fields[field.DatabasesUnserved] != "" && !hasUnplacedOutage {
+	if n.knowsUnserved() && !hasUnplacedOutage {
 		found = append(found, Outage{Nodes: []string{n.ID}, Reads: Unplaced, Writes: Unplaced, Seconds: unknownSeconds})
 	}
 	return found, isUnsure
@@ -179,24 +181,16 @@ func (n *Node) missesReplyOf(v view) bool { return v.hasNoReplies() && n.outageF
 // is known to fail.
 func (n *Node) outageFor(v *view) Outage {
 	o := Outage{Nodes: []string{n.ID}, Shard: v.shard, Seconds: unknownSeconds}
-	isOwnShard := v.shard == "" || v.shard == n.Fields[field.Shard]
-	shardField := n.Fields[field.ServingShardPrefix+v.shard]
-	knowsNoShardsYet := n.observes(Loading) && shardField == ""
+	isOwnShard := v.shard == "" || v.shard == n.shardText()
+	route, hasRoute := n.routeTo(v.shard)
+	knowsNoShardsYet := n.observes(Loading) && !hasRoute
 	if isOwnShard || knowsNoShardsYet {
-		o.Reads, o.Writes = causeOf(n.Fields[field.ServingReads]), causeOf(n.Fields[field.ServingWrites])
+		o.Reads, o.Writes = causeOf(n.ServingReads), causeOf(n.ServingWrites)
 		o.Seconds = n.servingSeconds()
 		return o
 	}
 
-	// The field for another shard has the form "reads=CAUSE,writes=CAUSE".
-	for pair := range strings.SplitSeq(shardField, ",") {
-		switch name, value, _ := strings.Cut(pair, "="); name {
-		case "reads":
-			o.Reads = causeOf(value)
-		case "writes":
-			o.Writes = causeOf(value)
-		}
-	}
+	o.Reads, o.Writes = causeOf(route.Reads), causeOf(route.Writes)
 
 	// The duration is known only where the outage originates: in that shard, or at this node. An unreachable shard has
 	// failed since its last node went down.
@@ -206,7 +200,7 @@ func (n *Node) outageFor(v *view) Outage {
 		o.Seconds = n.servingSeconds()
 	} else if o.Reads == Unreachable {
 		members := v.where(func(*Node) bool { return true })
-		o.Seconds = cmp.Or(minSeconds(members, field.DownSeconds), unknownSeconds)
+		o.Seconds = cmp.Or(minSeconds(members, downSeconds), unknownSeconds)
 	}
 	return o
 }
@@ -215,29 +209,35 @@ func (n *Node) outageFor(v *view) Outage {
 // node's own outage. The report then assumes that the node fails to forward requests. That assumption hides no fault of
 // the other shard, because the nodes of that shard report their own outages.
 func (n *Node) cannotForward(o Outage) bool {
-	isOtherShard := n.Fields[field.ServingShardPrefix+o.Shard] != ""
-	return isOtherShard && o.Reads != "" && o.Reads == causeOf(n.Fields[field.ServingReads])
+	_, isOtherShard := n.routeTo(o.Shard)
+	return isOtherShard && o.Reads != "" && o.Reads == causeOf(n.ServingReads)
 }
 
-func causeOf(state string) Cause {
-	if state == "ok" {
+// routeTo returns the node's report on its requests for another shard.
+func (n *Node) routeTo(shard string) (route report.Route, isReported bool) {
+	number, _ := strconv.ParseInt(shard, 10, 64) // 0 for the whole cluster
+	route, isReported = n.ServingShards[number]
+	return route, isReported
+}
+
+func causeOf(state Cause) Cause {
+	if state == report.Serves {
 		return ""
 	}
-	return Cause(state)
+	return state
 }
 
 // servingSeconds returns for how long reads or writes have failed in the node's own shard, or unknownSeconds.
 func (n *Node) servingSeconds() int64 {
-	if n.Fields[field.ServingReadsSeconds] == "" && n.Fields[field.ServingWritesSeconds] == "" {
+	if !n.ServingReadsSeconds.IsSet && !n.ServingWritesSeconds.IsSet {
 		return unknownSeconds
 	}
-	return max(n.Int(field.ServingReadsSeconds), n.Int(field.ServingWritesSeconds))
+	return max(n.ServingReadsSeconds.Value, n.ServingWritesSeconds.Value)
 }
 
 // observes reports whether the node says that reads or writes in its own shard fail for one of the given causes.
 func (n *Node) observes(causes ...Cause) bool {
-	return slices.Contains(causes, Cause(n.Fields[field.ServingReads])) ||
-		slices.Contains(causes, Cause(n.Fields[field.ServingWrites]))
+	return slices.Contains(causes, n.ServingReads) || slices.Contains(causes, n.ServingWrites)
 }
 
 // nodesFailingWith returns the nodes at which reads or writes fail for one of the given causes, and the longest

@@ -53,7 +53,7 @@ func TestFindingsOnSites(t *testing.T) {
 		r, _ := judgeLines(t, c.lines...)
 		var kinds []string
 		for _, trouble := range r.Troubles {
-			kinds = append(kinds, trouble.Kind)
+			kinds = append(kinds, string(trouble.Kind))
 		}
 		text := fmt.Sprint(r)
 		if got := strings.Join(kinds, " "); got != c.kinds {

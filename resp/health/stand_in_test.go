@@ -18,8 +18,8 @@ func judgeLines(t *testing.T, lines ...string) (Report, []Node) {
 func TestStatusNamesTheStandInAndCountsItsVote(t *testing.T) {
 	r, nodes := judgeLines(t, up, up, down+"voter=0 joins=1", up+"stands_in_for=id3")
 
-	if nodes[3].StandsInFor != "fox3" || r.MayFail != 1 || r.Level != Warning {
-		t.Errorf("fox4 stands in for %q, %d may fail, and the level is %v", nodes[3].StandsInFor, r.MayFail, r.Level)
+	if nodes[3].VotesOf != "fox3" || r.MayFail != 1 || r.Level != Warning {
+		t.Errorf("fox4 stands in for %q, %d may fail, and the level is %v", nodes[3].VotesOf, r.MayFail, r.Level)
 	}
 	for _, want := range []string{"fox4 stands in for fox3", "RAFT SERVER REMOVE id3"} {
 		if got := fmt.Sprint(r.Troubles); !strings.Contains(got, want) {

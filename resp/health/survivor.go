@@ -3,9 +3,6 @@ package health
 import (
 	"cmp"
 	"slices"
-	"strings"
-
-	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
 )
 
 // With several shards, a node refuses to recover the metadata while another member has a newer copy. The steps of a
@@ -19,11 +16,11 @@ type survivor struct {
 	shardLog    string
 }
 
-// survivors returns the nodes of all shards that report the field recovery_rank.
+// survivors returns the nodes of all shards that report a RecoveryRank.
 func (v *view) survivors() (all []survivor) {
 	for i := range v.cluster {
 		n := &v.cluster[i]
-		if words := strings.Fields(n.Fields[field.RecoveryRank]); len(words) >= 3 {
+		if words := n.RecoveryRank; len(words) >= 3 {
 			all = append(all, survivor{n, words[0], words[1], words[2]})
 		}
 	}
@@ -47,9 +44,9 @@ func (v *view) betterInformed(n *Node) *Node {
 	current := slices.DeleteFunc(slices.Clone(all), isOutdated)
 	return slices.MinFunc(current, func(a, b survivor) int {
 		return cmp.Or(
-			cmp.Compare(a.Int(field.Shard), b.Int(field.Shard)),
+			cmp.Compare(a.Shard, b.Shard),
 			cmp.Compare(b.shardLog, a.shardLog),
-			cmp.Compare(a.Int(field.Number), b.Int(field.Number)),
+			cmp.Compare(a.Number, b.Number),
 		)
 	}).Node
 }

@@ -4,13 +4,12 @@ import (
 	"net"
 	"strings"
 
-	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
 	"github.com/laurocaetano/foxtail/resp/launch"
 )
 
 // isNeverReached reports whether a member was admitted through a client port, and no leader has connected to its
 // cluster-port since. The node probably runs, so a refused connection does not mean that it has stopped.
-func (n *Node) isNeverReached() bool { return n.Fields[field.NeverReached] != "" }
+func (n *Node) isNeverReached() bool { return n.NeverReached != "" }
 
 // neverReached finds members behind a firewall, or with a wrong announced address.
 func neverReached(v *view) []finding {
@@ -28,7 +27,7 @@ func neverReached(v *view) []finding {
 	var reasons []string
 	var removals []Step
 	for _, n := range nodes {
-		address, why := n.Fields[field.NeverReached], n.troubleClause()
+		address, why := n.NeverReached, n.troubleClause()
 		reasons = append(reasons, "The cluster-port of "+n.Name+" at "+address+" is unreachable ("+why+").")
 		if n.repair().absence == Refused { // the network works
 			f.Steps = append(f.Steps, n.repair().steps(v, n)...)

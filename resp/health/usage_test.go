@@ -6,18 +6,16 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/nodestatus/report"
 )
 
 // usageNode returns a node that serves reads. fields has further names and values, which replace the defaults.
-func usageNode(name string, state State, fields string) Node {
-	n := Node{Name: name, State: state, Fields: map[string]string{}}
+func usageNode(name string, state report.State, fields string) Node {
 	if state == Up {
 		fields = "serving_reads ok usage_users 0 uptime_in_seconds 7200 " + fields
 	}
-	for pair := range slices.Chunk(strings.Fields(fields), 2) {
-		n.Fields[pair[0]] = pair[1]
-	}
-	return n
+	return Node{Name: name, Member: report.ParseMember(strings.Fields("state " + string(state) + " " + fields))}
 }
 
 func TestUsageCountsKeysOncePerShardAndClientsOfAllNodes(t *testing.T) {
@@ -50,7 +48,7 @@ func TestUsageCountsKeysOncePerShardAndClientsOfAllNodes(t *testing.T) {
 func TestUsageNamesWhatItCannotCount(t *testing.T) {
 	first := usageNode("a", Up, "shard 1 database_0 keys=3 database_1 keys=1")
 	old := usageNode("b", Up, "shard 2")
-	delete(old.Fields, "usage_users")
+	old.UsageUsers = figure{}
 
 	for name, test := range map[string]struct {
 		second    Node

@@ -1,14 +1,12 @@
 package health
 
-import "github.com/laurocaetano/foxtail/cluster/nodestatus/field"
-
 // noPassword finds nodes that clients on other machines can use without a password.
 func noPassword(v *view) []finding {
-	nodes := v.where(func(n *Node) bool { return n.Fields[field.UsersWithoutPassword] != "" })
+	nodes := v.where(func(n *Node) bool { return n.UsersWithoutPassword != "" })
 	if len(nodes) == 0 {
 		return nil
 	}
-	users := nodes[0].Fields[field.UsersWithoutPassword]
+	users := nodes[0].UsersWithoutPassword
 	fix := step(FixConfig, "Turn each of these users off, or give the user a password. Set the two variables first",
 		cli(v.host, "ACL SETUSER "+shellVariable("ACL_USER")+" resetpass '>'"+shellVariable("PASSWORD")))
 	if users == "default" {
@@ -24,14 +22,14 @@ func noPassword(v *view) []finding {
 // usersFileDiffers finds nodes whose requirepass, aclfile or user lines contradict the users of the cluster.
 func usersFileDiffers(v *view) (found []finding) {
 	for _, directive := range []string{"requirepass", "aclfile", "user"} {
-		nodes := v.where(func(n *Node) bool { return n.Fields[field.UsersDifferFrom] == directive })
+		nodes := v.where(func(n *Node) bool { return n.UsersDifferFrom == directive })
 		if len(nodes) == 0 {
 			continue
 		}
 
 		// The finding is worded for requirepass. The other two directives replace parts of it below.
 		f := finding{
-			Kind: directive + "-differs", Nodes: ids(nodes),
+			Kind: "requirepass-differs", Nodes: ids(nodes),
 			Headline: "The " + directive + " of " + names(nodes) + " differs from the users of the cluster",
 			Detail: "The users of the cluster stay in effect. But the outdated directive counts while a node loads " +
 				"its data, when a node joins again, and after a restore.",
@@ -41,13 +39,14 @@ func usersFileDiffers(v *view) (found []finding) {
 
 		if directive != "requirepass" {
 			f.Detail = "The users of the cluster stay in effect."
-			if differing := nodes[0].Fields[field.UsersDiffering]; differing != "" {
+			if differing := nodes[0].UsersDiffering; differing != "" {
 				f.Detail += " These users differ on " + nodes[0].Name + ": " + differing + "."
 			}
 		}
 
 		switch directive {
 		case "user":
+			f.Kind = "user-differs"
 			f.Headline = "The user lines of " + names(nodes) + " differ from the users of the cluster"
 			f.Steps = []Step{
 				step(FixConfig, "If the lines of "+nodes[0].Name+" are right, give each of these users the rules of "+
@@ -57,6 +56,7 @@ func usersFileDiffers(v *view) (found []finding) {
 					"corrected file needs no restart, but a flag does", cli(v.host, "ACL LIST"), nodes...),
 			}
 		case "aclfile":
+			f.Kind = "aclfile-differs"
 			f.Steps = []Step{
 				step(FixConfig, "If the file of "+nodes[0].Name+" is right, apply it to all nodes. This deletes the "+
 					"users that the file lacks", cli(nodes[0].Address, "ACL LOAD"), nodes[0]),

@@ -22,7 +22,7 @@ func TestUserFindingsAreOnlyNotices(t *testing.T) {
 		{`directives_differ=[["masterauth","","x"]]`, "directive-differs", `in clear text|CONFIG SET masterauth ""`},
 	} {
 		r := judged(t, up, up+test.field, up)
-		if r.Level != Well || len(r.Troubles) != 1 || r.Troubles[0].Kind != test.kind {
+		if r.Level != Well || len(r.Troubles) != 1 || r.Troubles[0].Kind != Kind(test.kind) {
 			t.Errorf("%s: got level %v and %v, want level well and %s", test.field, r.Level, r.Troubles, test.kind)
 			continue
 		}

@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-
-	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
 )
 
 // verdict fills in the report's headline, details and severity levels. The statement on reads and writes, and the
@@ -19,7 +17,7 @@ func (r *Report) verdict(s *serving, found []finding) {
 	r.Unknown = ids(slices.Concat(s.unsure, s.withSilentShard, s.silent))
 	var problems []finding
 	for _, f := range found {
-		if !slices.Contains(noticeKinds, f.Kind) {
+		if !f.Kind.IsNotice() {
 			problems = append(problems, f)
 		}
 	}
@@ -51,9 +49,9 @@ func (r *Report) verdict(s *serving, found []finding) {
 	primary := s.primaryOutages()
 	for _, f := range found {
 		level := Warning
-		if slices.Contains(noticeKinds, f.Kind) {
+		if f.Kind.IsNotice() {
 			level = Well
-		} else if explainsOutage := f.rank(primary) < len(remedies); explainsOutage {
+		} else if explainsOutage := f.rank(primary) != noUrgency; explainsOutage {
 			level = r.Level // The finding is as severe as the whole report.
 		}
 		// A finding uses 0 for an unknown duration.
@@ -62,18 +60,9 @@ func (r *Report) verdict(s *serving, found []finding) {
 		}
 		r.Troubles = append(r.Troubles, Trouble{
 			Kind: f.Kind, Level: level, Headline: f.Headline, Detail: f.Detail, Seconds: f.Seconds, Nodes: f.Nodes,
-			Steps: f.Steps,
+			Steps: f.Steps, Runbook: f.Kind.Runbook(),
 		})
 	}
-}
-
-// noticeKinds are the kinds of findings that leave the level at Well. A rolling upgrade waits for exit code 0 after
-// each node, so mixed versions must not change the exit code. Neither must a held level, a replica, users, files and
-// overdue checks, which can describe a deliberate setup, nor the progress of long work, nor a certificate that matters
-// only to nodes that do not exist yet.
-var noticeKinds = []string{
-	"upgrade-unfinished", "no-password", "requirepass-differs", "aclfile-differs", "user-differs", "directive-differs",
-	"check-overdue", "in-progress", "certificate-blocks-joins", "level-held", "replica",
 }
 
 // isFailure reports whether clients get errors. A node that is starting, stopping or removed counts like a stopped
@@ -83,7 +72,7 @@ func (s *serving) isFailure() bool {
 		return true
 	}
 	return slices.ContainsFunc(s.affected(s.outages...), func(n *Node) bool {
-		return n.Asked || !n.observes(Loading, Stopping, Removed) && n.Fields[field.Loading] != "1"
+		return n.Asked || !n.observes(Loading, Stopping, Removed) && !n.Loading
 	})
 }
 

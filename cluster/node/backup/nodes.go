@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
 	"github.com/laurocaetano/foxtail/resp/cli/access"
 	"github.com/laurocaetano/foxtail/resp/health"
 )
@@ -46,8 +45,8 @@ func chooseFinder(ctx context.Context, reach *access.Flags, list string) (*finde
 		return nil, err
 	}
 	seed, err := access.Choose(ctx, nodes, func(ctx context.Context, node *access.Node) (bool, error) {
-		v, err := node.Ask(ctx, "RAFT", "INFO", field.ServingReads)
-		return v.Field(field.ServingReads).Str == "ok", err
+		v, err := node.Ask(ctx, "RAFT", "INFO", "serving_reads")
+		return v.Field("serving_reads").Str == "ok", err
 	})
 	return finderAt(seed, list != ""), err
 }
@@ -112,14 +111,14 @@ func (f *finder) find(ctx context.Context) (list []*remote, moved bool, err erro
 				err = errors.Join(err, fmt.Errorf("shard %d has no leader: its last writes may not be copied", number))
 			}
 			for _, n := range members {
-				node.goal = max(node.goal, uint64(n.Int("raft_applied_index")))
-				moveCounts[number] = max(moveCounts[number], n.Int("moves"))
+				node.goal = max(node.goal, uint64(n.RaftAppliedIndex))
+				moveCounts[number] = max(moveCounts[number], n.Moves.Value)
 			}
 
 			// Without a leader, the node cannot catch up with the other members, so a restore stops at its index.
 			i := slices.IndexFunc(members, func(n health.Node) bool { return n.Address == node.address })
 			if restoresWithoutLeader && i >= 0 {
-				node.goal = uint64(members[i].Int("raft_applied_index"))
+				node.goal = uint64(members[i].RaftAppliedIndex)
 			}
 		}
 		list = append(list, node)
@@ -190,7 +189,7 @@ func isLeaderUp(n health.Node) bool { return n.State == health.Up && n.Role == "
 func byShard(nodes []health.Node) map[int64][]health.Node {
 	shards := map[int64][]health.Node{}
 	for _, n := range nodes {
-		number := max(n.Int("shard"), 1) // a cluster with one shard does not report the number
+		number := max(n.Shard, 1) // a cluster with one shard does not report the number
 		shards[number] = append(shards[number], n)
 	}
 	return shards

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
+	"github.com/laurocaetano/foxtail/cluster/nodestatus/report"
 	"github.com/laurocaetano/foxtail/resp/health"
 )
 
@@ -42,33 +42,33 @@ func (c *clusterView) byID(id string) *health.Node {
 }
 
 func canWrite(n *health.Node) bool {
-	return n.State != health.Down && n.Fields["aof_last_write_status"] != "err"
+	return n.State != health.Down && n.AOFLastWriteStatus != report.Failed
 }
 
 // snapshotState excludes an in-memory node, which writes no files.
 func snapshotState(_ *clusterView, n *health.Node) (string, bool) {
-	return "", canWrite(n) && n.Fields["aof_enabled"] != "0"
+	return "", canWrite(n) && !n.AOFEnabled.Is(false)
 }
 
 // transferState returns the present leader. RAFT TRANSFER works only within the shard of the serving node.
 func transferState(c *clusterView, n *health.Node) (leader string, ok bool) {
-	ownShard := ""
+	ownShard := int64(0)
 	if own := c.byID(c.own); own != nil {
-		ownShard = own.Fields["shard"]
+		ownShard = own.Shard
 	}
 	for _, m := range c.nodes {
-		if m.Role == "leader" && m.Fields["shard"] == ownShard {
+		if m.Role == "leader" && m.Shard == ownShard {
 			leader += m.ID
 		}
 	}
-	return leader, canWrite(n) && n.Voter && n.Role == "follower" && n.Fields["shard"] == ownShard
+	return leader, canWrite(n) && n.Voter && n.Role == "follower" && n.Shard == ownShard
 }
 
 // removalState returns why the member is absent, and which members of its shard vote and run.
 func removalState(c *clusterView, n *health.Node) (text string, ok bool) {
 	text = string(n.Absence)
 	for _, m := range c.nodes {
-		if m.Fields["shard"] == n.Fields["shard"] {
+		if m.Shard == n.Shard {
 			text += fmt.Sprintln(m.ID, m.Voter, m.State == health.Down)
 		}
 	}
@@ -89,7 +89,7 @@ func (c *clusterView) digest(a action, n *health.Node) string {
 func (c *clusterView) permits(a action) bool {
 	name := strings.ToLower(a.command[0] + "|" + a.command[1])
 	return !slices.ContainsFunc(c.nodes, func(n health.Node) bool {
-		return slices.Contains(strings.Fields(n.Fields[field.UserDenied]), name)
+		return slices.Contains(n.UserDenied, name)
 	})
 }
 
@@ -116,5 +116,5 @@ func (c *clusterView) isUnchanged(a action, id, seen string, downSeconds int64) 
 	if n == nil || seen == "" || seen != c.digest(a, n) {
 		return false
 	}
-	return n.Fields["down_seconds"] == "" || n.Int("down_seconds") >= downSeconds
+	return !n.DownSeconds.IsSet || n.DownSeconds.Value >= downSeconds
 }

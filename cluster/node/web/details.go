@@ -72,7 +72,7 @@ type databaseOf struct {
 func (c *console) readDetails(r *http.Request, l *login, nodes []health.Node) (*details, error) {
 	connections := int64(0)
 	for i := range nodes {
-		connections += nodes[i].Int("connected_clients")
+		connections += nodes[i].ConnectedClients
 	}
 	d := &details{HasTooManyClients: connections > clientsMax}
 
@@ -124,7 +124,7 @@ func (d *details) setClients(groups []clientsOf) {
 func unheardNodes(nodes []health.Node, gaps coverage) (names []string) {
 	for _, n := range nodes {
 		isAbsent := n.State != health.Up && !n.HasLeft()
-		if isAbsent || slices.Contains(gaps.unansweredNodes, n.Fields["number"]) {
+		if isAbsent || slices.Contains(gaps.unansweredNodes, strconv.FormatInt(n.Number, 10)) {
 			names = append(names, n.Name)
 		}
 	}

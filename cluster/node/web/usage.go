@@ -32,7 +32,7 @@ type usage struct {
 
 // readUsage fetches the figures of the users, unless the status of the given nodes shows that they are too many.
 func (c *console) readUsage(r *http.Request, l *login, nodes []health.Node) (*usage, error) {
-	if slices.ContainsFunc(nodes, func(n health.Node) bool { return n.Int(field.UsageUsers) > usersMax }) {
+	if slices.ContainsFunc(nodes, func(n health.Node) bool { return n.UsageUsers.Value > usersMax }) {
 		u := describeUsage(health.UsageWithoutUsers(nodes))
 		u.HasTooManyUsers = true
 		return u, nil

@@ -109,7 +109,7 @@ func (o *obedientOperator) startElsewhere(command string, env ...string) {
 
 // expectEnd waits until the cluster serves, and has no findings except for the given kinds. A slow disk comes from the
 // test's machine, and CONFIG SET makes a directive differ from the configuration.
-func (o *obedientOperator) expectEnd(remaining ...string) {
+func (o *obedientOperator) expectEnd(remaining ...health.Kind) {
 	o.t.Helper()
 	remaining = append(remaining, "disk-slow", "directive-differs")
 	within(o.t, harness.WaitMax, "the end of the problem", func() error {

@@ -190,11 +190,11 @@ func (m *directiveModel) compare(n *harness.Node, want directiveLines) error {
 	}
 	nodes, err := health.Read(reply)
 	at := slices.IndexFunc(nodes, func(other health.Node) bool { return other.Address == n.Addr() })
-	if err != nil || at < 0 || nodes[at].Fields["config_digest"] == "" {
+	if err != nil || at < 0 || nodes[at].ConfigDigest == "" {
 		return fmt.Errorf("the node has not proposed its lines (%v)", err)
 	}
 	var differing [][3]string
-	if text := nodes[at].Fields["directives_differ"]; text != "" {
+	if text := nodes[at].DirectivesDiffer; text != "" {
 		if err := json.Unmarshal([]byte(text), &differing); err != nil {
 			return err
 		}

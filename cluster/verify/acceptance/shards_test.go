@@ -175,7 +175,7 @@ func TestBalanceAndDrain(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, n := range nodes {
-		if n.Fields["shard"] == "2" {
+		if n.Shard == 2 {
 			removeMember(t, c.Nodes[0], n.ID)
 		}
 	}

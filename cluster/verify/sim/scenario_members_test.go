@@ -48,7 +48,7 @@ func TestStatusDuringAReplacement(t *testing.T) {
 			said, nodes := s.judge(leader)
 			s.checkFindings(leader, said, nodes)
 			for _, trouble := range said.Troubles {
-				if !slices.Contains(expected, trouble.Kind) {
+				if !slices.Contains(expected, string(trouble.Kind)) {
 					s.failf("C33: during a replacement, the status reports %+v", trouble)
 				}
 				if trouble.Kind == "leaving" {

@@ -102,7 +102,7 @@ func TestStatusOfANodeThatHasMissedALoan(t *testing.T) {
 		s.until("C38: the status names the stand-in", healLimit, func() bool {
 			s.runFor(lookEvery)
 			_, nodes := s.judge(leader)
-			return nodes[standIn.i-1].StandsInFor == nodes[absent.i-1].Name
+			return nodes[standIn.i-1].VotesOf == nodes[absent.i-1].Name
 		})
 		s.runFor(time.Second)
 

@@ -72,7 +72,7 @@ func (w *world) isExplained(t health.Trouble) bool {
 	case "machine-full", "set-aside", "time-ahead":
 		return true
 	}
-	return strings.HasPrefix(t.Kind, "clock")
+	return strings.HasPrefix(string(t.Kind), "clock")
 }
 
 // isSetByClients reports whether a directive-differs notice is about a directive that the clients of this run set.
@@ -200,7 +200,7 @@ func (c *claims) watch(r *rand.Rand) {
 func (w *world) checkFindings(p *proc, said health.Report, nodes []health.Node) {
 	isExempt := w.hasCopies || w.disaster
 	for _, n := range nodes {
-		isNameless := n.Fields["former"] != "" && n.ID == ""
+		isNameless := n.Former != "" && n.ID == ""
 		if isNameless && p.node.Level() >= engine.Level && !isExempt {
 			w.failf("C33: the status of node %d lists a former member without an ID: %+v", p.i, n)
 		}
@@ -215,7 +215,7 @@ func (w *world) checkFindings(p *proc, said health.Report, nodes []health.Node) 
 
 // mayCause reports whether the faults of the run so far can cause a kind of finding. Most faults make nodes look
 // absent or late, so only the findings that name a specific fault need that fault.
-func (w *world) mayCause(kind string) bool {
+func (w *world) mayCause(kind health.Kind) bool {
 	switch kind {
 	case "state-differs", "files-gone", "recovery-conflict":
 		return false

@@ -81,6 +81,7 @@ func (r *result) withOtherClusters(addresses []string) result {
 		return *r
 	}
 
+	const kind = health.DifferentClusters
 	with := *r
 	with.otherClusterAddrs = addresses
 	if r.report.Level == health.Well {
@@ -88,7 +89,7 @@ func (r *result) withOtherClusters(addresses []string) result {
 		with.report.Headline += ", but the addresses belong to different clusters"
 	}
 	with.report.Troubles = append(slices.Clip(r.report.Troubles), health.Trouble{
-		Kind: "different-clusters", Level: health.Warning, Seconds: unknownFigure,
+		Kind: kind, Runbook: kind.Runbook(), Level: health.Warning, Seconds: unknownFigure,
 		Headline: "Another cluster replies at " + strings.Join(addresses, ", "),
 		Detail: "This status describes only the cluster of " + r.asked.Addr + ". Either the list of addresses is " +
 			"wrong, or a node has started without its data and without join, and its clients see other data.",

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
+	"github.com/laurocaetano/foxtail/cluster/nodestatus/report"
 	"github.com/laurocaetano/foxtail/resp/health"
 	"github.com/laurocaetano/foxtail/resp/launch"
 )
@@ -82,6 +82,9 @@ func (t terminal) report(r *health.Report) string {
 				fmt.Fprintf(&b, "      %s\n", t.style("1", s.Command))
 			}
 		}
+		if len(trouble.Steps) == 0 {
+			fmt.Fprintf(&b, "  See %s in the manual.\n", trouble.Runbook)
+		}
 	}
 	return b.String()
 }
@@ -115,25 +118,18 @@ var columns = []column{
 	{"NODE", func(n *health.Node) string { return n.Name }},
 	{"ROLE", role},
 	{headSite, site},
-	{headStandIn, func(n *health.Node) string { return n.StandsInFor }},
-	{headShard, figure(field.Shard, decimal)},
-	{headPriority, figure(field.LeaderPriority, decimal)},
-	{"LAG", func(n *health.Node) string {
-		if n.Lag < 0 {
-			return ""
-		}
-		return strconv.FormatInt(n.Lag, 10)
-	}},
-	{"SYNC", figure(field.RaftFsyncMeanUsec, func(usec int64) string {
-		return fmt.Sprintf("%.1f ms", float64(usec)/1000)
-	})},
-	{"DISK FREE", figure(field.RaftDiskFreeBytes, health.Bytes)},
-	{"DATA", dataSize},
-	{"PROCESS", figure(field.UsedMemoryRSS, health.Bytes)},
-	{"CLIENTS", figure(field.ConnectedClients, decimal)},
-	{"REQ/S", figure(field.InstantaneousOpsPerSec, decimal)},
-	{"UP FOR", figure(field.UptimeInSeconds, func(s int64) string { return duration(time.Duration(s) * time.Second) })},
-	{"VERSION", func(n *health.Node) string { return n.Fields[field.FoxtailVersion] }},
+	{headStandIn, func(n *health.Node) string { return n.VotesOf }},
+	{headShard, func(n *health.Node) string { return decimal(n.Shard) }},
+	{headPriority, ifUp(func(n *health.Node) string { return decimal(n.LeaderPriority) })},
+	{"LAG", func(n *health.Node) string { return ifSet(n.Lag, decimal) }},
+	{"SYNC", func(n *health.Node) string { return ifSet(n.RaftFsyncMeanUsec, milliseconds) }},
+	{"DISK FREE", func(n *health.Node) string { return ifSet(n.RaftDiskFreeBytes, health.Bytes) }},
+	{"DATA", ifUp(dataSize)},
+	{"PROCESS", ifUp(func(n *health.Node) string { return health.Bytes(n.UsedMemoryRSS) })},
+	{"CLIENTS", ifUp(func(n *health.Node) string { return decimal(n.ConnectedClients) })},
+	{"REQ/S", ifUp(func(n *health.Node) string { return decimal(n.InstantaneousOpsPerSec) })},
+	{"UP FOR", ifUp(func(n *health.Node) string { return duration(time.Duration(n.UptimeInSeconds) * time.Second) })},
+	{"VERSION", func(n *health.Node) string { return n.FoxtailVersion }},
 }
 
 func role(n *health.Node) string {
@@ -148,9 +144,9 @@ func role(n *health.Node) string {
 
 func site(n *health.Node) string {
 	if n.IsStandby() {
-		return n.Site() + " (standby)"
+		return n.Site + " (standby)"
 	}
-	return n.Site()
+	return n.Site
 }
 
 // state returns up, silent, down, or unreachable for a node that is down but may still run.
@@ -163,7 +159,7 @@ func state(n *health.Node) string {
 
 // isUncounted reports whether a node is loading its data, which is counted only when it is complete.
 func isUncounted(n *health.Node) bool {
-	return n.Fields[field.Loading] == "1" && n.Int(field.Keys) == 0
+	return n.Loading && n.Keys == 0
 }
 
 // dataSize formats the size of a node's data.
@@ -171,17 +167,27 @@ func dataSize(n *health.Node) string {
 	if isUncounted(n) {
 		return "loading"
 	}
-	return figure(field.UsedMemoryDataset, health.Bytes)(n)
+	return health.Bytes(n.UsedMemoryDataset)
 }
 
-func figure(name string, write func(int64) string) func(*health.Node) string {
+// ifUp returns a column's function that leaves the cell empty for a node that has not replied.
+func ifUp(text func(*health.Node) string) func(*health.Node) string {
 	return func(n *health.Node) string {
-		if n.Fields[name] == "" {
+		if n.State != health.Up {
 			return ""
 		}
-		return write(n.Int(name))
+		return text(n)
 	}
 }
+
+func ifSet(figure report.Optional[int64], write func(int64) string) string {
+	if !figure.IsSet {
+		return ""
+	}
+	return write(figure.Value)
+}
+
+func milliseconds(usec int64) string { return fmt.Sprintf("%.1f ms", float64(usec)/1000) }
 
 func decimal(n int64) string { return strconv.FormatInt(n, 10) }
 
@@ -202,13 +208,13 @@ func duration(d time.Duration) string {
 // nodes formats the table of nodes, with one row per node. The name, the role and the site are left-aligned, and the
 // other columns right-aligned.
 func (t terminal) nodes(nodes []health.Node) string {
-	hasPriority := slices.ContainsFunc(nodes, func(n health.Node) bool { return n.Int(field.LeaderPriority) > 0 })
-	hasStandIn := slices.ContainsFunc(nodes, func(n health.Node) bool { return n.StandsInFor != "" })
-	hasSites := slices.ContainsFunc(nodes, func(n health.Node) bool { return n.Site() != "" })
+	hasPriority := slices.ContainsFunc(nodes, func(n health.Node) bool { return n.LeaderPriority > 0 })
+	hasStandIn := slices.ContainsFunc(nodes, func(n health.Node) bool { return n.VotesOf != "" })
+	hasSites := slices.ContainsFunc(nodes, func(n health.Node) bool { return n.Site != "" })
 	var shown []tableColumn
 	rows := make([][]cell, len(nodes))
 	for i, c := range columns {
-		if c.head == headShard && nodes[0].Fields[field.Shard] == "" || c.head == headSite && !hasSites {
+		if c.head == headShard && nodes[0].Shard == 0 || c.head == headSite && !hasSites {
 			continue
 		}
 		if c.head == headPriority && !hasPriority || c.head == headStandIn && !hasStandIn {

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/nodestatus/report"
 	"github.com/laurocaetano/foxtail/resp/health"
 )
 
@@ -13,7 +14,7 @@ func TestColumnOfStandInsAppearsOnlyDuringALoan(t *testing.T) {
 		t.Errorf("without a loan, the table is:\n%s", table)
 	}
 
-	nodes[1].StandsInFor = "fox1"
+	nodes[1].VotesOf = "fox1"
 	table := strings.Join(strings.Fields((terminal{}).nodes(nodes)), " ")
 	if !strings.Contains(table, "ROLE STANDS IN FOR") || !strings.Contains(table, "fox4 follower fox1") {
 		t.Errorf("during a loan, the table is %q", table)
@@ -22,15 +23,15 @@ func TestColumnOfStandInsAppearsOnlyDuringALoan(t *testing.T) {
 
 func TestTableShowsSitesAndDemotions(t *testing.T) {
 	nodes := []health.Node{
-		{Name: "fox1", State: health.Up, Role: "learner", Fields: map[string]string{"demoted": "1"}},
+		{Name: "fox1", State: health.Up, Role: "learner", Demoted: true},
 		{Name: "dr1", State: health.Down, Absence: health.Ended},
 	}
 	if table := (terminal{}).nodes(nodes); strings.Contains(table, headSite) {
 		t.Errorf("without sites, the table is:\n%s", table)
 	}
 
-	nodes[0].Fields["site"] = "main"
-	nodes[1].Fields = map[string]string{"site": "west", "standby": "1"}
+	nodes[0].Site = "main"
+	nodes[1].Siting = report.Siting{Site: "west", Standby: true}
 	table := strings.Join(strings.Fields((terminal{}).nodes(nodes)), " ")
 	if !strings.Contains(table, "fox1 learner (demoted) main") || !strings.Contains(table, "dr1 down west (standby)") {
 		t.Errorf("with sites, the table is %q", table)

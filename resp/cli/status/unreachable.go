@@ -17,19 +17,14 @@ import (
 	"github.com/laurocaetano/foxtail/resp/internal/hangup"
 )
 
-// These are the kinds of findings on an address that gives no status.
-const (
-	noReply      = "no-reply"
-	loginRefused = "login-refused"
-)
-
 // unanswered returns the report for a node that has given no status. The level is Failure, because the node is not
 // known to serve.
 func unanswered(addr string, err error, root fs.FS) health.Report {
-	t := health.Trouble{Kind: noReply, Level: health.Failure, Seconds: unknownFigure}
+	t := health.Trouble{Kind: health.NoReply, Level: health.Failure, Seconds: unknownFigure}
 	if isRefusedLogin(err) {
-		t.Kind = loginRefused
+		t.Kind = health.LoginRefused
 	}
+	t.Runbook = t.Kind.Runbook()
 
 	reply := strings.TrimPrefix(err.Error(), addr+": ")
 	i := slices.IndexFunc(refusals, func(r refusal) bool { return strings.HasPrefix(reply, r.prefix) })

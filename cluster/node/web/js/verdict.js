@@ -101,7 +101,7 @@ function problemEntry(problem) {
 		{},
 		!isInHeadline && html('h3', {}, problem.headline),
 		html('p', { class: 'text' }, age, problem.detail),
-		problem.steps?.map(remedyStep),
+		problem.steps?.length ? problem.steps.map(remedyStep) : html('p', {}, `See ${problem.runbook} in the manual.`),
 	);
 }
 

@@ -44,9 +44,10 @@ var importRules = []struct {
 	{"", []string{"/engine/transcript", "/cluster/verify/acceptance", "/bench", "gonum.org/", "HdrHistogram/"}, nil},
 }
 
-// utilities are the packages that any layer may import. They import no other package of the module.
+// utilities are the packages that any layer may import. They import only each other.
 var utilities = []string{
-	"cluster/fsync", "cluster/nodestatus", "cluster/nodestatus/field", "engine/binread", "engine/precondition",
+	"cluster/fsync", "cluster/nodestatus", "cluster/nodestatus/field", "cluster/nodestatus/report",
+	"engine/binread", "engine/precondition",
 }
 
 func TestImportsFollowLayeringRules(t *testing.T) {

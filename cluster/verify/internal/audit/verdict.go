@@ -66,7 +66,7 @@ func checkVerdict(o outcomes, asked int, s statement) error {
 // may then succeed or time out, so the status is right to say that it does not know.
 func isSilentShard(members []health.Node, shard int) (isSilent bool) {
 	for _, n := range members {
-		if n.Int("shard") != int64(shard) {
+		if n.Shard != int64(shard) {
 			continue
 		}
 		if n.State == health.Up {
@@ -101,8 +101,7 @@ func checkAccess(r *health.Report, member *health.Node, a access) error {
 	}
 
 	// A node that is starting, stopping or removed counts like a stopped node, unless the status was requested there.
-	isAbsent := slices.Contains([]health.Cause{health.Loading, health.Stopping, health.Removed},
-		health.Cause(member.Fields["serving_reads"]))
+	isAbsent := slices.Contains([]health.Cause{health.Loading, health.Stopping, health.Removed}, member.ServingReads)
 	countsAsStopped := isAbsent && !member.Asked
 	switch {
 	case !isMentioned:
