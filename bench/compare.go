@@ -32,7 +32,7 @@ type contender struct {
 // at returns a contender (a benchmark target) that receives requests at the first server and counts the CPU time of
 // all the servers.
 func at(name string, servers ...*server.Server) contender {
-	c := contender{name: name, addr: servers[0].Addr, servers: servers}
+	c := contender{name: name, addr: servers[0].Addr, secure: servers[0].TLS, servers: servers}
 	for _, s := range servers {
 		c.processes = append(c.processes, s.Process)
 	}

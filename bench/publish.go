@@ -38,6 +38,7 @@ type step struct {
 // importance, because the run has a time limit, and a slow machine may exceed that limit before the end of the list.
 var published = []step{
 	{name: "replicated", rounds: 5, reading: 2 * time.Second, needs: etcd, limit: 10 * time.Minute},
+	{name: "production", rounds: 3, reading: 4 * time.Second, keys: 300_000, limit: 5 * time.Minute},
 	{name: "applications", rounds: 3, reading: 2 * time.Second, rows: publishedWorkloads, limit: 13 * time.Minute},
 	{name: "per-gigabyte", limit: 4 * time.Minute},
 	{name: "migrate", limit: 6 * time.Minute},

@@ -66,7 +66,7 @@ func TestWorkloadsRunWithoutErrors(t *testing.T) {
 	tier.Slow(t)
 	rows := map[string]int{
 		"applications": 52, "replicated": 10, "slow-disk": 3, "floor": 2, "exporter": 4, "handshakes": 2,
-		"per-gigabyte": 4, "zones": 8, "migrate": 8, "upkeep": 2,
+		"per-gigabyte": 4, "zones": 8, "migrate": 8, "upkeep": 2, "production": 3,
 	}
 	opt := smallest(t)
 	opt.everything.keys = opt.keys

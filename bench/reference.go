@@ -22,12 +22,18 @@ var patientElections = []string{"--cluster-node-timeout", "2000"}
 // hasReference reports whether the run compares Foxtail with a Redis server.
 func (b *bench) hasReference() bool { return !b.alone && (b.redis || b.everything.reference != "") }
 
-// startReference starts the Redis server that -reference names, or else the one on the PATH.
-func (b *bench) startReference(ctx context.Context, directives ...string) (*server.Server, error) {
+// referencePath returns the Redis server that -reference names, or else the one on the PATH.
+func (b *bench) referencePath() (string, error) {
 	path, err := exec.LookPath(cmp.Or(b.everything.reference, "redis-server"))
-	if err == nil {
-		path, err = filepath.Abs(path) // servers start in their own directories
+	if err != nil {
+		return "", err
 	}
+	return filepath.Abs(path) // servers start in their own directories
+}
+
+// startReference starts the Redis server of referencePath.
+func (b *bench) startReference(ctx context.Context, directives ...string) (*server.Server, error) {
+	path, err := b.referencePath()
 	if err != nil {
 		return nil, err
 	}
@@ -63,7 +69,13 @@ func (b *bench) triples(ctx context.Context, directives ...string) ([]contender,
 	if !b.hasReference() {
 		return []contender{ours}, nil
 	}
+	theirs, err := durableReference(ctx, b.startReference, directives)
+	return []contender{ours, theirs}, err
+}
 
+// durableReference starts a reference server with two replicas, all of which sync every write and compact their logs.
+func durableReference(ctx context.Context, start func(context.Context, ...string) (*server.Server, error),
+	directives []string) (contender, error) {
 	// The minimum size for a rewrite is Foxtail's default, which is higher than Redis'. A full resynchronization would
 	// skip work that is to be measured.
 	directives = slices.Concat([]string{
@@ -72,9 +84,9 @@ func (b *bench) triples(ctx context.Context, directives ...string) ([]contender,
 	}, directives)
 	var servers []*server.Server
 	for i := range 3 {
-		s, err := b.startReference(ctx, directives...)
+		s, err := start(ctx, directives...)
 		if err != nil {
-			return nil, err
+			return contender{}, err
 		}
 		servers = append(servers, s)
 		if i == 0 {
@@ -90,7 +102,7 @@ func (b *bench) triples(ctx context.Context, directives ...string) ([]contender,
 		}
 		return awaitCompactions(ctx, servers)
 	}
-	return []contender{ours, theirs}, theirs.settle()
+	return theirs, theirs.settle()
 }
 
 // awaitCompactions waits until no server writes a snapshot or rewrites its AOF. Otherwise that work would not count as

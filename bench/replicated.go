@@ -16,6 +16,8 @@ import (
 // etcdKeysMax keeps etcd's data set small, because loading a million keys would take minutes.
 const etcdKeysMax = 1000
 
+const redisWithWaitAOF = "redis with WAITAOF"
+
 // replicatedLoad is a workload of the comparison between replicated systems.
 type replicatedLoad struct {
 	name, test        string
@@ -51,15 +53,7 @@ func measureReplicated(ctx context.Context, b *bench) (failures error) {
 			return err
 		}
 
-		var sides []side
-		for _, who := range append(roles(all[0], leader), all[1:]...) {
-			sides = append(sides, side{contender: who, operation: l.operation(keys, false)})
-			if who.name == redis && l.test == "set" {
-				// Redis is measured a second time, with writes that wait until a majority has synced them.
-				who.name = "redis with WAITAOF"
-				sides = append(sides, side{contender: who, operation: l.operation(keys, true)})
-			}
-		}
+		sides := l.sides(append(roles(all[0], leader), all[1:]...), keys, keys.queueSet)
 		if members != nil && l.pipeline == 1 {
 			sides = append(sides, b.etcdSide(ctx, at(etcd, members...), l))
 		}
@@ -69,13 +63,30 @@ func measureReplicated(ctx context.Context, b *bench) (failures error) {
 			failures = errors.Join(failures, fmt.Errorf("%s: %w", l.name, err))
 			continue
 		}
-
-		for _, s := range sides {
-			b.row(report.Row{Name: l.name + ": " + s.name, Value: report.Median(out.of(s.contender, throughput)),
-				Unit: "/s", Ours: out.describe(s.contender), Noise: out.noise})
-		}
+		b.rateRows(l.name, out, sides)
 	}
 	return failures
+}
+
+// rateRows reports the throughput of each side.
+func (b *bench) rateRows(cell string, out readings, sides []side) {
+	for _, s := range sides {
+		b.row(report.Row{Name: cell + ": " + s.name, Value: report.Median(out.of(s.contender, throughput)),
+			Unit: "/s", Ours: out.describe(s.contender), Noise: out.noise})
+	}
+}
+
+// sides returns a side for each contender. Redis' writes are measured a second time, with WAITAOF, in the side after
+// that of Redis.
+func (l replicatedLoad) sides(all []contender, keys smallKeys, set func(*drive.Client)) (sides []side) {
+	for _, who := range all {
+		sides = append(sides, side{contender: who, operation: l.operation(keys, set, false)})
+		if who.name == redis && l.test == "set" {
+			who.name = redisWithWaitAOF
+			sides = append(sides, side{contender: who, operation: l.operation(keys, set, true)})
+		}
+	}
+	return sides
 }
 
 // roles returns two contenders for one cluster, which receive requests at the leader and at a follower.
@@ -90,25 +101,31 @@ func roles(cluster contender, leader *server.Server) []contender {
 	return []contender{cluster, follower}
 }
 
-// operation returns one pipeline of the workload. With waitsForAOF, the writes are followed by a WAITAOF for the
-// primary and one replica, which are a majority.
-func (l replicatedLoad) operation(keys smallKeys, waitsForAOF bool) func(*drive.Client) {
+// operation returns one pipeline of the workload. Each write is queued by set. With waitsForAOF, the pipeline waits
+// until a majority has synced the writes.
+func (l replicatedLoad) operation(keys smallKeys, set func(*drive.Client), waitsForAOF bool) func(*drive.Client) {
 	if l.test == "get" {
 		return keys.get
 	}
 	return func(c *drive.Client) {
 		for range l.pipeline {
-			keys.queueSet(c)
+			set(c)
 		}
 		if waitsForAOF {
-			// A replica that receives a write together with the request for an acknowledgement replies before its
-			// sync, and reports the sync up to a second later. After WAIT, the request of WAITAOF arrives separately,
-			// so the benchmark does not measure that stall.
-			c.Send("WAIT 1 0")
-			c.Send("WAITAOF 1 1 0")
+			queueWaitForAOF(c)
 		}
 		c.Wait()
 	}
+}
+
+// queueWaitForAOF makes Redis delay the end of a pipeline until the primary and one replica, which are a majority, have
+// synced the client's writes.
+func queueWaitForAOF(c *drive.Client) {
+	// A replica that receives a write together with the request for an acknowledgement replies before its sync, and
+	// reports the sync up to a second later. After WAIT, the request of WAITAOF arrives separately, so the benchmark
+	// does not measure that stall.
+	c.Send("WAIT 1 0")
+	c.Send("WAITAOF 1 1 0")
 }
 
 // startLoadedEtcd starts three members of etcd, writes their keys, and returns the members with the leader first.

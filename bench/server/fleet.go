@@ -2,11 +2,12 @@
 // from the system, and detects interference from other programs. It does not generate load or report results. It works
 // only on Linux.
 //
-//	fleet.go    processes, ports, the end of all of them
-//	kinds.go    how each database is started, and when it is ready
-//	clock.go    CPU and memory of a process
-//	limit.go    whether servers or clients had work all the time
-//	machine.go  who else used the machine
+//	fleet.go       processes, ports, the end of all of them
+//	kinds.go       how each database is started, and when it is ready
+//	production.go  the cluster that foxtail init generates
+//	clock.go       CPU and memory of a process
+//	limit.go       whether servers or clients had work all the time
+//	machine.go     who else used the machine
 package server
 
 import (

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"crypto/tls"
 	"fmt"
 	"net"
 	"os/exec"
@@ -16,15 +17,25 @@ import (
 // Server is one process that serves an address.
 type Server struct {
 	*Process
-	Addr string
+	Addr  string
+	TLS   *tls.Config // nil if Addr is a plain port
+	login []string    // the AUTH command that Ask sends first; nil if the server needs none
 }
 
 const startTimeout = 2 * time.Minute // with millions of keys to load
 
 // Ask sends one command over a connection of its own.
 func (s *Server) Ask(ctx context.Context, args ...string) (string, error) {
-	v, err := client.Ask(ctx, s.Addr, nil, args)
+	v, err := s.askLast(ctx, args)
 	return v.Str, err
+}
+
+// askLast sends commands over a connection of its own, and returns the last reply.
+func (s *Server) askLast(ctx context.Context, commands ...[]string) (client.Value, error) {
+	if s.login != nil {
+		commands = slices.Insert(commands, 0, s.login)
+	}
+	return client.Ask(ctx, s.Addr, s.TLS, commands...)
 }
 
 // Ready waits until the server replies to PING.
@@ -38,6 +49,13 @@ func (s *Server) Ready(ctx context.Context) error {
 // start starts a Redis-protocol server and waits until it answers PING. In arguments, it replaces PORT and BUS with
 // free ports, and DIR with a new directory.
 func (f *Fleet) start(ctx context.Context, program, arguments string, more []string) (*Server, error) {
+	return f.startWithTLS(ctx, program, arguments, more, nil)
+}
+
+// startWithTLS is like start, but PORT serves TLS unless secure is nil.
+func (f *Fleet) startWithTLS(
+	ctx context.Context, program, arguments string, more []string, secure *tls.Config,
+) (*Server, error) {
 	ports, err := f.Ports(2)
 	if err != nil {
 		return nil, err
@@ -51,7 +69,7 @@ func (f *Fleet) start(ctx context.Context, program, arguments string, more []str
 	if err != nil {
 		return nil, err
 	}
-	s := &Server{p, Local(ports[0])}
+	s := &Server{Process: p, Addr: Local(ports[0]), TLS: secure}
 	return s, s.Ready(ctx)
 }
 
@@ -93,6 +111,11 @@ func (f *Fleet) StartThree(ctx context.Context, directives ...string) ([]*Server
 		}
 		nodes = append(nodes, n)
 	}
+	return leaderFirst(ctx, nodes)
+}
+
+// leaderFirst waits until all nodes are voters, and moves the leader to the front.
+func leaderFirst(ctx context.Context, nodes []*Server) ([]*Server, error) {
 	for _, n := range nodes {
 		if err := n.Joined(ctx, len(nodes)); err != nil {
 			return nodes, err
@@ -127,7 +150,7 @@ func (s *Server) MoveDatabase(ctx context.Context, db, shard int) error {
 
 // Foxtail sends a FOXTAIL subcommand that moves databases between shards, and waits until no move is in progress.
 func (s *Server) Foxtail(ctx context.Context, words ...string) error {
-	v, err := client.Ask(ctx, s.Addr, nil, append([]string{"FOXTAIL"}, words...))
+	v, err := s.askLast(ctx, append([]string{"FOXTAIL"}, words...))
 	if err == nil && v.IsError() {
 		err = client.ReplyError(v.Str)
 	}
@@ -135,7 +158,7 @@ func (s *Server) Foxtail(ctx context.Context, words ...string) error {
 		return err
 	}
 	return s.waitFor(ctx, startTimeout, func(ctx context.Context) bool {
-		v, err := client.Ask(ctx, s.Addr, nil, []string{"FOXTAIL", "SHARDS"})
+		v, err := s.askLast(ctx, []string{"FOXTAIL", "SHARDS"})
 		return err == nil && len(v.Elems) > 1 && !slices.ContainsFunc(v.Elems, func(shard client.Value) bool {
 			return len(shard.Elems) == 0 || len(shard.Field("moves").Elems) > 0
 		})
@@ -202,7 +225,7 @@ func (f *Fleet) StartEtcd(ctx context.Context) ([]*Server, error) {
 		if err != nil {
 			return servers, err
 		}
-		servers = append(servers, &Server{p, Local(ports[2*i])})
+		servers = append(servers, &Server{Process: p, Addr: Local(ports[2*i])})
 	}
 
 	for _, s := range servers {

@@ -7,8 +7,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/laurocaetano/foxtail/resp/client"
 )
 
 // StartReplicatedRedis starts a redis-server with the given number of replicas, and returns all servers, the primary
@@ -44,7 +42,7 @@ func (s *Server) Replicated(ctx context.Context, replicas int) error {
 	defer cancel()
 	// WAIT concerns only the writes of its own connection.
 	wait := []string{"WAIT", strconv.Itoa(replicas), "30000"}
-	reply, err := client.Ask(ctx, s.Addr, nil, []string{"SET", "replicated", "1"}, wait)
+	reply, err := s.askLast(ctx, []string{"SET", "replicated", "1"}, wait)
 	if err == nil && reply.Int < int64(replicas) {
 		err = fmt.Errorf("%d of %d replicas have caught up", reply.Int, replicas)
 	}

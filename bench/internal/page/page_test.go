@@ -25,7 +25,9 @@ func TestPartialRunShowsItsFiguresAndNamesTheFailure(t *testing.T) {
 	add("upkeep", "mass expiry", "Foxtail", "removed", 297_000)
 	add("upkeep", "mass expiry", "Foxtail", "duration", 1.5)
 	add("migrate", "import --verify", "Foxtail", "duration", 12)
-	run := Run{Benchmarks: []Benchmark{{Name: "replicated"}, {Name: "floor"}, {Name: "idle"}}}
+	add("production", "SET, 50 clients", "redis with WAITAOF", "throughput", 4321)
+	run := Run{Benchmarks: []Benchmark{{Name: "replicated"}, {Name: "floor"}, {Name: "idle"}, {Name: "production"}}}
+	run.Finish("production", []report.Row{{}})
 	run.Finish("replicated", []report.Row{{}})
 	run.Finish("floor", []report.Row{{}, {Err: errors.New("broken")}})
 	err := errors.Join(book.Write(filepath.Join(root, ResultsDir)), run.Save(root),
@@ -40,6 +42,7 @@ func TestPartialRunShowsItsFiguresAndNamesTheFailure(t *testing.T) {
 			headline, "releases the lock | 8.00 |", "| **2.00** | **not measured** |",
 			"| set | 200 | 3,000 | 2,000 | not measured | 1.50 |", ": `floor`, `idle`.",
 			"| 297,000 in 1.50 s; ", "`foxtail import --verify` takes 12.0 s",
+			"too.\n\n## The production setup\n", "`WAITAOF` | 4,320 |", "| as above |\n\n## Application workloads",
 		},
 		readmePath: {headline, "first\n## Performance\n\nThe table", ".\n\n## Last\n"},
 	} {
