@@ -1,8 +1,6 @@
 package health
 
 import (
-	"slices"
-
 	"github.com/laurocaetano/foxtail/cluster/nodestatus/report"
 )
 
@@ -68,17 +66,13 @@ func certificateRefused(v *view) []finding {
 
 // renewalSteps returns one step for each certificate file that must be replaced. key is that of certificateKinds.
 func renewalSteps(nodes []*Node, key string) (steps []Step) {
-	for len(nodes) > 0 {
-		file := nodes[0].CertificatesDue[key]
-		hasFile := func(n *Node) bool { return n.CertificatesDue[key] == file }
-		alike := slices.DeleteFunc(slices.Clone(nodes), func(n *Node) bool { return !hasFile(n) })
-		nodes = slices.DeleteFunc(slices.Clone(nodes), hasFile)
-		text := "On " + names(alike) + ", replace the certificate in " + file
-		if key == "ca" {
-			text += ", or remove it if that CA is no longer used"
+	fileOf := func(n *Node) string { return n.CertificatesDue[key] }
+	for _, alike := range groupNodes(nodes, fileOf) {
+		text := "On " + names(alike) + ", replace the certificate in " + fileOf(alike[0])
+		if key == "ca" { // A CA with a new key would refuse all present certificates.
+			text += " with a renewed one for the same key, or remove it if that CA is no longer used"
 		}
-		text += ". A node reloads the file within 10 seconds. Verify the result"
-		steps = append(steps, step(FixCertificate, text, cli(alike[0].Address, "INFO tls"), alike...))
+		steps = append(steps, step(FixCertificate, text+". A node reloads the file within 10 seconds", "", alike...))
 	}
 	return steps
 }

@@ -99,24 +99,17 @@ func (v *view) withLimitAdvice(db database, f finding) finding {
 	return f
 }
 
-// awaitsLevel reports whether a difference of node n is a rule that the feature level keeps out of force.
-func awaitsLevel(d config.Difference, n *Node) bool {
-	_, isRule := engine.DBOfLimitName(d.Name)
-	level := n.RaftLevel
-	return isRule && level > 0 && level < engine.DBLimitsLevel
-}
+// lacksDBRules reports whether the feature level of a node keeps the rules of databases out of force.
+func lacksDBRules(n *Node) bool { return n.RaftLevel > 0 && n.RaftLevel < engine.DBLimitsLevel }
 
 // waitingRule returns the finding for a rule that the files of the nodes have added during an upgrade. The finding has
-// no command, because CONFIG SET refuses the rule at this level.
+// no step, because CONFIG SET refuses the rule at this level.
 func waitingRule(d config.Difference, nodes []*Node) finding {
 	return finding{
 		Kind: "directive-differs", Nodes: ids(nodes),
 		Headline: "The " + d.Name + " of " + names(nodes) + " is not in force yet",
 		Detail: fmt.Sprintf("The rule needs feature level %d. Until then, the database has no limit of its own, and "+
 			"maxmemory-policy applies to its keys.", engine.DBLimitsLevel),
-		Steps: []Step{
-			step(FixConfig, "Before you rely on the rule, upgrade all nodes and remove feature-level-max", ""),
-		},
 	}
 }
 

@@ -43,16 +43,19 @@ func TestFindingsOnTheRulesOfDatabases(t *testing.T) {
 		"one database": {[]string{full + plain(2, 100)}, "SET maxmemory-policy|-n 2 --memkeys", "db2-maxmemory"},
 		"two databases": {[]string{full + plain(1, 5) + plain(2, 95)}, "db2-maxmemory '0 allkeys-lru'",
 			"SET maxmemory-policy"},
+		"two databases before the level of rules": {[]string{full + "raft_level=15 " + plain(1, 5) + plain(2, 95)},
+			"Memory is full", "allkeys"},
+		"policy that already evicts": {[]string{full + evicting + plain(0, 100)}, "finds no key", "enable eviction"},
 		"a database on another shard": {[]string{full + "shard=1 " + plain(1, 100), up + "shard=2 " + plain(2, 1)},
 			"db1-maxmemory '0 allkeys-lru'", "SET maxmemory-policy"},
 		"file that fits": {[]string{up + differs + used(5) + ruled(1, 5, 5, 10, "noeviction")},
-			"SET db1-maxmemory '10485760 allkeys-lru'", "would now evict"},
+			"SET db1-maxmemory '10485760 allkeys-lru'", "could evict as much"},
 		"file during an upgrade": {[]string{up + "raft_level=15 " + unset}, "not in force yet|level 16", "CONFIG SET"},
 		"file after an upgrade":  {[]string{up + "raft_level=16 " + unset}, "SET db1-maxmemory '0 noeviction'", "yet"},
 		"file after a restore, above the rule": {[]string{up + differs + used(30) + ruled(1, 30, 30, 10, "noeviction")},
-			"would now evict", "SET db1-maxmemory '10485760 allkeys-lru'"},
+			"could evict as much", "SET db1-maxmemory '10485760 allkeys-lru'"},
 		"file after a restore, above maxmemory": {[]string{up + differs + used(150) + ruled(1, 5, 5, 10, "noeviction")},
-			"would now evict", "SET db1-maxmemory '10485760 allkeys-lru'"},
+			"could evict as much", "SET db1-maxmemory '10485760 allkeys-lru'"},
 	} {
 		troubles := judged(t, c.lines...).Troubles
 		got := fmt.Sprint(troubles)

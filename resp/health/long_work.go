@@ -13,6 +13,10 @@ func inProgress(v *view) (found []finding) {
 	for _, n := range v.where(func(n *Node) bool { return n.State == Up }) {
 		for _, i := range slices.Sorted(maps.Keys(n.Work)) {
 			w := n.Work[i]
+			// A node that cannot write its log lacks entries, but does not replay any.
+			if w.Unit == "entries" && (n.AOFLastWriteStatus == report.Failed || n.diskStalled()) {
+				continue
+			}
 			found = append(found, finding{
 				Kind: "in-progress", Headline: n.Name + " is " + w.What, Detail: progressText(w), Seconds: w.Seconds,
 				Nodes: []string{n.ID},

@@ -33,9 +33,9 @@ func TestMaintenanceFindings(t *testing.T) {
 		"learner lacks it":  {[]string{has, lacks + "voter=0 role=learner"}, "", ""},
 		"follower lacks it": {[]string{has, lacks, has}, "archive-missing", "configured on fox2|s3://b/fox"},
 		"leader lacks it": {[]string{lacks, has, lacks + "role=leader"}, "archive-missing",
-			"on the leader fox3, nor on fox1|not being updated"},
+			"on fox1 and fox3|not being updated, because fox3 is the leader"},
 		"shard lacks it": {[]string{has + "shard=1", lacks + "shard=2 role=leader"}, "archive-missing",
-			"not configured on shard 2|archive s3://b/fox to the configuration of fox2"},
+			"not configured on shard 2|Give fox2 the directive archive s3://b/fox"},
 		"one key": {[]string{keyed, keyed, keyed}, "", ""},
 		"keys differ": {[]string{keyed, has + "archive_key=2b", has}, "archive-key-differs",
 			"fox1 has 1a, fox2 has 2b, fox3 has no key"},
@@ -46,10 +46,10 @@ func TestMaintenanceFindings(t *testing.T) {
 
 		"key file is overwritten": {[]string{keyed, keyed + " archive_key_error=/k~has~only~other~keys", keyed},
 			"archive-key-gone", "key file of fox2|key 1a|do not restart fox2 yet|/k has only other keys|" +
-				"keep the other lines|check --backup-key FILE s3://b/fox|foxtail backup --from"},
+				"keep the other lines|check --backup-key|foxtail backup --from"},
 		"two keys are gone": {[]string{keyed + " archive_key_error=x", keyed + " archive_key_error=y",
 			has + "archive=s3://b/new archive_key=2b archive_key_error=z"}, "archive-key-gone archive-key-gone",
-			"key 1a|restart fox1 and fox2 yet|key 2b|FILE s3://b/new"},
+			`key 1a|restart fox1 and fox2 yet|key 2b|"${KEY_FILE:?}" s3://b/new`},
 
 		"firewall": {[]string{up, unreached + "trouble=connection~refused trouble_cause=port-closed"}, "never-reached",
 			"fox2 has joined, but was never reachable|Open fox2:16379 in the firewall|REMOVE id2"},
@@ -79,6 +79,32 @@ func TestMaintenanceFindings(t *testing.T) {
 			if !strings.Contains(text, part) {
 				t.Errorf("%s: %q is missing in %s", name, part, text)
 			}
+		}
+	}
+}
+
+func TestNoHarmfulStepOnResources(t *testing.T) {
+	const gone, twoLogs = up + "data_dir_trouble=gone ", up + "dir_used=/data dir_ignored=/ssd"
+	const archives = up + "archive_enabled=1 archive=/a "
+	const fails = archives + "archive_last_error=x "
+	for name, c := range map[string]struct {
+		lines      []string
+		has, lacks string
+	}{
+		"backup of the newest data": {[]string{gone + "raft_applied_index=5", gone + "raft_applied_index=9", down},
+			"backup --from fox2", "backup --from fox1"},
+		"one member with an older log": {[]string{up, twoLogs, up}, "remove the directive dir", "To return"},
+		"all members with older logs":  {[]string{twoLogs, twoLogs}, "directory on fox1 and fox2", "fox1 uses"},
+		"only node of an in-memory shard": {
+			[]string{archives + "shard=1", up + "shard=2 archive_enabled=0 aof_enabled=0"},
+			"not configured on shard 2", "Restart"},
+		"archive of two shards": {[]string{fails + "shard=1", fails + "shard=2 archive_lag_seconds=120"},
+			"not been updated for 2 minutes", "On fox1, make"},
+		"archive in a bucket": {[]string{fails + "archive=s3://b/fox"}, "BACKUP_DIR", "mounted"},
+	} {
+		got := fmt.Sprint(judged(t, c.lines...).Troubles)
+		if !strings.Contains(got, c.has) || strings.Contains(got, c.lacks) {
+			t.Errorf("%s: want %q and not %q in: %s", name, c.has, c.lacks, got)
 		}
 	}
 }

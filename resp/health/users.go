@@ -7,11 +7,12 @@ func noPassword(v *view) []finding {
 		return nil
 	}
 	users := nodes[0].UsersWithoutPassword
-	fix := step(FixConfig, "Turn each of these users off, or give the user a password. Set the two variables first",
+	const prepare = "Applications without the new password will be locked out. When they are ready, put that " +
+		"password into the variable PASSWORD, and set it "
+	fix := step(FixConfig, prepare+"for each of these users, with the user's name in ACL_USER",
 		cli(v.host, "ACL SETUSER "+shellVariable("ACL_USER")+" resetpass '>'"+shellVariable("PASSWORD")))
 	if users == "default" {
-		fix = step(FixConfig, "Put a new password into the variable PASSWORD, and set it for all nodes",
-			cli(v.host, "CONFIG SET requirepass "+shellVariable("PASSWORD")))
+		fix = step(FixConfig, prepare+"for all nodes", cli(v.host, "CONFIG SET requirepass "+shellVariable("PASSWORD")))
 	}
 	return []finding{{
 		Kind: "no-password", Headline: "Remote clients can use the cluster without a password", Nodes: ids(nodes),

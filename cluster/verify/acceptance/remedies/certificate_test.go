@@ -136,7 +136,8 @@ func (c certified) signedBy(ca certified, left time.Duration, usages ...x509.Ext
 		Subject: c.name, NotBefore: time.Now().AddDate(0, -1, 0), NotAfter: time.Now().Add(left),
 		IsCA: c.key == ca.key, BasicConstraintsValid: true, ExtKeyUsage: usages,
 	}
-	der, err := x509.CreateCertificate(rand.Reader, template, &x509.Certificate{Subject: ca.name}, c.key.Public(), ca.key)
+	issuer := &x509.Certificate{Subject: ca.name}
+	der, err := x509.CreateCertificate(rand.Reader, template, issuer, c.key.Public(), ca.key)
 	mustPrepare(c.t, err)
 	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
 }
