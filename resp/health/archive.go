@@ -178,12 +178,10 @@ func archiveStale(v *view) []finding {
 
 // lastBackup returns a sentence with the age of the last backup, or nothing if no node knows of a backup.
 func lastBackup(v *view) string {
-	var ages []int64
-	for _, n := range v.where(func(n *Node) bool { return n.BackupAgeSeconds.IsSet }) {
-		ages = append(ages, n.BackupAgeSeconds.Value)
-	}
-	if len(ages) == 0 {
+	running := v.where(func(n *Node) bool { return n.State == Up })
+	seconds := minSeconds(running, func(n *Node) figure { return n.BackupAgeSeconds })
+	if seconds == 0 {
 		return ""
 	}
-	return "The last backup was taken " + timeText(slices.Min(ages)*1000) + " ago."
+	return "The last backup was taken " + timeText(seconds*1000) + " ago."
 }

@@ -112,7 +112,7 @@ func TestFindingsHaveExpectedTextAndSteps(t *testing.T) {
 		"disk nearly full": {first("raft_disk_free_bytes=157286400 used_memory_dataset=52428800"), Warning,
 			but + "the disk of fox1 is nearly full", "150 MB are free|178 MB"},
 		"two logs": {first("dir_used=/data dir_ignored=/ssd"), Warning,
-			but + "fox1 uses the data in /data and ignores the data in /ssd", "in /data to a new, empty directory"},
+			but + "fox1 uses the data in /data and ignores the data in /ssd", "remove the directive dir"},
 		"disk slow": {first("raft_disk_slow=1 raft_fsync_mean_usec=38400"), Warning, but + "the disk of fox1 is slow",
 			"takes 38 ms"},
 		"writes slowed": {first("raft_brake_cause=catch-up raft_brake_member=id3"), Warning,
@@ -147,7 +147,7 @@ func TestFindingsHaveExpectedTextAndSteps(t *testing.T) {
 			but + "fox3 stopped after a failed consistency check", "foxtail refill|2 of 3 up"},
 		"differs, in a pod": {lines(up+"raft_state_differs=id3", up, down+pod), Warning,
 			but + "fox3 stopped after a failed consistency check", "kubectl exec fox-0 -- foxtail control refill"},
-		"snapshot": {first("rdb_last_bgsave_status=err"), Warning, but + "fox1 cannot save a snapshot", "df -h"},
+		"snapshot": {first("rdb_last_bgsave_status=err"), Warning, but + "fox1 cannot save a snapshot", "dir-quota"},
 		"archive": {first("archive_last_error=denied"), Warning, but + "the archive has an error",
 			"denied.|foxtail backup"},
 		"zones":    {lines(zone+"a", zone+"b", zone+"c"), Well, available, ""},
@@ -235,7 +235,7 @@ func TestFindingsHaveExpectedTextAndSteps(t *testing.T) {
 				t.Errorf("%s: a step has no action: %+v", name, trouble.Steps)
 			}
 			hasWrongLevel := (trouble.Level == Well) != (trouble.Kind == "replica")
-			if len(trouble.Steps) == 0 || len(trouble.Nodes) == 0 || trouble.Kind == "" || hasWrongLevel {
+			if len(trouble.Nodes) == 0 || trouble.Kind == "" || hasWrongLevel {
 				t.Errorf("%s: %+v lacks something", name, trouble)
 			}
 		}

@@ -22,48 +22,35 @@ func noPassword(v *view) []finding {
 
 // usersFileDiffers finds nodes whose requirepass, aclfile or user lines contradict the users of the cluster.
 func usersFileDiffers(v *view) (found []finding) {
-	for _, directive := range []string{"requirepass", "aclfile", "user"} {
-		nodes := v.where(func(n *Node) bool { return n.UsersDifferFrom == directive })
-		if len(nodes) == 0 {
-			continue
-		}
-
-		// The finding is worded for requirepass. The other two directives replace parts of it below.
+	differing := v.where(func(n *Node) bool { return n.UsersDifferFrom != "" })
+	for _, nodes := range groupNodes(differing, func(n *Node) string { return n.UsersDifferFrom }) {
+		first := nodes[0]
 		f := finding{
-			Kind: "requirepass-differs", Nodes: ids(nodes),
-			Headline: "The " + directive + " of " + names(nodes) + " differs from the users of the cluster",
-			Detail: "The users of the cluster stay in effect. But the outdated directive counts while a node loads " +
-				"its data, when a node joins again, and after a restore.",
-			Steps: []Step{step(FixConfig, "On "+names(nodes)+", set requirepass to the current password. A "+
-				"corrected file needs no restart", "", nodes...)},
+			Headline: "The " + first.UsersDifferFrom + " of " + names(nodes) + " differs from the users of the cluster",
+			Detail: "The users of the cluster stay in effect. These users differ on " + first.Name + ": " +
+				first.UsersDiffering + ".",
+			Nodes: ids(nodes),
 		}
+		copyLines := step(FixConfig, "If the cluster is right, copy the lines of these users into the node's file. "+
+			"A corrected file needs no restart, but a flag does", cli(v.host, "ACL LIST"), nodes...)
 
-		if directive != "requirepass" {
-			f.Detail = "The users of the cluster stay in effect."
-			if differing := nodes[0].UsersDiffering; differing != "" {
-				f.Detail += " These users differ on " + nodes[0].Name + ": " + differing + "."
-			}
-		}
-
-		switch directive {
+		switch first.UsersDifferFrom {
 		case "user":
 			f.Kind = "user-differs"
 			f.Headline = "The user lines of " + names(nodes) + " differ from the users of the cluster"
-			f.Steps = []Step{
-				step(FixConfig, "If the lines of "+nodes[0].Name+" are right, give each of these users the rules of "+
-					"its line with ACL SETUSER, after the rule reset. Delete a user without a line with ACL DELUSER",
-					"", nodes[0]),
-				step(FixConfig, "If the cluster is right, copy the lines of these users into the configuration. A "+
-					"corrected file needs no restart, but a flag does", cli(v.host, "ACL LIST"), nodes...),
-			}
+			f.Steps = []Step{step(FixConfig, "If the lines of "+first.Name+" are right, give each of these users the "+
+				"rules of its line with ACL SETUSER, after the rule reset. Delete a user without a line with "+
+				"ACL DELUSER", "", first), copyLines}
 		case "aclfile":
 			f.Kind = "aclfile-differs"
-			f.Steps = []Step{
-				step(FixConfig, "If the file of "+nodes[0].Name+" is right, apply it to all nodes. This deletes the "+
-					"users that the file lacks", cli(nodes[0].Address, "ACL LOAD"), nodes[0]),
-				step(FixConfig, "If the cluster is right, copy the lines of these users into the file. A corrected "+
-					"file needs no restart", cli(v.host, "ACL LIST"), nodes...),
-			}
+			f.Steps = []Step{step(FixConfig, "If the file of "+first.Name+" is right, apply it to all nodes. This "+
+				"deletes the users that the file lacks", cli(first.Address, "ACL LOAD"), first), copyLines}
+		default:
+			f.Kind = "requirepass-differs"
+			f.Detail = "The users of the cluster stay in effect. But the outdated directive counts while a node " +
+				"loads its data, when a node joins again, and after a restore."
+			f.Steps = []Step{step(FixConfig, "On "+names(nodes)+", set requirepass to the current password. A "+
+				"corrected file needs no restart", "", nodes...)}
 		}
 		found = append(found, f)
 	}

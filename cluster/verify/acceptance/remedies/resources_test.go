@@ -13,6 +13,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/harness"
 	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/internal/obedient"
 	"github.com/laurocaetano/foxtail/cluster/wal"
+	"github.com/laurocaetano/foxtail/resp/client"
 	"github.com/laurocaetano/foxtail/resp/health"
 )
 
@@ -44,7 +45,7 @@ var _ = register(remedyCase{
 }, remedyCase{
 	// A restore would replace a cluster that only lacks a stopped voter, and a restart would leave one voter.
 	kind: "files-gone", name: "beside a stopped voter", actions: []health.Action{health.RestoreDirectory},
-	beside: []string{"node-down", "no-leader"},
+	beside: []string{"node-down"},
 	run: func(t *testing.T, s *scene) {
 		c := s.startCluster(3)
 		moved, stopped := c.Nodes[0], c.Nodes[1]
@@ -61,9 +62,15 @@ var _ = register(remedyCase{
 	kind: "files-gone", name: "only node", actions: []health.Action{health.Backup, health.Restore},
 	run: func(t *testing.T, s *scene) { restoreAfterLostFiles(t, s, 1) },
 }, remedyCase{
+	kind: "files-gone", name: "encrypted archive", actions: []health.Action{health.Backup, health.Restore},
+	run: func(t *testing.T, s *scene) {
+		key := newArchiveKey(t)
+		s.Env = []string{"KEY_FILE=" + key}
+		restoreAfterLostFiles(t, s, 1, "--archive", t.TempDir(), "--archive-key-file", key)
+	},
+}, remedyCase{
 	kind: "files-gone", name: "two of three", actions: []health.Action{health.Backup, health.Restore},
-	beside: []string{"no-leader"},
-	run:    func(t *testing.T, s *scene) { restoreAfterLostFiles(t, s, 3) },
+	run: func(t *testing.T, s *scene) { restoreAfterLostFiles(t, s, 3) },
 }, remedyCase{
 	kind: "state-differs", name: "refill", actions: []health.Action{health.RefillNode},
 	run: func(t *testing.T, s *scene) {
@@ -97,7 +104,13 @@ var _ = register(remedyCase{
 	run: func(t *testing.T, s *scene) {
 		n, ballast := nodeBesideBallast(t, 12)
 		s.startPrepared(n)
-		writeUntilDiskIsFull(t, n, n)
+		within(t, s.WaitMax, "a full disk", func() error {
+			v, err := harness.Ask(n.Addr(), "SET", "filler", diskFiller)
+			if client.ReplyError(v.Str).Code() != "NOSPACE" {
+				return errors.Join(errors.New("the write is not refused"), err)
+			}
+			return nil
+		})
 		s.deleteBallast(ballast)
 		s.expectEnd()
 		s.write(n)
@@ -112,20 +125,24 @@ var _ = register(remedyCase{
 		standby.Join = first.Addr()
 		standby.Start()
 		s.expectData(standby)
-		writeUntilDiskIsFull(t, first, standby)
-		s.write(first)
-
-		// Once the reserve of its log is used up, the standby lacks entries, and must not claim to replay them.
-		s.Await("failing reads at the standby", func(r *obedient.Report) error {
-			do(t, first, "SET", "filler", diskFiller)
-			if !slices.ContainsFunc(r.Outages, func(o obedient.Outage) bool { return o.Reads != "" }) {
-				return errors.New("reads succeed")
-			}
-			return nil
-		})
+		s.writeUntilReadsFail()
 		s.Perform(s.step(health.FreeDisk, "dir-quota"), func() { do(t, standby, "CONFIG", "SET", "dir-quota", "1gb") })
 		s.expectEnd()
 		s.expectData(standby)
+	},
+}, remedyCase{
+	kind: "disk-full", name: "one of three", actions: []health.Action{health.FreeDisk},
+	run: func(t *testing.T, s *scene) {
+		full, ballast := nodeBesideBallast(t, 12)
+		c := s.startCluster(1)
+		c.Add()
+		full.Join = s.Asked.Addr()
+		full.Start()
+		c.WaitVoters(3)
+		s.writeUntilReadsFail()
+		s.deleteBallast(ballast)
+		s.expectEnd()
+		s.expectData(full)
 	},
 }, remedyCase{
 	kind: "disk-nearly-full", name: "two nodes on one disk", actions: []health.Action{health.FreeDisk},
@@ -153,6 +170,22 @@ var _ = register(remedyCase{
 		mustPrepare(t, conn.Send("SET", "stalled", "1"))
 		s.Perform(s.step(health.CheckDisk, ""), func() { mustPrepare(t, n.EndStall()) })
 		s.expectEnd()
+	},
+}, remedyCase{
+	kind: "disk-stalled", name: "one of three", actions: []health.Action{health.CheckDisk},
+	run: func(t *testing.T, s *scene) {
+		c := s.startCluster(1)
+		c.Add()
+		stalled := harness.NewNode(t, "stalled")
+		stalled.AllowStall()
+		stalled.Join = s.Asked.Addr()
+		stalled.Start()
+		c.WaitVoters(3)
+		mustPrepare(t, stalled.Stall())
+		s.write(s.Asked)
+		s.Perform(s.step(health.CheckDisk, ""), func() { mustPrepare(t, stalled.EndStall()) })
+		s.expectEnd()
+		s.expectData(stalled)
 	},
 }, remedyCase{
 	kind: "disk-slow", name: "only node",
@@ -245,17 +278,17 @@ func deleteLogFiles(t *testing.T, n *harness.Node) {
 }
 
 // restoreAfterLostFiles deletes the logs of a majority of the nodes, and follows the advice to save and restore the
-// data.
-func restoreAfterLostFiles(t *testing.T, s *scene, nodes int) {
-	c := s.startCluster(nodes)
-	lost := c.Nodes[:nodes/2+1]
-	for _, n := range lost {
+// data. Each of those nodes lacks a write that the next one has.
+func restoreAfterLostFiles(t *testing.T, s *scene, nodes int, args ...string) {
+	c := s.startCluster(nodes, args...)
+	for i, n := range c.Nodes[:nodes/2+1] {
+		s.write(s.Asked)
 		deleteLogFiles(t, n)
+		s.awaitNodesInFinding(i + 1)
 	}
-	s.awaitNodesInFinding(len(lost))
 
 	restored := filepath.Join(t.TempDir(), "restored")
-	s.Env = []string{"BACKUP_DIR=" + t.TempDir(), "NEW_DIR=" + restored}
+	s.Env = append(s.Env, "BACKUP_DIR="+t.TempDir(), "NEW_DIR="+restored)
 	s.follow(health.Backup, "")
 	restore := s.step(health.Restore, "")
 	for _, n := range c.Nodes {
@@ -340,14 +373,19 @@ func (s *scene) deleteBallast(ballast string) {
 
 var diskFiller = strings.Repeat("x", 512<<10)
 
-// writeUntilDiskIsFull writes at one node until the log of the node full does not grow any more.
-func writeUntilDiskIsFull(t *testing.T, at, full *harness.Node) {
-	t.Helper()
-	within(t, harness.WaitMax, "a full disk", func() error {
-		_, err := harness.Ask(at.Addr(), "SET", "filler", diskFiller)
-		if !strings.Contains(do(t, full, "INFO", "persistence"), "aof_last_write_status:err") {
-			return errors.Join(errors.New("the log still grows"), err)
+// writeUntilReadsFail writes at the asked node until another node has used up the reserve of its log. That node then
+// lacks entries, and must not claim to replay them.
+func (s *scene) writeUntilReadsFail() {
+	s.t.Helper()
+	s.Await("failing reads", func(r *obedient.Report) error {
+		for range 4 {
+			do(s.t, s.Asked, "SET", "filler", diskFiller)
+		}
+		if len(r.OfKind("disk-full")) == 0 ||
+			!slices.ContainsFunc(r.Outages, func(o obedient.Outage) bool { return o.Reads != "" }) {
+			return errors.New("reads succeed")
 		}
 		return nil
 	})
+	s.write(s.Asked)
 }
