@@ -196,10 +196,9 @@ var _ = register(remedyCase{
 			if len(r.OfKind("disk-slow")) == 0 {
 				return errors.New("the finding is absent")
 			}
-			return nil
+			return hasOnly(r, alwaysPossible)
 		})
-		s.write(n)
-		s.seen()
+		s.wasSeen = true // The finding ends soon after the last write, so seen could miss it.
 		restartGracefully(t, n, "--debug-sync-delay", "0")
 		s.expectEnd()
 	},
