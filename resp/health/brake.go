@@ -37,16 +37,10 @@ func outpaced(v *view) []finding {
 		return nil
 	}
 
-	first := nodes[0]
-	steps := []Step{step(CheckNetwork, "Check the bandwidth, disk and CPU of "+first.Name+", or write less", "", first)}
-	isInMemoryWithLimit := func(n *Node) bool { return n.Maxmemory > 0 && n.AOFEnabled.Is(false) }
-	if len(v.where(isInMemoryWithLimit)) > 0 {
-		steps = append(steps, v.raiseMemoryLimit()) // an in-memory leader keeps the entries below its memory limit
-	}
 	return []finding{{
 		Kind: "cannot-catch-up", Headline: names(nodes) + " cannot catch up with the write load", Nodes: ids(nodes),
-		Detail: v.whyOutpaced(first),
-		Steps:  steps,
+		Detail: v.whyOutpaced(nodes[0]),
+		Steps:  []Step{checkBottleneck(nodes)},
 	}}
 }
 
@@ -85,10 +79,8 @@ func checkOverdue(v *view) []finding {
 	return []finding{{
 		Kind: "check-overdue", Headline: "No consistency check has completed on " + names(nodes) + " for a day",
 		Seconds: minSeconds(nodes, unfinished), Nodes: ids(nodes),
-		Detail: "A divergence of the data would go unnoticed. A check needs a majority of the voters, and a node " +
-			"gives up its check if the node is busy, or if the values that clients replace take too much memory.",
-		Steps: []Step{
-			v.waitStep("Lower the write rate or free memory below maxmemory, and wait for a check", nodes...),
-		},
+		Detail: "A divergence of the data would go unnoticed. A check needs a majority of the voters. A node takes no " +
+			"part if its state-check-period is 0, if it is busy, or if the values that clients replace take too much " +
+			"memory.",
 	}}
 }

@@ -33,21 +33,30 @@ func (v *view) launchOf(n *Node) launch.Launch {
 // start returns the steps that start the nodes. Nodes with the same start command share a step. The argument when is
 // an optional prefix for the text.
 func (v *view) start(when string, nodes ...*Node) (steps []Step) {
-	for len(nodes) > 0 {
-		first := v.launchOf(nodes[0])
-		isAlike := func(n *Node) bool {
-			l := v.launchOf(n)
-			return l.By == first.By && l.Start() == first.Start() && l.Look() == first.Look()
-		}
-		alike := slices.DeleteFunc(slices.Clone(nodes), func(n *Node) bool { return !isAlike(n) })
-		nodes = slices.DeleteFunc(slices.Clone(nodes), isAlike)
-		step := startStep(first, alike)
+	command := func(n *Node) [3]string {
+		l := v.launchOf(n)
+		return [...]string{string(l.By), l.Start(), l.Look()}
+	}
+	for _, same := range alike(nodes, command) {
+		step := startStep(v.launchOf(same[0]), same)
 		if when != "" {
 			step.Text = when + strings.ToLower(step.Text[:1]) + step.Text[1:]
 		}
 		steps = append(steps, step)
 	}
 	return steps
+}
+
+// alike groups the nodes that have the same key, so that each group can share a step.
+func alike[K comparable](nodes []*Node, key func(*Node) K) (groups [][]*Node) {
+	for _, n := range nodes {
+		if i := slices.IndexFunc(groups, func(group []*Node) bool { return key(group[0]) == key(n) }); i >= 0 {
+			groups[i] = append(groups[i], n)
+		} else {
+			groups = append(groups, []*Node{n})
+		}
+	}
+	return groups
 }
 
 func startStep(l launch.Launch, nodes []*Node) Step {
@@ -103,28 +112,31 @@ func (v *view) startEmptyNode(text string, flags []string) Step {
 		strings.Join(words, " "))
 }
 
-// replaceLost returns the step that starts an empty node in place of a lost member. The text begins with when. The step
-// reuses the member's command line if the member was started by hand, and has a generic one if nothing is known.
-func (v *view) replaceLost(when string, n *Node) Step {
+// replaceLost returns the step that starts an empty node in place of any of the members, which were started alike. The
+// step reuses the command line of a member that was started by hand, and has a generic one if nothing is known.
+func (v *view) replaceLost(nodes ...*Node) Step {
+	n, who := nodes[0], strings.Replace(names(nodes), " and ", " or ", 1)
 	l, name, join := v.launchOf(n), n.NodeName, cmp.Or(v.joinList(n.Address), v.host)
-	text := when + "start an empty node, which replaces the member if it has the same address"
-	if name != "" {
-		text = when + "start an empty node with the node-name " + name + ", which replaces the member at any address"
+	text := "If " + who + " is permanently lost, start an empty node"
+	if name == "" {
+		text += ", which replaces the member if it has the same address"
+	} else {
+		text += " with the node-name " + who + ", which replaces the member at any address"
 		l = l.WithFlag("node-name", name)
 	}
 
 	switch {
 	case l.HasSeed:
-		return step(AddNode, text+". Keep its cluster-seed, which takes the place of join", "", n)
+		return step(AddNode, text+". Keep its cluster-seed, which takes the place of join", "", nodes...)
 	case l.By == launch.Hand && l.Program != "":
 		return step(AddNode, text+". On another machine, adapt the addresses and paths",
-			l.WithFlag("join", join).Start(), n)
+			l.WithFlag("join", join).Start(), nodes...)
 	case l.By != launch.Hand && l.By != "": // The configuration of a service or a container is not known here.
 		text += ". Its configuration must have the directive join " + join + ", or the node bootstraps a second cluster"
 		if n.Site != "" {
 			text += ". The node also needs the directive site " + n.Site
 		}
-		return step(AddNode, text, "", n)
+		return step(AddNode, text, "", nodes...)
 	}
 
 	var flags []string
@@ -132,7 +144,7 @@ func (v *view) replaceLost(when string, n *Node) Step {
 		flags = []string{"--node-name", launch.Quote(name)}
 	}
 	add := v.startEmptyNode(text, append(flags, siteFlag(n.Site)...))
-	add.Nodes = []string{n.ID}
+	add.Nodes = ids(nodes)
 	return add
 }
 
@@ -149,15 +161,50 @@ func (v *view) restart(action Action, text string, n *Node) []Step {
 	return []Step{step(action, text, l.Restart(), n)}
 }
 
-// processStep returns the step that shows whether a node's process runs.
-func (v *view) processStep(n *Node) Step {
-	text := "On the machine of " + n.Name + ", check that the process runs, is not suspended, and has a network"
-	return step(CheckProcess, text, v.launchOf(n).Look(), n)
+// processSteps returns the steps that show whether the processes of the nodes run.
+func (v *view) processSteps(nodes []*Node) (steps []Step) {
+	for _, same := range alike(nodes, func(n *Node) string { return v.launchOf(n).Look() }) {
+		steps = append(steps, v.processStep(same...))
+	}
+	return steps
 }
 
-// log returns the step that shows a node's log.
-func (v *view) log(n *Node) Step {
-	return step(Inspect, "Read the log of "+n.Name, v.launchOf(n).Log(), n)
+// processStep is like processSteps for nodes that were started alike.
+func (v *view) processStep(nodes ...*Node) Step {
+	text := "On the " + verb(nodes, "machine", "machines") + " of " + names(nodes) + ", check that the process " +
+		"runs and is not suspended, and that the other nodes can reach its cluster-port"
+	return step(CheckProcess, text, v.launchOf(nodes[0]).Look(), nodes...)
+}
+
+// log returns the step that shows the log of nodes that were started alike.
+func (v *view) log(nodes ...*Node) Step {
+	return step(Inspect, "Read the log of "+names(nodes), v.launchOf(nodes[0]).Log(), nodes...)
+}
+
+// namesLevel is the feature level from which all nodes accept a node-name in place of an ID.
+const namesLevel = 16
+
+// serverCommand returns the command line of a subcommand of RAFT SERVER for a member. The command has the member's
+// node-name if the cluster accepts that name for this member, and the ID otherwise.
+func (v *view) serverCommand(subcommand string, n *Node) string {
+	cluster := view{nodes: v.cluster}
+	isNamesake := func(other *Node) bool {
+		host, _, _ := net.SplitHostPort(other.Address)
+		return other.ID != n.ID && (other.NodeName == n.NodeName || strings.HasPrefix(host+".", n.NodeName+"."))
+	}
+	isUnambiguous := n.NodeName != "" && !n.isFormer() && cluster.first(isNamesake) == nil
+	acceptsNames := cluster.first(func(other *Node) bool { return other.RaftLevel >= namesLevel }) != nil
+
+	// A command that takes a vote away is refused for the name of an earlier member, so that a late command cannot hit
+	// a successor. Numbers are never reused, so a gap shows that a member has left.
+	earlier := cluster.where(func(other *Node) bool { return other.Number < n.Number && !other.isFormer() })
+	mayBeRefused := subcommand != "PROMOTE" && int64(len(earlier)) != n.Number-1
+
+	member := n.ID
+	if isUnambiguous && acceptsNames && !mayBeRefused {
+		member = launch.Quote(n.NodeName)
+	}
+	return cli(v.host, "RAFT SERVER "+subcommand+" "+member)
 }
 
 // waitStep returns a step that tells the operator to wait and follow progress with foxtail status --watch.

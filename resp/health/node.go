@@ -70,7 +70,7 @@ func Read(v client.Value) ([]Node, error) {
 		}
 
 		if n.State == Down {
-			n.Absence = n.repair().absence
+			n.Absence = n.absence()
 		}
 		// A replaced member counts as stopped, because any connection error concerns its successor at that address.
 		if n.State == Down && n.isReplaced() {

@@ -60,9 +60,9 @@ func oldDirectories(v *view) []finding {
 		return []finding{f}
 	}
 
-	f.Steps = []Step{step(AddNode, "Keep "+names(returned)+" running, and add new nodes at other addresses", "")}
+	f.Steps = []Step{v.addNode("Keep " + names(returned) + " running, and add as many nodes at other addresses")}
 	for _, n := range v.where(v.isDisplaced) {
-		f.Steps = append(f.Steps, step(RemoveNode, "Then remove "+n.Name, cli(v.host, "RAFT SERVER REMOVE "+n.ID), n))
+		f.Steps = append(f.Steps, step(RemoveNode, "Then remove "+n.Name, v.serverCommand("REMOVE", n), n))
 	}
 	return []finding{f}
 }

@@ -2,7 +2,6 @@ package health
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -91,47 +90,51 @@ func cutFromLeader(v *view) []finding {
 		from = leader
 	}
 	_, seconds := v.nodesFailingWith(NoLeader)
-	f := finding{
+	return []finding{{
 		Kind: "cut-from-leader", Seconds: seconds, Nodes: ids(nodes),
 		Headline: names(nodes) + verb(nodes, " is", " are") + " cut off from the leader, " + leader.Name,
 		Detail:   "The peer connection to the leader fails in one direction or both, while other connections work.",
 		Steps:    []Step{checkPeers(from, append(nodes, leader)...)},
+	}}
+}
+
+// isCutOff reports whether the follower from lacks a connection to another running follower.
+func (v *view) isCutOff(from, to *Node) bool {
+	leader := v.leader()
+	if !lacksPeer(from, to) || from == leader || to == leader || v.isRival(from) != v.isRival(to) {
+		return false
 	}
-	for _, n := range append(nodes, leader) {
-		if n.State == Silent {
-			f.Steps = append(f.Steps, v.processStep(n))
-		}
+	// If the asked node is one end of the broken link, the other end gives no status, but still replies to the leader.
+	repliesToLeader := leader != nil && leader.State == Up && !lacksPeer(leader, to) &&
+		!slices.Contains(v.votersWithFault(isSilent), to)
+	return to.State == Up || to.State == Silent && repliesToLeader
+}
+
+// cutOff finds pairs of running nodes without a peer connection, unless one of them is the leader.
+func cutOff(v *view) []finding {
+	peersOf := func(a *Node) []*Node {
+		return v.where(func(b *Node) bool { return v.isCutOff(a, b) || v.isCutOff(b, a) })
+	}
+	nodes := v.where(func(n *Node) bool { return len(peersOf(n)) > 0 })
+	if len(nodes) == 0 {
+		return nil
+	}
+
+	from := nodes[slices.IndexFunc(nodes, func(n *Node) bool { return n.State == Up })]
+	f := finding{
+		Kind: "cut-off", Headline: names(nodes) + " have no peer connection", Nodes: ids(nodes),
+		Detail: "Other nodes are connected to them.", Steps: []Step{checkPeers(from, nodes...)},
+	}
+	if len(nodes) > 2 {
+		f.Headline = "Some peer connections between " + names(nodes) + " fail"
+	}
+	if i := slices.IndexFunc(nodes, func(n *Node) bool { return n.troubleClause() != "" }); i >= 0 {
+		f.Detail += " The reason: " + nodes[i].troubleClause() + "."
 	}
 	return []finding{f}
 }
 
-// cutOff finds pairs of running nodes without a peer connection, unless one of them is the leader.
-func cutOff(v *view) (found []finding) {
-	leader := v.leader()
-	for i := range v.nodes {
-		for j := range v.nodes[:i] {
-			a, b := &v.nodes[j], &v.nodes[i]
-			areUp := a.State == Up && b.State == Up
-			areCutOff := areUp && (lacksPeer(a, b) || lacksPeer(b, a))
-			if !areCutOff || a == leader || b == leader || v.isRival(a) != v.isRival(b) {
-				continue
-			}
-
-			f := finding{
-				Kind: "cut-off", Headline: a.Name + " and " + b.Name + " have no peer connection",
-				Detail: "Other nodes are connected to both.", Nodes: []string{a.ID, b.ID},
-				Steps: []Step{checkPeers(a, a, b)},
-			}
-			if why := cmp.Or(a.troubleClause(), b.troubleClause()); why != "" {
-				f.Detail += " The reason: " + why + "."
-			}
-			found = append(found, f)
-		}
-	}
-	return found
-}
-
-// catchUpSeconds is how long a node may lag before the first advice is to look for a bottleneck instead of waiting.
+// catchUpSeconds is how long a node may lag before the advice is to look for a bottleneck instead of waiting.
 const catchUpSeconds = 10
 
 // behind finds voters that the leader sees lagging, and nodes that have observed their own lag.
@@ -164,29 +167,28 @@ func behind(v *view) []finding {
 		}
 	}
 
-	first := nodes[0]
-	steps := []Step{
-		v.waitStep("Wait while the lag falls", nodes...),
-		step(CheckNetwork, "If the lag does not fall, check the bandwidth, disk and CPU of "+first.Name, "", first),
-	}
-	// After a long lag, the check comes before the advice to wait (steps[0]).
+	next := v.waitStep("Wait while the lag falls", nodes...)
 	if seconds >= catchUpSeconds {
-		steps = []Step{step(CheckNetwork, "Check the bandwidth, disk and CPU of "+names(nodes), "", nodes...), steps[0]}
+		next = checkBottleneck(nodes)
 	}
-
 	return []finding{{
 		Kind: "behind", Headline: names(nodes) + verb(nodes, " is", " are") + " behind the leader", Seconds: seconds,
-		Detail: strings.Join(lags, " "), Nodes: ids(nodes),
-		Steps: append(steps, v.log(first)),
+		Detail: strings.Join(lags, " "), Nodes: ids(nodes), Steps: []Step{next},
 	}}
+}
+
+// checkBottleneck returns the step for members that take the leader's entries too slowly.
+func checkBottleneck(nodes []*Node) Step {
+	text := "Unless the lag falls, check the bandwidth, disk and CPU of " + names(nodes) + ", or write less"
+	return step(CheckNetwork, text, "", nodes...)
 }
 
 // silent finds nodes that give no status, and that do not reply to the leader either or are known to be unavailable.
 func silent(v *view) []finding {
 	silentVoters := v.votersWithFault(isSilent)
 	// If a node lacks a quorum, or the whole shard has not replied, every node without a status is a suspect.
-	withoutQuorum, _ := v.nodesFailingWith(NoQuorum)
-	suspectsAll := len(withoutQuorum) > 0 || v.hasNoReplies()
+	failing, _ := v.nodesFailingWith(NoQuorum)
+	suspectsAll := len(failing) > 0 || v.hasNoReplies()
 
 	nodes := v.where(func(n *Node) bool {
 		if suspectsAll && n.State == Silent {
@@ -197,22 +199,20 @@ func silent(v *view) []finding {
 			return false
 		}
 		cause := n.Unavailable
-		isUnavailable := cause != "" && cause != Behind
+		// A slow link also delays the status, and the node behind that link cannot tell why it does not serve.
+		isOnlySlow := slices.Contains(withoutQuorum, cause) && slices.Contains(v.votersWithFault(isBehind), n)
+		isUnavailable := cause != "" && cause != Behind && !isOnlySlow
 		return isUnavailable || slices.Contains(silentVoters, n)
 	})
 	if len(nodes) == 0 {
 		return nil
 	}
 
-	f := finding{
+	return []finding{{
 		Kind: "silent", Headline: names(nodes) + verb(nodes, " does", " do") + " not reply", Nodes: ids(nodes),
 		Detail: "The peer connection is open, but nothing arrives: the process hangs, or the network drops packets.",
-	}
-	for _, n := range nodes {
-		f.Steps = append(f.Steps, v.processStep(n))
-	}
-	f.Steps = append(f.Steps, v.log(nodes[0]))
-	return []finding{f}
+		Steps:  v.processSteps(nodes),
+	}}
 }
 
 func mayLack(v *view) []finding {
@@ -252,12 +252,11 @@ func twoVotes(v *view) []finding {
 		Detail: "A quorum needs both of them. Three voters would tolerate one failure.",
 		Steps:  []Step{v.addNode("Add a third node on another machine")},
 	}
-	if learners := v.where((*Node).isLocalLearner); len(learners) > 0 {
-		n := learners[0]
-		f.Steps = []Step{step(PromoteNode, "Promote "+n.Name, cli(v.host, "RAFT SERVER PROMOTE "+n.ID), n)}
-		if n.Joins {
-			f.Steps = []Step{v.waitStep("Wait until "+n.Name+" has caught up and is promoted", n)}
-		}
+	if n := v.first(func(n *Node) bool { return !n.Voter && n.Joins && n.State != Down }); n != nil {
+		f.Detail += " " + n.Name + " becomes the third voter when it has caught up."
+		f.Steps = nil
+	} else if n := v.first((*Node).isLocalLearner); n != nil {
+		f.Steps = []Step{step(PromoteNode, "Promote "+n.Name, v.serverCommand("PROMOTE", n), n)}
 	}
 	return []finding{f}
 }
@@ -288,33 +287,29 @@ func joining(v *view) []finding {
 	return []finding{f}
 }
 
-const showClock = "date; timedatectl"
-
 // wrongClocks finds nodes whose clock, according to any running node, is far from the clocks of the majority.
-func wrongClocks(v *view) (found []finding) {
+func wrongClocks(v *view) []finding {
+	aheadMs := map[int64]int64{} // by node number; negative if the clock is behind
 	for i := range v.nodes {
-		n := &v.nodes[i]
-		ahead := int64(0) // in milliseconds; negative if the clock is behind
-		for _, by := range v.where(func(n *Node) bool { return n.State == Up }) {
-			for _, offset := range by.ClocksWrong {
-				if offset.Number == n.Number {
-					ahead = offset.AheadMs
-				}
-			}
+		for _, offset := range v.nodes[i].ClocksWrong {
+			aheadMs[offset.Number] = offset.AheadMs
 		}
-		if ahead == 0 {
-			continue
-		}
-
-		found = append(found, finding{
-			Kind: "clock", Headline: fmt.Sprintf("The clock of %s is %s", n.Name, offsetText(ahead)),
-			Nodes: []string{n.ID},
-			Detail: "Most nodes agree on a different time. " + n.Name + " avoids the leadership until its clock is " +
-				"correct. Expiry follows the other clocks, but a further wrong clock could expire keys early.",
-			Steps: []Step{step(FixClock, "On "+n.Name+", correct the clock and its synchronization", showClock, n)},
-		})
 	}
-	return found
+	nodes := v.where(func(n *Node) bool { return aheadMs[n.Number] != 0 })
+	if len(nodes) == 0 {
+		return nil
+	}
+
+	var offsets []string
+	for _, n := range nodes {
+		offsets = append(offsets, "clock of "+n.Name+" is "+offsetText(aheadMs[n.Number]))
+	}
+	return []finding{{
+		Kind: "clock", Headline: "The " + strings.Join(offsets, ", and the "), Nodes: ids(nodes),
+		Detail: "Most nodes agree on a different time. A node avoids the leadership until its clock is correct. " +
+			"Expiry follows the other clocks, but a further wrong clock could expire keys early.",
+		Steps: []Step{step(FixClock, "On "+names(nodes)+", correct the clock and its synchronization", "", nodes...)},
+	}}
 }
 
 func clocksApart(v *view) []finding {
@@ -326,7 +321,7 @@ func clocksApart(v *view) []finding {
 		Kind:     "clocks-apart",
 		Headline: "The clocks of the two nodes differ by " + timeText(nodes[0].ClocksApartMs),
 		Detail:   "Keys may expire at the wrong time. Two nodes cannot tell which clock is wrong.", Nodes: ids(nodes),
-		Steps: []Step{step(FixClock, "On both nodes, check the clock and its synchronization", showClock, nodes...)},
+		Steps: []Step{step(FixClock, "On both nodes, check the clock and its synchronization", "", nodes...)},
 	}}
 }
 

@@ -104,7 +104,6 @@ var table = []row{
 	{"aclfile-differs", asAbove, notice, docACLFile},
 	{"user-differs", asAbove, notice, docUserLines},
 	{"directive-differs", cluster(directivesDiffer), notice, docDirectives},
-	{"same-zone", cluster(metadataInOneZone), warning, docZones},
 	{"partitioning-stuck", cluster(stuckPartitioning), warning, docPartition},
 	{"demotion-waits", cluster(demotionWaits), warning, docShrink},
 	{"two-sites", cluster(votesInTwoSites), warning, docSwitchover},

@@ -1,11 +1,6 @@
 package health
 
-import (
-	"net"
-	"strings"
-
-	"github.com/laurocaetano/foxtail/resp/launch"
-)
+import "github.com/laurocaetano/foxtail/cluster/nodestatus"
 
 // isNeverReached reports whether a member was admitted through a client port, and no leader has connected to its
 // cluster-port since. The node probably runs, so a refused connection does not mean that it has stopped.
@@ -24,24 +19,24 @@ func neverReached(v *view) []finding {
 			" never reachable",
 	}
 
-	var reasons []string
-	var removals []Step
+	var blocked []*Node
 	for _, n := range nodes {
-		address, why := n.NeverReached, n.troubleClause()
-		reasons = append(reasons, "The cluster-port of "+n.Name+" at "+address+" is unreachable ("+why+").")
-		if n.repair().absence == Refused { // the network works
-			f.Steps = append(f.Steps, n.repair().steps(v, n)...)
-		} else {
-			host, port, _ := net.SplitHostPort(address) // the node has formatted it
-			f.Steps = append(f.Steps, step(CheckNetwork, "Open "+address+" in the firewall, or correct "+
-				"cluster-announce-ip and cluster-announce-bus-port of "+n.Name+". Test the port from another node",
-				"nc -vz "+launch.Quote(host)+" "+port, n))
+		f.Detail += "The cluster-port of " + n.Name + " at " + n.NeverReached + " is unreachable (" +
+			n.troubleClause() + "). "
+		if n.PeerCause != nodestatus.BadCertificate {
+			blocked = append(blocked, n)
 		}
-		removals = append(removals, step(RemoveNode, "If "+n.Name+" no longer runs and is not needed, remove it",
-			cli(v.host, "RAFT SERVER REMOVE "+n.ID), n))
 	}
+	f.Detail += "A new member gets data and a vote only over that port."
 
-	f.Detail = strings.Join(reasons, " ") + " A new member gets data and a vote only over that port."
-	f.Steps = append(f.Steps, removals...)
+	f.Steps = replaceCertificates(nodes)
+	if len(blocked) > 0 {
+		f.Steps = append(f.Steps, step(CheckNetwork, "Open the cluster-port of "+names(blocked)+" in the firewall, or "+
+			"correct cluster-announce-ip and cluster-announce-bus-port there", "", blocked...))
+	}
+	for _, n := range nodes {
+		f.Steps = append(f.Steps, step(RemoveNode, "If "+n.Name+" no longer runs and is not needed, remove it",
+			v.serverCommand("REMOVE", n), n))
+	}
 	return []finding{f}
 }

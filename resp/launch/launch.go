@@ -44,6 +44,7 @@ type Launch struct {
 
 	LacksJoin bool `json:"lacks_join,omitempty"` // with an empty directory, the node would bootstrap its own cluster
 	HasSeed   bool `json:"has_seed,omitempty"`   // the node has cluster-seed, which excludes join
+	InMemory  bool `json:"in_memory,omitempty"`  // the node's data ends with its process
 
 	// Control holds the shell-quoted arguments with which foxtail reaches the node's control socket, such as
 	// "control --socket /s". It is empty if the node has no socket.

@@ -133,6 +133,9 @@ var columns = []column{
 }
 
 func role(n *health.Node) string {
+	if n.IsEmptied() {
+		return "emptied"
+	}
 	if n.State != health.Up {
 		return state(n)
 	}

@@ -1,17 +1,22 @@
 package remedies
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/child"
 	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/harness"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/internal/obedient"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 	"github.com/laurocaetano/foxtail/resp/health"
 )
 
@@ -79,7 +84,7 @@ var _ = register(remedyCase{
 	run: func(t *testing.T, s *scene) {
 		first := s.startCluster(3, "--appendonly", "no", "--masterauth", "secret").Nodes[0]
 		first.Kill()
-		s.Start(s.step(health.StartNode, "with the secrets"), "FOXTAIL_MASTERAUTH=secret")
+		s.Start(s.step(health.StartNode, "with the secrets"), "MASTERAUTH=secret")
 		s.expectEnd()
 		s.expectData(first)
 	},
@@ -156,7 +161,11 @@ var _ = register(remedyCase{
 		c := s.prepareProxied(4, "--appendonly", "no", "--cluster-vote-timeout", "1")
 		c.startFirst(4)
 		c.killNode(1)
-		s.follow(health.RemoveNode, "permanently lost, remove it:")
+		removal := s.step(health.RemoveNode, "permanently lost, remove it:")
+		if !strings.HasSuffix(removal.Command, " REMOVE fox1") {
+			t.Errorf("the command %q lacks the node's name", removal.Command)
+		}
+		s.Run(removal)
 		s.expectEnd()
 		c.WaitVoters(3)
 	},
@@ -177,13 +186,13 @@ var _ = register(remedyCase{
 
 // These cases have a member that may still run.
 var _ = register(remedyCase{
-	kind: "node-down", name: "network drops packets", actions: []health.Action{health.CheckNetwork},
+	kind: "node-down", name: "network drops packets", actions: []health.Action{health.CheckProcess},
 	run: func(t *testing.T, s *scene) {
 		c := s.startProxied(3, memoryOnly...)
 		c.breakLink(0, 2)
 		c.breakLink(1, 2)
 		s.write(s.Asked)
-		s.Perform(s.step(health.CheckNetwork, "fox2"), c.Heal)
+		s.Perform(s.step(health.CheckProcess, "can reach"), c.Heal)
 		s.expectEnd()
 		s.expectData(c.Nodes[2])
 	},
@@ -205,9 +214,12 @@ var _ = register(remedyCase{
 }, remedyCase{
 	kind: "node-down", name: "address of another cluster", actions: []health.Action{health.RejoinNode},
 	run: func(t *testing.T, s *scene) {
-		first := s.startCluster(3).Nodes[0]
-		s.lose(first)
-		first.Start() // The node has no join, and bootstraps a cluster of its own.
+		first, stranger := s.startCluster(3).Nodes[0], harness.Start(t, 1).Nodes[0]
+		do(t, stranger, "SET", "other", "1")
+		stranger.Kill()
+		first.Kill()
+		first.Dir = stranger.Dir
+		first.Start()
 		s.write(s.Asked)
 		rejoin := s.step(health.RejoinNode, "")
 		s.Perform(rejoin, func() {
@@ -221,23 +233,6 @@ var _ = register(remedyCase{
 		s.expectData(first)
 	},
 }, remedyCase{
-	kind: "node-down", name: "empty node that is not admitted", actions: []health.Action{health.Inspect},
-	run: func(t *testing.T, s *scene) {
-		second := s.startCluster(3, memoryOnly...).Nodes[1]
-		second.Kill()
-		join := second.Join
-		second.Join = harness.NewNode(t, "never started").Addr()
-		second.Launch()
-		s.Perform(s.step(health.Inspect, "Read the log"), func() {
-			second.WaitFor("the cause in the log", nodeLogHas(second, second.Join))
-			second.Kill()
-			second.Join = join
-			second.Start()
-		})
-		s.expectEnd()
-		s.expectData(second)
-	},
-}, remedyCase{
 	kind: "node-down", name: "expired certificate", actions: []health.Action{health.FixCertificate},
 	run: func(t *testing.T, s *scene) {
 		ca := newPeerCA(t)
@@ -246,15 +241,12 @@ var _ = register(remedyCase{
 		ca.issue(third.Name, time.Now().Add(-time.Minute))
 		third.Launch()
 		s.write(s.Asked)
-		s.Perform(s.step(health.FixCertificate, ""), func() {
-			ca.issue(third.Name, ca.cert.NotAfter)
-			third.Signal(syscall.SIGHUP)
-		})
+		s.Perform(s.step(health.FixCertificate, ""), func() { ca.issue(third.Name, ca.cert.NotAfter) })
 		s.expectEnd()
 		s.expectData(third)
 	},
 }, remedyCase{
-	kind: "node-down", name: "node without TLS", actions: []health.Action{health.FixConfig},
+	kind: "node-down", name: "node without TLS", actions: []health.Action{health.Inspect},
 	run: func(t *testing.T, s *scene) {
 		third := s.startWithPeerTLS(newPeerCA(t))
 		third.Kill()
@@ -262,7 +254,8 @@ var _ = register(remedyCase{
 		third.Args = slices.Concat(args, []string{"--tls-cluster", "no"})
 		third.Launch()
 		s.write(s.Asked)
-		s.Perform(s.step(health.FixConfig, "tls-cluster"), func() {
+		s.Perform(s.step(health.Inspect, "Read the log of fox2"), func() {
+			third.WaitFor("the cause in the log", nodeLogHas(third, "encryption"))
 			third.Kill()
 			third.Args = args
 			third.Start()
@@ -309,6 +302,44 @@ var _ = register(remedyCase{
 		s.expectData(c.Nodes[2])
 	},
 })
+
+func TestEmptiedNodeKeepsItsName(t *testing.T) {
+	tier.Slow(t)
+	t.Parallel()
+	s := newScene(t, &remedyCase{})
+	c := s.startProxied(3, memoryOnly...)
+	c.killNode(1)
+	c.killNode(2)
+	c.restartNode(1)
+
+	for _, asked := range c.Nodes[:2] {
+		within(t, s.WaitMax, "the status at "+asked.Name, func() error {
+			out, err := child.Command(harness.Binary(t), "status", asked.Addr()).Output()
+			if !regexp.MustCompile(`(?m)^\s*fox1 `).Match(out) || strings.Contains(string(out), "unreachable") {
+				return fmt.Errorf("the status must list fox1, and must not call it unreachable (%w):\n%s", err, out)
+			}
+			if asked == c.Nodes[0] && !regexp.MustCompile(`fox1 +emptied`).Match(out) {
+				return fmt.Errorf("the survivor does not show that fox1 is empty:\n%s", out)
+			}
+			return nil
+		})
+	}
+}
+
+func TestStoppedInMemoryShardHasNoDataToKeep(t *testing.T) {
+	tier.Slow(t)
+	t.Parallel()
+	s := newScene(t, &remedyCase{})
+	second := s.startCluster(1).Add("--shard", "2", "--appendonly", "no")
+	s.expectData(second)
+	second.Kill()
+	s.Await("the loss of the shard", func(r *obedient.Report) error {
+		if found := r.OfKind("no-majority"); len(found) == 0 || !strings.Contains(found[0].Detail, "is gone") {
+			return errors.New("the status does not say that the data is gone")
+		}
+		return nil
+	})
+}
 
 // forgetFirstNode kills the first node of a cluster, and restarts the others, which then know nothing of its launch.
 func (s *scene) forgetFirstNode() *harness.Node {

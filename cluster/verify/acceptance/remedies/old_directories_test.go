@@ -16,7 +16,7 @@ var _ = register(remedyCase{
 	run: func(t *testing.T, s *scene) {
 		s.returnOldDirectories(1)
 		s.StartElsewhere(s.step(health.AddNode, "other addresses"))
-		s.follow(health.RemoveNode, "")
+		s.follow(health.RemoveNode, "Then remove")
 		s.expectEnd()
 	},
 }, remedyCase{

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/laurocaetano/foxtail/resp/health"
 )
@@ -43,13 +44,22 @@ var _ = register(remedyCase{
 		s.expectEnd()
 	},
 }, remedyCase{
-	kind: "behind", name: "slow link", actions: []health.Action{health.Wait, health.CheckNetwork},
+	kind: "behind", name: "short lag", actions: []health.Action{health.Wait},
+	run: func(t *testing.T, s *scene) {
+		c := s.startProxied(3, memoryOnly...)
+		c.slowLinksTo(2)
+		s.overwriteBallast(1, 500*time.Millisecond)
+		s.Perform(s.step(health.Wait, "lag falls"), c.Heal)
+		s.expectEnd()
+		s.expectData(c.Nodes[2])
+	},
+}, remedyCase{
+	kind: "behind", name: "slow link", actions: []health.Action{health.CheckNetwork},
 	run: func(t *testing.T, s *scene) {
 		c := s.startProxied(3, memoryOnly...)
 		c.slowLinksTo(2)
 		c.writeBallast()
 		s.write(s.Asked)
-		s.Perform(s.step(health.Wait, "lag falls"), func() {})
 		s.Perform(s.step(health.CheckNetwork, "bandwidth"), c.Heal)
 		s.expectEnd()
 		s.expectData(c.Nodes[2])
