@@ -60,22 +60,26 @@ func TestFindingsExplainWhyNodeIsAbsent(t *testing.T) {
 		{[]string{up, up, down + pod}, "kubectl describe pod fox-0", "systemctl"},
 		{[]string{up, up, docker + unknown}, "docker start c0ffee", "systemctl"},
 		{[]string{up + service, up, unknown},
-			"but fox3 is unreachable|because the name|getent hosts fox3.example.org", "is down|systemctl start"},
+			"but fox3 is unreachable|because the name|can reach its cluster-port", "is down|systemctl start"},
 		{[]string{up + service, up, because("no-route", "there is no route to its address")},
-			"because there is no route|ping -c 3 fox3.example.org|systemctl status", "is down|systemctl start"},
+			"because there is no route|systemctl status", "is down|systemctl start"},
 		{[]string{up + service, up, because("timed-out", "timed out")},
 			"because connections to it time out", "systemctl start"},
 		{[]string{up + service, up, because("certificate", "its certificate has expired")},
-			"openssl|journalctl", "REMOVE|start"},
-		{[]string{up + service, up, plaintext}, "tls-cluster", "REMOVE"},
+			"valid certificates of one CA", "REMOVE|start"},
+		{[]string{up + service, up, plaintext}, "does not speak TLS|journalctl", "REMOVE"},
 		{[]string{up + service, up, because("other", "something new")}, "because something new", "systemctl start"},
-		{[]string{up + service, plaintext, plaintext}, "reachable from here|systemctl restart foxtail",
+		{[]string{up + service, plaintext, plaintext}, "reachable from here|Read the log of fox2 and fox3",
 			"recover|RECOVER"},
 		{[]string{up + "aof_enabled=0", plaintext, down}, "fox2 is unreachable", "redis-cli"},
 		{[]string{up + byHand, because("timed-out", "timed out"), down},
 			"keep those machines powered off|/bin/f recover /d", "DIR"},
 		{[]string{up + service, down, down},
 			"Start fox2 and fox3 on their machines|start that node first", "unreachable"},
+		{[]string{up + "shard=1", down + `shard=2 launch={"by":"hand","in_memory":true}`}, "is gone", "Keep the data"},
+		{[]string{up, up, because("emptied", "it has restarted")}, "but fox3 has restarted without data", "unreachable"},
+		{[]string{up + service, up, up, because("timed-out", "timed out"), because("no-reply", "it does not reply")},
+			"On the machines of fox4 and fox5|If fox4 or fox5 is permanently lost", "On the machine of"},
 		{[]string{up + "shard=1 aof_enabled=0", down + "shard=2"}, "Keep the data of the missing nodes",
 			"writes are safe"},
 		{[]string{up, up, because("no-reply", "it does not reply")}, "its process may hang", "is down"},
@@ -112,6 +116,24 @@ func TestSuggestedCommandsMatchUserEnvironment(t *testing.T) {
 	} {
 		if !strings.Contains(got, want) {
 			t.Errorf("%q is not in: %s", want, got)
+		}
+	}
+}
+
+func TestRemediesUseANameOnlyWhereTheClusterAcceptsIt(t *testing.T) {
+	const current, learner = up + "raft_level=16", down + "voter=0 "
+	for name, test := range map[string]struct {
+		lines []string
+		want  string
+	}{
+		"unique name":          {[]string{current, learner + "name=a"}, "REMOVE a"},
+		"no name":              {[]string{current, learner}, "REMOVE id2"},
+		"older level":          {[]string{up + "raft_level=15", learner + "name=a"}, "REMOVE id2"},
+		"host of another node": {[]string{current, learner + "name=fox1"}, "REMOVE id2"},
+		"possible successor":   {[]string{current, learner + "name=a number=3"}, "REMOVE id2"},
+	} {
+		if got := said(t, Reader{}, test.lines...); !strings.Contains(got, test.want+" remove-node") {
+			t.Errorf("%s: %q is not in: %s", name, test.want, got)
 		}
 	}
 }

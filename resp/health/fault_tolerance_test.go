@@ -113,8 +113,7 @@ func TestClockSkewIsReported(t *testing.T) {
 			t.Fatal(err)
 		}
 		r := Judge(nodes)
-		if r.Headline != want || len(r.Troubles) != 1 || !strings.Contains(fmt.Sprint(r.Troubles[0].Steps,
-			r.Troubles[0].Detail), "date") && !strings.Contains(fields, "ahead") {
+		if r.Headline != want || len(r.Troubles) != 1 || !strings.Contains(fmt.Sprint(r.Troubles[0].Steps), "clock") {
 			t.Errorf("%s: got %q, %+v", fields, r.Headline, r.Troubles)
 		}
 	}

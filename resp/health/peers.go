@@ -167,13 +167,13 @@ func behind(v *view) []finding {
 		}
 	}
 
-	next := v.waitStep("Wait while the lag falls", nodes...)
+	steps := []Step{v.waitStep("Wait while the lag falls", nodes...), checkBottleneck(nodes)}
 	if seconds >= catchUpSeconds {
-		next = checkBottleneck(nodes)
+		steps = steps[1:]
 	}
 	return []finding{{
 		Kind: "behind", Headline: names(nodes) + verb(nodes, " is", " are") + " behind the leader", Seconds: seconds,
-		Detail: strings.Join(lags, " "), Nodes: ids(nodes), Steps: []Step{next},
+		Detail: strings.Join(lags, " "), Nodes: ids(nodes), Steps: steps,
 	}}
 }
 
@@ -200,8 +200,8 @@ func silent(v *view) []finding {
 		}
 		cause := n.Unavailable
 		// A slow link also delays the status, and the node behind that link cannot tell why it does not serve.
-		isOnlySlow := slices.Contains(withoutQuorum, cause) && slices.Contains(v.votersWithFault(isBehind), n)
-		isUnavailable := cause != "" && cause != Behind && !isOnlySlow
+		lags := slices.Contains(withoutQuorum, cause) && slices.Contains(v.votersWithFault(isBehind), n)
+		isUnavailable := cause != "" && cause != Behind && cause != Loading && !lags
 		return isUnavailable || slices.Contains(silentVoters, n)
 	})
 	if len(nodes) == 0 {

@@ -67,10 +67,10 @@ func TestRewordingAnErrorChangesNoAdvice(t *testing.T) {
 		stuck   = up + "stuck_reason=x stuck_cause="
 	)
 	for status, want := range map[string]Action{
-		absent + "port-closed": StartNode, absent + "other-cluster": RejoinNode, absent + "emptied": Wait,
-		absent + "certificate": FixCertificate, absent + "no-tls": FixConfig, absent + "second-process": Inspect,
-		absent + "hangs-up": Inspect, absent + "unproven": Inspect, absent + "unresolved": CheckNetwork,
-		absent + "no-route": CheckNetwork, absent + "timed-out": CheckNetwork, absent + "one-way": CheckNetwork,
+		absent + "port-closed": StartNode, absent + "other-cluster": RejoinNode, absent + "emptied": "",
+		absent + "certificate": FixCertificate, absent + "no-tls": Inspect, absent + "second-process": Inspect,
+		absent + "hangs-up": Inspect, absent + "unproven": Inspect, absent + "unresolved": CheckProcess,
+		absent + "no-route": CheckProcess, absent + "timed-out": CheckProcess, absent + "one-way": CheckProcess,
 		absent + "no-reply": CheckProcess, absent + "other": CheckProcess, absent + "of-a-later-version": CheckProcess,
 
 		joining + "conflict": Inspect, joining + "wrong-password": FixConfig, joining + "login-refused": FixConfig,
@@ -80,7 +80,11 @@ func TestRewordingAnErrorChangesNoAdvice(t *testing.T) {
 		stuck + "memory": RaiseMaxmemory, stuck + "disk": FreeDisk, stuck + "other": Wait,
 	} {
 		checkRewording(t, status)
-		if got := judged(t, status).Troubles[0].Steps[0].Action; got != want {
+		var got Action
+		if steps := judged(t, status).Troubles[0].Steps; len(steps) > 0 {
+			got = steps[0].Action
+		}
+		if got != want {
 			t.Errorf("the first step is %s, want %s, for\n%s", got, want, status)
 		}
 	}

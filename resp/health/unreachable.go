@@ -20,19 +20,21 @@ func neverReached(v *view) []finding {
 	}
 
 	var blocked []*Node
+	var addresses []string
 	for _, n := range nodes {
 		f.Detail += "The cluster-port of " + n.Name + " at " + n.NeverReached + " is unreachable (" +
 			n.troubleClause() + "). "
 		if n.PeerCause != nodestatus.BadCertificate {
 			blocked = append(blocked, n)
+			addresses = append(addresses, n.NeverReached)
 		}
 	}
 	f.Detail += "A new member gets data and a vote only over that port."
 
 	f.Steps = replaceCertificates(nodes)
 	if len(blocked) > 0 {
-		f.Steps = append(f.Steps, step(CheckNetwork, "Open the cluster-port of "+names(blocked)+" in the firewall, or "+
-			"correct cluster-announce-ip and cluster-announce-bus-port there", "", blocked...))
+		f.Steps = append(f.Steps, step(CheckNetwork, "Open "+list(addresses)+" in the firewall, or correct "+
+			"cluster-announce-ip and cluster-announce-bus-port of "+names(blocked), "", blocked...))
 	}
 	for _, n := range nodes {
 		f.Steps = append(f.Steps, step(RemoveNode, "If "+n.Name+" no longer runs and is not needed, remove it",

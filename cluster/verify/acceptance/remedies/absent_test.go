@@ -1,7 +1,6 @@
 package remedies
 
 import (
-	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -15,7 +14,6 @@ import (
 
 	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/child"
 	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/harness"
-	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/internal/obedient"
 	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 	"github.com/laurocaetano/foxtail/resp/health"
 )
@@ -324,21 +322,6 @@ func TestEmptiedNodeKeepsItsName(t *testing.T) {
 			return nil
 		})
 	}
-}
-
-func TestStoppedInMemoryShardHasNoDataToKeep(t *testing.T) {
-	tier.Slow(t)
-	t.Parallel()
-	s := newScene(t, &remedyCase{})
-	second := s.startCluster(1).Add("--shard", "2", "--appendonly", "no")
-	s.expectData(second)
-	second.Kill()
-	s.Await("the loss of the shard", func(r *obedient.Report) error {
-		if found := r.OfKind("no-majority"); len(found) == 0 || !strings.Contains(found[0].Detail, "is gone") {
-			return errors.New("the status does not say that the data is gone")
-		}
-		return nil
-	})
 }
 
 // forgetFirstNode kills the first node of a cluster, and restarts the others, which then know nothing of its launch.

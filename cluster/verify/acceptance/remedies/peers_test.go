@@ -1,12 +1,14 @@
 package remedies
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/verify/torture/network"
 	"github.com/laurocaetano/foxtail/resp/health"
 )
 
@@ -76,7 +78,7 @@ var _ = register(remedyCase{
 	},
 })
 
-// These cases have a voter whose log cannot be trusted. A slow or broken link keeps the leader from repairing the log.
+// These cases have a voter whose log cannot be trusted. A broken link keeps the leader from repairing the log.
 var _ = register(remedyCase{
 	kind: "lost-entries", name: "power loss", actions: []health.Action{health.Wait},
 	beside: []string{"no-majority", "loading"},
@@ -95,9 +97,9 @@ var _ = register(remedyCase{
 	},
 }, remedyCase{
 	kind: "other-history", name: "two disks restored", actions: []health.Action{health.Wait},
-	beside: []string{"behind", "loading", "data-lost", "set-aside"},
+	beside: []string{"data-lost", "silent", "cut-from-leader"},
 	run: func(t *testing.T, s *scene) {
-		c := s.startProxied(3, "--auto-aof-rewrite-min-size", "1mb")
+		c := s.startProxied(3, "--cluster-node-timeout", "1500")
 		var copies []string
 		for i, n := range c.Nodes[:2] {
 			c.killNode(i)
@@ -118,9 +120,22 @@ var _ = register(remedyCase{
 			c.restartNode(i)
 		}
 		s.write(s.Asked)
-		c.writeBallast()
-		c.slowLinksTo(2)
+		within(t, s.WaitMax, "the preferred leader", func() error {
+			if c.Leader() != c.Nodes[0] {
+				return errors.New("another node leads")
+			}
+			return nil
+		})
+
+		// The leader sees the other history one message before the node does. A cut holds that message back.
+		setLinksToThird := func(link network.Condition) {
+			c.Set(0, 2, link)
+			c.Set(1, 2, link)
+		}
+		setLinksToThird(network.Condition{Delay: time.Second})
 		c.restartNode(2)
+		c.Nodes[0].WaitFor("the other history", nodeLogHas(c.Nodes[0], "entries that this leader does not have"))
+		setLinksToThird(network.Condition{Cut: true})
 		s.Perform(s.step(health.Wait, ""), c.Heal)
 		s.expectEnd("data-lost", "set-aside")
 		s.expectData(c.Nodes[2])
