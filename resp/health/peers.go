@@ -101,7 +101,8 @@ func cutFromLeader(v *view) []finding {
 // isCutOff reports whether the follower from lacks a connection to another running follower.
 func (v *view) isCutOff(from, to *Node) bool {
 	leader := v.leader()
-	if !lacksPeer(from, to) || from == leader || to == leader || v.isRival(from) != v.isRival(to) {
+	isOwnAddress := from.Address == to.Address // The node cannot reach the member that it has replaced.
+	if !lacksPeer(from, to) || isOwnAddress || from == leader || to == leader || v.isRival(from) != v.isRival(to) {
 		return false
 	}
 	// If the asked node is one end of the broken link, the other end gives no status, but still replies to the leader.
