@@ -8,6 +8,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/balance"
+	"github.com/laurocaetano/foxtail/resp/internal/flow"
 )
 
 // newReplica returns a client of a server that has completed a full synchronization from a Redis primary. step proposes
@@ -69,6 +70,27 @@ func TestReplicaofNoOneFailsWhileThePrimaryRefusesTheLogin(t *testing.T) {
 	c.do("REPLICAOF", "NO", "ONE")
 	if !h.rep.eng.Following().Ending {
 		t.Error("the cutover from a source that is down does not begin")
+	}
+}
+
+func TestErrorOfTheLinkStaysVisibleDuringTheNextAttempt(t *testing.T) {
+	c, _ := newReplica(t)
+	c.h.srv.SetSource(SourceLink{Status: "connect", Error: "timeout", Began: c.h.rep.eng.Following().Began})
+	for _, status := range []string{"connecting", "sync"} {
+		c.h.srv.SetSource(SourceLink{Status: status})
+		if info := c.do("INFO", "replication"); strings.Contains(info, "link_error:timeout") != (status != "sync") {
+			t.Errorf("in the state %s, INFO has:\n%s", status, info)
+		}
+	}
+}
+
+func TestSlowEntriesOfAFullSynchronizationAreNoLongCommand(t *testing.T) {
+	c, step := newReplica(t)
+	step((*engine.BatchWriter).BeginCopy)
+	c.h.runUntilIdle()
+	c.h.srv.gate.Set(flow.Applying|flow.Overdue, true)
+	if got := c.h.srv.serving.readAndWriteCause(); got != causeCopying {
+		t.Errorf("the cause is %q", got)
 	}
 }
 
