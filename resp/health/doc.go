@@ -25,6 +25,7 @@
 //
 //	node.go             Read, and the members
 //	report.go           Judge, and the report
+//	watcher.go          the confirmation of findings across successive reports
 //	serving.go          what the nodes have observed of reads and writes
 //	verdict.go          the statement about reads and writes, and the levels
 //	table.go            all kinds of findings, with their finders and runbooks

@@ -52,3 +52,10 @@ func TestElectionThatWaitsForTheReplayIsNoNetworkFault(t *testing.T) {
 		}
 	}
 }
+
+func TestStartOfTheOnlyVoterIsNoFailedElection(t *testing.T) {
+	r := judged(t, up+"raft_leader= leader_seconds=5 "+fails("loading", "loading"))
+	if len(r.Troubles) != 1 || r.Troubles[0].Kind != "loading" {
+		t.Errorf("the status reports %+v", r.Troubles)
+	}
+}

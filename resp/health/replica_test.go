@@ -25,3 +25,28 @@ func TestRefusedReplicaIsAWarningThatNamesTheDirective(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAReplicaThatHearsItsSourceIsAdvisedToCutOver(t *testing.T) {
+	const source = up + "master_host=redis1 master_port=6379 master_link_status="
+	readOnly, copying := fails("ok", "read-only"), "loading=1 "+fails("copying", "copying")
+	for state, want := range map[string]string{
+		"down " + readOnly: "well A migration is in progress: replica-syncing []",
+		"down " + copying:  "well A migration is in progress: replica-syncing []",
+		"up master_last_io_seconds_ago=10 " + readOnly: "well Reads are available: replica [end-replication]",
+		"up master_last_io_seconds_ago=15 " + readOnly: "warning Reads are available, but the source redis1:6379 is " +
+			"silent: source-silent []",
+	} {
+		r := judged(t, source+state, source+state, source+state)
+		got := fmt.Sprint(r.Level, " ", r.Headline, ":")
+		for _, f := range r.Troubles {
+			var actions []Action
+			for _, s := range f.Steps {
+				actions = append(actions, s.Action)
+			}
+			got += fmt.Sprint(" ", f.Kind, " ", actions)
+		}
+		if got != want || len(r.Outages) == 0 {
+			t.Errorf("%s: got %q with the refusals %v, want %q", state, got, r.Outages, want)
+		}
+	}
+}

@@ -86,7 +86,10 @@ func (v *view) hasShards() bool {
 }
 
 // Judge returns the health report of a cluster, from the nodes that Read has returned.
-func Judge(nodes []Node) Report {
+func Judge(nodes []Node) Report { return judge(nodes, slices.Clip) }
+
+// judge is like Judge, but reports only the findings that confirm returns.
+func judge(nodes []Node, confirm func([]finding) []finding) Report {
 	groups := groupsOf(nodes)
 	shards, all := shardViews(nodes, groups), newView(nodes, groups)
 	found := runAllFinders(shards, &all)
@@ -94,9 +97,9 @@ func Judge(nodes []Node) Report {
 	r := Report{Troubles: []Trouble{}}
 	whyToleranceUnknown := r.countVotes(shards, &all)
 	service := observe(nodes, shards)
-	r.verdict(&service, sortByUrgency(&all, found, service.primaryOutages()))
+	r.verdict(&service, confirm(sortByUrgency(&all, found, service.primaryOutages())))
 
-	if r.Level == Well {
+	if r.Level == Well && !service.isSynchronizing {
 		r.addDetail(cmp.Or(whyToleranceUnknown, durabilityByShard(shards)))
 	}
 	r.addDetail(all.standbyText())
@@ -233,9 +236,9 @@ func (v *view) unlistedVoters() int {
 
 // inSentence lowercases the first word of a headline for use inside a sentence. Names of nodes keep their case.
 func inSentence(headline string) string {
-	for _, word := range []string{"The ", "A ", "An ", "No ", "Memory ", "Zone ", "Shard ", "Acknowledged ", "Other "} {
-		if rest, ok := strings.CutPrefix(headline, word); ok {
-			return strings.ToLower(word) + rest
+	for _, word := range strings.Fields("The There A An No Memory Zone Shard Acknowledged Other") {
+		if rest, ok := strings.CutPrefix(headline, word+" "); ok {
+			return strings.ToLower(word) + " " + rest
 		}
 	}
 	return headline

@@ -55,18 +55,19 @@ type serving struct {
 	withSilentShard []*Node // some requests fail, and a shard without a known read failure has not replied
 	silent          []*Node
 
-	// replicaRefusals lists the intended refusals of writes by a healthy replica. Such a refusal is not in outages, and
-	// does not keep a node out of working.
+	// replicaRefusals lists the intended refusals of a healthy replica. Such a refusal is not in outages, and does not
+	// keep a node out of working.
 	replicaRefusals []Outage
+	isSynchronizing bool // the healthy replica has no complete copy, or is reconnecting to its source
 }
 
 // observe collects from all nodes whether their reads and writes succeed. The argument views has one element per
 // shard.
 func observe(nodes []Node, views []view) serving {
 	s := serving{nodes: nodes}
-	isHealthyReplica := (&view{nodes: nodes}).replicates() && !slices.ContainsFunc(views, func(v view) bool {
-		return v.lacksQuorum()
-	})
+	all := view{nodes: nodes}
+	isHealthyReplica := all.replicates() && !slices.ContainsFunc(views, func(v view) bool { return v.lacksQuorum() })
+	s.isSynchronizing = isHealthyReplica && all.first((*Node).isLinkedToSource) == nil
 	for i := range nodes {
 		n := &nodes[i]
 		if n.State == Silent {
@@ -78,7 +79,7 @@ func observe(nodes []Node, views []view) serving {
 
 		outages, isUnsure := n.outages(views)
 		outages = slices.DeleteFunc(outages, func(o Outage) bool {
-			isIntended := isHealthyReplica && o.Reads == "" && o.Writes == ReadOnly
+			isIntended := isHealthyReplica && (o.Reads == "" && o.Writes == ReadOnly || o.Reads == Copying)
 			if isIntended {
 				s.replicaRefusals = addOutage(s.replicaRefusals, o)
 			}
@@ -227,12 +228,15 @@ func causeOf(state Cause) Cause {
 	return state
 }
 
-// servingSeconds returns for how long reads or writes have failed in the node's own shard, or unknownSeconds.
+// servingSeconds returns for how long the present failure has lasted in the node's own shard, or unknownSeconds. Writes
+// fail whenever reads do, and may have begun to fail much earlier for another cause.
 func (n *Node) servingSeconds() int64 {
-	if !n.ServingReadsSeconds.IsSet && !n.ServingWritesSeconds.IsSet {
-		return unknownSeconds
+	if n.ServingReadsSeconds.IsSet && causeOf(n.ServingReads) != "" {
+		return n.ServingReadsSeconds.Value
+	} else if n.ServingWritesSeconds.IsSet {
+		return n.ServingWritesSeconds.Value
 	}
-	return max(n.ServingReadsSeconds.Value, n.ServingWritesSeconds.Value)
+	return unknownSeconds
 }
 
 // observes reports whether the node says that reads or writes in its own shard fail for one of the given causes.

@@ -134,6 +134,8 @@ func (s *serving) whatFails() string {
 // available.
 func (s *serving) whatWorks() string {
 	switch {
+	case s.isSynchronizing:
+		return "A migration is in progress"
 	case len(s.working) == 0:
 		return "It is not known whether reads and writes are available"
 	case len(s.outages)+len(s.unsure)+len(s.silent) > 0:
@@ -169,7 +171,9 @@ func (s *serving) detail() string {
 		}
 		sentences = append(sentences, sentence+": "+s.why(o)+".")
 	}
-	if s.isFailure() && len(s.working) > 0 {
+	if s.isSynchronizing {
+		sentences = append(sentences, "Reads get -LOADING while a full synchronization replaces the data.")
+	} else if s.isFailure() && len(s.working) > 0 {
 		sentences = append(sentences, s.availabilityText()+" "+s.onNodes(s.working)+".")
 	}
 	if len(s.replicaRefusals) > 0 {

@@ -5,7 +5,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"io/fs"
 	"net"
 	"slices"
 	"strings"
@@ -19,7 +18,7 @@ import (
 
 // unanswered returns the report for a node that has given no status. The level is Failure, because the node is not
 // known to serve.
-func unanswered(addr string, err error, root fs.FS) health.Report {
+func unanswered(addr string, err error) health.Report {
 	t := health.Trouble{Kind: health.NoReply, Level: health.Failure, Seconds: unknownFigure}
 	if isRefusedLogin(err) {
 		t.Kind = health.LoginRefused
@@ -32,7 +31,9 @@ func unanswered(addr string, err error, root fs.FS) health.Report {
 	case errors.Is(err, syscall.ECONNREFUSED):
 		t.Headline = addr + " is not running"
 		t.Detail = "Nothing listens on that port. Ask another node for the state of the cluster."
-		t.Steps = howToStart(addr, root)
+		if addr == defaultAddr {
+			t.Detail += " If the node has another port, give its address, such as 127.0.0.1:7001 for the demo."
+		}
 	case because != "":
 		t.Headline = addr + " is unreachable, because " + because
 		t.Detail = advice
@@ -144,26 +145,4 @@ const unknownFigure = -1
 func isUnanswered(err error) bool {
 	var timeout net.Error
 	return errors.Is(err, net.ErrClosed) || errors.As(err, &timeout) && timeout.Timeout()
-}
-
-// howToStart returns advice for a default local address at which nothing listens. It suggests systemctl if the file
-// system root contains the systemd unit, and another port otherwise. It returns nil for other addresses.
-func howToStart(addr string, root fs.FS) []health.Step {
-	has := func(name string) bool {
-		_, err := fs.Stat(root, name)
-		return err == nil
-	}
-	hasUnit := func(dir string) bool { return has(dir + "/systemd/system/foxtail.service") }
-	switch {
-	case addr != defaultAddr && addr != "localhost:6379":
-		return nil
-	case has("run/systemd/system") && slices.ContainsFunc([]string{"etc", "usr/lib", "lib"}, hasUnit):
-		return []health.Step{
-			{Action: health.StartNode, Text: "Start the node:", Command: "systemctl start foxtail"},
-			{Action: health.Inspect, Text: "Find out why it stopped, or whether it listens on another port:",
-				Command: "systemctl status foxtail"},
-		}
-	}
-	return []health.Step{{Action: health.Inspect, Text: "If the node has another port, give that port. For the demo:",
-		Command: "foxtail status 127.0.0.1:7001"}}
 }

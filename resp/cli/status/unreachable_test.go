@@ -11,7 +11,6 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
-	"testing/fstest"
 
 	"github.com/laurocaetano/foxtail/resp/cli/access"
 )
@@ -33,27 +32,9 @@ func TestConnectionErrorsAreExplained(t *testing.T) {
 		"is running, but speaks another protocol":          errors.New("malformed reply: type byte 'H'"),
 		"does not report its status":                       errors.New("something new"),
 	} {
-		got := unanswered("fox:1", fmt.Errorf("fox:1: %w", err), fstest.MapFS{})
+		got := unanswered("fox:1", fmt.Errorf("fox:1: %w", err))
 		if !strings.HasPrefix(got.Headline, "fox:1 "+want) || len(got.Troubles[0].Steps) > 0 {
 			t.Errorf("%v: got %+v, want %q", err, got, want)
-		}
-	}
-}
-
-func TestSystemctlOnlyWhereTheServiceIs(t *testing.T) {
-	const unit, systemd = "usr/lib/systemd/system/foxtail.service", "run/systemd/system/x"
-	for _, c := range []struct {
-		addr string
-		root fstest.MapFS
-		want bool
-	}{
-		{defaultAddr, fstest.MapFS{unit: {}, systemd: {}}, true},
-		{"127.0.0.1:7001", fstest.MapFS{unit: {}, systemd: {}}, false},
-		{defaultAddr, fstest.MapFS{unit: {}}, false},
-		{defaultAddr, fstest.MapFS{systemd: {}}, false},
-	} {
-		if got := fmt.Sprint(howToStart(c.addr, c.root)); strings.Contains(got, "systemctl") != c.want {
-			t.Errorf("%s with %v: %s", c.addr, c.root, got)
 		}
 	}
 }

@@ -1,0 +1,35 @@
+package health
+
+import (
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestWatcherReportsAFaultOfConnectionsOnlyIfItLasts(t *testing.T) {
+	const old, young, cut = up + "uptime_in_seconds=60 ", up + "uptime_in_seconds=1 ", "unreached=fox3.example.org:6379"
+	var w Watcher
+	for _, c := range []struct {
+		second       int64
+		member, want string
+	}{
+		{0, old + cut, "cut-off"}, // The first status has no predecessor.
+		{1, old, ""},
+		{2, old + cut, ""},
+		{4, old + cut, "cut-off"},
+		{5, young + cut, ""},
+		{6, down, "node-down"},
+	} {
+		nodes, err := Read(reply(strings.Join([]string{old, c.member, old}, "\n")))
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := ""
+		for _, f := range w.Judge(nodes, time.Unix(c.second, 0)).Troubles {
+			got += string(f.Kind)
+		}
+		if got != c.want {
+			t.Errorf("in second %d, the findings are %q, want %q", c.second, got, c.want)
+		}
+	}
+}
