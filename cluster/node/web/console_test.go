@@ -134,7 +134,7 @@ func TestConsoleShowsWhatTheNodeReplies(t *testing.T) {
 		`"level":"well"`,
 		`"node":"n1"`, `"name":"10.0.0.1"`, `"samples":[[10,7]]`, `"events":[{"detail":"","kind":"down","name":"10.0.0.2","nodeId":"n2","timeMs":9}]`,
 		`"command":"SET \"a b\" \"\""`, `"slower":10000`, `"hasHistory":true`,
-		`"node":1,"time":1700000000,"usec":12000`, `{"blocked":1,"connections":1,"library":"go 1","memory":2048,"name":"\u003cb\u003eshop\u003c/b\u003e"}`, `"name":"10.0.0.9"`,
+		`"node":1,"time":1700000000,"usec":12000`, `{"blocked":1,"connections":1,"libraries":["go 1"],"memory":2048,"name":"\u003cb\u003eshop\u003c/b\u003e"}`, `"name":"10.0.0.9"`,
 		`{"expires":1,"keys":3,"name":"db0","ttl":2000}`,
 	} {
 		if !strings.Contains(string(text), part) {

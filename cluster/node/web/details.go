@@ -51,11 +51,11 @@ type slowCall struct {
 
 // clientsOf summarizes the connections that share a client name, or a host if they have no name.
 type clientsOf struct {
-	Name        string `json:"name"`
-	Library     string `json:"library"`
-	Connections int    `json:"connections"`
-	Blocked     int    `json:"blocked"`
-	Memory      int64  `json:"memory"`
+	Name        string   `json:"name"`
+	Libraries   []string `json:"libraries"`
+	Connections int      `json:"connections"`
+	Blocked     int      `json:"blocked"`
+	Memory      int64    `json:"memory"`
 }
 
 type databaseOf struct {
@@ -198,11 +198,14 @@ func groupClients(text string) []clientsOf {
 		}
 		g := groups[name]
 		if g == nil {
-			g = &clientsOf{Name: name, Library: strings.TrimSpace(f["lib-name"] + " " + f["lib-ver"])}
+			g = &clientsOf{Name: name, Libraries: []string{}}
 			groups[name] = g
 		}
 
 		g.Connections++
+		if library := strings.TrimSpace(f["lib-name"] + " " + f["lib-ver"]); library != "" {
+			g.Libraries = append(g.Libraries, library)
+		}
 		if strings.Contains(f["flags"], "b") {
 			g.Blocked++
 		}
@@ -212,6 +215,8 @@ func groupClients(text string) []clientsOf {
 
 	list := []clientsOf{}
 	for _, g := range groups {
+		slices.Sort(g.Libraries)
+		g.Libraries = slices.Compact(g.Libraries)
 		list = append(list, *g)
 	}
 	slices.SortFunc(list, func(a, b clientsOf) int {

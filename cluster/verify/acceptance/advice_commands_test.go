@@ -181,10 +181,6 @@ func (o *obedientOperator) move(db, shard string) {
 	})
 }
 
-func memberID(t *testing.T, n *harness.Node) string {
-	return regexp.MustCompile(`raft_node_id:(\w+)`).FindStringSubmatch(do(t, n, "INFO", "raft"))[1]
-}
-
 // adviceCases cause a problem, and follow the advice until the problem ends. Each case must follow its actions.
 var adviceCases = []struct {
 	name    string

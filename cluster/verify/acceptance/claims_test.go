@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -197,4 +198,8 @@ func waitReplaced(t *testing.T, c *harness.Cluster, old *harness.Node) {
 		}
 		return nil
 	})
+}
+
+func memberID(t *testing.T, n *harness.Node) string {
+	return regexp.MustCompile(`raft_node_id:(\w+)`).FindStringSubmatch(do(t, n, "INFO", "raft"))[1]
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http/httptest"
+	"os"
 	"strings"
 	"testing"
 
@@ -15,6 +16,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/cluster/node/web"
 	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/harness"
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/internal/obedient"
 	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 	started "github.com/laurocaetano/foxtail/resp/launch"
 )
@@ -80,17 +82,19 @@ func TestConsoleDoesNotRemoveANodeThatHasReturned(t *testing.T) {
 func TestConsoleCommandReplacesALostNode(t *testing.T) {
 	t.Parallel()
 	c := startConsoleCluster(t)
-	o := &obedientOperator{t: t, asked: c.Nodes[2], dir: t.TempDir()}
-	do(t, o.asked, "SET", "kept", "1")
-	o.lose(c.Nodes[0])
+	do(t, c.Nodes[2], "SET", "kept", "1")
+	c.Nodes[0].Kill()
+	if err := os.RemoveAll(c.Nodes[0].Dir); err != nil {
+		t.Fatal(err)
+	}
 
 	const command = `[...document.querySelectorAll('.step')].find(step => step.innerText.includes('permanently lost'))
 		?.querySelector('code').textContent`
 	c.until(command)
 	c.picture("real-lost", true)
 	c.until(`document.querySelector('tr.off [data-head^=Lag]').textContent.match(/^(–|0)$/)`)
-	o.start(c.text(command))
-	o.expectData(c.Nodes[0])
+	obedient.New(t).Start(obedient.Step{Command: c.text(command)})
+	within(t, harness.WaitMax, "the data of the new node", repliesWith(c.Nodes[0], "1", "GET", "kept"))
 	c.shows(".votes", "3 of 3 up, tolerates 1 failure")
 	c.hasNoErrors()
 }
@@ -183,6 +187,7 @@ func TestLoginDialogShowsAWrongPassword(t *testing.T) {
 	b.do(chromedp.KeyEvent("node-secret\r"))
 	b.shows(".votes", "1 of 1 up")
 	b.until(`!document.querySelector('dialog[open]') && !/wrong/i.test(document.body.innerText)`)
+	b.until(`document.activeElement.innerText !== 'Log out'`)
 	b.hasNoErrors()
 }
 

@@ -108,7 +108,7 @@ func (b *tab) until(expression string) {
 func (b *tab) press(action string) {
 	b.t.Helper()
 	b.until(fmt.Sprintf(`(() => {
-		const button = document.querySelector('[data-do=%s]');
+		const button = document.querySelector('[data-do=%s]:not([aria-disabled])');
 		button?.click();
 		return button;
 	})()`, action))

@@ -21,10 +21,11 @@ const LOGIN_ERRORS = {
 };
 
 let messageTimer;
+let isActing = false; // An action on a node is under way, or the page does not show its result yet.
 
 function handleClick(event) {
 	const button = event.target.closest('[data-do]');
-	if (!button) return;
+	if (!button || (isActing && button.dataset.node)) return;
 
 	const action = button.dataset.do;
 	const node = nodeById(button.dataset.node);
@@ -106,6 +107,7 @@ async function logIn({ user, password }, error) {
 		return;
 	}
 	if (error.isConnected) byId('dialog').close(); // The user may have opened another dialog meanwhile.
+	byId('login').blur(); // The dialog has returned the focus to that button, where a further Enter would log out.
 	pollEverything();
 }
 
@@ -164,9 +166,18 @@ function removalAdvice(node) {
 	return html('p', {}, html('b', {}, 'Start the new node first. '), risk);
 }
 
+// actOnNode disables the nodes' buttons until the page shows the result, because a second click would refer to the
+// state before the action.
 async function actOnNode(action, form, successText) {
+	isActing = true;
+	draw();
+
 	const noReply = { error: 'The node did not answer. Check the state before you try again.' };
 	const reply = await request('console/' + action, form).catch(() => noReply);
 	showMessage(reply.error || successText);
-	poll();
+
+	await latestPoll; // That poll may have begun before the action.
+	await poll();
+	isActing = false;
+	draw();
 }

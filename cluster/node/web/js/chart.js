@@ -89,14 +89,15 @@ function chartSummary(chart, points, begin) {
 	const values = points.filter(hasValue).map(point => point.value);
 	if (values.length === 0) return chart.title + ': no data yet';
 
-	const latest = hasValue(points.at(-1)) ? formatShort(values.at(-1)) : 'no value';
-	const range = `from ${formatShort(Math.min(...values))} to ${formatShort(Math.max(...values))}${chart.unit}`;
+	const format = value => formatWithUnit(value, chart.unit);
+	const latest = hasValue(points.at(-1)) ? format(values.at(-1)) : 'no value';
+	const range = `from ${format(Math.min(...values))} to ${format(Math.max(...values))}`;
 	return `${chart.title}, ${chart.lines[0].name}: now ${latest}, since ${formatMinute(begin * 1000)} ${range}`;
 }
 
 function gridLine(plot, chart, value) {
 	const y = plot.y(value);
-	const label = chart.isLogarithmic && value >= 1000 ? value / 1000 + ' s' : formatShort(value) + chart.unit;
+	const label = chart.isLogarithmic && value >= 1000 ? value / 1000 + ' s' : formatWithUnit(value, chart.unit);
 	return [svg('line', { x1: MARGIN_LEFT, x2: plot.right, y1: y, y2: y }), svg('text', { x: 0, y: y + 4 }, label)];
 }
 

@@ -2,6 +2,7 @@
 
 const COMMAND_LENGTH_MAX = 240;
 const COMMAND_LENGTH_SHORTENED = 200;
+const LIBRARIES_SHOWN_MAX = 3;
 const SLOW_LOG_NODE_NUMBERS = 900; // The ID of a slow command holds its node's member number modulo this value.
 
 function detailsSections() {
@@ -95,7 +96,7 @@ function clientsSection({ clients, clientGroups, connections }) {
 		note: gap === '' ? formatCount(connections) : '',
 		columns: [
 			{ heading: 'Clients', classes: 'left', cellOf: group => group.name },
-			{ heading: 'Library', classes: 'left wide', cellOf: group => group.library },
+			{ heading: 'Library', classes: 'left wide', cellOf: group => describeLibraries(group.libraries) },
 			{ heading: 'Connections', cellOf: group => formatCount(group.connections) },
 			{ heading: 'Blocked', cellOf: group => formatCount(group.blocked) },
 			{ heading: 'Buffers, MB', cellOf: group => (group.memory / MB.bytes).toFixed(1) },
@@ -105,6 +106,11 @@ function clientsSection({ clients, clientGroups, connections }) {
 		gap,
 		footer: omitted > 0 && html('p', { class: 'soft' }, `${formatCount(omitted)} more not shown. See CLIENT LIST.`),
 	});
+}
+
+function describeLibraries(libraries) {
+	const omitted = libraries.length - LIBRARIES_SHOWN_MAX;
+	return libraries.slice(0, LIBRARIES_SHOWN_MAX).join(', ') + (omitted > 0 ? ` and ${omitted} more` : '');
 }
 
 function unlistedClientsSection() {
@@ -130,6 +136,13 @@ function keysSection(databases) {
 		items: databases,
 		emptyText: 'There are no keys.',
 		gap: describeUncountedKeys(),
-		footer: databases.length > 0 && [html('p', { class: 'soft' }, 'Which keys are big?'), commandBox(cluster.bigKeys)],
+		footer: databases.length > 0 && bigKeysHint(databases),
 	});
+}
+
+// bigKeysHint returns the command that finds the big keys of the database with the most keys.
+function bigKeysHint(databases) {
+	const { name } = databases.reduce((most, database) => (database.keys > most.keys ? database : most));
+	const question = `Which keys of ${name} are big?` + (databases.length > 1 ? ' For another database, change -n.' : '');
+	return [html('p', { class: 'soft' }, question), commandBox(`${cluster.bigKeys} -n ${name.replace('db', '')}`)];
 }

@@ -46,6 +46,9 @@ function formatShort(value) {
 	return inUnitsOf(1);
 }
 
+// formatWithUnit is like formatShort, but puts no prefix before a unit such as ' KB', which has its own.
+const formatWithUnit = (value, unit) => (unit && value >= 1e3 ? Math.round(value) : formatShort(value)) + unit;
+
 function formatBytes(bytes) {
 	const unit = [GB, MB, KB].find(unit => bytes >= unit.bytes);
 	if (!unit) return bytes + ' bytes';

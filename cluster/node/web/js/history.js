@@ -27,9 +27,16 @@ function shownPeriod() {
 	return { begin: Math.max(end - HISTORY_SECONDS, knownSince), end };
 }
 
+// isRepeatedSoon reports whether the winner of an election has also won the next one at once, as the first node of a new
+// cluster does.
+function isRepeatedSoon(event) {
+	const next = event.kind === 'leader' && events.slice(events.indexOf(event) + 1).find(({ kind }) => kind === 'leader');
+	return next?.nodeId === event.nodeId && next.timeMs - event.timeMs < SAME_EVENT_WITHIN_MS;
+}
+
 function historySection() {
 	const { begin, end } = shownPeriod();
-	const recentEvents = events.filter(event => event.timeMs / 1000 >= begin);
+	const recentEvents = events.filter(event => event.timeMs / 1000 >= begin && !isRepeatedSoon(event));
 	const shownEvents = recentEvents.slice(-EVENTS_SHOWN_MAX);
 	const omitted = recentEvents.length - shownEvents.length;
 	const width = Math.max(CHART_WIDTH_MIN, document.querySelector('.charts > div')?.clientWidth || CHART_WIDTH_DEFAULT);

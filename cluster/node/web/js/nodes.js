@@ -11,7 +11,8 @@ const FAULT_TEXTS = {
 };
 
 const hasFullDisk = node => node.fields.aof_last_write_status === 'err';
-const absenceOf = node => (isUnreachable(node) ? 'unreachable' : 'down');
+const isEmptied = node => node.fields.trouble_cause === 'emptied'; // The node has restarted without its data.
+const absenceOf = node => (isEmptied(node) ? 'emptied' : isUnreachable(node) ? 'unreachable' : 'down');
 const shardRemark = node => node?.fields.shard && remark('· shard ' + node.fields.shard);
 const demotionRemark = ({ fields }) => fields.demoted && remark('· demoted');
 const siteRemark = ({ fields }) =>
@@ -106,8 +107,9 @@ function roleLabel(node) {
 function nodeButtons(node) {
 	if (node.state === 'silent') return [];
 
+	// Unlike the attribute disabled, aria-disabled leaves the focus on the button.
+	const common = { 'data-node': node.id, 'aria-disabled': isActing && 'true' };
 	const button = (action, text) =>
-		action in cluster.offers[node.id] &&
-		html('button', { 'data-do': action, 'data-node': node.id, 'data-key': action }, text);
+		action in cluster.offers[node.id] && html('button', { 'data-do': action, 'data-key': action, ...common }, text);
 	return [button('transfer', 'Make leader'), button('snapshot', 'Snapshot…'), button('remove', 'Remove…')];
 }

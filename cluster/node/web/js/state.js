@@ -23,6 +23,7 @@ let csrfToken = '';
 let lastReplyMs = 0; // the browser's time at which cluster arrived
 let hasPollFailed = false; // The latest poll got no reply.
 let isPolling = false;
+let latestPoll = Promise.resolve();
 let pollCount = 0;
 
 // isOutdated reports whether the node that serves this page has stopped replying.
@@ -54,10 +55,13 @@ async function request(path, form) {
 	return { ...reply, status: response.status };
 }
 
-// poll renews the state, and draws the page.
-async function poll() {
-	if (isPolling) return;
+// poll renews the state and draws the page, unless a poll is under way. The result is the promise of that work.
+function poll() {
+	if (!isPolling) latestPoll = renewState();
+	return latestPoll;
+}
 
+async function renewState() {
 	const since = Math.max(completeUntil - OVERLAP_SECONDS, 0);
 	const wantsDetails = pollCount % POLLS_PER_DETAILS === 0 || haveDetailsExpired();
 	pollCount++;
