@@ -16,24 +16,25 @@ import (
 // Server is a redis-server: one process at a time, always with the same port and directory. Errors in its methods fail
 // the test.
 type Server struct {
-	Port string
+	Port, Dir string
 
 	t    *testing.T
 	args []string
 	cmd  *exec.Cmd // nil while no process runs
 }
 
-// Start starts a server that saves its data only on request, or skips the test if redis-server is not installed.
+// Start starts a server that saves its data only for replicas and on request. Start skips the test if redis-server is
+// not installed.
 func Start(t *testing.T, args ...string) *Server {
 	t.Helper()
 	if _, err := exec.LookPath("redis-server"); err != nil {
 		t.Skip("redis-server is not installed")
 	}
 
-	s := &Server{t: t, Port: strconv.Itoa(harness.FreePort(t))}
-	// With a file, Redis starts a full synchronization at once, and announces its size.
+	s := &Server{t: t, Port: strconv.Itoa(harness.FreePort(t)), Dir: t.TempDir()}
+	// With a file, Redis starts a full synchronization at once.
 	s.args = slices.Concat([]string{
-		"--bind", "127.0.0.1", "--port", s.Port, "--dir", t.TempDir(), "--save", "", "--repl-diskless-sync", "no",
+		"--bind", "127.0.0.1", "--port", s.Port, "--dir", s.Dir, "--save", "", "--repl-diskless-sync", "no",
 		"--enable-debug-command", "yes",
 	}, args)
 	t.Cleanup(s.Kill)
