@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 )
@@ -52,17 +53,22 @@ func oldDirectories(v *view) []finding {
 		Detail: "An empty node has joined at the address of each such member, before the old directory returned. " +
 			"A replaced member keeps its data and its vote until a new member has the data.",
 	}
-	// With a voter to spare, one node at a time can be emptied in place. Otherwise, new nodes must be added first.
-	if v.votersUp > v.quorum {
-		next := returned[0]
+	newNodes := v.where(func(n *Node) bool { return n.State == Up && !n.isFormer() })
+	switch {
+	case v.votersUp > v.quorum:
+		// With a voter to spare, one node at a time is emptied in place. The oldest member gives up its vote first.
+		next := slices.MinFunc(returned, func(a, b *Node) int { return cmp.Compare(a.Number, b.Number) })
 		f.Steps = []Step{step(RejoinNode, "Stop "+next.Name+", move the files out of its data directory, and start "+
 			next.Name+" again. Check the status before you change the next node", "", next)}
-		return []finding{f}
-	}
-
-	f.Steps = []Step{v.addNode("Keep " + names(returned) + " running, and add as many nodes at other addresses")}
-	for _, n := range v.where(v.isDisplaced) {
-		f.Steps = append(f.Steps, step(RemoveNode, "Then remove "+n.Name, v.serverCommand("REMOVE", n), n))
+	case v.votersUp < v.voters:
+		f.Detail += " Keep " + names(returned) + " running until all voters are back."
+	case len(newNodes) < len(returned):
+		f.Steps = []Step{v.addNode("Keep " + names(returned) + " running, and add a node at another address")}
+	default:
+		for _, n := range v.where(v.isDisplaced) {
+			f.Steps = append(f.Steps, step(RemoveNode, "Remove "+n.Name+", so that a running node gets its vote",
+				v.serverCommand("REMOVE", n), n))
+		}
 	}
 	return []finding{f}
 }

@@ -229,19 +229,6 @@ func mayLack(v *view) []finding {
 	}}
 }
 
-func hasOther(v *view) []finding {
-	nodes := v.votersWithFault(isOther)
-	if len(nodes) == 0 {
-		return nil
-	}
-	return []finding{{
-		Kind: "other-history", Headline: names(nodes) + verb(nodes, " has", " have") + " a different history",
-		Detail: "The disk was restored to an earlier state, or has entries that the cluster does not have. The node " +
-			"moves its files to a backup directory, and is resynchronized from a snapshot.",
-		Nodes: ids(nodes), Steps: []Step{v.waitStep("Wait for the resynchronization", nodes...)},
-	}}
-}
-
 // twoVotes finds a shard that is less robust than a single node, because it needs both of its voters.
 func twoVotes(v *view) []finding {
 	voters := v.where(func(n *Node) bool { return n.Voter })

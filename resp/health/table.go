@@ -47,7 +47,6 @@ var table = []row{
 	{"behind", shard(behind), explains(270, Behind, NoQuorum), docCatchUp},
 	{"silent", shard(silent), explains(240, NoQuorum, Unreachable), docSlow},
 	{"lost-entries", shard(mayLack), warning, docMissingVoter},
-	{"other-history", shard(hasOther), warning, docDiskSnapshots},
 	{"stopping", shard(stopping), explains(290, Stopping), docRestart},
 	{"loading", shard(loading), explains(300, Loading), docRestart},
 	{"two-votes", shard(twoVotes), warning, docSmallestCluster},
@@ -141,7 +140,6 @@ const (
 	docDefaultPassword  = "reference/edge-cases.md#the-password-of-default"
 	docDirectives       = "reference/edge-cases.md#when-a-file-and-the-cluster-disagree"
 	docDiskFull         = "operate/troubleshooting.md#disk-full"
-	docDiskSnapshots    = "operate/disaster-recovery.md#restore-from-disk-or-vm-snapshots"
 	docDivergence       = "operate/troubleshooting.md#divergence-a-nodes-data-differs"
 	docEncryption       = "operate/backup.md#encryption"
 	docFailback         = "operate/standby.md#fail-back"

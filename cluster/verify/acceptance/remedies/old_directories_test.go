@@ -2,12 +2,9 @@ package remedies
 
 import (
 	"errors"
-	"slices"
-	"strings"
 	"testing"
 
 	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/harness"
-	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/internal/obedient"
 	"github.com/laurocaetano/foxtail/resp/health"
 )
 
@@ -15,36 +12,19 @@ var _ = register(remedyCase{
 	kind: "old-directories", name: "shard of one node", actions: []health.Action{health.AddNode, health.RemoveNode},
 	run: func(t *testing.T, s *scene) {
 		s.returnOldDirectories(1)
-		s.StartElsewhere(s.step(health.AddNode, "other addresses"))
-		s.follow(health.RemoveNode, "Then remove")
+		s.StartElsewhere(s.step(health.AddNode, "another address"))
+		s.follow(health.RemoveNode, "the successor of fox1")
 		s.expectEnd()
 	},
 }, remedyCase{
 	kind: "old-directories", name: "shard of three nodes", actions: []health.Action{health.RejoinNode},
 	run: func(t *testing.T, s *scene) {
-		nodes := s.returnOldDirectories(3)
-		for len(nodes) > 0 {
-			var next int
-			var step obedient.Step
-			s.seen()
-			s.Await("the next node to empty", func(r *obedient.Report) error {
-				for _, trouble := range r.OfKind("old-directories") {
-					step = obedient.Step{Step: trouble.Steps[0], Kind: trouble.Kind}
-					next = slices.IndexFunc(nodes, func(n *harness.Node) bool {
-						return strings.HasPrefix(step.Text, "Stop "+n.Name+",")
-					})
-					if step.Action == health.RejoinNode && next >= 0 {
-						return nil
-					}
-				}
-				return errors.New("no step empties another node")
+		for _, n := range s.returnOldDirectories(3) {
+			s.Perform(s.step(health.RejoinNode, "Stop "+n.Name+","), func() {
+				s.stopForRepair(n)
+				s.moveDirectoryAside(n)
+				n.Launch()
 			})
-			s.Perform(step, func() {
-				s.stopForRepair(nodes[next])
-				s.moveDirectoryAside(nodes[next])
-				nodes[next].Launch()
-			})
-			nodes = slices.Delete(nodes, next, next+1)
 		}
 		s.expectEnd()
 	},

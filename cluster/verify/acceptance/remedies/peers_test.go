@@ -1,14 +1,10 @@
 package remedies
 
 import (
-	"errors"
-	"os"
-	"path/filepath"
 	"syscall"
 	"testing"
 	"time"
 
-	"github.com/laurocaetano/foxtail/cluster/verify/torture/network"
 	"github.com/laurocaetano/foxtail/resp/health"
 )
 
@@ -78,7 +74,7 @@ var _ = register(remedyCase{
 	},
 })
 
-// These cases have a voter whose log cannot be trusted. A broken link keeps the leader from repairing the log.
+// This case has a voter whose log cannot be trusted. A broken link keeps the leader from repairing the log.
 var _ = register(remedyCase{
 	kind: "lost-entries", name: "power loss", actions: []health.Action{health.Wait},
 	beside: []string{"no-majority", "loading"},
@@ -93,51 +89,6 @@ var _ = register(remedyCase{
 		s.Asked = c.Nodes[2]
 		s.Perform(s.step(health.Wait, ""), c.Heal)
 		s.expectEnd()
-		s.expectData(c.Nodes[2])
-	},
-}, remedyCase{
-	kind: "other-history", name: "two disks restored", actions: []health.Action{health.Wait},
-	beside: []string{"data-lost", "silent", "cut-from-leader"},
-	run: func(t *testing.T, s *scene) {
-		c := s.startProxied(3, "--cluster-node-timeout", "1500")
-		var copies []string
-		for i, n := range c.Nodes[:2] {
-			c.killNode(i)
-			copies = append(copies, filepath.Join(t.TempDir(), "copy"))
-			if err := os.CopyFS(copies[i], os.DirFS(n.Dir)); err != nil {
-				t.Fatal(err)
-			}
-		}
-		c.restartNode(0)
-		c.restartNode(1)
-		within(t, s.WaitMax, "a write that the restore undoes", s.replies(c.Nodes[2], "OK", "SET", "undone", "1"))
-		for i := range c.Nodes {
-			c.killNode(i)
-		}
-
-		for i, n := range c.Nodes[:2] {
-			s.putDirectoryBack(n, copies[i])
-			c.restartNode(i)
-		}
-		s.write(s.Asked)
-		within(t, s.WaitMax, "the preferred leader", func() error {
-			if c.Leader() != c.Nodes[0] {
-				return errors.New("another node leads")
-			}
-			return nil
-		})
-
-		// The leader sees the other history one message before the node does. A cut holds that message back.
-		setLinksToThird := func(link network.Condition) {
-			c.Set(0, 2, link)
-			c.Set(1, 2, link)
-		}
-		setLinksToThird(network.Condition{Delay: time.Second})
-		c.restartNode(2)
-		c.Nodes[0].WaitFor("the other history", nodeLogHas(c.Nodes[0], "entries that this leader does not have"))
-		setLinksToThird(network.Condition{Cut: true})
-		s.Perform(s.step(health.Wait, ""), c.Heal)
-		s.expectEnd("data-lost", "set-aside")
 		s.expectData(c.Nodes[2])
 	},
 })
