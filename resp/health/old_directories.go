@@ -65,9 +65,11 @@ func oldDirectories(v *view) []finding {
 	case len(newNodes) < len(returned):
 		f.Steps = []Step{v.addNode("Keep " + names(returned) + " running, and add a node at another address")}
 	default:
+		for _, n := range newNodes[:len(returned)] {
+			f.Steps = append(f.Steps, step(PromoteNode, "Promote "+n.Name, v.serverCommand("PROMOTE", n), n))
+		}
 		for _, n := range v.where(v.isDisplaced) {
-			f.Steps = append(f.Steps, step(RemoveNode, "Remove "+n.Name+", so that a running node gets its vote",
-				v.serverCommand("REMOVE", n), n))
+			f.Steps = append(f.Steps, step(RemoveNode, "Then remove "+n.Name, v.serverCommand("REMOVE", n), n))
 		}
 	}
 	return []finding{f}

@@ -9,11 +9,14 @@ import (
 )
 
 var _ = register(remedyCase{
-	kind: "old-directories", name: "shard of one node", actions: []health.Action{health.AddNode, health.RemoveNode},
+	kind: "old-directories", name: "shard of one node",
+	actions: []health.Action{health.AddNode, health.PromoteNode, health.RemoveNode},
 	run: func(t *testing.T, s *scene) {
 		s.returnOldDirectories(1)
 		s.StartElsewhere(s.step(health.AddNode, "another address"))
-		s.follow(health.RemoveNode, "the successor of fox1")
+		removal := s.step(health.RemoveNode, "the successor of fox1")
+		s.follow(health.PromoteNode, "")
+		s.Run(removal)
 		s.expectEnd()
 	},
 }, remedyCase{
