@@ -126,6 +126,15 @@ var _ = register(remedyCase{
 		standby.Start()
 		s.expectData(standby)
 		s.writeUntilReadsFail()
+		within(t, s.WaitMax, "the standby to count the entries that it lacks", func() error {
+			if v, err := harness.Ask(first.Addr(), "RAFT", "STATUS"); !strings.Contains(fmt.Sprint(v), "unit=entries") {
+				return errors.Join(errors.New("no node reports missing entries"), err)
+			}
+			return nil
+		})
+		if r, err := s.Status(); err != nil || len(r.OfKind("in-progress")) > 0 {
+			t.Errorf("a node with a full disk replays nothing: %+v, %v", r.Troubles, err)
+		}
 		s.Perform(s.step(health.FreeDisk, "dir-quota"), func() { do(t, standby, "CONFIG", "SET", "dir-quota", "1gb") })
 		s.expectEnd()
 		s.expectData(standby)
@@ -372,8 +381,7 @@ func (s *scene) deleteBallast(ballast string) {
 
 var diskFiller = strings.Repeat("x", 512<<10)
 
-// writeUntilReadsFail writes at the asked node until another node has used up the reserve of its log. That node then
-// lacks entries, and must not claim to replay them.
+// writeUntilReadsFail writes at the asked node until another node has used up the reserve of its log.
 func (s *scene) writeUntilReadsFail() {
 	s.t.Helper()
 	s.Await("failing reads", func(r *obedient.Report) error {
