@@ -1,12 +1,24 @@
 package resp
 
 import (
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster/nodestatus"
+	"github.com/laurocaetano/foxtail/cluster/nodestatus/report"
 	"github.com/laurocaetano/foxtail/engine"
 )
+
+// valueOf returns a field of a node's report as other nodes receive it, or "" if the field is absent.
+func valueOf(r *report.Node, name string) string {
+	for pair := range slices.Chunk(r.Fields(), 2) {
+		if pair[0] == name {
+			return pair[1]
+		}
+	}
+	return ""
+}
 
 // leavingShards adds a leaving member to the last shard, whose regular member is down.
 type leavingShards struct{ Shards }
@@ -26,8 +38,8 @@ func TestStatusIncludesALeavingMemberOfAnotherShard(t *testing.T) {
 
 	members := h.srv.ClusterStatus(nil)
 	last := members[len(members)-1]
-	if valueOf(last, "id") != "old" || valueOf(last, "former") != "replaced" || valueOf(last, "shard") != "2" {
-		t.Errorf("the last member is %q", last)
+	if last.ID != "old" || last.Former != report.Replaced || last.Shard != 2 {
+		t.Errorf("the last member is %+v", last)
 	}
 	if reads, _ := h.srv.topology.otherShards()[0].servingCauses(); reads != causeNone {
 		t.Errorf("the leaving member serves, but its shard counts as %s", reads)

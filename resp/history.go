@@ -1,10 +1,10 @@
 package resp
 
 import (
-	"slices"
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster/nodestatus"
+	"github.com/laurocaetano/foxtail/cluster/nodestatus/report"
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/internal/flow"
 	"github.com/laurocaetano/foxtail/resp/internal/history"
@@ -130,11 +130,12 @@ func (o *statusSampler) snapshotBytes() (size int64, ok bool) {
 	return 0, false
 }
 
-// statusFields returns the fields of RAFT STATUS that depend on earlier observations.
-func (o *statusSampler) statusFields(st *Status) []string {
+// addToReport adds the fields that depend on earlier observations.
+func (o *statusSampler) addToReport(r *report.Node, st *Status) {
 	o.recordEvents(st) // Otherwise a duration could belong to the state of a second ago.
-	return slices.Concat(o.history.DurationFields(historyMembers(st.dataGroup().Members), peerDownPrefix),
-		o.progress.groupFields(o.now, st), o.standbys.statusFields(st.dataGroup(), o.now.Mono))
+	o.history.AddDurations(r, historyMembers(st.dataGroup().Members))
+	r.Groups = o.progress.groups(st, o.now.Mono)
+	r.PeerStandbyLagSeconds = o.standbys.secondsByID(st.dataGroup(), o.now.Mono)
 }
 
 var _ = sessionCommand("raft|history", -2, admin|engine.NoMulti, cmdRaftHistory).onAllNodes(answerRaftHistory)

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
+	"github.com/laurocaetano/foxtail/cluster/nodestatus/report"
 	"github.com/laurocaetano/foxtail/resp/internal/flow"
 	"github.com/laurocaetano/foxtail/resp/turn"
 )
@@ -156,16 +156,15 @@ func (s *workStep) nextLogLine(now time.Duration) []any {
 	return []any{"percent", 100 * s.Done / s.Total, s.Unit, s.Done, "of", s.Total, "elapsed", s.elapsed(now)}
 }
 
-// statusFields returns a field of RAFT STATUS for each long-running task, as alternating names and values. The
-// description comes last, because it is free text.
-func (l *longWork) statusFields() (texts []string) {
+// report returns the progress of each long-running task for RAFT STATUS.
+func (l *longWork) report() map[int]report.Work {
 	l.sample()
+	work := map[int]report.Work{}
 	for i, s := range l.steps {
-		seconds := int64(s.elapsed(l.now.Mono).Seconds())
-		texts = append(texts, fmt.Sprint(field.WorkPrefix, i),
-			fmt.Sprintf("done=%d,total=%d,unit=%s,seconds=%d,what=%s", s.Done, s.Total, s.Unit, seconds, s.What))
+		seconds := wholeSeconds(s.elapsed(l.now.Mono))
+		work[i] = report.Work{Done: s.Done, Total: s.Total, Unit: s.Unit, Seconds: seconds, What: s.What}
 	}
-	return texts
+	return work
 }
 
 // loadingFields returns the fields that Redis adds to INFO while it is loading. They describe the current step.

@@ -82,8 +82,8 @@ func TestStatusOfASilentMemberHasItsLastAnnouncement(t *testing.T) {
 		"behind": {Reads: "behind", Writes: "behind", Unavailable: true},
 		"":       {Writes: "memory-full"},
 	} {
-		fields := mergeStatus(&nodestatus.Group{}, &nodestatus.Member{ID: "id2", Active: true, Serving: announced}, nil)
-		if got := valueOf(fields, "unavailable"); got != want {
+		m := mergeStatus(&nodestatus.Group{}, &nodestatus.Member{ID: "id2", Active: true, Serving: announced}, nil)
+		if got := string(m.Unavailable); got != want {
 			t.Errorf("after %+v, the member is unavailable for %q, want %q", announced, got, want)
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/engine/value"
 	"github.com/laurocaetano/foxtail/resp/config"
@@ -81,11 +80,11 @@ func (r *replicaRefusals) note(c *Conn, refusal *syncRefusal) {
 	}
 }
 
-// statusFields returns the RAFT STATUS field on a recent refusal, as a name and a value, or nil. The value is the
-// directive that ends the refusals, such as "repl-redis-version=8.8".
-func (r *replicaRefusals) statusFields() []string {
+// recentRemedy returns the directive that ends the refusals, such as "repl-redis-version=8.8". The result is empty if
+// no refusal is recent.
+func (r *replicaRefusals) recentRemedy() string {
 	if r.now.Mono >= r.shownUntil {
-		return nil
+		return ""
 	}
-	return []string{field.ReplicaRefused, r.lastRemedy.Name + "=" + r.lastRemedy.Value}
+	return r.lastRemedy.Name + "=" + r.lastRemedy.Value
 }

@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
 	"github.com/laurocaetano/foxtail/engine"
 )
 
@@ -33,7 +32,7 @@ func TestStatusShowsARecentRefusalOfAReplica(t *testing.T) {
 		h, finishJob := newRefusingNode(t, write)
 		expectShown := func(want string) {
 			t.Helper()
-			if got := valueOf(h.srv.NodeStatus(), field.ReplicaRefused); got != want {
+			if got := h.srv.NodeStatus().ReplicaRefused; got != want {
 				t.Errorf("%.30s: the status shows %q, want %q", write, got, want)
 			}
 		}

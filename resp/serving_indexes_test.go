@@ -55,7 +55,7 @@ func TestStartingFollowerIsReadyOnlyWithItsIndexes(t *testing.T) {
 			n.advance(10 * time.Second)
 			n.expectState("-LOADING", "ok", "ok")
 			if n.rep.announced != (nodestatus.Serving{}) || valueOf(n.srv.NodeStatus(), "awaits_indexes") != "1" {
-				t.Errorf("the node announces %+v, and reports %q", n.rep.announced, n.srv.NodeStatus())
+				t.Errorf("the node announces %+v, and reports %+v", n.rep.announced, n.srv.NodeStatus())
 			}
 
 			library := n.client(Standalone)

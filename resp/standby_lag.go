@@ -3,15 +3,10 @@ package resp
 import (
 	"maps"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster/nodestatus"
 )
-
-// peerStandbyLagPrefix, followed by a node ID, names the status field in which a leader reports the age of the oldest
-// write that a standby lacks, in seconds.
-const peerStandbyLagPrefix = peerPrefix + "_standby_lag_seconds:"
 
 // standbyLags measures for how long each standby of this node's shard has lacked writes. Followers measure too, because
 // a new leader never learns where the log of an absent standby ends, and would count from its own election.
@@ -69,12 +64,13 @@ func (*standbyLags) reported(g *nodestatus.Group) (standbys []*nodestatus.Member
 	return standbys
 }
 
-// statusFields returns the leader's RAFT STATUS fields on the standbys, as alternating names and values.
-func (s *standbyLags) statusFields(g *nodestatus.Group, now time.Duration) (texts []string) {
+// secondsByID returns the leader's report on the standbys.
+func (s *standbyLags) secondsByID(g *nodestatus.Group, now time.Duration) map[string]int64 {
+	lags := map[string]int64{}
 	for _, m := range s.reported(g) {
-		texts = append(texts, peerStandbyLagPrefix+m.ID, strconv.FormatInt(s.seconds(g, m, now), 10))
+		lags[m.ID] = s.seconds(g, m, now)
 	}
-	return texts
+	return lags
 }
 
 // infoFields returns the leader's INFO field with the seconds of writes that a failover would lose. A failover uses the

@@ -1,7 +1,7 @@
 package resp
 
 import (
-	"slices"
+	"maps"
 	"testing"
 	"time"
 
@@ -29,9 +29,9 @@ func TestAgeOfMissingWritesSurvivesAnElection(t *testing.T) {
 		lags.observe(g, now)
 	}
 
-	want := []string{peerStandbyLagPrefix + "id2", "19"}
-	if got := lags.statusFields(g, now); !slices.Equal(got, want) {
-		t.Errorf("the status has %q, want %q", got, want)
+	want := map[string]int64{"id2": 19}
+	if got := lags.secondsByID(g, now); !maps.Equal(got, want) {
+		t.Errorf("the status has %v, want %v", got, want)
 	}
 	if got := lags.infoFields(g, now); len(got) != 1 || got[0].text() != "19" {
 		t.Errorf("INFO has %v, want 19 seconds", got)

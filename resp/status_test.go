@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster/nodestatus"
+	"github.com/laurocaetano/foxtail/cluster/nodestatus/report"
 	"github.com/laurocaetano/foxtail/resp/client"
 	"github.com/laurocaetano/foxtail/resp/health"
 )
@@ -236,11 +237,13 @@ func TestWaitTimeIncludesCommitAndClientPause(t *testing.T) {
 func TestOnlyAStandInOfTheShardIsReported(t *testing.T) {
 	standIn, plain := []nodestatus.Member{{Number: 1, StandsInFor: "absent"}}, []nodestatus.Member{{Number: 1}}
 	for want, groups := range map[string][]nodestatus.Group{
-		"":                     {{Group: 0, Members: standIn}, {Group: 2, Members: plain}},
-		"stands_in_for absent": {{Group: 0, Members: plain}, {Group: 2, Members: standIn}},
+		"":       {{Group: 0, Members: standIn}, {Group: 2, Members: plain}},
+		"absent": {{Group: 0, Members: plain}, {Group: 2, Members: standIn}},
 	} {
-		if got := strings.Join(standInFields(&Status{Number: 1, Groups: groups}), " "); got != want {
-			t.Errorf("the fields are %q, want %q", got, want)
+		var r report.Node
+		(&Status{Number: 1, Groups: groups}).reportRaft(&r)
+		if got := strings.Join(r.StandsInFor, " "); got != want {
+			t.Errorf("the node stands in for %q, want %q", got, want)
 		}
 	}
 }

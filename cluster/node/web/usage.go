@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster/nodestatus"
-	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
+	"github.com/laurocaetano/foxtail/cluster/nodestatus/report"
 	"github.com/laurocaetano/foxtail/resp/health"
 	"github.com/laurocaetano/foxtail/resp/launch"
 )
@@ -62,11 +62,11 @@ func describeUsage(figures health.Usage) *usage {
 
 // usage emits the metrics of a field of INFO, if the field describes a database or a user.
 func (e emitter) usage(name, text string) {
-	if db, isDatabase := strings.CutPrefix(name, field.DatabasePrefix); isDatabase {
+	if db, isDatabase := strings.CutPrefix(name, report.InfoDatabasePrefix); isDatabase {
 		if _, err := strconv.Atoi(db); err == nil {
 			e.databaseUsage(db, nodestatus.ParseDatabaseUsage(text))
 		}
-	} else if digits, isUser := strings.CutPrefix(name, field.HexUserPrefix); isUser {
+	} else if digits, isUser := strings.CutPrefix(name, report.InfoUserPrefix); isUser {
 		if user, err := hex.DecodeString(digits); err == nil {
 			// A label must be UTF-8. Escapes keep two names apart that differ only in invalid bytes.
 			e.userUsage(launch.Printable(string(user)), nodestatus.ParseUserUsage(text))

@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"reflect"
@@ -26,7 +27,7 @@ import (
 // Fields returns the member's map in the reply to RAFT STATUS, as alternating names and values.
 func (m *Member) Fields() []string {
 	fields := encode(nil, reflect.ValueOf(m.Identity))
-	if m.Role != "" {
+	if m.Address != "" {
 		fields = encode(fields, reflect.ValueOf(m.Sighting))
 	}
 	if m.State != Up {
@@ -84,10 +85,7 @@ func layoutOf(t reflect.Type) *layout {
 func (l *layout) add(t reflect.Type, parent, gate []int) {
 	for f := range t.Fields() {
 		name, option, _ := strings.Cut(f.Tag.Get("wire"), ",")
-		s := slot{name, f.Tag.Get("sep"), slices.Concat(parent, f.Index), gate}
-		if s.separator == "" {
-			s.separator = " "
-		}
+		s := slot{name, cmp.Or(f.Tag.Get("sep"), " "), slices.Concat(parent, f.Index), gate}
 		if option == "omitzero" || strings.HasPrefix(f.Type.Name(), "Optional[") {
 			s.gate = s.index
 		}
@@ -225,8 +223,10 @@ func parse(text string, v reflect.Value, separator string) bool {
 		}
 	default:
 		n, err := strconv.ParseInt(text, 10, 64)
+		if err != nil {
+			return false
+		}
 		v.SetInt(n)
-		return err == nil
 	}
 	return true
 }

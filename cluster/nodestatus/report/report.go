@@ -7,6 +7,12 @@ package report
 
 import "github.com/laurocaetano/foxtail/cluster/nodestatus"
 
+// These prefixes of INFO's fields are followed by the number of a database, and by the hexadecimal name of a user.
+const (
+	InfoDatabasePrefix = "database_"
+	InfoUserPrefix     = "usage_of_"
+)
+
 // Member is one element of the reply to RAFT STATUS.
 type Member struct {
 	Identity
@@ -14,10 +20,11 @@ type Member struct {
 	Own      // only a member that is Up has more than the Deployment
 }
 
-// Identity has the fields that every element of the reply has.
+// Identity has the fields that do not depend on a membership or on a reply.
 type Identity struct {
-	ID    string `wire:"id"`
-	State State  `wire:"state"`
+	ID       string `wire:"id"`
+	State    State  `wire:"state"`
+	NodeName string `wire:"name,omitzero"`
 	// UserDenied lists those of raft|transfer, raft|snapshot and raft|server that the asking user may not run. Only the
 	// first element of a reply has the field.
 	UserDenied []string `wire:"user_denied,omitzero"`
@@ -35,17 +42,16 @@ const (
 
 // Sighting describes a member as the other nodes see it.
 type Sighting struct {
-	Address  string          `wire:"address"` // the address for clients
-	Role     string          `wire:"role"`    // leader, follower, candidate or learner
-	Voter    bool            `wire:"voter"`
-	Number   int64           `wire:"number"`
-	NodeName string          `wire:"name,omitzero"`
-	Lag      Optional[int64] `wire:"lag"` // entries behind the leader
-	Joins    bool            `wire:"joins,omitzero"`
-	Demoted  bool            `wire:"demoted,omitzero"`
-	Former   Departure       `wire:"former,omitzero"`
-	Shard    int64           `wire:"shard,omitzero"`         // 0 in a cluster of one shard
-	Slots    []string        `wire:"slots,omitzero" sep:","` // ranges of the shard, if database 0 is partitioned
+	Address string          `wire:"address"` // the address for clients
+	Role    string          `wire:"role"`    // leader, follower, candidate or learner
+	Voter   bool            `wire:"voter"`
+	Number  int64           `wire:"number"`
+	Lag     Optional[int64] `wire:"lag"` // entries behind the leader
+	Joins   bool            `wire:"joins,omitzero"`
+	Demoted bool            `wire:"demoted,omitzero"`
+	Former  Departure       `wire:"former,omitzero"`
+	Shard   int64           `wire:"shard,omitzero"`         // 0 in a cluster of one shard
+	Slots   []string        `wire:"slots,omitzero" sep:","` // ranges of the shard, if database 0 is partitioned
 
 	Siting            `wire:",omitzero"`
 	StandbyLagSeconds Optional[int64] `wire:"standby_lag_seconds"`
@@ -120,7 +126,7 @@ type Own struct {
 	RaftRole                   string          `wire:"raft_role"`
 	RaftTerm                   int64           `wire:"raft_term"`
 	RaftLeader                 string          `wire:"raft_leader"` // the leader's client address
-	RaftLevel                  int64           `wire:"raft_level"`
+	RaftLevel                  int64           `wire:"raft_level,omitzero"`
 	RaftAppliedIndex           int64           `wire:"raft_applied_index"`
 	LeaderSeconds              Optional[int64] `wire:"leader_seconds"`
 	Groups                     map[int]Group   `wire:"raft_group_*"`
@@ -259,9 +265,10 @@ type Rival struct {
 
 // Aside describes the first nodestatus.QuarantinedLog of a node.
 type Aside struct {
-	Dir  string `wire:"aside_dir"`
-	Last int64  `wire:"aside_last"`
-	Kept int64  `wire:"aside_kept"`
+	Dir   string `wire:"aside_dir"`
+	First int64  `wire:"aside_first"` // only the status of version 0.15 reads this field
+	Last  int64  `wire:"aside_last"`
+	Kept  int64  `wire:"aside_kept"`
 }
 
 // Unserved describes the data that no shard owns.

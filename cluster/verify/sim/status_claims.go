@@ -34,14 +34,14 @@ func (w *world) judge(p *proc) (health.Report, []health.Node) {
 	var replies [][]string
 	for _, o := range w.procs {
 		if o != p && o.member() && !w.net.isStalled(p, o) {
-			replies = append(replies, o.core.Server().NodeStatus())
+			replies = append(replies, o.core.Server().NodeStatus().Fields())
 		}
 	}
 
 	var v respclient.Value
-	for _, fields := range p.core.Server().ClusterStatus(replies) {
+	for _, member := range p.core.Server().ClusterStatus(replies) {
 		var m respclient.Value
-		for _, text := range fields {
+		for _, text := range member.Fields() {
 			m.Elems = append(m.Elems, respclient.Value{Str: text})
 		}
 		v.Elems = append(v.Elems, m)

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/laurocaetano/foxtail/cluster/nodestatus/field"
+	"github.com/laurocaetano/foxtail/cluster/nodestatus/report"
 )
 
 // event is a change in the cluster that a node has observed.
@@ -173,23 +173,24 @@ func (h *Recorder) addEvent(unixMs int64, kind string, m *Member, detail string)
 	h.events = append(h.events, event{unixMs, kind, m.ID, detail, m.Name, m.Address})
 }
 
-// DurationFields returns names and values for RAFT STATUS: for how many seconds this node has had its current leader,
-// or no leader, and for how many seconds each current problem has lasted. The name for a member that is down is
-// downPrefix followed by the member's ID.
-func (h *Recorder) DurationFields(members []Member, downPrefix string) (texts []string) {
+// AddDurations adds to a node's report for how many seconds the node has had its current leader, or no leader, and for
+// how many seconds each current problem has lasted.
+func (h *Recorder) AddDurations(r *report.Node, members []Member) {
 	_, nowMs := h.Now()
-	add := func(name string, sinceMs int64) {
-		if sinceMs != 0 {
-			texts = append(texts, name, strconv.FormatInt(max(nowMs-sinceMs, 0)/1000, 10))
+	secondsSince := func(sinceMs int64) report.Optional[int64] {
+		if sinceMs == 0 {
+			return report.Optional[int64]{}
 		}
+		return report.Some(max(nowMs-sinceMs, 0) / 1000)
 	}
-	add(field.LeaderSeconds, h.leader.sinceMs)
-	add(field.DiskFullSeconds, h.diskFullSinceMs)
-	add(field.MemoryFullSeconds, h.memoryFullSinceMs)
+
+	r.LeaderSeconds = secondsSince(h.leader.sinceMs)
+	r.DiskFullSeconds = secondsSince(h.diskFullSinceMs)
+	r.MemoryFullSeconds = secondsSince(h.memoryFullSinceMs)
+	r.PeerDownSeconds = map[string]int64{}
 	for _, m := range members {
-		if peer := h.peers[m.Number]; !peer.member.IsActive {
-			add(downPrefix+m.ID, peer.sinceMs)
+		if peer := h.peers[m.Number]; !peer.member.IsActive && peer.sinceMs != 0 {
+			r.PeerDownSeconds[m.ID] = secondsSince(peer.sinceMs).Value
 		}
 	}
-	return texts
 }

@@ -29,8 +29,8 @@ type field struct {
 	value any
 }
 
-// dataset returns the part of Used that keys and search indexes take, and the number of keys.
-func (x *Report) dataset(data *engine.Stats) (bytes uint64, keys int) {
+// Dataset returns the part of Used that keys and search indexes take, and the number of keys.
+func (x *Report) Dataset(data *engine.Stats) (bytes uint64, keys int) {
 	for _, db := range data.DBs {
 		bytes, keys = bytes+uint64(db.Bytes), keys+db.Keys
 	}
@@ -41,7 +41,7 @@ func (x *Report) dataset(data *engine.Stats) (bytes uint64, keys int) {
 func (x *Report) Info(data *engine.Stats, add func(name string, value any)) {
 	m := x.Process
 	scripts := x.Engine.ScriptStats()
-	dataset, _ := x.dataset(data)
+	dataset, _ := x.Dataset(data)
 
 	fields := []field{
 		{"used_memory", infotext.Bytes(x.Used)},
@@ -91,7 +91,7 @@ var alwaysZero = []string{
 func (x *Report) Stats(r engine.Reply) {
 	m := x.Process
 	data := x.Engine.Stats()
-	dataset, keys := x.dataset(&data)
+	dataset, keys := x.Dataset(&data)
 
 	ints := []struct {
 		name string

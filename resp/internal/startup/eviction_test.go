@@ -4,12 +4,14 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/cluster/nodestatus/report"
 )
 
 // surveyOf builds a Survey from text, in which "; " separates shards and ", " separates members. A member is "down", or
 // "MAXMEMORY POLICY EVICTED_KEYS USED [DERIVED]", where DERIVED is a limit that comes from the container.
 func surveyOf(text string) Survey {
-	var replies [][]string
+	var replies []*report.Node
 	shardOf := map[string]uint32{}
 	for i, shard := range strings.Split(text, "; ") {
 		for member := range strings.SplitSeq(shard, ", ") {
@@ -21,8 +23,11 @@ func surveyOf(text string) Survey {
 				if len(words) > 4 {
 					inForce = words[4]
 				}
-				replies = append(replies, []string{"raft_node_id", id, digestField, "digest", "maxmemory", inForce,
-					limitField, words[0] + " " + words[1], "evicted_keys", words[2], "memory_counted", words[3]})
+				replies = append(replies, &report.Node{
+					ID: id, ConfigDigest: "digest", ConfigMaxmemory: words[0] + " " + words[1],
+					Maxmemory: int64(number(inForce)), EvictedKeys: int64(number(words[2])),
+					MemoryCounted: int64(number(words[3])),
+				})
 			}
 		}
 	}

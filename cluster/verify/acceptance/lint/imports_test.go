@@ -46,8 +46,7 @@ var importRules = []struct {
 
 // utilities are the packages that any layer may import. They import only each other.
 var utilities = []string{
-	"cluster/fsync", "cluster/nodestatus", "cluster/nodestatus/field", "cluster/nodestatus/report",
-	"engine/binread", "engine/precondition",
+	"cluster/fsync", "cluster/nodestatus", "cluster/nodestatus/report", "engine/binread", "engine/precondition",
 }
 
 func TestImportsFollowLayeringRules(t *testing.T) {

@@ -120,14 +120,14 @@ var ofSnapshotList = []string{"index", "term", "time", "bytes"}
 // ofPages lists the fields that only the node's own HTTP pages get, so the manual omits them.
 var ofPages = []string{"unanswered_nodes"}
 
-// fieldConstants returns the values of the constants in package field, by their names.
+// fieldConstants returns the values of the constants in package report, by their names.
 func fieldConstants(t *testing.T) map[string]string {
 	values := map[string]string{}
 	inspect(t, func(_ string, n ast.Node) {
 		if spec, ok := n.(*ast.ValueSpec); ok && len(spec.Values) == 1 {
 			values[spec.Names[0].Name] = literal(spec.Values[0])
 		}
-	}, "cluster/nodestatus/field/*.go")
+	}, "cluster/nodestatus/report/report.go")
 	return values
 }
 
@@ -151,7 +151,7 @@ func TestInfoFieldsAreDocumented(t *testing.T) {
 			name, suffix = call.Args[0], "N"
 		}
 		text := literal(name)
-		if constant, ok := name.(*ast.SelectorExpr); ok && lastName(constant.X) == "field" {
+		if constant, ok := name.(*ast.SelectorExpr); ok && lastName(constant.X) == "report" {
 			text = constants[constant.Sel.Name]
 		}
 		if text != "" && !slices.Contains(ofSnapshotList, text) && !slices.Contains(ofPages, text) {
