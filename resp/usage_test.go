@@ -15,7 +15,7 @@ import (
 
 // usageOf returns the node's figures of a user, which are zero if the node has none.
 func (h *harness) usageOf(user string) nodestatus.UserUsage {
-	return h.srv.accounts.usage()[user]
+	return h.srv.accounts.usage().ByName()[user]
 }
 
 // stubPageSocket is the socket of a session that serves the console or the metrics.

@@ -33,22 +33,24 @@ func (m *Member) Fields() []string {
 	if m.State != Up {
 		return encode(fields, reflect.ValueOf(m.Deployment))
 	}
-	return encode(fields, reflect.ValueOf(&m.Own).Elem())
+	return append(encode(fields, reflect.ValueOf(&m.Own).Elem()), m.Users.fields...)
 }
 
 // ParseMember is the inverse of Member.Fields.
 func ParseMember(fields []string) (m Member) {
-	decode(fields, reflect.ValueOf(&m).Elem())
+	decode(m.Users.take(fields), reflect.ValueOf(&m).Elem())
 	return m
 }
 
 // Fields returns the report as alternating names and values.
-func (n *Node) Fields() []string { return encode(nil, reflect.ValueOf(n).Elem()) }
+func (n *Node) Fields() []string {
+	return append(encode(nil, reflect.ValueOf(n).Elem()), n.Users.fields...)
+}
 
 // ParseNode is the inverse of Node.Fields.
 func ParseNode(fields []string) *Node {
 	n := new(Node)
-	decode(fields, reflect.ValueOf(n).Elem())
+	decode(n.Users.take(fields), reflect.ValueOf(n).Elem())
 	// A field with this prefix describes another member in every version, so it must not pass for the node's own.
 	maps.DeleteFunc(n.Unknown, func(name, _ string) bool { return strings.HasPrefix(name, "raft_peer") })
 	return n
@@ -91,6 +93,8 @@ func (l *layout) add(t reflect.Type, parent, gate []int) {
 		}
 
 		switch {
+		case name == "-":
+			continue
 		case name == "":
 			l.add(f.Type, s.index, s.gate)
 			continue
@@ -216,8 +220,6 @@ func parse(text string, v reflect.Value, separator string) bool {
 			return p.parse(text)
 		case *nodestatus.DatabaseUsage:
 			*p = nodestatus.ParseDatabaseUsage(text)
-		case *nodestatus.UserUsage:
-			*p = nodestatus.ParseUserUsage(text)
 		default:
 			parsePairs(text, v)
 		}

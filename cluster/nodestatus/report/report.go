@@ -160,7 +160,7 @@ type Own struct {
 	TotalSystemMemory int64           `wire:"total_system_memory"`
 
 	Databases  map[int]nodestatus.DatabaseUsage `wire:"database_*"`
-	Users      map[string]nodestatus.UserUsage  `wire:"usage_of:*"`  // only for RAFT STATUS USAGE
+	Users      Users                            `wire:"-"`           // only for RAFT STATUS USAGE
 	UsageUsers Optional[int64]                  `wire:"usage_users"` // the size of Users for RAFT STATUS USAGE
 
 	AOFEnabled             Optional[bool]  `wire:"aof_enabled"`

@@ -34,7 +34,7 @@ var releasedFormats = []struct {
 	{"work_0", "done=2,total=8,unit=keys,seconds=1,what=a, b=c", func(m Member) any { return m.Work[0] },
 		Work{2, 8, "keys", 1, "a, b=c"}},
 	{"tls_ca_cert_due", "ca.pem", func(m Member) any { return m.CertificatesDue["ca"] }, "ca.pem"},
-	{"usage_of:a*", "connections=1,commands=2,bytes_in=3,bytes_out=4", func(m Member) any { return m.Users["a*"] },
+	{"usage_of:a*", "connections=1,commands=2,bytes_in=3,bytes_out=4", func(m Member) any { return m.Users.ByName()["a*"] },
 		nodestatus.UserUsage{Connections: 1, Commands: 2, BytesIn: 3, BytesOut: 4}},
 	{"raft_group_0", "term=3,leader=0,commit=9,voters=1+2,leaderless=0,lacks=1",
 		func(m Member) any { return m.Groups[0] },

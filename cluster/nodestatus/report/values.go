@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/laurocaetano/foxtail/cluster/nodestatus"
 )
 
 // This file has the values that consist of several parts.
@@ -27,6 +29,38 @@ func (o Optional[T]) String() string { return format(reflect.ValueOf(o.Value), "
 func (o *Optional[T]) parse(text string) bool {
 	o.IsSet = parse(text, reflect.ValueOf(&o.Value).Elem(), "")
 	return o.IsSet
+}
+
+// Users has the figures of a node's users. They stay encoded until a reader asks for them, because the event loop of
+// the asked node passes on the figures of all nodes, and a node may have thousands of users.
+type Users struct{ fields []string }
+
+const userPrefix = "usage_of:"
+
+// Add appends the figures of a user.
+func (u *Users) Add(name string, usage nodestatus.UserUsage) {
+	u.fields = append(u.fields, userPrefix+name, usage.String())
+}
+
+// ByName returns the figures of each user.
+func (u Users) ByName() map[string]nodestatus.UserUsage {
+	users := map[string]nodestatus.UserUsage{}
+	for pair := range slices.Chunk(u.fields, 2) {
+		users[strings.TrimPrefix(pair[0], userPrefix)] = nodestatus.ParseUserUsage(pair[1])
+	}
+	return users
+}
+
+// take keeps the fields that describe users, and returns the other fields.
+func (u *Users) take(fields []string) (others []string) {
+	for i := 0; i+1 < len(fields); i += 2 {
+		if strings.HasPrefix(fields[i], userPrefix) {
+			u.fields = append(u.fields, fields[i:i+2]...)
+		} else {
+			others = append(others, fields[i:i+2]...)
+		}
+	}
+	return others
 }
 
 // Peer is another member, as the reporting node sees it.
