@@ -41,8 +41,10 @@ func TestJSONNamesADeadNodeWhateverTheFirstAddressDoes(t *testing.T) {
 	for _, want := range []string{
 		`{"asked":"` + led + `","report":{"level":"warning",`, `"mayFail":0,"outages":[],`,
 		`{"kind":"node-down","level":"warning","headline":"10.0.0.3 is down",`, `"action":"start-node","nodes":["cc"]`,
-		`"state":"up","role":"leader","version":"0.1.0","voter":true,"shard":1,"lag":0,"keys":null,` +
+		`"state":"up","role":"leader","version":"0.1.0","voter":true,"shard":1,"lag":0,"keys":7,` +
 			`"dataBytes":9800000000,`,
+		`"lag":null,"keys":null,"dataBytes":null,"maxmemoryBytes":null,"processBytes":null,"diskFreeBytes":null,` +
+			`"fsyncMeanUsec":null,"clients":null,"opsPerSecond":null,"uptimeSeconds":null}`,
 		`{"id":"cc","name":"10.0.0.3","address":"10.0.0.3:6379","state":"down","role":"",`,
 	} {
 		if code != exitWarning || !strings.Contains(got, want) {
@@ -120,7 +122,7 @@ func TestJSONKeysAreStableAndDocumented(t *testing.T) {
 		report.outages[].nodes report.outages[].reads report.outages[].seconds report.outages[].shard
 		report.outages[].writes
 		report.troubles[].detail report.troubles[].headline report.troubles[].kind report.troubles[].level
-		report.troubles[].nodes report.troubles[].seconds report.troubles[].steps[].action
+		report.troubles[].nodes report.troubles[].runbook report.troubles[].seconds report.troubles[].steps[].action
 		report.troubles[].steps[].command report.troubles[].steps[].nodes report.troubles[].steps[].text
 		usage.databases[].bytes usage.databases[].db usage.databases[].evicted usage.databases[].full
 		usage.databases[].hits usage.databases[].keys usage.databases[].maxmemoryBytes usage.databases[].misses

@@ -68,7 +68,7 @@ const (
 		"raft_group_1 term=1,leader=1,commit=9,voters=1:9:0+2:9:0+3:9:0 " +
 		"state up voter 1 role leader lag 0 raft_leader aa aof_enabled 1 appendfsync always raft_fsync_mean_usec 700 " +
 		"raft_disk_free_bytes 212000000000 used_memory_dataset 9800000000 connected_clients 141 " +
-		"uptime_in_seconds 3564000 foxtail_version 0.1.0"
+		"keys 7 used_memory_rss 11000000000 instantaneous_ops_per_sec 250 uptime_in_seconds 3564000 foxtail_version 0.1.0"
 	second = serves + "id bb address 10.0.0.2:6379 number 2 state up voter 1 role follower lag 12 " + durable
 	third  = serves + "id cc address 10.0.0.3:6379 number 3 state up voter 1 role follower lag 0 " + durable
 	gone   = "id cc address 10.0.0.3:6379 number 3 state down voter 1 role follower"
@@ -83,11 +83,12 @@ func TestStatusOutputAndExitCode(t *testing.T) {
 	}{
 		{"well", members(first, second, third), exitWell, []string{
 			"✓ Reads and writes are available",
-			"NODE      ROLE      LAG    SYNC  DISK FREE    DATA  PROCESS  CLIENTS  REQ/S    UP FOR  VERSION\n" +
-				"10.0.0.1  leader      0  0.7 ms     197 GB  9.1 GB        –      141      –  41 d 6 h    0.1.0\n" +
-				"10.0.0.2  follower   12       –          –       –        –        –      –         –        –\n"}},
+			"NODE      ROLE      LAG    SYNC  DISK FREE     DATA  PROCESS  CLIENTS  REQ/S    UP FOR  VERSION\n" +
+				"10.0.0.1  leader      0  0.7 ms     197 GB   9.1 GB    10 GB      141    250  41 d 6 h    0.1.0\n" +
+				"10.0.0.2  follower   12       –          –  0 bytes  0 bytes        0      0       0 s        –\n"}},
 		{"one is down", members(first, second, gone), exitWarning, []string{
-			"▲ Reads and writes are available, but 10.0.0.3 is down", "RAFT SERVER REMOVE cc", "\n10.0.0.3  down "}},
+			"▲ Reads and writes are available, but 10.0.0.3 is down", "RAFT SERVER REMOVE cc",
+			"\n10.0.0.3  down        –       –          –        –        –        –      –         –        –\n"}},
 		{"no majority", members(strings.ReplaceAll(first, " ok", " no-leader"),
 			strings.Replace(second, "state up", "state down", 1), gone), exitFailure,
 			[]string{"✕ The quorum is lost. Reads and writes fail on 10.0.0.1", "\n✕ The quorum is lost\n"}},
