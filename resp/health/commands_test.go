@@ -44,7 +44,7 @@ func TestWaitForLostEntriesLeadsToTheLogOfThatNode(t *testing.T) {
 	intact := leaderless + "raft_group_1=term=1,leader=0,leaderless=9,voters=1+2+3"
 	f := judged(t, intact, intact+",lacks=1", intact).Troubles[0]
 	namesLoss := strings.Contains(f.Detail, "fox2 may have lost the end of the log")
-	if !namesLoss || f.Steps[len(f.Steps)-1].Text != "Read the log of fox2." {
+	if !namesLoss || !strings.Contains(f.Detail, "process log names") {
 		t.Errorf("the status reports %+v, want the lost entries and the log of fox2", f)
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/laurocaetano/foxtail/cluster/nodestatus"
 	"github.com/laurocaetano/foxtail/resp/launch"
 )
 
@@ -45,21 +44,13 @@ func stuckCopy(v *view) []finding {
 		f.Detail = fmt.Sprintf("%d attempts have failed. The last error: %s.", failures,
 			strings.TrimSuffix(reason, "."))
 	}
-
-	switch n.Stuck.Cause {
-	case nodestatus.LacksMemory:
-		f.Steps = append(f.Steps, v.raiseMemoryLimit())
-	case nodestatus.LacksDisk:
-		f.Steps = append(f.Steps, step(FreeDisk, "Free disk space on "+n.Name, "df -h", n))
-	}
+	f.Detail += " The copy continues automatically once that cause is removed."
 
 	if move, from := n.Stuck.Move, fmt.Sprint(n.Stuck.FromShard); move != "" {
 		f.Kind, f.Headline = "move-stuck", "The move of "+move+" from shard "+from+" is stuck"
 		what := strings.NewReplacer("database", "DB", "slots", "SLOTS").Replace(move)
-		f.Steps = append(f.Steps,
-			v.waitStep("Remove that cause. The move then continues automatically", n),
-			step(CancelMove, "To leave "+move+" on shard "+from+" instead, cancel the move",
-				cli(v.host, "FOXTAIL MOVE "+what+" TO "+from)))
+		f.Steps = []Step{step(CancelMove, "To leave "+move+" on shard "+from+" instead, cancel the move",
+			cli(v.host, "FOXTAIL MOVE "+what+" TO "+from))}
 		return []finding{f}
 	}
 
@@ -67,8 +58,5 @@ func stuckCopy(v *view) []finding {
 		return nil
 	}
 	f.Kind, f.Headline = "import-stuck", "Replication from "+n.primary()+" is stuck"
-	f.Steps = append(f.Steps,
-		v.waitStep("Remove that cause. Replication then continues automatically", n),
-		step(EndReplication, "To become the primary with the data received so far", cli(v.host, "REPLICAOF NO WAIT")))
 	return []finding{f}
 }

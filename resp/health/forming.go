@@ -32,7 +32,8 @@ func forming(v *view) []finding {
 	if i := slices.IndexFunc(nodes, (*Node).isFounder); i >= 0 {
 		f.Steps = v.completeCluster(nodes[i])
 	} else {
-		f.Steps = []Step{step(Inspect, "Ask that node, which knows all members", "foxtail status "+launch.Quote(founder))}
+		f.Steps = []Step{step(Inspect, "Ask that node, which knows all members",
+			"foxtail status "+launch.Quote(founder))}
 	}
 	return []finding{f}
 }
@@ -43,7 +44,7 @@ func (v *view) completeCluster(founder *Node) (steps []Step) {
 		return n != founder && n.Shard == founder.Shard && !n.IsStandby()
 	})
 	down := slices.DeleteFunc(slices.Clone(others), func(n *Node) bool { return n.State != Down })
-	const withTwo = "To continue with two voters, which tolerate no failure, "
+	running := len(others) - len(down)
 
 	switch {
 	case len(down) > 0:
@@ -52,31 +53,25 @@ func (v *view) completeCluster(founder *Node) (steps []Step) {
 	case len(others) < 2:
 		steps = append(steps, step(StartNode, "Start the nodes that have not joined, or read their logs. "+
 			"A removed node needs an empty directory", ""))
-	default:
-		return []Step{v.waitStep("Wait while "+names(others)+" copy the data", others...)}
+	default: // The other nodes copy the data.
+		return nil
 	}
 
 	// A member that is down can hold the vote that a running learner needs, so removing that member frees the vote.
-	running := len(others) - len(down)
-	for _, n := range down {
-		command := cli(founder.Address, "RAFT SERVER REMOVE "+n.ID)
-		if running == 1 {
-			steps = append(steps, step(RemoveNode, withTwo+"remove "+n.Name, command, n))
-		} else if running > 1 {
-			steps = append(steps, step(RemoveNode, "To give its vote to a running node, remove "+n.Name, command, n))
-		}
-	}
-	if running == 1 && len(down) == 0 {
-		steps = append(steps, step(PromoteNode, withTwo+"promote "+others[0].Name,
-			cli(founder.Address, "RAFT SERVER PROMOTE "+others[0].ID), others[0]))
+	if len(down) > 0 && running > 0 {
+		steps = append(steps, step(RemoveNode, "To continue without "+down[0].Name+", remove it. Only three voters "+
+			"tolerate a failure", v.serverCommand("REMOVE", down[0]), down[0]))
+	} else if running == 1 {
+		steps = append(steps, step(PromoteNode, "To continue with two voters, which tolerate no failure, promote "+
+			others[0].Name, v.serverCommand("PROMOTE", others[0]), others[0]))
 	}
 
-	alone := "restart " + founder.Name + " without join"
-	if founder.mode() == inMemory {
-		alone = "stop all nodes, delete the files members-* of " + founder.Name + ", and start that node without join"
+	// An in-memory founder would lose its data in a restart, and cluster-seed takes the place of join.
+	if founder.mode() != inMemory && !v.launchOf(founder).HasSeed {
+		steps = append(steps, step(FixConfig, "If one node is enough, restart "+founder.Name+" without join", "",
+			founder))
 	}
-	return append(steps, step(FixConfig, "If one node is enough, "+alone+". With cluster-seed, lower the cluster size "+
-		"instead", "", founder))
+	return steps
 }
 
 // founderMissing finds a new cluster whose only voter has stopped, or has restarted without its data. The finding
@@ -97,7 +92,8 @@ func founderMissing(v *view) []finding {
 	if len(down) == 0 || len(v.where((*Node).awaitsVoters)) == 0 {
 		return nil
 	}
-	lost := step(RejoinNode, "If "+down[0].Name+" has lost its data, and no other node has become a voter, "+startOver, "")
+	lost := step(RejoinNode, "If "+down[0].Name+" has lost its data, and no other node has become a voter, "+
+		startOver, "")
 	return []finding{{
 		Kind: "founder-down", Headline: "The new cluster waits for its only voter, " + down[0].Name,
 		Detail: strings.TrimSpace(whyAbsent(down)), Nodes: ids(down), Steps: append(v.bringBack(down), lost),

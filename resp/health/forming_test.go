@@ -17,7 +17,7 @@ func TestBootstrappingClusterReportsOnlyTheRootCause(t *testing.T) {
 		kinds   []string
 		actions []Action // the suggested actions for the first problem
 	}{
-		"copying": {[]string{founder, learner, learner}, []string{"forming"}, []Action{Wait}},
+		"copying": {[]string{founder, learner, learner}, []string{"forming"}, nil},
 		"closed port": {
 			[]string{founder, learner, firewalled}, []string{"forming", "never-reached"},
 			[]Action{CheckNetwork, RemoveNode, FixConfig},

@@ -35,7 +35,7 @@ func TestNodeThatReadsItsFilesMayBeInACluster(t *testing.T) {
 func TestReplayOfANodeThatMayHaveLostEntriesComesBeforeARecovery(t *testing.T) {
 	intact := leaderless + "raft_group_1=term=1,leader=0,leaderless=9,voters=1+2+3"
 	r := judged(t, intact+",lacks=1 work_0=done=1,total=9,unit=entries,what=replaying", intact, down)
-	if f := r.Troubles[0]; f.Headline != "No leader is elected yet" || f.Steps[0].Action != Wait {
+	if f := r.Troubles[0]; f.Headline != "No leader is elected yet" || len(f.Steps) > 0 {
 		t.Errorf("the status reports %+v, want a wait for the replay", f)
 	}
 }

@@ -57,7 +57,7 @@ func TestMaintenanceFindings(t *testing.T) {
 			"never-reached", "one CA"},
 
 		"move": {[]string{up + "shard=1", stuck + "shard=2 stuck_move=slots~0-255 stuck_move_from=1"}, "move-stuck",
-			"slots 0-255 from shard 1 is stuck|3 attempts|failed for big|CONFIG SET maxmemory|MOVE SLOTS 0-255 TO 1"},
+			"slots 0-255 from shard 1 is stuck|3 attempts|failed for big|MOVE SLOTS 0-255 TO 1"},
 		"move beside a dead node": {[]string{stuck + "shard=1 stuck_move=database~0 stuck_move_from=2",
 			up + "shard=2", up + "shard=2", down + "shard=2"}, "node-down move-stuck", "fox4 is down"},
 		"partitioning": {[]string{up + `shard=1 partitioning_awaits_stream="log"`, up + "shard=2"},

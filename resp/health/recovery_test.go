@@ -21,7 +21,7 @@ func TestLossesAndConflictsAreReported(t *testing.T) {
 			"choose one side|fox2 and fox3 have acknowledged|recovered data, stop fox2 and fox3.|data of the old members, " +
 				"stop the nodes that have the recovered data until fox3|foxtail recover DIR"},
 		{[]string{up, up + "recovery_declined=1 fork_own=40 fork_other=41"},
-			"foxtail log DIR --after 40|node that was recovered|foxtail log --from HOST:PORT --after 41"},
+			`foxtail log "${DIR:?}" --after 40|foxtail log --from "${RECOVERED_NODE:?}" --after 41`},
 		{[]string{up, up, up + "recovery_contested=fox1.example.org:6379"},
 			"fox3 was recovered beside a running quorum|data of the quorum, stop fox3.|--join fox1.example.org:6379|" +
 				"stop the other nodes of its shard until fox3 is recovered again"},
@@ -80,5 +80,20 @@ func TestPromotionWaitsForALostMember(t *testing.T) {
 	}, nil)
 	if found := joining(&v); len(found) != 1 || !strings.Contains(found[0].Detail, "until fox3 is back") {
 		t.Errorf("the findings are %+v, want one that names fox3 as the reason", found)
+	}
+}
+
+func TestLostCommandsAreListedOnce(t *testing.T) {
+	const aside = up + "aside_dir=/history aside_kept=5 aside_last="
+	got := actionsOf(judged(t, aside+"9", aside+"9", aside+"5"))
+	if want := "set-aside: inspect delete-files delete-files delete-files;"; got != want {
+		t.Errorf("the steps are %q, want %q", got, want)
+	}
+}
+
+func TestInMemorySideOfAConflictIsNotStoppedForAList(t *testing.T) {
+	r := judged(t, up, up+"recovery_declined=1 fork_own=40 fork_other=41 aof_enabled=0")
+	if first := r.Troubles[0].Steps[0]; first.Action != RejoinNode {
+		t.Errorf("the first step is %+v, want the choice of a side", first)
 	}
 }

@@ -64,7 +64,6 @@ func TestRewordingAnErrorChangesNoAdvice(t *testing.T) {
 	const (
 		absent  = up + "\n" + up + "\n" + down + "trouble=x trouble_cause="
 		joining = "state=up voter=0 join_trouble=x join_addresses=a:1 join_cause="
-		stuck   = up + "stuck_reason=x stuck_cause="
 	)
 	for status, want := range map[string]Action{
 		absent + "port-closed": StartNode, absent + "other-cluster": RejoinNode, absent + "emptied": "",
@@ -75,9 +74,7 @@ func TestRewordingAnErrorChangesNoAdvice(t *testing.T) {
 
 		joining + "conflict": Inspect, joining + "wrong-password": FixConfig, joining + "login-refused": FixConfig,
 		joining + "certificate": FixCertificate, joining + "no-quorum": Inspect, joining + "nodes-absent": StartNode,
-		joining + "awaits-first-node": Inspect, joining + "other": CheckNetwork,
-
-		stuck + "memory": RaiseMaxmemory, stuck + "disk": FreeDisk, stuck + "other": Wait,
+		joining + "other": CheckNetwork,
 	} {
 		checkRewording(t, status)
 		var got Action

@@ -53,6 +53,9 @@ func (v *view) betterInformed(n *Node) *Node {
 
 // recoverInOrder returns the steps that recover the node n, after any member that has newer metadata.
 func (v *view) recoverInOrder(when string, n *Node) []Step {
+	if v.shard != "" || v.hasShards() {
+		when += "and while some node of every shard runs, "
+	}
 	first := v.betterInformed(n)
 	if first == nil {
 		return []Step{v.recoverAt(when, n)}

@@ -84,7 +84,7 @@ func TestStatusReportsRefusedLoginBetweenEmptyNodes(t *testing.T) {
 	}
 
 	statusSays(t, 2, "(?s)another node refuses its login.*"+c.Nodes[2].Addr(), "secret", c.Nodes[0].Addr())
-	statusSays(t, 2, "Read the log of the first node", "typo", c.Nodes[2].Addr())
+	statusSays(t, 2, `Only\s+the\s+first\s+node`, "typo", c.Nodes[2].Addr())
 }
 
 // One node has a certificate from a different CA. That node is unreachable but running, so the status must not advise
