@@ -28,8 +28,17 @@ func register(more ...remedyCase) bool {
 	return true
 }
 
+// These kinds print the steps of no-majority for a voter that runs but is unreachable, so that kind has the cases.
+var (
+	kindsWithAbsentVoters      = []string{"no-leader", "no-common-leader", "founder-down"}
+	actionsForUnreachableNodes = []health.Action{health.CheckProcess, health.FixCertificate, health.Inspect}
+)
+
 // hasCase reports whether some case carries out the remedy.
 func hasCase(r obedient.Remedy) bool {
+	if slices.Contains(kindsWithAbsentVoters, r.Kind) && slices.Contains(actionsForUnreachableNodes, r.Action) {
+		r.Kind = "no-majority"
+	}
 	return slices.ContainsFunc(cases, func(c remedyCase) bool {
 		return c.kind == r.Kind && slices.Contains(c.actions, r.Action)
 	})

@@ -1,0 +1,38 @@
+package remedies
+
+import (
+	"testing"
+
+	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/harness"
+	"github.com/laurocaetano/foxtail/resp/health"
+)
+
+var _ = register(remedyCase{
+	kind: "no-majority", name: "survivor with outdated metadata", actions: []health.Action{health.Recover},
+	beside: []string{"no-common-leader"},
+	run: func(t *testing.T, s *scene) {
+		c := s.startCluster(3)
+		survivor, informed := s.Asked, c.Add("--shard", "2")
+		s.expectData(informed)
+		survivor.Kill()
+		c.Add("--shard", "2")
+		s.lose(c.Nodes[0])
+		s.lose(c.Nodes[1])
+		survivor.Launch()
+
+		s.fence()
+		second := s.step(health.Recover, "still lacks a quorum, stop "+shownName(survivor))
+		s.recoverStopped(s.step(health.Recover, "newest metadata: stop "+shownName(informed)), informed)
+		awaitLoaded(informed)
+		s.recoverStopped(second, survivor)
+		s.expectEnd("node-down", "data-lost")
+	},
+})
+
+// awaitLoaded waits until a node has loaded its metadata, and leads that group.
+func awaitLoaded(n *harness.Node) {
+	n.WaitFor("the metadata", func() error {
+		_, err := harness.Ask(n.Addr(), "PING")
+		return err
+	})
+}
