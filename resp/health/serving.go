@@ -25,7 +25,6 @@ const (
 	MemoryFull  Cause = "memory-full"
 	DiskFull    Cause = "disk-full"
 	ReadOnly    Cause = "read-only"
-	Stopping    Cause = "stopping"
 	Removed     Cause = "removed"
 	Copying     Cause = "copying"          // a full synchronization of REPLICAOF
 	Unreachable Cause = "unreachable"      // no node of another shard is connected

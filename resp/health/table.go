@@ -47,7 +47,7 @@ var table = []row{
 	{"behind", shard(behind), explains(270, Behind, NoQuorum), docCatchUp},
 	{"silent", shard(silent), explains(240, NoQuorum, Unreachable), docSlow},
 	{"lost-entries", shard(mayLack), warning, docMissingVoter},
-	{"stopping", shard(stopping), explains(290, Stopping), docRestart},
+	{"stopping", shard(stopping), warning, docRestart},
 	{"loading", shard(loading), explains(300, Loading), docRestart},
 	{"two-votes", shard(twoVotes), warning, docSmallestCluster},
 	{"joining", shard(joining), warning, docAddNode},

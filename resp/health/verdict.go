@@ -65,14 +65,14 @@ func (r *Report) verdict(s *serving, found []finding) {
 	}
 }
 
-// isFailure reports whether clients get errors. A node that is starting, stopping or removed counts like a stopped
-// node, unless the status was requested there.
+// isFailure reports whether clients get errors. A node that is starting or removed counts like a stopped node,
+// unless the status was requested there.
 func (s *serving) isFailure() bool {
 	if len(s.outages) > 0 && len(s.working)+len(s.unsure) == 0 {
 		return true
 	}
 	return slices.ContainsFunc(s.affected(s.outages...), func(n *Node) bool {
-		return n.Asked || !n.observes(Loading, Stopping, Removed) && !n.Loading
+		return n.Asked || !n.observes(Loading, Removed) && !n.Loading
 	})
 }
 
@@ -206,7 +206,6 @@ var effects = map[Cause]string{
 	DiskFull:    "the log cannot be written (-NOSPACE)",
 	ReadOnly:    "the cluster is a read-only replica (-READONLY)",
 	Copying:     "a full synchronization from the primary is in progress",
-	Stopping:    "a shutdown is in progress",
 	Removed:     "the membership has ended",
 	Unreachable: "no node of that shard is reachable (-MASTERDOWN)",
 	DataLost:    "the shard has lost its data (-MASTERDOWN)",

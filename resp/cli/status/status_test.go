@@ -188,13 +188,13 @@ func TestProbesOnce(t *testing.T) {
 	}
 }
 
-func TestStoppingNodeFailsOnlyWhereItIsAsked(t *testing.T) {
+func TestRemovedNodeFailsOnlyWhereItIsAsked(t *testing.T) {
 	for id, want := range map[string]int{"aa": exitWarning, "bb": exitFailure} {
 		a := asker{nodes: []*access.Node{{Addr: serve(t, func(command string) string {
 			if command == "INFO raft" {
 				return "+raft_node_id:" + id + "\r\n"
 			}
-			return members(first, strings.ReplaceAll(second, " ok", " stopping"), third)
+			return members(first, strings.ReplaceAll(second, " ok", " removed"), third)
 		})}}}
 		var out strings.Builder
 		if code := a.show(t.Context(), terminal{Writer: &out}); code != want {

@@ -100,8 +100,8 @@ func checkAccess(r *health.Report, member *health.Node, a access) error {
 		}
 	}
 
-	// A node that is starting, stopping or removed counts like a stopped node, unless the status was requested there.
-	isAbsent := slices.Contains([]health.Cause{health.Loading, health.Stopping, health.Removed}, member.ServingReads)
+	// A node that is starting or removed counts like a stopped node, unless the status was requested there.
+	isAbsent := slices.Contains([]health.Cause{health.Loading, health.Removed}, member.ServingReads)
 	countsAsStopped := isAbsent && !member.Asked
 	switch {
 	case !isMentioned:
