@@ -3,7 +3,6 @@ package backup
 import (
 	"bytes"
 	"crypto/sha1"
-	"flag"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,7 +10,6 @@ import (
 
 	"github.com/laurocaetano/foxtail/cluster"
 	"github.com/laurocaetano/foxtail/engine"
-	"github.com/laurocaetano/foxtail/resp/cli/access"
 )
 
 func TestLogKeyFilterIncludesIndirectCommands(t *testing.T) {
@@ -188,20 +186,17 @@ func TestLogOfADatabaseUsesEarlierScriptsAndCountsSlotRangesAsDatabaseZero(t *te
 }
 
 func TestLogRefusesAContradictoryOrImpossibleDatabase(t *testing.T) {
-	var connection access.Flags
-	connection.Add(flag.NewFlagSet("foxtail log", flag.ContinueOnError))
 	for _, c := range []struct {
-		ofFlag  database
-		address string
-		want    database // not set for a refusal
+		ofFlag, ofAddress database
+		want              database // not set for a refusal
 	}{
-		{database{2, true}, "", database{2, true}},
-		{database{2, true}, "redis://localhost/2", database{2, true}},
-		{database{}, "redis://localhost/0", database{0, true}},
-		{database{2, true}, "redis://localhost/1", database{}},
-		{database{16, true}, "localhost", database{}},
+		{database{2, true}, database{}, database{2, true}},
+		{database{2, true}, database{2, true}, database{2, true}},
+		{database{}, database{0, true}, database{0, true}},
+		{database{2, true}, database{1, true}, database{}},
+		{database{16, true}, database{}, database{}},
 	} {
-		got, err := listedDatabase(c.ofFlag, &connection, c.address)
+		got, err := listedDatabase(c.ofFlag, c.ofAddress)
 		if (err == nil) != c.want.isSet || err == nil && got != c.want {
 			t.Errorf("%+v: got %+v, %v", c, got, err)
 		}
