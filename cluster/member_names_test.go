@@ -47,52 +47,50 @@ func TestNameIdentifiesAMember(t *testing.T) {
 }
 
 // newNamedCluster returns a cluster of the members a, b and c. A fourth node takes over the name c.
-func newNamedCluster(t *testing.T, level int) *testCluster {
+func newNamedCluster(t *testing.T) *testCluster {
 	names := map[string]string{"n1": "a", "n2": "b", "n3": "c", "n4": "c"}
-	c := newTestCluster(t, 1, 3, func(cfg *Config) { cfg.Level, cfg.Name = level, names[cfg.Announce.Host] })
+	c := newTestCluster(t, 1, 3, func(cfg *Config) {
+		cfg.Level, cfg.Name = metadata.FormerNamesLevel, names[cfg.Announce.Host]
+	})
 	c.run(2 * time.Second)
 	return c
 }
 
 func TestCommandsAcceptNames(t *testing.T) {
-	for _, level := range []int{metadata.FormerNamesLevel - 1, metadata.FormerNamesLevel} {
-		c := newNamedCluster(t, level)
-		expect := func(want error, command func(*Node, string, func(error)), name string) {
-			t.Helper()
-			var err error
-			c.callAndWait(1, func(n *Node, done func()) { command(n, name, func(e error) { err = e; done() }) })
-			if !errors.Is(err, want) {
-				t.Fatalf("level %d, name %s: got %v, want %v", level, name, err, want)
-			}
+	c := newNamedCluster(t)
+	expect := func(want error, command func(*Node, string, func(error)), name string) {
+		t.Helper()
+		var err error
+		c.callAndWait(1, func(n *Node, done func()) { command(n, name, func(e error) { err = e; done() }) })
+		if !errors.Is(err, want) {
+			t.Fatalf("name %s: got %v, want %v", name, err, want)
 		}
-		transfer := func(n *Node, name string, done func(error)) { n.Transfer(n.DataGroup(), name, done) }
+	}
+	transfer := func(n *Node, name string, done func(error)) { n.Transfer(n.DataGroup(), name, done) }
 
-		expect(ErrUnknownNode, transfer, "d")
-		expect(ErrUnknownNode, (*Node).RemoveMember, "d")
-		expect(nil, transfer, "b")
-		expect(nil, (*Node).Demote, "c")
-		expect(errTargetHasNoVote, transfer, "c")
-		expect(nil, (*Node).Promote, "c")
-		expect(nil, (*Node).RemoveMember, "c")
-		if level == metadata.FormerNamesLevel {
-			expect(nil, (*Node).RemoveMember, "c")
-		}
+	expect(ErrUnknownNode, transfer, "d")
+	expect(ErrUnknownNode, (*Node).RemoveMember, "d")
+	expect(nil, transfer, "b")
+	expect(nil, (*Node).Demote, "c")
+	expect(errTargetHasNoVote, transfer, "c")
+	expect(nil, (*Node).Promote, "c")
+	expect(nil, (*Node).RemoveMember, "c")
+	expect(nil, (*Node).RemoveMember, "c")
 
-		c.kill(3)
-		c.join(c.addNode().i, 1)
-		c.run(3 * time.Second)
-		expect(metadata.ErrAmbiguousName, (*Node).RemoveMember, "c")
-		expect(metadata.ErrAmbiguousName, (*Node).Demote, "c")
-		expect(nil, (*Node).Promote, "c")
-		if got := memberNames(c.node(1)); !slices.Equal(got, []string{"a", "b", "c"}) {
-			t.Errorf("level %d: the members are %q", level, got)
-		}
+	c.kill(3)
+	c.join(c.addNode().i, 1)
+	c.run(3 * time.Second)
+	expect(metadata.ErrAmbiguousName, (*Node).RemoveMember, "c")
+	expect(metadata.ErrAmbiguousName, (*Node).Demote, "c")
+	expect(nil, (*Node).Promote, "c")
+	if got := memberNames(c.node(1)); !slices.Equal(got, []string{"a", "b", "c"}) {
+		t.Errorf("the members are %q", got)
 	}
 }
 
 // The reply OK would tell the operator that the successor may be stopped.
 func TestLaggingNodeDoesNotConfirmTheRemovalOfAReusedName(t *testing.T) {
-	c := newNamedCluster(t, metadata.FormerNamesLevel)
+	c := newNamedCluster(t)
 	formerID := c.node(3).n.NodeID
 	c.kill(3)
 	c.join(c.addNode().i, 1)
@@ -104,6 +102,23 @@ func TestLaggingNodeDoesNotConfirmTheRemovalOfAReusedName(t *testing.T) {
 	})
 	if !errors.Is(err, metadata.ErrAmbiguousName) {
 		t.Errorf("got %v, want the refusal of the name", err)
+	}
+}
+
+// A node that cannot reach the metadata's leader does not know whether a name has a successor.
+func TestOutdatedNodeConfirmsARepeatedRemovalOnlyByID(t *testing.T) {
+	c := newNamedCluster(t)
+	formerID := c.node(3).n.NodeID
+	c.mustRemoveMembers(1, "c")
+	c.run(time.Second)
+	c.join(c.addNode().i, 1)
+	c.run(3 * time.Second)
+
+	if err := c.removeMember(3, "c"); err == nil {
+		t.Error("the removed node confirms the removal of c, although its successor is a member")
+	}
+	if err := c.removeMember(3, formerID); err != nil {
+		t.Errorf("the removed node does not confirm the removal of its ID: %v", err)
 	}
 }
 

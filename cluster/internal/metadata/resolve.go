@@ -29,49 +29,52 @@ func (m *State) Resolve(word string) (id string, err error) {
 		return word, nil
 	}
 
-	candidates := []string{m.describe(&named)}
+	candidates := []string{m.describe(named.ID)}
 	for _, r := range records {
 		// Nodes that share a machine are told apart by their names, even if one of the names is that of the machine.
 		isNamedNeighbor := r.Name != "" && r.Addr.Host == named.Addr.Host
 		if r.ID != named.ID && (r.Name == word || r.ID == word || r.isAtHost(word) && !isNamedNeighbor) {
-			candidates = append(candidates, m.describe(&r))
+			candidates = append(candidates, m.describe(r.ID))
 		}
 	}
 	if len(candidates) > 1 {
-		return "", fmt.Errorf("%w: %s can mean %s; use the ID", ErrAmbiguousName, word,
-			strings.Join(candidates, " or "))
+		return "", ambiguousName(word, candidates...)
 	}
 	return named.ID, nil
 }
 
 // ResolveForDismissal is like Resolve, but also refuses a name that an earlier member has had. A removal or a demotion
 // that was meant for the earlier member may be repeated or come late, and must not hit the successor (invariant N4).
+//
+// Below FormerNamesLevel every name is refused, because the end of its member would leave no record. The command could
+// then be repeated after the level has risen, and would find only the successor.
 func (m *State) ResolveForDismissal(word string) (id string, err error) {
 	id, err = m.Resolve(word)
-	r := m.ByName(word)
-	if err != nil || r == nil {
+	if err != nil || id == word {
 		return id, err
 	}
 
-	if formerID, isReused := m.FormerNames[word]; isReused {
-		return "", fmt.Errorf("%w: %s can mean %s or %s; use the ID", ErrAmbiguousName, word, m.describe(r),
-			m.describe(&NodeRecord{ID: formerID}))
+	if m.Level < FormerNamesLevel {
+		return "", fmt.Errorf("%w: below feature level %d, a name does not tell a member from its successor; use the "+
+			"ID %s", ErrAmbiguousName, FormerNamesLevel, m.describe(id))
 	}
-	// Without the former names, every removed member that has joined before r may have had the name.
-	isEarlier := func(number uint64) bool { return number < r.Number }
-	if m.Level < FormerNamesLevel && slices.ContainsFunc(m.Removed, isEarlier) {
-		return "", fmt.Errorf("%w: %s can mean %s or a former member, whose name is not recorded below feature "+
-			"level %d; use the ID", ErrAmbiguousName, word, m.describe(r), FormerNamesLevel)
+	if formerID, isReused := m.FormerNames[word]; isReused && formerID != id {
+		return "", ambiguousName(word, m.describe(id), m.describe(formerID))
 	}
 	return id, nil
 }
 
+func ambiguousName(name string, candidates ...string) error {
+	return fmt.Errorf("%w: %s can mean %s; use the ID", ErrAmbiguousName, name, strings.Join(candidates, " or "))
+}
+
 // describe returns the ID of a member or a former member, with the facts by which an operator recognizes the node.
-func (m *State) describe(r *NodeRecord) string {
-	if m.ByID(r.ID) == nil {
-		return r.ID + " (a former member)"
+func (m *State) describe(id string) string {
+	r := m.ByID(id)
+	if r == nil {
+		return id + " (a former member)"
 	}
-	return fmt.Sprintf("%s (the member at %s)", r.ID, r.Addr.Client())
+	return fmt.Sprintf("%s (the member at %s)", id, r.Addr.Client())
 }
 
 // isAtHost reports whether name is the member's host, with or without the domain.

@@ -98,13 +98,18 @@ func TestDismissalByNameNeverHitsASuccessor(t *testing.T) {
 	}
 }
 
-func TestDismissalByNameIsSafeWithoutFormerNames(t *testing.T) {
+// The removal of the last old node can itself raise the level, after which a repetition would find only the successor.
+func TestDismissalByNameWaitsForTheLevelThatRecordsNames(t *testing.T) {
 	m := metaWithNames(t, FormerNamesLevel-1)
+	_, err := m.ResolveForDismissal("c")
+	if !errors.Is(err, ErrAmbiguousName) || !strings.Contains(err.Error(), "id-c") {
+		t.Errorf("got %v, want a refusal that names id-c", err)
+	}
+	requireCandidates(t, m.Resolve, "c", "id-c")
+	requireCandidates(t, m.ResolveForDismissal, "id-c", "id-c")
+
 	mustApply(t, m, Op{Kind: "remove", NodeID: "id-c"}, Op{Kind: "left", NodeID: "id-c"})
-	admitNamed(t, m, "id-new", "c", "h4")
 	if m.FormerNames != nil {
 		t.Errorf("the metadata has the former names %v, which the previous version lacks", m.FormerNames)
 	}
-	requireCandidates(t, m.ResolveForDismissal, "b", "id-b")
-	requireCandidates(t, m.ResolveForDismissal, "c", "id-new", "a former member")
 }
