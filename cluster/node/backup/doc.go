@@ -22,6 +22,7 @@
 //	keep_open.go      keeping a snapshot open while a store pauses
 //	archive.go        continuous log archiving
 //	archive_merge.go  merging the small log files of an archive
+//	archive_frames.go  merging compressed files without compressing them again
 //	listing.go        listing a store that a running archive changes
 //	point_in_time.go  times as users type them
 //	coverage.go       the points in time that a backup covers

@@ -33,6 +33,10 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
+func appendLogHeader(b []byte) []byte {
+	return binary.LittleEndian.AppendUint32(append(b, logMagic...), logVersion)
+}
+
 // AppendEntries appends ents to b in the format of backup log files, each entry with its length and checksum.
 func AppendEntries(b []byte, ents []*pb.Entry) ([]byte, error) {
 	size := 0

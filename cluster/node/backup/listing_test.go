@@ -161,7 +161,7 @@ func (a *testArchive) mergeLastTwo() Stored {
 		a.t.Fatal(err)
 	}
 	a.parts = append(a.parts[:from], merged)
-	return Stored{first.name(), int64(len(first.data))}
+	return Stored{first.name(), int64(logHeader + first.plainBytes)}
 }
 
 // The listing ends with a file that is being merged, and the marker file is too old to reveal the later files.

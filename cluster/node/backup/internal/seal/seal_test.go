@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -82,6 +83,29 @@ func TestSealedFileIsZstdInsideAge(t *testing.T) {
 	defer z.Close()
 	if got := must(io.ReadAll(z)); string(got) != plain {
 		t.Errorf("the libraries read %d bytes, want %d", len(got), len(plain))
+	}
+}
+
+func TestSealedFramesOpenAndKeepTheirBound(t *testing.T) {
+	k, head := classicKey(), []byte("head")
+	sizes := []int{chunkBytes, 3 << 20}
+	for size := range paddingBytes {
+		sizes = append(sizes, size+1)
+	}
+	for _, size := range sizes {
+		tail := randomBytes(size)
+		r, bytesMax, err := k.SealFrames(AppendFrame(nil, head), AppendFrame(AppendFrame(nil, tail), tail))
+		sealed := must(io.ReadAll(must(r, err)))
+		if n := int64(len(sealed)); n > bytesMax || !k.isSealedSize(n) {
+			t.Errorf("%d bytes are sealed in %d, which is above the bound or lacks the padding", size, n)
+		}
+		got, err := openAll(k, bytes.NewReader(sealed))
+		if err != nil || !bytes.Equal(got, slices.Concat(head, tail, tail)) {
+			t.Errorf("%d bytes are opened as %d: %v", size, len(got), err)
+		}
+		if _, err := openAll(k, bytes.NewReader(sealed[:len(sealed)-1])); !wal.IsDamage(err) {
+			t.Errorf("%d bytes open without the last byte of their file: %v", size, err)
+		}
 	}
 }
 

@@ -21,7 +21,7 @@ const (
 	tagBytes   = 16       // age appends an authentication tag of this size to each chunk
 )
 
-// encoder is the state for sealing one file, which is reused because an archive writes a file every second.
+// encoder is the state for sealing one file, which is reused because a backup may write many files.
 type encoder struct {
 	zstd   *zstd.Encoder
 	block  []byte
@@ -29,11 +29,24 @@ type encoder struct {
 }
 
 var encoders = sync.Pool{New: func() any {
+	return &encoder{zstd: newZstdEncoder(paddingBytes), block: make([]byte, blockBytes)}
+}}
+
+// newZstdEncoder returns an encoder that pads its output to a multiple of the given size.
+//
+// No other option has helped, on logs with JSON values and with random values:
+//   - SpeedDefault saves 9 % of the size of JSON, but doubles the time, and takes nearly four times as long for random
+//     values.
+//   - Windows from 64 KiB to 4 MiB change the time for JSON by at most 10 %, and a small window misses repeated values.
+//   - Omitting the entropy coding of literals saves at most 11 % of the time for JSON, and 36 % for random values. But
+//     only that coding shrinks values such as hexadecimal tokens.
+//   - Converting the output of the faster Snappy encoder to zstd saves no time for JSON, and adds up to 31 % of size.
+func newZstdEncoder(multipleBytes int) *zstd.Encoder {
 	// The options are valid, so there is no error. A checksum is not needed, because age authenticates the stream.
 	z, _ := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1),
-		zstd.WithWindowSize(windowBytes), zstd.WithEncoderPadding(paddingBytes), zstd.WithEncoderCRC(false))
-	return &encoder{zstd: z, block: make([]byte, blockBytes)}
-}}
+		zstd.WithWindowSize(windowBytes), zstd.WithEncoderPadding(multipleBytes), zstd.WithEncoderCRC(false))
+	return z
+}
 
 // SealedBytesMax returns an upper bound for the sealed size of a file. Data that cannot be compressed grows by less
 // than 0.1 %.
