@@ -163,3 +163,23 @@ func TestCommandsWorkWhileAnArchiveMerges(t *testing.T) {
 		})
 	}
 }
+
+func TestIdleArchiveFreesTheBufferOfABurst(t *testing.T) {
+	const burstBytes = 100 << 10
+	d := newTestNode(t, 1, nil)
+	a := newArchiveIn(t, d, newMemoryStore())
+	d.write("SET", "large", strings.Repeat("v", burstBytes))
+	a.steps()
+	for range oversizedUsesMax / 2 {
+		a.steps()
+	}
+	if kept := cap(a.next.data); kept < burstBytes {
+		t.Errorf("the buffer has %d bytes after a short pause", kept)
+	}
+	for range oversizedUsesMax {
+		a.steps()
+	}
+	if kept := cap(a.next.data); kept >= burstBytes {
+		t.Errorf("the buffer has %d bytes after a long pause", kept)
+	}
+}
