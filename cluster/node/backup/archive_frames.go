@@ -8,21 +8,27 @@ import "github.com/laurocaetano/foxtail/cluster/node/backup/internal/seal"
 // again, and the result tells the following merges how much they would save.
 
 const (
-	reuseTolerance = 1.1 // reused frames may be this many times the size that is expected of a new compression
-	reusesMax      = 15  // the number of merges that may rely on one measurement
+	// reuseExcessMax is the largest size of separate frames, to that of one frame, at which the frames are reused.
+	reuseExcessMax = 1.1
+	reusesMax      = 15 // the number of merges that may rely on one measurement
 )
 
 // frameMerger merges the frames of the files of one merge level. The zero value has made no measurement yet.
 type frameMerger struct {
-	ratio      float64 // the compressed size of the last merge that compressed again, to its plain size
 	reusesLeft int
+
+	// The files of the last measurement had this mean plain size, and this ratio of compressed to plain size.
+	fileBytes int
+	ratio     float64
 }
 
-// merge returns frames with the same contents as the given ones, which hold plainBytes.
-func (m *frameMerger) merge(frames []byte, plainBytes int) ([]byte, error) {
-	// Frames that are much smaller than expected show that the data has changed since the measurement.
-	excess := float64(len(frames)) / (m.ratio * float64(plainBytes))
-	if m.reusesLeft > 0 && excess <= reuseTolerance && excess >= 1/reuseTolerance {
+// merge returns frames with the same contents as the given ones, which hold plainBytes from the given number of files.
+func (m *frameMerger) merge(frames []byte, files, plainBytes int) ([]byte, error) {
+	fileBytes := plainBytes / files
+	ratio := float64(len(frames)) / float64(plainBytes)
+	// A measurement says nothing about much smaller files, or about much more repetitive values.
+	isLikeMeasured := fileBytes >= m.fileBytes/2 && ratio >= m.ratio*2/3
+	if m.reusesLeft > 0 && isLikeMeasured {
 		m.reusesLeft--
 		return frames, nil
 	}
@@ -31,8 +37,10 @@ func (m *frameMerger) merge(frames []byte, plainBytes int) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	frame := seal.AppendFrame(nil, plain)
-	m.ratio = float64(len(frame)) / float64(plainBytes)
-	m.reusesLeft = reusesMax
+	frame := seal.AppendFrame(make([]byte, 0, len(frames)), plain)
+	*m = frameMerger{fileBytes: fileBytes, ratio: ratio}
+	if float64(len(frames)) <= reuseExcessMax*float64(len(frame)) {
+		m.reusesLeft = reusesMax
+	}
 	return frame, nil
 }

@@ -29,7 +29,7 @@ func mergeFrames(t *testing.T, m *frameMerger, pass func(i uint64) []byte) (exce
 		plain = append(plain, pass(i)...)
 		frames = seal.AppendFrame(frames, pass(i))
 	}
-	merged, err := m.merge(frames, len(plain))
+	merged, err := m.merge(frames, 4, len(plain))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -117,7 +117,7 @@ func (a *Archive) combine(ctx context.Context, parts []*part) (all *part, err er
 	all.fromMs = slices.MinFunc(parts, func(a, b *part) int { return cmp.Compare(a.fromMs, b.fromMs) }).fromMs
 	all.merged = first.merged + 1
 	if a.sealed != nil {
-		if all.body, err = a.frameMergers[first.merged].merge(all.body, all.plainBytes); err != nil {
+		if all.body, err = a.frameMergers[first.merged].merge(all.body, len(parts), all.plainBytes); err != nil {
 			return nil, fmt.Errorf("merging the files of %s: %w", all.name(), err)
 		}
 	}

@@ -25,8 +25,12 @@ func AppendFrame(b, plain []byte) []byte { return frameEncoder().EncodeAll(plain
 
 // AppendPlain decompresses consecutive frames, and appends their contents to b.
 func AppendPlain(b, frames []byte) ([]byte, error) {
-	z := decoders.Get().(*zstd.Decoder)
-	defer decoders.Put(z)
+	// A pooled decoder will not do, because DecodeAll waits for ever if the decoder has left a stream unfinished.
+	z, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1))
+	if err != nil {
+		return nil, err
+	}
+	defer z.Close()
 	return z.DecodeAll(frames, b)
 }
 

@@ -109,6 +109,19 @@ func TestSealedFramesOpenAndKeepTheirBound(t *testing.T) {
 	}
 }
 
+func TestFramesAreDecompressedAfterAPartialRead(t *testing.T) {
+	k := classicKey()
+	sealed := must(sealAll(k, bytes.NewReader(randomBytes(3*blockBytes))))
+	r := must(k.Open(io.NopCloser(bytes.NewReader(sealed)), "file"))
+	must(r.Read(make([]byte, 1)))
+	if err := r.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := AppendPlain(nil, AppendFrame(nil, []byte("plain"))); string(got) != "plain" || err != nil {
+		t.Errorf("%q, %v", got, err)
+	}
+}
+
 func TestDamageOfASealedFileNamesItsKind(t *testing.T) {
 	k := classicKey()
 	expect := func(what string, file []byte, reason string) {
