@@ -15,21 +15,19 @@ func stuckPartitioning(v *view) []finding {
 		return nil
 	}
 
-	// The node quotes the key, and truncates a long one. If the key may be truncated, or has a null byte, which a shell
-	// cannot pass, the command has a shell variable in place of the key.
-	const keyBytesMax = 128
-	key := shellVariable("STREAM")
-	if name, err := strconv.Unquote(stream); err == nil && len(name) < keyBytesMax && !strings.Contains(name, "\x00") {
-		key = launch.Quote(name)
-	}
-	return []finding{{
+	f := finding{
 		Kind: "partitioning-stuck", Headline: "The partitioning of database 0 waits for a change stream",
 		Detail: "A partitioned database cannot record its changes, but database 0 records them in " + stream +
 			". No hash slots move until that stream is deleted.",
 		Nodes: []string{n.ID},
-		Steps: []Step{step(deleteStream, "When the consumers of the stream no longer need it, delete the stream",
-			cli(v.host, "DEL "+key))},
-	}}
+	}
+	// The node quotes the key, and truncates a long one. A shell cannot pass a null byte.
+	const keyBytesMax = 128
+	if key, err := strconv.Unquote(stream); err == nil && len(key) < keyBytesMax && !strings.Contains(key, "\x00") {
+		f.Steps = []Step{step(deleteStream, "When the consumers of the stream no longer need it, delete the stream",
+			cli(v.host, "DEL "+launch.Quote(key)))}
+	}
+	return []finding{f}
 }
 
 // stuckCopy finds a move to this shard, or a REPLICAOF, that makes no progress.

@@ -9,8 +9,8 @@ func TestEmptyNodeProtectsTheOnlyCopy(t *testing.T) {
 	empty := "state=up voter=0 loading=1 join_trouble=x join_cause=no-quorum join_addresses=a:1 " +
 		fails("loading", "loading")
 	for mode, want := range map[string]string{
-		" aof_enabled=0": "a:1 has the only copy of the data, in memory: do not stop a:1.",
-		" aof_enabled=1": "Keep the data of a:1, which may be the only copy.",
+		" aof_enabled=0": "only in the memory of a:1: do not stop a:1.",
+		" aof_enabled=1": "Keep the data of a:1, which may be all that remains.",
 	} {
 		got := said(t, Reader{}, empty+mode)
 		if !strings.HasPrefix(got, "The quorum is lost") || !strings.Contains(got, want) ||

@@ -51,19 +51,14 @@ func (v *view) betterInformed(n *Node) *Node {
 	}).Node
 }
 
-// recoverInOrder returns the steps that recover the node n, after any member that has newer metadata.
-func (v *view) recoverInOrder(when string, n *Node) []Step {
+// recoverNext returns the step that recovers the node n, or else the member with newer metadata that must precede n.
+// The status then names the next recovery, if one is still needed.
+func (v *view) recoverNext(when string, n *Node) Step {
 	if v.shard != "" || v.hasShards() {
 		when += "and while some node of every shard runs, "
 	}
-	first := v.betterInformed(n)
-	if first == nil {
-		return []Step{v.recoverAt(when, n)}
+	if first := v.betterInformed(n); first != nil {
+		return v.recoverAt(when+"begin with the node that has the newest metadata: ", first)
 	}
-
-	steps := []Step{v.recoverAt(when+"begin with the node that has the newest metadata: ", first)}
-	if v.shard != "" {
-		steps = append(steps, v.recoverAt("If shard "+v.shard+" then still lacks a quorum, ", n))
-	}
-	return steps
+	return v.recoverAt(when, n)
 }

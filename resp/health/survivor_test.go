@@ -9,7 +9,7 @@ func TestRecoveryBeginsAtTheNewestMetadata(t *testing.T) {
 	for _, c := range []struct{ fox4, fox5, want string }{
 		{"old~2~1", "old~3~1", "every shard runs, stop fox1,"},
 		{"new~0~1", "", "every shard runs, stop fox1,"},
-		{"new~2~9", "newest~3~1", "newest metadata: stop fox5,(?s:.*)still lacks a quorum, stop fox1,"},
+		{"new~2~9", "newest~3~1", "newest metadata: stop fox5,"},
 		{"new~3~1", "new~2~2", "newest metadata: stop fox5,"},
 		{"new~2~1", "new~2~1", "newest metadata: stop fox4,"},
 	} {

@@ -3,7 +3,6 @@ package remedies
 import (
 	"testing"
 
-	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/harness"
 	"github.com/laurocaetano/foxtail/resp/health"
 )
 
@@ -21,18 +20,8 @@ var _ = register(remedyCase{
 		survivor.Launch()
 
 		s.fence()
-		second := s.step(health.Recover, "still lacks a quorum, stop "+shownName(survivor))
 		s.recoverStopped(s.step(health.Recover, "newest metadata: stop "+shownName(informed)), informed)
-		awaitLoaded(informed)
-		s.recoverStopped(second, survivor)
+		s.recoverStopped(s.step(health.Recover, "runs, stop "+shownName(survivor)), survivor)
 		s.expectEnd("node-down", "data-lost")
 	},
 })
-
-// awaitLoaded waits until a node has loaded its metadata, and leads that group.
-func awaitLoaded(n *harness.Node) {
-	n.WaitFor("the metadata", func() error {
-		_, err := harness.Ask(n.Addr(), "PING")
-		return err
-	})
-}
