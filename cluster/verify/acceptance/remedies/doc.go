@@ -4,7 +4,7 @@
 //
 // Each finding of package health has at least one case. A case creates the finding's state, checks which other findings
 // accompany it, carries out the printed steps, and checks that the finding ends and that no acknowledged write is lost.
-// A lint in the default tier fails for a finding or a remedy without a case. Delete a remedy that no case can run.
+// A lint in the default tier fails for a finding or an action without a case. Delete a remedy that no case can run.
 //
 // Another test watches the status throughout healthy operations, which must show no problem.
 package remedies
