@@ -24,6 +24,7 @@ type stallWatch struct {
 	cause          nodestatus.CopyCause // the cause of that error
 	failedStage    copyStage            // the stage that the last failed attempt reached
 	firstFailureAt time.Duration        // time of the first failure
+	fullSyncs      int                  // the recently completed full synchronizations of a REPLICAOF
 
 	stage        copyStage // the stage of the current attempt
 	stageBeganAt time.Duration
@@ -60,6 +61,9 @@ const (
 	// long to arrive.
 	stallRecovered = 5 * time.Second
 	stallForgotten = time.Minute
+	// Reads fail during each full synchronization, so a REPLICAOF is also stuck while it repeats one after
+	// stallFailures completed ones. A stream that lasts for syncsForgotten resets that count.
+	syncsForgotten = time.Hour
 	// stallSilence is how long an attempt may receive and apply no data before it is reported as stuck.
 	stallSilence = 30 * time.Second
 	// stallHandover is how long a move may stream changes, without the source shard handing the database over, before
@@ -109,11 +113,17 @@ func (w *stallWatch) observe(now time.Duration, state engine.Following, stage co
 	if position := (copyPosition{received, state.Offset}); position != w.position || stage != w.stage {
 		w.position, w.progressAt = position, now
 	}
+	if w.job.move == 0 && w.stage == stageCopying && stage == stageStreaming {
+		w.fullSyncs++
+	}
 	if stage != w.stage {
 		w.stage, w.stageBeganAt = stage, now
 	}
 	if stage == stageStreaming && now-w.stageBeganAt >= stallForgotten {
 		w.failures = 0 // This attempt has lasted, so earlier failures no longer count towards a stall.
+	}
+	if stage == stageStreaming && now-w.stageBeganAt >= syncsForgotten {
+		w.fullSyncs = 0
 	}
 }
 
@@ -144,6 +154,9 @@ func (w *stallWatch) report(now time.Duration) resp.StuckCopy {
 	hasRecovered := w.stage > w.failedStage || streamed >= stallRecovered
 	if keepsFailing && !hasRecovered {
 		return resp.StuckCopy{Reason: w.reason, Cause: w.cause, For: now - w.firstFailureAt, Failures: w.failures}
+	}
+	if w.stage == stageCopying && w.fullSyncs >= stallFailures && w.reason != "" {
+		return resp.StuckCopy{Reason: w.reason, Cause: w.cause, For: now - w.stageBeganAt, Failures: w.fullSyncs}
 	}
 
 	// Silence is no stall between two attempts, or while a REPLICAOF streams, because its primary may be idle.

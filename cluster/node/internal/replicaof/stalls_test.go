@@ -116,3 +116,18 @@ func TestOnlyTheCodeOfAFaultShowsALackOfMemory(t *testing.T) {
 		}
 	}
 }
+
+func TestRepeatedFullSynchronizationIsReported(t *testing.T) {
+	s := &stallTest{T: t, state: engine.Following{Began: 1, Host: "redis", Port: 1}}
+	synchronize := func(when, reason string, streamedSeconds int) {
+		s.spend(600, stageCopying, 100)
+		s.expect(when, reason)
+		s.spend(streamedSeconds, stageStreaming, 100)
+		s.expect("after the synchronization", "")
+		s.failed(s.now, errors.New("closed"))
+	}
+	synchronize("during the first synchronization", "", 90)
+	synchronize("during the second synchronization", "", 90)
+	synchronize("during the third synchronization", "closed", 4000)
+	synchronize("after an hour of replication", "", 90)
+}
