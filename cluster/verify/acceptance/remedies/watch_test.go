@@ -21,7 +21,7 @@ type watchedCluster struct {
 
 // operation says what the status may show, besides notices, while an operator works on a healthy cluster.
 type operation struct {
-	name       string
+	name       string          // empty between operations
 	starting   []*harness.Node // the nodes that the operation starts or stops, and that may therefore refuse clients
 	isTrue     []health.Kind   // further true findings, which may concern only the starting nodes if there are any
 	movesVotes bool            // learners wait for their promotion
@@ -29,8 +29,8 @@ type operation struct {
 	isReplica  bool            // REPLICAOF refuses requests on purpose
 }
 
-// measuredKinds are the findings that only repeat a measurement, and that a slow disk or a busy machine makes true.
-var measuredKinds = []health.Kind{"disk-slow", "behind", "standby-behind"}
+// lagKinds are the findings that a slow disk or a busy machine makes true during an operation. They must end after it.
+var lagKinds = []health.Kind{"behind", "standby-behind"}
 
 // slowdown stretches the time for which a Watcher doubts a finding, as the nodes' timeouts are stretched.
 const slowdown = 4
@@ -68,7 +68,7 @@ func (c *watchedCluster) watch(op operation, work func()) {
 	c.awaitCalm(op.name)
 }
 
-// awaitCalm waits until the status at every node shows only notices and measurements.
+// awaitCalm waits until the status at every node shows only notices and slow disks.
 func (c *watchedCluster) awaitCalm(after string) {
 	for _, n := range c.Nodes {
 		within(c.t, harness.ManyCommitsMax, "the end of "+after, func() error {
@@ -113,7 +113,8 @@ func (op operation) falseStatements(asked *harness.Node, judge func([]health.Nod
 		isListed := slices.Contains(op.isTrue, f.Kind) && (op.starting == nil || areStarting(f.Nodes))
 		isOfStart := f.Kind == "loading" && areStarting(f.Nodes)
 		awaitsVote := f.Kind == "joining" && op.movesVotes
-		if !isListed && !isOfStart && !awaitsVote && !f.Kind.IsNotice() && !slices.Contains(measuredKinds, f.Kind) {
+		isMeasured := f.Kind == "disk-slow" || op.name != "" && slices.Contains(lagKinds, f.Kind)
+		if !isListed && !isOfStart && !awaitsVote && !isMeasured && !f.Kind.IsNotice() {
 			found["the finding "+string(f.Kind)] = fmt.Sprintf("%s. %+v", report.Headline, f)
 		}
 	}

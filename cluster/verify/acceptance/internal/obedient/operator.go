@@ -21,6 +21,7 @@ import (
 // Operator follows the advice of the status. Errors in its methods fail the test.
 type Operator struct {
 	Asked       *harness.Node // the node that gives the status
+	AlsoAsked   *harness.Node // if set, foxtail status gets this node's address too
 	StatusFlags []string      // further flags of foxtail status, such as those for TLS
 	Env         []string      // further environment variables of all commands
 	Dir         string        // the working directory of the commands

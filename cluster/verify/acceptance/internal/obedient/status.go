@@ -46,7 +46,11 @@ func (r *Report) OfKind(kind string) []Trouble {
 
 // Status runs `foxtail status --json` once against the asked node.
 func (o *Operator) Status() (Report, error) {
-	args := slices.Concat([]string{"status", "--json"}, o.StatusFlags, []string{o.Asked.Addr()})
+	addresses := o.Asked.Addr()
+	if o.AlsoAsked != nil {
+		addresses += "," + o.AlsoAsked.Addr()
+	}
+	args := slices.Concat([]string{"status", "--json"}, o.StatusFlags, []string{addresses})
 	cmd := child.Command(harness.Binary(o.t), args...)
 	cmd.Env = o.environment()
 	out, err := cmd.Output()
