@@ -58,7 +58,7 @@ func TestFindingsExplainWhyNodeIsAbsent(t *testing.T) {
 			"systemctl|--port"},
 		{[]string{up + docker, up, down}, "docker ps --all", "systemctl|c0ffee"},
 		{[]string{up, up, down + pod}, "kubectl describe pod fox-0", "systemctl"},
-		{[]string{up, up, docker + unknown}, "docker start c0ffee", "systemctl"},
+		{[]string{up, up, docker + unknown}, "docker ps --all", "systemctl"},
 		{[]string{up + service, up, unknown},
 			"but fox3 is unreachable|because the name|can reach its cluster-port", "is down|systemctl start"},
 		{[]string{up + service, up, because("no-route", "there is no route to its address")},

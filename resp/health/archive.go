@@ -56,16 +56,18 @@ func archiveMissing(v *view) (found []finding) {
 	return found
 }
 
-// reconfigure returns the step for a change of directives that needs a restart of the nodes. There is no such step if
-// an in-memory shard would lose its data or its quorum by a restart.
+// reconfigure returns the step for a change of directives that needs a restart of the nodes, if that is safe.
 func (v *view) reconfigure(change string, nodes []*Node) []Step {
-	for _, n := range nodes {
-		voters := v.where(func(o *Node) bool { return o.Voter && o.Shard == n.Shard })
-		if n.mode() == inMemory && n.Voter && len(voters) < 3 {
-			return nil
-		}
+	if slices.ContainsFunc(nodes, v.mustKeepRunning) {
+		return nil
 	}
 	return []Step{step(FixConfig, change+". Restart one changed node at a time, while all others are up", "", nodes...)}
+}
+
+// mustKeepRunning reports whether n is an in-memory voter whose shard has no voter to spare.
+func (v *view) mustKeepRunning(n *Node) bool {
+	voters := v.where(func(o *Node) bool { return o.Voter && o.Shard == n.Shard })
+	return n.mode() == inMemory && n.Voter && len(voters) < tolerantVoters
 }
 
 // archiveKeyDiffers finds nodes that would write to one destination with different keys. The destination decides which

@@ -12,18 +12,21 @@ var backpressureCauses = map[string]string{
 
 // writesSlowed finds a leader that slows writes on purpose.
 func writesSlowed(v *view) (found []finding) {
-	appliesBackpressure := func(n *Node) bool { return backpressureCauses[n.RaftBrakeCause] != "" }
-	for _, leader := range v.where(appliesBackpressure) {
-		for _, n := range v.where(func(n *Node) bool { return n.ID == leader.RaftBrakeMember }) {
-			found = append(found, finding{
-				Kind: "writes-slowed", Nodes: []string{n.ID},
-				Headline: "The leader applies backpressure while " + n.Name + " " +
-					backpressureCauses[leader.RaftBrakeCause],
-				Detail: "Each write holds memory until that work ends, and too little memory is free below maxmemory " +
-					"for the present write rate.",
-				Steps: []Step{v.waitStep("Wait until the work has ended", n), v.raiseMemoryLimit()},
-			})
+	for _, leader := range v.where(func(n *Node) bool { return backpressureCauses[n.RaftBrakeCause] != "" }) {
+		n := v.first(func(n *Node) bool { return n.ID == leader.RaftBrakeMember })
+		if n == nil {
+			continue
 		}
+		steps := []Step{v.waitStep("Wait until the work has ended", n)}
+		if leader.Maxmemory > 0 { // Otherwise, the step would introduce a limit.
+			steps = append(steps, v.raiseMemoryLimit())
+		}
+		work := backpressureCauses[leader.RaftBrakeCause]
+		found = append(found, finding{
+			Kind: "writes-slowed", Nodes: []string{n.ID}, Steps: steps,
+			Headline: "The leader applies backpressure while " + n.Name + " " + work,
+			Detail:   "Each write holds memory until that work ends, and too little is free for the present write rate.",
+		})
 	}
 	return found
 }

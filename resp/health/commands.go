@@ -269,8 +269,8 @@ func (v *view) recoverAt(when string, n *Node) Step {
 // cli returns the redis-cli command line that sends a command to the node at address.
 func cli(address, command string) string {
 	host, port, err := net.SplitHostPort(address)
-	if err != nil {
-		return "redis-cli " + command
+	if err != nil { // A node outside a cluster reports no address, and the default port may be that of another server.
+		return "redis-cli -h " + shellVariable("NODE_HOST") + " -p " + shellVariable("NODE_PORT") + " " + command
 	}
 	text := "redis-cli"
 	if host != "127.0.0.1" {

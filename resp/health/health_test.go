@@ -115,7 +115,7 @@ func TestFindingsHaveExpectedTextAndSteps(t *testing.T) {
 			but + "fox1 uses the data in /data and ignores the data in /ssd", "remove the directive dir"},
 		"disk slow": {first("raft_disk_slow=1 raft_fsync_mean_usec=38400"), Warning, but + "the disk of fox1 is slow",
 			"takes 38 ms"},
-		"writes slowed": {first("raft_brake_cause=catch-up raft_brake_member=id3"), Warning,
+		"writes slowed": {first("raft_brake_cause=catch-up raft_brake_member=id3 maxmemory=1000"), Warning,
 			but + "the leader applies backpressure while fox3 catches up", "CONFIG SET maxmemory"},
 		"outpaced": {first("raft_outpaced=id3"), Warning, but + "fox3 cannot catch up with the write load",
 			"bandwidth"},

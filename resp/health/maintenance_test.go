@@ -100,6 +100,14 @@ func TestNoHarmfulStepOnResources(t *testing.T) {
 			"not configured on shard 2", "Restart"},
 		"archive of two shards": {[]string{fails + "shard=1", fails + "shard=2 archive_lag_seconds=120"},
 			"not been updated for 2 minutes", "On fox1, make"},
+		"last copy of a key": {[]string{archives + "archive_key=1a archive_key_error=x", archives + "archive_key=2b"},
+			"do not restart fox1", "Restart one"},
+		"backpressure without maxmemory": {[]string{up + "raft_brake_cause=snapshot raft_brake_member=id2", up},
+			"applies backpressure", "CONFIG SET"},
+		"removed learner": {[]string{up, up, down, up + "voter=0 role=learner former=removed"},
+			"start an empty node", "can take its place"},
+		"node without an address": {[]string{up + "address= users_without_password=default"},
+			`-p "${NODE_PORT:?}" CONFIG SET`, "redis-cli CONFIG SET"},
 		"archive in a bucket": {[]string{fails + "archive=s3://b/fox"}, "BACKUP_DIR", "mounted"},
 	} {
 		got := fmt.Sprint(judged(t, c.lines...).Troubles)

@@ -135,9 +135,6 @@ func cutOff(v *view) []finding {
 	return []finding{f}
 }
 
-// catchUpSeconds is how long a node may lag before the advice is to look for a bottleneck instead of waiting.
-const catchUpSeconds = 10
-
 // behind finds voters that the leader sees lagging, and nodes that have observed their own lag.
 func behind(v *view) []finding {
 	lagging := v.votersWithFault(isBehind)
@@ -168,13 +165,9 @@ func behind(v *view) []finding {
 		}
 	}
 
-	steps := []Step{v.waitStep("Wait while the lag falls", nodes...), checkBottleneck(nodes)}
-	if seconds >= catchUpSeconds {
-		steps = steps[1:]
-	}
 	return []finding{{
 		Kind: "behind", Headline: names(nodes) + verb(nodes, " is", " are") + " behind the leader", Seconds: seconds,
-		Detail: strings.Join(lags, " "), Nodes: ids(nodes), Steps: steps,
+		Detail: strings.Join(lags, " "), Nodes: ids(nodes), Steps: []Step{checkBottleneck(nodes)},
 	}}
 }
 

@@ -31,7 +31,7 @@ func TestOnlyAReplicaThatHearsItsSourceIsAdvisedToCutOver(t *testing.T) {
 	readOnly, copying := fails("ok", "read-only"), "loading=1 "+fails("copying", "copying")
 	for state, want := range map[string]string{
 		"down " + readOnly: "well A migration is in progress: replica-syncing []",
-		"down " + copying:  "well A migration is in progress: replica-syncing []",
+		"down " + copying:  "well A migration is in progress, so reads and writes are refused: replica-syncing []",
 		"up master_last_io_seconds_ago=10 " + readOnly: "well Reads are available: replica [end-replication]",
 		"up master_last_io_seconds_ago=15 " + readOnly: "warning Reads are available, but the source redis1:6379 is " +
 			"silent: source-silent []",

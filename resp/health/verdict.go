@@ -34,7 +34,7 @@ func (r *Report) verdict(s *serving, found []finding) {
 				r.Headline = first.Headline + ". " + r.Headline
 			}
 		}
-	case len(s.outages) > 0:
+	case len(s.outages) > 0, len(s.unsure) > 0 && len(problems) == 0: // A Watcher may still doubt the cause.
 		r.Level, r.Headline = Warning, s.whatWorks()
 	case len(problems) == 0:
 		r.Level, r.Headline = Well, s.whatWorks()
@@ -134,6 +134,8 @@ func (s *serving) whatFails() string {
 // available.
 func (s *serving) whatWorks() string {
 	switch {
+	case slices.ContainsFunc(s.replicaRefusals, func(o Outage) bool { return o.Reads == Copying }):
+		return "A migration is in progress, so reads and writes are refused"
 	case s.isSynchronizing:
 		return "A migration is in progress"
 	case len(s.working) == 0:
@@ -153,7 +155,7 @@ func (s *serving) availabilityText() string {
 }
 
 func (s *serving) conjunction() string {
-	if len(s.working) == 0 {
+	if len(s.working) == 0 || s.isSynchronizing {
 		return ", and "
 	}
 	return ", but "

@@ -19,6 +19,9 @@ func TestWatcherReportsAFaultOfConnectionsOnlyIfItLasts(t *testing.T) {
 		{4, old + cut, "cut-off"},
 		{5, young + cut, ""},
 		{6, down, "node-down"},
+		{7, young + cut, ""},
+		{16, young + cut, ""},
+		{19, young + cut, "cut-off"}, // The node restarts again and again.
 	} {
 		nodes, err := Read(reply(strings.Join([]string{old, c.member, old}, "\n")))
 		if err != nil {
@@ -30,6 +33,20 @@ func TestWatcherReportsAFaultOfConnectionsOnlyIfItLasts(t *testing.T) {
 		}
 		if got != c.want {
 			t.Errorf("in second %d, the findings are %q, want %q", c.second, got, c.want)
+		}
+	}
+}
+
+func TestWatcherIsNotWellWhileItDoubtsALostQuorum(t *testing.T) {
+	var w Watcher
+	for second, want := range []Level{Well, Warning} {
+		others := []string{up, down}[second]
+		nodes, err := Read(reply(strings.Join([]string{up, others, others}, "\n")))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if r := w.Judge(nodes, time.Unix(int64(second), 0)); r.Level != want || len(r.Troubles) > 0 {
+			t.Errorf("in second %d, the report is %+v, want the level %v without findings", second, r, want)
 		}
 	}
 }

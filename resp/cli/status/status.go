@@ -34,7 +34,7 @@ const usage = `foxtail status [HOST:PORT[,HOST:PORT...]] shows the health of the
 node (default: the addresses of the profile, or 127.0.0.1:6379).
 
 Exit codes: 0 healthy; 1 a problem, but no running node fails its clients; 2 reads or writes fail, or no reply;
-3 the login was refused, or the user lacks permission.
+3 the login was refused, or the user lacks permission. The refusals of a healthy REPLICAOF do not count.
 ` + access.SeveralUsage + access.Usage + "\n\n"
 
 // Command runs `foxtail status` and returns the exit code.

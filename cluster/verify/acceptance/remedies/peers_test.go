@@ -3,7 +3,6 @@ package remedies
 import (
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/laurocaetano/foxtail/resp/health"
 )
@@ -40,16 +39,6 @@ var _ = register(remedyCase{
 		s.write(s.Asked)
 		s.Perform(s.step(health.CheckNetwork, ""), c.Heal)
 		s.expectEnd()
-	},
-}, remedyCase{
-	kind: "behind", name: "short lag", actions: []health.Action{health.Wait},
-	run: func(t *testing.T, s *scene) {
-		c := s.startProxied(3, memoryOnly...)
-		c.slowLinksTo(2)
-		s.overwriteBallast(1, 500*time.Millisecond)
-		s.Perform(s.step(health.Wait, "lag falls"), c.Heal)
-		s.expectEnd()
-		s.expectData(c.Nodes[2])
 	},
 }, remedyCase{
 	kind: "behind", name: "slow link", actions: []health.Action{health.CheckNetwork},
