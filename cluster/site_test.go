@@ -73,7 +73,7 @@ func TestStandbyGetsNoVote(t *testing.T) {
 	if m := status.Members[3]; !status.HasSites || m.Site != "west" || !m.IsStandby || m.IsDesired || m.Voter {
 		t.Errorf("the status of the standby is %+v", m)
 	}
-	if m := status.Members[0]; m.Site != "main" || m.IsStandby || !m.IsDesired || status.Groups[1].ActiveSite != "main" {
+	if m := status.Members[0]; m.Site != "main" || m.IsStandby || !m.IsDesired {
 		t.Errorf("the status of a voter is %+v", m)
 	}
 }
@@ -117,7 +117,8 @@ func TestSwitchoverToASilentSiteSparesTheActiveSite(t *testing.T) {
 		t.Fatalf("got %v, want ErrSwitchingOver", err)
 	}
 	c.commit("write")
-	if g := c.node(1).n.Status().Groups[1]; !g.IsSwitchingOver || g.ActiveSite != "west" {
+	isVotingStandby := func(m nodestatus.Member) bool { return m.Site == "main" && m.IsStandby && m.Voter }
+	if g := c.node(1).n.Status().Groups[1]; !slices.ContainsFunc(g.Members, isVotingStandby) {
 		t.Errorf("the status misses the unfinished switchover: %+v", g)
 	}
 
@@ -164,7 +165,7 @@ func TestRenamingASiteKeepsItsVoters(t *testing.T) {
 		c.awaitVoters(time.Second, 1, 2, 3) // The node replays its log.
 		c.requireVotersStay(2*time.Second, 1, 2, 3)
 	}
-	if got := c.node(4).n.Status().Groups[1].ActiveSite; got != "east" {
+	if got := c.node(4).n.meta.ActiveSite(1); got != "east" {
 		t.Errorf("the active site is %s, want east", got)
 	}
 }

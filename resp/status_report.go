@@ -186,8 +186,8 @@ func (st *Status) reportAlarms(r *report.Node) {
 	r.Stopping = st.Stopping
 	r.WaitingFounder = st.WaitingFounder
 	r.FounderLost = st.HasLostFounder
-	if t := st.JoinTrouble; t.Text != "" {
-		r.Join = report.Join{Reason: t.Text, Cause: t.Cause, Addresses: t.Addresses, Unreached: t.Unreached}
+	if st.JoinTrouble.Text != "" {
+		r.Join = st.JoinTrouble
 	}
 
 	r.RecoveryContested = st.ContestedBy

@@ -47,11 +47,12 @@ var certificateAlerts = []tls.AlertError{42, 43, 44, 45, 46, 48, 113, 116}
 
 // JoinTrouble says why a node cannot join its cluster.
 type JoinTrouble struct {
-	Cause JoinCause
-	Text  string
+	Text  string    `wire:"join_trouble"`
+	Cause JoinCause `wire:"join_cause"`
 	// Addresses are the client addresses of the nodes to which the cause applies. With NodesAbsent, these are the nodes
 	// whose ports are closed, and Unreached has the nodes that could not be dialed for another reason.
-	Addresses, Unreached []string
+	Addresses []string `wire:"join_addresses"`
+	Unreached []string `wire:"join_unreached"`
 }
 
 // JoinCause is the cause of a JoinTrouble.

@@ -1,71 +1,40 @@
 package nodestatus
 
 import (
-	"fmt"
 	"strconv"
 	"strings"
 )
 
 // DatabaseUsage has one node's figures for the part of a database that its shard owns.
 type DatabaseUsage struct {
-	Keys, Bytes  int64
-	Maxmemory    int64  // the database's own limit, or 0
-	Policy       string // the database's own policy, or else maxmemory-policy
-	IsFull       bool   // the database refuses commands that need memory
-	Hits, Misses int64  // of this node's clients, so the values of the nodes add up
-	Evicted      int64  // every node of the shard counts the same evictions
-	HasRule      bool   // the database has its own limit and policy
-	Unevictable  int64  // the part of Bytes that the database's own policy cannot evict; 0 without a rule
+	Keys        int64  `wire:"keys"`
+	Bytes       int64  `wire:"bytes"`
+	Maxmemory   int64  `wire:"maxmemory"` // the database's own limit, or 0
+	Policy      string `wire:"policy"`    // the database's own policy, or else maxmemory-policy
+	IsFull      bool   `wire:"full"`      // the database refuses commands that need memory
+	Hits        int64  `wire:"hits"`      // of this node's clients, like Misses, so the values of the nodes add up
+	Misses      int64  `wire:"misses"`
+	Evicted     int64  `wire:"evicted"`     // every node of the shard counts the same evictions
+	HasRule     bool   `wire:"rule"`        // the database has its own limit and policy
+	Unevictable int64  `wire:"unevictable"` // the part of Bytes that its own policy cannot evict; 0 without a rule
 }
 
-// String returns the value of the database's field in INFO and RAFT STATUS.
-func (d DatabaseUsage) String() string {
-	return fmt.Sprintf("keys=%d,bytes=%d,maxmemory=%d,policy=%s,full=%s,hits=%d,misses=%d,evicted=%d,rule=%s,"+
-		"unevictable=%d", d.Keys, d.Bytes, d.Maxmemory, d.Policy, formatFlag(d.IsFull), d.Hits, d.Misses, d.Evicted,
-		formatFlag(d.HasRule), d.Unevictable)
-}
-
-// ParseDatabaseUsage reads a result of DatabaseUsage.String. It skips unknown figures, which later versions may add.
-func ParseDatabaseUsage(text string) (d DatabaseUsage) {
-	for pair := range strings.SplitSeq(text, ",") {
-		switch name, value, _ := strings.Cut(pair, "="); name {
-		case "keys":
-			d.Keys = parseFigure(value)
-		case "bytes":
-			d.Bytes = parseFigure(value)
-		case "maxmemory":
-			d.Maxmemory = parseFigure(value)
-		case "policy":
-			d.Policy = value
-		case "full":
-			d.IsFull = value == "1"
-		case "hits":
-			d.Hits = parseFigure(value)
-		case "misses":
-			d.Misses = parseFigure(value)
-		case "evicted":
-			d.Evicted = parseFigure(value)
-		case "rule":
-			d.HasRule = value == "1"
-		case "unevictable":
-			d.Unevictable = parseFigure(value)
-		}
-	}
-	return d
-}
-
-// UserUsage has one node's figures for the clients of a user, since the start of that node.
+// UserUsage has one node's figures for the clients of a user, since the start of that node. The JSON keys are those of
+// foxtail status --json, which shows the sums over all nodes.
 type UserUsage struct {
-	Connections, Commands, BytesIn, BytesOut int64
+	Connections int64 `json:"connections"`
+	Commands    int64 `json:"commands"`
+	BytesIn     int64 `json:"bytesIn"`
+	BytesOut    int64 `json:"bytesOut"`
 	// Passwords has the order of ACL GETUSER. No report has the hashes, because a hash would allow guessing.
-	Passwords []PasswordUsage
+	Passwords []PasswordUsage `json:"passwords"`
 }
 
 // PasswordUsage says whether clients still use a password.
 type PasswordUsage struct {
-	Connections  int64
-	LastLoginMs  int64 // Unix time, or 0 if nobody has logged in
-	LastLogoutMs int64 // Unix time at which a connection has last closed or changed its login, or 0
+	Connections  int64 `json:"connections"`
+	LastLoginMs  int64 `json:"lastLoginMs"`  // Unix time, or 0 if nobody has logged in
+	LastLogoutMs int64 `json:"lastLogoutMs"` // Unix time of the last close or change of login, or 0
 }
 
 // String returns the value of the user's field in RAFT STATUS USAGE. It avoids package fmt, because the event loop may
@@ -103,13 +72,6 @@ func ParseUserUsage(text string) (u UserUsage) {
 		}
 	}
 	return u
-}
-
-func formatFlag(isSet bool) string {
-	if isSet {
-		return "1"
-	}
-	return "0"
 }
 
 func appendFigure(b []byte, label string, n int64) []byte {

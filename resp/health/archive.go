@@ -101,7 +101,7 @@ func archiveKeyDiffers(v *view) []finding {
 // restarts a node or replaces a file, because the node's memory and the file may each hold the last copy of a key.
 func archiveKeyGone(v *view) (found []finding) {
 	gone := v.where(func(n *Node) bool { return n.ArchiveKeyError != "" })
-	for _, nodes := range groupNodes(gone, func(n *Node) string { return n.ArchiveKey }) {
+	for _, nodes := range alike(gone, func(n *Node) string { return n.ArchiveKey }) {
 		first := nodes[0]
 		found = append(found, finding{
 			Kind: "archive-key-gone", Nodes: ids(nodes),

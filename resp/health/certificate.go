@@ -67,12 +67,12 @@ func certificateRefused(v *view) []finding {
 // renewalSteps returns one step for each certificate file that must be replaced. key is that of certificateKinds.
 func renewalSteps(nodes []*Node, key string) (steps []Step) {
 	fileOf := func(n *Node) string { return n.CertificatesDue[key] }
-	for _, alike := range groupNodes(nodes, fileOf) {
-		text := "On " + names(alike) + ", replace the certificate in " + fileOf(alike[0])
+	for _, same := range alike(nodes, fileOf) {
+		text := "On " + names(same) + ", replace the certificate in " + fileOf(same[0])
 		if key == "ca" { // A CA with a new key would refuse all present certificates.
 			text += " with a renewed one for the same key, or remove it if that CA is no longer used"
 		}
-		steps = append(steps, step(FixCertificate, text+". A node reloads the file within 10 seconds", "", alike...))
+		steps = append(steps, step(FixCertificate, text+". A node reloads the file within 10 seconds", "", same...))
 	}
 	return steps
 }

@@ -47,7 +47,7 @@ func (v *view) start(when string, nodes ...*Node) (steps []Step) {
 	return steps
 }
 
-// alike groups the nodes that have the same key, so that each group can share a step.
+// alike groups the nodes that have the same key, so that each group can share a finding or a step.
 func alike[K comparable](nodes []*Node, key func(*Node) K) (groups [][]*Node) {
 	for _, n := range nodes {
 		if i := slices.IndexFunc(groups, func(group []*Node) bool { return key(group[0]) == key(n) }); i >= 0 {

@@ -45,10 +45,7 @@ func (v *view) leader() *Node {
 		return nil
 	}
 	number := v.groups[len(v.groups)-1].leader
-	if found := v.where(func(n *Node) bool { return number != 0 && n.Number == number }); len(found) > 0 {
-		return found[0]
-	}
-	return nil
+	return v.first(func(n *Node) bool { return number != 0 && n.Number == number })
 }
 
 // lacksPeer reports whether a node has no peer connection to another.

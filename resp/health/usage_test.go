@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/nodestatus"
 	"github.com/laurocaetano/foxtail/cluster/nodestatus/report"
 )
 
@@ -36,7 +37,11 @@ func TestUsageCountsKeysOncePerShardAndClientsOfAllNodes(t *testing.T) {
 			{DB: 2, Keys: 1, Full: true}, {DB: 10, Keys: 1, Policy: "allkeys-lru"},
 		},
 		Users: []UserUsage{
-			{Name: "ann", Commands: 1}, {"shop", 3, 30, 300, 3000, []PasswordUsage{{1, 9, 12}, {2, 7, 0}}},
+			{Name: "ann", Commands: 1},
+			{Name: "shop", Connections: 3, Commands: 30, BytesIn: 300, BytesOut: 3000,
+				Passwords: []nodestatus.PasswordUsage{
+					{Connections: 1, LastLoginMs: 9, LastLogoutMs: 12}, {Connections: 2, LastLoginMs: 7},
+				}},
 		},
 		HistorySeconds: 60,
 	}
@@ -73,9 +78,10 @@ func TestUsageNamesWhatItCannotCount(t *testing.T) {
 func TestPasswordsTextSaysWhichAreInUse(t *testing.T) {
 	now := time.UnixMilli(1_700_000_000_000)
 	ago := func(d time.Duration) int64 { return now.Add(-d).UnixMilli() }
-	u := UserUsage{Connections: 25, Passwords: []PasswordUsage{
-		{0, ago(3 * time.Hour), ago(3*time.Hour - time.Second)}, {24, 1, 0}, {}, {0, ago(-time.Minute), 0},
-		{0, ago(1000 * time.Hour), ago(5 * time.Second)},
+	u := UserUsage{Connections: 25, Passwords: []nodestatus.PasswordUsage{
+		{LastLoginMs: ago(3 * time.Hour), LastLogoutMs: ago(3*time.Hour - time.Second)},
+		{Connections: 24, LastLoginMs: 1}, {}, {LastLoginMs: ago(-time.Minute)},
+		{LastLoginMs: ago(1000 * time.Hour), LastLogoutMs: ago(5 * time.Second)},
 	}}
 	const want = "1: last login 3 hours ago; 2: 24 clients; 3: no login; 4: last login 0 seconds ago; " +
 		"5: last client left 5 seconds ago; none of these: 1 client"

@@ -23,7 +23,7 @@ func noPassword(v *view) []finding {
 // usersFileDiffers finds nodes whose requirepass, aclfile or user lines contradict the users of the cluster.
 func usersFileDiffers(v *view) (found []finding) {
 	differing := v.where(func(n *Node) bool { return n.UsersDifferFrom != "" })
-	for _, nodes := range groupNodes(differing, func(n *Node) string { return n.UsersDifferFrom }) {
+	for _, nodes := range alike(differing, func(n *Node) string { return n.UsersDifferFrom }) {
 		first := nodes[0]
 		f := finding{
 			Headline: "The " + first.UsersDifferFrom + " of " + names(nodes) + " differs from the users of the cluster",

@@ -64,7 +64,7 @@ func describeUsage(figures health.Usage) *usage {
 func (e emitter) usage(name, text string) {
 	if db, isDatabase := strings.CutPrefix(name, report.InfoDatabasePrefix); isDatabase {
 		if _, err := strconv.Atoi(db); err == nil {
-			e.databaseUsage(db, nodestatus.ParseDatabaseUsage(text))
+			e.databaseUsage(db, report.Parse[nodestatus.DatabaseUsage](text))
 		}
 	} else if digits, isUser := strings.CutPrefix(name, report.InfoUserPrefix); isUser {
 		if user, err := hex.DecodeString(digits); err == nil {

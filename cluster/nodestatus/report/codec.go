@@ -9,8 +9,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-
-	"github.com/laurocaetano/foxtail/cluster/nodestatus"
 )
 
 // The tag wire gives the name of a field. With the option omitzero, a zero value is not sent, but an empty slice that
@@ -54,6 +52,15 @@ func ParseNode(fields []string) *Node {
 	// A field with this prefix describes another member in every version, so it must not pass for the node's own.
 	maps.DeleteFunc(n.Unknown, func(name, _ string) bool { return strings.HasPrefix(name, "raft_peer") })
 	return n
+}
+
+// Format returns the text of a value, for the fields that INFO shares with a report.
+func Format(value any) string { return format(reflect.ValueOf(value), "") }
+
+// Parse is the inverse of Format.
+func Parse[T any](text string) (value T) {
+	parse(text, reflect.ValueOf(&value).Elem(), "")
+	return value
 }
 
 // slot is a field of a struct, with its tags.
@@ -215,14 +222,10 @@ func parse(text string, v reflect.Value, separator string) bool {
 			}
 		}
 	case reflect.Struct:
-		switch p := v.Addr().Interface().(type) {
-		case interface{ parse(text string) bool }:
+		if p, ok := reflect.TypeAssert[interface{ parse(text string) bool }](v.Addr()); ok {
 			return p.parse(text)
-		case *nodestatus.DatabaseUsage:
-			*p = nodestatus.ParseDatabaseUsage(text)
-		default:
-			parsePairs(text, v)
 		}
+		parsePairs(text, v)
 	default:
 		n, err := strconv.ParseInt(text, 10, 64)
 		if err != nil {

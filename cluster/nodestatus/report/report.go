@@ -184,7 +184,8 @@ type Own struct {
 	ClocksApartMs   int64         `wire:"clocks_apart_ms,omitzero"`
 	DataTimeAheadMs int64         `wire:"data_time_ahead_ms,omitzero"`
 
-	Join           Join   `wire:",omitzero"`
+	Join nodestatus.JoinTrouble `wire:",omitzero"`
+
 	WaitingFounder string `wire:"waiting_founder,omitzero"` // the client address of a new cluster's only voter
 	FounderLost    bool   `wire:"founder_lost,omitzero"`
 
@@ -247,14 +248,6 @@ const (
 	Succeeded Outcome = "ok"
 	Failed    Outcome = "err"
 )
-
-// Join says why a node cannot join its cluster, like nodestatus.JoinTrouble.
-type Join struct {
-	Reason    string               `wire:"join_trouble"`
-	Cause     nodestatus.JoinCause `wire:"join_cause"`
-	Addresses []string             `wire:"join_addresses"`
-	Unreached []string             `wire:"join_unreached"`
-}
 
 // Rival describes an old member that has declined a recovery. The indexes are those of nodestatus.Fork.
 type Rival struct {

@@ -33,6 +33,10 @@ var releasedFormats = []struct {
 	{"serving_shard_2", "reads=ok,writes=busy", func(m Member) any { return m.ServingShards[2] }, Route{Serves, "busy"}},
 	{"work_0", "done=2,total=8,unit=keys,seconds=1,what=a, b=c", func(m Member) any { return m.Work[0] },
 		Work{2, 8, "keys", 1, "a, b=c"}},
+	{"database_3", "keys=1,bytes=2,maxmemory=3,policy=noeviction,full=1,hits=4,misses=5,evicted=6,rule=1,unevictable=7",
+		func(m Member) any { return m.Databases[3] },
+		nodestatus.DatabaseUsage{Keys: 1, Bytes: 2, Maxmemory: 3, Policy: "noeviction", IsFull: true, Hits: 4, Misses: 5,
+			Evicted: 6, HasRule: true, Unevictable: 7}},
 	{"tls_ca_cert_due", "ca.pem", func(m Member) any { return m.CertificatesDue["ca"] }, "ca.pem"},
 	{"usage_of:a*", "connections=1,commands=2,bytes_in=3,bytes_out=4", func(m Member) any { return m.Users.ByName()["a*"] },
 		nodestatus.UserUsage{Connections: 1, Commands: 2, BytesIn: 3, BytesOut: 4}},
@@ -132,6 +136,9 @@ func assignedNames(t *testing.T) map[string]bool {
 // A field that no node sets would look like a zero to every reader.
 func TestNodesSetEveryField(t *testing.T) {
 	assigned := assignedNames(t)
+	for f := range reflect.TypeFor[nodestatus.JoinTrouble]().Fields() { // Package cluster fills this struct.
+		assigned[f.Name] = assigned["Join"]
+	}
 	for _, value := range []any{Member{}, Node{}, Peer{}, Route{}, Group{}, Work{}} {
 		typ := reflect.TypeOf(value)
 		for _, s := range layoutOf(typ).slots {
@@ -139,6 +146,58 @@ func TestNodesSetEveryField(t *testing.T) {
 				t.Errorf("package resp never sets %s.%s (%s)", typ.Name(), name, s.name)
 			}
 		}
+	}
+}
+
+// fill gives every part of v a value that is not zero, and fails for a kind that the codec lacks.
+func fill(t *testing.T, v reflect.Value) {
+	switch v.Kind() {
+	case reflect.String:
+		v.SetString("text")
+	case reflect.Bool:
+		v.SetBool(true)
+	case reflect.Int, reflect.Int64:
+		v.SetInt(7)
+	case reflect.Slice:
+		v.Set(reflect.MakeSlice(v.Type(), 2, 2))
+		fill(t, v.Index(0))
+		fill(t, v.Index(1))
+	case reflect.Map:
+		key, value := reflect.New(v.Type().Key()).Elem(), reflect.New(v.Type().Elem()).Elem()
+		fill(t, key)
+		fill(t, value)
+		v.Set(reflect.MakeMap(v.Type()))
+		v.SetMapIndex(key, value)
+	case reflect.Struct:
+		for f, value := range v.Fields() {
+			if f.Tag.Get("wire") != "-" {
+				fill(t, value)
+			}
+		}
+	default:
+		t.Errorf("the codec cannot write the type %s", v.Type())
+	}
+}
+
+// Many fields are sent only during a rare fault, which must not be the first time that the codec meets them.
+func TestEveryFieldSurvivesTheWire(t *testing.T) {
+	var n Node
+	fill(t, reflect.ValueOf(&n).Elem())
+	if got := ParseNode(n.Fields()); !reflect.DeepEqual(*got, n) {
+		t.Errorf("got  %+v\nwant %+v", *got, n)
+	}
+
+	var m Member
+	fill(t, reflect.ValueOf(&m).Elem())
+	m.State = Up
+	if got := ParseMember(m.Fields()); !reflect.DeepEqual(got, m) {
+		t.Errorf("got  %+v\nwant %+v", got, m)
+	}
+}
+
+func TestUnknownFiguresOfADatabaseAreSkipped(t *testing.T) {
+	if got := Parse[nodestatus.DatabaseUsage]("later=9,keys=1,bytes=x"); got != (nodestatus.DatabaseUsage{Keys: 1}) {
+		t.Errorf("got %+v", got)
 	}
 }
 

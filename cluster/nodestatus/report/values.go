@@ -24,7 +24,7 @@ func Some[T comparable](value T) Optional[T] { return Optional[T]{value, true} }
 // Is reports whether the value is set and equal to want.
 func (o Optional[T]) Is(want T) bool { return o == Some(want) }
 
-func (o Optional[T]) String() string { return format(reflect.ValueOf(o.Value), "") }
+func (o Optional[T]) String() string { return Format(o.Value) }
 
 func (o *Optional[T]) parse(text string) bool {
 	o.IsSet = parse(text, reflect.ValueOf(&o.Value).Elem(), "")

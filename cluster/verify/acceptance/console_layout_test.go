@@ -20,6 +20,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node"
 	"github.com/laurocaetano/foxtail/cluster/node/web"
 	"github.com/laurocaetano/foxtail/cluster/nodestatus"
+	"github.com/laurocaetano/foxtail/cluster/nodestatus/report"
 	"github.com/laurocaetano/foxtail/resp/client"
 	started "github.com/laurocaetano/foxtail/resp/launch"
 )
@@ -107,9 +108,9 @@ func (s scene) status() (v client.Value) {
 			"aof_enabled", 1, "appendfsync", "always", "raft_fsync_mean_usec", 700, "raft_fsync_worst_usec", 4100,
 			"raft_disk_free_bytes", int64(212<<30), "used_memory_rss", int64(11<<30), "maxmemory", int64(16<<30),
 			"connected_clients", 200+i, "usage_users", 1,
-			fmt.Sprint("database_", shard), nodestatus.DatabaseUsage{
+			fmt.Sprint("database_", shard), report.Format(nodestatus.DatabaseUsage{
 				Keys: 123456789, Bytes: 10 << 30, Maxmemory: 12 << 30, Policy: "volatile-random", Hits: 93, Misses: 7,
-			},
+			}),
 			"usage_of:"+s.client, nodestatus.UserUsage{
 				Connections: 200, Passwords: []nodestatus.PasswordUsage{{}, {Connections: 200, LastLoginMs: 1}},
 			})...))

@@ -220,7 +220,9 @@ func (x *twoSites) run(r *rand.Rand) {
 		return x.settledInAPause() && x.hasVote(mainSite) != x.hasVote(westSite) && !x.faults.isChanging() &&
 			!isAnyStopping
 	})
-	active := x.leader(1).of(1).ActiveSite
+	members := x.leader(1).of(1).Members
+	isAtActiveSite := func(m nodestatus.Member) bool { return m.IsDesired && !m.IsStandby }
+	active := members[slices.IndexFunc(members, isAtActiveSite)].Site
 	x.loseStandbyDuringSwitchover(r, active)
 	x.loseSiteAfterSwitchover(r, active)
 

@@ -100,14 +100,6 @@ func (t terminal) finding(f *health.Trouble) string {
 	return t.headline(f.Level, f.Headline, "")
 }
 
-const (
-	headShard    = "SHARD"    // a column that only a cluster of several shards has
-	headPriority = "PRIORITY" // a column that is shown only if some node has a leader-priority
-
-	headSite    = "SITE"          // a column that only a cluster with sites has
-	headStandIn = "STANDS IN FOR" // a column that is shown only while some node has the vote of an absent member
-)
-
 // column describes one column of the table of nodes.
 type column struct {
 	head string
@@ -117,10 +109,10 @@ type column struct {
 var columns = []column{
 	{"NODE", func(n *health.Node) string { return n.Name }},
 	{"ROLE", role},
-	{headSite, site},
-	{headStandIn, func(n *health.Node) string { return n.VotesOf }},
-	{headShard, func(n *health.Node) string { return decimal(n.Shard) }},
-	{headPriority, ifUp(func(n *health.Node) string { return decimal(n.LeaderPriority) })},
+	{"SITE", site},
+	{"STANDS IN FOR", func(n *health.Node) string { return n.VotesOf }},
+	{"SHARD", func(n *health.Node) string { return decimal(n.Shard) }},
+	{"PRIORITY", ifUp(func(n *health.Node) string { return decimal(n.LeaderPriority) })},
 	{"LAG", func(n *health.Node) string { return ifSet(n.Lag, decimal) }},
 	{"SYNC", func(n *health.Node) string { return ifSet(n.RaftFsyncMeanUsec, milliseconds) }},
 	{"DISK FREE", func(n *health.Node) string { return ifSet(n.RaftDiskFreeBytes, health.Bytes) }},
@@ -130,6 +122,14 @@ var columns = []column{
 	{"REQ/S", ifUp(func(n *health.Node) string { return decimal(n.InstantaneousOpsPerSec) })},
 	{"UP FOR", ifUp(func(n *health.Node) string { return duration(time.Duration(n.UptimeInSeconds) * time.Second) })},
 	{"VERSION", func(n *health.Node) string { return n.FoxtailVersion }},
+}
+
+// optionalColumns are shown only if some node needs them.
+var optionalColumns = map[string]func(health.Node) bool{
+	"SITE":          func(n health.Node) bool { return n.Site != "" },
+	"STANDS IN FOR": func(n health.Node) bool { return n.VotesOf != "" },
+	"SHARD":         func(n health.Node) bool { return n.Shard != 0 },
+	"PRIORITY":      func(n health.Node) bool { return n.LeaderPriority > 0 },
 }
 
 func role(n *health.Node) string {
@@ -211,16 +211,11 @@ func duration(d time.Duration) string {
 // nodes formats the table of nodes, with one row per node. The name, the role and the site are left-aligned, and the
 // other columns right-aligned.
 func (t terminal) nodes(nodes []health.Node) string {
-	hasPriority := slices.ContainsFunc(nodes, func(n health.Node) bool { return n.LeaderPriority > 0 })
-	hasStandIn := slices.ContainsFunc(nodes, func(n health.Node) bool { return n.VotesOf != "" })
-	hasSites := slices.ContainsFunc(nodes, func(n health.Node) bool { return n.Site != "" })
 	var shown []tableColumn
 	rows := make([][]cell, len(nodes))
 	for i, c := range columns {
-		if c.head == headShard && nodes[0].Shard == 0 || c.head == headSite && !hasSites {
-			continue
-		}
-		if c.head == headPriority && !hasPriority || c.head == headStandIn && !hasStandIn {
+		isNeeded, isOptional := optionalColumns[c.head]
+		if isOptional && !slices.ContainsFunc(nodes, isNeeded) {
 			continue
 		}
 

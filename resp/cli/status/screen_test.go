@@ -10,7 +10,7 @@ import (
 
 func TestColumnOfStandInsAppearsOnlyDuringALoan(t *testing.T) {
 	nodes := []health.Node{{Name: "fox1", State: health.Down}, {Name: "fox4", State: health.Up, Role: "follower"}}
-	if table := (terminal{}).nodes(nodes); strings.Contains(table, headStandIn) {
+	if table := (terminal{}).nodes(nodes); strings.Contains(table, "STANDS IN FOR") {
 		t.Errorf("without a loan, the table is:\n%s", table)
 	}
 
@@ -26,7 +26,7 @@ func TestTableShowsSitesAndDemotions(t *testing.T) {
 		{Name: "fox1", State: health.Up, Role: "learner", Demoted: true},
 		{Name: "dr1", State: health.Down, Absence: health.Ended},
 	}
-	if table := (terminal{}).nodes(nodes); strings.Contains(table, headSite) {
+	if table := (terminal{}).nodes(nodes); strings.Contains(table, "SITE") {
 		t.Errorf("without sites, the table is:\n%s", table)
 	}
 

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/nodestatus"
 	"github.com/laurocaetano/foxtail/resp/cli/access"
 	"github.com/laurocaetano/foxtail/resp/health"
 )
@@ -28,7 +29,7 @@ func TestUsageTablesHaveRatesFromTwoSamples(t *testing.T) {
 			Users: []health.UserUsage{
 				{Name: "a\x1b[2J", Commands: 1e6},
 				{Name: "shop", Connections: 24, Commands: 1830 * seconds, BytesIn: 3072 * seconds,
-					BytesOut: 99 - seconds, Passwords: []health.PasswordUsage{{}, {Connections: 24}}},
+					BytesOut: 99 - seconds, Passwords: []nodestatus.PasswordUsage{{}, {Connections: 24}}},
 			},
 			Uncounted: uncounted, HistorySeconds: 60 * seconds,
 		}}}
