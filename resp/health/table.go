@@ -17,7 +17,7 @@ type row struct {
 	kind    Kind
 	finder  finder
 	impact  impact
-	runbook string
+	runbook string // relative to the directory docs
 }
 
 // table has all kinds of findings. A kind with two finders has two rows, which are otherwise equal.
@@ -27,7 +27,7 @@ type row struct {
 // any command can help, and a node catches up only after its disk and network work.
 var table = []row{
 	{"recovery-conflict", shard(recoveryConflict), explains(70, withoutQuorum...), docConflict},
-	{"two-logs", shard(twoLogs), warning, docConfigure},
+	{"two-logs", shard(twoLogs), warning, "operate/install.md#configure-a-node"},
 	{"cant-join", shard(cantJoin), explains(30, Loading), docAddNode},
 	{"no-quorum-to-join", asAbove, explains(40, Loading), docLostQuorum},
 	{"join-conflict", asAbove, explains(50, Loading), docBootstrap},
@@ -39,9 +39,9 @@ var table = []row{
 	{"disk-stalled", shard(diskStalled), explains(120, withStalledDisk...), docSlow},
 	{"memory-full", shard(memoryFull), explains(190, MemoryFull), docMemoryFull},
 	{"busy", shard(busy), explains(170, Busy), docHangingEntry},
-	{"paused", shard(paused), explains(180, Paused), docPause},
+	{"paused", shard(paused), explains(180, Paused), "reference/commands.md#client-pause"},
 	{"removed", shard(removed), explains(60, Removed), docRemoveNode},
-	{"node-down", shard(nodeDown), warning, docDeadNode},
+	{"node-down", shard(nodeDown), warning, "operate/cluster.md#replace-a-dead-node"},
 	{"cut-from-leader", shard(cutFromLeader), explains(140, withoutQuorum...), docPorts},
 	{"cannot-catch-up", shard(outpaced), explains(260, Behind, Loading), docCatchUp},
 	{"behind", shard(behind), explains(270, Behind, NoQuorum), docCatchUp},
@@ -49,7 +49,7 @@ var table = []row{
 	{"lost-entries", shard(mayLack), warning, docMissingVoter},
 	{"stopping", shard(stopping), warning, docRestart},
 	{"loading", shard(loading), explains(300, Loading), docRestart},
-	{"two-votes", shard(twoVotes), warning, docSmallestCluster},
+	{"two-votes", shard(twoVotes), warning, "operate/cluster.md#the-smallest-cluster"},
 	{"joining", shard(joining), warning, docAddNode},
 	{"leaving", shard(leaving), warning, docRemoveNode},
 	{"cut-off", shard(cutOff), warning, docPorts},
@@ -62,32 +62,32 @@ var table = []row{
 	{"snapshot-failed", shard(snapshotFailed), explains(250, Behind, Loading), docDiskFull},
 	{"archive-failed", cluster(archiveStale), warning, docArchiveOutage},
 	{"archive-behind", asAbove, warning, docArchiveOutage},
-	{"clients-nearly-full", shard(clientsNearlyFull), warning, docLimits},
-	{"move-stuck", shard(stuckCopy), warning, docRebalance},
+	{"clients-nearly-full", shard(clientsNearlyFull), warning, "reference/limits.md#keys-clients-and-nodes"},
+	{"move-stuck", shard(stuckCopy), warning, "operate/sharding.md#rebalance-or-remove-a-shard"},
 	{"import-stuck", asAbove, explains(210, ReadOnly, Copying, Loading), docReplicationFails},
 	{"replica", shard(replica), notice, docCutover},
 	{"replica-syncing", asAbove, notice, docCutover},
 	{"source-silent", asAbove, warning, docReplicationFails},
 	{"source-lost", asAbove, explains(200, ReadOnly, Copying), docReplicationFails},
 	{"source-failed-over", asAbove, explains(220, ReadOnly, Copying), docSourceIsReplica},
-	{"replica-refused", shard(refusedReplica), warning, docRecentRedis},
-	{"same-zone", shard(sameZone), warning, docZones},
-	{"standby-behind", shard(standbyBehind), warning, docStandbyLoss},
-	{"sites-too-small", shard(sitesTooSmall), warning, docStandby},
-	{"writes-slowed", shard(writesSlowed), warning, docBackpressure},
+	{"replica-refused", shard(refusedReplica), warning, "operate/migrate-to-redis.md#data-that-needs-a-recent-redis"},
+	{"same-zone", shard(sameZone), warning, "operate/zones.md#where-to-place-voters-and-learners"},
+	{"standby-behind", shard(standbyBehind), warning, "operate/standby.md#what-is-lost-when"},
+	{"sites-too-small", shard(sitesTooSmall), warning, "operate/standby.md#set-up-a-standby"},
+	{"writes-slowed", shard(writesSlowed), warning, "operate/capacity.md#backpressure-when-the-leader-slows-writes"},
 	{"check-overdue", shard(checkOverdue), notice, docDivergence},
-	{"indexing", shard(indexing), warning, docIndexes},
+	{"indexing", shard(indexing), warning, "operate/capacity.md#search-indexes"},
 	{"old-directories", shard(oldDirectories), warning, docLostShard},
 
 	{"forming", cluster(forming), explains(160, Loading), docBootstrap},
-	{"data-lost", cluster(dataLost), warning, docLoss},
+	{"data-lost", cluster(dataLost), warning, "operate/monitoring.md#acknowledge-a-loss-of-data"},
 	{"archive-key-gone", cluster(archiveKeyGone), warning, docEncryption},
 	{"certificate-expired", cluster(certificateDue), warning, docRenewal},
 	{"certificate-expiring", asAbove, warning, docRenewal},
 	{"certificate-refused", cluster(certificateRefused), warning, docOwnCA},
 	{"certificate-blocks-joins", asAbove, notice, docOwnCA},
 	{"never-reached", cluster(neverReached), warning, docPorts},
-	{"archive-missing", cluster(archiveMissing), warning, docArchive},
+	{"archive-missing", cluster(archiveMissing), warning, "operate/backup.md#set-up-continuous-archiving"},
 	{"archive-key-differs", cluster(archiveKeyDiffers), warning, docEncryption},
 	{"shard-lost", cluster(shardLost), explains(80, DataLost), docLostShard},
 	{"unserved", cluster(unserved), explains(280, Unplaced), docShardFails},
@@ -99,84 +99,61 @@ var table = []row{
 	{"time-ahead", cluster(timeAhead), warning, docClocks},
 	{"upgrade-unfinished", cluster(mixedVersions), notice, docUpgrade},
 	{"maxmemory-too-high", cluster(limitTooHigh), warning, docMemoryFull},
-	{"no-password", cluster(noPassword), notice, docHardening},
-	{"requirepass-differs", cluster(usersFileDiffers), notice, docDefaultPassword},
-	{"aclfile-differs", asAbove, notice, docACLFile},
-	{"user-differs", asAbove, notice, docUserLines},
+	{"no-password", cluster(noPassword), notice, "operate/security.md#hardening-checklist"},
+	{"requirepass-differs", cluster(usersFileDiffers), notice, "reference/edge-cases.md#the-password-of-default"},
+	{"aclfile-differs", asAbove, notice, "operate/users.md#use-an-acl-file"},
+	{"user-differs", asAbove, notice, "operate/users.md#define-users-in-the-configuration"},
 	{"directive-differs", cluster(directivesDiffer), notice, docDirectives},
 	{"partitioning-stuck", cluster(stuckPartitioning), warning, docPartition},
-	{"demotion-waits", cluster(demotionWaits), warning, docShrink},
+	{"demotion-waits", cluster(demotionWaits), warning, "operate/cluster.md#shrink-a-cluster"},
 	{"two-sites", cluster(votesInTwoSites), warning, docSwitchover},
 	{"switchover-unfinished", asAbove, warning, docSwitchover},
-	{"failback-due", cluster(failbackDue), warning, docFailback},
-	{"level-held", cluster(levelHeld), notice, docRollback},
+	{"failback-due", cluster(failbackDue), warning, "operate/standby.md#fail-back"},
+	{"level-held", cluster(levelHeld), notice, "operate/upgrade.md#roll-back-downgrade"},
 	{"in-progress", cluster(inProgress), notice, docStatus},
 
 	{"founder-lost", only(founderMissing), explains(10), docBootstrap},
 	{"founder-down", asAbove, explains(20), docBootstrap},
 	{"recovery-conflict", only(contestedRecovery), explains(70, withoutQuorum...), docConflict},
 
-	{"unexplained", elsewhere, explains(310), docBug},
+	{"unexplained", elsewhere, explains(310), "operate/troubleshooting.md#report-a-bug"},
 	{NoReply, elsewhere, warning, docStatus},
-	{LoginRefused, elsewhere, warning, docProfile},
+	{LoginRefused, elsewhere, warning, "operate/profiles.md#use-a-profile"},
 	{DifferentClusters, elsewhere, warning, docBootstrap},
 }
 
-// These are the runbooks, relative to the directory docs.
+// These runbooks serve several kinds, or are too long for a row.
 const (
-	docACLFile          = "operate/users.md#use-an-acl-file"
 	docAddNode          = "operate/cluster.md#add-a-node"
-	docArchive          = "operate/backup.md#set-up-continuous-archiving"
 	docArchiveOutage    = "operate/backup.md#outages-of-the-archive"
-	docBackpressure     = "operate/capacity.md#backpressure-when-the-leader-slows-writes"
 	docBootstrap        = "operate/cluster.md#bootstrap"
-	docBug              = "operate/troubleshooting.md#report-a-bug"
 	docCatchUp          = "operate/capacity.md#a-member-that-cannot-catch-up"
 	docClocks           = "operate/troubleshooting.md#clock-skew-a-clock-was-wrong"
-	docConfigure        = "operate/install.md#configure-a-node"
 	docConflict         = "operate/disaster-recovery.md#choose-a-side-after-a-conflict"
 	docCutover          = "operate/replicaof.md#replicate-and-cut-over"
-	docDeadNode         = "operate/cluster.md#replace-a-dead-node"
-	docDefaultPassword  = "reference/edge-cases.md#the-password-of-default"
 	docDirectives       = "reference/edge-cases.md#when-a-file-and-the-cluster-disagree"
 	docDiskFull         = "operate/troubleshooting.md#disk-full"
 	docDivergence       = "operate/troubleshooting.md#divergence-a-nodes-data-differs"
 	docEncryption       = "operate/backup.md#encryption"
-	docFailback         = "operate/standby.md#fail-back"
 	docFilesGone        = "operate/troubleshooting.md#the-data-directory-was-deleted-under-a-running-node"
 	docHangingEntry     = "operate/disaster-recovery.md#recover-from-a-log-entry-that-hangs-or-crashes"
-	docHardening        = "operate/security.md#hardening-checklist"
-	docIndexes          = "operate/capacity.md#search-indexes"
-	docLimits           = "reference/limits.md#keys-clients-and-nodes"
-	docLoss             = "operate/monitoring.md#acknowledge-a-loss-of-data"
 	docLostQuorum       = "operate/disaster-recovery.md#recover-from-lost-quorum"
 	docLostShard        = "operate/sharding.md#a-shard-has-lost-all-its-data"
 	docMemoryFull       = "operate/troubleshooting.md#memory-full"
 	docMissingVoter     = "operate/disaster-recovery.md#when-a-quorum-waits-for-a-missing-voter"
 	docOwnCA            = "operate/tls.md#bring-your-own-ca"
 	docPartition        = "operate/sharding.md#partition-database-0-by-hash-slot"
-	docPause            = "reference/commands.md#client-pause"
 	docPorts            = "operate/cluster.md#ports-and-firewall-rules"
-	docProfile          = "operate/profiles.md#use-a-profile"
-	docRebalance        = "operate/sharding.md#rebalance-or-remove-a-shard"
-	docRecentRedis      = "operate/migrate-to-redis.md#data-that-needs-a-recent-redis"
 	docRemoveNode       = "operate/cluster.md#remove-a-node"
 	docRenewal          = "operate/tls.md#renew-or-rotate-certificates"
 	docReplicationFails = "operate/replicaof.md#if-replication-does-not-complete"
 	docRestart          = "operate/cluster.md#restart-or-stop-a-node"
-	docRollback         = "operate/upgrade.md#roll-back-downgrade"
 	docShardFails       = "operate/sharding.md#when-a-shard-fails"
-	docShrink           = "operate/cluster.md#shrink-a-cluster"
 	docSlow             = "operate/troubleshooting.md#find-what-is-slow"
-	docSmallestCluster  = "operate/cluster.md#the-smallest-cluster"
 	docSourceIsReplica  = "operate/replicaof.md#if-the-source-is-a-replica"
-	docStandby          = "operate/standby.md#set-up-a-standby"
-	docStandbyLoss      = "operate/standby.md#what-is-lost-when"
 	docStatus           = "operate/monitoring.md#check-the-cluster-status"
 	docSwitchover       = "operate/standby.md#switch-over"
 	docUpgrade          = "operate/upgrade.md#upgrade-a-cluster"
-	docUserLines        = "operate/users.md#define-users-in-the-configuration"
-	docZones            = "operate/zones.md#where-to-place-voters-and-learners"
 )
 
 // finder is the function that finds a kind, and the part of the cluster on which the function runs.
