@@ -273,7 +273,7 @@ type Unserved struct {
 // Stuck describes a move or a REPLICAOF that makes no progress.
 type Stuck struct {
 	Reason    string               `wire:"stuck_reason"`
-	Cause     nodestatus.CopyCause `wire:"stuck_cause"`
+	Cause     nodestatus.CopyCause `wire:"stuck_cause"` // only the status of version 0.15 reads this field
 	Seconds   int64                `wire:"stuck_seconds"`
 	Failures  int64                `wire:"stuck_failures"`
 	Move      string               `wire:"stuck_move,omitzero"` // such as "database 3"; empty for REPLICAOF
