@@ -44,7 +44,7 @@ func (m *State) Resolve(word string) (id string, err error) {
 }
 
 // ResolveForDismissal is like Resolve, but also refuses a name that an earlier member has had. A removal or a demotion
-// that was meant for the earlier member may be repeated or come late, and must not hit the successor (invariant N4).
+// that was meant for the earlier member may be repeated or come late, and must not hit the successor (invariant N7).
 //
 // Below FormerNamesLevel every name is refused, because the end of its member would leave no record. The command could
 // then be repeated after the level has risen, and would find only the successor.
