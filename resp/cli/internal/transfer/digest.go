@@ -39,7 +39,7 @@ func (d *unorderedDigest) bytes() (encoded []byte) {
 	return encoded
 }
 
-// keyedHasher is a pseudorandom function. GMAC reduces the input to one block, and AES encrypts that block under a
+// keyedHasher is a pseudorandom function. GMAC reduces a long input to one block, and AES encrypts that block under a
 // second key, because GMAC alone is linear. GMAC's nonce can be constant, because its result is never revealed.
 type keyedHasher struct {
 	gmac  cipher.AEAD
@@ -67,7 +67,14 @@ func newSecretCipher() cipher.Block {
 
 // sum returns the 16-byte hash of the input. The result uses the input's spare capacity, if that suffices.
 func (h *keyedHasher) sum(input []byte) []byte {
-	hash := h.gmac.Seal(input[len(input):], h.nonce, nil, input)
+	hash := input[len(input):]
+	if len(input) < aes.BlockSize { // Such an input fits into the block with its length, which halves the time.
+		hash = append(hash, make([]byte, aes.BlockSize)...)
+		copy(hash, input)
+		hash[aes.BlockSize-1] = byte(len(input))
+	} else {
+		hash = h.gmac.Seal(hash, h.nonce, nil, input)
+	}
 	h.block.Encrypt(hash, hash)
 	return hash
 }
