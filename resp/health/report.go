@@ -236,7 +236,7 @@ func (v *view) unlistedVoters() int {
 
 // inSentence lowercases the first word of a headline for use inside a sentence. Names of nodes keep their case.
 func inSentence(headline string) string {
-	for _, word := range strings.Fields("The There A An No Memory Zone Shard Acknowledged Other") {
+	for word := range strings.FieldsSeq("The There A An No Memory Zone Shard Acknowledged Other") {
 		if rest, ok := strings.CutPrefix(headline, word+" "); ok {
 			return strings.ToLower(word) + " " + rest
 		}

@@ -142,7 +142,7 @@ var _ = register(remedyCase{
 			for j = 1, 16 do floats[j] = struct.pack('f', math.random() + ARGV[1]) end
 			redis.call('HSET', 'doc:' .. ARGV[1] .. ':' .. i, 'v', table.concat(floats):rep(64))
 		end`
-		for _, part := range strings.Fields("0.01 0.02 0.03 0.04 0.05 0.06 0.07 0.08 0.09 0.1") {
+		for part := range strings.FieldsSeq("0.01 0.02 0.03 0.04 0.05 0.06 0.07 0.08 0.09 0.1") {
 			do(t, s.Asked, "EVAL", fill, "0", part)
 		}
 		s.Asked = c.Nodes[0]

@@ -167,6 +167,7 @@ var _ = register(remedyCase{
 	run: func(t *testing.T, s *scene) {
 		second := s.startCluster(1).Add("--shard", "2", "--appendonly", "no")
 		second.Kill()
+		s.step(health.StartNode, "") // The node counts as unreachable, with its data, until its port refuses a dial.
 		if detail := s.seen().Detail; strings.Contains(detail, "Keep the data") || !strings.Contains(detail, "gone") {
 			t.Errorf("the finding does not say that the data is gone: %s", detail)
 		}
