@@ -68,6 +68,6 @@ func TestRestartedInMemoryNodeProtectsTheOnlyCopy(t *testing.T) {
 	for _, n := range restarted {
 		n.Launch()
 	}
-	statusSays(t, 2, `(?s)^✕ The quorum is lost.*has the only copy of the data, in memory: do not stop `+
+	statusSays(t, 2, `(?s)^✕ The quorum is lost.*the data remains only in the memory of .*: do not stop `+
 		survivor.Addr(), "", restarted[0].Addr())
 }

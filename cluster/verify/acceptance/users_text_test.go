@@ -53,7 +53,7 @@ func TestUsersTextStaysText(t *testing.T) {
 	}
 	outputs := map[string]string{}
 	n.WaitFor("the advice on the primary", func() error {
-		if outputs["status"] = output("status", n.Addr()); !strings.Contains(outputs["status"], "REPLICAOF '") {
+		if outputs["status"] = output("status", n.Addr()); !strings.Contains(outputs["status"], "REPLICAOF $'") {
 			return errors.New(outputs["status"])
 		}
 		return nil

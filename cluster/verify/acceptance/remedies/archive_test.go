@@ -120,7 +120,7 @@ func loadText(t *testing.T, path string) string {
 // newArchiveKey returns the path of a file with a new key.
 func newArchiveKey(t *testing.T) string {
 	t.Helper()
-	identity, err := age.GenerateX25519Identity()
+	identity, err := age.GenerateHybridIdentity()
 	mustPrepare(t, err)
 	return saveText(t, filepath.Join(t.TempDir(), "key"), identity.String()+"\n")
 }
