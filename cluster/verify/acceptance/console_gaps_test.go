@@ -155,7 +155,7 @@ func TestConsoleOfARestartedInMemoryNodeProtectsTheOnlyCopy(t *testing.T) {
 		n.Launch()
 	}
 
-	c.shows(".verdict", "has the only copy of the data, in memory: do not stop")
+	c.shows(".verdict", "the data remains only in the memory of")
 	c.lacks(".verdict", "Check that the nodes in --join are running")
 	c.shows("#keys", "may not know all keys")
 	c.lacks("#rest", "There are no keys")

@@ -210,7 +210,7 @@ func TestRestoreChangesOnlyTheSelectedKeys(t *testing.T) {
 	if indexes := mustAsk(t, n.Addr(), "FT._LIST").Elems; len(indexes) > 0 {
 		t.Errorf("the restore of database 3 has created %v in database 0", indexes)
 	}
-	wantTexts(t, foxtail(t, 0, "log", "--from", url+"/3", "--keys", "x", "--keys", "y"), "database 3 in the address")
+	wantTexts(t, foxtail(t, 0, "log", "--from", url+"/3", "--keys", "x", "--keys", "y"), "only database 3 is listed")
 }
 
 func TestURLInThePlaceOfAPathIsNotPrinted(t *testing.T) {
