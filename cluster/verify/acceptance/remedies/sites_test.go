@@ -146,5 +146,6 @@ func (s *scene) switchToPausedSite() *harness.Node {
 	conn := connectTo(s.t, s.Asked)
 	standby.Pause()
 	sendAndLeave(s.t, conn, "RAFT", "SWITCHOVER", "west")
+	s.seen() // The command would be refused if the caller killed the standby before the command has arrived.
 	return standby
 }
