@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/harness"
@@ -22,7 +23,8 @@ var _ = register(remedyCase{
 	run: func(t *testing.T, s *scene) {
 		n := s.startCluster(1).Nodes[0]
 		mustPrepare(t, os.Rename(n.Dir, n.Dir+".moved"))
-		s.Perform(s.step(health.RestoreDirectory, ""), func() { mustPrepare(t, os.Rename(n.Dir+".moved", n.Dir)) })
+		do(t, n, "RAFT", "SNAPSHOT", "NOW") // The snapshot recreates the directory.
+		s.Perform(s.step(health.RestoreDirectory, ""), func() { putDirectoryBack(t, n) })
 		s.expectEnd()
 		s.write(n)
 		restartGracefully(t, n)
@@ -53,9 +55,7 @@ var _ = register(remedyCase{
 		s.write(s.Asked)
 		mustPrepare(t, os.Rename(moved.Dir, moved.Dir+".moved"))
 		s.expectSteps(1)
-		s.Perform(s.step(health.RestoreDirectory, ""), func() {
-			mustPrepare(t, os.Rename(moved.Dir+".moved", moved.Dir))
-		})
+		s.Perform(s.step(health.RestoreDirectory, ""), func() { putDirectoryBack(t, moved) })
 		s.expectEnd("node-down")
 	},
 }, remedyCase{
@@ -395,4 +395,17 @@ func (s *scene) writeUntilReadsFail() {
 		return nil
 	})
 	s.write(s.Asked)
+}
+
+// putDirectoryBack undoes the move of a running node's directory. The node recreates that directory whenever it writes
+// a file other than its log.
+func putDirectoryBack(t *testing.T, n *harness.Node) {
+	t.Helper()
+	old := n.Dir + ".moved"
+	created, err := filepath.Glob(filepath.Join(n.Dir, "*"))
+	mustPrepare(t, err)
+	for _, path := range created {
+		mustPrepare(t, os.Rename(path, filepath.Join(old, filepath.Base(path))))
+	}
+	mustPrepare(t, syscall.Rename(old, n.Dir)) // Unlike os.Rename, this call replaces an empty directory.
 }
