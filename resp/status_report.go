@@ -222,7 +222,7 @@ func (st *Status) reportAlarms(r *report.Node) {
 	}
 }
 
-// reportServing adds whether reads and writes succeed at this node, for its own shard and for the others.
+// reportServing records in r whether this node's clients can read and write, separately for each shard.
 func (s *Server) reportServing(r *report.Node) {
 	v := &s.serving
 	v.updateOutages()

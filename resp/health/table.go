@@ -179,7 +179,7 @@ var (
 	elsewhere finder // sortByUrgency or foxtail status adds this kind
 )
 
-// impact says what a kind of finding means for the level of the report, and which outages the finding explains.
+// impact describes how serious a kind of finding is: a notice, a warning, or a possible cause of failed requests.
 type impact struct {
 	isNotice bool
 	urgency  int     // lower is more urgent; 0 if the finding explains no outage

@@ -26,7 +26,7 @@ const (
 type part struct {
 	file
 	body       []byte // the entries; in an encrypted archive, as zstd frames (archive_frames.go)
-	checksum   uint32 // of body, because a merge replaces intact files with what may have been in memory for days
+	checksum   uint32 // the CRC of body, which a merge verifies so that a memory error never reaches the store
 	plainBytes int    // the size of the entries without compression
 	merged     int    // the merge level, which is the number of rounds of merging that produced this file
 }

@@ -154,7 +154,7 @@ var (
 	literalCall = regexp.MustCompile(`\b(?:redis|server)\.p?call\( *('[\w.]+'|"[\w.]+") *(, *KEYS\[\d+\] *)?([,)])`)
 	// commandAccess matches every global through which Lua code can run a command, or change the declared keys.
 	commandAccess = regexp.MustCompile(`\b(redis|server|KEYS|_G|load|loadstring)\b`)
-	// helperAccess matches the uses of those globals that run no command.
+	// helperAccess matches the Lua expressions that cannot run a command, such as KEYS and redis.log.
 	helperAccess = regexp.MustCompile(
 		`\b(?:KEYS|(?:redis|server)\.(?:error_reply|status_reply|sha1hex|setresp|log|LOG_[A-Z]+))\b`)
 )

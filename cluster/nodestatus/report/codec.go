@@ -70,7 +70,7 @@ type slot struct {
 	gate            []int // the index of the value that must not be zero for the field to be sent, or nil
 }
 
-// layout has the slots of a struct, including those of the structs that contribute their fields.
+// layout lists the fields that a struct sends. The fields of a nested struct without a wire name are in the same list.
 type layout struct {
 	slots  []slot
 	byName map[string]slot // without the maps

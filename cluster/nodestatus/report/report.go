@@ -25,8 +25,8 @@ type Identity struct {
 	ID       string `wire:"id"`
 	State    State  `wire:"state"`
 	NodeName string `wire:"name,omitzero"`
-	// UserDenied lists those of raft|transfer, raft|snapshot and raft|server that the asking user may not run. Only the
-	// first element of a reply has the field.
+	// UserDenied lists the commands that the caller's user may not run, so that the console offers no button for them.
+	// Only raft|transfer, raft|snapshot and raft|server are checked. Only the first member of a reply has the field.
 	UserDenied []string `wire:"user_denied,omitzero"`
 }
 
