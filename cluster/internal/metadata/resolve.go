@@ -11,9 +11,9 @@ import (
 const FormerNamesLevel = 16
 
 // Resolve returns the ID of the node that an operator means by word, which is an ID or a name. The name of a former
-// member stands for that member until another member takes the name, so that a removal can be repeated. A word that is
-// no name is returned unchanged, because this copy of the metadata may lack the newest member. The error wraps
-// ErrAmbiguousName, and lists the candidates.
+// member stands for that member until another member takes the name, so that a removal can be repeated. The earlier
+// name of a renamed member stands for no node. A word that is no name is returned unchanged, because this copy of the
+// metadata may lack the newest member. The error wraps ErrAmbiguousName, and lists the candidates.
 func (m *State) Resolve(word string) (id string, err error) {
 	records := slices.Clone(m.Nodes)
 	for _, r := range m.Leaving {
@@ -23,7 +23,7 @@ func (m *State) Resolve(word string) (id string, err error) {
 	var named NodeRecord
 	if i := slices.IndexFunc(records, func(r NodeRecord) bool { return r.Name == word }); i >= 0 && word != "" {
 		named = records[i]
-	} else if formerID, isFormer := m.FormerNames[word]; isFormer && m.ByID(word) == nil {
+	} else if formerID, isFormer := m.FormerNames[word]; isFormer && m.ByID(word) == nil && m.ByID(formerID) == nil {
 		named = NodeRecord{ID: formerID}
 	} else {
 		return word, nil
@@ -58,8 +58,11 @@ func (m *State) ResolveForDismissal(word string) (id string, err error) {
 		return "", fmt.Errorf("%w: below feature level %d, a name does not tell a member from its successor; use the "+
 			"ID %s", ErrAmbiguousName, FormerNamesLevel, m.describe(id))
 	}
-	if formerID, isReused := m.FormerNames[word]; isReused && formerID != id {
+	switch formerID, isReused := m.FormerNames[word]; {
+	case isReused && formerID != id:
 		return "", ambiguousName(word, m.describe(id), m.describe(formerID))
+	case isReused && m.ByID(id) != nil: // The member has returned to its name, which others may have had before.
+		return "", ambiguousName(word, m.describe(id), "an earlier holder of the name")
 	}
 	return id, nil
 }
@@ -84,7 +87,7 @@ func (r *NodeRecord) isAtHost(name string) bool {
 	return r.Addr.Host == name || isHostName && strings.HasPrefix(r.Addr.Host, name+".")
 }
 
-// noteFormerName records the name of a member whose membership ends.
+// noteFormerName records the name of a member that gives the name up, because it leaves or is renamed.
 func (m *State) noteFormerName(r *NodeRecord) {
 	if r.Name == "" || m.Level < FormerNamesLevel {
 		return

@@ -98,6 +98,27 @@ func TestDismissalByNameNeverHitsASuccessor(t *testing.T) {
 	}
 }
 
+func TestDismissalByNameNeverHitsTheSuccessorOfARenamedMember(t *testing.T) {
+	m := metaWithNames(t, FormerNamesLevel)
+	rename := func(id, name string) {
+		mustApply(t, m, Op{Kind: "addr", NodeID: id, Name: name, Addr: m.ByID(id).Addr, Level: m.Level})
+	}
+	rename("id-c", "c")
+	requireCandidates(t, m.ResolveForDismissal, "c", "id-c")
+
+	rename("id-b", "d")
+	requireCandidates(t, m.ResolveForDismissal, "d", "id-b")
+	requireCandidates(t, m.ResolveForDismissal, "b", "b")
+
+	rename("id-c", "b")
+	requireCandidates(t, m.Resolve, "b", "id-c")
+	requireCandidates(t, m.ResolveForDismissal, "b", "id-b", "id-c")
+
+	rename("id-c", "e")
+	rename("id-c", "b")
+	requireCandidates(t, m.ResolveForDismissal, "b", "id-c", "an earlier holder")
+}
+
 // The removal of the last old node can itself raise the level, after which a repetition would find only the successor.
 func TestDismissalByNameWaitsForTheLevelThatRecordsNames(t *testing.T) {
 	m := metaWithNames(t, FormerNamesLevel-1)
