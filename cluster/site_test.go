@@ -317,6 +317,39 @@ func TestStandbyDoesNotCountForAMove(t *testing.T) {
 	}
 }
 
+func TestMoveWaitsForTheStandbyOfItsTarget(t *testing.T) {
+	sites := []string{"", "/2", "west", "west/2", "west/2"}
+	c := newClusterWithSites(t, sites[:3]...)
+	c.writeTo(2, "write", 2)
+	move, err := c.wantMove(1, 3, 2)
+	if err != nil {
+		t.Fatal(err)
+	}
+	target := c.node(2).n
+	hasEnough := func() bool { return target.EnoughHave(move, target.groups.byID(2).applied) }
+	requireWait := func(want string) {
+		t.Helper()
+		if got := target.Awaits(move); !strings.Contains(got, want) || hasEnough() {
+			t.Errorf("the move says %q, want %q, and its source may delete the data: %v", got, want, hasEnough())
+		}
+	}
+	requireWait("a node of shard 2 at the site west")
+
+	c.editConfig = configureSites(sites)
+	c.join(c.addNode().i, 1)
+	c.join(c.addNode().i, 1)
+	mayGoOn := func() bool { return target.Awaits(move) == "" && target.IsKnownToStandby(move) && hasEnough() }
+	c.until("the move goes on", 10*time.Second, mayGoOn)
+
+	c.node(5).paused = true
+	c.writeTo(2, "the database has arrived", 2, 4)
+	if hasEnough() {
+		t.Error("the source may delete a database that a standby node lacks")
+	}
+	c.killEach(5)
+	requireWait("the standby n5:1")
+}
+
 func TestMainSiteStopsWithoutWaitingForTheStandby(t *testing.T) {
 	c := newClusterWithSites(t, "", "", "", "west")
 	c.node(4).paused = true

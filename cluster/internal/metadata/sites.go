@@ -83,6 +83,21 @@ func (m *State) IsIdleStandby(group uint32, number uint64) bool {
 	return m.IsStandby(group, number) && !slices.Contains(m.WantedVoters(group), number)
 }
 
+// IdleStandbys returns the members of a group for which IsIdleStandby holds.
+func (m *State) IdleStandbys(group uint32) (standbys []NodeRecord) {
+	for _, r := range m.Nodes {
+		if m.AssignsTo(group, &r) && m.IsIdleStandby(group, r.Number) {
+			standbys = append(standbys, r)
+		}
+	}
+	return standbys
+}
+
+// HasMemberAt reports whether a group has a member at the site.
+func (m *State) HasMemberAt(group uint32, site Site) bool {
+	return slices.ContainsFunc(m.Nodes, func(r NodeRecord) bool { return r.Site == site && m.AssignsTo(group, &r) })
+}
+
 // eligibleIn returns the members of group g at a site that no operator has demoted.
 func (m *State) eligibleIn(g *GroupRecord, site Site) (eligible []*NodeRecord) {
 	for i := range m.Nodes {

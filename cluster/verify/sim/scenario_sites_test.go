@@ -2,6 +2,7 @@ package sim
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -159,5 +160,131 @@ func TestFailedSiteReturnsAsTheStandby(t *testing.T) {
 
 		x.switchOver(survivor, mainSite)
 		s.connect(x.at(mainSite)[0]).expect("1", "EXISTS", "key")
+	})
+}
+
+// movingSites is a cluster with one node of each shard at each site, in which a database leaves the first shard.
+type movingSites struct {
+	scenario
+	source, sourceStandby, target, targetStandby *proc
+}
+
+const movingDB = 3
+
+// playMoveWithSites runs a script once both sites have the value "old" in the database that will move.
+func playMoveWithSites(t *testing.T, script func(m movingSites)) {
+	t.Helper()
+	tier.Medium(t)
+	w := newScenarioWorld(layout{mode: Always, nodes: 2, shards: true})
+	w.disaster = true
+	secondShard := w.procs[len(w.procs)-2:]
+	m := movingSites{scenario{w}, w.procs[0], w.procs[1], secondShard[0], secondShard[1]}
+	x := newTwoSites(w, m.sourceStandby, m.targetStandby)
+	playIn(t, w, func(s scenario) {
+		x.voteless = ""
+		m.clientAt(m.source).expect(history.OK, "SET", "key", "old")
+		s.runFor(time.Second) // The write reaches the standby.
+		script(m)
+	})
+}
+
+func (m movingSites) clientAt(p *proc) *scriptedClient {
+	c := m.connect(p)
+	c.expect(history.OK, "SELECT", strconv.Itoa(movingDB))
+	return c
+}
+
+func (m movingSites) requestMove() {
+	if got := m.connect(m.source).do("FOXTAIL", "MOVE", "DB", strconv.Itoa(movingDB), "TO", "2"); got != history.OK {
+		m.failf("the request for the move replies %q", got)
+	}
+}
+
+// moveWhileCutApart cuts the link between two nodes when the copy begins, and writes "new" when the data has arrived.
+func (m movingSites) moveWhileCutApart(a, b *proc) {
+	m.requestMove()
+	m.until("the copy begins", healLimit, func() bool { return m.target.core.State().Followed().Move != 0 })
+	m.faults.cutPaths(a, true, true, b)
+	m.until("the database arrives", healLimit, func() bool { return m.target.core.State().IsHere(movingDB) })
+	m.clientAt(m.target).expect(history.OK, "SET", "key", "new")
+	m.runFor(2 * time.Second) // The source deletes its copy, if it may.
+}
+
+// loseMainSite destroys the main site. The standby restarts, so that no packet of a cut link arrives late.
+func (m movingSites) loseMainSite() {
+	m.faults.strikeAll([]*proc{m.source, m.target, m.sourceStandby, m.targetStandby})
+	m.source.replaceDisk()
+	m.target.replaceDisk()
+	m.sourceStandby.start("join")
+	m.targetStandby.start("join")
+	m.runFor(time.Second)
+}
+
+func (m movingSites) failOverTo(survivors ...*proc) {
+	for _, p := range survivors {
+		p.crash(false)
+		p.recover()
+		p.start("join")
+		m.runFor(3 * time.Second) // The survivor loads its data, and corrects the placement.
+	}
+}
+
+func TestFailoverKeepsADatabaseThatTheStandbyOfItsTargetLacks(t *testing.T) {
+	playMoveWithSites(t, func(m movingSites) {
+		m.moveWhileCutApart(m.target, m.targetStandby)
+		m.loseMainSite()
+		m.failOverTo(m.sourceStandby, m.targetStandby)
+		m.clientAt(m.targetStandby).expect("old", "GET", "key")
+	})
+}
+
+func TestFailoverServesAMoveThatTheStandbyOfItsSourceLacks(t *testing.T) {
+	playMoveWithSites(t, func(m movingSites) {
+		m.moveWhileCutApart(m.source, m.sourceStandby)
+		m.loseMainSite()
+		m.failOverTo(m.targetStandby, m.sourceStandby)
+		m.clientAt(m.sourceStandby).expect("new", "GET", "key")
+	})
+}
+
+// Only the log of the target shard reaches the standby site. If the database arrived there, the recovered source would
+// accept writes to its old copy until the recovered target claims the database.
+func TestNoMoveBeginsOfWhichTheStandbyHasNotHeard(t *testing.T) {
+	playMoveWithSites(t, func(m movingSites) {
+		m.faults.cutPaths(m.source, true, true, m.sourceStandby, m.targetStandby)
+		m.requestMove()
+		m.runFor(2 * time.Second)
+		m.loseMainSite()
+		m.failOverTo(m.sourceStandby)
+		m.clientAt(m.sourceStandby).expect(history.OK, "SET", "key", "new")
+		m.failOverTo(m.targetStandby)
+		m.clientAt(m.sourceStandby).expect("new", "GET", "key")
+	})
+}
+
+// The lost site is now an unreachable standby of the target, so the move cannot go on, and must return the database.
+func TestFailoverServesADatabaseWhoseMoveWaits(t *testing.T) {
+	playMoveWithSites(t, func(m movingSites) {
+		m.faults.cutPaths(m.target, true, true, m.targetStandby)
+		m.requestMove()
+		m.runFor(time.Second)
+		m.clientAt(m.source).expect(history.OK, "SET", "key", "new")
+		m.runFor(time.Second) // The write reaches the standby.
+		m.loseMainSite()
+		m.failOverTo(m.sourceStandby, m.targetStandby)
+		m.until("the database is back", healLimit, func() bool { return m.sourceStandby.core.State().IsHere(movingDB) })
+		m.clientAt(m.targetStandby).expect("new", "GET", "key")
+	})
+}
+
+func TestMoveEndsWhenTheStandbyCatchesUp(t *testing.T) {
+	playMoveWithSites(t, func(m movingSites) {
+		m.moveWhileCutApart(m.target, m.targetStandby)
+		m.faults.endAll()
+		places := m.source.node.Places()
+		m.until("the move ends", healLimit, func() bool { return places.HasEnded(places.LastMove()) })
+		m.loseMainSite()
+		m.failOverTo(m.sourceStandby, m.targetStandby)
+		m.clientAt(m.sourceStandby).expect("new", "GET", "key")
 	})
 }
