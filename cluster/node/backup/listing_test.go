@@ -101,10 +101,12 @@ func TestRestoreHasTheWritesThatAMergeHidesFromTheListing(t *testing.T) {
 		name        string
 		keys        []testKey
 		hasSnapshot bool // a snapshot lies between the merged files
+		isLayered   bool // the restore has --from too
 	}{
 		{name: "plain"},
 		{name: "encrypted", keys: []testKey{newTestKey(t)}},
 		{name: "snapshot", hasSnapshot: true},
+		{name: "layered", keys: []testKey{newTestKey(t)}, isLayered: true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			d, place := newTestNode(t, 1, nil), withKeys(t, t.TempDir(), c.keys...)
@@ -120,12 +122,16 @@ func TestRestoreHasTheWritesThatAMergeHidesFromTheListing(t *testing.T) {
 			d.write("SET", "second", "1")
 			a.steps()
 
-			from := readerOf(t, place, io.Discard)
-			from.raw = &slowBucket{dirStore{place.Name}, sync.OnceFunc(func() {
+			bucket := readerOf(t, place, io.Discard)
+			bucket.raw = &slowBucket{dirStore{place.Name}, sync.OnceFunc(func() {
 				if _, err := a.combine(t.Context(), a.parts); err != nil {
 					t.Fatal(err)
 				}
 			})}
+			var from Store = bucket
+			if c.isLayered {
+				from = &layeredStore{dirStore: dirStore{t.TempDir()}, backup: bucket}
+			}
 			expectKeys(t, from, selection{}, "first n second")
 		})
 	}
@@ -244,6 +250,30 @@ func TestUnreadableLogFileBeforeTheSnapshotCostsOneListing(t *testing.T) {
 		if _, err := listSettled(t.Context(), probedStore{counting, probeErr}); err != nil || listings != want {
 			t.Errorf("the probe ends with %v; got %d listings, %v; want %d", probeErr, listings, err, want)
 		}
+	}
+}
+
+func TestLayeredStoreProbesTheBackupBelowIt(t *testing.T) {
+	for _, want := range []error{nil, fs.ErrNotExist, fs.ErrPermission} {
+		layers := &layeredStore{dirStore: dirStore{t.TempDir()}, backup: probedStore{probeErr: want}}
+		if err := layers.Probe(t.Context(), "log"); !errors.Is(err, want) {
+			t.Errorf("got %v, want %v", err, want)
+		}
+	}
+}
+
+func TestLayeredStoreListsNoHiddenShardAgain(t *testing.T) {
+	d, to := newTestNode(t, 1, nil), dirStore{t.TempDir()}
+	newArchiveIn(t, d, to).count(d, 2)
+	stored, err := to.List(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	hidden := map[string]bool{histories(stored)[0].cluster: true}
+	layers := &layeredStore{dirStore: dirStore{t.TempDir()}, backup: &slowBucket{dirStore: to}, hidden: hidden}
+	if found, err := layers.Relist(t.Context(), logPrefix); len(found) > 0 || err != nil {
+		t.Errorf("got %v, %v; want no file", found, err)
 	}
 }
 

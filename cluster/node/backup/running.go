@@ -56,10 +56,24 @@ func (s *layeredStore) List(ctx context.Context) ([]Stored, error) {
 		return own, err
 	}
 	below, err := s.backup.List(ctx)
-	return append(own, slices.DeleteFunc(below, func(stored Stored) bool {
+	return append(own, s.withoutHidden(below)...), err
+}
+
+// Relist implements Store. Only the backup can belong to a running archive.
+func (s *layeredStore) Relist(ctx context.Context, prefix string) ([]Stored, error) {
+	if s.backup == nil {
+		return nil, nil
+	}
+	below, err := s.backup.Relist(ctx, prefix)
+	return s.withoutHidden(below), err
+}
+
+// withoutHidden filters a listing of the backup in place, and keeps the files of the shards that are not hidden.
+func (s *layeredStore) withoutHidden(below []Stored) []Stored {
+	return slices.DeleteFunc(below, func(stored Stored) bool {
 		f, ok := parseName(stored)
 		return !ok || s.hidden[f.cluster]
-	})...), err
+	})
 }
 
 // Open implements Store.
@@ -69,6 +83,15 @@ func (s *layeredStore) Open(ctx context.Context, name string) (io.ReadCloser, er
 		return s.backup.Open(ctx, name)
 	}
 	return in, err
+}
+
+// Probe implements Store.
+func (s *layeredStore) Probe(ctx context.Context, name string) error {
+	err := s.dirStore.Probe(ctx, name)
+	if errors.Is(err, os.ErrNotExist) && s.backup != nil {
+		return s.backup.Probe(ctx, name)
+	}
+	return err
 }
 
 // planOfCluster returns the restore plan for a running cluster. It copies the cluster's snapshots and logs into the
