@@ -44,6 +44,48 @@ func TestCredentialSourcesFollowPrecedence(t *testing.T) {
 	}
 }
 
+// pipeWith returns the path of a pipe that has a text, like the shell's <(...).
+func pipeWith(t *testing.T, text string) (path string) {
+	t.Helper()
+	r, w, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { r.Close() })
+	_, err = w.WriteString(text)
+	if err := errors.Join(err, w.Close()); err != nil {
+		t.Fatal(err)
+	}
+	return fmt.Sprintf("/dev/fd/%d", r.Fd())
+}
+
+func TestPipedPasswordServesEveryAddress(t *testing.T) {
+	flags := Flags{passwordFile: pipeWith(t, "secret\n")}
+	for _, addr := range []string{"fox1", "fox2"} {
+		if n, err := flags.Node(addr); err != nil || fmt.Sprint(n.login) != "[[AUTH secret]]" {
+			t.Errorf("%s: got %+v, %v; want a login with the password", addr, n, err)
+		}
+	}
+}
+
+func TestPipedCertificatesServeEveryAddress(t *testing.T) {
+	cert, key := newKeyPair(t)
+	flags := Flags{tls: true, ca: pipeWith(t, cert), cert: pipeWith(t, cert), key: pipeWith(t, key)}
+	for _, host := range []string{"fox1", "fox2"} {
+		n, err := flags.Node(host)
+		if err != nil {
+			t.Fatal(err)
+		}
+		c := n.secure
+		if c.ServerName != host || c.RootCAs == nil || len(c.Certificates) != 1 || c.InsecureSkipVerify {
+			t.Errorf("%s has the TLS settings %+v", host, c)
+		}
+		if err := n.Trust("", true); err != nil { // The next node must not inherit this setting.
+			t.Fatal(err)
+		}
+	}
+}
+
 func TestNumberIsALocalPort(t *testing.T) {
 	for addr, want := range map[string]string{
 		"6400": "127.0.0.1:6400", "10.0.0.1": "10.0.0.1:6379", "6400a": "6400a:6379", "6400:1": "6400:1",

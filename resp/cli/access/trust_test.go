@@ -11,7 +11,9 @@ import (
 	"testing"
 )
 
-func TestFilesWithByteOrderMarksLoad(t *testing.T) {
+// newKeyPair returns a self-signed certificate and its key, in PEM format.
+func newKeyPair(t *testing.T) (certText, keyText string) {
+	t.Helper()
 	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
 	template := new(x509.Certificate)
 	certDER, certErr := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
@@ -20,16 +22,22 @@ func TestFilesWithByteOrderMarksLoad(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	save := func(kind string, der []byte) (path string) {
+	encode := func(kind string, der []byte) string {
+		return string(pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}))
+	}
+	return encode("CERTIFICATE", certDER), encode("PRIVATE KEY", keyDER)
+}
+
+func TestFilesWithByteOrderMarksLoad(t *testing.T) {
+	save := func(text string) (path string) {
 		path = filepath.Join(t.TempDir(), "file.pem")
-		text := append([]byte("\ufeff"), pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der})...)
-		if err := os.WriteFile(path, text, 0o600); err != nil {
+		if err := os.WriteFile(path, []byte("\ufeff"+text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		return path
 	}
-	cert := save("CERTIFICATE", certDER)
-	flags := Flags{ca: cert, cert: cert, key: save("PRIVATE KEY", keyDER)}
+	cert, key := newKeyPair(t)
+	flags := Flags{ca: save(cert), cert: save(cert), key: save(key)}
 
 	secure, err := flags.config("fox")
 	if err != nil {
