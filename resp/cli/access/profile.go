@@ -134,6 +134,18 @@ func (p profile) addresses() (list []address.Address, err error) {
 	return list, nil
 }
 
+// checkClearText returns a UsageError if the profile must not be used for a network connection without TLS. The author
+// of a profile with a certificate and without a line tls expects encryption, and a warning would not keep the password
+// off the network. The profile itself is valid, because it works with --tls or rediss://.
+func (p profile) checkClearText() error {
+	namesCertificate := p["cacert"] != "" || p["cert"] != ""
+	if namesCertificate && p["tls"] == "" {
+		return UsageError("the profile names a certificate, but does not turn TLS on: add the line tls yes to the " +
+			"profile, or tls no to connect without encryption")
+	}
+	return nil
+}
+
 // passwordFileOf returns the profile's password file if that file belongs to user. The password of one user is never
 // sent for another.
 func (p profile) passwordFileOf(user string) string {

@@ -1,6 +1,7 @@
 package access
 
 import (
+	"errors"
 	"flag"
 	"io"
 	"os"
@@ -182,4 +183,46 @@ func FuzzProfileLine(f *testing.F) {
 			t.Errorf("%q was accepted, but its addresses are invalid: %v", line, err)
 		}
 	})
+}
+
+func TestProfileWithACertificateSendsNoClearTextByDefault(t *testing.T) {
+	for _, c := range []struct {
+		profile, flag, address string
+		isRefused              bool
+	}{
+		{"cacert ca.crt", "", "fox1", true},
+		{"cert app.crt\nkey app.key", "", "redis://fox1", true},
+		{"cacert ca.crt\ntls no", "", "fox1", false},
+		{"cacert ca.crt", "--tls=false", "fox1", false},
+		{"cacert ca.crt", "--tls", "fox1", false},
+		{"cacert ca.crt", "", "rediss://fox1", false},
+		{"cacert ca.crt\ntls yes", "", "fox1", false},
+		{"user admin", "", "fox1", false},
+	} {
+		path := saveProfile(t, c.profile)
+		cert, _ := newKeyPair(t)
+		if err := os.WriteFile(filepath.Join(filepath.Dir(path), "ca.crt"), []byte(cert), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		var command profiledCommand
+		if code := command.parse("--profile", path, c.flag); code >= 0 {
+			t.Fatal(&command.output)
+		}
+
+		_, err := command.reach.Node(c.address)
+		if c.isRefused && !errors.As(err, new(UsageError)) || !c.isRefused && err != nil {
+			t.Errorf("%+v: got %v", c, err)
+		}
+	}
+}
+
+func TestCLISendsNoClearTextForAProfileWithACertificate(t *testing.T) {
+	for line, isRefused := range map[string]bool{
+		"-h fox1": true, "-u redis://fox1": true, "-h fox1 ECHO --tls": true,
+		"-h fox1 --tls": false, "-u rediss://fox1": false, "-s socket": false,
+	} {
+		if _, err := cliLineOf(t, line).arguments(profile{"cacert": "ca.crt"}); (err != nil) != isRefused {
+			t.Errorf("%q: got %v", line, err)
+		}
+	}
 }
