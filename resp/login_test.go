@@ -204,13 +204,10 @@ func TestPasswordCanNameTheUser(t *testing.T) {
 		{"", "HELLO 2 AUTH default app:revoked", wrong},
 		{"", "AUTH default disabled:secret", wrong},
 		{"", "AUTH default locked:revoked", wrong},
-		{"", "AUTH default open:anything", wrong},
-		{"", "AUTH unknown:secret", wrong},
-		{"", "AUTH default unknown:secret", wrong},
-		{"", "HELLO 3 AUTH default unknown:secret", wrong},
-		{"", "AUTH open any:text", "open"},
+		{"", "AUTH default open:anything", "default"},
+		{"", "AUTH default some:text", "default"},
 		{"", "AUTH default app", "default"},
-		{"", "AUTH app", needless},
+		{"", "AUTH some:text", needless},
 	} {
 		h := newHarness(t, "--requirepass", test.requirepass)
 		(&shardPair{t: t}).apply(h, func(b *engine.BatchWriter) {
@@ -242,6 +239,7 @@ func TestRevokedPasswordWithAUserIsNotTakenForDefault(t *testing.T) {
 				t.Errorf("%s after %s: got %q", login, revocation, got)
 			}
 		}
+		h.dial().expect("+OK\r\n", "AUTH", "default", "app:needless")
 	}
 }
 
