@@ -107,6 +107,14 @@ func TestRefusalChangesNeitherSide(t *testing.T) {
 			arrange: func(r *rig) { r.redis.do("ACL SETUSER default resetkeys ~greet* ~foxtail*") },
 			want:    "may not read all keys",
 		},
+		"cache without sizes": {
+			arrange: func(r *rig) {
+				r.redis.do("ACL SETUSER default -memory", "SETRANGE large 6000000 x",
+					"CONFIG SET maxmemory 12mb maxmemory-policy allkeys-lru")
+			},
+			flags: "--dry-run",
+			want:  "refuses MEMORY USAGE",
+		},
 		"one of several databases": {
 			arrange: func(r *rig) {
 				r.redis.do("@2 SET other 1")
