@@ -74,6 +74,7 @@ var table = []row{
 	{"same-zone", shard(sameZone), warning, "operate/zones.md#where-to-place-voters-and-learners"},
 	{"standby-behind", shard(standbyBehind), warning, "operate/standby.md#what-is-lost-when"},
 	{"sites-too-small", shard(sitesTooSmall), warning, "operate/standby.md#set-up-a-standby"},
+	{"sites-too-small", shard(standbyLacksShard), warning, "operate/standby.md#set-up-a-standby"},
 	{"writes-slowed", shard(writesSlowed), warning, "operate/capacity.md#backpressure-when-the-leader-slows-writes"},
 	{"check-overdue", shard(checkOverdue), notice, docDivergence},
 	{"indexing", shard(indexing), warning, "operate/capacity.md#search-indexes"},

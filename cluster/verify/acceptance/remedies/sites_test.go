@@ -114,6 +114,15 @@ var _ = register(remedyCase{
 		c.WaitVoters(3)
 		s.expectEnd()
 	},
+}, remedyCase{
+	kind: "sites-too-small", name: "shard without a standby", actions: []health.Action{health.AddNode},
+	run: func(t *testing.T, s *scene) {
+		c := s.startCluster(1)
+		c.Add("--shard", "2")
+		c.Add("--site", "west")
+		s.StartElsewhere(s.step(health.AddNode, "shard 2"), "FOXTAIL_DIR="+t.TempDir())
+		s.expectEnd()
+	},
 })
 
 // restartAndServe stops a node gracefully, starts it with other arguments, and waits until the node serves.
