@@ -29,4 +29,7 @@ var inSites = []row{
 	{"site-distant-learner-never-catches-up", []change{
 		{"cluster", "reconciler.endToReach", `min(rc.recentEnds[0], last)`, `last`},
 	}, scenario("TestSwitchoverEndsUnderFullLoad", "C51: ")},
+	{"site-move-ignores-a-lagging-standby", []change{
+		{"cluster", "Node.EnoughHave", `progress[r.Number].Match < index`, `false`},
+	}, test("cluster", "TestMoveWaitsForTheStandbyOfItsTarget", "a database that a standby node lacks")},
 }
