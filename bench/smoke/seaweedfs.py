@@ -2,7 +2,8 @@
 
 usage: seaweedfs.py FOXTAIL WEED DIRECTORY
 
-Afterwards, every acknowledged file must have the right content and be listed in its directory.
+The cluster, the user and the filer are set up as in docs/applications.md. Afterwards, every acknowledged file must
+have the right content and be listed in its directory, and no node may have refused a request of the filer's user.
 """
 import collections
 import http.client
@@ -13,6 +14,7 @@ import threading
 import time
 
 import hosts
+import production
 import servers
 
 WRITERS = 4
@@ -85,8 +87,12 @@ class Writer(threading.Thread):
 
 
 def start_seaweedfs(cluster, weed):
-    """Starts a master, a volume server and a filer, with the guide's filer.toml."""
-    (cluster.directory / "filer.toml").write_text(servers.block("applications.md", "toml"))
+    """Starts a master, a volume server and a filer, with the guide's user, certificate and filer.toml."""
+    cluster.shell(servers.block("applications.md", "sh", 1))
+    cluster.shell(servers.block("applications.md", "sh", 2))
+    # The working directory stands in for /etc/seaweedfs.
+    configuration = servers.block("applications.md", "toml").replace("/etc/seaweedfs/", "")
+    (cluster.directory / "filer.toml").write_text(configuration)
     (cluster.directory / "volumes").mkdir()
     # SeaweedFS has Unix sockets with fixed names in /tmp. A private /tmp keeps it away from any other instance.
     script = """
@@ -97,8 +103,15 @@ def start_seaweedfs(cluster, weed):
             -master.volumeSizeLimitMB=100 -volume.minFreeSpace=100MiB"""
     cluster.spawn("weed", "unshare", "--mount", "sh", "-ec", script, weed)
     hosts.until("SeaweedFS to accept a file", lambda: request("PUT", "/first", b"first"), 120)
-    if "db0" not in hosts.info("127.0.0.1", "keyspace"):
+    if cluster.call(cluster.leader(), "-n 4 EXISTS /first").strip() != "1":
         sys.exit("the filer does not keep its metadata in Foxtail")
+
+
+def check_permissions(cluster):
+    """Exits if the user's rule lacks a permission. Call it before a node stops, which empties the node's ACL LOG."""
+    for node in hosts.NODES:
+        if log := cluster.call(node, "ACL LOG").split():
+            sys.exit(f"a request was refused: {' '.join(log)}")
 
 
 def inject_faults(cluster):
@@ -106,6 +119,7 @@ def inject_faults(cluster):
     faults = []
     for kind in ("killed", "partitioned", "restarted"):
         for role, choose in (("leader", cluster.leader), ("follower", cluster.follower)):
+            check_permissions(cluster)
             node, began = choose(), time.monotonic()
             if kind == "restarted":
                 cluster.restart(node)
@@ -137,7 +151,7 @@ def report(faults, acknowledged, failed):
 
 
 def main(foxtail, weed, directory):
-    cluster = servers.BehindHAProxy(foxtail, directory)
+    cluster = production.Production(foxtail, directory)
     cluster.wait_healthy()
     start_seaweedfs(cluster, weed)
     writers = [Writer(f"/trial/writer{number}") for number in range(WRITERS)]
@@ -151,12 +165,14 @@ def main(foxtail, weed, directory):
         writer.join()
     stalled = report(faults, [list(writer.acknowledged.values()) for writer in writers],
                      [moment for writer in writers for moment in writer.failed])
+    check_permissions(cluster)
     with cluster.killed(*hosts.NODES):
         pass  # later reads show the data on disk
     cluster.wait_healthy()
     hosts.until("the filer to reconnect", lambda: request("GET", "/first"))
     problems = [f"a writer made no progress: {name}" for name in stalled]
     problems += [problem for writer in writers for problem in writer.problems()]
+    check_permissions(cluster)
     if problems:
         sys.exit("\n".join([f"{len(problems)} problems:"] + problems[:20]))
     print(f"all {sum(len(writer.acknowledged) for writer in writers)} acknowledged files are intact and listed")
