@@ -1,12 +1,14 @@
 package sim
 
 import (
+	"errors"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster"
 	"github.com/laurocaetano/foxtail/cluster/verify/acceptance/tier"
 	"github.com/laurocaetano/foxtail/cluster/verify/history"
 	respclient "github.com/laurocaetano/foxtail/resp/client"
@@ -235,6 +237,55 @@ func TestFailoverKeepsADatabaseThatTheStandbyOfItsTargetLacks(t *testing.T) {
 		m.loseMainSite()
 		m.failOverTo(m.sourceStandby, m.targetStandby)
 		m.clientAt(m.targetStandby).expect("old", "GET", "key")
+	})
+}
+
+// The failover undoes the move, so the old target cannot keep the database, even if the operator chooses its side.
+func TestChoiceOfASideIsRefusedIfItWouldLoseAMovedDatabase(t *testing.T) {
+	playMoveWithSites(t, func(m movingSites) {
+		for _, b := range m.checkers {
+			b.isOff = true // The history of the target shard splits.
+		}
+		m.moveWhileCutApart(m.target, m.targetStandby)
+		m.runFor(5 * time.Second) // A standby that lacks so many seconds of writes causes a conflict.
+		c := m.clientAt(m.target)
+		c.expect(history.OK, "SET", "key", "newer")
+		c.expect(history.OK, "SELECT", "2") // The target has owned this database from the start.
+		c.expect(history.OK, "SET", "key", "kept")
+
+		m.faults.strikeAll([]*proc{m.source, m.target, m.sourceStandby, m.targetStandby})
+		m.sourceStandby.start("join")
+		m.targetStandby.start("join")
+		m.runFor(time.Second)
+		m.failOverTo(m.sourceStandby, m.targetStandby)
+		m.source.start("join")
+		m.target.start("join")
+		m.until("the old target stands by, and has the new placement", healLimit, func() bool {
+			return m.target.node.Status().IsRival && m.target.node.Places().ShardOf(movingDB) == 1
+		})
+
+		m.target.crash(false)
+		m.targetStandby.crash(false)
+		const risk = "may own database 3 by now"
+		err := m.target.tryRecovery(cluster.OpenSurvivor)
+		if !errors.Is(err, cluster.ErrRefused) || !strings.Contains(err.Error(), risk) {
+			m.failf("the recovery of the old target ends with %v, want a refusal that names the database", err)
+		}
+
+		m.target.recoverWith(func(cfg cluster.Config) (*cluster.Node, cluster.SurvivorState, error) {
+			cfg.Recovery.IgnoreShards = true
+			n, report, err := cluster.OpenSurvivor(cfg)
+			if !strings.Contains(strings.Join(report.Notes, "\n"), risk) {
+				m.failf("the report has the notes %q, want one that names the database", report.Notes)
+			}
+			return n, report, err
+		})
+		m.target.start("join")
+		m.runFor(3 * time.Second) // The node loads its data.
+		c = m.clientAt(m.target)
+		c.expect("old", "GET", "key")
+		c.expect(history.OK, "SELECT", "2")
+		c.expect("kept", "GET", "key")
 	})
 }
 
