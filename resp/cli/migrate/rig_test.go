@@ -23,8 +23,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// waitTimeout is generous, because it only ends a test that has failed.
-const waitTimeout = time.Minute
+// waitTimeout only ends a test that hangs. The largest copy can take a minute with the race detector on a busy machine.
+const waitTimeout = 3 * time.Minute
 
 // peer is the address of a Redis or a node.
 type peer struct {
